@@ -5,7 +5,11 @@
 #include <string_view>
 #include <vector>
 
-#include "cairn/kv/store.h"
+#include "cairn/kv/backup_stream.h"
+#include "cairn/kv/item.h"
+#include "cairn/kv/members.h"
+#include "cairn/kv/options.h"
+#include "cairn/kv/status.h"
 #include "net/asio_loop.h"
 
 namespace cairn::http {

@@ -7,7 +7,8 @@
 #include <cstdint>
 #include <vector>
 
-#include "cairn/kv/store.h"
+#include "cairn/kv/item.h"
+#include "cairn/kv/members.h"
 #include "http/router.h"
 
 namespace cairn::http {

@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-#include "cairn/kv/store.h"
+#include "cairn/kv/item.h"
 #include "http/conditions.h"
 #include "http/request.h"
 #include "http/target.h"

@@ -94,6 +94,14 @@ Code code_of(kv::Errc e) noexcept {
   switch (e) {
     case kv::Errc::kBadRequest:
     case kv::Errc::kCrossPartition:
+    case kv::Errc::kDuplicateKey:
+    case kv::Errc::kNotANumber:
+    case kv::Errc::kOutOfRange:
+    case kv::Errc::kLeaseNotFound:
+    case kv::Errc::kLockHeld:
+    case kv::Errc::kLockLost:
+    case kv::Errc::kStaleToken:
+    case kv::Errc::kCancelled:
       return kBadRequest;
     case kv::Errc::kKeyEmpty:
       return kKeyEmpty;
@@ -134,6 +142,10 @@ Code code_of(kv::Errc e) noexcept {
       return kUnchanged;
     case kv::Errc::kUpgradePending:
       return kUpgradePending;
+    case kv::Errc::kTxnConflict:
+      return kTxnConflict;
+    case kv::Errc::kCompacted:
+      return kCompacted;
     case kv::Errc::kLocked:
     case kv::Errc::kAddressInUse:
     case kv::Errc::kConfiguration:

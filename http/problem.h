@@ -7,7 +7,7 @@
 #include <span>
 #include <string>
 
-#include "cairn/kv/store.h"
+#include "cairn/kv/item.h"
 #include "http/response.h"
 
 namespace cairn::http {

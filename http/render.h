@@ -6,7 +6,9 @@
 #include <string_view>
 #include <vector>
 
-#include "cairn/kv/store.h"
+#include "cairn/kv/item.h"
+#include "cairn/kv/members.h"
+#include "cairn/kv/status.h"
 
 namespace cairn::http {
 

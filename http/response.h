@@ -7,7 +7,8 @@
 #include <string>
 #include <string_view>
 
-#include "cairn/kv/store.h"
+#include "cairn/kv/backup_stream.h"
+#include "cairn/kv/item.h"
 
 namespace cairn::http {
 

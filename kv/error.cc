@@ -82,6 +82,26 @@ const char* name(Errc e) noexcept {
       return "unchanged";
     case Errc::kUpgradePending:
       return "upgrade_pending";
+    case Errc::kTxnConflict:
+      return "txn_conflict";
+    case Errc::kDuplicateKey:
+      return "duplicate_key";
+    case Errc::kNotANumber:
+      return "not_a_number";
+    case Errc::kOutOfRange:
+      return "out_of_range";
+    case Errc::kCompacted:
+      return "compacted";
+    case Errc::kLeaseNotFound:
+      return "lease_not_found";
+    case Errc::kLockHeld:
+      return "lock_held";
+    case Errc::kLockLost:
+      return "lock_lost";
+    case Errc::kStaleToken:
+      return "stale_token";
+    case Errc::kCancelled:
+      return "cancelled";
   }
   return "unknown";
 }
@@ -97,6 +117,8 @@ bool retryable(Errc e) noexcept {
     case Errc::kChangeUnderWay:
     case Errc::kUpgradePending:
     case Errc::kNotCaughtUp:
+    case Errc::kTxnConflict:
+    case Errc::kLockHeld:
       return true;
     default:
       // kOutcomeUnknown among them: only with the same idempotency key, which the code alone

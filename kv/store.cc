@@ -197,6 +197,13 @@ void Store::async_scan(ScanOptions options, Callback<ScanResult> done) {
       });
 }
 
+void Store::async_request(Request request, Callback<Reply> done) {
+  impl_->async<Reply>(Committed::kUnknown, std::move(done),
+                      [request = std::move(request)](Node& node, Callback<Reply> answer) mutable {
+                        node.request(std::move(request), std::move(answer));
+                      });
+}
+
 // --- membership --------------------------------------------------------------------------------
 
 Result<MemberPlan> Store::change_members(MemberChange change) {
@@ -285,6 +292,11 @@ NodeStatus Store::status() const {
   stopped.node = node_id();
   stopped.not_ready = {"the store has stopped"};
   return impl_->look(std::move(stopped), [](const Node& node) { return node.status(); });
+}
+
+std::vector<SlowRequest> Store::slow_requests() const {
+  return impl_->look(std::vector<SlowRequest>(),
+                     [](const Node& node) { return node.slow_requests(); });
 }
 
 void Store::drain(bool on) {

@@ -1,4 +1,4 @@
-#include "cairn/kv/store.h"
+#include "cairn/kv/item.h"
 
 namespace cairn::kv {
 
@@ -10,6 +10,15 @@ WriteBatch& WriteBatch::put(std::string_view key, std::string_view value) {
 WriteBatch& WriteBatch::remove(std::string_view key) {
   operations_.push_back({.remove = true, .key = std::string(key), .value = {}});
   return *this;
+}
+
+WriteBatch& WriteBatch::require(std::string_view key, Revision revision) {
+  requirements_.push_back({.key = std::string(key), .revision = revision});
+  return *this;
+}
+
+WriteBatch& WriteBatch::require_absent(std::string_view key) {
+  return require(key, 0);
 }
 
 }  // namespace cairn::kv

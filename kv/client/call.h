@@ -10,7 +10,7 @@
 #include <string>
 #include <variant>
 
-#include "cairn/kv/store.h"
+#include "cairn/kv/item.h"
 #include "kv/door/messages.h"
 
 namespace cairn::kv::client {

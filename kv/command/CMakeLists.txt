@@ -12,7 +12,9 @@ cairn_library(kv_command
   message.cc
   range.cc
   ../error.cc
+  ../item.cc
   ../options.cc
+  ../txn.cc
   ../write_batch.cc
   ${command_schema_sources}
 )

@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <string>
 
-#include "cairn/kv/store.h"
+#include "cairn/kv/item.h"
 #include "kv/command/command.h"
 
 namespace cairn::kv {

@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "cairn/kv/error.h"
-#include "cairn/kv/store.h"
+#include "cairn/kv/item.h"
 #include "kv/command/feature_level.h"
 
 namespace cairn::kv {

@@ -12,8 +12,10 @@ using FeatureLevel = std::uint16_t;
 inline constexpr FeatureLevel kFirstLevel = 1;
 /// Adds conditions on sets of revisions, and commands that are addressed to a table.
 inline constexpr FeatureLevel kRevisionSetsLevel = 2;
+/// Adds transactions, history, leases, locks and fences.
+inline constexpr FeatureLevel kCoordinationLevel = 3;
 
 /// The highest level that this build can apply.
-inline constexpr FeatureLevel kNewestLevel = kRevisionSetsLevel;
+inline constexpr FeatureLevel kNewestLevel = kCoordinationLevel;
 
 }  // namespace cairn::kv

@@ -5,7 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "cairn/kv/store.h"
+#include "cairn/kv/item.h"
 
 namespace cairn::kv {
 

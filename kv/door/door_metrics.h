@@ -7,7 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "cairn/kv/store.h"
+#include "cairn/kv/item.h"
+#include "cairn/kv/members.h"
 
 namespace cairn::kv::door {
 

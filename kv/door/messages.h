@@ -9,7 +9,7 @@
 #include <string_view>
 #include <variant>
 
-#include "cairn/kv/store.h"
+#include "cairn/kv/item.h"
 #include "kv/cluster/placement/cluster_map.h"
 #include "kv/command/command.h"
 #include "net/frame.h"

@@ -18,7 +18,7 @@
 #include <string_view>
 #include <vector>
 
-#include "cairn/kv/store.h"
+#include "cairn/kv/item.h"
 #include "kv/command/command.h"
 #include "kv/engine/packed_items.h"
 #include "kv/storage/compaction_step.h"

@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-#include "cairn/kv/store.h"
+#include "cairn/kv/item.h"
 #include "kv/command/feature_level.h"
 #include "kv/storage/hash.h"
 #include "raft/types.h"

@@ -19,7 +19,7 @@
 #include <memory>
 #include <string_view>
 
-#include "cairn/kv/store.h"
+#include "cairn/kv/item.h"
 #include "kv/engine/keyed_hash.h"
 #include "raft/types.h"
 

@@ -8,7 +8,7 @@
 #include <string_view>
 #include <vector>
 
-#include "cairn/kv/store.h"
+#include "cairn/kv/item.h"
 
 namespace cairn::kv {
 

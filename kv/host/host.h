@@ -10,7 +10,9 @@
 #include <string>
 #include <vector>
 
-#include "cairn/kv/store.h"
+#include "cairn/kv/item.h"
+#include "cairn/kv/members.h"
+#include "cairn/kv/options.h"
 #include "kv/door/door_server.h"
 #include "kv/host/revocable_view.h"
 #include "kv/node/node.h"

@@ -8,7 +8,7 @@
 #include <optional>
 #include <utility>
 
-#include "cairn/kv/store.h"
+#include "cairn/kv/item.h"
 #include "kv/host/host.h"
 
 namespace cairn::kv {

@@ -5,7 +5,8 @@
 #include <cstdint>
 #include <vector>
 
-#include "cairn/kv/store.h"
+#include "cairn/kv/item.h"
+#include "cairn/kv/members.h"
 
 namespace cairn::kv {
 

@@ -8,7 +8,8 @@
 #include <string_view>
 #include <vector>
 
-#include "cairn/kv/store.h"
+#include "cairn/kv/item.h"
+#include "cairn/kv/members.h"
 
 namespace cairn::kv {
 

@@ -5,7 +5,8 @@
 #include <cstdint>
 #include <string>
 
-#include "cairn/kv/store.h"
+#include "cairn/kv/item.h"
+#include "cairn/kv/members.h"
 #include "kv/cluster/membership.h"
 #include "kv/node/admin.h"
 #include "kv/node/admin_desk.h"

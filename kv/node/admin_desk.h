@@ -5,7 +5,8 @@
 #include <string>
 #include <string_view>
 
-#include "cairn/kv/store.h"
+#include "cairn/kv/item.h"
+#include "cairn/kv/members.h"
 #include "kv/cluster/membership.h"
 #include "kv/cluster/placement/cluster_change.h"
 #include "kv/node/admin.h"

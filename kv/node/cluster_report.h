@@ -6,7 +6,8 @@
 #include <string_view>
 #include <vector>
 
-#include "cairn/kv/store.h"
+#include "cairn/kv/item.h"
+#include "cairn/kv/members.h"
 #include "kv/cluster/placement/cluster_map.h"
 #include "kv/node/node_parts.h"
 

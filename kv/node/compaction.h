@@ -9,7 +9,8 @@
 #include <utility>
 #include <vector>
 
-#include "cairn/kv/store.h"
+#include "cairn/kv/item.h"
+#include "cairn/kv/status.h"
 #include "kv/storage/compaction_step.h"
 
 namespace cairn::kv {

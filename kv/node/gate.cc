@@ -25,6 +25,7 @@ std::optional<Error> Gate::admit(const Intent& what, Caller who) {
     case Kind::kGet:
     case Kind::kScan:
     case Kind::kView:
+    case Kind::kRequest:
       return check_read(what);
     case Kind::kChangeMembers:
     case Kind::kMoveLeader:

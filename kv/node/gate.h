@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "cairn/kv/store.h"
+#include "cairn/kv/item.h"
 #include "kv/cluster/membership.h"
 #include "kv/command/command.h"
 #include "kv/node/disk_guard.h"

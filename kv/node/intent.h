@@ -6,7 +6,8 @@
 #include <optional>
 #include <string_view>
 
-#include "cairn/kv/store.h"
+#include "cairn/kv/item.h"
+#include "cairn/kv/request.h"
 #include "kv/command/command.h"
 
 namespace cairn::kv {
@@ -38,6 +39,7 @@ struct Intent {
     kCompareStates,
     kCompact,
     kDrain,
+    kRequest,     // one of <cairn/kv/request.h>
     kInspect,     // readiness, status, metrics, the cluster and the ring
     kCoordinate,  // what nodes ask each other on their own behalf
   };
@@ -49,6 +51,7 @@ struct Intent {
   Revision min_revision = 0;          // kGet, kScan, kView
   std::uint32_t partition = 0;        // where the caller names one
   std::uint64_t node = 0;             // kCompareStates
+  const Request* request = nullptr;   // kRequest
 };
 
 /// Returns how a command is described to the gate.

@@ -4,7 +4,8 @@
 
 #include <vector>
 
-#include "cairn/kv/store.h"
+#include "cairn/kv/item.h"
+#include "cairn/kv/members.h"
 #include "kv/node/node_parts.h"
 
 namespace cairn::kv {

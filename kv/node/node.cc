@@ -11,9 +11,10 @@
 #include <utility>
 #include <vector>
 
+#include "cairn/kv/item.h"
+#include "cairn/kv/members.h"
 #include "cairn/kv/options.h"
 #include "cairn/kv/status.h"
-#include "cairn/kv/store.h"
 #include "kv/cluster/placement/cluster_map.h"
 #include "kv/command/builders.h"
 #include "kv/command/command.h"
@@ -163,6 +164,16 @@ void Node::remove_prefix(std::string prefix, RemovePrefixOptions options,
   };
   std::make_shared<PrefixDelete>(parts_->runtime, partitions, submit_step, std::move(done))
       ->start(std::move(first), cursor.partition, deadline);
+}
+
+void Node::request(Request request, Callback<Reply> done, Caller who) {
+  const Intent what{.kind = Intent::Kind::kRequest, .request = &request};
+  if (auto refused = parts_->gate.admit(what, who)) return done(std::move(*refused));
+  done(Error(Errc::kBadRequest, "this node does not know the request"));
+}
+
+std::vector<SlowRequest> Node::slow_requests(Caller /*who*/) const {
+  return {};
 }
 
 // --- reads -------------------------------------------------------------------------------------

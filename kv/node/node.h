@@ -13,7 +13,11 @@
 #include <string_view>
 #include <vector>
 
-#include "cairn/kv/store.h"
+#include "cairn/kv/item.h"
+#include "cairn/kv/members.h"
+#include "cairn/kv/options.h"
+#include "cairn/kv/request.h"
+#include "cairn/kv/status.h"
 #include "kv/cluster/placement/cluster_map.h"
 #include "kv/command/command.h"
 #include "kv/engine/engine.h"
@@ -59,6 +63,8 @@ class Node {
                      Callback<RemovePrefixResult> done, Caller who = {});
   void get(std::string key, ReadOptions options, Callback<ReadResult> done, Caller who = {});
   void scan(ScanOptions options, Callback<ScanResult> done, Caller who = {});
+  /// Carries out a transaction, or a request about history, usage, a lease, a lock or events.
+  void request(Request request, Callback<Reply> done, Caller who = {});
   /// For the native door: a write, or an opened session, under the session that its client has (or
   /// none), with what applying it answered. `partition` is ignored for a write. A command
   /// with a session is sent on to the leader at most once and never numbered anew: after
@@ -93,6 +99,7 @@ class Node {
   [[nodiscard]] RingView ring(std::string_view key, Caller who = {}) const;
   [[nodiscard]] std::vector<Sample> metrics(Caller who = {}) const;
   [[nodiscard]] NodeStatus status(Caller who = {}) const;
+  [[nodiscard]] std::vector<SlowRequest> slow_requests(Caller who = {}) const;
   /// Others lead from now on, as long as there are any; or no longer.
   void drain(bool on, Caller who = {});
   /// See Store::compact. It fails without NodeSeams::background.

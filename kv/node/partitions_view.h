@@ -4,7 +4,7 @@
 #include <optional>
 #include <string_view>
 
-#include "cairn/kv/store.h"
+#include "cairn/kv/item.h"
 
 namespace cairn::kv {
 

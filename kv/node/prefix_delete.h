@@ -5,7 +5,7 @@
 #include <functional>
 #include <utility>
 
-#include "cairn/kv/store.h"
+#include "cairn/kv/item.h"
 #include "kv/command/command.h"
 #include "kv/replica/roles.h"
 

@@ -4,7 +4,7 @@
 #include <memory>
 #include <string>
 
-#include "cairn/kv/store.h"
+#include "cairn/kv/item.h"
 #include "kv/node/node_storage.h"
 #include "kv/node/partitions_view.h"
 #include "kv/node/replica_set.h"

@@ -4,7 +4,7 @@
 
 #include <cstdint>
 
-#include "cairn/kv/store.h"
+#include "cairn/kv/item.h"
 #include "kv/cluster/membership.h"
 #include "kv/cluster/placement/cluster_record.h"
 #include "kv/node/leader_gossip.h"

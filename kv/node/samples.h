@@ -6,7 +6,8 @@
 #include <utility>
 #include <vector>
 
-#include "cairn/kv/store.h"
+#include "cairn/kv/item.h"
+#include "cairn/kv/members.h"
 
 namespace cairn::kv {
 

@@ -4,7 +4,7 @@
 
 #include <cstdint>
 
-#include "cairn/kv/store.h"
+#include "cairn/kv/item.h"
 #include "kv/node/node_runtime.h"
 #include "kv/node/ticks.h"
 

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "cairn/kv/options.h"
 #include "kv/cluster/placement/cluster_record.h"
 #include "wal/file_system.h"
 

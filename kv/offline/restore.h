@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "cairn/kv/item.h"
 #include "cairn/kv/options.h"
-#include "cairn/kv/store.h"
 #include "kv/cluster/identity/identity.h"
 #include "kv/offline/backup_file.h"
 

@@ -9,7 +9,8 @@
 #include <string_view>
 #include <vector>
 
-#include "cairn/kv/store.h"
+#include "cairn/kv/item.h"
+#include "cairn/kv/members.h"
 #include "kv/engine/engine.h"
 
 namespace cairn::kv {

@@ -12,7 +12,7 @@
 #include <optional>
 #include <vector>
 
-#include "cairn/kv/store.h"
+#include "cairn/kv/item.h"
 #include "kv/command/command.h"
 #include "kv/command/limits.h"
 #include "net/clock.h"

@@ -11,6 +11,7 @@
 #include <string>
 #include <utility>
 
+#include "cairn/kv/options.h"
 #include "kv/cluster/placement/cluster_record.h"
 #include "kv/command/command.h"
 #include "kv/engine/engine.h"

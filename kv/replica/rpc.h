@@ -9,7 +9,7 @@
 #include <variant>
 
 #include "cairn/kv/error.h"
-#include "cairn/kv/store.h"
+#include "cairn/kv/item.h"
 #include "kv/engine/engine.h"
 #include "raft/types.h"
 

@@ -9,7 +9,7 @@
 #include <string_view>
 #include <vector>
 
-#include "cairn/kv/store.h"
+#include "cairn/kv/item.h"
 #include "kv/engine/engine.h"
 #include "kv/replica/rpc.h"
 

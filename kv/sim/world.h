@@ -14,7 +14,8 @@
 #include <string>
 #include <vector>
 
-#include "cairn/kv/store.h"
+#include "cairn/kv/item.h"
+#include "cairn/kv/options.h"
 #include "kv/node/node.h"
 #include "kv/sim/event_queue.h"
 #include "kv/sim/executor.h"

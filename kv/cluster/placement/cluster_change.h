@@ -6,7 +6,9 @@
 #include <functional>
 #include <vector>
 
-#include "cairn/kv/store.h"
+#include "cairn/kv/item.h"
+#include "cairn/kv/members.h"
+#include "cairn/kv/options.h"
 #include "kv/cluster/placement/cluster_record.h"
 
 namespace cairn::kv {

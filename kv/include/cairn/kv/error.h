@@ -9,6 +9,8 @@
 #include <string>
 #include <utility>
 
+#include "cairn/kv/timing.h"
+
 namespace cairn::kv {
 
 /// What went wrong, named after the caller's next move. The HTTP door sends the same names.
@@ -50,8 +52,19 @@ enum class Errc {
   kUnchanged,       // it is so already
   // Upgrading.
   kUpgradePending,  // the request needs a feature level that some member does not offer yet
+  // Transactions, the past, leases and locks.
+  kTxnConflict,    // other writes were in the way for too long; nothing was done: try again
+  kDuplicateKey,   // a transaction writes a key twice
+  kNotANumber,     // `add` met a value that is no decimal 64-bit number
+  kOutOfRange,     // the sum of an `add` does not fit 64 bits
+  kCompacted,      // that past is no longer kept; Error::revision is the oldest there is
+  kLeaseNotFound,  // the lease has ended, or never was: grant a new one
+  kLockHeld,       // another holds the lock; Error::revision is the holder's token
+  kLockLost,       // the token is not the holder's: stop the work, and acquire again
+  kStaleToken,     // the lock has had a newer holder; Error::revision is its token
+  kCancelled,      // the caller cancelled; Error::committed says what became of a write
 };
-inline constexpr Errc kErrcLast = Errc::kUpgradePending;
+inline constexpr Errc kErrcLast = Errc::kCancelled;
 
 [[nodiscard]] const boost::system::error_category& error_category() noexcept;
 [[nodiscard]] boost::system::error_code make_error_code(Errc e) noexcept;
@@ -77,6 +90,7 @@ struct Error {
   std::uint32_t retry_after_ms = 0;
   std::uint64_t applied = 0;  // newest revision applied in the key's partition; 0: not told
   bool replayed = false;      // the first answer to this idempotency key
+  TimingPtr timing;
 
   Error() = default;
   Error(Errc c, std::string d = {}, Committed k = Committed::kNo)

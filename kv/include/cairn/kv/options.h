@@ -145,6 +145,18 @@ struct Options {
   /// neither join it nor open its data. Name the present level to keep the way back open after an
   /// upgrade.
   std::uint32_t feature_level = 0;
+
+  /// How far back the past can be read, and the most bytes of it in a partition. A window of 0
+  /// leaves history off. They apply until a HistoryRequest has changed the cluster's settings.
+  std::chrono::milliseconds history{0};
+  std::uint64_t history_bytes_max = 1ull << 30;
+  /// How long events are kept for watches, and the most bytes of log that this node keeps for them.
+  std::chrono::milliseconds watch_window{600'000};
+  std::uint64_t watch_bytes_max = 256ull << 20;
+  /// Calls that wait for events at this node at one time; further ones get kOverloaded.
+  std::size_t watchers_max = 10'000;
+  /// Requests that take longer are kept for Store::slow_requests(). 0 keeps none.
+  std::chrono::milliseconds slow_request{100};
 };
 
 /// Checks ranges and consistency; the error's detail names the field.

@@ -1,0 +1,69 @@
+// The changes of a range of keys as events: in revision order, none lost, none twice, and those of
+// one transaction together.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <stop_token>
+#include <string>
+#include <vector>
+
+#include "cairn/kv/item.h"
+
+namespace cairn::kv {
+
+struct Event {
+  enum class Kind : std::uint8_t { kPut, kRemove };
+
+  Kind kind = Kind::kPut;
+  /// Its mod revision is the event's revision. A removed item has no value.
+  Item item{};
+  std::optional<Item> previous{};  // if it was asked for and there was one
+  bool expired = false;            // it was removed because its lease or ttl had ended
+  /// Only the last event of a revision has one. A watch from it goes on behind that revision.
+  std::string cursor{};
+};
+
+/// What is watched, and from when. It names a key, a prefix or a range; none of them means all
+/// keys. They must be in one partition (kCrossPartition otherwise).
+struct WatchOptions {
+  std::string key{};
+  std::string prefix{};
+  std::string start{};
+  std::string end{};
+  /// Begin behind this revision; 0 begins with the oldest event kept. Empty: from now on.
+  std::optional<Revision> after{};
+  /// Begin behind a cursor that any node of this cluster gave. It outweighs `after`.
+  std::string cursor{};
+  bool previous = false;              // fill Event::previous
+  std::optional<Event::Kind> only{};  // leave out the other kind
+  bool latest = false;                // leave out events that the same batch would replace
+  /// A batch ends with the revision that takes it past this many bytes.
+  std::size_t bytes_max = 256u << 10;
+};
+
+struct EventBatch {
+  std::vector<Event> events{};
+  Revision revision = 0;  // all events up to here have been told
+  std::string cursor{};   // goes on behind this batch
+  bool more = false;      // the batch met its bound, and further events are waiting
+  TimingPtr timing{};
+};
+
+/// Asks for the next batch. It fails with kCompacted if events behind its position are no longer
+/// kept: read anew then, and watch from the revision of that answer.
+struct EventsRequest {
+  using Reply = EventBatch;
+
+  WatchOptions watch{};
+  /// If there is no event for so long, the answer is an empty batch with a newer position.
+  std::chrono::milliseconds wait{0};
+  Timeout timeout{};  // beyond `wait`
+  /// A stop ends the wait with kCancelled.
+  std::stop_token stop{};
+  bool explain = false;
+};
+
+}  // namespace cairn::kv

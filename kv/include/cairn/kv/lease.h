@@ -1,0 +1,80 @@
+// Leases, which end keys when nobody keeps them alive, and locks, which are held in the same way.
+// Neither ends before its time, whatever happens to leaders and clocks.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <stop_token>
+#include <string>
+#include <vector>
+
+#include "cairn/kv/item.h"
+
+namespace cairn::kv {
+
+/// The shortest and the longest life of a lease, a lock, or a key with a ttl.
+inline constexpr std::chrono::milliseconds kTtlMin = std::chrono::seconds{1};
+inline constexpr std::chrono::milliseconds kTtlMax = std::chrono::days{30};
+
+struct Lease {
+  LeaseId id = 0;
+  std::chrono::milliseconds ttl{0};
+  std::chrono::milliseconds remaining{0};
+  std::vector<std::string> keys{};  // only when it is inspected: the first 10,000
+  bool more = false;                // it has more keys than those
+  Revision revision = 0;
+  bool replayed = false;
+  TimingPtr timing{};
+};
+
+/// Every action but kGrant fails with kLeaseNotFound once the lease has ended.
+struct LeaseRequest {
+  using Reply = Lease;
+  enum class Action : std::uint8_t { kGrant, kKeepAlive, kInspect, kRevoke };
+
+  Action action = Action::kInspect;
+  LeaseId id = 0;                    // every action but kGrant
+  std::chrono::milliseconds ttl{0};  // kGrant
+  /// kGrant: the lease is for keys in the partition of this key or {tag}.
+  std::string near{};
+  std::string idempotency_key{};
+  Timeout timeout{};
+  bool explain = false;
+};
+
+/// A lock as it stands after a request.
+struct LockState {
+  std::string name{};
+  bool held = false;
+  bool granted = false;  // kAcquire and kRenew: the one who asked is the holder
+  Revision token = 0;    // the revision of the holder's grant; 0 if nobody holds it
+  std::string value{};   // what the holder said of itself
+  std::chrono::milliseconds ttl{0};
+  std::chrono::milliseconds remaining{0};
+  std::uint64_t waiting = 0;
+  Revision revision = 0;
+  TimingPtr timing{};
+};
+
+/// kAcquire answers with `granted` false, and the holder, when `wait` is over. kRenew and kRelease
+/// fail with kLockLost unless `token` is the holder's.
+struct LockRequest {
+  using Reply = LockState;
+  enum class Action : std::uint8_t { kAcquire, kRenew, kRelease, kInspect };
+
+  Action action = Action::kInspect;
+  std::string name{};
+  std::string value{};                                       // kAcquire: who asks
+  std::chrono::milliseconds ttl = std::chrono::seconds{10};  // kAcquire
+  /// kAcquire waits so long for its turn. kInspect waits so long while the lock's token is `token`.
+  std::chrono::milliseconds wait{0};
+  Revision token = 0;
+  std::string idempotency_key{};
+  Timeout timeout{};  // beyond `wait`
+  /// A stop ends the wait with kCancelled and gives up the place in the queue.
+  std::stop_token stop{};
+  bool explain = false;
+};
+
+}  // namespace cairn::kv

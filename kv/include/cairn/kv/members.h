@@ -1,0 +1,141 @@
+// What a node tells of its cluster, and the requests that change the cluster.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "cairn/kv/item.h"
+#include "cairn/kv/options.h"
+
+namespace cairn::kv {
+
+struct ReplicaView {
+  std::uint64_t node = 0;
+  std::uint64_t match = 0;  // known to the leader; 0 where this node is not the leader
+  std::string state{};      // "leader" "follower" "probe" "snapshot" "unknown"
+  std::string role{};       // "voter" "learner" "leaving" (votes until the joint state is left);
+                            // "wanted": to be there; whether it is, nobody who knows has said
+  bool diverged = false;    // its state is not the leader's, or was found odd by a majority
+                            // (known to the leader and to the replica itself)
+};
+
+struct PartitionView {
+  std::uint32_t id = 0;
+  std::uint64_t leader = 0;  // 0: unknown
+  std::uint64_t term = 0, commit = 0, applied = 0;
+  std::vector<ReplicaView> replicas{};
+  bool joint = false;                   // between two sets of voters: both decide (if known here)
+  std::vector<std::uint64_t> wanted{};  // where the partition is to be, preferred leader first
+};
+
+struct NodeView {
+  std::uint64_t id = 0;
+  std::string http{}, peer{};
+  std::string state{};       // "self" "up" "down" "refused"
+  std::string membership{};  // "joining" "active" "leaving"
+  bool learner = false;      // holds data without a vote until it is promoted
+  std::string client{};      // native door; empty: none, or not known
+};
+
+struct ClusterView {
+  std::string cluster_id{};  // 16 hex digits
+  std::uint64_t node = 0;
+  std::vector<NodeView> nodes{};
+  std::vector<PartitionView> partitions{};
+  std::uint64_t epoch = 0;        // of the cluster record that this node knows
+  bool change_under_way = false;  // nodes join or leave, as far as this node knows
+  std::uint32_t replicas = 0;     // wanted of each partition; 0: the cluster is not founded yet
+};
+
+struct NewMember {
+  std::uint64_t id = 0;  // 1 .. 2^32 - 1, not a member's
+  std::string peer{};    // "host:port" that the others dial
+  bool learner = false;  // no vote until Store::promote
+};
+
+/// Nodes that join and leave, as one change: both together replace. Or, alone, a promotion, new
+/// addresses, or another number of replicas.
+struct MemberChange {
+  std::vector<NewMember> add{};
+  std::vector<std::uint64_t> remove{};
+  std::uint64_t promote = 0;  // a learner that gets its votes; 0: none
+  bool dry_run = false;       // only tell what would happen
+  Timeout timeout{};
+  /// Members whose peers are to dial them elsewhere from now on: they were restarted with another
+  /// Options::peer. Needs a majority that is connected.
+  std::vector<Member> update{};
+  /// Of each partition from now on, 1 .. 7; all nodes if there are fewer. 0: as it is.
+  std::uint32_t replicas = 0;
+};
+
+/// One step of a group on its way from old voters to new ones.
+struct PlanPhase {
+  std::string name{};                   // "now" "catch_up" "joint" "done"
+  std::vector<std::uint64_t> voters{};  // who decides
+  std::vector<std::uint64_t> also{};    // joint: a majority of these must agree as well
+  std::int64_t failures_tolerated = 0;  // further ones, what is down now counted; -1: no quorum
+};
+
+struct GroupPlan {
+  bool metadata = false;        // the metadata group, else a partition
+  std::uint32_t partition = 0;  // unless `metadata`
+  std::vector<std::uint64_t> voters_before{}, voters_after{}, learners_after{};
+  std::vector<PlanPhase> phases{};  // "now" alone if nothing changes
+  std::uint64_t bytes_to_ship = 0;  // about
+};
+
+/// What a membership change does. It goes on by itself, whoever leads; cluster() shows how far it
+/// is.
+struct MemberPlan {
+  std::uint64_t change = 0;  // epoch of the cluster record with the change; 0: dry run
+  std::vector<GroupPlan> groups{};
+  std::uint64_t bytes_to_ship = 0;
+  std::int64_t failures_tolerated = 0;  // the least of all groups and phases
+};
+
+/// Compares a replica's state with its leader's, key by key, at one applied index.
+struct StateComparison {
+  std::uint32_t partition = 0;
+  bool metadata = false;   // the metadata group, not a partition
+  std::uint64_t node = 0;  // whose replica; not the leader's
+  bool deep = false;       // every key, even if the hashes that are kept agree
+  bool heal = false;       // and the replica takes over what differs
+  Timeout timeout{};       // not given: ten minutes; the repair itself goes on after it
+};
+struct StateDifference {
+  std::string key{};
+  std::uint64_t revision = 0;          // of the replica's item; 0: it has none
+  std::uint64_t revision_against = 0;  // of the leader's
+};
+struct StateReport {
+  std::uint32_t partition = 0;
+  bool metadata = false;
+  std::uint64_t node = 0, against = 0;
+  std::uint64_t index = 0;               // applied, at which they were compared
+  std::vector<std::uint32_t> buckets{};  // of 16 by key, whose kept hashes differ
+  std::uint64_t differing = 0;           // keys
+  std::vector<StateDifference> keys{};   // the first 1,000 of them
+  std::uint64_t healed = 0;              // keys taken over
+  bool quarantined = false;              // the replica still is
+  /// Sessions, or answers kept for repeats, differ; a heal then fetches the whole partition.
+  bool sessions = false;
+};
+
+struct RingView {
+  std::uint32_t partition = 0;
+  std::uint64_t leader = 0;
+  std::vector<std::uint64_t> nodes{};
+};
+
+/// One number for a metrics page.
+struct Sample {
+  std::string name{};
+  std::string labels{};  // `partition="3"`, comma separated, or empty
+  double value = 0;
+  enum class Type { kCounter, kGauge, kHistogramPart } type = Type::kGauge;
+  std::string help{};
+  std::string family{};  // of a histogram's _bucket/_sum/_count samples; else empty
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,39 @@
+// Where the time of a request went.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
+
+namespace cairn::kv {
+
+/// One step on a request's way.
+struct Phase {
+  /// Such as "queue", "propose", "log", "ack", "commit", "apply" or "read".
+  std::string name{};
+  std::chrono::microseconds duration{0};
+  /// Which peer acknowledged, or which path served the read. It never holds a key or a value.
+  std::string detail{};
+};
+
+/// The phases in the order in which they began. The log and the acknowledgements overlap.
+struct Timing {
+  std::vector<Phase> phases{};
+  std::chrono::microseconds total{0};
+};
+
+/// It is null unless the request's options asked to `explain`.
+using TimingPtr = std::shared_ptr<const Timing>;
+
+/// A request that took longer than Options::slow_request.
+struct SlowRequest {
+  std::chrono::system_clock::time_point ended{};
+  std::string kind{};  // such as "write" or "get"
+  std::uint32_t partition = 0;
+  std::string outcome{};  // "ok", or the name of the error
+  Timing timing{};
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,120 @@
+// A declared transaction: conditions, and the operations to carry out if they hold or if not. All
+// of it happens at one moment, and its keys must be in one partition (kCrossPartition otherwise).
+//
+//   auto result = store.txn({.conditions = {Compare::value_is("a", "x")},
+//                            .then = {TxnOp::put("b", "1"), TxnOp::add("n", -1)},
+//                            .otherwise = {TxnOp::get("a")}}).value();
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "cairn/kv/item.h"
+
+namespace cairn::kv {
+
+/// One condition. An absent key has version and revisions 0, and no value: of the comparisons of
+/// its value only kNotEqual holds.
+struct Compare {
+  /// kPrefix and kRange ask it of every key that exists there.
+  enum class Scope : std::uint8_t { kKey, kPrefix, kRange };
+  /// kCount is the number of keys in the scope, so 0 or 1 for a single key.
+  enum class Field : std::uint8_t { kCount, kValue, kVersion, kModRevision, kCreateRevision };
+  enum class Relation : std::uint8_t {
+    kEqual,
+    kNotEqual,
+    kLess,
+    kLessOrEqual,
+    kGreater,
+    kGreaterOrEqual,
+  };
+
+  std::string key{};  // the key, the prefix, or the start of the range
+  Field field = Field::kCount;
+  Relation relation = Relation::kEqual;
+  std::uint64_t number = 0;  // what every field but kValue is compared with
+  std::string value{};       // what kValue is compared with, byte by byte
+  Scope scope = Scope::kKey;
+  std::string end{};  // the range ends before this key; empty means that it is open
+
+  /// The key exists.
+  [[nodiscard]] static Compare exists(std::string key);
+  /// The key does not exist.
+  [[nodiscard]] static Compare absent(std::string key);
+  /// The key has this value.
+  [[nodiscard]] static Compare value_is(std::string key, std::string value);
+  /// The key has this mod revision; 0 means that it does not exist.
+  [[nodiscard]] static Compare revision_is(std::string key, Revision revision);
+};
+
+/// One operation. A branch writes each key at most once (kDuplicateKey), and its reads see the
+/// writes before them.
+struct TxnOp {
+  enum class Kind : std::uint8_t { kPut, kRemove, kGet, kList, kAdd, kRemovePrefix };
+
+  Kind kind = Kind::kGet;
+  std::string key{};                 // the key or the prefix
+  std::string value{};               // kPut
+  std::int64_t by = 0;               // kAdd
+  std::uint32_t limit = 100;         // kList, 1 .. 10,000
+  bool return_previous = false;      // kPut and kRemove
+  LeaseId lease = 0;                 // kPut, as in WriteOptions
+  std::chrono::milliseconds ttl{0};  // kPut, as in WriteOptions
+
+  /// Stores the value.
+  [[nodiscard]] static TxnOp put(std::string key, std::string value);
+  /// Deletes the key if it exists.
+  [[nodiscard]] static TxnOp remove(std::string key);
+  /// Reads the key.
+  [[nodiscard]] static TxnOp get(std::string key);
+  /// Reads the first keys with this prefix.
+  [[nodiscard]] static TxnOp list(std::string prefix, std::uint32_t limit = 100);
+  /// Adds to a decimal 64-bit number; an absent key counts as 0. It can fail the transaction with
+  /// kNotANumber or kOutOfRange.
+  [[nodiscard]] static TxnOp add(std::string key, std::int64_t by);
+  /// Deletes all keys with this prefix.
+  [[nodiscard]] static TxnOp remove_prefix(std::string prefix);
+};
+
+/// What one operation did. Each kind fills the fields that name it.
+struct TxnOpResult {
+  TxnOp::Kind kind = TxnOp::Kind::kGet;
+  std::uint64_t version = 0;   // kPut and kAdd
+  bool created = false;        // kPut and kAdd
+  std::uint64_t deleted = 0;   // kRemove and kRemovePrefix
+  std::int64_t number = 0;     // kAdd: the sum
+  std::optional<Item> item{};  // kGet; the previous item of kPut and kRemove if it was asked for
+  std::vector<Item> items{};   // kList
+  bool more = false;           // kList: further keys have the prefix
+};
+
+struct TxnResult {
+  bool succeeded = false;  // the conditions held, so `results` are those of Txn::then
+  Revision revision = 0;
+  std::vector<TxnOpResult> results{};
+  bool replayed = false;  // the first answer to this idempotency key
+  TimingPtr timing{};
+};
+
+/// It has at most Options::batch_operations_max conditions and as many operations, and its prefixes
+/// and lists visit at most 10,000 keys (kTooLarge).
+struct Txn {
+  using Reply = TxnResult;
+
+  std::vector<Compare> conditions{};  // all must hold
+  std::vector<TxnOp> then{};
+  std::vector<TxnOp> otherwise{};
+  /// As in WriteOptions, for the whole transaction.
+  std::string idempotency_key{};
+  Timeout timeout{};
+  std::optional<Fence> fence{};
+  /// This is one of several attempts under `idempotency_key`, which may differ from each other. The
+  /// key keeps only an answer whose conditions held, and gives it to every later attempt.
+  bool attempt = false;
+  bool explain = false;
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,49 @@
+#include "cairn/kv/txn.h"
+
+#include <cstdint>
+#include <string>
+#include <utility>
+
+namespace cairn::kv {
+
+Compare Compare::exists(std::string key) {
+  return {.key = std::move(key), .number = 1};
+}
+
+Compare Compare::absent(std::string key) {
+  return {.key = std::move(key)};
+}
+
+Compare Compare::value_is(std::string key, std::string value) {
+  return {.key = std::move(key), .field = Field::kValue, .value = std::move(value)};
+}
+
+Compare Compare::revision_is(std::string key, Revision revision) {
+  return {.key = std::move(key), .field = Field::kModRevision, .number = revision};
+}
+
+TxnOp TxnOp::put(std::string key, std::string value) {
+  return {.kind = Kind::kPut, .key = std::move(key), .value = std::move(value)};
+}
+
+TxnOp TxnOp::remove(std::string key) {
+  return {.kind = Kind::kRemove, .key = std::move(key)};
+}
+
+TxnOp TxnOp::get(std::string key) {
+  return {.kind = Kind::kGet, .key = std::move(key)};
+}
+
+TxnOp TxnOp::list(std::string prefix, std::uint32_t limit) {
+  return {.kind = Kind::kList, .key = std::move(prefix), .limit = limit};
+}
+
+TxnOp TxnOp::add(std::string key, std::int64_t by) {
+  return {.kind = Kind::kAdd, .key = std::move(key), .by = by};
+}
+
+TxnOp TxnOp::remove_prefix(std::string prefix) {
+  return {.kind = Kind::kRemovePrefix, .key = std::move(prefix)};
+}
+
+}  // namespace cairn::kv
