@@ -12,6 +12,8 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
+#include <variant>
 #include <vector>
 
 #include "cairn/kv/item.h"
@@ -162,6 +164,10 @@ class World {
                                             RemovePrefixOptions options = {});
   CallPtr<ReadResult> get(NodeId at, std::string key, ReadOptions options = {});
   CallPtr<ScanResult> scan(NodeId at, ScanOptions options);
+  /// Sends one alternative of kv::Request, such as a Txn, and answers with its own kind of reply.
+  /// The nodes must offer kCoordinationLevel (WorldOptions::level).
+  template <class R>
+  CallPtr<typename R::Reply> request(NodeId at, R request);
   /// Any call: `begin` runs on the node's home executor and must call its argument once.
   template <class T>
   CallPtr<T> call(NodeId at, std::function<void(Node&, Callback<T>)> begin);
@@ -263,5 +269,29 @@ class World {
   std::deque<std::string> log_;
   std::vector<std::string> failures_;
 };
+
+template <class R>
+CallPtr<typename R::Reply> World::request(NodeId at, R request) {
+  using T = typename R::Reply;
+  const auto typed = std::make_shared<Call<T>>();
+  typed->at = at;
+  typed->invoked = now();
+  const auto reply = std::make_shared<Reply>();
+  const auto carrier =
+      call<bool>(at, [reply, request = std::move(request)](Node& node, Callback<bool> done) {
+        node.request(request, [reply, done = std::move(done)](Result<Reply> answer) {
+          if (!answer) return done(answer.error());
+          *reply = std::move(*answer);
+          done(true);
+        });
+      });
+  carrier->then = [typed, reply](Call<bool>& ended) {
+    typed->answered = ended.answered;
+    typed->answer.emplace(ended.ok() ? Result<T>(std::get<T>(std::move(*reply)))
+                                     : Result<T>(ended.answer->error()));
+    if (const auto then = std::exchange(typed->then, nullptr)) then(*typed);
+  };
+  return typed;
+}
 
 }  // namespace cairn::kv::sim

@@ -57,6 +57,14 @@ class Story {
     return o;
   }
 
+  /// Likewise, with nodes that offer the newest feature level.
+  static WorldOptions newest(std::uint64_t seed, std::size_t nodes = 3,
+                             std::function<void(Options&)> adjust = {}) {
+    WorldOptions o = options(seed, nodes, std::move(adjust));
+    o.level = kNewestLevel;
+    return o;
+  }
+
   /// All start, found the cluster if it is not, and are ready.
   bool up(seconds within = seconds{20}) {
     world.start_all();
@@ -84,6 +92,31 @@ class Story {
       return Error(Errc::kInternal, "no answer");
     }
     return *call->answer;
+  }
+  /// Sends a request, such as a Txn, and runs until it has its answer. It asks again while the
+  /// groups are still on their way to the level that the request needs.
+  template <class R>
+  Result<typename R::Reply> ask(NodeId at, const R& request, seconds within = seconds{30}) {
+    const Time end = world.now() + within;
+    while (true) {
+      auto reply = finish(world.request(at, request), within);
+      if (reply || reply.error().code != Errc::kUpgradePending || world.now() >= end) return reply;
+      world.run_for(milliseconds{50});
+    }
+  }
+  /// Runs until every replica on the running nodes has applied its group's move to this level.
+  bool at_level(FeatureLevel level = kNewestLevel, seconds within = seconds{20}) {
+    const auto reached = [&] {
+      for (const NodeId id : world.running()) {
+        for (const auto& g : world.node(id).groups()) {
+          if (world.node(id).engine()->level(g.group) < level) return false;
+        }
+      }
+      return true;
+    };
+    const bool all = world.run_until(reached, within);
+    EXPECT_TRUE(all) << states();
+    return all;
   }
   bool put(NodeId at, const std::string& key, const std::string& value) {
     const auto result = finish(world.put(at, key, value));
