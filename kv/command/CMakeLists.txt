@@ -15,6 +15,7 @@ cairn_library(kv_command
   ../item.cc
   ../options.cc
   ../txn.cc
+  request_codec.cc
   ../write_batch.cc
   ${command_schema_sources}
 )

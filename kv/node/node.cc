@@ -18,6 +18,7 @@
 #include "kv/cluster/placement/cluster_map.h"
 #include "kv/command/builders.h"
 #include "kv/command/command.h"
+#include "kv/command/request_codec.h"
 #include "kv/engine/engine.h"
 #include "kv/node/cluster_report.h"
 #include "kv/node/intent.h"
@@ -27,6 +28,7 @@
 #include "kv/node/partitions_view.h"
 #include "kv/node/peer_dispatch.h"
 #include "kv/node/prefix_delete.h"
+#include "kv/node/requests.h"
 #include "kv/node/shutdown.h"
 #include "kv/node/startup.h"
 #include "kv/node/status_report.h"
@@ -167,9 +169,10 @@ void Node::remove_prefix(std::string prefix, RemovePrefixOptions options,
 }
 
 void Node::request(Request request, Callback<Reply> done, Caller who) {
-  const Intent what{.kind = Intent::Kind::kRequest, .request = &request};
+  const Intent what{
+      .kind = Intent::Kind::kRequest, .timeout = timeout_of(request), .request = &request};
   if (auto refused = parts_->gate.admit(what, who)) return done(std::move(*refused));
-  done(Error(Errc::kBadRequest, "this node does not know the request"));
+  dispatch_request(*parts_, std::move(request), std::move(done));
 }
 
 std::vector<SlowRequest> Node::slow_requests(Caller /*who*/) const {

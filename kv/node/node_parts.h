@@ -34,6 +34,7 @@
 #include "kv/node/refusals.h"
 #include "kv/node/replica_keeper.h"
 #include "kv/node/replica_set.h"
+#include "kv/node/request_relay.h"
 #include "kv/node/router.h"
 #include "kv/node/ticker.h"
 #include "kv/node/turn.h"
@@ -84,6 +85,7 @@ struct NodeParts {
   // The work that needs only the roles of kv/replica/roles.h.
   Forwarder forwarder{runtime, router};
   Reads reads{runtime, requests, router, replicas, storage, life};
+  RequestRelay relay{runtime, requests, router, runtime.self()};
   SnapshotOutbox outbox{runtime, requests, replicas, storage,
                         runtime.options().snapshot_bytes_per_second};
   SnapshotInbox inbox{runtime, requests, replicas, storage, before_install()};

@@ -9,10 +9,13 @@
 
 #include "kv/cluster/placement/cluster_record.h"
 #include "kv/command/command.h"
+#include "kv/command/request_codec.h"
 #include "kv/node/admin.h"
 #include "kv/node/cluster_report.h"
 #include "kv/node/intent.h"
 #include "kv/node/peer_links.h"
+#include "kv/node/request_relay.h"
+#include "kv/node/requests.h"
 #include "kv/node/writes.h"
 #include "kv/replica/rpc.h"
 
@@ -98,6 +101,19 @@ bool serve_scan(NodeParts& parts, const PeerRequest& asked) {
   return true;
 }
 
+bool serve_relayed(NodeParts& parts, const PeerRequest& asked) {
+  auto relayed = decode_relayed(asked.body);
+  if (!relayed || !can_read(parts, relayed->group)) return false;
+  if (turned_away(parts, asked, {.kind = Intent::Kind::kRequest, .request = &relayed->request}))
+    return true;
+  dispatch_relayed(parts, std::move(*relayed), asked.deadline,
+                   [reply = asked.reply](const Result<Reply>& answer) {
+                     if (!answer) return reply(Refusal{answer.error()});
+                     reply(AdminReply{reply_bytes(*answer)});
+                   });
+  return true;
+}
+
 bool serve_backup(NodeParts& parts, const PeerRequest& asked) {
   const auto backup = decode_backup_request(asked.body);
   if (!backup || !can_read(parts, backup->group)) return false;
@@ -137,6 +153,8 @@ bool serve_by_kind(NodeParts& parts, const PeerRequest& asked) {
       return serve_get(parts, asked);
     case RequestKind::kScan:
       return serve_scan(parts, asked);
+    case RequestKind::kRelayed:
+      return serve_relayed(parts, asked);
     case RequestKind::kBackup:
       return serve_backup(parts, asked);
     case RequestKind::kPartitions:

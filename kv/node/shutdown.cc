@@ -138,6 +138,7 @@ void Shutdown::end_all_calls(const Error& error) {
   for (auto& [group, r] : parts_.replicas) r->end_all(ReadIndexResult::kNoLeader);
   parts_.forwarder.end_all(error);
   parts_.reads.end_all(error);
+  parts_.relay.end_all(error);
   parts_.states.end_comparison(error);
   parts_.transfers.end_all(error);
   parts_.admin.end_all(error);

@@ -50,6 +50,7 @@ void TickSchedule::tick() {
     for (auto& [group, replica] : parts_.replicas) replica->expire();
     parts_.forwarder.tick();
     parts_.reads.tick();
+    parts_.relay.tick();
     parts_.requests.expire();
     parts_.transfers.tick();
     parts_.admin.tick();
@@ -80,7 +81,7 @@ std::uint64_t TickSchedule::idle_ticks() {
     idle = std::min(idle, before(ticks_per_beat(parts_.runtime.options())));
   bool waited_for = parts_.requests.waited_for() || parts_.forwarder.waiting() > 0 ||
                     parts_.reads.waited_for() || parts_.admin.size() > 0 ||
-                    parts_.transfers.waited_for();
+                    parts_.transfers.waited_for() || parts_.relay.size() > 0;
   for (const auto& [group, replica] : parts_.replicas) {
     idle = std::min(idle, replica->idle_ticks());
     waited_for = waited_for || replica->waited_for();

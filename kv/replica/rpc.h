@@ -29,6 +29,7 @@ enum class RequestKind : std::uint16_t {
   kCompare = 11,     // StateComparison -> StateReport
   kPartitions = 12,  // numbers of partitions -> what the node knows of those that it holds
   kBackup = 16,
+  kRelayed = 17,  // a Request that changes nothing -> its Reply: kv/node/request_relay.h
 };
 
 struct WriteRequest {

@@ -56,6 +56,12 @@ inline constexpr OptionRange kTimeout{kMilliseconds, 1, 10 * kMinute};
 // Commands carry the window as 32 bits of milliseconds.
 inline constexpr OptionRange kIdempotencyWindow{kMilliseconds, 1, kHour * 24 * 7};
 inline constexpr OptionRange kIdempotencyKeysMax{kCount, 0, 16'777'216};
+inline constexpr OptionRange kHistory{kMilliseconds, 0, kHour * 24 * 365};
+inline constexpr OptionRange kHistoryBytesMax{kBytes, kKiB, kTiB};
+inline constexpr OptionRange kWatchWindow{kMilliseconds, 0, kHour * 24 * 7};
+inline constexpr OptionRange kWatchBytesMax{kBytes, 0, kTiB};
+inline constexpr OptionRange kWatchersMax{kCount, 0, 1'000'000};
+inline constexpr OptionRange kSlowRequest{kMilliseconds, 0, 10 * kMinute};
 
 // These are the fields of ClientDoorLimits.
 inline constexpr OptionRange kClientConnectionsMax{kCount, 1, 1'000'000};

@@ -1,0 +1,253 @@
+#include "kv/command/request_codec.h"
+
+#include <algorithm>
+#include <concepts>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <tuple>
+#include <type_traits>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "kv/command/bytes.h"
+
+namespace cairn::kv {
+namespace {
+
+/// Returns references to the fields of `v` that travel, in their order.
+template <class V>
+auto request_fields(V& v) {
+  using T = std::remove_const_t<V>;
+  if constexpr (std::same_as<T, Fence>)
+    return std::tie(v.name, v.token);
+  else if constexpr (std::same_as<T, Compare>)
+    return std::tie(v.key, v.field, v.relation, v.number, v.value, v.scope, v.end);
+  else if constexpr (std::same_as<T, TxnOp>)
+    return std::tie(v.kind, v.key, v.value, v.by, v.limit, v.return_previous, v.lease, v.ttl);
+  else if constexpr (std::same_as<T, Txn>)
+    return std::tie(v.conditions, v.then, v.otherwise, v.idempotency_key, v.timeout, v.fence,
+                    v.attempt, v.explain);
+  else if constexpr (std::same_as<T, HistorySettings>)
+    return std::tie(v.window, v.bytes_max);
+  else if constexpr (std::same_as<T, HistoryRequest>)
+    return std::tie(v.change, v.timeout, v.explain);
+  else if constexpr (std::same_as<T, UsageRequest>)
+    return std::tie(v.prefix, v.limit, v.timeout, v.explain);
+  else if constexpr (std::same_as<T, LeaseRequest>)
+    return std::tie(v.action, v.id, v.ttl, v.near, v.idempotency_key, v.timeout, v.explain);
+  else if constexpr (std::same_as<T, LockRequest>)
+    return std::tie(v.action, v.name, v.value, v.ttl, v.wait, v.token, v.idempotency_key, v.timeout,
+                    v.explain);
+  else if constexpr (std::same_as<T, WatchOptions>)
+    return std::tie(v.key, v.prefix, v.start, v.end, v.after, v.cursor, v.previous, v.only,
+                    v.latest, v.bytes_max);
+  else if constexpr (std::same_as<T, EventsRequest>)
+    return std::tie(v.watch, v.wait, v.timeout, v.explain);
+  else
+    static_assert(sizeof(T) == 0, "list the fields of this type");
+}
+
+/// Does the same for the parts of replies, and leaves all other types to request_fields().
+template <class V>
+auto travelling_fields(V& v) {
+  using T = std::remove_const_t<V>;
+  if constexpr (std::same_as<T, Item>)
+    return std::tie(v.key, v.value, v.create_revision, v.mod_revision, v.version, v.lease);
+  else if constexpr (std::same_as<T, Phase>)
+    return std::tie(v.name, v.duration, v.detail);
+  else if constexpr (std::same_as<T, Timing>)
+    return std::tie(v.phases, v.total);
+  else if constexpr (std::same_as<T, TxnOpResult>)
+    return std::tie(v.kind, v.version, v.created, v.deleted, v.number, v.item, v.items, v.more);
+  else if constexpr (std::same_as<T, TxnResult>)
+    return std::tie(v.succeeded, v.revision, v.results, v.replayed, v.timing);
+  else if constexpr (std::same_as<T, HistoryState>)
+    return std::tie(v.settings, v.oldest, v.bytes, v.revision, v.timing);
+  else if constexpr (std::same_as<T, PrefixUsage>)
+    return std::tie(v.prefix, v.keys, v.bytes);
+  else if constexpr (std::same_as<T, Usage>)
+    return std::tie(v.total, v.children, v.more, v.revision, v.timing);
+  else if constexpr (std::same_as<T, Lease>)
+    return std::tie(v.id, v.ttl, v.remaining, v.keys, v.more, v.revision, v.replayed, v.timing);
+  else if constexpr (std::same_as<T, LockState>)
+    return std::tie(v.name, v.held, v.granted, v.token, v.value, v.ttl, v.remaining, v.waiting,
+                    v.revision, v.timing);
+  else if constexpr (std::same_as<T, Event>)
+    return std::tie(v.kind, v.item, v.previous, v.expired, v.cursor);
+  else if constexpr (std::same_as<T, EventBatch>)
+    return std::tie(v.events, v.revision, v.cursor, v.more, v.timing);
+  else
+    return request_fields(v);
+}
+
+/// The highest value of each enumeration that travels.
+constexpr std::tuple kLastEnumerators{
+    Compare::Scope::kRange,     Compare::Field::kCreateRevision, Compare::Relation::kGreaterOrEqual,
+    TxnOp::Kind::kRemovePrefix, LeaseRequest::Action::kRevoke,   LockRequest::Action::kInspect,
+    Event::Kind::kRemove};
+
+class FieldWriter {
+ public:
+  std::string bytes;
+
+  void write(bool flag) { append_le<std::uint8_t>(bytes, flag ? 1 : 0); }
+  void write(const std::string& text) { append_sized(bytes, text); }
+  void write(Timeout timeout) {
+    write(timeout.over() ? std::chrono::milliseconds{-1} : std::chrono::milliseconds(timeout));
+  }
+  void write(const TimingPtr& timing) {
+    write(timing != nullptr);
+    if (timing) write(*timing);
+  }
+  template <class Rep, class Period>
+  void write(const std::chrono::duration<Rep, Period>& time) {
+    write(time.count());
+  }
+  template <class T>
+  void write(const std::optional<T>& value) {
+    write(value.has_value());
+    if (value) write(*value);
+  }
+  template <class T>
+  void write(const std::vector<T>& values) {
+    write(static_cast<std::uint32_t>(values.size()));
+    for (const T& value : values) write(value);
+  }
+  template <class... Ts>
+  void write(const std::variant<Ts...>& value) {
+    write(static_cast<std::uint8_t>(value.index()));
+    std::visit([this](const auto& alternative) { this->write(alternative); }, value);
+  }
+  template <class T>
+  void write(const T& value) {
+    if constexpr (std::integral<T> || std::is_enum_v<T>)
+      append_le(bytes, static_cast<std::make_unsigned_t<T>>(value));
+    else
+      std::apply([this](const auto&... field) { (this->write(field), ...); },
+                 travelling_fields(value));
+  }
+};
+
+class FieldReader {
+ public:
+  explicit FieldReader(std::string_view bytes) : in_(bytes) {}
+  [[nodiscard]] bool done() const { return valid_ && in_.done(); }
+
+  void read(bool& flag) { flag = at_most(1) == 1; }
+  void read(std::string& text) { text = in_.sized(); }
+  void read(Timeout& timeout) { timeout = next<std::chrono::milliseconds>(); }
+  void read(TimingPtr& timing) {
+    if (next<bool>()) timing = std::make_shared<const Timing>(next<Timing>());
+  }
+  template <class Rep, class Period>
+  void read(std::chrono::duration<Rep, Period>& time) {
+    time = std::chrono::duration<Rep, Period>(next<Rep>());
+  }
+  template <class T>
+  void read(std::optional<T>& value) {
+    if (next<bool>()) value = next<T>();
+  }
+  /// The stated count reserves nothing, so memory grows only with the bytes that are there.
+  template <class T>
+  void read(std::vector<T>& values) {
+    for (auto left = next<std::uint32_t>(); left > 0 && in_.ok(); --left)
+      read(values.emplace_back());
+  }
+  template <class... Ts>
+  void read(std::variant<Ts...>& value) {
+    const std::size_t wanted = at_most(sizeof...(Ts) - 1);
+    std::size_t index = 0;
+    ((index++ == wanted ? read(value.template emplace<Ts>()) : void()), ...);
+  }
+  template <class T>
+  void read(T& value) {
+    if constexpr (std::is_enum_v<T>)
+      value = static_cast<T>(at_most(static_cast<std::uint8_t>(std::get<T>(kLastEnumerators))));
+    else if constexpr (std::integral<T>)
+      value = static_cast<T>(in_.le<std::make_unsigned_t<T>>());
+    else
+      std::apply([this](auto&... field) { (this->read(field), ...); }, travelling_fields(value));
+  }
+
+ private:
+  template <class T>
+  T next() {
+    T value{};
+    read(value);
+    return value;
+  }
+  std::uint8_t at_most(std::uint8_t last) {
+    const auto byte = in_.le<std::uint8_t>();
+    valid_ = valid_ && byte <= last;
+    return std::min(byte, last);
+  }
+
+  ByteReader in_;
+  bool valid_ = true;
+};
+
+template <class T>
+std::string to_field_bytes(const T& value) {
+  FieldWriter writer;
+  writer.write(value);
+  return std::move(writer.bytes);
+}
+
+template <class T>
+std::optional<T> from_field_bytes(std::string_view bytes) {
+  FieldReader reader(bytes);
+  T value;
+  reader.read(value);
+  if (!reader.done()) return std::nullopt;
+  return value;
+}
+
+bool only_reads(const std::vector<TxnOp>& operations) {
+  return std::all_of(operations.begin(), operations.end(), [](const TxnOp& op) {
+    return op.kind == TxnOp::Kind::kGet || op.kind == TxnOp::Kind::kList;
+  });
+}
+
+}  // namespace
+
+std::string request_bytes(const Request& request) {
+  return to_field_bytes(request);
+}
+
+std::string reply_bytes(const Reply& reply) {
+  return to_field_bytes(reply);
+}
+
+std::optional<Request> request_from(std::string_view bytes) {
+  return from_field_bytes<Request>(bytes);
+}
+
+std::optional<Reply> reply_from(std::string_view bytes) {
+  return from_field_bytes<Reply>(bytes);
+}
+
+Timeout timeout_of(const Request& request) {
+  return std::visit([](const auto& asked) { return asked.timeout; }, request);
+}
+
+std::chrono::milliseconds wait_of(const Request& request) {
+  if (const auto* lock = std::get_if<LockRequest>(&request)) return lock->wait;
+  if (const auto* events = std::get_if<EventsRequest>(&request)) return events->wait;
+  return std::chrono::milliseconds{0};
+}
+
+bool may_write(const Request& request) {
+  if (const auto* txn = std::get_if<Txn>(&request))
+    return !only_reads(txn->then) || !only_reads(txn->otherwise);
+  if (const auto* history = std::get_if<HistoryRequest>(&request))
+    return history->change.has_value();
+  if (const auto* lease = std::get_if<LeaseRequest>(&request))
+    return lease->action != LeaseRequest::Action::kInspect;
+  if (const auto* lock = std::get_if<LockRequest>(&request))
+    return lock->action != LockRequest::Action::kInspect;
+  return false;
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,79 @@
+#include "kv/node/requests.h"
+
+#include <utility>
+#include <variant>
+
+namespace cairn::kv {
+namespace {
+
+/// Turns a callback for any reply into one for the reply `T`.
+template <class T>
+Callback<T> as_reply(Callback<Reply>&& done) {
+  return [done = std::move(done)](Result<T> result) {
+    if (!result) return done(std::move(result).error());
+    done(Reply(std::move(*result)));
+  };
+}
+
+Error unknown_request() {
+  return Error(Errc::kBadRequest, "this node does not know the request");
+}
+
+// Transactions.
+void answer(NodeParts& /*parts*/, Txn&& /*txn*/, Callback<TxnResult> done) {
+  done(unknown_request());
+}
+
+// History.
+void answer(NodeParts& /*parts*/, HistoryRequest&& /*asked*/, Callback<HistoryState> done) {
+  done(unknown_request());
+}
+
+// Usage.
+void answer(NodeParts& /*parts*/, UsageRequest&& /*asked*/, Callback<Usage> done) {
+  done(unknown_request());
+}
+
+// Leases.
+void answer(NodeParts& /*parts*/, LeaseRequest&& /*asked*/, Callback<Lease> done) {
+  done(unknown_request());
+}
+
+// Locks.
+void answer(NodeParts& /*parts*/, LockRequest&& /*asked*/, Callback<LockState> done) {
+  done(unknown_request());
+}
+
+// Events.
+void answer(NodeParts& /*parts*/, EventsRequest&& /*asked*/, Callback<EventBatch> done) {
+  done(unknown_request());
+}
+
+/// A kind of request that peers relay has an overload of this.
+template <class T>
+void answer_peer(NodeParts& /*parts*/, raft::GroupId /*group*/, T&& /*asked*/, Micros /*deadline*/,
+                 Callback<typename T::Reply> done) {
+  done(unknown_request());
+}
+
+}  // namespace
+
+void dispatch_request(NodeParts& parts, Request&& request, Callback<Reply>&& done) {
+  std::visit(
+      [&]<class T>(T& asked) {
+        answer(parts, std::move(asked), as_reply<typename T::Reply>(std::move(done)));
+      },
+      request);
+}
+
+void dispatch_relayed(NodeParts& parts, RelayedRequest&& relayed, Micros deadline,
+                      Callback<Reply>&& done) {
+  std::visit(
+      [&]<class T>(T& asked) {
+        answer_peer(parts, relayed.group, std::move(asked), deadline,
+                    as_reply<typename T::Reply>(std::move(done)));
+      },
+      relayed.request);
+}
+
+}  // namespace cairn::kv
