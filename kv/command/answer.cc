@@ -1,6 +1,9 @@
+#include <capnp/any.h>
 #include <capnp/message.h>
 #include <kj/exception.h>
 
+#include <algorithm>
+#include <iterator>
 #include <stdexcept>
 
 #include "kv/command/command.capnp.h"
@@ -12,64 +15,99 @@ namespace cairn::kv {
 namespace {
 
 constexpr std::uint16_t kAnswerVersion = 1;
+/// The size of an answer without the fields of level 3.
+constexpr std::uint16_t kShortAnswerDataWords = 4;
+constexpr std::uint16_t kShortAnswerPointers = 2;
+
+struct KnownRefusal {
+  Errc code;
+  wire::Refusal stored;
+  const char* detail;
+};
+
+constexpr KnownRefusal kRefusals[] = {
+    {Errc::kRevisionMismatch, wire::Refusal::REVISION_MISMATCH,
+     "the condition on the key's revision does not hold"},
+    {Errc::kIdempotencyMismatch, wire::Refusal::IDEMPOTENCY_MISMATCH,
+     "this idempotency key was used with another request"},
+    {Errc::kOverloaded, wire::Refusal::OVERLOADED,
+     "the partition's table of sessions or idempotency keys is full"},
+    {Errc::kBadRequest, wire::Refusal::BAD_REQUEST, ""},
+    {Errc::kNoLeader, wire::Refusal::NO_LEADER, ""},
+    {Errc::kUpgradePending, wire::Refusal::UPGRADE_PENDING,
+     "the partition has not reached the feature level of this request yet: try again"},
+    {Errc::kTooLarge, wire::Refusal::TOO_LARGE,
+     "the request visits more than 10000 keys, reads more than 64 MiB or answers more than "
+     "9 MiB: ask for less"},
+    {Errc::kTxnConflict, wire::Refusal::TXN_CONFLICT,
+     "another transaction was in the way: try again"},
+    {Errc::kDuplicateKey, wire::Refusal::DUPLICATE_KEY, "the transaction writes a key twice"},
+    {Errc::kNotANumber, wire::Refusal::NOT_A_NUMBER,
+     "the key's value is not a decimal 64-bit number"},
+    {Errc::kOutOfRange, wire::Refusal::OUT_OF_RANGE, "the sum does not fit a signed 64-bit number"},
+    {Errc::kCompacted, wire::Refusal::COMPACTED, "that revision is no longer kept"},
+    {Errc::kLeaseNotFound, wire::Refusal::LEASE_NOT_FOUND,
+     "the lease has ended or never existed: grant a new one"},
+    {Errc::kLockHeld, wire::Refusal::LOCK_HELD, "another client holds the lock"},
+    {Errc::kLockLost, wire::Refusal::LOCK_LOST,
+     "the token is not the holder's: stop the work and acquire the lock again"},
+    {Errc::kStaleToken, wire::Refusal::STALE_TOKEN,
+     "the lock has had a newer holder: stop the work"},
+    {Errc::kCrossPartition, wire::Refusal::CROSS_PARTITION,
+     "the key and its lease live in different partitions: give them a common {tag}"},
+};
+
+const KnownRefusal* find_refusal(Errc code) {
+  const auto* const found = std::ranges::find(kRefusals, code, &KnownRefusal::code);
+  return found == std::end(kRefusals) ? nullptr : found;
+}
 
 wire::Refusal wire_refusal(const std::optional<Errc>& error) {
   if (!error) return wire::Refusal::NONE;
-  switch (*error) {
-    case Errc::kRevisionMismatch:
-      return wire::Refusal::REVISION_MISMATCH;
-    case Errc::kIdempotencyMismatch:
-      return wire::Refusal::IDEMPOTENCY_MISMATCH;
-    case Errc::kOverloaded:
-      return wire::Refusal::OVERLOADED;
-    case Errc::kBadRequest:
-      return wire::Refusal::BAD_REQUEST;
-    case Errc::kNoLeader:
-      return wire::Refusal::NO_LEADER;
-    case Errc::kUpgradePending:
-      return wire::Refusal::UPGRADE_PENDING;
-    default:
-      throw std::logic_error("encode_answer: no apply gives this error");
-  }
+  if (const KnownRefusal* const known = find_refusal(*error)) return known->stored;
+  throw std::logic_error("encode_answer: no apply gives this error");
 }
 
 bool read_refusal(wire::Refusal refusal, std::optional<Errc>& error) {
-  switch (refusal) {
-    case wire::Refusal::NONE:
-      error.reset();
-      return true;
-    case wire::Refusal::REVISION_MISMATCH:
-      error = Errc::kRevisionMismatch;
-      return true;
-    case wire::Refusal::IDEMPOTENCY_MISMATCH:
-      error = Errc::kIdempotencyMismatch;
-      return true;
-    case wire::Refusal::OVERLOADED:
-      error = Errc::kOverloaded;
-      return true;
-    case wire::Refusal::BAD_REQUEST:
-      error = Errc::kBadRequest;
-      return true;
-    case wire::Refusal::NO_LEADER:
-      error = Errc::kNoLeader;
-      return true;
-    case wire::Refusal::UPGRADE_PENDING:
-      error = Errc::kUpgradePending;
-      return true;
+  if (refusal == wire::Refusal::NONE) return true;
+  const auto* const found = std::ranges::find(kRefusals, refusal, &KnownRefusal::stored);
+  if (found == std::end(kRefusals)) return false;
+  error = found->code;
+  return true;
+}
+
+bool is_short(const Answer& answer) {
+  return answer.record.empty() && answer.member.empty() &&
+         (!answer.previous || answer.previous->lease == 0);
+}
+
+wire::Answer::Builder begin_answer(const Answer& answer, capnp::MessageBuilder& message) {
+  if (is_short(answer)) {
+    return message.getRoot<capnp::AnyPointer>()
+        .initAsAnyStruct(kShortAnswerDataWords, kShortAnswerPointers)
+        .as<wire::Answer>();
   }
-  return false;
+  auto out = message.initRoot<wire::Answer>();
+  if (answer.previous) out.setPreviousLease(answer.previous->lease);
+  if (!answer.record.empty()) out.setRecord(wire::as_data(answer.record));
+  if (!answer.member.empty()) out.setMember(wire::as_data(answer.member));
+  return out;
 }
 
 bool well_formed(const Answer& answer) {
   if (answer.last_key.size() > kCommandKeyBytesMax) return false;
+  if (answer.record.size() > kAnswerRecordBytesMax) return false;
+  if (answer.member.size() > kAnswerMemberBytesMax) return false;
   if (!answer.previous) return true;
   return answer.previous->key.size() <= kCommandKeyBytesMax &&
          answer.previous->value.size() <= kCommandValueBytesMax;
 }
 
 std::size_t message_words(const Answer& answer) {
-  std::size_t words =
-      1 + capnp::sizeInWords<wire::Answer>() + wire::blob_words(answer.last_key.size());
+  std::size_t words = is_short(answer) ? std::size_t{kShortAnswerDataWords + kShortAnswerPointers}
+                                       : capnp::sizeInWords<wire::Answer>();
+  words += 1 + wire::blob_words(answer.last_key.size()) + wire::blob_words(answer.record.size()) +
+           wire::blob_words(answer.member.size());
   if (answer.previous) {
     words += capnp::sizeInWords<wire::Item>() + wire::blob_words(answer.previous->key.size()) +
              wire::blob_words(answer.previous->value.size());
@@ -101,7 +139,12 @@ boost::system::result<Answer> read_answer(wire::Answer::Reader in) {
   answer.version = in.getItemVersion();
   answer.deleted = in.getDeleted();
   answer.last_key = wire::as_view(in.getLastKey());
-  if (in.hasPrevious()) answer.previous = read_item(in.getPrevious());
+  answer.record = wire::as_view(in.getRecord());
+  answer.member = wire::as_view(in.getMember());
+  if (in.hasPrevious()) {
+    answer.previous = read_item(in.getPrevious());
+    answer.previous->lease = in.getPreviousLease();
+  }
   if (!well_formed(answer)) return CommandError::kMalformed;
   return answer;
 }
@@ -116,24 +159,21 @@ Error refusal_of(const Answer& answer) {
   Error e(*answer.error);
   e.applied = answer.version;
   e.replayed = answer.replayed;
-  switch (*answer.error) {
+  if (const KnownRefusal* const known = find_refusal(e.code)) e.detail = known->detail;
+  if (answer.wrong_epoch) e.detail = "the partition's placement changed: ask again";
+  if (!answer.member.empty()) e.detail = answer.member + ": " + e.detail;
+  switch (e.code) {
     case Errc::kRevisionMismatch:
-      e.detail = "the condition on the key's revision does not hold";
+    case Errc::kCompacted:
+    case Errc::kLockHeld:
+    case Errc::kStaleToken:
       e.revision = answer.revision;
       break;
-    case Errc::kIdempotencyMismatch:
-      e.detail = "this idempotency key was used with another request";
-      break;
     case Errc::kOverloaded:
-      e.detail = "the partition's table of sessions or idempotency keys is full";
-      e.retry_after_ms = 100;
-      break;
     case Errc::kUpgradePending:
-      e.detail = "the partition has not reached the feature level of this request yet: try again";
       e.retry_after_ms = 100;
       break;
     default:
-      if (answer.wrong_epoch) e.detail = "the partition's placement changed: ask again";
       break;
   }
   return e;
@@ -142,7 +182,7 @@ Error refusal_of(const Answer& answer) {
 std::string encode_answer(const Answer& answer) {
   if (!well_formed(answer)) throw std::logic_error("encode_answer: the answer is not valid");
   wire::OneSegmentBuilder message(message_words(answer));
-  auto out = message.initRoot<wire::Answer>();
+  auto out = begin_answer(answer, message);
   out.setVersion(kAnswerVersion);
   out.setRefusal(wire_refusal(answer.error));
   out.setSessionUnknown(answer.session_unknown);

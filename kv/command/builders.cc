@@ -9,7 +9,13 @@ Command write_under(WriteOptions& options) {
   Command command;
   command.condition = condition_of(options);
   command.idempotency_key = std::move(options.idempotency_key);
+  command.fence = options.fence;
   return command;
+}
+
+Operation put_under(const WriteOptions& options, std::string key, std::string value) {
+  return {Operation::Kind::kPut, std::move(key), std::move(value), options.lease,
+          ttl_ms_of(options.ttl)};
 }
 
 }  // namespace
@@ -17,7 +23,7 @@ Command write_under(WriteOptions& options) {
 Command put_command(std::string&& key, std::string&& value, WriteOptions& options) {
   Command command = write_under(options);
   command.return_previous = options.return_previous;
-  command.operations.push_back({Operation::Kind::kPut, std::move(key), std::move(value)});
+  command.operations.push_back(put_under(options, std::move(key), std::move(value)));
   return command;
 }
 
@@ -32,8 +38,19 @@ Command batch_command(const WriteBatch& batch, WriteOptions& options) {
   Command command = write_under(options);
   command.operations.reserve(batch.operations().size());
   for (const WriteBatch::Operation& op : batch.operations())
-    command.operations.push_back(
-        {op.remove ? Operation::Kind::kRemove : Operation::Kind::kPut, op.key, op.value});
+    command.operations.push_back(op.remove ? Operation{Operation::Kind::kRemove, op.key, {}}
+                                           : put_under(options, op.key, op.value));
+  command.requirements = batch.requirements();
+  return command;
+}
+
+Command txn_command(Txn& txn) {
+  Command command;
+  command.kind = CommandKind::kTxn;
+  command.txn = {std::move(txn.conditions), std::move(txn.then), std::move(txn.otherwise),
+                 txn.attempt};
+  command.idempotency_key = std::move(txn.idempotency_key);
+  command.fence = std::move(txn.fence);
   return command;
 }
 

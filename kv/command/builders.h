@@ -1,5 +1,5 @@
 // Builds the commands of clients' calls. Store and Client both use these functions, so a call means
-// the same through either. These three move the idempotency key out of `options` and leave its
+// the same through either. Those of writes move the idempotency key out of `options` and leave its
 // other fields as they are.
 #pragma once
 
@@ -7,6 +7,7 @@
 #include <string>
 
 #include "cairn/kv/item.h"
+#include "cairn/kv/txn.h"
 #include "kv/command/command.h"
 
 namespace cairn::kv {
@@ -14,6 +15,8 @@ namespace cairn::kv {
 [[nodiscard]] Command put_command(std::string&& key, std::string&& value, WriteOptions& options);
 [[nodiscard]] Command remove_command(std::string&& key, WriteOptions& options);
 [[nodiscard]] Command batch_command(const WriteBatch& batch, WriteOptions& options);
+/// Moves everything out of `txn` but its timeout and `explain`. txn_result_of() reads the answer.
+[[nodiscard]] Command txn_command(Txn& txn);
 
 /// Builds one step of a prefix delete, which covers only keys above `start_after`.
 [[nodiscard]] Command remove_prefix_command(std::string prefix, std::string start_after,

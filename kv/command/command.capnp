@@ -28,7 +28,28 @@ struct Command {
     raiseLevel @16 :Void;  # to `version`
     writeIfIn @17 :WriteIfIn;
     table @18 :TableCommand;
+    # Level 3.
+    extended @19 :Extended;
+    txn @20 :Data;  # kv/command/txn_codec.h
   }
+}
+
+# A body with additions that few commands have.
+struct Extended {
+  inner @0 :Command;  # only its body counts, and that is not `extended`
+  fence @1 :KeyAndRevision;  # the lock's name and the token; null: none
+  requirements @2 :List(KeyAndRevision);
+  lifetimes @3 :List(Lifetime);  # one for each operation
+}
+
+struct KeyAndRevision {
+  revision @0 :UInt64;
+  key @1 :Data;
+}
+
+struct Lifetime {
+  lease @0 :UInt64;
+  ttlMs @1 :UInt32;
 }
 
 struct WriteIfIn {
@@ -77,6 +98,18 @@ enum Refusal {
   badRequest @4;
   noLeader @5;
   upgradePending @6;  # only to a command above level 1
+  # Only to a command of level 3 or above.
+  tooLarge @7;
+  txnConflict @8;
+  duplicateKey @9;
+  notANumber @10;
+  outOfRange @11;
+  compacted @12;
+  leaseNotFound @13;
+  lockHeld @14;
+  lockLost @15;
+  staleToken @16;
+  crossPartition @17;
 }
 
 struct Item {
@@ -100,4 +133,9 @@ struct Answer {
   deleted @9 :UInt64;
   previous @10 :Item;  # null: none
   lastKey @11 :Data;
+  # Level 3. An answer that uses none of these is written without room for them, because stored
+  # answers are in the state hash and must be the same bytes in every build.
+  previousLease @12 :UInt64;
+  record @13 :Data;
+  member @14 :Data;
 }

@@ -4,11 +4,14 @@
 #include <kj/exception.h>
 
 #include <algorithm>
+#include <limits>
 #include <stdexcept>
 
 #include "kv/command/command.capnp.h"
+#include "kv/command/extended.h"
 #include "kv/command/limits.h"
 #include "kv/command/message.h"
+#include "kv/command/txn_codec.h"
 
 namespace cairn::kv {
 namespace {
@@ -36,7 +39,7 @@ bool operations_fit(const std::vector<Operation>& operations) {
         if (operation.value.size() > kCommandValueBytesMax) return false;
         break;
       case Operation::Kind::kRemove:
-        if (!operation.value.empty()) return false;
+        if (!operation.value.empty() || operation.lease != 0 || operation.ttl_ms != 0) return false;
         break;
       default:
         return false;
@@ -51,7 +54,9 @@ bool body_fits(const Command& command) {
       command.prefix.empty() && command.start_after.empty() && command.limit == 0;
   const bool write_unused = command.operations.empty() && !command.condition.if_absent &&
                             command.condition.if_revision == 0 && !command.condition.revision_in &&
-                            !command.return_previous;
+                            !command.return_previous && command.requirements.empty();
+  if (command.kind != CommandKind::kTxn && (command.txn.members() != 0 || command.txn.attempt))
+    return false;
   switch (command.kind) {
     case CommandKind::kWrite:
       if (!prefix_unused || !command.record.empty()) return false;
@@ -70,6 +75,8 @@ bool body_fits(const Command& command) {
     case CommandKind::kTable:
     case CommandKind::kSetCluster:
       return write_unused && prefix_unused;
+    case CommandKind::kTxn:
+      return write_unused && prefix_unused && command.record.empty() && well_formed(command.txn);
   }
   return false;
 }
@@ -81,12 +88,15 @@ bool well_formed(const Command& command) {
   }
   const auto& set = command.condition.revision_in;
   if (set && set->revisions.size() > kCommandRevisionsMax) return false;
-  return command.idempotency_key.size() <= kCommandIdempotencyKeyBytesMax && body_fits(command);
+  return command.idempotency_key.size() <= kCommandIdempotencyKeyBytesMax && body_fits(command) &&
+         wire::extensions_fit(command);
 }
 
-std::size_t message_words(const Command& command) {
+/// `txn` is the byte form of the command's transaction, here and in write_body().
+std::size_t message_words(const Command& command, std::string_view txn) {
   std::size_t words = 1 + capnp::sizeInWords<wire::Command>();
   if (command.session.client != 0) words += capnp::sizeInWords<wire::Session>();
+  if (is_extended(command)) words += wire::extension_words(command);
   if (!command.idempotency_key.empty()) {
     words +=
         capnp::sizeInWords<wire::Idempotency>() + wire::blob_words(command.idempotency_key.size());
@@ -111,6 +121,9 @@ std::size_t message_words(const Command& command) {
       break;
     case CommandKind::kTable:
       words += capnp::sizeInWords<wire::TableCommand>() + wire::blob_words(command.record.size());
+      break;
+    case CommandKind::kTxn:
+      words += wire::blob_words(txn.size());
       break;
     case CommandKind::kOpenSession:
     case CommandKind::kEmpty:
@@ -146,7 +159,7 @@ void write_operations(const Command& command, wire::Command::Body::Builder body)
   }
 }
 
-void write_body(const Command& command, wire::Command::Body::Builder body) {
+void write_body(const Command& command, std::string_view txn, wire::Command::Body::Builder body) {
   switch (command.kind) {
     case CommandKind::kWrite:
       write_operations(command, body);
@@ -173,6 +186,9 @@ void write_body(const Command& command, wire::Command::Body::Builder body) {
     case CommandKind::kRaiseLevel:
       body.setRaiseLevel();
       break;
+    case CommandKind::kTxn:
+      body.setTxn(wire::as_data(txn));
+      break;
     case CommandKind::kTable: {
       auto out = body.initTable();
       out.setTable(command.table);
@@ -189,6 +205,8 @@ bool read_operations(capnp::List<wire::Operation>::Reader list, std::vector<Oper
   for (Operation& operation : out) {
     const auto in = list[i++];
     operation.key = wire::as_view(in.getKey());
+    operation.lease = 0;
+    operation.ttl_ms = 0;
     switch (in.which()) {
       case wire::Operation::PUT:
         operation.kind = Operation::Kind::kPut;
@@ -215,6 +233,8 @@ bool read_write_if_in(wire::WriteIfIn::Reader in, Command& command) {
 }
 
 bool read_body(wire::Command::Body::Reader body, Command& command) {
+  if (!body.isWrite()) command.operations.clear();
+  if (!body.isTxn() && (command.txn.members() != 0 || command.txn.attempt)) command.txn = {};
   switch (body.which()) {
     case wire::Command::Body::WRITE:
       command.kind = CommandKind::kWrite;
@@ -254,10 +274,20 @@ bool read_body(wire::Command::Body::Reader body, Command& command) {
       command.record = wire::as_view(in.getBytes());
       return true;
     }
+    case wire::Command::Body::TXN:
+      command.kind = CommandKind::kTxn;
+      return decode_txn(wire::as_view(body.getTxn()), command.txn);
+    case wire::Command::Body::EXTENDED:
     case wire::Command::Body::NONE:
       return false;
   }
   return false;
+}
+
+bool read_extended_body(wire::Command::Body::Reader body, Command& command) {
+  if (!body.isExtended()) return read_body(body, command);
+  const auto in = body.getExtended();
+  return read_body(in.getInner().getBody(), command) && wire::read_extensions(in, command);
 }
 
 /// As a new one, but for the memory that it holds.
@@ -272,6 +302,8 @@ void clear(Command& command) {
   command.record.clear();
   command.table = 0;
   command.condition.revision_in.reset();
+  command.requirements.clear();
+  command.fence.reset();
 }
 
 boost::system::result<void> read_command(wire::Command::Reader in, Command& command) {
@@ -297,9 +329,8 @@ boost::system::result<void> read_command(wire::Command::Reader in, Command& comm
     command.idempotency_keys_max = idempotency.getKeysMax();
     if (command.idempotency_key.empty()) return CommandError::kMalformed;
   }
-  const auto body = in.getBody();
-  if (!body.isWrite()) command.operations.clear();
-  if (!read_body(body, command) || !well_formed(command)) return CommandError::kMalformed;
+  if (!read_extended_body(in.getBody(), command) || !well_formed(command))
+    return CommandError::kMalformed;
   // A build of the stated level finds such a command malformed, so every later one must too.
   if (command.level < level_of(command)) return CommandError::kMalformed;
   return {};
@@ -309,6 +340,19 @@ boost::system::result<void> read_command(wire::Command::Reader in, Command& comm
 
 bool RevisionSet::contains(Revision revision) const noexcept {
   return (std::find(revisions.begin(), revisions.end(), revision) != revisions.end()) != all_but;
+}
+
+std::uint32_t ttl_ms_of(std::chrono::milliseconds ttl) {
+  return static_cast<std::uint32_t>(std::min<std::uint64_t>(
+      static_cast<std::uint64_t>(ttl.count()), std::numeric_limits<std::uint32_t>::max()));
+}
+
+std::size_t TxnBody::bytes() const {
+  std::size_t sum = 0;
+  for (const Compare& c : conditions) sum += c.key.size() + c.end.size() + c.value.size();
+  for (const TxnOp& op : then) sum += op.key.size() + op.value.size();
+  for (const TxnOp& op : otherwise) sum += op.key.size() + op.value.size();
+  return sum;
 }
 
 Condition condition_of(const WriteOptions& options) {
@@ -332,7 +376,8 @@ namespace {
 
 std::string encode(const Command& command, std::size_t head) {
   if (!well_formed(command)) throw std::logic_error("encode_command: the command is not valid");
-  const std::size_t words = message_words(command);
+  const std::string txn = command.kind == CommandKind::kTxn ? encode_txn(command.txn) : "";
+  const std::size_t words = message_words(command, txn);
   if (words * wire::kWordBytes > kCommandBytesMax - wire::kWordBytes) {
     throw std::logic_error("encode_command: the command is too large");
   }
@@ -357,7 +402,9 @@ std::string encode(const Command& command, std::size_t head) {
     idempotency.setKeysMax(command.idempotency_keys_max);
     idempotency.setKey(wire::as_data(command.idempotency_key));
   }
-  write_body(command, out.getBody());
+  auto body = out.getBody();
+  if (is_extended(command)) body = wire::write_extensions(command, body.initExtended());
+  write_body(command, txn, body);
   return message.take();
 }
 

@@ -5,6 +5,8 @@
 
 #include <algorithm>
 #include <boost/system/result.hpp>
+#include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -14,6 +16,7 @@
 
 #include "cairn/kv/error.h"
 #include "cairn/kv/item.h"
+#include "cairn/kv/txn.h"
 #include "kv/command/feature_level.h"
 
 namespace cairn::kv {
@@ -27,12 +30,34 @@ enum class CommandKind : std::uint8_t {
   kSetCluster = 6,    // metadata group: the next cluster record, if its epoch is the next one
   kRaiseLevel = 7,    // the group moves to the command's level
   kTable = 8,         // `record` is a command in the byte form of the table that `table` names
+  kTxn = 9,           // `txn`, at one moment
 };
 
 struct Operation {
   enum class Kind : std::uint8_t { kPut = 1, kRemove = 2 } kind = Kind::kPut;
   std::string key;
   std::string value;
+  LeaseId lease = 0;         // kPut: the item ends with this lease
+  std::uint32_t ttl_ms = 0;  // kPut: the item ends after this time
+};
+
+/// Returns a time to live as commands carry it. One that is negative or does not fit becomes the
+/// highest number, which the gate refuses.
+[[nodiscard]] std::uint32_t ttl_ms_of(std::chrono::milliseconds ttl);
+
+/// The part of a Txn that the log carries beside the fields that every command has.
+struct TxnBody {
+  std::vector<Compare> conditions{};
+  std::vector<TxnOp> then{};
+  std::vector<TxnOp> otherwise{};
+  bool attempt = false;
+
+  /// Counts conditions and operations.
+  [[nodiscard]] std::size_t members() const {
+    return conditions.size() + then.size() + otherwise.size();
+  }
+  /// Sums up the sizes of keys and values.
+  [[nodiscard]] std::size_t bytes() const;
 };
 
 /// Of the first operation's key.
@@ -75,13 +100,25 @@ struct Command {
   std::uint32_t limit = 0;            // kRemovePrefix
   std::string record;                 // kFound, kSetCluster: encoded metadata; kTable
   std::uint8_t table = 0;             // kTable: the table's first key space
+  std::vector<WriteBatch::Requirement> requirements;  // kWrite: all must hold before it
+  TxnBody txn;                                        // kTxn
+  std::optional<Fence> fence;                         // any kind may carry one
   /// The sender of kRaiseLevel or kTable sets this. In a decoded command it equals level_of().
   FeatureLevel level = kFirstLevel;
 };
 
+/// Says whether the command has a fence, requirements, or a put with a lease or a time to live.
+[[nodiscard]] inline bool is_extended(const Command& command) {
+  for (const Operation& operation : command.operations)
+    if (operation.lease != 0 || operation.ttl_ms != 0) return true;
+  return command.fence || !command.requirements.empty();
+}
+
 /// Returns the feature level that a command needs. It is also the version of the command's bytes,
 /// so a build that lacks the level stops at the command and does not misread it.
 [[nodiscard]] inline FeatureLevel level_of(const Command& command) {
+  if (command.kind == CommandKind::kTxn || is_extended(command))
+    return std::max(command.level, kCoordinationLevel);
   const bool second = command.condition.revision_in || command.kind >= CommandKind::kRaiseLevel;
   return std::max(command.level, second ? kRevisionSetsLevel : kFirstLevel);
 }
@@ -98,7 +135,9 @@ struct Answer {
   /// nullopt: applied. Only codes that a deterministic apply can give: kRevisionMismatch,
   /// kIdempotencyMismatch, kOverloaded (a replicated table is full), kBadRequest (session unknown
   /// or expired: `session_unknown`), kNoLeader (`wrong_epoch`: the placement changed),
-  /// kUpgradePending.
+  /// kUpgradePending, and from level 3 on kTooLarge, kTxnConflict, kDuplicateKey, kNotANumber,
+  /// kOutOfRange, kCompacted, kLeaseNotFound, kLockHeld, kLockLost, kStaleToken and
+  /// kCrossPartition. Of kCompacted, kLockHeld and kStaleToken, `revision` becomes Error::revision.
   std::optional<Errc> error;
   bool session_unknown = false;
   bool wrong_epoch = false;
@@ -110,6 +149,10 @@ struct Answer {
   std::optional<Item> previous;
   bool more = false;  // kRemovePrefix: go on after `last_key`
   std::string last_key;
+  /// What a table or a transaction answers, in its own byte form; at most kAnswerRecordBytesMax.
+  std::string record;
+  /// The member of the request that caused a refusal, such as "then[2]"; it may be empty.
+  std::string member;
 };
 
 /// What the refusal in an answer (`error` is set) means to who sent the command.

@@ -18,6 +18,15 @@ inline constexpr std::size_t kCommandIdempotencyKeyBytesMax = kIdempotencyKeyByt
 inline constexpr std::uint32_t kCommandRemoveLimitMax = 10'000;
 inline constexpr std::size_t kCommandRevisionsMax = 1024;  // listed in one condition
 
+/// The end of a transaction's range may be the least key after a longest one.
+inline constexpr std::size_t kTxnEndBytesMax = kCommandKeyBytesMax + 1;
+/// The keys that the prefixes, ranges and lists of one transaction may visit together.
+inline constexpr std::uint32_t kTxnVisitsMax = 10'000;
+/// The bytes of keys and values that one transaction may read.
+inline constexpr std::size_t kTxnReadBytesMax = 64u << 20;
+inline constexpr std::size_t kAnswerRecordBytesMax = 9u << 20;  // holds the largest item
+inline constexpr std::size_t kAnswerMemberBytesMax = 64;
+
 /// A revision is milliseconds of log time, shifted left by this, plus a counter.
 inline constexpr int kRevisionCounterBits = 13;
 

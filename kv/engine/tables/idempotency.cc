@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "kv/command/bytes.h"
+#include "kv/command/txn_codec.h"
 #include "kv/engine/groups.h"
 #include "kv/engine/table.h"
 
@@ -70,8 +71,24 @@ std::uint64_t word_of(std::string_view suffix, std::string_view record) {
   return StateHash::record_word(Space::kIdempotency, suffix, record);
 }
 
-/// Hashes what makes two requests the same.
+void append_extensions(std::string& form, const Command& command) {
+  for (const Operation& operation : command.operations) {
+    append_le(form, operation.lease);
+    append_le(form, operation.ttl_ms);
+  }
+  append_le(form, static_cast<std::uint32_t>(command.requirements.size()));
+  for (const auto& [key, revision] : command.requirements) {
+    append_sized(form, key);
+    append_le(form, revision);
+  }
+  if (!command.fence) return;
+  append_sized(form, command.fence->name);
+  append_le(form, command.fence->token);
+}
+
+/// Hashes what makes two requests the same. All attempts of a transaction are the same request.
 Hash128 request_hash(const Command& command) {
+  if (command.txn.attempt) return hash128("attempt");
   std::string form;
   append_le(form, static_cast<std::uint8_t>(command.kind));
   append_le(form, static_cast<std::uint8_t>(command.condition.if_absent));
@@ -92,6 +109,8 @@ Hash128 request_hash(const Command& command) {
     append_le(form, static_cast<std::uint8_t>(set->all_but));
     for (const Revision revision : set->revisions) append_le(form, revision);
   }
+  if (command.kind == CommandKind::kTxn) append_sized(form, encode_txn(command.txn));
+  if (is_extended(command)) append_extensions(form, command);
   return hash128(form);
 }
 
@@ -196,6 +215,7 @@ EngineResult<Answer> IdempotencyTable::apply_keyed(Applying& entry) {
   }
   EngineResult<Answer> answer = entry.pass_on();
   if (!answer || entry.may_repeat) return answer;
+  if (command.txn.attempt && !txn_succeeded(*answer)) return answer;  // the next one may differ
   add(suffix, {request, entry.now_ms + command.idempotency_window_ms, encode_answer(*answer)},
       entry.changes);
   return answer;

@@ -1,0 +1,75 @@
+#include "kv/command/extended.h"
+
+#include <capnp/message.h>
+
+#include <string>
+
+#include "kv/command/limits.h"
+#include "kv/command/message.h"
+
+namespace cairn::kv::wire {
+namespace {
+
+std::size_t key_and_revision_words(const std::string& key) {
+  return capnp::sizeInWords<KeyAndRevision>() + blob_words(key.size());
+}
+
+void write_key_and_revision(const std::string& key, Revision revision,
+                            KeyAndRevision::Builder out) {
+  out.setKey(as_data(key));
+  out.setRevision(revision);
+}
+
+}  // namespace
+
+bool extensions_fit(const kv::Command& command) {
+  if (command.fence && command.fence->name.size() > kCommandKeyBytesMax) return false;
+  for (const auto& required : command.requirements)
+    if (required.key.empty() || required.key.size() > kCommandKeyBytesMax) return false;
+  return command.requirements.size() <= kCommandOperationsMax;
+}
+
+std::size_t extension_words(const kv::Command& command) {
+  constexpr std::size_t kListTags = 2;
+  std::size_t words = capnp::sizeInWords<Extended>() + capnp::sizeInWords<Command>() + kListTags +
+                      command.operations.size() * capnp::sizeInWords<Lifetime>();
+  if (command.fence) words += key_and_revision_words(command.fence->name);
+  for (const auto& required : command.requirements) words += key_and_revision_words(required.key);
+  return words;
+}
+
+Command::Body::Builder write_extensions(const kv::Command& command, Extended::Builder out) {
+  if (command.fence)
+    write_key_and_revision(command.fence->name, command.fence->token, out.initFence());
+  auto requirements = out.initRequirements(static_cast<capnp::uint>(command.requirements.size()));
+  for (capnp::uint i = 0; i < requirements.size(); ++i) {
+    const auto& [key, revision] = command.requirements[i];
+    write_key_and_revision(key, revision, requirements[i]);
+  }
+  auto lifetimes = out.initLifetimes(static_cast<capnp::uint>(command.operations.size()));
+  for (capnp::uint i = 0; i < lifetimes.size(); ++i) {
+    lifetimes[i].setLease(command.operations[i].lease);
+    lifetimes[i].setTtlMs(command.operations[i].ttl_ms);
+  }
+  return out.initInner().getBody();
+}
+
+bool read_extensions(Extended::Reader in, kv::Command& command) {
+  if (in.hasFence()) {
+    const auto fence = in.getFence();
+    command.fence = Fence{std::string(as_view(fence.getKey())), fence.getRevision()};
+  }
+  const auto requirements = in.getRequirements();
+  const auto lifetimes = in.getLifetimes();
+  if (requirements.size() > kCommandOperationsMax || lifetimes.size() != command.operations.size())
+    return false;
+  for (const auto one : requirements)
+    command.requirements.push_back({std::string(as_view(one.getKey())), one.getRevision()});
+  for (capnp::uint i = 0; i < lifetimes.size(); ++i) {
+    command.operations[i].lease = lifetimes[i].getLease();
+    command.operations[i].ttl_ms = lifetimes[i].getTtlMs();
+  }
+  return is_extended(command);  // one value has one byte form
+}
+
+}  // namespace cairn::kv::wire

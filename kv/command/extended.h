@@ -1,0 +1,21 @@
+// The byte form of a command's fence, requirements, leases and times to live. They stand in a
+// struct around the body, so that commands without them stay as short as they are. For command.cc.
+#pragma once
+
+#include <cstddef>
+
+#include "kv/command/command.capnp.h"
+#include "kv/command/command.h"
+
+namespace cairn::kv::wire {
+
+[[nodiscard]] bool extensions_fit(const kv::Command& command);
+/// Returns the words that write_extensions() takes.
+[[nodiscard]] std::size_t extension_words(const kv::Command& command);
+/// Returns the place for the body.
+[[nodiscard]] Command::Body::Builder write_extensions(const kv::Command& command,
+                                                      Extended::Builder out);
+/// The command's operations have been read before.
+[[nodiscard]] bool read_extensions(Extended::Reader in, kv::Command& command);
+
+}  // namespace cairn::kv::wire

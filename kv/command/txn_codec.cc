@@ -1,0 +1,226 @@
+#include "kv/command/txn_codec.h"
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <vector>
+
+#include "kv/command/bytes.h"
+#include "kv/command/limits.h"
+
+namespace cairn::kv {
+namespace {
+
+/// The first byte of a body is a set of flags; the others are free for the phases of a commit.
+constexpr std::uint8_t kAttemptFlag = 1;
+constexpr std::size_t kCompareBytesMin = 15;
+constexpr std::size_t kTxnOpBytesMin = 6;
+constexpr std::size_t kResultItemBytesMin = 40;
+
+template <class T>
+void append_byte(std::string& out, T value) {
+  out.push_back(static_cast<char>(value));
+}
+
+template <class T>
+T read_byte(ByteReader& in) {
+  return static_cast<T>(in.le<std::uint8_t>());
+}
+
+bool compare_fits(const Compare& compare) {
+  return compare.scope <= Compare::Scope::kRange &&
+         compare.field <= Compare::Field::kCreateRevision &&
+         compare.relation <= Compare::Relation::kGreaterOrEqual &&
+         (compare.scope != Compare::Scope::kKey || !compare.key.empty()) &&
+         compare.key.size() <= kCommandKeyBytesMax && compare.end.size() <= kTxnEndBytesMax &&
+         compare.value.size() <= kCommandValueBytesMax;
+}
+
+bool txn_op_fits(const TxnOp& op) {
+  using Kind = TxnOp::Kind;
+  if (op.kind > Kind::kRemovePrefix || op.key.size() > kCommandKeyBytesMax) return false;
+  if (op.kind == Kind::kList) return op.limit >= 1 && op.limit <= kTxnVisitsMax;
+  if (op.kind == Kind::kRemovePrefix) return true;
+  return !op.key.empty() && op.value.size() <= kCommandValueBytesMax;
+}
+
+void append_compare(std::string& out, const Compare& compare) {
+  append_byte(out, compare.scope);
+  append_byte(out, compare.field);
+  append_byte(out, compare.relation);
+  append_sized(out, compare.key);
+  if (compare.scope == Compare::Scope::kRange) append_sized(out, compare.end);
+  const bool of_value = compare.field == Compare::Field::kValue;
+  append_le<std::uint64_t>(out, of_value ? compare.value.size() : compare.number);
+  if (of_value) out.append(compare.value);
+}
+
+void read_compare(ByteReader& in, Compare& compare) {
+  compare.scope = read_byte<Compare::Scope>(in);
+  compare.field = read_byte<Compare::Field>(in);
+  compare.relation = read_byte<Compare::Relation>(in);
+  compare.key = in.sized();
+  compare.end = compare.scope == Compare::Scope::kRange ? in.sized() : std::string_view();
+  const auto number = in.le<std::uint64_t>();
+  const bool of_value = compare.field == Compare::Field::kValue;
+  compare.number = of_value ? 0 : number;
+  compare.value = of_value ? in.take(number) : std::string_view();
+}
+
+void append_branch(std::string& out, const std::vector<TxnOp>& branch) {
+  append_le(out, static_cast<std::uint32_t>(branch.size()));
+  for (const TxnOp& op : branch) {
+    append_byte(out, op.kind);
+    append_byte(out, op.return_previous);
+    append_sized(out, op.key);
+    if (op.kind == TxnOp::Kind::kList) append_le(out, op.limit);
+    if (op.kind == TxnOp::Kind::kAdd) append_le(out, static_cast<std::uint64_t>(op.by));
+    if (op.kind != TxnOp::Kind::kPut) continue;
+    append_sized(out, op.value);
+    append_le(out, op.lease);
+    append_le(out, ttl_ms_of(op.ttl));
+  }
+}
+
+bool read_branch(ByteReader& in, std::vector<TxnOp>& branch) {
+  const std::size_t count = in.count(in.le<std::uint32_t>(), kTxnOpBytesMin);
+  if (count > kCommandOperationsMax) return false;
+  branch.resize(count);
+  for (TxnOp& op : branch) {
+    op.kind = read_byte<TxnOp::Kind>(in);
+    const auto flags = in.le<std::uint8_t>();
+    if (flags > 1) return false;
+    op.return_previous = flags != 0;
+    op.key = in.sized();
+    const bool puts = op.kind == TxnOp::Kind::kPut;
+    op.limit = op.kind == TxnOp::Kind::kList ? in.le<std::uint32_t>() : 0;
+    op.by = op.kind == TxnOp::Kind::kAdd ? static_cast<std::int64_t>(in.le<std::uint64_t>()) : 0;
+    op.value = puts ? in.sized() : std::string_view();
+    op.lease = puts ? in.le<std::uint64_t>() : 0;
+    op.ttl = std::chrono::milliseconds(puts ? in.le<std::uint32_t>() : 0);
+  }
+  return true;
+}
+
+void append_result_item(std::string& out, const Item& item) {
+  append_sized(out, item.key);
+  append_sized(out, item.value);
+  append_le(out, item.create_revision);
+  append_le(out, item.mod_revision);
+  append_le(out, item.version);
+  append_le(out, item.lease);
+}
+
+Item read_result_item(ByteReader& in) {
+  Item item;
+  item.key = in.sized();
+  item.value = in.sized();
+  item.create_revision = in.le<std::uint64_t>();
+  item.mod_revision = in.le<std::uint64_t>();
+  item.version = in.le<std::uint64_t>();
+  item.lease = in.le<std::uint64_t>();
+  return item;
+}
+
+bool read_result(ByteReader& in, TxnOpResult& result) {
+  using Kind = TxnOp::Kind;
+  result.kind = read_byte<Kind>(in);
+  if (result.kind == Kind::kPut || result.kind == Kind::kAdd) {
+    result.version = in.le<std::uint64_t>();
+    result.created = result.version == 1;
+  }
+  if (result.kind == Kind::kAdd) result.number = static_cast<std::int64_t>(in.le<std::uint64_t>());
+  if (result.kind == Kind::kRemove || result.kind == Kind::kRemovePrefix)
+    result.deleted = in.le<std::uint32_t>();
+  if (result.kind == Kind::kList) {
+    result.more = read_byte<bool>(in);
+    result.items.resize(in.count(in.le<std::uint32_t>(), kResultItemBytesMin));
+    for (Item& item : result.items) item = read_result_item(in);
+  } else if (read_byte<bool>(in)) {
+    result.item = read_result_item(in);
+  }
+  return in.ok() && result.kind <= Kind::kRemovePrefix;
+}
+
+}  // namespace
+
+bool well_formed(const TxnBody& txn) {
+  return std::max({txn.conditions.size(), txn.then.size(), txn.otherwise.size()}) <=
+             kCommandOperationsMax &&
+         std::ranges::all_of(txn.conditions, compare_fits) &&
+         std::ranges::all_of(txn.then, txn_op_fits) &&
+         std::ranges::all_of(txn.otherwise, txn_op_fits);
+}
+
+std::string_view first_key_of(const TxnBody& txn) {
+  if (!txn.conditions.empty()) return txn.conditions.front().key;
+  if (!txn.then.empty()) return txn.then.front().key;
+  return txn.otherwise.empty() ? std::string_view() : txn.otherwise.front().key;
+}
+
+std::string encode_txn(const TxnBody& txn) {
+  constexpr std::size_t kMemberBytesMax = 24;  // beside keys and values
+  std::string out;
+  out.reserve(txn.bytes() + kMemberBytesMax * (txn.members() + 1));
+  append_byte(out, txn.attempt ? kAttemptFlag : 0);
+  append_le(out, static_cast<std::uint32_t>(txn.conditions.size()));
+  for (const Compare& compare : txn.conditions) append_compare(out, compare);
+  append_branch(out, txn.then);
+  append_branch(out, txn.otherwise);
+  return out;
+}
+
+bool decode_txn(std::string_view bytes, TxnBody& into) {
+  ByteReader in(bytes);
+  const auto flags = in.le<std::uint8_t>();
+  into.attempt = flags == kAttemptFlag;
+  const std::size_t conditions = in.count(in.le<std::uint32_t>(), kCompareBytesMin);
+  if (flags > kAttemptFlag || conditions > kCommandOperationsMax) return false;
+  into.conditions.resize(conditions);
+  for (Compare& compare : into.conditions) read_compare(in, compare);
+  return read_branch(in, into.then) && read_branch(in, into.otherwise) && in.done();
+}
+
+std::string begin_results(bool succeeded) {
+  std::string record;
+  append_byte(record, succeeded);
+  return record;
+}
+
+void append_result(std::string& record, const TxnOpResult& result) {
+  using Kind = TxnOp::Kind;
+  append_byte(record, result.kind);
+  if (result.kind == Kind::kPut || result.kind == Kind::kAdd) append_le(record, result.version);
+  if (result.kind == Kind::kAdd) append_le(record, static_cast<std::uint64_t>(result.number));
+  if (result.kind == Kind::kRemove || result.kind == Kind::kRemovePrefix)
+    append_le(record, static_cast<std::uint32_t>(result.deleted));
+  if (result.kind == Kind::kList) {
+    append_byte(record, result.more);
+    append_le(record, static_cast<std::uint32_t>(result.items.size()));
+    for (const Item& item : result.items) append_result_item(record, item);
+    return;
+  }
+  append_byte(record, result.item.has_value());
+  if (result.item) append_result_item(record, *result.item);
+}
+
+bool txn_succeeded(const Answer& answer) {
+  return !answer.error && answer.record.starts_with('\1');
+}
+
+Result<TxnResult> txn_result_of(const Answer& answer) {
+  if (answer.error) return refusal_of(answer);
+  TxnResult result{.revision = answer.revision, .replayed = answer.replayed};
+  ByteReader in(answer.record);
+  result.succeeded = read_byte<bool>(in);
+  bool readable = in.ok();
+  while (readable && !in.done()) {
+    readable = result.results.size() < kCommandOperationsMax &&
+               read_result(in, result.results.emplace_back());
+  }
+  if (readable) return result;
+  return Error(Errc::kOutcomeUnknown, "the transaction's answer cannot be read",
+               Committed::kUnknown);
+}
+
+}  // namespace cairn::kv

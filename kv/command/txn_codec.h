@@ -1,0 +1,32 @@
+// The byte forms of a transaction's body and of its results (kv/FORMAT.md), and the way from an
+// answer to a TxnResult.
+#pragma once
+
+#include <cstddef>
+#include <string>
+#include <string_view>
+
+#include "cairn/kv/error.h"
+#include "cairn/kv/txn.h"
+#include "kv/command/command.h"
+
+namespace cairn::kv {
+
+/// Says whether a command may carry this body, whatever a node's options say.
+[[nodiscard]] bool well_formed(const TxnBody& txn);
+/// Returns the first key or prefix that the transaction names, whose partition it is sent to.
+[[nodiscard]] std::string_view first_key_of(const TxnBody& txn);
+[[nodiscard]] std::string encode_txn(const TxnBody& txn);
+/// Decodes into a body whose buffers serve again. The result may still not be well_formed().
+[[nodiscard]] bool decode_txn(std::string_view bytes, TxnBody& into);
+
+/// Returns the beginning of a transaction's Answer::record; append_result() adds the rest.
+[[nodiscard]] std::string begin_results(bool succeeded);
+void append_result(std::string& record, const TxnOpResult& result);
+/// Says whether this is the answer of a transaction whose conditions held.
+[[nodiscard]] bool txn_succeeded(const Answer& answer);
+
+/// Returns what the answer to a kTxn command means to its sender, which may be a refusal.
+[[nodiscard]] Result<TxnResult> txn_result_of(const Answer& answer);
+
+}  // namespace cairn::kv
