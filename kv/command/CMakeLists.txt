@@ -17,6 +17,8 @@ cairn_library(kv_command
   ../txn.cc
   request_codec.cc
   ../write_batch.cc
+  extended.cc
+  txn_codec.cc
   ${command_schema_sources}
 )
 set_source_files_properties(${command_schema_sources} PROPERTIES COMPILE_OPTIONS -w)
