@@ -1,0 +1,22 @@
+// A lease's id names its home: the partition that granted it. Any node can so route a request for
+// it without asking another.
+#pragma once
+
+#include <cstdint>
+
+#include "cairn/kv/item.h"
+
+namespace cairn::kv {
+
+inline constexpr unsigned kLeaseHomeBits = 12;
+
+/// The id is positive as a signed number too, which costs it the revision's highest bits.
+[[nodiscard]] constexpr LeaseId lease_id(Revision granted, std::uint32_t home) {
+  return ((granted << kLeaseHomeBits) | home) & (~LeaseId{0} >> 1);
+}
+
+[[nodiscard]] constexpr std::uint32_t home_of(LeaseId id) {
+  return static_cast<std::uint32_t>(id & ((LeaseId{1} << kLeaseHomeBits) - 1));
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,116 @@
+// The records of leases, of keys with a ttl, and of locks, with their bytes (kv/FORMAT.md). All
+// times in them are lease time, which only the stamps of a group's entries move.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "cairn/kv/item.h"
+#include "kv/engine/keyspace.h"
+
+namespace cairn::kv {
+
+/// A life is counted from the stamp of its entry, but its owner counts from the answer. Every life
+/// is longer by this much, so that it does not seem to end early.
+inline constexpr std::uint64_t kLifeGraceMs = 250;
+
+/// What every record with a life has, and exactly one timer for. A renewal moves the deadline and
+/// leaves the timer, which is set again when it rings: so a renewal writes one record, not three.
+struct Timed {
+  std::uint64_t deadline_ms = 0;
+  std::uint64_t timer_ms = 0;
+  std::uint64_t word = 0;  // what the stored bytes add to the state hash; 0 if there are none
+
+  [[nodiscard]] bool stored() const { return word != 0; }
+  [[nodiscard]] std::uint64_t remaining_ms(std::uint64_t now_ms) const {
+    return deadline_ms > now_ms + kLifeGraceMs ? deadline_ms - now_ms - kLifeGraceMs : 0;
+  }
+};
+
+/// A lease in its home partition, or its branch in the partition that holds its keys.
+struct LeaseRecord : Timed {
+  static constexpr Space kSpace = Space::kLease;
+  enum class State : std::uint8_t {
+    kUnbound,    // its first key will say which partition it is for
+    kHere,       // it is for keys of this partition
+    kElsewhere,  // it is for keys of `partition`
+    kPrepared,   // a branch that its home has not confirmed yet
+    kRevoked,    // these two have ended, and their keys are being removed
+    kExpired,
+  };
+
+  State state = State::kUnbound;
+  std::uint32_t ttl_ms = 0;
+  std::uint32_t partition = 0;
+  /// The revision that made the branch. One that is made again after its end has another.
+  Revision branch = 0;
+  /// Counts its records in Space::kLeaseKey, of which some may be stale.
+  std::uint64_t keys = 0;
+  std::uint64_t keys_after_sweep = 0;
+  std::string walk_from;  // where a sweep or the removal of its keys goes on
+
+  [[nodiscard]] bool ended() const { return state >= State::kRevoked; }
+  /// A lease that outlives many of its keys must not gather their records without end.
+  [[nodiscard]] bool needs_sweep() const { return keys > 2 * keys_after_sweep + 1000; }
+  [[nodiscard]] bool alive() const { return stored() && state < State::kPrepared; }
+};
+
+/// The life of a key that was put with a ttl. It is stale once the key has another mod revision.
+struct KeyLifeRecord : Timed {
+  static constexpr Space kSpace = Space::kKeyLife;
+  Revision mod_revision = 0;
+};
+
+/// Who holds a lock or waits for it.
+struct Claim {
+  std::uint64_t ticket = 0;   // the same for all retries of one request
+  std::uint64_t attempt = 0;  // the retry that was heard last
+  bool retried = false;
+  std::uint32_t ttl_ms = 0;
+  std::string value;
+};
+
+/// A lock. While nobody holds it, and in other partitions than its own, the record only remembers
+/// the newest token for a while: it is the fence.
+struct LockRecord : Timed {
+  static constexpr Space kSpace = Space::kLock;
+  Revision token = 0;
+  std::optional<Claim> holder;
+  std::vector<std::uint64_t> queue;  // tickets; empty unless it is held
+};
+
+struct WaiterRecord : Timed {
+  static constexpr Space kSpace = Space::kLockWaiter;
+  Claim claim;
+};
+
+[[nodiscard]] std::string encode_record(const LeaseRecord& record);
+[[nodiscard]] std::string encode_record(const KeyLifeRecord& record);
+[[nodiscard]] std::string encode_record(const LockRecord& record);
+[[nodiscard]] std::string encode_record(const WaiterRecord& record);
+/// These return false if the bytes are no such record.
+[[nodiscard]] bool decode_record(std::string_view bytes, LeaseRecord& record);
+[[nodiscard]] bool decode_record(std::string_view bytes, KeyLifeRecord& record);
+[[nodiscard]] bool decode_record(std::string_view bytes, LockRecord& record);
+[[nodiscard]] bool decode_record(std::string_view bytes, WaiterRecord& record);
+
+/// Returns the key of a lease, of a waiter (ticket and name), or of a lease's key (id and key).
+[[nodiscard]] std::string numbered_key(std::uint64_t number, std::string_view rest = {});
+
+/// The value of a record in Space::kLeaseKey, and of the one that has the newest forgotten token.
+[[nodiscard]] std::string encode_revision(Revision revision);
+[[nodiscard]] std::optional<Revision> decode_revision(std::string_view bytes);
+
+/// A timer is all key: when it rings, and for which record.
+struct Timer {
+  std::uint64_t at_ms = 0;
+  Space space{};
+  std::string key;
+};
+[[nodiscard]] std::string timer_key(std::uint64_t at_ms, Space space, std::string_view key);
+[[nodiscard]] std::optional<Timer> parse_timer_key(std::string_view bytes);
+
+}  // namespace cairn::kv

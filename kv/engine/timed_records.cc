@@ -1,0 +1,51 @@
+#include "kv/engine/timed_records.h"
+
+#include <algorithm>
+
+namespace cairn::kv {
+
+std::string TimedRecords::full_key(Space space, std::string_view key) const {
+  // The prefixes of a generation's spaces differ only in their last byte.
+  std::string full;
+  full.reserve(group_.current_prefix.size() + key.size());
+  full.append(group_.current_prefix).back() = static_cast<char>(space);
+  full.append(key);
+  return full;
+}
+
+EngineResult<Revision> TimedRecords::read_revision(Space space, std::string_view key) const {
+  const auto bytes = entry_.read_record(full_key(space, key));
+  if (!bytes) return bytes.error();
+  if (!*bytes) return Revision{0};
+  const std::optional<Revision> revision = decode_revision(**bytes);
+  if (!revision) return entry_.database.corrupt();
+  return *revision;
+}
+
+void TimedRecords::replace_revision(Space space, std::string_view key, Revision before,
+                                    Revision after) {
+  for (const Revision revision : {before, after})
+    if (revision != 0)
+      group_.hash.toggle_other(StateHash::record_word(space, key, encode_revision(revision)));
+  if (after != 0)
+    entry_.changes.put_record(full_key(space, key), encode_revision(after));
+  else
+    entry_.changes.remove_record(full_key(space, key));
+}
+
+void TimedRecords::add_timer(std::uint64_t at_ms, Space space, std::string_view key) {
+  const std::string timer = timer_key(at_ms, space, key);
+  group_.hash.toggle_other(StateHash::record_word(Space::kTimer, timer, {}));
+  entry_.changes.put(full_key(Space::kTimer, timer), {});
+  Timers& timers = group_.timers;
+  timers.earliest_ms = timers.count++ == 0 ? at_ms : std::min(timers.earliest_ms, at_ms);
+}
+
+void TimedRecords::remove_timer(std::uint64_t at_ms, Space space, std::string_view key) {
+  const std::string timer = timer_key(at_ms, space, key);
+  group_.hash.toggle_other(StateHash::record_word(Space::kTimer, timer, {}));
+  entry_.changes.remove(full_key(Space::kTimer, timer));
+  --group_.timers.count;
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,85 @@
+// Reads and writes the records of lease_records.h while an entry is applied. It keeps each record's
+// timer and the state hash in step with it.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "kv/engine/groups.h"
+#include "kv/engine/lease_records.h"
+#include "kv/engine/table.h"
+
+namespace cairn::kv {
+
+class TimedRecords {
+ public:
+  explicit TimedRecords(Applying& entry) : entry_(entry), group_(entry.group) {}
+
+  [[nodiscard]] std::uint64_t now_ms() const { return group_.record.lease_elapsed; }
+  /// Returns the deadline of a life that begins with this entry.
+  [[nodiscard]] std::uint64_t deadline_after(std::uint64_t ttl_ms) const {
+    return now_ms() + ttl_ms + kLifeGraceMs;
+  }
+  /// Says whether the partition has so many timers that no lease or lock may be added.
+  [[nodiscard]] bool full() const { return group_.timers.count >= kTimersMax; }
+
+  /// Returns a blank record that is not stored() if there is none.
+  template <class Record>
+  [[nodiscard]] EngineResult<Record> read(std::string_view key) const {
+    const auto bytes = entry_.read_record(full_key(Record::kSpace, key));
+    if (!bytes) return bytes.error();
+    Record record;
+    if (!*bytes) return record;
+    if (!decode_record(**bytes, record)) return entry_.database.corrupt();
+    record.word = StateHash::record_word(Record::kSpace, key, **bytes);
+    return record;
+  }
+
+  /// Stores a record that read() returned. Its timer rings at its deadline, or earlier.
+  template <class Record>
+  void write(std::string_view key, Record& record) {
+    const bool in_time = record.stored() && record.timer_ms <= record.deadline_ms;
+    write(key, record, in_time ? record.timer_ms : record.deadline_ms);
+  }
+  template <class Record>
+  void write(std::string_view key, Record& record, std::uint64_t timer_ms) {
+    if (!record.stored() || record.timer_ms != timer_ms) {
+      if (record.stored()) remove_timer(record.timer_ms, Record::kSpace, key);
+      add_timer(timer_ms, Record::kSpace, key);
+      record.timer_ms = timer_ms;
+    }
+    std::string bytes = encode_record(record);
+    const std::uint64_t word = StateHash::record_word(Record::kSpace, key, bytes);
+    group_.hash.toggle_other(std::exchange(record.word, word) ^ word);
+    entry_.changes.put_record(full_key(Record::kSpace, key), std::move(bytes));
+  }
+
+  template <class Record>
+  void remove(std::string_view key, Record& record) {
+    if (!record.stored()) return;
+    remove_timer(record.timer_ms, Record::kSpace, key);
+    group_.hash.toggle_other(std::exchange(record.word, 0));
+    entry_.changes.remove_record(full_key(Record::kSpace, key));
+  }
+
+  /// These are for the records that hold one revision and have no timer. 0 stands for no record.
+  [[nodiscard]] EngineResult<Revision> read_revision(Space space, std::string_view key) const;
+  void replace_revision(Space space, std::string_view key, Revision before, Revision after);
+
+  void remove_timer(std::uint64_t at_ms, Space space, std::string_view key);
+
+ private:
+  /// Replicas must agree on it, so it changes only with a feature level.
+  static constexpr std::uint32_t kTimersMax = 100'000'000;
+
+  [[nodiscard]] std::string full_key(Space space, std::string_view key) const;
+  void add_timer(std::uint64_t at_ms, Space space, std::string_view key);
+
+  Applying& entry_;
+  Group& group_;
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,60 @@
+// What a group keeps in memory about the timers of its leases and locks. The timers themselves are
+// records (lease_records.h); nothing here decides what an entry does, except their number.
+#pragma once
+
+#include <array>
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <string_view>
+
+#include "kv/storage/hash.h"
+
+namespace cairn::kv {
+
+class Timers {
+ public:
+  // The apply thread.
+  std::uint32_t count = 0;
+  /// No timer is set for an earlier lease time. It is 0 after a start, until one has been read.
+  std::uint64_t earliest_ms = 0;
+
+  /// Notes that a lock has another holder, or none.
+  void lock_changed(std::string_view name) { changed_ |= std::uint64_t{1} << bucket_of(name); }
+  void all_locks_changed() { changed_ = ~std::uint64_t{0}; }
+  /// Shows all of it to other threads, once the batch is written.
+  void publish(std::uint64_t now_ms) {
+    shown_now_ms_.store(now_ms, std::memory_order_relaxed);
+    shown_count_.store(count, std::memory_order_relaxed);
+    shown_earliest_ms_.store(earliest_ms, std::memory_order_relaxed);
+    for (std::size_t bucket = 0; changed_ != 0; ++bucket, changed_ >>= 1)
+      if ((changed_ & 1) != 0) shown_changes_[bucket].fetch_add(1, std::memory_order_release);
+  }
+
+  // Any thread.
+  struct Shown {
+    std::uint64_t now_ms = 0;  // the lease time that is applied
+    std::uint32_t count = 0;
+    std::uint64_t earliest_ms = 0;
+  };
+  [[nodiscard]] Shown shown() const {
+    return {shown_now_ms_.load(std::memory_order_relaxed),
+            shown_count_.load(std::memory_order_relaxed),
+            shown_earliest_ms_.load(std::memory_order_relaxed)};
+  }
+  /// Returns a number that changes whenever the lock's holder does. Several locks share it.
+  [[nodiscard]] std::uint32_t changes_of(std::string_view name) const {
+    return shown_changes_[bucket_of(name)].load(std::memory_order_acquire);
+  }
+
+ private:
+  static constexpr std::size_t kBuckets = 64;
+  static std::size_t bucket_of(std::string_view name) { return hash128(name).low % kBuckets; }
+
+  std::uint64_t changed_ = 0;  // a bit for each bucket
+  std::atomic<std::uint64_t> shown_now_ms_{0}, shown_earliest_ms_{0};
+  std::atomic<std::uint32_t> shown_count_{0};
+  std::array<std::atomic<std::uint32_t>, kBuckets> shown_changes_{};
+};
+
+}  // namespace cairn::kv
