@@ -35,6 +35,9 @@ cairn_library(kv_engine
   state_view.cc
   table.cc
   view.cc
+  lease_records.cc
+  timed_records.cc
+  leases.cc
 )
 
 # The replicated tables, in the order in which a command passes them. tables/NAME.cc defines

@@ -8,6 +8,7 @@
 #include "kv/engine/digest.h"
 #include "kv/engine/groups.h"
 #include "kv/engine/install.h"
+#include "kv/engine/lease_reader.h"
 #include "kv/engine/metadata_table.h"
 #include "kv/engine/open.h"
 #include "kv/engine/prior_log.h"
@@ -138,6 +139,8 @@ class EngineImpl final : public Engine {
   std::unique_ptr<EngineView> view() const override {
     return std::make_unique<SnapshotView>(*database_);
   }
+
+  LeaseReader leases() const override { return {*database_, groups_}; }
 
   Revision revision(raft::GroupId group) const override {
     const Group* const known = groups_.find(group);

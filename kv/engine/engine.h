@@ -71,6 +71,8 @@ struct ItemChange {
   /// These two describe the item that was put, or the one that was removed.
   Revision create_revision = 0;
   std::uint64_t version = 0;
+  LeaseId lease = 0;     // of the item that was put
+  bool expired = false;  // it was removed because its lease or its ttl ran out
   friend bool operator==(const ItemChange&, const ItemChange&) = default;
 };
 
@@ -205,6 +207,8 @@ struct EngineMetrics {
   bool disk_full = false;  // or for want of room, or of files: opened anew with some, it goes on
 };
 
+class LeaseReader;
+
 class Engine {
  public:
   /// Opens or makes `directory`, whose parent is there and durable. `background` runs LevelDB's
@@ -264,6 +268,8 @@ class Engine {
   [[nodiscard]] virtual boost::system::result<std::optional<Item>> get(
       raft::GroupId group, std::string_view key) const = 0;
   [[nodiscard]] virtual std::unique_ptr<EngineView> view() const = 0;
+  /// Returns what reads leases, locks and lease time (kv/engine/lease_reader.h).
+  [[nodiscard]] virtual LeaseReader leases() const = 0;
   /// Newest stamped revision that is applied. What is read after this call is at least of it; an
   /// item read before or meanwhile may be newer, so an answer names the higher of the two.
   [[nodiscard]] virtual Revision revision(raft::GroupId group) const = 0;

@@ -45,6 +45,7 @@ void Group::publish() {
   published.idempotency_records.store(record.counts.of(Space::kIdempotency),
                                       std::memory_order_relaxed);
   published.generation.store(record.generation, std::memory_order_release);
+  timers.publish(record.lease_elapsed);
   if (record.applied != 0) marks.publish(record.applied, hash);
 }
 

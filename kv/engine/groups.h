@@ -14,6 +14,7 @@
 #include "kv/engine/keyspace.h"
 #include "kv/engine/schema.h"
 #include "kv/engine/state_hash.h"
+#include "kv/engine/timers.h"
 
 namespace cairn::kv {
 
@@ -40,6 +41,7 @@ struct Group {
   std::vector<OpenTable> tables;  // those of its level, in the order of the schema
   StateHash hash;
   StateMarks marks;
+  Timers timers;
   std::string current_prefix;
   /// What was last changed up to here is in tables or on its way: what entries find of it is noted
   /// for a restart (prior_log.h).

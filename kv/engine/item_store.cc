@@ -76,7 +76,7 @@ EngineResult<Item> ItemStore::read_item(Group& group, std::string_view key) {
 }
 
 void ItemStore::put(Group& group, Revision revision, std::string_view key, std::string_view value,
-                    MetadataTable::Entry& entry) {
+                    MetadataTable::Entry& entry, LeaseId lease) {
   const Revision replaced = entry.present() ? entry.mod_revision : 0;
   if (!entry.present()) {
     entry.create_revision = revision;
@@ -89,6 +89,7 @@ void ItemStore::put(Group& group, Revision revision, std::string_view key, std::
   meta.create_revision = entry.create_revision;
   meta.mod_revision = entry.mod_revision;
   meta.version = entry.version;
+  meta.lease = lease;
   meta.value_size = static_cast<std::uint32_t>(value.size());
   meta.value_hash = hash128(value);
   const std::uint64_t key_hash = StateHash::key_hash(key);
@@ -100,10 +101,11 @@ void ItemStore::put(Group& group, Revision revision, std::string_view key, std::
   if (report_ == nullptr) return;
   report_->push_back({ItemChange::Kind::kPut, std::string(key), std::string(value),
                       entry.mod_revision, replaced, entry.create_revision, entry.version});
+  report_->back().lease = lease;
 }
 
 void ItemStore::remove(Group& group, Revision revision, std::string_view key,
-                       MetadataTable::Entry& entry) {
+                       MetadataTable::Entry& entry, bool expired) {
   group.hash.toggle(StateHash::key_hash(key), entry.word);
   entry.word = 0;
   table_.set_unwritten(entry);
@@ -119,6 +121,7 @@ void ItemStore::remove(Group& group, Revision revision, std::string_view key,
                       entry.mod_revision,
                       entry.create_revision,
                       entry.version});
+  report_->back().expired = expired;
 }
 
 }  // namespace cairn::kv

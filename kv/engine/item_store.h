@@ -50,9 +50,10 @@ class ItemStore {
 
   /// `entry` is what look_up() returned for the key.
   void put(Group& group, Revision revision, std::string_view key, std::string_view value,
-           MetadataTable::Entry& entry);
+           MetadataTable::Entry& entry, LeaseId lease = 0);
   /// Removes an item that is present.
-  void remove(Group& group, Revision revision, std::string_view key, MetadataTable::Entry& entry);
+  void remove(Group& group, Revision revision, std::string_view key, MetadataTable::Entry& entry,
+              bool expired = false);
 
   [[nodiscard]] Vacated& vacated() { return vacated_; }
 

@@ -243,6 +243,7 @@ std::optional<Item> to_item(std::string_view key, std::string&& record) {
   item.create_revision = meta->create_revision;
   item.mod_revision = meta->mod_revision;
   item.version = meta->version;
+  item.lease = meta->lease;
   return item;
 }
 

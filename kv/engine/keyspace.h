@@ -25,8 +25,13 @@ enum class Space : std::uint8_t {
   kSessionAnswer = 5,
   kIdempotency = 6,
   kIdempotencyExpiry = 7,
-  kLease = 8,        // reserved
   kTransaction = 9,  // reserved
+  kTimer = 12,
+  kLease = 13,
+  kLeaseKey = 14,
+  kKeyLife = 15,
+  kLock = 16,
+  kLockWaiter = 17,
 };
 
 // --- keys

@@ -19,9 +19,10 @@ class PackedItems {
     std::string_view key, value;
     Revision create_revision = 0, mod_revision = 0;
     std::uint64_t version = 0;
+    LeaseId lease = 0;
 
     Item item() const {
-      return {std::string(key), std::string(value), create_revision, mod_revision, version};
+      return {std::string(key), std::string(value), create_revision, mod_revision, version, lease};
     }
   };
 
@@ -32,7 +33,7 @@ class PackedItems {
   }
   void add(const View& item) {
     places_.push_back({bytes_.size(), item.key.size(), item.value.size(), item.create_revision,
-                       item.mod_revision, item.version});
+                       item.mod_revision, item.version, item.lease});
     bytes_.append(item.key).append(item.value);
   }
 
@@ -41,8 +42,12 @@ class PackedItems {
   View operator[](std::size_t i) const {
     const Place& p = places_[i];
     const std::string_view both = std::string_view(bytes_).substr(p.at, p.key_size + p.value_size);
-    return {both.substr(0, p.key_size), both.substr(p.key_size), p.create_revision, p.mod_revision,
-            p.version};
+    return {both.substr(0, p.key_size),
+            both.substr(p.key_size),
+            p.create_revision,
+            p.mod_revision,
+            p.version,
+            p.lease};
   }
 
  private:
@@ -50,6 +55,7 @@ class PackedItems {
     std::size_t at, key_size, value_size;  // in bytes_: the key, then the value
     Revision create_revision, mod_revision;
     std::uint64_t version;
+    LeaseId lease;
   };
 
   std::vector<Place> places_;

@@ -87,7 +87,7 @@ TEST_F(ForgedSnapshotTest, Records_OfNoKnownForm_AreRefused) {
                                                           {Space::kSessionAnswer, "no answer"},
                                                           {Space::kIdempotency, "x"},
                                                           {Space::kIdempotencyExpiry, "x"},
-                                                          {Space::kLease, ""},
+                                                          {Space{8}, ""},
                                                           {Space::kTransaction, ""},
                                                           {static_cast<Space>(0), ""},
                                                           {static_cast<Space>(200), ""}};
