@@ -22,7 +22,10 @@ cairn_library(tools
   lib/settings.cc
   lib/text_table.cc
   lib/toml_file.cc
-  lib/units.cc)
+  lib/units.cc
+  lib/child_process.cc
+  lib/event_stream.cc
+  lib/txn_lines.cc)
 target_include_directories(cairn_tools SYSTEM PRIVATE ${CAIRN_TOMLPLUSPLUS_INCLUDE_DIR})
 target_link_libraries(cairn_tools PUBLIC Boost::headers Boost::json Threads::Threads)
 
@@ -81,7 +84,8 @@ cairn_program(kvctl
   LIBS cairn::tools cairn::kv_offline
   SOURCES kvctl.cc kvctl_backup.cc kvctl_cluster.cc kvctl_completion.cc kvctl_data.cc
     kvctl_member.cc kvctl_nodes.cc kvctl_offline.cc kvctl_operate.cc kvctl_recover.cc kvctl_states.cc
-    kvctl_status.cc)
+    kvctl_status.cc kvctl_flags.cc kvctl_history.cc kvctl_lease.cc kvctl_lock.cc kvctl_txn.cc
+    kvctl_undo.cc kvctl_usage.cc kvctl_watch.cc)
 cairn_program(kvd LIBS cairn::tools cairn::http cairn::kv SOURCES kvd_start.cc kvd.cc kvd_log.cc kvd_options.cc)
 cairn_program(kvbench
   LIBS cairn::bench_load cairn::kv

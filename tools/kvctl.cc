@@ -1,10 +1,11 @@
 // kvctl: the command line client. This file finds the verb, reads the flags, and says what went
-// wrong; the verbs are in kvctl_data.cc and kvctl_cluster.cc.
+// wrong; the verbs are in the other kvctl_*.cc.
 #include "tools/kvctl.h"
 
 #include <algorithm>
 #include <csignal>
 
+#include "tools/kvctl_flags.h"
 #include "tools/lib/environment.h"
 #include "tools/lib/json_view.h"
 #include "tools/lib/near_name.h"
@@ -35,7 +36,8 @@ std::string general_help() {
   out += Settings(common_settings()).help();
   out +=
       "\nkvctl VERB --help shows a verb's own flags and an example.\n"
-      "Exit status: 0 done, 1 refused or absent, 2 usage, 3 no node can be reached.\n";
+      "Exit status: 0 done, 1 refused or absent, 2 usage, 3 no node can be reached;\n"
+      "lock passes its command's on, and its own failures are 125.\n";
   return out;
 }
 
@@ -99,9 +101,10 @@ int run_verb(const Verb& verb, const std::vector<std::string>& words) {
   Settings settings(std::move(table));
   const std::size_t value = verb.takes_value ? value_at(settings, words) : kNone;
   if (value != kNone && !only_flags_follow(settings, words, value))
-    return fail(kUsage, verb.name + " takes one value: put quotes around it; flags follow it");
+    return fail(verb.usage_status,
+                verb.name + " takes one value: put quotes around it; flags follow it");
   if (auto error = settings.load(words, Settings::process_environment(), value)) {
-    return fail(kUsage, *error);
+    return fail(verb.usage_status, *error);
   }
   for (const std::string& unread :
        unread_variables(process_variables(), settings.variables(), true))
@@ -109,17 +112,17 @@ int run_verb(const Verb& verb, const std::vector<std::string>& words) {
   if (settings.on("help")) return print(verb_help(verb)) ? kDone : kRefused;
   const auto& arguments = settings.positional();
   if (arguments.size() < verb.arguments_min || arguments.size() > verb.arguments_max) {
-    return fail(kUsage, "usage: kvctl " + verb.name + " " + verb.arguments + "; kvctl " +
-                            verb.name + " --help has an example");
+    return fail(verb.usage_status, "usage: kvctl " + verb.name + " " + verb.arguments + "; kvctl " +
+                                       verb.name + " --help has an example");
   }
   auto output = parse_output(settings.text("output"));
   if (!output) {
-    return fail(kUsage, settings.where("output") + ": \"" + settings.text("output") +
-                            "\" is not table, json or raw");
+    return fail(verb.usage_status, settings.where("output") + ": \"" + settings.text("output") +
+                                       "\" is not table, json or raw");
   }
   std::vector<Endpoint> endpoints;
   if (auto error = parse_endpoints(settings.text("endpoints"), endpoints)) {
-    return fail(kUsage, settings.where("endpoints") + ": " + *error);
+    return fail(verb.usage_status, settings.where("endpoints") + ": " + *error);
   }
   ClusterClient client(std::move(endpoints), settings.duration("timeout"));
   return verb.run({settings, arguments, *output, client});
@@ -165,7 +168,12 @@ std::string refusal_text(const Problem& problem, const HttpResponse& response) {
   if (problem.committed == "unknown") {
     text += " (the write may or may not take effect; look before repeating it)";
   }
-  const std::string revision = json_text(json_object(response.body), "revision");
+  const auto body = json_object(response.body);
+  if (body.contains("oldest_revision"))
+    return text + " (oldest revision " + json_text(body, "oldest_revision") + ")";
+  if (problem.code == "lock_held")
+    return text + " (held by " + printable(json_bytes(body, "value").value_or("")) + ")";
+  const std::string revision = json_text(body, "revision");
   if (!revision.empty()) text += " (current revision " + revision + ")";
   return text;
 }
@@ -174,10 +182,12 @@ std::string refusal_text(const Problem& problem, const HttpResponse& response) {
 
 const std::vector<Verb>& verbs() {
   static const std::vector<Verb> kVerbs{
-      put_verb(),      get_verb(),    del_verb(),     scan_verb(),      cluster_verb(),
-      ring_verb(),     member_verb(), leader_verb(),  backup_verb(),    restore_verb(),
-      verify_verb(),   wal_verb(),    recover_verb(), diff_verb(),      heal_verb(),
-      replicas_verb(), status_verb(), drain_verb(),   log_level_verb(), compact_verb()};
+      put_verb(),       get_verb(),     del_verb(),      scan_verb(),    txn_verb(),
+      watch_verb(),     lease_verb(),   lock_verb(),     history_verb(), undo_verb(),
+      du_verb(),        cluster_verb(), ring_verb(),     member_verb(),  leader_verb(),
+      backup_verb(),    restore_verb(), verify_verb(),   wal_verb(),     recover_verb(),
+      diff_verb(),      heal_verb(),    replicas_verb(), status_verb(),  drain_verb(),
+      log_level_verb(), compact_verb()};
   return kVerbs;
 }
 
@@ -201,12 +211,21 @@ std::vector<Setting> common_settings() {
        .min = 1,
        .max = 3'600'000,
        .flag_only = true},
+      switch_flag("explain", "say on stderr where each request's time went"),
       {.name = "help", .kind = Kind::kSwitch, .help = "show this", .flag_only = true},
   };
 }
 
 int exchange(const Context& context, const HttpRequest& request, HttpResponse& response) {
-  Answer answer = context.client.send(request);
+  if (!context.settings.on("explain")) return accept_answer(context.client.send(request), response);
+  HttpRequest explained = request;
+  explained.target += request.target.find('?') == std::string::npos ? "?explain" : "&explain";
+  Answer answer = context.client.send(explained);
+  if (answer.kind == Answer::Kind::kResponse) say_timing(answer.response);
+  return accept_answer(std::move(answer), response);
+}
+
+int accept_answer(Answer answer, HttpResponse& response) {
   switch (answer.kind) {
     case Answer::Kind::kUnreachable:
       return fail(kUnreachable, "no node can be reached: " + answer.error);
@@ -235,20 +254,6 @@ Target& Target::with_flag(std::string_view name) {
   text_ += name;
   next_ = '&';
   return *this;
-}
-
-Setting consistency_setting() {
-  return {.name = "consistency",
-          .argument = "LEVEL",
-          .help = "linearizable, lease or eventual",
-          .flag_only = true,
-          .fallback_comment = "linearizable"};
-}
-
-void add_consistency(const Context& context, Target& target) {
-  if (context.settings.given("consistency")) {
-    target.with("consistency", context.settings.text("consistency"));
-  }
 }
 
 }  // namespace cairn::tools::ctl

@@ -32,6 +32,7 @@ struct Verb {
   std::vector<Setting> settings;  // besides the common ones
   std::function<int(const Context&)> run;
   bool takes_value = false;  // behind its first argument, and whatever it looks like
+  int usage_status = kUsage;
 };
 
 [[nodiscard]] const std::vector<Verb>& verbs();
@@ -58,6 +59,13 @@ struct Verb {
 [[nodiscard]] Verb drain_verb();
 [[nodiscard]] Verb log_level_verb();
 [[nodiscard]] Verb compact_verb();
+[[nodiscard]] Verb txn_verb();
+[[nodiscard]] Verb history_verb();
+[[nodiscard]] Verb undo_verb();
+[[nodiscard]] Verb watch_verb();
+[[nodiscard]] Verb lease_verb();
+[[nodiscard]] Verb lock_verb();
+[[nodiscard]] Verb du_verb();
 
 /// kvctl verify of a backup: a file, a pipe, or "-" for stdin.
 int verify_backup(const Context& context);
@@ -66,6 +74,8 @@ int verify_backup(const Context& context);
 /// exit status.
 [[nodiscard]] int exchange(const Context& context, const HttpRequest& request,
                            HttpResponse& response);
+/// Does the same with an answer that the caller has fetched.
+[[nodiscard]] int accept_answer(Answer answer, HttpResponse& response);
 
 /// A request target with its query.
 class Target {
@@ -80,9 +90,5 @@ class Target {
   std::string text_;
   char next_ = '?';
 };
-
-/// --consistency, if given.
-void add_consistency(const Context& context, Target& target);
-[[nodiscard]] Setting consistency_setting();
 
 }  // namespace cairn::tools::ctl

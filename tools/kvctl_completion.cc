@@ -46,7 +46,8 @@ std::string bash() {
       "  done\n"
       "  case $before in\n"
       "    --output) COMPREPLY=($(compgen -W 'table json raw' -- \"$word\")); return ;;\n"
-      "    --consistency) COMPREPLY=($(compgen -W 'linearizable lease eventual' -- \"$word\")); "
+      "    --consistency) COMPREPLY=($(compgen -W 'linearizable lease causal bounded eventual' -- "
+      "\"$word\")); "
       "return "
       ";;\n"
       "    " +

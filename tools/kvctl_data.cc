@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "tools/kvctl.h"
+#include "tools/kvctl_flags.h"
 #include "tools/lib/json_view.h"
 #include "tools/lib/read_file.h"
 #include "tools/lib/text_table.h"
@@ -45,6 +46,7 @@ void add_conditions(const Context& context, HttpRequest& request) {
   if (context.settings.given("if-revision")) {
     request.fields.emplace_back("If-Match", '"' + context.settings.text("if-revision") + '"');
   }
+  add_fence(context, request);
 }
 
 std::string bytes_or(const boost::json::object& item, const char* name) {
@@ -64,10 +66,6 @@ TextTable item_table(bool keys_only) {
   return TextTable({"KEY", "VALUE", "REVISION", "VERSION"});
 }
 
-int printed(bool written) {
-  return written ? kDone : fail(kRefused, "the output could not be written");
-}
-
 int put(const Context& context) {
   std::string error;
   auto value = read_value(context, error);
@@ -78,17 +76,19 @@ int put(const Context& context) {
   }
   Target target(key_path(context.arguments[0]));
   if (context.settings.on("prev")) target.with_flag("prev");
-  HttpRequest request{"PUT", target.text(), {}, std::move(*value)};
+  if (context.settings.given("lease")) target.with("lease", context.settings.text("lease"));
+  if (context.settings.given("ttl"))
+    target.with("ttl", time_parameter(context.settings.duration("ttl")));
+  HttpRequest request = write_request("PUT", target.text(), std::move(*value));
   request.fields.emplace_back("Content-Type", "application/octet-stream");
-  request.fields.emplace_back("Idempotency-Key", random_idempotency_key());
   if (context.settings.on("if-absent")) request.fields.emplace_back("If-None-Match", "*");
   add_conditions(context, request);
   HttpResponse response;
   if (int status = exchange(context, request, response)) return status;
-  if (context.output == Output::kJson) return printed(print(response.body + "\n"));
+  if (context.output == Output::kJson) return show(response.body + "\n");
   const auto answer = json_object(response.body);
   const std::string revision = json_text(answer, "revision");
-  if (context.output == Output::kRaw) return printed(print(revision + "\n"));
+  if (context.output == Output::kRaw) return show(revision + "\n");
   TextTable table({"REVISION", "VERSION", "CREATED"});
   table.add({revision, json_text(answer, "version"), json_text(answer, "created")});
   std::string text = table.text();
@@ -98,32 +98,31 @@ int put(const Context& context) {
     if (previous && previous->is_object()) add_item(items, previous->get_object(), false);
     text += "\nbefore:\n" + items.text();
   }
-  return printed(print(text));
+  return show(text);
 }
 
 int get(const Context& context) {
   Target target(key_path(context.arguments[0]));
   if (context.output == Output::kRaw) target.with_flag("raw");
-  add_consistency(context, target);
   HttpResponse response;
-  if (int status = exchange(context, {"GET", target.text(), {}, ""}, response)) return status;
-  if (context.output == Output::kRaw) return printed(print(response.body));
-  if (context.output == Output::kJson) return printed(print(response.body + "\n"));
+  if (int status = exchange(context, read_request(context, target), response)) return status;
+  if (context.output == Output::kRaw) return show(response.body);
+  if (context.output == Output::kJson) return show(response.body + "\n");
   TextTable table = item_table(false);
   add_item(table, json_object(response.body), false);
-  return printed(print(table.text()));
+  return show(table.text());
 }
 
 int print_deleted(const Context& context, std::uint64_t deleted, const std::string& revision) {
   if (context.output == Output::kJson) {
     const boost::json::object answer{{"deleted", deleted},
                                      {"revision", parse_number(revision).value_or(0)}};
-    return printed(print(boost::json::serialize(answer) + "\n"));
+    return show(boost::json::serialize(answer) + "\n");
   }
-  if (context.output == Output::kRaw) return printed(print(std::to_string(deleted) + "\n"));
+  if (context.output == Output::kRaw) return show(std::to_string(deleted) + "\n");
   TextTable table({"DELETED", "REVISION"});
   table.add({std::to_string(deleted), revision});
-  return printed(print(table.text()));
+  return show(table.text());
 }
 
 // Step by step to the end; a step is atomic, the whole is not.
@@ -159,13 +158,12 @@ int del(const Context& context) {
     return fail(kUsage, "del needs a key, or --prefix");
   }
   if (by_prefix) {
-    if (context.settings.given("if-revision")) {
-      return fail(kUsage, "--if-revision is about one key, not a prefix");
+    if (context.settings.given("if-revision") || context.settings.given("fence")) {
+      return fail(kUsage, "--if-revision and --fence are about one key, not a prefix");
     }
     return del_prefix(context);
   }
-  HttpRequest request{"DELETE", key_path(context.arguments[0]), {}, ""};
-  request.fields.emplace_back("Idempotency-Key", random_idempotency_key());
+  HttpRequest request = write_request("DELETE", key_path(context.arguments[0]), "");
   add_conditions(context, request);
   HttpResponse response;
   if (int status = exchange(context, request, response)) return status;
@@ -182,11 +180,11 @@ class ScanOutput {
   explicit ScanOutput(const Context& context)
       : context_(context), keys_only_(context.settings.on("keys-only")) {}
 
-  bool page(const boost::json::object& answer) {
+  int page(const boost::json::object& answer) {
     revision_ = json_number(answer, "revision");
     if (context_.output == Output::kJson) {
       for (const auto& item : json_array(answer, "items")) items_.push_back(item);
-      return true;
+      return kDone;
     }
     TextTable table = item_table(keys_only_);
     std::string raw;
@@ -199,18 +197,18 @@ class ScanOutput {
         add_item(table, item, keys_only_);
       }
     }
-    return print(context_.output == Output::kRaw ? raw : table.text());
+    return show(context_.output == Output::kRaw ? raw : table.text());
   }
 
-  bool end(const std::string& next) {
+  int end(const std::string& next) {
     if (context_.output == Output::kJson) {
       boost::json::object all{{"items", std::move(items_)}, {"next", nullptr}};
       if (!next.empty()) all["next"] = next;
       all["revision"] = revision_;
-      return print(boost::json::serialize(all) + "\n");
+      return show(boost::json::serialize(all) + "\n");
     }
     if (!next.empty()) say("more keys follow");
-    return true;
+    return kDone;
   }
 
  private:
@@ -239,13 +237,12 @@ int scan(const Context& context) {
   const Settings& settings = context.settings;
   Target range("/v1/kv");
   if (!add_range(context, range)) return fail(kUsage, "give a prefix, or --start and --end");
-  add_consistency(context, range);
   HttpResponse response;
   if (settings.on("count")) {
     range.with_flag("count_only");
-    if (int status = exchange(context, {"GET", range.text(), {}, ""}, response)) return status;
-    if (context.output == Output::kJson) return printed(print(response.body + "\n"));
-    return printed(print(json_text(json_object(response.body), "count") + "\n"));
+    if (int status = exchange(context, read_request(context, range), response)) return status;
+    if (context.output == Output::kJson) return show(response.body + "\n");
+    return show(json_text(json_object(response.body), "count") + "\n");
   }
   if (settings.on("reverse")) range.with_flag("reverse");
   if (settings.on("keys-only")) range.with_flag("keys_only");
@@ -257,13 +254,13 @@ int scan(const Context& context) {
     const std::uint64_t page = std::min(left, kPage);
     target.with("limit", std::to_string(page));
     if (!cursor.empty()) target.with("cursor", cursor);
-    if (int status = exchange(context, {"GET", target.text(), {}, ""}, response)) return status;
+    if (int status = exchange(context, read_request(context, target), response)) return status;
     const auto answer = json_object(response.body);
-    if (!output.page(answer)) return printed(false);
+    if (int status = output.page(answer)) return status;
     left -= std::min<std::uint64_t>(left, json_array(answer, "items").size());
     cursor = json_text(answer, "next");
   } while (!cursor.empty() && left > 0);
-  return printed(output.end(cursor));
+  return output.end(cursor);
 }
 
 Setting if_revision() {
@@ -273,14 +270,6 @@ Setting if_revision() {
           .help = "only if the key's revision is this one",
           .min = 1,
           .flag_only = true};
-}
-
-Setting flag(const char* name, const char* help) {
-  return {.name = name, .kind = Kind::kSwitch, .help = help, .flag_only = true};
-}
-
-Setting text(const char* name, const char* argument, const char* help) {
-  return {.name = name, .argument = argument, .help = help, .flag_only = true};
 }
 
 }  // namespace
@@ -297,16 +286,19 @@ Verb put_verb() {
             .argument = "FILE",
             .help = "the value is this file's content",
             .flag_only = true},
-           flag("if-absent", "only if the key does not exist"),
+           switch_flag("if-absent", "only if the key does not exist"),
            if_revision(),
-           flag("prev", "show the item as it was before")},
+           switch_flag("prev", "show the item as it was before"),
+           text_flag("lease", "ID", "the key ends with this lease"),
+           time_flag("ttl", "", "the key ends after this time"),
+           fence_flag()},
           put,
           true};
 }
 
 Verb get_verb() {
-  return {"get", "KEY", "show a value",          "kvctl get greeting --output raw",
-          1,     1,     {consistency_setting()}, get};
+  return {"get", "KEY", "show a value",      "kvctl get greeting --output raw",
+          1,     1,     with_read_flags({}), get};
 }
 
 Verb del_verb() {
@@ -316,8 +308,8 @@ Verb del_verb() {
           "kvctl del greeting\n  kvctl del --prefix session/",
           0,
           1,
-          {text("prefix", "P", "every key that begins so, in atomic steps"),
-           flag("all", "allow an empty prefix"), if_revision()},
+          {text_flag("prefix", "P", "every key that begins so, in atomic steps"),
+           switch_flag("all", "allow an empty prefix"), if_revision(), fence_flag()},
           del};
 }
 
@@ -328,20 +320,19 @@ Verb scan_verb() {
           "kvctl scan user/ --limit 10\n  kvctl scan --start a --end b --keys-only --reverse",
           0,
           1,
-          {text("prefix", "P", "keys that begin so"),
-           text("start", "KEY", "from this key on"),
-           text("end", "KEY", "up to before this key"),
-           {.name = "limit",
-            .kind = Kind::kNumber,
-            .argument = "N",
-            .help = "how many at most",
-            .min = 1,
-            .flag_only = true,
-            .fallback_comment = "all"},
-           flag("reverse", "last key first"),
-           flag("keys-only", "without values"),
-           flag("count", "how many there are, alone"),
-           consistency_setting()},
+          with_read_flags({text_flag("prefix", "P", "keys that begin so"),
+                           text_flag("start", "KEY", "from this key on"),
+                           text_flag("end", "KEY", "up to before this key"),
+                           {.name = "limit",
+                            .kind = Kind::kNumber,
+                            .argument = "N",
+                            .help = "how many at most",
+                            .min = 1,
+                            .flag_only = true,
+                            .fallback_comment = "all"},
+                           switch_flag("reverse", "last key first"),
+                           switch_flag("keys-only", "without values"),
+                           switch_flag("count", "how many there are, alone")}),
           scan};
 }
 

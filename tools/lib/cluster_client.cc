@@ -81,6 +81,7 @@ bool ClusterClient::attempt(const HttpRequest& request, Clock::time_point deadli
     if (answer.response.status < 400) return true;
     const Problem problem = parse_problem(answer.response);
     maybe_done_ = maybe_done_ || problem.committed == "unknown";
+    if (problem.code == "lock_held") return true;  // the request has waited as long as it asked
     return !problem.retryable || !(resendable || problem.committed == "no");
   }
   const std::string error = client.endpoint().url() + ": " + exchange.error;
@@ -105,15 +106,29 @@ void ClusterClient::pause(const Answer& answer, Clock::time_point deadline) cons
 }
 
 Answer ClusterClient::send(const HttpRequest& request) {
-  const auto deadline = Clock::now() + timeout_;
+  return send_within(request, timeout_);
+}
+
+Exchange ClusterClient::stream(const HttpRequest& request, std::chrono::milliseconds idle,
+                               ResponseReader::Sink sink) {
+  Exchange exchange = clients_[current_]->download(request, idle, std::move(sink));
+  current_ = (current_ + 1) % clients_.size();
+  return exchange;
+}
+
+Answer ClusterClient::send_within(const HttpRequest& request, std::chrono::milliseconds timeout,
+                                  std::chrono::milliseconds wait) {
+  const auto waited = Clock::now() + wait;
+  const auto deadline = waited + timeout;
   Answer answer;
   maybe_done_ = false;
   do {
     reached_ = false;
     for (std::size_t left = clients_.size(); left > 0; --left) {
       // One silent node must not use up the time of the others.
-      const auto share = (deadline - Clock::now()) / static_cast<std::int64_t>(left);
-      if (attempt(request, Clock::now() + share, answer)) return answer;
+      const auto from = std::max(Clock::now(), waited);
+      const auto share = (deadline - from) / static_cast<std::int64_t>(left);
+      if (attempt(request, from + share, answer)) return answer;
       current_ = (current_ + 1) % clients_.size();
     }
     if (reached_) pause(answer, deadline);

@@ -40,9 +40,17 @@ class ClusterClient {
   /// A read is sent as often as time allows. A write is sent again only if it was never received,
   /// if the answer promises that it never takes effect, or if it has an Idempotency-Key.
   [[nodiscard]] Answer send(const HttpRequest& request);
+  /// Does the same with another timeout, for a request that a node may hold for `wait` besides.
+  [[nodiscard]] Answer send_within(const HttpRequest& request, std::chrono::milliseconds timeout,
+                                   std::chrono::milliseconds wait = {});
+  /// Gives one endpoint's answer to the sink until it ends or is silent for `idle`. The next call
+  /// goes to the next endpoint.
+  [[nodiscard]] Exchange stream(const HttpRequest& request, std::chrono::milliseconds idle,
+                                ResponseReader::Sink sink);
   /// GETs an answer of any length into the sink, from the first endpoint that gives one. Once the
   /// sink has had a piece, another endpoint is not asked. Empty: all of it came; else why not.
   [[nodiscard]] std::string download(const std::string& target, ResponseReader::Sink sink);
+  [[nodiscard]] std::size_t size() const { return clients_.size(); }
   /// The endpoint that answered last.
   [[nodiscard]] const Endpoint& current() const { return clients_[current_]->endpoint(); }
 

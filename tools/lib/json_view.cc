@@ -1,6 +1,7 @@
 #include "tools/lib/json_view.h"
 
 #include "tools/lib/base64.h"
+#include "tools/lib/text_table.h"
 #include "tools/lib/units.h"
 
 namespace cairn::tools {
@@ -36,6 +37,15 @@ std::optional<std::string> json_bytes(const boost::json::object& object, std::st
   const auto* encoded = object.if_contains(std::string(name) + "_base64");
   if (encoded && encoded->is_string()) return base64_decode(encoded->get_string());
   return std::nullopt;
+}
+
+void set_json_bytes(boost::json::object& object, const std::string& name, std::string_view bytes) {
+  std::string_view rest = bytes;
+  while (!rest.empty() && utf8_length(rest) > 0) rest.remove_prefix(utf8_length(rest));
+  if (rest.empty())
+    object[name] = bytes;
+  else
+    object[name + "_base64"] = base64_encode(bytes);
 }
 
 }  // namespace cairn::tools

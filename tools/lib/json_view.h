@@ -20,5 +20,7 @@ namespace cairn::tools {
 /// The bytes of "name", or of "name_base64".
 [[nodiscard]] std::optional<std::string> json_bytes(const boost::json::object& object,
                                                     std::string_view name);
+/// Sets "name" to the bytes if they are UTF-8, and "name_base64" otherwise.
+void set_json_bytes(boost::json::object& object, const std::string& name, std::string_view bytes);
 
 }  // namespace cairn::tools
