@@ -27,7 +27,17 @@ cairn_library(http
   server_impl.cc
   session.cc
   store_backend.cc
-  target.cc)
+  target.cc
+  event_stream.cc
+  event_text.cc
+  item_wait.cc
+  lease_handlers.cc
+  lock_handlers.cc
+  report_handlers.cc
+  times.cc
+  txn_handlers.cc
+  txn_json.cc
+  watch_handlers.cc)
 
 target_include_directories(cairn_http PUBLIC
   $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include>

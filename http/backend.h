@@ -1,6 +1,7 @@
 // What the door needs of a store, so that tests can stand in for one.
 #pragma once
 
+#include <cstddef>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -9,6 +10,7 @@
 #include "cairn/kv/item.h"
 #include "cairn/kv/members.h"
 #include "cairn/kv/options.h"
+#include "cairn/kv/request.h"
 #include "cairn/kv/status.h"
 #include "net/asio_loop.h"
 
@@ -29,6 +31,10 @@ class Backend {
                              kv::Callback<kv::RemovePrefixResult> done) = 0;
   virtual void get(std::string key, kv::ReadOptions options, kv::Callback<kv::ReadResult> done) = 0;
   virtual void scan(kv::ScanOptions options, kv::Callback<kv::ScanResult> done) = 0;
+  /// The reply is of the type that the request names.
+  virtual void request(kv::Request request, kv::Callback<kv::Reply> done) = 0;
+  /// Returns the most conditions, and the most operations, that a transaction may have.
+  [[nodiscard]] virtual std::size_t operations_max() const = 0;
 
   virtual void backup(kv::Callback<std::shared_ptr<kv::BackupStream>> done) = 0;
   virtual void change_members(kv::MemberChange change, kv::Callback<kv::MemberPlan> done) = 0;
@@ -45,6 +51,7 @@ class Backend {
   [[nodiscard]] virtual kv::RingView ring(std::string_view key) const = 0;
   [[nodiscard]] virtual std::vector<kv::Sample> metrics() const = 0;
   [[nodiscard]] virtual kv::NodeStatus status() const = 0;
+  [[nodiscard]] virtual std::vector<kv::SlowRequest> slow_requests() const = 0;
   virtual void drain(bool on) = 0;
   virtual void compact(kv::Callback<kv::CompactResult> done) = 0;
   virtual void set_log_level(kv::LogLine::Level least) = 0;

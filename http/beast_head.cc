@@ -58,6 +58,8 @@ class HeadParser final : public beast_http::basic_parser<true> {
           take(request_.fields.min_revision, value, "Cairn-Min-Revision stands twice");
         } else if (boost::beast::iequals(name_text, "Last-Event-ID")) {
           take(request_.fields.last_event_id, value, "Last-Event-ID stands twice");
+        } else if (boost::beast::iequals(name_text, "If-Fence")) {
+          take(request_.fields.if_fence, value, "If-Fence stands twice");
         }
         return;
       default:

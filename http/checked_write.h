@@ -28,7 +28,8 @@ class CheckedWrite : public std::enable_shared_from_this<CheckedWrite<Outcome>> 
         done_(std::move(done)) {}
 
   void start() {
-    backend_.get(key_, {}, [self = this->shared_from_this()](kv::Result<kv::ReadResult> seen) {
+    const kv::ReadOptions look{.fence = options_.fence, .explain = options_.explain};
+    backend_.get(key_, look, [self = this->shared_from_this()](kv::Result<kv::ReadResult> seen) {
       self->judge(seen);
     });
   }
@@ -48,6 +49,7 @@ class CheckedWrite : public std::enable_shared_from_this<CheckedWrite<Outcome>> 
       kv::Error error(kv::Errc::kRevisionMismatch, {}, kv::Committed::kNo);
       error.revision = current;
       error.applied = seen->revision;
+      error.timing = seen->timing;
       return done_(std::move(error));
     }
     expect_revision(options_, current);

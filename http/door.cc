@@ -26,8 +26,12 @@ Door::Door(std::shared_ptr<Backend> backend, ServerOptions options)
       options_(std::move(options)),
       policy_(options_.allowed_hosts, options_.allowed_origins,
               [this] { return member_addresses(*backend_, options_); }),
-      handlers_{*backend_, options_, [this] { return metrics_.samples(count_, buffered_); },
-                [this](auto after) { close_connections(after); }} {}
+      handlers_{*backend_, options_,
+                [this] {
+                  return metrics_.samples(count_, buffered_ + buffered_events_, waits_.requests);
+                },
+                [this](auto after) { close_connections(after); },
+                [this] { return watchers_over_budget(); }} {}
 
 void Door::add(Connection& connection) {
   connections_.push_back(connection);

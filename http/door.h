@@ -14,6 +14,7 @@
 #include "http/handlers.h"
 #include "http/host_policy.h"
 #include "http/http_metrics.h"
+#include "http/waits.h"
 
 namespace cairn::http {
 
@@ -64,8 +65,17 @@ class Door {
   void close_connections(std::optional<std::chrono::milliseconds> after);
   void close_when_due(Clock::time_point now);
 
-  /// A connection's share of the buffered bytes has changed.
-  void charge(std::size_t before, std::size_t after) { buffered_ = buffered_ - before + after; }
+  [[nodiscard]] WaitCounts& waits() { return waits_; }
+
+  /// A connection's share of the buffered bytes has changed. Watchers have a budget of their own,
+  /// so that slow ones cannot make the server refuse other requests.
+  void charge(std::size_t before, std::size_t after, bool watcher) {
+    std::size_t& sum = watcher ? buffered_events_ : buffered_;
+    sum = sum - before + after;
+  }
+  [[nodiscard]] bool watchers_over_budget() const {
+    return buffered_events_ > options_.buffer_bytes_max;
+  }
   [[nodiscard]] bool over_budget() const { return buffered_ > options_.buffer_bytes_max; }
 
   /// For the Date field; made anew when the second changes.
@@ -82,6 +92,8 @@ class Door {
   List connections_;
   std::size_t count_ = 0;
   std::size_t buffered_ = 0;
+  std::size_t buffered_events_ = 0;
+  WaitCounts waits_;
   bool stopping_ = false;
   std::optional<Clock::time_point> close_at_;
   std::function<void()> on_empty_;

@@ -2,6 +2,7 @@
 // leave in the order of the requests.
 #pragma once
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -20,6 +21,8 @@ struct Exchange {
   std::string origin;
   bool is_request = true;  // false: an answer to what never was one
   bool done = false;
+  bool explain = false;
+  bool waited = false;  // Its duration was the client's choice, and says nothing about the server.
   Clock::time_point began;
   Response response;
 };
@@ -62,6 +65,8 @@ class Exchanges {
     e.done = true;
     e.response = std::move(response);
     e.response.origin = std::move(e.origin);
+    if (e.explain)
+      e.response.took = std::chrono::ceil<std::chrono::microseconds>(Clock::now() - e.began);
     waiting_bytes_ += e.response.body.size();
   }
 

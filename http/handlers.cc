@@ -1,5 +1,7 @@
 #include "http/handlers.h"
 
+#include <algorithm>
+#include <memory>
 #include <utility>
 
 #include "http/params.h"
@@ -13,38 +15,74 @@ namespace {
 constexpr std::size_t kKeyBytesMax = 4096;
 
 Access access_of(Endpoint endpoint, Method method) {
-  if (endpoint != Endpoint::kItem && endpoint != Endpoint::kRange) return Access::kNothing;
-  if (method == Method::kGet || method == Method::kHead) return Access::kRead;
-  return endpoint == Endpoint::kItem ? Access::kWriteKey : Access::kWriteMany;
+  const bool reads = method == Method::kGet || method == Method::kHead;
+  switch (endpoint) {
+    case Endpoint::kItem:
+      return reads ? Access::kRead : Access::kWriteKey;
+    case Endpoint::kRange:
+    case Endpoint::kTxn:
+    case Endpoint::kWatch:
+    case Endpoint::kLeases:
+    case Endpoint::kLease:
+    case Endpoint::kLock:
+    case Endpoint::kHistory:
+    case Endpoint::kUsage:
+      return reads ? Access::kRead : Access::kWriteMany;
+    default:
+      return Access::kNothing;
+  }
 }
 
-std::optional<Problem> decode(Call& call, const Route& route, const Target& target) {
-  const auto bad = [](const char* detail) {
-    Problem p;
-    p.code = Code::kBadRequest;
-    p.detail = detail;
-    return p;
-  };
-  if (call.endpoint == Endpoint::kItem || call.endpoint == Endpoint::kRing) {
-    auto key = percent_decode(route.key);
-    if (!key) return bad("the key has a \"%\" that two hex digits do not follow");
-    if (key->empty() || key->size() > kKeyBytesMax) {
-      Problem p;
-      p.code = key->empty() ? Code::kKeyEmpty : Code::kKeyTooLarge;
-      return p;
-    }
-    call.key = std::move(*key);
-    call.key_hash = std::hash<std::string_view>{}(call.key);
-  }
-  if (call.endpoint == Endpoint::kPromote || call.endpoint == Endpoint::kLeader ||
-      call.endpoint == Endpoint::kDiff || call.endpoint == Endpoint::kHeal)
+Problem bad_target(std::string detail) {
+  Problem p;
+  p.code = Code::kBadRequest;
+  p.detail = std::move(detail);
+  return p;
+}
+
+std::optional<Problem> decode_key(Call& call, const Route& route) {
+  if (call.endpoint != Endpoint::kItem && call.endpoint != Endpoint::kRing &&
+      call.endpoint != Endpoint::kLock) {
     call.key = route.key;
-  if (target.query.empty()) return std::nullopt;
-  auto query = parse_query(target.query);
-  if (!query) return bad("the query has a broken escape, or a parameter twice, or too many");
-  call.query = std::move(*query);
+    return std::nullopt;
+  }
+  auto key = percent_decode(route.key);
+  if (!key) return bad_target("the key has a \"%\" that two hex digits do not follow");
+  if (key->empty() || key->size() > kKeyBytesMax) {
+    Problem p;
+    p.code = key->empty() ? Code::kKeyEmpty : Code::kKeyTooLarge;
+    return p;
+  }
+  call.key = std::move(*key);
+  call.key_hash = std::hash<std::string_view>{}(call.key);
   return std::nullopt;
 }
+
+/// Returns what is wrong with the query, or null.
+const char* decode_query(Call& call, std::string_view text) {
+  if (text.empty()) return nullptr;
+  auto query = parse_query(text);
+  if (!query) return "the query has a broken escape, or a parameter twice, or too many";
+  call.query = std::move(*query);
+  const auto explain = std::find_if(call.query.begin(), call.query.end(),
+                                    [](const auto& pair) { return pair.first == "explain"; });
+  if (explain == call.query.end()) return nullptr;
+  const std::optional<bool> on = parse_flag(explain->second);
+  call.query.erase(explain);
+  call.explain = on.value_or(false);
+  return on ? nullptr : "the parameter explain is neither true nor false";
+}
+
+class BackupBody final : public BodyStream {
+ public:
+  explicit BackupBody(std::shared_ptr<kv::BackupStream> backup) : backup_(std::move(backup)) {}
+  void next(kv::Callback<std::optional<std::string>> done) override {
+    backup_->async_next(std::move(done));
+  }
+
+ private:
+  const std::shared_ptr<kv::BackupStream> backup_;
+};
 
 Response json(std::string body) {
   Response r;
@@ -80,7 +118,7 @@ void handle_backup(HandlerContext& context, const Call& call, const Responder& r
         if (!stream) return answer_error(stream.error(), false, false, respond);
         Response r;
         r.type = ContentType::kBytes;
-        r.stream = std::move(*stream);
+        r.stream = std::make_shared<BackupBody>(std::move(*stream));
         r.until_close = old;
         respond(std::move(r));
       });
@@ -98,6 +136,7 @@ Call make_call(Request&& request) {
   call.method = request.method;
   call.http_1_0 = request.http_1_0;
   call.origin = std::move(request.origin);
+  const char* const query_fault = decode_query(call, target.query);
   if (found.endpoint == Endpoint::kNone) {
     call.problem.emplace().code = Code::kNotFound;
   } else if (call.asks_what_is_allowed()) {
@@ -108,7 +147,8 @@ Call make_call(Request&& request) {
     problem.detail = "this path takes " + std::string(allowed_methods(found.endpoint));
   } else {
     call.access = access_of(found.endpoint, request.method);
-    call.problem = decode(call, found, target);
+    call.problem = decode_key(call, found);
+    if (!call.problem && query_fault != nullptr) call.problem = bad_target(query_fault);
   }
   if (call.problem) {
     call.access = Access::kNothing;
@@ -145,6 +185,19 @@ void handle(HandlerContext& context, Call&& call, Responder respond) {
       return handle_item(context, std::move(call), std::move(respond));
     case Endpoint::kRange:
       return handle_range(context, std::move(call), std::move(respond));
+    case Endpoint::kTxn:
+      return handle_txn(context, std::move(call), std::move(respond));
+    case Endpoint::kWatch:
+      return handle_watch(context, std::move(call), std::move(respond));
+    case Endpoint::kLeases:
+    case Endpoint::kLease:
+      return handle_lease(context, std::move(call), std::move(respond));
+    case Endpoint::kLock:
+      return handle_lock(context, std::move(call), std::move(respond));
+    case Endpoint::kHistory:
+      return handle_history(context, std::move(call), std::move(respond));
+    case Endpoint::kUsage:
+      return handle_usage(context, std::move(call), std::move(respond));
     case Endpoint::kNodes:
     case Endpoint::kPromote:
     case Endpoint::kLeader:
@@ -179,11 +232,22 @@ void handle_admin(HandlerContext& context, Call&& call, Responder respond) {
       return respond(json(render_ring(call.key, context.backend.ring(call.key))));
     case Endpoint::kReady:
       return respond(ready_response(context.backend));
+    case Endpoint::kSlow:
+      return respond(slow_requests_response(context.backend));
     case Endpoint::kMetrics:
       return respond(metrics_response(context));
     default:
       return respond(json("{\"status\":\"ok\"}\n"));
   }
+}
+
+std::optional<std::stop_token> begin_wait(const Call& call, const Responder& respond) {
+  auto stop = respond.begin_wait();
+  if (!stop) {
+    answer_error({kv::Errc::kOverloaded, "there are too many watches and waiting requests"},
+                 call.is_write(), false, respond);
+  }
+  return stop;
 }
 
 void answer_bad_request(const Call& call, std::string detail, const Responder& respond) {

@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <functional>
 #include <optional>
+#include <stop_token>
 #include <string>
 #include <vector>
 
@@ -34,6 +35,7 @@ struct Call {
   std::optional<Problem> problem;  // then this is the answer
   bool has_idempotency_key = false;
   bool http_1_0 = false;
+  bool explain = false;  // Every route takes this parameter, so it is not left in `query`.
 
   /// As a browser does before it lets a page send something.
   [[nodiscard]] bool asks_what_is_allowed() const { return method == Method::kOptions; }
@@ -60,6 +62,8 @@ struct HandlerContext {
   std::function<std::vector<kv::Sample>()> own_metrics;
   /// Those that are open then, once what is under way on them is answered; nothing: leave them.
   std::function<void(std::optional<std::chrono::milliseconds> after)> close_connections;
+  /// Says whether the events that wait for slow watchers take too much memory.
+  std::function<bool()> watchers_over_budget;
 };
 
 /// Carries the call out. Answers exactly once, now or later.
@@ -71,6 +75,16 @@ void handle_range(HandlerContext& context, Call&& call, Responder respond);
 void handle_admin(HandlerContext& context, Call&& call, Responder respond);
 void handle_members(HandlerContext& context, Call&& call, Responder respond);
 void handle_node(HandlerContext& context, Call&& call, Responder respond);
+void handle_txn(HandlerContext& context, Call&& call, Responder respond);
+void handle_watch(HandlerContext& context, Call&& call, Responder respond);
+void handle_lease(HandlerContext& context, Call&& call, Responder respond);
+void handle_lock(HandlerContext& context, Call&& call, Responder respond);
+void handle_history(HandlerContext& context, Call&& call, Responder respond);
+void handle_usage(HandlerContext& context, Call&& call, Responder respond);
+[[nodiscard]] Response slow_requests_response(const Backend& backend);
+
+/// Calls Responder::begin_wait(), and answers `overloaded` if that returns none.
+[[nodiscard]] std::optional<std::stop_token> begin_wait(const Call& call, const Responder& respond);
 
 /// Answers with a complaint about parameters.
 void answer_bad_request(const Call& call, std::string detail, const Responder& respond);

@@ -184,7 +184,7 @@ class Checker {
     if (head.http_1_0) head.expect_continue = false;  // 1.0 knows no interim answer
     if (!hosts()) return;
     head.origin = origin_.value_or("");
-    if (head.content_length > limits_.body_bytes_max) {
+    if (head.content_length > body_limit(head.target, limits_)) {
       return (void)refuse(Code::kTooLarge, "the body is over the limit");
     }
   }
@@ -223,6 +223,11 @@ class Checker {
 bool is_path_target(std::string_view target) noexcept {
   return !target.empty() && target.front() == '/' &&
          std::all_of(target.begin(), target.end(), is_target_byte);
+}
+
+std::size_t body_limit(std::string_view target, const ServerOptions& limits) noexcept {
+  const bool is_txn = target == "/v1/txn" || target.starts_with("/v1/txn?");
+  return is_txn ? limits.txn_body_bytes_max : limits.body_bytes_max;
 }
 
 bool is_write_method(std::string_view method) noexcept {

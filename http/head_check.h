@@ -76,6 +76,9 @@ struct HeadVerdict {
 /// A target in origin form, of bytes that may stand in one.
 [[nodiscard]] bool is_path_target(std::string_view target) noexcept;
 
+/// Returns the most bytes that the body of a request to this target may have.
+[[nodiscard]] std::size_t body_limit(std::string_view target, const ServerOptions& limits) noexcept;
+
 /// Does this method ask for a change?
 [[nodiscard]] bool is_write_method(std::string_view method) noexcept;
 

@@ -9,7 +9,7 @@
 namespace cairn::http {
 namespace {
 
-constexpr int kStatusList[] = {200, 202, 400, 401, 403, 404, 405, 408, 409, 410, 412,
+constexpr int kStatusList[] = {200, 202, 304, 400, 401, 403, 404, 405, 408, 409, 410, 412,
                                413, 414, 421, 422, 429, 431, 500, 503, 504, 507, 0};
 
 struct Bucket {
@@ -48,10 +48,11 @@ std::size_t HttpMetrics::status_slot(int status) {
 }
 
 void HttpMetrics::answered(Method method, Endpoint endpoint, int status,
-                           std::chrono::nanoseconds duration) {
+                           std::optional<std::chrono::nanoseconds> duration) {
   Series& s = series_[static_cast<std::size_t>(method)][static_cast<std::size_t>(endpoint)];
   ++s.by_status[status_slot(status)];
-  const auto ns = static_cast<std::uint64_t>(std::max<std::int64_t>(0, duration.count()));
+  if (!duration) return;
+  const auto ns = static_cast<std::uint64_t>(std::max<std::int64_t>(0, duration->count()));
   for (std::size_t i = 0; i < kBuckets; ++i) {
     if (ns <= kBounds[i].nanoseconds) {
       ++s.buckets[i];
@@ -95,16 +96,18 @@ void HttpMetrics::append_series(std::vector<kv::Sample>& out) const {
   }
 }
 
-std::vector<kv::Sample> HttpMetrics::samples(std::size_t connections,
-                                             std::size_t buffered_bytes) const {
+std::vector<kv::Sample> HttpMetrics::samples(std::size_t connections, std::size_t buffered_bytes,
+                                             std::size_t watchers) const {
   using Type = kv::Sample::Type;
-  static constexpr const char* kReasons[] = {"request", "connection", "memory"};
+  static constexpr const char* kReasons[] = {"request", "connection", "memory", "watcher"};
   std::vector<kv::Sample> out;
   append_series(out);
   out.push_back({"cairn_http_connections", "", static_cast<double>(connections), Type::kGauge,
                  "Open HTTP connections.", ""});
   out.push_back({"cairn_http_buffered_bytes", "", static_cast<double>(buffered_bytes), Type::kGauge,
                  "Request bodies being read and answers not yet sent.", ""});
+  out.push_back({"cairn_http_watchers", "", static_cast<double>(watchers), Type::kGauge,
+                 "Open watches, and requests that wait for a change or a lock.", ""});
   for (std::size_t i = 0; i < refused_.size(); ++i) {
     out.push_back({"cairn_http_refused_total", metric_label("reason", kReasons[i]),
                    static_cast<double>(refused_[i]), Type::kCounter,

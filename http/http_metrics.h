@@ -5,6 +5,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <vector>
 
 #include "cairn/kv/item.h"
@@ -16,22 +17,24 @@ namespace cairn::http {
 class HttpMetrics {
  public:
   /// Why something was turned away before it was a request.
-  enum class Refused : std::uint8_t { kRequest, kConnection, kMemory };
+  enum class Refused : std::uint8_t { kRequest, kConnection, kMemory, kWatcher };
 
-  void answered(Method method, Endpoint endpoint, int status, std::chrono::nanoseconds duration);
+  /// A request without a `duration` is counted, but left out of the histogram.
+  void answered(Method method, Endpoint endpoint, int status,
+                std::optional<std::chrono::nanoseconds> duration);
   /// An answer to what was never a whole request.
   void answered_unread(int status);
   void refused(Refused why) { ++refused_[static_cast<std::size_t>(why)]; }
   void connection_timed_out() { ++timeouts_; }
 
-  [[nodiscard]] std::vector<kv::Sample> samples(std::size_t connections,
-                                                std::size_t buffered_bytes) const;
+  [[nodiscard]] std::vector<kv::Sample> samples(std::size_t connections, std::size_t buffered_bytes,
+                                                std::size_t watchers) const;
 
   static constexpr std::size_t kBuckets = 13;
 
  private:
   static constexpr std::size_t kMethods = static_cast<std::size_t>(Method::kOther) + 1;
-  static constexpr std::size_t kStatuses = 22;
+  static constexpr std::size_t kStatuses = 23;
   struct Series {
     std::array<std::uint64_t, kStatuses> by_status{};
     std::array<std::uint64_t, kBuckets> buckets{};  // each its own count; the page adds them up
@@ -42,7 +45,7 @@ class HttpMetrics {
   void append_series(std::vector<kv::Sample>& out) const;
 
   std::array<std::array<Series, kEndpoints>, kMethods> series_{};
-  std::array<std::uint64_t, 3> refused_{};
+  std::array<std::uint64_t, 4> refused_{};
   std::uint64_t timeouts_ = 0;
 };
 

@@ -20,27 +20,30 @@ class InBuffer {
   /// Moves nothing: a read may be under way into prepare()'s space.
   void consume(std::size_t n) { begin_ += n; }
 
-  /// Where to read to, never empty unless `max` bytes are unconsumed. `large`: a body is coming.
-  [[nodiscard]] std::span<char> prepare(bool large) {
+  /// How much is expected: nothing but perhaps the end of the input, a head, or a body.
+  enum class Expect : std::size_t { kEnd = 256, kHead = 4096, kBody = 65'536 };
+
+  [[nodiscard]] bool full() const { return end_ - begin_ >= max_; }
+  /// Returns where to read to, which is never empty unless the buffer is full().
+  [[nodiscard]] std::span<char> prepare(Expect expect) {
     if (begin_ == end_) {
       begin_ = end_ = 0;
-      resize(large ? kLarge : kSmall);
+      resize(static_cast<std::size_t>(expect));
     }
     if (end_ == capacity_ && begin_ > 0) {
       std::memmove(data_.get(), data_.get() + begin_, end_ - begin_);
       end_ -= begin_;
       begin_ = 0;
     }
-    if (end_ == capacity_ && capacity_ < max_) resize(std::min(capacity_ * 2, max_));
+    if (end_ == capacity_ && capacity_ < max_) resize(std::clamp(capacity_ * 2, kSmall, max_));
     return {data_.get() + end_, capacity_ - end_};
   }
   void commit(std::size_t n) { end_ += n; }
   /// Memory held beyond that of an idle connection.
-  [[nodiscard]] std::size_t extra() const { return capacity_ - kSmall; }
+  [[nodiscard]] std::size_t extra() const { return std::max(capacity_, kSmall) - kSmall; }
 
  private:
-  static constexpr std::size_t kSmall = 4096;
-  static constexpr std::size_t kLarge = 65'536;
+  static constexpr std::size_t kSmall = static_cast<std::size_t>(Expect::kHead);
 
   void resize(std::size_t capacity) {
     if (capacity == capacity_) return;

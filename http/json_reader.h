@@ -1,43 +1,100 @@
-// Reads the small JSON bodies of administrative requests: strict, from front to back, straight into
-// values. No tree, no recursion but the caller's own, so nothing here grows with hostile input.
+// Reads a JSON body strictly, from front to back and straight into values. It builds no tree and
+// recurses only as deep as its caller does, so nothing here grows with hostile input.
 #pragma once
 
+#include <chrono>
+#include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace cairn::http {
 
+/// After the first complaint every function returns at once, with an empty value.
 class JsonReader {
  public:
   /// Skips the byte order mark that Windows editors put at the start of a file.
   explicit JsonReader(std::string_view text)
       : text_(text.substr(text.starts_with("\xef\xbb\xbf") ? 3 : 0)) {}
 
-  /// Calls `field` with each name; it must read the value, or complain. A name that comes twice is
-  /// a complaint.
-  void object(const std::function<void(const std::string& name)>& field);
-  /// Calls `element` before each element.
-  void array(const std::function<void()>& element);
-  std::string string();
-  /// A whole number, 0 .. 2^64 - 1.
-  std::uint64_t number();
-  bool boolean();
-  void complain(std::string what);
+  /// Calls `member` with each name. It must read the value or call unknown(), which also keeps the
+  /// number of names small. A name that comes twice is a complaint.
+  template <class Member>
+  void object(Member member) {
+    if (!open('{', '}', "an object")) return;
+    const std::size_t first = names_.size();
+    do {
+      const std::string name = member_name(first);
+      if (complaint_) return;
+      member(name);
+      if (complaint_) return was_in_member(name);
+    } while (take(','));
+    names_.resize(first);
+    expect('}', "a comma or the end of the object");
+  }
 
-  /// After the value: nothing but space may follow. What is wrong, the first thing, or nothing.
+  /// Calls `element` before each element. More than `max` of them are too_large().
+  template <class Element>
+  void array(Element element, std::size_t max = 1024) {
+    if (!open('[', ']', "a list")) return;
+    std::size_t index = 0;
+    do {
+      if (index == max) return too_many(max);
+      element();
+      if (complaint_) return was_in_element(index);
+      ++index;
+    } while (take(','));
+    expect(']', "a comma or the end of the list");
+  }
+
+  /// Says whether the next value begins with this character.
+  [[nodiscard]] bool at(char c);
+  /// Reads a string, which must be valid Unicode, as UTF-8.
+  std::string string();
+  /// Reads a string in base64, with either alphabet and with or without padding.
+  std::string base64();
+  /// Reads a whole number from 0 to 2^64 - 1. It may stand in quotes, as answers write it.
+  std::uint64_t number();
+  /// Reads a whole number from -2^63 to 2^63 - 1, which may stand in quotes.
+  std::int64_t signed_number();
+  /// Reads a number of seconds, or a string such as "10m".
+  std::chrono::milliseconds duration();
+  bool boolean();
+
+  /// The complaint is about the value that is being read, and will name its place.
+  void complain(std::string what);
+  /// Complains of a member that the object does not have. `hint` says which ones it has.
+  void unknown(std::string_view name, std::string_view hint);
+  [[nodiscard]] bool failed() const { return complaint_.has_value(); }
+  [[nodiscard]] bool too_large() const { return too_large_; }
+
+  /// Checks that nothing but space follows, and returns the first complaint, such as
+  /// "then[2].value: expected a string".
   [[nodiscard]] std::optional<std::string> finish();
 
  private:
   void space();
   bool take(char c);
   void expect(char c, const char* what);
+  bool open(char begin, char end, const char* what);
+  std::string member_name(std::size_t first);
+  void too_many(std::size_t max);
+  void was_in_member(const std::string& name);
+  void was_in_element(std::size_t index);
   bool escape(std::string& out);
+  std::optional<std::uint32_t> code_unit();
+  std::string_view bare_number();
+  template <class Integer>
+  Integer integer(const char* what);
 
   std::string_view text_;
+  std::vector<std::string> names_;  // of the objects that are open, the innermost last
   std::optional<std::string> complaint_;
+  std::string place_;  // of the complaint; it is put together on the way out
+  bool name_is_told_ = false;
+  bool too_large_ = false;
 };
 
 }  // namespace cairn::http

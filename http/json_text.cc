@@ -1,5 +1,6 @@
 #include "http/json_text.h"
 
+#include <algorithm>
 #include <array>
 #include <charconv>
 #include <cstring>
@@ -134,6 +135,18 @@ bool is_utf8(std::string_view bytes) noexcept {
   return true;
 }
 
+std::size_t plain_prefix_size(std::string_view text) noexcept {
+  return plain_run(reinterpret_cast<const unsigned char*>(text.data()), text.size());
+}
+
+std::string printable(std::string_view name) {
+  std::string out(name.substr(0, 40));
+  for (char& c : out) {
+    if (c < 0x20 || c >= 0x7F) c = '?';
+  }
+  return out;
+}
+
 void append_json_string(std::string& out, std::string_view text) {
   out += '"';
   const auto* p = reinterpret_cast<const unsigned char*>(text.data());
@@ -179,6 +192,14 @@ void append_number(std::string& out, std::uint64_t n) {
   out.append(text, end);
 }
 
+void append_number_or_null(std::string& out, std::uint64_t n) {
+  if (n == 0) {
+    out += "null";
+  } else {
+    append_number(out, n);
+  }
+}
+
 void append_signed(std::string& out, std::int64_t n) {
   if (n < 0) out += '-';
   append_number(out, n < 0 ? -static_cast<std::uint64_t>(n) : static_cast<std::uint64_t>(n));
@@ -217,6 +238,14 @@ std::optional<std::string> decode_base64url(std::string_view text) {
   }
   if (bits != 0) return std::nullopt;  // two texts must not mean the same bytes
   return out;
+}
+
+std::optional<std::string> decode_base64(std::string text) {
+  if (text.size() % 4 == 0 && text.ends_with('='))
+    text.resize(text.size() - (text.ends_with("==") ? 2 : 1));
+  std::replace(text.begin(), text.end(), '+', '-');
+  std::replace(text.begin(), text.end(), '/', '_');
+  return decode_base64url(text);
 }
 
 }  // namespace cairn::http

@@ -1,6 +1,7 @@
 // Text of JSON, written straight into the answer: escaping, UTF-8, base64, numbers.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -11,12 +12,19 @@ namespace cairn::http {
 /// Strict UTF-8: no overlong forms, surrogates, or code points past U+10FFFF.
 [[nodiscard]] bool is_utf8(std::string_view bytes) noexcept;
 
+/// Returns how many bytes at the front are ASCII that needs no escape in a JSON string.
+[[nodiscard]] std::size_t plain_prefix_size(std::string_view text) noexcept;
+/// Returns a name that a client sent as it may stand in an error: short and printable.
+[[nodiscard]] std::string printable(std::string_view name);
+
 /// Appends `text` quoted. It should be UTF-8; a byte that is not becomes U+FFFD.
 void append_json_string(std::string& out, std::string_view text);
 /// Appends `"name":"text"`, or `"name_base64":"…"` when the bytes are not UTF-8.
 void append_json_bytes(std::string& out, std::string_view name, std::string_view bytes);
 
 void append_number(std::string& out, std::uint64_t n);
+/// Appends null for 0.
+void append_number_or_null(std::string& out, std::uint64_t n);
 void append_signed(std::string& out, std::int64_t n);
 /// The number in quotes: how 64-bit numbers other than revisions are written.
 void append_number_string(std::string& out, std::uint64_t n);
@@ -27,6 +35,8 @@ void append_base64(std::string& out, std::string_view bytes);
 void append_base64url(std::string& out, std::string_view bytes);
 /// Exactly what append_base64url writes; anything else is refused.
 [[nodiscard]] std::optional<std::string> decode_base64url(std::string_view text);
+/// Accepts both alphabets, with or without padding.
+[[nodiscard]] std::optional<std::string> decode_base64(std::string text);
 
 /// `each(out, element)` appends one element.
 template <class Range, class Each>

@@ -68,7 +68,8 @@ std::optional<KnownHead::Repeat> KnownHead::repeated_by(std::string_view in,
   if (!is_path_target(repeat.target) || !take(left, middle_)) return std::nullopt;
   if (!end_.empty()) {
     const auto length = take_length(left);
-    if (!length || *length > limits.body_bytes_max || !take(left, end_)) return std::nullopt;
+    if (!length || *length > body_limit(repeat.target, limits) || !take(left, end_))
+      return std::nullopt;
     repeat.content_length = *length;
   }
   repeat.size = in.size() - left.size();

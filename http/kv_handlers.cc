@@ -1,12 +1,15 @@
 // /v1/kv/{key} and /v1/kv.
+#include <chrono>
 #include <memory>
 #include <utility>
 
 #include "http/checked_write.h"
 #include "http/handlers.h"
+#include "http/item_wait.h"
 #include "http/json_text.h"
 #include "http/params.h"
 #include "http/render.h"
+#include "http/serve.h"
 
 namespace cairn::http {
 namespace {
@@ -42,9 +45,14 @@ Response unchanged_response(kv::Revision etag, kv::Revision revision) {
   return r;
 }
 
-// Conditions count only where there would be an item to show (RFC 9110, 13.2.1).
-Response read_response(kv::ReadResult&& result, const Conditions& conditions, bool raw) {
-  if (!result.item) return absent_response(result.revision);
+// Conditions count only where there would be an item to show (RFC 9110, 13.2.1), unless the client
+// has `waited` for one to come.
+Response judged_response(kv::ReadResult& result, const Conditions& conditions, bool raw,
+                         bool waited) {
+  if (!result.item) {
+    const bool still_absent = waited && conditions.none_match && conditions.none_match->names(0);
+    return still_absent ? unchanged_response(0, result.revision) : absent_response(result.revision);
+  }
   const kv::Revision current = result.item->mod_revision;
   if (conditions.match && !conditions.match->names(current)) {
     Problem p;
@@ -57,20 +65,42 @@ Response read_response(kv::ReadResult&& result, const Conditions& conditions, bo
   return item_response(std::move(*result.item), result.revision, raw);
 }
 
+kv::Callback<kv::ReadResult> answer_read(Conditions conditions, bool raw, bool waited,
+                                         Responder respond) {
+  return [respond = std::move(respond), conditions = std::move(conditions), raw,
+          waited](kv::Result<kv::ReadResult> result) {
+    if (!result) return answer_error(result.error(), false, false, respond);
+    Response r = judged_response(*result, conditions, raw, waited);
+    r.served = result->served;
+    r.timing = std::move(result->timing);
+    respond(std::move(r));
+  };
+}
+
 void get_item(HandlerContext& context, Call&& call, Responder respond) {
   Params params(call.query, call.fields);
   const bool raw = params.flag("raw");
-  const kv::ReadOptions options = params.read_options();
+  kv::ReadOptions options = params.read_options();
+  options.explain = call.explain;
   Conditions conditions = params.conditions();
+  const std::chrono::milliseconds wait = params.wait_for_change();
+  if (wait.count() > 0 && options.revision != 0)
+    params.complain("the parameter wait excludes revision and at, because the past never changes");
   if (auto complaint = params.complaint()) {
     return answer_bad_request(call, std::move(*complaint), respond);
   }
-  context.backend.get(
-      std::move(call.key), options,
-      [respond, raw, conditions = std::move(conditions)](kv::Result<kv::ReadResult> result) {
-        if (!result) return answer_error(result.error(), false, false, respond);
-        respond(read_response(std::move(*result), conditions, raw));
-      });
+  if (wait.count() == 0) {
+    return context.backend.get(std::move(call.key), std::move(options),
+                               answer_read(std::move(conditions), raw, false, std::move(respond)));
+  }
+  const auto stop = begin_wait(call, respond);
+  if (!stop) return;
+  ItemWait::Terms terms{std::move(call.key), std::move(options),
+                        conditions.none_match.value_or(TagList{}),
+                        std::chrono::steady_clock::now() + wait, *stop};
+  std::make_shared<ItemWait>(context.backend, std::move(terms),
+                             answer_read(std::move(conditions), raw, true, std::move(respond)))
+      ->read();
 }
 
 // The answer to a write of one item.
@@ -80,11 +110,7 @@ kv::Callback<Outcome> answer_with(std::string (*render)(const Outcome&, bool), c
   return [render, respond = std::move(respond), prev,
           keyed = call.has_idempotency_key](kv::Result<Outcome> result) {
     if (!result) return answer_error(result.error(), true, keyed, respond);
-    Response r;
-    r.body = render(*result, prev);
-    r.revision = result->revision;
-    r.replayed = result->replayed;
-    respond(std::move(r));
+    respond(reply_response(*result, render(*result, prev)));
   };
 }
 
@@ -92,6 +118,7 @@ void put_item(HandlerContext& context, Call&& call, Responder respond) {
   Params params(call.query, call.fields);
   auto [options, beyond] = params.write_terms(true);
   const bool prev = options.return_previous = params.flag("prev");
+  options.explain = call.explain;
   if (auto complaint = params.complaint()) {
     return answer_bad_request(call, std::move(*complaint), respond);
   }
@@ -115,6 +142,7 @@ void delete_item(HandlerContext& context, Call&& call, Responder respond) {
   Params params(call.query, call.fields);
   auto [options, beyond] = params.write_terms(false);
   const bool prev = options.return_previous = params.flag("prev");
+  options.explain = call.explain;
   if (auto complaint = params.complaint()) {
     return answer_bad_request(call, std::move(*complaint), respond);
   }
@@ -159,6 +187,7 @@ void list(HandlerContext& context, Call&& call, Responder respond) {
   options.keys_only = params.flag("keys_only");
   options.count_only = params.flag("count_only");
   options.read = params.read_options();
+  options.read.explain = call.explain;
   params.no_tags();
   const bool cursor_fine = read_cursor(params, options.cursor);
   if (auto complaint = params.complaint()) {
@@ -172,15 +201,14 @@ void list(HandlerContext& context, Call&& call, Responder respond) {
     return answer_bad_request(call, "the parameter count_only excludes keys_only and cursor",
                               respond);
   }
-  context.backend.scan(std::move(options),
-                       [respond, keys_only = options.keys_only,
-                        count_only = options.count_only](kv::Result<kv::ScanResult> result) {
-                         if (!result) return answer_error(result.error(), false, false, respond);
-                         Response r;
-                         r.body = render_scan(*result, keys_only, count_only);
-                         r.revision = result->revision;
-                         respond(std::move(r));
-                       });
+  context.backend.scan(
+      std::move(options), [respond, keys_only = options.keys_only,
+                           count_only = options.count_only](kv::Result<kv::ScanResult> result) {
+        if (!result) return answer_error(result.error(), false, false, respond);
+        Response r = reply_response(*result, render_scan(*result, keys_only, count_only));
+        r.served = result->served;
+        respond(std::move(r));
+      });
 }
 
 void delete_prefix(HandlerContext& context, Call&& call, Responder respond) {
@@ -190,6 +218,7 @@ void delete_prefix(HandlerContext& context, Call&& call, Responder respond) {
   options.limit = params.number("limit", context.options.remove_limit_default, 1,
                                 context.options.list_limit_max);
   options.idempotency_key = params.idempotency_key();
+  options.explain = call.explain;
   const bool cursor_fine = read_cursor(params, options.cursor);
   if (auto complaint = params.complaint()) {
     return answer_bad_request(call, std::move(*complaint), respond);
@@ -201,11 +230,7 @@ void delete_prefix(HandlerContext& context, Call&& call, Responder respond) {
       std::string(*prefix), std::move(options),
       [respond, keyed = call.has_idempotency_key](kv::Result<kv::RemovePrefixResult> result) {
         if (!result) return answer_error(result.error(), true, keyed, respond);
-        Response r;
-        r.body = render_remove_prefix(*result);
-        r.revision = result->revision;
-        r.replayed = result->replayed;
-        respond(std::move(r));
+        respond(reply_response(*result, render_remove_prefix(*result)));
       });
 }
 

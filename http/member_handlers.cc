@@ -24,17 +24,24 @@ std::optional<std::uint64_t> path_number(std::string_view text) {
   return value;
 }
 
+std::string read_peer(JsonReader& json) {
+  std::string peer = json.string();
+  if (std::any_of(peer.begin(), peer.end(), [](char c) { return c < 0x20 || c >= 0x7F; }))
+    json.complain("an address has printable ASCII characters only");
+  return peer;
+}
+
 kv::NewMember read_member(JsonReader& json) {
   kv::NewMember member;
   json.object([&](const std::string& name) {
     if (name == "id")
       member.id = json.number();
     else if (name == "peer")
-      member.peer = json.string();
+      member.peer = read_peer(json);
     else if (name == "learner")
       member.learner = json.boolean();
     else
-      json.complain("unknown field \"" + name + "\": a node to add has id, peer, learner");
+      json.unknown(name, "a node to add has id, peer, learner");
   });
   return member;
 }
@@ -45,9 +52,9 @@ kv::Member read_address(JsonReader& json) {
     if (name == "id")
       member.id = json.number();
     else if (name == "peer")
-      member.peer = json.string();
+      member.peer = read_peer(json);
     else
-      json.complain("unknown field \"" + name + "\": a node's new address has id, peer");
+      json.unknown(name, "a node's new address has id, peer");
   });
   return member;
 }
@@ -67,8 +74,7 @@ std::optional<std::string> read_change(std::string_view body, kv::MemberChange& 
     else if (name == "dry_run")
       change.dry_run = json.boolean();
     else
-      json.complain("unknown field \"" + name +
-                    "\": known are add, remove, update, replicas, dry_run");
+      json.unknown(name, "known are add, remove, update, replicas, dry_run");
   });
   return json.finish();
 }
@@ -100,7 +106,7 @@ void promote(HandlerContext& context, const Call& call, Responder respond) {
     if (name == "dry_run")
       change.dry_run = json.boolean();
     else
-      json.complain("unknown field \"" + name + "\": known is dry_run");
+      json.unknown(name, "known is dry_run");
   });
   if (auto complaint = json.finish())
     return answer_bad_request(call, std::move(*complaint), respond);
@@ -117,7 +123,7 @@ void move_leader(HandlerContext& context, const Call& call, Responder respond) {
     if (name == "to")
       to = json.number();
     else
-      json.complain("unknown field \"" + name + "\": known is to");
+      json.unknown(name, "known is to");
   });
   auto complaint = json.finish();
   if (!complaint && !to) complaint = "the field \"to\" is missing: which node shall lead?";
@@ -148,7 +154,7 @@ void compare(HandlerContext& context, const Call& call, Responder respond) {
     else if (name == "deep" && !wish.heal)
       wish.deep = json.boolean();
     else
-      json.complain("unknown field \"" + name + "\": known are node" + (wish.heal ? "" : ", deep"));
+      json.unknown(name, wish.heal ? "known is node" : "known are node, deep");
   });
   auto complaint = json.finish();
   if (!complaint && wish.node == 0)

@@ -32,7 +32,7 @@ void drain(HandlerContext& context, const Call& call, const Responder& respond) 
     if (name == "seconds")
       seconds = json.number();
     else
-      json.complain("unknown field \"" + name + "\": known is seconds");
+      json.unknown(name, "known is seconds");
   });
   auto complaint = json.finish();
   if (!complaint && seconds > kDrainSecondsMax) complaint = "seconds: at most 86400, a day";
@@ -50,7 +50,7 @@ void log_level(HandlerContext& context, const Call& call, const Responder& respo
       if (name == "level")
         wanted = json.string();
       else
-        json.complain("unknown field \"" + name + "\": known is level");
+        json.unknown(name, "known is level");
     });
     const auto level = kv::log_level_named(wanted);
     auto complaint = json.finish();
@@ -66,9 +66,7 @@ void log_level(HandlerContext& context, const Call& call, const Responder& respo
 /// Answers when the compaction has ended. It goes on if the client hangs up.
 void compact(HandlerContext& context, const Call& call, const Responder& respond) {
   JsonReader json(call.body.empty() ? std::string_view("{}") : std::string_view(call.body));
-  json.object([&](const std::string& name) {
-    json.complain("unknown field \"" + name + "\": a compaction takes none");
-  });
+  json.object([&](const std::string& name) { json.unknown(name, "a compaction takes none"); });
   if (auto complaint = json.finish())
     return answer_bad_request(call, std::move(*complaint), respond);
   context.backend.compact([respond](const kv::Result<kv::CompactResult>& result) {

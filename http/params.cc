@@ -2,14 +2,19 @@
 
 #include <algorithm>
 #include <charconv>
+#include <iterator>
 #include <utility>
 
+#include "cairn/kv/lease.h"
 #include "http/host_policy.h"
+#include "http/json_reader.h"
+#include "http/json_text.h"
+#include "http/times.h"
 
 namespace cairn::http {
 namespace {
 
-constexpr kv::Revision kRevisionEnd = kv::Revision{1} << 53;
+constexpr std::chrono::hours kWaitMax{24};
 
 template <class N>
 std::optional<N> parse_digits(std::string_view text) {
@@ -20,13 +25,8 @@ std::optional<N> parse_digits(std::string_view text) {
   return n;
 }
 
-// A parameter's name as it may stand in an answer: short and printable.
-std::string shown(std::string_view name) {
-  std::string out(name.substr(0, 40));
-  for (char& c : out) {
-    if (c < 0x20 || c >= 0x7F) c = '?';
-  }
-  return out;
+bool is_ttl(std::chrono::milliseconds time) {
+  return time >= kv::kTtlMin && time <= kv::kTtlMax;
 }
 
 bool is_visible(char c) {
@@ -37,8 +37,26 @@ bool is_visible(char c) {
 
 std::optional<kv::Revision> parse_revision(std::string_view text) noexcept {
   const auto n = parse_digits<kv::Revision>(text);
-  if (!n || *n == 0 || *n >= kRevisionEnd) return std::nullopt;
+  if (!n || !is_revision(*n)) return std::nullopt;
   return n;
+}
+
+std::optional<bool> parse_flag(std::string_view text) noexcept {
+  // Python writes True and False.
+  if (equal_no_case(text, "false") || text == "0") return false;
+  if (text.empty() || equal_no_case(text, "true") || text == "1") return true;
+  return std::nullopt;
+}
+
+std::optional<kv::LeaseId> parse_lease_id(std::string_view text) noexcept {
+  const auto id = parse_digits<kv::LeaseId>(text);
+  return id == 0u ? std::nullopt : id;
+}
+
+std::chrono::milliseconds read_ttl(JsonReader& json) {
+  const std::chrono::milliseconds time = json.duration();
+  if (!is_ttl(time)) json.complain("expected 1 second to 30 days");
+  return time;
 }
 
 void Params::complain(std::string text) {
@@ -56,11 +74,9 @@ std::optional<std::string_view> Params::text(std::string_view name) {
 
 bool Params::flag(std::string_view name) {
   const auto value = text(name);
-  // Python writes True and False.
-  if (!value || equal_no_case(*value, "false") || *value == "0") return false;
-  if (value->empty() || equal_no_case(*value, "true") || *value == "1") return true;
-  complain("the parameter " + std::string(name) + " is neither true nor false");
-  return false;
+  const std::optional<bool> on = value ? parse_flag(*value) : false;
+  if (!on) complain("the parameter " + std::string(name) + " is neither true nor false");
+  return on.value_or(false);
 }
 
 std::uint32_t Params::number(std::string_view name, std::uint32_t otherwise, std::uint32_t min,
@@ -74,19 +90,110 @@ std::uint32_t Params::number(std::string_view name, std::uint32_t otherwise, std
   return otherwise;
 }
 
+kv::Revision Params::revision(std::string_view name) {
+  const auto value = text(name);
+  if (!value) return 0;
+  const auto parsed = parse_revision(*value);
+  if (!parsed) complain("the parameter " + std::string(name) + " is not a revision");
+  return parsed.value_or(0);
+}
+
+std::optional<std::chrono::milliseconds> Params::duration(std::string_view name) {
+  const auto value = text(name);
+  if (!value) return std::nullopt;
+  const auto time = parse_duration(*value);
+  if (!time)
+    complain("the parameter " + std::string(name) + " is not a duration such as 500ms, 30s or 10m");
+  return time;
+}
+
+std::chrono::milliseconds Params::ttl() {
+  const auto time = duration("ttl");
+  if (time && !is_ttl(*time)) complain("the parameter ttl is not from 1 second to 30 days");
+  return time.value_or(std::chrono::milliseconds(0));
+}
+
+std::chrono::milliseconds Params::wait() {
+  const auto time = duration("wait").value_or(std::chrono::milliseconds(0));
+  if (time > kWaitMax) complain("the parameter wait is over 24 hours");
+  return time;
+}
+
+std::chrono::milliseconds Params::wait_for_change() {
+  const auto time = wait();
+  if (time.count() > 0 && !fields_.if_none_match)
+    complain("the parameter wait needs If-None-Match with the ETag that you have seen");
+  return time;
+}
+
+std::optional<kv::Fence> Params::fence() {
+  fence_used_ = true;
+  if (!fields_.if_fence) return std::nullopt;
+  const std::string_view field = *fields_.if_fence;
+  const std::size_t equals = field.rfind('=');
+  const auto token = parse_revision(field.substr(equals + 1));
+  if (equals == std::string_view::npos || equals == 0 || !token) {
+    complain("If-Fence is not NAME=TOKEN, with the name of a lock and the token of its grant");
+    return std::nullopt;
+  }
+  // The name is written as in the lock's path. A "%" that begins no escape stands for itself.
+  const std::string_view name = field.substr(0, equals);
+  return kv::Fence{percent_decode(name).value_or(std::string(name)), *token};
+}
+
+std::string_view Params::last_event_id() {
+  last_event_id_used_ = true;
+  return fields_.last_event_id ? std::string_view(*fields_.last_event_id) : std::string_view();
+}
+
+void Params::read_consistency(kv::ReadOptions& options) {
+  static constexpr std::pair<std::string_view, kv::Consistency> kLevels[] = {
+      {"linearizable", kv::Consistency::kLinearizable},
+      {"lease", kv::Consistency::kLease},
+      {"causal", kv::Consistency::kCausal},
+      {"bounded", kv::Consistency::kBounded},
+      {"eventual", kv::Consistency::kEventual}};
+  if (const auto name = text("consistency")) {
+    const auto* level = std::find_if(std::begin(kLevels), std::end(kLevels),
+                                     [&name](const auto& known) { return known.first == *name; });
+    if (level == std::end(kLevels)) {
+      return complain("the consistency \"" + printable(*name) +
+                      "\" is not known: use linearizable, lease, causal, bounded or eventual");
+    }
+    options.consistency = level->second;
+  }
+  const auto max_age = duration("max_age");
+  if (max_age.has_value() != (options.consistency == kv::Consistency::kBounded))
+    complain("the parameter max_age and consistency=bounded need each other");
+  if (max_age) options.max_age = *max_age;
+}
+
+// Returns the revision that ?revision= or ?at= names, or 0 for the present.
+kv::Revision Params::moment() {
+  using namespace std::chrono;
+  const kv::Revision named = revision("revision");
+  const auto at = text("at");
+  if (!at) return named;
+  if (named != 0) complain("the parameters revision and at exclude each other");
+  const WallTime now = floor<milliseconds>(system_clock::now());
+  const auto time = parse_time(*at, now);
+  if (!time) {
+    complain("the parameter at is neither a time such as 2026-12-20T10:00:00Z nor one like -10m");
+    return 0;
+  }
+  // The store judges the near future by its own clock. The bounds keep the arithmetic in range.
+  if (*time > now + days(1)) complain("the parameter at is a time in the future");
+  return std::max<kv::Revision>(kv::revision_of(std::clamp(*time, WallTime(), now + days(1))), 1);
+}
+
 kv::ReadOptions Params::read_options() {
   kv::ReadOptions options;
   read_fields_used_ = true;
-  if (const auto level = text("consistency")) {
-    if (*level == "eventual") {
-      options.consistency = kv::Consistency::kEventual;
-    } else if (*level == "lease") {
-      options.consistency = kv::Consistency::kLease;
-    } else if (*level != "linearizable") {
-      complain("the consistency \"" + shown(*level) +
-               "\" is not available: use linearizable, lease or eventual");
-    }
+  if (!query_.empty()) {
+    read_consistency(options);
+    options.revision = moment();
   }
+  options.fence = fence();
   if (fields_.min_revision) {
     const auto revision = parse_revision(*fields_.min_revision);
     if (!revision) complain("Cairn-Min-Revision is not a revision");
@@ -114,6 +221,16 @@ Conditions Params::conditions() {
 Params::WriteTerms Params::write_terms(bool create) {
   WriteTerms terms;
   terms.options.idempotency_key = idempotency_key();
+  terms.options.fence = fence();
+  if (create && !query_.empty()) {
+    terms.options.ttl = ttl();
+    if (const auto id = text("lease")) {
+      terms.options.lease = parse_lease_id(*id).value_or(0);
+      if (terms.options.lease == 0) complain("the parameter lease is not the id of a lease");
+      if (terms.options.ttl.count() > 0)
+        complain("the parameters lease and ttl exclude each other");
+    }
+  }
   Conditions asked = conditions();
   if (asked.none_match && asked.none_match->any) {
     if (!create) complain("If-None-Match: * would delete nothing");
@@ -149,7 +266,7 @@ std::string Params::idempotency_key() {
 std::optional<std::string> Params::complaint() {
   for (std::size_t i = 0; i < query_.size(); ++i) {
     if ((used_ & (1u << i)) == 0) {
-      complain("the parameter \"" + shown(query_[i].first) + "\" is not known here");
+      complain("the parameter \"" + printable(query_[i].first) + "\" is not known here");
     }
   }
   if (!read_fields_used_ && fields_.min_revision) {
@@ -161,7 +278,9 @@ std::optional<std::string> Params::complaint() {
   }
   if (!idempotency_key_used_ && fields_.idempotency_key)
     complain("Idempotency-Key is not known here");
-  if (fields_.last_event_id) complain("Last-Event-ID is not known here: it belongs to a watch");
+  if (!fence_used_ && fields_.if_fence) complain("If-Fence is not known here");
+  if (!last_event_id_used_ && fields_.last_event_id)
+    complain("Last-Event-ID is not known here: it belongs to a watch");
   return std::exchange(complaint_, std::nullopt);
 }
 

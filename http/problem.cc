@@ -48,6 +48,15 @@ constexpr ProblemRow kTable[] = {
     {kShuttingDown, "shutting_down", 503, "This node is stopping", Retry::kYes, true},
     {kUpgradePending, "upgrade_pending", 503, "Not every member offers this feature yet",
      Retry::kYes, true},
+    {kCrossPartition, "cross_partition", 400, "The keys are in different partitions", Retry::kNo,
+     false},
+    {kDuplicateKey, "duplicate_key", 400, "The transaction writes a key twice", Retry::kNo, false},
+    {kNotANumber, "not_a_number", 422, "The value is not a decimal number", Retry::kNo, false},
+    {kOutOfRange, "out_of_range", 422, "The sum does not fit 64 bits", Retry::kNo, false},
+    {kLeaseNotFound, "lease_not_found", 404, "No such lease", Retry::kNo, false},
+    {kLockHeld, "lock_held", 409, "Another client holds the lock", Retry::kYes, false},
+    {kLockLost, "lock_lost", 409, "The token is not the holder's", Retry::kNo, false},
+    {kStaleToken, "stale_token", 412, "The lock has had a newer holder", Retry::kNo, false},
     {kOutcomeUnknown, "outcome_unknown", 504, "Whether the write took effect is not known",
      Retry::kSameIdempotencyKey, false},
     {kDiskFull, "disk_full", 507, "The disk is full", Retry::kYes, false},
@@ -93,16 +102,23 @@ const ProblemRow& problem_row(Code code) noexcept {
 Code code_of(kv::Errc e) noexcept {
   switch (e) {
     case kv::Errc::kBadRequest:
-    case kv::Errc::kCrossPartition:
-    case kv::Errc::kDuplicateKey:
-    case kv::Errc::kNotANumber:
-    case kv::Errc::kOutOfRange:
-    case kv::Errc::kLeaseNotFound:
-    case kv::Errc::kLockHeld:
-    case kv::Errc::kLockLost:
-    case kv::Errc::kStaleToken:
-    case kv::Errc::kCancelled:
       return kBadRequest;
+    case kv::Errc::kCrossPartition:
+      return kCrossPartition;
+    case kv::Errc::kDuplicateKey:
+      return kDuplicateKey;
+    case kv::Errc::kNotANumber:
+      return kNotANumber;
+    case kv::Errc::kOutOfRange:
+      return kOutOfRange;
+    case kv::Errc::kLeaseNotFound:
+      return kLeaseNotFound;
+    case kv::Errc::kLockHeld:
+      return kLockHeld;
+    case kv::Errc::kLockLost:
+      return kLockLost;
+    case kv::Errc::kStaleToken:
+      return kStaleToken;
     case kv::Errc::kKeyEmpty:
       return kKeyEmpty;
     case kv::Errc::kKeyTooLarge:
@@ -120,6 +136,8 @@ Code code_of(kv::Errc e) noexcept {
     case kv::Errc::kNoLeader:
     case kv::Errc::kTimeout:
       return kNoLeader;
+    // A client that is still there sees a cancelled wait only when the server winds down.
+    case kv::Errc::kCancelled:
     case kv::Errc::kShuttingDown:
       return kShuttingDown;
     case kv::Errc::kFenced:
@@ -166,6 +184,11 @@ Problem problem_of(const kv::Error& error, bool is_write, bool has_idempotency_k
   p.detail = error.detail;
   if (is_write) p.committed = error.committed;
   if (error.code == kv::Errc::kRevisionMismatch) p.revision = error.revision;
+  if (p.code == kCompacted || p.code == kLockHeld || p.code == kStaleToken) {
+    p.members = p.code == kCompacted ? ",\"oldest_revision\":" : ",\"token\":";
+    append_number_or_null(p.members, error.revision);
+  }
+  p.timing = error.timing;
   p.retry_after_ms = error.retry_after_ms;
   p.applied = error.applied;
   p.replayed = error.replayed;
@@ -182,6 +205,7 @@ Response problem_response(const Problem& problem) {
   r.type = ContentType::kProblem;
   r.revision = problem.applied;
   r.replayed = problem.replayed;
+  r.timing = problem.timing;
   if (row.retry_after) r.retry_after = seconds_up(problem.retry_after_ms);
 
   std::string& b = r.body;
@@ -203,12 +227,9 @@ Response problem_response(const Problem& problem) {
   }
   if (problem.revision) {
     b += ",\"revision\":";
-    if (*problem.revision == 0) {
-      b += "null";
-    } else {
-      append_number(b, *problem.revision);
-    }
+    append_number_or_null(b, *problem.revision);
   }
+  b += problem.members;
   b += "}\n";
   return r;
 }

@@ -43,6 +43,14 @@ enum class Code : std::uint8_t {
   kFenced,
   kShuttingDown,
   kUpgradePending,
+  kCrossPartition,
+  kDuplicateKey,
+  kNotANumber,
+  kOutOfRange,
+  kLeaseNotFound,
+  kLockHeld,
+  kLockLost,
+  kStaleToken,
   kOutcomeUnknown,
   kDiskFull,
 };
@@ -77,6 +85,8 @@ struct Problem {
   kv::Revision applied = 0;  // Cairn-Revision; 0: none
   bool replayed = false;
   bool has_idempotency_key = false;
+  std::string members{};  // further members of the JSON, each with a comma before it
+  kv::TimingPtr timing{};
 };
 
 /// An error of the store, as the answer to a read or a write.

@@ -5,29 +5,9 @@
 namespace cairn::http {
 namespace {
 
-void append_item(std::string& out, const kv::Item& item, bool with_value) {
-  out += '{';
-  append_json_bytes(out, "key", item.key);
-  if (with_value) {
-    out += ',';
-    append_json_bytes(out, "value", item.value);
-  }
-  out += ",\"create_revision\":";
-  append_number(out, item.create_revision);
-  out += ",\"mod_revision\":";
-  append_number(out, item.mod_revision);
-  out += ",\"version\":";
-  append_number_string(out, item.version);
-  out += '}';
-}
-
 void append_previous(std::string& out, const std::optional<kv::Item>& previous) {
   out += ",\"prev\":";
-  if (previous) {
-    append_item(out, *previous, true);
-  } else {
-    out += "null";
-  }
+  append_item_or_null(out, previous);
 }
 
 // The store's cursor is any bytes; in an answer and a query it travels as base64url.
@@ -40,14 +20,6 @@ void append_next(std::string& out, const std::optional<std::string>& next) {
   out += '"';
   append_base64url(out, *next);
   out += '"';
-}
-
-void append_id_or_null(std::string& out, std::uint64_t id) {
-  if (id == 0) {
-    out += "null";
-  } else {
-    append_number(out, id);
-  }
 }
 
 void append_node(std::string& out, const kv::NodeView& node) {
@@ -115,7 +87,7 @@ void append_partition(std::string& out, const kv::PartitionView& partition) {
   out += "{\"id\":";
   append_number(out, partition.id);
   out += ",\"leader\":";
-  append_id_or_null(out, partition.leader);
+  append_number_or_null(out, partition.leader);
   out += ",\"term\":";
   append_number_string(out, partition.term);
   out += ",\"commit\":";
@@ -130,6 +102,38 @@ void append_partition(std::string& out, const kv::PartitionView& partition) {
 }
 
 }  // namespace
+
+void append_item_members(std::string& out, const kv::Item& item, bool with_value) {
+  append_json_bytes(out, "key", item.key);
+  if (with_value) {
+    out += ',';
+    append_json_bytes(out, "value", item.value);
+  }
+  out += ",\"create_revision\":";
+  append_number(out, item.create_revision);
+  out += ",\"mod_revision\":";
+  append_number(out, item.mod_revision);
+  out += ",\"version\":";
+  append_number_string(out, item.version);
+  if (item.lease != 0) {
+    out += ",\"lease\":";
+    append_number_string(out, item.lease);
+  }
+}
+
+void append_item(std::string& out, const kv::Item& item, bool with_value) {
+  out += '{';
+  append_item_members(out, item, with_value);
+  out += '}';
+}
+
+void append_item_or_null(std::string& out, const std::optional<kv::Item>& item) {
+  if (item) {
+    append_item(out, *item, true);
+  } else {
+    out += "null";
+  }
+}
 
 std::string render_item(const kv::Item& item) {
   std::string out;
@@ -233,9 +237,9 @@ std::string render_report(const kv::StateReport& report) {
     to += '{';
     append_json_bytes(to, "key", one.key);
     to += ",\"revision\":";
-    append_id_or_null(to, one.revision);
+    append_number_or_null(to, one.revision);
     to += ",\"revision_against\":";
-    append_id_or_null(to, one.revision_against);
+    append_number_or_null(to, one.revision_against);
     to += '}';
   });
   out += "}\n";
@@ -270,7 +274,7 @@ std::string render_ring(std::string_view key, const kv::RingView& view) {
   out += ",\"partition\":";
   append_number(out, view.partition);
   out += ",\"leader\":";
-  append_id_or_null(out, view.leader);
+  append_number_or_null(out, view.leader);
   out += ",\"nodes\":";
   append_array(out, view.nodes,
                [](std::string& to, std::uint64_t node) { append_number(to, node); });

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -11,6 +12,11 @@
 #include "cairn/kv/status.h"
 
 namespace cairn::http {
+
+/// Appends what stands between the braces of an item.
+void append_item_members(std::string& out, const kv::Item& item, bool with_value);
+void append_item(std::string& out, const kv::Item& item, bool with_value);
+void append_item_or_null(std::string& out, const std::optional<kv::Item>& item);
 
 [[nodiscard]] std::string render_item(const kv::Item& item);
 [[nodiscard]] std::string render_put(const kv::PutResult& result, bool with_previous);

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <stop_token>
 #include <string>
 #include <utility>
 
@@ -15,10 +16,12 @@ enum class Method : std::uint8_t { kGet, kHead, kPut, kDelete, kPost, kOptions, 
 
 /// The header fields this server acts upon.
 struct Fields {
-  std::optional<std::string> if_match, if_none_match, idempotency_key, min_revision, last_event_id;
+  std::optional<std::string> if_match, if_none_match, idempotency_key, min_revision, last_event_id,
+      if_fence;
 
   [[nodiscard]] bool empty() const {
-    return !if_match && !if_none_match && !idempotency_key && !min_revision && !last_event_id;
+    return !if_match && !if_none_match && !idempotency_key && !min_revision && !last_event_id &&
+           !if_fence;
   }
 };
 
@@ -43,6 +46,11 @@ class AnswerSink {
   virtual ~AnswerSink() = default;
   /// On the loop thread. An id that is unknown or already answered is ignored.
   virtual void answer(std::uint64_t id, Response&& response) = 0;
+  /// Notes that the request may last long. The token is stopped when the client hangs up or the
+  /// server winds down. Returns none if there are too many such requests.
+  virtual std::optional<std::stop_token> begin_wait(std::uint64_t id) = 0;
+  /// The client has closed the connection, or its side of it.
+  [[nodiscard]] virtual bool hung_up() const = 0;
 };
 
 /// The right to answer one request. Copyable, since the store's callbacks are; the first answer
@@ -51,6 +59,9 @@ class Responder {
  public:
   Responder(std::shared_ptr<AnswerSink> sink, std::uint64_t id) : sink_(std::move(sink)), id_(id) {}
   void operator()(Response&& response) const { sink_->answer(id_, std::move(response)); }
+  /// See AnswerSink. Call it before handle() returns.
+  [[nodiscard]] std::optional<std::stop_token> begin_wait() const { return sink_->begin_wait(id_); }
+  [[nodiscard]] bool hung_up() const { return sink_->hung_up(); }
 
  private:
   std::shared_ptr<AnswerSink> sink_;

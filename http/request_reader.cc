@@ -79,7 +79,8 @@ RequestReader::Step RequestReader::body(std::string_view in) {
     return {remaining_ == 0 ? Event::kRequest : Event::kMore, n};
   }
   const std::size_t before = in.size();
-  switch (chunks_.feed(in, request_.body, {limits_.body_bytes_max, limits_.head_bytes_max})) {
+  const ChunkReader::Bounds bounds{body_limit(request_.target, limits_), limits_.head_bytes_max};
+  switch (chunks_.feed(in, request_.body, bounds)) {
     case ChunkReader::Result::kMore:
       return {Event::kMore, before};
     case ChunkReader::Result::kDone:

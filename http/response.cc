@@ -4,7 +4,9 @@
 
 #include <cstdio>
 
+#include "http/grammar.h"
 #include "http/json_text.h"
+#include "http/times.h"
 
 namespace cairn::http {
 namespace {
@@ -67,6 +69,8 @@ std::string_view type_fields(ContentType type) {
       return "Content-Type: application/problem+json\r\n";
     case ContentType::kMetrics:
       return "Content-Type: text/plain; version=0.0.4; charset=utf-8\r\n";
+    case ContentType::kEvents:  // The second field keeps nginx from holding events back.
+      return "Content-Type: text/event-stream\r\nX-Accel-Buffering: no\r\n";
     case ContentType::kBytes:
       break;
   }
@@ -86,14 +90,56 @@ void append_page_fields(std::string& out, const Response& r) {
   out += r.origin;
   out +=
       "\r\nAccess-Control-Expose-Headers: "
-      "Cairn-Revision, ETag, Idempotency-Replayed, Retry-After\r\n";
+      "Cairn-Revision, ETag, Idempotency-Replayed, Retry-After, Cairn-Read-Path, Cairn-Max-Age, "
+      "Server-Timing\r\n";
+  if (r.took) out += "Timing-Allow-Origin: " + r.origin + "\r\n";
   if (!r.preflight) return;
   out += "Access-Control-Allow-Methods: ";
   out += r.allow;
   out +=
       "\r\nAccess-Control-Allow-Headers: "
-      "Cairn-Min-Revision, Content-Type, Idempotency-Key, If-Match, If-None-Match\r\n"
+      "Cairn-Min-Revision, Content-Type, Idempotency-Key, If-Match, If-None-Match, If-Fence, "
+      "Last-Event-ID\r\n"
       "Access-Control-Max-Age: 600\r\n";
+}
+
+void append_served(std::string& out, const kv::Served& served) {
+  out += "Cairn-Read-Path: ";
+  out += kv::name_of(served.path);
+  if (served.age) {
+    out += "\r\nCairn-Max-Age: ";
+    append_signed(out, served.age->count());
+  }
+  out += "\r\n";
+}
+
+// A phase may have come from a peer, so only bytes that cannot end the field or a part of it pass.
+void append_timing_text(std::string& out, std::string_view text, bool quoted) {
+  for (const char c : text) {
+    const bool in_quotes = c >= 0x20 && c < 0x7F && c != '"' && c != '\\';
+    out += (quoted ? in_quotes : is_token_byte(c)) ? c : '_';
+  }
+}
+
+void append_server_timing(std::string& out, const kv::Timing* timing,
+                          std::chrono::microseconds total) {
+  out += "Server-Timing: ";
+  if (timing != nullptr) {
+    for (const kv::Phase& phase : timing->phases) {
+      append_timing_text(out, phase.name, false);
+      out += ";dur=";
+      append_milliseconds(out, phase.duration);
+      if (!phase.detail.empty()) {
+        out += ";desc=\"";
+        append_timing_text(out, phase.detail, true);
+        out += '"';
+      }
+      out += ", ";
+    }
+  }
+  out += "total;dur=";
+  append_milliseconds(out, total);
+  out += "\r\n";
 }
 
 }  // namespace
@@ -117,6 +163,8 @@ void append_response(std::string& out, const Response& r, std::string_view date,
     append_number(out, r.revision);
     out += "\r\n";
   }
+  if (r.served) append_served(out, *r.served);
+  if (r.took) append_server_timing(out, r.timing.get(), *r.took);
   if (r.replayed) out += "Idempotency-Replayed: true\r\n";
   if (r.retry_after != 0) {
     out += "Retry-After: ";

@@ -1,18 +1,26 @@
 // An answer, and its form on the wire.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
 
-#include "cairn/kv/backup_stream.h"
 #include "cairn/kv/item.h"
 
 namespace cairn::http {
 
-enum class ContentType : std::uint8_t { kJson, kProblem, kBytes, kMetrics };
+enum class ContentType : std::uint8_t { kJson, kProblem, kBytes, kMetrics, kEvents };
+
+/// A body that is made piece by piece, as fast as the client takes it.
+class BodyStream {
+ public:
+  virtual ~BodyStream() = default;
+  /// Gives `done` the next piece, which may be empty, or none at the end. One call runs at a time.
+  virtual void next(kv::Callback<std::optional<std::string>> done) = 0;
+};
 
 struct Response {
   int status = 200;
@@ -27,9 +35,13 @@ struct Response {
   bool replayed = false;
   /// The body comes from here, of a length that is not known; `body` is empty then. An error of the
   /// stream ends the connection without the end of the body, so that nobody takes it for whole.
-  std::shared_ptr<kv::BackupStream> stream;
+  std::shared_ptr<BodyStream> stream;
   /// HTTP/1.0 knows no chunks: such a body ends with its connection, and a broken one with a reset.
   bool until_close = false;
+  std::optional<kv::Served> served{};  // Cairn-Read-Path and Cairn-Max-Age
+  kv::TimingPtr timing{};              // the store's part of Server-Timing
+  /// The time from the whole request to this answer, if the client asked for Server-Timing.
+  std::optional<std::chrono::microseconds> took{};
 };
 
 /// Appends head and body to `out`. `head_only`: the answer to HEAD (its Content-Length is that of

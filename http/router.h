@@ -12,6 +12,14 @@ namespace cairn::http {
 enum class Endpoint : std::uint8_t {
   kItem,      // /v1/kv/{key}
   kRange,     // /v1/kv
+  kTxn,       // /v1/txn
+  kWatch,     // /v1/watch
+  kLeases,    // /v1/leases
+  kLease,     // /v1/leases/{id}
+  kLock,      // /v1/locks/{name}
+  kHistory,   // /v1/history
+  kUsage,     // /v1/usage
+  kSlow,      // /v1/debug/slow
   kCluster,   // /v1/cluster
   kNodes,     // /v1/cluster/nodes
   kPromote,   // /v1/cluster/nodes/{id}/promote
@@ -35,8 +43,7 @@ inline constexpr std::size_t kEndpoints = static_cast<std::size_t>(Endpoint::kNo
 
 struct Route {
   Endpoint endpoint = Endpoint::kNone;
-  std::string_view
-      key;  // still percent-encoded; of kItem and kRing; what stands in the path of others
+  std::string_view key;  // the key, name or id in the path, still percent-encoded
 };
 
 /// `path` is raw: an escaped slash is part of a key, never of a route.

@@ -49,6 +49,9 @@ kv::Result<void> validate_numbers(const ServerOptions& o) {
       {"list_limit_max", o.list_limit_max, option_ranges::kListLimitMax},
       {"list_limit_default", o.list_limit_default, within_list_limit},
       {"remove_limit_default", o.remove_limit_default, within_list_limit},
+      {"txn_body_bytes_max", o.txn_body_bytes_max, option_ranges::kBodyBytesMax},
+      {"watchers_max", o.watchers_max, option_ranges::kConnectionsMax},
+      {"watch_heartbeat", in_ms(o.watch_heartbeat), option_ranges::kTimeout},
       {"head_timeout", in_ms(o.head_timeout), option_ranges::kTimeout},
       {"request_timeout", in_ms(o.request_timeout), option_ranges::kTimeout},
       {"idle_timeout", in_ms(o.idle_timeout), option_ranges::kTimeout},
@@ -112,8 +115,9 @@ kv::Result<void> Server::Impl::listen() {
 
 void Server::Impl::on_accept(net::Socket socket) {
   const std::size_t max = door_->options().connections_max;
-  if (door_->connections() < max + std::min(max, kRefusalsMax)) {
-    std::make_shared<Session>(door_, loop_)->start(std::move(socket), door_->connections() >= max);
+  const std::size_t ordinary = door_->connections() - door_->waits().connections;
+  if (ordinary < max + std::min(max, kRefusalsMax)) {
+    std::make_shared<Session>(door_, loop_)->start(std::move(socket), ordinary >= max);
   } else {
     door_->metrics().refused(HttpMetrics::Refused::kConnection);
   }

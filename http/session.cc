@@ -11,6 +11,9 @@ constexpr std::size_t kOutBytesMax = 256u << 10;
 // A body up to this is read to its end even when memory is short: the answer then is orderly.
 constexpr std::size_t kSmallBody = 4u << 10;
 constexpr std::size_t kKeptCapacity = 64u << 10;
+constexpr std::size_t kKeptCapacityOfWatcher = 512;
+// A watcher whose write has waited for so long is the first to go when room is needed.
+constexpr std::chrono::milliseconds kWatcherStall{1000};
 constexpr std::size_t kLingerBytesMax = 8u << 20;
 
 std::size_t unread_max(const ServerOptions& options) {
@@ -30,10 +33,11 @@ Session::Session(std::shared_ptr<Door> door, net::AsioLoop& loop)
       in_(unread_max(door_->options())),
       reader_(door_->options(), door_->policy()),
       exchanges_(door_->options().pipeline_max),
+      waits_(door_->waits()),
       idle_since_(Clock::now()) {}
 
 Session::~Session() {
-  door_->charge(charged_, 0);
+  door_->charge(charged_, 0, watching_);
   door_->remove(*this);
 }
 
@@ -167,6 +171,7 @@ void Session::admit() {
   continue_due_ = false;  // its body came without being asked for
   if (!request.keep_alive) no_more_ = true;
   Call call = make_call(std::move(request));
+  if (call.endpoint == Endpoint::kWatch && call.method == Method::kGet) no_more_ = true;
   if (door_->over_budget() && call.access != Access::kNothing) {
     door_->metrics().refused(HttpMetrics::Refused::kMemory);
     call.problem.emplace().code = Code::kOverloaded;
@@ -186,6 +191,7 @@ void Session::begin_call(Call&& call) {
   exchange.endpoint = call.endpoint;
   exchange.access = {call.access, call.key_hash};
   exchange.origin = call.origin;
+  exchange.explain = call.explain;
   exchange.began = Clock::now();
   const std::uint64_t id = exchanges_.push(std::move(exchange));
   handle(door_->handlers(), std::move(call), Responder(shared_from_this(), id));
@@ -218,9 +224,21 @@ void Session::answer(std::uint64_t id, Response&& response) {
     door_->metrics().refused(HttpMetrics::Refused::kMemory);
     response = problem_response({.code = Code::kOverloaded});
   }
+  // A watch keeps its place among the waiting requests until the connection closes.
+  e->waited = !waits_.empty() && !response.stream && waits_.end(id);
   exchanges_.answer(*e, std::move(response));
   send_done();
   pump();
+}
+
+std::optional<std::stop_token> Session::begin_wait(std::uint64_t id) {
+  if (door_->waits().requests >= door_->options().watchers_max) {
+    door_->metrics().refused(HttpMetrics::Refused::kWatcher);
+    return std::nullopt;
+  }
+  std::stop_token stop = waits_.begin(id);
+  if (hung_up() || winding_down_) waits_.stop_all();
+  return stop;
 }
 
 void Session::send_done() {
@@ -230,13 +248,18 @@ void Session::send_done() {
     said_close_ = last;
     if (e->is_request) {
       idle_since_ = Clock::now();
-      door_->metrics().answered(e->method, e->endpoint, e->response.status, idle_since_ - e->began);
+      door_->metrics().answered(e->method, e->endpoint, e->response.status,
+                                e->waited ? std::nullopt : std::optional(idle_since_ - e->began));
     } else {
       door_->metrics().answered_unread(e->response.status);
     }
     if (e->response.stream) {
       streaming_ = e->response.stream;  // it stays at the front until its body's end
       in_chunks_ = !e->response.until_close;
+      if (e->response.type == ContentType::kEvents) {
+        door_->charge(std::exchange(charged_, 0), 0, watching_);
+        watching_ = true;
+      }
     } else {
       exchanges_.pop();
     }
@@ -246,9 +269,9 @@ void Session::send_done() {
 // The next piece of a streamed body, as the client takes what was sent before.
 void Session::pull() {
   if (!streaming_ || cut_short_ || pulling_ || out_.size() >= kOutBytesMax) return;
+  if (watching_ && writing_) return;  // What a slow watcher has not taken stays in the log.
   pulling_ = true;
-  streaming_->async_next(
-      [self = shared_from_this()](auto piece) { self->pulled(std::move(piece)); });
+  streaming_->next([self = shared_from_this()](auto piece) { self->pulled(std::move(piece)); });
 }
 
 void Session::pulled(kv::Result<std::optional<std::string>> piece) {
@@ -282,19 +305,26 @@ void Session::recharge() {
   if (closed_) return;
   const std::size_t now = in_.extra() + reader_.body_bytes() + (held_ ? held_->body.size() : 0) +
                           exchanges_.waiting_bytes() + out_.size() + stream_.unsent();
-  door_->charge(charged_, now);
+  door_->charge(charged_, now, watching_);
   charged_ = now;
 }
 
 // --- the stream -------------------------------------------------------------------------------
 
 void Session::read() {
-  if (reading_ || no_more_ || end_of_input_ || !room()) return;
-  read_some(reader_.phase() == RequestReader::Phase::kBody && !door_->over_budget());
+  using Expect = InBuffer::Expect;
+  if (reading_ || end_of_input_) return;
+  const bool takes_requests = !no_more_ && room();
+  if (takes_requests && reader_.phase() == RequestReader::Phase::kBody)
+    return read_some(door_->over_budget() ? Expect::kHead : Expect::kBody);
+  if (waits_.empty()) return takes_requests ? read_some(Expect::kHead) : void();
+  // Only a read shows that the client of a waiting request has hung up.
+  if (no_more_) in_.consume(in_.unread().size());
+  if (!in_.full()) read_some(Expect::kEnd);
 }
 
-void Session::read_some(bool large) {
-  stream_.receive(in_.prepare(large));
+void Session::read_some(InBuffer::Expect expect) {
+  stream_.receive(in_.prepare(expect));
   reading_ = true;
 }
 
@@ -303,6 +333,7 @@ void Session::on_received(std::size_t bytes) {
   in_.commit(bytes);
   if (bytes == 0) end_of_input_ = true;  // a client may close its side and still wait for answers
   if (lingering_) return linger_read();
+  if (end_of_input_) waits_.stop_all();
   pump();
 }
 
@@ -318,7 +349,10 @@ void Session::write() {
 void Session::on_sent() {
   const bool at_once = write_deadline_ == Clock::time_point::max();
   if (stream_.unsent() > 0) {
-    if (at_once) write_deadline_ = Clock::now() + time_to_send(sending_.size(), door_->options());
+    if (at_once)
+      write_deadline_ =
+          Clock::now() +
+          (watching_ ? kWatcherStall : time_to_send(sending_.size(), door_->options()));
     return;
   }
   if (!at_once) idle_since_ = Clock::now();
@@ -328,17 +362,24 @@ void Session::on_sent() {
 }
 
 void Session::let_go_of_sent() {
-  if (sending_.capacity() > kKeptCapacity) {
-    sending_ = std::string();
+  if (sending_.capacity() > (watching_ ? kKeptCapacityOfWatcher : kKeptCapacity)) {
+    std::string().swap(sending_);
   } else {
     sending_.clear();
   }
 }
 
+// A watcher may be as slow as it likes while it is in nobody's way, and can resume if it is cut
+// off.
+bool Session::write_is_overdue(Clock::time_point now) const {
+  if (!writing_ || now < write_deadline_) return false;
+  return !watching_ || winding_down_ || end_of_input_ || door_->watchers_over_budget();
+}
+
 // The last answer is sent. What the client still sends is dropped for a while: closing on unread
 // bytes would reset the connection, and the client might never see the answer.
 void Session::linger() {
-  if (!stream_.end_output() || end_of_input_ || !said_close_) return close();
+  if (!stream_.end_output() || end_of_input_ || !said_close_ || watching_) return close();
   lingering_ = true;
   linger_deadline_ = Clock::now() + door_->options().linger_timeout;
   if (!reading_) linger_read();
@@ -348,7 +389,7 @@ void Session::linger_read() {
   lingered_ += in_.unread().size();
   in_.consume(in_.unread().size());
   if (end_of_input_ || lingered_ > kLingerBytesMax) return close();
-  read_some(true);
+  read_some(InBuffer::Expect::kBody);
 }
 
 void Session::close() {
@@ -357,7 +398,9 @@ void Session::close() {
   stream_.close();
   held_.reset();
   streaming_.reset();
-  door_->charge(std::exchange(charged_, 0), 0);
+  waits_.stop_all();
+  waits_.clear();
+  door_->charge(std::exchange(charged_, 0), 0, watching_);
   door_->remove(*this);
 }
 
@@ -369,11 +412,11 @@ void Session::tick(Clock::time_point now) {
     if (now >= linger_deadline_) close();
     return;
   }
-  if (writing_ && now >= write_deadline_) {
+  if (write_is_overdue(now)) {
     door_->metrics().connection_timed_out();
     return close();
   }
-  if (!reading_) return;  // it is we who are slow
+  if (!reading_ || (!waits_.empty() && !room())) return;  // it is we who are slow
   using Phase = RequestReader::Phase;
   const Phase phase = reader_.phase();
   if (phase == Phase::kIdle) {
@@ -395,6 +438,7 @@ void Session::wind_down() {
   const bool idle = exchanges_.empty() && !held_ && !writing_ && in_.unread().empty() &&
                     reader_.phase() == RequestReader::Phase::kIdle;
   if (idle && !lingering_) return close();
+  waits_.stop_all();
   pump();
 }
 

@@ -10,12 +10,14 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <stop_token>
 #include <string>
 
 #include "http/door.h"
 #include "http/exchanges.h"
 #include "http/in_buffer.h"
 #include "http/request_reader.h"
+#include "http/waits.h"
 #include "net/stream.h"
 
 namespace cairn::http {
@@ -32,6 +34,8 @@ class Session final : public Connection,
   void start(net::Socket socket, bool too_many);
 
   void answer(std::uint64_t id, Response&& response) override;
+  std::optional<std::stop_token> begin_wait(std::uint64_t id) override;
+  [[nodiscard]] bool hung_up() const override { return closed_ || end_of_input_; }
   void tick(Clock::time_point now) override;
   void wind_down() override;
   void abort() override { close(); }
@@ -63,9 +67,10 @@ class Session final : public Connection,
   void on_sent() override;
   void on_failed(const char*) override { close(); }
   void read();
-  void read_some(bool large);
+  void read_some(InBuffer::Expect expect);
   void write();
   void let_go_of_sent();
+  [[nodiscard]] bool write_is_overdue(Clock::time_point now) const;
   void linger();
   void linger_read();
   void close();
@@ -75,11 +80,13 @@ class Session final : public Connection,
   InBuffer in_;
   RequestReader reader_;
   Exchanges exchanges_;
+  Waits waits_;
   std::optional<Call> held_;  // read, but must wait for an earlier one (see conflict())
 
   // The body of the answer at the front, when it comes piece by piece; its head has been sent.
-  std::shared_ptr<kv::BackupStream> streaming_;
+  std::shared_ptr<BodyStream> streaming_;
   bool in_chunks_ = true;  // else it ends with the connection
+  bool watching_ = false;  // The last answer of this connection is a stream of events.
 
   std::string out_;      // answers to be sent
   std::string sending_;  // answers being sent

@@ -26,11 +26,15 @@ class StoreBackend final : public Backend {
     store_.async_remove_prefix(std::move(prefix), std::move(options), std::move(done));
   }
   void get(std::string key, kv::ReadOptions options, kv::Callback<kv::ReadResult> done) override {
-    store_.async_get(std::move(key), options, std::move(done));
+    store_.async_get(std::move(key), std::move(options), std::move(done));
   }
   void scan(kv::ScanOptions options, kv::Callback<kv::ScanResult> done) override {
     store_.async_scan(std::move(options), std::move(done));
   }
+  void request(kv::Request request, kv::Callback<kv::Reply> done) override {
+    store_.async_request(std::move(request), std::move(done));
+  }
+  std::size_t operations_max() const override { return store_.options().batch_operations_max; }
   void backup(kv::Callback<std::shared_ptr<kv::BackupStream>> done) override {
     store_.async_backup(std::move(done));
   }
@@ -56,6 +60,7 @@ class StoreBackend final : public Backend {
   kv::RingView ring(std::string_view key) const override { return store_.ring(key); }
   std::vector<kv::Sample> metrics() const override { return store_.metrics(); }
   kv::NodeStatus status() const override { return store_.status(); }
+  std::vector<kv::SlowRequest> slow_requests() const override { return store_.slow_requests(); }
   void drain(bool on) override { store_.drain(on); }
   void compact(kv::Callback<kv::CompactResult> done) override {
     store_.async_compact(std::move(done));

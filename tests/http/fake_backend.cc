@@ -45,6 +45,7 @@ void FakeBackend::put(std::string key, std::string value, kv::WriteOptions optio
     item.key = key;
     item.value = std::move(value);
     item.mod_revision = revision_;
+    item.lease = options.lease;
     if (result.created) item.create_revision = revision_;
     result.version = ++item.version;
     if (!idempotency_key.empty()) first_answers_[idempotency_key] = result;
@@ -95,6 +96,7 @@ void FakeBackend::get(std::string key, kv::ReadOptions options, kv::Callback<kv:
   finish(std::move(done), [&]() -> kv::Result<kv::ReadResult> {
     if (auto error = key_error(key)) return *error;
     kv::ReadResult result;
+    result.served = served;
     result.revision = revision_;
     if (const auto at = items_.find(key); at != items_.end()) result.item = at->second;
     return result;
@@ -106,6 +108,7 @@ void FakeBackend::scan(kv::ScanOptions options, kv::Callback<kv::ScanResult> don
   last_scan = options;
   finish(std::move(done), [&]() -> kv::Result<kv::ScanResult> {
     kv::ScanResult result;
+    result.served = served;
     result.revision = revision_;
     std::vector<const kv::Item*> found;
     for (const auto& [key, item] : items_) {
@@ -127,6 +130,26 @@ void FakeBackend::scan(kv::ScanOptions options, kv::Callback<kv::ScanResult> don
     }
     return result;
   });
+}
+
+void FakeBackend::request(kv::Request request, kv::Callback<kv::Reply> done) {
+  note("request");
+  std::stop_token stop;
+  if (const auto* lock = std::get_if<kv::LockRequest>(&request)) stop = lock->stop;
+  if (const auto* events = std::get_if<kv::EventsRequest>(&request)) stop = events->stop;
+  if (stop.stop_requested()) return done(kv::Error(kv::Errc::kCancelled));
+  const auto at = asked.insert(asked.end(), {std::move(request), std::move(done)});
+  at->on_stop = std::make_unique<std::stop_callback<std::function<void()>>>(stop, [this, at] {
+    if (stops_are_late) return;
+    asked.splice(asked.begin(), asked, at);
+    reply(kv::Error(kv::Errc::kCancelled));
+  });
+}
+
+void FakeBackend::reply(kv::Result<kv::Reply> result) {
+  const kv::Callback<kv::Reply> done = std::move(asked.front().done);
+  asked.pop_front();
+  done(std::move(result));
 }
 
 namespace {

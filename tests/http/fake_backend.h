@@ -2,7 +2,10 @@
 #pragma once
 
 #include <functional>
+#include <list>
 #include <map>
+#include <memory>
+#include <stop_token>
 #include <string>
 #include <utility>
 #include <vector>
@@ -39,6 +42,19 @@ class FakeBackend final : public Backend {
   kv::RemovePrefixOptions last_remove_prefix;
   std::size_t key_bytes_max = 4096;
   std::function<void()> before_put;  // what happens just before one
+  std::vector<kv::SlowRequest> slow;
+  kv::Served served;
+  bool stops_are_late = false;  // A stopped request stays, as if its answer were on the way.
+
+  /// A call of request() that has not been answered.
+  struct Asked {
+    kv::Request request;
+    kv::Callback<kv::Reply> done;
+    std::unique_ptr<std::stop_callback<std::function<void()>>> on_stop{};
+  };
+  std::list<Asked> asked;
+  /// Answers the oldest of them.
+  void reply(kv::Result<kv::Reply> result);
 
   /// Another client puts the same value again.
   void touch(const std::string& key) { items_.at(key).mod_revision = ++revision_; }
@@ -63,6 +79,11 @@ class FakeBackend final : public Backend {
                      kv::Callback<kv::RemovePrefixResult> done) override;
   void get(std::string key, kv::ReadOptions options, kv::Callback<kv::ReadResult> done) override;
   void scan(kv::ScanOptions options, kv::Callback<kv::ScanResult> done) override;
+
+  /// Keeps the request until the test calls reply(), or until it is stopped.
+  void request(kv::Request request, kv::Callback<kv::Reply> done) override;
+  std::size_t operations_max() const override { return 1024; }
+  std::vector<kv::SlowRequest> slow_requests() const override { return slow; }
 
   void backup(kv::Callback<std::shared_ptr<kv::BackupStream>> done) override;
   void change_members(kv::MemberChange change, kv::Callback<kv::MemberPlan> done) override {

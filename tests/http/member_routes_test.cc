@@ -128,7 +128,7 @@ TEST_F(MemberRoutes, DiffAndHeal_NameReplicaAndKeys) {
     EXPECT_TRUE(backend.last_comparison.heal);
     EXPECT_EQ(backend.calls, (std::vector<std::string>{"diff", "heal"}));
   });
-  for (const char* body : {"", "{}", R"({"node":"2"})", R"({"node":2,"deep":true})"})
+  for (const char* body : {"", "{}", R"({"node":"two"})", R"({"node":2,"deep":true})"})
     EXPECT_EQ(post("/v1/cluster/partitions/3/heal", body).status, 400) << body;
   EXPECT_EQ(post("/v1/cluster/partitions/x/diff", R"({"node":2})").status, 400);
 }

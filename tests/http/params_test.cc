@@ -72,10 +72,10 @@ TEST_F(ParamsTest, Numbers_OutOfRange_AreRefused) {
   }
 }
 
-TEST_F(ParamsTest, Consistency_OfLaterIssues_IsNamed) {
+TEST_F(ParamsTest, Consistency_ThatIsNotKnown_IsNamed) {
   EXPECT_EQ(params("consistency=eventual").read_options().consistency, kv::Consistency::kEventual);
   EXPECT_EQ(params("consistency=lease").read_options().consistency, kv::Consistency::kLease);
-  for (const char* level : {"causal", "bounded", "", "Eventual"}) {
+  for (const char* level : {"strong", "", "Eventual"}) {
     Params p = params(std::string("consistency=") + level);
     (void)p.read_options();
     const auto complaint = p.complaint();

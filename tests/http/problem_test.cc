@@ -26,7 +26,7 @@ TEST(Problem, EveryStoreError_HasItsAnswer) {
       {Errc::kKeyEmpty, "key_empty", 400, false},
       {Errc::kKeyTooLarge, "key_too_large", 400, false},
       {Errc::kTooLarge, "too_large", 413, false},
-      {Errc::kCrossPartition, "bad_request", 400, false},
+      {Errc::kCrossPartition, "cross_partition", 400, false},
       {Errc::kRevisionMismatch, "revision_mismatch", 412, false},
       {Errc::kIdempotencyMismatch, "idempotency_mismatch", 422, false},
       {Errc::kOverloaded, "overloaded", 429, true},

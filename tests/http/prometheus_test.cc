@@ -62,7 +62,7 @@ TEST(HttpMetrics, Answers_AreCountedByRoute) {
   metrics.answered(Method::kPut, Endpoint::kItem, 412, std::chrono::milliseconds(3));
   metrics.answered(Method::kPost, Endpoint::kNodes, 202, std::chrono::milliseconds(3));
   metrics.answered_unread(400);
-  const std::string page = render_prometheus(metrics.samples(3, 17));
+  const std::string page = render_prometheus(metrics.samples(3, 17, 0));
   for (const char* line :
        {"http_requests_total{method=\"GET\",endpoint=\"/v1/kv/{key}\",status=\"200\"} 2\n",
         "http_requests_total{method=\"PUT\",endpoint=\"/v1/kv/{key}\",status=\"412\"} 1\n",

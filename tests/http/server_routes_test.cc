@@ -232,7 +232,7 @@ TEST_F(Routes, List_BadParameters_AreNamed) {
   const std::pair<const char*, const char*> table[] = {
       {"limit=0", "limit"},         {"limit=10001", "limit"},   {"limit=x", "limit"},
       {"cursor=%2B", "cursor"},     {"cursor=", "cursor"},      {"prefix=a&start=b", "prefix"},
-      {"reverse=maybe", "reverse"}, {"revision=3", "revision"}, {"consistency=causal", "causal"},
+      {"reverse=maybe", "reverse"}, {"revision=x", "revision"}, {"consistency=strong", "strong"},
       {"keys-only", "keys-only"},   {"max_age=1s", "max_age"}};
   for (const auto& [query, name] : table) {
     const Answer a = get(std::string("/v1/kv?") + query);
@@ -270,9 +270,9 @@ TEST_F(Routes, Plus_InAQueryIsABlank_InAPathAPlus) {
   EXPECT_EQ(member(remove("/v1/kv?prefix=my%2Bapp/"), "deleted"), "1");
 }
 
-TEST_F(Routes, LaterFeatures_AreNamedNeverIgnored) {
+TEST_F(Routes, WrongParameters_AreNamedNeverIgnored) {
   for (const char* query :
-       {"lease=1", "ttl=3", "revision=9", "consistency=causal", "max_age=1ms", "x"}) {
+       {"lease=x", "ttl=0", "revision=0", "consistency=strong", "max_age=1ms", "x"}) {
     const Answer read = get(std::string("/v1/kv/k?") + query);
     EXPECT_EQ(code_of(read), "bad_request") << query;
     const Answer write = put(std::string("k?") + query, "v");
@@ -287,7 +287,7 @@ TEST_F(Routes, LaterFeatures_AreNamedNeverIgnored) {
 }
 
 TEST_F(Routes, UnknownRouteAndMethod_HaveProblems) {
-  EXPECT_EQ(code_of(get("/v1/txn")), "not_found");
+  EXPECT_EQ(code_of(get("/v1/sql")), "not_found");
   const Answer post = ask(request("POST", "/v1/kv/k", "x"));
   EXPECT_EQ(code_of(post), "method_not_allowed");
   EXPECT_EQ(post.field("allow"), "GET, HEAD, PUT, DELETE");

@@ -30,7 +30,7 @@ struct ServerOptions {
   /// Foreign origins that may send requests, as browsers write them: "https://ui.example:8443".
   std::vector<std::string> allowed_origins;
 
-  /// A request's body, and so a value.
+  /// A request's body, and so a value. Transactions have txn_body_bytes_max.
   std::size_t body_bytes_max = 1u << 20;
   /// All header fields together, and how many.
   std::size_t head_bytes_max = 8u << 10;
@@ -66,6 +66,14 @@ struct ServerOptions {
 
   /// More samples for /metrics. Called on the store's loop thread; must not block.
   std::function<std::vector<kv::Sample>()> more_metrics;
+
+  /// The body of a transaction, which has room for a whole batch in base64.
+  std::size_t txn_body_bytes_max = 12u << 20;
+  /// Watches, and requests with `wait`. Their connections do not count against connections_max, and
+  /// unsent events have a buffer_bytes_max of their own. One more is answered `overloaded`.
+  std::size_t watchers_max = 10'000;
+  /// A watch to which nothing happens for so long gets a comment line.
+  std::chrono::milliseconds watch_heartbeat{15'000};
 };
 
 class Server {

@@ -1,0 +1,94 @@
+#include "http/event_stream.h"
+
+#include <cstddef>
+#include <utility>
+
+#include "http/event_text.h"
+#include "http/serve.h"
+
+namespace cairn::http {
+namespace {
+
+constexpr std::chrono::milliseconds kStreamPause{250};
+// A node that is cut off for so long lets its watchers go, so that they can resume on another.
+constexpr std::chrono::seconds kOutageMax{30};
+// A batch of up to this many bytes is sent even while watchers are over their budget.
+constexpr std::size_t kSmallBatchBytes = 4u << 10;
+
+std::size_t payload_bytes(const kv::EventBatch& batch) {
+  std::size_t bytes = 0;
+  for (const kv::Event& event : batch.events) {
+    bytes += event.item.key.size() + event.item.value.size();
+    if (event.previous) bytes += event.previous->value.size();
+  }
+  return bytes;
+}
+
+}  // namespace
+
+bool is_passing(kv::Errc error) noexcept {
+  return error == kv::Errc::kNoLeader || error == kv::Errc::kTimeout ||
+         error == kv::Errc::kOverloaded;
+}
+
+EventStream::EventStream(HandlerContext& context, kv::WatchOptions watch, std::stop_token stop)
+    : context_(context), watch_(std::move(watch)), stop_(std::move(stop)) {}
+
+void EventStream::begin(const kv::Result<kv::EventBatch>& first) {
+  first_piece_ = first ? tell_batch(*first) : tell_error(first.error());
+}
+
+void EventStream::next(kv::Callback<std::optional<std::string>> done) {
+  if (!first_piece_.empty()) return done(std::optional(std::exchange(first_piece_, {})));
+  if (!std::exchange(pause_, false)) return fetch(std::move(done));
+  context_.backend.loop().call_after(
+      kStreamPause, [self = shared_from_this(), done = std::move(done)] { self->fetch(done); });
+}
+
+// After a stop the context may be gone, so nothing but the token is looked at.
+void EventStream::fetch(kv::Callback<std::optional<std::string>> done) {
+  if (ended_ || stop_.stop_requested()) return done(std::optional<std::string>());
+  // Without an id the client could not resume, so the first position is asked for at once.
+  const auto wait = told_ ? context_.options.watch_heartbeat : std::chrono::milliseconds(0);
+  ask(context_.backend, kv::EventsRequest{.watch = watch_, .wait = wait, .stop = stop_},
+      [self = shared_from_this(), done = std::move(done)](const kv::Result<kv::EventBatch>& batch) {
+        if (self->stop_.stop_requested()) return done(std::optional<std::string>());
+        done(std::optional(batch ? self->tell_batch(*batch) : self->tell_error(batch.error())));
+      });
+}
+
+std::string EventStream::tell_batch(const kv::EventBatch& batch) {
+  failing_since_.reset();
+  const std::size_t bytes = payload_bytes(batch);
+  if (bytes > kSmallBatchBytes && context_.watchers_over_budget()) {
+    pause_ = true;  // The cursor stays, so the batch is read again.
+    return {};
+  }
+  std::string out;
+  out.reserve(bytes + 256 * batch.events.size());
+  for (const kv::Event& event : batch.events) append_event(out, event, watch_.previous);
+  if (!batch.events.empty()) {
+    told_ = batch.events.back().item.mod_revision;
+  } else {
+    if (told_ && !batch.more) append_comment(out, "idle");
+    if (told_ != batch.revision) append_progress(out, batch);
+    told_ = batch.revision;
+  }
+  watch_.cursor = batch.cursor;
+  return out;
+}
+
+std::string EventStream::tell_error(const kv::Error& error) {
+  std::string out;
+  if (error.code == kv::Errc::kCompacted)
+    append_compacted(out, error.revision);
+  else
+    append_comment(out, kv::name(error.code));
+  const auto now = std::chrono::steady_clock::now();
+  if (!failing_since_) failing_since_ = now;
+  pause_ = is_passing(error.code) && now - *failing_since_ < kOutageMax;
+  ended_ = !pause_;
+  return out;
+}
+
+}  // namespace cairn::http

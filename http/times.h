@@ -1,0 +1,28 @@
+// Durations and points in time as requests and answers write them. Pure.
+#pragma once
+
+#include <chrono>
+#include <optional>
+#include <string>
+#include <string_view>
+
+namespace cairn::http {
+
+using WallTime = std::chrono::sys_time<std::chrono::milliseconds>;
+
+/// Reads a decimal number and one of the units ms, s, m, h and d; without a unit it is seconds.
+/// Parts of a millisecond are rounded up.
+[[nodiscard]] std::optional<std::chrono::milliseconds> parse_duration(std::string_view text);
+
+/// Reads a time of RFC 3339, or a duration before `now` such as "-10m". A blank before the offset
+/// stands for "+", because that is what an unescaped "+" becomes in a query.
+[[nodiscard]] std::optional<WallTime> parse_time(std::string_view text, WallTime now);
+
+/// Appends a number of seconds, with decimals only where it needs them.
+void append_seconds(std::string& out, std::chrono::milliseconds duration);
+/// Appends a number of milliseconds, with decimals only where it needs them.
+void append_milliseconds(std::string& out, std::chrono::microseconds duration);
+/// Appends a time such as 2026-12-20T10:00:00.250Z.
+void append_time(std::string& out, WallTime time);
+
+}  // namespace cairn::http

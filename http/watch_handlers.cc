@@ -1,0 +1,94 @@
+// GET /v1/watch.
+#include <cstddef>
+#include <memory>
+#include <utility>
+
+#include "http/event_stream.h"
+#include "http/handlers.h"
+#include "http/json_text.h"
+#include "http/params.h"
+#include "http/serve.h"
+
+namespace cairn::http {
+namespace {
+
+// A connection holds two batches at most: one that is being sent, and the next.
+constexpr std::size_t kWatchBatchBytes = 64u << 10;
+
+void read_watched_keys(Params& params, kv::WatchOptions& watch) {
+  const auto key = params.text("key");
+  const auto prefix = params.text("prefix");
+  const auto start = params.text("start");
+  const auto end = params.text("end");
+  if (key.has_value() + prefix.has_value() + (start || end) > 1)
+    params.complain("the parameters key, prefix, and start with end exclude each other");
+  if (key && key->empty()) params.complain("the parameter key is empty");
+  watch.key = key.value_or("");
+  watch.prefix = prefix.value_or("");
+  watch.start = start.value_or("");
+  watch.end = end.value_or("");
+}
+
+void read_watch_position(Params& params, kv::WatchOptions& watch) {
+  if (const auto after = params.text("after"))
+    watch.after = *after == "0" ? 0 : params.revision("after");
+  // A browser that reconnects repeats the first URL, so the header outweighs the parameters.
+  const std::string_view parameter = params.text("cursor").value_or("");
+  const std::string_view header = params.last_event_id();
+  if (auto cursor = decode_base64url(header.empty() ? parameter : header))
+    watch.cursor = std::move(*cursor);
+  else
+    params.complain(std::string(header.empty() ? "the parameter cursor" : "Last-Event-ID") +
+                    " is not the id of an event");
+}
+
+kv::WatchOptions read_watch(Params& params) {
+  kv::WatchOptions watch{.bytes_max = kWatchBatchBytes};
+  read_watched_keys(params, watch);
+  read_watch_position(params, watch);
+  watch.previous = params.flag("prev");
+  if (const auto filter = params.text("filter")) {
+    watch.only = *filter == "put" ? kv::Event::Kind::kPut : kv::Event::Kind::kRemove;
+    if (*filter != "put" && *filter != "delete")
+      params.complain("the parameter filter is neither put nor delete");
+  }
+  const std::string_view mode = params.text("mode").value_or("all");
+  watch.latest = mode == "latest";
+  if (!watch.latest && mode != "all")
+    params.complain("the parameter mode is neither all nor latest");
+  return watch;
+}
+
+// A browser's EventSource gives up for good at any status but 200, and cannot read its body. So
+// `compacted` is told as an event, and so is a node's outage to a client that resumes.
+bool is_told_in_stream(kv::Errc error, bool resumes) {
+  return error == kv::Errc::kCompacted ||
+         (resumes && (is_passing(error) || error == kv::Errc::kShuttingDown));
+}
+
+}  // namespace
+
+void handle_watch(HandlerContext& context, Call&& call, Responder respond) {
+  Params params(call.query, call.fields);
+  kv::WatchOptions watch = read_watch(params);
+  params.no_tags();
+  if (auto complaint = params.complaint())
+    return answer_bad_request(call, std::move(*complaint), respond);
+  const auto stop = begin_wait(call, respond);
+  if (!stop) return;
+  auto stream = std::make_shared<EventStream>(context, watch, *stop);
+  ask(context.backend, kv::EventsRequest{.watch = std::move(watch), .explain = call.explain},
+      [stream, respond = std::move(respond), old = call.http_1_0,
+       resumes = call.fields.last_event_id.has_value()](const kv::Result<kv::EventBatch>& first) {
+        if (!first && !is_told_in_stream(first.error().code, resumes))
+          return answer_error(first.error(), false, false, respond);
+        stream->begin(first);
+        Response r = first ? reply_response(*first, {}) : Response();
+        r.type = ContentType::kEvents;
+        r.stream = stream;
+        r.until_close = old;
+        respond(std::move(r));
+      });
+}
+
+}  // namespace cairn::http
