@@ -36,6 +36,7 @@ class MetadataTable {
     Revision mod_revision = 0;
     std::uint64_t version = 0;
     std::uint64_t word = 0;  // that the item adds to the state's hash, never 0; 0: it is absent
+    std::uint32_t value_size = 0;
     bool present() const { return word != 0; }
   };
 
@@ -84,7 +85,7 @@ class MetadataTable {
     std::uint64_t batch : 5 = 0;               // the last one that changed the entry
     std::uint64_t used : 1 = 0;                // since the hand passed
   };
-  static_assert(sizeof(Place) == 56);
+  static_assert(sizeof(Place) == 64);
 
   static std::size_t segment_of(Index place) {
     return static_cast<std::size_t>(std::bit_width(place / kFirstSegment));

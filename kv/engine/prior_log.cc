@@ -11,7 +11,9 @@ namespace cairn::kv {
 namespace {
 
 constexpr std::size_t kHeadBytes = 8 + 8 + 4;
-constexpr std::size_t kNoteBytes = 4 + 4 + 6 * 8;
+constexpr std::size_t kNoteBytes = 4 + 4 + 6 * 8 + 4;
+/// It is added to the seed, so that builds with other notes take these files for damaged ones.
+constexpr std::uint64_t kNoteForm = 1;
 constexpr std::size_t kBlockBytesMax = 64u << 10;
 constexpr std::size_t kReadAtOnce = 1u << 20;
 /// When it is interrupted, one flush may have begun unnoticed. The next one has the change, and is
@@ -48,7 +50,7 @@ PriorLog::PriorLog(wal::FileSystem& files, std::string directory, std::uint64_t 
                    std::size_t buffer_bytes)
     : files_(files),
       directory_(std::move(directory)),
-      seed_(cluster_id),
+      seed_(cluster_id + kNoteForm),
       block_bytes_(std::clamp(buffer_bytes / 4096, kNoteBytes, kBlockBytesMax)),
       file_bytes_max_(buffer_bytes) {}
 
@@ -105,6 +107,7 @@ void PriorLog::load_notes(std::string_view bytes) {
     for (std::uint64_t* field : {&note.by.index, &note.by.term, &note.found.create_revision,
                                  &note.found.mod_revision, &note.found.version, &note.found.word})
       *field = notes.le<std::uint64_t>();
+    note.found.value_size = notes.le<std::uint32_t>();
     const auto group = loaded_.find(note.by.group);
     if (notes.ok() && group != loaded_.end() && note.by.index > group->second.applied)
       group->second.notes.push_back(note);
@@ -138,6 +141,7 @@ void PriorLog::note(const Finder& by, const Found& found) {
   for (const std::uint64_t field :
        {by.index, by.term, found.create_revision, found.mod_revision, found.version, found.word})
     append_le(block_, field);
+  append_le(block_, found.value_size);
   if (block_.size() + kNoteBytes > block_bytes_) write_block();
 }
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "kv/engine/digest.h"
+#include "kv/engine/past_view.h"
 #include "kv/storage/hash.h"
 
 namespace cairn::kv {
@@ -31,10 +32,9 @@ void expect_more_like(std::size_t item_bytes, const Range& range, Page& page) {
   page.items.reserve(items, std::min(items * item_bytes, kBytes));
 }
 
-/// Notes the record under the cursor in the page; its bytes, or nullopt if it is damaged.
-std::optional<std::size_t> visit(const Cursor& cursor, const Range& range, Page& page) {
-  const std::string_view key = cursor.key();
-  const std::string_view record = cursor.value();
+/// Notes a record in the page. Returns its bytes, or nullopt if it is damaged.
+std::optional<std::size_t> visit(std::string_view key, std::string_view record, const Range& range,
+                                 Page& page) {
   page.last_key.assign(key);
   ++page.count;
   if (range.count_only) return key.size() + record.size();
@@ -43,7 +43,8 @@ std::optional<std::size_t> visit(const Cursor& cursor, const Range& range, Page&
   const std::string_view value = record.substr(0, range.keys_only ? 0 : meta->value_size);
   if (!range.keys_only && hash128(value) != meta->value_hash) return std::nullopt;
   if (page.items.empty()) expect_more_like(key.size() + value.size(), range, page);
-  page.items.add({key, value, meta->create_revision, meta->mod_revision, meta->version});
+  page.items.add(
+      {key, value, meta->create_revision, meta->mod_revision, meta->version, meta->lease});
   return key.size() + value.size() + kItemTrailerBytes;
 }
 
@@ -79,9 +80,77 @@ boost::system::result<std::optional<Item>> SnapshotView::get(raft::GroupId group
   return read_item_at(database_, moment_, group, record->generation, key);
 }
 
-boost::system::result<Page> SnapshotView::scan(raft::GroupId group, const Range& range) const {
-  const EngineResult<GroupRecord> record = head(group);
+EngineResult<Revision> SnapshotView::oldest(raft::GroupId group, const GroupRecord& record) const {
+  const auto history = read_history_head(database_, moment_,
+                                         space_prefix(group, record.generation, Space::kOldItem));
+  if (!history) return history.error();
+  return history->value_or(HistoryHead()).oldest(record);
+}
+
+EngineResult<GroupRecord> SnapshotView::head_for(raft::GroupId group, Revision revision) const {
+  EngineResult<GroupRecord> record = head(group);
+  if (!record) return record;
+  if (revision > record->last_revision) return EngineError::kNotReached;
+  if (revision >= record->last_change) return record;
+  const EngineResult<Revision> kept_from = oldest(group, *record);
+  if (!kept_from) return kept_from.error();
+  if (revision < *kept_from) return EngineError::kCompacted;
+  return record;
+}
+
+boost::system::result<std::optional<Item>> SnapshotView::get_at(raft::GroupId group,
+                                                                std::string_view key,
+                                                                Revision revision) const {
+  const EngineResult<GroupRecord> record = head_for(group, revision);
   if (!record) return record.error();
+  auto present = read_item_at(database_, moment_, group, record->generation, key);
+  if (!present || revision >= record->last_change) return present;
+  if (*present && (*present)->mod_revision <= revision) return present;
+  OldItems old_items(database_, moment_, group, record->generation, revision);
+  const auto sequence = old_items.find(key);
+  if (!sequence) return sequence.error();
+  if (!*sequence) return std::optional<Item>();
+  EngineResult<std::string> old = old_items.read(key, **sequence);
+  if (!old) return old.error();
+  std::optional<Item> item = to_item(key, std::move(*old));
+  if (!item) return database_.corrupt();
+  return item;
+}
+
+EngineResult<Page> SnapshotView::scan_past(raft::GroupId group, const GroupRecord& record,
+                                           const Range& range) const {
+  Page page;
+  std::size_t bytes = 0;
+  PastCursor cursor(database_, moment_, group, record.generation, range);
+  for (;;) {
+    const EngineResult<bool> found = cursor.advance();
+    if (!found) return found.error();
+    if (!*found) break;
+    const bool full = range.limit != 0 && page.count == range.limit;
+    page.more = (full && cursor.existed()) || bytes > range.bytes_max;
+    if (page.more) return page;
+    if (!cursor.existed() || range.count_only) {
+      page.count += cursor.existed() ? 1 : 0;
+      page.last_key = cursor.key();
+      bytes += cursor.key().size() + kItemTrailerBytes;
+      continue;
+    }
+    const EngineResult<std::string_view> item = cursor.record();
+    if (!item) return item.error();
+    const std::optional<std::size_t> visited = visit(cursor.key(), *item, range, page);
+    if (!visited) return database_.corrupt();
+    bytes += *visited;
+  }
+  page.last_key.clear();
+  return page;
+}
+
+boost::system::result<Page> SnapshotView::scan(raft::GroupId group, const Range& range) const {
+  const EngineResult<GroupRecord> record =
+      range.revision == 0 ? head(group) : head_for(group, range.revision);
+  if (!record) return record.error();
+  if (range.revision != 0 && range.revision < record->last_change)
+    return scan_past(group, *record, range);
   Page page;
   std::size_t bytes = 0;
   // One step over a cold cache should not push everybody else's blocks out.
@@ -93,7 +162,7 @@ boost::system::result<Page> SnapshotView::scan(raft::GroupId group, const Range&
       page.more = true;
       break;
     }
-    const std::optional<std::size_t> visited = visit(cursor, range, page);
+    const std::optional<std::size_t> visited = visit(cursor.key(), cursor.value(), range, page);
     if (!visited) return database_.corrupt();
     bytes += *visited;
     range.reverse ? cursor.prev() : cursor.next();
@@ -111,6 +180,20 @@ Revision SnapshotView::revision(raft::GroupId group) const {
 raft::Index SnapshotView::applied(raft::GroupId group) const {
   const EngineResult<GroupRecord> record = head(group);
   return record ? record->applied : 0;
+}
+
+Revision SnapshotView::oldest_revision(raft::GroupId group) const {
+  const EngineResult<GroupRecord> record = head(group);
+  if (!record) return 0;
+  const EngineResult<Revision> kept_from = oldest(group, *record);
+  return kept_from ? *kept_from : record->last_change;
+}
+
+std::array<EngineView::Buffer, 2> SnapshotView::buffers() const {
+  const auto describe = [this](const WriteBuffer::Table& table) {
+    return table ? Buffer{table.get(), database_.buffer_bytes(*table)} : Buffer();
+  };
+  return {describe(moment_->buffer.filling), describe(moment_->buffer.moving)};
 }
 
 }  // namespace cairn::kv

@@ -2,6 +2,7 @@
 // heads included, so applied index and content agree without any lock.
 #pragma once
 
+#include <array>
 #include <map>
 #include <mutex>
 
@@ -18,12 +19,21 @@ class SnapshotView final : public EngineView {
 
   boost::system::result<std::optional<Item>> get(raft::GroupId group,
                                                  std::string_view key) const override;
+  boost::system::result<std::optional<Item>> get_at(raft::GroupId group, std::string_view key,
+                                                    Revision revision) const override;
   boost::system::result<Page> scan(raft::GroupId group, const Range& range) const override;
   Revision revision(raft::GroupId group) const override;
   raft::Index applied(raft::GroupId group) const override;
+  Revision oldest_revision(raft::GroupId group) const override;
+  std::array<Buffer, 2> buffers() const override;
 
  private:
   EngineResult<GroupRecord> head(raft::GroupId group) const;
+  EngineResult<Revision> oldest(raft::GroupId group, const GroupRecord& record) const;
+  /// Returns the group's head if the group can be read at `revision`.
+  EngineResult<GroupRecord> head_for(raft::GroupId group, Revision revision) const;
+  EngineResult<Page> scan_past(raft::GroupId group, const GroupRecord& record,
+                               const Range& range) const;
 
   const Database& database_;
   const Moment moment_;

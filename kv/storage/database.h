@@ -106,6 +106,7 @@ class Database {
   EngineResult<bool> get(std::string_view key, std::string* value,
                          const Moment& moment = nullptr) const;
   Moment moment() const;
+  std::size_t buffer_bytes(const Memtable& table) const { return buffer_.bytes_of(table); }
   int level0_files() const;
   std::uint64_t cached_bytes() const { return cache_->TotalCharge(); }
   /// True for one scan in sixteen. What is read often gets into the cache all the same; what is not

@@ -205,6 +205,7 @@ void Flusher::move(Lock& lock, Calls& calls) {
 
 leveldb::Status Flusher::move_records() noexcept {
   try {
+    if (before_round_) before_round_();
     leveldb::WriteBatch batch;
     while (!closing_ && buffer_.next(kMovedAtOnce, batch)) {
       const leveldb::Status status = db_->Write(leveldb::WriteOptions(), &batch);

@@ -43,6 +43,9 @@ class Flusher {
   void attach(leveldb::DB* db);
   /// Fails what waits and forgets the database. Nothing may be called after it but item_ended().
   void close();
+  /// Runs `task` in the background before each round reaches the disk. Set it before the first
+  /// write.
+  void before_round(std::function<void()> task) { before_round_ = std::move(task); }
   /// What is on disk already, right after opening.
   void seed(std::vector<AppliedIndex> applied);
 
@@ -101,6 +104,7 @@ class Flusher {
   LevelDbEnv& env_;
   WriteBuffer& buffer_;
   const std::size_t buffer_bytes_;
+  std::function<void()> before_round_;
   std::atomic<std::uint64_t> written_bytes_{0}, flushed_bytes_{0}, flushes_{0}, begun_{0};
   std::atomic<std::uint64_t> awaited_bytes_{0};  // somebody waits until so many are flushed
   std::atomic<std::size_t> filling_bytes_{0};    // of the buffer's table that fills

@@ -29,6 +29,10 @@ class Category final : public boost::system::error_category {
         return "a newer install began";
       case EngineError::kNoGroup:
         return "no such group here";
+      case EngineError::kCompacted:
+        return "that revision is no longer kept";
+      case EngineError::kNotReached:
+        return "that revision is not applied yet";
     }
     return "unknown error";
   }

@@ -36,6 +36,8 @@ enum class EngineError {
   kBadChunk,        // a snapshot chunk that is out of order, damaged, or of another stream
   kSuperseded,      // a newer install of the same group began
   kNoGroup,         // this node has no such group
+  kCompacted,       // that revision is older than the history that is kept
+  kNotReached,      // that revision is not applied here yet
 };
 boost::system::error_code make_error_code(EngineError e) noexcept;
 

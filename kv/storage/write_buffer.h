@@ -58,6 +58,11 @@ class WriteBuffer {
     return {newest_, filling_->empty() ? nullptr : filling_, moving_};
   }
   void release(const Frozen& moment);
+  /// Returns the memory that a table of a moment takes.
+  [[nodiscard]] std::size_t bytes_of(const Memtable& table) const {
+    const std::lock_guard lock(mutex_);
+    return table.bytes();
+  }
 
   /// Walks a table of a moment, which must outlive it. At the end it is not valid.
   class Cursor {

@@ -14,7 +14,7 @@ namespace cairn::kv::test {
 namespace {
 
 constexpr HashKey kSecret{0x0706050403020100, 0x0f0e0d0c0b0a0908};
-constexpr std::size_t kPlaceBytes = 56;
+constexpr std::size_t kPlaceBytes = 64;
 
 /// A table whose keys are all of one generation.
 class MetadataTableTest : public ::testing::Test {

@@ -1,0 +1,38 @@
+// The commands of the history table and of the usage table, which travel as CommandKind::kTable.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+
+#include "cairn/kv/history.h"
+#include "kv/command/command.h"
+
+namespace cairn::kv {
+
+/// The first key spaces of the two tables, which are their addresses.
+inline constexpr std::uint8_t kHistoryTable = 2;
+inline constexpr std::uint8_t kUsageTable = 11;
+
+inline constexpr std::chrono::milliseconds kHistoryWindowMax = std::chrono::hours{24 * 365};
+
+struct HistoryCommand {
+  enum class Kind : std::uint8_t {
+    kExpire = 1,   // removes some of what is due
+    kChange = 2,   // somebody has chosen `settings`
+    kSuggest = 3,  // `settings` are a node's options, and hold unless somebody has chosen others
+    kClose = 4,    // the leader stamps it, and so all that follows, with `revision` or more
+  };
+  Kind kind = Kind::kExpire;
+  HistorySettings settings{};
+  Revision revision = 0;
+};
+
+[[nodiscard]] Command history_command(const HistoryCommand& command);
+/// Returns nullopt unless `command` is a well-formed command of the history table.
+[[nodiscard]] std::optional<HistoryCommand> history_command_of(const Command& command);
+
+/// Builds the command that counts some more of the items that are older than the counters.
+[[nodiscard]] Command count_usage_command();
+
+}  // namespace cairn::kv
