@@ -19,6 +19,7 @@ cairn_library(kv_command
   ../write_batch.cc
   extended.cc
   txn_codec.cc
+  history_command.cc
   ${command_schema_sources}
 )
 set_source_files_properties(${command_schema_sources} PROPERTIES COMPILE_OPTIONS -w)

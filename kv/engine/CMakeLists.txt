@@ -38,6 +38,11 @@ cairn_library(kv_engine
   lease_records.cc
   timed_records.cc
   leases.cc
+  history_records.cc
+  past_view.cc
+  recent_records.cc
+  usage_records.cc
+  usage_view.cc
 )
 
 # The replicated tables, in the order in which a command passes them. tables/NAME.cc defines
@@ -45,7 +50,9 @@ cairn_library(kv_engine
 set(tables
   sessions
   idempotency
+  history
   items
+  usage
 )
 set(table_declarations "")
 set(table_types "")

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <string>
+#include <utility>
 
 #include "kv/command/limits.h"
 #include "raft/core.h"
@@ -97,6 +98,7 @@ void Applier::fetch_metadata(std::span<const ApplyItem> items) {
 
 EngineResult<void> Applier::settle_before(Group& group, const Decoded& decoded) {
   const Command* const command = decoded.readable ? &decoded.command : nullptr;
+  if (command != nullptr && command->kind == CommandKind::kRaiseLevel) return write_out();
   for (const auto& [type, table] : group.tables) {
     if (!table->reads_database(command, items_)) continue;
     if (auto done = write_out(); !done) return done;
@@ -123,6 +125,7 @@ EngineResult<void> Applier::apply_entry(Group& group, const raft::Entry& entry,
     if (decoded.readable) {
       EngineResult<Answer> answer = apply_command(group, decoded.stamp, decoded.command);
       if (!answer) return answer.error();
+      if (items_.failure()) return items_.failure();
       result.answer = std::move(*answer);
     } else {
       result.answer.emplace().error = Errc::kBadRequest;
@@ -156,8 +159,12 @@ EngineResult<Answer> Applier::apply_command(Group& group, const Stamp& stamp,
 EngineResult<Answer> Applier::raise_level(Group& group, FeatureLevel level) {
   if (level <= group.record.level) return Answer();
   if (auto done = label_.raise(level); !done) return done.error();
-  group.record.level = level;
+  const FeatureLevel before = std::exchange(group.record.level, level);
+  if (before < kCoordinationLevel) group.record.last_change = group.record.last_revision;
   if (auto done = group.open_tables(database_); !done) return done.error();
+  for (const auto& [type, table] : group.tables)
+    if (type->since > before)
+      if (auto done = table->introduce(database_); !done) return done.error();
   return Answer();
 }
 
@@ -187,6 +194,7 @@ EngineResult<void> Applier::write_out() {
   if (priors_.begun(database_.flusher().begun()))
     groups_.for_each([](Group& group) { group.noted_upto = group.record.last_revision; });
   table_.trim();
+  items_.trim();
   ++counters_.batches;
   return {};
 }

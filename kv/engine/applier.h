@@ -21,22 +21,23 @@ namespace cairn::kv {
 
 class Applier {
  public:
-  /// Commands above `level_max` are unknown to it.
+  /// Commands above the options' feature level are unknown to it.
   Applier(Database& database, DatabaseLabel& label, MetadataTable& table, Groups& groups,
-          PriorLog& priors, ApplyCounters& counters, FeatureLevel level_max)
+          PriorLog& priors, ApplyCounters& counters, const EngineOptions& options)
       : database_(database),
         label_(label),
         table_(table),
         groups_(groups),
         priors_(priors),
         counters_(counters),
-        level_max_(level_max),
-        items_(database, table, priors, changes_, counters) {}
+        level_max_(options.feature_level),
+        items_(database, table, priors, changes_, counters, 2 * options.write_buffer_bytes) {}
 
   /// kUnknownCommand: nothing was applied. Throws BrokenInvariant for entries that are not the next
   /// ones of their group.
   EngineResult<std::vector<ApplyResult>> apply(std::span<const ApplyItem> items);
   [[nodiscard]] Vacated& vacated() { return items_.vacated(); }
+  [[nodiscard]] std::size_t recent_records_bytes() const { return items_.recent_records_bytes(); }
   void report_changes(bool on) { reports_.store(on, std::memory_order_relaxed); }
 
  private:

@@ -11,9 +11,11 @@
 #include "kv/engine/lease_reader.h"
 #include "kv/engine/metadata_table.h"
 #include "kv/engine/open.h"
+#include "kv/engine/past_view.h"
 #include "kv/engine/prior_log.h"
 #include "kv/engine/snapshot.h"
 #include "kv/engine/state_view.h"
+#include "kv/engine/usage_view.h"
 #include "kv/engine/view.h"
 #include "kv/storage/database.h"
 
@@ -31,7 +33,7 @@ class EngineImpl final : public Engine {
         label_(*database_, identity.cluster, identity.node),
         table_(options.metadata_table_bytes, secret),
         priors_(std::move(priors)),
-        applier_(*database_, label_, table_, groups_, priors_, counters_, options.feature_level),
+        applier_(*database_, label_, table_, groups_, priors_, counters_, options),
         installs_(*database_, label_, groups_, priors_, schema_, options_) {}
   ~EngineImpl() override { drop_priors(); }
 
@@ -147,6 +149,20 @@ class EngineImpl final : public Engine {
     return known != nullptr ? known->published.revision.load(std::memory_order_acquire) : 0;
   }
 
+  boost::system::result<HistoryState> history(raft::GroupId group) const override {
+    return read_history_state(*database_, group);
+  }
+
+  boost::system::result<Usage> usage(raft::GroupId group, const UsageRequest& asked,
+                                     const std::atomic<bool>& given_up) const override {
+    return read_usage(*database_, group, asked, given_up);
+  }
+
+  GroupChores chores(raft::GroupId group) const override {
+    const Group* const known = groups_.find(group);
+    return known != nullptr ? known->chores() : GroupChores();
+  }
+
   boost::system::result<std::unique_ptr<SnapshotSource>> snapshot(
       raft::GroupId group) const override {
     return GroupSnapshot::take(*database_, label_.cluster(), group);
@@ -240,12 +256,14 @@ class EngineImpl final : public Engine {
     out.deletes = counters_.deletes;
     out.metadata_table_misses = counters_.table_misses;
     out.metadata_table_bytes = table_.bytes();
+    out.recent_records_bytes = applier_.recent_records_bytes();
     out.block_cache_bytes = database_->cached_bytes();
     out.flushes = database_->flusher().flushes();
     out.written_bytes = database_->flusher().written_bytes();
     out.buffered_bytes = database_->flusher().buffered_bytes();
     out.unflushed_bytes = database_->flusher().unflushed_bytes();
     groups_.for_each([&](const Group& group) {
+      out.history_bytes += group.published.history_bytes.load(std::memory_order_relaxed);
       out.sessions += group.published.sessions.load(std::memory_order_relaxed);
       out.idempotency_records +=
           group.published.idempotency_records.load(std::memory_order_relaxed);

@@ -8,6 +8,7 @@
 #pragma once
 
 #include <array>
+#include <atomic>
 #include <boost/system/result.hpp>
 #include <cstdint>
 #include <functional>
@@ -18,7 +19,9 @@
 #include <string_view>
 #include <vector>
 
+#include "cairn/kv/history.h"
 #include "cairn/kv/item.h"
+#include "cairn/kv/usage.h"
 #include "kv/command/command.h"
 #include "kv/engine/packed_items.h"
 #include "kv/storage/compaction_step.h"
@@ -92,6 +95,10 @@ class EngineView {
   virtual ~EngineView() = default;
   [[nodiscard]] virtual boost::system::result<std::optional<Item>> get(
       raft::GroupId group, std::string_view key) const = 0;
+  /// Reads a key as it was at a revision. It fails with kCompacted below oldest_revision(), and
+  /// with kNotReached above revision().
+  [[nodiscard]] virtual boost::system::result<std::optional<Item>> get_at(
+      raft::GroupId group, std::string_view key, Revision revision) const = 0;
   struct Range {
     std::string start;                 // inclusive
     std::string end;                   // exclusive; empty: open
@@ -100,6 +107,9 @@ class EngineView {
     bool reverse = false;
     bool keys_only = false;
     bool count_only = false;  // limit and bytes_max then bound keys visited
+    /// Reads the past as get_at() does; 0 reads the present. Keys that were absent then count
+    /// towards `bytes_max`, so such a page may have `more` and no items.
+    Revision revision = 0;
   };
   struct Page {
     PackedItems items;
@@ -111,6 +121,23 @@ class EngineView {
                                                          const Range& range) const = 0;
   [[nodiscard]] virtual Revision revision(raft::GroupId group) const = 0;
   [[nodiscard]] virtual raft::Index applied(raft::GroupId group) const = 0;
+  /// Returns the oldest revision that can be read. Without history it is that of the last change.
+  [[nodiscard]] virtual Revision oldest_revision(raft::GroupId group) const = 0;
+
+  struct Buffer {
+    const void* id = nullptr;
+    std::size_t bytes = 0;
+  };
+  /// Returns the write buffers that this view keeps in memory.
+  [[nodiscard]] virtual std::array<Buffer, 2> buffers() const { return {}; }
+};
+
+/// What a group's leader must know to keep history and usage in order.
+struct GroupChores {
+  HistorySettings history{};
+  bool history_chosen = false;    // by a request, and not by the nodes' options
+  Revision history_due = 0;       // from here on an entry would remove old items; 0: there are none
+  bool usage_incomplete = false;  // some items are older than the counters and not yet counted
 };
 
 /// A group's state at one moment as a stream of checksummed chunks. One user at a time, any thread.
@@ -202,6 +229,7 @@ struct EngineMetrics {
   std::uint64_t block_cache_bytes = 0;  // blocks of tables that are kept in memory
   std::uint64_t deletes = 0;            // items, since it was opened
   std::uint64_t sessions = 0, idempotency_records = 0, level0_files = 0;
+  std::uint64_t history_bytes = 0, recent_records_bytes = 0;
   bool failed = false;
   bool corrupt = false;    // it failed because of what it read, not because of the disk
   bool disk_full = false;  // or for want of room, or of files: opened anew with some, it goes on
@@ -273,6 +301,12 @@ class Engine {
   /// Newest stamped revision that is applied. What is read after this call is at least of it; an
   /// item read before or meanwhile may be newer, so an answer names the higher of the two.
   [[nodiscard]] virtual Revision revision(raft::GroupId group) const = 0;
+
+  /// These two answer for one group (kv/engine/past_view.h, kv/engine/usage_view.h).
+  [[nodiscard]] virtual boost::system::result<HistoryState> history(raft::GroupId group) const = 0;
+  [[nodiscard]] virtual boost::system::result<Usage> usage(
+      raft::GroupId group, const UsageRequest& asked, const std::atomic<bool>& given_up) const = 0;
+  [[nodiscard]] virtual GroupChores chores(raft::GroupId group) const = 0;
 
   [[nodiscard]] virtual boost::system::result<std::unique_ptr<SnapshotSource>> snapshot(
       raft::GroupId group) const = 0;

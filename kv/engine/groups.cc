@@ -1,5 +1,6 @@
 #include "kv/engine/groups.h"
 
+#include <chrono>
 #include <utility>
 
 namespace cairn::kv {
@@ -11,6 +12,8 @@ EngineResult<void> Group::adopt(const GroupRecord& head, const StateHash& state,
   marks.reset();
   noted_upto = head.last_revision;
   current_prefix = prefix(Space::kCurrent);
+  observers.clear();
+  needs_replaced = false;
   tables.clear();
   if (auto done = open_tables(database); !done) return done;
   publish();
@@ -36,6 +39,14 @@ void Group::save_tables(Changes& changes) {
     table->save(changes);
     if (type->counted) record.counts.set(type->first_space, table->count());
   }
+}
+
+GroupChores Group::chores() const {
+  return {.history = {std::chrono::milliseconds(published.history_window_ms),
+                      published.history_bytes_max},
+          .history_chosen = published.history_chosen,
+          .history_due = published.history_due,
+          .usage_incomplete = published.usage_incomplete};
 }
 
 void Group::publish() {

@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "kv/engine/item_observer.h"
 #include "kv/engine/keyspace.h"
 #include "kv/engine/schema.h"
 #include "kv/engine/state_hash.h"
@@ -38,7 +39,9 @@ struct Group {
   const EngineOptions& options;
   // Apply thread.
   GroupRecord record;
-  std::vector<OpenTable> tables;  // those of its level, in the order of the schema
+  std::vector<OpenTable> tables;         // those of its level, in the order of the schema
+  std::vector<ItemObserver*> observers;  // among them
+  bool needs_replaced = false;           // one of these wants ItemUpdate::replaced
   StateHash hash;
   StateMarks marks;
   Timers timers;
@@ -55,7 +58,13 @@ struct Group {
     std::atomic<FeatureLevel> level{kFirstLevel};
     std::atomic<std::uint32_t> sessions{0};
     std::atomic<std::uint32_t> idempotency_records{0};
+    // The tables of history and usage set these.
+    std::atomic<std::int64_t> history_window_ms{0};
+    std::atomic<std::uint64_t> history_bytes_max{0}, history_bytes{0};
+    std::atomic<Revision> history_due{0};
+    std::atomic<bool> history_chosen{false}, usage_incomplete{false};
   } published;
+  [[nodiscard]] GroupChores chores() const;
 
   /// Takes a head over as the group's own, with what belongs to its generation.
   EngineResult<void> adopt(const GroupRecord& head, const StateHash& state,

@@ -4,6 +4,12 @@
 #include <utility>
 
 namespace cairn::kv {
+namespace {
+
+/// A record that was read for its metadata is kept for history up to this size.
+constexpr std::size_t kReadRecordKeptMax = 4096;
+
+}  // namespace
 
 std::string_view ItemStore::item_key(const Group& group, std::string_view key) {
   key_.assign(group.current_prefix);
@@ -22,6 +28,8 @@ EngineResult<MetadataTable::Entry*> ItemStore::look_up(Group& group, std::string
       EngineResult<MetadataTable::Entry> read = read_metadata(group, key);
       if (!read) return read.error();
       prior = *read;
+      if (group.needs_replaced && read->present() && value_.size() <= kReadRecordKeptMax)
+        recent_.keep(name, read->word, value_);
     }
     entry = &table_.add(name);
     *entry = *prior;
@@ -36,6 +44,7 @@ EngineResult<MetadataTable::Entry*> ItemStore::look_up(Group& group, std::string
   if (MetadataTable::Entry* const known = table_.find(name)) return known;
   const EngineResult<MetadataTable::Entry> read = metadata_of(key, record);
   if (!read) return read.error();
+  if (group.needs_replaced) recent_.keep(name, read->word, record);
   return &(table_.add(name) = *read);
 }
 
@@ -62,6 +71,7 @@ EngineResult<MetadataTable::Entry> ItemStore::metadata_of(std::string_view key,
   entry.mod_revision = meta->mod_revision;
   entry.version = meta->version;
   entry.word = StateHash::word_of(key, *meta);
+  entry.value_size = meta->value_size;
   return entry;
 }
 
@@ -77,6 +87,7 @@ EngineResult<Item> ItemStore::read_item(Group& group, std::string_view key) {
 
 void ItemStore::put(Group& group, Revision revision, std::string_view key, std::string_view value,
                     MetadataTable::Entry& entry, LeaseId lease) {
+  const MetadataTable::Entry was = entry;
   const Revision replaced = entry.present() ? entry.mod_revision : 0;
   if (!entry.present()) {
     entry.create_revision = revision;
@@ -91,6 +102,7 @@ void ItemStore::put(Group& group, Revision revision, std::string_view key, std::
   meta.version = entry.version;
   meta.lease = lease;
   meta.value_size = static_cast<std::uint32_t>(value.size());
+  entry.value_size = meta.value_size;
   meta.value_hash = hash128(value);
   const std::uint64_t key_hash = StateHash::key_hash(key);
   const std::uint64_t before = std::exchange(entry.word, StateHash::word_of(key_hash, meta));
@@ -98,6 +110,7 @@ void ItemStore::put(Group& group, Revision revision, std::string_view key, std::
   value_.assign(value);
   append_item_trailer(value_, meta);
   changes_.put(item_key(group, key), value_);
+  tell(group, {key, revision, was, entry}, value_);
   if (report_ == nullptr) return;
   report_->push_back({ItemChange::Kind::kPut, std::string(key), std::string(value),
                       entry.mod_revision, replaced, entry.create_revision, entry.version});
@@ -107,6 +120,7 @@ void ItemStore::put(Group& group, Revision revision, std::string_view key, std::
 void ItemStore::remove(Group& group, Revision revision, std::string_view key,
                        MetadataTable::Entry& entry, bool expired) {
   group.hash.toggle(StateHash::key_hash(key), entry.word);
+  tell(group, {key, revision, entry, {}}, {});
   entry.word = 0;
   table_.set_unwritten(entry);
   const std::string_view full_key = item_key(group, key);
@@ -122,6 +136,28 @@ void ItemStore::remove(Group& group, Revision revision, std::string_view key,
                       entry.create_revision,
                       entry.version});
   report_->back().expired = expired;
+}
+
+void ItemStore::tell(Group& group, ItemUpdate update, std::string_view record) {
+  group.record.last_change = group.record.last_revision;
+  MetadataTable::Name name;
+  if (group.needs_replaced) {
+    name = table_.name_of(group.id, group.record.generation, update.key);
+    if (update.before.present()) update.replaced = replaced_record(group, update, name);
+  }
+  for (ItemObserver* const observer : group.observers) observer->item_changed(update, changes_);
+  if (!group.needs_replaced) return;
+  record.empty() ? recent_.forget(name) : recent_.keep(name, update.after.word, record);
+}
+
+/// What this batch has put is among the recent records, so the database has whatever is not.
+std::string_view ItemStore::replaced_record(Group& group, const ItemUpdate& update,
+                                            const MetadataTable::Name& name) {
+  if (const std::string* const recent = recent_.find(name, update.before.word)) return *recent;
+  const EngineResult<bool> there = database_.get(item_key(group, update.key), &replaced_);
+  if (there && *there) return replaced_;
+  failure_ = there ? make_error_code(database_.corrupt()) : there.error();
+  return {};
 }
 
 }  // namespace cairn::kv

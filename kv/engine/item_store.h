@@ -14,6 +14,7 @@
 #include "kv/engine/groups.h"
 #include "kv/engine/metadata_table.h"
 #include "kv/engine/prior_log.h"
+#include "kv/engine/recent_records.h"
 #include "kv/engine/vacated.h"
 
 namespace cairn::kv {
@@ -25,12 +26,13 @@ struct ApplyCounters {
 class ItemStore {
  public:
   ItemStore(Database& database, MetadataTable& table, PriorLog& priors, Changes& changes,
-            ApplyCounters& counters)
+            ApplyCounters& counters, std::size_t recent_bytes_max)
       : database_(database),
         table_(table),
         priors_(priors),
         changes_(changes),
-        counters_(counters) {}
+        counters_(counters),
+        recent_(recent_bytes_max) {}
 
   /// Begins a log entry. Its changes are added to `report` unless that is null.
   void begin(raft::GroupId group, const raft::Entry& entry, std::vector<ItemChange>* report) {
@@ -56,11 +58,20 @@ class ItemStore {
               bool expired = false);
 
   [[nodiscard]] Vacated& vacated() { return vacated_; }
+  /// Returns the error of a put() or remove() that could not read what it replaced.
+  [[nodiscard]] const boost::system::error_code& failure() const { return failure_; }
+  /// Runs when a batch has been written.
+  void trim() { recent_.trim(); }
+  [[nodiscard]] std::size_t recent_records_bytes() const { return recent_.bytes(); }
 
  private:
   EngineResult<MetadataTable::Entry> read_metadata(Group& group, std::string_view key);
   EngineResult<MetadataTable::Entry> metadata_of(std::string_view key,
                                                  std::string_view record) const;
+  /// Tells the group's observers of a change. `record` is the new one, or empty for a removal.
+  void tell(Group& group, ItemUpdate update, std::string_view record);
+  std::string_view replaced_record(Group& group, const ItemUpdate& update,
+                                   const MetadataTable::Name& name);
   /// Returns the key in the database, valid until the next call.
   std::string_view item_key(const Group& group, std::string_view key);
 
@@ -69,10 +80,12 @@ class ItemStore {
   PriorLog& priors_;
   Changes& changes_;
   ApplyCounters& counters_;
+  RecentRecords recent_;
+  boost::system::error_code failure_;
   Vacated vacated_;
   PriorLog::Finder finder_;  // names the next look-up of the entry that is being applied
   std::vector<ItemChange>* report_ = nullptr;
-  std::string key_, value_;  // scratch
+  std::string key_, value_, replaced_;  // scratch
 };
 
 }  // namespace cairn::kv

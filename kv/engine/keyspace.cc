@@ -31,6 +31,7 @@ void append_level_and_counts(std::string& out, const GroupRecord& record) {
     return;
   }
   append_le(out, record.level);
+  if (record.level >= kCoordinationLevel) append_le(out, record.last_change);
   append_le(out, static_cast<std::uint8_t>(record.counts.nonzero().size()));
   for (const auto& [space, count] : record.counts.nonzero()) {
     append_le(out, static_cast<std::uint8_t>(space));
@@ -39,12 +40,14 @@ void append_level_and_counts(std::string& out, const GroupRecord& record) {
 }
 
 bool read_level_and_counts(ByteReader& in, std::uint8_t form, GroupRecord& record) {
+  record.last_change = record.last_revision;
   if (form == kFirstHeadForm) {
     record.counts.set(Space::kSession, in.le<std::uint32_t>());
     record.counts.set(Space::kIdempotency, in.le<std::uint32_t>());
     return true;
   }
   record.level = in.le<FeatureLevel>();
+  if (record.level >= kCoordinationLevel) record.last_change = in.le<std::uint64_t>();
   Space last{};
   for (auto tables = in.le<std::uint8_t>(); tables > 0; --tables) {
     const auto space = static_cast<Space>(in.le<std::uint8_t>());

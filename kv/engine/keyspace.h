@@ -19,13 +19,14 @@ namespace cairn::kv {
 /// are empty in this format version.
 enum class Space : std::uint8_t {
   kCurrent = 1,
-  kEvent = 2,    // reserved: revision -> key, value
-  kHistory = 3,  // reserved: key, revision -> nothing
+  kOldItem = 2,
+  kOldItemIndex = 3,
   kSession = 4,
   kSessionAnswer = 5,
   kIdempotency = 6,
   kIdempotencyExpiry = 7,
   kTransaction = 9,  // reserved
+  kUsage = 11,
   kTimer = 12,
   kLease = 13,
   kLeaseKey = 14,
@@ -103,6 +104,8 @@ struct GroupRecord {
   std::uint32_t epoch = 0;
   FeatureLevel level = kFirstLevel;
   TableCounts counts;
+  /// No item has changed after it. Below level 3 it is not stored, and read as `last_revision`.
+  Revision last_change = 0;
   // Local.
   std::uint64_t generation = 0;
   raft::Index installed_index = 0;

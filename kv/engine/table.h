@@ -71,6 +71,9 @@ class Table {
 
   /// Reads what it keeps in memory, at a start or after a snapshot. `count` is the last count().
   virtual EngineResult<void> load(const Database& database, std::uint32_t count) = 0;
+  /// Runs once, after load(), in the entry that raises the group to the table's level. The database
+  /// holds all earlier entries.
+  virtual EngineResult<void> introduce(const Database& /*database*/) { return {}; }
   /// Answers the command, or returns entry.pass_on(). It may act before and after that call.
   virtual EngineResult<Answer> apply(Applying& entry) = 0;
   /// Removes a bounded number of records whose time is over. Runs before every command.

@@ -81,8 +81,8 @@ TEST_F(ForgedSnapshotTest, Keys_NotRising_AreRefused) {
 
 TEST_F(ForgedSnapshotTest, Records_OfNoKnownForm_AreRefused) {
   const std::vector<std::pair<Space, std::string>> bad = {{Space::kCurrent, "no trailer"},
-                                                          {Space::kEvent, ""},
-                                                          {Space::kHistory, ""},
+                                                          {Space::kOldItem, ""},
+                                                          {Space::kOldItemIndex, ""},
                                                           {Space::kSession, "not a session"},
                                                           {Space::kSessionAnswer, "no answer"},
                                                           {Space::kIdempotency, "x"},

@@ -169,7 +169,8 @@ TEST_F(ToyTableTest, Split_SendsEveryRecordToItsHalf_OrToBoth) {
         reader.key().substr(1));
   EXPECT_THAT(keys[Half::kLower], testing::ElementsAre("a", "ada"));
   EXPECT_THAT(keys[Half::kUpper], testing::ElementsAre("z", "zoe"));
-  EXPECT_EQ(keys[Half::kBoth].size(), 4u) << "a session, its answer, a key and its index entry";
+  EXPECT_EQ(keys[Half::kBoth].size(), 5u)
+      << "a session, its answer, a key, its index entry and a usage counter";
 }
 
 TEST(SchemaTest, RecordsBelowTheirLevel_OrMalformed_AreRefused) {
