@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "kv/command/request_codec.h"
 #include "kv/host/store_impl.h"
 #include "wal/posix_file_system.h"
 
@@ -55,10 +56,20 @@ class ReadyWait : public std::enable_shared_from_this<ReadyWait> {
 
 // --- opening and ending ------------------------------------------------------------------------
 
-Store::Store(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
-Store::~Store() = default;
+Store::Store(std::shared_ptr<Impl> impl) : KeyValue(impl), impl_(std::move(impl)) {}
 Store::Store(Store&&) noexcept = default;
-Store& Store::operator=(Store&&) noexcept = default;
+
+Store::~Store() {
+  if (impl_) impl_->close();
+}
+
+Store& Store::operator=(Store&& other) noexcept {
+  if (this == &other) return *this;
+  if (impl_) impl_->close();
+  KeyValue::operator=(other);
+  impl_ = std::move(other.impl_);
+  return *this;
+}
 
 Result<Store> Store::open(Options options) {
   return StoreAccess::open(std::move(options), std::make_unique<wal::PosixFileSystem>());
@@ -70,7 +81,7 @@ Result<Store> StoreAccess::open(Options options, std::unique_ptr<wal::FileSystem
   if (alone && options.node_id == 0) options.node_id = 1;
   auto host = Host::open(std::move(options), std::move(files));
   if (!host) return host.error();
-  Store store(std::make_unique<Store::Impl>(std::move(*host)));
+  Store store(std::make_shared<Store::Impl>(std::move(*host)));
   if (alone) {
     if (auto ready = store.wait_ready(kAloneReady); !ready) {
       return Error(Errc::kIo, "opened, but does not serve: " + ready.error().detail);
@@ -100,108 +111,81 @@ Result<void> Store::wait_ready(milliseconds timeout) {
   return impl_->wait_ready(timeout);
 }
 
-// --- plain calls -------------------------------------------------------------------------------
+// --- the primitives of KeyValue ----------------------------------------------------------------
 
-Result<PutResult> Store::put(std::string_view key, std::string_view value, WriteOptions options) {
-  return impl_->wait<PutResult>(Committed::kUnknown, [&](Node& node, Callback<PutResult> done) {
-    node.put(std::string(key), std::string(value), std::move(options), std::move(done));
-  });
+void Store::Impl::put(std::string&& key, std::string&& value, WriteOptions&& options,
+                      Callback<PutResult>&& done) {
+  async<PutResult>(Committed::kUnknown, std::move(done),
+                   [key = std::move(key), value = std::move(value), options = std::move(options)](
+                       Node& node, Callback<PutResult> answer) mutable {
+                     node.put(std::move(key), std::move(value), std::move(options),
+                              std::move(answer));
+                   });
 }
 
-Result<RemoveResult> Store::remove(std::string_view key, WriteOptions options) {
-  return impl_->wait<RemoveResult>(
-      Committed::kUnknown, [&](Node& node, Callback<RemoveResult> done) {
-        node.remove(std::string(key), std::move(options), std::move(done));
-      });
+void Store::Impl::remove(std::string&& key, WriteOptions&& options, Callback<RemoveResult>&& done) {
+  async<RemoveResult>(Committed::kUnknown, std::move(done),
+                      [key = std::move(key), options = std::move(options)](
+                          Node& node, Callback<RemoveResult> answer) mutable {
+                        node.remove(std::move(key), std::move(options), std::move(answer));
+                      });
 }
 
-Result<BatchResult> Store::write(const WriteBatch& batch, WriteOptions options) {
-  return impl_->wait<BatchResult>(Committed::kUnknown, [&](Node& node, Callback<BatchResult> done) {
-    node.write(batch, std::move(options), std::move(done));
-  });
+void Store::Impl::write(WriteBatch&& batch, WriteOptions&& options, Callback<BatchResult>&& done) {
+  async<BatchResult>(Committed::kUnknown, std::move(done),
+                     [batch = std::move(batch), options = std::move(options)](
+                         Node& node, Callback<BatchResult> answer) mutable {
+                       node.write(std::move(batch), std::move(options), std::move(answer));
+                     });
 }
 
-Result<RemovePrefixResult> Store::remove_prefix(std::string_view prefix,
-                                                RemovePrefixOptions options) {
-  return impl_->wait<RemovePrefixResult>(
-      Committed::kUnknown, [&](Node& node, Callback<RemovePrefixResult> done) {
-        node.remove_prefix(std::string(prefix), std::move(options), std::move(done));
-      });
-}
-
-Result<std::optional<Item>> Store::get(std::string_view key, ReadOptions options) {
-  auto read = impl_->wait<ReadResult>(Committed::kNo, [&](Node& node, Callback<ReadResult> done) {
-    node.get(std::string(key), options, std::move(done));
-  });
-  if (!read) return read.error();
-  return std::move(read->item);
-}
-
-Result<ScanResult> Store::scan(ScanOptions options) {
-  return impl_->wait<ScanResult>(Committed::kNo, [&](Node& node, Callback<ScanResult> done) {
-    node.scan(std::move(options), std::move(done));
-  });
-}
-
-// --- async calls -------------------------------------------------------------------------------
-
-void Store::async_put(std::string key, std::string value, WriteOptions options,
-                      Callback<PutResult> done) {
-  impl_->async<PutResult>(
-      Committed::kUnknown, std::move(done),
-      [key = std::move(key), value = std::move(value), options = std::move(options)](
-          Node& node, Callback<PutResult> answer) mutable {
-        node.put(std::move(key), std::move(value), std::move(options), std::move(answer));
-      });
-}
-
-void Store::async_remove(std::string key, WriteOptions options, Callback<RemoveResult> done) {
-  impl_->async<RemoveResult>(Committed::kUnknown, std::move(done),
-                             [key = std::move(key), options = std::move(options)](
-                                 Node& node, Callback<RemoveResult> answer) mutable {
-                               node.remove(std::move(key), std::move(options), std::move(answer));
-                             });
-}
-
-void Store::async_write(WriteBatch batch, WriteOptions options, Callback<BatchResult> done) {
-  impl_->async<BatchResult>(Committed::kUnknown, std::move(done),
-                            [batch = std::move(batch), options = std::move(options)](
-                                Node& node, Callback<BatchResult> answer) mutable {
-                              node.write(std::move(batch), std::move(options), std::move(answer));
+void Store::Impl::remove_prefix(std::string&& prefix, RemovePrefixOptions&& options,
+                                Callback<RemovePrefixResult>&& done) {
+  async<RemovePrefixResult>(Committed::kUnknown, std::move(done),
+                            [prefix = std::move(prefix), options = std::move(options)](
+                                Node& node, Callback<RemovePrefixResult> answer) mutable {
+                              node.remove_prefix(std::move(prefix), std::move(options),
+                                                 std::move(answer));
                             });
 }
 
-void Store::async_remove_prefix(std::string prefix, RemovePrefixOptions options,
-                                Callback<RemovePrefixResult> done) {
-  impl_->async<RemovePrefixResult>(Committed::kUnknown, std::move(done),
-                                   [prefix = std::move(prefix), options = std::move(options)](
-                                       Node& node, Callback<RemovePrefixResult> answer) mutable {
-                                     node.remove_prefix(std::move(prefix), std::move(options),
-                                                        std::move(answer));
-                                   });
+void Store::Impl::get(std::string&& key, ReadOptions&& options, Callback<ReadResult>&& done) {
+  async<ReadResult>(Committed::kNo, std::move(done),
+                    [key = std::move(key), options = std::move(options)](
+                        Node& node, Callback<ReadResult> answer) mutable {
+                      node.get(std::move(key), std::move(options), std::move(answer));
+                    });
 }
 
-void Store::async_get(std::string key, ReadOptions options, Callback<ReadResult> done) {
-  impl_->async<ReadResult>(
-      Committed::kNo, std::move(done),
-      [key = std::move(key), options](Node& node, Callback<ReadResult> answer) mutable {
-        node.get(std::move(key), options, std::move(answer));
-      });
-}
-
-void Store::async_scan(ScanOptions options, Callback<ScanResult> done) {
-  impl_->async<ScanResult>(
+void Store::Impl::scan(ScanOptions&& options, Callback<ScanResult>&& done) {
+  async<ScanResult>(
       Committed::kNo, std::move(done),
       [options = std::move(options)](Node& node, Callback<ScanResult> answer) mutable {
         node.scan(std::move(options), std::move(answer));
       });
 }
 
-void Store::async_request(Request request, Callback<Reply> done) {
-  impl_->async<Reply>(Committed::kUnknown, std::move(done),
-                      [request = std::move(request)](Node& node, Callback<Reply> answer) mutable {
-                        node.request(std::move(request), std::move(answer));
-                      });
+void Store::Impl::request(Request&& request, Callback<Reply>&& done) {
+  const Committed if_dropped = may_write(request) ? Committed::kUnknown : Committed::kNo;
+  async<Reply>(if_dropped, std::move(done),
+               [request = std::move(request)](Node& node, Callback<Reply> answer) mutable {
+                 node.request(std::move(request), std::move(answer));
+               });
+}
+
+void Store::Impl::after(microseconds delay, Callback<void>&& done) {
+  async<void>(Committed::kNo, std::move(done), [h = host.get(), delay](Node&, Callback<void> due) {
+    // Dropping `due` answers it with kShuttingDown, so nobody retries while the node stops.
+    if (!h->stopped()) h->loop().call_after(delay, [due = std::move(due)] { due({}); });
+  });
+}
+
+Result<void> Store::Impl::wait(const std::function<void(Wake)>& begin) {
+  if (auto refused = refuse_waiting()) return std::move(*refused);
+  Latch<bool> latch;
+  begin([&latch] { latch.set(true); });
+  (void)latch.wait();
+  return {};
 }
 
 // --- membership --------------------------------------------------------------------------------

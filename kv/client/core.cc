@@ -1,11 +1,10 @@
 #include "kv/client/core.h"
 
-#include <sys/random.h>
-
 #include <algorithm>
 #include <utility>
 
 #include "kv/host/one_answer.h"
+#include "kv/host/system_random.h"
 
 namespace cairn::kv::client {
 namespace {
@@ -16,14 +15,6 @@ constexpr Micros kTickBusy = milliseconds{10};
 constexpr Micros kTickIdle = milliseconds{200};
 // What the node is told to take less than the caller gives, so that its word comes in time.
 constexpr Micros kOnTheWayMax = milliseconds{100};
-
-std::uint64_t system_random() {
-  std::uint64_t value = 0;
-  while (::getrandom(&value, sizeof value, 0) != sizeof value) {
-    // Interrupted, early at boot: nothing else can make a request of 8 bytes fail.
-  }
-  return value;
-}
 
 }  // namespace
 

@@ -1,6 +1,5 @@
 #include "kv/host/host.h"
 
-#include <sys/random.h>
 #include <sys/statvfs.h>
 
 #include <algorithm>
@@ -11,6 +10,7 @@
 
 #include "kv/cluster/identity/quarantine.h"
 #include "kv/host/process.h"
+#include "kv/host/system_random.h"
 
 namespace cairn::kv {
 
@@ -24,14 +24,6 @@ constexpr milliseconds kStop{3'000};
 constexpr milliseconds kSpaceRetry{1'000};
 constexpr milliseconds kMemoryRetry{10};
 constexpr std::size_t kFilesToBegin = 32;  // log, a few tables, peers
-
-std::uint64_t system_random() {
-  std::uint64_t value = 0;
-  while (::getrandom(&value, sizeof value, 0) != sizeof value) {
-    // Interrupted, early at boot: nothing else can make a request of 8 bytes fail.
-  }
-  return value;
-}
 
 /// Waits until the thread has run what was posted to it before.
 void run_out(wal::ThreadExecutor& executor) {

@@ -1,26 +1,48 @@
 // What stands behind kv::Store: its calls as tasks on the host's loop.
 #pragma once
 
+#include <chrono>
+#include <cstdint>
+#include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 
+#include "cairn/kv/driver.h"
 #include "cairn/kv/store.h"
 #include "kv/host/host.h"
 #include "kv/host/one_answer.h"
+#include "kv/host/system_random.h"
 
 namespace cairn::kv {
 
-struct Store::Impl {
+/// It outlives its Store for as long as a handle, a watch or a lock refers to it.
+struct Store::Impl final : Driver {
   explicit Impl(std::shared_ptr<Host> h) : host(std::move(h)) {}
-  ~Impl() {
+
+  /// Stops the host, when the Store goes.
+  void close() const {
     if (host->left_behind())
-      wal::keep_for_good(std::move(host));
+      wal::keep_for_good(host);
     else
       host->stop();
   }
-  Impl(const Impl&) = delete;
-  Impl& operator=(const Impl&) = delete;
+
+  void put(std::string&& key, std::string&& value, WriteOptions&& options,
+           Callback<PutResult>&& done) override;
+  void remove(std::string&& key, WriteOptions&& options, Callback<RemoveResult>&& done) override;
+  void write(WriteBatch&& batch, WriteOptions&& options, Callback<BatchResult>&& done) override;
+  void remove_prefix(std::string&& prefix, RemovePrefixOptions&& options,
+                     Callback<RemovePrefixResult>&& done) override;
+  void get(std::string&& key, ReadOptions&& options, Callback<ReadResult>&& done) override;
+  void scan(ScanOptions&& options, Callback<ScanResult>&& done) override;
+  void request(Request&& request, Callback<Reply>&& done) override;
+  void after(std::chrono::microseconds delay, Callback<void>&& done) override;
+  std::chrono::microseconds now() const override { return host->loop().monotonic(); }
+  std::uint64_t random() override { return system_random(); }
+  std::chrono::milliseconds timeout() const override { return host->options().timeout; }
+  Result<void> wait(const std::function<void(Wake)>& begin) override;
 
   /// `begin` is called with the node and a callback, on the loop; `done` runs there too, once.
   /// After stop() there is no loop left and `done` runs inside this call.
@@ -41,14 +63,17 @@ struct Store::Impl {
     submit<T>(if_dropped, std::move(done), std::move(begin), host.get());
   }
 
+  [[nodiscard]] std::optional<Error> refuse_waiting() const {
+    if (host->left_behind()) return forked_away();
+    if (!host->loop().on_loop_thread()) return std::nullopt;
+    return Error(Errc::kBadRequest,
+                 "a plain call on the store's loop thread would wait for itself: use async_");
+  }
+
   /// A plain call: waits.
   template <class T, class Begin>
   [[nodiscard]] Result<T> wait(Committed if_dropped, Begin begin) const {
-    if (host->left_behind()) return forked_away();
-    if (host->loop().on_loop_thread()) {
-      return Error(Errc::kBadRequest,
-                   "a plain call on the store's loop thread would wait for itself: use async_");
-    }
+    if (auto refused = refuse_waiting()) return std::move(*refused);
     Latch<Result<T>> latch;
     submit<T>(
         if_dropped, [&latch](Result<T> r) { latch.set(std::move(r)); }, std::move(begin));

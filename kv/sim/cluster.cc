@@ -1,7 +1,12 @@
 #include "cairn/kv/sim/cluster.h"
 
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
 #include <utility>
 
+#include "cairn/kv/driver.h"
 #include "kv/sim/ledger.h"
 #include "kv/sim/nemesis.h"
 #include "kv/sim/plan.h"
@@ -42,6 +47,101 @@ ks::WorldOptions world_options(std::uint64_t seed, const Cluster::Settings& sett
   return o;
 }
 
+/// What the drivers know of their cluster, which they may outlive.
+struct Stage {
+  ks::World* world = nullptr;  // null once the cluster is destroyed
+  raft::Random random;
+  int time_passes = 0;  // calls on the stack that let time pass
+
+  /// Runs something that lets time pass, during which no callback may wait.
+  template <class Pass>
+  auto pass_time(Pass pass) {
+    struct Counted {
+      int& count;
+      ~Counted() { --count; }
+    } const counted{++time_passes};
+    return pass();
+  }
+};
+
+class NodeDriver final : public kv::Driver {
+ public:
+  NodeDriver(std::shared_ptr<Stage> stage, ks::NodeId id) : stage_(std::move(stage)), id_(id) {}
+
+  void put(std::string&& key, std::string&& value, kv::WriteOptions&& options,
+           kv::Callback<kv::PutResult>&& done) override {
+    send(std::move(done), [&](ks::World& w) { return w.put(id_, key, value, options); });
+  }
+  void remove(std::string&& key, kv::WriteOptions&& options,
+              kv::Callback<kv::RemoveResult>&& done) override {
+    send(std::move(done), [&](ks::World& w) { return w.remove(id_, key, options); });
+  }
+  void write(kv::WriteBatch&& batch, kv::WriteOptions&& options,
+             kv::Callback<kv::BatchResult>&& done) override {
+    send(std::move(done), [&](ks::World& w) { return w.write(id_, batch, options); });
+  }
+  void remove_prefix(std::string&& prefix, kv::RemovePrefixOptions&& options,
+                     kv::Callback<kv::RemovePrefixResult>&& done) override {
+    send(std::move(done), [&](ks::World& w) { return w.remove_prefix(id_, prefix, options); });
+  }
+  void get(std::string&& key, kv::ReadOptions&& options,
+           kv::Callback<kv::ReadResult>&& done) override {
+    send(std::move(done), [&](ks::World& w) { return w.get(id_, key, options); });
+  }
+  void scan(kv::ScanOptions&& options, kv::Callback<kv::ScanResult>&& done) override {
+    send(std::move(done), [&](ks::World& w) { return w.scan(id_, options); });
+  }
+  void request(kv::Request&& request, kv::Callback<kv::Reply>&& done) override {
+    std::visit(
+        [&](auto& asked) {
+          send(std::move(done), [&](ks::World& w) { return w.request(id_, std::move(asked)); });
+        },
+        request);
+  }
+
+  void after(Duration delay, kv::Callback<void>&& done) override {
+    if (stage_->world == nullptr) return done(gone());
+    stage_->world->at(now() + delay, [done = std::move(done)] { done({}); });
+  }
+  Duration now() const override { return stage_->world ? stage_->world->now() : kAfterTheEnd; }
+  std::uint64_t random() override { return stage_->random.next(); }
+  std::chrono::milliseconds timeout() const override {
+    return exists() ? stage_->world->options_of(id_).timeout : kv::Options().timeout;
+  }
+
+  kv::Result<void> wait(const std::function<void(Wake)>& begin) override {
+    if (stage_->world == nullptr) return gone();
+    if (stage_->time_passes > 0)
+      return kv::Error(kv::Errc::kBadRequest, "a plain call cannot wait in a callback: use async_");
+    const auto woken = std::make_shared<bool>(false);
+    begin([woken] { *woken = true; });
+    if (stage_->pass_time(
+            [&] { return stage_->world->run_until([&] { return *woken; }, kWaitMax); }))
+      return {};
+    return kv::Error(kv::Errc::kTimeout, "a day of virtual time passed without an answer",
+                     kv::Committed::kUnknown);
+  }
+
+ private:
+  static constexpr Duration kWaitMax = std::chrono::hours{25};
+  static constexpr Duration kAfterTheEnd = std::chrono::years{1000};
+
+  static kv::Error gone() { return kv::Error(kv::Errc::kShuttingDown, "the cluster is destroyed"); }
+  bool exists() const { return stage_->world && id_ >= 1 && id_ <= stage_->world->nodes(); }
+
+  template <class T, class Begin>
+  void send(kv::Callback<T>&& done, Begin begin) {
+    if (stage_->world == nullptr) return done(gone());
+    if (!exists()) return done(kv::Error(kv::Errc::kUnknownNode, "no node has this id"));
+    begin(*stage_->world)->then = [done = std::move(done)](auto& call) {
+      call.ok() ? done(T(std::move(**call.answer))) : done(call.answer->error());
+    };
+  }
+
+  const std::shared_ptr<Stage> stage_;
+  const ks::NodeId id_;
+};
+
 }  // namespace
 
 struct Cluster::Impl {
@@ -51,14 +151,22 @@ struct Cluster::Impl {
         nemesis(world, plan),
         ledger(
             world, [](ks::NodeId) { return true; }, [](ks::NodeId) { return true; }),
-        random(world.random("program")) {
+        random(world.random("program")),
+        stage(std::make_shared<Stage>(Stage{&world, world.random("calls")})) {
     world.observe(&ledger);
     world.observe(&nemesis);
+  }
+  ~Impl() { stage->world = nullptr; }
+  Impl(const Impl&) = delete;
+  Impl& operator=(const Impl&) = delete;
+
+  bool run_until(const std::function<bool()>& predicate, Duration span) {
+    return stage->pass_time([&] { return world.run_until(predicate, span); });
   }
 
   template <class T>
   kv::Result<T> wait(const ks::CallPtr<T>& call) {
-    if (world.run_until([&] { return call->done(); }, kCallMax)) return *call->answer;
+    if (run_until([&] { return call->done(); }, kCallMax)) return *call->answer;
     world.fail("a call had no answer");
     return kv::Error(kv::Errc::kInternal, "no answer", kv::Committed::kUnknown);
   }
@@ -73,6 +181,8 @@ struct Cluster::Impl {
   ks::Nemesis nemesis;
   ks::Ledger ledger;
   raft::Random random;
+  std::shared_ptr<Stage> stage;
+  std::map<std::uint64_t, kv::KeyValue> nodes;
 };
 
 Cluster::Cluster(std::uint64_t seed) : Cluster(seed, Settings{}) {}
@@ -88,10 +198,10 @@ Duration Cluster::now() const {
   return impl_->world.now();
 }
 void Cluster::run_for(Duration span) {
-  impl_->world.run_for(span);
+  impl_->stage->pass_time([&] { impl_->world.run_for(span); });
 }
 bool Cluster::run_until(const std::function<bool()>& predicate, Duration span) {
-  return impl_->world.run_until(predicate, span);
+  return impl_->run_until(predicate, span);
 }
 void Cluster::at(Duration when, std::function<void()> act) {
   impl_->world.at(when, std::move(act));
@@ -104,13 +214,13 @@ std::uint64_t Cluster::random() {
 
 bool Cluster::start(Duration span) {
   impl_->world.start_all();
-  return impl_->world.run_until([this] { return impl_->world.all_ready(); }, span);
+  return impl_->run_until([this] { return impl_->world.all_ready(); }, span);
 }
 bool Cluster::running(std::uint64_t node) const {
   return impl_->world.running(node);
 }
 void Cluster::stop(std::uint64_t node) {
-  impl_->world.stop(node);
+  impl_->stage->pass_time([&] { impl_->world.stop(node); });
 }
 void Cluster::kill(std::uint64_t node) {
   impl_->world.crash(node, ks::CrashKind::kProcess);
@@ -157,6 +267,11 @@ void Cluster::end_trouble() {
 }
 
 // --- calls
+
+kv::KeyValue& Cluster::node(std::uint64_t id) {
+  if (const auto known = impl_->nodes.find(id); known != impl_->nodes.end()) return known->second;
+  return impl_->nodes.emplace(id, std::make_shared<NodeDriver>(impl_->stage, id)).first->second;
+}
 
 void Cluster::async_put(std::uint64_t node, std::string key, std::string value,
                         kv::WriteOptions options, kv::Callback<kv::PutResult> done) {

@@ -36,6 +36,7 @@
 #include "cairn/kv/backup_stream.h"
 #include "cairn/kv/error.h"
 #include "cairn/kv/item.h"
+#include "cairn/kv/key_value.h"
 #include "cairn/kv/members.h"
 #include "cairn/kv/options.h"
 #include "cairn/kv/request.h"
@@ -61,32 +62,18 @@ class Snapshot {
   std::unique_ptr<Impl> impl_;
 };
 
-class Store {
+/// Its reads, writes, transactions, watches, leases and locks are those of KeyValue
+/// (<cairn/kv/key_value.h>).
+class Store : public KeyValue {
  public:
   /// Opens or makes the store. Alone: returns when it serves. With `peer`: returns once it listens,
   /// before there is a leader; see wait_ready(). Errors: kConfiguration, kLocked,
   /// kAddressInUse, kCorrupt, kNewerFormat, kForeign, kIo.
   [[nodiscard]] static Result<Store> open(Options options);
-  ~Store();  // stop()
+  ~Store() override;  // stop()
   Store(Store&&) noexcept;
   Store& operator=(Store&&) noexcept;
 
-  /// Errors of all writes: kKeyEmpty, kKeyTooLarge, kTooLarge, kRevisionMismatch,
-  /// kIdempotencyMismatch, kOverloaded, kNoLeader, kShuttingDown, kFenced, kDiskFull (all with
-  /// committed no), kTimeout (committed no: no time was given), kOutcomeUnknown. A write may fail:
-  /// whoever does not care writes (void) before the call.
-  [[nodiscard]] Result<PutResult> put(std::string_view key, std::string_view value,
-                                      WriteOptions options = {});
-  [[nodiscard]] Result<RemoveResult> remove(std::string_view key, WriteOptions options = {});
-  [[nodiscard]] Result<BatchResult> write(const WriteBatch& batch, WriteOptions options = {});
-  /// An empty prefix means every key.
-  [[nodiscard]] Result<RemovePrefixResult> remove_prefix(std::string_view prefix,
-                                                         RemovePrefixOptions options = {});
-
-  /// Errors of all reads: kKeyEmpty, kKeyTooLarge, kBadRequest, kOverloaded, kNoLeader, kTimeout,
-  /// kShuttingDown, kFenced (linearizable only).
-  [[nodiscard]] Result<std::optional<Item>> get(std::string_view key, ReadOptions options = {});
-  [[nodiscard]] Result<ScanResult> scan(ScanOptions options);
   /// A view that is linearizable when taken. kBadRequest if a partition has no replica here.
   [[nodiscard]] Result<Snapshot> snapshot(ReadOptions options = {});
 
@@ -94,17 +81,6 @@ class Store {
   /// `kvctl restore` makes a cluster of it. `take` answers false to end it (kBadRequest).
   /// Otherwise the errors of reads.
   [[nodiscard]] Result<void> backup(const std::function<bool(std::string_view)>& take);
-
-  void async_put(std::string key, std::string value, WriteOptions options,
-                 Callback<PutResult> done);
-  void async_remove(std::string key, WriteOptions options, Callback<RemoveResult> done);
-  void async_write(WriteBatch batch, WriteOptions options, Callback<BatchResult> done);
-  void async_remove_prefix(std::string prefix, RemovePrefixOptions options,
-                           Callback<RemovePrefixResult> done);
-  void async_get(std::string key, ReadOptions options, Callback<ReadResult> done);
-  void async_scan(ScanOptions options, Callback<ScanResult> done);
-  /// Carries out any request of <cairn/kv/request.h>.
-  void async_request(Request request, Callback<Reply> done);
   void async_backup(Callback<std::shared_ptr<BackupStream>> done);
 
   // Membership. Any node may be asked; the metadata group's leader decides (the partition's leader
@@ -179,9 +155,9 @@ class Store {
   struct Impl;
 
  private:
-  explicit Store(std::unique_ptr<Impl> impl);
+  explicit Store(std::shared_ptr<Impl> impl);
   friend struct StoreAccess;
-  std::unique_ptr<Impl> impl_;
+  std::shared_ptr<Impl> impl_;
 };
 
 }  // namespace cairn::kv

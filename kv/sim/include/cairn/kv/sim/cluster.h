@@ -6,6 +6,7 @@
 //   cluster.start();
 //   cluster.begin_trouble();
 //   auto put = cluster.put(1, "key", "value");    // lets virtual time pass until the answer
+//   my_logic(cluster.node(2));                    // takes a cairn::kv::KeyValue&
 //   cluster.end_trouble();
 //   if (!cluster.failures().empty()) ...          // two leaders, a lost write, an endless wait ...
 //
@@ -74,6 +75,12 @@ class Cluster {
   void begin_trouble();
   /// All is healed and runs again.
   void end_trouble();
+
+  /// Returns a node as a program sees a Store or a Client, with every call of theirs. A plain call
+  /// lets virtual time pass until its answer. The program's timers, watches and locks live outside
+  /// the node, and go on when it restarts. Callbacks that are still due when the cluster is
+  /// destroyed are dropped; later calls fail with kShuttingDown.
+  [[nodiscard]] kv::KeyValue& node(std::uint64_t id);
 
   // --- calls. A node that does not run refuses; one that dies leaves the outcome unknown.
   void async_put(std::uint64_t node, std::string key, std::string value, kv::WriteOptions options,

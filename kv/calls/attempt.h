@@ -1,0 +1,57 @@
+// One attempt of a transaction function: what it has read, the conditions under which that still
+// holds, and what it wants to write. It sends nothing itself.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "cairn/kv/txn.h"
+
+namespace cairn::kv::calls {
+
+class Attempt {
+ public:
+  /// Either the answer, or the read that must be made and learned before there can be one.
+  template <class T>
+  using Lookup = Result<std::variant<T, TxnOp>>;
+
+  [[nodiscard]] Lookup<std::optional<Item>> get(std::string_view key) const;
+  [[nodiscard]] Lookup<std::vector<Item>> list(std::string_view prefix,
+                                               std::optional<std::uint32_t> limit) const;
+  /// Takes in the result of a read that was made under guards(), and guards it too.
+  void learn(const TxnOp& read, TxnOpResult result);
+
+  /// Notes a put, a remove or an add. All writes of a key are merged into one.
+  [[nodiscard]] Result<void> write(TxnOp operation);
+  /// Drops the writes, for a function that starts over with the same reads.
+  void forget_writes() { writes_.clear(); }
+
+  /// Returns conditions that hold exactly while everything that was read is unchanged.
+  [[nodiscard]] const std::vector<Compare>& guards() const { return guards_; }
+  /// Says whether the guards can fail and later hold again, as when a key comes and goes.
+  [[nodiscard]] bool guards_can_recover() const;
+  [[nodiscard]] std::vector<TxnOp> writes() const;
+
+ private:
+  struct Listing {
+    std::vector<Item> items;
+    bool more = false;
+  };
+
+  std::map<std::string, std::optional<Item>, std::less<>> items_;
+  std::map<std::pair<std::string, std::uint32_t>, Listing> listings_;  // by prefix and limit
+  std::vector<Compare> guards_;
+  std::map<std::string, TxnOp, std::less<>> writes_;
+};
+
+/// Returns the number that an item holds, as `add` reads it; an absent item holds 0.
+[[nodiscard]] Result<std::int64_t> number_of(const std::optional<Item>& item);
+
+}  // namespace cairn::kv::calls

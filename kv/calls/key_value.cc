@@ -1,0 +1,252 @@
+// The calls of KeyValue that are one request each, and the walk over a range's pages.
+#include "cairn/kv/key_value.h"
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "cairn/kv/driver.h"
+#include "kv/calls/waiting.h"
+
+namespace cairn::kv {
+namespace {
+
+using calls::or_dropped;
+using calls::wait_for;
+
+LeaseRequest lease_grant(std::chrono::milliseconds ttl, std::string near) {
+  return {.action = LeaseRequest::Action::kGrant, .ttl = ttl, .near = std::move(near)};
+}
+
+/// The position of a for_each() among the pages of its range.
+struct PageWalk {
+  ScanOptions options;
+  std::uint64_t visited = 0;
+
+  /// Visits the items of a page, and says whether another page is wanted.
+  bool take(ScanResult& page, const std::function<bool(const Item&)>& visit) {
+    for (const Item& item : page.items) {
+      ++visited;
+      if (!visit(item)) return false;
+    }
+    if (!page.next) return false;
+    options.cursor = std::move(*page.next);
+    return true;
+  }
+};
+
+std::optional<Error> refuse_walk(const ScanOptions& options, bool has_function) {
+  if (options.count_only) return Error(Errc::kBadRequest, "count_only has no items: use scan()");
+  if (!has_function) return Error(Errc::kBadRequest, "for_each needs a function");
+  return std::nullopt;
+}
+
+struct AsyncPageWalk : PageWalk {
+  std::function<bool(const Item&)> visit;
+  Callback<std::uint64_t> done;
+};
+
+void walk_on(KeyValue kv, const std::shared_ptr<AsyncPageWalk>& walk) {
+  kv.async_scan(walk->options, [kv, walk](Result<ScanResult> page) {
+    if (!page) return walk->done(page.error());
+    bool more = false;
+    const Result<void> ran = calls::guarded([&] { more = walk->take(*page, walk->visit); });
+    if (!ran) return walk->done(ran.error());
+    more ? walk_on(kv, walk) : walk->done(walk->visited);
+  });
+}
+
+}  // namespace
+
+// --- plain calls -------------------------------------------------------------------------------
+
+Result<PutResult> KeyValue::put(std::string_view key, std::string_view value,
+                                WriteOptions options) {
+  return wait_for<PutResult>(*driver_, [&](Callback<PutResult>&& done) {
+    driver_->put(std::string(key), std::string(value), std::move(options), std::move(done));
+  });
+}
+
+Result<RemoveResult> KeyValue::remove(std::string_view key, WriteOptions options) {
+  return wait_for<RemoveResult>(*driver_, [&](Callback<RemoveResult>&& done) {
+    driver_->remove(std::string(key), std::move(options), std::move(done));
+  });
+}
+
+Result<BatchResult> KeyValue::write(const WriteBatch& batch, WriteOptions options) {
+  return wait_for<BatchResult>(*driver_, [&](Callback<BatchResult>&& done) {
+    driver_->write(WriteBatch(batch), std::move(options), std::move(done));
+  });
+}
+
+Result<RemovePrefixResult> KeyValue::remove_prefix(std::string_view prefix,
+                                                   RemovePrefixOptions options) {
+  return wait_for<RemovePrefixResult>(*driver_, [&](Callback<RemovePrefixResult>&& done) {
+    driver_->remove_prefix(std::string(prefix), std::move(options), std::move(done));
+  });
+}
+
+Result<std::optional<Item>> KeyValue::get(std::string_view key, ReadOptions options) {
+  Result<ReadResult> found = read(key, std::move(options));
+  if (!found) return found.error();
+  return std::move(found->item);
+}
+
+Result<ReadResult> KeyValue::read(std::string_view key, ReadOptions options) {
+  return wait_for<ReadResult>(*driver_, [&](Callback<ReadResult>&& done) {
+    driver_->get(std::string(key), std::move(options), std::move(done));
+  });
+}
+
+Result<ScanResult> KeyValue::scan(ScanOptions options) {
+  return wait_for<ScanResult>(*driver_, [&](Callback<ScanResult>&& done) {
+    driver_->scan(std::move(options), std::move(done));
+  });
+}
+
+Result<std::uint64_t> KeyValue::for_each(ScanOptions options,
+                                         const std::function<bool(const Item&)>& visit) {
+  if (auto refused = refuse_walk(options, visit != nullptr)) return std::move(*refused);
+  PageWalk walk{std::move(options)};
+  for (;;) {
+    Result<ScanResult> page = scan(walk.options);
+    if (!page) return page.error();
+    if (!walk.take(*page, visit)) return walk.visited;
+  }
+}
+
+Result<Reply> KeyValue::request(Request request) {
+  return wait_for<Reply>(*driver_, [&](Callback<Reply>&& done) {
+    driver_->request(std::move(request), std::move(done));
+  });
+}
+
+Result<TxnResult> KeyValue::txn(Txn txn) {
+  return ask(std::move(txn));
+}
+
+Result<Lease> KeyValue::grant_lease(std::chrono::milliseconds ttl, std::string_view near) {
+  return ask(lease_grant(ttl, std::string(near)));
+}
+
+Result<Lease> KeyValue::keep_alive(LeaseId lease) {
+  return ask(LeaseRequest{.action = LeaseRequest::Action::kKeepAlive, .id = lease});
+}
+
+Result<Lease> KeyValue::inspect_lease(LeaseId lease) {
+  return ask(LeaseRequest{.action = LeaseRequest::Action::kInspect, .id = lease});
+}
+
+Result<Lease> KeyValue::revoke_lease(LeaseId lease) {
+  return ask(LeaseRequest{.action = LeaseRequest::Action::kRevoke, .id = lease});
+}
+
+Result<LockState> KeyValue::inspect_lock(std::string_view name) {
+  return ask(LockRequest{.action = LockRequest::Action::kInspect, .name = std::string(name)});
+}
+
+Result<HistoryState> KeyValue::history(HistoryRequest request) {
+  return ask(request);
+}
+
+Result<Usage> KeyValue::usage(UsageRequest request) {
+  return ask(std::move(request));
+}
+
+// --- calls with callbacks ----------------------------------------------------------------------
+
+void KeyValue::async_put(std::string key, std::string value, WriteOptions options,
+                         Callback<PutResult> done) {
+  driver_->put(std::move(key), std::move(value), std::move(options), or_dropped(std::move(done)));
+}
+
+void KeyValue::async_remove(std::string key, WriteOptions options, Callback<RemoveResult> done) {
+  driver_->remove(std::move(key), std::move(options), or_dropped(std::move(done)));
+}
+
+void KeyValue::async_write(WriteBatch batch, WriteOptions options, Callback<BatchResult> done) {
+  driver_->write(std::move(batch), std::move(options), or_dropped(std::move(done)));
+}
+
+void KeyValue::async_remove_prefix(std::string prefix, RemovePrefixOptions options,
+                                   Callback<RemovePrefixResult> done) {
+  driver_->remove_prefix(std::move(prefix), std::move(options), or_dropped(std::move(done)));
+}
+
+void KeyValue::async_get(std::string key, ReadOptions options, Callback<ReadResult> done) {
+  driver_->get(std::move(key), std::move(options), or_dropped(std::move(done)));
+}
+
+void KeyValue::async_scan(ScanOptions options, Callback<ScanResult> done) {
+  driver_->scan(std::move(options), or_dropped(std::move(done)));
+}
+
+void KeyValue::async_for_each(ScanOptions options, std::function<bool(const Item&)> visit,
+                              Callback<std::uint64_t> done) {
+  done = or_dropped(std::move(done));
+  if (auto refused = refuse_walk(options, visit != nullptr)) return done(std::move(*refused));
+  walk_on(*this, std::make_shared<AsyncPageWalk>(
+                     AsyncPageWalk{{std::move(options)}, std::move(visit), std::move(done)}));
+}
+
+void KeyValue::async_request(Request request, Callback<Reply> done) {
+  driver_->request(std::move(request), or_dropped(std::move(done)));
+}
+
+void KeyValue::async_txn(Txn txn, Callback<TxnResult> done) {
+  async_ask(std::move(txn), std::move(done));
+}
+
+void KeyValue::async_grant_lease(std::chrono::milliseconds ttl, std::string near,
+                                 Callback<Lease> done) {
+  async_ask(lease_grant(ttl, std::move(near)), std::move(done));
+}
+
+void KeyValue::async_keep_alive(LeaseId lease, Callback<Lease> done) {
+  async_ask(LeaseRequest{.action = LeaseRequest::Action::kKeepAlive, .id = lease}, std::move(done));
+}
+
+void KeyValue::async_inspect_lease(LeaseId lease, Callback<Lease> done) {
+  async_ask(LeaseRequest{.action = LeaseRequest::Action::kInspect, .id = lease}, std::move(done));
+}
+
+void KeyValue::async_revoke_lease(LeaseId lease, Callback<Lease> done) {
+  async_ask(LeaseRequest{.action = LeaseRequest::Action::kRevoke, .id = lease}, std::move(done));
+}
+
+void KeyValue::async_inspect_lock(std::string name, Callback<LockState> done) {
+  async_ask(LockRequest{.action = LockRequest::Action::kInspect, .name = std::move(name)},
+            std::move(done));
+}
+
+void KeyValue::async_history(HistoryRequest request, Callback<HistoryState> done) {
+  async_ask(request, std::move(done));
+}
+
+void KeyValue::async_usage(UsageRequest request, Callback<Usage> done) {
+  async_ask(std::move(request), std::move(done));
+}
+
+// --- time --------------------------------------------------------------------------------------
+
+std::chrono::microseconds KeyValue::now() const {
+  return driver_->now();
+}
+
+Result<void> KeyValue::sleep(std::chrono::microseconds time) {
+  return wait_for<void>(*driver_,
+                        [&](Callback<void>&& done) { async_sleep(time, std::move(done)); });
+}
+
+void KeyValue::async_sleep(std::chrono::microseconds time, Callback<void> done) {
+  constexpr std::chrono::microseconds kLongest = std::chrono::years{100};
+  driver_->after(std::clamp(time, {}, kLongest), or_dropped(std::move(done)));
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,408 @@
+// transact() and update(): optimistic transactions made of declared ones. Each read is a Txn whose
+// conditions check the reads before it, so the function never sees two moments. The commit is a Txn
+// under the same conditions.
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <stop_token>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "cairn/kv/driver.h"
+#include "cairn/kv/key_value.h"
+#include "kv/calls/attempt.h"
+#include "kv/calls/waiting.h"
+
+namespace cairn::kv {
+namespace {
+
+constexpr calls::Micros kConflictPauseFirst = std::chrono::milliseconds{1};
+constexpr calls::Micros kConflictPauseMax = std::chrono::milliseconds{100};
+
+/// It is thrown through the program's function, which cannot go on without the answer of a read.
+struct LeaveFunction {};
+
+/// A result, with what the commit answered to its last operation.
+struct Concluded {
+  TransactResult result;
+  std::optional<Item> read_back;
+};
+
+/// Empty: there was a conflict, and the function is to run again.
+using Verdict = std::optional<Concluded>;
+
+}  // namespace
+
+/// One call of transact(). Its steps follow each other, so it needs no lock, although the function
+/// of a plain call runs on another thread than the callbacks.
+class Transaction::Run : public std::enable_shared_from_this<Run> {
+ public:
+  /// `read_back` names a key that a replayed commit must tell the value of.
+  Run(const KeyValue& kv, TransactOptions options, std::string read_back = {})
+      : kv_(kv),
+        driver_(*kv.driver()),
+        options_(std::move(options)),
+        deadline_(driver_.now() + options_.timeout.or_else(driver_.timeout())),
+        read_back_(std::move(read_back)) {}
+
+  /// Runs the function on this thread, where its reads wait for their answers.
+  Result<Concluded> run(const TransactFunction& function) {
+    if (auto refused = refuse(function)) return std::move(*refused);
+    if (auto may_wait = driver_.wait([](const Driver::Wake& wake) { wake(); }); !may_wait)
+      return may_wait.error();
+    blocking_ = true;
+    for (;;) {
+      call(function);
+      auto verdict = calls::wait_for<Verdict>(
+          driver_, [&](Callback<Verdict>&& done) { conclude(std::move(done)); });
+      if (!verdict) return verdict.error();
+      if (Verdict& concluded = *verdict) return std::move(*concluded);
+    }
+  }
+
+  /// Runs the function in callbacks, once more for each read that it needs.
+  void start(TransactFunction function, Callback<Concluded> done) {
+    if (auto refused = refuse(function)) return done(std::move(*refused));
+    function_ = std::move(function);
+    done_ = std::move(done);
+    driver_.after({}, step_when_done());
+  }
+
+  /// Returns the answer of `look`, after the read that it may ask for.
+  template <class Look>
+  auto look_up(Look look) {
+    for (;;) {
+      if (interrupted()) throw LeaveFunction();
+      auto found = look(attempt_);
+      if (!found) fail(found.error());
+      if (found->index() == 0) return std::get<0>(std::move(*found));
+      wanted_ = std::get<TxnOp>(std::move(*found));
+      if (!blocking_) continue;
+      const Result<void> waited =
+          calls::wait_for<void>(driver_, [&](Callback<void>&& done) { fetch(std::move(done)); });
+      if (!waited) fail(waited.error());
+    }
+  }
+
+  void write(TxnOp operation) {
+    if (interrupted()) throw LeaveFunction();
+    if (first_key_.empty()) first_key_ = operation.key;
+    if (auto noted = attempt_.write(std::move(operation)); !noted) fail(noted.error());
+  }
+
+  void abort() { aborted_ = true; }
+
+  [[noreturn]] void fail(const Error& error) {
+    failure_ = error;
+    throw LeaveFunction();
+  }
+
+ private:
+  [[nodiscard]] std::optional<Error> refuse(const TransactFunction& function) const {
+    if (!function) return Error(Errc::kBadRequest, "a transaction needs a function");
+    if (options_.attempts_max == 0) return Error(Errc::kBadRequest, "attempts_max must not be 0");
+    if (options_.timeout.over()) return Error(Errc::kTimeout, "the call was given no time");
+    return std::nullopt;
+  }
+
+  [[nodiscard]] bool interrupted() const { return failure_ || conflict_ || wanted_; }
+  [[nodiscard]] bool keyed() const { return !options_.idempotency_key.empty(); }
+
+  void call(const TransactFunction& function) {
+    attempt_.forget_writes();
+    aborted_ = false;
+    Transaction transaction(*this);
+    try {
+      function(transaction);
+    } catch (...) {
+      // The function may have turned our exception into one of its own.
+      if (!interrupted()) throw;
+    }
+  }
+
+  Callback<void> step_when_done() {
+    return [self = shared_from_this()](const Result<void>& result) {
+      result ? self->step() : self->done_(result.error());
+    };
+  }
+
+  void step() {
+    if (!interrupted()) {
+      if (auto ran = calls::guarded([this] { call(function_); }); !ran) return done_(ran.error());
+    }
+    if (wanted_) return fetch(step_when_done());
+    conclude([self = shared_from_this()](Result<Verdict> verdict) {
+      if (!verdict) return self->done_(verdict.error());
+      Verdict& concluded = *verdict;
+      concluded ? self->done_(std::move(*concluded)) : self->step();
+    });
+  }
+
+  void send(Txn txn, Committed if_cancelled, Callback<TxnResult> done) {
+    if (options_.stop.stop_requested()) return done(calls::cancelled());
+    txn.timeout = calls::time_until(driver_, deadline_);
+    kv_.async_txn(std::move(txn), kv_.cancellable(options_.stop, if_cancelled, std::move(done)));
+  }
+
+  /// Makes the read that the function is waiting for. How it went is noted here, not told to
+  /// `done`.
+  void fetch(Callback<void> done) {
+    const TxnOp read = std::exchange(wanted_, std::nullopt).value_or(TxnOp());
+    if (first_key_.empty()) first_key_ = read.key;
+    send({.conditions = attempt_.guards(), .then = {read}, .fence = options_.fence}, Committed::kNo,
+         [self = shared_from_this(), read, done = std::move(done)](Result<TxnResult> result) {
+           self->fetched(read, std::move(result));
+           done({});
+         });
+  }
+
+  void fetched(const TxnOp& read, Result<TxnResult> result) {
+    if (!result) {
+      Error& error = failure_.emplace(result.error());
+      if (error.code == Errc::kOutcomeUnknown) error.code = Errc::kTimeout;
+      error.committed = Committed::kNo;
+    } else if (!result->succeeded) {
+      conflict_ = true;
+    } else if (result->results.size() != 1) {
+      failure_ = Error(Errc::kInternal, "a read was answered without its result");
+    } else {
+      moment_ = result->revision;
+      attempt_.learn(read, std::move(result->results.front()));
+    }
+  }
+
+  /// Decides what becomes of the attempt, once the function has ended.
+  void conclude(Callback<Verdict> done) {
+    if (conflict_) return retry(std::move(done));
+    // A repeat can trip over the very values that the first call wrote.
+    const bool by_values =
+        failure_ && (failure_->code == Errc::kNotANumber || failure_->code == Errc::kOutOfRange);
+    if (failure_ && !(by_values && keyed())) return done(last_word(*failure_));
+    Txn txn{.idempotency_key = options_.idempotency_key, .attempt = keyed()};
+    if (!failure_ && !aborted_) txn.then = attempt_.writes();
+    if (!txn.then.empty()) {
+      txn.conditions = attempt_.guards();
+      txn.fence = options_.fence;
+      if (keyed() && !read_back_.empty()) txn.then.push_back(TxnOp::get(read_back_));
+    } else if (keyed()) {
+      // This never holds, so it only asks whether the key has committed before.
+      const std::string& key = first_key_.empty() ? options_.idempotency_key : first_key_;
+      txn.conditions = {Compare::exists(key), Compare::absent(key)};
+    } else {
+      return done(without_writes());
+    }
+    commit(std::make_shared<const Txn>(std::move(txn)), 0, std::move(done));
+  }
+
+  void commit(const std::shared_ptr<const Txn>& txn, unsigned failures, Callback<Verdict> done) {
+    const bool writes = !txn->then.empty();
+    send(*txn, writes ? Committed::kUnknown : Committed::kNo,
+         [=, self = shared_from_this(), done = std::move(done)](Result<TxnResult> result) mutable {
+           if (!result) return self->commit_failed(txn, failures, result.error(), std::move(done));
+           self->unsettled_ = false;
+           if (result->succeeded) return done(self->committed(*result));
+           if (!writes) return done(self->without_writes());
+           self->retry(std::move(done));
+         });
+  }
+
+  /// The function never runs again while the fate of its commit is open (hazard C1). Under an
+  /// idempotency key the same commit is sent again to find out.
+  void commit_failed(const std::shared_ptr<const Txn>& txn, unsigned failures, const Error& error,
+                     Callback<Verdict> done) {
+    if (error.committed == Committed::kUnknown && !txn->then.empty()) {
+      unsettled_ = true;
+      may_still_commit_ = may_still_commit_ || attempt_.guards_can_recover();
+    }
+    const calls::Micros pause = calls::pause_after(driver_, failures);
+    if (!keyed() || !calls::is_transient(error) || driver_.now() + pause >= deadline_)
+      return done(last_word(error));
+    after(pause, std::move(done), [this, txn, failures](Callback<Verdict> go_on) {
+      commit(txn, failures + 1, std::move(go_on));
+    });
+  }
+
+  void retry(Callback<Verdict> done) {
+    const calls::Micros pause =
+        calls::backoff(driver_, conflicts_, kConflictPauseFirst, kConflictPauseMax);
+    if (++conflicts_ >= options_.attempts_max || driver_.now() + pause >= deadline_) {
+      return done(
+          last_word(Error(Errc::kTxnConflict, "other writes were in the way of " +
+                                                  std::to_string(conflicts_) + " attempts")));
+    }
+    attempt_ = {};
+    conflict_ = false;
+    after(pause, std::move(done), [](const Callback<Verdict>& go_on) { go_on(Verdict()); });
+  }
+
+  void after(calls::Micros pause, Callback<Verdict> done,
+             std::function<void(Callback<Verdict>)> then) {
+    kv_.async_sleep(
+        pause, kv_.cancellable<void>(options_.stop, Committed::kNo,
+                                     [self = shared_from_this(), done = std::move(done),
+                                      then = std::move(then)](const Result<void>& slept) {
+                                       slept ? then(done) : done(self->last_word(slept.error()));
+                                     }));
+  }
+
+  [[nodiscard]] Verdict committed(TxnResult& answer) const {
+    Concluded concluded{{true, answer.revision, conflicts_ + 1, answer.replayed}, {}};
+    if (!answer.results.empty()) concluded.read_back = std::move(answer.results.back().item);
+    return concluded;
+  }
+
+  [[nodiscard]] Result<Verdict> without_writes() const {
+    if (failure_) return last_word(*failure_);
+    if (may_still_commit_) return last_word(Error(Errc::kOutcomeUnknown, "the function gave up"));
+    return Verdict(Concluded{{!aborted_, moment_, conflicts_ + 1, false}, {}});
+  }
+
+  /// "Not committed" is a promise (hazard C2), which a commit that is still on its way could break.
+  [[nodiscard]] Error last_word(Error error) const {
+    if (!unsettled_ && !may_still_commit_) return error;
+    if (error.code != Errc::kCancelled && error.committed != Committed::kUnknown)
+      error =
+          Error(Errc::kOutcomeUnknown, "a commit has an unknown fate (" + error.message() + ")");
+    error.committed = Committed::kUnknown;
+    return error;
+  }
+
+  KeyValue kv_;
+  Driver& driver_;
+  const TransactOptions options_;
+  const calls::Micros deadline_;
+  const std::string read_back_;
+  bool blocking_ = false;
+  TransactFunction function_;  // of an asynchronous call
+  Callback<Concluded> done_;   // of an asynchronous call
+
+  calls::Attempt attempt_;
+  std::optional<TxnOp> wanted_;  // the read that the function was left for
+  std::optional<Error> failure_;
+  bool conflict_ = false;
+  bool aborted_ = false;
+  Revision moment_ = 0;
+
+  std::string first_key_;  // it names the partition that keeps the idempotency key
+  std::uint32_t conflicts_ = 0;
+  bool unsettled_ = false;  // a commit got no answer, and no repeat of it has got one since
+  /// A commit got no answer, and a copy that is delayed could find its conditions true again. The
+  /// idempotency key lets only one commit through, so the function may run again all the same.
+  bool may_still_commit_ = false;
+};
+
+// --- what the function calls -------------------------------------------------------------------
+
+std::optional<Item> Transaction::get(std::string_view key) {
+  return run_.look_up([key](const calls::Attempt& attempt) { return attempt.get(key); });
+}
+
+std::int64_t Transaction::number(std::string_view key) {
+  const Result<std::int64_t> held = calls::number_of(get(key));
+  if (!held) run_.fail(held.error());
+  return *held;
+}
+
+std::vector<Item> Transaction::list(std::string_view prefix, std::optional<std::uint32_t> limit) {
+  return run_.look_up([&](const calls::Attempt& attempt) { return attempt.list(prefix, limit); });
+}
+
+Transaction& Transaction::put(std::string_view key, std::string_view value, Lifetime lifetime) {
+  TxnOp operation = TxnOp::put(std::string(key), std::string(value));
+  operation.lease = lifetime.lease;
+  operation.ttl = lifetime.ttl;
+  run_.write(std::move(operation));
+  return *this;
+}
+
+Transaction& Transaction::put(std::string_view key, std::int64_t number, Lifetime lifetime) {
+  return put(key, std::to_string(number), lifetime);
+}
+
+Transaction& Transaction::remove(std::string_view key) {
+  run_.write(TxnOp::remove(std::string(key)));
+  return *this;
+}
+
+Transaction& Transaction::add(std::string_view key, std::int64_t by) {
+  run_.write(TxnOp::add(std::string(key), by));
+  return *this;
+}
+
+void Transaction::abort() {
+  run_.abort();
+}
+
+// --- the calls ---------------------------------------------------------------------------------
+
+namespace {
+
+Result<TransactResult> transact_result(const Result<Concluded>& concluded) {
+  if (!concluded) return concluded.error();
+  return concluded->result;
+}
+
+/// An update as a transaction function, which remembers the value of its latest run.
+struct Updater {
+  std::string key;
+  UpdateFunction function;
+  std::optional<std::string> value{};
+
+  static TransactFunction function_of(const std::shared_ptr<Updater>& self) {
+    if (!self->function) return nullptr;
+    return [self](Transaction& t) {
+      const std::optional<Item> was = t.get(self->key);
+      const auto& next = self->value = self->function(was ? &*was : nullptr);
+      if (next) t.put(self->key, *next);
+    };
+  }
+
+  Result<UpdateResult> result_of(Result<Concluded> concluded) {
+    if (!concluded) return concluded.error();
+    const TransactResult& result = concluded->result;
+    if (result.replayed) value.reset();
+    if (auto& written = concluded->read_back) value = std::move(written->value);
+    return UpdateResult{std::move(value), result.revision, result.attempts, result.replayed};
+  }
+};
+
+}  // namespace
+
+Result<TransactResult> KeyValue::transact(const TransactFunction& function,
+                                          TransactOptions options) {
+  return transact_result(
+      std::make_shared<Transaction::Run>(*this, std::move(options))->run(function));
+}
+
+void KeyValue::async_transact(TransactFunction function, TransactOptions options,
+                              Callback<TransactResult> done) {
+  std::make_shared<Transaction::Run>(*this, std::move(options))
+      ->start(std::move(function),
+              [done = calls::or_dropped(std::move(done))](const Result<Concluded>& concluded) {
+                done(transact_result(concluded));
+              });
+}
+
+Result<UpdateResult> KeyValue::update(std::string_view key, const UpdateFunction& function,
+                                      TransactOptions options) {
+  const auto updater = std::make_shared<Updater>(Updater{std::string(key), function});
+  const auto run = std::make_shared<Transaction::Run>(*this, std::move(options), updater->key);
+  return updater->result_of(run->run(Updater::function_of(updater)));
+}
+
+void KeyValue::async_update(std::string key, UpdateFunction function, TransactOptions options,
+                            Callback<UpdateResult> done) {
+  const auto updater = std::make_shared<Updater>(Updater{std::move(key), std::move(function)});
+  std::make_shared<Transaction::Run>(*this, std::move(options), updater->key)
+      ->start(Updater::function_of(updater),
+              [updater, done = calls::or_dropped(std::move(done))](Result<Concluded> concluded) {
+                done(updater->result_of(std::move(concluded)));
+              });
+}
+
+}  // namespace cairn::kv

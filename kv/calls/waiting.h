@@ -1,0 +1,95 @@
+// What the calls that consist of several requests share: waiting for a callback, and pausing before
+// another attempt.
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "cairn/kv/driver.h"
+
+namespace cairn::kv::calls {
+
+using Micros = std::chrono::microseconds;
+
+/// Makes a plain call of an asynchronous one. `begin` is given the callback to answer by.
+template <class T, class Begin>
+[[nodiscard]] Result<T> wait_for(Driver& driver, Begin&& begin) {
+  // It is shared because the simulator gives up on a call that is never answered.
+  const auto answer = std::make_shared<std::optional<Result<T>>>();
+  const Result<void> waited = driver.wait([&](Driver::Wake wake) {
+    begin(Callback<T>([answer, wake = std::move(wake)](Result<T> result) {
+      answer->emplace(std::move(result));
+      wake();
+    }));
+  });
+  if (!waited) return waited.error();
+  return std::move(**answer);
+}
+
+/// Returns `done`, or a callback that drops the answer if `done` is empty.
+template <class T>
+[[nodiscard]] Callback<T> or_dropped(Callback<T> done) {
+  if (done) return done;
+  return [](const Result<T>&) {};
+}
+
+/// Returns a random pause below a bound that starts at `first` and doubles with each failure.
+[[nodiscard]] inline Micros backoff(Driver& driver, unsigned failures, Micros first, Micros most) {
+  const Micros bound = std::min(most, first * (std::int64_t{1} << std::min(failures, 20U)));
+  return Micros(1 + driver.random() % static_cast<std::uint64_t>(bound.count()));
+}
+
+/// Returns the pause before a request is sent again that failed for want of a node or a leader.
+[[nodiscard]] inline Micros pause_after(Driver& driver, unsigned failures) {
+  return backoff(driver, failures, std::chrono::milliseconds{20}, std::chrono::milliseconds{500});
+}
+
+/// Says whether the cluster may get over this failure by itself. An upgrade takes an operator.
+[[nodiscard]] inline bool is_transient(const Error& error) {
+  return error.code == Errc::kOutcomeUnknown ||
+         (retryable(error.code) && error.code != Errc::kUpgradePending);
+}
+
+/// Returns what is left until a deadline. It is never 0, which would mean the default timeout.
+[[nodiscard]] inline Timeout time_until(const Driver& driver, Micros deadline) {
+  const Micros left = deadline - driver.now();
+  return left == Micros{0} ? Micros{-1} : left;
+}
+
+/// Returns when a wait that begins now ends. No wait given, or one of centuries, never ends.
+[[nodiscard]] inline Micros end_of_wait(const Driver& driver,
+                                        std::optional<std::chrono::milliseconds> wait) {
+  constexpr std::chrono::milliseconds kEndless = std::chrono::years{100};
+  return driver.now() + std::clamp(wait.value_or(kEndless), {}, kEndless);
+}
+
+/// Returns how much of that wait one request may take over, which is `most` at most.
+[[nodiscard]] inline std::chrono::milliseconds wait_until(const Driver& driver, Micros end,
+                                                          std::chrono::milliseconds most) {
+  return std::clamp(std::chrono::ceil<std::chrono::milliseconds>(end - driver.now()), {}, most);
+}
+
+[[nodiscard]] inline Error cancelled(Committed committed = Committed::kNo) {
+  return Error(Errc::kCancelled, "the call was cancelled", committed);
+}
+
+/// Runs a program's function inside a callback, where nobody could catch what it throws.
+template <class Function>
+[[nodiscard]] Result<void> guarded(Function&& function) {
+  try {
+    function();
+    return {};
+  } catch (const Exception& thrown) {
+    return Error(thrown.error().code, thrown.error().detail);
+  } catch (...) {
+    // Its text is left out, because it may hold a key or a value.
+    return Error(Errc::kBadRequest, "the caller's function threw an exception");
+  }
+}
+
+}  // namespace cairn::kv::calls

@@ -1,0 +1,51 @@
+// The few primitives that every call of KeyValue (<cairn/kv/key_value.h>) is made of. A Store, a
+// Client and a simulated node each have a driver. A program needs this header only to write one of
+// its own, such as a wrapper that injects failures in a test.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <string>
+
+#include "cairn/kv/item.h"
+#include "cairn/kv/request.h"
+
+namespace cairn::kv {
+
+/// Every callback runs once, on the driver's one thread. It runs inside the call only if the call
+/// is refused at once. A driver outlives its store, and then answers with kShuttingDown.
+class Driver {
+ public:
+  Driver() = default;
+  Driver(const Driver&) = delete;
+  Driver& operator=(const Driver&) = delete;
+  virtual ~Driver() = default;
+
+  /// These carry out the calls of KeyValue that have the same names. `done` is never empty.
+  virtual void put(std::string&& key, std::string&& value, WriteOptions&& options,
+                   Callback<PutResult>&& done) = 0;
+  virtual void remove(std::string&& key, WriteOptions&& options, Callback<RemoveResult>&& done) = 0;
+  virtual void write(WriteBatch&& batch, WriteOptions&& options, Callback<BatchResult>&& done) = 0;
+  virtual void remove_prefix(std::string&& prefix, RemovePrefixOptions&& options,
+                             Callback<RemovePrefixResult>&& done) = 0;
+  virtual void get(std::string&& key, ReadOptions&& options, Callback<ReadResult>&& done) = 0;
+  virtual void scan(ScanOptions&& options, Callback<ScanResult>&& done) = 0;
+  virtual void request(Request&& request, Callback<Reply>&& done) = 0;
+
+  /// Calls `done` after `delay`. It fails only when the driver has stopped for good.
+  virtual void after(std::chrono::microseconds delay, Callback<void>&& done) = 0;
+  /// Returns the time of a clock that never goes back, and runs on while the machine sleeps.
+  [[nodiscard]] virtual std::chrono::microseconds now() const = 0;
+  /// Returns a random number for jitter and for names that must be unique.
+  [[nodiscard]] virtual std::uint64_t random() = 0;
+  /// Returns how long a call may take that gives no timeout.
+  [[nodiscard]] virtual std::chrono::milliseconds timeout() const = 0;
+
+  using Wake = std::function<void()>;
+  /// Calls `begin`, and returns once the function that `begin` was given has been called. Where the
+  /// caller must not wait, such as in a callback, it fails without calling `begin`.
+  [[nodiscard]] virtual Result<void> wait(const std::function<void(Wake)>& begin) = 0;
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,223 @@
+// The calls that a Store, a Client and a simulated node have in common. A program's logic that
+// takes a KeyValue runs on all three.
+//
+//   std::int64_t count_visit(cairn::kv::KeyValue& kv) {
+//     return kv.txn({.then = {cairn::kv::TxnOp::add("visits", 1)}}).value().results[0].number;
+//   }
+//
+// Any thread may make any call. A plain call waits for its answer. Its async_ form returns at once
+// and gives the answer to a callback, which runs once, on the thread of the store or client. A
+// callback must not block, and a plain call made there fails with kBadRequest.
+// <cairn/kv/async.h> has the calls with Asio completion tokens.
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <stop_token>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <variant>
+
+#include "cairn/kv/error.h"
+#include "cairn/kv/item.h"
+#include "cairn/kv/lock.h"
+#include "cairn/kv/request.h"
+#include "cairn/kv/transaction.h"
+#include "cairn/kv/watch.h"
+
+namespace cairn::kv {
+
+class Driver;
+
+/// A copy is a handle of the same store. It stays valid when the store is moved, does not keep the
+/// store open, and answers with kShuttingDown once the store has stopped or is destroyed.
+class KeyValue {
+ public:
+  /// Puts the calls on a driver (<cairn/kv/driver.h>), which must not be null.
+  explicit KeyValue(std::shared_ptr<Driver> driver) : driver_(std::move(driver)) {}
+  KeyValue(const KeyValue&) noexcept = default;
+  virtual ~KeyValue() = default;
+
+  // Writes. Their errors are kKeyEmpty, kKeyTooLarge, kTooLarge, kRevisionMismatch,
+  // kIdempotencyMismatch, kLeaseNotFound, kStaleToken, kOverloaded, kNoLeader, kShuttingDown,
+  // kFenced, kDiskFull, kUpgradePending and kTimeout, after which nothing was written, and
+  // kOutcomeUnknown.
+
+  /// Stores a value.
+  [[nodiscard]] Result<PutResult> put(std::string_view key, std::string_view value,
+                                      WriteOptions options = {});
+  /// Deletes a key. It is no error if the key does not exist.
+  [[nodiscard]] Result<RemoveResult> remove(std::string_view key, WriteOptions options = {});
+  /// Applies a batch as a whole. Its keys must be in one partition (kCrossPartition otherwise).
+  [[nodiscard]] Result<BatchResult> write(const WriteBatch& batch, WriteOptions options = {});
+  /// Deletes some of the keys with a prefix, and says how to go on. An empty prefix means all keys.
+  [[nodiscard]] Result<RemovePrefixResult> remove_prefix(std::string_view prefix,
+                                                         RemovePrefixOptions options = {});
+
+  // Reads. Their errors are kKeyEmpty, kKeyTooLarge, kBadRequest, kCompacted, kStaleToken,
+  // kOverloaded, kNoLeader, kTimeout, kShuttingDown and kFenced.
+
+  /// Returns the item, if the key exists.
+  [[nodiscard]] Result<std::optional<Item>> get(std::string_view key, ReadOptions options = {});
+  /// Like get(), with the revision of the answer and how it was served.
+  [[nodiscard]] Result<ReadResult> read(std::string_view key, ReadOptions options = {});
+  /// Returns one page of a range: ScanOptions::limit items and about 8 MiB at most.
+  [[nodiscard]] Result<ScanResult> scan(ScanOptions options);
+  /// Calls `visit` with each item of a range until it returns false, and returns how many it was
+  /// given. ScanOptions::limit is the size of the pages, and the timeout is that of each page.
+  [[nodiscard]] Result<std::uint64_t> for_each(ScanOptions options,
+                                               const std::function<bool(const Item&)>& visit);
+
+  // Transactions. They have the errors of reads and of writes.
+
+  /// Carries out a declared transaction (<cairn/kv/txn.h>).
+  [[nodiscard]] Result<TxnResult> txn(Txn txn);
+  /// Runs `function` on this thread as a transaction (<cairn/kv/transaction.h>). It runs again only
+  /// after a conflict, when it is known that the run before wrote nothing. What it throws is passed
+  /// on, and nothing is written then.
+  [[nodiscard]] Result<TransactResult> transact(const TransactFunction& function,
+                                                TransactOptions options = {});
+  /// Replaces the value of a key by what `function` makes of it, as a transaction. Like a put, it
+  /// takes the key off its lease.
+  [[nodiscard]] Result<UpdateResult> update(std::string_view key, const UpdateFunction& function,
+                                            TransactOptions options = {});
+
+  // Watches, leases and locks.
+
+  /// Begins a watch whose batches are taken with Watch::next() (<cairn/kv/watch.h>). A watch "from
+  /// now on" sees every write that begins after this has returned.
+  [[nodiscard]] Result<Watch> watch(WatchOptions options);
+  /// Begins a watch that gives each batch with events to `on_batch`. An error, such as kCompacted
+  /// or kShuttingDown, is the last thing that `on_batch` is given.
+  [[nodiscard]] Result<Watch> watch(WatchOptions options, Callback<EventBatch> on_batch);
+  /// Makes a lease for keys in the partition of the key or {tag} `near`.
+  [[nodiscard]] Result<Lease> grant_lease(std::chrono::milliseconds ttl,
+                                          std::string_view near = {});
+  /// Begins the lease's ttl anew. It fails with kLeaseNotFound if the lease has ended.
+  [[nodiscard]] Result<Lease> keep_alive(LeaseId lease);
+  /// Returns the lease's remaining time and its keys.
+  [[nodiscard]] Result<Lease> inspect_lease(LeaseId lease);
+  /// Ends the lease and deletes its keys.
+  [[nodiscard]] Result<Lease> revoke_lease(LeaseId lease);
+  /// Waits for a lock, which is granted in the order of asking (<cairn/kv/lock.h>).
+  [[nodiscard]] Result<Lock> lock(std::string_view name, LockOptions options = {});
+  /// Returns who holds a lock, and how many wait for it.
+  [[nodiscard]] Result<LockState> inspect_lock(std::string_view name);
+
+  // Everything else.
+
+  /// Returns how much of the past is kept, after changing that if the request says so.
+  [[nodiscard]] Result<HistoryState> history(HistoryRequest request = {});
+  /// Returns how many keys and bytes there are below a prefix.
+  [[nodiscard]] Result<Usage> usage(UsageRequest request = {});
+  /// Carries out any request of <cairn/kv/request.h>, with all the options that it has.
+  [[nodiscard]] Result<Reply> request(Request request);
+  /// Like request(), for one kind of request and with the type of its reply:
+  /// `ask(EventsRequest{...})` returns an EventBatch.
+  template <class Asked>
+  [[nodiscard]] Result<typename Asked::Reply> ask(Asked asked) {
+    return narrow<typename Asked::Reply>(request(std::move(asked)));
+  }
+
+  // The same calls with callbacks. An empty `done` drops the answer.
+
+  void async_put(std::string key, std::string value, WriteOptions options,
+                 Callback<PutResult> done);
+  void async_remove(std::string key, WriteOptions options, Callback<RemoveResult> done);
+  void async_write(WriteBatch batch, WriteOptions options, Callback<BatchResult> done);
+  void async_remove_prefix(std::string prefix, RemovePrefixOptions options,
+                           Callback<RemovePrefixResult> done);
+  void async_get(std::string key, ReadOptions options, Callback<ReadResult> done);
+  void async_scan(ScanOptions options, Callback<ScanResult> done);
+  /// `visit` runs like a callback. If it throws, the call ends with kBadRequest.
+  void async_for_each(ScanOptions options, std::function<bool(const Item&)> visit,
+                      Callback<std::uint64_t> done);
+  void async_txn(Txn txn, Callback<TxnResult> done);
+  /// `function` runs like a callback, so it cannot wait for a read: it is left there, and run again
+  /// from its beginning when the answer has come. If it throws, the call ends with kBadRequest.
+  void async_transact(TransactFunction function, TransactOptions options,
+                      Callback<TransactResult> done);
+  void async_update(std::string key, UpdateFunction function, TransactOptions options,
+                    Callback<UpdateResult> done);
+  /// With an empty `on_batch` the batches are taken with Watch::async_next().
+  void async_watch(WatchOptions options, Callback<EventBatch> on_batch, Callback<Watch> done);
+  void async_grant_lease(std::chrono::milliseconds ttl, std::string near, Callback<Lease> done);
+  void async_keep_alive(LeaseId lease, Callback<Lease> done);
+  void async_inspect_lease(LeaseId lease, Callback<Lease> done);
+  void async_revoke_lease(LeaseId lease, Callback<Lease> done);
+  void async_lock(std::string name, LockOptions options, Callback<Lock> done);
+  void async_inspect_lock(std::string name, Callback<LockState> done);
+  void async_history(HistoryRequest request, Callback<HistoryState> done);
+  void async_usage(UsageRequest request, Callback<Usage> done);
+  void async_request(Request request, Callback<Reply> done);
+  template <class Asked>
+  void async_ask(Asked asked, Callback<typename Asked::Reply> done) {
+    async_request(std::move(asked), [done = std::move(done)](Result<Reply> reply) {
+      if (done) done(narrow<typename Asked::Reply>(std::move(reply)));
+    });
+  }
+
+  /// Wraps the callback of a call so that a stop answers it at once, with kCancelled and
+  /// `committed`. The call itself goes on and its answer is dropped, so give kUnknown for a write.
+  template <class T>
+  [[nodiscard]] Callback<T> cancellable(const std::stop_token& stop, Committed committed,
+                                        Callback<T> done);
+
+  // Time. On a simulated node it is virtual, so logic that uses these runs there without delay.
+
+  /// Returns the time of a clock that never goes back.
+  [[nodiscard]] std::chrono::microseconds now() const;
+  /// Waits for so long. It fails with kShuttingDown if the store stops meanwhile.
+  [[nodiscard]] Result<void> sleep(std::chrono::microseconds time);
+  /// Like sleep(), with the result given to `done`.
+  void async_sleep(std::chrono::microseconds time, Callback<void> done);
+
+  /// Returns the driver, for a driver that wraps it.
+  [[nodiscard]] const std::shared_ptr<Driver>& driver() const { return driver_; }
+
+ protected:
+  /// It is protected so that no assignment to a KeyValue& parts a store from its calls.
+  KeyValue& operator=(const KeyValue&) noexcept = default;
+
+ private:
+  template <class T>
+  static Result<T> narrow(Result<Reply> reply) {
+    if (!reply) return reply.error();
+    if (T* typed = std::get_if<T>(&*reply)) return std::move(*typed);
+    return Error(Errc::kInternal, "the reply is of another kind", Committed::kUnknown);
+  }
+
+  std::shared_ptr<Driver> driver_;
+};
+
+template <class T>
+Callback<T> KeyValue::cancellable(const std::stop_token& stop, Committed committed,
+                                  Callback<T> done) {
+  if (!stop.stop_possible() || !done) return done;
+  struct Race {
+    void give(Result<T> result) {
+      if (!decided.exchange(true)) std::exchange(winner, nullptr)(std::move(result));
+    }
+    Callback<T> winner;
+    std::atomic<bool> decided{false};
+    std::optional<std::stop_callback<std::function<void()>>> on_stop;
+  };
+  const auto race = std::make_shared<Race>();
+  race->winner = std::move(done);
+  // The stop may come from any thread, and the answer belongs on the thread of the callbacks.
+  race->on_stop.emplace(stop, [kv = *this, weak = std::weak_ptr(race), committed]() mutable {
+    kv.async_sleep({}, [weak, committed](const Result<void>& slept) {
+      // A store that has stopped answers the call itself.
+      if (const auto open = slept ? weak.lock() : nullptr)
+        open->give(Error(Errc::kCancelled, "the call was cancelled", committed));
+    });
+  });
+  return [race](Result<T> result) { race->give(std::move(result)); };
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,72 @@
+// A lock that KeyValue::lock() has acquired. It is renewed in the background and given back by its
+// destructor.
+//
+//   auto lock = store.lock("report").value();
+//   auto was = store.get("report/state", {.fence = lock.fence()}).value();
+//   store.put("report/state", next(was), {.fence = lock.fence()}).value();
+//
+// A holder that is paused can lose the lock before it notices. Only the fence keeps its writes out
+// then, so read and write with it what the lock protects.
+#pragma once
+
+#include <chrono>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <stop_token>
+#include <string>
+
+#include "cairn/kv/item.h"
+
+namespace cairn::kv {
+
+struct LockOptions {
+  /// How long the lock outlives a holder that dies, from 1 s to 30 days. It is renewed after each
+  /// third of this time.
+  std::chrono::milliseconds ttl = std::chrono::seconds{10};
+  /// How long to wait for other holders before failing with kLockHeld; 0 only tries. Empty: until
+  /// the lock is granted, also while the cluster cannot be reached.
+  std::optional<std::chrono::milliseconds> wait{};
+  /// What others see of the holder, such as the address of an elected leader.
+  std::string value{};
+  /// It is called once if the lock is lost before it is given back, like any callback of the store.
+  /// The error is kLockLost if the cluster says so or no renewal succeeded within `ttl`, and
+  /// kShuttingDown if the store has stopped.
+  std::function<void(const Error&)> on_lost{};
+  /// A stop ends the wait with kCancelled. It does nothing to a lock that was granted.
+  std::stop_token stop{};
+};
+
+/// Any thread may use it. It may outlive its store, and is lost then.
+class Lock {
+ public:
+  /// Makes an object that holds no lock.
+  Lock() = default;
+  /// Gives the lock back and waits for that. In a callback it does not wait.
+  ~Lock();
+  Lock(Lock&&) noexcept = default;
+  /// Gives this lock back, and takes over the other.
+  Lock& operator=(Lock&& other) noexcept;
+
+  /// Returns the fencing token, which is higher than that of every earlier holder.
+  [[nodiscard]] Revision token() const;
+  /// Returns the name and the token, for the `fence` of reads, writes and transactions.
+  [[nodiscard]] Fence fence() const;
+  /// Says whether the lock is still held, as far as this machine's clock can tell.
+  [[nodiscard]] bool held() const;
+
+  /// Gives the lock back. It fails with kLockLost if the lock was lost before. After any other
+  /// error the lock ends with its ttl. LockOptions::on_lost is not called once this has returned.
+  [[nodiscard]] Result<void> release();
+  /// Like release(), with the result given to `done`.
+  void async_release(Callback<void> done);
+
+  class State;
+
+ private:
+  explicit Lock(std::shared_ptr<State> state);
+  void give_back() noexcept;
+  std::shared_ptr<State> state_;
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,106 @@
+// A transaction written as a function. KeyValue::transact() runs it, and runs it again if another
+// write changed what it had read.
+//
+//   store.transact([&](Transaction& t) {
+//     const auto a = t.number("alice"), b = t.number("bob");
+//     if (a < 10) return t.abort();
+//     t.put("alice", a - 10).put("bob", b + 10);
+//   }).value();
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <stop_token>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "cairn/kv/item.h"
+
+namespace cairn::kv {
+
+/// When a key that a transaction puts ends, as in WriteOptions. By default it never does.
+struct Lifetime {
+  LeaseId lease = 0;
+  std::chrono::milliseconds ttl{0};
+};
+
+/// All reads of one run see the same moment, and the run's own writes. Nothing is written before
+/// the function has returned. All keys must be in one partition (kCrossPartition otherwise).
+///
+/// An operation that cannot go on leaves the function by an exception of a private type, so the
+/// function must not be noexcept. Catching it changes nothing: the call still ends with the
+/// operation's error, or runs the function again.
+class Transaction {
+ public:
+  Transaction(const Transaction&) = delete;
+  Transaction& operator=(const Transaction&) = delete;
+
+  /// Returns the item, if the key exists. One that this run wrote has only its key, value and
+  /// lease.
+  [[nodiscard]] std::optional<Item> get(std::string_view key);
+  /// Returns the value as a decimal 64-bit number, or 0 if the key does not exist. Any other value
+  /// ends the call with kNotANumber.
+  [[nodiscard]] std::int64_t number(std::string_view key);
+  /// Returns the items with this prefix in key order: all of them, or the first `limit`. The run
+  /// commits only if no key came, changed or went among them. The lists of one run can have up to
+  /// 5,000 items together (kTooLarge).
+  [[nodiscard]] std::vector<Item> list(std::string_view prefix,
+                                       std::optional<std::uint32_t> limit = {});
+
+  /// Stores a value. A later write of the same key replaces this one.
+  Transaction& put(std::string_view key, std::string_view value, Lifetime lifetime = {});
+  /// Stores a number in decimal.
+  Transaction& put(std::string_view key, std::int64_t number, Lifetime lifetime = {});
+  /// Deletes the key if it exists.
+  Transaction& remove(std::string_view key);
+  /// Adds to a number without reading it, so that other writers of the key cause no conflict.
+  Transaction& add(std::string_view key, std::int64_t by);
+  /// Drops all writes of this run, later ones too. The call succeeds with `committed` false.
+  void abort();
+
+  class Run;
+
+ private:
+  explicit Transaction(Run& run) : run_(run) {}
+  Run& run_;
+};
+
+/// It may run several times, so it should change nothing but its own results.
+using TransactFunction = std::function<void(Transaction&)>;
+
+struct TransactOptions {
+  /// A repeat of the call with the same key writes nothing and gets the first result, whatever its
+  /// function does. With a key, a commit whose outcome is unknown is sent again until the timeout.
+  std::string idempotency_key{};
+  /// It covers the whole call, with all attempts.
+  Timeout timeout{};
+  /// After so many conflicts, or when the time is over, the call fails with kTxnConflict.
+  std::uint32_t attempts_max = 100;
+  /// It applies to every read and to the commit.
+  std::optional<Fence> fence{};
+  /// A stop ends the call with kCancelled. Error::committed is kUnknown if a commit was under way.
+  std::stop_token stop{};
+};
+
+struct TransactResult {
+  bool committed = false;      // false: the function aborted
+  Revision revision = 0;       // of the commit; without writes, of the moment that was read
+  std::uint32_t attempts = 0;  // one more than the conflicts
+  bool replayed = false;       // this idempotency key had committed before
+};
+
+/// Returns the next value of a key from its item, which is null if the key does not exist. It
+/// returns nothing to leave the key as it is. It may run several times.
+using UpdateFunction = std::function<std::optional<std::string>(const Item* was)>;
+
+struct UpdateResult {
+  std::optional<std::string> value{};  // what was written; of a repeat, what the first call wrote
+  Revision revision = 0;
+  std::uint32_t attempts = 0;
+  bool replayed = false;
+};
+
+}  // namespace cairn::kv

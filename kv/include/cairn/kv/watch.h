@@ -1,0 +1,65 @@
+// A watch that KeyValue::watch() has begun. It keeps its own position, so it loses and repeats
+// nothing when leaders change, nodes restart or a Client turns to another node.
+//
+//   auto watch = store.watch({.prefix = "config/"}).value();
+//   for (;;) {
+//     const EventBatch batch = watch.next().value();
+//     for (const Event& event : batch.events) apply(event);
+//   }
+//
+// It holds one batch of about WatchOptions::bytes_max at most, and asks for the next one only when
+// that has been taken. EventBatch::more says that further events are waiting. A reader that falls
+// behind the events that the cluster keeps gets kCompacted.
+#pragma once
+
+#include <chrono>
+#include <memory>
+#include <optional>
+#include <stop_token>
+#include <string>
+
+#include "cairn/kv/events.h"
+
+namespace cairn::kv {
+
+struct NextOptions {
+  /// After so long without an event the answer is an empty batch, or the error that kept the watch
+  /// from the cluster. Empty: it waits until there is an event.
+  std::optional<std::chrono::milliseconds> wait{};
+  /// A stop ends this wait with kCancelled. The watch keeps its position.
+  std::stop_token stop{};
+};
+
+/// Any thread may use it. It may outlive its store, and then answers with kShuttingDown.
+class Watch {
+ public:
+  /// Makes a watch that has ended.
+  Watch() = default;
+  /// Cancels the watch.
+  ~Watch();
+  Watch(Watch&&) noexcept = default;
+  /// Cancels this watch, and takes over the other.
+  Watch& operator=(Watch&& other) noexcept;
+
+  /// Waits for the next batch. It fails with kBadRequest if the watch has a callback, or if another
+  /// call is waiting.
+  [[nodiscard]] Result<EventBatch> next(NextOptions options = {});
+  /// Like next(), with the result given to `done`.
+  void async_next(NextOptions options, Callback<EventBatch> done);
+
+  /// Returns the position behind the batches handed out so far, for WatchOptions::cursor. It is
+  /// empty while the watch is still at the position that its options gave.
+  [[nodiscard]] std::string cursor() const;
+
+  /// Ends the watch. A waiting next() fails with kCancelled. The watch's callback is not called
+  /// again, and if it is running on another thread this waits for it.
+  void cancel();
+
+  class State;
+
+ private:
+  explicit Watch(std::shared_ptr<State> state);
+  std::shared_ptr<State> state_;
+};
+
+}  // namespace cairn::kv
