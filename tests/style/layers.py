@@ -21,7 +21,7 @@ MAY_INCLUDE = {
 # sources directly in kv/ implement the public API and stand above them all.
 KV_FLOORS = (
     ("command", "include"),
-    ("cluster",),
+    ("calls", "cluster"),
     ("storage",),
     ("engine",),
     ("backup", "replica"),
