@@ -36,7 +36,18 @@ cairn_library(sim
   visitors.cc
   visitors_reads.cc
   witness.cc
-  world.cc)
+  world.cc
+  txn_model.cc
+  crowds/consistency.cc
+  crowds/crowd.cc
+  crowds/crowds.cc
+  crowds/leases.cc
+  crowds/lists.cc
+  crowds/locks.cc
+  crowds/past.cc
+  crowds/transactions.cc
+  crowds/usage.cc
+  crowds/watches.cc)
 target_include_directories(cairn_sim PUBLIC
   $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include>
   $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)

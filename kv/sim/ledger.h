@@ -26,6 +26,7 @@ struct CommittedEntry {
   std::optional<Answer> answer{};
   std::optional<std::uint64_t> state{};
   std::optional<std::vector<ItemChange>> changes{};
+  Time at{0};  // when the first node knew that it was committed
 };
 
 class Ledger final : public Observer {

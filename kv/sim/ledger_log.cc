@@ -72,7 +72,7 @@ void Ledger::on_committed(const EntriesCommitted& event) {
     }
     commit = std::max(commit, entry.index);
     if (entry.index == log.size() + 1) {
-      log.push_back({entry, std::nullopt});
+      log.push_back({.entry = entry, .at = event.at});
       if (entry.kind == raft::EntryKind::kConfig) configuration(event.group, entry);
     } else if (entry.index > log.size()) {
       fail("COMMITTED-LOG: " + at() + " follows " + std::to_string(log.size()));

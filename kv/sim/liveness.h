@@ -42,6 +42,8 @@ class Liveness {
 
   /// Why nodes are not ready, for failures' texts.
   [[nodiscard]] std::string reasons();
+  /// The nodes that were healed.
+  [[nodiscard]] const std::set<NodeId>& core() const { return core_; }
   [[nodiscard]] bool members_stood() const { return members_stood_; }
   /// Times that leaders had to stay.
   [[nodiscard]] std::uint64_t stood() const { return stood_; }

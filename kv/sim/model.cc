@@ -2,7 +2,24 @@
 
 #include <algorithm>
 
+#include "kv/sim/txn_model.h"
+
 namespace cairn::kv::sim {
+
+namespace {
+
+bool is_reported_as(const Model::Change& change, const ItemChange& reported) {
+  const Item& subject = change.after ? *change.after : change.before.value();
+  const bool put = reported.kind == ItemChange::Kind::kPut;
+  return put == change.after.has_value() && reported.key == change.key &&
+         reported.value == (put ? subject.value : "") && reported.revision == change.revision &&
+         reported.replaced == change.before.value_or(Item{}).mod_revision &&
+         reported.create_revision == subject.create_revision &&
+         reported.version == subject.version && reported.expired == change.expired &&
+         (!put || reported.lease == subject.lease);
+}
+
+}  // namespace
 
 Model::Model(raft::GroupId group, const std::vector<CommittedEntry>& log) : group_(group) {
   for (const CommittedEntry& entry : log) apply(entry.entry.index, entry);
@@ -10,7 +27,7 @@ Model::Model(raft::GroupId group, const std::vector<CommittedEntry>& log) : grou
 }
 
 void Model::fail(raft::Index index, const std::string& what) {
-  failures_.push_back("MODEL: " + where(group_, index) + ": " + what);
+  if (whole_) failures_.push_back("MODEL: " + where(group_, index) + ": " + what);
 }
 
 const Item* Model::current(const std::string& key) const {
@@ -19,12 +36,14 @@ const Item* Model::current(const std::string& key) const {
   return &*at->second.back().item;
 }
 
-void Model::set(const std::string& key, raft::Index index, std::optional<Item> item) {
-  const Item* const before = current(key);
-  const Item& subject = item ? *item : *before;
-  changes_.push_back({item ? ItemChange::Kind::kPut : ItemChange::Kind::kRemove, key,
-                      item ? item->value : "", revisions_.rbegin()->first,
-                      before ? before->mod_revision : 0, subject.create_revision, subject.version});
+Revision Model::mod_revision_of(const std::string& key) const {
+  const Item* const item = current(key);
+  return item ? item->mod_revision : 0;
+}
+
+void Model::set(const std::string& key, raft::Index index, std::optional<Item> item, bool expired) {
+  changes_[index].push_back({key, commands_.at(index), at(key, index), item, expired});
+  if (item) writes_[item->value].push_back(index);
   keys_[key].push_back({index, std::move(item)});
 }
 
@@ -45,16 +64,19 @@ void Model::apply(raft::Index index, const CommittedEntry& committed) {
                     std::to_string(revisions_.rbegin()->first));
   }
   revisions_[stamp.revision] = index;
-  commands_.insert(index);
+  commands_[index] = stamp.revision;
   const bool early = command->level > level_;
   if (committed.answer && early != (committed.answer->error == Errc::kUpgradePending))
     fail(index, "the answer does not fit the group's feature level");
-  changes_.clear();
+  if (!committed.answer && command->level >= kCoordinationLevel) whole_ = false;
+  if (command->kind == CommandKind::kTable && committed.changes)
+    take_over(index, *committed.changes);
   if (!early && executes(stamp, *command, committed.answer))
     execute(index, stamp, *command, committed.answer);
   const bool modelled =
       command->kind != CommandKind::kFound && command->kind != CommandKind::kSetCluster;
-  if (modelled && committed.changes && *committed.changes != changes_)
+  if (modelled && committed.changes &&
+      !std::ranges::equal(changes_at(index), *committed.changes, is_reported_as))
     fail(index, "the engine reported other changes than the command makes");
 }
 
@@ -67,7 +89,39 @@ void Model::execute(raft::Index index, const Stamp& stamp, const Command& comman
     write(index, stamp, command, answer);
   } else if (command.kind == CommandKind::kRemovePrefix) {
     remove_prefix(index, command, answer);
+  } else if (command.kind == CommandKind::kTxn) {
+    transact(index, stamp, command);
   }
+}
+
+void Model::transact(raft::Index index, const Stamp& stamp, const Command& command) {
+  Items items;
+  for (const auto& [key, versions] : keys_)
+    if (const auto& item = versions.back().item) items.emplace_hint(items.end(), key, *item);
+  const Txn txn{command.txn.conditions, command.txn.then, command.txn.otherwise};
+  const TxnEffect effect = effect_of(txn, std::move(items), stamp.revision);
+  if (effect.error) fail(index, std::string("executed in spite of ") + name(*effect.error));
+  for (const auto& [key, item] : effect.writes) set(key, index, item);
+  // The key keeps no attempt whose conditions failed.
+  if (command.txn.attempt && !effect.result.succeeded) keyed_.erase(command.idempotency_key);
+}
+
+void Model::take_over(raft::Index index, const std::vector<ItemChange>& reported) {
+  for (const ItemChange& change : reported)
+    if (change.kind == ItemChange::Kind::kRemove && current(change.key))
+      set(change.key, index, std::nullopt, change.expired);
+}
+
+bool Model::meets_conditions(const Command& command) const {
+  const Condition& condition = command.condition;
+  const Revision revision = mod_revision_of(command.operations.front().key);
+  if (condition.if_absent && revision != 0) return false;
+  if (condition.if_revision != 0 && condition.if_revision != revision) return false;
+  if (const auto& set = condition.revision_in)
+    if (set->all_but == (std::ranges::count(set->revisions, revision) != 0)) return false;
+  return std::ranges::all_of(command.requirements, [this](const auto& required) {
+    return mod_revision_of(required.key) == required.revision;
+  });
 }
 
 /// Does it take effect: for the first time, with its condition met? Where the answer is known it
@@ -76,20 +130,7 @@ bool Model::executes(const Stamp& stamp, const Command& command,
                      const std::optional<Answer>& answer) {
   const raft::Index index = revisions_.rbegin()->second;
   const bool writes = command.kind == CommandKind::kWrite && !command.operations.empty();
-  bool met = true;
-  Revision current_revision = 0;
-  if (writes) {
-    const Item* item = current(command.operations.front().key);
-    current_revision = item ? item->mod_revision : 0;
-    if (command.condition.if_absent) met = item == nullptr;
-    const Revision wanted = command.condition.if_revision;
-    if (wanted != 0 && wanted != current_revision) met = false;
-    if (const auto& set = command.condition.revision_in) {
-      const auto listed =
-          std::count(set->revisions.begin(), set->revisions.end(), current_revision);
-      if (set->all_but ? listed != 0 : listed == 0) met = false;
-    }
-  }
+  const bool met = !writes || meets_conditions(command);
   const std::pair session(command.session.client, command.session.sequence);
   const bool numbered = session.first != 0 && command.kind != CommandKind::kOpenSession;
   const bool again = numbered && executed_.contains(session);
@@ -108,7 +149,9 @@ bool Model::executes(const Stamp& stamp, const Command& command,
     const bool refused = answer->error == Errc::kRevisionMismatch;
     if (refused && writes && !again && !keyed_again) {
       if (met) fail(index, "refused, though its condition holds");
-      if (answer->revision != current_revision) fail(index, "a mismatch names a wrong revision");
+      const Revision revision = mod_revision_of(command.operations.front().key);
+      if (command.requirements.empty() && answer->revision != revision)
+        fail(index, "a mismatch names a wrong revision");
     }
   }
   if (numbered && (executed || !met)) executed_.emplace(session, index);
@@ -129,14 +172,12 @@ void Model::write(raft::Index index, const Stamp& stamp, const Command& command,
         set(o.key, index, std::nullopt);
       }
     } else {
-      Item item{o.key, o.value, before ? before->create_revision : stamp.revision, stamp.revision,
-                before ? before->version + 1 : 1};
+      Item item = item_after_put(before, o.key, o.value, stamp.revision, o.lease);
       if (first && answer.version != 0 &&
           (answer.version != item.version || answer.created != (before == nullptr))) {
         fail(index, "a put was answered with version " + std::to_string(answer.version) +
                         ", the model says " + std::to_string(item.version));
       }
-      writes_[o.value].push_back(index);
       set(o.key, index, std::move(item));
     }
     first = false;
@@ -171,7 +212,22 @@ raft::Index Model::index_of(Revision revision) const {
 
 raft::Index Model::next_command(raft::Index index) const {
   const auto at = commands_.upper_bound(index);
-  return at == commands_.end() ? last_ + 1 : *at;
+  return at == commands_.end() ? last_ + 1 : at->first;
+}
+
+raft::Index Model::index_at(Revision revision) const {
+  const auto after = revisions_.upper_bound(revision);
+  return after == revisions_.begin() ? 0 : std::prev(after)->second;
+}
+
+Revision Model::revision_at(raft::Index index) const {
+  const auto after = commands_.upper_bound(index);
+  return after == commands_.begin() ? 0 : std::prev(after)->second;
+}
+
+std::span<const Model::Change> Model::changes_at(raft::Index index) const {
+  const auto at = changes_.find(index);
+  return at == changes_.end() ? std::span<const Change>() : at->second;
 }
 
 std::optional<Item> Model::at(const std::string& key, raft::Index index) const {

@@ -1,11 +1,13 @@
 // What the committed log of a group says its state was after each entry: computed anew from the
 // commands, by other code than the engine's, and compared with what applying them answered and
-// said that it had changed.
+// said that it had changed. The commands of tables (leases, locks, history) are not replayed: the
+// model takes over the removals that they report, and the crowds judge those by true time.
 #pragma once
 
 #include <map>
 #include <optional>
 #include <set>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -15,11 +17,28 @@ namespace cairn::kv::sim {
 
 class Model {
  public:
+  /// What an entry did to one key.
+  struct Change {
+    std::string key;
+    Revision revision = 0;
+    std::optional<Item> before, after;
+    bool expired = false;
+  };
+
   /// Replays the log. `failures()` says where answers were wrong.
   Model(raft::GroupId group, const std::vector<CommittedEntry>& log);
 
   [[nodiscard]] const std::vector<std::string>& failures() const { return failures_; }
 
+  /// False if no node lived to report an entry that the model cannot decide alone. Keys that only
+  /// commands of the first two levels touch are still right then.
+  [[nodiscard]] bool whole() const { return whole_; }
+
+  /// Index of the last command that was stamped with this revision or a lower one; 0: none was.
+  [[nodiscard]] raft::Index index_at(Revision revision) const;
+  /// Revision of the last command up to this index; 0: there is none.
+  [[nodiscard]] Revision revision_at(raft::Index index) const;
+  [[nodiscard]] std::span<const Change> changes_at(raft::Index index) const;
   /// Index of the command that was stamped with this revision; 0: none was.
   [[nodiscard]] raft::Index index_of(Revision revision) const;
   /// Index of the first command after this one; one past the log if none.
@@ -49,23 +68,29 @@ class Model {
                const std::optional<Answer>& known);
   void write(raft::Index index, const Stamp& stamp, const Command& command, const Answer& answer);
   void remove_prefix(raft::Index index, const Command& command, const Answer& answer);
+  void transact(raft::Index index, const Stamp& stamp, const Command& command);
+  void take_over(raft::Index index, const std::vector<ItemChange>& reported);
+  [[nodiscard]] bool meets_conditions(const Command& command) const;
+  [[nodiscard]] Revision mod_revision_of(const std::string& key) const;
   [[nodiscard]] bool executes(const Stamp& stamp, const Command& command,
                               const std::optional<Answer>& answer);
   [[nodiscard]] const Item* current(const std::string& key) const;
-  void set(const std::string& key, raft::Index index, std::optional<Item> item);
+  void set(const std::string& key, raft::Index index, std::optional<Item> item,
+           bool expired = false);
   void fail(raft::Index index, const std::string& what);
 
   raft::GroupId group_;
   std::map<std::string, std::vector<Version>> keys_;
   std::map<Revision, raft::Index> revisions_;
-  std::set<raft::Index> commands_;
+  std::map<raft::Index, Revision> commands_;
   std::map<std::string, std::vector<raft::Index>> writes_;
   std::map<std::pair<std::uint64_t, std::uint64_t>, raft::Index> executed_;  // (client, sequence)
   std::set<std::string> keyed_;                                              // idempotency keys
-  std::vector<ItemChange> changes_;  // of the entry that is being replayed
+  std::map<raft::Index, std::vector<Change>> changes_;
   FeatureLevel level_ = kFirstLevel;
   raft::Index last_ = 0;
   std::uint64_t effects_ = 0;
+  bool whole_ = true;
   std::vector<std::string> failures_;
 };
 

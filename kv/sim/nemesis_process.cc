@@ -135,8 +135,7 @@ bool Nemesis::strike_clock(Fault fault, raft::Random& random) {
   const NodeId node = victim(random);
   switch (fault) {
     case Fault::kClockDrift: {
-      const std::uint32_t lease = plan_.options.lease_drift_ppm;
-      const std::int64_t most = lease != 0 ? lease : 200'000;
+      const std::int64_t most = plan_.drift_ppm_max != 0 ? plan_.drift_ppm_max : 200'000;
       const auto ppm =
           static_cast<std::int64_t>(random.between(0, 2 * static_cast<std::uint64_t>(most))) - most;
       world_.set_clock_rate(node, ppm);
@@ -153,7 +152,7 @@ bool Nemesis::strike_clock(Fault fault, raft::Random& random) {
       told(fault, node, "the machine sleeps");
       world_.pause(node, span(random, Time(100'000), Time(3'000'000)));
       // Leases ask for a clock that counts the sleep as long as it was.
-      if (plan_.options.lease_drift_ppm != 0) return true;
+      if (plan_.drift_ppm_max != 0) return true;
       world_.set_clock_rate(node, 0, span(random, Time(1'000'000), Time(3'600'000'000)));
       return true;
     }

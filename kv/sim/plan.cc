@@ -38,6 +38,7 @@ class Draw {
     limits();
     ample_logs();
     clients();
+    crowds();
     end();
     return plan_;
   }
@@ -74,6 +75,8 @@ class Draw {
     raft::Random r = random("plan-leases");
     const auto bound = static_cast<std::uint32_t>(log_uniform(r, 1'000, 200'000));
     if (chance(r, 250) || profile_.leases) plan_.options.lease_drift_ppm = bound;
+    // A ttl is promised by clocks that are true to 0.1 %.
+    plan_.drift_ppm_max = profile_.crowds.empty() ? plan_.options.lease_drift_ppm : 900;
   }
 
   void levels() {
@@ -123,7 +126,7 @@ class Draw {
     if (plan_.request.faults && !plan_.request.faults->contains(info.fault)) return;
     if (info.damages && plan_.may_be_damaged.empty()) return;
     // A jump of the clock is beyond any bound on its drift.
-    if (plan_.options.lease_drift_ppm != 0 && info.fault == Fault::kClockStep) return;
+    if (plan_.drift_ppm_max != 0 && info.fault == Fault::kClockStep) return;
     const bool network = info.fault < Fault::kKill || is_operators(info.fault);
     if (plan_.nodes == 1 && network) return;  // there is none
     plan_.faults[info.fault] = mean;
@@ -175,6 +178,22 @@ class Draw {
     plan_.value_bytes = log_uniform(r, profile_.value_min, profile_.value_max);
     plan_.visitors = profile_.visitors;
     plan_.timeout = std::chrono::milliseconds{static_cast<std::int64_t>(r.between(300, 2'000))};
+  }
+
+  void crowds() {
+    plan_.crowds = profile_.crowds;
+    if (plan_.crowds.empty()) return;
+    raft::Random r = random("plan-crowds");
+    plan_.clients = plan_.request.clients.value_or(1);
+    plan_.old_level = kRevisionSetsLevel;
+    plan_.options.idempotency_keys_max = Options{}.idempotency_keys_max;
+    const bool from_the_start = chance(r, 700);
+    if (from_the_start && plan_.crowds.contains(CrowdKind::kPast))
+      plan_.options.history = std::chrono::milliseconds{log_uniform(r, 1'000, 16'000)};
+    const std::uint64_t few_events = log_uniform(r, 4u << 10, 64u << 10);
+    if (chance(r, 300)) plan_.options.watch_bytes_max = few_events;
+    // Without the log that is kept for watches, followers that were away need snapshots.
+    if (chance(r, 500)) plan_.options.log_entries_kept = r.between(8, 60);
   }
 
   void end() {

@@ -20,6 +20,18 @@ namespace cairn::kv::sim {
 /// newest.
 enum class Levels { kOldest, kMixed, kNewest };
 
+/// The features that have clients and an oracle of their own (crowds/).
+enum class CrowdKind {
+  kTransactions,
+  kPast,
+  kLists,
+  kConsistency,
+  kUsage,
+  kWatches,
+  kLeases,
+  kLocks,
+};
+
 /// What is asked for. Beyond seed and profile all is for shrinking and for the curious.
 struct RunRequest {
   std::uint64_t seed = 1;
@@ -44,6 +56,9 @@ struct Plan {
   Time length{0};
   bool calm = false;
   Levels levels = Levels::kOldest;
+  FeatureLevel old_level = kFirstLevel;  // that the old ones of mixed nodes offer
+  /// Monotonic clocks drift by no more than this and never jump; 0: they may do anything.
+  std::uint32_t drift_ppm_max = 0;
   /// Clients and faults come for a shift, and stay away for a rest; 0: they never do.
   Time shift{0}, rest{0};
   /// At the end only a fully connected majority is healed, and the rest stays broken for good.
@@ -71,6 +86,7 @@ struct Plan {
   std::chrono::milliseconds timeout{1'500};
   std::size_t value_bytes = 16;
   bool visitors = false;  // those who use the rest of the calls come as well
+  std::set<CrowdKind> crowds;
 
   /// The first moment of work that is not before `when`.
   [[nodiscard]] Time at_work(Time when) const;

@@ -212,11 +212,65 @@ std::vector<Profile> by_operation() {
                                {kMachinePause, kIsolate, kClog}))};
 }
 
+/// A profile for the features above plain reads and writes. It draws its size, its partitions and
+/// its levels, and about half of its faults.
+Profile crowded(std::string_view name, std::string_view what, std::set<CrowdKind> crowds,
+                std::vector<Fault> faults) {
+  using enum Fault;
+  faults.insert(faults.end(), {kKill, kPowerCut, kIsolate, kPause, kReset, kLeaderMove});
+  Profile p = with_levels(std::nullopt, of_any_size(directed(name, what, std::move(faults))));
+  p.crowds = std::move(crowds);
+  p.small = false;
+  p.sometimes_calm = true;
+  p.length_min = Time(3'000'000);
+  p.length_max = Time(8'000'000);
+  p.fault_every_min = Time(700'000);
+  p.fault_every_max = Time(4'000'000);
+  p.think_min = Time(25'000);
+  p.think_max = Time(100'000);
+  p.keys_max = 4;
+  p.value_max = 200;
+  return p;
+}
+
+/// Lives are measured in seconds, so these runs are longer and their clients slower.
+Profile unhurried(Profile p) {
+  p.length_min = Time(6'000'000);
+  p.length_max = Time(12'000'000);
+  p.think_min = Time(60'000);
+  p.think_max = Time(200'000);
+  return p;
+}
+
+std::vector<Profile> by_feature() {
+  using enum Fault;
+  using enum CrowdKind;
+  return {
+      crowded("transactions", "transactions, transfers and batches with requirements",
+              {kTransactions}, {kStop, kHalfOpen, kClog, kPowerCutAtWrite}),
+      crowded("past", "reads of the past, lists at one moment, and usage", {kPast, kLists, kUsage},
+              {kWallJump, kPowerCutAll, kMemberReplace}),
+      crowded("consistency", "causal, bounded and eventual reads at nodes that fall behind",
+              {kConsistency}, {kCutOneWay, kClog, kSlowNode, kWallJump, kClockDrift, kReplay}),
+      crowded("watches", "watchers that go from node to node", {kWatches},
+              {kStop, kClog, kWallJump, kMemberReplace, kPowerCutAll}),
+      unhurried(crowded("leases", "leases and keys with a ttl, measured by true time", {kLeases},
+                        {kWallJump, kClockDrift, kClockEdge, kSuspend, kDiskHang, kCutOneWay})),
+      unhurried(crowded("locks", "queues for locks, and holders that pause behind their fences",
+                        {kLocks}, {kWallJump, kClockDrift, kStop, kClog})),
+      unhurried(crowded(
+          "features", "all of these at once, while members change",
+          {kTransactions, kPast, kLists, kConsistency, kUsage, kWatches, kLeases, kLocks},
+          {kMemberAdd, kMemberRemove, kMemberReplace, kWiped, kWallJump, kPowerCutTorn, kStop})),
+  };
+}
+
 const std::vector<Profile>& table() {
   static const std::vector<Profile> kAll = [] {
     std::vector<Profile> all = general();
     for (const Profile& p : by_hazard()) all.push_back(p);
     for (const Profile& p : by_operation()) all.push_back(p);
+    for (const Profile& p : by_feature()) all.push_back(p);
     return all;
   }();
   return kAll;

@@ -1,6 +1,7 @@
 // Profiles: which part of all runs a seed is drawn from.
 #pragma once
 
+#include <set>
 #include <string_view>
 #include <vector>
 
@@ -25,6 +26,7 @@ struct Profile {
   bool ghosts = false;       // in the end one goes on alone, and the others come back
   std::optional<Levels> levels = Levels::kOldest;  // nullopt: drawn
   bool mishaps = false;  // in the end an operator's mishaps follow each other
+  std::set<CrowdKind> crowds{};
   Time length_min{2'000'000};
   Time length_max{16'000'000};
   Time fault_every_min{150'000};

@@ -5,6 +5,7 @@
 #include <stdexcept>
 
 #include "kv/sim/clients.h"
+#include "kv/sim/crowds/crowds.h"
 #include "kv/sim/ghosts.h"
 #include "kv/sim/ledger.h"
 #include "kv/sim/liveness.h"
@@ -51,6 +52,8 @@ WorldOptions world_options(const Plan& plan) {
     options.memory_bytes = plan.options.memory_bytes;
     options.lease_drift_ppm = plan.options.lease_drift_ppm;
     options.idempotency_keys_max = plan.options.idempotency_keys_max;
+    options.history = plan.options.history;
+    options.watch_bytes_max = plan.options.watch_bytes_max;
     // By log time, and clocks jump by hours: a key must not expire under its client's hands.
     options.idempotency_window = std::chrono::hours{24 * 30};
   };
@@ -69,6 +72,7 @@ class Run {
             [this](NodeId id) { return nemesis_.must_remember(id); }),
         clients_(world_, plan, [this](raft::GroupId group) { return ledger_.owed(group); }),
         visitors_(world_, plan, [this](raft::GroupId group) { return ledger_.owed(group); }),
+        crowds_(world_, plan, ledger_),
         liveness_(world_, plan, nemesis_, ledger_, clients_, founders_) {
     // Oracles first: what they say stands in the watchers' pictures at its moment.
     for (Observer* o :
@@ -76,7 +80,10 @@ class Run {
       world_.observe(o);
     }
     for (Observer* o : watchers) world_.observe(o);
-    nemesis_.on_newcomer([this](NodeId id) { clients_.also(id); });
+    nemesis_.on_newcomer([this](NodeId id) {
+      clients_.also(id);
+      crowds_.also(id);
+    });
   }
 
   RunResult all() {
@@ -86,6 +93,7 @@ class Run {
         liveness_.serve_or_say_why();
       } else {
         if (go_on()) liveness_.heal_and_serve();
+        if (go_on()) end_crowds();
         if (go_on()) liveness_.quiesce();
         if (go_on()) upgrades_.expect_newest_level();
       }
@@ -118,6 +126,7 @@ class Run {
     const std::uint64_t before = unseated();
     clients_.begin();
     if (plan_.visitors) visitors_.begin();
+    crowds_.begin();
     nemesis_.begin();
     upgrades_.begin();
     for (Time left = plan_.length; left > Time(0) && go_on(); left -= kDigestsEvery) {
@@ -130,6 +139,13 @@ class Run {
     if (plan_.calm && unseated() != before)
       world_.fail("CALM: " + std::to_string(unseated() - before) +
                   " leaders were replaced, and nothing had happened to them");
+  }
+
+  /// Lives must also end in a cluster to which nobody writes.
+  void end_crowds() {
+    crowds_.serve_and_stop(liveness_.core());
+    clients_.stop();
+    crowds_.await_aftermath();
   }
 
   [[nodiscard]] std::uint64_t unseated() const {
@@ -148,13 +164,14 @@ class Run {
 
   void judge() {
     if (!go_on()) return;
-    std::map<raft::GroupId, Model> models;
+    Models models;
     for (const auto& [group, log] : ledger_.committed()) {
       const Model& model = models.try_emplace(group, group, log).first->second;
       for (const std::string& failure : model.failures()) world_.fail(failure);
     }
     if (const auto model = models.find(1); plan_.visitors && model != models.end())
       for (const std::string& failure : visitors_.judge(model->second)) world_.fail(failure);
+    crowds_.judge(models);
     if (plan_.calm) judge_calm();
     const WitnessVerdict witness = judge_calls(clients_.seen(), models, plan_.partitions);
     for (const std::string& failure : witness.failures) world_.fail(failure);
@@ -214,6 +231,7 @@ class Run {
     for (const auto& [fault, times] : nemesis_.fired())
       r.faults[std::string(name_of(fault))] = times;
     r.probes = probes_.counts();
+    r.probes.insert(crowds_.probes().begin(), crowds_.probes().end());
     add_probes(r.probes);
     r.plan = plan_.describe();
     r.log = world_.recent_log();
@@ -273,6 +291,7 @@ class Run {
   Ledger ledger_;
   Clients clients_;
   Visitors visitors_;
+  Crowds crowds_;
   Founders founders_;
   Liveness liveness_;
 };

@@ -14,7 +14,7 @@ Upgrades::Upgrades(World& world, const Plan& plan)
   old_.insert(random_.between(1, plan.nodes));
   for (NodeId node = 1; node <= plan.nodes; ++node)
     if (chance(random_, 500)) old_.insert(node);
-  for (const NodeId node : old_) world_.offer_level(node, kFirstLevel);
+  for (const NodeId node : old_) world_.offer_level(node, plan_.old_level);
   never_offered_ = old_;
 }
 
@@ -32,12 +32,12 @@ void Upgrades::replace_one() {
   const NodeId node = random_.between(1, plan_.nodes);
   if (old_.contains(node)) return replace(node, kNewestLevel);
   // Rolling back is safe while some other member has never offered the new level.
-  if (!never_offered_.empty() && chance(random_, 300)) return replace(node, kFirstLevel);
+  if (!never_offered_.empty() && chance(random_, 300)) return replace(node, plan_.old_level);
   replace(*old_.begin(), kNewestLevel);
 }
 
 void Upgrades::replace(NodeId node, FeatureLevel level) {
-  if (level == kFirstLevel)
+  if (level == plan_.old_level)
     old_.insert(node);
   else
     old_.erase(node);
@@ -74,7 +74,7 @@ void Upgrades::judge(const raft::Entry& entry, NodeId at) {
   if (command.kind == CommandKind::kSetCluster)
     if (const auto record = decode_cluster_record(command.record))
       std::erase_if(never_offered_, [&](NodeId node) { return record->node(node) == nullptr; });
-  if (command.level == kFirstLevel) return;
+  if (command.level <= plan_.old_level) return;
   if (!never_offered_.empty()) {
     world_.fail("LEVEL: the log of node " + std::to_string(at) + " holds an entry of level " +
                 std::to_string(command.level) + ", which node " +

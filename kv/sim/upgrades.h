@@ -1,5 +1,5 @@
 // Mixed feature levels: an operator who upgrades nodes and rolls them back while faults strike, and
-// the oracle of levels. An older build is played by a node that offers only the first level; like
+// the oracle of levels. An older build is played by a node that offers only an older level; like
 // such a build it stops at any entry, snapshot or database of a higher one.
 #pragma once
 

@@ -132,7 +132,7 @@ class Judge {
 bool same_item(const std::optional<Item>& a, const std::optional<Item>& b) {
   if (!a || !b) return !a && !b;
   return a->key == b->key && a->value == b->value && a->create_revision == b->create_revision &&
-         a->mod_revision == b->mod_revision && a->version == b->version;
+         a->mod_revision == b->mod_revision && a->version == b->version && a->lease == b->lease;
 }
 
 Places::Places(const std::vector<std::shared_ptr<Seen>>& calls,

@@ -1,0 +1,98 @@
+// Clients that read at every level of consistency. Each answer is a state that the log had, it is
+// as fresh as its level promises, and it is as fresh as it says of itself.
+#include "kv/sim/crowds/crowd.h"
+
+namespace cairn::kv::sim {
+
+namespace {
+
+class ConsistencyCrowd final : public Crowd {
+ public:
+  explicit ConsistencyCrowd(Scene& scene)
+      : Crowd(scene, "CONSISTENCY", "level", 4,
+              {"level-causal", "level-bounded-local", "level-bounded-asked", "level-age-told",
+               "level-stale-answers"}) {}
+
+ private:
+  void act(Actor& actor) override {
+    Home& home = pick_home(actor);
+    if (actor.number == 0 || chance(actor.random, 100)) return scribble(actor, home);
+    const ReadOptions options = any_level(actor, home);
+    const std::string key = pick_key(actor, home);
+    if (plan().partitions == 1 && chance(actor.random, 200)) return list(actor, home, options);
+    const auto then = [=, this, &actor, &home](const Span& span, const Result<ReadResult>& result) {
+      rest(actor);
+      if (!result) return;
+      expect_level(home, span, options, result->served, result->revision);
+      expect(span, [key, seen = *result](const Model& model) {
+        return check_item(seen.item, model.at(key, model.index_at(seen.revision)));
+      });
+    };
+    await(actor, "get", home, world().get(actor.at, key, options), then);
+  }
+
+  void list(Actor& actor, Home& home, const ReadOptions& options) {
+    const auto then = [=, this, &actor, &home](const Span& span, const Result<ScanResult>& result) {
+      rest(actor);
+      if (!result) return;
+      expect_level(home, span, options, result->served, result->revision);
+      expect(span, [&home, seen = *result](const Model& model) {
+        return check_items(seen.items, model.at_prefix(home.prefix, model.index_at(seen.revision)));
+      });
+    };
+    await(actor, "list", home, world().scan(actor.at, {.prefix = home.prefix, .read = options}),
+          then);
+  }
+
+  [[nodiscard]] ReadOptions any_level(Actor& actor, const Home& home) const {
+    ReadOptions options{.timeout = plan().timeout};
+    const std::uint64_t what = actor.random.between(1, 10);
+    if (what <= 4) {
+      options.consistency = Consistency::kBounded;
+      options.max_age = std::chrono::milliseconds{1 << actor.random.between(0, 10)};
+    } else if (what <= 7) {
+      options.consistency = Consistency::kCausal;
+      options.min_revision = home.newest();
+    } else if (what <= 9) {
+      options.consistency = what == 8 ? Consistency::kEventual : Consistency::kLease;
+    }
+    return options;
+  }
+
+  void expect_level(const Home& home, const Span& span, const ReadOptions& options,
+                    const Served& served, Revision revision) {
+    const auto misses_older_than = [&](Time age) {
+      return revision < home.newest_before(span.begin - age);
+    };
+    const bool local = served.path == ReadPath::kLocal;
+    const bool bounded = options.consistency == Consistency::kBounded;
+    if (bounded) worked(home);
+    if (bounded) reached(local ? "level-bounded-local" : "level-bounded-asked");
+    if (options.consistency == Consistency::kCausal) reached("level-causal");
+    if (local && served.age) reached("level-age-told");
+    if (misses_older_than(Time(0))) reached("level-stale-answers");
+
+    if (revision < options.min_revision) fail(span, "is older than the revision that it must see");
+    if (bounded && misses_older_than(options.max_age))
+      fail(span, "misses a write that was answered more than " + in_ms(options.max_age) + " ago");
+    if (bounded && (!served.age || *served.age > options.max_age))
+      fail(span, "does not say that it is within its bound");
+    if (served.age && misses_older_than(*served.age))
+      fail(span, "is older than the " + in_ms(*served.age) + " that it says");
+    if (local && options.consistency <= Consistency::kLease)
+      fail(span, "was served without a proof of leadership");
+    expect(span, [span, local, revision](const Model& model) -> std::string {
+      const raft::Index index = model.index_of(revision);
+      if (index == 0 && revision != 0) return "has a revision that nobody stamped";
+      return local ? "" : check_fresh(span, model, index);
+    });
+  }
+};
+
+}  // namespace
+
+std::unique_ptr<Crowd> make_consistency_crowd(Scene& scene) {
+  return std::make_unique<ConsistencyCrowd>(scene);
+}
+
+}  // namespace cairn::kv::sim

@@ -1,0 +1,246 @@
+#include "kv/sim/crowds/crowd.h"
+
+#include <algorithm>
+#include <array>
+
+#include "kv/sim/witness.h"
+
+namespace cairn::kv::sim {
+
+namespace {
+
+/// The calls of crowds are numbered apart from those of the plain clients.
+constexpr std::uint64_t kFirstCrowdCall = 1'000'000'000;
+
+std::string item_text(const std::optional<Item>& item) {
+  if (!item) return "nothing";
+  return item->key + " = " + item->value + " (version " + std::to_string(item->version) +
+         ", revision " + std::to_string(item->mod_revision) + ", lease " +
+         std::to_string(item->lease) + ")";
+}
+
+}  // namespace
+
+Revision Home::newest_before(Time time) const {
+  Revision newest = 0;
+  for (const auto& [when, revision] : answered)
+    if (when < time) newest = std::max(newest, revision);
+  return newest;
+}
+
+Span Span::since(const Span& first) const {
+  Span whole = *this;
+  whole.begin = first.begin;
+  whole.commit_at_begin = first.commit_at_begin;
+  return whole;
+}
+
+// --- the clients' days ---------------------------------------------------------------------------
+
+Crowd::Crowd(Scene& scene, const char* oracle, const std::string& folder, std::size_t actors,
+             std::initializer_list<const char*> probes)
+    : scene_(scene), oracle_(oracle) {
+  homes_.push_back({folder + "/{a}/"});
+  if (scene.plan.partitions > 1) homes_.push_back({folder + "/{b}/"});
+  worked_.resize(homes_.size());
+  for (std::size_t i = 0; i < actors; ++i)
+    actors_.push_back({i, 1 + i % scene.plan.nodes, world().random(folder + std::to_string(i))});
+  for (const char* probe : probes) scene.probes.emplace(probe, 0);
+}
+
+void Crowd::begin() {
+  const Node& node = world().node(world().running().front());
+  for (Home& home : homes_) home.group = node.ring(home.prefix).partition + 1;
+  at_work_ = actors_.size();
+  for (Actor& actor : actors_) rest(actor);
+}
+
+void Crowd::rest(Actor& actor) {
+  Time pause = between(actor.random, Time(10), plan().think);
+  if (std::exchange(actor.failed, false)) pause += between(actor.random, Time(1'000), Time(60'000));
+  after(pause, [this, &actor] {
+    if (stopped_ && !owes(actor)) {
+      --at_work_;
+      return;
+    }
+    if (chance(actor.random, 200)) pick_node(actor);
+    act(actor);
+  });
+}
+
+void Crowd::after(Time pause, std::function<void()> then) {
+  world().at(world().now() + pause, std::move(then));
+}
+
+template <class T>
+void Crowd::await_write(Actor& actor, const char* what, Home& home, const CallPtr<T>& call) {
+  await(actor, what, home, call, [this, &actor, &home](const Span& span, const Result<T>& result) {
+    if (result) home.answered.emplace_back(span.end, result->revision);
+    rest(actor);
+  });
+}
+
+void Crowd::scribble(Actor& actor, Home& home) {
+  const std::uint64_t way = actor.random.between(1, 20);
+  const std::string key = pick_key(actor, home);
+  const std::string other = pick_key(actor, home);
+  const std::string value = new_value() + std::string(actor.random.between(0, 20), '.');
+  WriteOptions options{.timeout = plan().timeout};
+  if (way <= 3) return await_write(actor, "remove", home, world().remove(actor.at, key, options));
+  if (way <= 6) {
+    WriteBatch batch;
+    batch.put(key, value);
+    way == 4 ? batch.remove(other) : batch.put(other, new_value());
+    return await_write(actor, "batch", home, world().write(actor.at, batch, options));
+  }
+  if (way <= 9) {
+    Txn txn{.then = {TxnOp::put(home.prefix + "txn", value)}, .timeout = plan().timeout};
+    txn.then.push_back(way == 7 ? TxnOp::remove_prefix(home.prefix + "x/")
+                                : TxnOp::put(key, new_value()));
+    return await_write(actor, "txn", home, world().request(actor.at, txn));
+  }
+  if (way == 10 && plan().crowds.contains(CrowdKind::kWatches)) options.ttl = kTtlMin;
+  await_write(actor, "put", home, world().put(actor.at, key, value, options));
+}
+
+Home& Crowd::pick_home(Actor& actor) {
+  return homes_[actor.random.next() % homes_.size()];
+}
+
+std::string Crowd::pick_key(Actor& actor, const Home& home) {
+  static constexpr std::array kNames{"k1", "k2", "k3", "x/1", "x/2", "x/y/1", "z/1"};
+  return home.prefix + kNames[actor.random.next() % kNames.size()];
+}
+
+void Crowd::pick_node(Actor& actor) {
+  actor.at = scene_.nodes[actor.random.next() % scene_.nodes.size()];
+}
+
+std::string Crowd::new_value() {
+  return "<value " + std::to_string(++scene_.values) + ">";
+}
+
+Span Crowd::open(const Actor& actor, const char* what, const Home& home) {
+  Span span{kFirstCrowdCall + ++scene_.calls, what, actor.at, home.group, world().now()};
+  span.commit_at_begin = scene_.ledger.owed(home.group);
+  tell(span, ClientEvent::Kind::kBegin, {});
+  return span;
+}
+
+void Crowd::close(Actor& actor, Span& span, const std::optional<Error>& error,
+                  const std::vector<Errc>& refusals) {
+  using Kind = ClientEvent::Kind;
+  span.end = world().now();
+  span.commit_at_end = scene_.ledger.commit(span.group);
+  if (!error) return tell(span, Kind::kOk, {});
+  tell(span, error->committed == Committed::kNo ? Kind::kRefused : Kind::kUnknown,
+       error->message());
+  if (std::ranges::count(refusals, error->code) != 0) return;
+  // Even a calm cluster takes a moment to reach its level, and may have no room for further keys.
+  const bool in_calm = error->code == Errc::kUpgradePending || error->code == Errc::kOverloaded;
+  if (!is_trouble(*error) || (plan().calm && !in_calm)) fail(span, error->message());
+  actor.failed = true;
+  pick_node(actor);
+}
+
+void Crowd::tell(const Span& span, ClientEvent::Kind kind, std::string_view detail) {
+  const ClientEvent event{kind, world().now(), span.call, span.node, span.what, {}, detail};
+  for (Observer* observer : world().observers()) observer->on_client(event);
+}
+
+void Crowd::worked(const Home& home) {
+  if (scene_.healed_at) worked_[static_cast<std::size_t>(&home - homes_.data())] = true;
+}
+
+bool Crowd::served() const {
+  return std::ranges::count(worked_, false) == 0;
+}
+
+// --- judging -------------------------------------------------------------------------------------
+
+void Crowd::judge(const Models& models) {
+  for (const auto& [span, check] : checks_)
+    if (const std::string wrong = check(models.at(span.group)); !wrong.empty()) fail(span, wrong);
+  judge_together(models);
+}
+
+void Crowd::fail(const Span& span, const std::string& what) {
+  fail(std::string(span.what) + " (call " + std::to_string(span.call) + " at " +
+       of_node(span.node) + ", " + in_ms(span.begin) + " to " + in_ms(span.end) + "): " + what);
+}
+
+void Crowd::fail(const std::string& what) {
+  world().fail(std::string(oracle_) + ": " + what);
+}
+
+Time Crowd::committed_at(raft::GroupId group, raft::Index index) const {
+  return scene_.ledger.committed().at(group).at(index - 1).at;
+}
+
+/// The promise is 2 s and 0.1 % of the ttl, plus the time without a leader and 1 s for each change
+/// of leader. While faults strike, a long silence of the log counts as time without a leader.
+Time Crowd::latest_end(raft::GroupId group, Time from, Time ttl, Time until) const {
+  constexpr Time kSilence{300'000};
+  Time latest = from + ttl + ttl / 1000 + std::chrono::seconds{2};
+  const std::vector<CommittedEntry>& log = scene_.ledger.committed().at(group);
+  for (std::size_t i = 1; i < log.size() && log[i - 1].at < until; ++i) {
+    if (log[i].at < from) continue;
+    const Time silence = log[i].at - log[i - 1].at;
+    const bool troubled = !plan().calm && log[i - 1].at < scene_.healed_at.value_or(Time::max());
+    if (log[i].entry.term != log[i - 1].entry.term) {
+      latest += silence + std::chrono::seconds{1};
+    } else if (troubled && silence > kSilence) {
+      latest += silence;
+    }
+  }
+  return latest;
+}
+
+bool is_trouble(const Error& error) {
+  return (error.code >= Errc::kOverloaded && error.code <= Errc::kOutcomeUnknown) ||
+         error.code == Errc::kUpgradePending || error.code == Errc::kWiped;
+}
+
+Time between(raft::Random& random, Time low, Time high) {
+  const auto width = static_cast<std::uint64_t>((high - low).count());
+  return low + Time(static_cast<std::int64_t>(random.between(0, width)));
+}
+
+std::string in_ms(Time time) {
+  return std::to_string(time.count() / 1000) + " ms";
+}
+
+std::string check_fresh(const Span& span, const Model& model, raft::Index index) {
+  const std::string answered = "answered from index " + std::to_string(index);
+  if (index > span.commit_at_end) return answered + ", which was not committed";
+  if (model.next_command(index) > span.commit_at_begin) return {};
+  return answered + ", but " + std::to_string(span.commit_at_begin) +
+         " was committed before it began";
+}
+
+std::string check_some_moment(const Span& span,
+                              const std::function<std::string(raft::Index)>& check) {
+  std::string wrong;
+  for (raft::Index index = span.commit_at_begin; index <= span.commit_at_end; ++index) {
+    wrong = check(index);
+    if (wrong.empty()) return {};
+  }
+  return "no moment of the call fits; at its end: " + wrong;
+}
+
+std::string check_item(const std::optional<Item>& seen, const std::optional<Item>& expected) {
+  if (same_item(seen, expected)) return {};
+  return "saw " + item_text(seen) + ", the log says " + item_text(expected);
+}
+
+std::string check_items(std::span<const Item> seen, std::span<const Item> expected) {
+  for (std::size_t i = 0; i < std::max(seen.size(), expected.size()); ++i) {
+    const auto at = [i](std::span<const Item> items) {
+      return i < items.size() ? std::optional(items[i]) : std::nullopt;
+    };
+    if (std::string wrong = check_item(at(seen), at(expected)); !wrong.empty()) return wrong;
+  }
+  return {};
+}
+
+}  // namespace cairn::kv::sim

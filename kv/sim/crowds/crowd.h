@@ -1,0 +1,198 @@
+// A crowd is a few simulated clients of one feature together with the oracle of that feature. Each
+// answer leaves a check behind, and the checks are run at the end against the model of the log.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <initializer_list>
+#include <map>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "kv/sim/ledger.h"
+#include "kv/sim/model.h"
+#include "kv/sim/plan.h"
+#include "kv/sim/world.h"
+
+namespace cairn::kv::sim {
+
+using Models = std::map<raft::GroupId, Model>;
+
+/// What all crowds of a run share.
+struct Scene {
+  World& world;
+  const Plan& plan;
+  const Ledger& ledger;
+  std::vector<NodeId> nodes{};      // that clients may ask
+  std::optional<Time> healed_at{};  // when the faults ended
+  std::uint64_t values = 0, calls = 0;
+  std::map<std::string, std::uint64_t> probes{};
+};
+
+/// A prefix with a {tag}, so that all keys below it are in one partition.
+struct Home {
+  std::string prefix;
+  raft::GroupId group = 0;
+  /// The revision of each write that was answered, with the time of the answer.
+  std::vector<std::pair<Time, Revision>> answered{};
+
+  /// Returns the newest revision of the writes that were answered before `time`.
+  [[nodiscard]] Revision newest_before(Time time) const;
+  [[nodiscard]] Revision newest() const { return newest_before(Time::max()); }
+};
+
+/// Where and when a call took place.
+struct Span {
+  std::uint64_t call = 0;  // its number in a trace
+  const char* what = "";
+  NodeId node = 0;
+  raft::GroupId group = 0;
+  Time begin{0}, end{0};
+  raft::Index commit_at_begin = 0, commit_at_end = 0;
+
+  /// Returns this span as the last attempt of an operation that began with `first`.
+  [[nodiscard]] Span since(const Span& first) const;
+};
+
+/// Returns what is wrong, or an empty string.
+using Check = std::function<std::string(const Model& model)>;
+
+class Crowd {
+ public:
+  Crowd(const Crowd&) = delete;
+  Crowd& operator=(const Crowd&) = delete;
+  virtual ~Crowd() = default;
+
+  /// Sets the clients to work. The cluster is founded and all of its nodes run.
+  void begin();
+  /// Lets each client finish what it is doing.
+  void stop() { stopped_ = true; }
+  [[nodiscard]] bool idle() const { return at_work_ == 0; }
+  /// Says whether the feature has worked in each of the crowd's homes since the faults ended.
+  [[nodiscard]] bool served() const;
+  /// Returns how long the cluster must run on after the last call before it is judged.
+  [[nodiscard]] virtual Time aftermath() const { return Time(0); }
+  /// Fails the world for each answer that was wrong.
+  void judge(const Models& models);
+  [[nodiscard]] const char* oracle() const { return oracle_; }
+
+ protected:
+  struct Actor {
+    std::size_t number = 0;
+    NodeId at = 1;
+    raft::Random random{0};
+    bool failed = false;  // its last call met trouble
+  };
+
+  /// `oracle` begins the crowd's failures, and `folder` its keys. A probe is listed even if it is
+  /// never reached.
+  Crowd(Scene& scene, const char* oracle, const std::string& folder, std::size_t actors,
+        std::initializer_list<const char*> probes);
+
+  /// Does one thing, with any number of calls, and then calls rest().
+  virtual void act(Actor& actor) = 0;
+  /// Says whether the actor must go on although the crowd was stopped.
+  [[nodiscard]] virtual bool owes(const Actor&) const { return false; }
+  /// Judges what no single answer shows.
+  virtual void judge_together(const Models&) {}
+
+  /// Waits for a call that was just made at the actor's node, and then calls
+  /// `then(const Span&, const Result<T>&)`. After trouble the actor turns to another node. An error
+  /// that is no trouble fails the run unless it is one of the `refusals`.
+  template <class T, class Then>
+  void await(Actor& actor, const char* what, const Home& home, const CallPtr<T>& call, Then then,
+             std::vector<Errc> refusals = {}) {
+    call->then = [this, &actor, span = open(actor, what, home), then = std::move(then),
+                  refusals = std::move(refusals)](const Call<T>& done) mutable {
+      close(actor, span, done.ok() ? std::nullopt : std::optional(done.answer->error()), refusals);
+      then(std::as_const(span), *done.answer);
+    };
+  }
+  void rest(Actor& actor);
+  void after(Time pause, std::function<void()> then);
+  /// Writes below the home in one of the ways there are, and rests.
+  void scribble(Actor& actor, Home& home);
+
+  void expect(const Span& span, Check check) { checks_.emplace_back(span, std::move(check)); }
+  void fail(const Span& span, const std::string& what);
+  void fail(const std::string& what);
+  void reached(const char* probe) { ++scene_.probes.at(probe); }
+  /// Notes that the feature has worked in this home.
+  void worked(const Home& home);
+
+  [[nodiscard]] Home& pick_home(Actor& actor);
+  [[nodiscard]] static std::string pick_key(Actor& actor, const Home& home);
+  void pick_node(Actor& actor);
+  /// Returns a value that no other write of the run has, and that is no part of another.
+  [[nodiscard]] std::string new_value();
+  /// Returns the moment at which the first node knew that the entry was committed.
+  [[nodiscard]] Time committed_at(raft::GroupId group, raft::Index index) const;
+  /// Returns the latest moment at which something may end whose ttl began no later than `from`,
+  /// given the leaders that the group had until `until`.
+  [[nodiscard]] Time latest_end(raft::GroupId group, Time from, Time ttl, Time until) const;
+
+  [[nodiscard]] World& world() { return scene_.world; }
+  [[nodiscard]] const Plan& plan() const { return scene_.plan; }
+  [[nodiscard]] const Scene& scene() const { return scene_; }
+  [[nodiscard]] std::span<Home> homes() { return homes_; }
+  [[nodiscard]] bool stopped() const { return stopped_; }
+
+ private:
+  Span open(const Actor& actor, const char* what, const Home& home);
+  void close(Actor& actor, Span& span, const std::optional<Error>& error,
+             const std::vector<Errc>& refusals);
+  void tell(const Span& span, ClientEvent::Kind kind, std::string_view detail);
+  template <class T>
+  void await_write(Actor& actor, const char* what, Home& home, const CallPtr<T>& call);
+
+  Scene& scene_;
+  const char* oracle_;
+  std::vector<Home> homes_;
+  std::vector<bool> worked_;  // by home
+  std::deque<Actor> actors_;
+  std::vector<std::pair<Span, Check>> checks_;
+  std::size_t at_work_ = 0;
+  bool stopped_ = false;
+};
+
+/// Says whether the call failed because of the cluster's state and not because of what it asked.
+[[nodiscard]] bool is_trouble(const Error& error);
+template <class T>
+[[nodiscard]] bool refused_with(const Result<T>& result, Errc code) {
+  return !result && result.error().code == code;
+}
+/// Says whether a write has taken effect, or may still do so.
+template <class T>
+[[nodiscard]] bool may_have_happened(const Result<T>& result) {
+  return result || result.error().committed != Committed::kNo;
+}
+[[nodiscard]] Time between(raft::Random& random, Time low, Time high);
+/// Formats a time for a failure's text.
+[[nodiscard]] std::string in_ms(Time time);
+
+// These return what is wrong, or an empty string.
+
+/// The answer came from the state after entry `index`, which was the present during the call.
+[[nodiscard]] std::string check_fresh(const Span& span, const Model& model, raft::Index index);
+/// `check` passes for a state that was the present at some moment of the call.
+[[nodiscard]] std::string check_some_moment(const Span& span,
+                                            const std::function<std::string(raft::Index)>& check);
+[[nodiscard]] std::string check_item(const std::optional<Item>& seen,
+                                     const std::optional<Item>& expected);
+[[nodiscard]] std::string check_items(std::span<const Item> seen, std::span<const Item> expected);
+
+std::unique_ptr<Crowd> make_transaction_crowd(Scene& scene);
+std::unique_ptr<Crowd> make_past_crowd(Scene& scene);
+std::unique_ptr<Crowd> make_list_crowd(Scene& scene);
+std::unique_ptr<Crowd> make_consistency_crowd(Scene& scene);
+std::unique_ptr<Crowd> make_usage_crowd(Scene& scene);
+std::unique_ptr<Crowd> make_watch_crowd(Scene& scene);
+std::unique_ptr<Crowd> make_lease_crowd(Scene& scene);
+std::unique_ptr<Crowd> make_lock_crowd(Scene& scene);
+
+}  // namespace cairn::kv::sim

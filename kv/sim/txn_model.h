@@ -1,0 +1,30 @@
+// What a transaction must do to a state and answer, computed from the public contract alone and by
+// other code than the engine's.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "cairn/kv/txn.h"
+
+namespace cairn::kv::sim {
+
+using Items = std::map<std::string, Item>;
+
+struct TxnEffect {
+  std::optional<Errc> error;  // nothing is written then
+  TxnResult result;
+  /// The keys that it changes, in order, each with its new item or with none if it is removed.
+  std::vector<std::pair<std::string, std::optional<Item>>> writes;
+};
+
+[[nodiscard]] TxnEffect effect_of(const Txn& txn, Items items, Revision revision);
+
+/// Returns the item that a put makes of the one before it, which may be null.
+[[nodiscard]] Item item_after_put(const Item* before, const std::string& key,
+                                  const std::string& value, Revision revision, LeaseId lease);
+
+}  // namespace cairn::kv::sim
