@@ -1,0 +1,97 @@
+#include "kv/node/history_keeper.h"
+
+#include <algorithm>
+#include <chrono>
+#include <functional>
+#include <utility>
+
+#include "kv/command/history_command.h"
+#include "kv/command/limits.h"
+#include "kv/replica/revision_clock.h"
+
+namespace cairn::kv {
+namespace {
+
+constexpr Micros kChoreTimeout = std::chrono::seconds{5};
+/// Keeps a trickle of writes from being followed by as many entries that expire them.
+constexpr Micros kChoreRest = std::chrono::seconds{1};
+
+}  // namespace
+
+HistoryKeeper::HistoryKeeper(NodeRuntime& runtime, const Routes& routes, NodeStorage& storage,
+                             const ReplicaSet& replicas, FeatureLevels& levels)
+    : runtime_(runtime), routes_(routes), storage_(storage), replicas_(replicas), levels_(levels) {
+  levels_.before_proposal(std::bind_front(&HistoryKeeper::before_proposal, this));
+}
+
+Revision HistoryKeeper::present() const {
+  Revision newest = std::max<Revision>(revision_at(runtime_.wall_ms() + 1), 1) - 1;
+  if (!storage_.has_engine()) return newest;
+  for (const auto& [group, replica] : replicas_)
+    newest = std::max(newest, storage_.engine().revision(group));
+  return newest;
+}
+
+/// The settings go ahead of a leader's first write, so that history misses none.
+void HistoryKeeper::before_proposal(Replica& leader, const Command& command) {
+  suggest_settings(leader);
+  if (command.kind != CommandKind::kTable) return;
+  const auto asked = history_command_of(command);
+  if (!asked || asked->kind != HistoryCommand::Kind::kClose) return;
+  // Whoever asks has judged by its own clock, which may be wrong.
+  if (asked->revision <= present() + (kClockLeadMsMax << kRevisionCounterBits))
+    leader.stamp_from(asked->revision);
+}
+
+/// A node without Options::history suggests nothing, so that it never discards what is kept.
+void HistoryKeeper::suggest_settings(Replica& leader) {
+  const HistorySettings wanted{runtime_.options().history, runtime_.options().history_bytes_max};
+  const raft::GroupId group = leader.group();
+  if (wanted.window.count() == 0 || group == kMetadataGroup || !storage_.has_engine()) return;
+  Duty& duty = duties_[group];
+  if (std::exchange(duty.suggested_in, leader.core().term()) == leader.core().term()) return;
+  const GroupChores chores = storage_.engine().chores(group);
+  if (chores.history_chosen || (leader.serves() && chores.history == wanted)) return;
+  Command command = history_command({HistoryCommand::Kind::kSuggest, wanted});
+  command.epoch = routes_.epoch();
+  if (levels_.admit(command, &leader)) {
+    duty.suggested_in = 0;
+    return;
+  }
+  leader.propose(encode_command(command), runtime_.now() + kChoreTimeout,
+                 [&duty](const ProposeResult& result) {
+                   if (result.kind != ProposeResult::Kind::kAnswer || result.answer.error)
+                     duty.suggested_in = 0;
+                 });
+}
+
+void HistoryKeeper::tend() {
+  const Revision now = revision_at(runtime_.wall_ms());
+  for (const auto& [group, replica] : replicas_) {
+    if (!replica->serves()) continue;
+    suggest_settings(*replica);
+    const GroupChores chores = storage_.engine().chores(group);
+    const bool expires = chores.history_due != 0 && chores.history_due <= now;
+    if (!expires && !chores.usage_incomplete) continue;
+    if (const Duty& duty = duties_[group]; duty.busy || runtime_.now() < duty.rests_until) continue;
+    propose_chore(group, chores.usage_incomplete ? count_usage_command() : history_command({}));
+  }
+}
+
+/// Repeats the command for as long as its answer says that there is more to do.
+void HistoryKeeper::propose_chore(raft::GroupId group, Command command) {
+  Replica* const leader = replicas_.find(group);
+  if (leader == nullptr || !leader->serves()) return;
+  duties_[group].busy = true;
+  command.epoch = routes_.epoch();
+  leader->propose(encode_command(command), runtime_.now() + kChoreTimeout,
+                  [this, group, command](const ProposeResult& result) {
+                    Duty& duty = duties_[group];
+                    duty.busy = false;
+                    duty.rests_until = runtime_.now() + kChoreRest;
+                    if (result.kind == ProposeResult::Kind::kAnswer && result.answer.more)
+                      propose_chore(group, command);
+                  });
+}
+
+}  // namespace cairn::kv
