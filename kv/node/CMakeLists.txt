@@ -70,6 +70,9 @@ cairn_library(kv_node
   writes.cc
   request_relay.cc
   requests.cc
+  closing.cc
+  history_keeper.cc
+  surveys.cc
   ${rpc_schema_sources})
 set_source_files_properties(${rpc_schema_sources} PROPERTIES COMPILE_OPTIONS -w)
 target_compile_definitions(cairn_kv_node PRIVATE CAIRN_VERSION="${PROJECT_VERSION}")

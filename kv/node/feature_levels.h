@@ -13,6 +13,7 @@
 #include <memory>
 #include <optional>
 #include <set>
+#include <utility>
 
 #include "kv/cluster/placement/cluster_record.h"
 #include "kv/command/command.h"
@@ -52,9 +53,15 @@ class FeatureLevels {
   /// Returns why a command must not be proposed or forwarded now. `replica` is its group's replica
   /// on this node, or null. If a raise is due, it is proposed here, ahead of the command.
   [[nodiscard]] std::optional<Error> admit(const Command& command, Replica* replica) {
+    if (before_proposal_ && replica != nullptr && replica->leads())
+      before_proposal_(*replica, command);
     const FeatureLevel needed = level_of(command);
     if (needed == kFirstLevel) return std::nullopt;
     return admit_at(needed, replica);
+  }
+  /// Has `hook` run whenever admit() is asked at a leader, which every client's command passes.
+  void before_proposal(std::function<void(Replica&, const Command&)> hook) {
+    before_proposal_ = std::move(hook);
   }
 
  private:
@@ -75,6 +82,7 @@ class FeatureLevels {
   std::weak_ptr<const Engine> engine_;
   std::map<NodeNumber, std::uint32_t> offers_;
   std::set<raft::GroupId> raising_;  // groups with a proposal under way
+  std::function<void(Replica&, const Command&)> before_proposal_;
   FeatureLevel logged_ = kFirstLevel;
 };
 

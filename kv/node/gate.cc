@@ -5,6 +5,7 @@
 #include <string>
 
 #include "cairn/kv/options.h"
+#include "kv/command/history_command.h"
 #include "kv/command/limits.h"
 #include "kv/replica/errors.h"
 #include "kv/replica/revision_clock.h"
@@ -80,6 +81,7 @@ std::optional<Error> Gate::take_space(const Command& command) {
   std::uint64_t data = command.kind == CommandKind::kTable ? command.record.size() : 0;
   for (const Operation& op : command.operations)
     if (op.kind == Operation::Kind::kPut) data += op.key.size() + op.value.size();
+  if (history_command_of(command)) data = 0;  // a shorter history is a way out of a full disk
   if (data == 0 ? !disk_.exhausted() : !disk_.low()) {
     disk_.took(data);
     return std::nullopt;

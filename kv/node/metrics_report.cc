@@ -75,12 +75,16 @@ void add_engine_metrics(const EngineMetrics& engine, Samples& out) {
   out.gauge("cairn_sessions", "sessions open in the partitions here", double(engine.sessions));
   out.gauge("cairn_idempotency_records", "answers kept for idempotency keys",
             double(engine.idempotency_records));
+  out.gauge("cairn_history_bytes", "bytes of old items that are kept for reads of the past",
+            double(engine.history_bytes));
   out.counter("cairn_metadata_table_misses_total", "metadata looked up in LevelDB",
               engine.metadata_table_misses);
   out.gauge("cairn_memory_bytes", "memory in use, by part", double(engine.metadata_table_bytes),
             label("part", std::string("metadata_table")));
   out.gauge("cairn_memory_bytes", "memory in use, by part", double(engine.block_cache_bytes),
             label("part", std::string("block_cache")));
+  out.gauge("cairn_memory_bytes", "memory in use, by part", double(engine.recent_records_bytes),
+            label("part", std::string("history_cache")));
   out.gauge("cairn_memory_bytes", "memory in use, by part", double(engine.unflushed_bytes),
             label("part", std::string("engine_unflushed")));
 }

@@ -14,11 +14,13 @@
 #include "kv/node/admission.h"
 #include "kv/node/backups.h"
 #include "kv/node/beats.h"
+#include "kv/node/closing.h"
 #include "kv/node/compaction.h"
 #include "kv/node/disk_guard.h"
 #include "kv/node/disk_watch.h"
 #include "kv/node/feature_levels.h"
 #include "kv/node/gate.h"
+#include "kv/node/history_keeper.h"
 #include "kv/node/joining.h"
 #include "kv/node/leader_balance.h"
 #include "kv/node/leader_gossip.h"
@@ -36,6 +38,7 @@
 #include "kv/node/replica_set.h"
 #include "kv/node/request_relay.h"
 #include "kv/node/router.h"
+#include "kv/node/surveys.h"
 #include "kv/node/ticker.h"
 #include "kv/node/turn.h"
 #include "kv/node/upkeep.h"
@@ -119,6 +122,9 @@ struct NodeParts {
   Gate gate{life, runtime, membership, routes, disk, storage, replicas};
   Writes writes{life,     runtime, membership, routes, storage,
                 replicas, links,   levels,     router, forwarder};
+  HistoryKeeper history{runtime, routes, storage, replicas, levels};
+  Surveys surveys{runtime, ticker, routes, storage, replicas, router, reads, relay, gate, writes};
+  Closing closing{storage, history, surveys};
   Queries queries{ticker, routes, storage, replicas, reads};
 
  private:

@@ -25,13 +25,21 @@ void answer(NodeParts& /*parts*/, Txn&& /*txn*/, Callback<TxnResult> done) {
 }
 
 // History.
-void answer(NodeParts& /*parts*/, HistoryRequest&& /*asked*/, Callback<HistoryState> done) {
-  done(unknown_request());
+void answer(NodeParts& parts, HistoryRequest&& asked, Callback<HistoryState> done) {
+  parts.surveys.history(asked, std::move(done));
+}
+void answer_peer(NodeParts& parts, raft::GroupId group, HistoryRequest&& asked, Micros deadline,
+                 Callback<HistoryState> done) {
+  parts.surveys.read_here(group, asked, deadline, std::move(done));
 }
 
 // Usage.
-void answer(NodeParts& /*parts*/, UsageRequest&& /*asked*/, Callback<Usage> done) {
-  done(unknown_request());
+void answer(NodeParts& parts, UsageRequest&& asked, Callback<Usage> done) {
+  parts.surveys.usage(asked, std::move(done));
+}
+void answer_peer(NodeParts& parts, raft::GroupId group, UsageRequest&& asked, Micros deadline,
+                 Callback<Usage> done) {
+  parts.surveys.read_here(group, asked, deadline, std::move(done));
 }
 
 // Leases.

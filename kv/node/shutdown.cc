@@ -142,6 +142,7 @@ void Shutdown::end_all_calls(const Error& error) {
   parts_.states.end_comparison(error);
   parts_.transfers.end_all(error);
   parts_.admin.end_all(error);
+  parts_.surveys.end_all(error);
   parts_.compaction.end_all(error);
   parts_.requests.end_all();
 }

@@ -52,6 +52,7 @@ void TickSchedule::tick() {
     parts_.reads.tick();
     parts_.relay.tick();
     parts_.requests.expire();
+    parts_.surveys.tick();
     parts_.transfers.tick();
     parts_.admin.tick();
   }
@@ -79,9 +80,10 @@ std::uint64_t TickSchedule::idle_ticks() {
   std::uint64_t idle = before(unused ? kTicksPerIdleUpkeep : kTicksPerUpkeep);
   if (parts_.links.networked())
     idle = std::min(idle, before(ticks_per_beat(parts_.runtime.options())));
-  bool waited_for = parts_.requests.waited_for() || parts_.forwarder.waiting() > 0 ||
-                    parts_.reads.waited_for() || parts_.admin.size() > 0 ||
-                    parts_.transfers.waited_for() || parts_.relay.size() > 0;
+  bool waited_for = parts_.surveys.waited_for() || parts_.requests.waited_for() ||
+                    parts_.forwarder.waiting() > 0 || parts_.reads.waited_for() ||
+                    parts_.admin.size() > 0 || parts_.transfers.waited_for() ||
+                    parts_.relay.size() > 0;
   for (const auto& [group, replica] : parts_.replicas) {
     idle = std::min(idle, replica->idle_ticks());
     waited_for = waited_for || replica->waited_for();
@@ -130,6 +132,7 @@ void TickSchedule::upkeep() {
   if (Replica* metadata = parts_.replicas.find(kMetadataGroup))
     parts_.records.propose_founding(*metadata);
   parts_.levels.tend(parts_.replicas.all());
+  parts_.history.tend();
   parts_.keeper.campaign_first();
   reconcile();
   parts_.admission.watch_refusal();

@@ -139,6 +139,10 @@ class Replica {
   }
   /// As encode_entry() or blank_entry() made it.
   void propose_entry(std::string entry, Micros deadline, ProposeDone done);
+  /// Makes this leader stamp whatever it proposes from now on with at least this revision.
+  void stamp_from(Revision revision) {
+    if (revision != 0) revisions_.start_from(revision - 1, 0);
+  }
   /// `done` runs when this node has applied everything committed before now.
   void await_read_index(Micros deadline, ReadIndexDone done);
 
