@@ -144,6 +144,16 @@ bool read_result(ByteReader& in, TxnOpResult& result) {
 
 }  // namespace
 
+bool needs_log_entry(const Txn& txn) {
+  const auto writes = [](const TxnOp& op) { return !only_reads(op); };
+  return std::ranges::any_of(txn.then, writes) || std::ranges::any_of(txn.otherwise, writes) ||
+         !txn.idempotency_key.empty() || txn.fence;
+}
+
+std::string member_name(std::string_view part, std::size_t index) {
+  return std::string(part) + "[" + std::to_string(index) + "]";
+}
+
 bool well_formed(const TxnBody& txn) {
   return std::max({txn.conditions.size(), txn.then.size(), txn.otherwise.size()}) <=
              kCommandOperationsMax &&
@@ -179,6 +189,16 @@ bool decode_txn(std::string_view bytes, TxnBody& into) {
   into.conditions.resize(conditions);
   for (Compare& compare : into.conditions) read_compare(in, compare);
   return read_branch(in, into.then) && read_branch(in, into.otherwise) && in.done();
+}
+
+std::size_t memory_held_by(const TxnBody& txn) {
+  std::size_t held = txn.conditions.capacity() * sizeof(Compare) +
+                     (txn.then.capacity() + txn.otherwise.capacity()) * sizeof(TxnOp);
+  for (const Compare& c : txn.conditions)
+    held += c.key.capacity() + c.end.capacity() + c.value.capacity();
+  for (const TxnOp& op : txn.then) held += op.key.capacity() + op.value.capacity();
+  for (const TxnOp& op : txn.otherwise) held += op.key.capacity() + op.value.capacity();
+  return held;
 }
 
 std::string begin_results(bool succeeded) {

@@ -12,6 +12,18 @@
 
 namespace cairn::kv {
 
+[[nodiscard]] inline bool only_reads(const TxnOp& op) {
+  return op.kind == TxnOp::Kind::kGet || op.kind == TxnOp::Kind::kList;
+}
+/// Says whether TxnOp::key is a prefix.
+[[nodiscard]] inline bool has_prefix(const TxnOp& op) {
+  return op.kind == TxnOp::Kind::kList || op.kind == TxnOp::Kind::kRemovePrefix;
+}
+/// Says whether the transaction may write, or has an idempotency key or a fence to be looked up.
+[[nodiscard]] bool needs_log_entry(const Txn& txn);
+/// Returns how errors name a member, such as "then[2]".
+[[nodiscard]] std::string member_name(std::string_view part, std::size_t index);
+
 /// Says whether a command may carry this body, whatever a node's options say.
 [[nodiscard]] bool well_formed(const TxnBody& txn);
 /// Returns the first key or prefix that the transaction names, whose partition it is sent to.
@@ -19,6 +31,8 @@ namespace cairn::kv {
 [[nodiscard]] std::string encode_txn(const TxnBody& txn);
 /// Decodes into a body whose buffers serve again. The result may still not be well_formed().
 [[nodiscard]] bool decode_txn(std::string_view bytes, TxnBody& into);
+/// Returns about how much memory the buffers of a body hold.
+[[nodiscard]] std::size_t memory_held_by(const TxnBody& txn);
 
 /// Returns the beginning of a transaction's Answer::record; append_result() adds the rest.
 [[nodiscard]] std::string begin_results(bool succeeded);

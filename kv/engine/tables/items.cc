@@ -1,13 +1,18 @@
 // The table of items: the keys and values that clients see, and the metadata group's records.
 #include <algorithm>
+#include <cstddef>
+#include <optional>
 #include <string>
 #include <utility>
 
 #include "kv/cluster/placement/cluster_record.h"
 #include "kv/command/limits.h"
+#include "kv/command/txn_codec.h"
 #include "kv/engine/groups.h"
 #include "kv/engine/item_store.h"
+#include "kv/engine/leases.h"
 #include "kv/engine/table.h"
+#include "kv/engine/txn_apply.h"
 
 namespace cairn::kv {
 namespace {
@@ -31,6 +36,8 @@ class Items final : public Table {
         return write(entry);
       case CommandKind::kRemovePrefix:
         return remove_prefix(entry);
+      case CommandKind::kTxn:
+        return apply_txn(entry);
       case CommandKind::kFound:
         return found(entry);
       case CommandKind::kSetCluster:
@@ -44,6 +51,7 @@ class Items final : public Table {
     if (next == nullptr) return false;
     if (next->kind == CommandKind::kRemovePrefix || next->kind == CommandKind::kSetCluster)
       return true;
+    if (next->kind == CommandKind::kTxn) return txn_reads_batch(next->txn, group_, items);
     if (!next->return_previous || next->operations.empty()) return false;
     return items.maybe_unwritten(group_, next->operations.front().key);
   }
@@ -64,6 +72,35 @@ bool has_valid_keys(const Command& command) {
   });
 }
 
+Answer mismatch_with(Revision current) {
+  Answer mismatch = refused_with(Errc::kRevisionMismatch);
+  mismatch.revision = current;
+  return mismatch;
+}
+
+/// Returns the refusal of a write whose requirements do not hold or whose lease is gone.
+EngineResult<std::optional<Answer>> extensions_refusal(Applying& entry) {
+  const Command& command = entry.command;
+  for (std::size_t i = 0; i < command.requirements.size(); ++i) {
+    const auto known = entry.items.look_up(entry.group, command.requirements[i].key);
+    if (!known) return known.error();
+    const Revision current = (*known)->present() ? (*known)->mod_revision : 0;
+    if (current == command.requirements[i].revision) continue;
+    Answer mismatch = mismatch_with(current);
+    mismatch.member = member_name("require", i);
+    return std::optional(std::move(mismatch));
+  }
+  LeaseId checked = 0;
+  for (const Operation& operation : command.operations) {
+    if (operation.lease == 0 || operation.lease == checked) continue;
+    const auto refusal = check_lease(entry, operation.lease);
+    if (!refusal) return refusal.error();
+    if (*refusal) return std::optional(refused_with(**refusal));
+    checked = operation.lease;
+  }
+  return std::optional<Answer>();
+}
+
 EngineResult<Answer> Items::write(Applying& entry) {
   const Command& command = entry.command;
   if (!has_valid_keys(command)) return refused_with(Errc::kBadRequest);
@@ -72,10 +109,11 @@ EngineResult<Answer> Items::write(Applying& entry) {
   if (!known) return known.error();
   const bool was_present = (*known)->present();
   const Revision was_revision = was_present ? (*known)->mod_revision : 0;
-  if (!command.condition.holds(was_revision)) {
-    Answer mismatch = refused_with(Errc::kRevisionMismatch);
-    mismatch.revision = was_revision;
-    return mismatch;
+  if (!command.condition.holds(was_revision)) return mismatch_with(was_revision);
+  if (command.level >= kCoordinationLevel) {
+    auto refusal = extensions_refusal(entry);
+    if (!refusal) return refusal.error();
+    if (*refusal) return std::move(**refusal);
   }
   Answer answer = entry.applied();
   if (command.return_previous && was_present) {
@@ -89,7 +127,9 @@ EngineResult<Answer> Items::write(Applying& entry) {
       if (!known) return known.error();
     }
     if (operation.kind == Operation::Kind::kPut) {
-      entry.items.put(group_, entry.revision, operation.key, operation.value, **known);
+      const auto put = put_item(entry, operation.key, operation.value,
+                                {operation.lease, operation.ttl_ms}, **known);
+      if (!put) return put.error();
       if (&operation == &first) {
         answer.created = !was_present;
         answer.version = (*known)->version;
@@ -138,11 +178,7 @@ EngineResult<Answer> Items::found(Applying& entry) {
   const Command& command = entry.command;
   EngineResult<MetadataTable::Entry*> known = entry.items.look_up(group_, kFoundingKey);
   if (!known) return known.error();
-  if ((*known)->present()) {
-    Answer mismatch = refused_with(Errc::kRevisionMismatch);
-    mismatch.revision = (*known)->mod_revision;
-    return mismatch;
-  }
+  if ((*known)->present()) return mismatch_with((*known)->mod_revision);
   entry.items.put(group_, entry.revision, kFoundingKey, command.record, **known);
   Answer answer = entry.applied();
   answer.created = true;
@@ -166,8 +202,7 @@ EngineResult<Answer> Items::set_cluster(Applying& entry) {
     epoch = present->epoch;
   }
   if (next->epoch != epoch + 1) {
-    Answer mismatch = refused_with(Errc::kRevisionMismatch);
-    mismatch.revision = (*known)->present() ? (*known)->mod_revision : 0;
+    Answer mismatch = mismatch_with((*known)->present() ? (*known)->mod_revision : 0);
     mismatch.version = epoch;
     return mismatch;
   }

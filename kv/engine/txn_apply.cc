@@ -1,0 +1,113 @@
+#include "kv/engine/txn_apply.h"
+
+#include <algorithm>
+#include <array>
+#include <cstddef>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "kv/command/txn_codec.h"
+#include "kv/engine/groups.h"
+#include "kv/engine/item_store.h"
+#include "kv/engine/leases.h"
+#include "kv/engine/txn_plan.h"
+
+namespace cairn::kv {
+namespace {
+
+class AppliedItems final : public TxnSource {
+ public:
+  explicit AppliedItems(Applying& entry) : entry_(entry) {}
+
+  /// A transaction usually names a key in a condition and again in a write, so the first few keys
+  /// are remembered.
+  EngineResult<MetadataTable::Entry*> look_up(std::string_view key) {
+    for (std::size_t i = 0; i < remembered_; ++i)
+      if (first_keys_[i].first == key) return first_keys_[i].second;
+    const auto known = entry_.items.look_up(entry_.group, key);
+    if (known && remembered_ < first_keys_.size()) first_keys_[remembered_++] = {key, *known};
+    return known;
+  }
+
+  EngineResult<KeyStamps> stamps(std::string_view key) override {
+    const auto known = look_up(key);
+    if (!known) return known.error();
+    const MetadataTable::Entry& found = **known;
+    if (!found.present()) return KeyStamps();
+    return KeyStamps{found.create_revision, found.mod_revision, found.version};
+  }
+
+  EngineResult<std::optional<Item>> item(std::string_view key) override {
+    const auto known = look_up(key);
+    if (!known) return known.error();
+    if (!(*known)->present()) return std::optional<Item>();
+    auto read = entry_.items.read_item(entry_.group, key);
+    if (!read) return read.error();
+    return std::optional<Item>(std::move(*read));
+  }
+
+  EngineResult<void> walk(const KeyRange& range, const Visitor& visit) override {
+    Cursor cursor(entry_.database, entry_.group.current_prefix, nullptr, true,
+                  Cursor::Begin::kNowhere);
+    for (cursor.seek(range.start); cursor.valid() && range.contains(cursor.key()); cursor.next()) {
+      std::optional<Item> found = to_item(cursor.key(), std::string(cursor.value()));
+      if (!found) return entry_.database.corrupt();
+      if (!visit(std::move(*found))) break;
+    }
+    return cursor.status();
+  }
+
+ private:
+  Applying& entry_;
+  std::array<std::pair<std::string_view, MetadataTable::Entry*>, 8> first_keys_{};
+  std::size_t remembered_ = 0;
+};
+
+}  // namespace
+
+bool txn_reads_batch(const TxnBody& txn, const Group& group, ItemStore& items) {
+  const auto condition_reads = [&](const Compare& compare) {
+    if (compare.scope != Compare::Scope::kKey) return true;
+    return compare.field == Compare::Field::kValue && items.maybe_unwritten(group, compare.key);
+  };
+  const auto operation_reads = [&](const TxnOp& op) {
+    if (has_prefix(op)) return true;
+    const bool needs_value =
+        op.kind == TxnOp::Kind::kGet || op.kind == TxnOp::Kind::kAdd || op.return_previous;
+    return needs_value && items.maybe_unwritten(group, op.key);
+  };
+  return std::ranges::any_of(txn.conditions, condition_reads) ||
+         std::ranges::any_of(txn.then, operation_reads) ||
+         std::ranges::any_of(txn.otherwise, operation_reads);
+}
+
+EngineResult<Answer> apply_txn(Applying& entry) {
+  AppliedItems items(entry);
+  EngineResult<TxnPlan> plan = plan_txn(entry.command.txn, entry.revision, items);
+  if (!plan) return plan.error();
+  for (const PlannedWrite& write : plan->writes) {
+    if (write.lease == 0) continue;
+    const auto refusal = check_lease(entry, write.lease);
+    if (!refusal) return refusal.error();
+    if (!*refusal) continue;
+    Answer refused = refused_with(**refusal);
+    refused.member = member_name(txn_succeeded(plan->answer) ? "then" : "else", write.operation);
+    return refused;
+  }
+  for (const PlannedWrite& write : plan->writes) {
+    const auto known = items.look_up(write.key);
+    if (!known) return known.error();
+    if (write.after.version != 0) {
+      const auto put =
+          put_item(entry, write.key, write.value, {write.lease, write.ttl_ms}, **known);
+      if (!put) return put.error();
+    } else if ((*known)->present()) {
+      entry.items.remove(entry.group, entry.revision, write.key, **known);
+    }
+  }
+  return std::move(plan->answer);
+}
+
+}  // namespace cairn::kv

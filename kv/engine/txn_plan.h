@@ -1,0 +1,65 @@
+// Works out what a transaction answers and what it writes, without changing anything. The writes
+// are made only if the whole plan stands, so a failed `add` or a limit leaves no trace.
+//
+// Every limit is counted in keys and bytes of the state, never in what a cache happened to hold:
+// all replicas refuse the same transactions (hazard Z2).
+#pragma once
+
+#include <boost/system/result.hpp>
+#include <cstddef>
+#include <cstdint>
+#include <forward_list>
+#include <functional>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "cairn/kv/item.h"
+#include "kv/command/command.h"
+#include "kv/command/range.h"
+
+namespace cairn::kv {
+
+/// What is known of a key without its value. All of it is 0 if the key is absent.
+struct KeyStamps {
+  Revision create_revision = 0;
+  Revision mod_revision = 0;
+  std::uint64_t version = 0;
+};
+
+/// A partition's items as they are before the transaction. Keys that are passed in stay valid for
+/// as long as the plan lives.
+class TxnSource {
+ public:
+  /// Returns false to end the walk.
+  using Visitor = std::function<bool(Item&&)>;
+
+  virtual ~TxnSource() = default;
+  virtual boost::system::result<KeyStamps> stamps(std::string_view key) = 0;
+  virtual boost::system::result<std::optional<Item>> item(std::string_view key) = 0;
+  /// Visits the items of the range in the order of their keys.
+  virtual boost::system::result<void> walk(const KeyRange& range, const Visitor& visit) = 0;
+};
+
+struct PlannedWrite {
+  std::string_view key;
+  std::string_view value{};
+  KeyStamps after{};  // the version is 0 for a removal
+  LeaseId lease = 0;
+  std::uint32_t ttl_ms = 0;
+  std::size_t operation = 0;  // its index in the branch
+};
+
+/// It points into the transaction's body.
+struct TxnPlan {
+  Answer answer;
+  std::vector<PlannedWrite> writes;      // in order; none if the answer is a refusal
+  std::forward_list<std::string> texts;  // the keys and sums that the body does not hold
+};
+
+/// `revision` is the one that the writes get and the answer names. An error is the source's.
+[[nodiscard]] boost::system::result<TxnPlan> plan_txn(const TxnBody& txn, Revision revision,
+                                                      TxnSource& source);
+
+}  // namespace cairn::kv
