@@ -43,6 +43,9 @@ cairn_library(kv_engine
   recent_records.cc
   usage_records.cc
   usage_view.cc
+  txn_apply.cc
+  txn_plan.cc
+  txn_read.cc
 )
 
 # The replicated tables, in the order in which a command passes them. tables/NAME.cc defines

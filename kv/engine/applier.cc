@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "kv/command/limits.h"
+#include "kv/command/txn_codec.h"
 #include "raft/core.h"
 
 namespace cairn::kv {
@@ -52,6 +53,8 @@ void Applier::release_large(std::size_t used) {
     std::size_t held = command.prefix.capacity() + command.record.capacity() +
                        command.operations.capacity() * sizeof(Operation);
     for (const Operation& o : command.operations) held += o.key.capacity() + o.value.capacity();
+    held += command.requirements.capacity() * sizeof(WriteBatch::Requirement);
+    if (command.kind == CommandKind::kTxn) held += memory_held_by(command.txn);
     if (held > kDecodedBytesKept) command = Command();
   }
 }
@@ -88,10 +91,14 @@ void Applier::fetch_metadata(std::span<const ApplyItem> items) {
     if (!decoded_[i].readable) continue;
     if (group == nullptr || group->id != items[i].group) group = groups_.find(items[i].group);
     if (group == nullptr) return;  // apply() will say so
-    for (const Operation& o : decoded_[i].command.operations) {
-      names_.push_back(table_.name_of(group->id, group->record.generation, o.key));
-      table_.fetch_bucket(names_.back());
-    }
+    const auto fetch = [&](const auto& operations) {
+      for (const auto& o : operations) {
+        names_.push_back(table_.name_of(group->id, group->record.generation, o.key));
+        table_.fetch_bucket(names_.back());
+      }
+    };
+    fetch(decoded_[i].command.operations);
+    fetch(decoded_[i].command.txn.then);
   }
   for (const MetadataTable::Name& name : names_) table_.fetch_entry(name);
 }

@@ -73,6 +73,8 @@ cairn_library(kv_node
   closing.cc
   history_keeper.cc
   surveys.cc
+  transactions.cc
+  txn_checks.cc
   ${rpc_schema_sources})
 set_source_files_properties(${rpc_schema_sources} PROPERTIES COMPILE_OPTIONS -w)
 target_compile_definitions(cairn_kv_node PRIVATE CAIRN_VERSION="${PROJECT_VERSION}")

@@ -3,14 +3,29 @@
 #include <algorithm>
 #include <cstddef>
 #include <string>
+#include <variant>
 
 #include "cairn/kv/options.h"
 #include "kv/command/history_command.h"
 #include "kv/command/limits.h"
+#include "kv/command/txn_codec.h"
+#include "kv/node/txn_checks.h"
 #include "kv/replica/errors.h"
 #include "kv/replica/revision_clock.h"
 
 namespace cairn::kv {
+namespace {
+
+std::uint64_t data_bytes_of(const Command& command) {
+  if (command.kind == CommandKind::kTxn) return bytes_stored_by(TxnMembers(command.txn));
+  if (history_command_of(command)) return 0;  // a shorter history is a way out of a full disk
+  std::uint64_t data = command.kind == CommandKind::kTable ? command.record.size() : 0;
+  for (const Operation& op : command.operations)
+    if (op.kind == Operation::Kind::kPut) data += op.key.size() + op.value.size();
+  return data;
+}
+
+}  // namespace
 
 std::optional<Error> Gate::admit(const Intent& what, Caller who) {
   if (rule_)
@@ -26,7 +41,9 @@ std::optional<Error> Gate::admit(const Intent& what, Caller who) {
     case Kind::kGet:
     case Kind::kScan:
     case Kind::kView:
+      return check_read(what);
     case Kind::kRequest:
+      if (const auto* txn = std::get_if<Txn>(what.request)) return check_txn_request(what, *txn);
       return check_read(what);
     case Kind::kChangeMembers:
     case Kind::kMoveLeader:
@@ -51,20 +68,42 @@ std::optional<Error> Gate::check_forwarded(const Intent& what) {
   if (what.kind == Intent::Kind::kCompareStates) return refuse_changes(life_, membership_);
   if (what.command == nullptr) return std::nullopt;
   if (auto refused = refuse_changes(life_, membership_)) return refused;
-  return take_space(*what.command);
+  return take_space(data_bytes_of(*what.command));
+}
+
+std::optional<Error> Gate::check_entry(const Intent& what, std::uint64_t data,
+                                       std::string_view idempotency_key) {
+  if (auto refused = refuse_changes(life_, membership_)) return refused;
+  if (what.timeout.over()) return no_time_left();
+  if (auto refused = take_space(data)) return refused;
+  if (idempotency_key.size() > kCommandIdempotencyKeyBytesMax)
+    return Error(Errc::kBadRequest, "the idempotency key is over 256 bytes");
+  return std::nullopt;
+}
+
+std::optional<Error> Gate::check_txn_request(const Intent& what, const Txn& txn) {
+  const TxnMembers members(txn);
+  if (auto bad = check_txn(members, runtime_.options(), routes_)) return bad;
+  if (!needs_log_entry(txn)) return check_read(what);
+  if (txn.fence)
+    if (auto bad = check_key(txn.fence->name)) return bad;
+  return check_entry(what, bytes_stored_by(members), txn.idempotency_key);
 }
 
 std::optional<Error> Gate::check_command(const Intent& what, Caller who) {
   const Command& command = *what.command;
-  if (auto refused = refuse_changes(life_, membership_)) return refused;
-  if (what.timeout.over()) return no_time_left();
-  if (auto refused = take_space(command)) return refused;
-  if (command.idempotency_key.size() > kCommandIdempotencyKeyBytesMax)
-    return Error(Errc::kBadRequest, "the idempotency key is over 256 bytes");
+  if (auto refused = check_entry(what, data_bytes_of(command), command.idempotency_key))
+    return refused;
   if (const auto& set = command.condition.revision_in;
       set && set->revisions.size() > kCommandRevisionsMax)
     return Error(Errc::kBadRequest, "the condition lists more than 1024 revisions");
-  if (command.kind == CommandKind::kWrite) return check_operations(command.operations);
+  if (command.kind == CommandKind::kWrite) {
+    if (auto bad = check_operations(command.operations)) return bad;
+    if (!is_extended(command)) return std::nullopt;
+    return check_write_extensions(command, runtime_.options(), routes_);
+  }
+  if (command.kind == CommandKind::kTxn)
+    return check_txn(TxnMembers(command.txn), runtime_.options(), routes_);
   if (what.kind == Intent::Kind::kRemovePrefix) return check_prefix(command, what.partition);
   const bool opens_session =
       command.kind == CommandKind::kOpenSession && command.session.client != 0;
@@ -77,11 +116,7 @@ std::optional<Error> Gate::check_command(const Intent& what, Caller who) {
   return std::nullopt;
 }
 
-std::optional<Error> Gate::take_space(const Command& command) {
-  std::uint64_t data = command.kind == CommandKind::kTable ? command.record.size() : 0;
-  for (const Operation& op : command.operations)
-    if (op.kind == Operation::Kind::kPut) data += op.key.size() + op.value.size();
-  if (history_command_of(command)) data = 0;  // a shorter history is a way out of a full disk
+std::optional<Error> Gate::take_space(std::uint64_t data) {
   if (data == 0 ? !disk_.exhausted() : !disk_.low()) {
     disk_.took(data);
     return std::nullopt;

@@ -41,8 +41,12 @@ class Gate {
   /// The node that took the request from its client has checked the limits, by its own options.
   [[nodiscard]] std::optional<Error> check_forwarded(const Intent& what);
   [[nodiscard]] std::optional<Error> check_command(const Intent& what, Caller who);
+  [[nodiscard]] std::optional<Error> check_txn_request(const Intent& what, const Txn& txn);
+  /// Makes the checks of everything that enters a log, where it stores `data` bytes.
+  [[nodiscard]] std::optional<Error> check_entry(const Intent& what, std::uint64_t data,
+                                                 std::string_view idempotency_key);
   /// Commands that add no data pass as long as there is room for their own records.
-  [[nodiscard]] std::optional<Error> take_space(const Command& command);
+  [[nodiscard]] std::optional<Error> take_space(std::uint64_t data);
   [[nodiscard]] std::optional<Error> check_operations(
       const std::vector<Operation>& operations) const;
   [[nodiscard]] std::optional<Error> check_prefix(const Command& step,

@@ -19,6 +19,7 @@
 #include "kv/command/builders.h"
 #include "kv/command/command.h"
 #include "kv/command/request_codec.h"
+#include "kv/command/txn_codec.h"
 #include "kv/engine/engine.h"
 #include "kv/node/cluster_report.h"
 #include "kv/node/intent.h"
@@ -51,6 +52,13 @@ void give_result(const Callback<RemoveResult>& done, Answer& a) {
 
 void give_result(const Callback<BatchResult>& done, const Answer& a) {
   done(BatchResult{a.revision, a.deleted, a.replayed});
+}
+
+/// A command that names keys goes to their partition, any other to the one that its caller names.
+raft::GroupId group_for(const Command& command, std::uint32_t partition, const Routes& routes) {
+  if (command.kind == CommandKind::kWrite) return routes.group_of(command.operations.front().key);
+  if (command.kind == CommandKind::kTxn) return routes.group_of(first_key_of(command.txn));
+  return group_of_partition(partition);
 }
 
 Intent read_intent(Intent::Kind kind, const ReadOptions& options) {
@@ -105,14 +113,12 @@ void Node::fail(const std::string& what) {
 void Node::submit(Command&& command, std::uint32_t partition, Timeout timeout,
                   Callback<Answer>&& done, Caller who) {
   const Micros deadline = parts_->ticker.deadline_of(timeout);
-  const bool is_write = command.kind == CommandKind::kWrite;
   const Intent what{.kind = intent_of(command.kind),
                     .timeout = timeout,
                     .command = &command,
                     .partition = partition};
   if (auto refused = parts_->gate.admit(what, who)) return done(std::move(*refused));
-  const raft::GroupId group = is_write ? parts_->routes.group_of(command.operations.front().key)
-                                       : group_of_partition(partition);
+  const raft::GroupId group = group_for(command, partition, parts_->routes);
   parts_->writes.submit(group, std::move(command), deadline, std::move(done));
 }
 

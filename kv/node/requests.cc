@@ -3,6 +3,8 @@
 #include <utility>
 #include <variant>
 
+#include "kv/node/transactions.h"
+
 namespace cairn::kv {
 namespace {
 
@@ -20,8 +22,13 @@ Error unknown_request() {
 }
 
 // Transactions.
-void answer(NodeParts& /*parts*/, Txn&& /*txn*/, Callback<TxnResult> done) {
-  done(unknown_request());
+void answer(NodeParts& parts, Txn&& txn, Callback<TxnResult> done) {
+  answer_txn(parts, std::move(txn), std::move(done));
+}
+
+void answer_peer(NodeParts& parts, raft::GroupId group, Txn&& txn, Micros deadline,
+                 Callback<TxnResult> done) {
+  answer_relayed_txn(parts, group, std::move(txn), deadline, std::move(done));
 }
 
 // History.
