@@ -47,7 +47,7 @@ endfunction()
 #   test         Tests that leave the work to what they call. They are never optimised.
 #   busy_test    Tests that compute for seconds themselves.
 function(cairn_kind_of target result)
-  set(edges "bench_load|client|http|kv|kv_door.*|kv_offline|net_stream|sim_tool|tools")
+  set(edges "bench_load|client|http|kv|kv_door.*|kv_offline|net_stream|net_tls|sim_tool|tools")
   if(target MATCHES "^(raft|raft_random|wal|kv_placement)_test$")
     set(${result} busy_test PARENT_SCOPE)
   elseif(target MATCHES "_test$")

@@ -14,6 +14,7 @@ if(cairn_leveldb_kind STREQUAL "SHARED_LIBRARY")
   set_target_properties(leveldb::leveldb PROPERTIES INTERFACE_LINK_LIBRARIES Threads::Threads)
 endif()
 find_package(CapnProto REQUIRED)
+find_package(OpenSSL 3 REQUIRED)
 if(CAIRN_TOOLS)
   # Its package is for Meson and pkg-config users; the headers are all that is needed.
   find_path(CAIRN_TOMLPLUSPLUS_INCLUDE_DIR toml++/toml.h REQUIRED)

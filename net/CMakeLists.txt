@@ -5,6 +5,10 @@ set_source_files_properties(${peer_sources} PROPERTIES COMPILE_OPTIONS -w)
 cairn_library(net_frame error.cc frame.cc frame_reader.cc)
 target_link_libraries(cairn_net_frame PUBLIC Boost::headers)
 
+# TLS without a socket. OpenSSL stays inside.
+cairn_library(net_tls tls_context.cc tls_session.cc)
+target_link_libraries(cairn_net_tls PUBLIC Boost::headers PRIVATE OpenSSL::SSL)
+
 # The real loop and its sockets. A simulated node never calls them.
 cairn_library(net_stream
   asio_loop.cc
@@ -13,8 +17,10 @@ cairn_library(net_stream
   poller.cc
   socket.cc
   socket_calls.cc
-  stream.cc)
-target_link_libraries(cairn_net_stream PUBLIC cairn::net_frame cairn::wal Threads::Threads)
+  stream.cc
+  tls_layer.cc)
+target_link_libraries(cairn_net_stream
+  PUBLIC cairn::net_frame cairn::net_tls cairn::wal Threads::Threads)
 
 # What peers say to each other. A remote client does not link it.
 cairn_library(net

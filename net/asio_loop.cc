@@ -11,7 +11,9 @@
 #include <boost/asio/posix/stream_descriptor.hpp>
 #include <boost/asio/post.hpp>
 #include <boost/asio/steady_timer.hpp>
+#include <boost/asio/thread_pool.hpp>
 #include <mutex>
+#include <optional>
 #include <stdexcept>
 #include <thread>
 #include <utility>
@@ -109,6 +111,7 @@ struct AsioLoop::Impl {
   microseconds alarm_at = microseconds::max();
   std::atomic<std::thread::id> thread_id{};
   std::thread thread;
+  std::optional<asio::thread_pool> aside;
 
   void run() {
     thread_id = std::this_thread::get_id();
@@ -223,6 +226,7 @@ void AsioLoop::stop() {
   if (!m.thread.joinable()) return;
   if (asleep) m.wake();
   m.thread.join();
+  m.aside.reset();
   m.thread_id = std::thread::id{};
   m.timers.clear();  // here, while the context that their sockets may need still lives
 }
@@ -268,6 +272,17 @@ void AsioLoop::call_after(microseconds delay, wal::Task task) {
   m.timers.push_back({now + std::max(microseconds{0}, delay), m.timers_made++, std::move(task)});
   std::push_heap(m.timers.begin(), m.timers.end(), later);
   m.set_alarm(now);
+}
+
+void AsioLoop::run_aside(wal::Task work) {
+  if (!impl_->aside) impl_->aside.emplace(1);  // Its thread inherits the blocked signals.
+  asio::post(*impl_->aside, [this, work = std::move(work)]() mutable {
+    try {
+      work();
+    } catch (...) {
+      post([broken = std::current_exception()] { std::rethrow_exception(broken); });
+    }
+  });
 }
 
 AsioLoop::Lookup AsioLoop::look_up(const HostPort& name,

@@ -50,6 +50,10 @@ class AsioLoop final : public wal::Executor, public Clock {
   /// On the loop's thread, or before start().
   void call_after(std::chrono::microseconds delay, wal::Task task) override;
 
+  /// Runs `work` on a second thread, which the first call starts. What has not begun when the loop
+  /// stops is dropped. On the loop's thread only.
+  void run_aside(wal::Task work);
+
   /// Dropping this handle cancels a look-up that has not begun.
   using Lookup = std::shared_ptr<void>;
   /// Looks a name up on another thread. `done` runs on the loop's, with no addresses on failure.

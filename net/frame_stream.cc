@@ -13,13 +13,13 @@ constexpr std::size_t kSpareBytesMax = 256u << 10;
 FrameStream::FrameStream(AsioLoop& loop, Owner& owner, FrameDoor door, std::size_t frame_bytes_max)
     : loop_(loop), owner_(owner), stream_(loop, *this), reader_(door, frame_bytes_max) {}
 
-void FrameStream::adopt(Socket socket) {
-  stream_.adopt(std::move(socket), shared_from_this());
+void FrameStream::adopt(Socket socket, std::shared_ptr<TlsContext> tls) {
+  stream_.adopt(std::move(socket), shared_from_this(), std::move(tls));
   begin();
 }
 
-void FrameStream::dial(const std::string& address) {
-  stream_.dial(address, shared_from_this());
+void FrameStream::dial(const std::string& address, std::shared_ptr<TlsContext> tls) {
+  stream_.dial(address, shared_from_this(), std::move(tls));
 }
 
 void FrameStream::on_connected() {

@@ -39,9 +39,10 @@ class FrameStream final : private Stream::Owner, public std::enable_shared_from_
   FrameStream(AsioLoop& loop, Owner& owner, FrameDoor door, std::size_t frame_bytes_max);
 
   /// Starts on an accepted socket.
-  void adopt(Socket socket);
+  void adopt(Socket socket, std::shared_ptr<TlsContext> tls = {});
   /// Starts by connecting to "host:port". Frames that are queued meanwhile leave afterwards.
-  void dial(const std::string& address);
+  void dial(const std::string& address, std::shared_ptr<TlsContext> tls = {});
+  [[nodiscard]] const TlsSession* tls() const { return stream_.tls(); }
   void allow_frames(std::size_t bytes_max) { reader_.allow_frames(bytes_max); }
   [[nodiscard]] const Socket& socket() const { return stream_.socket(); }
   void prioritise() { stream_.prioritise(); }

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "net/address.h"
+#include "net/tls_layer.h"
 
 namespace cairn::net {
 namespace {
@@ -40,10 +41,18 @@ Stream::~Stream() = default;
 
 // --- connecting --------------------------------------------------------------------------------
 
-void Stream::adopt(Socket socket, const std::shared_ptr<void>& holder) {
+void Stream::adopt(Socket socket, const std::shared_ptr<void>& holder,
+                   std::shared_ptr<TlsContext> tls) {
   holder_ = holder;
   if (!watch(std::move(socket))) return fail_soon("closed");
   state_ = State::kConnected;
+  if (!tls) return;
+  tls_ = std::make_unique<TlsLayer>(*this, std::move(tls), "");
+  tls_->begin();
+}
+
+const TlsSession* Stream::tls() const {
+  return tls_ ? tls_->session() : nullptr;
 }
 
 bool Stream::watch(Socket socket) {
@@ -54,8 +63,10 @@ bool Stream::watch(Socket socket) {
   return true;
 }
 
-void Stream::dial(const std::string& address, const std::shared_ptr<void>& holder) {
+void Stream::dial(const std::string& address, const std::shared_ptr<void>& holder,
+                  std::shared_ptr<TlsContext> tls) {
   holder_ = holder;
+  if (tls) tls_ = std::make_unique<TlsLayer>(*this, std::move(tls), address);
   state_ = State::kDialling;
   const auto target = parse_dialable(address);
   if (!target) return fail_soon("refused");
@@ -91,6 +102,12 @@ void Stream::finish_connect() {
   if (!outcome) return;
   if (outcome->failed()) return connect_to_next(*outcome);
   dial_.reset();
+  if (!tls_) return announce_connected();
+  state_ = State::kSecuring;
+  tls_->begin();
+}
+
+void Stream::announce_connected() {
   state_ = State::kConnected;
   owner_.on_connected();
 }
@@ -107,6 +124,10 @@ void Stream::on_ready(Poller::Ready ready) {
 
 void Stream::receive(std::span<char> space) {
   if (!connected()) return;
+  tls_ ? tls_->receive(space) : receive_from_socket(space);
+}
+
+void Stream::receive_from_socket(std::span<char> space) {
   space_ = space;
   submit_receive();
 }
@@ -128,13 +149,25 @@ void Stream::on_receive_result(int result) {
   // A short read has emptied the socket, and the next bytes will bring a new event.
   readable_ = bytes == space_.size() || end_seen_;
   space_ = {};
-  owner_.on_received(bytes);
+  tls_ ? tls_->on_received(bytes) : owner_.on_received(bytes);
 }
 
 // --- writing -----------------------------------------------------------------------------------
 
 void Stream::send(std::span<std::string> pieces) {
   if (!connected()) return;
+  tls_ ? tls_->send(pieces) : send_to_socket(pieces);
+}
+
+std::size_t Stream::unsent_through_tls() const {
+  return state_ == State::kClosed ? 0 : tls_->unsent();
+}
+
+std::uint64_t Stream::bytes_sent() const {
+  return tls_ ? tls_->bytes_sent() : bytes_sent_;
+}
+
+void Stream::send_to_socket(std::span<std::string> pieces) {
   pieces_ = pieces;
   offset_ = 0;
   for (const std::string& piece : pieces) unsent_ += piece.size();
@@ -173,21 +206,34 @@ void Stream::on_send_result(int result) {
   }
   awaits_room_ = bytes < offered_;
   if (unsent_ > 0 && !awaits_room_) submit_send();
-  owner_.on_sent();
+  tls_ ? tls_->on_sent() : owner_.on_sent();
 }
 
 void Stream::notify_at_turn_end() {
-  if (!connected() || awaits_turn_end_) return;
+  if (!connected()) return;
+  request_turn_end();
+  owner_awaits_turn_end_ = true;
+}
+
+void Stream::request_turn_end() {
+  if (awaits_turn_end_) return;
   poller_.notify_at_turn_end(socket_.descriptor());
   awaits_turn_end_ = true;
 }
 
 void Stream::on_turn_end() {
   awaits_turn_end_ = false;
-  owner_.on_turn_end();
+  if (tls_) tls_->on_turn_end();
+  if (connected() && std::exchange(owner_awaits_turn_end_, false)) owner_.on_turn_end();
 }
 
 // --- closing -----------------------------------------------------------------------------------
+
+bool Stream::end_output() {
+  if (!tls_) return socket_.end_output();
+  if (connected()) tls_->end_output();
+  return connected();
+}
 
 void Stream::drop_socket() noexcept {
   if (!socket_.is_open()) return;
@@ -206,7 +252,7 @@ void Stream::close() noexcept {
 void Stream::fail(const char* reason) {
   if (state_ == State::kClosed) return;
   close();
-  owner_.on_failed(reason);
+  owner_.on_failed(tls_ ? tls_->failure_or(reason) : reason);
 }
 
 void Stream::fail_soon(const char* reason) {

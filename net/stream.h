@@ -1,6 +1,6 @@
 // The byte stream under HTTP, the native protocol and the peers: one TCP connection, accepted or
-// dialled. Every byte that a node or a client exchanges passes receive() and send(), which makes
-// this class the one place for a layer such as TLS. It copies nothing: the buffers are its owner's.
+// dialled. Every byte that a node or a client exchanges passes receive() and send(), and with a
+// TlsContext it is encrypted here. Without one nothing is copied: the buffers are the owner's.
 //
 // A stream is a member of its owner, and belongs to the loop's thread. While its socket is open the
 // loop keeps the owner alive.
@@ -20,12 +20,16 @@
 
 namespace cairn::net {
 
+class TlsContext;
+class TlsLayer;
+class TlsSession;
+
 class Stream final : private Poller::Watcher {
  public:
   /// No function is called from inside a call to the stream, or after close().
   class Owner {
    public:
-    /// A dial has succeeded.
+    /// A dial has succeeded, its TLS handshake included.
     virtual void on_connected() {}
     /// Ends a receive(). 0 bytes mean that the other side has ended its output.
     virtual void on_received(std::size_t bytes) = 0;
@@ -34,7 +38,7 @@ class Stream final : private Poller::Watcher {
     /// Answers notify_at_turn_end().
     virtual void on_turn_end() {}
     /// The stream has closed itself. `reason` is "closed" or, for a dial, "refused", "unresolved",
-    /// "unreachable" or "timeout".
+    /// "unreachable" or "timeout"; or one of the words of net/tls_session.h.
     virtual void on_failed(const char* reason) = 0;
 
    protected:
@@ -47,9 +51,14 @@ class Stream final : private Poller::Watcher {
   Stream& operator=(const Stream&) = delete;
 
   /// Starts on an accepted socket. `holder` is the object that this stream is a member of.
-  void adopt(Socket socket, const std::shared_ptr<void>& holder);
+  /// With `tls`, the first bytes pass once the handshake is done; the owner bounds that time.
+  void adopt(Socket socket, const std::shared_ptr<void>& holder,
+             std::shared_ptr<TlsContext> tls = {});
   /// Starts by connecting to "host:port". The addresses of a name are tried in turn.
-  void dial(const std::string& address, const std::shared_ptr<void>& holder);
+  void dial(const std::string& address, const std::shared_ptr<void>& holder,
+            std::shared_ptr<TlsContext> tls = {});
+  /// Tells of the other end's certificate. It is null without TLS, and during the handshake.
+  [[nodiscard]] const TlsSession* tls() const;
   [[nodiscard]] bool connected() const { return state_ == State::kConnected; }
   /// Gives access to the options of a connected stream's socket.
   [[nodiscard]] const Socket& socket() const { return socket_; }
@@ -69,17 +78,18 @@ class Stream final : private Poller::Watcher {
   void notify_at_turn_end();
 
   /// Returns the bytes of the current send() that the kernel has not taken yet.
-  [[nodiscard]] std::size_t unsent() const { return unsent_; }
+  [[nodiscard]] std::size_t unsent() const { return tls_ ? unsent_through_tls() : unsent_; }
   /// Returns the bytes that the kernel has taken since the start.
-  [[nodiscard]] std::uint64_t bytes_sent() const { return bytes_sent_; }
+  [[nodiscard]] std::uint64_t bytes_sent() const;
 
   /// Says that nothing more will be sent; reading goes on. Returns false if the connection is gone.
-  bool end_output() { return socket_.end_output(); }
+  bool end_output();
   /// Closes at once and drops what is unsent.
   void close() noexcept;
 
  private:
-  enum class State { kNew, kDialling, kConnected, kClosed };
+  friend class TlsLayer;
+  enum class State { kNew, kDialling, kSecuring, kConnected, kClosed };
   struct Dial;
   struct Gather;
 
@@ -93,6 +103,11 @@ class Stream final : private Poller::Watcher {
   void connect_to(std::vector<SocketAddress> addresses);
   void connect_to_next(boost::system::error_code last_error);
   void finish_connect();
+  void announce_connected();
+  void receive_from_socket(std::span<char> space);
+  void send_to_socket(std::span<std::string> pieces);
+  void request_turn_end();
+  [[nodiscard]] std::size_t unsent_through_tls() const;
   void submit_receive();
   void submit_send();
   void fail(const char* reason);
@@ -105,6 +120,7 @@ class Stream final : private Poller::Watcher {
   State state_ = State::kNew;
   Socket socket_;
   std::unique_ptr<Dial> dial_;
+  std::unique_ptr<TlsLayer> tls_;
 
   std::span<char> space_;           // It is empty while no receive() is under way.
   bool receive_submitted_ = false;  // The poller has the call.
@@ -119,6 +135,7 @@ class Stream final : private Poller::Watcher {
   std::unique_ptr<Gather> gather_;  // The first send() of several pieces makes it.
   bool awaits_room_ = false;
   bool awaits_turn_end_ = false;
+  bool owner_awaits_turn_end_ = false;
 };
 
 }  // namespace cairn::net

@@ -29,6 +29,9 @@ cairn_library(tools
 target_include_directories(cairn_tools SYSTEM PRIVATE ${CAIRN_TOMLPLUSPLUS_INCLUDE_DIR})
 target_link_libraries(cairn_tools PUBLIC Boost::headers Boost::json Threads::Threads)
 
+cairn_library(certificates lib/certificates.cc)
+target_link_libraries(cairn_certificates PRIVATE OpenSSL::Crypto)
+
 # What kvbench knows without a store: its tests need no more.
 cairn_library(bench_load
   bench/answers.cc

@@ -4,7 +4,7 @@
 build_packages=(
   g++ cmake ninja-build pkg-config ccache mold
   libboost1.81-dev libboost-json1.81-dev
-  libleveldb-dev libcapnp-dev capnproto libxxhash-dev libtomlplusplus-dev
+  libleveldb-dev libcapnp-dev capnproto libxxhash-dev libssl-dev libtomlplusplus-dev
   curl dpkg-dev file
 )
 test_packages=(

@@ -21,10 +21,10 @@ TEST(Error_Names, EveryCode_HasItsOwn) {
 }
 
 TEST(Error_Retryable, Codes_AreThoseOfTheContract) {
-  const std::set<Errc> expected = {
-      Errc::kOverloaded,     Errc::kNoLeader,    Errc::kTimeout,
-      Errc::kShuttingDown,   Errc::kFenced,      Errc::kDiskFull,
-      Errc::kChangeUnderWay, Errc::kNotCaughtUp, Errc::kUpgradePending};
+  const std::set<Errc> expected = {Errc::kOverloaded,     Errc::kNoLeader,    Errc::kTimeout,
+                                   Errc::kShuttingDown,   Errc::kFenced,      Errc::kDiskFull,
+                                   Errc::kChangeUnderWay, Errc::kNotCaughtUp, Errc::kUpgradePending,
+                                   Errc::kTxnConflict,    Errc::kLockHeld};
   for (int code = 1; code <= static_cast<int>(kErrcLast); ++code) {
     const auto errc = static_cast<Errc>(code);
     EXPECT_EQ(retryable(errc), expected.count(errc) == 1) << name(errc);

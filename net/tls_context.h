@@ -1,0 +1,83 @@
+// The certificates and rules with which one end makes TLS connections. Every door, the peers and
+// the clients get theirs from here, so that none of them checks less than the others (hazard A7).
+// All functions may be called on any thread.
+#pragma once
+
+#include <boost/system/result.hpp>
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+
+struct ssl_ctx_st;
+struct ssl_session_st;
+struct ssl_st;
+
+namespace cairn::net {
+
+/// Paths of PEM files.
+struct TlsFiles {
+  std::string cert{};  // this end's certificate, followed by intermediate ones
+  std::string key{};
+  std::string ca{};  // the authorities that are trusted, and their revocation lists
+};
+
+enum class TlsRole {
+  kPeer,    // accepts and dials; both ends must show a certificate of `ca`
+  kServer,  // accepts; a client may show a certificate of `ca`
+  kClient,  // dials; without `ca` it trusts the system's authorities, and `cert` is optional
+};
+
+struct TlsStatus {
+  /// When the first of this end's own certificates, or the last of its authorities, ends.
+  std::optional<std::chrono::system_clock::time_point> expires{};
+  std::uint64_t reloads = 0;
+  /// Why the files as they are now cannot be used; the earlier ones are still in force then.
+  std::string reload_error{};
+  std::uint64_t full_handshakes = 0, resumed_handshakes = 0;
+  std::map<std::string, std::uint64_t> failures{};  // by the reasons of tls_session.h
+};
+
+class TlsContext {
+ public:
+  struct Settings {
+    TlsRole role = TlsRole::kServer;
+    TlsFiles files{};
+    /// What a server says to a client that speaks plain HTTP to it.
+    std::string answer_to_plain_http{};
+    /// Hears why a connection failed, on any thread.
+    std::function<void(const char* reason)> on_failure{};
+  };
+
+  /// The error names the file and says what is wrong with it. It never quotes the file.
+  [[nodiscard]] static boost::system::result<std::shared_ptr<TlsContext>, std::string> load(
+      Settings settings);
+
+  /// Reads the files again, and uses them for new connections if they have changed and fit together
+  /// (hazard A13). Connections that exist go on. Returns whether status() has news about that.
+  bool reload();
+  [[nodiscard]] TlsStatus status() const;
+  [[nodiscard]] const Settings& settings() const { return settings_; }
+
+ private:
+  friend class TlsSession;
+  explicit TlsContext(Settings settings) : settings_(std::move(settings)) {}
+  /// Offers the last ticket of `address` unless that is empty.
+  [[nodiscard]] ssl_st* new_connection(const std::string& address);
+  void keep_ticket(const std::string& address, ssl_session_st* ticket);
+  void count_handshake(bool resumed);
+  void count_failure(const char* reason);
+
+  const Settings settings_;
+  mutable std::mutex mutex_;
+  std::shared_ptr<ssl_ctx_st> current_;
+  std::string fingerprint_;  // of the files as they were last read
+  std::map<std::string, std::shared_ptr<ssl_session_st>> tickets_;
+  TlsStatus status_;
+};
+
+}  // namespace cairn::net

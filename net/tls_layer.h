@@ -1,0 +1,82 @@
+// What a Stream does between its owner and its socket when the connection uses TLS. The socket's
+// calls stay in the poller's batches: the session only ever sees memory.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "net/stream.h"
+#include "net/tls_session.h"
+
+namespace cairn::net {
+
+class TlsLayer {
+ public:
+  /// `address` is the one that was dialled, or empty for an accepted connection.
+  TlsLayer(Stream& stream, std::shared_ptr<TlsContext> context, std::string address);
+
+  /// The socket is connected.
+  void begin();
+  /// Returns null until the handshake is done.
+  [[nodiscard]] const TlsSession* session() const { return ready_ ? &*shared_->session : nullptr; }
+  /// Returns why the connection failed, if TLS was the cause, and `otherwise` if not.
+  [[nodiscard]] const char* failure_or(const char* otherwise) const {
+    return failure_ != nullptr ? failure_ : otherwise;
+  }
+
+  // These do for the owner what the functions of Stream promise.
+  void receive(std::span<char> space);
+  void send(std::span<std::string> pieces);
+  void end_output();
+  [[nodiscard]] std::size_t unsent() const { return unsent_; }
+  [[nodiscard]] std::uint64_t bytes_sent() const { return bytes_sent_; }
+
+  // The stream reports these from its socket.
+  void on_received(std::size_t bytes);
+  void on_sent();
+  void on_turn_end();
+
+ private:
+  /// A step of the handshake on another thread keeps this alive, whatever becomes of the stream.
+  struct Shared {
+    std::optional<TlsSession> session;  // An accepted connection gets it with its first bytes.
+    std::vector<char> input;
+  };
+
+  [[nodiscard]] bool is_open() const { return stream_.state_ != Stream::State::kClosed; }
+  void handshake_aside();
+  void after_handshake_step();
+  void read_wire();
+  void deliver();
+  void write_wire();
+  void give_up();
+
+  Stream& stream_;
+  const std::shared_ptr<TlsContext> context_;
+  const std::string address_;
+  const std::shared_ptr<Shared> shared_ = std::make_shared<Shared>();
+  bool ready_ = false;  // the handshake is done
+  bool aside_ = false;  // another thread has the session
+  const char* failure_ = nullptr;
+
+  std::span<char> space_;  // the owner's, while its receive() is under way
+  bool reading_ = false;
+  bool input_filled_ = false;
+  bool wire_ended_ = false;
+  bool delivery_due_ = false;
+
+  std::span<std::string> pieces_;  // the owner's, from the first that is not all encrypted
+  std::size_t offset_ = 0;
+  std::string records_;              // on their way to the kernel
+  std::size_t plain_in_flight_ = 0;  // the owner's bytes in those that do not count as sent yet
+  std::size_t unsent_ = 0;
+  std::uint64_t bytes_sent_ = 0;
+  bool ending_ = false;
+};
+
+}  // namespace cairn::net

@@ -1,0 +1,292 @@
+#include "net/tls_session.h"
+
+#include <openssl/err.h>
+#include <openssl/ssl.h>
+#include <openssl/x509v3.h>
+
+#include <array>
+#include <utility>
+
+#include "net/address.h"
+
+namespace cairn::net {
+namespace {
+
+constexpr std::array<std::pair<std::string_view, std::string_view>, 19> kTlsExplanations{{
+    {"tls_expired", "the other end's certificate has expired; it needs a new one"},
+    {"tls_not_yet_valid", "the other end's certificate is not valid yet; compare the clocks"},
+    {"tls_self_signed",
+     "the other end's certificate is self-signed; it needs one from the trusted authority"},
+    {"tls_unknown_authority",
+     "the other end's certificate is from an authority that is not trusted here; check the CA "
+     "file"},
+    {"tls_wrong_host",
+     "the other end's certificate does not name its host; use an address that it names"},
+    {"tls_revoked", "the other end's certificate was revoked; it needs a new one"},
+    {"tls_revocations_unknown", "the CA file's revocation list is missing or out of date"},
+    {"tls_wrong_purpose", "the other end's certificate was made for another purpose"},
+    {"tls_bad_certificate", "the other end's certificate is damaged or too weak"},
+    {"tls_no_certificate", "the other end showed no certificate, and one is required"},
+    {"tls_ours_expired", "the other end refused this end's certificate as expired"},
+    {"tls_ours_unknown",
+     "the other end does not trust this end's certificate, which is self-signed or from another "
+     "authority"},
+    {"tls_ours_revoked", "the other end refused this end's certificate as revoked"},
+    {"tls_ours_refused",
+     "the other end refused this end's certificate, most likely for not naming the dialled host"},
+    {"tls_ours_missing", "the other end requires a certificate, and this end has none"},
+    {"tls_not_spoken", "the other end does not speak TLS; both ends must use it, or neither"},
+    {"tls_hung_up", "the other end hung up during the handshake; it may not use TLS"},
+    {"tls_incompatible", "the two ends have no TLS version (1.2 or 1.3) or cipher in common"},
+    {"tls_broken", "the TLS connection broke"},
+}};
+
+const char* reason_of_verdict(long verdict) {
+  switch (verdict) {
+    case X509_V_ERR_CERT_HAS_EXPIRED:
+      return "tls_expired";
+    case X509_V_ERR_CERT_NOT_YET_VALID:
+      return "tls_not_yet_valid";
+    case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
+      return "tls_self_signed";
+    case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN:
+    case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT:
+    case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY:
+    case X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE:
+    case X509_V_ERR_CERT_SIGNATURE_FAILURE:  // another authority of the same name
+      return "tls_unknown_authority";
+    case X509_V_ERR_HOSTNAME_MISMATCH:
+    case X509_V_ERR_IP_ADDRESS_MISMATCH:
+      return "tls_wrong_host";
+    case X509_V_ERR_CERT_REVOKED:
+      return "tls_revoked";
+    case X509_V_ERR_UNABLE_TO_GET_CRL:
+    case X509_V_ERR_CRL_HAS_EXPIRED:
+      return "tls_revocations_unknown";
+    case X509_V_ERR_INVALID_PURPOSE:
+      return "tls_wrong_purpose";
+    default:
+      return "tls_bad_certificate";
+  }
+}
+
+const char* reason_of_error(int error) {
+  switch (error) {
+    case SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE:
+      return "tls_no_certificate";
+    case SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED:
+      return "tls_ours_expired";
+    case SSL_R_TLSV1_ALERT_UNKNOWN_CA:
+    case SSL_R_TLSV1_ALERT_DECRYPT_ERROR:
+      return "tls_ours_unknown";
+    case SSL_R_SSLV3_ALERT_CERTIFICATE_REVOKED:
+      return "tls_ours_revoked";
+    case SSL_R_SSLV3_ALERT_BAD_CERTIFICATE:
+    case SSL_R_SSLV3_ALERT_UNSUPPORTED_CERTIFICATE:
+    case SSL_R_SSLV3_ALERT_CERTIFICATE_UNKNOWN:
+      return "tls_ours_refused";
+    case SSL_R_TLSV13_ALERT_CERTIFICATE_REQUIRED:
+      return "tls_ours_missing";
+    case SSL_R_HTTP_REQUEST:
+    case SSL_R_HTTPS_PROXY_REQUEST:
+    case SSL_R_WRONG_VERSION_NUMBER:
+    case SSL_R_PACKET_LENGTH_TOO_LONG:
+      return "tls_not_spoken";
+    case SSL_R_UNSUPPORTED_PROTOCOL:
+    case SSL_R_VERSION_TOO_LOW:
+    case SSL_R_NO_SHARED_CIPHER:
+    case SSL_R_TLSV1_ALERT_PROTOCOL_VERSION:
+    case SSL_R_SSLV3_ALERT_HANDSHAKE_FAILURE:
+      return "tls_incompatible";
+    default:
+      return "tls_broken";
+  }
+}
+
+/// A host counts only among the alternative names. The common name is a user's (hazard A6).
+constexpr unsigned kHostRules =
+    X509_CHECK_FLAG_NEVER_CHECK_SUBJECT | X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS;
+
+bool expect_host(SSL* ssl, const std::string& host) {
+  if (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), host.c_str()) == 1) return true;
+  SSL_set_hostflags(ssl, kHostRules);
+  return SSL_set1_host(ssl, host.c_str()) == 1 && SSL_set_tlsext_host_name(ssl, host.c_str()) == 1;
+}
+
+long on_wire_control(BIO* /*wire*/, int command, long /*number*/, void* /*data*/) {
+  return command == BIO_CTRL_FLUSH ? 1 : 0;
+}
+
+}  // namespace
+
+std::optional<std::string_view> tls_explanation(std::string_view reason) {
+  for (const auto& [word, sentence] : kTlsExplanations)
+    if (word == reason) return sentence;
+  return std::nullopt;
+}
+
+TlsSession::TlsSession(std::shared_ptr<TlsContext> context, std::string address)
+    : context_(std::move(context)),
+      address_(std::move(address)),
+      ssl_(context_->new_connection(address_)) {
+  static BIO_METHOD* const method = [] {
+    BIO_METHOD* const made = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "cairn");
+    if (made == nullptr) return made;
+    BIO_meth_set_read(made, on_wire_read);
+    BIO_meth_set_write(made, on_wire_write);
+    BIO_meth_set_ctrl(made, on_wire_control);
+    return made;
+  }();
+  BIO* const wire = ssl_ != nullptr && method != nullptr ? BIO_new(method) : nullptr;
+  if (wire == nullptr) {
+    fail("tls_broken");
+    return;
+  }
+  BIO_set_data(wire, this);
+  SSL_set_bio(ssl_, wire, wire);
+  SSL_set_app_data(ssl_, this);
+  if (address_.empty()) {
+    SSL_set_accept_state(ssl_);
+    return;
+  }
+  SSL_set_connect_state(ssl_);
+  const auto target = parse_dialable(address_);
+  if (!target || !expect_host(ssl_, target->host)) fail("tls_wrong_host");
+}
+
+TlsSession::~TlsSession() {
+  SSL_free(ssl_);
+}
+
+int TlsSession::on_wire_read(bio_st* wire, char* bytes, int size) {
+  std::string_view& input = static_cast<TlsSession*>(BIO_get_data(wire))->input_;
+  BIO_clear_retry_flags(wire);
+  if (input.empty()) {
+    BIO_set_retry_read(wire);
+    return -1;
+  }
+  const std::size_t taken = input.copy(bytes, static_cast<std::size_t>(size));
+  input.remove_prefix(taken);
+  return static_cast<int>(taken);
+}
+
+int TlsSession::on_wire_write(bio_st* wire, const char* bytes, int size) {
+  try {
+    static_cast<TlsSession*>(BIO_get_data(wire))->output_.append(bytes, size);
+    return size;
+  } catch (...) {  // No exception may pass through OpenSSL.
+    return -1;
+  }
+}
+
+int TlsSession::on_ticket(ssl_st* ssl, ssl_session_st* ticket) {
+  const auto* const session = static_cast<TlsSession*>(SSL_get_app_data(ssl));
+  try {
+    session->context_->keep_ticket(session->address_, ticket);
+  } catch (...) {  // Without the ticket the next handshake is a full one.
+  }
+  return 0;
+}
+
+void TlsSession::handshake() {
+  if (established_ || failure_ != nullptr) return;
+  ERR_clear_error();
+  const int result = SSL_do_handshake(ssl_);
+  if (result != 1) return judge(result);
+  // A resumed session does not check the certificate again, and that may have ended since.
+  const X509* const shown = SSL_get0_peer_certificate(ssl_);
+  if (shown != nullptr && X509_cmp_current_time(X509_get0_notAfter(shown)) < 0)
+    return fail("tls_expired");
+  established_ = true;
+  context_->count_handshake(SSL_session_reused(ssl_) == 1);
+}
+
+std::size_t TlsSession::read(std::span<char> space) {
+  // Other code on this thread may have left errors, which would be taken for this connection's.
+  if (ERR_peek_error() != 0) ERR_clear_error();
+  std::size_t filled = 0;
+  while (filled < space.size() && !input_ended_ && failure_ == nullptr &&
+         (has_input() || has_decrypted())) {
+    std::size_t got = 0;
+    if (SSL_read_ex(ssl_, space.data() + filled, space.size() - filled, &got) != 1) judge(0);
+    filled += got;
+  }
+  return filled;
+}
+
+bool TlsSession::has_decrypted() const {
+  return SSL_pending(ssl_) > 0;
+}
+
+void TlsSession::write(std::string_view bytes) {
+  std::size_t written = 0;
+  if (failure_ == nullptr && SSL_write_ex(ssl_, bytes.data(), bytes.size(), &written) != 1)
+    fail("tls_broken");
+}
+
+void TlsSession::end_output() {
+  if (established_ && failure_ == nullptr && !std::exchange(output_ended_, true))
+    SSL_shutdown(ssl_);
+  ERR_clear_error();
+}
+
+void TlsSession::judge(int result) {
+  const int outcome = SSL_get_error(ssl_, result);
+  if (outcome == SSL_ERROR_WANT_READ) return;
+  if (established_ && outcome == SSL_ERROR_ZERO_RETURN) {
+    input_ended_ = true;
+    return;
+  }
+  const int error = ERR_GET_REASON(ERR_peek_last_error());
+  if (error == SSL_R_HTTP_REQUEST) output_ = context_->settings().answer_to_plain_http;
+  const long verdict = SSL_get_verify_result(ssl_);
+  fail(verdict != X509_V_OK ? reason_of_verdict(verdict) : reason_of_error(error));
+}
+
+void TlsSession::fail(const char* reason) {
+  ERR_clear_error();
+  failure_ = reason;
+  context_->count_failure(reason);
+}
+
+bool TlsSession::peer_names_host(const std::string& host) const {
+  X509* const shown = established_ ? SSL_get0_peer_certificate(ssl_) : nullptr;
+  if (shown == nullptr || host.empty()) return false;
+  constexpr int kNoAddress = -2;
+  const int as_address = X509_check_ip_asc(shown, host.c_str(), 0);
+  if (as_address != kNoAddress) return as_address == 1;
+  return X509_check_host(shown, host.data(), host.size(), kHostRules, nullptr) == 1;
+}
+
+std::vector<std::string> TlsSession::peer_uris() const {
+  const X509* const shown = established_ ? SSL_get0_peer_certificate(ssl_) : nullptr;
+  if (shown == nullptr) return {};
+  const std::unique_ptr<GENERAL_NAMES, void (*)(GENERAL_NAMES*)> names(
+      static_cast<GENERAL_NAMES*>(X509_get_ext_d2i(shown, NID_subject_alt_name, nullptr, nullptr)),
+      GENERAL_NAMES_free);
+  std::vector<std::string> uris;
+  for (int i = 0; i < sk_GENERAL_NAME_num(names.get()); ++i) {
+    const GENERAL_NAME* const name = sk_GENERAL_NAME_value(names.get(), i);
+    if (name->type != GEN_URI) continue;
+    const ASN1_STRING* const uri = name->d.uniformResourceIdentifier;
+    uris.emplace_back(reinterpret_cast<const char*>(ASN1_STRING_get0_data(uri)),
+                      ASN1_STRING_length(uri));
+  }
+  return uris;
+}
+
+std::string TlsSession::peer_common_name() const {
+  const X509* const shown = established_ ? SSL_get0_peer_certificate(ssl_) : nullptr;
+  if (shown == nullptr) return {};
+  const X509_NAME* const subject = X509_get_subject_name(shown);
+  const int at = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
+  if (at < 0 || X509_NAME_get_index_by_NID(subject, NID_commonName, at) >= 0) return {};
+  unsigned char* text = nullptr;
+  const int size =
+      ASN1_STRING_to_UTF8(&text, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)));
+  std::string name = size > 0 ? std::string(reinterpret_cast<const char*>(text), size) : "";
+  OPENSSL_free(text);
+  return name;
+}
+
+}  // namespace cairn::net

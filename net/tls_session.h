@@ -1,0 +1,87 @@
+// One TLS connection without a socket: bytes from the wire go in, bytes for the wire come out. One
+// thread uses it at a time.
+//
+// A failure is one of a fixed set of words that begin with "tls_", fit for a metric's label.
+// tls_explanation() turns it into a sentence.
+#pragma once
+
+#include <cstddef>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "net/tls_context.h"
+
+struct bio_st;
+
+namespace cairn::net {
+
+/// Says what went wrong and what to do about it. Returns nothing for a word that is not TLS's.
+[[nodiscard]] std::optional<std::string_view> tls_explanation(std::string_view reason);
+
+class TlsSession {
+ public:
+  /// Dials `address` ("host:port"), whose host the other end's certificate must name. Without an
+  /// address it accepts.
+  explicit TlsSession(std::shared_ptr<TlsContext> context, std::string address = {});
+  ~TlsSession();
+  TlsSession(const TlsSession&) = delete;
+  TlsSession& operator=(const TlsSession&) = delete;
+
+  /// Takes bytes from the wire. They must stay until has_input() is false.
+  void feed(std::string_view bytes) { input_ = bytes; }
+  [[nodiscard]] bool has_input() const { return !input_.empty(); }
+  /// Holds the bytes for the wire. The caller removes what it sends.
+  [[nodiscard]] std::string& output() { return output_; }
+
+  /// Takes the handshake as far as the input allows. This may compute for a millisecond.
+  void handshake();
+  [[nodiscard]] bool established() const { return established_; }
+  /// Decrypts into `space` and returns how much. Less than all of it means that the input is used
+  /// up, or that the connection has ended or failed.
+  [[nodiscard]] std::size_t read(std::span<char> space);
+  /// Says whether read() has bytes left over from a record that did not fit.
+  [[nodiscard]] bool has_decrypted() const;
+  /// Encrypts all of the bytes into output().
+  void write(std::string_view bytes);
+  /// Tells the other end that nothing more will be written.
+  void end_output();
+  /// Says whether the other end has done that.
+  [[nodiscard]] bool input_ended() const { return input_ended_; }
+  /// Returns null unless the connection has failed. output() may then hold a last alert.
+  [[nodiscard]] const char* failure() const { return failure_; }
+
+  // These speak of the certificate that the other end showed, once the session is established.
+
+  /// Says whether it lists this host name or IP address among its alternative names.
+  [[nodiscard]] bool peer_names_host(const std::string& host) const;
+  /// Returns the URIs among its alternative names.
+  [[nodiscard]] std::vector<std::string> peer_uris() const;
+  /// Returns its subject's one common name; empty if there is no certificate, or no such name.
+  [[nodiscard]] std::string peer_common_name() const;
+
+  /// OpenSSL calls this with each ticket that a client gets.
+  static int on_ticket(ssl_st* ssl, ssl_session_st* ticket);
+
+ private:
+  static int on_wire_read(bio_st* wire, char* bytes, int size);
+  static int on_wire_write(bio_st* wire, const char* bytes, int size);
+  /// Notes what it means that a call of OpenSSL gave this result.
+  void judge(int result);
+  void fail(const char* reason);
+
+  const std::shared_ptr<TlsContext> context_;
+  const std::string address_;
+  ssl_st* const ssl_;
+  std::string_view input_;
+  std::string output_;
+  bool established_ = false;
+  bool input_ended_ = false;
+  bool output_ended_ = false;
+  const char* failure_ = nullptr;
+};
+
+}  // namespace cairn::net
