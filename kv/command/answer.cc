@@ -109,13 +109,14 @@ std::size_t message_words(const Answer& answer) {
   words += 1 + wire::blob_words(answer.last_key.size()) + wire::blob_words(answer.record.size()) +
            wire::blob_words(answer.member.size());
   if (answer.previous) {
-    words += capnp::sizeInWords<wire::Item>() + wire::blob_words(answer.previous->key.size()) +
+    words += capnp::sizeInWords<wire::PreviousItem>() +
+             wire::blob_words(answer.previous->key.size()) +
              wire::blob_words(answer.previous->value.size());
   }
   return words;
 }
 
-Item read_item(wire::Item::Reader in) {
+Item read_item(wire::PreviousItem::Reader in) {
   Item item;
   item.key = wire::as_view(in.getKey());
   item.value = wire::as_view(in.getValue());

@@ -112,7 +112,7 @@ enum Refusal {
   crossPartition @17;
 }
 
-struct Item {
+struct PreviousItem {
   createRevision @0 :UInt64;
   modRevision @1 :UInt64;
   version @2 :UInt64;
@@ -131,7 +131,7 @@ struct Answer {
   revision @7 :UInt64;
   itemVersion @8 :UInt64;  # of a refusal, between nodes: newest revision applied
   deleted @9 :UInt64;
-  previous @10 :Item;  # null: none
+  previous @10 :PreviousItem;  # null: none
   lastKey @11 :Data;
   # Level 3. An answer that uses none of these is written without room for them, because stored
   # answers are in the state hash and must be the same bytes in every build.
