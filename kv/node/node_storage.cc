@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <limits>
 #include <optional>
 
 #include "kv/node/recovery.h"
@@ -20,6 +21,10 @@ constexpr Micros kSpareRest = std::chrono::milliseconds{8};
 /// Beyond this size of the log, the entries of quiet groups are moved on, because a start reads it
 /// all.
 constexpr std::uint64_t kLogFilesBytes = 256ull << 20;
+
+/// A watcher that keeps up finds its events in memory, even if none are to be kept.
+constexpr std::uint64_t kEventMemoryMin = 4u << 10;
+constexpr std::uint64_t kEventMemoryMax = 8u << 20;
 
 std::string newer_command_text(std::uint32_t level_limit) {
   if (level_limit == 0 || level_limit >= kNewestLevel)
@@ -70,9 +75,11 @@ Result<void> NodeStorage::open_engine(std::uint64_t cluster_id, FeatureLevel off
   engine_options.block_cache_bytes = std::min(options.memory_bytes / 4, kBlockCacheMax);
   engine_options.metadata_table_bytes = options.memory_bytes / 8;
   engine_options.feature_level = offered;
+  open_event_log(cluster_id);
   const HashKey secret{runtime_.random(), runtime_.random()};
-  auto engine = kv::open_engine(*seams.files, options.data_dir + "/engine", cluster_id,
-                                runtime_.self(), engine_options, secret, seams.background, &detail);
+  auto engine =
+      kv::open_engine(*seams.files, options.data_dir + "/engine", cluster_id, runtime_.self(),
+                      engine_options, secret, seams.background, &detail, nullptr, event_log_);
   if (!engine) {
     if (engine.error() == EngineError::kCorrupt)
       if (const std::string at = find_damage(*seams.files, options.data_dir + "/engine");
@@ -84,6 +91,39 @@ Result<void> NodeStorage::open_engine(std::uint64_t cluster_id, FeatureLevel off
   engine_->report_changes(seams.witness != nullptr);
   start_apply_stage();
   return {};
+}
+
+void NodeStorage::open_event_log(std::uint64_t cluster_id) {
+  const Options& options = runtime_.options();
+  const std::uint64_t memory = std::min(options.memory_bytes / 32, options.watch_bytes_max);
+  const EventLog::Limits limits{
+      .window = options.watch_window,
+      .file_bytes = options.watch_window.count() > 0 ? options.watch_bytes_max : 0,
+      .memory_bytes = std::clamp(memory, kEventMemoryMin, kEventMemoryMax)};
+  event_log_ = std::make_shared<EventLog>(*runtime_.seams().files, options.data_dir + "/events",
+                                          cluster_id, limits, event_time());
+}
+
+void NodeStorage::tend_events() {
+  if (event_log_ == nullptr) return;
+  // Events take at most half of the room that writes have left, so they never cause a refusal.
+  std::uint64_t room = std::numeric_limits<std::uint64_t>::max();
+  if (disk_.line() != 0) {
+    const std::uint64_t free = disk_.free() + event_log_->metrics().file_bytes;
+    room = disk_.low() ? 0 : (free - std::min(free, disk_.line())) / 2;
+  }
+  event_log_->tend(event_time(), room);
+  trim_events();
+}
+
+void NodeStorage::trim_events() {
+  if (!event_log_->trim() || std::exchange(writing_events_, true)) return;
+  runtime_.run(
+      Worker::kScrub, [log = event_log_] { log->write_files(); },
+      [this] {
+        writing_events_ = false;
+        if (life_.running()) trim_events();
+      });
 }
 
 void NodeStorage::close_log(std::function<void(bool clean)> done) {
@@ -103,6 +143,7 @@ void NodeStorage::release() {
   commits_.reset();
   wal_.reset();
   engine_.reset();
+  event_log_.reset();
 }
 
 void NodeStorage::commit_log(std::function<void()> durable) {
@@ -188,9 +229,13 @@ void NodeStorage::start_apply_stage() {
   std::optional<ApplyStage::Alone> alone;
   if (seams.transport == nullptr)
     alone.emplace(ApplyStage::Alone{*seams.clock, write_buffer_bytes(runtime_.options()) * 3 / 4});
+  const auto applied = [this](std::vector<ApplyResult> results) {
+    events_.applied(std::move(results));
+    if (life_.running() && event_log_->has_grown()) trim_events();
+  };
   apply_ = std::make_shared<ApplyStage>(
       engine_, *seams.home, *seams.apply, alone,
-      ApplyStage::Events{events_.applied, [this](boost::system::error_code code) {
+      ApplyStage::Events{applied, [this](boost::system::error_code code) {
                            if (code == EngineError::kUnknownCommand)
                              life_.fail(newer_command_text(runtime_.options().feature_level));
                            else

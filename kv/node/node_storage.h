@@ -1,5 +1,5 @@
-// The write-ahead log and the engine of a node. It opens them, knows what is flushed, and turns
-// their errors into steps of the life cycle.
+// The write-ahead log, the engine and the event log of a node. It opens them, knows what is
+// flushed, and turns their errors into steps of the life cycle.
 #pragma once
 
 #include <cstddef>
@@ -23,6 +23,7 @@
 #include "kv/replica/durations.h"
 #include "kv/replica/lifecycle.h"
 #include "kv/replica/roles.h"
+#include "kv/watch/event_log.h"
 #include "wal/wal.h"
 
 namespace cairn::kv {
@@ -74,6 +75,11 @@ class NodeStorage final : public LocalData {
   /// Records durably that the group's state has diverged at `index`.
   void mark_diverged(raft::GroupId group, raft::Index index);
 
+  /// It is null until the engine is opened.
+  [[nodiscard]] const std::shared_ptr<EventLog>& event_log() const { return event_log_; }
+  /// Drops the events that are too old, and those that the disk has no room for.
+  void tend_events();
+
   /// Begins a flush that nobody waits for.
   void start_flush();
   [[nodiscard]] bool flush_under_way() const { return flush_under_way_; }
@@ -95,6 +101,9 @@ class NodeStorage final : public LocalData {
   bool has_room(raft::GroupId group, std::uint64_t bytes) override;
 
  private:
+  void open_event_log(std::uint64_t cluster_id);
+  [[nodiscard]] EventLog::Time event_time() const { return {runtime_.now(), runtime_.wall_ms()}; }
+  void trim_events();
   void start_apply_stage();
   /// A copy-on-write file system needs room even to overwrite the log. The failed write is never
   /// retried: the log is recovered from its files, as after a crash.
@@ -110,10 +119,12 @@ class NodeStorage final : public LocalData {
   Durations syncs_;
   std::unique_ptr<wal::Wal> wal_;
   std::shared_ptr<LogCommits> commits_;
+  std::shared_ptr<EventLog> event_log_;
   std::shared_ptr<Engine> engine_;
   std::shared_ptr<ApplyStage> apply_;
   bool log_closed_ = false;
   bool flush_under_way_ = false;
+  bool writing_events_ = false;
   std::map<raft::GroupId, raft::Index> flushed_;
   std::set<raft::GroupId> lack_room_;  // groups whose snapshot did not fit
 };

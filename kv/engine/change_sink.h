@@ -1,0 +1,47 @@
+// How the engine tells what its entries do to items. The event log of kv/watch implements it.
+#pragma once
+
+#include <cstdint>
+#include <string_view>
+
+#include "cairn/kv/item.h"
+#include "raft/types.h"
+
+namespace cairn::kv {
+
+/// What an entry did to one item. It owns none of its bytes.
+struct ChangeView {
+  std::string_view key{};
+  std::string_view value{};  // empty if the item was removed
+  Revision revision = 0;
+  Revision replaced = 0;  // the key's mod revision before; 0 if it was absent
+  /// These two describe the item that was put, or the one that was removed.
+  Revision create_revision = 0;
+  std::uint64_t version = 0;
+  LeaseId lease = 0;  // of the item that was put
+  bool removed = false;
+  bool expired = false;
+  /// The rest of the item at `replaced` is known only if somebody had asked for it.
+  bool has_previous = false;
+  std::string_view previous_value{};
+  LeaseId previous_lease = 0;
+};
+
+/// The engine's writer makes all calls but the last.
+class ChangeSink {
+ public:
+  virtual ~ChangeSink() = default;
+
+  /// Says whether it is worth a read of the database to tell what a change of this key replaces.
+  [[nodiscard]] virtual bool wants_previous(raft::GroupId group, std::string_view key) = 0;
+  virtual void changed(raft::GroupId group, const ChangeView& change) = 0;
+  /// The changes since the last call are all that the group's entries did behind revision `after`
+  /// and up to `upto`. It is called before any of them can be read or flushed. After a crash the
+  /// same revisions may be told again, and a snapshot skips revisions.
+  virtual void settled(raft::GroupId group, Revision after, Revision upto) = 0;
+  /// The database is about to flush, after which its entries are never applied again. What was
+  /// settled so far has to be durable by then. It is called in the background.
+  virtual void make_durable() = 0;
+};
+
+}  // namespace cairn::kv

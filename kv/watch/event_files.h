@@ -1,0 +1,95 @@
+// The files of the event log (kv/FORMAT.md). A file is a series of runs. A run is a list of blocks
+// followed by their bytes, and is synced before the next one begins, so only the last one can be
+// torn and a start reads little more than the lists.
+//
+// One thread at a time may use it, except for read().
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <span>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "cairn/kv/item.h"
+#include "raft/types.h"
+#include "wal/file_system.h"
+
+namespace cairn::kv {
+
+/// A block holds all changes of one group behind revision `after` and up to `upto`.
+struct BlockHead {
+  raft::GroupId group = 0;
+  std::uint32_t size = 0;
+  Revision after = 0;
+  Revision upto = 0;
+  Revision floor = 0;  // the group's changes up to here must not be used, in whatever block
+};
+
+struct BlockPlace {
+  std::uint64_t file = 0;  // 0: it is in no file
+  std::uint64_t offset = 0;
+  std::uint64_t hash = 0;
+};
+
+class EventFiles {
+ public:
+  struct Found {
+    BlockHead head;
+    BlockPlace place;
+    std::uint64_t written_ms = 0;  // by the wall clock
+  };
+  struct Outgoing {
+    BlockHead head;
+    std::shared_ptr<const std::string> bytes;
+  };
+
+  EventFiles(wal::FileSystem& files, std::string directory, std::uint64_t cluster_id)
+      : files_(files), directory_(std::move(directory)), cluster_id_(cluster_id) {}
+
+  /// Returns the blocks that earlier processes wrote, oldest first. What is damaged, torn or of
+  /// another cluster is left out.
+  [[nodiscard]] std::vector<Found> load();
+  /// Writes and syncs one run, and returns the places of its blocks.
+  [[nodiscard]] wal::Result<std::vector<BlockPlace>> append(std::span<const Outgoing> blocks,
+                                                            std::uint64_t wall_ms);
+  /// The next run begins a new file.
+  void close_newest() { newest_.reset(); }
+  void remove_oldest();
+
+  /// Any thread may call this. Bytes that do not match their hash are errc::bad_message.
+  [[nodiscard]] wal::Result<std::string> read(const BlockPlace& place, std::uint32_t size) const;
+
+  [[nodiscard]] bool empty() const { return list_.empty(); }
+  [[nodiscard]] std::uint64_t oldest() const { return list_.front().number; }
+  [[nodiscard]] std::uint64_t newest() const { return last_number_; }
+  [[nodiscard]] std::uint64_t newest_bytes() const { return empty() ? 0 : list_.back().bytes; }
+  [[nodiscard]] std::uint64_t bytes() const { return bytes_; }
+
+ private:
+  struct Listed {
+    std::uint64_t number = 0;
+    std::uint64_t bytes = 0;
+  };
+
+  [[nodiscard]] std::string path_of(std::uint64_t number) const;
+  void load_file(std::uint64_t number, bool is_newest, std::vector<Found>& found);
+  [[nodiscard]] std::vector<Found> read_list(const wal::File& file, std::uint64_t number,
+                                             std::uint64_t offset, std::uint64_t file_bytes) const;
+  [[nodiscard]] wal::Result<void> begin_file();
+  [[nodiscard]] wal::Result<void> write_run(std::string_view list,
+                                            std::span<const Outgoing> blocks);
+
+  wal::FileSystem& files_;
+  const std::string directory_;
+  const std::uint64_t cluster_id_;
+  std::deque<Listed> list_;
+  std::unique_ptr<wal::File> newest_;  // null unless runs are appended to it
+  std::uint64_t last_number_ = 0;
+  std::uint64_t bytes_ = 0;
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,339 @@
+#include "kv/watch/event_log.h"
+
+#include <algorithm>
+#include <iterator>
+#include <limits>
+#include <utility>
+
+#include "kv/replica/routes.h"
+#include "kv/watch/change_record.h"
+#include "wal/shortage.h"
+
+namespace cairn::kv {
+namespace {
+
+/// The log is dropped file by file, so each is this part of it.
+constexpr std::uint64_t kEventFiles = 16;
+constexpr std::uint64_t kEventBlockBytesMin = 256;
+constexpr std::uint64_t kEventBlockBytesMax = 64u << 10;
+/// Short syncs keep the disk free for those of the write-ahead log.
+constexpr std::uint64_t kEventRunBytes = 1u << 20;
+constexpr std::uint64_t kEventRunsAtOnce = 4;
+/// Beyond this the background has fallen behind, and the engine's writer waits for the disk.
+constexpr std::uint64_t kUnwrittenEventBytesMax = 64u << 20;
+constexpr std::size_t kBytesBetweenMarks = 1024;
+constexpr std::size_t kUnsettledBytesKept = 128u << 10;
+/// An open block is sealed after this part of the window, so that its changes expire too.
+constexpr int kSealsPerWindow = 8;
+
+std::string_view changes_behind(std::string_view changes, Revision position) {
+  ChangeView change;
+  for (auto rest = changes; take_change(rest, change) && change.revision <= position;)
+    changes = rest;
+  return changes;
+}
+
+}  // namespace
+
+EventLog::EventLog(wal::FileSystem& files, std::string directory, std::uint64_t cluster_id,
+                   const Limits& limits, const Time& now)
+    : limits_(limits),
+      block_bytes_(
+          std::clamp(limits.memory_bytes / kEventFiles, kEventBlockBytesMin, kEventBlockBytesMax)),
+      files_(files, std::move(directory), cluster_id),
+      room_(limits.file_bytes),
+      wall_ms_(now.wall_ms) {
+  const auto window_ms = static_cast<std::uint64_t>(limits.window.count() / 1000);
+  for (const EventFiles::Found& found : files_.load()) {
+    GroupEvents& events = events_of(found.head.group);
+    BlockHead& next = events.open.head;
+    next.floor = std::max(next.floor, found.head.floor);
+    if (found.head.after < next.upto) continue;  // a write that seemed to fail left it twice
+    next.after = next.upto = found.head.upto;
+    const std::chrono::milliseconds age(
+        std::min(window_ms, now.wall_ms - std::min(now.wall_ms, found.written_ms)));
+    blocks_.push_back({found.head, found.place, nullptr, {}, now.monotonic - age});
+    events.sealed.push_back(&blocks_.back());
+  }
+  first_in_memory_ = first_unwritten_ = end();
+  oldest_file_ = files_.empty() ? 0 : files_.oldest();
+  metrics_.file_bytes = files_.bytes();
+}
+
+EventLog::GroupEvents& EventLog::events_of(raft::GroupId group) {
+  GroupEvents& events = groups_[group];
+  events.open.head.group = group;
+  return events;
+}
+
+bool EventLog::wants_previous(raft::GroupId group, std::string_view key) {
+  if (!any_previous_wanted_.load(std::memory_order_relaxed)) return false;
+  const std::lock_guard lock(mutex_);
+  const std::vector<KeyRange>& ranges = events_of(group).previous_wanted;
+  return std::any_of(ranges.begin(), ranges.end(),
+                     [key](const KeyRange& range) { return range.contains(key); });
+}
+
+void EventLog::note_previous_of(raft::GroupId group, std::vector<KeyRange> ranges) {
+  const std::lock_guard lock(mutex_);
+  events_of(group).previous_wanted = std::move(ranges);
+  any_previous_wanted_ = std::any_of(groups_.begin(), groups_.end(), [](const auto& one) {
+    return !one.second.previous_wanted.empty();
+  });
+}
+
+void EventLog::changed(raft::GroupId group, const ChangeView& change) {
+  if (group == kMetadataGroup) return;
+  if (group >= unsettled_.size()) unsettled_.resize(group + 1);
+  append_change(unsettled_[group], change);
+}
+
+void EventLog::settled(raft::GroupId group, Revision after, Revision upto) {
+  if (group == kMetadataGroup || upto <= after) return;
+  if (group >= unsettled_.size()) unsettled_.resize(group + 1);
+  std::string& changes = unsettled_[group];
+  std::unique_lock lock(mutex_);
+  GroupEvents& events = events_of(group);
+  const Revision known = events.open.head.upto;
+  if (after > known) {
+    seal(events);
+    events.open.head.after = events.open.head.upto = after;
+  }
+  if (upto > known) add(events, after < known ? changes_behind(changes, known) : changes, upto);
+  const bool behind = unwritten_bytes_ > kUnwrittenEventBytesMax;
+  lock.unlock();
+  changes.clear();
+  if (changes.capacity() > kUnsettledBytesKept) changes.shrink_to_fit();
+  if (behind) write_files();
+}
+
+void EventLog::add(GroupEvents& events, std::string_view changes, Revision upto) {
+  Block& open = events.open;
+  if (open.head.size > 0 && open.head.size + changes.size() > block_bytes_) seal(events);
+  const std::size_t size = open.head.size + changes.size();
+  if (open.bytes == nullptr || size > open.bytes->capacity()) {
+    // Readers may still look at the old bytes, so those must not move.
+    const std::size_t usual = events.sealed.empty() ? 0 : events.sealed.back()->head.size;
+    auto grown = std::make_shared<std::string>();
+    grown->reserve(std::max(size, std::min(block_bytes_, 4 * std::max(size, usual))));
+    if (open.bytes != nullptr) grown->append(*open.bytes);
+    open.bytes = std::move(grown);
+  }
+  if (open.head.size >= (open.marks.empty() ? 0 : open.marks.back().offset) + kBytesBetweenMarks)
+    open.marks.push_back({open.head.upto, open.head.size});
+  open.bytes->append(changes);
+  open.head.size = static_cast<std::uint32_t>(size);
+  open.head.upto = upto;
+  if (size >= block_bytes_) seal(events);
+}
+
+void EventLog::seal(GroupEvents& events) {
+  if (events.open.bytes == nullptr) return;
+  Block& block = blocks_.emplace_back(std::exchange(events.open, {}));
+  block.since.reset();
+  events.sealed.push_back(&block);
+  events.open.head = {block.head.group, 0, block.head.upto, block.head.upto, block.head.floor};
+  unwritten_bytes_ += block.head.size;
+  metrics_.memory_bytes += block.bytes->capacity();
+  grown_.store(true, std::memory_order_relaxed);
+}
+
+void EventLog::distrust(raft::GroupId group) {
+  const std::lock_guard lock(mutex_);
+  GroupEvents& events = events_of(group);
+  BlockHead& head = events.open.head;
+  if (head.floor == head.upto) return;
+  head.floor = head.upto;
+  add(events, {}, head.upto);  // a block carries the floor to the disk
+}
+
+std::optional<EventLog::Slice> EventLog::find(raft::GroupId group, Revision position) const {
+  const std::lock_guard lock(mutex_);
+  const auto known = groups_.find(group);
+  if (known == groups_.end()) return std::nullopt;
+  const GroupEvents& events = known->second;
+  const Block* block = &events.open;
+  if (position < block->head.floor || position >= block->head.upto) return std::nullopt;
+  if (position < block->head.after) {
+    const auto at = std::partition_point(events.sealed.begin(), events.sealed.end(),
+                                         [&](const Block* b) { return b->head.upto <= position; });
+    if (at == events.sealed.end()) return std::nullopt;
+    block = *at;
+  }
+  if (position < block->head.after || !block->readable()) return std::nullopt;
+  Slice slice{block->head, block->place, block->bytes, {}};
+  if (block->bytes == nullptr) return slice;
+  const auto mark = std::partition_point(block->marks.begin(), block->marks.end(),
+                                         [&](const Mark& m) { return m.position <= position; });
+  slice.bytes = *block->bytes;
+  if (mark != block->marks.begin()) slice.bytes.remove_prefix(std::prev(mark)->offset);
+  return slice;
+}
+
+wal::Result<void> EventLog::load(Slice& slice) {
+  auto bytes = files_.read(slice.place, slice.head.size);
+  if (bytes) {
+    slice.owner = std::make_shared<const std::string>(std::move(*bytes));
+    slice.bytes = *slice.owner;
+    return {};
+  }
+  if (wal::is_shortage(bytes.error())) return bytes.error();
+  const std::lock_guard lock(mutex_);
+  // The block is not found if its file was removed in the regular way.
+  for (Block* block : events_of(slice.head.group).sealed) {
+    if (block->place.file != slice.place.file || block->place.offset != slice.place.offset)
+      continue;
+    block->place = {};
+    ++metrics_.failures;
+  }
+  return bytes.error();
+}
+
+Revision EventLog::oldest(raft::GroupId group, Revision head) const {
+  const std::lock_guard lock(mutex_);
+  const auto known = groups_.find(group);
+  if (known == groups_.end() || known->second.open.head.upto < head) return head;
+  const GroupEvents& events = known->second;
+  Revision position = events.open.head.after;
+  for (auto block = events.sealed.rbegin(); block != events.sealed.rend(); ++block) {
+    if ((*block)->head.upto != position || !(*block)->readable()) break;
+    position = (*block)->head.after;
+  }
+  return std::min(head, std::max(position, events.open.head.floor));
+}
+
+void EventLog::tend(const Time& now, std::uint64_t room) {
+  const std::lock_guard lock(mutex_);
+  room_ = std::min(room, limits_.file_bytes);
+  wall_ms_ = now.wall_ms;
+  for (auto& [group, events] : groups_) {
+    Block& open = events.open;
+    if (open.bytes == nullptr) continue;
+    if (!open.since) open.since = now.monotonic;
+    if (now.monotonic - *open.since >= limits_.window / kSealsPerWindow) seal(events);
+  }
+  for (auto block = blocks_.rbegin(); block != blocks_.rend() && !block->since; ++block)
+    block->since = now.monotonic;
+  while (!blocks_.empty() && now.monotonic - *blocks_.front().since > limits_.window) drop_oldest();
+}
+
+void EventLog::drop_oldest() {
+  const Block& block = blocks_.front();
+  if (block.bytes != nullptr) metrics_.memory_bytes -= block.bytes->capacity();
+  if (first_ >= first_unwritten_) unwritten_bytes_ -= block.head.size;
+  if (block.place.file != 0) dropped_from_ = block.place.file;
+  events_of(block.head.group).sealed.pop_front();
+  blocks_.pop_front();
+  ++first_;
+  first_in_memory_ = std::max(first_in_memory_, first_);
+  first_unwritten_ = std::max(first_unwritten_, first_);
+}
+
+/// The newest block stays whatever its size, so that a watcher which keeps up needs no file.
+void EventLog::evict() {
+  while (metrics_.memory_bytes > limits_.memory_bytes && first_in_memory_ < first_unwritten_ &&
+         first_in_memory_ + 1 < end()) {
+    Block& block = block_at(first_in_memory_++);
+    metrics_.memory_bytes -= block.bytes->capacity();
+    block.bytes.reset();
+    block.marks = std::vector<Mark>();
+  }
+  while (!blocks_.empty() && !blocks_.front().readable()) drop_oldest();
+}
+
+std::uint64_t EventLog::first_needed_file() const {
+  for (const Block& block : blocks_)
+    if (block.place.file != 0) return block.place.file;
+  return std::numeric_limits<std::uint64_t>::max();
+}
+
+std::uint64_t EventLog::run_bytes() const {
+  return std::min(kEventRunBytes, room_ / kEventFiles);
+}
+
+bool EventLog::trim() {
+  const std::lock_guard lock(mutex_);
+  grown_.store(false, std::memory_order_relaxed);
+  evict();
+  const bool crowded = metrics_.memory_bytes > limits_.memory_bytes;
+  if (first_unwritten_ < end() && (crowded || unwritten_bytes_ >= run_bytes())) return true;
+  return oldest_file_ != 0 && (metrics_.file_bytes > room_ || oldest_file_ < first_needed_file());
+}
+
+void EventLog::make_durable() {
+  {
+    const std::lock_guard lock(mutex_);
+    for (auto& [group, events] : groups_) seal(events);
+  }
+  write_files();
+}
+
+void EventLog::write_files() {
+  const std::lock_guard writing(writing_);
+  std::unique_lock lock(mutex_);
+  const std::uint64_t before = end();
+  lock.unlock();
+  do {
+    remove_files();
+  } while (write_run(before));
+}
+
+/// Writes the next blocks whose numbers are below `before`. Returns false if there are none.
+bool EventLog::write_run(std::uint64_t before) {
+  std::unique_lock lock(mutex_);
+  const std::uint64_t from = first_unwritten_;
+  if (from >= before) return false;
+  const std::uint64_t file_bytes_max = room_ / kEventFiles;
+  const std::uint64_t bytes_max = std::min(kEventRunsAtOnce * kEventRunBytes, file_bytes_max);
+  std::vector<EventFiles::Outgoing> run;
+  for (std::uint64_t bytes = 0; from + run.size() < before && bytes <= bytes_max;) {
+    const Block& block = block_at(from + run.size());
+    run.push_back({block.head, block.bytes});
+    bytes += block.head.size;
+  }
+  const std::uint64_t wall_ms = wall_ms_;
+  const bool has_room = room_ > 0 && unwritten_bytes_ <= room_;  // else newer runs would replace it
+  // A file that has begun to expire gets no more, or a slow writer would keep it for ever.
+  const bool expiring = dropped_from_ == files_.newest();
+  lock.unlock();
+
+  if (expiring || files_.newest_bytes() >= file_bytes_max) files_.close_newest();
+  wal::Result<std::vector<BlockPlace>> places = std::vector<BlockPlace>();
+  if (has_room) places = files_.append(run, wall_ms);
+
+  lock.lock();
+  if (!places) ++metrics_.failures;
+  for (; first_unwritten_ < from + run.size(); ++first_unwritten_) {
+    Block& block = block_at(first_unwritten_);
+    unwritten_bytes_ -= block.head.size;
+    if (places && !places->empty()) block.place = (*places)[first_unwritten_ - from];
+  }
+  if (places && !places->empty()) evict();
+  return true;
+}
+
+void EventLog::remove_files() {
+  std::unique_lock lock(mutex_);
+  while (!files_.empty() && (files_.bytes() > room_ || files_.oldest() < first_needed_file())) {
+    for (Block& block : blocks_) {
+      if (block.place.file > files_.oldest()) break;
+      block.place = {};
+    }
+    while (!blocks_.empty() && !blocks_.front().readable()) drop_oldest();
+    lock.unlock();
+    files_.remove_oldest();
+    lock.lock();
+  }
+  oldest_file_ = files_.empty() ? 0 : files_.oldest();
+  metrics_.file_bytes = files_.bytes();
+}
+
+EventLog::Metrics EventLog::metrics() const {
+  const std::lock_guard lock(mutex_);
+  Metrics out = metrics_;
+  for (const auto& [group, events] : groups_)
+    if (events.open.bytes != nullptr) out.memory_bytes += events.open.bytes->capacity();
+  return out;
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,148 @@
+// The changes that this node has applied lately, by group and revision.
+//
+// A group's changes gather in its open block. Full blocks are sealed, written to files in the
+// background, and dropped when they are too old or too many. Nothing has to reach a file before the
+// database flushes, because until then a restart applies the entries again and tells their changes
+// again. A change is a committed fact, so what a file holds never has to be taken back.
+//
+// Each block names the revisions that it covers. So whatever is missing, because of a snapshot, a
+// failed write or damage, shows as a gap, and no failure here stops the node.
+//
+// The engine's writer adds, and any thread may read. The lock is never held while a file is used,
+// and readers hold it only to find a block: the bytes that they are given do not change.
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "kv/command/range.h"
+#include "kv/engine/change_sink.h"
+#include "kv/watch/event_files.h"
+
+namespace cairn::kv {
+
+class EventLog final : public ChangeSink {
+ public:
+  struct Limits {
+    std::chrono::microseconds window{0};
+    std::uint64_t file_bytes = 0;    // of all files together
+    std::uint64_t memory_bytes = 0;  // of sealed blocks
+  };
+  struct Time {
+    std::chrono::microseconds monotonic{0};
+    std::uint64_t wall_ms = 0;
+  };
+  /// A block, or the end of one. It may begin with changes that the reader has seen.
+  struct Slice {
+    BlockHead head;
+    BlockPlace place;
+    std::shared_ptr<const std::string> owner;  // null: it has to be loaded
+    std::string_view bytes;
+  };
+  struct Metrics {
+    std::uint64_t file_bytes = 0;
+    std::uint64_t memory_bytes = 0;
+    std::uint64_t failures = 0;  // of reads and writes
+  };
+
+  /// Finds what earlier processes have left in `directory`.
+  EventLog(wal::FileSystem& files, std::string directory, std::uint64_t cluster_id,
+           const Limits& limits, const Time& now);
+
+  bool wants_previous(raft::GroupId group, std::string_view key) override;
+  void changed(raft::GroupId group, const ChangeView& change) override;
+  void settled(raft::GroupId group, Revision after, Revision upto) override;
+  void make_durable() override;
+
+  /// Returns the changes that follow `position`, or nullopt if the log does not have them.
+  [[nodiscard]] std::optional<Slice> find(raft::GroupId group, Revision position) const;
+  /// Reads a slice's bytes from its file. A block that is damaged is a gap from then on.
+  [[nodiscard]] wal::Result<void> load(Slice& slice);
+  /// Returns the lowest position from which the log has no gap up to `head`.
+  [[nodiscard]] Revision oldest(raft::GroupId group, Revision head) const;
+
+  /// From now on the changes of these keys carry the item that they replace.
+  void note_previous_of(raft::GroupId group, std::vector<KeyRange> ranges);
+  /// What the group has told so far may be wrong, and is never used again.
+  void distrust(raft::GroupId group);
+  /// Drops what is too old, and allows the files `room` bytes at most from now on.
+  void tend(const Time& now, std::uint64_t room);
+  /// Frees memory beyond its limit, and says whether write_files() has work.
+  [[nodiscard]] bool trim();
+  /// Says, without taking the lock, whether blocks were sealed since the last trim().
+  [[nodiscard]] bool has_grown() const { return grown_.load(std::memory_order_relaxed); }
+  /// Writes the sealed blocks and removes the files that are no longer needed. It blocks.
+  void write_files();
+  [[nodiscard]] Metrics metrics() const;
+
+ private:
+  /// The changes behind `position` begin at `offset` or later.
+  struct Mark {
+    Revision position = 0;
+    std::size_t offset = 0;
+  };
+  struct Block {
+    BlockHead head;
+    BlockPlace place;
+    std::shared_ptr<std::string> bytes;  // null: it is not in memory
+    std::vector<Mark> marks;
+    /// When tend() first saw it as it is: sealed, or open and not empty.
+    std::optional<std::chrono::microseconds> since;
+
+    [[nodiscard]] bool readable() const { return bytes != nullptr || place.file != 0; }
+  };
+  struct GroupEvents {
+    std::deque<Block*> sealed;  // revisions rise
+    Block open;                 // its `upto` is the newest revision that the log knows
+    std::vector<KeyRange> previous_wanted;
+  };
+
+  // All of these need mutex_.
+  [[nodiscard]] GroupEvents& events_of(raft::GroupId group);
+  void add(GroupEvents& events, std::string_view changes, Revision upto);
+  void seal(GroupEvents& events);
+  void drop_oldest();
+  void evict();
+  [[nodiscard]] std::uint64_t first_needed_file() const;
+  [[nodiscard]] std::uint64_t run_bytes() const;
+  [[nodiscard]] std::uint64_t end() const { return first_ + blocks_.size(); }
+  [[nodiscard]] Block& block_at(std::uint64_t number) { return blocks_[number - first_]; }
+  // These need writing_, and take mutex_ themselves.
+  bool write_run(std::uint64_t before);
+  void remove_files();
+
+  const Limits limits_;
+  const std::size_t block_bytes_;
+  std::vector<std::string> unsettled_;  // by group; only the engine's writer uses it
+  std::atomic<bool> any_previous_wanted_{false};
+  std::atomic<bool> grown_{false};
+
+  std::mutex writing_;  // guards files_, and is taken before mutex_
+  EventFiles files_;
+
+  mutable std::mutex mutex_;
+  std::map<raft::GroupId, GroupEvents> groups_;
+  /// The sealed blocks of all groups are numbered in the order in which they were sealed.
+  std::deque<Block> blocks_;
+  std::uint64_t first_ = 0;
+  std::uint64_t first_in_memory_ = 0;
+  std::uint64_t first_unwritten_ = 0;
+  std::uint64_t unwritten_bytes_ = 0;
+  std::uint64_t room_ = 0;
+  std::uint64_t wall_ms_ = 0;
+  std::uint64_t oldest_file_ = 0;   // 0: there is none
+  std::uint64_t dropped_from_ = 0;  // the file of the block that was dropped last
+  Metrics metrics_;
+};
+
+}  // namespace cairn::kv

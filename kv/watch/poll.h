@@ -1,0 +1,65 @@
+// One EventsRequest while a node works on it.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <stop_token>
+#include <vector>
+
+#include "cairn/kv/events.h"
+#include "kv/replica/replica.h"
+#include "kv/replica/routes.h"
+#include "kv/watch/event_reader.h"
+#include "kv/watch/range_index.h"
+
+namespace cairn::kv {
+
+struct Poll;
+using PollPtr = std::shared_ptr<Poll>;
+
+struct Poll : std::enable_shared_from_this<Poll> {
+  std::uint64_t id = 0;
+  EventFilter filter;
+  /// The events up to here are not wanted, or there are none. Empty until "now" is known.
+  std::optional<Revision> position;
+  /// It asks for the oldest events, so its position moves past those that are gone.
+  bool from_oldest = false;
+  /// A peer asks, so no other node is asked in turn.
+  bool for_peer = false;
+  /// A quorum has confirmed this node's replica since the poll began or last waited.
+  bool confirmed = false;
+  /// It has got further since it began.
+  bool moved = false;
+  Micros began{0};
+  Micros wait_until{0};
+  Micros timeout{0};
+  /// Since when it has been looking in vain for a replica that can answer.
+  std::optional<Micros> troubled_since;
+  Callback<EventBatch> done;  // empty once it has ended
+  std::optional<std::stop_callback<std::function<void()>>> on_stop;
+
+  /// Where it is filed while it waits for a change.
+  struct Parking {
+    RangeIndex<Poll*>::Place by_range;
+    std::multimap<Micros, Poll*>::iterator by_time;
+  };
+  std::optional<Parking> parking;
+  /// The changes that wake it, between their discovery and its answer.
+  std::vector<ChangeView> waking;
+
+  [[nodiscard]] bool ended() const { return !done; }
+};
+
+/// Checks a request, and fills in the poll's filter and position. Without `group`, the keys decide
+/// which partition is watched.
+[[nodiscard]] Result<void> prepare_poll(const WatchOptions& watch, const Routes& routes,
+                                        std::uint64_t cluster, std::optional<raft::GroupId> group,
+                                        Poll& poll);
+
+/// Returns the options that make another node go on where the poll stands.
+[[nodiscard]] WatchOptions options_of(const Poll& poll, std::uint64_t cluster);
+
+}  // namespace cairn::kv

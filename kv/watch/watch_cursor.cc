@@ -1,0 +1,80 @@
+#include "kv/watch/watch_cursor.h"
+
+#include <cstddef>
+#include <optional>
+
+#include "kv/command/bytes.h"
+#include "kv/storage/hash.h"
+
+namespace cairn::kv {
+namespace {
+
+constexpr std::uint8_t kWatchCursorForm = 1;
+constexpr std::size_t kWatchCursorTextMax = 2048;
+constexpr std::size_t kWatchCursorCheckBytes = 4;
+constexpr std::string_view kWatchCursorDigits = "0123456789abcdef";
+
+std::uint32_t watch_cursor_check(std::string_view bytes) {
+  return static_cast<std::uint32_t>(hash64(bytes));
+}
+
+/// Returns the bytes before the check, if the text is hexadecimal and the check holds.
+std::optional<std::string> watch_cursor_bytes(std::string_view text) {
+  if (text.size() > kWatchCursorTextMax || text.size() % 2 != 0 ||
+      text.size() < 2 * kWatchCursorCheckBytes)
+    return std::nullopt;
+  std::string bytes;
+  for (std::size_t i = 0; i < text.size(); i += 2) {
+    const std::size_t high = kWatchCursorDigits.find(text[i]);
+    const std::size_t low = kWatchCursorDigits.find(text[i + 1]);
+    if (high == std::string_view::npos || low == std::string_view::npos) return std::nullopt;
+    bytes.push_back(static_cast<char>(high << 4 | low));
+  }
+  const std::size_t size = bytes.size() - kWatchCursorCheckBytes;
+  const auto check = ByteReader(std::string_view(bytes).substr(size)).le<std::uint32_t>();
+  bytes.resize(size);
+  if (check != watch_cursor_check(bytes)) return std::nullopt;
+  return bytes;
+}
+
+}  // namespace
+
+std::string encode_watch_cursor(const WatchCursor& cursor) {
+  std::string bytes;
+  append_le(bytes, kWatchCursorForm);
+  append_le(bytes, cursor.cluster);
+  append_le(bytes, cursor.partition);
+  append_le(bytes, cursor.position);
+  append_le(bytes, watch_cursor_check(bytes));
+  std::string text(2 * bytes.size(), '0');
+  for (std::size_t i = 0; i < bytes.size(); ++i) {
+    const auto byte = static_cast<unsigned char>(bytes[i]);
+    text[2 * i] = kWatchCursorDigits[byte >> 4];
+    text[2 * i + 1] = kWatchCursorDigits[byte & 15];
+  }
+  return text;
+}
+
+Result<Revision> position_in_cursor(std::string_view text, std::uint64_t cluster,
+                                    std::uint32_t partition) {
+  const std::string bytes = watch_cursor_bytes(text).value_or("");
+  ByteReader in(bytes);
+  const auto form = in.le<std::uint8_t>();
+  const auto its_cluster = in.le<std::uint64_t>();
+  std::optional<Revision> position;
+  while (!in.rest().empty()) {
+    const auto its_partition = in.le<std::uint32_t>();
+    const auto its_position = in.le<std::uint64_t>();
+    if (its_partition == partition) position = its_position;
+  }
+  if (!in.ok() || form != kWatchCursorForm)
+    return Error(Errc::kBadRequest, "the cursor is not one that a watch gave: pass it unchanged");
+  if (its_cluster != cluster)
+    return Error(Errc::kBadRequest,
+                 "the cursor is of another cluster: read anew, and watch from that revision");
+  if (!position)
+    return Error(Errc::kBadRequest, "the cursor is of a watch of another partition's keys");
+  return *position;
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,304 @@
+#include "kv/watch/watches.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "kv/replica/errors.h"
+#include "kv/watch/watch_cursor.h"
+
+namespace cairn::kv {
+namespace {
+
+using ReadEnd = EventsRead::End;
+
+/// One step on the read executor, which scans and slow gets share.
+constexpr std::size_t kSlowReadBytes = 4u << 20;
+constexpr std::chrono::milliseconds kPollWaitMax = std::chrono::hours{24};
+/// A peer holds a poll no longer than this, since it does not hear of a cancellation.
+constexpr Micros kRelayedWaitMax = std::chrono::seconds{10};
+constexpr Micros kPollRetryAfter = std::chrono::milliseconds{50};
+
+Error events_gone(std::string detail, Revision oldest) {
+  Error error(Errc::kCompacted,
+              std::move(detail) + ": read anew, and watch from the revision of that answer");
+  error.revision = oldest;
+  return error;
+}
+
+}  // namespace
+
+Watches::Watches(Needs needs)
+    : needs_(std::move(needs)),
+      peers_(needs_.runtime, needs_.peers, needs_.membership, needs_.routes) {}
+
+void Watches::poll(const EventsRequest& request, Callback<EventBatch> done,
+                   std::optional<raft::GroupId> peers_group) {
+  if (request.wait.count() < 0)
+    return done(Error(Errc::kBadRequest, "the time to wait must not be negative"));
+  const auto poll = std::make_shared<Poll>();
+  const std::uint64_t cluster = needs_.membership.record().cluster_id;
+  if (auto valid = prepare_poll(request.watch, needs_.routes, cluster, peers_group, *poll); !valid)
+    return done(valid.error());
+  if (request.stop.stop_requested()) return done(Error(Errc::kCancelled));
+  if (polls_.size() >= needs_.options.watchers_max) {
+    ++counters_.refused;
+    return done(overloaded("too many watchers wait at this node (watchers_max)"));
+  }
+  poll->id = ++last_id_;
+  poll->for_peer = peers_group.has_value();
+  poll->began = needs_.runtime.now();
+  poll->wait_until = poll->began + std::min(request.wait, kPollWaitMax);
+  poll->timeout = request.timeout.or_else(needs_.options.timeout);
+  poll->done = std::move(done);
+  polls_.emplace_hint(polls_.end(), poll->id, poll);
+  if (request.stop.stop_possible()) {
+    poll->on_stop.emplace(request.stop, needs_.from_any_thread([this, id = poll->id] {
+      if (const auto found = polls_.find(id); found != polls_.end())
+        end(PollPtr(found->second), Error(Errc::kCancelled));
+    }));
+  }
+  advance(poll);
+}
+
+bool Watches::serves_here(raft::GroupId group) const {
+  const Replica* replica = needs_.replicas.find(group);
+  return replica != nullptr && replica->may_show() && !needs_.leaders.left_behind(group);
+}
+
+Revision Watches::head_of(raft::GroupId group) const {
+  return needs_.data.shared_engine()->revision(group);
+}
+
+/// Takes the poll's next step, whatever its last one was.
+void Watches::advance(const PollPtr& poll) {
+  if (poll->ended()) return;
+  if (poll->filter.previous && !previous_is_noted(poll)) return;
+  const raft::GroupId group = poll->filter.group;
+  if (!serves_here(group)) return poll->for_peer ? end(poll, no_leader()) : ask_peers(poll, {});
+  const Revision head = head_of(group);
+  if (!poll->position || *poll->position > head) {
+    if (!poll->confirmed) return confirm(poll);
+    if (poll->position)
+      return end(poll, Error(Errc::kBadRequest,
+                             "the watch would begin in the future: the partition's revision is " +
+                                 std::to_string(head)));
+    poll->position = head;
+  }
+  if (poll->from_oldest && *poll->position == 0 && needs_.log->oldest(group, head) > 0)
+    return lacks_events(poll, {.end = ReadEnd::kGap});
+  was_read(poll,
+           read_events(*needs_.log, poll->filter, *poll->position, head, {kQuickReadBytes, false}));
+}
+
+/// Has this node, and the others where the watch may resume, keep the items that changes replace.
+/// Returns false if the poll goes on later.
+bool Watches::previous_is_noted(const PollPtr& poll) {
+  const raft::GroupId group = poll->filter.group;
+  const Micros now = needs_.runtime.now();
+  PreviousRanges& wanted = partitions_[group].previous;
+  PreviousRanges::Entry& entry = wanted.ask_for(poll->filter.range, now);
+  if (!poll->for_peer && now >= entry.announce_at) {
+    entry.announce_at = now + kRenewPreviousEvery;
+    const WatchOptions watch{.start = entry.range.start, .end = entry.range.end, .previous = true};
+    peers_.tell_replicas(group, {.watch = watch}, poll->timeout);
+  }
+  if (entry.in_force || needs_.log == nullptr) return true;
+  // Entries that are being applied just now may have missed it, so "now" must come after them.
+  needs_.log->note_previous_of(group, wanted.ranges());
+  needs_.data.on_engine([](Engine&) {},
+                        [this, poll, group] {
+                          PreviousRanges& ranges = partitions_[group].previous;
+                          ranges.ask_for(poll->filter.range, needs_.runtime.now()).in_force = true;
+                          advance(poll);
+                        });
+  return false;
+}
+
+void Watches::confirm(const PollPtr& poll) {
+  const raft::GroupId group = poll->filter.group;
+  const Micros asked_at = needs_.runtime.now();
+  const Micros deadline = poll->troubled_since.value_or(asked_at) + poll->timeout;
+  needs_.reads.await(group, {}, deadline,
+                     [this, poll, group, asked_at](std::optional<Error> error) {
+                       if (poll->ended()) return;
+                       if (!error) {
+                         Micros& confirmed_at = partitions_[group].confirmed_at;
+                         confirmed_at = std::max(confirmed_at, asked_at);
+                         poll->confirmed = true;
+                         return advance(poll);
+                       }
+                       // A replica that is being removed ends its reads early, and another node can
+                       // answer.
+                       if (!poll->troubled_since) poll->troubled_since = asked_at;
+                       if (error->code != Errc::kNoLeader || !retries(poll, poll->timeout))
+                         end(poll, std::move(*error));
+                     });
+}
+
+void Watches::was_read(const PollPtr& poll, EventsRead read) {
+  if (read.upto > *poll->position) {
+    poll->position = read.upto;
+    poll->moved = true;
+    poll->troubled_since.reset();
+  }
+  if (!read.events.empty()) return answer(poll, std::move(read.events), read.end != ReadEnd::kHead);
+  switch (read.end) {
+    case ReadEnd::kHead:
+      if (needs_.runtime.now() < poll->wait_until) return park(poll);
+      return poll->confirmed ? answer(poll, {}, false) : confirm(poll);
+    case ReadEnd::kFull:
+    case ReadEnd::kEffort:
+      return poll->moved && out_of_time(*poll) ? answer(poll, {}, true) : read_slowly(poll);
+    case ReadEnd::kGap:
+    case ReadEnd::kPreviousUnknown:
+      return lacks_events(poll, read);
+    case ReadEnd::kShortage:
+      return end(poll, overloaded("too many files are open to read older events"));
+  }
+}
+
+void Watches::read_slowly(const PollPtr& poll) {
+  slow_reads_.push_back(poll);
+  start_slow_read();
+}
+
+void Watches::start_slow_read() {
+  while (!slow_reads_.empty() && slow_reads_.front()->ended()) slow_reads_.pop_front();
+  if (slow_reads_.empty() || std::exchange(reading_slowly_, true)) return;
+  const PollPtr poll = std::move(slow_reads_.front());
+  slow_reads_.pop_front();
+  ++counters_.slow_reads;
+  const Revision head = head_of(poll->filter.group);
+  const auto read = std::make_shared<EventsRead>();
+  needs_.runtime.run(
+      Worker::kRead,
+      [log = needs_.log, filter = poll->filter, position = *poll->position, head, read] {
+        *read = read_events(*log, filter, position, head, {kSlowReadBytes, true});
+      },
+      [this, poll, read] {
+        reading_slowly_ = false;
+        start_slow_read();
+        if (poll->ended()) return;
+        if (read->end != ReadEnd::kHead || !read->events.empty())
+          return was_read(poll, std::move(*read));
+        // The head has moved meanwhile, and only a poll at the head may be parked.
+        poll->position = read->upto;
+        poll->moved = true;
+        advance(poll);
+      });
+}
+
+void Watches::lacks_events(const PollPtr& poll, const EventsRead& read) {
+  // The asker goes on from here, with a replica that has what this one lacks.
+  if (poll->for_peer && poll->moved) return answer(poll, {}, true);
+  if (!poll->confirmed) return confirm(poll);
+  const raft::GroupId group = poll->filter.group;
+  Error gone = read.end == ReadEnd::kPreviousUnknown
+                   ? events_gone("the item that an event replaced is no longer kept", read.stuck_at)
+                   : events_gone("the events behind that position are no longer kept",
+                                 needs_.log->oldest(group, head_of(group)));
+  if (poll->for_peer) return end(poll, std::move(gone));
+  ask_peers(poll, std::move(gone));
+}
+
+/// `compacted` is this node's own answer, if it has a replica.
+void Watches::ask_peers(const PollPtr& poll, std::optional<Error> compacted) {
+  ++counters_.relayed;
+  // "Now" is fixed by an answer of its own, so that it stays fixed if the peer fails.
+  const bool waits = !compacted && poll->position;
+  const Micros wait =
+      std::clamp(poll->wait_until - needs_.runtime.now(), Micros{0}, kRelayedWaitMax);
+  const Micros patience = poll->timeout / 2;
+  const EventsRequest request{
+      .watch = options_of(*poll, needs_.membership.record().cluster_id),
+      .wait = std::chrono::ceil<std::chrono::milliseconds>(waits ? wait : Micros{0}),
+      .timeout = patience};
+  // A further node is asked only while its answer can still come before the poll's deadline.
+  const Micros latest = poll->wait_until + poll->timeout - request.wait - patience / 2;
+  const auto wanted = [this, poll, latest] {
+    return !poll->ended() && needs_.runtime.now() < latest;
+  };
+  peers_.ask(poll->filter.group, request, patience, wanted,
+             [this, poll, own = std::move(compacted)](EventPeers::Outcome outcome) {
+               if (own && (!outcome.compacted || own->revision <= outcome.compacted->revision))
+                 outcome.compacted = own;
+               if (!poll->ended()) peers_answered(poll, std::move(outcome));
+             });
+}
+
+void Watches::peers_answered(const PollPtr& poll, EventPeers::Outcome outcome) {
+  if (outcome.refusal) return end(poll, std::move(*outcome.refusal));
+  if (outcome.batch) {
+    poll->confirmed = false;  // the peer may be ahead of the replica here
+    EventBatch& batch = *outcome.batch;
+    poll->position = std::max(poll->position.value_or(0), batch.revision);
+    poll->moved = true;
+    poll->troubled_since.reset();
+    const bool over = batch.more ? out_of_time(*poll) : needs_.runtime.now() >= poll->wait_until;
+    if (batch.events.empty() && !over) return advance(poll);
+    return answer(poll, std::move(batch.events), batch.more);
+  }
+  if (!outcome.compacted) {
+    if (!retries(poll, poll->timeout))
+      end(poll, no_leader("no replica of the partition answered in time"));
+    return;
+  }
+  if (poll->from_oldest && outcome.compacted->revision > *poll->position) {
+    poll->position = outcome.compacted->revision;
+    poll->confirmed = false;
+    return advance(poll);
+  }
+  // A replica that is silent just now may have the events, so it gets some time.
+  if (outcome.incomplete && retries(poll, poll->timeout / 2)) return;
+  ++counters_.compacted;
+  end(poll, std::move(*outcome.compacted));
+}
+
+/// Has the poll try again soon, unless it has been trying for `patience`.
+bool Watches::retries(const PollPtr& poll, Micros patience) {
+  const Micros now = needs_.runtime.now();
+  if (!poll->troubled_since) poll->troubled_since = now;
+  const Micros limit = std::min(*poll->troubled_since + patience, poll->wait_until + poll->timeout);
+  if (now + kPollRetryAfter >= limit || !needs_.life.works()) return false;
+  needs_.runtime.after(kPollRetryAfter, [this, poll] { advance(poll); });
+  return true;
+}
+
+/// A poll that is still reading answers with what it has well before its caller gives up.
+bool Watches::out_of_time(const Poll& poll) const {
+  return needs_.runtime.now() >= poll.wait_until + poll.timeout / 4;
+}
+
+std::string Watches::cursor_at(const Poll& poll, Revision position) const {
+  return encode_watch_cursor(
+      {needs_.membership.record().cluster_id, partition_of_group(poll.filter.group), position});
+}
+
+void Watches::answer(const PollPtr& poll, std::vector<Event> events, bool more) {
+  for (std::size_t i = 0; i < events.size(); ++i) {
+    const Revision revision = events[i].item.mod_revision;
+    if (i + 1 == events.size() || events[i + 1].item.mod_revision != revision)
+      events[i].cursor = cursor_at(*poll, revision);
+  }
+  if (!poll->for_peer) counters_.events += events.size();
+  end(poll, EventBatch{.events = std::move(events),
+                       .revision = *poll->position,
+                       .cursor = cursor_at(*poll, *poll->position),
+                       .more = more});
+}
+
+void Watches::end(const PollPtr& poll, Result<EventBatch> result) {
+  if (poll->ended()) return;
+  if (poll->parking) unpark(*poll);
+  poll->on_stop.reset();
+  const Callback<EventBatch> done = std::exchange(poll->done, nullptr);
+  polls_.erase(poll->id);
+  done(std::move(result));
+}
+
+void Watches::end_all(const Error& error) {
+  slow_reads_.clear();
+  for (const auto& [id, poll] : std::exchange(polls_, {})) end(poll, error);
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,140 @@
+// Answers EventsRequest, a long poll by position. A node keeps nothing of a watcher between two
+// polls, so a slow one costs no memory and any node can answer its next poll.
+//
+// A poll takes one of three ways. Behind the newest revision, it reads the event log: at once if
+// that is quick, else on the read executor, one poll at a time. At the newest revision, it is
+// parked until a change matches. If this node cannot give its events, it asks the other replicas.
+//
+// An answer without events is given only after a quorum has confirmed the replica, so a watcher is
+// never told that nothing happened by a node that is cut off. Home executor only.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "cairn/kv/events.h"
+#include "cairn/kv/options.h"
+#include "kv/cluster/membership.h"
+#include "kv/replica/lifecycle.h"
+#include "kv/replica/reads.h"
+#include "kv/replica/roles.h"
+#include "kv/replica/routes.h"
+#include "kv/watch/event_log.h"
+#include "kv/watch/event_peers.h"
+#include "kv/watch/poll.h"
+#include "kv/watch/previous_ranges.h"
+#include "kv/watch/range_index.h"
+
+namespace cairn::kv {
+
+class Watches {
+ public:
+  struct Needs {
+    const Options& options;
+    const Lifecycle& life;
+    Runtime& runtime;
+    const Membership& membership;
+    const Routes& routes;
+    const LocalReplicas& replicas;
+    LocalData& data;
+    PeerCalls& peers;
+    const Leaders& leaders;
+    Reads& reads;
+    /// It is null until the node has its data.
+    const std::shared_ptr<EventLog>& log;
+    /// Wraps a task so that any thread may call it. It then runs on home, if the node still exists.
+    std::function<std::function<void()>(std::function<void()>)> from_any_thread;
+  };
+  struct Counters {
+    std::uint64_t events = 0;
+    std::uint64_t slow_reads = 0;
+    std::uint64_t relayed = 0;
+    std::uint64_t compacted = 0;
+    std::uint64_t refused = 0;
+  };
+
+  explicit Watches(Needs needs);
+
+  /// Answers a client of this node, or with `peers_group`, a peer that asks about that group.
+  void poll(const EventsRequest& request, Callback<EventBatch> done,
+            std::optional<raft::GroupId> peers_group = {});
+  /// Wakes the polls that the changes of these entries match.
+  void applied(std::span<const ApplyResult> results);
+  /// Looks after the polls of replicas that got a snapshot, lost their leader or went away.
+  void tick();
+  void end_all(const Error& error);
+
+  [[nodiscard]] std::size_t size() const { return polls_.size(); }
+  [[nodiscard]] const Counters& counters() const { return counters_; }
+
+ private:
+  struct Partition {
+    RangeIndex<Poll*> parked;
+    /// No change up to here matches a parked poll behind its position.
+    Revision offered = 0;
+    /// When the last read index that succeeded was asked for.
+    Micros confirmed_at{0};
+    bool probing = false;
+    PreviousRanges previous;
+  };
+  struct Matches {
+    std::vector<PollPtr> polls;
+    std::size_t count = 0;                // of pairs of a poll and a change
+    std::vector<EventLog::Slice> slices;  // hold the bytes of each Poll::waking
+  };
+
+  // watches.cc: the way of one poll.
+  [[nodiscard]] bool serves_here(raft::GroupId group) const;
+  [[nodiscard]] Revision head_of(raft::GroupId group) const;
+  void advance(const PollPtr& poll);
+  [[nodiscard]] bool previous_is_noted(const PollPtr& poll);
+  void confirm(const PollPtr& poll);
+  void was_read(const PollPtr& poll, EventsRead read);
+  void read_slowly(const PollPtr& poll);
+  void start_slow_read();
+  void lacks_events(const PollPtr& poll, const EventsRead& read);
+  void ask_peers(const PollPtr& poll, std::optional<Error> compacted);
+  void peers_answered(const PollPtr& poll, EventPeers::Outcome outcome);
+  [[nodiscard]] bool retries(const PollPtr& poll, Micros patience);
+  [[nodiscard]] bool out_of_time(const Poll& poll) const;
+  [[nodiscard]] std::string cursor_at(const Poll& poll, Revision position) const;
+  void answer(const PollPtr& poll, std::vector<Event> events, bool more);
+  void end(const PollPtr& poll, Result<EventBatch> result);
+
+  // watches_parked.cc: polls that wait.
+  void park(const PollPtr& poll);
+  void unpark(Poll& poll);
+  [[nodiscard]] std::vector<PollPtr> unpark_all(raft::GroupId group);
+  void offer_changes(raft::GroupId group);
+  [[nodiscard]] bool find_matches(raft::GroupId group, Revision head, Matches& matches);
+  void set_alarm();
+  void alarm_rang();
+  void probe(raft::GroupId group);
+
+  const Needs needs_;
+  EventPeers peers_;
+  std::map<std::uint64_t, PollPtr> polls_;  // by id
+  std::uint64_t last_id_ = 0;
+  std::map<raft::GroupId, Partition> partitions_;
+  std::multimap<Micros, Poll*> wake_times_;  // of the parked polls
+  std::optional<Micros> alarm_;
+  std::deque<PollPtr> slow_reads_;
+  bool reading_slowly_ = false;
+  Counters counters_;
+};
+
+/// The changes that a read on the home executor may look at, in bytes.
+inline constexpr std::size_t kQuickReadBytes = 256u << 10;
+/// A poll for replaced items renews its wish this often, here and at the other replicas.
+inline constexpr Micros kRenewPreviousEvery = std::chrono::seconds{10};
+
+}  // namespace cairn::kv

@@ -1,0 +1,172 @@
+// The polls that wait for a change: what wakes them, and what ends their wait.
+#include <algorithm>
+#include <chrono>
+#include <string_view>
+#include <utility>
+
+#include "kv/watch/change_record.h"
+#include "kv/watch/watches.h"
+
+namespace cairn::kv {
+namespace {
+
+/// Home makes so many events, of so many bytes, for one batch of entries. Beyond that the polls get
+/// theirs from the read executor, so that many watchers of the same keys do not hold up writes.
+constexpr std::size_t kOfferedChangesMax = 4096;
+constexpr std::size_t kOfferedBytesMax = 1u << 20;
+/// Polls whose waits end within this time of a read index share it.
+constexpr Micros kConfirmationLasts = std::chrono::seconds{1};
+/// A replica with parked polls is confirmed this often, even if it believes in a leader.
+constexpr Micros kProbeEvery = std::chrono::seconds{5};
+
+}  // namespace
+
+void Watches::park(const PollPtr& poll) {
+  if (needs_.life.withdrawn())
+    return end(poll, Error(Errc::kFenced, "this node gets no further events: watch at another"));
+  Partition& partition = partitions_[poll->filter.group];
+  if (partition.parked.empty() || *poll->position < partition.offered)
+    partition.offered = *poll->position;
+  Micros wake_at = poll->wait_until;
+  if (poll->filter.previous)
+    wake_at = std::min(wake_at, needs_.runtime.now() + kRenewPreviousEvery);
+  poll->parking = {partition.parked.add(stem_of(poll->filter.range), poll.get()),
+                   wake_times_.emplace_hint(wake_times_.end(), wake_at, poll.get())};
+  poll->confirmed = false;
+  poll->troubled_since.reset();
+  set_alarm();
+}
+
+void Watches::unpark(Poll& poll) {
+  Partition& partition = partitions_[poll.filter.group];
+  partition.parked.remove(stem_of(poll.filter.range), poll.parking->by_range);
+  wake_times_.erase(poll.parking->by_time);
+  poll.parking.reset();
+  poll.position = std::max(*poll.position, partition.offered);
+}
+
+std::vector<PollPtr> Watches::unpark_all(raft::GroupId group) {
+  std::vector<PollPtr> woken;
+  for (const auto& [id, poll] : polls_) {
+    if (!poll->parking || poll->filter.group != group) continue;
+    unpark(*poll);
+    woken.push_back(poll);
+  }
+  return woken;
+}
+
+void Watches::applied(std::span<const ApplyResult> results) {
+  raft::GroupId last = kMetadataGroup;
+  for (const ApplyResult& result : results) {
+    if (std::exchange(last, result.group) == result.group || needs_.life.ended()) continue;
+    const Replica* replica = needs_.replicas.find(result.group);
+    if (replica != nullptr && replica->diverged()) needs_.log->distrust(result.group);
+    offer_changes(result.group);
+  }
+}
+
+void Watches::offer_changes(raft::GroupId group) {
+  const auto known = partitions_.find(group);
+  if (known == partitions_.end() || known->second.parked.empty()) return;
+  const Revision head = head_of(group);
+  Matches matches;
+  if (!serves_here(group) || !find_matches(group, head, matches)) {
+    for (const PollPtr& poll : matches.polls) poll->waking.clear();
+    for (const PollPtr& poll : unpark_all(group)) advance(poll);
+    return;
+  }
+  // All are taken out first, because an answer may bring the next poll at once.
+  for (const PollPtr& poll : matches.polls) unpark(*poll);
+  known->second.offered = head;
+  std::size_t bytes = 0;
+  for (const PollPtr& poll : matches.polls) {
+    const std::vector<ChangeView> changes = std::exchange(poll->waking, {});
+    if (poll->ended()) continue;
+    if (matches.count > kOfferedChangesMax || bytes > kOfferedBytesMax) {
+      read_slowly(poll);
+      continue;
+    }
+    EventsRead read =
+        events_from(*needs_.log, poll->filter, changes, *poll->position, head, kQuickReadBytes);
+    bytes += read.bytes;
+    was_read(poll, std::move(read));
+  }
+}
+
+/// Returns false unless all changes since the last offer are in memory.
+bool Watches::find_matches(raft::GroupId group, Revision head, Matches& matches) {
+  const Partition& partition = partitions_[group];
+  ChangeView change;
+  const auto offer = [&](Poll* poll) {
+    if (change.revision <= *poll->position || !poll->filter.matches(change)) return;
+    if (poll->waking.empty()) matches.polls.push_back(poll->shared_from_this());
+    if (++matches.count <= kOfferedChangesMax || poll->waking.empty())
+      poll->waking.push_back(change);
+  };
+  for (Revision from = partition.offered; from < head;) {
+    std::optional<EventLog::Slice> slice = needs_.log->find(group, from);
+    if (!slice || slice->owner == nullptr) return false;
+    for (auto rest = slice->bytes; take_change(rest, change) && change.revision <= head;)
+      if (change.revision > from) partition.parked.for_each_candidate(change.key, offer);
+    from = slice->head.upto;
+    if (!matches.polls.empty()) matches.slices.push_back(std::move(*slice));
+  }
+  return true;
+}
+
+void Watches::set_alarm() {
+  if (wake_times_.empty()) return;
+  const Micros at = wake_times_.begin()->first;
+  if (alarm_ && *alarm_ <= at) return;
+  alarm_ = at;
+  needs_.runtime.after(std::max(at - needs_.runtime.now(), Micros{1}), [this, at] {
+    if (alarm_ == at) alarm_rang();
+  });
+}
+
+void Watches::alarm_rang() {
+  alarm_.reset();
+  const Micros now = needs_.runtime.now();
+  while (!wake_times_.empty() && wake_times_.begin()->first <= now) {
+    const PollPtr poll = wake_times_.begin()->second->shared_from_this();
+    unpark(*poll);
+    const Micros confirmed_at = partitions_[poll->filter.group].confirmed_at;
+    poll->confirmed = confirmed_at > poll->began && now - confirmed_at < kConfirmationLasts;
+    advance(poll);
+  }
+  set_alarm();
+}
+
+void Watches::tick() {
+  if (needs_.log == nullptr) return;
+  for (const auto& [group, replica] : needs_.replicas.all())
+    if (replica->diverged()) needs_.log->distrust(group);
+  const Micros kept = std::max<Micros>(needs_.options.watch_window, 3 * kRenewPreviousEvery);
+  for (auto& [group, partition] : partitions_) {
+    if (partition.previous.expire(needs_.runtime.now() - kept))
+      needs_.log->note_previous_of(group, partition.previous.ranges());
+    offer_changes(group);
+    probe(group);
+  }
+}
+
+/// Ends the parked polls of a replica that reaches no quorum, however long they would wait.
+void Watches::probe(raft::GroupId group) {
+  Partition& partition = partitions_[group];
+  const Replica* replica = needs_.replicas.find(group);
+  if (partition.parked.empty() || partition.probing || replica == nullptr) return;
+  const Micros now = needs_.runtime.now();
+  if (replica->core().leader() != raft::kNobody && now - partition.confirmed_at < kProbeEvery)
+    return;
+  partition.probing = true;
+  const Micros deadline = now + needs_.options.timeout;
+  needs_.reads.await(group, {}, deadline,
+                     [this, group, &partition, now, deadline](std::optional<Error> error) {
+                       partition.probing = false;
+                       if (!error) partition.confirmed_at = std::max(partition.confirmed_at, now);
+                       if (!error || needs_.runtime.now() < deadline) return;
+                       for (const PollPtr& poll : unpark_all(group)) end(poll, *error);
+                     });
+}
+
+}  // namespace cairn::kv

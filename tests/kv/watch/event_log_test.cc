@@ -1,0 +1,172 @@
+// The event log alone, on a disk in memory.
+#include "kv/watch/event_log.h"
+
+#include <gtest/gtest.h>
+
+#include <cerrno>
+#include <chrono>
+#include <optional>
+#include <string>
+#include <thread>
+#include <vector>
+
+#include "kv/watch/event_reader.h"
+#include "wal/memory_file_system.h"
+
+namespace cairn::kv {
+namespace {
+
+using Revisions = std::vector<Revision>;
+
+class EventLogTest : public testing::Test {
+ protected:
+  static constexpr const char* kFirstFile = "/data/events/events-0000000000000001";
+
+  void SetUp() override {
+    ASSERT_TRUE(disk_.create_directories("/data") && disk_.sync_directory("/"));
+    open();
+  }
+  void open(std::uint64_t cluster = 7) {
+    log_.emplace(disk_, "/data/events", cluster,
+                 EventLog::Limits{std::chrono::minutes{10}, 16u << 20, 4096}, EventLog::Time());
+  }
+  /// One batch with a put at each revision behind `after`, whose value is the revision.
+  void apply(Revision after, Revision upto, raft::GroupId group = 1) {
+    for (Revision revision = after + 1; revision <= upto; ++revision) {
+      const std::string value = std::to_string(revision);
+      log_->changed(group, {.key = "k", .value = value, .revision = revision});
+    }
+    log_->settled(group, after, upto);
+  }
+  /// Returns the revisions that can be read in a row.
+  Revisions read(Revision position, Revision head, raft::GroupId group = 1) {
+    const EventFilter all{.group = group, .bytes_max = 1u << 30};
+    Revisions revisions;
+    for (const Event& e : read_events(*log_, all, position, head, {1u << 30, true}).events) {
+      EXPECT_EQ(e.item.value, std::to_string(e.item.mod_revision));
+      revisions.push_back(e.item.mod_revision);
+    }
+    return revisions;
+  }
+
+  wal::MemoryFileSystem disk_;
+  std::optional<EventLog> log_;
+};
+
+TEST_F(EventLogTest, ReplayInOtherBatches_AddsNothingTwice) {
+  apply(0, 3);
+  apply(0, 2, 2);
+  log_->make_durable();
+  apply(3, 4);
+  disk_.crash(wal::MemoryFileSystem::Crash::kLoseUnsynced);
+  open();
+  apply(1, 2);
+  apply(2, 5);
+  EXPECT_EQ(read(0, 5), (Revisions{1, 2, 3, 4, 5}));
+  EXPECT_EQ(read(0, 2, 2), (Revisions{1, 2}));
+  EXPECT_EQ(read(1, 3), (Revisions{2, 3}));
+}
+
+TEST_F(EventLogTest, SkippedRevisions_AreAGap) {
+  apply(0, 2);
+  EXPECT_EQ(log_->oldest(1, 5), 5u);
+  apply(5, 7);
+  EXPECT_EQ(read(0, 7), (Revisions{1, 2}));
+  EXPECT_EQ(read(4, 7), Revisions());
+  EXPECT_EQ(read(5, 7), (Revisions{6, 7}));
+  EXPECT_EQ(log_->oldest(1, 7), 5u);
+}
+
+TEST_F(EventLogTest, RevisionsWithoutChanges_AreNoGapAfterARestart) {
+  apply(0, 1);
+  log_->make_durable();
+  log_->settled(1, 1, 4);
+  log_->make_durable();
+  open();
+  apply(4, 5);
+  EXPECT_EQ(read(0, 5), (Revisions{1, 5}));
+}
+
+TEST_F(EventLogTest, DistrustedChanges_StayUnusedAfterARestart) {
+  apply(0, 2);
+  log_->make_durable();
+  log_->distrust(1);
+  EXPECT_EQ(read(0, 2), Revisions());
+  log_->make_durable();
+  open();
+  apply(2, 3);
+  EXPECT_EQ(read(1, 3), Revisions());
+  EXPECT_EQ(read(2, 3), Revisions{3});
+}
+
+TEST_F(EventLogTest, FilesOfAnotherCluster_AreIgnoredAndRemoved) {
+  apply(0, 2);
+  log_->make_durable();
+  open(8);
+  EXPECT_EQ(read(0, 2), Revisions());
+  ASSERT_TRUE(log_->trim());
+  log_->write_files();
+  EXPECT_FALSE(*disk_.exists(kFirstFile));
+}
+
+TEST_F(EventLogTest, WriteFails_LeavesAGapAndGoesOnInANewFile) {
+  apply(0, 1);
+  log_->make_durable();
+  apply(1, 2);
+  disk_.fail(wal::MemoryFileSystem::Call::kSync, 1, EIO);
+  log_->make_durable();
+  EXPECT_EQ(log_->metrics().failures, 1u);
+  apply(2, 3);
+  log_->make_durable();
+  EXPECT_EQ(read(0, 3), (Revisions{1, 2, 3})) << "memory still has it";
+  disk_.crash(wal::MemoryFileSystem::Crash::kLoseUnsynced);
+  open();
+  EXPECT_EQ(read(0, 3), Revisions{1});
+  EXPECT_EQ(read(2, 3), Revisions{3});
+}
+
+TEST_F(EventLogTest, AnyByteFlippedOrCut_NeverGivesAWrongEvent) {
+  for (Revision revision = 0; revision < 6; revision += 2) {
+    apply(revision, revision + 2);
+    log_->make_durable();
+  }
+  const std::string sound = disk_.read_file(kFirstFile);
+  const Revisions all{1, 2, 3, 4, 5, 6};
+  for (std::size_t at = 0; at < sound.size(); ++at) {
+    for (const bool cut : {false, true}) {
+      disk_.overwrite(kFirstFile, 0, sound);
+      cut ? disk_.resize_file(kFirstFile, at) : disk_.flip_bit(kFirstFile, at, at % 8);
+      open();
+      const Revisions left = read(0, 6);
+      ASSERT_EQ(left, Revisions(all.begin(), all.begin() + long(at * 3 / sound.size() * 2))) << at;
+    }
+  }
+}
+
+TEST_F(EventLogTest, LastRunIsTorn_TheReplayFillsItIn) {
+  apply(0, 2);
+  log_->make_durable();
+  apply(2, 4);
+  log_->make_durable();
+  disk_.flip_bit(kFirstFile, disk_.read_file(kFirstFile).size() - 1, 0);
+  open();
+  apply(2, 4);
+  log_->make_durable();
+  open();
+  EXPECT_EQ(read(0, 4), (Revisions{1, 2, 3, 4}));
+}
+
+TEST_F(EventLogTest, OnThreads_AReaderSeesEveryRevisionOnce) {
+  constexpr Revision kLast = 3000;
+  const std::jthread writer([&] {
+    for (Revision revision = 0; revision < kLast; revision += 3) apply(revision, revision + 3);
+  });
+  const std::jthread background([&](const std::stop_token& stop) {
+    while (!stop.stop_requested()) log_->trim() ? log_->write_files() : std::this_thread::yield();
+  });
+  for (Revision position = 0; position < kLast; std::this_thread::yield())
+    for (const Revision revision : read(position, kLast)) ASSERT_EQ(revision, ++position);
+}
+
+}  // namespace
+}  // namespace cairn::kv
