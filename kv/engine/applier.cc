@@ -190,6 +190,8 @@ EngineResult<void> Applier::write_out() {
     changes_.put(group_key(group->id), encode_group(group->record));
     changes_.put(state_hash_key(group->id), group->hash.encode(group->record));
     applied.emplace_back(group->id, group->record.applied);
+    if (ChangeSink* const sink = items_.sink())
+      sink->settled(group->id, group->published.revision, group->record.last_revision);
   }
   if (auto done = database_.write(changes_.finish(), applied); !done) return done;
   for (Group* group : touched_) {

@@ -37,6 +37,7 @@ class Applier {
   /// ones of their group.
   EngineResult<std::vector<ApplyResult>> apply(std::span<const ApplyItem> items);
   [[nodiscard]] Vacated& vacated() { return items_.vacated(); }
+  void set_sink(ChangeSink* sink) { items_.set_sink(sink); }
   [[nodiscard]] std::size_t recent_records_bytes() const { return items_.recent_records_bytes(); }
   void report_changes(bool on) { reports_.store(on, std::memory_order_relaxed); }
 

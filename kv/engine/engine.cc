@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "kv/engine/applier.h"
+#include "kv/engine/change_sink.h"
 #include "kv/engine/database_label.h"
 #include "kv/engine/digest.h"
 #include "kv/engine/groups.h"
@@ -36,6 +37,12 @@ class EngineImpl final : public Engine {
         applier_(*database_, label_, table_, groups_, priors_, counters_, options),
         installs_(*database_, label_, groups_, priors_, schema_, options_) {}
   ~EngineImpl() override { drop_priors(); }
+
+  /// The flusher keeps the sink alive.
+  void set_sink(std::shared_ptr<ChangeSink> sink) {
+    applier_.set_sink(sink.get());
+    database_->flusher().before_round([sink = std::move(sink)] { sink->make_durable(); });
+  }
 
   EngineResult<void> load(std::string* detail) {
     if (auto done = label_.check(options_, detail); !done) return done;
@@ -366,7 +373,8 @@ boost::system::result<std::unique_ptr<Engine>> Engine::open(
 boost::system::result<std::unique_ptr<Engine>> open_engine(
     wal::FileSystem& files, const std::string& directory, std::uint64_t cluster_id,
     std::uint64_t node_id, const EngineOptions& options, const HashKey& secret,
-    wal::Executor* background, std::string* detail, const Schema* schema) {
+    wal::Executor* background, std::string* detail, const Schema* schema,
+    std::shared_ptr<ChangeSink> sink) {
   std::string ignored;
   if (detail == nullptr) detail = &ignored;
   EngineResult<std::unique_ptr<Database>> database =
@@ -379,6 +387,7 @@ boost::system::result<std::unique_ptr<Engine>> open_engine(
       std::move(*database), options, secret, identity,
       PriorLog(files, directory, cluster_id, options.write_buffer_bytes),
       schema != nullptr ? *schema : Schema::standard());
+  if (sink != nullptr) engine->set_sink(std::move(sink));
   if (auto done = engine->load(detail); !done) {
     if (detail->empty()) *detail = directory + ": " + done.error().message();
     return done.error();

@@ -85,8 +85,29 @@ EngineResult<Item> ItemStore::read_item(Group& group, std::string_view key) {
   return std::move(*item);
 }
 
+void ItemStore::tell_sink(Group& group, ChangeView change, const MetadataTable::Entry& before) {
+  const bool present = before.present();
+  change.replaced = present ? before.mod_revision : 0;
+  change.create_revision = present ? before.create_revision : change.revision;
+  change.version = (present ? before.version : 0) + (change.removed ? 0 : 1);
+  // The database lacks what this batch has written, but the sink was just told of that.
+  const bool stored =
+      present && before.mod_revision <= group.published.revision.load(std::memory_order_relaxed);
+  if (!stored || !sink_->wants_previous(group.id, change.key))
+    return sink_->changed(group.id, change);
+  const EngineResult<Item> previous = read_item(group, change.key);
+  if (previous) {
+    change.has_previous = true;
+    change.previous_value = previous->value;
+    change.previous_lease = previous->lease;
+  }
+  sink_->changed(group.id, change);
+}
+
 void ItemStore::put(Group& group, Revision revision, std::string_view key, std::string_view value,
                     MetadataTable::Entry& entry, LeaseId lease) {
+  if (sink_ != nullptr)
+    tell_sink(group, {.key = key, .value = value, .revision = revision, .lease = lease}, entry);
   const MetadataTable::Entry was = entry;
   const Revision replaced = entry.present() ? entry.mod_revision : 0;
   if (!entry.present()) {
@@ -119,6 +140,9 @@ void ItemStore::put(Group& group, Revision revision, std::string_view key, std::
 
 void ItemStore::remove(Group& group, Revision revision, std::string_view key,
                        MetadataTable::Entry& entry, bool expired) {
+  if (sink_ != nullptr)
+    tell_sink(group, {.key = key, .revision = revision, .removed = true, .expired = expired},
+              entry);
   group.hash.toggle(StateHash::key_hash(key), entry.word);
   tell(group, {key, revision, entry, {}}, {});
   entry.word = 0;

@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "kv/engine/change_sink.h"
 #include "kv/engine/changes.h"
 #include "kv/engine/engine.h"
 #include "kv/engine/groups.h"
@@ -57,6 +58,9 @@ class ItemStore {
   void remove(Group& group, Revision revision, std::string_view key, MetadataTable::Entry& entry,
               bool expired = false);
 
+  /// Every change is told to `sink` from now on.
+  void set_sink(ChangeSink* sink) { sink_ = sink; }
+  [[nodiscard]] ChangeSink* sink() const { return sink_; }
   [[nodiscard]] Vacated& vacated() { return vacated_; }
   /// Returns the error of a put() or remove() that could not read what it replaced.
   [[nodiscard]] const boost::system::error_code& failure() const { return failure_; }
@@ -65,6 +69,8 @@ class ItemStore {
   [[nodiscard]] std::size_t recent_records_bytes() const { return recent_.bytes(); }
 
  private:
+  /// Completes the change from the key's metadata before it, and tells the sink.
+  void tell_sink(Group& group, ChangeView change, const MetadataTable::Entry& before);
   EngineResult<MetadataTable::Entry> read_metadata(Group& group, std::string_view key);
   EngineResult<MetadataTable::Entry> metadata_of(std::string_view key,
                                                  std::string_view record) const;
@@ -85,6 +91,7 @@ class ItemStore {
   Vacated vacated_;
   PriorLog::Finder finder_;  // names the next look-up of the entry that is being applied
   std::vector<ItemChange>* report_ = nullptr;
+  ChangeSink* sink_ = nullptr;
   std::string key_, value_, replaced_;  // scratch
 };
 

@@ -70,6 +70,15 @@ cairn_library(kv_node
   writes.cc
   request_relay.cc
   requests.cc
+  ../watch/change_record.cc
+  ../watch/event_files.cc
+  ../watch/event_log.cc
+  ../watch/event_peers.cc
+  ../watch/event_reader.cc
+  ../watch/poll.cc
+  ../watch/watch_cursor.cc
+  ../watch/watches.cc
+  ../watch/watches_parked.cc
   closing.cc
   history_keeper.cc
   surveys.cc

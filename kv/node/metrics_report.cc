@@ -54,6 +54,23 @@ void add_histogram(const char* family, const char* help, const Durations& durati
   out.part(family, "_count", help, static_cast<double>(total), labels);
 }
 
+void add_watch_metrics(const Watches& watches, const EventLog::Metrics& log, Samples& out) {
+  const Watches::Counters& counted = watches.counters();
+  out.gauge("cairn_watch_polls", "requests for events that are under way", double(watches.size()));
+  out.counter("cairn_watch_events_total", "events given to watchers", counted.events);
+  out.counter("cairn_watch_slow_reads_total", "steps of watchers that were behind",
+              counted.slow_reads);
+  out.counter("cairn_watch_relayed_total", "times that other nodes were asked for events",
+              counted.relayed);
+  out.counter("cairn_watch_compacted_total", "watches that ended as compacted", counted.compacted);
+  out.counter("cairn_watch_refused_total", "requests for events beyond watchers_max",
+              counted.refused);
+  out.gauge("cairn_event_log_file_bytes", "bytes of events on disk", double(log.file_bytes));
+  out.gauge("cairn_event_log_memory_bytes", "bytes of events in memory", double(log.memory_bytes));
+  out.counter("cairn_event_log_failures_total", "failed reads and writes of the event log",
+              log.failures);
+}
+
 void add_log_metrics(const wal::WalMetrics& log, std::uint64_t node, Samples& out) {
   out.counter("cairn_wal_syncs_total", "fdatasync calls of the write-ahead log", log.syncs);
   out.counter("cairn_wal_bytes_total", "bytes written to the write-ahead log", log.bytes);
@@ -181,6 +198,8 @@ std::vector<Sample> report_metrics(const NodeParts& parts) {
   if (parts.storage.has_log())
     add_log_metrics(parts.storage.wal().metrics(), parts.runtime.self(), out);
   if (parts.storage.has_engine()) add_engine_metrics(parts.storage.engine().metrics(), out);
+  if (const auto& events = parts.storage.event_log())
+    add_watch_metrics(parts.watches, events->metrics(), out);
   out.counter("cairn_state_comparisons_total", "hashes of replicas' states compared with the own",
               parts.states.watch().compared());
   out.gauge("cairn_state_divergence", "replicas whose state differs from their leader's, this node",

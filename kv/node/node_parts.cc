@@ -14,11 +14,30 @@ NodeParts::NodeParts(const NodeSeams& seams, Options options, Joining::Events jo
 
 NodeStorage::Events NodeParts::storage_events() {
   return {
-      .applied = [this](const std::vector<ApplyResult>& results) { turn.entries_applied(results); },
+      .applied =
+          [this](const std::vector<ApplyResult>& results) {
+            turn.entries_applied(results);
+            watches.applied(results);
+          },
       .before_commit = [this] { turn.commit_written(); },
       .database_damaged = [this] { damage.database_failed(); },
       .log_damaged = [this](const std::string& where) { damage.found(where, true); },
   };
+}
+
+Watches::Needs NodeParts::watches_needs() {
+  return {runtime.options(),
+          life,
+          runtime,
+          membership,
+          routes,
+          replicas,
+          storage,
+          requests,
+          router,
+          reads,
+          storage.event_log(),
+          [this](wal::Task task) -> wal::Task { return runtime.back_home(std::move(task)); }};
 }
 
 wal::Task NodeParts::before_install() {

@@ -52,6 +52,7 @@
 #include "kv/replica/routes.h"
 #include "kv/replica/seams.h"
 #include "kv/replica/snapshot_streams.h"
+#include "kv/watch/watches.h"
 
 namespace cairn::kv {
 
@@ -126,8 +127,10 @@ struct NodeParts {
   Surveys surveys{runtime, ticker, routes, storage, replicas, router, reads, relay, gate, writes};
   Closing closing{storage, history, surveys};
   Queries queries{ticker, routes, storage, replicas, reads};
+  Watches watches{watches_needs()};
 
  private:
+  Watches::Needs watches_needs();
   NodeStorage::Events storage_events();
   wal::Task before_install();
   States::Quarantined on_quarantine();

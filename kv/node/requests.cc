@@ -60,8 +60,13 @@ void answer(NodeParts& /*parts*/, LockRequest&& /*asked*/, Callback<LockState> d
 }
 
 // Events.
-void answer(NodeParts& /*parts*/, EventsRequest&& /*asked*/, Callback<EventBatch> done) {
-  done(unknown_request());
+void answer(NodeParts& parts, EventsRequest&& asked, Callback<EventBatch> done) {
+  parts.watches.poll(asked, std::move(done));
+}
+
+void answer_peer(NodeParts& parts, raft::GroupId group, EventsRequest&& asked, Micros /*deadline*/,
+                 Callback<EventBatch> done) {
+  parts.watches.poll(asked, std::move(done), group);
 }
 
 /// A kind of request that peers relay has an overload of this.

@@ -139,6 +139,7 @@ void Shutdown::end_all_calls(const Error& error) {
   parts_.forwarder.end_all(error);
   parts_.reads.end_all(error);
   parts_.relay.end_all(error);
+  parts_.watches.end_all(error);
   parts_.states.end_comparison(error);
   parts_.transfers.end_all(error);
   parts_.admin.end_all(error);

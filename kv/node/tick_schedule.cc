@@ -127,6 +127,8 @@ void TickSchedule::upkeep() {
   parts_.inbox.tick();
   parts_.backups.tick();
   parts_.states.tick();
+  parts_.watches.tick();
+  parts_.storage.tend_events();
   if (!parts_.upkeep.storage_is_sound()) return;
   parts_.upkeep.trim_and_flush();
   if (Replica* metadata = parts_.replicas.find(kMetadataGroup))

@@ -25,7 +25,7 @@ KV_FLOORS = (
     ("storage",),
     ("engine",),
     ("backup", "replica"),
-    ("repair",),
+    ("repair", "watch"),
     ("node",),
     ("door", "offline"),
     ("host",),
