@@ -20,4 +20,8 @@ cairn_test(http_test
     server_life_test.cc
     server_pipeline_test.cc
     server_routes_test.cc
-    test_client.cc)
+    test_client.cc
+    request_routes_test.cc
+    times_test.cc
+    txn_json_test.cc
+    waiting_test.cc)

@@ -76,7 +76,7 @@ Answer Client::read(bool head_only) {
   }
   const std::string length = answer.field("content-length");
   if (!head_only && !length.empty()) answer.body = read_bytes(std::stoul(length));
-  if (answer.field("transfer-encoding") == "chunked") answer.body = read_chunks();
+  if (!head_only && answer.field("transfer-encoding") == "chunked") answer.body = read_chunks();
   return answer;
 }
 
@@ -93,6 +93,15 @@ std::string Client::read_chunks() {
     if (read_bytes(2) != "\r\n") return "a chunk has no end";
     if (size == 0) return body;
   }
+}
+
+std::string Client::read_chunk() {
+  std::size_t end;
+  while ((end = unread_.find("\r\n")) == std::string::npos) {
+    if (!more()) return "no chunk came";
+  }
+  const std::size_t size = std::stoul(read_bytes(end + 2), nullptr, 16);
+  return read_bytes(size + 2).substr(0, size);
 }
 
 std::string Client::read_bytes(std::size_t n) {

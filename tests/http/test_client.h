@@ -31,8 +31,10 @@ class Client {
   /// False: the server no longer takes bytes.
   bool send(std::string_view bytes);
   void finish_sending();
-  /// `head_only`: the answer to a HEAD.
+  /// `head_only`: the answer to a HEAD, or the head of a stream.
   [[nodiscard]] Answer read(bool head_only = false);
+  /// Returns the next chunk of a body whose head was read with `head_only`.
+  [[nodiscard]] std::string read_chunk();
   /// Exactly this many bytes, or fewer at the end.
   [[nodiscard]] std::string read_bytes(std::size_t n);
   /// Waits for the end of the connection; true if it came without further bytes.

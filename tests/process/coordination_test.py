@@ -1,0 +1,359 @@
+"""Transactions, the past, watches, leases and locks over HTTP, as docs/http.md promises them, on
+three nodes: with one partition, and with several, of which each node lacks some."""
+import concurrent.futures
+import datetime
+import itertools
+import json
+import socket
+import threading
+import unittest
+from urllib.parse import quote
+
+from cluster import Cluster, wait_until
+from events import Watch
+
+FUTURE = 2**53 - 1
+
+
+class Contract:
+    """Each test has a {tag} of its own, `self.t`. Requests go to the nodes in turn."""
+    flags = ()
+
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = Cluster(3, ["--watch-heartbeat", "200ms", "--slow-request", "1ms",
+                                  "--history", "10m", *cls.flags]).__enter__()
+        cls.addClassCleanup(cls.cluster.__exit__, None, None, None)
+        cls.turns = itertools.cycle(cls.cluster.nodes)
+        cls.background = concurrent.futures.ThreadPoolExecutor(4)
+        cls.addClassCleanup(cls.background.shutdown)
+        wait_until(lambda: all(node.ask("GET", "/v1/history").json().get("oldest_revision")
+                               for node in cls.cluster.nodes), 10, "history is on")
+
+    def setUp(self):
+        self.t = "{%s}/" % self._testMethodName.split("_")[1]
+
+    def ask(self, method, target, body=None, **headers):
+        """In the target, "@" stands for the test's tag."""
+        if isinstance(body, dict):
+            body = json.dumps(body).replace("@", self.t)
+        fields = {name.replace("_", "-"): text.replace("@", self.t)
+                  for name, text in headers.items()}
+        return next(self.turns).ask(method, target.replace("@", quote(self.t)), body, fields, 40)
+
+    def ok(self, *request, **headers):
+        answer = self.ask(*request, **headers)
+        self.assertEqual(answer.status, 200, answer.body)
+        return answer.json()
+
+    def refused(self, status, code, *request, naming="", **headers):
+        answer = self.ask(*request, **headers)
+        problem = answer.json()
+        self.assertEqual((answer.status, problem.get("code")), (status, code), problem)
+        self.assertIn(naming, problem["detail"])
+        if request[0] != "GET":
+            self.assertEqual(problem["committed"], "no")
+        return problem
+
+    def put(self, key, value="v"):
+        return self.ok("PUT", "/v1/kv/@" + key, value)["revision"]
+
+    def values(self, query=""):
+        items = self.ok("GET", "/v1/kv?prefix=@" + query)["items"]
+        return {item["key"].removeprefix(self.t): item["value"] for item in items}
+
+    def watch(self, query, last_id=None):
+        return Watch(next(self.turns).http_port, query.replace("@", quote(self.t)), last_id)
+
+    def told(self, events):
+        return [(event.name, event.data["key"].removeprefix(self.t)) for event in events]
+
+    def wait_for_waiters(self, count):
+        wait_until(lambda: sum(node.metric("cairn_http_watchers") for node in self.cluster.nodes)
+                   == count, 5, f"{count} requests wait")
+
+    def wait_for_queue(self, length):
+        wait_until(lambda: self.ok("GET", "/v1/locks/@l")["waiting"] == length, 5,
+                   f"{length} wait for the lock")
+
+    def test_Txn_TakesOneBranch_AndSeesItsOwnWrites(self):
+        for key, value in (("b", "x"), ("n", "7"), ("q/1", ""), ("q/2", "")):
+            last = self.put(key, value)
+        txn = {"if": [{"key": "@a", "exists": False}, {"key": "@b", "value": "x"},
+                      {"key": "@n", "version": {"lt": 5}},
+                      {"prefix": "@q/", "mod_revision": {"le": last}}],
+               "then": [{"put": "@a", "value_base64": "/w==", "prev": True}, {"delete": "@b"},
+                        {"get": "@b"}, {"add": "@n", "by": -1}, {"delete_prefix": "@q/"},
+                        {"list": "@", "limit": 1}],
+               "else": [{"get": "@n"}]}
+        done = self.ok("POST", "/v1/txn", txn, Idempotency_Key="@once")
+        revision = done["revision"]
+        item = {"key": self.t + "a", "value_base64": "/w==", "create_revision": revision,
+                "mod_revision": revision, "version": "1"}
+        self.assertEqual(done, {"succeeded": True, "revision": revision, "results": [
+            {"revision": revision, "version": "1", "created": True, "prev": None}, {"deleted": 1},
+            {"item": None}, {"value": "6", "version": "2"}, {"deleted": 2},
+            {"items": [item], "more": True}]})
+        again = self.ask("POST", "/v1/txn", txn, Idempotency_Key="@once")
+        self.assertEqual((again.json(), again.headers["Idempotency-Replayed"]), (done, "true"))
+        other = self.ok("POST", "/v1/txn", txn)
+        self.assertEqual((other["succeeded"], other["results"][0]["item"]["value"]), (False, "6"))
+        self.assertTrue(self.ok("POST", "/v1/txn", {})["succeeded"])
+
+    def test_BadTxn_NamesTheMember_AndDoesNothing(self):
+        before = {"text": "x", "top": str(2**63 - 1)}
+        for key, value in before.items():
+            self.put(key, value)
+        first = {"put": "@a", "value": "1"}
+        for status, code, naming, second in (
+                (400, "duplicate_key", "then[1]", {"delete": "@a"}),
+                (400, "duplicate_key", "then[", {"delete_prefix": "@"}),
+                (400, "bad_request", "incr", {"incr": "@n"}),
+                (400, "key_too_large", "then[1]", {"get": "@" + "k" * 4096}),
+                (404, "lease_not_found", "", {"put": "@b", "value": "", "lease": self.ended()}),
+                (422, "not_a_number", "then[1]", {"add": "@text", "by": 1}),
+                (422, "out_of_range", "then[1]", {"add": "@top", "by": 1})):
+            with self.subTest(code):
+                self.refused(status, code, "POST", "/v1/txn", {"then": [first, second]},
+                             naming=naming)
+        self.refused(400, "bad_request", "POST", "/v1/txn", {"if": [{}], "then": [first]},
+                     naming="if[0]")
+        self.refused(400, "bad_request", "POST", "/v1/txn", '{"else":[],"else":[]}', naming="else")
+        puts = [{"put": f"@{i}", "value": ""} for i in range(1025)]
+        self.refused(413, "too_large", "POST", "/v1/txn", {"then": puts}, naming="then")
+        self.assertEqual(self.values(), before)
+        self.assertEqual(len(self.ok("POST", "/v1/txn", {"then": puts[1:]})["results"]), 1024)
+
+    def test_LargeTxn_MayFillABatch(self):
+        puts = [{"put": f"@{i}", "value": "v" * 10**6} for i in range(9)]
+        self.refused(413, "too_large", "POST", "/v1/txn", {"then": puts})
+        self.ok("POST", "/v1/txn", {"then": puts[:3]})
+
+    def test_Past_IsReadByRevisionOrTime(self):
+        first = self.put("k", "1")
+        self.put("k", "2")
+        last = self.put("later")
+        self.ok("DELETE", "/v1/kv/@k")
+        for _ in self.cluster.nodes:
+            read = self.ask("GET", f"/v1/kv/@k?revision={first}&raw")
+            self.assertEqual((read.body, read.headers["Cairn-Read-Path"]), (b"1", "history"))
+        self.assertEqual(self.values(f"&revision={last}"), {"k": "2", "later": "v"})
+        before = (datetime.datetime.fromisoformat("2024-01-01T02:00:00+02:00") +
+                  datetime.timedelta(milliseconds=(first >> 13) - 1))
+        self.assertEqual(self.values("&at=" + before.isoformat()), {})
+        self.assertEqual(self.values("&at=-0s"), {"later": "v"})
+        gone = self.refused(410, "compacted", "GET", "/v1/kv/@k?at=-1h")
+        self.assertLessEqual(gone["oldest_revision"], first)
+        self.refused(400, "bad_request", "GET", f"/v1/kv/@k?revision={FUTURE}", naming="revision")
+        self.assertEqual(self.ok("PUT", "/v1/history", {"window": "20m"})["window"], 1200)
+        self.assertEqual(self.ok("GET", "/v1/history")["window"], 1200)
+
+    def test_Pages_AreOfOneMoment(self):
+        for key in "abc":
+            self.put(key)
+        page = self.ok("GET", "/v1/kv?prefix=@&limit=1")
+        self.ok("DELETE", "/v1/kv/@b")
+        self.assertEqual(self.values("&cursor=" + page["next"]), {"b": "v", "c": "v"})
+
+    def test_Levels_SayWhatServedThem(self):
+        for level in ("linearizable", "lease", "causal", "bounded&max_age=5s", "eventual"):
+            for _ in self.cluster.nodes:
+                revision = self.put("k")
+                read = self.ask("GET", "/v1/kv/@k?consistency=" + level,
+                                Cairn_Min_Revision=str(revision))
+                self.assertEqual(read.json().get("mod_revision"), revision, (level, read.body))
+                self.assertIn(read.headers["Cairn-Read-Path"], ("read-index", "lease", "local"))
+                if level not in ("causal", "eventual"):
+                    self.assertLessEqual(int(read.headers["Cairn-Max-Age"]), 5000)
+
+    def test_Explain_ShowsThePhases_AndSlowRequestsHideTheirKeys(self):
+        def phases(*request):
+            timing = self.ask(*request).headers["Server-Timing"]
+            return {part.split(";")[0] for part in timing.split(", ")}
+        for request in (("PUT", "/v1/kv/@k?explain", "v"),
+                        ("POST", "/v1/txn?explain", {"then": [{"add": "@n", "by": 1}]})):
+            for _ in self.cluster.nodes:
+                self.assertLessEqual({"propose", "commit", "apply", "total"}, phases(*request))
+        self.assertIn("read", phases("GET", "/v1/kv/@absent?explain"))
+        self.put("large", "v" * 10**6)
+        slow = [self.ask("GET", "/v1/debug/slow") for _ in self.cluster.nodes]
+        self.assertTrue(any(answer.json()["requests"] for answer in slow))
+        self.assertFalse(any(b"Explain" in answer.body for answer in slow))
+
+    def test_Watch_TellsEachChangeOnce_AndResumesOnAnyNode(self):
+        start = self.put("before")
+        with self.watch("prefix=@&prev") as watch:
+            self.assertEqual(watch.next().name, "progress")
+            early = watch.last_id
+            self.put("a", "1")
+            self.ok("POST", "/v1/txn", {"then": [{"delete": "@a"}, {"put": "@b", "value": "2"}]})
+            events = watch.changes(3)
+            while watch.next().name != ":":
+                pass
+        self.assertEqual(self.told(events), [("put", "a"), ("delete", "a"), ("put", "b")])
+        self.assertEqual([event.id is not None for event in events], [True, False, True])
+        self.assertEqual(events[1].data["prev"]["value"], "1")
+        self.assertNotIn("value", events[1].data)
+        for _ in self.cluster.nodes:
+            with self.watch("prefix=@&prev", early) as again:
+                self.assertEqual([e.data for e in again.changes(3)], [e.data for e in events])
+        for query, last_id, first in ((f"prefix=@&after={start}", None, ("put", "a")),
+                                      ("prefix=@&after=0", None, ("put", "before")),
+                                      ("prefix=@&after=0", events[0].id, ("delete", "a")),
+                                      ("prefix=@&after=0&filter=delete", None, ("delete", "a")),
+                                      ("key=@b&after=0", None, ("put", "b")),
+                                      ("start=@b&end=@bb&after=0", None, ("put", "b"))):
+            with self.subTest(query), self.watch(query, last_id) as watch:
+                self.assertEqual(self.told(watch.changes(1)), [first])
+
+    def test_BadWatch_IsRefusedBeforeTheStream(self):
+        self.refused(400, "bad_request", "GET", f"/v1/watch?key=@k&after={FUTURE}")
+        self.refused(400, "bad_request", "GET", "/v1/watch?key=@k", Last_Event_ID="AAAA")
+        with Cluster(1) as other, Watch(other.nodes[0].http_port, "key=k") as watch:
+            self.refused(400, "bad_request", "GET", "/v1/watch?key=@k", naming="cluster",
+                         Last_Event_ID=watch.next().id)
+
+    def test_Get_WaitsForAKeyToComeChangeAndGo(self):
+        tag = self.ask("GET", "/v1/kv/@k").headers["ETag"]
+        self.assertEqual(tag, '"0"')
+        for method, status in (("PUT", 200), ("PUT", 200), ("DELETE", 404)):
+            self.assertEqual(self.ask("GET", "/v1/kv/@k?wait=50ms", If_None_Match=tag).status, 304)
+            self.wait_for_waiters(0)
+            read = self.background.submit(self.ask, "GET", "/v1/kv/@k?wait=1h", If_None_Match=tag)
+            self.wait_for_waiters(1)
+            revision = self.ok(method, "/v1/kv/@k")["revision"]
+            tag = read.result().headers["ETag"]
+            self.assertEqual((read.result().status, tag),
+                             (status, f'"{revision if method == "PUT" else 0}"'))
+
+    def ended(self):
+        lease = self.ok("POST", "/v1/leases", {"ttl": 60, "near": "@"})["id"]
+        self.ok("DELETE", "/v1/leases/" + lease)
+        return lease
+
+    def test_Lease_TakesItsKeysAlong(self):
+        lease = self.ok("POST", "/v1/leases", {"ttl": 60, "near": "@"})
+        path = "/v1/leases/" + lease["id"]
+        self.assertEqual(lease, {"id": lease["id"], "ttl": 60})
+        for key in "ab":
+            self.ok("PUT", f"/v1/kv/@{key}?lease={lease['id']}", "v")
+        self.put("b", "freed")
+        for _ in self.cluster.nodes:
+            self.assertEqual(self.ok("GET", "/v1/kv/@a").get("lease"), lease["id"])
+        for _ in self.cluster.nodes:
+            self.assertEqual(self.ok("GET", "/v1/kv?prefix=@")["items"][0].get("lease"),
+                             lease["id"])
+        self.assertEqual(self.ok("PUT", path), lease)
+        seen = self.ok("GET", path)
+        self.assertEqual(seen["keys"], [self.t + "a"])
+        self.assertTrue(0 < seen["remaining"] <= 60, seen)
+        self.ok("DELETE", path)
+        for method in ("GET", "PUT", "DELETE"):
+            self.refused(404, "lease_not_found", method, path)
+            self.refused(404, "lease_not_found", method, "/v1/leases/12345")
+        self.refused(404, "lease_not_found", "PUT", f"/v1/kv/@c?lease={lease['id']}", "v")
+        for ttl in (0, 365 * 86400):
+            self.refused(400, "bad_request", "POST", "/v1/leases", {"ttl": ttl}, naming="ttl")
+            self.refused(400, "bad_request", "PUT", f"/v1/kv/@c?ttl={ttl}", "v", naming="ttl")
+        self.assertEqual(self.values(), {"b": "freed"})
+
+    def test_Expiry_IsAnEvent(self):
+        with self.watch("prefix=@&filter=delete") as watch:
+            self.ok("PUT", "/v1/kv/@k?ttl=1", "v")
+            self.assertEqual(watch.changes(1)[0].data.get("reason"), "expired")
+        self.assertEqual(self.values(), {})
+
+    def test_Lock_GoesInTheOrderOfAsking_ButNotToWhoHungUp(self):
+        first = self.ok("PUT", "/v1/locks/@l?ttl=60", "ann")
+        self.assertEqual(first, {"name": self.t + "l", "token": first["token"], "ttl": 60})
+        held = self.refused(409, "lock_held", "PUT", "/v1/locks/@l?wait=50ms", "bob")
+        self.assertEqual((held["token"], held["value"]), (first["token"], "ann"))
+        self.wait_for_queue(0)
+        with socket.create_connection(("127.0.0.1", next(self.turns).http_port)) as quitter:
+            quitter.sendall(f"PUT /v1/locks/{quote(self.t)}l?wait=1h HTTP/1.0\r\n\r\n".encode())
+            self.wait_for_queue(1)
+            waiters = []
+            for name in ("cat", "dan"):
+                waiters.append(self.background.submit(self.ok, "PUT", "/v1/locks/@l?wait=1h", name))
+                self.wait_for_queue(1 + len(waiters))
+        self.wait_for_queue(2)
+        token = first["token"]
+        self.assertEqual(self.ok("PUT", f"/v1/locks/@l?token={token}"), first)
+        for name, waiter in zip(("cat", "dan"), waiters):
+            follower = self.background.submit(self.ok, "GET", "/v1/locks/@l?wait=1h",
+                                              If_None_Match=f'"{token}"')
+            self.ok("DELETE", f"/v1/locks/@l?token={token}")
+            self.assertGreater(waiter.result()["token"], token)
+            self.assertEqual(follower.result()["value"], name)
+            self.refused(409, "lock_lost", "PUT", f"/v1/locks/@l?token={token}")
+            token = waiter.result()["token"]
+        self.assertEqual(
+            self.ask("GET", "/v1/locks/@l?wait=50ms", If_None_Match=f'"{token}"').status, 304)
+        foreign = self.ok("PUT", "/v1/locks/@other")["token"]
+        self.refused(409, "lock_lost", "DELETE", f"/v1/locks/@l?token={foreign}")
+        self.ok("DELETE", f"/v1/locks/@l?token={token}")
+        free = self.ask("GET", "/v1/locks/@l")
+        self.assertEqual((free.json()["held"], free.headers["ETag"]), (False, '"0"'))
+
+    def test_Fence_RefusesAStaleHolder(self):
+        for name in ("@l", "far-" + self.t.strip("{}/")):
+            old = self.ok("PUT", "/v1/locks/" + name)["token"]
+            self.ok("PUT", "/v1/kv/@k", "old", If_Fence=f"{name}={old}")
+            self.ok("DELETE", f"/v1/locks/{name}?token={old}")
+            new = self.ok("PUT", "/v1/locks/" + name)["token"]
+            self.ok("GET", "/v1/kv/@k", If_Fence=f"{name}={new}")
+            for request in (("PUT", "/v1/kv/@k", "late"), ("DELETE", "/v1/kv/@k"),
+                            ("GET", "/v1/kv/@k"), ("GET", "/v1/kv?prefix=@")):
+                with self.subTest(request):
+                    self.refused(412, "stale_token", *request, If_Fence=f"{name}={old}")
+            self.refused(412, "stale_token", "POST", "/v1/txn",
+                         {"then": [{"delete": "@k"}], "fence": {"name": name, "token": old}})
+            self.assertEqual(self.values(), {"k": "old"})
+
+    def test_Usage_CountsBelowAPrefix(self):
+        for key in ("a/1", "a/2", "b/1"):
+            self.put(key, "1234")
+        size = len(self.t) + 3 + 4
+        usage = self.ok("GET", "/v1/usage?prefix=@&limit=1")
+        self.assertEqual((usage["keys"], usage["bytes"], usage["more"]), ("3", str(3 * size), True))
+        self.assertEqual(usage["children"],
+                         [{"prefix": self.t + "a/", "keys": "2", "bytes": str(2 * size)}])
+
+
+class OnePartition(Contract, unittest.TestCase):
+    flags = ("--partitions", "1")
+
+
+class SeveralPartitions(Contract, unittest.TestCase):
+    flags = ("--partitions", "6", "--replicas", "2")
+
+    def test_Spread_IsCrossPartition(self):
+        self.refused(400, "cross_partition", "POST", "/v1/txn",
+                     {"then": [{"put": f"spread/{i}", "value": ""} for i in range(20)]})
+        self.refused(400, "cross_partition", "GET", "/v1/watch?prefix=spread/")
+        self.assertEqual(self.ok("GET", "/v1/kv?prefix=spread/")["items"], [])
+        lease = self.ok("POST", "/v1/leases", {"ttl": 60})["id"]
+        codes = {self.ask("PUT", f"/v1/kv/leased/{i}?lease={lease}", "").json().get("code")
+                 for i in range(60)}
+        self.assertEqual(codes, {None, "cross_partition"})
+
+
+class Stopping(unittest.TestCase):
+    def test_Watch_EndsInOrder_AndGoesOnElsewhere(self):
+        with Cluster(3, ["--partitions", "1"]) as cluster:
+            leader = cluster.leader()
+            other = next(node for node in cluster.nodes if node is not leader)
+            with Watch(leader.http_port, "prefix=") as watch:
+                watch.next()
+                stopper = threading.Thread(target=leader.stop)
+                stopper.start()
+                while watch.next() is not None:  # A stream that broke off would raise.
+                    pass
+                stopper.join()
+            other.write("k", "v")
+            with Watch(other.http_port, "prefix=", watch.last_id) as resumed:
+                self.assertEqual(resumed.changes(1)[0].data["key"], "k")
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
