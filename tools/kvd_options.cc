@@ -284,6 +284,13 @@ std::vector<Setting> http_settings() {
        .help = "between the requests of a connection",
        .min = http_range::kTimeout.min,
        .max = http_range::kTimeout.max},
+      {.name = "watch-heartbeat",
+       .kind = Kind::kDuration,
+       .argument = "TIME",
+       .fallback = "15s",
+       .help = "between the comment lines of an idle watch",
+       .min = http_range::kTimeout.min,
+       .max = http_range::kTimeout.max},
       {.name = "connections-max",
        .kind = Kind::kNumber,
        .argument = "N",
@@ -425,7 +432,12 @@ std::optional<std::string> fit_connections(std::size_t files_max, KvdOptions& op
   std::size_t& native = options.store.client_limits.connections_max;
   const std::size_t wanted = http + (options.store.client.empty() ? 0 : native);
   const std::size_t room = files_max - std::min(files_max / 2, kOwnFiles);
-  const std::size_t allowed = std::max<std::size_t>(room - std::min(room / 2, kRefusedFiles), 1);
+  const std::size_t files = std::max<std::size_t>(room - std::min(room / 2, kRefusedFiles), 1);
+  // Watchers get the files that other connections leave over, but at least a fifth of all.
+  std::size_t& watchers = options.http.watchers_max;
+  watchers =
+      std::min(watchers, std::max({files - std::min(files, wanted), files / 5, std::size_t{1}}));
+  const std::size_t allowed = std::max<std::size_t>(files - watchers, 1);
   if (wanted <= allowed) return std::nullopt;
   for (std::size_t* connections : {&http, &native})
     *connections = std::max<std::size_t>(*connections * allowed / wanted, 1);
@@ -519,6 +531,10 @@ std::optional<std::string> read_kvd_options(const Settings& settings, KvdOptions
     }
   }
   door.body_bytes_max = store.value_bytes_max;
+  // JSON and base64 make a batch up to half as large again.
+  door.txn_body_bytes_max = std::max(store.batch_bytes_max / 2 * 3, door.body_bytes_max);
+  door.watchers_max = std::max<std::size_t>(settings.number("watchers-max"), 1);
+  door.watch_heartbeat = settings.duration("watch-heartbeat");
   door.head_timeout = settings.duration("head-timeout");
   door.request_timeout = settings.duration("request-timeout");
   door.idle_timeout = settings.duration("idle-timeout");

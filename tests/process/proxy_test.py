@@ -1,14 +1,17 @@
 """Three nodes behind the proxies that people use, each with the file that docs/behind-a-proxy.md
 shows. A proxy that is not installed is skipped, and said so."""
 import http.client
+import json
 import os
 import re
 import shutil
+import socket
 import subprocess
 import unittest
 from urllib.parse import quote
 
 from cluster import Answer, Cluster, free_ports, wait_until
+from events import Watch
 
 PAGE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "docs",
                     "behind-a-proxy.md")
@@ -143,6 +146,23 @@ class Behind:
         backup = self.proxy.ask("GET", "/v1/backup")
         self.assertEqual(backup.status, 200)
         self.assertIn(b"onetwo", backup.body)
+
+    def test_Watch_IsNotHeldBack_AndATxnMayBeLarge(self):
+        with Watch(self.proxy.port, "prefix=%7Bt%7D") as watch:
+            self.assertEqual(watch.next().name, "progress")
+            txn = {"then": [{"put": "{t}" + key, "value": "v" * 10**6} for key in "ab"]}
+            self.assertEqual(self.proxy.ask("POST", "/v1/txn", json.dumps(txn)).status, 200)
+            self.assertEqual([event.data["key"] for event in watch.changes(2)], ["{t}a", "{t}b"])
+
+    def test_AWaiterThatHangsUp_LosesItsPlace(self):
+        def waiting():
+            return self.proxy.ask("GET", "/v1/locks/l").json()["waiting"]
+        self.assertEqual(self.put("/v1/locks/l?ttl=1h", b"holder").status, 200)
+        with socket.create_connection(("127.0.0.1", self.proxy.port)) as waiter:
+            waiter.sendall(f"PUT /v1/locks/l?wait=1h HTTP/1.1\r\nHost: {NAME}\r\n"
+                           "Content-Length: 2\r\n\r\nme".encode())
+            wait_until(lambda: waiting() == 1, 5, "the waiter is in the queue")
+        wait_until(lambda: waiting() == 0, 5, "the waiter has left the queue")
 
     def test_ANodeDies_OthersServe(self):
         self.cluster.nodes[1].kill()

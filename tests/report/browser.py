@@ -18,6 +18,13 @@ class Skipped(Exception):
     pass
 
 
+def find_chromium():
+    for name in ("chromium", "chromium-browser", "google-chrome"):
+        if path := shutil.which(name):
+            return path
+    raise Skipped("there is no Chromium here (Debian: package chromium)")
+
+
 class Drawing(html.parser.HTMLParser):
     """Counts the classes of what the page drew, and keeps its visible text."""
 
@@ -51,10 +58,7 @@ class Page:
 
     def __init__(self, command, size):
         self.size = size
-        self.chromium = next(filter(None, map(shutil.which, (
-            "chromium", "chromium-browser", "google-chrome"))), None)
-        if self.chromium is None:
-            raise Skipped("there is no Chromium here (Debian: package chromium)")
+        self.chromium = find_chromium()
         self._folder = tempfile.TemporaryDirectory()
         self.folder = pathlib.Path(self._folder.name)
         self.path = self.folder / "run.html"

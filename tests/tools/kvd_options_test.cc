@@ -125,12 +125,13 @@ TEST_F(KvdOptionsTest, NativeDoor_OnlyWhenAsked_WithItsBounds) {
 
 TEST_F(KvdOptionsTest, FewFiles_FewerConnections) {
   ASSERT_EQ(read({}), "");
-  EXPECT_FALSE(fit_connections(11'600, options_));
+  EXPECT_FALSE(fit_connections(16'384, options_));
   EXPECT_EQ(options_.http.connections_max, 10'000u);
+  EXPECT_EQ(options_.http.watchers_max, 16'384u - 600 - 128 - 10'000);
   const auto told = fit_connections(4096, options_);
   ASSERT_TRUE(told);
   EXPECT_NE(told->find("4096"), std::string::npos) << *told;
-  EXPECT_EQ(options_.http.connections_max, 4096u - 600 - 128);
+  EXPECT_EQ(options_.http.connections_max + options_.http.watchers_max, 4096u - 600 - 128);
 
   ASSERT_EQ(read({"--client", "127.0.0.1:7001"}), "");
   EXPECT_TRUE(fit_connections(100, options_));
