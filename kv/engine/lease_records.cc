@@ -23,25 +23,17 @@ bool read_timed(ByteReader& in, Timed& record) {
   return form == kTimedForm;
 }
 
-void append_claim(std::string& out, const Claim& claim) {
-  append_le(out, claim.ticket);
-  append_le(out, claim.attempt);
-  append_le(out, static_cast<std::uint8_t>(claim.retried));
-  append_le(out, claim.ttl_ms);
-  append_sized(out, claim.value);
-}
-
-bool read_claim(ByteReader& in, Claim& claim) {
-  claim.ticket = in.le<std::uint64_t>();
-  claim.attempt = in.le<std::uint64_t>();
-  const auto retried = in.le<std::uint8_t>();
-  claim.retried = retried != 0;
-  claim.ttl_ms = in.le<std::uint32_t>();
-  claim.value = in.sized();
-  return retried <= 1;
-}
-
 }  // namespace
+
+LeaseStanding LeaseRecord::standing(LeaseId id, std::uint64_t now_ms) const {
+  if (!stored()) return {.id = id};
+  return {id, state, ttl_ms, remaining_ms(now_ms), partition, branch};
+}
+
+LockStanding LockRecord::standing(std::uint64_t now_ms) const {
+  if (!holder) return {.token = token};
+  return {token, holder, remaining_ms(now_ms), static_cast<std::uint32_t>(queue.size())};
+}
 
 std::string encode_record(const LeaseRecord& record) {
   std::string out = begin_timed(record);
@@ -58,14 +50,14 @@ std::string encode_record(const LeaseRecord& record) {
 bool decode_record(std::string_view bytes, LeaseRecord& record) {
   ByteReader in(bytes);
   if (!read_timed(in, record)) return false;
-  record.state = LeaseRecord::State{in.le<std::uint8_t>()};
+  record.state = LeaseState{in.le<std::uint8_t>()};
   record.ttl_ms = in.le<std::uint32_t>();
   record.partition = in.le<std::uint32_t>();
   record.branch = in.le<std::uint64_t>();
   record.keys = in.le<std::uint64_t>();
   record.keys_after_sweep = in.le<std::uint64_t>();
   record.walk_from = in.sized();
-  return in.done() && record.state <= LeaseRecord::State::kExpired;
+  return in.done() && record.state <= LeaseState::kExpired;
 }
 
 std::string encode_record(const KeyLifeRecord& record) {

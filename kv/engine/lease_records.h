@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "cairn/kv/item.h"
+#include "kv/command/lease_command.h"
 #include "kv/engine/keyspace.h"
 
 namespace cairn::kv {
@@ -25,24 +26,17 @@ struct Timed {
   std::uint64_t word = 0;  // what the stored bytes add to the state hash; 0 if there are none
 
   [[nodiscard]] bool stored() const { return word != 0; }
-  [[nodiscard]] std::uint64_t remaining_ms(std::uint64_t now_ms) const {
-    return deadline_ms > now_ms + kLifeGraceMs ? deadline_ms - now_ms - kLifeGraceMs : 0;
+  [[nodiscard]] std::uint32_t remaining_ms(std::uint64_t now_ms) const {
+    const std::uint64_t counted = now_ms + kLifeGraceMs;
+    return static_cast<std::uint32_t>(deadline_ms > counted ? deadline_ms - counted : 0);
   }
 };
 
 /// A lease in its home partition, or its branch in the partition that holds its keys.
 struct LeaseRecord : Timed {
   static constexpr Space kSpace = Space::kLease;
-  enum class State : std::uint8_t {
-    kUnbound,    // its first key will say which partition it is for
-    kHere,       // it is for keys of this partition
-    kElsewhere,  // it is for keys of `partition`
-    kPrepared,   // a branch that its home has not confirmed yet
-    kRevoked,    // these two have ended, and their keys are being removed
-    kExpired,
-  };
 
-  State state = State::kUnbound;
+  LeaseState state = LeaseState::kUnbound;
   std::uint32_t ttl_ms = 0;
   std::uint32_t partition = 0;
   /// The revision that made the branch. One that is made again after its end has another.
@@ -52,25 +46,19 @@ struct LeaseRecord : Timed {
   std::uint64_t keys_after_sweep = 0;
   std::string walk_from;  // where a sweep or the removal of its keys goes on
 
-  [[nodiscard]] bool ended() const { return state >= State::kRevoked; }
+  [[nodiscard]] bool ended() const { return state >= LeaseState::kRevoked; }
   /// A lease that outlives many of its keys must not gather their records without end.
-  [[nodiscard]] bool needs_sweep() const { return keys > 2 * keys_after_sweep + 1000; }
-  [[nodiscard]] bool alive() const { return stored() && state < State::kPrepared; }
+  [[nodiscard]] bool needs_sweep() const {
+    return keys > 2 * keys_after_sweep + 1000 || !walk_from.empty();
+  }
+  [[nodiscard]] bool alive() const { return stored() && state < LeaseState::kPrepared; }
+  [[nodiscard]] LeaseStanding standing(LeaseId id, std::uint64_t now_ms) const;
 };
 
 /// The life of a key that was put with a ttl. It is stale once the key has another mod revision.
 struct KeyLifeRecord : Timed {
   static constexpr Space kSpace = Space::kKeyLife;
   Revision mod_revision = 0;
-};
-
-/// Who holds a lock or waits for it.
-struct Claim {
-  std::uint64_t ticket = 0;   // the same for all retries of one request
-  std::uint64_t attempt = 0;  // the retry that was heard last
-  bool retried = false;
-  std::uint32_t ttl_ms = 0;
-  std::string value;
 };
 
 /// A lock. While nobody holds it, and in other partitions than its own, the record only remembers
@@ -80,6 +68,8 @@ struct LockRecord : Timed {
   Revision token = 0;
   std::optional<Claim> holder;
   std::vector<std::uint64_t> queue;  // tickets; empty unless it is held
+
+  [[nodiscard]] LockStanding standing(std::uint64_t now_ms) const;
 };
 
 struct WaiterRecord : Timed {
@@ -100,7 +90,7 @@ struct WaiterRecord : Timed {
 /// Returns the key of a lease, of a waiter (ticket and name), or of a lease's key (id and key).
 [[nodiscard]] std::string numbered_key(std::uint64_t number, std::string_view rest = {});
 
-/// The value of a record in Space::kLeaseKey, and of the one that has the newest forgotten token.
+/// The value of a record in Space::kLeaseKey: the revision that attached the key.
 [[nodiscard]] std::string encode_revision(Revision revision);
 [[nodiscard]] std::optional<Revision> decode_revision(std::string_view bytes);
 

@@ -11,7 +11,7 @@ EngineResult<std::optional<Errc>> check_lease(Applying& entry, LeaseId lease) {
   const auto record = TimedRecords(entry).read<LeaseRecord>(numbered_key(lease));
   if (!record) return record.error();
   if (!record->alive()) return std::optional(Errc::kLeaseNotFound);
-  if (record->state == LeaseRecord::State::kElsewhere) return std::optional(Errc::kCrossPartition);
+  if (record->state == LeaseState::kElsewhere) return std::optional(Errc::kCrossPartition);
   return std::optional<Errc>();
 }
 
@@ -33,7 +33,7 @@ EngineResult<void> attach_key(Applying& entry, std::string_view key, const Lifet
   const std::string id = numbered_key(lifetime.lease);
   auto lease = records.read<LeaseRecord>(id);
   if (!lease) return lease.error();
-  lease->state = LeaseRecord::State::kHere;
+  lease->state = LeaseState::kHere;
   ++lease->keys;
   const bool ring_now = lease->needs_sweep() && lease->timer_ms > records.now_ms();
   records.write(id, *lease, ring_now ? records.now_ms() : lease->timer_ms);

@@ -1,8 +1,18 @@
 #include "kv/engine/timed_records.h"
 
-#include <algorithm>
-
 namespace cairn::kv {
+
+Answer TimedRecords::no_room() const {
+  entry_.may_repeat = true;
+  return refused_with(Errc::kOverloaded);
+}
+
+Answer TimedRecords::answer_with(LeaseReport report) const {
+  report.now_ms = now_ms();
+  Answer answer = entry_.applied();
+  answer.record = encode_report(report);
+  return answer;
+}
 
 std::string TimedRecords::full_key(Space space, std::string_view key) const {
   // The prefixes of a generation's spaces differ only in their last byte.
@@ -37,8 +47,7 @@ void TimedRecords::add_timer(std::uint64_t at_ms, Space space, std::string_view 
   const std::string timer = timer_key(at_ms, space, key);
   group_.hash.toggle_other(StateHash::record_word(Space::kTimer, timer, {}));
   entry_.changes.put(full_key(Space::kTimer, timer), {});
-  Timers& timers = group_.timers;
-  timers.earliest_ms = timers.count++ == 0 ? at_ms : std::min(timers.earliest_ms, at_ms);
+  if (group_.timers.count++ == 0) group_.timers.earliest_ms = at_ms;
 }
 
 void TimedRecords::remove_timer(std::uint64_t at_ms, Space space, std::string_view key) {

@@ -2,6 +2,7 @@
 // timer and the state hash in step with it.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -25,6 +26,11 @@ class TimedRecords {
   }
   /// Says whether the partition has so many timers that no lease or lock may be added.
   [[nodiscard]] bool full() const { return group_.timers.count >= kTimersMax; }
+
+  /// Returns the refusal for want of room, which is not kept for repeats.
+  [[nodiscard]] Answer no_room() const;
+  /// Returns the answer of a command that took effect.
+  [[nodiscard]] Answer answer_with(LeaseReport report) const;
 
   /// Returns a blank record that is not stored() if there is none.
   template <class Record>
@@ -51,6 +57,7 @@ class TimedRecords {
       add_timer(timer_ms, Record::kSpace, key);
       record.timer_ms = timer_ms;
     }
+    group_.timers.earliest_ms = std::min(group_.timers.earliest_ms, timer_ms);
     std::string bytes = encode_record(record);
     const std::uint64_t word = StateHash::record_word(Record::kSpace, key, bytes);
     group_.hash.toggle_other(std::exchange(record.word, word) ^ word);
@@ -65,11 +72,9 @@ class TimedRecords {
     entry_.changes.remove_record(full_key(Record::kSpace, key));
   }
 
-  /// These are for the records that hold one revision and have no timer. 0 stands for no record.
+  /// These are for records that hold one revision and have no timer. 0 stands for no record.
   [[nodiscard]] EngineResult<Revision> read_revision(Space space, std::string_view key) const;
   void replace_revision(Space space, std::string_view key, Revision before, Revision after);
-
-  void remove_timer(std::uint64_t at_ms, Space space, std::string_view key);
 
  private:
   /// Replicas must agree on it, so it changes only with a feature level.
@@ -77,6 +82,7 @@ class TimedRecords {
 
   [[nodiscard]] std::string full_key(Space space, std::string_view key) const;
   void add_timer(std::uint64_t at_ms, Space space, std::string_view key);
+  void remove_timer(std::uint64_t at_ms, Space space, std::string_view key);
 
   Applying& entry_;
   Group& group_;

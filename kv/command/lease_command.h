@@ -1,0 +1,132 @@
+// The commands of the table of leases and locks, and what it reports back. They travel in
+// Command::record and Answer::record; kv/FORMAT.md has their bytes.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "cairn/kv/item.h"
+#include "kv/command/bytes.h"
+#include "kv/command/command.h"
+
+namespace cairn::kv {
+
+/// The table's address in a command of kind kTable.
+inline constexpr std::uint8_t kLeaseTable = 12;
+
+// Replicas must agree on these, so they change only with a feature level.
+inline constexpr std::size_t kRenewalsMax = 1024;
+inline constexpr std::size_t kLockValueBytesMax = 64u << 10;
+inline constexpr std::size_t kLockWaitersMax = 4096;
+/// A waiter that is not heard of for this long, or for its ttl if that is less, loses its place.
+inline constexpr std::uint32_t kPlaceLifeMs = 3000;
+/// A partition remembers the newest token of a lock that it does not hold for this long after it
+/// has last seen that token.
+inline constexpr std::uint32_t kFenceMemoryMs = 120'000;
+
+/// Who holds a lock or waits for it.
+struct Claim {
+  std::uint64_t ticket = 0;   // the same for all attempts at one request
+  std::uint64_t attempt = 0;  // the one that was heard last
+  bool retried = false;       // there was another attempt
+  std::uint32_t ttl_ms = 0;
+  std::string value{};
+};
+void append_claim(std::string& out, const Claim& claim);
+[[nodiscard]] bool read_claim(ByteReader& in, Claim& claim);
+
+/// Renews a lease in its home for its whole ttl; or, if `branch` is set, that branch for `life_ms`.
+struct Renewal {
+  LeaseId id = 0;
+  Revision branch = 0;
+  std::uint32_t life_ms = 0;
+};
+
+struct LeaseCommand {
+  enum class Kind : std::uint8_t {
+    kTick = 1,    // ends a bounded part of what is due by the entry's lease time
+    kGrant,       // `ttl_ms`; the lease may go to another partition if `flag` is set
+    kKeepAlive,   // `renewals`
+    kRevoke,      // `id`; `flag`: it goes on with a revocation, so the lease may have ended
+    kPrepare,     // makes a branch of the lease `id`, which has `ttl_ms`
+    kBind,        // binds `id` to `partition` and its branch `revision`; 0 only asks
+    kAcquire,     // `name`, `claim`; `flag`: it queues
+    kLeave,       // `name`, `claim`; `flag`: it also gives back a grant that nobody was told of
+    kRenewLock,   // `name`, and the token in `revision`
+    kRelease,     // likewise
+    kHearOfToken  // likewise; a new token is believed only before the lease time `until_ms`
+  };
+
+  Kind kind = Kind::kTick;
+  bool flag = false;
+  LeaseId id = 0;
+  std::uint32_t ttl_ms = 0;
+  std::uint32_t partition = 0;
+  Revision revision = 0;
+  std::uint64_t until_ms = 0;
+  std::string name{};
+  Claim claim{};
+  std::vector<Renewal> renewals{};
+};
+
+/// Which keys a lease is for.
+enum class LeaseState : std::uint8_t {
+  kUnbound,    // its first key will decide
+  kHere,       // those of this partition
+  kElsewhere,  // those of another partition, where it has a branch
+  kPrepared,   // none yet: it is a branch that its home has not confirmed
+  kRevoked,    // these two have ended, though some keys may still await their removal
+  kExpired,
+};
+
+struct LeaseStanding {
+  LeaseId id = 0;
+  LeaseState state = LeaseState::kExpired;
+  std::uint32_t ttl_ms = 0;
+  std::uint32_t remaining_ms = 0;
+  std::uint32_t partition = 0;  // kElsewhere
+  Revision branch = 0;
+
+  [[nodiscard]] bool ended() const { return state >= LeaseState::kRevoked; }
+};
+
+struct LockStanding {
+  Revision token = 0;  // the newest that is remembered, also if nobody holds the lock
+  std::optional<Claim> holder{};
+  std::uint32_t remaining_ms = 0;
+  std::uint32_t waiting = 0;
+
+  [[nodiscard]] Revision held_token() const { return holder ? token : 0; }
+};
+
+/// How things stand after a command, or at a read.
+struct LeaseReport {
+  std::uint64_t now_ms = 0;  // lease time
+  std::vector<LeaseStanding> leases{};
+  LockStanding lock{};
+  // These have no bytes: they come from the Answer around the report, or from a read.
+  Revision revision = 0;
+  bool more = false;
+  bool replayed = false;
+  std::vector<std::string> keys{};
+};
+
+/// Returns the command that carries `command` through the log.
+[[nodiscard]] Command lease_table_command(const LeaseCommand& command);
+/// Returns nullopt unless the bytes are a command within the limits.
+[[nodiscard]] std::optional<LeaseCommand> decode_lease_command(std::string_view bytes);
+/// Returns the kind of a command to this table without decoding it, else nullopt.
+[[nodiscard]] std::optional<LeaseCommand::Kind> lease_kind_of(const Command& command);
+/// Says whether the command only keeps or ends what exists. A full disk or a busy log must not
+/// refuse it, or leases would run out for that reason alone (hazard O7).
+[[nodiscard]] bool is_lease_upkeep(const Command& command);
+
+[[nodiscard]] std::string encode_report(const LeaseReport& report);
+/// Returns the report in an answer of the table, or the refusal.
+[[nodiscard]] Result<LeaseReport> report_of(const Result<Answer>& answer);
+
+}  // namespace cairn::kv

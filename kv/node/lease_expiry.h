@@ -1,0 +1,46 @@
+// Proposes the ticks that end leases, locks and keys with a ttl, in the groups that this node
+// leads. A group without any of those gets no tick and stays quiet.
+#pragma once
+
+#include <cstdint>
+#include <set>
+
+#include "kv/node/node_runtime.h"
+#include "kv/node/node_storage.h"
+#include "kv/node/replica_set.h"
+#include "kv/node/turn.h"
+#include "kv/replica/lifecycle.h"
+
+namespace cairn::kv {
+
+class LeaseExpiry {
+ public:
+  LeaseExpiry(const Lifecycle& life, NodeRuntime& runtime, NodeStorage& storage,
+              const ReplicaSet& replicas, Turn& turn)
+      : life_(life), runtime_(runtime), storage_(storage), replicas_(replicas), turn_(turn) {}
+
+  /// Runs about ten times a second while busy(), and at least once a second.
+  void tick();
+  /// Says whether a group that this node leads had timers at the last look.
+  [[nodiscard]] bool busy() const { return busy_; }
+
+  [[nodiscard]] std::uint64_t ticks() const { return ticks_; }
+  /// Returns by how much the oldest due timer was overdue at the last look.
+  [[nodiscard]] std::uint64_t lag_ms() const { return lag_ms_; }
+
+ private:
+  void look_at(Replica& leader);
+
+  const Lifecycle& life_;
+  NodeRuntime& runtime_;
+  NodeStorage& storage_;
+  const ReplicaSet& replicas_;
+  Turn& turn_;
+
+  std::set<raft::GroupId> ticking_;  // groups with a tick under way
+  bool busy_ = false;
+  std::uint64_t ticks_ = 0;
+  std::uint64_t lag_ms_ = 0;
+};
+
+}  // namespace cairn::kv
