@@ -20,6 +20,7 @@ cairn_library(kv_command
   extended.cc
   txn_codec.cc
   history_command.cc
+  lease_command.cc
   ${command_schema_sources}
 )
 set_source_files_properties(${command_schema_sources} PROPERTIES COMPILE_OPTIONS -w)

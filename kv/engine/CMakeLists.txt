@@ -46,6 +46,9 @@ cairn_library(kv_engine
   txn_apply.cc
   txn_plan.cc
   txn_read.cc
+  lease_reader.cc
+  lease_rules.cc
+  lock_rules.cc
 )
 
 # The replicated tables, in the order in which a command passes them. tables/NAME.cc defines
@@ -53,6 +56,7 @@ cairn_library(kv_engine
 set(tables
   sessions
   idempotency
+  leases
   history
   items
   usage

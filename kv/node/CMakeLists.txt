@@ -84,6 +84,15 @@ cairn_library(kv_node
   surveys.cc
   transactions.cc
   txn_checks.cc
+  fenced_queries.cc
+  keep_alives.cc
+  lease_calls.cc
+  lease_checks.cc
+  lease_desk.cc
+  lease_expiry.cc
+  lock_desk.cc
+  lock_watch.cc
+  prerequisites.cc
   ${rpc_schema_sources})
 set_source_files_properties(${rpc_schema_sources} PROPERTIES COMPILE_OPTIONS -w)
 target_compile_definitions(cairn_kv_node PRIVATE CAIRN_VERSION="${PROJECT_VERSION}")

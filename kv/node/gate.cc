@@ -7,8 +7,10 @@
 
 #include "cairn/kv/options.h"
 #include "kv/command/history_command.h"
+#include "kv/command/lease_command.h"
 #include "kv/command/limits.h"
 #include "kv/command/txn_codec.h"
+#include "kv/node/lease_checks.h"
 #include "kv/node/txn_checks.h"
 #include "kv/replica/errors.h"
 #include "kv/replica/revision_clock.h"
@@ -31,6 +33,7 @@ std::optional<Error> Gate::admit(const Intent& what, Caller who) {
   if (rule_)
     if (auto refused = rule_(what, who)) return refused;
   if (who.kind == Caller::Kind::kPeer) return check_forwarded(what);
+  if (auto bad = check_leases_and_locks(what, runtime_.options(), disk_)) return bad;
   using Kind = Intent::Kind;
   switch (what.kind) {
     case Kind::kWrite:
@@ -68,7 +71,7 @@ std::optional<Error> Gate::check_forwarded(const Intent& what) {
   if (what.kind == Intent::Kind::kCompareStates) return refuse_changes(life_, membership_);
   if (what.command == nullptr) return std::nullopt;
   if (auto refused = refuse_changes(life_, membership_)) return refused;
-  return take_space(data_bytes_of(*what.command));
+  return take_space(is_lease_upkeep(*what.command) ? 0 : data_bytes_of(*what.command));
 }
 
 std::optional<Error> Gate::check_entry(const Intent& what, std::uint64_t data,

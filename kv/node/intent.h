@@ -52,6 +52,7 @@ struct Intent {
   std::uint32_t partition = 0;        // where the caller names one
   std::uint64_t node = 0;             // kCompareStates
   const Request* request = nullptr;   // kRequest
+  const Fence* fence = nullptr;       // kGet, kScan, kView
 };
 
 /// Returns how a command is described to the gate.

@@ -173,6 +173,25 @@ void add_health_metrics(const NodeParts& parts, Samples& out) {
   }
 }
 
+void add_lease_metrics(const NodeParts& parts, Samples& out) {
+  std::uint64_t timers = 0;
+  for (const auto& [group, replica] : parts.replicas)
+    if (parts.storage.has_engine()) timers += parts.storage.engine().leases().timers(group).count;
+  out.gauge("cairn_lease_timers", "leases, keys with a ttl, locks, waiters and fences stored here",
+            double(timers));
+  out.counter("cairn_lease_ticks_total", "entries proposed to move lease time and end what is due",
+              parts.lease_expiry.ticks());
+  out.gauge("cairn_lease_expiry_lag_seconds",
+            "how overdue the oldest timer is where this node leads",
+            double(parts.lease_expiry.lag_ms()) / 1000);
+  const KeepAlives::Counters& kept = parts.keep_alives.counters();
+  out.counter("cairn_lease_keep_alives_total", "keep-alives that this node took to a log",
+              kept.renewals);
+  out.counter("cairn_lease_keep_alive_entries_total", "log entries that they shared", kept.entries);
+  out.gauge("cairn_lock_requests_waiting", "requests here that wait for a lock or for its change",
+            double(parts.locks.waiting()));
+}
+
 }  // namespace
 
 std::vector<Sample> report_metrics(const NodeParts& parts) {
@@ -216,6 +235,7 @@ std::vector<Sample> report_metrics(const NodeParts& parts) {
   out.gauge("cairn_quarantines", "folders of damaged or outdated data that were set aside",
             double(parts.directory.quarantined()));
   add_peer_metrics(parts.links.metrics(), out);
+  add_lease_metrics(parts, out);
   out.counter("cairn_snapshots_installed_total", "snapshots installed from leaders",
               parts.inbox.counters().installed);
   out.counter("cairn_snapshots_sent_total", "snapshots sent to followers",
@@ -227,7 +247,9 @@ std::vector<Sample> report_metrics(const NodeParts& parts) {
               parts.inbox.counters().no_room + parts.outbox.counters().no_room);
   const Writes::Refused& refused = parts.writes.refused();
   for (const auto& [queue, count] :
-       {std::pair{"log", refused.log}, std::pair{"proposals", refused.proposals}}) {
+       {std::pair{"log", refused.log}, std::pair{"proposals", refused.proposals},
+        std::pair{"keep_alives", parts.keep_alives.counters().refused},
+        std::pair{"locks", parts.locks.refused()}}) {
     out.counter("cairn_queue_refused_total", "requests refused because a queue was full, by queue",
                 count, label("queue", std::string(queue)));
   }

@@ -62,7 +62,10 @@ raft::GroupId group_for(const Command& command, std::uint32_t partition, const R
 }
 
 Intent read_intent(Intent::Kind kind, const ReadOptions& options) {
-  return {.kind = kind, .timeout = options.timeout, .min_revision = options.min_revision};
+  return {.kind = kind,
+          .timeout = options.timeout,
+          .min_revision = options.min_revision,
+          .fence = options.fence ? &*options.fence : nullptr};
 }
 
 }  // namespace
@@ -119,7 +122,7 @@ void Node::submit(Command&& command, std::uint32_t partition, Timeout timeout,
                     .partition = partition};
   if (auto refused = parts_->gate.admit(what, who)) return done(std::move(*refused));
   const raft::GroupId group = group_for(command, partition, parts_->routes);
-  parts_->writes.submit(group, std::move(command), deadline, std::move(done));
+  parts_->prerequisites.submit(group, std::move(command), deadline, std::move(done));
 }
 
 template <class T>
@@ -191,6 +194,7 @@ void Node::get(std::string key, ReadOptions options, Callback<ReadResult> done, 
   Intent what = read_intent(Intent::Kind::kGet, options);
   what.key = key;
   if (auto refused = parts_->gate.admit(what, who)) return done(std::move(*refused));
+  if (options.fence) return parts_->fenced_queries.get(std::move(key), options, std::move(done));
   parts_->queries.get(std::move(key), options, std::move(done));
 }
 
@@ -198,6 +202,7 @@ void Node::scan(ScanOptions options, Callback<ScanResult> done, Caller who) {
   Intent what = read_intent(Intent::Kind::kScan, options.read);
   what.scan = &options;
   if (auto refused = parts_->gate.admit(what, who)) return done(std::move(*refused));
+  if (options.read.fence) return parts_->fenced_queries.scan(std::move(options), std::move(done));
   parts_->queries.scan(std::move(options), std::move(done));
 }
 

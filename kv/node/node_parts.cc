@@ -17,6 +17,7 @@ NodeStorage::Events NodeParts::storage_events() {
       .applied =
           [this](const std::vector<ApplyResult>& results) {
             turn.entries_applied(results);
+            lock_watch.look(results);
             watches.applied(results);
           },
       .before_commit = [this] { turn.commit_written(); },

@@ -19,17 +19,25 @@
 #include "kv/node/disk_guard.h"
 #include "kv/node/disk_watch.h"
 #include "kv/node/feature_levels.h"
+#include "kv/node/fenced_queries.h"
 #include "kv/node/gate.h"
 #include "kv/node/history_keeper.h"
 #include "kv/node/joining.h"
+#include "kv/node/keep_alives.h"
 #include "kv/node/leader_balance.h"
 #include "kv/node/leader_gossip.h"
 #include "kv/node/leader_transfers.h"
+#include "kv/node/lease_calls.h"
+#include "kv/node/lease_desk.h"
+#include "kv/node/lease_expiry.h"
+#include "kv/node/lock_desk.h"
+#include "kv/node/lock_watch.h"
 #include "kv/node/node_directory.h"
 #include "kv/node/node_runtime.h"
 #include "kv/node/node_storage.h"
 #include "kv/node/peer_links.h"
 #include "kv/node/peer_requests.h"
+#include "kv/node/prerequisites.h"
 #include "kv/node/queries.h"
 #include "kv/node/reconciler.h"
 #include "kv/node/record_keeper.h"
@@ -128,6 +136,16 @@ struct NodeParts {
   Closing closing{storage, history, surveys};
   Queries queries{ticker, routes, storage, replicas, reads};
   Watches watches{watches_needs()};
+
+  // Leases, locks and fences.
+  LeaseExpiry lease_expiry{life, runtime, storage, replicas, turn};
+  LeaseCalls lease_calls{life, runtime, membership, storage, replicas, router, reads, writes};
+  KeepAlives keep_alives{runtime, lease_calls};
+  LeaseDesk leases{runtime, ticker, routes, relay, lease_calls, keep_alives};
+  LockWatch lock_watch{runtime, storage, relay, lease_calls};
+  LockDesk locks{runtime, ticker, routes, relay, lease_calls, lock_watch};
+  Prerequisites prerequisites{runtime, routes, writes, lease_calls, leases};
+  FencedQueries fenced_queries{ticker, routes, prerequisites, queries};
 
  private:
   Watches::Needs watches_needs();

@@ -50,13 +50,23 @@ void answer_peer(NodeParts& parts, raft::GroupId group, UsageRequest&& asked, Mi
 }
 
 // Leases.
-void answer(NodeParts& /*parts*/, LeaseRequest&& /*asked*/, Callback<Lease> done) {
-  done(unknown_request());
+void answer(NodeParts& parts, LeaseRequest&& asked, Callback<Lease> done) {
+  parts.leases.answer(std::move(asked), std::move(done));
+}
+
+void answer_peer(NodeParts& parts, raft::GroupId group, LeaseRequest&& asked, Micros deadline,
+                 Callback<Lease> done) {
+  parts.leases.inspect_here(group, asked.id, deadline, std::move(done));
 }
 
 // Locks.
-void answer(NodeParts& /*parts*/, LockRequest&& /*asked*/, Callback<LockState> done) {
-  done(unknown_request());
+void answer(NodeParts& parts, LockRequest&& asked, Callback<LockState> done) {
+  parts.locks.answer(std::move(asked), std::move(done));
+}
+
+void answer_peer(NodeParts& parts, raft::GroupId /*group*/, LockRequest&& asked,
+                 Micros /*deadline*/, Callback<LockState> done) {
+  parts.locks.answer(std::move(asked), std::move(done), true);
 }
 
 // Events.

@@ -137,6 +137,8 @@ void Shutdown::reopen_with_room() {
 void Shutdown::end_all_calls(const Error& error) {
   for (auto& [group, r] : parts_.replicas) r->end_all(ReadIndexResult::kNoLeader);
   parts_.forwarder.end_all(error);
+  parts_.keep_alives.end_all(error);
+  parts_.locks.end_all(error);
   parts_.reads.end_all(error);
   parts_.relay.end_all(error);
   parts_.watches.end_all(error);

@@ -15,6 +15,7 @@ namespace cairn::kv {
 namespace {
 
 constexpr std::uint64_t kTicksPerExpiry = 2;
+constexpr std::uint64_t kTicksPerLeaseLook = 10;
 constexpr std::uint64_t kTicksPerUpkeep = 20;
 constexpr std::uint64_t kTicksPerIdleUpkeep = 100;  // on a node alone that gets no requests
 constexpr std::uint64_t kTicksPerGossip = 100;
@@ -56,6 +57,10 @@ void TickSchedule::tick() {
     parts_.transfers.tick();
     parts_.admin.tick();
   }
+  if (comes(kTicksPerLeaseLook)) {
+    parts_.lease_expiry.tick();
+    parts_.keep_alives.tick();
+  }
   // A node that has slept has written nothing, so it looks at its disk less often.
   const std::uint64_t look = now - before > 1 ? kTicksPerUpkeep : kTicksPerDiskLook;
   if (parts_.life.running() && comes(look)) parts_.disk_watch.look();
@@ -80,6 +85,7 @@ std::uint64_t TickSchedule::idle_ticks() {
   std::uint64_t idle = before(unused ? kTicksPerIdleUpkeep : kTicksPerUpkeep);
   if (parts_.links.networked())
     idle = std::min(idle, before(ticks_per_beat(parts_.runtime.options())));
+  if (parts_.lease_expiry.busy()) idle = std::min(idle, before(kTicksPerLeaseLook));
   bool waited_for = parts_.surveys.waited_for() || parts_.requests.waited_for() ||
                     parts_.forwarder.waiting() > 0 || parts_.reads.waited_for() ||
                     parts_.admin.size() > 0 || parts_.transfers.waited_for() ||

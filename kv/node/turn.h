@@ -9,6 +9,7 @@
 
 #include "kv/engine/engine.h"
 #include "kv/node/leader_gossip.h"
+#include "kv/node/lease_time.h"
 #include "kv/node/log_write_batcher.h"
 #include "kv/node/node_runtime.h"
 #include "kv/node/node_storage.h"
@@ -58,6 +59,9 @@ class Turn final : public ReplicaHost {
   void forget(const Replica& replica);
   /// The times from proposal to apply.
   [[nodiscard]] const Durations& rounds() const { return rounds_; }
+  std::uint64_t lease_time_ms(const Replica& leader) override {
+    return lease_time_.now_ms(leader, storage_.engine(), runtime_.now());
+  }
 
  private:
   void mark_dirty(Replica& replica) override;
@@ -95,6 +99,7 @@ class Turn final : public ReplicaHost {
   LeaderGossip& gossip_;
 
   LeaseClock lease_clock_{*runtime_.seams().clock};
+  LeaseTime lease_time_;
   ProposalBatcher proposal_batcher_;
   LogWriteBatcher log_batcher_;
   std::vector<Replica*> dirty_;           // those with work for the next turn

@@ -57,6 +57,8 @@ class ReplicaHost {
   [[nodiscard]] virtual Micros now() const = 0;
   /// The time by which leases run out (lease_clock.h).
   [[nodiscard]] virtual Micros lease_now() { return now(); }
+  /// The lease time that a replica which serves stamps into its entries (kv/node/lease_time.h).
+  [[nodiscard]] virtual std::uint64_t lease_time_ms(const Replica& /*leader*/) { return 0; }
   /// Ticks this node has counted since it started.
   [[nodiscard]] virtual std::uint64_t ticks() = 0;
   /// A proposal was applied this long after it was proposed.

@@ -67,8 +67,11 @@ void Replica::propose_gathered() {
   std::vector<std::shared_ptr<const std::string>> payloads;
   payloads.reserve(gathered_.size());
   const std::uint64_t wall_ms = host_.bounded_wall_ms(voters_);
+  const std::uint64_t lease_ms = host_.lease_time_ms(*this);
   for (Gathered& g : gathered_) {
-    stamp_entry(revisions_.next(wall_ms), g.entry);
+    Stamp stamp = revisions_.next(wall_ms);
+    stamp.lease_elapsed = lease_ms;
+    stamp_entry(stamp, g.entry);
     payloads.push_back(std::make_shared<const std::string>(std::move(g.entry)));
   }
   const raft::Proposed proposed = core_.propose(payloads);
