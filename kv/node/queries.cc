@@ -2,12 +2,14 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string_view>
 #include <utility>
 #include <vector>
 
 #include "kv/engine/engine.h"
+#include "kv/replica/freshness.h"
 #include "kv/replica/replica.h"
 #include "kv/replica/rpc.h"
 #include "kv/replica/scans.h"
@@ -15,9 +17,13 @@
 namespace cairn::kv {
 namespace {
 
-Freshness freshness_of(const ReadOptions& options) {
-  return {options.consistency == Consistency::kEventual, options.min_revision,
-          options.consistency == Consistency::kLease};
+std::optional<Error> check_max_age(const ReadOptions& options) {
+  if (options.max_age.count() >= 0) return std::nullopt;
+  return Error(Errc::kBadRequest, "max_age is negative");
+}
+
+Error view_of_the_past() {
+  return Error(Errc::kBadRequest, "a snapshot is of the present: give `revision` to get or scan");
 }
 
 class LocalView final : public PartitionsView {
@@ -32,6 +38,7 @@ class LocalView final : public PartitionsView {
   }
 
   Result<ScanResult> scan(const ScanOptions& options) const override {
+    if (options.read.revision != 0) return view_of_the_past();
     auto range = range_of(options);
     if (!range) return range.error();
     std::vector<PageReply> pages;
@@ -39,7 +46,7 @@ class LocalView final : public PartitionsView {
       const raft::GroupId group = group_of_partition(p);
       auto page = scan_fully(*view_, group, *range);
       if (!page) return Error(Errc::kIo, page.error().message());
-      pages.push_back({std::move(*page), view_->revision(group)});
+      pages.push_back({std::move(*page), view_->revision(group), {ReadPath::kPinned}});
     }
     return merge_pages(options, pages);
   }
@@ -51,27 +58,61 @@ class LocalView final : public PartitionsView {
 
 }  // namespace
 
+Queries::Queries(NodeRuntime& runtime, Ticker& ticker, const Routes& routes, NodeStorage& storage,
+                 const ReplicaSet& replicas, const FeatureLevels& levels, Reads& reads,
+                 Closing& closing)
+    : ticker_(ticker),
+      routes_(routes),
+      storage_(storage),
+      replicas_(replicas),
+      reads_(reads),
+      closing_(closing),
+      lists_(runtime, routes, levels, reads, std::bind_front(&Queries::page, this)) {}
+
+template <class T>
+void Queries::read_past(raft::GroupId group, Revision revision, Micros deadline,
+                        std::function<void(Callback<T>)> read, Callback<T> done) {
+  read([this, group, revision, deadline, read, done = std::move(done)](Result<T> result) {
+    if (result || result.error().code != Errc::kBadRequest) return done(std::move(result));
+    closing_.close(group, revision, deadline, [read, done](const Result<Revision>& closed) {
+      if (!closed) return done(closed.error());
+      read(done);
+    });
+  });
+}
+
 void Queries::get(std::string&& key, const ReadOptions& options, Callback<ReadResult>&& done) {
+  if (auto bad = check_max_age(options)) return done(std::move(*bad));
   const raft::GroupId group = routes_.group_of(key);
-  reads_.get(group, std::move(key), freshness_of(options), ticker_.deadline_of(options.timeout),
-             std::move(done));
+  const Freshness fresh = freshness_of(options);
+  const Micros deadline = ticker_.deadline_of(options.timeout);
+  if (fresh.revision == 0)
+    return reads_.get(group, std::move(key), fresh, deadline, std::move(done));
+  auto read = [this, group, key = std::move(key), fresh, deadline](Callback<ReadResult> answer) {
+    reads_.get(group, key, fresh, deadline, std::move(answer));
+  };
+  read_past<ReadResult>(group, fresh.revision, deadline, std::move(read), std::move(done));
 }
 
 void Queries::scan(ScanOptions&& options, Callback<ScanResult>&& done) {
-  const Freshness fresh = freshness_of(options.read);
-  std::vector<raft::GroupId> groups;
-  for (std::uint32_t p = 0; p < routes_.partitions(); ++p) groups.push_back(group_of_partition(p));
+  if (auto bad = check_max_age(options.read)) return done(std::move(*bad));
   const Micros deadline = ticker_.deadline_of(options.read.timeout);
-  scan_groups(
-      groups, std::move(options),
-      [this, fresh, deadline](raft::GroupId group, EngineView::Range range,
-                              Callback<PageReply> page) {
-        reads_.page(group, std::move(range), fresh, deadline, std::move(page));
-      },
-      std::move(done));
+  lists_.scan(std::move(options), deadline, std::move(done));
+}
+
+void Queries::page(ScanRequest request, Micros deadline, Callback<PageReply> done) {
+  if (request.fresh.revision == 0)
+    return reads_.page(std::move(request), deadline, std::move(done));
+  auto read = [this, request, deadline](Callback<PageReply> answer) {
+    reads_.page(request, deadline, std::move(answer));
+  };
+  read_past<PageReply>(request.group, request.fresh.revision, deadline, std::move(read),
+                       std::move(done));
 }
 
 void Queries::view(ReadOptions options, Callback<std::shared_ptr<const PartitionsView>> done) {
+  if (auto bad = check_max_age(options)) return done(std::move(*bad));
+  if (options.revision != 0) return done(view_of_the_past());
   // A lease would save a long-lived view little, so it asks a quorum.
   if (options.consistency == Consistency::kLease) options.consistency = Consistency::kLinearizable;
   const Freshness fresh = freshness_of(options);

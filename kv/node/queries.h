@@ -1,10 +1,15 @@
 // Spreads the reads that have passed the gate over the partitions that they concern.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <string>
 
 #include "cairn/kv/item.h"
+#include "kv/node/closing.h"
+#include "kv/node/feature_levels.h"
+#include "kv/node/lists.h"
+#include "kv/node/node_runtime.h"
 #include "kv/node/node_storage.h"
 #include "kv/node/partitions_view.h"
 #include "kv/node/replica_set.h"
@@ -16,9 +21,8 @@ namespace cairn::kv {
 
 class Queries {
  public:
-  Queries(Ticker& ticker, const Routes& routes, NodeStorage& storage, const ReplicaSet& replicas,
-          Reads& reads)
-      : ticker_(ticker), routes_(routes), storage_(storage), replicas_(replicas), reads_(reads) {}
+  Queries(NodeRuntime& runtime, Ticker& ticker, const Routes& routes, NodeStorage& storage,
+          const ReplicaSet& replicas, const FeatureLevels& levels, Reads& reads, Closing& closing);
 
   void get(std::string&& key, const ReadOptions& options, Callback<ReadResult>&& done);
   void scan(ScanOptions&& options, Callback<ScanResult>&& done);
@@ -26,11 +30,19 @@ class Queries {
   void view(ReadOptions options, Callback<std::shared_ptr<const PartitionsView>> done);
 
  private:
+  void page(ScanRequest request, Micros deadline, Callback<PageReply> done);
+  /// Reads at a revision. If the partition has not reached it, it is closed there and read again.
+  template <class T>
+  void read_past(raft::GroupId group, Revision revision, Micros deadline,
+                 std::function<void(Callback<T>)> read, Callback<T> done);
+
   Ticker& ticker_;
   const Routes& routes_;
   NodeStorage& storage_;
   const ReplicaSet& replicas_;
   Reads& reads_;
+  Closing& closing_;
+  Lists lists_;
 };
 
 }  // namespace cairn::kv

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "cairn/kv/error.h"
+#include "kv/command/lease_command.h"
 #include "kv/replica/errors.h"
 #include "net/wire.h"
 
@@ -29,7 +30,7 @@ void Writes::submit(raft::GroupId group, Command&& command, Micros deadline,
     forwarder_.submit(group, std::move(command), deadline, std::move(done));
     return;
   }
-  if (storage_.wal().overloaded()) {
+  if (storage_.wal().overloaded() && !is_lease_upkeep(command)) {
     ++refused_.log;
     done(overloaded("the log is behind"));
     return;
@@ -52,29 +53,31 @@ void Writes::serve_peer(NodeNumber from, std::uint64_t id, const WriteRequest& w
         not_leading(r != nullptr ? node_of(r->core().leader()) : routes_.leader(write.group)));
   if (auto refused = levels_.admit(command, r))
     return reply(from, id, Refusal{std::move(*refused), 0});
-  if (storage_.wal().overloaded()) {
+  if (storage_.wal().overloaded() && !is_lease_upkeep(command)) {
     ++refused_.log;
     return reply(from, id, Refusal{Error(Errc::kOverloaded, "the log is behind"), 0});
   }
-  r->propose(write.command, deadline, [this, from, id](ProposeResult result) {
-    RpcReply answer{Refusal{}};
-    switch (result.kind) {
-      case ProposeResult::Kind::kAnswer:
-        answer = std::move(result.answer);
-        break;
-      case ProposeResult::Kind::kNotProposed:
-        answer = not_leading(result.leader == membership_.member() ? raft::kNobody
-                                                                   : node_of(result.leader));
-        break;
-      case ProposeResult::Kind::kOverloaded:
-        answer = Refusal{Error(Errc::kOverloaded, "too many writes are under way"), 0};
-        break;
-      case ProposeResult::Kind::kUnknown:
-        answer = Refusal{Error(Errc::kOutcomeUnknown, {}, Committed::kUnknown), 0};
-        break;
-    }
-    reply(from, id, answer);
-  });
+  r->propose(
+      write.command, deadline, [this, from, id, arrived = runtime_.now()](ProposeResult result) {
+        RpcReply answer{Refusal{}};
+        switch (result.kind) {
+          case ProposeResult::Kind::kAnswer:
+            answer = std::move(result.answer);
+            break;
+          case ProposeResult::Kind::kNotProposed:
+            answer = not_leading(result.leader == membership_.member() ? raft::kNobody
+                                                                       : node_of(result.leader));
+            break;
+          case ProposeResult::Kind::kOverloaded:
+            answer = Refusal{Error(Errc::kOverloaded, "too many writes are under way"), 0};
+            break;
+          case ProposeResult::Kind::kUnknown:
+            answer = Refusal{Error(Errc::kOutcomeUnknown, {}, Committed::kUnknown), 0};
+            break;
+        }
+        const Laps laps = runtime_.trail().since(arrived);
+        reply(from, id, answer, &laps);
+      });
 }
 
 void Writes::keep_answer(Command& command) const {
@@ -120,8 +123,9 @@ void Writes::relay(raft::GroupId group, const Command& command, Micros deadline,
   done(std::move(nobody));
 }
 
-void Writes::reply(NodeNumber to, std::uint64_t id, const RpcReply& answer) {
-  links_.send(to, net::Channel::kControl, net::PeerMessage(net::Reply{id, encode_reply(answer)}));
+void Writes::reply(NodeNumber to, std::uint64_t id, const RpcReply& answer, const Laps* laps) {
+  links_.send(to, net::Channel::kControl,
+              net::PeerMessage(net::Reply{id, encode_reply(answer, laps)}));
 }
 
 }  // namespace cairn::kv

@@ -1,11 +1,14 @@
 #include "kv/replica/reads.h"
 
 #include <algorithm>
+#include <chrono>
 #include <utility>
 #include <vector>
 
 #include "kv/replica/errors.h"
+#include "kv/replica/read_errors.h"
 #include "kv/replica/scans.h"
+#include "kv/replica/trail.h"
 
 namespace cairn::kv {
 namespace {
@@ -14,75 +17,81 @@ namespace {
 constexpr Micros kLoopGetMax{200};
 /// A single get that took longer counts for no more: its thread may just have lost the processor.
 constexpr Micros kGetCostMax = 4 * kLoopGetMax;
-constexpr Micros kAttemptTimeout = std::chrono::milliseconds{1000};
-constexpr Micros kReadRetryAfter = std::chrono::milliseconds{20};
-constexpr std::size_t kRemotesMax = 65'536;
 constexpr std::size_t kLocalsMax = 65'536;
 
-Error error_of(ReadIndexResult result) {
-  switch (result) {
-    case ReadIndexResult::kNoLeader:
-    case ReadIndexResult::kOk:
-      return no_leader();
-    case ReadIndexResult::kTimeout:
-      return Error(Errc::kTimeout, "no quorum confirmed the read in time");
-    case ReadIndexResult::kOverloaded:
-      return overloaded("too many reads wait for a quorum");
-  }
-  return Error(Errc::kInternal);
-}
+constexpr Served kFromHistory{ReadPath::kHistory};
 
 Error engine_error(const boost::system::error_code& code) {
   return Error(Errc::kIo, "the engine could not read: " + code.message());
 }
 
-Error too_many() {
-  return overloaded("too many reads wait for the disk");
-}
-
-/// Refusals that another node, or the same one a little later, would only repeat.
-bool final_refusal(const Refusal& refusal) {
-  return refusal.error.code == Errc::kBadRequest || refusal.error.code == Errc::kOverloaded;
+Error view_error(const boost::system::error_code& code, const EngineView& view,
+                 raft::GroupId group) {
+  if (code == EngineError::kNotReached)
+    return Error(Errc::kBadRequest, "revision is of the future: the partition has not reached it");
+  if (code != EngineError::kCompacted) return engine_error(code);
+  Error error(Errc::kCompacted, "revision is older than the history that is kept");
+  error.revision = view.oldest_revision(group);
+  return error;
 }
 
 /// The engine publishes its revision after the write that carries it: the item may be newer.
-ReadResult read_result(Revision revision, std::optional<Item> item) {
-  if (item) revision = std::max(revision, item->mod_revision);
-  return {std::move(item), revision};
+Result<ReadResult> read_present(const Engine& engine, raft::GroupId group, const std::string& key,
+                                const Served& served) {
+  Revision revision = engine.revision(group);
+  auto item = engine.get(group, key);
+  if (!item) return engine_error(item.error());
+  if (*item) revision = std::max(revision, (*item)->mod_revision);
+  return ReadResult{std::move(*item), revision, served};
+}
+
+template <class T>
+void answer_with_lap(Trail& trail, Laps& laps, Micros took, Result<T>&& result,
+                     const Callback<T>& done) {
+  Lap lap{
+      .kind = Lap::Kind::kRead, .unfinished = !result, .path = ReadPath::kReadIndex, .took = took};
+  if constexpr (requires { result->served; })
+    if (result) lap.path = result->served.path;
+  laps.add(lap);
+  const Trail::Scope shown(&trail, &laps);
+  done(std::move(result));
 }
 
 }  // namespace
 
-bool Reads::fresh_already(raft::GroupId group, const Freshness& fresh) const {
-  if (!fresh.eventual) return false;
-  const Replica* replica = replicas_.find(group);
-  const std::shared_ptr<Engine> engine = data_.shared_engine();
-  return replica != nullptr && replica->may_show() && engine &&
-         engine->revision(group) >= fresh.min_revision;
-}
+// --- how fresh the state is --------------------------------------------------------------------
 
-void Reads::await(raft::GroupId group, Freshness fresh, Micros deadline,
-                  std::function<void(std::optional<Error>)> done) {
+std::optional<Served> Reads::fresh_already(raft::GroupId group, const Freshness& fresh) {
+  const bool bounded = fresh.max_age.count() > 0;
+  if (!fresh.eventual && !bounded && !life_.withdrawn()) return std::nullopt;
   Replica* replica = replicas_.find(group);
   const std::shared_ptr<Engine> engine = data_.shared_engine();
-  if (replica == nullptr || !replica->has_state() || !engine) {
-    done(error_of(ReadIndexResult::kNoLeader));
-    return;
-  }
-  if (replica->diverged()) {
-    done(Error(Errc::kFenced,
-               "this node's state of the partition is not the others': another answers"));
-    return;
-  }
-  if (fresh_already(group, fresh) || (life_.withdrawn() && replica->last_word())) {
-    done(std::nullopt);
-    return;
-  }
-  if (life_.withdrawn()) {
-    done(Error(Errc::kFenced, "this node's disk failed; it serves only reads that need no quorum"));
-    return;
-  }
-  auto applied = [done = std::move(done)](ReadIndexResult result) {
+  if (replica == nullptr || !replica->may_show() || !engine) return std::nullopt;
+  if (life_.withdrawn() && replica->last_word())
+    return Served{ReadPath::kLocal, std::chrono::milliseconds{0}};
+  const bool reached = engine->revision(group) >= fresh.min_revision;
+  if (!reached) return std::nullopt;
+  const auto age = replica->age_of(replica->confirmed_at());
+  if (fresh.eventual) return Served{ReadPath::kLocal, age};
+  if (!bounded || !age || *age > fresh.max_age) return std::nullopt;
+  // The next confirmation is asked for in good time, so that a steady reader never waits for one.
+  if (*age > fresh.max_age / 2) replica->confirm_again();
+  return Served{ReadPath::kLocal, age};
+}
+
+template <class Done>
+void Reads::await_confirmed(raft::GroupId group, const Freshness& fresh, Micros deadline,
+                            Done done) {
+  Replica* replica = replicas_.find(group);
+  if (replica == nullptr || !replica->has_state() || !data_.shared_engine())
+    return done(error_of(ReadIndexResult::kNoLeader));
+  if (replica->diverged())
+    return done(Error(Errc::kFenced,
+                      "this node's state of the partition is not the others': another answers"));
+  if (life_.withdrawn())
+    return done(
+        Error(Errc::kFenced, "this node's disk failed; it serves only reads that need no quorum"));
+  auto applied = [done = std::move(done)](ReadIndexResult result) mutable {
     if (result == ReadIndexResult::kOk)
       done(std::nullopt);
     else
@@ -95,254 +104,254 @@ void Reads::await(raft::GroupId group, Freshness fresh, Micros deadline,
     replica->await_read_index(deadline, std::move(applied));
 }
 
+void Reads::await(raft::GroupId group, Freshness fresh, Micros deadline,
+                  std::function<void(std::optional<Error>)> done) {
+  if (fresh_already(group, fresh)) return done(std::nullopt);
+  await_confirmed(group, fresh, deadline, std::move(done));
+}
+
 /// The index is taken under the lease, then the state is read, then the lease is looked at again:
 /// what took so long that it ran out meanwhile is read anew after a quorum's word (hazard Q5).
 template <class T>
-void Reads::read_fresh(raft::GroupId group, Freshness fresh, Micros deadline,
-                       std::function<void(Callback<T>)> read, Callback<T> done) {
+void Reads::read_fresh(raft::GroupId group, Freshness fresh, Micros deadline, Read<T> read,
+                       Callback<T> done) {
+  if (const auto served = fresh_already(group, fresh)) return read(*served, std::move(done));
   const Replica* replica = replicas_.find(group);
   fresh.lease = fresh.lease && replica != nullptr && replica->lease_index().has_value();
-  await(group, fresh, deadline,
-        [this, group, fresh, deadline, read = std::move(read),
-         done = std::move(done)](std::optional<Error> error) mutable {
-          if (error) {
-            done(std::move(*error));
-            return;
-          }
-          if (!fresh.lease) {
-            read(std::move(done));
-            return;
-          }
-          read([this, group, fresh, deadline, read, done](Result<T> result) mutable {
-            const Replica* here = replicas_.find(group);
-            if (here != nullptr && here->lease_index()) {
-              done(std::move(result));
-              return;
-            }
-            fresh.lease = false;
-            read_fresh<T>(group, fresh, deadline, std::move(read), std::move(done));
-          });
-        });
+  auto confirmed = [this, group, fresh, deadline, read = std::move(read),
+                    done = std::move(done)](std::optional<Error> error) mutable {
+    if (error) return done(std::move(*error));
+    constexpr std::chrono::milliseconds kNoAge{0};
+    if (!fresh.lease) return read({ReadPath::kReadIndex, kNoAge}, std::move(done));
+    read({ReadPath::kLease, kNoAge},
+         [this, group, fresh, deadline, read, done](Result<T> result) mutable {
+           const Replica* here = replicas_.find(group);
+           if (here != nullptr && here->lease_index()) return done(std::move(result));
+           fresh.lease = false;
+           read_fresh<T>(group, fresh, deadline, std::move(read), std::move(done));
+         });
+  };
+  await_confirmed(group, fresh, deadline, std::move(confirmed));
 }
 
-/// The leader has a lease and this replica none, or this one would never be told how far to read.
-bool Reads::better_elsewhere(raft::GroupId group, const Freshness& fresh) const {
-  if (leaders_.leader_of(group) == raft::kNobody) return false;
+/// Another node is better if it leads with a lease, or if this one would never be told how far to
+/// read.
+bool Reads::reads_here(raft::GroupId group, const Freshness& fresh) const {
   const Replica* here = replicas_.find(group);
-  if (fresh.lease && here->leases() && !here->leads()) return true;
-  return !fresh.eventual && leaders_.left_behind(group);
+  if (here == nullptr || !here->may_show()) return false;
+  if (leaders_.leader_of(group) == raft::kNobody) return true;
+  if (fresh.lease && here->leases() && !here->leads()) return false;
+  return fresh.eventual || !leaders_.left_behind(group);
 }
 
-std::shared_ptr<Reads::Local> Reads::begin_local(Micros deadline, std::function<void(Error)> fail) {
-  if (locals_.size() >= kLocalsMax) return nullptr;
-  auto local = std::make_shared<Local>();
-  local->deadline = deadline;
-  local->fail = std::move(fail);
-  local->id = ++last_local_;
-  locals_.emplace(local->id, local);
-  return local;
+// --- reading the engine ------------------------------------------------------------------------
+
+Reads::View Reads::freeze() const {
+  struct Frozen {
+    std::shared_ptr<Engine> engine;  // outlives its view
+    std::unique_ptr<EngineView> view;
+  };
+  const auto frozen = std::make_shared<Frozen>();
+  frozen->engine = data_.shared_engine();
+  frozen->view = frozen->engine->view();
+  return {frozen, frozen->view.get()};
 }
 
-bool Reads::end_local(const std::shared_ptr<Local>& local) {
-  locals_.erase(local->id);
-  return !local->ended.exchange(true);
+Laps Reads::laps_so_far(raft::GroupId group, Micros now) const {
+  if (const Laps* waited = runtime_.trail().laps()) return *waited;
+  Laps laps;
+  laps.begun = now;
+  laps.group = group;
+  return laps;
 }
 
-void Reads::read_item(raft::GroupId group, std::string key, Micros deadline,
+template <class T>
+void Reads::read_aside(raft::GroupId group, Micros deadline, View view,
+                       std::function<Result<T>(const std::atomic<bool>&)> read, Callback<T> done) {
+  if (locals_.size() >= kLocalsMax) return done(overloaded("too many reads wait for the disk"));
+  struct Errand {
+    std::atomic<bool> ended{false};
+    Result<T> result{T{}};
+    Laps laps;
+  };
+  const Micros begun = runtime_.now();
+  const auto errand = std::make_shared<Errand>();
+  errand->laps = laps_so_far(group, begun);
+  const std::uint64_t id = ++last_local_;
+  locals_.emplace(id, Local{deadline, {errand, &errand->ended}, done, std::move(view)});
+  runtime_.run(
+      Worker::kRead,
+      [errand, read = std::move(read)] {
+        if (!errand->ended) errand->result = read(errand->ended);
+      },
+      [this, id, errand, begun, done = std::move(done)] {
+        const auto local = locals_.extract(id);  // keeps the view while the answer is given
+        if (errand->ended.exchange(true)) return;
+        answer_with_lap(runtime_.trail(), errand->laps, runtime_.now() - begun,
+                        std::move(errand->result), done);
+      });
+}
+
+void Reads::read_item(raft::GroupId group, std::string key, const Served& served, Micros deadline,
                       Callback<ReadResult> done) {
   const std::shared_ptr<Engine> engine = data_.shared_engine();
   if (get_cost_ > kLoopGetMax) {
     get_cost_ -= get_cost_ / 64;  // the loop gets another chance
-    const auto local = begin_local(deadline, done);
-    if (!local) {
-      done(too_many());
-      return;
-    }
-    auto result = std::make_shared<Result<ReadResult>>(ReadResult{});
-    runtime_.run(
-        Worker::kRead,
-        [engine, group, key = std::move(key), local, result] {
-          if (local->ended) return;
-          const Revision revision = engine->revision(group);
-          auto item = engine->get(group, key);
-          if (item)
-            *result = read_result(revision, std::move(*item));
-          else
-            *result = engine_error(item.error());
-        },
-        [this, local, result, done = std::move(done)] {
-          if (end_local(local)) done(std::move(*result));
-        });
-    return;
+    const auto read = [engine, group, key = std::move(key), served](const std::atomic<bool>&) {
+      return read_present(*engine, group, key, served);
+    };
+    return read_aside<ReadResult>(group, deadline, nullptr, read, std::move(done));
   }
   const Micros begun = runtime_.now();
-  const Revision revision = engine->revision(group);
-  auto item = engine->get(group, key);
-  get_cost_ += (std::min(runtime_.now() - begun, kGetCostMax) - get_cost_) / 8;
-  if (!item) {
-    done(engine_error(item.error()));
-    return;
-  }
-  done(read_result(revision, std::move(*item)));
+  Result<ReadResult> result = read_present(*engine, group, key, served);
+  const Micros took = runtime_.now() - begun;
+  get_cost_ += (std::min(took, kGetCostMax) - get_cost_) / 8;
+  Laps laps = laps_so_far(group, begun);
+  answer_with_lap(runtime_.trail(), laps, took, std::move(result), done);
 }
+
+void Reads::read_past_item(raft::GroupId group, std::string key, Revision revision, Micros deadline,
+                           Callback<ReadResult> done) {
+  auto read = [view = freeze(), group, key = std::move(key),
+               revision](const std::atomic<bool>&) -> Result<ReadResult> {
+    auto item = view->get_at(group, key, revision);
+    if (!item) return view_error(item.error(), *view, group);
+    return ReadResult{std::move(*item), view->revision(group), kFromHistory};
+  };
+  read_aside<ReadResult>(group, deadline, nullptr, std::move(read), std::move(done));
+}
+
+void Reads::read_page(const View& view, const ScanRequest& request, const Served& served,
+                      Micros deadline, Callback<PageReply> done) {
+  EngineView::Range range = request.range;
+  range.revision = request.fresh.revision;
+  auto read = [view, group = request.group, range = std::move(range),
+               served](const std::atomic<bool>& ended) -> Result<PageReply> {
+    auto page = scan_fully(*view, group, range, &ended);
+    if (!page) return view_error(page.error(), *view, group);
+    const bool past = range.revision != 0;
+    return PageReply{.page = std::move(*page),
+                     .revision = past ? range.revision : view->revision(group),
+                     .served = past ? kFromHistory : served,
+                     .view = view};
+  };
+  read_aside<PageReply>(request.group, deadline, view, std::move(read), std::move(done));
+}
+
+// --- gets and pages ----------------------------------------------------------------------------
 
 void Reads::get_here(raft::GroupId group, std::string key, Freshness fresh, Micros deadline,
                      Callback<ReadResult> done) {
-  if (fresh_already(group, fresh)) {
-    read_item(group, std::move(key), deadline, std::move(done));
-    return;
+  if (fresh.lease || fresh.revision != 0) {
+    auto read = [this, group, key = std::move(key), revision = fresh.revision, deadline](
+                    const Served& served, Callback<ReadResult> answer) {
+      if (revision != 0) return read_past_item(group, key, revision, deadline, std::move(answer));
+      read_item(group, key, served, deadline, std::move(answer));
+    };
+    return read_fresh<ReadResult>(group, fresh, deadline, std::move(read), std::move(done));
   }
-  if (!fresh.lease) {  // nearly all of them: no second look afterwards
-    await(group, fresh, deadline,
-          [this, group, key = std::move(key), deadline,
-           done = std::move(done)](std::optional<Error> error) mutable {
-            if (error)
-              done(std::move(*error));
-            else
-              read_item(group, std::move(key), deadline, std::move(done));
-          });
-    return;
-  }
-  read_fresh<ReadResult>(
-      group, fresh, deadline,
-      [this, group, key = std::move(key), deadline](Callback<ReadResult> answer) {
-        read_item(group, key, deadline, std::move(answer));
-      },
-      std::move(done));
+  // Nearly all gets come this way, which reads once and so copies nothing.
+  if (const auto served = fresh_already(group, fresh))
+    return read_item(group, std::move(key), *served, deadline, std::move(done));
+  await_confirmed(group, fresh, deadline,
+                  [this, group, key = std::move(key), deadline,
+                   done = std::move(done)](std::optional<Error> error) mutable {
+                    if (error) return done(std::move(*error));
+                    const Served served{ReadPath::kReadIndex, std::chrono::milliseconds{0}};
+                    read_item(group, std::move(key), served, deadline, std::move(done));
+                  });
 }
 
-void Reads::page_here(raft::GroupId group, EngineView::Range range, Freshness fresh,
-                      Micros deadline, Callback<PageReply> done) {
-  read_fresh<PageReply>(
-      group, fresh, deadline,
-      [this, group, range = std::move(range), deadline](Callback<PageReply> answer) {
-        read_page(group, range, deadline, std::move(answer));
-      },
-      std::move(done));
+void Reads::page_here(ScanRequest request, Micros deadline, Callback<PageReply> done) {
+  if (request.pin.use == PinWish::Use::kResume)
+    return resume_page(request, deadline, std::move(done));
+  const raft::GroupId group = request.group;
+  const Freshness fresh = request.fresh;
+  if (const Replica* here = replicas_.find(group); here != nullptr && request.pin.list != 0) {
+    done = [this, group, pin = request.pin, asked = here->clock(),
+            done = std::move(done)](Result<PageReply> reply) {
+      if (reply && (pin.use == PinWish::Use::kKeep || reply->page.more)) {
+        const auto age = reply->served.age;
+        const auto as_of = age ? std::optional<Micros>(asked - *age) : std::nullopt;
+        reply->pinned = pins_.keep(pin.list, group, {reply->view.lock(), as_of});
+      }
+      done(std::move(reply));
+    };
+  }
+  auto read = [this, request = std::move(request), deadline](const Served& served,
+                                                             Callback<PageReply> answer) {
+    read_page(freeze(), request, served, deadline, std::move(answer));
+  };
+  read_fresh<PageReply>(group, fresh, deadline, std::move(read), std::move(done));
 }
 
-void Reads::read_page(raft::GroupId group, const EngineView::Range& range, Micros deadline,
-                      Callback<PageReply> done) {
-  const auto local = begin_local(deadline, done);
-  if (!local) {
-    done(too_many());
-    return;
-  }
-  auto result = std::make_shared<Result<PageReply>>(PageReply{});
-  runtime_.run(
-      Worker::kRead,
-      [engine = data_.shared_engine(), group, range, local, result] {
-        if (local->ended) return;
-        const auto view = engine->view();
-        auto page = scan_fully(*view, group, range, &local->ended);
-        if (page)
-          *result = PageReply{std::move(*page), view->revision(group)};
-        else
-          *result = engine_error(page.error());
-      },
-      [this, local, result, done = std::move(done)] {
-        if (end_local(local)) done(std::move(*result));
-      });
+void Reads::resume_page(const ScanRequest& request, Micros deadline, Callback<PageReply> done) {
+  const auto moment = pins_.resume(request.pin.list, request.group);
+  if (!moment) return done(pin_is_gone());
+  const Served served{ReadPath::kPinned, replicas_.find(request.group)->age_of(moment->as_of)};
+  read_page(moment->view, request, served, deadline,
+            [done = std::move(done)](Result<PageReply> reply) {
+              if (reply) reply->pinned = true;
+              done(std::move(reply));
+            });
+}
+
+void Reads::with_view(raft::GroupId group, Micros deadline,
+                      std::function<Result<TxnResult>(const EngineView&)> read,
+                      Callback<TxnResult> done) {
+  auto on_view = [this, group, deadline, read = std::move(read)](const Served&,
+                                                                 Callback<TxnResult> answer) {
+    read_aside<TxnResult>(
+        group, deadline, nullptr,
+        [view = freeze(), read](const std::atomic<bool>&) { return read(*view); },
+        std::move(answer));
+  };
+  read_fresh<TxnResult>(group, {}, deadline, std::move(on_view), std::move(done));
 }
 
 void Reads::get(raft::GroupId group, std::string key, Freshness fresh, Micros deadline,
                 Callback<ReadResult> done) {
-  if (const Replica* here = replicas_.find(group);
-      here != nullptr && here->may_show() && !better_elsewhere(group, fresh)) {
-    get_here(group, std::move(key), fresh, deadline, std::move(done));
-    return;
-  }
-  auto call = std::make_shared<LeaderCalls::Call>();
-  call->group = group;
-  call->body = encode_request(
-      ReadRequest{group, std::move(key), fresh.eventual, fresh.min_revision, fresh.lease});
-  call->any_replica = fresh.eventual;
-  call->deadline = deadline;
-  call->done = [done = std::move(done)](Result<RpcReply> reply) {
-    if (!reply)
-      done(reply.error());
-    else if (auto* read = std::get_if<ReadResult>(&*reply))
-      done(std::move(*read));
-    else
-      done(Error(Errc::kTimeout, "a peer gave an answer of another kind"));
-  };
-  remotes_.ask(call);
+  if (reads_here(group, fresh))
+    return get_here(group, std::move(key), fresh, deadline, std::move(done));
+  remotes_.get({group, std::move(key), fresh}, deadline, std::move(done));
 }
 
-void Reads::page(raft::GroupId group, EngineView::Range range, Freshness fresh, Micros deadline,
-                 Callback<PageReply> done) {
-  if (const Replica* here = replicas_.find(group);
-      here != nullptr && here->may_show() && !better_elsewhere(group, fresh)) {
-    page_here(group, std::move(range), fresh, deadline, std::move(done));
-    return;
-  }
-  auto call = std::make_shared<LeaderCalls::Call>();
-  call->group = group;
-  call->kind = RequestKind::kScan;
-  call->body = encode_request(
-      ScanRequest{group, std::move(range), fresh.eventual, fresh.min_revision, fresh.lease});
-  call->any_replica = fresh.eventual;
-  call->deadline = deadline;
-  call->done = [done = std::move(done)](Result<RpcReply> reply) {
-    if (!reply)
-      done(reply.error());
-    else if (auto* page = std::get_if<PageReply>(&*reply))
-      done(std::move(*page));
-    else
-      done(Error(Errc::kTimeout, "a peer gave an answer of another kind"));
-  };
-  remotes_.ask(call);
+void Reads::page(ScanRequest request, Micros deadline, Callback<PageReply> done) {
+  if (reads_here(request.group, request.fresh))
+    return page_here(std::move(request), deadline, std::move(done));
+  remotes_.page(request, deadline, std::move(done));
 }
 
-Reads::Remotes::Remotes(Runtime& runtime, PeerCalls& peers, Leaders& leaders)
-    : LeaderCalls(runtime, kReadRetryAfter), peers_(peers), leaders_(leaders) {}
-
-void Reads::Remotes::ask(const CallPtr& call) {
-  if (size() >= kRemotesMax) return call->end(error_of(ReadIndexResult::kOverloaded));
-  start(call);
+void Reads::pinned_page(NodeNumber holder, ScanRequest request, Micros deadline,
+                        Callback<PageReply> done) {
+  request.pin.use = PinWish::Use::kResume;
+  if (holder == raft::kNobody) return resume_page(request, deadline, std::move(done));
+  remotes_.pinned_page(holder, request, deadline, std::move(done));
 }
 
-NodeNumber Reads::Remotes::target(const Call& call) const {
-  const NodeNumber leader = call.any_replica ? raft::kNobody : leaders_.leader_of(call.group);
-  return leader != raft::kNobody ? leader : leaders_.any_member(call.group, call.attempts);
+void Reads::finish_list(NodeNumber holder, std::uint64_t list) {
+  if (holder == raft::kNobody) return pins_.finish(list);
+  remotes_.finish_list(holder, list);
 }
 
-void Reads::Remotes::send(const CallPtr& call, NodeNumber to) {
-  const bool scan = call->kind == RequestKind::kScan;
-  const net::Channel channel = scan ? net::Channel::kBulk : net::Channel::kControl;
-  const Micros deadline =
-      scan ? call->deadline : std::min(call->deadline, call->idle_since + kAttemptTimeout);
-  peers_.request(to, channel, call->kind, call->body, deadline,
-                 [this, call, to](std::optional<RpcReply> reply) {
-                   attempt_ended(*call);
-                   if (call->ended()) return;
-                   const auto* refusal = reply ? std::get_if<Refusal>(&*reply) : nullptr;
-                   if (reply && refusal == nullptr) return call->end(std::move(*reply));
-                   if (refusal != nullptr && final_refusal(*refusal))
-                     return call->end(refusal->error);
-                   leaders_.redirected(call->group, to, refusal != nullptr ? refusal->leader : 0);
-                 });
-}
-
-Error Reads::Remotes::overdue(const Call& call) const {
-  return leaders_.leader_of(call.group) == raft::kNobody ? no_leader()
-                                                         : error_of(ReadIndexResult::kTimeout);
-}
+// --- time and the end --------------------------------------------------------------------------
 
 void Reads::tick() {
   remotes_.tick();
+  pins_.tend();
   const Micros now = runtime_.now();
-  std::vector<std::shared_ptr<Local>> overdue;
-  for (const auto& [id, local] : locals_)
-    if (local->deadline <= now && !local->ended) overdue.push_back(local);
-  for (const auto& local : overdue)
-    if (!local->ended.exchange(true)) local->fail(error_of(ReadIndexResult::kTimeout));
+  std::vector<std::function<void(Error)>> overdue;
+  for (auto& [id, local] : locals_)
+    if (local.deadline <= now && !local.ended->exchange(true))
+      overdue.push_back(std::move(local.fail));
+  for (const auto& fail : overdue) fail(error_of(ReadIndexResult::kTimeout));
 }
 
 void Reads::end_all(const Error& error) {
   remotes_.end_all(error);
   for (const auto& [id, local] : std::exchange(locals_, {}))
-    if (!local->ended.exchange(true)) local->fail(error);
+    if (!local.ended->exchange(true)) local.fail(error);
+  pins_.clear();
 }
 
 }  // namespace cairn::kv

@@ -4,14 +4,18 @@
 #pragma once
 
 #include <atomic>
+#include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <map>
 #include <memory>
 #include <optional>
 #include <string>
 
-#include "kv/replica/leader_calls.h"
+#include "cairn/kv/txn.h"
 #include "kv/replica/lifecycle.h"
+#include "kv/replica/pins.h"
+#include "kv/replica/remote_reads.h"
 #include "kv/replica/replica.h"
 #include "kv/replica/roles.h"
 #include "kv/replica/rpc.h"
@@ -19,36 +23,41 @@
 
 namespace cairn::kv {
 
-/// How fresh a read must be.
-struct Freshness {
-  bool eventual = false;
-  Revision min_revision = 0;
-  /// A leader's lease is enough, where there is one; else as if it was not said.
-  bool lease = false;
-};
-
 class Reads {
  public:
+  /// Pins may keep `pinned_bytes_max` of write buffers that the engine is done with.
   Reads(Runtime& runtime, PeerCalls& peers, Leaders& leaders, const LocalReplicas& replicas,
-        LocalData& data, const Lifecycle& life)
+        LocalData& data, const Lifecycle& life, std::size_t pinned_bytes_max)
       : runtime_(runtime),
         leaders_(leaders),
         replicas_(replicas),
         data_(data),
         life_(life),
-        remotes_(runtime, peers, leaders) {}
+        remotes_(runtime, peers, leaders),
+        pins_(runtime, replicas, data, pinned_bytes_max) {}
 
+  /// A revision that the partition has not reached is kBadRequest; closing it is the caller's job.
   void get(raft::GroupId group, std::string key, Freshness fresh, Micros deadline,
            Callback<ReadResult> done);
-  void page(raft::GroupId group, EngineView::Range range, Freshness fresh, Micros deadline,
-            Callback<PageReply> done);
+  void page(ScanRequest request, Micros deadline, Callback<PageReply> done);
+  /// Reads on from the pin on `holder`, which is nobody for this node.
+  void pinned_page(NodeNumber holder, ScanRequest request, Micros deadline,
+                   Callback<PageReply> done);
+  /// Lets the pins on `holder` go, which is nobody for this node.
+  void finish_list(NodeNumber holder, std::uint64_t list);
 
   /// The same for a peer that asks: from the replica here, or a refusal; never forwarded again.
   void get_here(raft::GroupId group, std::string key, Freshness fresh, Micros deadline,
                 Callback<ReadResult> done);
-  void page_here(raft::GroupId group, EngineView::Range range, Freshness fresh, Micros deadline,
-                 Callback<PageReply> done);
+  void page_here(ScanRequest request, Micros deadline, Callback<PageReply> done);
 
+  /// Says whether a replica is here, and no other node would answer better.
+  [[nodiscard]] bool reads_here(raft::GroupId group, const Freshness& fresh) const;
+  /// Runs a transaction that only reads on a linearizable view, on the read executor. Needs a
+  /// replica here.
+  void with_view(raft::GroupId group, Micros deadline,
+                 std::function<Result<TxnResult>(const EngineView&)> read,
+                 Callback<TxnResult> done);
   /// done(ok) when a state at least that fresh is applied here. Needs a replica here.
   void await(raft::GroupId group, Freshness fresh, Micros deadline,
              std::function<void(std::optional<Error>)> done);
@@ -57,54 +66,56 @@ class Reads {
   void tick();
   void end_all(const Error& error);
   [[nodiscard]] bool waited_for() const { return remotes_.size() > 0 || !locals_.empty(); }
+  [[nodiscard]] Pins& pins() { return pins_; }
+  [[nodiscard]] const Pins& pins() const { return pins_; }
 
  private:
-  /// Reads that another node answers. They change nothing, so they are repeated after any loss.
-  class Remotes final : public LeaderCalls {
-   public:
-    Remotes(Runtime& runtime, PeerCalls& peers, Leaders& leaders);
-    void ask(const CallPtr& call);
+  using View = std::shared_ptr<const EngineView>;
+  /// Reads the state that is applied now, and answers with `Served` as it is given.
+  template <class T>
+  using Read = std::function<void(const Served&, Callback<T>)>;
 
-   private:
-    NodeNumber target(const Call& call) const override;
-    void send(const CallPtr& call, NodeNumber to) override;
-    Error overdue(const Call& call) const override;
-
-    PeerCalls& peers_;
-    Leaders& leaders_;
-  };
-
-  /// What is applied here now is enough: nothing has to be waited for.
-  [[nodiscard]] bool fresh_already(raft::GroupId group, const Freshness& fresh) const;
-  /// A replica is here, and another node may answer at once from its lease.
-  [[nodiscard]] bool better_elsewhere(raft::GroupId group, const Freshness& fresh) const;
+  /// Says how the read is served if what is applied here now is enough.
+  [[nodiscard]] std::optional<Served> fresh_already(raft::GroupId group, const Freshness& fresh);
+  /// Like await(), for a read that fresh_already() has turned down.
+  template <class Done>
+  void await_confirmed(raft::GroupId group, const Freshness& fresh, Micros deadline, Done done);
   /// `read` gives its answer once a state that is fresh enough is applied here.
   template <class T>
-  void read_fresh(raft::GroupId group, Freshness fresh, Micros deadline,
-                  std::function<void(Callback<T>)> read, Callback<T> done);
-  void read_item(raft::GroupId group, std::string key, Micros deadline, Callback<ReadResult> done);
-  void read_page(raft::GroupId group, const EngineView::Range& range, Micros deadline,
-                 Callback<PageReply> done);
+  void read_fresh(raft::GroupId group, Freshness fresh, Micros deadline, Read<T> read,
+                  Callback<T> done);
+
+  [[nodiscard]] View freeze() const;
+  /// Begins the laps of a read with those of the wait that has just ended, if there was one.
+  [[nodiscard]] Laps laps_so_far(raft::GroupId group, Micros now) const;
+  void read_item(raft::GroupId group, std::string key, const Served& served, Micros deadline,
+                 Callback<ReadResult> done);
+  void read_past_item(raft::GroupId group, std::string key, Revision revision, Micros deadline,
+                      Callback<ReadResult> done);
+  void read_page(const View& view, const ScanRequest& request, const Served& served,
+                 Micros deadline, Callback<PageReply> done);
+  void resume_page(const ScanRequest& request, Micros deadline, Callback<PageReply> done);
+  /// Runs `read` on the read executor. It is told when nobody waits for it any more.
+  template <class T>
+  void read_aside(raft::GroupId group, Micros deadline, View view,
+                  std::function<Result<T>(const std::atomic<bool>&)> read, Callback<T> done);
 
   /// A read on the read executor. Once ended it is not begun there any more.
   struct Local {
-    std::uint64_t id = 0;
     Micros deadline{0};
-    std::atomic<bool> ended{false};
+    std::shared_ptr<std::atomic<bool>> ended;
     std::function<void(Error)> fail;
+    View view;  // kept for a pin, and never by a callback that may outlive the node
   };
-  /// Null: too many are queued there.
-  std::shared_ptr<Local> begin_local(Micros deadline, std::function<void(Error)> fail);
-  /// False: its caller has an answer already.
-  bool end_local(const std::shared_ptr<Local>& local);
 
   Runtime& runtime_;
   Leaders& leaders_;
   const LocalReplicas& replicas_;
   LocalData& data_;
   const Lifecycle& life_;
-  Remotes remotes_;
-  std::map<std::uint64_t, std::shared_ptr<Local>> locals_;  // by id
+  RemoteReads remotes_;
+  Pins pins_;
+  std::map<std::uint64_t, Local> locals_;  // by id
   std::uint64_t last_local_ = 0;
   Micros get_cost_{0};  // moving average of a point get on the loop
 };

@@ -15,6 +15,10 @@ struct ReadRequest {
   eventual @2 :Bool;
   minRevision @3 :UInt64;
   lease @4 :Bool;
+  maxAgeMs @5 :UInt64;
+  # A node that does not know it asks a quorum, which is never too old.
+  revision @6 :UInt64;
+  # The asker takes the answer only if it says that it is of the past.
 }
 
 struct ScanRequest {
@@ -30,6 +34,10 @@ struct ScanRequest {
   bytesMax @9 :UInt32;
   # 0: the answering node's own bound.
   lease @10 :Bool;
+  maxAgeMs @11 :UInt64;
+  revision @12 :UInt64;
+  list @13 :UInt64;
+  pinUse @14 :UInt8;
 }
 
 struct BackupRequest {
@@ -45,6 +53,7 @@ struct Item {
   createRevision @2 :UInt64;
   modRevision @3 :UInt64;
   version @4 :UInt64;
+  lease @5 :UInt64;
 }
 
 struct Failure {
@@ -55,6 +64,14 @@ struct Failure {
   detail @4 :Text;
   leader @5 :UInt64;
   # Who leads, as far as the answering node knows; 0: unknown.
+}
+
+struct Lap {
+  kind @0 :UInt8;
+  unfinished @1 :Bool;
+  path @2 :UInt8;
+  node @3 :UInt32;
+  micros @4 :UInt64;
 }
 
 struct Reply {
@@ -82,4 +99,11 @@ struct Reply {
     admin @12 :Data;
     # kv/node/admin.h's encoding.
   }
+  servedBy @13 :UInt8;
+  # One more than the ReadPath; 0 if the node does not say.
+  ageKnown @14 :Bool;
+  ageMs @15 :UInt32;
+  pinned @16 :Bool;
+  laps @17 :List(Lap);
+  lapsGroup @18 :UInt32;
 }

@@ -5,8 +5,11 @@
 #include <kj/exception.h>
 
 #include <algorithm>
+#include <chrono>
 #include <cstring>
+#include <limits>
 
+#include "kv/command/bytes.h"
 #include "kv/replica/rpc.capnp.h"
 
 namespace cairn::kv {
@@ -66,6 +69,7 @@ void write_item(const AnyItem& from, wire::Item::Builder to) {
   to.setCreateRevision(from.create_revision);
   to.setModRevision(from.mod_revision);
   to.setVersion(from.version);
+  to.setLease(from.lease);
 }
 
 Item read_item(wire::Item::Reader from) {
@@ -75,7 +79,68 @@ Item read_item(wire::Item::Reader from) {
   to.create_revision = from.getCreateRevision();
   to.mod_revision = from.getModRevision();
   to.version = from.getVersion();
+  to.lease = from.getLease();
   return to;
+}
+
+template <class Builder>  // of a read or a scan
+void write_freshness(const Freshness& from, Builder to) {
+  to.setEventual(from.eventual);
+  to.setMinRevision(from.min_revision);
+  to.setLease(from.lease);
+  to.setMaxAgeMs(static_cast<std::uint64_t>(from.max_age.count()));
+  to.setRevision(from.revision);
+}
+
+template <class Reader>
+Freshness read_freshness(Reader from) {
+  const std::chrono::milliseconds max_age(static_cast<std::int64_t>(from.getMaxAgeMs()));
+  return {from.getEventual(), from.getMinRevision(), from.getLease(), max_age, from.getRevision()};
+}
+
+void write_served(const Served& from, wire::Reply::Builder to) {
+  to.setServedBy(static_cast<std::uint8_t>(static_cast<int>(from.path) + 1));
+  if (!from.age || from.age->count() > std::numeric_limits<std::uint32_t>::max()) return;
+  to.setAgeKnown(true);
+  to.setAgeMs(static_cast<std::uint32_t>(from.age->count()));
+}
+
+bool is_read_path(int number) {
+  return number >= 0 && number <= static_cast<int>(ReadPath::kHistory);
+}
+
+Served read_served(wire::Reply::Reader from) {
+  if (!is_read_path(from.getServedBy() - 1)) return {ReadPath::kLocal};
+  Served to{static_cast<ReadPath>(from.getServedBy() - 1)};
+  if (from.getAgeKnown()) to.age = std::chrono::milliseconds(from.getAgeMs());
+  return to;
+}
+
+void write_laps(const Laps& from, wire::Reply::Builder to) {
+  to.setLapsGroup(from.group);
+  auto laps = to.initLaps(static_cast<unsigned>(from.all().size()));
+  for (unsigned i = 0; i < laps.size(); ++i) {
+    const Lap& lap = from.all()[i];
+    laps[i].setKind(static_cast<std::uint8_t>(lap.kind));
+    laps[i].setUnfinished(lap.unfinished);
+    laps[i].setPath(static_cast<std::uint8_t>(lap.path));
+    laps[i].setNode(lap.node);
+    laps[i].setMicros(static_cast<std::uint64_t>(lap.took.count()));
+  }
+}
+
+/// Leaves out the laps that only a later release knows, and those of impossible length.
+void read_laps(wire::Reply::Reader from, Laps& to) {
+  constexpr std::chrono::microseconds kLongest = std::chrono::hours{48};
+  to.group = from.getLapsGroup();
+  for (const auto lap : from.getLaps()) {
+    if (lap.getKind() > static_cast<int>(Lap::Kind::kRead) || !is_read_path(lap.getPath()) ||
+        lap.getMicros() > static_cast<std::uint64_t>(kLongest.count()))
+      continue;
+    to.add({static_cast<Lap::Kind>(lap.getKind()), lap.getUnfinished(),
+            static_cast<ReadPath>(lap.getPath()), lap.getNode(),
+            std::chrono::microseconds(static_cast<std::int64_t>(lap.getMicros()))});
+  }
 }
 
 struct ReplyWriter {
@@ -96,6 +161,7 @@ struct ReplyWriter {
     i.setFound(r.item.has_value());
     if (r.item) write_item(*r.item, i.initItem());
     i.setRevision(r.revision);
+    write_served(r.served, to);
   }
   void operator()(const PageReply& r) {
     auto p = to.initPage();
@@ -105,6 +171,8 @@ struct ReplyWriter {
     p.setMore(r.page.more);
     p.setLastKey(data_of(r.page.last_key));
     p.setPageRevision(r.revision);
+    write_served(r.served, to);
+    to.setPinned(r.pinned);
   }
   void operator()(const BackupChunk& c) {
     auto b = to.initBackup();
@@ -129,11 +197,12 @@ std::optional<RpcReply> read_failure(wire::Failure::Reader f) {
   return r;
 }
 
-PageReply read_page(wire::Reply::Page::Reader p) {
-  PageReply r;
+PageReply read_page(wire::Reply::Reader reply) {
+  const auto p = reply.getPage();
+  PageReply r{.served = read_served(reply), .pinned = reply.getPinned()};
   for (auto item : p.getItems()) {
     r.page.items.add({view_of(item.getKey()), view_of(item.getValue()), item.getCreateRevision(),
-                      item.getModRevision(), item.getVersion()});
+                      item.getModRevision(), item.getVersion(), item.getLease()});
   }
   r.page.count = p.getCount();
   r.page.more = p.getMore();
@@ -155,10 +224,11 @@ std::optional<RpcReply> read_reply(wire::Reply::Reader reply) {
       ReadResult r;
       if (reply.getItem().getFound()) r.item = read_item(reply.getItem().getItem());
       r.revision = reply.getItem().getRevision();
+      r.served = read_served(reply);
       return r;
     }
     case wire::Reply::PAGE:
-      return read_page(reply.getPage());
+      return read_page(reply);
     case wire::Reply::BACKUP: {
       BackupChunk c;
       if (!reply.getBackup().getLast()) c.bytes = string_of(reply.getBackup().getChunk());
@@ -185,9 +255,7 @@ std::string encode_request(const ReadRequest& request) {
   auto to = message.initRoot<wire::ReadRequest>();
   to.setGroup(request.group);
   to.setKey(data_of(request.key));
-  to.setEventual(request.eventual);
-  to.setMinRevision(request.min_revision);
-  to.setLease(request.lease);
+  write_freshness(request.fresh, to);
   return flatten(message);
 }
 
@@ -201,9 +269,9 @@ std::string encode_request(const ScanRequest& request) {
   to.setReverse(request.range.reverse);
   to.setKeysOnly(request.range.keys_only);
   to.setCountOnly(request.range.count_only);
-  to.setEventual(request.eventual);
-  to.setMinRevision(request.min_revision);
-  to.setLease(request.lease);
+  write_freshness(request.fresh, to);
+  to.setList(request.pin.list);
+  to.setPinUse(static_cast<std::uint8_t>(request.pin.use));
   to.setBytesMax(static_cast<std::uint32_t>(request.range.bytes_max));
   return flatten(message);
 }
@@ -217,6 +285,17 @@ std::string encode_request(const BackupRequest& request) {
   return flatten(message);
 }
 
+std::string encode_list_name(std::uint64_t list) {
+  std::string bytes;
+  append_le<std::uint64_t>(bytes, list);
+  return bytes;
+}
+
+std::optional<std::uint64_t> decode_list_name(std::string_view bytes) {
+  if (bytes.size() != sizeof(std::uint64_t)) return std::nullopt;
+  return ByteReader(bytes).le<std::uint64_t>();
+}
+
 std::optional<WriteRequest> decode_write_request(std::string_view bytes) {
   return with_message(bytes, [](capnp::MessageReader& message) -> std::optional<WriteRequest> {
     auto from = message.getRoot<wire::WriteRequest>();
@@ -227,8 +306,7 @@ std::optional<WriteRequest> decode_write_request(std::string_view bytes) {
 std::optional<ReadRequest> decode_read_request(std::string_view bytes) {
   return with_message(bytes, [](capnp::MessageReader& message) -> std::optional<ReadRequest> {
     auto from = message.getRoot<wire::ReadRequest>();
-    return ReadRequest{from.getGroup(), string_of(from.getKey()), from.getEventual(),
-                       from.getMinRevision(), from.getLease()};
+    return ReadRequest{from.getGroup(), string_of(from.getKey()), read_freshness(from)};
   });
 }
 
@@ -245,9 +323,9 @@ std::optional<ScanRequest> decode_scan_request(std::string_view bytes) {
     to.range.reverse = from.getReverse();
     to.range.keys_only = from.getKeysOnly();
     to.range.count_only = from.getCountOnly();
-    to.eventual = from.getEventual();
-    to.min_revision = from.getMinRevision();
-    to.lease = from.getLease();
+    to.fresh = read_freshness(from);
+    if (from.getPinUse() > static_cast<int>(PinWish::Use::kResume)) return std::nullopt;
+    to.pin = {from.getList(), static_cast<PinWish::Use>(from.getPinUse())};
     return to;
   });
 }
@@ -259,15 +337,19 @@ std::optional<BackupRequest> decode_backup_request(std::string_view bytes) {
   });
 }
 
-std::string encode_reply(const RpcReply& reply) {
+std::string encode_reply(const RpcReply& reply, const Laps* laps) {
   capnp::MallocMessageBuilder message(kFirstWords);
-  std::visit(ReplyWriter{message.initRoot<wire::Reply>()}, reply);
+  const auto to = message.initRoot<wire::Reply>();
+  std::visit(ReplyWriter{to}, reply);
+  if (laps != nullptr && !laps->all().empty()) write_laps(*laps, to);
   return flatten(message);
 }
 
-std::optional<RpcReply> decode_reply(std::string_view bytes) {
-  return with_message(bytes, [](capnp::MessageReader& message) -> std::optional<RpcReply> {
-    return read_reply(message.getRoot<wire::Reply>());
+std::optional<RpcReply> decode_reply(std::string_view bytes, Laps* laps) {
+  return with_message(bytes, [laps](capnp::MessageReader& message) -> std::optional<RpcReply> {
+    const auto from = message.getRoot<wire::Reply>();
+    if (laps != nullptr) read_laps(from, *laps);
+    return read_reply(from);
   });
 }
 

@@ -1,10 +1,12 @@
 #include "kv/replica/scans.h"
 
 #include <algorithm>
+#include <chrono>
 #include <memory>
 #include <utility>
 
 #include "kv/command/range.h"
+#include "kv/replica/list_cursor.h"
 
 namespace cairn::kv {
 namespace {
@@ -20,6 +22,17 @@ int hex_value(char c) {
   if (c >= '0' && c <= '9') return c - '0';
   if (c >= 'a' && c <= 'f') return c - 'a' + 10;
   return -1;
+}
+
+/// A list is as fresh as its least fresh page. The paths are declared from the strongest down.
+Served weakest_of(const std::vector<PageReply>& pages) {
+  Served all{ReadPath::kReadIndex, std::chrono::milliseconds{0}};
+  for (const PageReply& reply : pages) {
+    const Served& one = reply.served;
+    all.path = std::max(all.path, one.path);
+    all.age = all.age && one.age ? std::max(all.age, one.age) : std::nullopt;
+  }
+  return all;
 }
 
 }  // namespace
@@ -69,7 +82,8 @@ Result<EngineView::Range> range_of(const ScanOptions& options) {
   range.keys_only = options.keys_only;
   range.count_only = options.count_only;
   if (options.cursor.empty()) return range;
-  const auto cursor = decode_cursor(options.cursor);
+  const auto whole = decode_list_cursor(options.cursor);
+  const auto cursor = whole ? decode_cursor(whole->position) : std::nullopt;
   if (!cursor) return Error(Errc::kBadRequest, "cursor is not one of this store's");
   const bool inside = !cursor->key.empty() && cursor->key >= range.start &&
                       (range.end.empty() || cursor->key < range.end);
@@ -100,7 +114,7 @@ boost::system::result<EngineView::Page> scan_fully(const EngineView& view, raft:
 }
 
 ScanResult merge_pages(const ScanOptions& options, const std::vector<PageReply>& pages) {
-  ScanResult result;
+  ScanResult result{.served = weakest_of(pages)};
   const auto before = [&](std::string_view a, std::string_view b) {
     return options.reverse ? b < a : a < b;
   };

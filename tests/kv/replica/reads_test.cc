@@ -50,7 +50,7 @@ class ReadsTest : public ::testing::Test, protected test::FakeRoles {
   }
   void page(Outcome<PageReply>& outcome, EngineView::Range range = {},
             Micros timeout = seconds(5)) {
-    reads_.page(kGroup, std::move(range), {}, now_ + timeout, into(outcome));
+    reads_.page({kGroup, std::move(range)}, now_ + timeout, into(outcome));
     if (here_) here_->settle();
   }
   void run_reads() {
@@ -111,7 +111,7 @@ class ReadsTest : public ::testing::Test, protected test::FakeRoles {
   std::deque<Asked> asked_;
   test::SmallEngine engine_{{1}};
   std::unique_ptr<test::QuietReplica> here_;
-  Reads reads_{*this, *this, *this, *this, *this, life_};
+  Reads reads_{*this, *this, *this, *this, *this, life_, 1u << 20};
 };
 
 TEST_F(ReadsTest, Get_Here_AfterAReadIndex) {
@@ -149,7 +149,7 @@ TEST_F(ReadsTest, Get_Lease_RanOutOrOff_TakesTheQuorum) {
 TEST_F(ReadsTest, GetAndPage_LeaseRunsOutWhileReading_AreReadAnewAfterAQuorumsWord) {
   with_leases();
   Outcome<PageReply> paged;
-  reads_.page(kGroup, {}, kLease, now_ + seconds(1), into(paged));
+  reads_.page({kGroup, {}, kLease}, now_ + seconds(1), into(paged));
   ASSERT_EQ(errands_.size(), 1u);
   here_->time += seconds(1);
   run_reads();
@@ -168,7 +168,7 @@ TEST_F(ReadsTest, Get_LeaseAtAFollower_GoesToTheLeader) {
   get(got, kLease);
   const Asked asked = take();
   EXPECT_EQ(asked.to, 2u);
-  EXPECT_TRUE(decode_read_request(asked.body)->lease);
+  EXPECT_TRUE(decode_read_request(asked.body)->fresh.lease);
   asked.done(RpcReply(ReadResult{std::nullopt, 7}));
   ASSERT_EQ(got.answers, 1);
   EXPECT_EQ((*got.result)->revision, 7u);
@@ -347,7 +347,7 @@ TEST_F(ReadsTest, Remote_Eventual_AsksAnyMember) {
   get(got, {true, 0});
   const Asked asked = take();
   EXPECT_EQ(asked.to, 3u);
-  EXPECT_TRUE(decode_read_request(asked.body)->eventual);
+  EXPECT_TRUE(decode_read_request(asked.body)->fresh.eventual);
 }
 
 TEST_F(ReadsTest, Remote_NobodyAnswers_EndsByItsDeadline) {

@@ -42,22 +42,22 @@ TEST(Rpc, Write_RoundTrip) {
 }
 
 TEST(Rpc, Read_RoundTrip) {
-  const auto back = decode_read_request(encode_request(ReadRequest{3, bytes(), true, 99}));
+  const auto back = decode_read_request(encode_request(ReadRequest{3, bytes(), {true, 99}}));
   ASSERT_TRUE(back);
   EXPECT_EQ(back->group, 3u);
   EXPECT_EQ(back->key, bytes());
-  EXPECT_TRUE(back->eventual);
-  EXPECT_FALSE(back->lease);
-  EXPECT_EQ(back->min_revision, 99u);
+  EXPECT_TRUE(back->fresh.eventual);
+  EXPECT_FALSE(back->fresh.lease);
+  EXPECT_EQ(back->fresh.min_revision, 99u);
 }
 
 TEST(Rpc, Scan_RoundTrip_AndTheByteBoundNeverGrows) {
   ScanRequest request;
   request.group = 9;
   request.range = {bytes(), "end", 77, 100'000, true, true, true};
-  request.eventual = true;
-  request.lease = true;
-  request.min_revision = 5;
+  request.fresh.eventual = true;
+  request.fresh.lease = true;
+  request.fresh.min_revision = 5;
   const auto back = decode_scan_request(encode_request(request));
   ASSERT_TRUE(back);
   EXPECT_EQ(back->group, 9u);
@@ -66,9 +66,9 @@ TEST(Rpc, Scan_RoundTrip_AndTheByteBoundNeverGrows) {
   EXPECT_EQ(back->range.limit, 77u);
   EXPECT_EQ(back->range.bytes_max, 100'000u);
   EXPECT_TRUE(back->range.reverse && back->range.keys_only && back->range.count_only);
-  EXPECT_TRUE(back->lease);
-  EXPECT_TRUE(back->eventual);
-  EXPECT_EQ(back->min_revision, 5u);
+  EXPECT_TRUE(back->fresh.lease);
+  EXPECT_TRUE(back->fresh.eventual);
+  EXPECT_EQ(back->fresh.min_revision, 5u);
   request.range.bytes_max = 1u << 30;
   EXPECT_EQ(decode_scan_request(encode_request(request))->range.bytes_max,
             EngineView::Range().bytes_max);
@@ -145,7 +145,7 @@ std::vector<std::string> samples() {
   Answer answer;
   answer.previous = item("k");
   return {encode_write_request(1, "command"),
-          encode_request(ReadRequest{1, "key", false, 1}),
+          encode_request(ReadRequest{1, "key", {false, 1}}),
           encode_request(ScanRequest{}),
           encode_reply(RpcReply(page)),
           encode_reply(RpcReply(answer)),

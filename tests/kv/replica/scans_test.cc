@@ -40,6 +40,11 @@ class FakeView final : public EngineView {
     page.last_key.clear();
     return page;
   }
+  boost::system::result<std::optional<Item>> get_at(raft::GroupId, std::string_view,
+                                                    Revision) const override {
+    return std::optional<Item>();
+  }
+  Revision oldest_revision(raft::GroupId) const override { return 1; }
   Revision revision(raft::GroupId) const override { return 1; }
   raft::Index applied(raft::GroupId) const override { return 1; }
 

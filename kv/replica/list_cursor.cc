@@ -1,0 +1,95 @@
+#include "kv/replica/list_cursor.h"
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+#include <cstddef>
+#include <system_error>
+
+#include "cairn/kv/option_ranges.h"
+
+namespace cairn::kv {
+namespace {
+
+constexpr char kListCursorVersion = '2';
+constexpr std::string_view kHolderDigits =
+    "0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
+
+std::string hex_text(std::uint64_t number) {
+  std::array<char, 16> digits{};
+  return {digits.data(), std::to_chars(digits.data(), digits.data() + 16, number, 16).ptr};
+}
+
+std::optional<std::uint64_t> hex_number(std::string_view text) {
+  std::uint64_t number = 0;
+  const char* const end = text.data() + text.size();
+  const auto [stop, error] = std::from_chars(text.data(), end, number, 16);
+  if (error != std::errc() || stop != end) return std::nullopt;
+  return number;
+}
+
+/// Cuts what stands before the separator off the text, or all of it if there is none.
+std::string_view take_until(char separator, std::string_view& text) {
+  const std::string_view field = text.substr(0, text.find(separator));
+  text.remove_prefix(std::min(field.size() + 1, text.size()));
+  return field;
+}
+
+std::optional<std::vector<raft::NodeId>> decode_holders(std::string_view names,
+                                                        std::string_view digits) {
+  std::vector<raft::NodeId> nodes;
+  while (!names.empty()) {
+    const auto node = hex_number(take_until('_', names));
+    if (!node || *node == raft::kNobody || nodes.size() == kHolderDigits.size())
+      return std::nullopt;
+    nodes.push_back(*node);
+  }
+  if (digits.empty()) return nodes.size() <= 1 ? std::optional(nodes) : std::nullopt;
+  if (digits.size() > option_ranges::kPartitions.max) return std::nullopt;
+  std::vector<raft::NodeId> holders;
+  holders.reserve(digits.size());
+  for (const char digit : digits) {
+    const std::size_t chosen = kHolderDigits.find(digit);
+    if (chosen >= nodes.size()) return std::nullopt;
+    holders.push_back(nodes[chosen]);
+  }
+  return holders;
+}
+
+}  // namespace
+
+std::string encode_list_cursor(const ListMoment& moment, std::string_view position) {
+  std::vector<raft::NodeId> nodes;
+  std::string names, digits;
+  for (const raft::NodeId holder : moment.holders) {
+    const auto chosen =
+        static_cast<std::size_t>(std::find(nodes.begin(), nodes.end(), holder) - nodes.begin());
+    if (chosen == kHolderDigits.size())
+      return encode_list_cursor({0, moment.revision, moment.past}, position);
+    if (chosen == nodes.size()) {
+      names += (nodes.empty() ? "" : "_") + hex_text(holder);
+      nodes.push_back(holder);
+    }
+    digits += kHolderDigits[chosen];
+  }
+  if (nodes.size() == 1) digits.clear();
+  return kListCursorVersion + hex_text(moment.list) + '.' + hex_text(moment.revision) +
+         (moment.past ? ".p." : ".n.") + names + '.' + digits + '.' + std::string(position);
+}
+
+std::optional<ListCursor> decode_list_cursor(std::string_view text) {
+  if (!text.starts_with(kListCursorVersion)) return ListCursor{{}, text};
+  text.remove_prefix(1);
+  const auto list = hex_number(take_until('.', text));
+  const auto revision = hex_number(take_until('.', text));
+  const std::string_view tense = take_until('.', text);
+  const std::string_view names = take_until('.', text);
+  auto holders = decode_holders(names, take_until('.', text));
+  if (!list || !revision || !holders || text.empty()) return std::nullopt;
+  const bool past = tense == "p";
+  if (past ? *revision == 0 : tense != "n") return std::nullopt;
+  if ((*list == 0) != holders->empty()) return std::nullopt;
+  return ListCursor{{*list, *revision, past, std::move(*holders)}, text};
+}
+
+}  // namespace cairn::kv

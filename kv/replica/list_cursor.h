@@ -1,0 +1,40 @@
+// The cursor of a list that is read at one moment. It says where the moment is kept, so that any
+// node can serve the next page, and ends with a plain cursor (scans.h) that says where to go on:
+//
+//   2<list>.<revision>.<n or p>.<node>_<node>….<a digit for each partition>.<plain cursor>
+//
+// Numbers are hexadecimal. The digits choose among the nodes, and are left out if there is one.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "cairn/kv/item.h"
+#include "raft/types.h"
+
+namespace cairn::kv {
+
+struct ListMoment {
+  std::uint64_t list = 0;  // names its pins; 0 if it has none
+  /// A list of the past is read at this revision. Any other has everything up to it.
+  Revision revision = 0;
+  bool past = false;
+  /// The node that has the pin of each partition that is read, or the one node that has all.
+  std::vector<raft::NodeId> holders{};
+  friend bool operator==(const ListMoment&, const ListMoment&) = default;
+};
+
+struct ListCursor {
+  ListMoment moment{};
+  std::string_view position{};  // the plain cursor, not yet checked
+};
+
+/// A moment with more holders than a cursor can name loses its pins.
+[[nodiscard]] std::string encode_list_cursor(const ListMoment& moment, std::string_view position);
+/// Takes any other text for a plain cursor, without a moment. Returns nullopt if it is malformed.
+[[nodiscard]] std::optional<ListCursor> decode_list_cursor(std::string_view text);
+
+}  // namespace cairn::kv

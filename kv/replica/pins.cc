@@ -1,0 +1,126 @@
+#include "kv/replica/pins.h"
+
+#include <iterator>
+#include <set>
+
+namespace cairn::kv {
+namespace {
+
+constexpr Micros kTendPinsEvery = std::chrono::milliseconds{100};
+
+/// Adds up the write buffers that views keep beyond those that the engine has anyway.
+class BufferBudget {
+ public:
+  BufferBudget(const EngineView& present, std::size_t most) : most_(most) {
+    for (const EngineView::Buffer& buffer : present.buffers()) paid_.insert(buffer.id);
+  }
+
+  /// Returns false, and counts nothing, if the view's buffers do not fit.
+  bool take(const EngineView& view) {
+    const auto buffers = view.buffers();
+    std::size_t more = 0;
+    for (const EngineView::Buffer& buffer : buffers)
+      if (!paid_.contains(buffer.id)) more += buffer.bytes;
+    if (more == 0) return true;
+    if (spent_ + more > most_) return false;
+    spent_ += more;
+    for (const EngineView::Buffer& buffer : buffers) paid_.insert(buffer.id);
+    return true;
+  }
+  [[nodiscard]] std::size_t spent() const { return spent_; }
+
+ private:
+  const std::size_t most_;
+  std::size_t spent_ = 0;
+  std::set<const void*> paid_;
+};
+
+}  // namespace
+
+bool Pins::keep(std::uint64_t list, raft::GroupId group, Moment moment) {
+  const Replica* replica = replicas_.find(group);
+  if (replica == nullptr) return false;
+  const Key key{list, group};
+  if (const auto known = by_key_.find(key); known != by_key_.end()) {
+    // The first page was asked for twice, and either answer may be the one that was used.
+    std::shared_ptr<const EngineView>& first = known->second->moment.view;
+    if (first && first->applied(group) != moment.view->applied(group)) first = nullptr;
+    return first != nullptr;
+  }
+  spare_.push_front({key, std::move(moment), replica->installed(), runtime_.now()});
+  by_key_.emplace(key, spare_.begin());
+  trim();
+  return true;
+}
+
+std::optional<Pins::Moment> Pins::resume(std::uint64_t list, raft::GroupId group) {
+  const Micros now = runtime_.now();
+  const auto found = by_key_.find({list, group});
+  if (found == by_key_.end() || !found->second->moment.view || !usable(*found->second, now)) {
+    ++missed_;
+    return std::nullopt;
+  }
+  const Queue::iterator pin = found->second;
+  pin->used = now;
+  pin->continued = true;
+  move_to_front(pin, true);
+  trim();
+  return pin->moment;
+}
+
+void Pins::finish(std::uint64_t list) {
+  for (auto it = by_key_.lower_bound({list, 0}); it != by_key_.end() && it->first.first == list;) {
+    const Queue::iterator pin = (it++)->second;
+    if (pin->continued)
+      move_to_front(pin, false);
+    else
+      drop(pin);
+  }
+  trim();
+}
+
+void Pins::tend() {
+  if (by_key_.empty()) return clear();
+  const Micros now = runtime_.now();
+  if (now < tended_ + kTendPinsEvery) return;
+  tended_ = now;
+  BufferBudget budget(*data_.shared_engine()->view(), bytes_max_);
+  for (Queue* queue : {&active_, &spare_}) {
+    for (auto pin = queue->begin(); pin != queue->end();) {
+      const bool stays = usable(*pin, now) && (!pin->moment.view || budget.take(*pin->moment.view));
+      pin = stays ? std::next(pin) : drop(pin);
+    }
+  }
+  bytes_ = budget.spent();
+}
+
+void Pins::clear() {
+  by_key_.clear();
+  active_.clear();
+  spare_.clear();
+  bytes_ = 0;
+}
+
+bool Pins::usable(const Pin& pin, Micros now) const {
+  const Replica* replica = replicas_.find(pin.key.second);
+  return now < pin.used + kLife && replica != nullptr && replica->may_show() &&
+         replica->installed() == pin.installed;
+}
+
+void Pins::move_to_front(Queue::iterator pin, bool active) {
+  Queue& from = queue_of(*pin);
+  pin->active = active;
+  queue_of(*pin).splice(queue_of(*pin).begin(), from, pin);
+}
+
+Pins::Queue::iterator Pins::drop(Queue::iterator pin) {
+  by_key_.erase(pin->key);
+  return queue_of(*pin).erase(pin);
+}
+
+void Pins::trim() {
+  for (Queue* queue : {&active_, &spare_})
+    while (queue->size() > kMost) drop(std::prev(queue->end()));
+}
+
+}  // namespace cairn::kv

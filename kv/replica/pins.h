@@ -1,0 +1,87 @@
+// The moments that lists are read at, page after page (hazard Q7). A pin is the view that the first
+// page of a list read one partition from. Nobody is owed one: a list whose pin is gone goes on at a
+// new moment. Only the home executor uses it.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <list>
+#include <map>
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "kv/engine/engine.h"
+#include "kv/replica/roles.h"
+
+namespace cairn::kv {
+
+class Pins {
+ public:
+  /// A pin goes when it has not been used for so long. That is a minute, and time for the way.
+  static constexpr Micros kLife = std::chrono::seconds{65};
+  /// Lists that have been continued have this many pins, and all others as many again, so neither
+  /// kind crowds the other out.
+  static constexpr std::size_t kMost = 4096;
+
+  struct Moment {
+    std::shared_ptr<const EngineView> view;
+    /// It has every write that was answered before this time of Replica::clock().
+    std::optional<Micros> as_of;
+  };
+
+  Pins(const Runtime& runtime, const LocalReplicas& replicas, const LocalData& data,
+       std::size_t bytes_max)
+      : runtime_(runtime), replicas_(replicas), data_(data), bytes_max_(bytes_max) {}
+
+  /// Returns false if the list's next page will not find this very moment.
+  [[nodiscard]] bool keep(std::uint64_t list, raft::GroupId group, Moment moment);
+  /// Returns nullopt if the pin is gone.
+  [[nodiscard]] std::optional<Moment> resume(std::uint64_t list, raft::GroupId group);
+  /// The list has reached its end. If it had several pages, its pins stay among those that go
+  /// first, because the last page may be asked for again.
+  void finish(std::uint64_t list);
+
+  /// Drops the pins that are too old, belong to a state that was replaced, or hold too much memory.
+  void tend();
+  void clear();
+
+  [[nodiscard]] std::size_t size() const { return by_key_.size(); }
+  /// Returns the bytes of the write buffers that only pins keep, as of the last tend().
+  [[nodiscard]] std::size_t bytes() const { return bytes_; }
+  /// Counts the pages that did not find their pin.
+  [[nodiscard]] std::uint64_t missed() const { return missed_; }
+
+ private:
+  using Key = std::pair<std::uint64_t, raft::GroupId>;
+  struct Pin {
+    Key key;
+    Moment moment;
+    raft::Index installed = 0;  // Replica::installed() when it was taken
+    Micros used{0};
+    bool continued = false;
+    bool active = false;  // which list it is in
+  };
+  using Queue = std::list<Pin>;  // the most recently used come first
+
+  [[nodiscard]] bool usable(const Pin& pin, Micros now) const;
+  [[nodiscard]] Queue& queue_of(const Pin& pin) { return pin.active ? active_ : spare_; }
+  void move_to_front(Queue::iterator pin, bool active);
+  Queue::iterator drop(Queue::iterator pin);
+  void trim();
+
+  const Runtime& runtime_;
+  const LocalReplicas& replicas_;
+  const LocalData& data_;
+  const std::size_t bytes_max_;
+
+  Queue active_;  // of lists that have been continued and have not ended
+  Queue spare_;
+  std::map<Key, Queue::iterator> by_key_;
+  Micros tended_{0};
+  std::size_t bytes_ = 0;
+  std::uint64_t missed_ = 0;
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,28 @@
+// The errors that reads end with, here or on another node.
+#pragma once
+
+#include "cairn/kv/error.h"
+#include "kv/replica/errors.h"
+#include "kv/replica/replica.h"
+
+namespace cairn::kv {
+
+[[nodiscard]] inline Error error_of(ReadIndexResult result) {
+  switch (result) {
+    case ReadIndexResult::kNoLeader:
+    case ReadIndexResult::kOk:
+      return no_leader();
+    case ReadIndexResult::kTimeout:
+      return Error(Errc::kTimeout, "no quorum confirmed the read in time");
+    case ReadIndexResult::kOverloaded:
+      return overloaded("too many reads wait for a quorum");
+  }
+  return Error(Errc::kInternal);
+}
+
+/// No client sees it, because the list goes on at a new moment.
+[[nodiscard]] inline Error pin_is_gone() {
+  return Error(Errc::kTimeout, "the moment of the list is no longer kept");
+}
+
+}  // namespace cairn::kv
