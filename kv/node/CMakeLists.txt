@@ -70,6 +70,13 @@ cairn_library(kv_node
   writes.cc
   request_relay.cc
   requests.cc
+  ../replica/flights.cc
+  ../replica/list_cursor.cc
+  ../replica/pins.cc
+  ../replica/remote_reads.cc
+  ../replica/trail.cc
+  lists.cc
+  timings.cc
   ../watch/change_record.cc
   ../watch/event_files.cc
   ../watch/event_log.cc

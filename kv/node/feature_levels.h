@@ -41,6 +41,8 @@ class FeatureLevels {
   [[nodiscard]] FeatureLevel offered() const { return offered_; }
   /// Returns the highest level that a group has reached on this node.
   [[nodiscard]] FeatureLevel reached() const;
+  /// Returns the highest level that all members know, which a leader may propose now.
+  [[nodiscard]] FeatureLevel agreed() const;
 
   /// Says whether a peer is too old for the data here, and logs that.
   [[nodiscard]] bool refuses(const net::Hello& hello);
@@ -68,8 +70,6 @@ class FeatureLevels {
   [[nodiscard]] std::optional<Error> admit_at(FeatureLevel needed, Replica* replica);
   /// Returns nullopt for a peer that is not connected.
   [[nodiscard]] std::optional<std::uint32_t> offer_of(const ClusterNode& node) const;
-  /// Returns the highest level that a leader may propose now.
-  [[nodiscard]] FeatureLevel agreed() const;
   [[nodiscard]] bool is_below(const Replica& replica, FeatureLevel level) const;
   void raise(Replica& leader, FeatureLevel level);
 

@@ -121,6 +121,18 @@ void add_peer_metrics(const net::PeerMetrics& peers, Samples& out) {
                 count, label("reason", reason));
 }
 
+void add_request_metrics(const NodeParts& parts, Samples& out) {
+  const Pins& pins = parts.reads.pins();
+  out.gauge("cairn_list_pins", "moments of partitions that are kept for the next pages of lists",
+            double(pins.size()));
+  out.counter("cairn_list_pins_missed_total", "pages of partitions whose moment was no longer kept",
+              pins.missed());
+  out.gauge("cairn_memory_bytes", "memory in use, by part", double(pins.bytes()),
+            label("part", std::string("list_pins")));
+  out.counter("cairn_slow_requests_total", "requests that took longer than --slow-request",
+              parts.timings.slow_total());
+}
+
 /// Adds what alerts look at first.
 void add_health_metrics(const NodeParts& parts, Samples& out) {
   const Replica* const metadata = parts.replicas.find(kMetadataGroup);
@@ -235,6 +247,7 @@ std::vector<Sample> report_metrics(const NodeParts& parts) {
   out.gauge("cairn_quarantines", "folders of damaged or outdated data that were set aside",
             double(parts.directory.quarantined()));
   add_peer_metrics(parts.links.metrics(), out);
+  add_request_metrics(parts, out);
   add_lease_metrics(parts, out);
   out.counter("cairn_snapshots_installed_total", "snapshots installed from leaders",
               parts.inbox.counters().installed);

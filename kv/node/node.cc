@@ -56,7 +56,8 @@ void give_result(const Callback<BatchResult>& done, const Answer& a) {
 
 /// A command that names keys goes to their partition, any other to the one that its caller names.
 raft::GroupId group_for(const Command& command, std::uint32_t partition, const Routes& routes) {
-  if (command.kind == CommandKind::kWrite) return routes.group_of(command.operations.front().key);
+  if (command.kind == CommandKind::kWrite && !command.operations.empty())
+    return routes.group_of(command.operations.front().key);
   if (command.kind == CommandKind::kTxn) return routes.group_of(first_key_of(command.txn));
   return group_of_partition(partition);
 }
@@ -126,37 +127,51 @@ void Node::submit(Command&& command, std::uint32_t partition, Timeout timeout,
 }
 
 template <class T>
-void Node::write_command(Command&& command, Timeout timeout, Callback<T>&& done, Caller who) {
+void Node::write_command(Command&& command, const WriteOptions& options, Callback<T>&& done,
+                         Caller who) {
+  const raft::GroupId group = group_for(command, 0, parts_->routes);
+  parts_->timings.watch({"write", options.explain, group}, done);
   auto answered = [done = std::move(done)](Result<Answer> answer) {
     if (!answer) return done(answer.error());
     if (answer->error) return done(refusal_of(*answer));
     give_result(done, *answer);
   };
-  submit(std::move(command), 0, timeout, std::move(answered), who);
+  submit(std::move(command), 0, options.timeout, std::move(answered), who);
 }
 
 void Node::put(std::string key, std::string value, WriteOptions options, Callback<PutResult> done,
                Caller who) {
-  write_command<PutResult>(put_command(std::move(key), std::move(value), options), options.timeout,
+  write_command<PutResult>(put_command(std::move(key), std::move(value), options), options,
                            std::move(done), who);
 }
 
 void Node::remove(std::string key, WriteOptions options, Callback<RemoveResult> done, Caller who) {
-  write_command<RemoveResult>(remove_command(std::move(key), options), options.timeout,
-                              std::move(done), who);
+  write_command<RemoveResult>(remove_command(std::move(key), options), options, std::move(done),
+                              who);
 }
 
 void Node::write(WriteBatch batch, WriteOptions options, Callback<BatchResult> done, Caller who) {
-  write_command<BatchResult>(batch_command(batch, options), options.timeout, std::move(done), who);
+  write_command<BatchResult>(batch_command(batch, options), options, std::move(done), who);
 }
 
 void Node::client_command(Command command, std::uint32_t partition, Timeout timeout,
                           Callback<Answer> done, Caller who) {
+  const raft::GroupId group = group_for(command, partition, parts_->routes);
+  parts_->timings.watch({kind_of(command), false, group}, done);
   submit(std::move(command), partition, timeout, std::move(done), who);
+}
+
+void Node::explained_command(Command command, std::uint32_t partition, Timeout timeout,
+                             std::function<void(Result<Answer>, TimingPtr)> done, Caller who) {
+  const raft::GroupId group = group_for(command, partition, parts_->routes);
+  const Timed what{kind_of(command), true, group};
+  submit(std::move(command), partition, timeout, parts_->timings.explained(what, std::move(done)),
+         who);
 }
 
 void Node::remove_prefix(std::string prefix, RemovePrefixOptions options,
                          Callback<RemovePrefixResult> done, Caller who) {
+  parts_->timings.watch({"remove-prefix", options.explain}, done);
   const std::uint32_t partitions = parts_->routes.partitions();
   // A cursor that does not decode points behind the last partition, which the gate refuses.
   ScanCursor cursor;
@@ -178,19 +193,21 @@ void Node::remove_prefix(std::string prefix, RemovePrefixOptions options,
 }
 
 void Node::request(Request request, Callback<Reply> done, Caller who) {
+  parts_->timings.watch(timed_request(request), done);
   const Intent what{
       .kind = Intent::Kind::kRequest, .timeout = timeout_of(request), .request = &request};
   if (auto refused = parts_->gate.admit(what, who)) return done(std::move(*refused));
   dispatch_request(*parts_, std::move(request), std::move(done));
 }
 
-std::vector<SlowRequest> Node::slow_requests(Caller /*who*/) const {
-  return {};
+std::vector<SlowRequest> Node::slow_requests(Caller who) const {
+  return may_inspect(who) ? parts_->timings.slow() : std::vector<SlowRequest>();
 }
 
 // --- reads -------------------------------------------------------------------------------------
 
 void Node::get(std::string key, ReadOptions options, Callback<ReadResult> done, Caller who) {
+  parts_->timings.watch({"get", options.explain, parts_->routes.group_of(key)}, done);
   Intent what = read_intent(Intent::Kind::kGet, options);
   what.key = key;
   if (auto refused = parts_->gate.admit(what, who)) return done(std::move(*refused));
@@ -199,6 +216,7 @@ void Node::get(std::string key, ReadOptions options, Callback<ReadResult> done, 
 }
 
 void Node::scan(ScanOptions options, Callback<ScanResult> done, Caller who) {
+  parts_->timings.watch({"list", options.read.explain}, done);
   Intent what = read_intent(Intent::Kind::kScan, options.read);
   what.scan = &options;
   if (auto refused = parts_->gate.admit(what, who)) return done(std::move(*refused));

@@ -71,6 +71,9 @@ class Node {
   /// kOutcomeUnknown its client may send it again. Only the program may submit a table's command.
   void client_command(Command command, std::uint32_t partition, Timeout timeout,
                       std::function<void(Result<Answer>)> done, Caller who = {});
+  /// Like client_command(), and says where the time went.
+  void explained_command(Command command, std::uint32_t partition, Timeout timeout,
+                         std::function<void(Result<Answer>, TimingPtr)> done, Caller who = {});
   void view(ReadOptions options, Callback<std::shared_ptr<const PartitionsView>> done,
             Caller who = {});
   void change_members(MemberChange change, Callback<MemberPlan> done, Caller who = {});
@@ -147,7 +150,8 @@ class Node {
   void submit(Command&& command, std::uint32_t partition, Timeout timeout, Callback<Answer>&& done,
               Caller who);
   template <class T>
-  void write_command(Command&& command, Timeout timeout, Callback<T>&& done, Caller who);
+  void write_command(Command&& command, const WriteOptions& options, Callback<T>&& done,
+                     Caller who);
 
   const std::unique_ptr<NodeParts> parts_;
   const std::unique_ptr<Shutdown> shutdown_;

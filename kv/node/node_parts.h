@@ -48,6 +48,7 @@
 #include "kv/node/router.h"
 #include "kv/node/surveys.h"
 #include "kv/node/ticker.h"
+#include "kv/node/timings.h"
 #include "kv/node/turn.h"
 #include "kv/node/upkeep.h"
 #include "kv/node/writes.h"
@@ -78,6 +79,7 @@ struct NodeParts {
   PeerClocks clocks{*runtime.seams().clock};
   Beats beats;
   Refusals refusals;
+  Timings timings{runtime};
 
   // Its data.
   DiskGuard disk{runtime.options().segment_bytes};
@@ -96,7 +98,8 @@ struct NodeParts {
 
   // The work that needs only the roles of kv/replica/roles.h.
   Forwarder forwarder{runtime, router};
-  Reads reads{runtime, requests, router, replicas, storage, life};
+  Reads reads{
+      runtime, requests, router, replicas, storage, life, runtime.options().memory_bytes / 4};
   RequestRelay relay{runtime, requests, router, runtime.self()};
   SnapshotOutbox outbox{runtime, requests, replicas, storage,
                         runtime.options().snapshot_bytes_per_second};
@@ -134,7 +137,7 @@ struct NodeParts {
   HistoryKeeper history{runtime, routes, storage, replicas, levels};
   Surveys surveys{runtime, ticker, routes, storage, replicas, router, reads, relay, gate, writes};
   Closing closing{storage, history, surveys};
-  Queries queries{ticker, routes, storage, replicas, reads};
+  Queries queries{runtime, ticker, routes, storage, replicas, levels, reads, closing};
   Watches watches{watches_needs()};
 
   // Leases, locks and fences.

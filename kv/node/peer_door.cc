@@ -30,9 +30,12 @@ struct ReplyTo {
   NodeNumber peer;
   net::Channel channel;
   std::uint64_t id;
+  const Trail* trail;
+  Micros arrived;
 
   void operator()(const RpcReply& reply) const {
-    links->send(peer, channel, net::PeerMessage(net::Reply{id, encode_reply(reply)}));
+    const Laps laps = trail->since(arrived);
+    links->send(peer, channel, net::PeerMessage(net::Reply{id, encode_reply(reply, &laps)}));
   }
   template <class T>
   void operator()(Result<T> result) const {
@@ -85,9 +88,7 @@ bool serve_get(NodeParts& parts, const PeerRequest& asked) {
   auto read = decode_read_request(asked.body);
   if (!read || !can_read(parts, read->group)) return false;
   if (turned_away(parts, asked, {.kind = Intent::Kind::kGet, .key = read->key})) return true;
-  parts.reads.get_here(read->group, std::move(read->key),
-                       {read->eventual, read->min_revision, read->lease}, asked.deadline,
-                       asked.reply);
+  parts.reads.get_here(read->group, std::move(read->key), read->fresh, asked.deadline, asked.reply);
   return true;
 }
 
@@ -95,9 +96,16 @@ bool serve_scan(NodeParts& parts, const PeerRequest& asked) {
   auto scan = decode_scan_request(asked.body);
   if (!scan || !can_read(parts, scan->group)) return false;
   if (turned_away(parts, asked, {Intent::Kind::kScan})) return true;
-  parts.reads.page_here(scan->group, std::move(scan->range),
-                        {scan->eventual, scan->min_revision, scan->lease}, asked.deadline,
-                        asked.reply);
+  parts.reads.page_here(std::move(*scan), asked.deadline, asked.reply);
+  return true;
+}
+
+bool serve_finish_list(NodeParts& parts, const PeerRequest& asked) {
+  const auto list = decode_list_name(asked.body);
+  if (!list) return false;
+  if (turned_away(parts, asked, {Intent::Kind::kScan})) return true;
+  parts.reads.pins().finish(*list);
+  asked.reply(AdminReply{});
   return true;
 }
 
@@ -153,6 +161,8 @@ bool serve_by_kind(NodeParts& parts, const PeerRequest& asked) {
       return serve_get(parts, asked);
     case RequestKind::kScan:
       return serve_scan(parts, asked);
+    case RequestKind::kFinishList:
+      return serve_finish_list(parts, asked);
     case RequestKind::kRelayed:
       return serve_relayed(parts, asked);
     case RequestKind::kBackup:
@@ -180,9 +190,10 @@ void serve_peer_request(NodeParts& parts, NodeNumber from, net::Channel channel,
                         const net::Request& request) {
   const Micros timeout =
       std::min<Micros>(std::chrono::milliseconds(request.deadline_ms), kRequestTimeoutMax);
-  const ReplyTo reply{&parts.links, from, channel, request.id};
-  const PeerRequest asked{static_cast<RequestKind>(request.kind), request.body,
-                          parts.runtime.now() + timeout, reply};
+  const Micros now = parts.runtime.now();
+  const ReplyTo reply{&parts.links, from, channel, request.id, &parts.runtime.trail(), now};
+  const PeerRequest asked{static_cast<RequestKind>(request.kind), request.body, now + timeout,
+                          reply};
   if (!serve_by_kind(parts, asked)) reply(not_leading(raft::kNobody));
 }
 

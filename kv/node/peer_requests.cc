@@ -15,13 +15,13 @@ bool PeerRequests::try_request(NodeNumber to, net::Channel channel, RequestKind 
   net::Request message;
   message.id = ++last_request_;
   message.kind = static_cast<std::uint16_t>(kind);
-  const auto left =
-      std::chrono::duration_cast<std::chrono::milliseconds>(deadline - runtime_.now()).count();
+  const Micros now = runtime_.now();
+  const auto left = std::chrono::duration_cast<std::chrono::milliseconds>(deadline - now).count();
   message.deadline_ms = static_cast<std::uint32_t>(
       std::clamp<long long>(left, 1, std::numeric_limits<std::uint32_t>::max()));
   message.body = std::move(body);
   if (!links_.send(to, channel, net::PeerMessage(std::move(message)))) return false;
-  open_.emplace(last_request_, Open{to, channel, deadline, std::move(done)});
+  open_.emplace(last_request_, Open{to, channel, deadline, std::move(done), now});
   ticker_.wake_after(1);
   return true;
 }
@@ -29,9 +29,16 @@ bool PeerRequests::try_request(NodeNumber to, net::Channel channel, RequestKind 
 void PeerRequests::on_reply(NodeNumber from, const net::Reply& message) {
   const auto it = open_.find(message.id);
   if (it == open_.end() || it->second.to != from) return;
-  const auto done = std::move(it->second.done);
+  const Open open = std::move(it->second);
   open_.erase(it);
-  done(decode_reply(message.body));
+  Laps there;
+  end(open, decode_reply(message.body, &there), &there);
+}
+
+void PeerRequests::end(const Open& open, std::optional<RpcReply> reply, const Laps* there) {
+  const Laps laps = forwarded_laps(open.to, open.sent, runtime_.now(), there);
+  const Trail::Scope shown(&runtime_.trail(), &laps);
+  open.done(std::move(reply));
 }
 
 void PeerRequests::on_down(NodeNumber peer, net::Channel channel) {
@@ -47,13 +54,13 @@ void PeerRequests::end_all() {
 }
 
 void PeerRequests::end_if(const std::function<bool(const Open&)>& is_over) {
-  std::vector<Replied> over;
+  std::vector<Open> over;
   for (auto it = open_.begin(); it != open_.end();) {
     const bool ends = is_over(it->second);
-    if (ends) over.push_back(std::move(it->second.done));
+    if (ends) over.push_back(std::move(it->second));
     it = ends ? open_.erase(it) : std::next(it);
   }
-  for (const Replied& done : over) done(std::nullopt);
+  for (const Open& open : over) end(open, std::nullopt, nullptr);
 }
 
 }  // namespace cairn::kv

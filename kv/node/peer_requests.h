@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <string>
 
 #include "kv/cluster/placement/cluster_record.h"
@@ -42,7 +43,10 @@ class PeerRequests final : public PeerCalls {
     net::Channel channel = net::Channel::kControl;
     Micros deadline{0};
     Replied done;
+    Micros sent{0};
   };
+  /// Calls back with the laps on the trail. `there` has the peer's own, or is null without a reply.
+  void end(const Open& open, std::optional<RpcReply> reply, const Laps* there);
   /// Callbacks run only after the walk, because they may send new requests.
   void end_if(const std::function<bool(const Open&)>& is_over);
 

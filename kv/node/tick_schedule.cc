@@ -132,6 +132,7 @@ void TickSchedule::upkeep() {
   parts_.outbox.tick();
   parts_.inbox.tick();
   parts_.backups.tick();
+  if (parts_.disk.low()) parts_.reads.pins().clear();  // they keep what is deleted on the disk
   parts_.states.tick();
   parts_.watches.tick();
   parts_.storage.tend_events();

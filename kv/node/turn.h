@@ -77,6 +77,7 @@ class Turn final : public ReplicaHost {
   void on_raft_event(Replica& replica, const raft::Event& event) override;
   Micros now() const override { return runtime_.now(); }
   Micros lease_now() override { return lease_clock_.now(); }
+  Trail* trail() override { return &runtime_.trail(); }
   std::uint64_t ticks() override { return ticker_.ticks(); }
   void round_took(Micros duration) override;
   std::uint64_t bounded_wall_ms(const std::vector<raft::NodeId>& voters) const override;

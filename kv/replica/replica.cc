@@ -2,6 +2,9 @@
 
 #include <algorithm>
 #include <utility>
+#include <variant>
+
+#include "kv/cluster/placement/member.h"
 
 namespace cairn::kv {
 namespace {
@@ -20,6 +23,7 @@ Replica::Replica(ReplicaHost& host, raft::GroupId group, const raft::CoreOptions
     : host_(host),
       group_(group),
       leases_(options.lease),
+      drift_ppm_(options.drift_ppm),
       core_(options, std::move(restored)),
       voters_(core_.config().voters),
       applied_(state.applied),
@@ -68,6 +72,9 @@ std::uint64_t Replica::idle_ticks() const {
 
 void Replica::step(raft::Message message) {
   if (frozen_) return;  // as if lost: Raft sends it again
+  if (const auto* ack = std::get_if<raft::AppendReply>(&message.body);
+      ack != nullptr && !ack->rejected && message.term == core_.term() && !flights_.empty())
+    flights_.acknowledged(node_of(message.from), ack->index, host_.now());
   awake().step(std::move(message));
   host_.mark_dirty(*this);
 }
@@ -123,6 +130,17 @@ void Replica::await_read_index(Micros deadline, ReadIndexDone done) {
   host_.mark_dirty(*this);
 }
 
+std::optional<std::chrono::milliseconds> Replica::age_of(std::optional<Micros> then) const {
+  if (!then) return std::nullopt;
+  const std::chrono::duration<double, std::micro> shown = clock() - *then;
+  return std::chrono::ceil<std::chrono::milliseconds>(shown / (1 - drift_ppm_ / 1e6));
+}
+
+void Replica::confirm_again() {
+  constexpr Micros kPatience = std::chrono::seconds{1};
+  if (reads_ == 0 && !resigned_) await_read_index(host_.now() + kPatience, [](ReadIndexResult) {});
+}
+
 /// A lease begins at what was told last before its round went out.
 void Replica::tell_clock() {
   if (leases_) core_.clock(static_cast<std::uint64_t>(host_.lease_now().count()));
@@ -140,7 +158,8 @@ void Replica::await_applied(raft::Index index, Micros deadline, ReadIndexDone do
     done(ReadIndexResult::kOverloaded);
   } else {
     ++reads_;
-    reads_waiting_.emplace(index, std::vector<Waiter>{{deadline, std::move(done)}});
+    const Micros now = host_.now();
+    reads_waiting_.emplace(index, Round{0, {{deadline, std::move(done)}}, std::nullopt, now, now});
     host_.mark_dirty(*this);  // what it waits for may be gathering
   }
 }
@@ -154,6 +173,7 @@ void Replica::seek_readiness() {
 }
 
 void Replica::batch_applied() {
+  flights_.applied(applied_);
   tell_batcher();
   if (told_core_ == applied_) return;
   told_core_ = applied_;
@@ -167,13 +187,14 @@ void Replica::ask_read_index() {
   tell_clock();
   const std::uint64_t request = ++last_request_;
   if (core_.read_index(request) != raft::ReadOutcome::kAccepted) return;  // asked again at a tick
-  rounds_.push_back({request, std::exchange(reads_gathered_, {})});
+  rounds_.push_back({request, std::exchange(reads_gathered_, {}), clock(), host_.now()});
 }
 
 void Replica::read_state(std::uint64_t request, raft::Index index) {
   for (auto round = rounds_.begin(); round != rounds_.end(); ++round) {
     if (round->request != request) continue;
-    reads_waiting_.emplace(index, std::move(round->waiters));
+    round->answered = host_.now();
+    reads_waiting_.emplace(index, std::move(*round));
     rounds_.erase(round);
     return;
   }
@@ -191,12 +212,23 @@ void Replica::read_failed(std::uint64_t request) {
 
 void Replica::finish_reads() {
   while (!reads_waiting_.empty() && reads_waiting_.begin()->first <= applied_) {
-    const auto ready = std::move(reads_waiting_.begin()->second);
+    const Round ready = std::move(reads_waiting_.begin()->second);
     reads_waiting_.erase(reads_waiting_.begin());
-    reads_ -= ready.size();
-    caught_up_ = true;
-    for (const Waiter& w : ready) w.done(ReadIndexResult::kOk);
+    finish_round(ready);
   }
+}
+
+void Replica::finish_round(const Round& round) {
+  reads_ -= round.waiters.size();
+  caught_up_ = true;
+  confirmed_at_ = std::max(confirmed_at_, round.confirms);
+  Laps laps;
+  laps.begun = round.asked;
+  laps.group = group_;
+  if (round.confirms) laps.add({.kind = Lap::Kind::kConfirm, .took = round.answered - round.asked});
+  laps.add({.kind = Lap::Kind::kApply, .took = host_.now() - round.answered});
+  const Trail::Scope shown(host_.trail(), &laps);
+  for (const Waiter& w : round.waiters) w.done(ReadIndexResult::kOk);
 }
 
 void Replica::note_stamps(const std::vector<raft::Entry>& entries) {
@@ -224,10 +256,12 @@ void Replica::carry_out(raft::Ready ready, std::vector<PersistUnderWay>& persist
   for (raft::Message& message : ready.messages) host_.send_raft(group_, std::move(message));
   if (ready.persist) {
     host_.write_log(group_, *ready.persist);
+    flights_.persisting(*ready.persist);
     persists.push_back({this, ready.persist->token, std::move(ready.persist->messages_after)});
   }
   if (!ready.committed.empty()) {
     note_stamps(ready.committed);
+    if (!flights_.empty()) flights_.committed(ready.committed.back().index, host_.now());
     host_.apply(group_, std::move(ready.committed));
   }
   for (const raft::ReadState& read : ready.reads) read_state(read.request, read.index);
@@ -243,6 +277,7 @@ void Replica::carry_out(raft::Ready ready, std::vector<PersistUnderWay>& persist
 
 void Replica::persisted(raft::PersistToken token, std::vector<raft::Message> messages_after) {
   for (raft::Message& message : messages_after) host_.send_raft(group_, std::move(message));
+  if (!flights_.empty()) flights_.persisted(token, host_.now());
   awake().persisted(token);
   host_.mark_dirty(*this);
 }
@@ -279,6 +314,7 @@ void Replica::snapshot_installed(raft::NodeId from, const raft::SnapshotMeta& me
   // engine, so nothing more may come from it.
   (void)awake();
   frozen_ = resigned_;
+  installed_ = meta.index;
   applied_ = state.applied;
   applied_term_ = state.applied_term;
   told_core_ = applied_;
@@ -345,12 +381,12 @@ void Replica::expire() {
   };
   std::erase_if(reads_gathered_, read_late);
   for (Round& round : rounds_) std::erase_if(round.waiters, read_late);
-  for (auto& [index, waiters] : reads_waiting_) std::erase_if(waiters, read_late);
-  std::erase_if(reads_waiting_, [](const auto& waiting) { return waiting.second.empty(); });
+  for (auto& [index, round] : reads_waiting_) std::erase_if(round.waiters, read_late);
+  std::erase_if(reads_waiting_, [](const auto& waiting) { return waiting.second.waiters.empty(); });
   reads_ -= reads.size();
 
   const raft::NodeId leader = core_.leader();
-  for (Pending& p : unknown) p.done({ProposeResult::Kind::kUnknown, {}, leader, {}});
+  for (Pending& p : unknown) tell(p, {ProposeResult::Kind::kUnknown, {}, leader, {}}, now);
   for (Gathered& g : unproposed)
     g.done({ProposeResult::Kind::kNotProposed, {}, leader, g.entry.substr(kEntryHeadBytes)});
   for (Waiter& w : reads)
@@ -366,8 +402,8 @@ void Replica::end_all(ReadIndexResult reads) {
   std::vector<Waiter> waiters = std::exchange(reads_gathered_, {});
   for (Round& round : std::exchange(rounds_, {}))
     std::move(round.waiters.begin(), round.waiters.end(), std::back_inserter(waiters));
-  for (auto& [index, waiting] : std::exchange(reads_waiting_, {}))
-    std::move(waiting.begin(), waiting.end(), std::back_inserter(waiters));
+  for (auto& [index, round] : std::exchange(reads_waiting_, {}))
+    std::move(round.waiters.begin(), round.waiters.end(), std::back_inserter(waiters));
   reads_ -= waiters.size();
   tell_batcher();
   for (Waiter& w : waiters) w.done(reads);

@@ -19,8 +19,10 @@
 
 #include "kv/command/command.h"
 #include "kv/engine/engine.h"
+#include "kv/replica/flights.h"
 #include "kv/replica/proposal_batcher.h"
 #include "kv/replica/revision_clock.h"
+#include "kv/replica/trail.h"
 #include "raft/core.h"
 
 namespace cairn::kv {
@@ -57,6 +59,8 @@ class ReplicaHost {
   [[nodiscard]] virtual Micros now() const = 0;
   /// The time by which leases run out (lease_clock.h).
   [[nodiscard]] virtual Micros lease_now() { return now(); }
+  /// Where proposals and reads show their laps while they are answered; null shows none.
+  [[nodiscard]] virtual Trail* trail() { return nullptr; }
   /// The lease time that a replica which serves stamps into its entries (kv/node/lease_time.h).
   [[nodiscard]] virtual std::uint64_t lease_time_ms(const Replica& /*leader*/) { return 0; }
   /// Ticks this node has counted since it started.
@@ -148,6 +152,19 @@ class Replica {
   /// `done` runs when this node has applied everything committed before now.
   void await_read_index(Micros deadline, ReadIndexDone done);
 
+  /// Returns the time by which the age of a state is measured.
+  [[nodiscard]] Micros clock() const { return host_.lease_now(); }
+  /// What is applied here has every write that was answered before this time of clock(): a read
+  /// index that was asked for then has been reached. Nothing else is proof, not even a heartbeat,
+  /// which may have been on its way for any time.
+  [[nodiscard]] std::optional<Micros> confirmed_at() const { return confirmed_at_; }
+  /// Returns the most time that can have passed since `then`, if the clock keeps its drift bound.
+  [[nodiscard]] std::optional<std::chrono::milliseconds> age_of(std::optional<Micros> then) const;
+  /// Asks for a read index that nobody waits for, unless one is under way.
+  void confirm_again();
+  /// Returns the index of the last snapshot that was installed since this replica began, or 0.
+  [[nodiscard]] raft::Index installed() const { return installed_; }
+
   /// This node gives and may hold leases.
   [[nodiscard]] bool leases() const { return leases_; }
   /// Under a lease that holds now: what was committed before now is at or below it. For a question
@@ -200,6 +217,8 @@ class Replica {
   struct Round {
     std::uint64_t request = 0;
     std::vector<Waiter> waiters;
+    std::optional<Micros> confirms{};  // of clock(); a wait under a lease has none
+    Micros asked{0}, answered{0};
   };
 
   [[nodiscard]] bool holds_back();
@@ -208,7 +227,9 @@ class Replica {
   void propose_gathered();
   void refuse_gathered(ProposeResult::Kind kind);
   void remember(std::vector<std::shared_ptr<const std::string>> payloads, raft::Index first,
-                raft::Term term);
+                raft::Term term, Micros taken);
+  /// Calls back whoever proposed the entry, with its laps on the trail.
+  void tell(const Pending& pending, ProposeResult&& result, Micros now);
   void resolve(Pending pending, const ApplyResult& result);
   void resolve_orphans(const ApplyResult& result);
   void seek_readiness();
@@ -217,6 +238,7 @@ class Replica {
   void read_state(std::uint64_t request, raft::Index index);
   void read_failed(std::uint64_t request);
   void finish_reads();
+  void finish_round(const Round& round);
   void sample_growth();
   void note_stamps(const std::vector<raft::Entry>& entries);
   void carry_out(raft::Ready ready, std::vector<PersistUnderWay>& persists);
@@ -224,6 +246,7 @@ class Replica {
   ReplicaHost& host_;
   const raft::GroupId group_;
   const bool leases_;
+  const std::uint32_t drift_ppm_;
   raft::Core core_;
   RevisionClock revisions_;
   std::vector<raft::NodeId> voters_;
@@ -237,6 +260,7 @@ class Replica {
   std::uint64_t ticks_told_;      // that the core knows of, or ...
   std::uint64_t ticks_skipped_;   // ... will be told with the next one
   raft::Index diverged_at_ = 0;
+  raft::Index installed_ = 0;
   bool frozen_ = false;
   bool caught_up_ = false;
   bool seeking_readiness_ = false;
@@ -250,6 +274,7 @@ class Replica {
   bool late_ = false;             // answers take so long that nobody waits for them
   std::deque<Pending> pending_;   // indexes rise
   std::vector<Pending> orphans_;  // pending ones whose index was proposed anew
+  Flights flights_;
 
   struct Grown {
     raft::Index last = 0;
@@ -259,9 +284,10 @@ class Replica {
 
   std::size_t reads_ = 0;  // in any of the next three
   std::vector<Waiter> reads_gathered_;
-  std::deque<Round> rounds_;                                       // asked, no index yet
-  std::multimap<raft::Index, std::vector<Waiter>> reads_waiting_;  // for apply
+  std::deque<Round> rounds_;                         // asked, no index yet
+  std::multimap<raft::Index, Round> reads_waiting_;  // for apply
   std::uint64_t last_request_ = 0;
+  std::optional<Micros> confirmed_at_;
 };
 
 using Replicas = std::map<raft::GroupId, std::unique_ptr<Replica>>;

@@ -60,6 +60,7 @@ void Replica::propose_gathered() {
   }
   if (!serves()) return;  // until the own no-op is applied
   if (holds_back()) return;
+  const Micros taken = host_.now();
   if (stamping_term_ != core_.term()) {
     revisions_.start_from(newest_revision_, newest_ceiling_);
     stamping_term_ = core_.term();
@@ -82,7 +83,7 @@ void Replica::propose_gathered() {
   switch (proposed.outcome) {
     case raft::ProposeOutcome::kAccepted:
       gathered_bytes_ = 0;
-      remember(std::move(payloads), proposed.first, proposed.term);
+      remember(std::move(payloads), proposed.first, proposed.term, taken);
       return;
     case raft::ProposeOutcome::kOverloaded:
       refuse_gathered(ProposeResult::Kind::kOverloaded);
@@ -97,7 +98,7 @@ void Replica::propose_gathered() {
 }
 
 void Replica::remember(std::vector<std::shared_ptr<const std::string>> payloads, raft::Index first,
-                       raft::Term term) {
+                       raft::Term term, Micros taken) {
   // An older pending proposal at such an index has left this log, and will not be committed any
   // more: the own no-op below it is. Its answer waits for its index all the same, so that nobody is
   // called back in the middle of this turn.
@@ -112,8 +113,16 @@ void Replica::remember(std::vector<std::shared_ptr<const std::string>> payloads,
         {index, term, std::move(payloads[index - first]), now, g.deadline, std::move(g.done)});
     ++index;
   }
+  flights_.proposed(first, index - 1, term, taken, now);
   gathered_.clear();
   tell_batcher();
+}
+
+void Replica::tell(const Pending& pending, ProposeResult&& result, Micros now) {
+  Laps laps = flights_.laps_of(pending.index, pending.term, now);
+  laps.group = group_;
+  const Trail::Scope shown(host_.trail(), &laps);
+  pending.done(std::move(result));
 }
 
 void Replica::resolve_orphans(const ApplyResult& result) {
@@ -130,10 +139,11 @@ void Replica::resolve(Pending pending, const ApplyResult& result) {
   const bool mine =
       pending.index == result.index && pending.term == result.term && result.answer.has_value();
   if (mine) {
-    host_.round_took(host_.now() - pending.proposed);
+    const Micros now = host_.now();
+    host_.round_took(now - pending.proposed);
     Answer answer = *result.answer;
     if (answer.error) answer.version = split_entry(*pending.payload)->stamp.revision;
-    pending.done({ProposeResult::Kind::kAnswer, std::move(answer), core_.leader(), {}});
+    tell(pending, {ProposeResult::Kind::kAnswer, std::move(answer), core_.leader(), {}}, now);
     return;
   }
   if (pending.index != result.index) {

@@ -17,6 +17,7 @@
 #include "kv/engine/engine.h"
 #include "kv/replica/replica.h"
 #include "kv/replica/rpc.h"
+#include "kv/replica/trail.h"
 #include "net/wire.h"
 #include "wal/wal.h"
 
@@ -39,6 +40,10 @@ class Runtime {
   virtual void log(LogLine::Level level, std::string text) = 0;
   virtual void after(Micros delay, std::function<void()> done) = 0;
   virtual void run(Worker worker, std::function<void()> work, std::function<void()> done) = 0;
+  [[nodiscard]] Trail& trail() { return trail_; }
+
+ private:
+  Trail trail_;
 };
 
 /// Requests and streams to other nodes.

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -11,6 +12,8 @@
 #include "cairn/kv/error.h"
 #include "cairn/kv/item.h"
 #include "kv/engine/engine.h"
+#include "kv/replica/freshness.h"
+#include "kv/replica/trail.h"
 #include "raft/types.h"
 
 namespace cairn::kv {
@@ -29,7 +32,8 @@ enum class RequestKind : std::uint16_t {
   kCompare = 11,     // StateComparison -> StateReport
   kPartitions = 12,  // numbers of partitions -> what the node knows of those that it holds
   kBackup = 16,
-  kRelayed = 17,  // a Request that changes nothing -> its Reply: kv/node/request_relay.h
+  kRelayed = 17,     // a Request that changes nothing -> its Reply: kv/node/request_relay.h
+  kFinishList = 18,  // the name of a list whose pins may go -> nothing
 };
 
 struct WriteRequest {
@@ -40,17 +44,25 @@ struct WriteRequest {
 struct ReadRequest {
   raft::GroupId group = 0;
   std::string key;
-  bool eventual = false;
-  Revision min_revision = 0;
-  bool lease = false;
+  Freshness fresh{};
+};
+
+/// What becomes of the moment that a page is read at (pins.h).
+struct PinWish {
+  enum class Use : std::uint8_t {
+    kKeep,        // it is pinned
+    kKeepIfMore,  // it is pinned unless the page is the last one
+    kResume,      // the page is read from the pin
+  };
+  std::uint64_t list = 0;  // 0 pins nothing
+  Use use = Use::kKeep;
 };
 
 struct ScanRequest {
   raft::GroupId group = 0;
-  EngineView::Range range;
-  bool eventual = false;
-  Revision min_revision = 0;
-  bool lease = false;
+  EngineView::Range range{};
+  Freshness fresh{};
+  PinWish pin{};
 };
 
 /// The next chunk of a partition's state as of the moment when chunk 0 was asked for.
@@ -68,8 +80,13 @@ struct Refusal {
 };
 
 struct PageReply {
-  EngineView::Page page;
+  EngineView::Page page{};
   Revision revision = 0;
+  Served served{};
+  bool pinned = false;  // the list's next page finds the same moment there
+  // These two do not travel.
+  raft::NodeId from = raft::kNobody;       // the peer that answered
+  std::weak_ptr<const EngineView> view{};  // what was read, if that was here
 };
 
 struct BackupChunk {
@@ -86,12 +103,16 @@ using RpcReply = std::variant<Refusal, Answer, ReadResult, PageReply, BackupChun
 [[nodiscard]] std::string encode_request(const ReadRequest& request);
 [[nodiscard]] std::string encode_request(const ScanRequest& request);
 [[nodiscard]] std::string encode_request(const BackupRequest& request);
+[[nodiscard]] std::string encode_list_name(std::uint64_t list);
 [[nodiscard]] std::optional<WriteRequest> decode_write_request(std::string_view bytes);
 [[nodiscard]] std::optional<ReadRequest> decode_read_request(std::string_view bytes);
 [[nodiscard]] std::optional<ScanRequest> decode_scan_request(std::string_view bytes);
 [[nodiscard]] std::optional<BackupRequest> decode_backup_request(std::string_view bytes);
+[[nodiscard]] std::optional<std::uint64_t> decode_list_name(std::string_view bytes);
 
-[[nodiscard]] std::string encode_reply(const RpcReply& reply);
-[[nodiscard]] std::optional<RpcReply> decode_reply(std::string_view bytes);
+/// A reply may carry the laps that its request took on the answering node. A read whose peer does
+/// not say how it was served counts as local and of unknown age.
+[[nodiscard]] std::string encode_reply(const RpcReply& reply, const Laps* laps = nullptr);
+[[nodiscard]] std::optional<RpcReply> decode_reply(std::string_view bytes, Laps* laps = nullptr);
 
 }  // namespace cairn::kv

@@ -272,6 +272,7 @@ TEST_F(Parts, EveryKindOfPeerRequestComesToTheGate) {
       {RequestKind::kWrite, write(open_session_command(7)), What::kOpenSession},
       {RequestKind::kRead, encode_request(ReadRequest{kData, "k"}), What::kGet},
       {RequestKind::kScan, encode_request(ScanRequest{kData, {}}), What::kScan},
+      {RequestKind::kFinishList, encode_list_name(7), What::kScan},
       {RequestKind::kBackup, encode_request(BackupRequest{kData}), What::kBackupPiece},
       {RequestKind::kPartitions, encode_numbers({0}), What::kInspect},
       {RequestKind::kChange, "", What::kChangeMembers},
