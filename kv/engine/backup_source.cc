@@ -1,24 +1,28 @@
 #include "kv/engine/backup_source.h"
 
 #include <algorithm>
+#include <array>
 #include <cstddef>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 
 #include "kv/engine/digest.h"
 #include "kv/engine/keyspace.h"
-#include "kv/engine/schema.h"
+#include "kv/engine/snapshot.h"
 #include "kv/engine/snapshot_chunk.h"
 
 namespace cairn::kv {
 namespace {
 
-/// The level is in every chunk and under the digest, so each chunk is written anew.
+/// The level is in every chunk and under the digest, so each chunk is written anew. It lacks
+/// the records of the tables above that level.
 class LoweredSnapshot final : public SnapshotSource {
  public:
-  explicit LoweredSnapshot(std::unique_ptr<SnapshotSource> snapshot)
-      : snapshot_(std::move(snapshot)) {}
+  LoweredSnapshot(std::unique_ptr<SnapshotSource> snapshot, const Schema& schema,
+                  FeatureLevel level)
+      : snapshot_(std::move(snapshot)), schema_(schema), level_(level) {}
 
   const raft::SnapshotMeta& meta() const override { return snapshot_->meta(); }
 
@@ -32,11 +36,13 @@ class LoweredSnapshot final : public SnapshotSource {
       const EngineResult<bool> more = reader_.next();
       if (!more) return more.error();
       if (!*more) break;
+      if (!schema_.has_table_for(level_, reader_.key())) continue;
+      ++entries_;
       digest_->add(reader_.key(), reader_.value());
       writer_.add(reader_.key(), reader_.value());
     }
     std::optional<StreamTail> tail = reader_.tail();
-    if (tail) tail->digest = digest_->value();
+    if (tail) tail = StreamTail{entries_, digest_->value()};
     return std::optional<std::string>(writer_.take(tail));
   }
 
@@ -44,7 +50,7 @@ class LoweredSnapshot final : public SnapshotSource {
   EngineResult<void> begin(StreamHead head) {
     auto record = decode_replicated(head.replicated);
     if (!record) return EngineError::kCorrupt;
-    head.level = record->level = backup_level(record->level);
+    head.level = record->level = level_;
     head.replicated = encode_replicated(*record);
     writer_.begin(head);
     digest_.emplace(head.replicated);
@@ -52,22 +58,75 @@ class LoweredSnapshot final : public SnapshotSource {
   }
 
   const std::unique_ptr<SnapshotSource> snapshot_;
+  const Schema& schema_;
+  const FeatureLevel level_;
+  std::uint64_t entries_ = 0;
   ChunkReader reader_;
   ChunkWriter writer_;
   std::optional<StateDigest> digest_;  // empty before the first chunk
 };
 
-}  // namespace
+/// Says whether an answer that a session keeps has a refusal that level 1 does not know.
+bool is_newer_refusal(std::string_view stored) {
+  const auto answer = decode_answer(stored);
+  if (!answer || !answer->error) return false;
+  constexpr std::array kFirstRefusals{Errc::kRevisionMismatch, Errc::kIdempotencyMismatch,
+                                      Errc::kOverloaded, Errc::kBadRequest, Errc::kNoLeader};
+  return std::find(kFirstRefusals.begin(), kFirstRefusals.end(), *answer->error) ==
+         kFirstRefusals.end();
+}
 
-FeatureLevel backup_level(FeatureLevel level) {
+EngineResult<FeatureLevel> level_needed(const Database& database, const Moment& moment,
+                                        const Schema& schema, raft::GroupId group,
+                                        const GroupRecord& record) {
   FeatureLevel needed = kFirstLevel;
-  for (const TableType& type : Schema::standard().tables())
-    if (type.since <= level) needed = std::max(needed, type.since);
+  if (record.level == kFirstLevel) return needed;
+  Cursor cursor(database, generation_prefix(group, record.generation), moment, false,
+                Cursor::Begin::kNowhere);
+  const auto seek = [&cursor](Space space) {
+    cursor.seek(std::string(1, static_cast<char>(space)));
+  };
+  const auto space = [&cursor] { return static_cast<Space>(cursor.key().front()); };
+  for (const TableType& type : schema.tables()) {
+    if (type.since <= needed) continue;
+    for (seek(type.first_space); cursor.valid() && space() <= type.last_space; cursor.next()) {
+      if (type.dispensable && type.dispensable({space(), cursor.key().substr(1), cursor.value()}))
+        continue;
+      needed = type.since;
+      break;
+    }
+    if (auto done = cursor.status(); !done) return done.error();
+  }
+  for (seek(Space::kSessionAnswer); cursor.valid() && space() == Space::kSessionAnswer;
+       cursor.next())
+    if (is_newer_refusal(cursor.value())) return record.level;
+  if (auto done = cursor.status(); !done) return done.error();
   return needed;
 }
 
-std::unique_ptr<SnapshotSource> backup_source(std::unique_ptr<SnapshotSource> snapshot) {
-  return std::make_unique<LoweredSnapshot>(std::move(snapshot));
+}  // namespace
+
+EngineResult<FeatureLevel> backup_level_of(const Database& database, const Schema& schema,
+                                           raft::GroupId group) {
+  const Moment moment = database.moment();
+  const EngineResult<GroupRecord> record = read_group(database, moment, group);
+  if (!record) return record.error();
+  return level_needed(database, moment, schema, group, *record);
+}
+
+EngineResult<std::unique_ptr<SnapshotSource>> take_backup_source(const Database& database,
+                                                                 const Schema& schema,
+                                                                 std::uint64_t cluster,
+                                                                 raft::GroupId group) {
+  const Moment moment = database.moment();
+  const EngineResult<GroupRecord> record = read_group(database, moment, group);
+  if (!record) return record.error();
+  const EngineResult<FeatureLevel> level = level_needed(database, moment, schema, group, *record);
+  if (!level) return level.error();
+  auto snapshot = GroupSnapshot::at(database, moment, cluster, group, *record);
+  if (*level == record->level) return snapshot;
+  return std::unique_ptr<SnapshotSource>(
+      std::make_unique<LoweredSnapshot>(std::move(snapshot), schema, *level));
 }
 
 }  // namespace cairn::kv

@@ -2,18 +2,22 @@
 // read it for as long as they can. A restored cluster rises again by itself.
 #pragma once
 
+#include <cstdint>
 #include <memory>
 
 #include "kv/command/feature_level.h"
 #include "kv/engine/engine.h"
+#include "kv/engine/schema.h"
+#include "kv/storage/database.h"
 
 namespace cairn::kv {
 
-/// Returns the lowest level that has all the tables of a group at `level`.
-[[nodiscard]] FeatureLevel backup_level(FeatureLevel level);
+/// Returns the lowest level that can hold a group's records, leaving out the dispensable ones.
+[[nodiscard]] EngineResult<FeatureLevel> backup_level_of(const Database& database,
+                                                         const Schema& schema, raft::GroupId group);
 
-/// Returns the stream of an unread snapshot as it would be if the group were at its backup_level().
-[[nodiscard]] std::unique_ptr<SnapshotSource> backup_source(
-    std::unique_ptr<SnapshotSource> snapshot);
+/// Returns the snapshot that the group would give if it were at that level.
+[[nodiscard]] EngineResult<std::unique_ptr<SnapshotSource>> take_backup_source(
+    const Database& database, const Schema& schema, std::uint64_t cluster, raft::GroupId group);
 
 }  // namespace cairn::kv

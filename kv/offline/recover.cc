@@ -39,6 +39,15 @@ struct Tail {
   std::vector<std::string> keys;  // newest last
 };
 
+/// Adds the keys that a command may have written. Which branch a transaction took is not in the
+/// log.
+void note_keys(const Command& command, std::vector<std::string>& keys) {
+  for (const Operation& operation : command.operations) keys.push_back(operation.key);
+  for (const auto* branch : {&command.txn.otherwise, &command.txn.then})
+    for (const TxnOp& op : *branch)
+      if (op.kind != TxnOp::Kind::kGet && op.kind != TxnOp::Kind::kList) keys.push_back(op.key);
+}
+
 class Recoverer {
  public:
   Recoverer(wal::FileSystem& files, bool carry_out) : files_(files), carry_out_(carry_out) {}
@@ -160,8 +169,7 @@ class Recoverer {
                                : boost::system::result<Command>(CommandError::kMalformed);
     if (!command) return;
     const bool metadata = part.log.group == kMetadataGroup;
-    if (!metadata)
-      for (const Operation& o : command->operations) tail.keys.push_back(o.key);
+    if (!metadata) note_keys(*command, tail.keys);
     if (entry.index <= part.state.applied) return;
     tail.revision = std::max(tail.revision, split->stamp.revision);
     tail.ceiling = std::max(tail.ceiling, split->stamp.ceiling);

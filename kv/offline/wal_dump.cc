@@ -38,6 +38,23 @@ const char* name_of(wal::RecordKind kind) {
   return "unknown";
 }
 
+/// Says what a command is, without its keys and values.
+std::string describe(const Command& command) {
+  switch (command.kind) {
+    case CommandKind::kTxn:
+      return "transaction of " + std::to_string(command.txn.conditions.size()) +
+             " conditions and " +
+             std::to_string(command.txn.then.size() + command.txn.otherwise.size()) + " operations";
+    case CommandKind::kTable:
+      return std::to_string(command.record.size()) + " bytes for the table of space " +
+             std::to_string(command.table);
+    case CommandKind::kRaiseLevel:
+      return "rise to feature level " + std::to_string(command.level);
+    default:
+      return std::to_string(command.operations.size()) + " operations";
+  }
+}
+
 std::string entry_note(std::uint8_t entry_kind, std::string_view payload) {
   switch (static_cast<raft::EntryKind>(entry_kind)) {
     case raft::EntryKind::kNoop:
@@ -52,9 +69,7 @@ std::string entry_note(std::uint8_t entry_kind, std::string_view payload) {
   const auto entry = split_entry(payload);
   if (!entry) return "command that does not decode: " + entry.error().message();
   std::string note = "command, revision " + std::to_string(entry->stamp.revision);
-  if (const auto command = decode_command(entry->command)) {
-    note += ", " + std::to_string(command->operations.size()) + " operations";
-  }
+  if (const auto command = decode_command(entry->command)) note += ", " + describe(*command);
   return note;
 }
 

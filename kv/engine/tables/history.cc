@@ -271,6 +271,11 @@ bool accepts_history(const TableRecord& record) {
   return meta && hash128(item->record.substr(0, meta->value_size)) == meta->value_hash;
 }
 
+bool says_history_is_off(const TableRecord& record) {
+  const auto head = is_history_head(record) ? decode_history_head(record.value) : std::nullopt;
+  return head && !head->on();
+}
+
 Half half_of_history(const TableRecord& record, const HalfOfKey& half_of) {
   if (record.space == Space::kOldItemIndex) {
     const std::optional<OldItemPlace> place = decode_index_key(record.key);
@@ -290,7 +295,8 @@ TableType history_table() {
           .make = make_table<HistoryTable>,
           .accepts = accepts_history,
           .hash = hash_whole_record,
-          .half = half_of_history};
+          .half = half_of_history,
+          .dispensable = says_history_is_off};
 }
 
 }  // namespace cairn::kv

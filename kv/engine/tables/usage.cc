@@ -262,7 +262,9 @@ TableType usage_table() {
           .accepts = accepts_usage,
           .hash = hash_whole_record,
           // No counter is right for either half: both must count their items anew.
-          .half = [](const TableRecord&, const HalfOfKey&) { return Half::kBoth; }};
+          .half = [](const TableRecord&, const HalfOfKey&) { return Half::kBoth; },
+          // A restored group counts its items when it rises.
+          .dispensable = [](const TableRecord&) { return true; }};
 }
 
 }  // namespace cairn::kv
