@@ -56,8 +56,8 @@ cairn_library(kv_engine
 set(tables
   sessions
   idempotency
-  leases
   history
+  leases
   items
   usage
 )

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "kv/engine/applier.h"
+#include "kv/engine/backup_source.h"
 #include "kv/engine/change_sink.h"
 #include "kv/engine/database_label.h"
 #include "kv/engine/digest.h"
@@ -173,6 +174,15 @@ class EngineImpl final : public Engine {
   boost::system::result<std::unique_ptr<SnapshotSource>> snapshot(
       raft::GroupId group) const override {
     return GroupSnapshot::take(*database_, label_.cluster(), group);
+  }
+
+  boost::system::result<std::unique_ptr<SnapshotSource>> backup(
+      raft::GroupId group) const override {
+    return take_backup_source(*database_, schema_, label_.cluster(), group);
+  }
+
+  boost::system::result<FeatureLevel> backup_level(raft::GroupId group) const override {
+    return backup_level_of(*database_, schema_, group);
   }
 
   boost::system::result<std::unique_ptr<SnapshotSink>> install(

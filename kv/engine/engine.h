@@ -310,6 +310,11 @@ class Engine {
 
   [[nodiscard]] virtual boost::system::result<std::unique_ptr<SnapshotSource>> snapshot(
       raft::GroupId group) const = 0;
+  /// Returns a snapshot at the lowest level that the group's records need, and that level.
+  [[nodiscard]] virtual boost::system::result<std::unique_ptr<SnapshotSource>> backup(
+      raft::GroupId group) const = 0;
+  [[nodiscard]] virtual boost::system::result<FeatureLevel> backup_level(
+      raft::GroupId group) const = 0;
   /// A later call for the same group supersedes an unfinished one. Apply.
   [[nodiscard]] virtual boost::system::result<std::unique_ptr<SnapshotSink>> install(
       raft::GroupId group, const raft::SnapshotMeta& meta) = 0;

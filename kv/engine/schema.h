@@ -21,6 +21,8 @@ class Schema {
   /// Says whether a group at `level` may hold this record.
   [[nodiscard]] bool accepts(FeatureLevel level, std::string_view key,
                              std::string_view value) const;
+  /// Says whether a group at `level` has the table that this key belongs to.
+  [[nodiscard]] bool has_table_for(FeatureLevel level, std::string_view key) const;
   /// Adds the record to a hash. One that no table owns changes the hash too.
   void hash(std::string_view key, std::string_view value, StateHash& hash) const;
   /// Adds the record to the count of its table, if it is one that the table counts.

@@ -118,6 +118,9 @@ struct TableType {
   /// Toggles a record's word in a hash, exactly as apply did. The record may be damaged.
   void (*hash)(const TableRecord& record, StateHash& hash) = nullptr;
   Half (*half)(const TableRecord& record, const HalfOfKey& half_of_key) = nullptr;
+  /// Says whether a backup may leave the record out, in order to be of a level below `since`. If it
+  /// is null, no record may be left out.
+  bool (*dispensable)(const TableRecord& record) = nullptr;
 };
 
 /// The usual TableType::make.

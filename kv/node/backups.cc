@@ -1,8 +1,8 @@
 #include "kv/node/backups.h"
 
+#include <algorithm>
 #include <vector>
 
-#include "kv/engine/backup_source.h"
 #include "kv/replica/errors.h"
 #include "kv/replica/routes.h"
 
@@ -43,13 +43,13 @@ void PartitionStream::next(const std::shared_ptr<PartitionStream>& self,
         self->runtime_.run(
             Worker::kScrub,
             [engine = self->data_.shared_engine(), group = self->group_, opened] {
-              *opened = engine->snapshot(group);
+              *opened = engine->backup(group);
             },
             [self, opened, done] {
               if (!*opened)
                 return done(
                     Error(Errc::kIo, "the engine could not be read: " + opened->error().message()));
-              self->source_ = backup_source(std::move(**opened));
+              self->source_ = std::move(**opened);
               read(self, done);
             });
       });
@@ -72,8 +72,7 @@ void PartitionStream::read(const std::shared_ptr<PartitionStream>& self,
 // --- backups
 // --------------------------------------------------------------------------------------
 
-Result<std::uint64_t> Backups::begin(const net::FoundingRecord& cluster, FeatureLevel level,
-                                     std::uint64_t wall_ms) {
+Result<std::uint64_t> Backups::begin(const net::FoundingRecord& cluster, std::uint64_t wall_ms) {
   if (jobs_.size() >= kJobsMax) {
     Error e(Errc::kOverloaded, "two backups are under way on this node");
     e.retry_after_ms = 5'000;
@@ -85,7 +84,6 @@ Result<std::uint64_t> Backups::begin(const net::FoundingRecord& cluster, Feature
   job->header.partitions = cluster.partitions;
   job->header.hash_id = cluster.hash_id;
   job->header.hash_seed = cluster.hash_seed;
-  job->header.level = backup_level(level);
   job->header.wall_ms = wall_ms;
   job->header.id = runtime_.random();
   job->used = runtime_.now();
@@ -111,10 +109,7 @@ void Backups::next(std::uint64_t handle, Callback<std::optional<std::string>> do
 
 void Backups::advance(const JobPtr& job, Callback<std::optional<std::string>> done) {
   if (job->phase == Job::Phase::kEnded) return done(std::optional<std::string>());
-  if (job->phase == Job::Phase::kHeader) {
-    job->phase = Job::Phase::kPartitions;
-    return done(std::optional(job->writer.begin(job->header)));
-  }
+  if (job->phase == Job::Phase::kHeader) return write_header(job, std::move(done));
   if (job->partition == job->header.partitions) {
     job->phase = Job::Phase::kEnded;
     return done(std::optional(job->writer.finish()));
@@ -124,6 +119,24 @@ void Backups::advance(const JobPtr& job, Callback<std::optional<std::string>> do
   if (job->peer == raft::kNobody && (job->stream || (here != nullptr && !here->diverged())))
     return advance_here(job, std::move(done));
   advance_there(job, std::move(done));
+}
+
+/// The header names what the partitions here need now. Each stream names its own level besides, so
+/// an older version refuses one that turns out to need more.
+void Backups::write_header(const JobPtr& job, Callback<std::optional<std::string>> done) {
+  const auto level = std::make_shared<FeatureLevel>(kFirstLevel);
+  runtime_.run(
+      Worker::kScrub,
+      [engine = data_.shared_engine(), partitions = job->header.partitions, level] {
+        for (std::uint32_t p = 0; engine && p < partitions; ++p)
+          if (const auto needed = engine->backup_level(group_of_partition(p)))
+            *level = std::max(*level, *needed);
+      },
+      [job, level, done = std::move(done)] {
+        job->header.level = *level;
+        job->phase = Job::Phase::kPartitions;
+        done(std::optional(job->writer.begin(job->header)));
+      });
 }
 
 void Backups::advance_here(const JobPtr& job, Callback<std::optional<std::string>> done) {

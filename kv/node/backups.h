@@ -55,7 +55,7 @@ class Backups {
         reads_(reads) {}
 
   /// The handle of a new backup; kOverloaded when there are too many.
-  [[nodiscard]] Result<std::uint64_t> begin(const net::FoundingRecord& cluster, FeatureLevel level,
+  [[nodiscard]] Result<std::uint64_t> begin(const net::FoundingRecord& cluster,
                                             std::uint64_t wall_ms);
   /// The next piece of the backup's bytes; nullopt after the last. One call at a time.
   void next(std::uint64_t handle, Callback<std::optional<std::string>> done);
@@ -95,6 +95,7 @@ class Backups {
   using ServedKey = std::pair<raft::NodeId, std::uint64_t>;
 
   void advance(const JobPtr& job, Callback<std::optional<std::string>> done);
+  void write_header(const JobPtr& job, Callback<std::optional<std::string>> done);
   void advance_here(const JobPtr& job, Callback<std::optional<std::string>> done);
   void advance_there(const JobPtr& job, Callback<std::optional<std::string>> done);
   void got_chunk(const JobPtr& job, std::optional<std::string> chunk,

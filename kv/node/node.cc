@@ -234,8 +234,7 @@ void Node::view(ReadOptions options, Callback<std::shared_ptr<const PartitionsVi
 void Node::backup(Callback<std::uint64_t> done, Caller who) {
   if (auto refused = parts_->gate.admit({Intent::Kind::kBackup}, who))
     return done(std::move(*refused));
-  done(parts_->backups.begin(parts_->directory.identity().founding(), parts_->levels.reached(),
-                             parts_->runtime.wall_ms()));
+  done(parts_->backups.begin(parts_->directory.identity().founding(), parts_->runtime.wall_ms()));
 }
 
 void Node::backup_next(std::uint64_t handle, Callback<std::optional<std::string>> done,

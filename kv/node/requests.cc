@@ -17,10 +17,6 @@ Callback<T> as_reply(Callback<Reply>&& done) {
   };
 }
 
-Error unknown_request() {
-  return Error(Errc::kBadRequest, "this node does not know the request");
-}
-
 // Transactions.
 void answer(NodeParts& parts, Txn&& txn, Callback<TxnResult> done) {
   answer_txn(parts, std::move(txn), std::move(done));
@@ -77,13 +73,6 @@ void answer(NodeParts& parts, EventsRequest&& asked, Callback<EventBatch> done) 
 void answer_peer(NodeParts& parts, raft::GroupId group, EventsRequest&& asked, Micros /*deadline*/,
                  Callback<EventBatch> done) {
   parts.watches.poll(asked, std::move(done), group);
-}
-
-/// A kind of request that peers relay has an overload of this.
-template <class T>
-void answer_peer(NodeParts& /*parts*/, raft::GroupId /*group*/, T&& /*asked*/, Micros /*deadline*/,
-                 Callback<typename T::Reply> done) {
-  done(unknown_request());
 }
 
 }  // namespace
