@@ -22,7 +22,6 @@ constexpr Micros kSpareRest = std::chrono::milliseconds{8};
 /// all.
 constexpr std::uint64_t kLogFilesBytes = 256ull << 20;
 
-/// A watcher that keeps up finds its events in memory, even if none are to be kept.
 constexpr std::uint64_t kEventMemoryMin = 4u << 10;
 constexpr std::uint64_t kEventMemoryMax = 8u << 20;
 
@@ -95,7 +94,9 @@ Result<void> NodeStorage::open_engine(std::uint64_t cluster_id, FeatureLevel off
 
 void NodeStorage::open_event_log(std::uint64_t cluster_id) {
   const Options& options = runtime_.options();
-  const std::uint64_t memory = std::min(options.memory_bytes / 32, options.watch_bytes_max);
+  // A store that keeps no events on disk still has the newest in memory, for watchers that keep up.
+  std::uint64_t memory = options.memory_bytes / 32;
+  if (options.watch_bytes_max != 0) memory = std::min(memory, options.watch_bytes_max);
   const EventLog::Limits limits{
       .window = options.watch_window,
       .file_bytes = options.watch_window.count() > 0 ? options.watch_bytes_max : 0,
@@ -106,10 +107,15 @@ void NodeStorage::open_event_log(std::uint64_t cluster_id) {
 
 void NodeStorage::tend_events() {
   if (event_log_ == nullptr) return;
+  const EventLog::Metrics metrics = event_log_->metrics();
+  if (std::exchange(event_failures_, metrics.failures) != metrics.failures)
+    runtime_.log(LogLine::Level::kWarning,
+                 "events could not be written or read (" + runtime_.options().data_dir +
+                     "/events): watchers that need them ask other replicas");
   // Events take at most half of the room that writes have left, so they never cause a refusal.
   std::uint64_t room = std::numeric_limits<std::uint64_t>::max();
   if (disk_.line() != 0) {
-    const std::uint64_t free = disk_.free() + event_log_->metrics().file_bytes;
+    const std::uint64_t free = disk_.free() + metrics.file_bytes;
     room = disk_.low() ? 0 : (free - std::min(free, disk_.line())) / 2;
   }
   event_log_->tend(event_time(), room);

@@ -125,6 +125,7 @@ class NodeStorage final : public LocalData {
   bool log_closed_ = false;
   bool flush_under_way_ = false;
   bool writing_events_ = false;
+  std::uint64_t event_failures_ = 0;  // that were logged
   std::map<raft::GroupId, raft::Index> flushed_;
   std::set<raft::GroupId> lack_room_;  // groups whose snapshot did not fit
 };

@@ -206,6 +206,7 @@ void EventLog::tend(const Time& now, std::uint64_t room) {
   const std::lock_guard lock(mutex_);
   room_ = std::min(room, limits_.file_bytes);
   wall_ms_ = now.wall_ms;
+  short_of_files_ = false;
   for (auto& [group, events] : groups_) {
     Block& open = events.open;
     if (open.bytes == nullptr) continue;
@@ -254,7 +255,12 @@ std::uint64_t EventLog::run_bytes() const {
 bool EventLog::trim() {
   const std::lock_guard lock(mutex_);
   grown_.store(false, std::memory_order_relaxed);
+  if (room_ == 0) {
+    first_unwritten_ = end();
+    unwritten_bytes_ = 0;
+  }
   evict();
+  if (short_of_files_) return false;
   const bool crowded = metrics_.memory_bytes > limits_.memory_bytes;
   if (first_unwritten_ < end() && (crowded || unwritten_bytes_ >= run_bytes())) return true;
   return oldest_file_ != 0 && (metrics_.file_bytes > room_ || oldest_file_ < first_needed_file());
@@ -278,7 +284,7 @@ void EventLog::write_files() {
   } while (write_run(before));
 }
 
-/// Writes the next blocks whose numbers are below `before`. Returns false if there are none.
+/// Writes the next blocks whose numbers are below `before`. Returns false if it wrote none.
 bool EventLog::write_run(std::uint64_t before) {
   std::unique_lock lock(mutex_);
   const std::uint64_t from = first_unwritten_;
@@ -302,6 +308,10 @@ bool EventLog::write_run(std::uint64_t before) {
   if (has_room) places = files_.append(run, wall_ms);
 
   lock.lock();
+  // A file descriptor may be free a moment later, so the blocks wait while memory allows it.
+  short_of_files_ =
+      !places && wal::is_out_of_files(places.error()) && unwritten_bytes_ < kUnwrittenEventBytesMax;
+  if (short_of_files_) return false;
   if (!places) ++metrics_.failures;
   for (; first_unwritten_ < from + run.size(); ++first_unwritten_) {
     Block& block = block_at(first_unwritten_);

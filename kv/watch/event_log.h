@@ -142,6 +142,7 @@ class EventLog final : public ChangeSink {
   std::uint64_t wall_ms_ = 0;
   std::uint64_t oldest_file_ = 0;   // 0: there is none
   std::uint64_t dropped_from_ = 0;  // the file of the block that was dropped last
+  bool short_of_files_ = false;     // nothing is written before the next tend()
   Metrics metrics_;
 };
 

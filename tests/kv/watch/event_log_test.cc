@@ -125,6 +125,26 @@ TEST_F(EventLogTest, WriteFails_LeavesAGapAndGoesOnInANewFile) {
   EXPECT_EQ(read(2, 3), Revisions{3});
 }
 
+TEST_F(EventLogTest, NoFileDescriptor_TheBlocksWaitForOne) {
+  apply(0, 2);
+  disk_.fail(wal::MemoryFileSystem::Call::kOpen, 1, EMFILE);
+  log_->make_durable();
+  log_->make_durable();
+  open();
+  EXPECT_EQ(read(0, 2), (Revisions{1, 2}));
+}
+
+TEST_F(EventLogTest, NoRoom_NeedsNoBackground_AndKeepsTheNewestInMemory) {
+  log_->tend({}, 0);
+  for (Revision revision = 0; revision < 500; ++revision) {
+    apply(revision, revision + 1);
+    ASSERT_FALSE(log_->trim());
+  }
+  EXPECT_EQ(read(0, 500), Revisions());
+  EXPECT_EQ(read(498, 500), (Revisions{499, 500}));
+  EXPECT_EQ(disk_.used_bytes(), 0u);
+}
+
 TEST_F(EventLogTest, AnyByteFlippedOrCut_NeverGivesAWrongEvent) {
   for (Revision revision = 0; revision < 6; revision += 2) {
     apply(revision, revision + 2);

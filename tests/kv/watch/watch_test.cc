@@ -46,6 +46,39 @@ TEST(Watch, Events_TellOutcomesAndNotCommands) {
   EXPECT_EQ(story.read(1, {.cursor = batch->events[2].cursor}), (Lines{"-a/1", "-a/2"}));
 }
 
+TEST(Watch, TransactionsAndExpiries_AreTold) {
+  WatchStory story(1, 1);
+  ASSERT_TRUE(story.up() && story.at_level());
+  const WatchOptions watch = story.begin(1, {.previous = true});
+  story.put(1, "sum", "40");
+  const auto lease =
+      story.ask(1, LeaseRequest{.action = LeaseRequest::Action::kGrant, .ttl = seconds{1}});
+  ASSERT_TRUE(lease);
+  ASSERT_TRUE(story.finish(story.world.put(1, "leased", "1", {.lease = lease->id})));
+  ASSERT_TRUE(story.ask(1, Txn{.conditions = {Compare::absent("sum")},
+                               .then = {TxnOp::put("never", "1")},
+                               .otherwise = {TxnOp::add("sum", 2), TxnOp::put("b", "1")}}));
+  story.world.run_for(seconds{5});
+  const auto batch = story.poll(1, watch);
+  ASSERT_EQ(lines_of(batch->events),
+            (Lines{"sum=40", "leased=1", "sum=42 was 40", "b=1", "-leased was 1"}));
+  EXPECT_EQ(batch->events[1].item.lease, lease->id);
+  EXPECT_EQ(batch->events[2].item.mod_revision, batch->events[3].item.mod_revision);
+  EXPECT_TRUE(batch->events[4].expired);
+  EXPECT_EQ(batch->events[4].previous->lease, lease->id);
+}
+
+TEST(Watch, AfterTheRevisionOfAList_InOnePartitionOfMany_LosesNothing) {
+  WatchStory story(1, 1, [](Options& o) { o.partitions = 8; });
+  ASSERT_TRUE(story.up() && story.at_level());
+  story.put(1, "{a}1", "1");
+  story.put_many(1, 0, 3);
+  const auto list = story.finish(story.world.scan(1, {.prefix = "{a}"}));
+  const auto call = story.await(1, {.prefix = "{a}", .after = list->revision});
+  story.put(1, "{a}2", "2");
+  EXPECT_EQ(story.lines(call), Lines{"{a}2=2"});
+}
+
 TEST(Watch, KeyPrefixRangeAndFilters_SelectTheSameForWaitingAndLatePolls) {
   const std::vector<std::pair<WatchOptions, Lines>> cases = {
       {{.key = "b"}, {"b=1", "b=3"}},
@@ -203,6 +236,7 @@ TEST(Watch, BeyondTheWindow_IsCompacted_AndItsFilesGo) {
   EXPECT_EQ(story.read(1, idle), Lines{"b=2"}) << "an old cursor that has missed nothing";
 }
 
+// Hazard K10.
 TEST(Watch, SlowWatcher_ReadsFromFiles_UntilTheBytesAreExceeded) {
   constexpr std::uint64_t kKept = 400'000;
   WatchStory story(1, 1, [](Options& o) {
