@@ -27,3 +27,8 @@ add_executable(constant_server constant_server.cc)
 target_include_directories(constant_server PRIVATE ${PROJECT_SOURCE_DIR})
 target_link_libraries(constant_server PRIVATE cairn::net)
 cairn_compile_settings(constant_server)
+
+# What watchers cost the puts of a running kvd.
+add_executable(watch_load watch_load.cc)
+cairn_compile_settings(watch_load)
+add_dependencies(benchmarks watch_load)
