@@ -1,6 +1,5 @@
 #include "kv/node/transactions.h"
 
-#include <optional>
 #include <utility>
 #include <variant>
 
@@ -14,11 +13,12 @@ namespace {
 
 void read_txn_here(NodeParts& parts, raft::GroupId group, TxnBody&& txn, Micros deadline,
                    Callback<TxnResult> done) {
-  parts.reads.await(group, {}, deadline,
-                    [&parts, group, txn = std::move(txn), done](std::optional<Error> error) {
-                      if (error) return done(std::move(*error));
-                      done(read_txn_at(*parts.storage.engine().view(), group, txn));
-                    });
+  parts.reads.with_view(
+      group, deadline,
+      [group, txn = std::move(txn)](const EngineView& view) {
+        return read_txn_at(view, group, txn);
+      },
+      std::move(done));
 }
 
 void read_txn_elsewhere(NodeParts& parts, raft::GroupId group, TxnBody&& txn, Micros deadline,
@@ -41,14 +41,13 @@ void answer_txn(NodeParts& parts, Txn&& txn, Callback<TxnResult> done) {
   Command command = txn_command(txn);
   const raft::GroupId group = parts.routes.group_of(first_key_of(command.txn));
   if (logged) {
-    return parts.writes.submit(group, std::move(command), deadline,
-                               [done = std::move(done)](Result<Answer> answer) {
-                                 if (!answer) return done(std::move(answer).error());
-                                 done(txn_result_of(*answer));
-                               });
+    return parts.prerequisites.submit(group, std::move(command), deadline,
+                                      [done = std::move(done)](Result<Answer> answer) {
+                                        if (!answer) return done(std::move(answer).error());
+                                        done(txn_result_of(*answer));
+                                      });
   }
-  const Replica* const here = parts.replicas.find(group);
-  if (here != nullptr && here->may_show())
+  if (parts.reads.reads_here(group, {}))
     return read_txn_here(parts, group, std::move(command.txn), deadline, std::move(done));
   read_txn_elsewhere(parts, group, std::move(command.txn), deadline, std::move(done));
 }

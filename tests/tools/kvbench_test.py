@@ -249,7 +249,7 @@ class KvbenchTest(DoorTest):
         status, out, err = self.bench("--ops", "5", endpoints=dead)
         self.assertEqual((status, out), (3, b""))
         self.assertTrue(err.startswith(f"error: {dead}: "), err)
-        for arguments in (["--workload", "txn"], ["--frob"], ["compare", "a.json", "b.json"],
+        for arguments in (["--workload", "frob"], ["--frob"], ["compare", "a.json", "b.json"],
                           ["--slo", "p99"], ["--chaos", "cut@1s"], ["--check", "x"]):
             status, out, err = self.bench(*arguments)
             self.assertEqual((status, out), (2, b""))

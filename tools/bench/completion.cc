@@ -22,8 +22,8 @@ std::string bash() {
          "  case $before in\n" +
          choice("workload", workloads) + choice("target", "cairn etcd") +
          choice("distribution", "uniform zipfian latest") +
-         choice("consistency", "linearizable lease eventual") + choice("check", "linearizable") +
-         choice("output", "table json csv") +
+         choice("consistency", "linearizable lease causal bounded eventual") +
+         choice("check", "linearizable serializable") + choice("output", "table json csv") +
          "    --report|compare) COMPREPLY=($(compgen -f -- \"$word\")); return ;;\n"
          "    --data-dir) COMPREPLY=($(compgen -d -- \"$word\")); return ;;\n"
          "    completion) COMPREPLY=($(compgen -W 'bash zsh' -- \"$word\")); return ;;\n"

@@ -2,12 +2,15 @@
 
 #include <algorithm>
 
+#include "tools/bench/txn_work.h"
+
 namespace cairn::tools::bench {
 namespace {
 
 using Action = Operation::Action;
 
 constexpr std::uint64_t kLaneSeeds = 0x9e3779b97f4a7c15;
+constexpr std::uint32_t kConflictsMax = 10'000;  // of one transaction
 
 std::uint64_t share(std::uint64_t all, std::uint64_t index, std::uint64_t count) {
   return all == UINT64_MAX ? all : all / count + (index < all % count ? 1 : 0);
@@ -18,7 +21,7 @@ std::uint64_t all_of(const Work& work, const Phase& phase) {
     case Phase::What::kLoad:
       return work.keys;
     case Phase::What::kVerify:
-      return phase.keys->size();
+      return work.txns != nullptr ? work.keys : phase.keys->size();
     case Phase::What::kMeasure:
       break;
   }
@@ -96,7 +99,20 @@ Kind Lane::choose_kind() {
   return static_cast<Kind>(kind);
 }
 
+void Lane::choose_txn(Operation& operation) {
+  operation.kind = Kind::kTxn;
+  operation.action = Action::kTxn;
+  if (phase_.what == Phase::What::kMeasure) {
+    operation.txn = work_.txns->next(chooser_, random_);
+    return;
+  }
+  operation.txn = phase_.what == Phase::What::kLoad ? work_.txns->open_account(next_in_order_)
+                                                    : work_.txns->read_account(next_in_order_);
+  next_in_order_ += step_;
+}
+
 void Lane::choose(Operation& operation) {
+  if (work_.txns != nullptr) return choose_txn(operation);
   if (phase_.what != Phase::What::kMeasure) {
     const bool load = phase_.what == Phase::What::kLoad;
     operation.kind = load ? Kind::kPut : Kind::kGet;
@@ -126,11 +142,35 @@ void Lane::choose(Operation& operation) {
       operation.key = chooser_.to_read(random_);
       operation.length = static_cast<std::uint32_t>(1 + random_.below(work_.scan_length));
       return;
+    case Kind::kTxn:
+      return;  // choose_txn() makes these
   }
+}
+
+std::optional<Operation> Lane::txn_ended(const Operation& operation, const Outcome& outcome,
+                                         Clock::time_point now) {
+  work_.txns->ended(operation, outcome, now);
+  if (outcome.result == Outcome::Result::kOk) {
+    succeeded(operation, now);
+  } else if (outcome.result != Outcome::Result::kConflict) {
+    failed(operation, outcome.code, now);
+  } else if (operation.conflicts == kConflictsMax ||
+             operation.txn->shape != Transaction::Shape::kGuarded) {
+    failed(operation, "txn_conflict", now);
+  } else {
+    ++tally_.conflicts;
+    Operation next = operation;
+    next.txn = work_.txns->again(*operation.txn, random_);
+    next.asked = now;
+    ++next.conflicts;
+    return next;
+  }
+  return std::nullopt;
 }
 
 std::optional<Operation> Lane::ended(const Operation& operation, const Outcome& outcome,
                                      Clock::time_point now) {
+  if (operation.action == Action::kTxn) return txn_ended(operation, outcome, now);
   if (phase_.what == Phase::What::kVerify) {
     verified(operation, outcome, now);
     return std::nullopt;
@@ -175,7 +215,8 @@ void Lane::count(Clock::time_point now) {
 
 void Lane::succeeded(const Operation& operation, Clock::time_point now) {
   const std::uint64_t latency = nanoseconds(now - operation.due);
-  const bool write = operation.action == Action::kPut;
+  const bool write = operation.action == Action::kPut ||
+                     (operation.txn && operation.txn->shape != Transaction::Shape::kRead);
   tally_.latency.record(latency);
   tally_.service.record(nanoseconds(now - operation.began));
   tally_.by_kind[static_cast<std::size_t>(operation.kind)].record(latency);

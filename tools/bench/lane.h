@@ -27,8 +27,8 @@ class Lane {
   [[nodiscard]] Clock::time_point next_due() const { return next_due_; }
   [[nodiscard]] bool open_loop() const { return interval_ != Clock::duration::zero(); }
 
-  /// The answer to an operation. A read-modify-write goes on with the operation returned here, at
-  /// once and in the place of the first.
+  /// The answer to an operation. A read-modify-write, or a transaction that met a conflict, goes on
+  /// with the operation returned here, at once and in the place of the first.
   std::optional<Operation> ended(const Operation& operation, const Outcome& outcome,
                                  Clock::time_point now);
 
@@ -40,6 +40,9 @@ class Lane {
  private:
   Kind choose_kind();
   void choose(Operation& operation);
+  void choose_txn(Operation& operation);
+  std::optional<Operation> txn_ended(const Operation& operation, const Outcome& outcome,
+                                     Clock::time_point now);
   void succeeded(const Operation& operation, Clock::time_point now);
   void failed(const Operation& operation, const std::string& code, Clock::time_point now);
   void count(Clock::time_point now);

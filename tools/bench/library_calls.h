@@ -16,9 +16,15 @@ inline Outcome failed_outcome(const kv::Error& error) {
   return {Outcome::Result::kError, kv::name(error.code), error.committed == kv::Committed::kNo};
 }
 
-inline kv::ReadOptions read_options(Consistency consistency, const Operation& operation) {
+inline kv::ReadOptions read_options(const Work& work, const Operation& operation) {
   kv::ReadOptions options;
   if (operation.linearizable) return options;
+  const Consistency consistency = work.consistency;
+  if (consistency == Consistency::kCausal) options.consistency = kv::Consistency::kCausal;
+  if (consistency == Consistency::kBounded) {
+    options.consistency = kv::Consistency::kBounded;
+    options.max_age = work.max_age;
+  }
   if (consistency == Consistency::kLease) options.consistency = kv::Consistency::kLease;
   if (consistency == Consistency::kEventual) options.consistency = kv::Consistency::kEventual;
   return options;
@@ -68,23 +74,51 @@ void library_scan(Library& library, std::string key, std::uint64_t length, kv::R
                      });
 }
 
+inline kv::Txn declared(const Transaction& txn) {
+  kv::Txn out;
+  for (const Transaction::Part& part : txn.parts) {
+    if (!part.put.empty()) out.then.push_back(kv::TxnOp::put(part.key, part.put));
+    if (txn.shape == Transaction::Shape::kRead) out.then.push_back(kv::TxnOp::get(part.key));
+    if (txn.shape != Transaction::Shape::kGuarded) continue;
+    out.conditions.push_back(kv::Compare::revision_is(part.key, part.before.revision));
+    out.otherwise.push_back(kv::TxnOp::get(part.key));
+  }
+  return out;
+}
+
+inline Outcome txn_outcome(const kv::Result<kv::TxnResult>& result) {
+  if (result.has_error()) return failed_outcome(result.error());
+  Outcome outcome{.revision = result->revision};
+  if (!result->succeeded) outcome.result = Outcome::Result::kConflict;
+  for (const kv::TxnOpResult& one : result->results)
+    if (one.kind == kv::TxnOp::Kind::kGet)
+      outcome.seen.push_back(one.item ? Seen{one.item->mod_revision, one.item->value} : Seen{});
+  return outcome;
+}
+
 template <class Library>
 void library_call(Library& library, const Work& work, const ValuePool& values,
                   const Operation& operation, CallTarget::Done done) {
   std::string key;
   append_key(key, operation.key, work.key_size);
   switch (operation.action) {
+    case Operation::Action::kTxn:
+      if constexpr (requires { &Library::async_txn; })
+        return library.async_txn(declared(*operation.txn),
+                                 [done = std::move(done)](const kv::Result<kv::TxnResult>& result) {
+                                   done(txn_outcome(result));
+                                 });
+      return done({Outcome::Result::kError, "bad_request", true});
     case Operation::Action::kPut: {
       std::string value;
       values.append(value, operation);
       return library_put(library, std::move(key), std::move(value), std::move(done));
     }
     case Operation::Action::kGet:
-      return library_get(library, std::move(key), read_options(work.consistency, operation),
-                         std::move(done));
+      return library_get(library, std::move(key), read_options(work, operation), std::move(done));
     case Operation::Action::kScan:
-      return library_scan(library, std::move(key), operation.length,
-                          read_options(work.consistency, operation), std::move(done));
+      return library_scan(library, std::move(key), operation.length, read_options(work, operation),
+                          std::move(done));
   }
 }
 

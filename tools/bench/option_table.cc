@@ -74,8 +74,9 @@ void add_work(std::vector<Setting>& all) {
   all.push_back(flag("no-load", "do not put all keys first; then a get may find nothing"));
   all.push_back(
       text("distribution", "NAME", "", "of keys: uniform, zipfian, latest; else the workload's"));
-  all.push_back(
-      text("consistency", "LEVEL", "linearizable", "of reads: linearizable, lease or eventual"));
+  all.push_back(text("consistency", "LEVEL", "linearizable",
+                     "of reads: linearizable, lease, causal, bounded or eventual"));
+  all.push_back(duration("max-age", "500ms", "how old the answer to a bounded read may be"));
   all.push_back({.name = "seed",
                  .kind = Setting::Kind::kNumber,
                  .argument = "S",
@@ -102,7 +103,9 @@ void add_load(std::vector<Setting>& all) {
 }
 
 void add_verdict(std::vector<Setting>& all) {
-  all.push_back(text("check", "WHAT", "", "linearizable: check each key's history after the run"));
+  all.push_back(text("check", "WHAT", "",
+                     "linearizable: check each key's history after the run; serializable: that of "
+                     "--workload txn"));
   all.push_back(
       flag("verify", "read every key at the end: does it hold the last acknowledged write?"));
   all.push_back(text("chaos", "STEPS", "",

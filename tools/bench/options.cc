@@ -1,8 +1,11 @@
 #include "tools/bench/options.h"
 
+#include <algorithm>
+#include <array>
 #include <sstream>
 
 #include "tools/bench/text.h"
+#include "tools/bench/txn_work.h"
 #include "tools/bench/values.h"
 #include "tools/lib/setting_values.h"
 
@@ -77,22 +80,48 @@ Wrong read_mix(const Settings& settings, Work& work) {
   } else if (!distribution.empty()) {
     return bad_choice(settings, "distribution", "uniform, zipfian or latest");
   }
-  const std::string& consistency = settings.text("consistency");
-  if (consistency == "linearizable") {
-    work.consistency = Consistency::kLinearizable;
-  } else if (consistency == "lease") {
-    work.consistency = Consistency::kLease;
-  } else if (consistency == "eventual") {
-    work.consistency = Consistency::kEventual;
-  } else {
-    return bad_choice(settings, "consistency", "linearizable, lease or eventual");
-  }
+  return std::nullopt;
+}
+
+Wrong read_consistency(const Settings& settings, Options& options) {
+  using enum Consistency;
+  constexpr std::array kLevels{kLinearizable, kLease, kCausal, kBounded, kEventual};
+  const auto* const level =
+      std::ranges::find(kLevels, settings.text("consistency"), consistency_name);
+  if (level == kLevels.end())
+    return bad_choice(settings, "consistency", "linearizable, lease, causal, bounded or eventual");
+  options.work.consistency = *level;
+  options.work.max_age = settings.duration("max-age");
+  if (settings.given("max-age") && *level != kBounded)
+    return "--max-age needs --consistency bounded";
+  if (options.work.max_age.count() == 0) return "--max-age must not be 0";
+  if (options.etcd && (*level == kCausal || *level == kBounded))
+    return "etcd has no causal or bounded reads: use --consistency linearizable or eventual";
+  return std::nullopt;
+}
+
+Wrong check_txn_work(const Options& options) {
+  const Work& work = options.work;
+  if (work.mix->share(Kind::kTxn) == 0)
+    return options.check_serializable ? Wrong("--check serializable needs --workload txn")
+                                      : Wrong();
+  if (options.stamps())
+    return "--workload txn is checked by --check serializable, not by linearizable or --verify";
+  if (options.check_serializable && !options.load)
+    return "--check serializable and --no-load contradict each other";
+  if (work.consistency != Consistency::kLinearizable)
+    return "transactions are always strict serializable: leave out --consistency";
+  if (work.keys < 2 || work.keys > kAccountsMax)
+    return "--workload txn needs --keys from 2 to " + std::to_string(kAccountsMax);
+  if (work.value_size < kStampSize)
+    return "--workload txn needs values of " + std::to_string(kStampSize) + " bytes or more";
   return std::nullopt;
 }
 
 Wrong read_work(const Settings& settings, Options& options) {
   Work& work = options.work;
   if (auto error = read_mix(settings, work)) return error;
+  if (auto error = read_consistency(settings, options)) return error;
   work.keys = settings.number("keys");
   work.key_size = settings.number("key-size");
   work.value_size = settings.number("value-size");
@@ -102,6 +131,7 @@ Wrong read_work(const Settings& settings, Options& options) {
   constexpr std::size_t kInsertSize = 12;
   std::size_t least = key_size_min(work.keys);
   if (work.mix->share(Kind::kInsert) > 0) least = std::max(least, kInsertSize);
+  if (work.mix->share(Kind::kTxn) > 0) least += kTxnTag.size();
   if (work.key_size < least) {
     return settings.where("key-size") + ": " + std::to_string(work.keys) + " keys of " +
            std::string(work.mix->name) + " need at least " + std::to_string(least) + " bytes";
@@ -158,18 +188,20 @@ Wrong read_checks(const Settings& settings, Options& options) {
     return settings.where("slo") + ": " + *error;
   }
   const std::string& check = settings.text("check");
-  if (!check.empty() && check != "linearizable") {
-    return bad_choice(settings, "check", "linearizable");
+  options.check_serializable = check == "serializable";
+  if (!check.empty() && check != "linearizable" && !options.check_serializable) {
+    return bad_choice(settings, "check", "linearizable or serializable");
   }
-  options.check = !check.empty() || asks_for(options.slo, Clause::What::kLinearizable);
+  options.check = check == "linearizable" || asks_for(options.slo, Clause::What::kLinearizable);
   options.verify = settings.on("verify") || asks_for(options.slo, Clause::What::kVerified);
   if (options.stamps() && options.work.value_size < kStampSize) {
     return "--check and --verify need values of " + std::to_string(kStampSize) + " bytes or more";
   }
-  if (options.check && options.work.consistency == Consistency::kEventual) {
-    return "--check linearizable and --consistency eventual contradict each other";
+  if (options.check && options.work.consistency > Consistency::kLease) {
+    return "--check linearizable and --consistency " + settings.text("consistency") +
+           " contradict each other";
   }
-  return std::nullopt;
+  return check_txn_work(options);
 }
 
 Wrong read_verdict(const Settings& settings, Options& options) {

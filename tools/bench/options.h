@@ -33,7 +33,8 @@ struct Options {
   std::chrono::milliseconds timeout{0};
   std::uint64_t runs = 1;
   bool load = true;
-  bool check = false;
+  bool check = false;  // --check linearizable
+  bool check_serializable = false;
   bool verify = false;
   std::vector<ChaosStep> chaos;
   std::vector<Clause> slo;

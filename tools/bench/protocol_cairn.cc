@@ -1,4 +1,7 @@
+#include <atomic>
+
 #include "tools/bench/protocol.h"
+#include "tools/bench/txn_http.h"
 #include "tools/bench/values.h"
 #include "tools/lib/cluster_client.h"
 
@@ -7,16 +10,12 @@ namespace {
 
 using Action = Operation::Action;
 
-std::string query_of(Consistency consistency) {
-  switch (consistency) {
-    case Consistency::kLinearizable:
-      break;
-    case Consistency::kLease:
-      return "consistency=lease";
-    case Consistency::kEventual:
-      return "consistency=eventual";
-  }
-  return {};
+std::string query_of(const Work& work) {
+  if (work.consistency == Consistency::kLinearizable) return {};
+  std::string query = std::string("consistency=") + consistency_name(work.consistency);
+  if (work.consistency == Consistency::kBounded)
+    query += "&max_age=" + std::to_string(work.max_age.count()) + "ms";
+  return query;
 }
 
 Outcome problem_of(const Operation& operation, const Answer& answer) {
@@ -45,7 +44,7 @@ class CairnProtocol final : public Protocol {
         stamps_(stamps),
         values_(work.value_size, work.seed),
         length_("Content-Length: " + std::to_string(work.value_size) + "\r\n\r\n"),
-        query_(query_of(work.consistency)) {}
+        query_(query_of(work)) {}
 
   void append(std::string& out, const Operation& operation, std::string_view host) const override {
     switch (operation.action) {
@@ -57,6 +56,8 @@ class CairnProtocol final : public Protocol {
         out += length_;
         values_.append(out, operation);
         return;
+      case Action::kTxn:
+        return append_cairn_txn(out, *operation.txn, host);
       case Action::kGet:
         out += "GET /v1/kv/";
         append_key(out, operation.key, work_.key_size);
@@ -71,6 +72,8 @@ class CairnProtocol final : public Protocol {
     }
     out += " HTTP/1.1\r\n";
     out += host;
+    if (const std::uint64_t written = newest_write_.load(std::memory_order_relaxed))
+      out += "Cairn-Min-Revision: " + std::to_string(written) + "\r\n";
     out += "\r\n";
   }
 
@@ -78,6 +81,9 @@ class CairnProtocol final : public Protocol {
     if (answer.status >= 300) return problem_of(operation, answer);
     // A proxy that does not know the name may answer 200 and nothing.
     if (!answer.body.starts_with('{')) return {Outcome::Result::kError, "not_a_node", false};
+    if (operation.action == Action::kTxn) return judge_cairn_txn(*operation.txn, answer.body);
+    if (operation.action == Action::kPut && work_.consistency == Consistency::kCausal)
+      note_write(find_revision(answer.body));
     Outcome outcome;
     if (operation.action == Action::kScan) {
       outcome.items = count_of(answer.body, "\"mod_revision\":");
@@ -88,11 +94,17 @@ class CairnProtocol final : public Protocol {
   }
 
  private:
+  void note_write(std::uint64_t revision) const {
+    std::uint64_t known = newest_write_.load();
+    while (known < revision && !newest_write_.compare_exchange_weak(known, revision)) continue;
+  }
+
   const Work& work_;
   const bool stamps_;
   const ValuePool values_;
   const std::string length_;
   const std::string query_;
+  mutable std::atomic<std::uint64_t> newest_write_{0};  // causal reads must see it
 };
 
 }  // namespace

@@ -1,4 +1,5 @@
 #include "tools/bench/protocol.h"
+#include "tools/bench/txn_http.h"
 #include "tools/bench/values.h"
 #include "tools/lib/base64.h"
 
@@ -17,6 +18,7 @@ class EtcdProtocol final : public Protocol {
   }
 
   void append(std::string& out, const Operation& operation, std::string_view host) const override {
+    if (operation.action == Action::kTxn) return append_etcd_txn(out, *operation.txn, host);
     std::string key;
     append_key(key, operation.key, work_.key_size);
     std::string body = "{\"key\":\"" + base64_encode(key) + '"';
@@ -46,6 +48,7 @@ class EtcdProtocol final : public Protocol {
       return {Outcome::Result::kError, "http_" + std::to_string(answer.status),
               answer.status < 500};
     }
+    if (operation.action == Action::kTxn) return judge_etcd_txn(*operation.txn, answer.body);
     Outcome outcome;
     if (operation.action == Action::kGet) {
       if (answer.body.find("\"kvs\"") == answer.body.npos) {

@@ -11,6 +11,7 @@
 #include "tools/bench/marks.h"
 #include "tools/bench/slo.h"
 #include "tools/bench/tally.h"
+#include "tools/bench/txn_work.h"
 
 namespace cairn::tools::bench {
 
@@ -60,6 +61,7 @@ struct Report {
   std::vector<RampStep> ramp;
   std::optional<std::size_t> knee;  // the last step of the ramp that met everything
   std::optional<CheckResult> check;
+  std::optional<SerializableResult> serializable;
   std::optional<VerifyResult> verify;
   std::vector<ClauseVerdict> slo;
 

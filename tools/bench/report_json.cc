@@ -141,6 +141,12 @@ void add_verdicts(JsonWriter& json, const Report& report) {
     json.number("operations", report.check->events).number("keys", report.check->keys);
     json.number("one_key_in", report.check->one_in).text("why", report.check->why).close();
   }
+  if (const auto& found = report.serializable) {
+    json.open("check").truth("serializable", found->good());
+    json.number("total", found->total).number("expected_total", found->expected_total);
+    json.number("operations", found->list_transactions).text("anomaly", found->anomaly.name);
+    json.text("why", found->anomaly.why).close();
+  }
   if (report.verify) {
     json.open("verify").number("keys", report.verify->keys).number("lost", report.verify->lost);
     json.number("unreadable", report.verify->unreadable);
@@ -188,6 +194,7 @@ std::string report_json(const Report& report) {
   if (tally.not_sent > 0) json.number("not_sent", tally.not_sent);
   add_by_kind(json, tally);
   if (tally.items > 0) json.number("items_scanned", tally.items);
+  if (tally.of(Kind::kTxn).count() > 0) json.number("conflicts", tally.conflicts);
   add_gap(json, tally);
   add_bottleneck(json, run);
   add_verdicts(json, report);

@@ -148,6 +148,14 @@ std::string verdicts_text(const Report& report) {
            std::to_string(check->events) + " operations on " + std::to_string(check->keys) +
            " keys looked at" + watched(check->one_in) + "\n" + check->why;
   }
+  if (const auto& found = report.serializable) {
+    const Anomaly& anomaly = found->anomaly;
+    out += std::string(found->good() ? "serializable" : "NOT serializable") +
+           ": the balances add up to " + std::to_string(found->total) + " of " +
+           std::to_string(found->expected_total) + "; " + std::to_string(found->list_transactions) +
+           " list transactions show " +
+           (anomaly.name.empty() ? "no anomaly" : anomaly.name + ": " + anomaly.why) + "\n";
+  }
   if (const auto& verify = report.verify) {
     out += "verified: " + std::to_string(verify->keys) + " written keys" + watched(verify->one_in) +
            ", " + std::to_string(verify->lost) + " lost, " + std::to_string(verify->unreadable) +
@@ -163,7 +171,7 @@ std::string verdicts_text(const Report& report) {
 std::string gap_text(const Tally& tally) {
   const auto gap = tally.longest_write_gap();
   const bool writes = tally.of(Kind::kPut).count() + tally.of(Kind::kInsert).count() +
-                          tally.of(Kind::kModify).count() >
+                          tally.of(Kind::kModify).count() + tally.of(Kind::kTxn).count() >
                       0;
   if (!writes) return "";
   return "longest time without a write: " + std::to_string(gap.length.count()) + " ms, from " +
@@ -181,6 +189,7 @@ std::string report_table(const Report& report) {
          std::to_string(report.seed) + "\n" + ramp_text(report) + runs_text(report);
   out += fixed(tally.seconds(), 1) + " s: " + std::to_string(tally.operations) + " ops, " +
          fixed(tally.per_second(), 0) + " a second, " + std::to_string(tally.errors) + " errors";
+  if (tally.conflicts > 0) out += ", " + std::to_string(tally.conflicts) + " conflicts tried again";
   if (run.offered > 0) out += "; offered were " + fixed(run.offered, 0) + " a second";
   if (tally.not_sent > 0) out += ", of which " + std::to_string(tally.not_sent) + " never sent";
   out += "\n";

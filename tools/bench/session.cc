@@ -37,18 +37,6 @@ const char* name_of(Distribution distribution) {
   return "latest";
 }
 
-const char* name_of(Consistency consistency) {
-  switch (consistency) {
-    case Consistency::kLinearizable:
-      return "linearizable";
-    case Consistency::kLease:
-      return "lease";
-    case Consistency::kEventual:
-      break;
-  }
-  return "eventual";
-}
-
 bool on_loopback(const std::vector<Endpoint>& endpoints) {
   return std::all_of(endpoints.begin(), endpoints.end(), [](const Endpoint& e) {
     return e.host == "localhost" || e.host == "::1" || e.host.starts_with("127.");
@@ -81,6 +69,10 @@ std::optional<Trouble> Session::open() {
   if (!options_.embedded.empty()) options_.data_dir = options_.embedded;
   if (options_.stamps()) {
     audit_ = std::make_unique<Audit>(options_.check, options_.verify, nonce());
+  }
+  if (options_.work.mix->share(Kind::kTxn) > 0) {
+    txns_ = std::make_unique<TxnWork>(options_.work, options_.check_serializable, nonce());
+    options_.work.txns = txns_.get();
   }
   driver_ = make_driver();
   if (auto error = driver_->open(); !error.empty()) return Trouble{kUnreachable, error};
@@ -128,7 +120,7 @@ void Session::describe() {
                    : over_http()              ? "HTTP"
                    : !options_.native.empty() ? "native"
                                               : "an embedded store";
-  report_.consistency = name_of(work.consistency);
+  report_.consistency = consistency_name(work.consistency);
   report_.distribution = name_of(work.distribution);
   report_.keys = work.keys;
   report_.key_size = work.key_size;
@@ -204,8 +196,9 @@ std::optional<Trouble> Session::run_once(const Phase& phase, const std::string& 
 void Session::mark_stalls(RunReport& run) const {
   const auto gap = run.tally.longest_write_gap();
   const Mix& mix = *options_.work.mix;
-  const bool writes =
-      mix.share(Kind::kPut) + mix.share(Kind::kInsert) + mix.share(Kind::kModify) > 0;
+  const bool writes = mix.share(Kind::kPut) + mix.share(Kind::kInsert) + mix.share(Kind::kModify) +
+                          mix.share(Kind::kTxn) >
+                      0;
   if (!writes || gap.length < kStall) return;
   run.marks.push_back({run.tally.first + gap.from, "stall",
                        "no write for " + std::to_string(gap.length.count()) + " ms"});

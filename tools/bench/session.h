@@ -13,6 +13,7 @@
 #include "tools/bench/marks.h"
 #include "tools/bench/options.h"
 #include "tools/bench/report.h"
+#include "tools/bench/txn_work.h"
 #include "tools/bench/watcher.h"
 
 namespace cairn::tools::bench {
@@ -51,6 +52,7 @@ class Session {
   [[nodiscard]] std::optional<Trouble> measure_runs();
   [[nodiscard]] std::optional<Trouble> climb();
   [[nodiscard]] std::optional<Trouble> verify();
+  [[nodiscard]] std::optional<Trouble> check_serializable();
   void describe();
   void mark_stalls(RunReport& run) const;
   [[nodiscard]] std::unique_ptr<Driver> make_driver();
@@ -59,6 +61,7 @@ class Session {
   Options options_;
   std::unique_ptr<Cluster> cluster_;
   std::unique_ptr<Audit> audit_;
+  std::unique_ptr<TxnWork> txns_;
   std::unique_ptr<Driver> driver_;
   Marks marks_;
   std::unique_ptr<Watcher> watcher_;

@@ -23,6 +23,9 @@ std::optional<Trouble> Session::judge() {
     say("checking " + std::to_string(events.size()) + " operations");
     report_.check = check_linearizable(std::move(events), one_in);
   }
+  if (options_.check_serializable) {
+    if (auto trouble = check_serializable()) return trouble;
+  }
   Findings findings;
   if (report_.check) findings.linearizable = report_.check->linearizable;
   if (report_.verify) findings.verified = report_.verify->good();
@@ -63,9 +66,29 @@ std::optional<Trouble> Session::verify() {
   return std::nullopt;
 }
 
+/// The accounts are read one by one. A transfer of unknown outcome may still take effect meanwhile,
+/// so a wrong total is counted a second time.
+std::optional<Trouble> Session::check_serializable() {
+  Phase phase;
+  phase.what = Phase::What::kVerify;
+  int counts = 0;
+  for (int i = 0; i < kVerifyTries; ++i) {
+    const RunResult result = driver_->run(phase, progress_of("count"));
+    if (result.lost.empty() && result.tally.errors == 0 &&
+        (txns_->total_is_right() || ++counts == 2)) {
+      report_.serializable = txns_->verdict();
+      return std::nullopt;
+    }
+    std::this_thread::sleep_for(kBetweenTries);
+  }
+  return Trouble{kUnreachable, "the accounts cannot be read: see whether the cluster has a leader"};
+}
+
 std::optional<std::string> Session::complaint() const {
   if (report_.shown().tally.operations == 0) return "no operation ended";
   if (report_.check && !report_.check->linearizable) return "the history is not linearizable";
+  if (report_.serializable && !report_.serializable->good())
+    return "the history is not serializable";
   if (report_.verify && !report_.verify->good()) {
     return std::to_string(report_.verify->lost) + " acknowledged writes are lost, " +
            std::to_string(report_.verify->unreadable) + " keys cannot be read";

@@ -9,6 +9,7 @@ void Tally::merge(const Tally& other) {
   errors += other.errors;
   absent += other.absent;
   items += other.items;
+  conflicts += other.conflicts;
   not_sent += other.not_sent;
   for (const auto& [code, count] : other.errors_by_code) errors_by_code[code] += count;
   latency.merge(other.latency);

@@ -16,9 +16,10 @@ namespace cairn::tools::bench {
 struct Tally {
   std::uint64_t operations = 0;  // ended, well or ill
   std::uint64_t errors = 0;
-  std::uint64_t absent = 0;    // gets of keys that are not there
-  std::uint64_t items = 0;     // that scans returned
-  std::uint64_t not_sent = 0;  // due in an open loop that was too far behind
+  std::uint64_t absent = 0;     // gets of keys that are not there
+  std::uint64_t items = 0;      // that scans returned
+  std::uint64_t conflicts = 0;  // attempts of transactions whose conditions did not hold
+  std::uint64_t not_sent = 0;   // due in an open loop that was too far behind
   std::map<std::string, std::uint64_t> errors_by_code;
   Histogram latency;  // from due to end, in nanoseconds; of those that ended well
   Histogram service;  // from begin to end

@@ -16,19 +16,27 @@ const char* kind_name(Kind kind) {
       return "scan";
     case Kind::kModify:
       return "read-modify-write";
+    case Kind::kTxn:
+      return "txn";
   }
   return "?";
+}
+
+const char* consistency_name(Consistency consistency) {
+  constexpr std::array kNames{"linearizable", "lease", "causal", "bounded", "eventual"};
+  return kNames.at(static_cast<std::size_t>(consistency));
 }
 
 // YCSB's core workloads as its own files have them, with scans of 1 to 100 items.
 const std::vector<Mix>& mixes() {
   using D = Distribution;
-  //                       get put ins scan rmw
+  //                       get put ins scan rmw txn
   static const std::vector<Mix> kMixes{
       {"put", {0, 1000, 0, 0, 0}, D::kUniform, "overwrite keys"},
       {"get", {1000, 0, 0, 0, 0}, D::kUniform, "read keys"},
       {"mixed", {500, 500, 0, 0, 0}, D::kUniform, "half puts, half gets"},
       {"scan", {0, 0, 0, 1000, 0}, D::kUniform, "read 1 to --scan-length items from a key on"},
+      {"txn", {0, 0, 0, 0, 0, 1000}, D::kUniform, "transfers: two conditions and two puts"},
       {"ycsb-a", {500, 500, 0, 0, 0}, D::kZipfian, "update heavy: 50 % get, 50 % put"},
       {"ycsb-b", {950, 50, 0, 0, 0}, D::kZipfian, "read mostly: 95 % get, 5 % put"},
       {"ycsb-c", {1000, 0, 0, 0, 0}, D::kZipfian, "read only"},

@@ -4,6 +4,7 @@
 #include <array>
 #include <chrono>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -15,11 +16,13 @@ namespace cairn::tools::bench {
 
 using Clock = std::chrono::steady_clock;
 
-enum class Consistency { kLinearizable, kLease, kEventual };
+enum class Consistency { kLinearizable, kLease, kCausal, kBounded, kEventual };
+/// Returns the name that --consistency and the HTTP API use.
+[[nodiscard]] const char* consistency_name(Consistency consistency);
 
 /// What an operation counts as. kModify is a get and then a put of the same key.
-enum class Kind { kGet, kPut, kInsert, kScan, kModify };
-constexpr std::size_t kKinds = 5;
+enum class Kind { kGet, kPut, kInsert, kScan, kModify, kTxn };
+constexpr std::size_t kKinds = 6;
 [[nodiscard]] const char* kind_name(Kind kind);
 
 /// A workload: how many per mille of its operations are of each kind.
@@ -36,6 +39,8 @@ struct Mix {
 [[nodiscard]] const std::vector<Mix>& mixes();
 [[nodiscard]] const Mix* find_mix(std::string_view name);
 
+class TxnWork;
+
 struct Work {
   const Mix* mix = find_mix("put");
   Distribution distribution = Distribution::kUniform;
@@ -46,6 +51,8 @@ struct Work {
   Consistency consistency = Consistency::kLinearizable;  // of reads
   bool absent_is_error = true;                           // a get of a key that was loaded
   std::uint64_t seed = 1;
+  std::chrono::milliseconds max_age{500};  // of bounded reads
+  TxnWork* txns = nullptr;                 // of --workload txn, which the session owns
 };
 
 /// A phase ends after so many operations or so much time, whichever is given.
@@ -53,7 +60,7 @@ struct Phase {
   enum class What {
     kMeasure,
     kLoad,    // put each key once, in order
-    kVerify,  // get each of `keys` once
+    kVerify,  // get each of `keys` once, or each account
   } what = What::kMeasure;
   std::uint64_t operations = UINT64_MAX;
   Clock::duration duration = Clock::duration::max();
@@ -64,10 +71,34 @@ struct Phase {
   const std::vector<std::uint64_t>* keys = nullptr;
 };
 
-/// One request, or one of the two of a read-modify-write.
+/// A key's mod revision and value. The revision is 0 if it is absent.
+struct Seen {
+  std::uint64_t revision = 0;
+  std::string value{};
+};
+
+/// A transaction in the terms that Cairn and etcd share.
+struct Transaction {
+  enum class Shape : std::uint8_t {
+    kGuarded,  // makes its puts if all keys are as `before` says, and reads them otherwise
+    kBlind,    // makes its puts
+    kRead,     // reads all keys
+  };
+  struct Part {
+    std::uint64_t number = 0;  // of the account or the list
+    std::string key{};
+    Seen before{};
+    std::string put{};  // empty: the key is not written
+  };
+  Shape shape = Shape::kGuarded;
+  bool of_lists = false;
+  std::vector<Part> parts{};
+};
+
+/// One request, one of the two of a read-modify-write, or one attempt of a transaction.
 struct Operation {
   /// What is asked of the server.
-  enum class Action : std::uint8_t { kGet, kPut, kScan };
+  enum class Action : std::uint8_t { kGet, kPut, kScan, kTxn };
   Action action = Action::kGet;
   Kind kind = Kind::kGet;
   bool linearizable = false;  // of a read: whatever the run's consistency is
@@ -78,15 +109,19 @@ struct Operation {
   Clock::time_point due;    // when it should have begun
   Clock::time_point began;
   Clock::time_point asked;  // when this request was made
+  std::shared_ptr<const Transaction> txn{};
+  std::uint32_t conflicts = 0;  // that its earlier attempts met
 };
 
 /// What became of a request.
 struct Outcome {
-  enum class Result { kOk, kAbsent, kError } result = Result::kOk;
-  std::string code{};       // of an error
-  bool undone = false;      // of a put's error: it is promised never to take effect
-  std::uint64_t stamp = 0;  // that the value read begins with; 0: none, or not looked for
-  std::uint64_t items = 0;  // that a scan returned
+  enum class Result { kOk, kAbsent, kError, kConflict } result = Result::kOk;
+  std::string code{};          // of an error
+  bool undone = false;         // of a put's error: it is promised never to take effect
+  std::uint64_t stamp = 0;     // that the value read begins with; 0: none, or not looked for
+  std::uint64_t items = 0;     // that a scan returned
+  std::uint64_t revision = 0;  // of a transaction
+  std::vector<Seen> seen{};    // for each part of a transaction that read; otherwise empty
 };
 
 }  // namespace cairn::tools::bench

@@ -11,6 +11,7 @@ import page
 from against_peers import gets, mixes, one_node, puts
 from background import catch_up, compaction
 from bench import Bench
+from coordination import BASELINE, baseline, history, txn_and_etcd, txn_and_put
 from embedded import embedded
 from failover import failover
 from growth import growth, many_keys, scans
@@ -21,7 +22,8 @@ from size import size_and_start
 QUICK = {"puts": puts, "gets": gets, "one-node": one_node, "failover": failover}
 FULL = {**QUICK, "embedded": embedded, "mixes": mixes, "growth": growth, "scans": scans,
         "catch-up": catch_up, "compaction": compaction, "size-and-start": size_and_start,
-        "many-keys": many_keys}
+        "many-keys": many_keys, "txn-and-put": txn_and_put, "txn-and-etcd": txn_and_etcd,
+        "history": history, "baseline": baseline}
 README, PICTURE = "benchmarks/README.md", "docs/images/peers.svg"
 
 
@@ -64,6 +66,8 @@ def main():
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(128 + signal.SIGTERM))  # servers end first
     asked.seconds = asked.seconds or (2 if asked.full else 3)
     names = asked.only.split(",") if asked.only else FULL if asked.full else QUICK
+    if not asked.only and not BASELINE:
+        names = [name for name in names if name != "baseline"]
     for name in names:
         if name not in FULL:
             return refuse(f"no section is named {name}; see --list")

@@ -96,14 +96,15 @@ class Cluster:
 class Cairn(Cluster):
     name = "cairn"
 
-    def __init__(self, base, nodes, flags=(), name="cairn"):
+    def __init__(self, base, nodes, flags=(), name="cairn", programs=BIN):
         self.name = name
         super().__init__(base, nodes)
         self.native = [0] + free_ports(nodes)
         self.flags = list(flags)
+        self.kvd = os.path.join(programs, "kvd")
 
     def command(self, node):
-        command = [os.path.join(BIN, "kvd"), "--id", str(node), "--data-dir", self.directory(node),
+        command = [self.kvd, "--id", str(node), "--data-dir", self.directory(node),
                    "--http", f"127.0.0.1:{self.http[node]}",
                    "--client", f"127.0.0.1:{self.native[node]}"]
         if self.nodes > 1:

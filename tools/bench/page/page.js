@@ -289,7 +289,10 @@ function head() {
       (s.chaos ? `, chaos ${s.chaos}` : "");
   const verdict = (met, text) => byId("verdicts")
       .append(html("li", {class: met ? "met" : "failed"}, (met ? "✓ " : "✗ ") + text));
-  if (run.check) verdict(run.check.linearizable, "linearizable");
+  if (run.check) {
+    const level = "serializable" in run.check ? "serializable" : "linearizable";
+    verdict(run.check[level], level);
+  }
   if (run.verify) verdict(run.verify.lost + run.verify.unreadable === 0, "nothing lost");
   for (const c of run.slo ?? []) {
     if (!["linearizable", "verified"].includes(c.clause)) verdict(c.met, c.clause);

@@ -1,0 +1,90 @@
+// The transactions of --workload txn, and what its clients know of the keys. All lanes and phases
+// share one TxnWork; any thread may call it.
+//
+// A transfer is one request: if neither account has changed since it was last seen, put both new
+// balances; otherwise read both, and try again. With --check serializable a quarter of the
+// operations append to lists in the same way, or read them.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "tools/bench/generators.h"
+#include "tools/bench/keys.h"
+#include "tools/bench/list_history.h"
+#include "tools/bench/values.h"
+#include "tools/bench/work.h"
+
+namespace cairn::tools::bench {
+
+/// Every key begins with it, so that all of them live in one partition.
+inline constexpr std::string_view kTxnTag = "{t}";
+inline constexpr std::uint64_t kAccountsMax = 10'000'000;
+inline constexpr std::uint64_t kOpeningBalance = 1'000'000;
+
+struct SerializableResult {
+  std::uint64_t expected_total = 0;
+  std::uint64_t total = 0;
+  std::uint64_t list_transactions = 0;
+  Anomaly anomaly;
+
+  [[nodiscard]] bool good() const { return total == expected_total && anomaly.name.empty(); }
+};
+
+class TxnWork {
+ public:
+  using Ptr = std::shared_ptr<const Transaction>;
+
+  /// `nonce` tells this run's lists from those of others.
+  TxnWork(const Work& work, bool check, std::uint64_t nonce);
+
+  [[nodiscard]] Ptr open_account(std::uint64_t account) const;
+  [[nodiscard]] Ptr read_account(std::uint64_t account) const;
+  [[nodiscard]] Ptr next(KeyChooser& chooser, Random& random);
+  /// Returns a further attempt at a transaction whose conditions did not hold.
+  [[nodiscard]] Ptr again(const Transaction& failed, Random& random);
+  /// Learns from an answer, and adds it to the history.
+  void ended(const Operation& operation, const Outcome& outcome, Clock::time_point now);
+
+  /// These two are called while nothing is under way. The total is that of the balances last seen.
+  [[nodiscard]] bool total_is_right() const { return total() == kOpeningBalance * work_.keys; }
+  [[nodiscard]] SerializableResult verdict() const;
+
+ private:
+  struct Account {
+    std::uint64_t revision = 0;
+    std::uint64_t balance = kOpeningBalance;
+  };
+  /// One of the lists in use. A long one makes way for a new one.
+  struct OpenList {
+    std::uint32_t id = 0;
+    Seen seen;
+  };
+
+  [[nodiscard]] Transaction::Part account_part(std::uint64_t account) const;
+  [[nodiscard]] std::string value_of(std::uint64_t balance) const;
+  [[nodiscard]] Ptr transfer(std::uint64_t from, std::uint64_t to, Random& random);
+  [[nodiscard]] Ptr use_lists(Transaction::Shape shape, Random& random);
+  void learn_accounts(const Transaction& txn, const Outcome& outcome);
+  void learn_lists(const Transaction& txn, const Outcome& outcome);
+  void record(const Operation& operation, const Outcome& outcome, Clock::time_point now);
+  [[nodiscard]] std::uint64_t total() const;
+
+  const Work& work_;
+  const bool check_;
+  const std::string list_prefix_;
+  const ValuePool values_;
+
+  std::mutex mutex_;  // guards what follows
+  std::vector<Account> accounts_;
+  std::array<OpenList, 32> lists_;
+  ListElement last_element_ = 0;
+  ListHistory history_;
+};
+
+}  // namespace cairn::tools::bench

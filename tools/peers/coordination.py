@@ -1,0 +1,83 @@
+"""What transactions and history cost, and whether plain calls are as fast as in another build."""
+import os
+
+import loads
+from bench import GATEWAY
+from machine import Failed
+from servers import Cairn
+
+ACCOUNTS = 20_000
+BASELINE = os.environ.get("CAIRN_BASELINE")  # the directory of another build's kvd
+
+
+def http_door(cluster):
+    return f"http://127.0.0.1:{cluster.http[cluster.leader()]}"
+
+
+def rate_of(bench, door, workload, *arguments):
+    """Loads the keys each time, since a transfer must know the revisions of its accounts."""
+    bench.wait_quiet()
+    return loads.kvbench(door, "--workload", workload, "--keys", bench.keys(ACCOUNTS),
+                         "--warmup", "500ms", "--duration", f"{bench.seconds}s",
+                         "--seed", bench.seed, *arguments)["ops_per_second"]
+
+
+def add_rounds(bench, row, ours, theirs, rounds=None):
+    bench.each_round(row.work, lambda: row.add(*bench.in_turn(ours, theirs)), rounds)
+
+
+def txn_and_put(bench):
+    """A transfer has two conditions and two puts. Only committed ones count."""
+    with bench.cairn(3) as cairn:
+        def compare(name, door):
+            row = bench.row(f"transfers, {name}, 64 clients", "1/s", "puts", 0.75)
+            add_rounds(bench, row, lambda: rate_of(bench, door(), "txn"),
+                       lambda: rate_of(bench, door(), "put"))
+
+        compare("HTTP", lambda: http_door(cairn))
+        compare("native", lambda: cairn.native_endpoints([cairn.leader()]))
+
+
+def txn_and_etcd(bench):
+    with bench.pair(keys=1000) as (cairn, etcd):
+        def compare(distribution, target, rounds):
+            def rate(cluster):
+                return rate_of(bench, http_door(cluster), "txn", "--target", cluster.name,
+                               "--distribution", distribution)
+
+            row = bench.row(f"transfers, {distribution}, 64 clients", "1/s", GATEWAY, target)
+            add_rounds(bench, row, lambda: rate(cairn), lambda: rate(etcd), rounds)
+
+        compare("uniform", 6, None)
+        compare("zipfian", None, bench.few)
+
+
+def beside(bench, ours, theirs, other_side, aims):
+    """Compares two clusters over HTTP, for each workload that `aims` has a ratio for."""
+    with bench.running(ours, theirs):
+        for cluster in (ours, theirs):
+            bench.load(cluster, bench.keys(100_000))
+
+        def compare(workload, work, target):
+            def rate(cluster):
+                return bench.kvbench(http_door(cluster), "--workload", workload,
+                                     "--keys", bench.keys(100_000))["ops_per_second"]
+
+            add_rounds(bench, bench.row(work, "1/s", other_side, target),
+                       lambda: rate(ours), lambda: rate(theirs))
+
+        for aim in aims:
+            compare(*aim)
+
+
+def history(bench):
+    beside(bench, Cairn(bench.base, 3, ["--history", "10m"], "history"), Cairn(bench.base, 3),
+           "history off", [("put", "puts with history on, 64 clients", 0.7)])
+
+
+def baseline(bench):
+    if not BASELINE:
+        raise Failed("set CAIRN_BASELINE to the directory that holds the other build's kvd")
+    beside(bench, Cairn(bench.base, 3), Cairn(bench.base, 3, name="baseline", programs=BASELINE),
+           "the baseline build", [("put", "puts, 64 clients", 0.95),
+                                  ("get", "linearizable gets, 64 clients", 0.95)])
