@@ -68,7 +68,11 @@ cairn_library(bench_load
   bench/tally.cc
   bench/values.cc
   bench/watcher.cc
-  bench/work.cc)
+  bench/work.cc
+  bench/cycles.cc
+  bench/list_history.cc
+  bench/txn_http.cc
+  bench/txn_work.cc)
 cairn_compile_alone(bench/cluster.cc bench/slo.cc bench/work.cc)
 target_link_libraries(cairn_bench_load PUBLIC cairn::tools cairn::net cairn::wal)
 target_compile_definitions(cairn_bench_load PRIVATE CAIRN_BUILD_TYPE="${CMAKE_BUILD_TYPE}")

@@ -86,11 +86,11 @@ std::optional<Error> Gate::check_entry(const Intent& what, std::uint64_t data,
 
 std::optional<Error> Gate::check_txn_request(const Intent& what, const Txn& txn) {
   const TxnMembers members(txn);
-  if (auto bad = check_txn(members, runtime_.options(), routes_)) return bad;
-  if (!needs_log_entry(txn)) return check_read(what);
-  if (txn.fence)
-    if (auto bad = check_key(txn.fence->name)) return bad;
-  return check_entry(what, bytes_stored_by(members), txn.idempotency_key);
+  if (auto refused = needs_log_entry(txn)
+                         ? check_entry(what, bytes_stored_by(members), txn.idempotency_key)
+                         : check_read(what))
+    return refused;
+  return check_txn(members, runtime_.options(), routes_);
 }
 
 std::optional<Error> Gate::check_command(const Intent& what, Caller who) {

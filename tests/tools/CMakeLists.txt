@@ -15,13 +15,15 @@ cairn_test(tools_test
     units_test.cc
     verdict_test.cc)
 
+cairn_test(list_history_test LIBS cairn::bench_load SOURCES list_history_test.cc)
+
 cairn_test(kvd_options_test
   LIBS cairn::tools cairn::http cairn::kv
   SOURCES kvd_log_test.cc kvd_options_test.cc control_group_test.cc
     ${PROJECT_SOURCE_DIR}/tools/kvd_log.cc ${PROJECT_SOURCE_DIR}/tools/kvd_options.cc)
 
 # The programs against a door made of Python, which can fail in every way that is asked of it.
-foreach(test kvctl kvctl_status kvbench)
+foreach(test kvctl kvctl_status kvbench kvbench_txn)
   string(REGEX REPLACE "_.*" "" program ${test})
   add_test(NAME ${test}_test
            COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${test}_test.py
