@@ -3,6 +3,7 @@
 // under the same conditions.
 #include <chrono>
 #include <cstdint>
+#include <exception>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -60,6 +61,8 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
       call(function);
       auto verdict = calls::wait_for<Verdict>(
           driver_, [&](Callback<Verdict>&& done) { conclude(std::move(done)); });
+      if (!verdict && thrown_ && verdict.error().committed == Committed::kNo)
+        std::rethrow_exception(thrown_);
       if (!verdict) return verdict.error();
       if (Verdict& concluded = *verdict) return std::move(*concluded);
     }
@@ -121,7 +124,9 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
       function(transaction);
     } catch (...) {
       // The function may have turned our exception into one of its own.
-      if (!interrupted()) throw;
+      if (interrupted()) return;
+      thrown_ = std::current_exception();
+      failure_ = calls::guarded([this] { std::rethrow_exception(thrown_); }).error();
     }
   }
 
@@ -132,9 +137,7 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
   }
 
   void step() {
-    if (!interrupted()) {
-      if (auto ran = calls::guarded([this] { call(function_); }); !ran) return done_(ran.error());
-    }
+    if (!interrupted()) call(function_);
     if (wanted_) return fetch(step_when_done());
     conclude([self = shared_from_this()](Result<Verdict> verdict) {
       if (!verdict) return self->done_(verdict.error());
@@ -180,8 +183,8 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
   void conclude(Callback<Verdict> done) {
     if (conflict_) return retry(std::move(done));
     // A repeat can trip over the very values that the first call wrote.
-    const bool by_values =
-        failure_ && (failure_->code == Errc::kNotANumber || failure_->code == Errc::kOutOfRange);
+    const bool by_values = failure_ && (thrown_ || failure_->code == Errc::kNotANumber ||
+                                        failure_->code == Errc::kOutOfRange);
     if (failure_ && !(by_values && keyed())) return done(last_word(*failure_));
     Txn txn{.idempotency_key = options_.idempotency_key, .attempt = keyed()};
     if (!failure_ && !aborted_) txn.then = attempt_.writes();
@@ -284,6 +287,7 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
   calls::Attempt attempt_;
   std::optional<TxnOp> wanted_;  // the read that the function was left for
   std::optional<Error> failure_;
+  std::exception_ptr thrown_;  // by the function itself
   bool conflict_ = false;
   bool aborted_ = false;
   Revision moment_ = 0;

@@ -6,6 +6,7 @@ cairn_library(client
   link.cc
   numbering.cc
   outcomes.cc
+  requests.cc
   routes.cc
   ../calls/attempt.cc
   ../calls/key_value.cc

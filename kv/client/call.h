@@ -7,10 +7,13 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
+#include <stop_token>
 #include <string>
 #include <variant>
 
 #include "cairn/kv/item.h"
+#include "cairn/kv/request.h"
 #include "kv/door/messages.h"
 
 namespace cairn::kv::client {
@@ -20,8 +23,18 @@ using Micros = std::chrono::microseconds;
 class Link;
 
 using Done = std::variant<Callback<PutResult>, Callback<RemoveResult>, Callback<BatchResult>,
-                          Callback<ReadResult>, Callback<ScanResult>,
-                          std::function<void(Result<door::Opened>)>>;
+                          Callback<RemovePrefixResult>, Callback<ReadResult>, Callback<ScanResult>,
+                          Callback<Reply>, Callback<door::Opened>>;
+
+/// What a request does to the cluster when it arrives several times.
+enum class Effect : std::uint8_t { kNone, kOnce, kEachTime };
+
+/// What a call keeps of a kv::Request beside its bytes.
+struct GeneralRequest {
+  Request request;
+  std::stop_token stop;
+  std::optional<std::stop_callback<std::function<void()>>> on_stop;
+};
 
 struct Call;
 using CallPtr = std::shared_ptr<Call>;
@@ -29,15 +42,19 @@ using CallPtr = std::shared_ptr<Call>;
 struct Call
     : boost::intrusive::list_base_hook<boost::intrusive::link_mode<boost::intrusive::auto_unlink>> {
   door::Request request;
+  std::unique_ptr<GeneralRequest> general;  // null for plain reads and writes
   Done done;
+  Effect effect = Effect::kNone;
+  std::chrono::milliseconds wait{0};     // for a lock or for events
   Timeout asked;                         // by the caller
-  std::chrono::milliseconds timeout{0};  // once it has begun
+  std::chrono::milliseconds timeout{0};  // once it has begun; it includes `wait`
   std::size_t bytes = 0;                 // of keys and values, for the client's bound
   bool internal = false;                 // the client's own: no caller waits
 
   CallPtr self;  // until it has ended: whoever lets go of it, its caller is not forgotten
   Micros deadline{0};
   bool ended = false;
+  bool cancelled = false;
   bool routable = false;  // its partition is known
   std::uint32_t partition = 0;
   unsigned attempts = 0;
@@ -57,11 +74,17 @@ struct Call
   Micros sent_at{0};
   std::size_t sent_bytes = 0;
 
-  [[nodiscard]] bool is_write() const { return std::holds_alternative<Command>(request.body); }
+  [[nodiscard]] bool is_write() const { return effect != Effect::kNone; }
+  /// The node may keep it for long, without being slow.
+  [[nodiscard]] bool waits() const { return wait.count() > 0; }
   /// It may be sent again though an earlier attempt may have been carried out.
-  [[nodiscard]] bool repeatable() const {
-    const auto* command = std::get_if<Command>(&request.body);
-    return command == nullptr || numbered || !command->idempotency_key.empty();
+  [[nodiscard]] bool repeatable() const { return effect != Effect::kEachTime || numbered; }
+  /// Returns where its number goes, or null if it needs no session or cannot have one.
+  [[nodiscard]] SessionStamp* stamp() {
+    if (effect != Effect::kEachTime) return nullptr;
+    if (auto* command = std::get_if<Command>(&request.body)) return &command->session;
+    if (!general || !std::holds_alternative<Txn>(general->request)) return nullptr;
+    return &std::get<door::Coded>(request.body).session;
   }
 };
 

@@ -1,16 +1,19 @@
 #include "cairn/kv/client.h"
 
+#include <functional>
 #include <utility>
 
+#include "cairn/kv/driver.h"
 #include "kv/client/core.h"
+#include "kv/client/requests.h"
 #include "kv/command/builders.h"
 #include "kv/host/one_answer.h"
+#include "kv/host/system_random.h"
 #include "net/address.h"
 
 namespace cairn::kv {
 namespace {
 
-using client::Call;
 using client::CallPtr;
 using std::chrono::milliseconds;
 
@@ -18,40 +21,27 @@ Error wrong(std::string field, const char* range) {
   return Error(Errc::kConfiguration, std::move(field) + ": must be " + range);
 }
 
-CallPtr write_call(Command command, Timeout timeout) {
-  auto call = std::make_shared<Call>();
-  for (const Operation& op : command.operations) call->bytes += op.key.size() + op.value.size();
-  call->asked = timeout;
-  call->request.body = std::move(command);
-  return call;
-}
+/// The callback of a timer. It is told of the stop if the timer is dropped.
+class TimerAnswer {
+ public:
+  explicit TimerAnswer(Callback<void> done) : done_(std::move(done)) {}
+  TimerAnswer(const TimerAnswer&) = delete;
+  TimerAnswer& operator=(const TimerAnswer&) = delete;
+  ~TimerAnswer() {
+    if (done_) give(Error(Errc::kShuttingDown, "the client has stopped"));
+  }
 
-CallPtr put_call(std::string key, std::string value, WriteOptions options) {
-  return write_call(put_command(std::move(key), std::move(value), options), options.timeout);
-}
+  void give(Result<void> result) {
+    try {
+      std::exchange(done_, nullptr)(std::move(result));
+    } catch (...) {
+      // What a program's callback throws is its own matter.
+    }
+  }
 
-CallPtr remove_call(std::string key, WriteOptions options) {
-  return write_call(remove_command(std::move(key), options), options.timeout);
-}
-
-CallPtr batch_call(const WriteBatch& batch, WriteOptions options) {
-  return write_call(batch_command(batch, options), options.timeout);
-}
-
-CallPtr get_call(std::string key, const ReadOptions& options) {
-  auto call = std::make_shared<Call>();
-  call->bytes = key.size();
-  call->asked = options.timeout;
-  call->request.body = door::Get{std::move(key), options.min_revision, options.consistency};
-  return call;
-}
-
-CallPtr scan_call(ScanOptions options) {
-  auto call = std::make_shared<Call>();
-  call->asked = options.read.timeout;
-  call->request.body = std::move(options);
-  return call;
-}
+ private:
+  Callback<void> done_;
+};
 
 }  // namespace
 
@@ -79,38 +69,74 @@ Result<void> validate(const ClientOptions& o) {
   return {};
 }
 
-struct Client::Impl {
+/// It outlives its Client for as long as a handle, a watch or a lock refers to it.
+struct Client::Impl final : Driver {
   Impl(std::vector<std::string> endpoints, const ClientOptions& options)
       : core(std::make_shared<client::Core>(std::move(endpoints), options)) {
     core->start();
   }
-  ~Impl() {
+
+  /// Stops the thread, when the Client goes.
+  void close() const {
     if (core->left_behind())
-      wal::keep_for_good(std::move(core));
+      wal::keep_for_good(core);
     else
       core->stop();
   }
-  Impl(const Impl&) = delete;
-  Impl& operator=(const Impl&) = delete;
 
-  template <class T>
-  void async(CallPtr call, Callback<T> done) {
-    call->done = std::move(done);
-    core->submit(std::move(call));
+  void put(std::string&& key, std::string&& value, WriteOptions&& options,
+           Callback<PutResult>&& done) override {
+    submit(client::write_call(put_command(std::move(key), std::move(value), options), options),
+           done);
+  }
+  void remove(std::string&& key, WriteOptions&& options, Callback<RemoveResult>&& done) override {
+    submit(client::write_call(remove_command(std::move(key), options), options), done);
+  }
+  void write(WriteBatch&& batch, WriteOptions&& options, Callback<BatchResult>&& done) override {
+    submit(client::write_call(batch_command(batch, options), options), done);
+  }
+  void remove_prefix(std::string&& prefix, RemovePrefixOptions&& options,
+                     Callback<RemovePrefixResult>&& done) override {
+    submit(client::remove_prefix_call(std::move(prefix), std::move(options)), done);
+  }
+  void get(std::string&& key, ReadOptions&& options, Callback<ReadResult>&& done) override {
+    submit(client::get_call(std::move(key), std::move(options)), done);
+  }
+  void scan(ScanOptions&& options, Callback<ScanResult>&& done) override {
+    submit(client::scan_call(std::move(options)), done);
+  }
+  void request(Request&& request, Callback<Reply>&& done) override {
+    submit(client::request_call(std::move(request)), done);
   }
 
-  template <class T>
-  [[nodiscard]] Result<T> wait(CallPtr call) {
+  void after(std::chrono::microseconds delay, Callback<void>&& done) override {
+    const auto answer = std::make_shared<TimerAnswer>(std::move(done));
+    if (core->left_behind()) return answer->give(forked_away());
+    core->call_after(delay, [answer] { answer->give({}); });
+  }
+  std::chrono::microseconds now() const override { return core->now(); }
+  std::uint64_t random() override { return system_random(); }
+  milliseconds timeout() const override { return core->options().timeout; }
+
+  Result<void> wait(const std::function<void(Wake)>& begin) override {
+    if (core->left_behind()) return forked_away();
     if (core->on_thread()) {
       return Error(Errc::kBadRequest,
                    "a plain call on the client's thread would wait for itself: use async_");
     }
-    Latch<Result<T>> latch;
-    async<T>(std::move(call), [&latch](Result<T> result) { latch.set(std::move(result)); });
-    return latch.wait();
+    Latch<bool> latch;
+    begin([&latch] { latch.set(true); });
+    (void)latch.wait();
+    return {};
   }
 
-  std::shared_ptr<client::Core> core;
+  template <class T>
+  void submit(CallPtr call, Callback<T>& done) {
+    call->done = std::move(done);
+    core->submit(std::move(call));
+  }
+
+  const std::shared_ptr<client::Core> core;
 };
 
 Result<Client> Client::connect(std::vector<std::string> endpoints, ClientOptions options) {
@@ -120,60 +146,27 @@ Result<Client> Client::connect(std::vector<std::string> endpoints, ClientOptions
     if (!net::parse_dialable(endpoint))
       return wrong("endpoints", ("host:port, which this is not: " + endpoint).c_str());
   }
-  auto impl = std::make_unique<Impl>(std::move(endpoints), options);
+  Client client(std::make_shared<Impl>(std::move(endpoints), options));
   Latch<Result<void>> latch;
-  impl->core->await_first_node([&latch](Result<void> first) { latch.set(std::move(first)); });
+  client.impl_->core->await_first_node(
+      [&latch](Result<void> first) { latch.set(std::move(first)); });
   if (auto first = latch.wait(); !first) return first.error();
-  return Client(std::move(impl));
+  return client;
 }
 
-Client::Client(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
-Client::~Client() = default;
+Client::Client(std::shared_ptr<Impl> impl) : KeyValue(impl), impl_(std::move(impl)) {}
 Client::Client(Client&&) noexcept = default;
-Client& Client::operator=(Client&&) noexcept = default;
 
-Result<PutResult> Client::put(std::string_view key, std::string_view value, WriteOptions options) {
-  return impl_->wait<PutResult>(put_call(std::string(key), std::string(value), std::move(options)));
+Client::~Client() {
+  if (impl_) impl_->close();
 }
 
-Result<RemoveResult> Client::remove(std::string_view key, WriteOptions options) {
-  return impl_->wait<RemoveResult>(remove_call(std::string(key), std::move(options)));
-}
-
-Result<BatchResult> Client::write(const WriteBatch& batch, WriteOptions options) {
-  return impl_->wait<BatchResult>(batch_call(batch, std::move(options)));
-}
-
-Result<std::optional<Item>> Client::get(std::string_view key, ReadOptions options) {
-  auto read = impl_->wait<ReadResult>(get_call(std::string(key), options));
-  if (!read) return read.error();
-  return std::move(read->item);
-}
-
-Result<ScanResult> Client::scan(ScanOptions options) {
-  return impl_->wait<ScanResult>(scan_call(std::move(options)));
-}
-
-void Client::async_put(std::string key, std::string value, WriteOptions options,
-                       Callback<PutResult> done) {
-  impl_->async<PutResult>(put_call(std::move(key), std::move(value), std::move(options)),
-                          std::move(done));
-}
-
-void Client::async_remove(std::string key, WriteOptions options, Callback<RemoveResult> done) {
-  impl_->async<RemoveResult>(remove_call(std::move(key), std::move(options)), std::move(done));
-}
-
-void Client::async_write(WriteBatch batch, WriteOptions options, Callback<BatchResult> done) {
-  impl_->async<BatchResult>(batch_call(batch, std::move(options)), std::move(done));
-}
-
-void Client::async_get(std::string key, ReadOptions options, Callback<ReadResult> done) {
-  impl_->async<ReadResult>(get_call(std::move(key), options), std::move(done));
-}
-
-void Client::async_scan(ScanOptions options, Callback<ScanResult> done) {
-  impl_->async<ScanResult>(scan_call(std::move(options)), std::move(done));
+Client& Client::operator=(Client&& other) noexcept {
+  if (this == &other) return *this;
+  if (impl_) impl_->close();
+  KeyValue::operator=(other);
+  impl_ = std::move(other.impl_);
+  return *this;
 }
 
 ClientStats Client::stats() const {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "kv/client/requests.h"
 #include "kv/host/one_answer.h"
 #include "kv/host/system_random.h"
 
@@ -43,9 +44,6 @@ std::optional<Error> Core::refuse(const Call& call) {
   const std::size_t bytes = bytes_.fetch_add(call.bytes) + call.bytes;
   if (left_behind()) return forked_away();
   if (call.asked.over()) return no_time_left();
-  if (const auto* command = std::get_if<Command>(&call.request.body);
-      command != nullptr && command->condition.revision_in)
-    return Error(Errc::kBadRequest, "the native door does not carry require_revision_in");
   if (calls > options_.calls_max || (calls > 1 && bytes > options_.bytes_max)) {
     Error full(Errc::kOverloaded, "this client has too many calls under way");
     full.retry_after_ms = 10;
@@ -80,11 +78,26 @@ void Core::take_in() {
 }
 
 void Core::begin(const CallPtr& call) {
-  call->timeout = call->asked.or_else(options_.timeout);
+  call->timeout = call->asked.or_else(options_.timeout) + call->wait;
   call->deadline = now() + call->timeout;
   call->self = call;
   if (stopping_) return end(call, Error(Errc::kShuttingDown, "the client has stopped"));
   deadlines_[call->timeout].push_back(*call);
+  if (ReadOptions* read = door::read_options_of(call->request);
+      read != nullptr && read->consistency == Consistency::kCausal && read->revision == 0) {
+    // A later page keeps the moment of its list, which a higher revision would give up.
+    const auto* scan = std::get_if<ScanOptions>(&call->request.body);
+    if (scan == nullptr || scan->cursor.empty())
+      read->min_revision = std::max(read->min_revision, newest_);
+  }
+  if (call->general && call->general->stop.stop_possible()) {
+    if (call->general->stop.stop_requested()) return cancel(call);
+    call->general->on_stop.emplace(call->general->stop, [this, weak = std::weak_ptr(call)] {
+      loop_.post([this, weak] {
+        if (const CallPtr open = weak.lock()) cancel(open);
+      });
+    });
+  }
   schedule_tick();
   route(call);
 }
@@ -102,15 +115,8 @@ bool Core::try_route(const CallPtr& call) {
     for (const auto& door : routes_.doors()) routes_.want(*door, moment);
     return false;
   }
-  if (!std::exchange(call->routable, true)) {
-    if (const auto* command = std::get_if<Command>(&call->request.body))
-      call->partition =
-          command->operations.empty() ? 0 : routes_.partition(command->operations.front().key);
-    else if (const auto* get = std::get_if<door::Get>(&call->request.body))
-      call->partition = routes_.partition(get->key);
-  }
-  auto* command = std::get_if<Command>(&call->request.body);
-  if (command != nullptr && options_.sessions && command->idempotency_key.empty()) {
+  if (!std::exchange(call->routable, true)) call->partition = routes_.partition(*call);
+  if (options_.sessions && call->stamp() != nullptr) {
     if (!call->numbered) {
       numbering_.submit(call);
       return true;
@@ -123,17 +129,30 @@ bool Core::try_route(const CallPtr& call) {
   const std::size_t bytes = door::frame_bytes(call->request);
   Link* const link = routes_.pick(*call, bytes, moment);
   if (link == nullptr) return false;
-  if (bytes > link->frame_bytes_max()) {
-    end(call, Error(Errc::kTooLarge, "the request is larger than the node takes"));
+  if (auto refused = refuse(*call, *link, bytes)) {
+    final_failure(call, std::move(*refused));
     return true;
   }
-  const Micros left = std::max(call->deadline - moment, Micros{1000});
+  const Micros wait = shorten_wait(*call, moment - (call->deadline - call->timeout));
+  const Micros left = std::max(call->deadline - moment - wait, Micros{1000});
   const Micros told = left - std::min(left / 10, kOnTheWayMax);
   link->send(call, static_cast<std::uint32_t>(
                        std::max<std::int64_t>(1, std::chrono::ceil<milliseconds>(told).count())));
   ++stats_.attempts;
   if (call->attempts++ > 0) ++stats_.retries;
   return true;
+}
+
+std::optional<Error> Core::refuse(const Call& call, const Link& link, std::size_t bytes) const {
+  if (bytes > link.frame_bytes_max())
+    return Error(Errc::kTooLarge, "the request is larger than the node takes");
+  if (link.protocol() < door::kProtocolMax && link.protocol() < door::protocol_needed(call.request))
+    return Error(Errc::kUpgradePending, "node " + std::to_string(link.node()) +
+                                            " is too old for this request: upgrade it");
+  if (call.waits() && !link.has_room_for_wait())
+    return Error(Errc::kOverloaded,
+                 "too many calls wait on one connection: raise connections_per_node");
+  return std::nullopt;
 }
 
 void Core::route_parked() {
@@ -147,6 +166,7 @@ void Core::route_parked() {
 }
 
 void Core::again(const CallPtr& call, Micros pause) {
+  if (call->cancelled) return cancel(call);
   call->redirects = 0;
   pausing_.emplace(now() + pause, call);
 }
@@ -173,65 +193,22 @@ void Core::refused(const CallPtr& call, const Error& error) {
 
 // --- the end of a call -------------------------------------------------------------------------
 
-template <class Give>
-void Core::give(const CallPtr& ending, Give how) {
+void Core::give(const CallPtr& ending, const std::function<void(Done&)>& tell) {
   const CallPtr call = ending;  // which may be its own `self`
   if (std::exchange(call->ended, true)) return;
   call->self = nullptr;
   if (call->is_linked()) call->unlink();
+  if (call->general) call->general->on_stop.reset();
   if (call->numbered) numbering_.release(*call);
   if (!call->internal) {
     bytes_.fetch_sub(call->bytes);
     under_way_.fetch_sub(1);
   }
   try {
-    std::visit(how, call->done);
+    tell(call->done);
   } catch (...) {
     // What a program's callback throws is its own matter.
   }
-}
-
-namespace {
-
-struct GiveError {
-  const Error& error;
-  template <class T>
-  void operator()(const std::function<void(Result<T>)>& done) const {
-    if (done) done(error);
-  }
-};
-
-struct GiveReply {
-  door::Reply& reply;
-  void operator()(const Callback<PutResult>& done) const {
-    auto& w = std::get<door::Written>(reply.body);
-    if (done) done(PutResult{w.revision, w.version, w.created, std::move(w.previous), w.replayed});
-  }
-  void operator()(const Callback<RemoveResult>& done) const {
-    auto& w = std::get<door::Written>(reply.body);
-    if (done) done(RemoveResult{w.deleted > 0, w.revision, std::move(w.previous), w.replayed});
-  }
-  void operator()(const Callback<BatchResult>& done) const {
-    const auto& w = std::get<door::Written>(reply.body);
-    if (done) done(BatchResult{w.revision, w.deleted, w.replayed});
-  }
-  void operator()(const Callback<ReadResult>& done) const {
-    if (done) done(std::move(std::get<ReadResult>(reply.body)));
-  }
-  void operator()(const Callback<ScanResult>& done) const {
-    if (done) done(std::move(std::get<ScanResult>(reply.body)));
-  }
-  void operator()(const std::function<void(Result<door::Opened>)>& done) const {
-    if (done) done(door::Opened{});
-  }
-};
-
-}  // namespace
-
-void Core::end(const CallPtr& call, door::Reply reply) {
-  ++stats_.calls;
-  budget_.answered();
-  give(call, GiveReply{reply});
 }
 
 void Core::end(const CallPtr& call, Error error) {
@@ -239,7 +216,16 @@ void Core::end(const CallPtr& call, Error error) {
     ++stats_.calls;
     if (error.code == Errc::kOutcomeUnknown) ++stats_.unknown;
   }
-  give(call, GiveError{error});
+  give(call, [&error](Done& done) { std::visit([&error](auto& tell) { tell(error); }, done); });
+}
+
+/// A call that a node has is answered by that node, which may have granted a lock meanwhile.
+void Core::cancel(const CallPtr& call) {
+  if (call->ended) return;
+  call->cancelled = true;
+  if (call->link != nullptr) return call->link->cancel(*call);
+  end(call, Error(Errc::kCancelled, "the call was cancelled",
+                  call->maybe_done ? Committed::kUnknown : Committed::kNo));
 }
 
 void Core::expire(const CallPtr& call) {
@@ -300,10 +286,19 @@ void Core::stop() {
 
 // --- time --------------------------------------------------------------------------------------
 
+void Core::call_after(Micros delay, std::function<void()> task) {
+  loop_.post([this, delay, task = std::move(task)]() mutable {
+    if (!stopping_) loop_.call_after(delay, std::move(task));
+  });
+}
+
 void Core::schedule_tick() {
   if (tick_due_ || stopping_) return;
   tick_due_ = true;
-  const bool busy = under_way_ > 0 || !pausing_.empty() || !first_node_.empty();
+  std::size_t waits = 0;
+  for (const auto& door : routes_.doors())
+    for (const auto& link : door->links) waits += link->waits();
+  const bool busy = under_way_ > waits || !pausing_.empty() || !first_node_.empty();
   const Micros delay = busy ? kTickBusy : kTickIdle;
   loop_.call_after(delay, [this, delay] {
     tick_due_ = false;
@@ -361,6 +356,10 @@ void Core::look_at_links(Micros moment) {
       continue;
     }
     if (link->in_flight() == 0 || moment < link->heard_at() + options_.stall_timeout) continue;
+    if (!link->owes()) {  // its calls all wait, so its silence says nothing yet
+      link->ping();
+      continue;
+    }
     routes_.avoid(*link, moment + options_.stall_timeout);
     for (const CallPtr& call : link->repeatable()) {
       link->forget(*call);

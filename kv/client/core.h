@@ -39,6 +39,9 @@ class Core final : private LinkHost, private NumberingHost {
   void await_first_node(std::function<void(Result<void>)> done);
   /// Any thread.
   void look(std::function<void(ClientStats)> done);
+  /// Any thread. The task runs on the client's thread after `delay`, or is dropped at a stop.
+  void call_after(Micros delay, std::function<void()> task);
+  [[nodiscard]] Micros now() const override { return loop_.monotonic(); }
   /// Any thread but the client's.
   void stop();
 
@@ -52,13 +55,15 @@ class Core final : private LinkHost, private NumberingHost {
   void route(const CallPtr& call);
   /// False: no connection has room for it now.
   [[nodiscard]] bool try_route(const CallPtr& call);
+  [[nodiscard]] std::optional<Error> refuse(const Call& call, const Link& link,
+                                            std::size_t bytes) const;
   void route_parked();
   void again(const CallPtr& call, Micros pause);
-  void end(const CallPtr& call, door::Reply reply);
   void end(const CallPtr& call, Error error);
+  void cancel(const CallPtr& call);
   void expire(const CallPtr& call);
-  template <class Give>
-  void give(const CallPtr& ending, Give how);
+  /// Ends the call, and lets `tell` call its callback.
+  void give(const CallPtr& ending, const std::function<void(Done&)>& tell);
   void end_all();
   void schedule_tick();
   void tick();
@@ -66,6 +71,7 @@ class Core final : private LinkHost, private NumberingHost {
   void look_at_links(Micros moment);
 
   // --- what becomes of an attempt, in outcomes.cc
+  void succeeded(const CallPtr& call, door::Reply& reply);
   void session_over(const CallPtr& call);
   void fate_unknown(const CallPtr& call, const std::string& why);
   void failed(Link& link, const CallPtr& call, door::Failure failure);
@@ -74,7 +80,6 @@ class Core final : private LinkHost, private NumberingHost {
   [[nodiscard]] Micros pause_of(const Call& call);
 
   // --- LinkHost, NumberingHost
-  Micros now() const override { return loop_.monotonic(); }
   std::uint64_t cluster_id() const override { return routes_.cluster_id(); }
   bool hello(Link& link, std::uint64_t cluster, NodeNumber node, door::ServerHello hello) override;
   void map_changed(ClusterMap map) override;
@@ -118,6 +123,7 @@ class Core final : private LinkHost, private NumberingHost {
     std::function<void(Result<void>)> done;
   };
   std::vector<FirstNode> first_node_;
+  Revision newest_ = 0;  // that any answer has told, for causal reads
   bool tick_due_ = false;
   bool stopping_ = false;
   ClientStats stats_;

@@ -38,29 +38,46 @@ void Link::send(const CallPtr& call, std::uint32_t left_ms) {
   s.call = call;
   call->request.id = (std::uint64_t{s.generation} << 32) | slot;
   call->request.deadline_ms = left_ms;
-  std::string& out = stream_->out();
-  const std::size_t before = out.size();
-  door::encode(call->request, {host_.cluster_id(), client_number_, node_}, out);
-  stream_->flush_soon();
+  const std::size_t before = stream_->out().size();
+  write(call->request);
   call->link = this;
   call->slot = slot;
   call->sent_at = host_.now();
-  call->sent_bytes = out.size() - before;
-  if (in_flight_++ == 0) heard_at_ = call->sent_at;
+  call->sent_bytes = stream_->out().size() - before;
+  if (!owes() && (in_flight_ == 0 || !call->waits())) heard_at_ = call->sent_at;
+  ++in_flight_;
+  waits_ += call->waits() ? 1 : 0;
   bytes_in_flight_ += call->sent_bytes;
 }
 
-void Link::release(std::uint32_t slot, std::size_t bytes) {
-  slots_[slot].call = nullptr;
-  free_.push_back(slot);
+void Link::write(const door::Request& request) {
+  door::encode(request, {host_.cluster_id(), client_number_, node_}, stream_->out());
+  stream_->flush_soon();
+}
+
+void Link::cancel(const Call& call) {
+  if (up()) write({0, 0, door::Cancel{call.request.id}});
+}
+
+void Link::ping() {
+  write({0, 0, door::Ping{}});
+  pinged_ = true;
+  heard_at_ = host_.now();
+}
+
+void Link::release(Call& call) {
+  call.link = nullptr;
+  free_.push_back(call.slot);
   --in_flight_;
-  bytes_in_flight_ -= bytes;
+  waits_ -= call.waits() ? 1 : 0;
+  bytes_in_flight_ -= call.sent_bytes;
+  slots_[call.slot].call = nullptr;
 }
 
 /// The slot's next use has another generation: a late answer is nobody's.
 void Link::forget(Call& call) {
-  call.link = nullptr;
-  release(call.slot, call.sent_bytes);
+  if (call.waits()) cancel(call);
+  release(call);
 }
 
 std::vector<CallPtr> Link::repeatable() const {
@@ -82,6 +99,7 @@ void Link::on_frame(const net::FrameView& frame) {
   const net::FrameHeader& header = frame.header;
   const std::string_view payload = frame.payload();
   heard_at_ = host_.now();
+  pinged_ = false;
   if (!broken_.empty() || state_ == State::kRefused) return;
   if (header.type == net::FrameType::kGoodbye) {
     const auto word = door::decode_goodbye(payload);
@@ -136,11 +154,10 @@ void Link::on_answer(std::string_view payload) {
   }
   const auto slot = static_cast<std::uint32_t>(reply.id);
   if (slot >= slots_.size() || slots_[slot].generation != reply.id >> 32 || !slots_[slot].call) {
-    return;  // of a call that was given up
+    return;  // of a ping, or of a call that was given up
   }
   CallPtr call = std::move(slots_[slot].call);
-  release(slot, call->sent_bytes);
-  call->link = nullptr;
+  release(*call);
   host_.answered(*this, std::move(call), std::move(reply));
 }
 
@@ -164,7 +181,7 @@ std::vector<CallPtr> Link::close() {
   }
   slots_.clear();
   free_.clear();
-  in_flight_ = bytes_in_flight_ = 0;
+  in_flight_ = bytes_in_flight_ = waits_ = 0;
   return calls;
 }
 

@@ -41,9 +41,16 @@ class Link final : public net::FrameStream::Owner {
 
   [[nodiscard]] bool up() const { return state_ == State::kUp; }
   [[nodiscard]] std::size_t in_flight() const { return in_flight_; }
+  /// Counts the calls in flight that wait for a lock or for events.
+  [[nodiscard]] std::size_t waits() const { return waits_; }
+  /// Waits get half of the places at most, so that other calls still get through.
+  [[nodiscard]] bool has_room_for_wait() const { return waits_ < (limits_.in_flight_max + 1) / 2; }
+  /// The node owes an answer that should not take long.
+  [[nodiscard]] bool owes() const { return in_flight_ > waits_ || pinged_; }
+  [[nodiscard]] std::uint16_t protocol() const { return limits_.protocol; }
   [[nodiscard]] NodeNumber node() const { return node_; }
   [[nodiscard]] Micros begun() const { return begun_; }
-  /// When the last bytes came, or the first of what is under way was sent.
+  /// When the last bytes came, or the node began to owe an answer.
   [[nodiscard]] Micros heard_at() const { return heard_at_; }
   /// There is place for one more request of so many bytes.
   [[nodiscard]] bool has_room(std::size_t bytes) const;
@@ -51,6 +58,10 @@ class Link final : public net::FrameStream::Owner {
 
   /// The call's request, as it now is, with what is left of its time. Needs room.
   void send(const CallPtr& call, std::uint32_t left_ms);
+  /// Asks the node to end the call's wait and answer it.
+  void cancel(const Call& call);
+  /// Asks for a sign of life.
+  void ping();
   /// Its answer is not waited for any more.
   void forget(Call& call);
   /// Calls under way that may be sent elsewhere as well.
@@ -75,7 +86,8 @@ class Link final : public net::FrameStream::Owner {
 
   void on_hello(const net::FrameHeader& header, std::string_view payload);
   void on_answer(std::string_view payload);
-  void release(std::uint32_t slot, std::size_t bytes);
+  void write(const door::Request& request);
+  void release(Call& call);
 
   LinkHost& host_;
   const std::uint64_t client_number_;
@@ -87,6 +99,8 @@ class Link final : public net::FrameStream::Owner {
   std::vector<std::uint32_t> free_;
   std::size_t in_flight_ = 0;
   std::size_t bytes_in_flight_ = 0;
+  std::size_t waits_ = 0;
+  bool pinged_ = false;
   Micros begun_;
   Micros heard_at_;
   std::string broken_;  // close when what is being read has been told: why

@@ -61,8 +61,7 @@ void Numbering::opened(std::uint32_t partition, std::uint64_t client,
 bool Numbering::stamp(Call& call) {
   const Session& session = session_of(call.partition);
   if (call.session != session.client || !session.open) return false;
-  auto* command = std::get_if<Command>(&call.request.body);
-  command->session = {call.session, call.sequence, session.base - 1};
+  *call.stamp() = {call.session, call.sequence, session.base - 1};
   return true;
 }
 

@@ -1,8 +1,13 @@
 // What becomes of a call whose attempt has ended: an answer, another attempt, or an error. A write
 // is sent again only if it is sure that it was not proposed, or if it cannot take effect twice.
+#include <algorithm>
+#include <optional>
+#include <type_traits>
 #include <utility>
+#include <variant>
 
 #include "kv/client/core.h"
+#include "kv/command/request_codec.h"
 
 namespace cairn::kv::client {
 namespace {
@@ -15,15 +20,50 @@ constexpr Micros kAvoidFor = std::chrono::seconds{1};
 constexpr Micros kForeignFor = std::chrono::seconds{10};
 constexpr Micros kDialPauseMax = std::chrono::seconds{1};
 
-/// The answer is of the kind that was asked for.
-bool fits(const Call& call, const door::Reply& reply) {
-  if (std::holds_alternative<door::Failure>(reply.body)) return true;
-  if (call.is_write()) return std::holds_alternative<door::Written>(reply.body);
-  if (std::holds_alternative<door::Get>(call.request.body))
-    return std::holds_alternative<ReadResult>(reply.body);
-  if (std::holds_alternative<ScanOptions>(call.request.body))
-    return std::holds_alternative<ScanResult>(reply.body);
-  return std::holds_alternative<door::Opened>(reply.body);
+/// Makes the caller's result of an answer; nothing if the answer is of another kind.
+template <class T>
+std::optional<T> result_of(const Call& call, door::Reply& reply) {
+  if constexpr (std::is_same_v<T, Reply>) {
+    const auto* coded = std::get_if<door::Coded>(&reply.body);
+    std::optional<Reply> result = coded ? reply_from(coded->bytes) : std::nullopt;
+    if (!result || result->index() != call.general->request.index()) return std::nullopt;
+    if (reply.timing) std::visit([&](auto& typed) { typed.timing = reply.timing; }, *result);
+    return result;
+  } else if constexpr (std::is_constructible_v<decltype(reply.body), T>) {
+    T* result = std::get_if<T>(&reply.body);
+    if (result == nullptr) return std::nullopt;
+    if constexpr (requires { result->timing; }) result->timing = std::move(reply.timing);
+    return std::move(*result);
+  } else {
+    auto* w = std::get_if<door::Written>(&reply.body);
+    if (w == nullptr) return std::nullopt;
+    if constexpr (std::is_same_v<T, PutResult>)
+      return T{w->revision, w->version,  w->created, std::move(w->previous),
+               w->replayed, reply.timing};
+    else if constexpr (std::is_same_v<T, RemoveResult>)
+      return T{w->deleted > 0, w->revision, std::move(w->previous), w->replayed, reply.timing};
+    else
+      return T{w->revision, w->deleted, w->replayed, reply.timing};
+  }
+}
+
+template <class T>
+Revision revision_told(const T& result) {
+  if constexpr (std::is_same_v<T, Reply>)
+    return std::visit([](const auto& typed) { return typed.revision; }, result);
+  else if constexpr (std::is_same_v<T, door::Opened>)
+    return 0;
+  else
+    return result.revision;
+}
+
+/// A node of the first version does not say how it served a read, but it had only one way to serve
+/// an eventual one.
+void assume_served(const Call& call, door::Reply& reply) {
+  const ReadOptions* read = door::read_options_of(call.request);
+  if (read == nullptr || read->consistency != Consistency::kEventual) return;
+  if (auto* found = std::get_if<ReadResult>(&reply.body)) found->served.path = ReadPath::kLocal;
+  if (auto* page = std::get_if<ScanResult>(&reply.body)) page->served.path = ReadPath::kLocal;
 }
 
 }  // namespace
@@ -37,15 +77,27 @@ Micros Core::pause_of(const Call& call) {
 }
 
 void Core::answered(Link& link, CallPtr call, door::Reply reply) {
-  if (!fits(*call, reply)) {
-    // Neither yes nor no: the node speaks of something else.
-    return fate_unknown(call, "the node gave an answer of another kind");
+  if (!call->is_write() && !call->general) routes_.took(link, now() - call->sent_at);
+  if (auto* failure = std::get_if<door::Failure>(&reply.body)) {
+    failure->error.timing = std::move(reply.timing);
+    newest_ = std::max(newest_, failure->error.applied);
+    return failed(link, call, std::move(*failure));
   }
-  if (!call->is_write()) routes_.took(link, now() - call->sent_at);
-  if (auto* failure = std::get_if<door::Failure>(&reply.body))
-    failed(link, call, std::move(*failure));
-  else
-    end(call, std::move(reply));
+  if (link.protocol() == 1) assume_served(*call, reply);
+  succeeded(call, reply);
+}
+
+void Core::succeeded(const CallPtr& call, door::Reply& reply) {
+  const auto deliver = [&]<class T>(Callback<T>& done) {
+    std::optional<T> result = result_of<T>(*call, reply);
+    // Neither yes nor no: the node speaks of something else.
+    if (!result) return fate_unknown(call, "the node gave an answer of another kind");
+    newest_ = std::max(newest_, revision_told(*result));
+    ++stats_.calls;
+    budget_.answered();
+    give(call, [&done, &result](Done&) { done(std::move(*result)); });
+  };
+  std::visit(deliver, call->done);
 }
 
 void Core::fate_unknown(const CallPtr& call, const std::string& why) {
@@ -84,15 +136,36 @@ void Core::failed(Link& link, const CallPtr& call, door::Failure failure) {
   }
   Error& error = failure.error;
   call->last_error = error;
+  if (error.committed == Committed::kPartial) {
+    if (!call->repeatable()) return end(call, std::move(error));
+    call->maybe_done = true;
+  }
   switch (error.code) {
+    case Errc::kLeaseNotFound:
+    case Errc::kLockLost:
+    case Errc::kCancelled:
+      if (call->general && !std::holds_alternative<Txn>(call->general->request)) {
+        // The caller must learn this, whatever became of an earlier attempt.
+        if (call->maybe_done) error.committed = Committed::kUnknown;
+        return end(call, std::move(error));
+      }
+      return final_failure(call, std::move(error));
     case Errc::kRevisionMismatch:
     case Errc::kIdempotencyMismatch:
+    case Errc::kNotANumber:
+    case Errc::kOutOfRange:
+    case Errc::kStaleToken:
       // Given by applying it, and under a session the answer to its number, whoever asked.
       return call->numbered ? end(call, std::move(error)) : final_failure(call, std::move(error));
     case Errc::kOutcomeUnknown:
       return fate_unknown(call, error.detail);
     case Errc::kNoLeader:
       return no_leader(link, call, failure);
+    case Errc::kInternal:
+      // The node has stopped serving. Watches and locks must go on with another.
+      if (!call->general || error.committed != Committed::kNo)
+        return final_failure(call, std::move(error));
+      [[fallthrough]];
     case Errc::kShuttingDown:
     case Errc::kFenced:
       routes_.avoid(link, now() + kAvoidFor);
@@ -111,7 +184,8 @@ void Core::failed(Link& link, const CallPtr& call, door::Failure failure) {
 void Core::no_leader(Link& link, const CallPtr& call, const door::Failure& failure) {
   routes_.redirected(call->partition, link.node(), failure.leader);
   const bool named = failure.leader != 0 && failure.leader != link.node();
-  if (!named || call->redirects >= kRedirectsMax) return again(call, pause_of(*call));
+  if (!named || call->cancelled || call->redirects >= kRedirectsMax)
+    return again(call, pause_of(*call));
   ++call->redirects;
   ++stats_.redirects;
   route(call);

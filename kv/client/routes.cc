@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "kv/door/routing.h"
+
 namespace cairn::kv::client {
 
 ClientRoutes::ClientRoutes(const ClientOptions& options, std::vector<std::string> endpoints,
@@ -11,8 +13,9 @@ ClientRoutes::ClientRoutes(const ClientOptions& options, std::vector<std::string
   for (const std::string& endpoint : endpoints) door_at(endpoint).configured = true;
 }
 
-std::uint32_t ClientRoutes::partition(std::string_view key) const {
-  return partition_of(key, partitions(), map_.hash);
+std::uint32_t ClientRoutes::partition(const Call& call) const {
+  return call.general ? door::partition_for(call.general->request, map_)
+                      : door::partition_for(call.request, map_);
 }
 
 Door& ClientRoutes::door_at(const std::string& address) {
@@ -161,12 +164,11 @@ Link* ClientRoutes::replica(const ClusterMap::Partition& partition, std::size_t 
 Link* ClientRoutes::pick(const Call& call, std::size_t bytes, Micros now) {
   if (!mapped()) return nullptr;
   Link* link = nullptr;
-  const auto* get = std::get_if<door::Get>(&call.request.body);
-  const auto* scan = std::get_if<ScanOptions>(&call.request.body);
-  const bool eventual = (get != nullptr && get->consistency == Consistency::kEventual) ||
-                        (scan != nullptr && scan->read.consistency == Consistency::kEventual);
+  const ReadOptions* read = door::read_options_of(call.request);
+  const bool any_replica = read != nullptr && read->consistency != Consistency::kLinearizable &&
+                           read->consistency != Consistency::kLease;
   const ClusterMap::Partition& partition = map_.partitions[call.partition];
-  if (eventual && options_.read_from != ReadFrom::kLeader) link = replica(partition, bytes, now);
+  if (any_replica && options_.read_from != ReadFrom::kLeader) link = replica(partition, bytes, now);
   if (link == nullptr && partition.leader != 0)
     if (Door* const door = door_of_node(partition.leader)) link = link_of(*door, bytes, now);
   return link != nullptr ? link : any(bytes, now);

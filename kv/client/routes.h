@@ -33,7 +33,7 @@ class ClientRoutes {
 
   [[nodiscard]] bool mapped() const { return !map_.partitions.empty(); }
   [[nodiscard]] std::uint64_t cluster_id() const { return map_.cluster_id; }
-  [[nodiscard]] std::uint32_t partition(std::string_view key) const;
+  [[nodiscard]] std::uint32_t partition(const Call& call) const;
   [[nodiscard]] std::uint32_t partitions() const {
     return static_cast<std::uint32_t>(map_.partitions.size());
   }

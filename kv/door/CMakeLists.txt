@@ -3,7 +3,7 @@ set(CAPNPC_SRC_PREFIX ${PROJECT_SOURCE_DIR})
 set(CAPNPC_OUTPUT_DIR ${PROJECT_BINARY_DIR})
 capnp_generate_cpp(door_schema_sources door_schema_headers door.capnp)
 
-cairn_library(kv_door_messages decode.cc encode.cc ${door_schema_sources})
+cairn_library(kv_door_messages decode.cc encode.cc routing.cc ${door_schema_sources})
 set_source_files_properties(${door_schema_sources} PROPERTIES COMPILE_OPTIONS -w)
 target_link_libraries(cairn_kv_door_messages
   PUBLIC cairn::kv_placement cairn::net_frame

@@ -4,6 +4,9 @@
 #include <capnp/message.h>
 #include <kj/exception.h>
 
+#include <algorithm>
+#include <chrono>
+#include <memory>
 #include <utility>
 
 #include "kv/cluster/placement/cluster_record.h"
@@ -19,6 +22,7 @@ using kv::wire::as_view;
 
 constexpr std::size_t kItemsMax = 10'000;
 constexpr std::size_t kReplicasPerPartitionMax = 1024;
+constexpr std::size_t kPhasesMax = 4096;
 constexpr std::size_t kDetailBytesMax = 4096;
 constexpr std::size_t kCursorBytesMax = 64u << 10;
 
@@ -84,14 +88,56 @@ bool read_item(wire::Item::Reader from, Item& to) {
   to.create_revision = from.getCreateRevision();
   to.mod_revision = from.getModRevision();
   to.version = from.getVersion();
+  to.lease = from.getLease();
   return true;
 }
 
 // --- requests: a null result means that all is well ---------------------------------------------
 
-const char* read_consistency(std::uint8_t from, Consistency& to) {
-  if (from > static_cast<std::uint8_t>(Consistency::kEventual)) return "no such consistency level";
-  to = static_cast<Consistency>(from);
+Fence fence_of(wire::Fence::Reader from) {
+  return {std::string(as_view(from.getName())), from.getToken()};
+}
+
+/// `from` is a Get or a Scan.
+template <class Reader>
+const char* read_options(Reader from, ReadOptions& to) {
+  if (from.getConsistency() > static_cast<std::uint8_t>(Consistency::kBounded))
+    return "no such consistency level";
+  to.consistency = static_cast<Consistency>(from.getConsistency());
+  to.min_revision = from.getMinRevision();
+  if (!from.hasExtras()) return nullptr;
+  const auto extras = from.getExtras();
+  to.max_age = std::chrono::milliseconds{extras.getMaxAgeMs()};
+  to.revision = extras.getRevision();
+  if (extras.hasFence()) to.fence = fence_of(extras.getFence());
+  return nullptr;
+}
+
+const char* read_session(wire::Session::Reader from, SessionStamp& to) {
+  to = {from.getClient(), from.getSequence(), from.getAcknowledged()};
+  const bool sound = to.client != 0 && to.acknowledged < to.sequence;
+  return sound ? nullptr : "the session's numbers contradict each other";
+}
+
+/// The command's operations have been read.
+const char* read_extras(wire::WriteExtras::Reader from, Command& to) {
+  for (Operation& op : to.operations) {
+    if (op.kind != Operation::Kind::kPut) continue;
+    op.lease = from.getLease();
+    op.ttl_ms = from.getTtlMs();
+  }
+  if (from.hasFence()) to.fence = fence_of(from.getFence());
+  if (from.getHasRevisions()) {
+    const auto revisions = from.getRevisions();
+    if (revisions.size() > kCommandRevisionsMax) return "the condition lists too many revisions";
+    RevisionSet& set = to.condition.revision_in.emplace();
+    set.all_but = from.getAllButRevisions();
+    for (const std::uint64_t revision : revisions) set.revisions.push_back(revision);
+  }
+  const auto requirements = from.getRequirements();
+  if (requirements.size() > kCommandOperationsMax) return "the batch has too many conditions";
+  for (const wire::Requirement::Reader one : requirements)
+    to.requirements.push_back({std::string(as_view(one.getKey())), one.getRevision()});
   return nullptr;
 }
 
@@ -101,12 +147,7 @@ const char* read_write(wire::Write::Reader from, Command& to) {
   to.return_previous = from.getReturnPrevious();
   take(from.getIdempotencyKey(), to.idempotency_key);
   if (from.hasSession()) {
-    const auto session = from.getSession();
-    to.session = {session.getClient(), session.getSequence(), session.getAcknowledged()};
-    if (to.session.client == 0 || to.session.sequence == 0 ||
-        to.session.acknowledged >= to.session.sequence) {
-      return "the session's numbers contradict each other";
-    }
+    if (const char* refused = read_session(from.getSession(), to.session)) return refused;
   }
   const auto operations = from.getOperations();
   if (operations.size() > kCommandOperationsMax) return "the batch has too many operations";
@@ -126,13 +167,12 @@ const char* read_write(wire::Write::Reader from, Command& to) {
     }
     return "an operation says nothing";
   }
-  return nullptr;
+  return from.hasExtras() ? read_extras(from.getExtras(), to) : nullptr;
 }
 
 const char* read_get(wire::Get::Reader from, Get& to) {
   take(from.getKey(), to.key);
-  to.min_revision = from.getMinRevision();
-  return read_consistency(from.getConsistency(), to.consistency);
+  return read_options(from, to.read);
 }
 
 const char* read_scan(wire::Scan::Reader from, ScanOptions& to) {
@@ -152,8 +192,22 @@ const char* read_scan(wire::Scan::Reader from, ScanOptions& to) {
   to.reverse = from.getReverse();
   to.keys_only = from.getKeysOnly();
   to.count_only = from.getCountOnly();
-  to.read.min_revision = from.getMinRevision();
-  return read_consistency(from.getConsistency(), to.read.consistency);
+  return read_options(from, to.read);
+}
+
+const char* read_remove_prefix(wire::RemovePrefix::Reader from, RemovePrefix& to) {
+  const auto cursor = from.getCursor();
+  if (cursor.size() > kCursorBytesMax) return "the cursor is too long";
+  take(from.getPrefix(), to.prefix);
+  take(cursor, to.options.cursor);
+  take(from.getIdempotencyKey(), to.options.idempotency_key);
+  to.options.limit = from.getLimit();
+  return nullptr;
+}
+
+const char* read_coded(wire::Coded::Reader from, Coded& to) {
+  take(from.getBytes(), to.bytes);
+  return from.hasSession() ? read_session(from.getSession(), to.session) : nullptr;
 }
 
 const char* read_request(wire::Request::Reader from, Request& to) {
@@ -169,6 +223,16 @@ const char* read_request(wire::Request::Reader from, Request& to) {
       to.body = OpenSession{open.getPartition(), open.getClient()};
       return open.getClient() == 0 ? "a session needs a number" : nullptr;
     }
+    case wire::Request::REMOVE_PREFIX:
+      return read_remove_prefix(from.getRemovePrefix(), to.body.emplace<RemovePrefix>());
+    case wire::Request::CODED:
+      return read_coded(from.getCoded(), to.body.emplace<Coded>());
+    case wire::Request::CANCEL:
+      to.body = Cancel{from.getCancel()};
+      return nullptr;
+    case wire::Request::PING:
+      to.body = Ping{};
+      return nullptr;
     case wire::Request::NONE:
       break;
   }
@@ -207,7 +271,17 @@ bool read_written(wire::Written::Reader from, Written& to) {
   return !from.hasPrevious() || read_item(from.getPrevious(), to.previous.emplace());
 }
 
+/// `from` is a Found or a Page.
+template <class Reader>
+bool read_served(Reader from, Served& to) {
+  if (from.getPath() > static_cast<std::uint8_t>(ReadPath::kHistory)) return false;
+  to.path = static_cast<ReadPath>(from.getPath());
+  if (from.getAgeMs() >= 0) to.age = std::chrono::milliseconds{from.getAgeMs()};
+  return true;
+}
+
 bool read_found(wire::Found::Reader from, ReadResult& to) {
+  if (!read_served(from, to.served)) return false;
   to.revision = from.getRevision();
   return !from.hasItem() || read_item(from.getItem(), to.item.emplace());
 }
@@ -221,11 +295,35 @@ bool read_page(wire::Page::Reader from, ScanResult& to) {
   if (from.getMore()) take(next, to.next.emplace());
   to.count = from.getCount();
   to.revision = from.getRevision();
+  return read_served(from, to.served);
+}
+
+bool read_prefix_removed(wire::PrefixRemoved::Reader from, RemovePrefixResult& to) {
+  const auto next = from.getNext();
+  if (next.size() > kCursorBytesMax) return false;
+  if (from.getMore()) take(next, to.next.emplace());
+  to.deleted = from.getDeleted();
+  to.revision = from.getRevision();
+  to.replayed = from.getReplayed();
+  return true;
+}
+
+bool read_timing(wire::Timing::Reader from, TimingPtr& to) {
+  const auto phases = from.getPhases();
+  if (phases.size() > kPhasesMax) return false;
+  Timing timing{.total = std::chrono::microseconds{from.getTotalUs()}};
+  for (const wire::Phase::Reader phase : phases) {
+    timing.phases.push_back({std::string(as_view(phase.getName())),
+                             std::chrono::microseconds{phase.getDurationUs()},
+                             std::string(as_view(phase.getDetail()))});
+  }
+  to = std::make_shared<const Timing>(std::move(timing));
   return true;
 }
 
 bool read_reply(wire::Answer::Reader from, Reply& to) {
   to.id = from.getId();
+  if (from.hasTiming() && !read_timing(from.getTiming(), to.timing)) return false;
   switch (from.which()) {
     case wire::Answer::FAILURE:
       return read_failure(from.getFailure(), to.body.emplace<Failure>());
@@ -237,6 +335,14 @@ bool read_reply(wire::Answer::Reader from, Reply& to) {
       return read_page(from.getPage(), to.body.emplace<ScanResult>());
     case wire::Answer::OPENED:
       to.body = Opened{};
+      return true;
+    case wire::Answer::PREFIX_REMOVED:
+      return read_prefix_removed(from.getPrefixRemoved(), to.body.emplace<RemovePrefixResult>());
+    case wire::Answer::CODED:
+      take(from.getCoded(), to.body.emplace<Coded>().bytes);
+      return true;
+    case wire::Answer::PONG:
+      to.body = Ping{};
       return true;
     case wire::Answer::NONE:
       break;
@@ -291,6 +397,7 @@ bool decode_request(std::string_view payload, Request& to, const char*& refused)
   return with_root<wire::Request>(payload, [&](wire::Request::Reader from) {
     to.id = from.getId();
     to.deadline_ms = from.getDeadlineMs();
+    to.explain = from.getExplain();
     refused = read_request(from, to);
     return true;
   });

@@ -3,7 +3,9 @@
 # stand in the frame's header alone.
 #
 # Fields may be added at the end of a struct; an arm or an enumerator only with a higher protocol
-# version, since a reader refuses what it does not know. Nothing is ever renumbered.
+# version, since a reader refuses what it does not know. Nothing is ever renumbered. An older node
+# skips a field that it does not know, so a client never sends it a request that needs one
+# (protocol_needed() in messages.h).
 @0xb7d4c1f05a9e6123;
 
 using Cxx = import "/capnp/c++.capnp";
@@ -64,7 +66,51 @@ struct Request {
     get @4 :Get;
     scan @5 :Scan;
     openSession @6 :OpenSession;
+    removePrefix @7 :RemovePrefix;  # this arm and those below came with version 2
+    coded @8 :Coded;
+    cancel @9 :UInt64;
+    # Ends the wait of the request with this id, which is then answered. It has no answer itself.
+    ping @10 :Void;
   }
+  explain @11 :Bool;
+}
+
+struct Coded {
+  bytes @0 :Data;       # as kv/command/request_codec.h writes them
+  session @1 :Session;  # of a transaction; null: none
+}
+
+struct RemovePrefix {
+  prefix @0 :Data;
+  cursor @1 :Data;
+  idempotencyKey @2 :Data;
+  limit @3 :UInt32;
+}
+
+struct Fence {
+  name @0 :Data;
+  token @1 :UInt64;
+}
+
+struct Requirement {
+  key @0 :Data;
+  revision @1 :UInt64;
+}
+
+struct WriteExtras {
+  lease @0 :UInt64;  # of every put, like the time to live
+  ttlMs @1 :UInt32;
+  hasRevisions @2 :Bool;
+  allButRevisions @3 :Bool;
+  revisions @4 :List(UInt64);
+  requirements @5 :List(Requirement);
+  fence @6 :Fence;  # null: none
+}
+
+struct ReadExtras {
+  maxAgeMs @0 :Int64;
+  revision @1 :UInt64;
+  fence @2 :Fence;  # null: none
 }
 
 struct Session {
@@ -89,12 +135,14 @@ struct Write {
   returnPrevious @3 :Bool;
   idempotencyKey @4 :Data;
   session @5 :Session;     # null: none
+  extras @6 :WriteExtras;  # null: none
 }
 
 struct Get {
   key @0 :Data;
   minRevision @1 :UInt64;
   consistency @2 :UInt8;
+  extras @3 :ReadExtras;  # null: none
 }
 
 struct Scan {
@@ -108,6 +156,7 @@ struct Scan {
   countOnly @7 :Bool;
   consistency @8 :UInt8;
   minRevision @9 :UInt64;
+  extras @10 :ReadExtras;  # null: none
 }
 
 struct OpenSession {
@@ -121,6 +170,7 @@ struct Item {
   createRevision @2 :UInt64;
   modRevision @3 :UInt64;
   version @4 :UInt64;
+  lease @5 :UInt64;
 }
 
 struct Answer {
@@ -132,7 +182,30 @@ struct Answer {
     item @4 :Found;
     page @5 :Page;
     opened @6 :Void;
+    prefixRemoved @7 :PrefixRemoved;  # this arm and those below came with version 2
+    coded @8 :Data;
+    pong @9 :Void;
   }
+  timing @10 :Timing;  # null unless the request asked to explain
+}
+
+struct Timing {
+  totalUs @0 :Int64;
+  phases @1 :List(Phase);
+}
+
+struct Phase {
+  name @0 :Data;
+  detail @1 :Data;
+  durationUs @2 :Int64;
+}
+
+struct PrefixRemoved {
+  deleted @0 :UInt64;
+  revision @1 :UInt64;
+  next @2 :Data;
+  more @3 :Bool;
+  replayed @4 :Bool;
 }
 
 struct Failure {
@@ -164,6 +237,8 @@ struct Written {
 struct Found {
   revision @0 :UInt64;
   item @1 :Item;  # null: absent
+  path @2 :UInt8;
+  ageMs @3 :Int64 = -1;  # negative: no bound is known
 }
 
 struct Page {
@@ -173,4 +248,6 @@ struct Page {
   # `next` is one.
   count @3 :UInt64;
   revision @4 :UInt64;
+  path @5 :UInt8;
+  ageMs @6 :Int64 = -1;
 }

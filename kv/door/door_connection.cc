@@ -1,6 +1,8 @@
 #include "kv/door/door_connection.h"
 
+#include <algorithm>
 #include <utility>
+#include <variant>
 
 #include "kv/door/door_server.h"
 
@@ -75,6 +77,7 @@ void DoorConnection::on_hello(const net::FrameHeader& header, std::string_view p
   }
   const ClientDoorLimits& limits = server_->limits();
   ServerHello answer;
+  answer.protocol = protocol_ = std::min(hello->protocol_max, kProtocolMax);
   answer.frame_bytes_max = limits.frame_bytes_max;
   answer.in_flight_max = static_cast<std::uint32_t>(limits.in_flight_max);
   answer.bytes_in_flight_max = limits.bytes_in_flight_max;
@@ -94,6 +97,13 @@ void DoorConnection::on_request(std::string_view payload) {
   if (refused != nullptr) {
     return send({request.id, Failure{Error(Errc::kBadRequest, refused), false, false, 0}});
   }
+  // These two pass the bounds, which the very requests that they are about may have reached.
+  if (const auto* cancel = std::get_if<Cancel>(&request.body)) return cancel_wait(cancel->request);
+  if (std::holds_alternative<Ping>(request.body)) {
+    if (stream_->unsent() <= server_->limits().bytes_unsent_max) send({request.id, Ping{}});
+    return;
+  }
+  if (waits_.contains(request.id)) return reject("unexpected");
   const std::size_t bytes = payload.size();
   if (const char* bound = over(request, bytes)) return refuse(request.id, bound);
   ++in_flight_;
@@ -113,6 +123,18 @@ const char* DoorConnection::over(const Request& request, std::size_t bytes) {
     return "sessions opened";
   }
   return nullptr;
+}
+
+std::stop_token DoorConnection::begin_wait(std::uint64_t request) {
+  return waits_[request].get_token();
+}
+
+void DoorConnection::cancel_wait(std::uint64_t request) {
+  if (auto wait = waits_.extract(request)) wait.mapped().request_stop();
+}
+
+void DoorConnection::end_waits() {
+  for (auto& [request, wait] : std::exchange(waits_, {})) wait.request_stop();
 }
 
 void DoorConnection::on_read_end() {
@@ -143,11 +165,16 @@ void DoorConnection::refuse(std::uint64_t request, const char* bound) {
   send({request, Failure{overloaded(bound), false, true, 0}});
 }
 
-void DoorConnection::answer(const Reply& reply, std::size_t request_bytes) {
+void DoorConnection::answer(Reply reply, std::size_t request_bytes) {
+  waits_.erase(reply.id);
   --in_flight_;
   bytes_in_flight_ -= request_bytes;
   if (state_ == State::kClosed || state_ == State::kClosing) return;
   recharge();
+  // A client of the first version would close the connection on a code that it does not know.
+  if (auto* failure = std::get_if<Failure>(&reply.body);
+      failure != nullptr && protocol_ == 1 && failure->error.code > Errc::kUpgradePending)
+    failure->error.code = Errc::kBadRequest;
   const bool read = std::holds_alternative<ReadResult>(reply.body) ||
                     std::holds_alternative<ScanResult>(reply.body);
   if (frame_bytes(reply) > kAnswerFrameBytesMax) {
@@ -183,6 +210,7 @@ void DoorConnection::goodbye(Reason reason, std::uint32_t retry_after_ms) {
   word.retry_after_ms = retry_after_ms;
   encode(word, envelope(), stream_->out());
   stream_->close_when_sent();
+  end_waits();
 }
 
 void DoorConnection::recharge() {
@@ -203,6 +231,7 @@ void DoorConnection::abandon() {
   state_ = State::kClosed;
   stream_->close();
   server_->charge(std::exchange(charged_, 0), 0);
+  end_waits();
 }
 
 void DoorConnection::tick(Micros now) {

@@ -3,7 +3,9 @@
 
 #include <chrono>
 #include <cstdint>
+#include <map>
 #include <memory>
+#include <stop_token>
 #include <string_view>
 
 #include "kv/door/messages.h"
@@ -26,7 +28,9 @@ class DoorConnection final : public net::FrameStream::Owner,
   [[nodiscard]] bool up() const { return state_ == State::kUp; }
 
   /// The answer of a request that was begun with admit().
-  void answer(const Reply& reply, std::size_t request_bytes);
+  void answer(Reply reply, std::size_t request_bytes);
+  /// Returns the token that stops a request's wait when the client cancels it or hangs up.
+  [[nodiscard]] std::stop_token begin_wait(std::uint64_t request);
   void say_map(const ClusterMap& map);
   /// Says why, and closes when that is sent.
   void goodbye(Reason reason, std::uint32_t retry_after_ms = 0);
@@ -52,6 +56,8 @@ class DoorConnection final : public net::FrameStream::Owner,
   void refuse(std::uint64_t request, const char* bound);
   void reject(const char* reason, Reason why = Reason::kGarbage);
   void recharge();
+  void cancel_wait(std::uint64_t request);
+  void end_waits();
   [[nodiscard]] Envelope envelope() const;
 
   DoorServer* server_;
@@ -59,6 +65,8 @@ class DoorConnection final : public net::FrameStream::Owner,
   const std::shared_ptr<net::FrameStream> stream_;
   State state_ = State::kHello;
   std::uint64_t client_ = 0;  // its own number, from its hello
+  std::uint16_t protocol_ = kProtocolMin;
+  std::map<std::uint64_t, std::stop_source> waits_;  // by the id of their request
   std::size_t in_flight_ = 0;
   std::size_t bytes_in_flight_ = 0;
   std::size_t charged_ = 0;  // of the server's budget

@@ -3,7 +3,8 @@
 namespace cairn::kv::door {
 namespace {
 
-constexpr std::array<const char*, 4> kVerbs{"write", "get", "scan", "open_session"};
+constexpr std::array<const char*, 8> kVerbs{"write",         "get",     "scan",   "open_session",
+                                            "remove_prefix", "request", "cancel", "ping"};
 
 std::string label(const char* key, const std::string& value) {
   return std::string(key) + "=\"" + value + '"';

@@ -14,7 +14,7 @@ namespace cairn::kv::door {
 
 struct DoorMetrics {
   std::uint64_t connections_total = 0;
-  std::array<std::uint64_t, 4> requests{};  // by the index of Request::body
+  std::array<std::uint64_t, 8> requests{};  // by the index of Request::body
   std::map<std::string, std::uint64_t>
       refused;  // requests and connections, by the bound that was met
   std::map<std::string, std::uint64_t> frames_rejected;  // by reason

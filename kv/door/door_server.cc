@@ -1,9 +1,14 @@
 #include "kv/door/door_server.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
+#include <variant>
 
 #include "kv/command/builders.h"
+#include "kv/command/request_codec.h"
+#include "kv/command/txn_codec.h"
+#include "kv/door/routing.h"
 
 namespace cairn::kv::door {
 namespace {
@@ -98,19 +103,6 @@ void DoorServer::tick() {
 
 // --- requests ----------------------------------------------------------------------------------
 
-std::uint32_t DoorServer::partition_of_request(const Request& request) const {
-  const auto partitions = static_cast<std::uint32_t>(map_.partitions.size());
-  if (partitions == 0) return 0;
-  if (const auto* command = std::get_if<Command>(&request.body))
-    return command->operations.empty()
-               ? 0
-               : partition_of(command->operations.front().key, partitions, map_.hash);
-  if (const auto* get = std::get_if<Get>(&request.body))
-    return partition_of(get->key, partitions, map_.hash);
-  if (const auto* open = std::get_if<OpenSession>(&request.body)) return open->partition;
-  return 0;
-}
-
 DoorServer::Ticket DoorServer::enter(Pending pending) {
   if (free_.empty()) {
     free_.push_back(static_cast<std::uint32_t>(pending_.size()));
@@ -126,7 +118,7 @@ DoorServer::Ticket DoorServer::enter(Pending pending) {
 void DoorServer::begin(std::shared_ptr<DoorConnection> connection, Request request,
                        std::size_t bytes) {
   const Ticket ticket =
-      enter({std::move(connection), request.id, bytes, partition_of_request(request), 0});
+      enter({std::move(connection), request.id, bytes, partition_for(request, map_), 0});
   try {
     begin_on_node(ticket, request);
   } catch (...) {
@@ -134,44 +126,78 @@ void DoorServer::begin(std::shared_ptr<DoorConnection> connection, Request reque
   }
 }
 
+Caller DoorServer::caller_of(const Ticket& ticket) const {
+  return {Caller::Kind::kClient, pending_[ticket.place].connection->number()};
+}
+
 void DoorServer::begin_on_node(const Ticket& ticket, Request& request) {
   Node& node = seams_.node();
-  const Caller who{Caller::Kind::kClient, pending_[ticket.place].connection->number()};
-  const Timeout timeout =
-      request.deadline_ms == 0 ? Timeout() : Timeout(milliseconds{request.deadline_ms});
-  if (auto* command = std::get_if<Command>(&request.body)) {
-    node.client_command(
-        std::move(*command), 0, timeout,
-        [ticket](Result<Answer> answer) { ticket.server->answered(ticket, std::move(answer)); },
-        who);
-  } else if (auto* get = std::get_if<Get>(&request.body)) {
-    const ReadOptions options{get->consistency, get->min_revision, timeout};
-    node.get(
-        std::move(get->key), options,
-        [ticket](Result<ReadResult> result) {
-          ticket.server->answered_read(ticket, std::move(result));
-        },
-        who);
-  } else if (auto* scan = std::get_if<ScanOptions>(&request.body)) {
-    scan->read.timeout = timeout;
-    node.scan(
-        std::move(*scan),
-        [ticket](Result<ScanResult> result) {
-          ticket.server->answered_read(ticket, std::move(result));
-        },
-        who);
-  } else if (const auto* open = std::get_if<OpenSession>(&request.body)) {
-    node.client_command(
-        open_session_command(open->client), open->partition, timeout,
-        [ticket](Result<Answer> answer) {
-          const bool opened = answer && !answer->error;
-          if (opened)
-            ticket.server->answered(ticket, Reply{0, Opened{}});
-          else
-            ticket.server->answered(ticket, std::move(answer));
-        },
-        who);
+  const Caller who = caller_of(ticket);
+  const Timeout timeout = milliseconds{request.deadline_ms};
+  const auto answer = [ticket](auto result) {
+    ticket.server->answered_with(ticket, std::move(result));
+  };
+  if (ReadOptions* read = read_options_of(request)) {
+    read->timeout = timeout;
+    read->explain = request.explain;
   }
+  if (auto* command = std::get_if<Command>(&request.body)) {
+    submit(ticket, std::move(*command), timeout, request.explain);
+  } else if (auto* get = std::get_if<Get>(&request.body)) {
+    node.get(std::move(get->key), std::move(get->read), answer, who);
+  } else if (auto* scan = std::get_if<ScanOptions>(&request.body)) {
+    node.scan(std::move(*scan), answer, who);
+  } else if (const auto* open = std::get_if<OpenSession>(&request.body)) {
+    submit(ticket, open_session_command(open->client), timeout, false);
+  } else if (auto* step = std::get_if<RemovePrefix>(&request.body)) {
+    step->options.timeout = timeout;
+    step->options.explain = request.explain;
+    node.remove_prefix(std::move(step->prefix), std::move(step->options), answer, who);
+  } else {
+    begin_coded(ticket, std::get<Coded>(request.body), timeout);
+  }
+}
+
+void DoorServer::begin_coded(const Ticket& ticket, const Coded& coded, Timeout timeout) {
+  std::optional<kv::Request> request = request_from(coded.bytes);
+  if (!request) return failed(ticket, Error(Errc::kBadRequest, "the request cannot be read"));
+  Pending& pending = pending_[ticket.place];
+  pending.partition = partition_for(*request, map_);
+  if (coded.session.client != 0) {
+    auto* txn = std::get_if<Txn>(&*request);
+    if (txn == nullptr)
+      return failed(ticket, Error(Errc::kBadRequest, "this request cannot have a session"));
+    Command command = txn_command(*txn);
+    command.session = coded.session;
+    return submit(ticket, std::move(command), timeout, txn->explain);
+  }
+  std::visit(
+      [&](auto& asked) {
+        asked.timeout = timeout;
+        if constexpr (requires { asked.stop; }) {
+          if (asked.wait.count() > 0) asked.stop = pending.connection->begin_wait(pending.id);
+        }
+      },
+      *request);
+  const auto answer = [ticket](Result<kv::Reply> reply) {
+    if (!reply) return ticket.server->failed(ticket, reply.error());
+    ticket.server->answered(ticket, Reply{0, Coded{reply_bytes(*reply)}});
+  };
+  seams_.node().request(std::move(*request), answer, caller_of(ticket));
+}
+
+void DoorServer::submit(const Ticket& ticket, Command&& command, Timeout timeout, bool explain) {
+  Pending& pending = pending_[ticket.place];
+  pending.command = command.kind;
+  const auto answer = [ticket](Result<Answer> result, TimingPtr timing = {}) {
+    ticket.server->answered_command(ticket, std::move(result), std::move(timing));
+  };
+  Node& node = seams_.node();
+  const Caller who = caller_of(ticket);
+  if (explain)
+    node.explained_command(std::move(command), pending.partition, timeout, answer, who);
+  else
+    node.client_command(std::move(command), pending.partition, timeout, answer, who);
 }
 
 // --- answers: the node is on the stack, and is not called here but to be looked at --------------
@@ -190,29 +216,39 @@ void DoorServer::answered(const Ticket& ticket, Reply reply) {
   reply.id = pending.id;
   const std::size_t bytes = pending.bytes;
   free_.push_back(ticket.place);
-  connection->answer(reply, bytes);
+  connection->answer(std::move(reply), bytes);
 }
 
-void DoorServer::answered(const Ticket& ticket, Result<Answer> answer) {
-  const std::uint32_t partition = pending_[ticket.place].partition;
-  if (!answer) return answered(ticket, Reply{0, failure_of(answer.error(), partition)});
-  if (!answer->error) {
-    return answered(
-        ticket, Reply{0, Written{answer->revision, answer->version, answer->deleted,
-                                 answer->created, answer->replayed, std::move(answer->previous)}});
+void DoorServer::failed(const Ticket& ticket, const Error& error) {
+  answered(ticket, Reply{0, failure_of(error, pending_[ticket.place].partition), error.timing});
+}
+
+void DoorServer::answered_command(const Ticket& ticket, Result<Answer> answer, TimingPtr timing) {
+  const Pending& pending = pending_[ticket.place];
+  Reply reply{0, Opened{}, std::move(timing)};
+  if (!answer) {
+    reply.body = failure_of(answer.error(), pending.partition);
+  } else if (answer->error) {
+    Failure failure = failure_of(refusal_of(*answer), pending.partition);
+    failure.session_unknown = answer->session_unknown;
+    failure.unrecorded = *answer->error == Errc::kOverloaded || answer->wrong_epoch;
+    reply.body = std::move(failure);
+  } else if (pending.command == CommandKind::kWrite) {
+    reply.body = Written{answer->revision, answer->version,  answer->deleted,
+                         answer->created,  answer->replayed, std::move(answer->previous)};
+  } else if (pending.command == CommandKind::kTxn) {
+    Result<TxnResult> result = txn_result_of(*answer);
+    if (!result) return failed(ticket, result.error());
+    reply.body = Coded{reply_bytes(std::move(*result))};
   }
-  Failure failure = failure_of(refusal_of(*answer), partition);
-  failure.session_unknown = answer->session_unknown;
-  failure.unrecorded = *answer->error == Errc::kOverloaded || answer->wrong_epoch;
-  answered(ticket, Reply{0, std::move(failure)});
+  answered(ticket, std::move(reply));
 }
 
 template <class T>
-void DoorServer::answered_read(const Ticket& ticket, Result<T> result) {
-  if (result)
-    answered(ticket, Reply{0, std::move(*result)});
-  else
-    answered(ticket, Reply{0, failure_of(result.error(), pending_[ticket.place].partition)});
+void DoorServer::answered_with(const Ticket& ticket, Result<T> result) {
+  if (!result) return failed(ticket, result.error());
+  TimingPtr timing = std::move(result->timing);
+  answered(ticket, Reply{0, std::move(*result), std::move(timing)});
 }
 
 void DoorServer::add_metrics(std::vector<Sample>& samples) const {

@@ -71,6 +71,7 @@ class DoorServer {
     std::size_t bytes = 0;
     std::uint32_t partition = 0;
     std::uint32_t generation = 0;
+    CommandKind command = CommandKind::kWrite;  // what was submitted, if it is a command
   };
   struct Ticket {
     DoorServer* server;
@@ -82,12 +83,15 @@ class DoorServer {
   void schedule_tick();
   void tick();
   void begin_on_node(const Ticket& ticket, Request& request);
-  [[nodiscard]] std::uint32_t partition_of_request(const Request& request) const;
+  void begin_coded(const Ticket& ticket, const Coded& coded, Timeout timeout);
+  void submit(const Ticket& ticket, Command&& command, Timeout timeout, bool explain);
+  [[nodiscard]] Caller caller_of(const Ticket& ticket) const;
   Ticket enter(Pending pending);
   void answered(const Ticket& ticket, Reply reply);
-  void answered(const Ticket& ticket, Result<Answer> answer);
+  void answered_command(const Ticket& ticket, Result<Answer> answer, TimingPtr timing);
   template <class T>
-  void answered_read(const Ticket& ticket, Result<T> result);
+  void answered_with(const Ticket& ticket, Result<T> result);
+  void failed(const Ticket& ticket, const Error& error);
   [[nodiscard]] Failure failure_of(const Error& error, std::uint32_t partition);
 
   const DoorSeams seams_;

@@ -1,4 +1,9 @@
 // Values to frames: sized exactly, then built in place in the bytes that will be sent.
+#include <algorithm>
+#include <optional>
+#include <utility>
+#include <variant>
+
 #include "kv/door/door.capnp.h"
 #include "kv/door/messages.h"
 #include "net/frame_builder.h"
@@ -20,6 +25,14 @@ void set_bytes(const std::string& bytes, Builder& to, Set set) {
   if (!bytes.empty()) (to.*set)(as_data(bytes));
 }
 
+bool has_extras(const Command& command) {
+  return command.condition.revision_in || is_extended(command);
+}
+
+bool has_extras(const ReadOptions& read) {
+  return read.max_age.count() != 0 || read.revision != 0 || read.fence;
+}
+
 // --- sizes -------------------------------------------------------------------------------------
 
 std::size_t words(const ClusterMap& m) {
@@ -34,10 +47,38 @@ std::size_t item_words(const Item& item) {
   return capnp::sizeInWords<wire::Item>() + words_of(item.key.size()) + words_of(item.value.size());
 }
 
+std::size_t words(const std::optional<Fence>& fence) {
+  return fence ? capnp::sizeInWords<wire::Fence>() + words_of(fence->name.size()) : 0;
+}
+
+std::size_t words(const SessionStamp& session) {
+  return session.client != 0 ? capnp::sizeInWords<wire::Session>() : 0;
+}
+
+std::size_t words(const TimingPtr& timing) {
+  if (!timing) return 0;
+  std::size_t n =
+      capnp::sizeInWords<wire::Timing>() + list_words<wire::Phase>(timing->phases.size());
+  for (const Phase& p : timing->phases) n += words_of(p.name.size()) + words_of(p.detail.size());
+  return n;
+}
+
+std::size_t extra_words(const Command& c) {
+  if (!has_extras(c)) return 0;
+  std::size_t n = capnp::sizeInWords<wire::WriteExtras>() + words(c.fence) +
+                  list_words<wire::Requirement>(c.requirements.size());
+  for (const auto& requirement : c.requirements) n += words_of(requirement.key.size());
+  return n + (c.condition.revision_in ? c.condition.revision_in->revisions.size() : 0);
+}
+
+std::size_t extra_words(const ReadOptions& read) {
+  return has_extras(read) ? capnp::sizeInWords<wire::ReadExtras>() + words(read.fence) : 0;
+}
+
 std::size_t body_words(const Command& c) {
   std::size_t n = capnp::sizeInWords<wire::Write>() + words_of(c.idempotency_key.size()) +
                   list_words<wire::Operation>(c.operations.size());
-  if (c.session.client != 0) n += capnp::sizeInWords<wire::Session>();
+  n += words(c.session) + extra_words(c);
   for (const Operation& op : c.operations) {
     n += words_of(op.key.size());
     if (op.kind == Operation::Kind::kPut) n += words_of(op.value.size());
@@ -45,16 +86,32 @@ std::size_t body_words(const Command& c) {
   return n;
 }
 std::size_t body_words(const Get& get) {
-  return capnp::sizeInWords<wire::Get>() + words_of(get.key.size());
+  return capnp::sizeInWords<wire::Get>() + words_of(get.key.size()) + extra_words(get.read);
 }
 std::size_t body_words(const ScanOptions& s) {
   return capnp::sizeInWords<wire::Scan>() + words_of(s.prefix.size()) + words_of(s.start.size()) +
-         words_of(s.end.size()) + words_of(s.cursor.size());
+         words_of(s.end.size()) + words_of(s.cursor.size()) + extra_words(s.read);
 }
 std::size_t body_words(const OpenSession&) {
   return capnp::sizeInWords<wire::OpenSession>();
 }
+std::size_t body_words(const RemovePrefix& r) {
+  return capnp::sizeInWords<wire::RemovePrefix>() + words_of(r.prefix.size()) +
+         words_of(r.options.cursor.size()) + words_of(r.options.idempotency_key.size());
+}
+std::size_t body_words(const Coded& coded) {
+  return words_of(coded.bytes.size());
+}
+std::size_t body_words(const Cancel&) {
+  return 0;
+}
+std::size_t body_words(const Ping&) {
+  return 0;
+}
 
+std::size_t body_words(const RemovePrefixResult& r) {
+  return capnp::sizeInWords<wire::PrefixRemoved>() + (r.next ? words_of(r.next->size()) : 0);
+}
 std::size_t body_words(const Failure& f) {
   return capnp::sizeInWords<wire::Failure>() + words_of(f.error.detail.size());
 }
@@ -77,6 +134,16 @@ std::size_t body_words(const Opened&) {
 template <class Body>
 std::size_t visit_words(const Body& body) {
   return std::visit([](const auto& b) { return body_words(b); }, body);
+}
+
+std::size_t words(const Request& request) {
+  const std::size_t n = root_words<wire::Request>() + visit_words(request.body);
+  const auto* coded = std::get_if<Coded>(&request.body);
+  return coded ? n + capnp::sizeInWords<wire::Coded>() + words(coded->session) : n;
+}
+
+std::size_t words(const Reply& reply) {
+  return root_words<wire::Answer>() + visit_words(reply.body) + words(reply.timing);
 }
 
 // --- filling -----------------------------------------------------------------------------------
@@ -112,6 +179,73 @@ void fill(const Item& from, wire::Item::Builder to) {
   to.setCreateRevision(from.create_revision);
   to.setModRevision(from.mod_revision);
   to.setVersion(from.version);
+  to.setLease(from.lease);
+}
+
+void fill(const Fence& from, wire::Fence::Builder to) {
+  set_bytes(from.name, to, &wire::Fence::Builder::setName);
+  to.setToken(from.token);
+}
+
+void fill(const SessionStamp& from, wire::Session::Builder to) {
+  to.setClient(from.client);
+  to.setSequence(from.sequence);
+  to.setAcknowledged(from.acknowledged);
+}
+
+void fill(const Command& from, wire::WriteExtras::Builder to) {
+  const auto put =
+      std::find_if(from.operations.begin(), from.operations.end(),
+                   [](const Operation& op) { return op.kind == Operation::Kind::kPut; });
+  if (put != from.operations.end()) {
+    to.setLease(put->lease);
+    to.setTtlMs(put->ttl_ms);
+  }
+  if (from.fence) fill(*from.fence, to.initFence());
+  if (const auto& set = from.condition.revision_in) {
+    to.setHasRevisions(true);
+    to.setAllButRevisions(set->all_but);
+    if (!set->revisions.empty())
+      to.setRevisions(kj::arrayPtr(set->revisions.data(), set->revisions.size()));
+  }
+  if (from.requirements.empty()) return;
+  auto requirements = to.initRequirements(static_cast<capnp::uint>(from.requirements.size()));
+  for (capnp::uint i = 0; i < requirements.size(); ++i) {
+    auto requirement = requirements[i];
+    set_bytes(from.requirements[i].key, requirement, &wire::Requirement::Builder::setKey);
+    requirement.setRevision(from.requirements[i].revision);
+  }
+}
+
+/// `to` is a Get or a Scan.
+template <class Builder>
+void fill_read(const ReadOptions& from, Builder to) {
+  to.setConsistency(static_cast<std::uint8_t>(from.consistency));
+  to.setMinRevision(from.min_revision);
+  if (!has_extras(from)) return;
+  auto extras = to.initExtras();
+  extras.setMaxAgeMs(from.max_age.count());
+  extras.setRevision(from.revision);
+  if (from.fence) fill(*from.fence, extras.initFence());
+}
+
+/// `to` is a Found or a Page.
+template <class Builder>
+void fill_served(const Served& from, Builder to) {
+  to.setPath(static_cast<std::uint8_t>(from.path));
+  if (from.age) to.setAgeMs(from.age->count());
+}
+
+void fill(const Timing& from, wire::Timing::Builder to) {
+  to.setTotalUs(from.total.count());
+  if (from.phases.empty()) return;
+  auto phases = to.initPhases(static_cast<capnp::uint>(from.phases.size()));
+  for (capnp::uint i = 0; i < phases.size(); ++i) {
+    auto phase = phases[i];
+    set_bytes(from.phases[i].name, phase, &wire::Phase::Builder::setName);
+    set_bytes(from.phases[i].detail, phase, &wire::Phase::Builder::setDetail);
+    phase.setDurationUs(from.phases[i].duration.count());
+  }
 }
 
 struct BodyOfRequest {
@@ -123,12 +257,8 @@ struct BodyOfRequest {
     w.setIfAbsent(c.condition.if_absent);
     w.setReturnPrevious(c.return_previous);
     set_bytes(c.idempotency_key, w, &wire::Write::Builder::setIdempotencyKey);
-    if (c.session.client != 0) {
-      auto session = w.initSession();
-      session.setClient(c.session.client);
-      session.setSequence(c.session.sequence);
-      session.setAcknowledged(c.session.acknowledged);
-    }
+    if (c.session.client != 0) fill(c.session, w.initSession());
+    if (has_extras(c)) fill(c, w.initExtras());
     if (c.operations.empty()) return;
     auto operations = w.initOperations(static_cast<capnp::uint>(c.operations.size()));
     for (capnp::uint i = 0; i < operations.size(); ++i) {
@@ -144,8 +274,7 @@ struct BodyOfRequest {
   void operator()(const Get& from) {
     auto get = to.initGet();
     set_bytes(from.key, get, &wire::Get::Builder::setKey);
-    get.setMinRevision(from.min_revision);
-    get.setConsistency(static_cast<std::uint8_t>(from.consistency));
+    fill_read(from.read, get);
   }
   void operator()(const ScanOptions& from) {
     auto scan = to.initScan();
@@ -157,14 +286,27 @@ struct BodyOfRequest {
     scan.setReverse(from.reverse);
     scan.setKeysOnly(from.keys_only);
     scan.setCountOnly(from.count_only);
-    scan.setConsistency(static_cast<std::uint8_t>(from.read.consistency));
-    scan.setMinRevision(from.read.min_revision);
+    fill_read(from.read, scan);
   }
   void operator()(const OpenSession& from) {
     auto open = to.initOpenSession();
     open.setPartition(from.partition);
     open.setClient(from.client);
   }
+  void operator()(const RemovePrefix& from) {
+    auto step = to.initRemovePrefix();
+    set_bytes(from.prefix, step, &wire::RemovePrefix::Builder::setPrefix);
+    set_bytes(from.options.cursor, step, &wire::RemovePrefix::Builder::setCursor);
+    set_bytes(from.options.idempotency_key, step, &wire::RemovePrefix::Builder::setIdempotencyKey);
+    step.setLimit(from.options.limit);
+  }
+  void operator()(const Coded& from) {
+    auto coded = to.initCoded();
+    set_bytes(from.bytes, coded, &wire::Coded::Builder::setBytes);
+    if (from.session.client != 0) fill(from.session, coded.initSession());
+  }
+  void operator()(const Cancel& from) { to.setCancel(from.request); }
+  void operator()(const Ping&) { to.setPing(); }
 };
 
 struct BodyOfReply {
@@ -195,12 +337,14 @@ struct BodyOfReply {
   void operator()(const ReadResult& from) {
     auto found = to.initItem();
     found.setRevision(from.revision);
+    fill_served(from.served, found);
     if (from.item) fill(*from.item, found.initItem());
   }
   void operator()(const ScanResult& from) {
     auto page = to.initPage();
     page.setCount(from.count);
     page.setRevision(from.revision);
+    fill_served(from.served, page);
     page.setMore(from.next.has_value());
     if (from.next) set_bytes(*from.next, page, &wire::Page::Builder::setNext);
     if (from.items.empty()) return;
@@ -208,6 +352,16 @@ struct BodyOfReply {
     for (capnp::uint i = 0; i < items.size(); ++i) fill(from.items[i], items[i]);
   }
   void operator()(const Opened&) { to.setOpened(); }
+  void operator()(const RemovePrefixResult& from) {
+    auto removed = to.initPrefixRemoved();
+    removed.setDeleted(from.deleted);
+    removed.setRevision(from.revision);
+    removed.setReplayed(from.replayed);
+    removed.setMore(from.next.has_value());
+    if (from.next) set_bytes(*from.next, removed, &wire::PrefixRemoved::Builder::setNext);
+  }
+  void operator()(const Coded& from) { to.setCoded(as_data(from.bytes)); }
+  void operator()(const Ping&) { to.setPong(); }
 };
 
 }  // namespace
@@ -250,30 +404,50 @@ void encode(const Goodbye& goodbye, const Envelope& envelope, std::string& out) 
 }
 
 void encode(const Request& request, const Envelope& envelope, std::string& out) {
-  const std::size_t size = root_words<wire::Request>() + visit_words(request.body);
+  const std::size_t size = words(request);
   net::append_frame<wire::Request>(net::FrameType::kClientRequest, envelope_of(envelope), size, out,
                                    [&](auto root) {
                                      root.setId(request.id);
                                      root.setDeadlineMs(request.deadline_ms);
+                                     root.setExplain(request.explain);
                                      std::visit(BodyOfRequest{root}, request.body);
                                    });
 }
 
 void encode(const Reply& reply, const Envelope& envelope, std::string& out) {
-  const std::size_t size = root_words<wire::Answer>() + visit_words(reply.body);
+  const std::size_t size = words(reply);
   net::append_frame<wire::Answer>(net::FrameType::kClientAnswer, envelope_of(envelope), size, out,
                                   [&](auto root) {
                                     root.setId(reply.id);
+                                    if (reply.timing) fill(*reply.timing, root.initTiming());
                                     std::visit(BodyOfReply{root}, reply.body);
                                   });
 }
 
 std::size_t frame_bytes(const Request& request) {
-  return net::frame_bytes_of(root_words<wire::Request>() + visit_words(request.body));
+  return net::frame_bytes_of(words(request));
 }
 
 std::size_t frame_bytes(const Reply& reply) {
-  return net::frame_bytes_of(root_words<wire::Answer>() + visit_words(reply.body));
+  return net::frame_bytes_of(words(reply));
+}
+
+const ReadOptions* read_options_of(const Request& request) {
+  if (const auto* get = std::get_if<Get>(&request.body)) return &get->read;
+  const auto* scan = std::get_if<ScanOptions>(&request.body);
+  return scan != nullptr ? &scan->read : nullptr;
+}
+
+ReadOptions* read_options_of(Request& request) {
+  return const_cast<ReadOptions*>(read_options_of(std::as_const(request)));
+}
+
+std::uint16_t protocol_needed(const Request& request) {
+  bool first = std::holds_alternative<OpenSession>(request.body);
+  if (const auto* command = std::get_if<Command>(&request.body)) first = !has_extras(*command);
+  if (const ReadOptions* read = read_options_of(request))
+    first = read->consistency <= Consistency::kEventual && !has_extras(*read);
+  return first && !request.explain ? 1 : 2;
 }
 
 const char* name(Reason reason) {

@@ -17,7 +17,7 @@
 namespace cairn::kv::door {
 
 inline constexpr std::uint16_t kProtocolMin = 1;
-inline constexpr std::uint16_t kProtocolMax = 1;
+inline constexpr std::uint16_t kProtocolMax = 2;
 /// A whole answer: a page of 8 MiB and the item that went beyond it, with their keys.
 inline constexpr std::size_t kAnswerFrameBytesMax = net::kFrameBytesMax;
 inline constexpr std::size_t kHelloFrameBytesMax = 64u << 10;  // of a client nobody knows yet
@@ -62,8 +62,7 @@ struct Goodbye {
 
 struct Get {
   std::string key;
-  Revision min_revision = 0;
-  Consistency consistency = Consistency::kLinearizable;
+  ReadOptions read{};
 };
 
 struct OpenSession {
@@ -71,12 +70,39 @@ struct OpenSession {
   std::uint64_t client = 0;
 };
 
-/// A write is a Command of kind kWrite; only what door.capnp has of one travels.
+struct RemovePrefix {
+  std::string prefix;
+  RemovePrefixOptions options{};
+};
+
+/// A kv::Request or a kv::Reply in the bytes of kv/command/request_codec.h.
+struct Coded {
+  std::string bytes;
+  SessionStamp session{};  // of a request that is a transaction
+};
+
+/// Ends the wait of another request of this connection.
+struct Cancel {
+  std::uint64_t request = 0;
+};
+
+/// Shows a client whose requests all wait that the node is still there. It is its own answer.
+struct Ping {};
+
+/// A write is a Command of kind kWrite; only what door.capnp has of one travels. `deadline_ms` and
+/// `explain` stand for the fields of the body's options that mean the same.
 struct Request {
   std::uint64_t id = 0;
-  std::uint32_t deadline_ms = 0;
-  std::variant<Command, Get, ScanOptions, OpenSession> body;
+  std::uint32_t deadline_ms = 0;  // beyond what the request asks to wait
+  std::variant<Command, Get, ScanOptions, OpenSession, RemovePrefix, Coded, Cancel, Ping> body;
+  bool explain = false;
 };
+
+/// Returns the options of a get or a scan, else null.
+[[nodiscard]] const ReadOptions* read_options_of(const Request& request);
+[[nodiscard]] ReadOptions* read_options_of(Request& request);
+/// Returns the lowest version whose nodes understand all that the request asks.
+[[nodiscard]] std::uint16_t protocol_needed(const Request& request);
 
 struct Failure {
   Error error;
@@ -98,7 +124,9 @@ struct Opened {};
 
 struct Reply {
   std::uint64_t id = 0;
-  std::variant<Failure, Written, ReadResult, ScanResult, Opened> body;
+  std::variant<Failure, Written, ReadResult, ScanResult, Opened, RemovePrefixResult, Coded, Ping>
+      body;
+  TimingPtr timing{};  // it travels in place of the body's own
 };
 
 /// Ids of a frame's header.

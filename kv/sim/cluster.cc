@@ -134,7 +134,12 @@ class NodeDriver final : public kv::Driver {
     if (stage_->world == nullptr) return done(gone());
     if (!exists()) return done(kv::Error(kv::Errc::kUnknownNode, "no node has this id"));
     begin(*stage_->world)->then = [done = std::move(done)](auto& call) {
-      call.ok() ? done(T(std::move(**call.answer))) : done(call.answer->error());
+      if (call.ok()) return done(T(std::move(**call.answer)));
+      kv::Error error = call.answer->error();
+      // Trouble starves nodes of memory. Unlike a Store, such a node is started again.
+      if (error.code == kv::Errc::kInternal && error.committed == kv::Committed::kNo)
+        error.code = kv::Errc::kShuttingDown;
+      done(std::move(error));
     };
   }
 

@@ -25,6 +25,17 @@ embed_project(find_package "-DCMAKE_PREFIX_PATH=${stage}")
 set_tests_properties(embed_find_package PROPERTIES FIXTURES_REQUIRED stage)
 embed_project(simulated "-DCMAKE_PREFIX_PATH=${stage}")
 set_tests_properties(embed_simulated PROPERTIES FIXTURES_REQUIRED stage)
+
+# The examples are compiled without optimisation, and run side by side because some wait for a ttl.
+add_test(NAME embed_examples
+         COMMAND ${CMAKE_CTEST_COMMAND}
+                 --build-and-test ${CMAKE_CURRENT_SOURCE_DIR}/examples
+                                  ${PROJECT_BINARY_DIR}/embed/examples
+                 --build-generator ${CMAKE_GENERATOR} --build-noclean
+                 --build-options ${flags} -DCMAKE_CXX_FLAGS_RELEASE=-O0 -DCMAKE_PREFIX_PATH=${stage}
+                 --test-command ${CMAKE_CTEST_COMMAND} --parallel 6 --output-on-failure)
+set_tests_properties(embed_examples PROPERTIES LABELS embed FIXTURES_REQUIRED stage TIMEOUT 300)
+
 embed_project(add_subdirectory "-DCAIRN_SOURCE_DIR=${PROJECT_SOURCE_DIR}")
 set_tests_properties(embed_add_subdirectory PROPERTIES LABELS full)
 

@@ -1,5 +1,5 @@
 cairn_test(kv_client_test LIBS cairn::kv
-  SOURCES client_test.cc contract_test.cc doors_test.cc retry_test.cc)
+  SOURCES client_test.cc contract_test.cc doors_test.cc requests_test.cc retry_test.cc)
 
 # client_writer links cairn::client alone; this test program has a whole node in it.
 add_test(NAME kv_client_symbols

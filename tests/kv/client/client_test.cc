@@ -39,14 +39,6 @@ TEST_F(ClientTest, Calls_OneNode_GiveWhatStoreGives) {
   EXPECT_EQ(get(client, "a"), "-");
 }
 
-TEST_F(ClientTest, SetOfRevisions_IsRefused_AndNothingIsWritten) {
-  start(1);
-  Client client = connect();
-  EXPECT_EQ(client.put("a", "1", {.require_revision_in = RevisionSet{}}).error().code,
-            Errc::kBadRequest);
-  EXPECT_EQ(get(client, "a"), "-");
-}
-
 TEST_F(ClientTest, EmptyAndLargeValues_ComeBackWhole) {
   start(1);
   Client client = connect();

@@ -50,6 +50,8 @@ class FakeNode {
   [[nodiscard]] const std::string& address() const { return address_; }
   /// Before start(): what it tells of the cluster.
   ClusterMap& map() { return map_; }
+  /// Before start(): the version of the protocol that it answers a hello with.
+  void speak(std::uint16_t protocol) { protocol_ = protocol; }
   void start() {
     thread_ = std::thread([this] { accept(); });
   }
@@ -86,7 +88,8 @@ class FakeNode {
       const door::Envelope envelope{map_.cluster_id, id_, client};
       bool close = false;
       if (frame->first.type == net::FrameType::kClientHello) {
-        door::encode(door::ServerHello{1, 9u << 20, 1000, 32u << 20, 60'000, map_}, envelope, out);
+        door::encode(door::ServerHello{protocol_, 9u << 20, 1000, 32u << 20, 60'000, map_},
+                     envelope, out);
       } else {
         door::Request request;
         const char* refused = nullptr;
@@ -127,6 +130,7 @@ class FakeNode {
   boost::asio::ip::tcp::acceptor acceptor_{context_};
   std::string address_;
   ClusterMap map_;
+  std::uint16_t protocol_ = door::kProtocolMax;
   std::thread thread_;
   std::mutex mutex_;  // guards the two below
   std::vector<std::shared_ptr<Socket>> sockets_;

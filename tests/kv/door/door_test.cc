@@ -4,6 +4,8 @@
 #include <set>
 
 #include "cairn/kv/test_cluster.h"
+#include "kv/command/request_codec.h"
+#include "tests/kv/calls/support.h"
 #include "tests/kv/door/raw_client.h"
 #include "tests/kv/store/support.h"
 
@@ -46,6 +48,42 @@ class DoorTest : public testing::Test {
 
   std::optional<TestCluster> cluster_;
 };
+
+TEST_F(DoorTest, ClientOfTheFirstVersion_IsAnsweredInIt) {
+  start(1);
+  RawClient client = dial();
+  EXPECT_EQ(client.hello({.protocol_max = 1}).value().protocol, 1);
+  client.ask(put(1, "k", "v"));
+  EXPECT_TRUE(std::holds_alternative<Written>(client.answer().value().body));
+}
+
+TEST_F(DoorTest, CodedRequest_ThatMakesNoSense_IsRefusedInWords) {
+  start(1);
+  RawClient client = dial();
+  ASSERT_TRUE(client.hello());
+  client.ask({1, 0, door::Cancel{99}});
+  client.ask({2, 0, door::Coded{"nonsense"}});
+  client.ask({3, 0, door::Coded{request_bytes(UsageRequest{}), {5, 1, 0}}});
+  for (const std::uint64_t id : {2, 3}) {
+    const door::Reply reply = client.answer().value();
+    EXPECT_EQ(reply.id, id);
+    EXPECT_EQ(std::get<Failure>(reply.body).error.code, Errc::kBadRequest);
+  }
+}
+
+TEST_F(DoorTest, Wait_EndsWhenItsClientHangsUp) {
+  start(1);
+  const auto in_flight = [this] { return metric("cairn_client_requests_in_flight"); };
+  {
+    RawClient client = dial();
+    ASSERT_TRUE(client.hello());
+    client.ask({1, 0, door::Coded{request_bytes(EventsRequest{.wait = std::chrono::hours{1}})}});
+    client.ask({2, 0, door::Ping{}});
+    EXPECT_EQ(client.answer().value().id, 2u);
+    EXPECT_EQ(in_flight(), 1);
+  }
+  EXPECT_TRUE(eventually(cluster_->node(1), [&] { return in_flight() == 0; }));
+}
 
 TEST_F(DoorTest, Hello_TellsLimits_Doors_AndLeaders) {
   start(3, [](Options& o) { o.partitions = 2; });
@@ -208,10 +246,10 @@ TEST_F(DoorTest, BoundsOfRequestsUnderWay_AreRefusals) {
   cluster_->stop(3);
   RawClient client = dial();
   ASSERT_TRUE(client.hello());
-  client.ask({1, 5000, Get{"k", 0, {}}});
-  client.ask({2, 5000, Get{"k", 0, {}}});
+  client.ask({1, 5000, Get{"k"}});
+  client.ask({2, 5000, Get{"k"}});
   client.ask(put(3, "k", std::string(65'500, 'v')));
-  for (std::uint64_t i = 4; i <= 6; ++i) client.ask({i, 5000, Get{"k", 0, {}}});
+  for (std::uint64_t i = 4; i <= 6; ++i) client.ask({i, 5000, Get{"k"}});
   std::map<std::uint64_t, Error> said;
   for (int i = 0; i < 6; ++i) {
     const auto reply = client.answer();
@@ -239,10 +277,10 @@ TEST_F(DoorTest, AnswersThatAreNotTaken_AreBounded) {
   client.ask(put(1, "k", std::string(1u << 20, 'v')));
   ASSERT_TRUE(client.answer());
   std::string frames;
-  for (std::uint64_t i = 2; i <= 40; ++i) frames += client.frame(Request{i, 5000, Get{"k", 0, {}}});
+  for (std::uint64_t i = 2; i <= 40; ++i) frames += client.frame(Request{i, 5000, Get{"k"}});
   client.send(frames);
   // Nothing is read: later requests are refused, then the connection goes.
-  for (std::uint64_t i = 41; i <= 60; ++i) client.ask({i, 5000, Get{"k", 0, {}}});
+  for (std::uint64_t i = 41; i <= 60; ++i) client.ask({i, 5000, Get{"k"}});
   bool closed = false;
   for (int look = 0; look < 500 && !closed; ++look) {
     closed = metric("cairn_client_connections") == 0;
@@ -293,7 +331,7 @@ TEST_F(DoorTest, RequestThatSaysNothing_IsRefused_AndTheConnectionGoesOn) {
   start(1);
   RawClient client = dial();
   ASSERT_TRUE(client.hello());
-  client.ask({8, 0, Get{"k", 0, static_cast<Consistency>(7)}});
+  client.ask({8, 0, Get{"k", {static_cast<Consistency>(7), 0}}});
   auto reply = client.answer();
   ASSERT_TRUE(reply);
   EXPECT_EQ(reply->id, 8u);

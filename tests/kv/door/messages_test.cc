@@ -64,6 +64,23 @@ Command some_write() {
   return command;
 }
 
+Command extended_write() {
+  Command command = some_write();
+  command.operations[0].lease = command.operations[2].lease = 8;
+  command.operations[0].ttl_ms = command.operations[2].ttl_ms = 9;
+  command.condition.revision_in = RevisionSet{{3, 4}, true};
+  command.requirements = {{"required", 5}, {"", 0}};
+  command.fence = Fence{"lock", 6};
+  return command;
+}
+
+Reply explained_read() {
+  const Timing timing{{{"read", std::chrono::microseconds{3}, "local"}},
+                      std::chrono::microseconds{4}};
+  const Served served{ReadPath::kLocal, std::chrono::milliseconds{0}};
+  return {1, ReadResult{Item{"k", "v", 1, 2, 3, 4}, 5, served}, std::make_shared<Timing>(timing)};
+}
+
 ClusterMap some_map() {
   ClusterMap map;
   map.epoch = 3;
@@ -121,9 +138,9 @@ TEST(DoorMessages, Requests_ComeBack) {
   EXPECT_EQ(command.session.sequence, 6u);
   EXPECT_EQ(command.session.acknowledged, 4u);
 
-  const Request get = again({1, 0, Get{"k", 12, Consistency::kEventual}});
-  EXPECT_EQ(std::get<Get>(get.body).min_revision, 12u);
-  EXPECT_EQ(std::get<Get>(get.body).consistency, Consistency::kEventual);
+  const Request get = again({1, 0, Get{"k", {Consistency::kEventual, 12}}});
+  EXPECT_EQ(std::get<Get>(get.body).read.min_revision, 12u);
+  EXPECT_EQ(std::get<Get>(get.body).read.consistency, Consistency::kEventual);
 
   ScanOptions options;
   options.start = "a";
@@ -178,9 +195,30 @@ TEST(DoorMessages, Replies_ComeBack) {
   EXPECT_TRUE(std::holds_alternative<Opened>(again({6, Opened{}}).body));
 }
 
+TEST(DoorMessages, WhatTheSecondVersionAdds_ComesBack) {
+  const Request write = again({1, 0, extended_write(), true});
+  EXPECT_TRUE(write.explain);
+  EXPECT_EQ(std::get<Command>(write.body).requirements.at(0).key, "required");
+  EXPECT_FALSE(std::get<Command>(write.body).condition.revision_in.value().contains(4));
+  EXPECT_EQ(std::get<Command>(write.body).operations[2].lease, 8u);
+  EXPECT_EQ(std::get<Command>(write.body).fence.value().token, 6u);
+  const Request coded = again({2, 0, Coded{"bytes", {5, 6, 4}}});
+  EXPECT_EQ(std::get<Coded>(coded.body).session.sequence, 6u);
+  const Request step = again({3, 0, RemovePrefix{"p", {.limit = 7, .cursor = "c"}}});
+  EXPECT_EQ(std::get<RemovePrefix>(step.body).options.cursor, "c");
+  EXPECT_EQ(std::get<Cancel>(again({4, 0, Cancel{9}}).body).request, 9u);
+
+  const Reply read = again(explained_read());
+  EXPECT_EQ(std::get<ReadResult>(read.body).item.value().lease, 4u);
+  EXPECT_EQ(std::get<ReadResult>(read.body).served.age, std::chrono::milliseconds{0});
+  EXPECT_EQ(read.timing->phases.at(0).detail, "local");
+  const Reply removed = again({5, RemovePrefixResult{.deleted = 2, .next = "c"}});
+  EXPECT_EQ(std::get<RemovePrefixResult>(removed.body).next, "c");
+}
+
 TEST(DoorMessages, SeveralFrames_StandBehindEachOther) {
   std::string frames;
-  encode(Request{1, 0, Get{"a", 0, {}}}, kEnvelope, frames);
+  encode(Request{1, 0, Get{"a"}}, kEnvelope, frames);
   const std::size_t first = frames.size();
   encode(Request{2, 0, some_write()}, kEnvelope, frames);
   (void)payload_of(frames.substr(0, first), net::FrameType::kClientRequest);
@@ -189,7 +227,7 @@ TEST(DoorMessages, SeveralFrames_StandBehindEachOther) {
 
 TEST(DoorMessages, PeersAndClientsFrames_AreToldApart) {
   std::string frame;
-  encode(Request{1, 0, Get{"a", 0, {}}}, kEnvelope, frame);
+  encode(Request{1, 0, Get{"a"}}, kEnvelope, frame);
   EXPECT_EQ(net::parse_frame_header(frame, net::kFrameBytesMax).error(), net::NetError::kWrongDoor);
   std::string peers;
   net::encode_frame(net::PeerMessage(net::HelloReply{}), 1, 2, 3, peers);
@@ -209,7 +247,11 @@ TEST(DoorMessages, ChangedPayloads_GiveAValueOrARefusal) {
   add(ClientHello{});
   add(ServerHello{1, 100'000, 64, 1'000'000, 5'000, some_map()});
   add(Request{42, 1000, some_write()});
-  add(Request{42, 1000, ScanOptions{}});
+  add(Request{42, 1000, extended_write()});
+  add(Request{42, 1000, ScanOptions{.read = {.fence = Fence{"lock", 6}}}});
+  add(Request{42, 1000, Coded{"bytes", {5, 6, 4}}});
+  add(Request{42, 1000, RemovePrefix{"p", {.cursor = "c"}}});
+  add(explained_read());
   add(Reply{5, ScanResult{{{"k", "v", 1, 2, 3}}, "next", 1, 2}});
   std::mt19937_64 random(20260101);
   for (const std::string& payload : payloads) {
@@ -245,7 +287,7 @@ TEST(DoorMessages, ContradictingRequests_AreRefusedWithTheirId) {
   Command command = some_write();
   command.session = {5, 6, 6};
   EXPECT_NE(refusal({9, 0, command}), "");
-  EXPECT_NE(refusal({9, 0, Get{"k", 0, static_cast<Consistency>(9)}}), "");
+  EXPECT_NE(refusal({9, 0, Get{"k", {static_cast<Consistency>(9), 0}}}), "");
   EXPECT_NE(refusal({9, 0, OpenSession{1, 0}}), "");
   ScanOptions scan;
   scan.prefix.assign(5000, 'p');

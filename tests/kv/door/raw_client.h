@@ -52,8 +52,8 @@ class RawClient {
     EXPECT_TRUE(net::payload_matches(*header, payload));
     return Frame{*header, std::move(payload)};
   }
-  std::optional<door::ServerHello> hello() {
-    send(frame(door::ClientHello{}));
+  std::optional<door::ServerHello> hello(const door::ClientHello& said = {}) {
+    send(frame(said));
     const auto answer = read();
     if (!answer || answer->first.type != net::FrameType::kServerHello) return std::nullopt;
     cluster_ = answer->first.cluster_id;

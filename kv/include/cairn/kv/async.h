@@ -1,28 +1,39 @@
-// The store's calls with Asio completion tokens, and its loop for those who serve on it. Only
-// programs that include this header need Asio.
+// The calls of KeyValue with Asio completion tokens, for a Store, a Client or a simulated node.
+// Only programs that include this header need Asio.
 //
 //   auto put = co_await cairn::kv::async_put(store, "k", "v", boost::asio::use_awaitable);
-//   auto got = co_await cairn::kv::async_get(store, "k", {.timeout = 1s},
-//   boost::asio::use_awaitable);
+//   auto got = co_await cairn::kv::async_get(store, "k", {.timeout = 1s}, use_awaitable);
 //
-// The handler has the signature void(Result<T>) and runs on its own associated executor (default:
-// the store's loop).
+// Each does what the member function of the same name does. The handler has the signature
+// void(Result<T>). It runs on its associated executor, or else where callbacks run.
 //
-// Within co_await options are given in braces, as above, or by name. `WriteOptions{...}` is not for
-// there: gcc 12 destroys twice the strings in what a type's name and braces make.
+// The token's cancellation slot ends a call with kCancelled. A call that may write takes only
+// terminal cancellation, and Error::committed is kUnknown if the write may still take effect.
+//
+// Inside a co_await expression gcc 12 destroys twice what a lambda captures, and the strings in
+// `WriteOptions{...}`. Give options there in braces alone, as above, or by name. Requests,
+// functions and options that hold a list, a function or a stop token must have a name.
 #pragma once
 
 #include <boost/asio/any_io_executor.hpp>
+#include <boost/asio/associated_cancellation_slot.hpp>
 #include <boost/asio/associated_executor.hpp>
 #include <boost/asio/async_result.hpp>
+#include <boost/asio/cancellation_type.hpp>
 #include <boost/asio/dispatch.hpp>
 #include <boost/asio/executor_work_guard.hpp>
+#include <chrono>
+#include <concepts>
+#include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
+#include <stop_token>
 #include <string>
-#include <string_view>
 #include <utility>
 
+#include "cairn/kv/braced_options.h"
+#include "cairn/kv/key_value.h"
 #include "cairn/kv/store.h"
 
 namespace cairn::kv {
@@ -30,151 +41,323 @@ namespace cairn::kv {
 /// The executor of the store's loop thread; valid until the store is destroyed.
 [[nodiscard]] boost::asio::any_io_executor loop_executor(const Store& store);
 
+/// Says whether a request may change what is stored, so that its outcome can be unknown.
+[[nodiscard]] bool may_write(const Request& request);
+
 namespace detail {
 
-// What braces alone make where a call below takes options: the fields of those options, as types
-// that have no destructor for gcc 12 to run twice.
+/// A handler from the start of its call until it has run.
+template <class Handler>
+struct PendingHandler {
+  explicit PendingHandler(Handler&& given)
+      : handler(std::move(given)), work(boost::asio::get_associated_executor(handler)) {}
 
-struct BracedWriteOptions {
-  bool if_absent = false;
-  Revision if_revision = 0;
-  bool return_previous = false;
-  std::string_view idempotency_key{};
-  Timeout timeout{};
-  std::optional<Revision> require_revision{};
-  operator WriteOptions() const {  // NOLINT: converts
-    return {if_absent, if_revision,     return_previous, std::string(idempotency_key),
-            timeout,   require_revision};
+  /// Returns a token that the handler's cancellation slot stops, and `given` too.
+  std::stop_token connect(bool writes, const std::stop_token& given) {
+    using boost::asio::cancellation_type;
+    auto slot = boost::asio::get_associated_cancellation_slot(handler);
+    if (!slot.is_connected()) return given;
+    const std::stop_source source;
+    const auto stop = [source] { std::stop_source(source).request_stop(); };
+    slot.assign([stop, writes](cancellation_type type) {
+      const cancellation_type taken = writes ? cancellation_type::terminal : cancellation_type::all;
+      if ((type & taken) != cancellation_type::none) stop();
+    });
+    on_stop.emplace(given, stop);
+    return source.get_token();
   }
+
+  template <class T>
+  void complete(Result<T> result) {
+    boost::asio::get_associated_cancellation_slot(handler).clear();
+    Handler last = std::move(handler);
+    const auto until_it_returns = std::move(work);
+    std::move(last)(std::move(result));
+  }
+
+  Handler handler;
+  boost::asio::executor_work_guard<boost::asio::associated_executor_t<Handler>> work;
+  std::optional<std::stop_callback<std::function<void()>>> on_stop;
 };
 
-struct BracedScanOptions {
-  std::string_view prefix{};
-  std::string_view start{};
-  std::string_view end{};
-  std::uint32_t limit = ScanOptions().limit;
-  bool reverse = false;
-  bool keys_only = false;
-  bool count_only = false;
-  std::string_view cursor{};
-  ReadOptions read{};
-  operator ScanOptions() const {  // NOLINT: converts
-    return {std::string(prefix), std::string(start), std::string(end),    limit, reverse,
-            keys_only,           count_only,         std::string(cursor), read};
-  }
-};
-
-struct BracedRemovePrefixOptions {
-  std::uint32_t limit = RemovePrefixOptions().limit;
-  std::string_view cursor{};
-  Timeout timeout{};
-  std::string_view idempotency_key{};
-  operator RemovePrefixOptions() const {  // NOLINT: converts
-    return {limit, std::string(cursor), timeout, std::string(idempotency_key)};
-  }
-};
-
+/// Begins a call that heeds a stop token: `start` is given the token and the callback.
 template <class T, class Start, class Token>
-auto initiate(const Store& store, Start start, Token&& token) {
+auto initiate_stoppable(bool writes, std::stop_token given, Start start, Token&& token) {
   return boost::asio::async_initiate<Token, void(Result<T>)>(
-      [loop = loop_executor(store)](auto handler, Start go) {
-        auto executor = boost::asio::get_associated_executor(handler, loop);
-        auto shared = std::make_shared<decltype(handler)>(std::move(handler));
-        auto work = boost::asio::make_work_guard(executor);
-        go(Callback<T>([shared, executor, work](Result<T> r) mutable {
-          boost::asio::dispatch(executor, [shared, r = std::move(r)]() mutable {
-            auto h = std::move(*shared);
-            h(std::move(r));
-          });
-        }));
+      [writes](auto handler, const std::stop_token& of_caller, Start go) {
+        auto pending = std::make_shared<PendingHandler<decltype(handler)>>(std::move(handler));
+        go(pending->connect(writes, of_caller), Callback<T>([pending](Result<T> result) {
+             boost::asio::dispatch(pending->work.get_executor(),
+                                   [pending, result = std::move(result)]() mutable {
+                                     pending->complete(std::move(result));
+                                   });
+           }));
       },
-      token, std::move(start));
+      token, std::move(given), std::move(start));
 }
+
+/// Begins `(kv.*call)(arguments..., done)`, whose answer a cancellation does not wait for.
+template <class T, class Token, class Call, class... Arguments>
+auto initiate(const KeyValue& kv, bool writes, Token&& token, Call call, Arguments... arguments) {
+  auto start = [handle = kv, writes, call, ... kept = std::move(arguments)](
+                   const std::stop_token& stop, Callback<T> done) mutable {
+    const Committed committed = writes ? Committed::kUnknown : Committed::kNo;
+    (handle.*call)(std::move(kept)..., handle.cancellable(stop, committed, std::move(done)));
+  };
+  return initiate_stoppable<T>(writes, {}, std::move(start), std::forward<Token>(token));
+}
+
+/// Begins `(kv.*call)(arguments..., options, done)`, which ends by `options.stop`.
+template <class T, class Token, class Call, class Options, class... Arguments>
+auto initiate_with_stop(const KeyValue& kv, bool writes, Token&& token, Call call, Options options,
+                        Arguments... arguments) {
+  std::stop_token given = options.stop;
+  auto start = [handle = kv, call, options = std::move(options), ... kept = std::move(arguments)](
+                   const std::stop_token& stop, Callback<T> done) mutable {
+    options.stop = stop;
+    (handle.*call)(std::move(kept)..., std::move(options), std::move(done));
+  };
+  return initiate_stoppable<T>(writes, std::move(given), std::move(start),
+                               std::forward<Token>(token));
+}
+
+inline constexpr bool kReads = false;
+inline constexpr bool kWrites = true;
 
 }  // namespace detail
 
+// --- writes ------------------------------------------------------------------------------------
+
 template <class Options = detail::BracedWriteOptions, class Token>
-auto async_put(Store& store, std::string key, std::string value, Options options, Token&& token) {
-  return detail::initiate<PutResult>(
-      store,
-      [&store, key = std::move(key), value = std::move(value),
-       options = WriteOptions(std::move(options))](Callback<PutResult> done) mutable {
-        store.async_put(std::move(key), std::move(value), std::move(options), std::move(done));
-      },
-      std::forward<Token>(token));
+auto async_put(KeyValue& kv, std::string key, std::string value, Options options, Token&& token) {
+  return detail::initiate<PutResult>(kv, detail::kWrites, std::forward<Token>(token),
+                                     &KeyValue::async_put, std::move(key), std::move(value),
+                                     WriteOptions(std::move(options)));
 }
 template <class Token>
-auto async_put(Store& store, std::string key, std::string value, Token&& token) {
-  return async_put(store, std::move(key), std::move(value), {}, std::forward<Token>(token));
+auto async_put(KeyValue& kv, std::string key, std::string value, Token&& token) {
+  return async_put(kv, std::move(key), std::move(value), {}, std::forward<Token>(token));
 }
 
 template <class Options = detail::BracedWriteOptions, class Token>
-auto async_remove(Store& store, std::string key, Options options, Token&& token) {
-  return detail::initiate<RemoveResult>(
-      store,
-      [&store, key = std::move(key),
-       options = WriteOptions(std::move(options))](Callback<RemoveResult> done) mutable {
-        store.async_remove(std::move(key), std::move(options), std::move(done));
-      },
-      std::forward<Token>(token));
+auto async_remove(KeyValue& kv, std::string key, Options options, Token&& token) {
+  return detail::initiate<RemoveResult>(kv, detail::kWrites, std::forward<Token>(token),
+                                        &KeyValue::async_remove, std::move(key),
+                                        WriteOptions(std::move(options)));
 }
 template <class Token>
-auto async_remove(Store& store, std::string key, Token&& token) {
-  return async_remove(store, std::move(key), {}, std::forward<Token>(token));
+auto async_remove(KeyValue& kv, std::string key, Token&& token) {
+  return async_remove(kv, std::move(key), {}, std::forward<Token>(token));
 }
 
 template <class Options = detail::BracedWriteOptions, class Token>
-auto async_write(Store& store, WriteBatch batch, Options options, Token&& token) {
-  return detail::initiate<BatchResult>(
-      store,
-      [&store, batch = std::move(batch),
-       options = WriteOptions(std::move(options))](Callback<BatchResult> done) mutable {
-        store.async_write(std::move(batch), std::move(options), std::move(done));
-      },
-      std::forward<Token>(token));
+auto async_write(KeyValue& kv, WriteBatch batch, Options options, Token&& token) {
+  return detail::initiate<BatchResult>(kv, detail::kWrites, std::forward<Token>(token),
+                                       &KeyValue::async_write, std::move(batch),
+                                       WriteOptions(std::move(options)));
 }
 template <class Token>
-auto async_write(Store& store, WriteBatch batch, Token&& token) {
-  return async_write(store, std::move(batch), {}, std::forward<Token>(token));
-}
-
-template <class Token>
-auto async_get(Store& store, std::string key, ReadOptions options, Token&& token) {
-  return detail::initiate<ReadResult>(
-      store,
-      [&store, key = std::move(key), options](Callback<ReadResult> done) mutable {
-        store.async_get(std::move(key), options, std::move(done));
-      },
-      std::forward<Token>(token));
-}
-template <class Token>
-auto async_get(Store& store, std::string key, Token&& token) {
-  return async_get(store, std::move(key), ReadOptions(), std::forward<Token>(token));
-}
-
-template <class Options = detail::BracedScanOptions, class Token>
-auto async_scan(Store& store, Options options, Token&& token) {
-  return detail::initiate<ScanResult>(
-      store,
-      [&store, options = ScanOptions(std::move(options))](Callback<ScanResult> done) mutable {
-        store.async_scan(std::move(options), std::move(done));
-      },
-      std::forward<Token>(token));
+auto async_write(KeyValue& kv, WriteBatch batch, Token&& token) {
+  return async_write(kv, std::move(batch), {}, std::forward<Token>(token));
 }
 
 template <class Options = detail::BracedRemovePrefixOptions, class Token>
-auto async_remove_prefix(Store& store, std::string prefix, Options options, Token&& token) {
-  return detail::initiate<RemovePrefixResult>(
-      store,
-      [&store, prefix = std::move(prefix), options = RemovePrefixOptions(std::move(options))](
-          Callback<RemovePrefixResult> done) mutable {
-        store.async_remove_prefix(std::move(prefix), std::move(options), std::move(done));
-      },
-      std::forward<Token>(token));
+auto async_remove_prefix(KeyValue& kv, std::string prefix, Options options, Token&& token) {
+  return detail::initiate<RemovePrefixResult>(kv, detail::kWrites, std::forward<Token>(token),
+                                              &KeyValue::async_remove_prefix, std::move(prefix),
+                                              RemovePrefixOptions(std::move(options)));
 }
 template <class Token>
-auto async_remove_prefix(Store& store, std::string prefix, Token&& token) {
-  return async_remove_prefix(store, std::move(prefix), {}, std::forward<Token>(token));
+auto async_remove_prefix(KeyValue& kv, std::string prefix, Token&& token) {
+  return async_remove_prefix(kv, std::move(prefix), {}, std::forward<Token>(token));
+}
+
+// --- reads -------------------------------------------------------------------------------------
+
+template <class Options = detail::BracedReadOptions, class Token>
+auto async_get(KeyValue& kv, std::string key, Options options, Token&& token) {
+  return detail::initiate<ReadResult>(kv, detail::kReads, std::forward<Token>(token),
+                                      &KeyValue::async_get, std::move(key),
+                                      ReadOptions(std::move(options)));
+}
+template <class Token>
+auto async_get(KeyValue& kv, std::string key, Token&& token) {
+  return async_get(kv, std::move(key), {}, std::forward<Token>(token));
+}
+
+template <class Options = detail::BracedScanOptions<detail::BracedReadOptions>, class Token>
+auto async_scan(KeyValue& kv, Options options, Token&& token) {
+  return detail::initiate<ScanResult>(kv, detail::kReads, std::forward<Token>(token),
+                                      &KeyValue::async_scan, ScanOptions(std::move(options)));
+}
+/// This takes braces whose `.read` has a name. Its const makes it lose where both forms fit.
+template <class Token>
+auto async_scan(const KeyValue& kv, detail::BracedScanOptions<detail::NamedReadOptions> options,
+                Token&& token) {
+  return detail::initiate<ScanResult>(kv, detail::kReads, std::forward<Token>(token),
+                                      &KeyValue::async_scan, ScanOptions(options));
+}
+
+/// `visit` runs where callbacks run, and never after the handler.
+template <class Options = detail::BracedScanOptions<detail::BracedReadOptions>, class Token>
+auto async_for_each(KeyValue& kv, Options options, std::function<bool(const Item&)> visit,
+                    Token&& token) {
+  auto start = [handle = kv, options = ScanOptions(std::move(options)), visit = std::move(visit)](
+                   const std::stop_token& stop, Callback<std::uint64_t> done) mutable {
+    if (visit) {
+      visit = [stop, visit](const Item& item) {
+        if (stop.stop_requested())
+          throw Exception(Error(Errc::kCancelled, "the call was cancelled"));
+        return visit(item);
+      };
+    }
+    handle.async_for_each(std::move(options), std::move(visit),
+                          handle.cancellable(stop, Committed::kNo, std::move(done)));
+  };
+  return detail::initiate_stoppable<std::uint64_t>(detail::kReads, {}, std::move(start),
+                                                   std::forward<Token>(token));
+}
+
+// --- requests and transactions -----------------------------------------------------------------
+
+/// A request with a stop token waits for the node's answer to its cancellation, so a lock that was
+/// granted meanwhile is not left unknown.
+template <class Asked, class Token>
+auto async_ask(KeyValue& kv, Asked asked, Token&& token) {
+  using T = typename Asked::Reply;
+  const bool writes = may_write(asked);
+  if constexpr (requires { asked.stop; }) {
+    return detail::initiate_with_stop<T>(kv, writes, std::forward<Token>(token),
+                                         &KeyValue::async_ask<Asked>, std::move(asked));
+  } else {
+    return detail::initiate<T>(kv, writes, std::forward<Token>(token), &KeyValue::async_ask<Asked>,
+                               std::move(asked));
+  }
+}
+
+template <std::same_as<Txn> Named, class Token>
+auto async_txn(KeyValue& kv, Named txn, Token&& token) {
+  return async_ask(kv, std::move(txn), std::forward<Token>(token));
+}
+
+template <class Options = detail::BracedTransactOptions, class Token>
+auto async_transact(KeyValue& kv, TransactFunction function, Options options, Token&& token) {
+  return detail::initiate_with_stop<TransactResult>(
+      kv, detail::kWrites, std::forward<Token>(token), &KeyValue::async_transact,
+      TransactOptions(std::move(options)), std::move(function));
+}
+template <class Token>
+auto async_transact(KeyValue& kv, TransactFunction function, Token&& token) {
+  return async_transact(kv, std::move(function), {}, std::forward<Token>(token));
+}
+
+template <class Options = detail::BracedTransactOptions, class Token>
+auto async_update(KeyValue& kv, std::string key, UpdateFunction function, Options options,
+                  Token&& token) {
+  return detail::initiate_with_stop<UpdateResult>(
+      kv, detail::kWrites, std::forward<Token>(token), &KeyValue::async_update,
+      TransactOptions(std::move(options)), std::move(key), std::move(function));
+}
+template <class Token>
+auto async_update(KeyValue& kv, std::string key, UpdateFunction function, Token&& token) {
+  return async_update(kv, std::move(key), std::move(function), {}, std::forward<Token>(token));
+}
+
+template <std::same_as<HistoryRequest> Named, class Token>
+auto async_history(KeyValue& kv, Named request, Token&& token) {
+  return async_ask(kv, request, std::forward<Token>(token));
+}
+
+template <std::same_as<UsageRequest> Named, class Token>
+auto async_usage(KeyValue& kv, Named request, Token&& token) {
+  return async_ask(kv, std::move(request), std::forward<Token>(token));
+}
+
+// --- watches, leases and locks -----------------------------------------------------------------
+
+/// Begins a watch whose batches are taken with async_next().
+template <class Options = detail::BracedWatchOptions, class Token>
+auto async_watch(KeyValue& kv, Options options, Token&& token) {
+  return detail::initiate<Watch>(kv, detail::kReads, std::forward<Token>(token),
+                                 &KeyValue::async_watch, WatchOptions(std::move(options)),
+                                 Callback<EventBatch>());
+}
+
+/// A cancellation ends this wait only, and the watch keeps its position.
+template <class Options = detail::BracedNextOptions, class Token>
+auto async_next(Watch& watch, Options options, Token&& token) {
+  const NextOptions next = std::move(options);
+  auto start = [&watch, wait = next.wait](const std::stop_token& stop, Callback<EventBatch> done) {
+    watch.async_next({wait, stop}, std::move(done));
+  };
+  return detail::initiate_stoppable<EventBatch>(detail::kReads, next.stop, start,
+                                                std::forward<Token>(token));
+}
+template <class Token>
+auto async_next(Watch& watch, Token&& token) {
+  return async_next(watch, {}, std::forward<Token>(token));
+}
+
+template <class Token>
+auto async_grant_lease(KeyValue& kv, std::chrono::milliseconds ttl, std::string near,
+                       Token&& token) {
+  return detail::initiate<Lease>(kv, detail::kWrites, std::forward<Token>(token),
+                                 &KeyValue::async_grant_lease, ttl, std::move(near));
+}
+template <class Token>
+auto async_grant_lease(KeyValue& kv, std::chrono::milliseconds ttl, Token&& token) {
+  return async_grant_lease(kv, ttl, {}, std::forward<Token>(token));
+}
+
+template <class Token>
+auto async_keep_alive(KeyValue& kv, LeaseId lease, Token&& token) {
+  return detail::initiate<Lease>(kv, detail::kWrites, std::forward<Token>(token),
+                                 &KeyValue::async_keep_alive, lease);
+}
+
+template <class Token>
+auto async_inspect_lease(KeyValue& kv, LeaseId lease, Token&& token) {
+  return detail::initiate<Lease>(kv, detail::kReads, std::forward<Token>(token),
+                                 &KeyValue::async_inspect_lease, lease);
+}
+
+template <class Token>
+auto async_revoke_lease(KeyValue& kv, LeaseId lease, Token&& token) {
+  return detail::initiate<Lease>(kv, detail::kWrites, std::forward<Token>(token),
+                                 &KeyValue::async_revoke_lease, lease);
+}
+
+/// The Lock's destructor waits for its release, which async_release() spares a coroutine.
+template <class Options = detail::BracedLockOptions, class Token>
+auto async_lock(KeyValue& kv, std::string name, Options options, Token&& token) {
+  return detail::initiate_with_stop<Lock>(kv, detail::kWrites, std::forward<Token>(token),
+                                          &KeyValue::async_lock, LockOptions(std::move(options)),
+                                          std::move(name));
+}
+template <class Token>
+auto async_lock(KeyValue& kv, std::string name, Token&& token) {
+  return async_lock(kv, std::move(name), {}, std::forward<Token>(token));
+}
+
+/// A release is not cancelled: it ends within the store's timeout.
+template <class Token>
+auto async_release(Lock& lock, Token&& token) {
+  auto start = [&lock](const std::stop_token&, Callback<void> done) {
+    lock.async_release(std::move(done));
+  };
+  return detail::initiate_stoppable<void>(detail::kWrites, {}, start, std::forward<Token>(token));
+}
+
+template <class Token>
+auto async_inspect_lock(KeyValue& kv, std::string name, Token&& token) {
+  return detail::initiate<LockState>(kv, detail::kReads, std::forward<Token>(token),
+                                     &KeyValue::async_inspect_lock, std::move(name));
+}
+
+template <class Token>
+auto async_sleep(KeyValue& kv, std::chrono::microseconds time, Token&& token) {
+  return detail::initiate<void>(kv, detail::kReads, std::forward<Token>(token),
+                                &KeyValue::async_sleep, time);
 }
 
 }  // namespace cairn::kv

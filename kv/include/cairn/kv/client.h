@@ -1,4 +1,4 @@
-// A cluster from afar: the calls of <cairn/kv/store.h>, over the native door of its nodes
+// A cluster from afar: the calls of <cairn/kv/key_value.h>, over the native door of its nodes
 // (kvd --client, Options::client).
 //
 //   auto client = cairn::kv::Client::connect({"127.0.0.1:7001", "127.0.0.1:7002"}).value();
@@ -8,8 +8,8 @@
 //
 // It learns from any node where the others are and who leads, keeps connections to those it needs,
 // goes to the leader with writes and linearizable reads, and to a replica of its choice with
-// eventual ones. Calls share the connections: any number may be under way, and their answers come
-// in any order.
+// eventual, causal and bounded ones. Calls share the connections: any number may be under way, and
+// their answers come in any order.
 //
 // What is repeated after a failure, until the call's time is over: reads; writes that a node said
 // it did not propose; and, with ClientOptions::sessions or an idempotency key, writes whose fate is
@@ -35,11 +35,12 @@
 #include <vector>
 
 #include "cairn/kv/error.h"
+#include "cairn/kv/key_value.h"
 #include "cairn/kv/store.h"
 
 namespace cairn::kv {
 
-/// Who answers eventual reads. All others go to the leader.
+/// Who answers eventual, causal and bounded reads. All others go to the leader.
 enum class ReadFrom {
   kLeader,      // the newest there is, unless leadership is changing
   kNearest,     // the replica whose answers come soonest
@@ -84,38 +85,20 @@ struct ClientStats {
   std::size_t under_way = 0;    // calls that have not ended
 };
 
-class Client {
+/// Its calls are those of KeyValue. Besides their usual meanings, kOverloaded says that the client
+/// has too much under way, kNoLeader that no node could be reached, and kUpgradePending that the
+/// node is too old for the request. A causal read sees every revision that this client was told.
+class Client : public KeyValue {
  public:
   /// `endpoints`: "host:port" of native doors, at least one; one that answers is enough. Waits
   /// until one has. Errors: kConfiguration, kTimeout (its detail says what each endpoint said).
   [[nodiscard]] static Result<Client> connect(std::vector<std::string> endpoints,
                                               ClientOptions options = {});
-  ~Client();  // stop()
+  ~Client() override;  // stop()
   Client(Client&&) noexcept;
   Client& operator=(Client&&) noexcept;
 
-  /// The options and errors are those of Store. Besides: kOverloaded also means that the client has
-  /// too much under way, kNoLeader also that no node could be reached (with committed no).
-  /// WriteOptions::timeout not given: ClientOptions::timeout.
-  [[nodiscard]] Result<PutResult> put(std::string_view key, std::string_view value,
-                                      WriteOptions options = {});
-  [[nodiscard]] Result<RemoveResult> remove(std::string_view key, WriteOptions options = {});
-  /// All keys in one partition: kCrossPartition otherwise.
-  [[nodiscard]] Result<BatchResult> write(const WriteBatch& batch, WriteOptions options = {});
-
-  /// Errors of reads, as Store's. ReadOptions::timeout not given: ClientOptions::timeout.
-  [[nodiscard]] Result<std::optional<Item>> get(std::string_view key, ReadOptions options = {});
-  /// One page: at most ScanOptions::limit items and about 8 MiB; go on with ScanResult::next.
-  [[nodiscard]] Result<ScanResult> scan(ScanOptions options);
-
-  // The same, answered by a callback that runs once.
-  void async_put(std::string key, std::string value, WriteOptions options,
-                 Callback<PutResult> done);
-  void async_remove(std::string key, WriteOptions options, Callback<RemoveResult> done);
-  void async_write(WriteBatch batch, WriteOptions options, Callback<BatchResult> done);
-  void async_get(std::string key, ReadOptions options, Callback<ReadResult> done);
-  void async_scan(ScanOptions options, Callback<ScanResult> done);
-
+  /// Returns what the client has done so far.
   [[nodiscard]] ClientStats stats() const;
 
   /// Closes the connections and joins the thread. Again: nothing. Any thread may call it while
@@ -126,8 +109,8 @@ class Client {
   struct Impl;
 
  private:
-  explicit Client(std::unique_ptr<Impl> impl);
-  std::unique_ptr<Impl> impl_;
+  explicit Client(std::shared_ptr<Impl> impl);
+  std::shared_ptr<Impl> impl_;
 };
 
 }  // namespace cairn::kv

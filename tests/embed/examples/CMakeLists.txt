@@ -1,0 +1,17 @@
+cmake_minimum_required(VERSION 3.25)
+project(examples LANGUAGES CXX)
+
+find_package(cairn 0.1 CONFIG REQUIRED)
+enable_testing()
+
+# The examples read the same headers, so they are compiled once for all.
+foreach(example cache configuration election fencing job_queue transfer)
+  add_executable(${example} ${example}.cc)
+  target_link_libraries(${example} PRIVATE cairn::kv)
+  if(example STREQUAL cache)
+    target_precompile_headers(cache PRIVATE <cairn/kv/test_cluster.h> <iostream>)
+  else()
+    target_precompile_headers(${example} REUSE_FROM cache)
+  endif()
+  add_test(NAME ${example} COMMAND ${example})
+endforeach()
