@@ -154,7 +154,7 @@ void door_seeds(const fs::path& corpus) {
   door_seed(corpus, "client_hello", 0, ClientHello{});
   door_seed(corpus, "server_hello", 1, ServerHello{1, 1 << 20, 64, 1 << 20, 5'000, map});
   door_seed(corpus, "write", 2, Request{1, 2, write});
-  door_seed(corpus, "get", 2, Request{1, 2, Get{"key", 3, kv::Consistency::kEventual}});
+  door_seed(corpus, "get", 2, Request{1, 2, Get{"key", {kv::Consistency::kEventual, 3}}});
   door_seed(corpus, "scan", 2, Request{1, 2, scan});
   door_seed(corpus, "open_session", 2, Request{1, 2, OpenSession{3, 4}});
   door_seed(corpus, "failure", 3,

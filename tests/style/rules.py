@@ -75,7 +75,9 @@ _LAMBDA = re.compile(r"(?<![\w\])])\s*\[[^\[\]]+\]\s*(?:[({]|mutable\b)")
 _BRACED = re.compile(r"[(,]\s*(?:[\w:]+(?:<[^<>]*>)?)?\s*\{")
 _NAMED_BRACES = re.compile(r"[(,]\s*[\w:]+(?:<[^<>]*>)?\s*\{")
 # Where braces alone make what has no destructor (cairn/kv/async.h).
-_TAKES_BRACES = re.compile(r"\basync_(?:put|remove|write|get|scan|remove_prefix)\(")
+_TAKES_BRACES = re.compile(
+    r"\basync_(?:put|remove(?:_prefix)?|write|get|scan|for_each|transact|update|watch|next|lock)\("
+)
 
 
 def _expressions_of(source, word):
