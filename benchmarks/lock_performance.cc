@@ -1,11 +1,22 @@
-// Contention on the store's write path: several threads put at once into one durable store. The
-// locks of the API (PUT /v1/locks/...) do not exist yet; when they do, their benchmark joins this.
+// What a lock costs: taking and giving back one that nobody else wants (one thread), and handing it
+// over among 2 to 64 waiters. Each iteration is one grant.
+//
+// BM_LockEmbedded uses a durable store in this process. BM_LockKvd and BM_LockEtcd use the same
+// HTTP client for servers on this machine, whose ports KVD_PORT and ETCD_PORT must name.
+#include <arpa/inet.h>
 #include <benchmark/benchmark.h>
+#include <netinet/in.h>
+#include <sys/socket.h>
+#include <unistd.h>
 
-#include <condition_variable>
+#include <array>
+#include <cstdint>
+#include <cstdlib>
 #include <memory>
-#include <mutex>
+#include <stdexcept>
 #include <string>
+#include <string_view>
+#include <utility>
 
 #include "benchmarks/scratch.h"
 #include "cairn/kv/store.h"
@@ -13,99 +24,103 @@
 namespace cairn::kv {
 namespace {
 
-struct Shared {
+struct Embedded {
   const Scratch directory;
-  std::unique_ptr<Store> store;
+  Store store = Store::open({.data_dir = directory / "store"}).value();
 };
-std::unique_ptr<Shared> shared;
+std::unique_ptr<Embedded> embedded;
 
-void open_store(const benchmark::State&) {
-  shared = std::make_unique<Shared>();
-  Options options;
-  options.data_dir = shared->directory / "store";
-  shared->store = std::make_unique<Store>(Store::open(std::move(options)).value());
-}
-
-void close_store(const benchmark::State&) {
-  shared.reset();
-}
-
-/// Argument: 0 each thread has keys of its own, 1 all threads put one key.
-void BM_ContendedPuts(benchmark::State& state) {
-  const std::string own = "thread" + std::to_string(state.thread_index()) + "/";
-  const std::string value(256, 'v');
-  std::uint64_t n = 0;
-  for (auto _ : state) {
-    const std::string key = state.range(0) == 1 ? "hot" : own + std::to_string(++n % 1000);
-    if (shared->store->put(key, value).has_error()) state.SkipWithError("a put failed");
-  }
+void BM_LockEmbedded(benchmark::State& state) {
+  for (auto _ : state) embedded->store.lock("bench").value().release().value();
   state.SetItemsProcessed(state.iterations());
 }
-BENCHMARK(BM_ContendedPuts)
-    ->Setup(open_store)
-    ->Teardown(close_store)
-    ->Arg(0)
-    ->Arg(1)
-    ->ThreadRange(1, 16)
-    ->UseRealTime()
-    ->Unit(benchmark::kMicrosecond);
 
-/// A counter that all threads raise by compare and set: how often does one have to try again?
-void BM_ContendedCompareAndSet(benchmark::State& state) {
-  std::uint64_t tries = 0;
-  for (auto _ : state) {
-    for (bool done = false; !done;) {
-      ++tries;
-      const auto item = shared->store->get("counter");
-      if (item.has_error()) {
-        state.SkipWithError("a get failed");
-        break;
-      }
-      WriteOptions options;
-      options.if_absent = !*item;
-      options.if_revision = *item ? (*item)->mod_revision : 0;
-      done = shared->store->put("counter", "value", options).has_value();
-    }
-  }
-  state.SetItemsProcessed(state.iterations());
-  state.counters["tries"] = static_cast<double>(tries) /
-                            static_cast<double>(std::max<std::int64_t>(1, state.iterations()));
-}
-BENCHMARK(BM_ContendedCompareAndSet)
-    ->Setup(open_store)
-    ->Teardown(close_store)
-    ->ThreadRange(1, 8)
-    ->UseRealTime()
-    ->Unit(benchmark::kMicrosecond);
-
-/// Threads that sleep until the last one is back, who wakes them all: what writers who wait for the
-/// same sync cost, however little lies between them and the disk.
-class Meeting {
+/// One connection to 127.0.0.1, for answers that have a Content-Length. It throws on any failure.
+class Connection {
  public:
-  explicit Meeting(int threads) : threads_(threads) {}
-  void attend() {
-    std::unique_lock lock(mutex_);
-    if (++back_ % threads_ == 0) return begin_.notify_all();
-    begin_.wait(lock, [this, end = (back_ / threads_ + 1) * threads_] { return back_ >= end; });
+  explicit Connection(const char* port) : socket_(::socket(AF_INET, SOCK_STREAM, 0)) {
+    sockaddr_in address{};
+    address.sin_family = AF_INET;
+    address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+    address.sin_port = htons(static_cast<std::uint16_t>(std::stoul(port)));
+    if (::connect(socket_, reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0)
+      throw std::runtime_error(std::string("nothing listens on port ") + port);
+  }
+  ~Connection() { ::close(socket_); }
+  Connection(const Connection&) = delete;
+  Connection& operator=(const Connection&) = delete;
+
+  /// Returns the body of the answer. `line` is a method and a target.
+  std::string ask(const std::string& line, const std::string& body = {}) {
+    const std::string request =
+        line + " HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: " + std::to_string(body.size()) +
+        "\r\n\r\n" + body;
+    if (::send(socket_, request.data(), request.size(), MSG_NOSIGNAL) != std::ssize(request))
+      throw std::runtime_error("the request could not be sent");
+    std::string answer;
+    while (answer.find("\r\n\r\n") == std::string::npos) receive(answer);
+    constexpr std::string_view kLength = "Content-Length: ";
+    const std::size_t head = answer.find("\r\n\r\n") + 4;
+    const std::size_t size = std::stoul(answer.substr(answer.find(kLength) + kLength.size()));
+    while (answer.size() < head + size) receive(answer);
+    if (!answer.starts_with("HTTP/1.1 200")) throw std::runtime_error(line + ": " + answer);
+    return answer.substr(head);
   }
 
  private:
-  const int threads_;
-  std::mutex mutex_;
-  std::condition_variable begin_;
-  std::int64_t back_ = 0;  // in all
-};
-std::unique_ptr<Meeting> meeting;
+  void receive(std::string& into) const {
+    std::array<char, 4096> bytes{};
+    const ssize_t size = ::recv(socket_, bytes.data(), bytes.size(), 0);
+    if (size <= 0) throw std::runtime_error("the server has closed the connection");
+    into.append(bytes.data(), static_cast<std::size_t>(size));
+  }
 
-void BM_ThreadsMeet(benchmark::State& state) {
-  for (auto _ : state) meeting->attend();
+  const int socket_;
+};
+
+/// Returns a number or a string of a JSON answer as it is written there.
+std::string field(const std::string& json, const std::string& name) {
+  const std::size_t found = json.find('"' + name + "\":");
+  if (found == std::string::npos) throw std::runtime_error("no " + name + " in " + json);
+  const std::size_t begin = found + name.size() + 3;
+  return json.substr(begin, json.find_first_of(",}", begin) - begin);
 }
-BENCHMARK(BM_ThreadsMeet)
-    ->Setup([](const benchmark::State& s) { meeting = std::make_unique<Meeting>(s.threads()); })
-    ->Threads(2)
-    ->Threads(8)
-    ->UseRealTime()
-    ->Unit(benchmark::kMicrosecond);
+
+void BM_LockKvd(benchmark::State& state) {
+  const char* const port = std::getenv("KVD_PORT");
+  if (port == nullptr) return state.SkipWithError("KVD_PORT is not set");
+  Connection kvd(port);
+  for (auto _ : state) {
+    const std::string token = field(kvd.ask("PUT /v1/locks/bench?ttl=60&wait=60"), "token");
+    kvd.ask("DELETE /v1/locks/bench?token=" + token);
+  }
+  state.SetItemsProcessed(state.iterations());
+}
+
+/// Each client has one lease for all its locks, which is granted before the clock runs.
+void BM_LockEtcd(benchmark::State& state) {
+  const char* const port = std::getenv("ETCD_PORT");
+  if (port == nullptr) return state.SkipWithError("ETCD_PORT is not set");
+  Connection etcd(port);
+  const std::string lease = field(etcd.ask("POST /v3/lease/grant", R"({"TTL":600})"), "ID");
+  const std::string lock = R"({"name":"YmVuY2g=","lease":)" + lease + "}";
+  for (auto _ : state) {
+    const std::string key = field(etcd.ask("POST /v3/lock/lock", lock), "key");
+    etcd.ask("POST /v3/lock/unlock", R"({"key":)" + key + "}");
+  }
+  state.SetItemsProcessed(state.iterations());
+}
+
+void among_waiters(benchmark::internal::Benchmark* run) {
+  run->ThreadRange(1, 64)->UseRealTime()->Unit(benchmark::kMicrosecond);
+}
+
+BENCHMARK(BM_LockEmbedded)
+    ->Setup([](const benchmark::State&) { embedded = std::make_unique<Embedded>(); })
+    ->Teardown([](const benchmark::State&) { embedded.reset(); })
+    ->Apply(among_waiters);
+BENCHMARK(BM_LockKvd)->Apply(among_waiters);
+BENCHMARK(BM_LockEtcd)->Apply(among_waiters);
 
 }  // namespace
 }  // namespace cairn::kv

@@ -15,7 +15,7 @@ EngineResult<std::optional<Errc>> check_lease(Applying& entry, LeaseId lease) {
   return std::optional<Errc>();
 }
 
-EngineResult<void> attach_key(Applying& entry, std::string_view key, const Lifetime& lifetime) {
+EngineResult<void> attach_key(Applying& entry, std::string_view key, const KeyLifetime& lifetime) {
   TimedRecords records(entry);
   if (lifetime.lease == 0) {
     auto life = records.read<KeyLifeRecord>(key);

@@ -17,7 +17,7 @@
 namespace cairn::kv {
 
 /// At most one of the two is set. With neither the key lives until it is removed.
-struct Lifetime {
+struct KeyLifetime {
   LeaseId lease = 0;
   std::uint64_t ttl_ms = 0;
 };
@@ -28,11 +28,12 @@ struct Lifetime {
 
 /// Makes the key, which this entry puts, end with its lifetime.
 [[nodiscard]] EngineResult<void> attach_key(Applying& entry, std::string_view key,
-                                            const Lifetime& lifetime);
+                                            const KeyLifetime& lifetime);
 
 /// Puts an item. `known` is what ItemStore::look_up() returned, and check_lease() has passed.
 [[nodiscard]] inline EngineResult<void> put_item(Applying& entry, std::string_view key,
-                                                 std::string_view value, const Lifetime& lifetime,
+                                                 std::string_view value,
+                                                 const KeyLifetime& lifetime,
                                                  MetadataTable::Entry& known) {
   entry.items.put(entry.group, entry.revision, key, value, known, lifetime.lease);
   if (lifetime.lease == 0 && lifetime.ttl_ms == 0) return {};

@@ -109,7 +109,7 @@ EngineResult<std::optional<Answer>> LockRules::check(const Fence& fence) {
     remember_token(fence.name, *lock);
     return std::optional<Answer>();
   }
-  Answer refusal = refused_with(lock->token > fence.token ? Errc::kStaleToken : Errc::kLockLost);
+  Answer refusal = refused_with(Errc::kStaleToken);
   refusal.revision = lock->token;
   return std::optional(std::move(refusal));
 }

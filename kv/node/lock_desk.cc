@@ -18,7 +18,8 @@ constexpr std::chrono::seconds kInspectAgainAfter{2};
 constexpr Micros kAcquireAgainAfter = std::chrono::milliseconds{100};
 
 LockState state_of(const std::string& name, const LeaseReport& report, bool granted = false) {
-  LockState state{.name = name, .granted = granted, .revision = report.revision};
+  LockState state{
+      .name = name, .granted = granted, .revision = report.revision, .replayed = report.replayed};
   const LockStanding& lock = report.lock;
   if (!lock.holder) return state;
   state.held = true;
@@ -143,8 +144,11 @@ void LockDesk::acquire_answered(CallId id, const Result<LeaseReport>& report) {
   }
   if (call->request.stop.stop_requested()) return leave(id);
   const bool granted = is_granted(call->claim, *report);
-  if (granted || call->request.wait.count() == 0)
-    return finish(id, state_of(call->request.name, *report, granted));
+  if (granted || call->request.wait.count() == 0) {
+    LockState state = state_of(call->request.name, *report, granted);
+    state.replayed = granted && !call->queued && state.token != report->revision;
+    return finish(id, std::move(state));
+  }
   call->queued = true;
   await_turn(id, *report);
 }

@@ -1,5 +1,6 @@
 #include "kv/node/prerequisites.h"
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <set>
@@ -23,9 +24,9 @@ Error not_begun(const Error& error) {
   return refusal;
 }
 
-Error token_refused(Revision token, Revision newest) {
+Error token_refused(Revision newest) {
   Answer answer;
-  answer.error = newest > token ? Errc::kStaleToken : Errc::kLockLost;
+  answer.error = Errc::kStaleToken;
   answer.revision = newest;
   return refusal_of(answer);
 }
@@ -48,16 +49,14 @@ struct Prerequisites::Job {
   Callback<Answer> done;
   std::set<LeaseId> leases;  // those that are still to be bound
   // What the steps have learned and the key's partition does not know makes its refusal clearer.
-  Revision newer_token = 0;
+  Revision newest_token = 0;
   bool lease_elsewhere = false;
 
   void answer(Result<Answer> result) const {
     if (result && result->error == Errc::kLeaseNotFound && lease_elsewhere)
       result->error = Errc::kCrossPartition;
-    if (result && result->error == Errc::kLockLost && newer_token != 0) {
-      result->error = Errc::kStaleToken;
-      result->revision = newer_token;
-    }
+    if (result && result->error == Errc::kStaleToken)
+      result->revision = std::max(result->revision, newest_token);
     done(std::move(result));
   }
 };
@@ -71,7 +70,7 @@ void Prerequisites::prepare(raft::GroupId group, Command&& command, Micros deadl
   const Fence fence = *job->command.fence;
   introduce(group, fence, deadline, [this, job, token = fence.token](Result<Revision> newest) {
     if (!newest) return job->done(not_begun(newest.error()));
-    if (*newest > token) job->newer_token = *newest;
+    if (*newest != token) job->newest_token = *newest;
     if (*newest != token) job->leases.clear();  // a write that is refused binds nothing
     bind_next(job);
   });
@@ -139,7 +138,7 @@ void Prerequisites::check_all(const std::vector<raft::GroupId>& groups, const Fe
   const auto checked = [round, token = fence.token](const Result<Revision>& newest) {
     if (!round->done) return;
     if (!newest) return std::exchange(round->done, {})(not_begun(newest.error()));
-    if (*newest != token) return std::exchange(round->done, {})(token_refused(token, *newest));
+    if (*newest != token) return std::exchange(round->done, {})(token_refused(*newest));
     if (--round->missing == 0) std::exchange(round->done, {})(std::nullopt);
   };
   for (const raft::GroupId group : groups) {

@@ -55,6 +55,7 @@ struct LockState {
   std::uint64_t waiting = 0;
   Revision revision = 0;
   TimingPtr timing{};
+  bool replayed = false;  // an earlier request with this idempotency key got or released the lock
 };
 
 /// kAcquire answers with `granted` false, and the holder, when `wait` is over. kRenew and kRelease

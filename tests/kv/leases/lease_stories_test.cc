@@ -1,0 +1,212 @@
+// Leases and keys with a ttl in whole clusters, on virtual time.
+#include <gtest/gtest.h>
+
+#include <string>
+#include <vector>
+
+#include "kv/command/lease_id.h"
+#include "tests/kv/leases/stories.h"
+
+namespace cairn::kv::sim {
+namespace {
+
+using LeaseAction = LeaseRequest::Action;
+
+TEST(Leases, K6_OnAnIdleNodeOrAQuietGroup_AKeyGoesInTime_AndTheTicksEnd) {
+  for (const std::size_t nodes : {1u, 3u}) {
+    LeaseStory story(nodes, nodes);
+    ASSERT_TRUE(story.begin());
+    story.world.run_for(seconds{5});
+    ASSERT_FALSE(story.put_with(nodes, "k", {.ttl = seconds{7}}));
+    const Time put = story.world.now();
+    story.world.run_for(seconds{1});
+    const Time lived = story.removal_of("k") - put;
+    EXPECT_GE(lived, seconds{7});
+    EXPECT_LE(lived, milliseconds{7500});
+    const NodeId leader = story.leader_up();
+    const double ticks = story.metric(leader, "cairn_lease_ticks_total");
+    story.world.run_for(seconds{5});
+    EXPECT_EQ(story.metric(leader, "cairn_lease_ticks_total"), ticks);
+  }
+}
+
+TEST(Leases, K5_LeadersCrashAndClocksJump_ALeaseEndsNeitherEarlyNorLate) {
+  for (const std::uint64_t seed : seeds(3)) {
+    LeaseStory story(seed);
+    ASSERT_TRUE(story.begin());
+    const Time granted = story.world.now();
+    ASSERT_FALSE(story.put_with(1, "k", {.lease = story.grant(2, seconds{20})}));
+    Time allowed = seconds{22};
+    for (int change = 0; change < 4; ++change) {
+      story.world.run_for(milliseconds{2300});
+      const NodeId leader = story.leader_up();
+      const Time crashed = story.world.now();
+      story.world.crash(leader, CrashKind::kPower);
+      story.leader_up();
+      allowed += story.world.now() - crashed + seconds{1};
+      story.world.set_monotonic(leader, seconds{100'000 * change});
+      ASSERT_TRUE(story.world.start(leader));
+      for (const NodeId id : {1u, 2u, 3u}) story.world.set_wall_offset(id, 3'600'000 * change);
+    }
+    ASSERT_TRUE(story.ready());
+    const Time lived = story.removal_of("k") - granted;
+    EXPECT_GE(lived, seconds{20});
+    EXPECT_LE(lived, allowed);
+    story.converge();
+  }
+}
+
+TEST(Leases, ANodeAloneRestartsAgainAndAgain_TheTimeThatHasPassedCounts) {
+  LeaseStory story(1, 1);
+  ASSERT_TRUE(story.begin());
+  const Time put = story.world.now();
+  ASSERT_FALSE(story.put_with(1, "k", {.ttl = seconds{12}}));
+  Time allowed = seconds{14};
+  for (int restart = 0; restart < 3; ++restart) {
+    story.world.run_for(seconds{3});
+    const Time ended = story.world.now();
+    restart == 1 ? (void)story.world.stop(1) : story.world.crash(1, CrashKind::kPower);
+    ASSERT_TRUE(story.up());
+    allowed += story.world.now() - ended + seconds{1};
+  }
+  const Time lived = story.removal_of("k") - put;
+  EXPECT_GE(lived, seconds{12});
+  EXPECT_LE(lived, allowed);
+}
+
+TEST(Leases, K3_ALeaderThatWasCutOff_NeitherRenewsNorEndsALease) {
+  for (const std::uint64_t seed : seeds(3)) {
+    LeaseStory story(seed);
+    ASSERT_TRUE(story.begin());
+    const NodeId old = story.leader_up(), other = story.other_than(old);
+    const LeaseId id = story.grant(old, seconds{3});
+    ASSERT_FALSE(story.put_with(old, "k", {.lease = id}));
+    story.world.isolate(old);
+    const auto unheard =
+        story.world.request(old, LeaseRequest{.action = LeaseAction::kKeepAlive, .id = id});
+    story.world.pause(old, seconds{4});
+    for (int second = 0; second < 14; ++second) {
+      if (second == 12) story.world.rejoin(old);
+      ASSERT_TRUE(story.lease(other, LeaseAction::kKeepAlive, id));
+      story.world.run_for(seconds{1});
+    }
+    EXPECT_TRUE(unheard->done() && !unheard->ok());
+    EXPECT_EQ(story.get(old, "k"), "v");
+    story.converge();
+  }
+}
+
+TEST(Leases, ManyKeepAlives_ShareAFewEntries_AndEachHasItsOwnAnswer) {
+  LeaseStory story(1);
+  ASSERT_TRUE(story.begin());
+  const NodeId follower = story.other_than(story.leader_up());
+  const LeaseId alive = story.grant(1, seconds{10}), revoked = story.grant(1, seconds{10});
+  ASSERT_TRUE(story.lease(2, LeaseAction::kRevoke, revoked));
+  std::vector<CallPtr<Lease>> calls;
+  for (int i = 0; i < 400; ++i)
+    calls.push_back(story.world.request(
+        follower,
+        LeaseRequest{.action = LeaseAction::kKeepAlive, .id = i % 2 == 0 ? alive : revoked}));
+  for (std::size_t i = 0; i < calls.size(); i += 2) {
+    ASSERT_EQ(story.finish(calls[i]).value().remaining, seconds{10});
+    ASSERT_EQ(code_of(story.finish(calls[i + 1])), Errc::kLeaseNotFound);
+  }
+  EXPECT_LE(story.metric(follower, "cairn_lease_keep_alive_entries_total"), 5);
+}
+
+TEST(Leases, ARevocation_IsAnsweredWhenAllKeysAreGone_AndItsRepeatIsReplayed) {
+  LeaseStory story(1, 1);
+  ASSERT_TRUE(story.begin());
+  const LeaseRequest grant{
+      .action = LeaseAction::kGrant, .ttl = seconds{60}, .idempotency_key = "g"};
+  const LeaseId id = story.ask(1, grant).value().id;
+  EXPECT_EQ(story.ask(1, grant).value().id, id);
+  for (const char* prefix : {"a", "b", "c"}) {
+    WriteBatch batch;
+    for (int i = 0; i < 800; ++i) batch.put(prefix + std::to_string(i), "v");
+    ASSERT_TRUE(story.finish(story.world.write(1, batch, {.lease = id})));
+  }
+  EXPECT_EQ(story.lease(1, LeaseAction::kInspect, id).value().keys.size(), 2400u);
+  const LeaseRequest revoke{.action = LeaseAction::kRevoke, .id = id, .idempotency_key = "r"};
+  ASSERT_TRUE(story.ask(1, revoke));
+  EXPECT_EQ(story.finish(story.world.scan(1, {.count_only = true})).value().count, 0u);
+  EXPECT_TRUE(story.ask(1, revoke).value().replayed);
+}
+
+TEST(Leases, WithoutNear_ALeaseFollowsItsFirstKey_ThroughAnyNode) {
+  LeaseStory story(1, 5, 4);
+  ASSERT_TRUE(story.begin());
+  for (NodeId at = 1; at <= 5; ++at) {
+    const LeaseId id = story.grant(at, seconds{2});
+    const std::string name = "n" + std::to_string(at) + "/";
+    const std::string key = story.key_in((home_of(id) + 1) % 4, name);
+    ASSERT_FALSE(story.put_with(at, key, {.lease = id}));
+    for (const std::uint32_t ahead : {0u, 2u})
+      EXPECT_EQ(story.put_with(at, story.key_in((home_of(id) + ahead) % 4, name), {.lease = id}),
+                Errc::kCrossPartition);
+    for (NodeId other = 1; other <= 5; ++other) {
+      story.world.run_for(milliseconds{600});
+      ASSERT_TRUE(story.lease(other, LeaseAction::kKeepAlive, id));
+      EXPECT_EQ(story.lease(other, LeaseAction::kInspect, id).value().keys, std::vector{key});
+    }
+    if (at % 2 == 0) {
+      ASSERT_TRUE(story.lease(at, LeaseAction::kRevoke, id));
+    } else {
+      const Time renewed = story.world.now();
+      EXPECT_GE(story.removal_of(key) - renewed, seconds{2});
+      story.world.run_for(milliseconds{300});
+    }
+    EXPECT_EQ(story.get(at, key), "-");
+    EXPECT_EQ(code_of(story.lease(at, LeaseAction::kInspect, id)), Errc::kLeaseNotFound);
+    EXPECT_EQ(story.put_with(at % 5 + 1, key, {.lease = id}), Errc::kLeaseNotFound);
+  }
+}
+
+TEST(Leases, TwoPartitionsRaceForALease_OneGetsIt) {
+  LeaseStory story(2, 3, 3);
+  ASSERT_TRUE(story.begin());
+  for (std::uint32_t round = 0; round < 6; ++round) {
+    const LeaseId id = story.grant(1, seconds{30});
+    const auto one = story.world.put(2, story.key_in(round % 3), "v", {.lease = id});
+    const auto other = story.world.request(3, Txn{.then = {{.kind = TxnOp::Kind::kPut,
+                                                            .key = story.key_in((round + 1) % 3),
+                                                            .lease = id}}});
+    const auto first = code_of(story.finish(one)), second = code_of(story.finish(other));
+    EXPECT_EQ(first ? first : second, Errc::kCrossPartition);
+    EXPECT_FALSE(first && second);
+  }
+  const LeaseId near = story.grant(1, seconds{30}, story.key_in(1));
+  EXPECT_EQ(story.put_with(1, story.key_in(0), {.lease = near}), Errc::kCrossPartition);
+  EXPECT_FALSE(story.put_with(1, story.key_in(1), {.lease = near}));
+}
+
+TEST(Leases, BadInput_IsRefused_AndNothingIsDone) {
+  LeaseStory story(1, 1, 2);
+  ASSERT_TRUE(story.begin());
+  for (const milliseconds ttl : {milliseconds{0}, milliseconds{-1}, milliseconds{999},
+                                 milliseconds{std::chrono::days{365}}}) {
+    EXPECT_EQ(code_of(story.ask(1, LeaseRequest{.action = LeaseAction::kGrant, .ttl = ttl})),
+              Errc::kBadRequest);
+    EXPECT_EQ(
+        code_of(story.ask(
+            1, LockRequest{.action = LockRequest::Action::kAcquire, .name = "l", .ttl = ttl})),
+        Errc::kBadRequest);
+  }
+  EXPECT_EQ(story.put_with(1, "k", {.ttl = std::chrono::days{365}}), Errc::kBadRequest);
+  EXPECT_EQ(story.put_with(1, "k", {.lease = 4096, .ttl = seconds{5}}), Errc::kBadRequest);
+  for (const LeaseId id : {LeaseId{4096}, LeaseId{4097}, ~LeaseId{0}}) {
+    for (const auto action : {LeaseAction::kKeepAlive, LeaseAction::kInspect, LeaseAction::kRevoke})
+      EXPECT_EQ(code_of(story.lease(1, action, id)), Errc::kLeaseNotFound);
+    EXPECT_EQ(story.put_with(1, "k", {.lease = id}), Errc::kLeaseNotFound);
+  }
+  EXPECT_EQ(code_of(story.ask(1, LockRequest{})), Errc::kKeyEmpty);
+  EXPECT_EQ(code_of(story.ask(1, LockRequest{.name = std::string(5000, 'n')})), Errc::kKeyTooLarge);
+  EXPECT_EQ(code_of(story.ask(1, LockRequest{.name = "l", .wait = seconds{-1}})),
+            Errc::kBadRequest);
+  EXPECT_EQ(story.put_with(1, "k", {.fence = Fence{"l", 0}}), Errc::kBadRequest);
+  EXPECT_EQ(story.get(1, "k"), "-");
+  EXPECT_EQ(story.metric(1, "cairn_lease_timers"), 0);
+}
+
+}  // namespace
+}  // namespace cairn::kv::sim
