@@ -19,6 +19,8 @@ cairn_benchmark(store_bench cairn::kv)
 cairn_benchmark(usage_bench cairn::kv)
 cairn_benchmark(wal_bench cairn::wal)
 cairn_benchmark(consensus_performance cairn::kv)
+cairn_benchmark(contention_bench cairn::kv)
+cairn_benchmark(lease_performance cairn::kv)
 cairn_benchmark(lock_performance cairn::kv)
 cairn_benchmark(network_performance cairn::net)
 

@@ -73,7 +73,7 @@ auto travelling_fields(V& v) {
     return std::tie(v.id, v.ttl, v.remaining, v.keys, v.more, v.revision, v.replayed, v.timing);
   else if constexpr (std::same_as<T, LockState>)
     return std::tie(v.name, v.held, v.granted, v.token, v.value, v.ttl, v.remaining, v.waiting,
-                    v.revision, v.timing);
+                    v.revision, v.timing, v.replayed);
   else if constexpr (std::same_as<T, Event>)
     return std::tie(v.kind, v.item, v.previous, v.expired, v.cursor);
   else if constexpr (std::same_as<T, EventBatch>)
