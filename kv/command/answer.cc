@@ -52,7 +52,7 @@ constexpr KnownRefusal kRefusals[] = {
     {Errc::kLockLost, wire::Refusal::LOCK_LOST,
      "the token is not the holder's: stop the work and acquire the lock again"},
     {Errc::kStaleToken, wire::Refusal::STALE_TOKEN,
-     "the lock has had a newer holder: stop the work"},
+     "the token is not the newest of its lock: stop the work"},
     {Errc::kCrossPartition, wire::Refusal::CROSS_PARTITION,
      "the key and its lease live in different partitions: give them a common {tag}"},
 };

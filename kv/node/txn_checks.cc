@@ -34,14 +34,14 @@ std::optional<Error> check_lifetime(LeaseId lease, std::chrono::milliseconds ttl
   return Error(Errc::kBadRequest, "ttl must be from 1 second to 30 days");
 }
 
-/// A write with `prefix` covers every key below `key`. Prefixes sort before equal keys.
+/// A write with `prefix` covers every key below `key`.
 struct WrittenKeys {
   std::string_view key;
   bool prefix = false;
   std::size_t index = 0;
 
   bool operator<(const WrittenKeys& other) const {
-    return std::tie(key, other.prefix, index) < std::tie(other.key, prefix, other.index);
+    return std::tie(key, index) < std::tie(other.key, other.index);
   }
 };
 

@@ -103,12 +103,10 @@ void library_call(Library& library, const Work& work, const ValuePool& values,
   append_key(key, operation.key, work.key_size);
   switch (operation.action) {
     case Operation::Action::kTxn:
-      if constexpr (requires { &Library::async_txn; })
-        return library.async_txn(declared(*operation.txn),
-                                 [done = std::move(done)](const kv::Result<kv::TxnResult>& result) {
-                                   done(txn_outcome(result));
-                                 });
-      return done({Outcome::Result::kError, "bad_request", true});
+      return library.async_txn(declared(*operation.txn),
+                               [done = std::move(done)](const kv::Result<kv::TxnResult>& result) {
+                                 done(txn_outcome(result));
+                               });
     case Operation::Action::kPut: {
       std::string value;
       values.append(value, operation);
