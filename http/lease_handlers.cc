@@ -1,6 +1,7 @@
 // /v1/leases and /v1/leases/{id}.
-#include <algorithm>
+#include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <string_view>
 
 #include "http/json_text.h"
 
@@ -98,83 +99,16 @@ const ProblemRow& problem_row(Code code) noexcept {
   return kTable[static_cast<std::size_t>(code)];
 }
 
-// No default: the compiler names an Errc that is missing here.
+// An error of the store has the row of its own name, with two exceptions.
 Code code_of(kv::Errc e) noexcept {
-  switch (e) {
-    case kv::Errc::kBadRequest:
-      return kBadRequest;
-    case kv::Errc::kCrossPartition:
-      return kCrossPartition;
-    case kv::Errc::kDuplicateKey:
-      return kDuplicateKey;
-    case kv::Errc::kNotANumber:
-      return kNotANumber;
-    case kv::Errc::kOutOfRange:
-      return kOutOfRange;
-    case kv::Errc::kLeaseNotFound:
-      return kLeaseNotFound;
-    case kv::Errc::kLockHeld:
-      return kLockHeld;
-    case kv::Errc::kLockLost:
-      return kLockLost;
-    case kv::Errc::kStaleToken:
-      return kStaleToken;
-    case kv::Errc::kKeyEmpty:
-      return kKeyEmpty;
-    case kv::Errc::kKeyTooLarge:
-      return kKeyTooLarge;
-    case kv::Errc::kTooLarge:
-      return kTooLarge;
-    case kv::Errc::kRevisionMismatch:
-      return kRevisionMismatch;
-    case kv::Errc::kIdempotencyMismatch:
-      return kIdempotencyMismatch;
-    case kv::Errc::kOverloaded:
-      return kOverloaded;
-    // A read that got no quorum in time is, to a client, a node without a leader; 408 would blame
-    // the client's slowness.
-    case kv::Errc::kNoLeader:
-    case kv::Errc::kTimeout:
-      return kNoLeader;
-    // A client that is still there sees a cancelled wait only when the server winds down.
-    case kv::Errc::kCancelled:
-    case kv::Errc::kShuttingDown:
-      return kShuttingDown;
-    case kv::Errc::kFenced:
-      return kFenced;
-    case kv::Errc::kDiskFull:
-      return kDiskFull;
-    case kv::Errc::kOutcomeUnknown:
-      return kOutcomeUnknown;
-    case kv::Errc::kChangeUnderWay:
-      return kChangeUnderWay;
-    case kv::Errc::kQuorumLost:
-      return kQuorumLost;
-    case kv::Errc::kUnknownNode:
-      return kUnknownNode;
-    case kv::Errc::kMemberExists:
-      return kMemberExists;
-    case kv::Errc::kNotCaughtUp:
-      return kNotCaughtUp;
-    case kv::Errc::kUnchanged:
-      return kUnchanged;
-    case kv::Errc::kUpgradePending:
-      return kUpgradePending;
-    case kv::Errc::kTxnConflict:
-      return kTxnConflict;
-    case kv::Errc::kCompacted:
-      return kCompacted;
-    case kv::Errc::kLocked:
-    case kv::Errc::kAddressInUse:
-    case kv::Errc::kConfiguration:
-    case kv::Errc::kCorrupt:
-    case kv::Errc::kNewerFormat:
-    case kv::Errc::kForeign:
-    case kv::Errc::kWiped:
-    case kv::Errc::kIo:
-    case kv::Errc::kInternal:
-      break;
-  }
+  // A read that got no quorum in time is, to a client, a node without a leader; 408 would blame
+  // the client's slowness.
+  if (e == kv::Errc::kTimeout) return kNoLeader;
+  // A client that is still there sees a cancelled wait only when the server winds down.
+  if (e == kv::Errc::kCancelled) return kShuttingDown;
+  const std::string_view name = kv::name(e);
+  for (const ProblemRow& row : kTable)
+    if (row.name == name) return row.code;
   return kInternal;
 }
 

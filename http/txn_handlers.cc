@@ -1,4 +1,6 @@
 // POST /v1/txn.
+#include <optional>
+#include <string>
 #include <utility>
 
 #include "http/handlers.h"

@@ -1,6 +1,8 @@
 // GET /v1/watch.
 #include <cstddef>
 #include <memory>
+#include <string>
+#include <string_view>
 #include <utility>
 
 #include "http/event_stream.h"

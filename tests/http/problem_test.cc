@@ -59,6 +59,8 @@ TEST(Problem, EveryStoreError_HasItsAnswer) {
     EXPECT_FALSE(b.contains("committed"));
   }
   EXPECT_EQ(static_cast<int>(Errc::kInternal), next - 1);
+  for (; next <= static_cast<int>(kv::kErrcLast); ++next)
+    EXPECT_NE(code_of(static_cast<Errc>(next)), Code::kInternal) << next << " needs a row";
 }
 
 TEST(Problem, Table_NamesAreUniqueAndStatusesFit) {
