@@ -5,6 +5,7 @@
 
 #include "kv/command/builders.h"
 #include "kv/replica/errors.h"
+#include "kv/replica/trail.h"
 
 namespace cairn::kv {
 namespace {
@@ -145,6 +146,7 @@ void Forwarder::attempt(raft::GroupId group, Session& session, const std::shared
   call->sent_at = runtime_.now();
   if (to == raft::kNobody) return;  // waits for a leader, or for the next tick
   ++call->attempts;
+  call->sent_to = to;
   const std::uint64_t id = ++call->attempt_id;
   call->command.session = {session.client, call->sequence, session.calls.begin()->first - 1};
   call->under_way = true;
@@ -236,6 +238,12 @@ void Forwarder::finish(Session& session, const std::shared_ptr<Call>& call, Resu
   end(session, call, std::move(result));
 }
 
+void Forwarder::give_up(Session& session, const std::shared_ptr<Call>& call, Micros now) {
+  const Laps laps = forwarded_laps(call->sent_to, call->sent_at, now, nullptr);
+  const Trail::Scope shown(&runtime_.trail(), call->under_way ? &laps : nullptr);
+  finish(session, call, deadline_error(*call));
+}
+
 Error Forwarder::deadline_error(const Call& call) {
   if (call.maybe_done || call.under_way)
     return Error(Errc::kOutcomeUnknown, "no answer from the partition's leader in time",
@@ -273,7 +281,7 @@ void Forwarder::tick() {
         again.push_back(call);
       }
     }
-    for (const auto& call : late) finish(session, call, deadline_error(*call));
+    for (const auto& call : late) give_up(session, call, now);
     std::vector<std::shared_ptr<Call>> late_unnumbered;
     std::erase_if(session.unnumbered, [&](const std::shared_ptr<Call>& call) {
       if (call->deadline > now) return false;

@@ -41,6 +41,7 @@ class Forwarder {
     Command command;
     Micros deadline{0};
     Micros sent_at{0};
+    raft::NodeId sent_to = raft::kNobody;
     unsigned attempts = 0;         // of any kind
     unsigned redirects = 0;        // since the last timer-driven try
     std::uint64_t attempt_id = 0;  // replies to earlier attempts are ignored
@@ -74,6 +75,8 @@ class Forwarder {
   /// Ends a call that is in no queue any more; once, whatever the callbacks before it did.
   void end(Session& session, const std::shared_ptr<Call>& call, Result<Answer> result);
   void finish(Session& session, const std::shared_ptr<Call>& call, Result<Answer> result);
+  /// Ends a call at its deadline, with the attempt that is still open on the trail.
+  void give_up(Session& session, const std::shared_ptr<Call>& call, Micros now);
   raft::NodeId target(raft::GroupId group, unsigned attempt) const;
   void refuse_waiting(Session& session, const Error& why);
   static Error deadline_error(const Call& call);

@@ -15,14 +15,15 @@ class BufferBudget {
     for (const EngineView::Buffer& buffer : present.buffers()) paid_.insert(buffer.id);
   }
 
-  /// Returns false, and counts nothing, if the view's buffers do not fit.
+  /// Returns false, and counts nothing, if the view's buffers do not fit. The first ones always do,
+  /// so that one list keeps its moment under any load.
   bool take(const EngineView& view) {
     const auto buffers = view.buffers();
     std::size_t more = 0;
     for (const EngineView::Buffer& buffer : buffers)
       if (!paid_.contains(buffer.id)) more += buffer.bytes;
     if (more == 0) return true;
-    if (spent_ + more > most_) return false;
+    if (spent_ > 0 && spent_ + more > most_) return false;
     spent_ += more;
     for (const EngineView::Buffer& buffer : buffers) paid_.insert(buffer.id);
     return true;

@@ -82,6 +82,7 @@ TEST(Anomaly, EventualIsOldWithoutLimit_BoundedIsNot) {
   story.write(behind, "k", "old");
   ASSERT_EQ(story.get(behind, "k"), "old");
   story.world.isolate(behind);
+  story.world.set_clock_rate(behind, -45'000);  // slow, but within the bound
   story.write(story.leader_up(), "k", "new");
   story.world.run_for(seconds{30});
 

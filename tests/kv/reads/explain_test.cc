@@ -107,6 +107,59 @@ TEST(Explain, AWriteWithoutAQuorumShowsWhereItStuck) {
   EXPECT_EQ(names_of(story.finish(refused).error().timing), "wait");
 }
 
+TEST(Explain, AForwardedWriteWithoutAnAnswerNamesTheNodeThatOwesIt) {
+  ReadStory story(7);
+  ASSERT_TRUE(story.begin());
+  const NodeId leader = story.leader_up(), at = story.follower();
+  story.write(at, "k", "v");
+  story.world.pause(leader, seconds{1});
+  const auto put = story.world.put(at, "k", "v", {.timeout = milliseconds{100}, .explain = true});
+  const TimingPtr timing = story.finish(put).error().timing;
+  ASSERT_EQ(names_of(timing), "queue forward");
+  EXPECT_EQ(timing->phases.back().detail, "node " + std::to_string(leader) + ", unfinished");
+}
+
+TEST(Explain, EveryKindOfRequestIsExplained) {
+  ReadStory story(8, 5);
+  ASSERT_TRUE(story.begin());
+  for (const NodeId id : {story.leader_up(), story.outsider()}) {
+    const std::string way = story.holds(id) ? "" : "queue forward ";
+    const auto names = [&](auto request) {
+      request.explain = true;
+      return names_of(story.ask(id, request).value().timing);
+    };
+    EXPECT_EQ(names(Txn{.then = {TxnOp::put("k", "v")}}), way + kWritePhases);
+    EXPECT_EQ(names(LeaseRequest{.action = LeaseRequest::Action::kGrant, .ttl = seconds{9}}),
+              way + kWritePhases);
+    EXPECT_EQ(names(LockRequest{LockRequest::Action::kAcquire, std::to_string(id)}),
+              way + kWritePhases);
+    EXPECT_TRUE(names(Txn{.then = {TxnOp::get("k")}}).starts_with(way + "queue confirm apply"));
+    EXPECT_NE(names(HistoryRequest{}), "(none)");
+    EXPECT_NE(names(UsageRequest{}), "(none)");
+    EXPECT_NE(names(EventsRequest{}), "(none)");
+  }
+}
+
+TEST(SlowRequests, WaitingForALockOrAnEventIsNotSlow) {
+  ReadStory story(9, 5);
+  ASSERT_TRUE(story.begin());
+  LockRequest acquire{.action = LockRequest::Action::kAcquire, .name = "job", .ttl = seconds{60}};
+  ASSERT_TRUE(story.ask(1, acquire).value().granted);
+  acquire.wait = seconds{2};
+  acquire.explain = true;
+  for (const NodeId id : {story.leader_up(), story.outsider()}) {
+    const std::size_t before = story.world.node(id).slow_requests().size();
+    const TimingPtr lock = story.ask(id, acquire).value().timing;
+    const TimingPtr events =
+        story.ask(id, EventsRequest{.wait = seconds{2}, .explain = true}).value().timing;
+    for (const TimingPtr& timing : {lock, events}) {
+      EXPECT_GE(timing->total, seconds{2});
+      EXPECT_EQ(timing->phases.front().name, "wait");
+    }
+    EXPECT_EQ(story.world.node(id).slow_requests().size(), before);
+  }
+}
+
 TEST(SlowRequests, AHangingDiskShowsInTheLogsPhase_AndTheRingIsBounded) {
   ReadStory story(5, 1, [](Options& options) { options.partitions = 4; });
   ASSERT_TRUE(story.up() && story.at_level());
