@@ -18,9 +18,15 @@ constexpr Micros kChoreRest = std::chrono::seconds{1};
 
 }  // namespace
 
-HistoryKeeper::HistoryKeeper(NodeRuntime& runtime, const Routes& routes, NodeStorage& storage,
-                             const ReplicaSet& replicas, FeatureLevels& levels)
-    : runtime_(runtime), routes_(routes), storage_(storage), replicas_(replicas), levels_(levels) {
+HistoryKeeper::HistoryKeeper(const Lifecycle& life, NodeRuntime& runtime, const Routes& routes,
+                             NodeStorage& storage, const ReplicaSet& replicas,
+                             FeatureLevels& levels)
+    : life_(life),
+      runtime_(runtime),
+      routes_(routes),
+      storage_(storage),
+      replicas_(replicas),
+      levels_(levels) {
   levels_.before_proposal(std::bind_front(&HistoryKeeper::before_proposal, this));
 }
 
@@ -81,7 +87,7 @@ void HistoryKeeper::tend() {
 /// Repeats the command for as long as its answer says that there is more to do.
 void HistoryKeeper::propose_chore(raft::GroupId group, Command command) {
   Replica* const leader = replicas_.find(group);
-  if (leader == nullptr || !leader->serves()) return;
+  if (!life_.running() || leader == nullptr || !leader->serves()) return;
   duties_[group].busy = true;
   command.epoch = routes_.epoch();
   leader->propose(encode_command(command), runtime_.now() + kChoreTimeout,

@@ -10,6 +10,7 @@
 #include "kv/node/node_runtime.h"
 #include "kv/node/node_storage.h"
 #include "kv/node/replica_set.h"
+#include "kv/replica/lifecycle.h"
 #include "kv/replica/replica.h"
 #include "kv/replica/routes.h"
 
@@ -18,8 +19,8 @@ namespace cairn::kv {
 /// Only the home executor uses it.
 class HistoryKeeper {
  public:
-  HistoryKeeper(NodeRuntime& runtime, const Routes& routes, NodeStorage& storage,
-                const ReplicaSet& replicas, FeatureLevels& levels);
+  HistoryKeeper(const Lifecycle& life, NodeRuntime& runtime, const Routes& routes,
+                NodeStorage& storage, const ReplicaSet& replicas, FeatureLevels& levels);
 
   /// Runs a few times a second.
   void tend();
@@ -38,6 +39,7 @@ class HistoryKeeper {
   void suggest_settings(Replica& leader);
   void propose_chore(raft::GroupId group, Command command);
 
+  const Lifecycle& life_;
   NodeRuntime& runtime_;
   const Routes& routes_;
   NodeStorage& storage_;

@@ -3,7 +3,7 @@
 #include <string>
 
 #include "kv/command/limits.h"
-#include "kv/replica/revision_clock.h"
+#include "kv/node/surveys.h"
 #include "tests/kv/sim/story.h"
 
 namespace cairn::kv::sim {
@@ -157,6 +157,15 @@ TEST(UsageStory, IsSummedOverPartitions_AlsoByANodeThatLacksReplicas) {
     EXPECT_EQ(story.list_at(at, "d0/", then), std::string(10, 'v'));
   }
   EXPECT_EQ(story.ask(1, UsageRequest{.limit = 10'001}).error().code, Errc::kBadRequest);
+}
+
+TEST(MergeUsage, ListsNoChild_ThatAShortenedListMayLack) {
+  const Usage whole{.children = {{"a/", 1, 1}, {"b/", 1, 1}, {"c/", 1, 1}}};
+  const Usage shortened{.children = {{"b/", 2, 2}}, .more = true};
+  const Usage merged = merge_usage({whole, shortened}, 10);
+  ASSERT_EQ(merged.children.size(), 2u);
+  EXPECT_EQ(merged.children[1].keys, 3u);
+  EXPECT_TRUE(merged.more);
 }
 
 TEST(UsageStory, DataFromBeforeTheUpgrade_IsCountedWithoutAnyWrite) {
