@@ -134,7 +134,7 @@ struct NodeParts {
   Gate gate{life, runtime, membership, routes, disk, storage, replicas};
   Writes writes{life,     runtime, membership, routes, storage,
                 replicas, links,   levels,     router, forwarder};
-  HistoryKeeper history{runtime, routes, storage, replicas, levels};
+  HistoryKeeper history{life, runtime, routes, storage, replicas, levels};
   Surveys surveys{runtime, ticker, routes, storage, replicas, router, reads, relay, gate, writes};
   Closing closing{storage, history, surveys};
   Queries queries{runtime, ticker, routes, storage, replicas, levels, reads, closing};
