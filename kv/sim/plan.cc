@@ -53,8 +53,11 @@ class Draw {
     static constexpr std::array<std::size_t, 10> kSizes{3, 3, 3, 3, 5, 5, 1, 1, 4, 7};
     plan_.nodes = kSizes[r.next() % kSizes.size()];
     if (profile_.nodes != 0) plan_.nodes = profile_.nodes;
+    // Four nodes are enough to leave one without a replica, and idle groups are what costs time.
+    const bool crowded = !profile_.crowds.empty();
+    if (crowded && plan_.nodes > 4) plan_.nodes = plan_.nodes == 5 ? 4 : 3;
     plan_.nodes = plan_.request.nodes.value_or(plan_.nodes);
-    const std::uint64_t some = r.between(2, 8);
+    const std::uint64_t some = r.between(2, crowded ? 2 : 8);
     const bool many = chance(r, 300);
     plan_.partitions = static_cast<std::uint32_t>(many && !profile_.small ? some : 1);
     plan_.replicas = chance(r, 500) ? 7 : 3;
@@ -75,8 +78,8 @@ class Draw {
     raft::Random r = random("plan-leases");
     const auto bound = static_cast<std::uint32_t>(log_uniform(r, 1'000, 200'000));
     if (chance(r, 250) || profile_.leases) plan_.options.lease_drift_ppm = bound;
-    // A ttl is promised by clocks that are true to 0.1 %.
-    plan_.drift_ppm_max = profile_.crowds.empty() ? plan_.options.lease_drift_ppm : 900;
+    // A ttl is promised only by clocks that run less than 500 ppm fast.
+    plan_.drift_ppm_max = profile_.crowds.empty() ? plan_.options.lease_drift_ppm : 450;
   }
 
   void levels() {

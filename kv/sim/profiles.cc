@@ -222,23 +222,23 @@ Profile crowded(std::string_view name, std::string_view what, std::set<CrowdKind
   p.crowds = std::move(crowds);
   p.small = false;
   p.sometimes_calm = true;
-  p.length_min = Time(3'000'000);
-  p.length_max = Time(8'000'000);
-  p.fault_every_min = Time(700'000);
+  p.length_min = Time(2'500'000);
+  p.length_max = Time(5'000'000);
+  p.fault_every_min = Time(600'000);
   p.fault_every_max = Time(4'000'000);
-  p.think_min = Time(25'000);
-  p.think_max = Time(100'000);
+  p.think_min = Time(40'000);
+  p.think_max = Time(120'000);
   p.keys_max = 4;
   p.value_max = 200;
   return p;
 }
 
 /// Lives are measured in seconds, so these runs are longer and their clients slower.
-Profile unhurried(Profile p) {
-  p.length_min = Time(6'000'000);
-  p.length_max = Time(12'000'000);
-  p.think_min = Time(60'000);
-  p.think_max = Time(200'000);
+Profile unhurried(Time think, Profile p) {
+  p.length_min = Time(5'000'000);
+  p.length_max = Time(9'000'000);
+  p.think_min = think;
+  p.think_max = 2 * think;
   return p;
 }
 
@@ -254,14 +254,17 @@ std::vector<Profile> by_feature() {
               {kConsistency}, {kCutOneWay, kClog, kSlowNode, kWallJump, kClockDrift, kReplay}),
       crowded("watches", "watchers that go from node to node", {kWatches},
               {kStop, kClog, kWallJump, kMemberReplace, kPowerCutAll}),
-      unhurried(crowded("leases", "leases and keys with a ttl, measured by true time", {kLeases},
+      unhurried(Time(80'000),
+                crowded("leases", "leases and keys with a ttl, measured by true time", {kLeases},
                         {kWallJump, kClockDrift, kClockEdge, kSuspend, kDiskHang, kCutOneWay})),
-      unhurried(crowded("locks", "queues for locks, and holders that pause behind their fences",
+      unhurried(Time(80'000),
+                crowded("locks", "queues for locks, and holders that pause behind their fences",
                         {kLocks}, {kWallJump, kClockDrift, kStop, kClog})),
-      unhurried(crowded(
-          "features", "all of these at once, while members change",
-          {kTransactions, kPast, kLists, kConsistency, kUsage, kWatches, kLeases, kLocks},
-          {kMemberAdd, kMemberRemove, kMemberReplace, kWiped, kWallJump, kPowerCutTorn, kStop})),
+      unhurried(Time(350'000), crowded("features", "all of these at once, while members change",
+                                       {kTransactions, kPast, kLists, kConsistency, kUsage,
+                                        kWatches, kLeases, kLocks},
+                                       {kMemberAdd, kMemberRemove, kMemberReplace, kWiped,
+                                        kWallJump, kPowerCutTorn, kStop})),
   };
 }
 

@@ -8,8 +8,8 @@ import unittest
 
 import plant
 
-# The worst of the hazards in Raft, membership, reads, sessions, log and state machine.
-WORST = ("R1 R2 R3 R9 M1 M2 M5 Q2 Q3 C1 C2 W1 W13 W2 W9 Z1 Z2 Z4").split()
+# The worst hazards of Raft, membership, reads, sessions, log, state machine, locks and watches.
+WORST = ("R1 R2 R3 R9 M1 M2 M5 Q2 Q3 C1 C2 W1 W13 W2 W9 Z1 Z2 Z4 K1 K3 K8").split()
 
 
 def bug(name, old, new="PLANTED", path="a.cc"):

@@ -19,7 +19,7 @@ class ConsistencyCrowd final : public Crowd {
     if (actor.number == 0 || chance(actor.random, 100)) return scribble(actor, home);
     const ReadOptions options = any_level(actor, home);
     const std::string key = pick_key(actor, home);
-    if (plan().partitions == 1 && chance(actor.random, 200)) return list(actor, home, options);
+    if (chance(actor.random, 200)) return list(actor, home, options);
     const auto then = [=, this, &actor, &home](const Span& span, const Result<ReadResult>& result) {
       rest(actor);
       if (!result) return;

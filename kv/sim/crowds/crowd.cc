@@ -50,7 +50,11 @@ Crowd::Crowd(Scene& scene, const char* oracle, const std::string& folder, std::s
 
 void Crowd::begin() {
   const Node& node = world().node(world().running().front());
-  for (Home& home : homes_) home.group = node.ring(home.prefix).partition + 1;
+  const auto group_of = [&](const Home& home) { return node.ring(home.prefix).partition + 1; };
+  // The second home takes the first tag that leads to another partition.
+  for (Home& second = homes_.back(); homes_.size() > 1 && group_of(second) == group_of(homes_[0]);)
+    ++second.prefix[second.prefix.find('{') + 1];
+  for (Home& home : homes_) home.group = group_of(home);
   at_work_ = actors_.size();
   for (Actor& actor : actors_) rest(actor);
 }
@@ -99,8 +103,10 @@ void Crowd::scribble(Actor& actor, Home& home) {
                                 : TxnOp::put(key, new_value()));
     return await_write(actor, "txn", home, world().request(actor.at, txn));
   }
-  if (way == 10 && plan().crowds.contains(CrowdKind::kWatches)) options.ttl = kTtlMin;
-  await_write(actor, "put", home, world().put(actor.at, key, value, options));
+  // Keys with a ttl have names of their own, so that they live to see its end.
+  const bool mortal = way == 10 && plan().crowds.contains(CrowdKind::kWatches);
+  if (mortal) options.ttl = kTtlMin;
+  await_write(actor, "put", home, world().put(actor.at, mortal ? key + "t" : key, value, options));
 }
 
 Home& Crowd::pick_home(Actor& actor) {
@@ -199,6 +205,11 @@ Time Crowd::latest_end(raft::GroupId group, Time from, Time ttl, Time until) con
 bool is_trouble(const Error& error) {
   return (error.code >= Errc::kOverloaded && error.code <= Errc::kOutcomeUnknown) ||
          error.code == Errc::kUpgradePending || error.code == Errc::kWiped;
+}
+
+std::vector<Item> items_of(const Home& home, std::vector<Item> items) {
+  std::erase_if(items, [&](const Item& item) { return !item.key.starts_with(home.prefix); });
+  return items;
 }
 
 Time between(raft::Random& random, Time low, Time high) {

@@ -171,6 +171,7 @@ template <class T>
 [[nodiscard]] bool may_have_happened(const Result<T>& result) {
   return result || result.error().committed != Committed::kNo;
 }
+[[nodiscard]] std::vector<Item> items_of(const Home& home, std::vector<Item> items);
 [[nodiscard]] Time between(raft::Random& random, Time low, Time high);
 /// Formats a time for a failure's text.
 [[nodiscard]] std::string in_ms(Time time);

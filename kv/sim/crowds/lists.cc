@@ -1,5 +1,5 @@
-// Clients that list page by page while others write. Every page is right for the moment that it
-// names, and a list keeps its first moment for as long as nothing happens to its node.
+// Clients that list page by page while others write. In each partition all pages of one moment show
+// the same state, and a list keeps its first moment for as long as nothing happens to its node.
 #include <algorithm>
 
 #include "kv/sim/crowds/crowd.h"
@@ -12,95 +12,111 @@ class ListCrowd final : public Crowd {
  public:
   explicit ListCrowd(Scene& scene)
       : Crowd(scene, "LIST", "list", 3,
-              {"list-pages-of-first-moment", "list-pages-of-new-moment"}) {}
+              {"list-pages-of-first-moment", "list-pages-of-new-moment", "list-over-partitions"}) {}
 
  private:
   struct Listing {
-    Home& home;
     ScanOptions options;
+    // These describe the page before.
     std::string last_key{};
-    /// Of the page before.
     Revision revision = 0;
     LifeId life = 0;
-    std::uint64_t snapshots = 0;
-    /// The indexes whose state fits all pages since the list last took a new moment.
-    std::vector<raft::Index> moments{};
+
+    /// For each home, the indexes whose state fits all pages since the list took its moment.
+    std::map<std::string, std::vector<raft::Index>> moments{};
   };
   using ListingPtr = std::shared_ptr<Listing>;
 
   void act(Actor& actor) override {
     Home& home = pick_home(actor);
     if (actor.number != 0) return scribble(actor, home);
-    ScanOptions options{.prefix = home.prefix, .read = {.timeout = plan().timeout}};
+    ScanOptions options{.prefix = chance(actor.random, 500) ? home.prefix : "list/",
+                        .read = {.timeout = plan().timeout}};
     options.limit = static_cast<std::uint32_t>(actor.random.between(1, 3));
     options.reverse = chance(actor.random, 300);
-    page(actor, std::make_shared<Listing>(Listing{home, options}));
+    page(actor, home, std::make_shared<Listing>(Listing{options}));
   }
 
-  void page(Actor& actor, const ListingPtr& listing) {
-    const auto then = [this, &actor, listing, life = world().life_of(actor.at),
-                       snapshots = scene().ledger.counts().snapshots](
+  void page(Actor& actor, const Home& home, const ListingPtr& listing) {
+    std::map<raft::GroupId, raft::Index> owed;
+    for (const Home& each : homes()) owed[each.group] = scene().ledger.owed(each.group);
+    const auto then = [this, &actor, &home, listing, owed, life = world().life_of(actor.at)](
                           const Span& span, const Result<ScanResult>& result) {
       if (!result) return rest(actor);
-      worked(listing->home);
-      expect_page(listing, span, *result, life);
+      worked(home);
+      judge_moment(*listing, span, *result, life);
+      for (const Home& each : homes()) {
+        if (!each.prefix.starts_with(listing->options.prefix)) continue;
+        Span there = span;
+        there.group = each.group;
+        there.commit_at_begin = owed.at(each.group);
+        there.commit_at_end = scene().ledger.commit(each.group);
+        if (each.group != home.group) reached("list-over-partitions");
+        expect_page(listing, each, there, *result);
+      }
       if (!result->next) return rest(actor);
       listing->options.cursor = *result->next;
       if (!result->items.empty()) listing->last_key = result->items.back().key;
       listing->revision = result->revision;
       listing->life = life;
-      listing->snapshots = snapshots;
+
       if (chance(actor.random, 200)) pick_node(actor);
       after(between(actor.random, Time(10), 2 * plan().think),
-            [this, &actor, listing] { page(actor, listing); });
+            [this, &actor, &home, listing] { page(actor, home, listing); });
     };
-    await(actor, "page", listing->home, world().scan(actor.at, listing->options), then);
+    await(actor, "page", home, world().scan(actor.at, listing->options), then);
   }
 
-  void expect_page(const ListingPtr& listing, const Span& span, const ScanResult& seen,
-                   LifeId life) {
-    const bool later = !listing->options.cursor.empty();
+  void judge_moment(const Listing& listing, const Span& span, const ScanResult& seen, LifeId life) {
+    const bool later = !listing.options.cursor.empty();
     const bool pinned = seen.served.path == ReadPath::kPinned;
     if (later) reached(pinned ? "list-pages-of-first-moment" : "list-pages-of-new-moment");
-    if (pinned && (!later || seen.revision != listing->revision))
-      return fail(span, "says that it keeps the list's moment, and has another revision");
-    const bool undisturbed = life == listing->life && plan().replicas >= world().nodes() &&
-                             scene().ledger.counts().configurations == 0 &&
-                             scene().ledger.counts().snapshots == listing->snapshots;
-    if (later && !pinned && (undisturbed || plan().calm))
-      return fail(span, "has given up the list's moment without a reason");
-    expect(span,
-           [this, listing, span, seen, pinned, after = listing->last_key](const Model& model) {
-             if (!pinned) listing->moments = moments_of(span, seen, model);
-             std::string wrong = "its revision was not the present during the call";
-             std::erase_if(listing->moments, [&](raft::Index index) {
-               wrong = check_page(listing->options, after, seen,
-                                  model.at_prefix(listing->home.prefix, index));
-               return !wrong.empty();
-             });
-             return listing->moments.empty() ? wrong : std::string();
-           });
+    if (pinned && (!later || seen.revision != listing.revision))
+      fail(span, "says that it keeps the list's moment, and has another revision");
+    // Moments are kept once every node knows of level 3, which takes far less than this.
+    const bool may_pin = plan().levels == Levels::kNewest && span.begin > std::chrono::seconds{3};
+    const bool undisturbed = plan().calm || (world().nodes() == 1 && life == listing.life);
+    if (later && !pinned && may_pin && undisturbed)
+      fail(span, "has given up the list's moment without a reason");
   }
 
-  /// With several partitions the revision of a page may be that of another one.
-  [[nodiscard]] std::vector<raft::Index> moments_of(const Span& span, const ScanResult& seen,
-                                                    const Model& model) const {
-    std::vector<raft::Index> moments;
-    for (raft::Index index = span.commit_at_begin; index <= span.commit_at_end; ++index)
-      if (plan().partitions > 1 || model.revision_at(index) == seen.revision)
-        moments.push_back(index);
-    return moments;
-  }
-
-  static std::string check_page(const ScanOptions& options, const std::string& after,
-                                const ScanResult& seen, std::vector<Item> items) {
-    if (options.reverse) std::ranges::reverse(items);
-    std::erase_if(items, [&](const Item& item) {
-      return !after.empty() && (options.reverse ? item.key >= after : item.key <= after);
+  void expect_page(const ListingPtr& listing, const Home& home, const Span& span,
+                   const ScanResult& seen) {
+    expect(span, [listing, &home, span, seen, after = listing->last_key](const Model& model) {
+      std::vector<raft::Index>& moments = listing->moments[home.prefix];
+      if (seen.served.path != ReadPath::kPinned) {
+        // The revision of a list over several partitions is the highest of theirs.
+        const bool alone = listing->options.prefix == home.prefix;
+        moments.clear();
+        for (raft::Index index = span.commit_at_begin; index <= span.commit_at_end; ++index)
+          if (!alone || model.revision_at(index) == seen.revision) moments.push_back(index);
+      }
+      std::string wrong = "its revision was not the present during the call";
+      std::erase_if(moments, [&](raft::Index index) {
+        const std::string there = check_page(listing->options, after, seen, home, model, index);
+        if (!there.empty()) wrong = there;
+        return !there.empty();
+      });
+      return moments.empty() ? wrong : std::string();
     });
-    if (items.size() > options.limit && !seen.next) return "ends too early";
-    items.resize(std::min<std::size_t>(items.size(), options.limit));
-    return check_items(seen.items, items);
+  }
+
+  /// Compares the home's part of the keys that the page covers.
+  static std::string check_page(const ScanOptions& options, const std::string& after,
+                                const ScanResult& seen, const Home& home, const Model& model,
+                                raft::Index index) {
+    if (seen.items.size() > options.limit) return "is longer than its limit";
+    if (seen.next && seen.items.empty()) return "is empty, and is not the last";
+    const auto behind = [&](const std::string& key, const std::string& other) {
+      return options.reverse ? key < other : key > other;
+    };
+    std::vector<Item> expected = model.at_prefix(home.prefix, index);
+    if (options.reverse) std::ranges::reverse(expected);
+    std::erase_if(expected, [&](const Item& item) {
+      return (!after.empty() && !behind(item.key, after)) ||
+             (seen.next && behind(item.key, seen.items.back().key));
+    });
+    return check_items(items_of(home, seen.items), expected);
   }
 };
 

@@ -15,7 +15,7 @@ class PastCrowd final : public Crowd {
   explicit PastCrowd(Scene& scene)
       : Crowd(scene, "PAST", "past", 3,
               {"past-gets", "past-lists", "past-differs-from-present", "past-compacted",
-               "past-settings-changed", "past-owed"}),
+               "past-settings-changed", "past-owed", "past-by-the-clock"}),
         changes_settings_(raft::Random(world().random("past-settings")).next() % 2 == 0) {}
 
  private:
@@ -31,6 +31,7 @@ class PastCrowd final : public Crowd {
     const std::uint64_t what = actor.random.between(1, 20);
     if (actor.number == 0 && what <= 4) return ask_settings(actor, home, what == 1);
     if (what <= 11 || home.answered.empty()) return scribble(actor, home);
+    if (what == 20) return list_by_the_clock(actor, home);
     ReadOptions options{.timeout = plan().timeout, .revision = pick_revision(actor, home)};
     if (chance(actor.random, 300)) options.consistency = Consistency::kEventual;
     what <= 16 ? get(actor, home, options) : list(actor, home, options);
@@ -58,7 +59,8 @@ class PastCrowd final : public Crowd {
       });
       rest(actor);
     };
-    await(actor, "get of the past", home, world().get(actor.at, key, options), then, refusals());
+    await(actor, "get of the past", home, world().get(actor.at, key, options), then,
+          {Errc::kCompacted});
   }
 
   void list(Actor& actor, Home& home, const ReadOptions& options) {
@@ -80,13 +82,32 @@ class PastCrowd final : public Crowd {
       });
       rest(actor);
     };
-    await(actor, "list of the past", home, world().scan(actor.at, scan), then, refusals());
+    await(actor, "list of the past", home, world().scan(actor.at, scan), then, {Errc::kCompacted});
   }
 
-  /// A revision of one partition may lie in the future of another, which a list reads too.
-  [[nodiscard]] std::vector<Errc> refusals() const {
-    if (plan().partitions == 1) return {Errc::kCompacted};
-    return {Errc::kCompacted, Errc::kBadRequest};
+  /// Lists all partitions at about the present time. No entry may have reached that revision yet,
+  /// and none must be stamped with it or a lower one afterwards.
+  void list_by_the_clock(Actor& actor, Home& home) {
+    const Time when =
+        world().now() + between(actor.random, Time(0), Time(2'000'000)) - Time(500'000);
+    const std::chrono::system_clock::time_point time(
+        std::chrono::milliseconds{SimClock::kWallStartMs} + when);
+    const ScanOptions scan{.prefix = "past/",
+                           .read = {.timeout = plan().timeout, .revision = revision_of(time)}};
+    const auto then = [this, &actor, scan](Span span, const Result<ScanResult>& result) {
+      rest(actor);
+      if (!result) return;
+      reached("past-by-the-clock");
+      for (const Home& each : homes()) {
+        span.group = each.group;
+        expect(span, [&each, scan, items = items_of(each, result->items)](const Model& model) {
+          return check_items(items,
+                             model.at_prefix(each.prefix, model.index_at(scan.read.revision)));
+        });
+      }
+    };
+    await(actor, "list by the clock", home, world().scan(actor.at, scan), then,
+          {Errc::kCompacted, Errc::kBadRequest});
   }
 
   void refused(Actor& actor, const Span& span, Revision revision,
@@ -97,7 +118,7 @@ class PastCrowd final : public Crowd {
     if (error.revision != 0 && error.revision <= revision)
       fail(span, "is refused, though the oldest revision that it names is not newer");
     if (!promise || promise->changes != changes_ || revision < promise->oldest) return;
-    if (plan().partitions > 1) return;  // The window of another partition may have moved on.
+
     expect(span, [=](const Model& model) {
       const auto age = time_of(model.revision_at(span.commit_at_end)) - time_of(revision);
       return age < promise->window ? "is refused within the window" : "";
