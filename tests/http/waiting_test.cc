@@ -45,7 +45,7 @@ class Waiting : public RequestTest {
     await_asked(1);
     // A request of another connection is answered only after the door has tried to write.
     for (; asked_now() == 1 && fed < 200; (void)ask(request("GET", "/health")))
-      answer<kv::EventsRequest>(one_put(static_cast<kv::Revision>(10 + fed++), big_, "c"));
+      answer<kv::EventsRequest>(one_put(10 + static_cast<kv::Revision>(fed++), big_, "c"));
     return fed;
   }
 
