@@ -232,7 +232,7 @@ std::vector<Setting> retention_settings() {
        .kind = Kind::kBytes,
        .argument = "SIZE",
        .fallback = "1GiB",
-       .help = "log that this node keeps for watches",
+       .help = "events that this node keeps for watches",
        .min = store_range::kWatchBytesMax.min,
        .max = store_range::kWatchBytesMax.max},
       {.name = "slow-request",

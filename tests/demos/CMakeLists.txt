@@ -1,5 +1,5 @@
 # What docs/demos.md tells is what the demos print.
-foreach(demo raft network consistency replication saga chaos balancer governance)
+foreach(demo raft network consistency replication saga chaos balancer discovery governance)
   add_test(NAME demo_${demo}
            COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/demos_test.py ${demo})
   set_tests_properties(demo_${demo} PROPERTIES LABELS process TIMEOUT 300 SKIP_RETURN_CODE 77

@@ -20,7 +20,7 @@ target_include_directories(kvd_with_faults PRIVATE ${PROJECT_SOURCE_DIR} ${PROJE
 target_link_libraries(kvd_with_faults PRIVATE cairn::tools cairn::http cairn::kv cairn::wal)
 
 foreach(name alerts backup bench catch_up client_door clients corruption crash disk_full faults filesystems
-             hostile hosts manners member operate operator partitions proxy recover rolling rot soak states
+             hostile hosts kvctl_coordination manners member operate operator partitions proxy recover rolling rot soak states
              coordination)
   set(command ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py)
   if(name STREQUAL soak)

@@ -12,6 +12,7 @@ cairn_test(tools_test
     report_test.cc
     settings_test.cc
     text_table_test.cc
+    txn_lines_test.cc
     units_test.cc
     verdict_test.cc)
 

@@ -10,6 +10,7 @@ from typing import NamedTuple
 import balancer
 import chaos
 import consistency
+import discovery
 import governance
 import network
 import raft
@@ -40,6 +41,8 @@ DEMOS = {
                           ["kvd", "kvbench"], chaos.options, chaos.run),
     "e2e_load_balancer_min": Demo("HAProxy before three nodes, one of them slow, by three policies",
                                   ["kvd"], balancer.options, balancer.run),
+    "e2e_discovery_lb_config": Demo("services under leases, and a balancer that follows a watch",
+                                    ["kvd"], None, discovery.run),
     "e2e_governance_min": Demo("a node's limits, retries with a budget, and a circuit breaker",
                                ["kvd"], None, governance.run),
 }

@@ -1,0 +1,171 @@
+"""The verbs of kvctl for transactions, the past, watches, leases and locks, on real nodes."""
+import contextlib
+import json
+import os
+import signal
+import subprocess
+import tempfile
+import unittest
+
+from cluster import BIN, Cluster, wait_until
+
+PATIENCE_SECONDS = 60
+
+
+class Verbs(unittest.TestCase):
+    flags = ("--history", "10m")
+
+    @classmethod
+    def setUpClass(cls):
+        stack = contextlib.ExitStack()
+        cls.addClassCleanup(stack.close)
+        cls.cluster = stack.enter_context(Cluster(flags=cls.flags))
+        cls.folder = stack.enter_context(tempfile.TemporaryDirectory())
+        endpoints = ",".join(f"{node.host}:{node.http_port}" for node in cls.cluster.nodes)
+        cls.environment = os.environ | {"CAIRN_ENDPOINTS": endpoints,
+                                        "PATH": f"{os.path.abspath(BIN)}:{os.environ['PATH']}"}
+
+    def start(self, *words):
+        process = subprocess.Popen(["kvctl", *words], env=self.environment, cwd=self.folder,
+                                   text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                                   stderr=subprocess.PIPE)
+        self.addCleanup(process.__exit__, None, None, None)
+        self.addCleanup(process.kill)
+        return process
+
+    def kvctl(self, *words, status=0, given=""):
+        """Returns what it printed; self.said is what it said on stderr."""
+        process = self.start(*words)
+        printed, self.said = process.communicate(given, PATIENCE_SECONDS)
+        self.assertEqual(process.returncode, status, f"{words}: {printed}{self.said}")
+        return printed
+
+    def put(self, key, value, *more):
+        return self.kvctl("put", key, value, "--output", "raw", *more).strip()
+
+    def items(self, prefix):
+        listed = json.loads(self.kvctl("scan", prefix, "--output", "json"))
+        return {item["key"]: item["value"] for item in listed["items"]}
+
+    def await_history(self):
+        wait_until(lambda: self.kvctl("history", "--output", "raw") == "10m\n", 20, "history")
+
+
+class OnePartition(Verbs):
+    def test_txn_takes_lines_and_json_and_tells_which_branch_ran(self):
+        self.put("t/a", "x")
+        lines = ("if t/a == x", "if t/b absent", 'put t/b "two words"', "add t/n -3", "else get t/b")
+        self.assertRegex(self.kvctl("txn", *lines), r"add +t/n +-3")
+        self.assertIn("two words", self.kvctl("txn", given="\r\n".join(lines), status=1))
+        self.assertIn("a condition did not hold", self.said)
+        self.kvctl("txn", given='\ufeff{"then": [{"delete": "t/a"}]}')
+        self.assertEqual(self.items("t/"), {"t/b": "two words", "t/n": "-3"})
+        self.kvctl("txn", "put t/c 1", "put t/d two words", status=2)
+        self.assertIn("line 2", self.said)
+        self.kvctl("txn", "put t/c 1", "add t/b 1", status=1)
+        self.assertIn("not_a_number", self.said)
+        self.assertNotIn("t/c", self.items("t/"))
+
+    def test_undo_shows_the_difference_and_then_writes_it_at_one_revision(self):
+        self.await_history()
+        self.put("u/changed", "old")
+        self.put("u/same", "same")
+        then = self.put("u/gone", "back")
+        self.kvctl("txn", "put u/changed new", "delete u/gone", "put u/new 1")
+        self.assertEqual(self.kvctl("get", "u/gone", "--revision", then, "--output", "raw"), "back")
+        table = self.kvctl("undo", "u/", "--to", then, "--dry-run")
+        self.assertEqual([line.split() for line in table.splitlines()[1:]],
+                         [["revert", "u/changed", "new", "old"],
+                          ["restore", "u/gone", "(absent)", "back"],
+                          ["delete", "u/new", "1", "(absent)"]])
+        self.assertIn("u/new", self.items("u/"))
+        self.kvctl("undo", "u/", "--to", then)
+        self.assertIn("step 1 of 1 ", self.said)
+        self.assertEqual(self.items("u/"), {"u/changed": "old", "u/gone": "back", "u/same": "same"})
+        self.kvctl("undo", "u/", "--to", "1h", status=1)
+        self.assertIn("oldest revision", self.said)
+
+    def test_du_sums_by_prefix(self):
+        self.kvctl("txn", "put d/x/1 12345", "put d/x/2 12345", "put d/y/1 1")
+        self.assertEqual(self.kvctl("du", "d/", "--output", "raw"), "3\t26\n")
+        self.assertRegex(self.kvctl("du", "d/"), r"d/x/ +2 +20 B +#+\nd/y/ +1 +6 B")
+
+    def test_explain_names_the_phases_and_the_read_path(self):
+        self.put("e", "1", "--explain")
+        self.assertRegex(self.said, r"(?m)^commit +\d")
+        self.kvctl("get", "e", "--max-age", "5s", "--explain")
+        self.assertIn("served by: ", self.said)
+
+    def test_lease_takes_its_keys_along(self):
+        lease = self.kvctl("lease", "grant", "1m", "--output", "raw").strip()
+        self.put("l/a", "up", "--lease", lease)
+        self.kvctl("lease", "renew", lease)
+        self.assertIn("l/a", self.kvctl("lease", "show", lease))
+        self.kvctl("lease", "revoke", lease)
+        self.assertEqual(self.items("l/"), {})
+        self.kvctl("lease", "renew", lease, status=1)
+        self.assertIn("lease_not_found", self.said)
+
+    def test_watch_hands_text_to_its_command_as_data(self):
+        before = self.put("w", "")
+        revision = self.put("w/$(exit 1)", "'; exit 1; '")
+        printed = self.kvctl("watch", "w/", "--after", before, "--count", "1", "--exec",
+                             'echo "$CAIRN_EVENT $CAIRN_KEY $CAIRN_VALUE $CAIRN_REVISION"; cat')
+        self.assertEqual(printed, f"put w/$(exit 1) '; exit 1; ' {revision}\n'; exit 1; '")
+
+    def test_watch_goes_on_at_another_node_without_gap_or_repeat(self):
+        watch = self.start("watch", "f/", "--count", "3", "--output", "raw")
+        self.assertIn("watching at", watch.stderr.readline())
+        self.put("f/1", "a")
+        self.assertEqual(watch.stdout.readline(), "put\tf/1\ta\n")
+        self.cluster.nodes[0].kill()
+        self.addCleanup(self.cluster.wait_ready)
+        self.addCleanup(self.cluster.nodes[0].start)
+        self.kvctl("txn", "put f/2 b", "delete f/1")
+        self.assertEqual(watch.communicate(timeout=PATIENCE_SECONDS)[0],
+                         "put\tf/2\tb\ndelete\tf/1\t\n")
+
+    def test_lock_passes_the_status_on_and_keeps_others_waiting(self):
+        first = self.start("lock", "job", "--value", "ada", "--", "sh", "-c",
+                           'echo "$CAIRN_FENCE"; read _; exit 7')
+        fence = first.stdout.readline().strip()
+        self.assertIn("ada", self.kvctl("lock", "job"))
+        self.kvctl("lock", "job", "--wait", "0s", "--", "true", status=125)
+        self.assertIn("held by ada", self.said)
+        second = self.start("lock", "job", "--", "sh", "-c", 'kvctl put j 2 --fence "$CAIRN_FENCE"')
+        first.communicate("\n", PATIENCE_SECONDS)
+        self.assertEqual((first.returncode, second.wait(PATIENCE_SECONDS)), (7, 0))
+        self.kvctl("put", "j", "1", "--fence", fence, status=1)
+        self.assertIn("stale_token", self.said)
+        self.kvctl("lock", "job", "--", "no-such-program", status=127)
+        self.kvctl("lock", "job", "--no-such-flag", "--", "true", status=125)
+        self.assertIn("(nobody)", self.kvctl("lock", "job"))
+
+    def test_lock_that_is_lost_ends_the_command_and_what_it_started(self):
+        holder = self.start("lock", "lost", "--ttl", "2s", "--", "sh", "-c",
+                            "echo begun; tail -f /dev/null & wait")
+        self.assertEqual(holder.stdout.readline(), "begun\n")
+        holder.send_signal(signal.SIGSTOP)
+        self.kvctl("lock", "lost", "--", "true")
+        holder.send_signal(signal.SIGCONT)
+        said = holder.communicate(timeout=PATIENCE_SECONDS)[1]  # ends when nobody has the pipes
+        self.assertEqual(holder.returncode, 125)
+        self.assertIn("the command was ended", said)
+
+
+class SeveralPartitions(Verbs):
+    flags = ("--partitions", "4")
+
+    def test_undo_says_before_that_it_takes_several_steps(self):
+        self.kvctl("history", "10m")
+        keys = [f"m/{number}" for number in range(12)]
+        then = max(int(self.put(key, "old")) for key in keys)
+        self.kvctl("del", "--prefix", "m/")
+        self.kvctl("undo", "m/", "--to", str(then))
+        self.assertRegex(self.said, r"^this takes [2-4] transactions")
+        self.assertEqual(self.items("m/"), dict.fromkeys(keys, "old"))
+        self.assertEqual(self.kvctl("history", "off", "--output", "raw"), "off\n")
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)

@@ -1,0 +1,71 @@
+// The text forms that kvctl reads: a transaction's lines, and a watch's stream.
+#include "tools/lib/txn_lines.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <random>
+#include <string>
+#include <vector>
+
+#include "tools/lib/event_stream.h"
+#include "tools/lib/json_view.h"
+
+namespace cairn::tools {
+namespace {
+
+std::string txn_json(const std::string& lines) {
+  std::string why;
+  const auto body = parse_txn_lines(lines, why);
+  return body ? boost::json::serialize(*body) : why;
+}
+
+TEST(TxnLines, EveryForm_BecomesItsJson) {
+  EXPECT_EQ(txn_json("# guard\nIF a == x\nif b != 'y z'\nand c exists\n\nif version(\"d e\") < 5\n"
+                     "if revision(f) = 0"),
+            R"({"if":[{"key":"a","value":"x"},{"key":"b","value":{"ne":"y z"}},)"
+            R"({"key":"c","exists":true},{"key":"d e","version":{"lt":5}},)"
+            R"({"key":"f","mod_revision":0}]})");
+  EXPECT_EQ(txn_json("put a {\"n\":1} ttl 10s\ndel it's\nadd n +2\nelse list p/ 3\nget \xff"),
+            R"({"then":[{"put":"a","value":"{\"n\":1}","ttl":"10s"},{"delete":"it's"},)"
+            R"({"add":"n","by":2}],"else":[{"list":"p/","limit":3},{"get_base64":"/w=="}]})");
+}
+
+TEST(TxnLines, Mistakes_NameTheirLine) {
+  for (const char* wrong : {"if a", "if n < 10", "if version(a) > x", "put a", "put a b c",
+                            "add n 1.5", "add n 9223372036854775808", "get 'a", "frob a"})
+    EXPECT_THAT(txn_json(std::string("if z absent\n") + wrong), testing::StartsWith("line 2: "));
+  EXPECT_THAT(txn_json("put a 1\nif a == 1"), testing::HasSubstr("conditions come first"));
+  EXPECT_THAT(txn_json("# nothing\n"), testing::HasSubstr("empty"));
+}
+
+TEST(TxnLines, RandomWords_GiveJsonOrAReason) {
+  const std::vector<std::string> words{"if ", "else ", "put ", "add ", "list ", "a ",
+                                       "== ", "< ",    "1 ",   "\"",   "'",     "\\",
+                                       "(",   ")",     "\n",   "\xff", "ttl ",  "version("};
+  constexpr unsigned kSeed = 21;
+  std::mt19937 random(kSeed);
+  for (int round = 0; round < 5000; ++round) {
+    std::string text;
+    for (auto left = random() % 8; left > 0; --left) text += words[random() % words.size()];
+    const std::string result = txn_json(text);
+    ASSERT_TRUE(!json_object(result).empty() || result.starts_with("line ") ||
+                result.starts_with("the transaction is empty"))
+        << text;
+  }
+}
+
+TEST(EventStream, BytesOneByOne_GiveWholeEvents) {
+  EventStream stream;
+  std::vector<std::string> seen;
+  for (const char byte :
+       std::string("event: put\ndata: {}\n\n: idle\n\nid:7\ndata: a\ndata: b\n\n")) {
+    stream.feed({&byte, 1});
+    while (const auto event = stream.next())
+      seen.push_back(event->name + "|" + event->id + "|" + event->data);
+  }
+  EXPECT_THAT(seen, testing::ElementsAre("put||{}", "||", "|7|a\nb"));
+}
+
+}  // namespace
+}  // namespace cairn::tools
