@@ -4,14 +4,40 @@
 
 #include "cairn/kv/item.h"
 #include "cairn/kv/txn.h"
-#include "kv/node/node_parts.h"
+#include "kv/command/command.h"
+#include "kv/node/feature_levels.h"
+#include "kv/node/prerequisites.h"
+#include "kv/node/request_relay.h"
+#include "kv/replica/reads.h"
+#include "kv/replica/routes.h"
 
 namespace cairn::kv {
 
-void answer_txn(NodeParts& parts, Txn&& txn, Callback<TxnResult> done);
+/// It keeps no state, and need not outlive a call.
+class Transactions {
+ public:
+  Transactions(const Routes& routes, const FeatureLevels& levels, Reads& reads, RequestRelay& relay,
+               Prerequisites& prerequisites)
+      : routes_(routes),
+        levels_(levels),
+        reads_(reads),
+        relay_(relay),
+        prerequisites_(prerequisites) {}
 
-/// Reads for a peer that has no replica of the group to read from.
-void answer_relayed_txn(NodeParts& parts, raft::GroupId group, Txn&& txn, Micros deadline,
-                        Callback<TxnResult> done);
+  void answer(Txn&& txn, Micros deadline, Callback<TxnResult> done);
+  /// Reads for a peer that has no replica of the group to read from.
+  void answer_peer(raft::GroupId group, Txn&& txn, Micros deadline, Callback<TxnResult> done);
+
+ private:
+  void read_here(raft::GroupId group, TxnBody&& txn, Micros deadline, Callback<TxnResult> done);
+  void read_elsewhere(raft::GroupId group, TxnBody&& txn, Micros deadline,
+                      Callback<TxnResult> done);
+
+  const Routes& routes_;
+  const FeatureLevels& levels_;
+  Reads& reads_;
+  RequestRelay& relay_;
+  Prerequisites& prerequisites_;
+};
 
 }  // namespace cairn::kv

@@ -1,20 +1,22 @@
 """What transactions and history cost, and whether plain calls are as fast as in another build."""
 import os
+from collections.abc import Callable
 
 import loads
-from bench import GATEWAY
+from bench import GATEWAY, Bench
 from machine import Failed
-from servers import Cairn
+from result import Row
+from servers import Cairn, Etcd
 
 ACCOUNTS = 20_000
 BASELINE = os.environ.get("CAIRN_BASELINE")  # the directory of another build's kvd
 
 
-def http_door(cluster):
+def http_door(cluster: Cairn | Etcd) -> str:
     return f"http://127.0.0.1:{cluster.http[cluster.leader()]}"
 
 
-def rate_of(bench, door, workload, *arguments):
+def rate_of(bench: Bench, door: str, workload: str, *arguments: str) -> float:
     """Loads the keys each time, since a transfer must know the revisions of its accounts."""
     bench.wait_quiet()
     return loads.kvbench(door, "--workload", workload, "--keys", bench.keys(ACCOUNTS),
@@ -22,14 +24,15 @@ def rate_of(bench, door, workload, *arguments):
                          "--seed", bench.seed, *arguments)["ops_per_second"]
 
 
-def add_rounds(bench, row, ours, theirs, rounds=None):
+def add_rounds(bench: Bench, row: Row, ours: Callable[[], float], theirs: Callable[[], float],
+               rounds: int | None = None) -> None:
     bench.each_round(row.work, lambda: row.add(*bench.in_turn(ours, theirs)), rounds)
 
 
-def txn_and_put(bench):
+def txn_and_put(bench: Bench) -> None:
     """A transfer has two conditions and two puts. Only committed ones count."""
     with bench.cairn(3) as cairn:
-        def compare(name, door):
+        def compare(name: str, door: Callable[[], str]) -> None:
             row = bench.row(f"transfers, {name}, 64 clients", "1/s", "puts", 0.75)
             add_rounds(bench, row, lambda: rate_of(bench, door(), "txn"),
                        lambda: rate_of(bench, door(), "put"))
@@ -38,10 +41,10 @@ def txn_and_put(bench):
         compare("native", lambda: cairn.native_endpoints([cairn.leader()]))
 
 
-def txn_and_etcd(bench):
+def txn_and_etcd(bench: Bench) -> None:
     with bench.pair(keys=1000) as (cairn, etcd):
-        def compare(distribution, target, rounds):
-            def rate(cluster):
+        def compare(distribution: str, target: float | None, rounds: int | None) -> None:
+            def rate(cluster: Cairn | Etcd) -> float:
                 return rate_of(bench, http_door(cluster), "txn", "--target", cluster.name,
                                "--distribution", distribution)
 
@@ -52,14 +55,15 @@ def txn_and_etcd(bench):
         compare("zipfian", None, bench.few)
 
 
-def beside(bench, ours, theirs, other_side, aims):
-    """Compares two clusters over HTTP, for each workload that `aims` has a ratio for."""
+def beside(bench: Bench, ours: Cairn, theirs: Cairn, other_side: str,
+           aims: list[tuple[str, str, float]]) -> None:
+    """Compares two clusters over HTTP. An aim is a workload, the name of its row and a ratio."""
     with bench.running(ours, theirs):
         for cluster in (ours, theirs):
             bench.load(cluster, bench.keys(100_000))
 
-        def compare(workload, work, target):
-            def rate(cluster):
+        def compare(workload: str, work: str, target: float) -> None:
+            def rate(cluster: Cairn) -> float:
                 return bench.kvbench(http_door(cluster), "--workload", workload,
                                      "--keys", bench.keys(100_000))["ops_per_second"]
 
@@ -70,12 +74,12 @@ def beside(bench, ours, theirs, other_side, aims):
             compare(*aim)
 
 
-def history(bench):
+def history(bench: Bench) -> None:
     beside(bench, Cairn(bench.base, 3, ["--history", "10m"], "history"), Cairn(bench.base, 3),
            "history off", [("put", "puts with history on, 64 clients", 0.7)])
 
 
-def baseline(bench):
+def baseline(bench: Bench) -> None:
     if not BASELINE:
         raise Failed("set CAIRN_BASELINE to the directory that holds the other build's kvd")
     beside(bench, Cairn(bench.base, 3), Cairn(bench.base, 3, name="baseline", programs=BASELINE),
