@@ -18,13 +18,18 @@ Callback<T> as_reply(Callback<Reply>&& done) {
 }
 
 // Transactions.
+Transactions transactions_of(NodeParts& parts) {
+  return {parts.routes, parts.levels, parts.reads, parts.relay, parts.prerequisites};
+}
+
 void answer(NodeParts& parts, Txn&& txn, Callback<TxnResult> done) {
-  answer_txn(parts, std::move(txn), std::move(done));
+  const Micros deadline = parts.ticker.deadline_of(txn.timeout);
+  transactions_of(parts).answer(std::move(txn), deadline, std::move(done));
 }
 
 void answer_peer(NodeParts& parts, raft::GroupId group, Txn&& txn, Micros deadline,
                  Callback<TxnResult> done) {
-  answer_relayed_txn(parts, group, std::move(txn), deadline, std::move(done));
+  transactions_of(parts).answer_peer(group, std::move(txn), deadline, std::move(done));
 }
 
 // History.

@@ -97,6 +97,7 @@ def main() -> int:
         "flake8": check("flake8", python, "--max-line-length=100"),
         "mypy": check("mypy", (name for name in python if name.startswith("tools/")),
                       "--disallow-untyped-defs", "--ignore-missing-imports",
+                      "--follow-imports=silent",  # a new file may import old ones
                       "--no-error-summary", "--cache-dir=build/mypy", "--scripts-are-modules"),
         "shellcheck": check("shellcheck", (name for name in new if is_shell(name)), "-x"),
     }
