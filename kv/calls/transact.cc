@@ -20,13 +20,7 @@
 #include "kv/calls/waiting.h"
 
 namespace cairn::kv {
-namespace {
-
-constexpr calls::Micros kConflictPauseFirst = std::chrono::milliseconds{1};
-constexpr calls::Micros kConflictPauseMax = std::chrono::milliseconds{100};
-
-/// It is thrown through the program's function, which cannot go on without the answer of a read.
-struct LeaveFunction {};
+namespace calls {
 
 /// A result, with what the commit answered to its last operation.
 struct Concluded {
@@ -36,6 +30,44 @@ struct Concluded {
 
 /// Empty: there was a conflict, and the function is to run again.
 using Verdict = std::optional<Concluded>;
+
+/// An update as a transaction function, which remembers the value of its latest run.
+struct Updater {
+  std::string key;
+  UpdateFunction function;
+  std::optional<std::string> value{};
+
+  static TransactFunction function_of(const std::shared_ptr<Updater>& self) {
+    if (!self->function) return nullptr;
+    return [self](Transaction& t) {
+      const std::optional<Item> was = t.get(self->key);
+      const auto& next = self->value = self->function(was ? &*was : nullptr);
+      if (next) t.put(self->key, *next);
+    };
+  }
+
+  Result<UpdateResult> result_of(Result<Concluded> concluded) {
+    if (!concluded) return concluded.error();
+    const TransactResult& result = concluded->result;
+    if (result.replayed) value.reset();
+    if (auto& written = concluded->read_back) value = std::move(written->value);
+    return UpdateResult{std::move(value), result.revision, result.attempts, result.replayed};
+  }
+};
+
+}  // namespace calls
+
+namespace {
+
+using calls::Concluded;
+using calls::Updater;
+using calls::Verdict;
+
+constexpr calls::Micros kConflictPauseFirst = std::chrono::milliseconds{1};
+constexpr calls::Micros kConflictPauseMax = std::chrono::milliseconds{100};
+
+/// It is thrown through the program's function, which cannot go on without the answer of a read.
+struct LeaveFunction {};
 
 }  // namespace
 
@@ -49,6 +81,7 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
         driver_(*kv.driver()),
         options_(std::move(options)),
         deadline_(driver_.now() + options_.timeout.or_else(driver_.timeout())),
+        last_retry_(deadline_ - (deadline_ - driver_.now()) / 10),
         read_back_(std::move(read_back)) {}
 
   /// Runs the function on this thread, where its reads wait for their answers.
@@ -233,7 +266,7 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
   void retry(Callback<Verdict> done) {
     const calls::Micros pause =
         calls::backoff(driver_, conflicts_, kConflictPauseFirst, kConflictPauseMax);
-    if (++conflicts_ >= options_.attempts_max || driver_.now() + pause >= deadline_) {
+    if (++conflicts_ >= options_.attempts_max || driver_.now() + pause >= last_retry_) {
       return done(
           last_word(Error(Errc::kTxnConflict, "other writes were in the way of " +
                                                   std::to_string(conflicts_) + " attempts")));
@@ -279,6 +312,8 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
   Driver& driver_;
   const TransactOptions options_;
   const calls::Micros deadline_;
+  /// An attempt that began later would have so little time that its outcome might stay unknown.
+  const calls::Micros last_retry_;
   const std::string read_back_;
   bool blocking_ = false;
   TransactFunction function_;  // of an asynchronous call
@@ -350,30 +385,6 @@ Result<TransactResult> transact_result(const Result<Concluded>& concluded) {
   if (!concluded) return concluded.error();
   return concluded->result;
 }
-
-/// An update as a transaction function, which remembers the value of its latest run.
-struct Updater {
-  std::string key;
-  UpdateFunction function;
-  std::optional<std::string> value{};
-
-  static TransactFunction function_of(const std::shared_ptr<Updater>& self) {
-    if (!self->function) return nullptr;
-    return [self](Transaction& t) {
-      const std::optional<Item> was = t.get(self->key);
-      const auto& next = self->value = self->function(was ? &*was : nullptr);
-      if (next) t.put(self->key, *next);
-    };
-  }
-
-  Result<UpdateResult> result_of(Result<Concluded> concluded) {
-    if (!concluded) return concluded.error();
-    const TransactResult& result = concluded->result;
-    if (result.replayed) value.reset();
-    if (auto& written = concluded->read_back) value = std::move(written->value);
-    return UpdateResult{std::move(value), result.revision, result.attempts, result.replayed};
-  }
-};
 
 }  // namespace
 

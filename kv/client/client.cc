@@ -21,6 +21,10 @@ Error wrong(std::string field, const char* range) {
   return Error(Errc::kConfiguration, std::move(field) + ": must be " + range);
 }
 
+}  // namespace
+
+namespace client {
+
 /// The callback of a timer. It is told of the stop if the timer is dropped.
 class TimerAnswer {
  public:
@@ -43,7 +47,7 @@ class TimerAnswer {
   Callback<void> done_;
 };
 
-}  // namespace
+}  // namespace client
 
 Result<void> validate(const ClientOptions& o) {
   struct Time {
@@ -110,7 +114,7 @@ struct Client::Impl final : Driver {
   }
 
   void after(std::chrono::microseconds delay, Callback<void>&& done) override {
-    const auto answer = std::make_shared<TimerAnswer>(std::move(done));
+    const auto answer = std::make_shared<client::TimerAnswer>(std::move(done));
     if (core->left_behind()) return answer->give(forked_away());
     core->call_after(delay, [answer] { answer->give({}); });
   }

@@ -12,7 +12,7 @@
 namespace cairn::kv::client {
 namespace {
 
-/// A node refuses a longer wait, so the client need not plan for one.
+/// A longer wait for events is cut to this, and one for a lock is refused by the node.
 constexpr std::chrono::milliseconds kLongestWait = std::chrono::hours{24};
 
 Effect effect_under(const std::string& idempotency_key) {
@@ -81,6 +81,8 @@ CallPtr request_call(Request request) {
   call->asked = timeout_of(request);
   call->effect = effect_of(request);
   call->wait = std::clamp(wait_of(request), {}, kLongestWait);
+  if (std::holds_alternative<LockRequest>(request) && wait_of(request) > kLongestWait)
+    call->wait = {};
   call->bytes =
       call->request.body.emplace<door::Coded>(door::Coded{request_bytes(request)}).bytes.size();
   call->general->request = std::move(request);

@@ -47,8 +47,10 @@ ks::WorldOptions world_options(std::uint64_t seed, const Cluster::Settings& sett
   return o;
 }
 
+}  // namespace
+
 /// What the drivers know of their cluster, which they may outlive.
-struct Stage {
+struct DriverStage {
   ks::World* world = nullptr;  // null once the cluster is destroyed
   raft::Random random;
   int time_passes = 0;  // calls on the stack that let time pass
@@ -66,7 +68,8 @@ struct Stage {
 
 class NodeDriver final : public kv::Driver {
  public:
-  NodeDriver(std::shared_ptr<Stage> stage, ks::NodeId id) : stage_(std::move(stage)), id_(id) {}
+  NodeDriver(std::shared_ptr<DriverStage> stage, ks::NodeId id)
+      : stage_(std::move(stage)), id_(id) {}
 
   void put(std::string&& key, std::string&& value, kv::WriteOptions&& options,
            kv::Callback<kv::PutResult>&& done) override {
@@ -143,11 +146,9 @@ class NodeDriver final : public kv::Driver {
     };
   }
 
-  const std::shared_ptr<Stage> stage_;
+  const std::shared_ptr<DriverStage> stage_;
   const ks::NodeId id_;
 };
-
-}  // namespace
 
 struct Cluster::Impl {
   Impl(std::uint64_t seed, const Settings& settings)
@@ -157,7 +158,7 @@ struct Cluster::Impl {
         ledger(
             world, [](ks::NodeId) { return true; }, [](ks::NodeId) { return true; }),
         random(world.random("program")),
-        stage(std::make_shared<Stage>(Stage{&world, world.random("calls")})) {
+        stage(std::make_shared<DriverStage>(DriverStage{&world, world.random("calls")})) {
     world.observe(&ledger);
     world.observe(&nemesis);
   }
@@ -186,7 +187,7 @@ struct Cluster::Impl {
   ks::Nemesis nemesis;
   ks::Ledger ledger;
   raft::Random random;
-  std::shared_ptr<Stage> stage;
+  std::shared_ptr<DriverStage> stage;
   std::map<std::uint64_t, kv::KeyValue> nodes;
 };
 

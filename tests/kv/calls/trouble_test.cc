@@ -77,6 +77,20 @@ TEST(LostAnswer, OfACommit_NeverRunsTheFunctionAgain) {
   EXPECT_EQ(value_at(cluster.node(1), "n"), "3");
 }
 
+TEST(Conflicts, UntilTheTimeIsOver_EndWithNothingWritten) {
+  sim::Cluster cluster = started(1);
+  KeyValue& kv = cluster.node(1);
+  const auto overtaken = [&](Transaction& t) {
+    t.put("copy", t.number("n"));
+    kv.put("n", "1").value();
+  };
+  const auto begun = kv.now();
+  const auto result = kv.transact(overtaken, {.timeout = 2s, .attempts_max = 1'000'000});
+  EXPECT_EQ(outcome_of(result), "txn_conflict");
+  EXPECT_LE(kv.now() - begun, 2s);
+  EXPECT_EQ(value_at(kv, "copy"), "-");
+}
+
 TEST(Cancelled, Transact_SaysWhetherItMayHaveCommitted) {
   sim::Cluster cluster = started(1);
   KeyValue& kv = cluster.node(1);
