@@ -7,7 +7,7 @@ namespace {
 
 constexpr std::uint8_t kTimedForm = 1;
 
-std::string begin_timed(const Timed& record) {
+std::string begin_timed(const TimedRecord& record) {
   std::string out;
   out.reserve(64);
   append_le(out, kTimedForm);
@@ -16,7 +16,7 @@ std::string begin_timed(const Timed& record) {
   return out;
 }
 
-bool read_timed(ByteReader& in, Timed& record) {
+bool read_timed(ByteReader& in, TimedRecord& record) {
   const auto form = in.le<std::uint8_t>();
   record.deadline_ms = in.le<std::uint64_t>();
   record.timer_ms = in.le<std::uint64_t>();

@@ -20,7 +20,7 @@ inline constexpr std::uint64_t kLifeGraceMs = 250;
 
 /// What every record with a life has, and exactly one timer for. A renewal moves the deadline and
 /// leaves the timer, which is set again when it rings: so a renewal writes one record, not three.
-struct Timed {
+struct TimedRecord {
   std::uint64_t deadline_ms = 0;
   std::uint64_t timer_ms = 0;
   std::uint64_t word = 0;  // what the stored bytes add to the state hash; 0 if there are none
@@ -33,7 +33,7 @@ struct Timed {
 };
 
 /// A lease in its home partition, or its branch in the partition that holds its keys.
-struct LeaseRecord : Timed {
+struct LeaseRecord : TimedRecord {
   static constexpr Space kSpace = Space::kLease;
 
   LeaseState state = LeaseState::kUnbound;
@@ -56,14 +56,14 @@ struct LeaseRecord : Timed {
 };
 
 /// The life of a key that was put with a ttl. It is stale once the key has another mod revision.
-struct KeyLifeRecord : Timed {
+struct KeyLifeRecord : TimedRecord {
   static constexpr Space kSpace = Space::kKeyLife;
   Revision mod_revision = 0;
 };
 
 /// A lock. While nobody holds it, and in other partitions than its own, the record only remembers
 /// the newest token for a while: it is the fence.
-struct LockRecord : Timed {
+struct LockRecord : TimedRecord {
   static constexpr Space kSpace = Space::kLock;
   Revision token = 0;
   std::optional<Claim> holder;
@@ -72,7 +72,7 @@ struct LockRecord : Timed {
   [[nodiscard]] LockStanding standing(std::uint64_t now_ms) const;
 };
 
-struct WaiterRecord : Timed {
+struct WaiterRecord : TimedRecord {
   static constexpr Space kSpace = Space::kLockWaiter;
   Claim claim;
 };

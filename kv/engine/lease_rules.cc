@@ -157,7 +157,7 @@ EngineResult<void> LeaseRules::walk_keys(std::string_view id, LeaseRecord& lease
   Cursor& cursor = *keys_;
   cursor.seek(std::string(id) + lease.walk_from);
   lease.walk_from.clear();
-  const std::size_t enough = work_ + kExpiryStep;
+  const std::size_t enough = work_ + kLeaseStepWork;
   for (; cursor.valid() && cursor.key().starts_with(id); cursor.next()) {
     const std::string_view key = cursor.key().substr(id.size());
     if (work_++ >= enough) {

@@ -15,7 +15,7 @@ namespace cairn::kv {
 
 /// One entry removes about so many keys of a lease, or rings so many timers, and leaves the rest to
 /// the next one. Replicas must agree on it.
-inline constexpr std::size_t kExpiryStep = 1000;
+inline constexpr std::size_t kLeaseStepWork = 1000;
 
 class LeaseRules {
  public:
@@ -31,7 +31,7 @@ class LeaseRules {
   /// The record's timer is due. The database must hold all earlier entries.
   EngineResult<void> ring(std::string_view key, LeaseRecord& lease);
   EngineResult<void> ring(std::string_view key, KeyLifeRecord& life);
-  /// Returns the work done on keys so far, in the units of kExpiryStep.
+  /// Returns the work done on keys so far, in the units of kLeaseStepWork.
   [[nodiscard]] std::size_t work() const { return work_; }
 
  private:

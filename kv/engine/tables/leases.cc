@@ -123,7 +123,7 @@ EngineResult<Answer> LeaseTable::tick(Applying& entry) {
   for (std::size_t rung = 0; cursor.valid(); cursor.next(), ++rung) {
     const std::optional<Timer> timer = parse_timer_key(cursor.key());
     if (!timer) return entry.database.corrupt();
-    if (timer->at_ms > now_ms || rung + leases.work() >= kExpiryStep) {
+    if (timer->at_ms > now_ms || rung + leases.work() >= kLeaseStepWork) {
       timers_.earliest_ms = std::min(timers_.earliest_ms, timer->at_ms);
       break;
     }

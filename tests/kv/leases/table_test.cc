@@ -145,7 +145,7 @@ TEST_F(LeaseTableTest, ALargeLease_EndsInSteps_AndLetsOthersPass) {
   for (const char* prefix : {"a", "b", "c"}) attach_keys(large, prefix, 900);
   step(leased("z", small));
   tick_after(2000);
-  EXPECT_EQ(changes_.size(), kExpiryStep);
+  EXPECT_EQ(changes_.size(), kLeaseStepWork);
   EXPECT_FALSE(renew({large}));
   tick_after(0);
   EXPECT_FALSE(get("z"));
