@@ -101,8 +101,9 @@ def measure(asked, sections):
                     say(f"  {row.work} against {row.peer}: {row.ratio:.2f}× {page.verdict(row)}")
     finally:
         shutil.rmtree(data, ignore_errors=True)
-    print(page.markdown(results), end="")
-    say(f"written: {asked.out}/peers.md, peers.json, peers.svg")
+    if results.measured():
+        print(page.markdown(results), end="")
+        say(f"written: {asked.out}/peers.md, peers.json, peers.svg")
     if lost:
         print(f"error: not measured to the end: {', '.join(lost)}; once more: tools/bench-peers "
               f"--add --only {','.join(lost)}", file=sys.stderr)

@@ -9,6 +9,7 @@ from result import Row
 from servers import Cairn, Etcd
 
 ACCOUNTS = 20_000
+AMONG = f"{ACCOUNTS:,} keys"
 BASELINE = os.environ.get("CAIRN_BASELINE")  # the directory of another build's kvd
 
 
@@ -33,7 +34,7 @@ def txn_and_put(bench: Bench) -> None:
     """A transfer has two conditions and two puts. Only committed ones count."""
     with bench.cairn(3) as cairn:
         def compare(name: str, door: Callable[[], str]) -> None:
-            row = bench.row(f"transfers, {name}, 64 clients", "1/s", "puts", 0.75)
+            row = bench.row(f"transfers, {name}, 64 clients", "1/s", "puts", 0.75, note=AMONG)
             add_rounds(bench, row, lambda: rate_of(bench, door(), "txn"),
                        lambda: rate_of(bench, door(), "put"))
 
@@ -48,7 +49,8 @@ def txn_and_etcd(bench: Bench) -> None:
                 return rate_of(bench, http_door(cluster), "txn", "--target", cluster.name,
                                "--distribution", distribution)
 
-            row = bench.row(f"transfers, {distribution}, 64 clients", "1/s", GATEWAY, target)
+            row = bench.row(f"transfers, {distribution}, 64 clients", "1/s", GATEWAY, target,
+                            note=AMONG)
             add_rounds(bench, row, lambda: rate(cairn), lambda: rate(etcd), rounds)
 
         compare("uniform", 6, None)
