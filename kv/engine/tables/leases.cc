@@ -50,6 +50,8 @@ class LeaseTable final : public Table {
   EngineResult<Answer> tick(Applying& entry);
 
   Timers& timers_;
+  /// The key of an overdue timer below which all have rung. No timer is ever set for the past.
+  std::string rung_below_;
 };
 
 EngineResult<Answer> LeaseTable::apply(Applying& entry) {
@@ -116,7 +118,7 @@ EngineResult<Answer> LeaseTable::tick(Applying& entry) {
   // Seeking past the timers that have rung spares a walk over their tombstones.
   Cursor cursor(entry.database, entry.group.prefix(Space::kTimer), nullptr, false,
                 Cursor::Begin::kNowhere);
-  cursor.seek(numbered_key(timers_.earliest_ms));
+  cursor.seek(std::max(numbered_key(timers_.earliest_ms), rung_below_));
   timers_.earliest_ms = UINT64_MAX;  // each timer that is set from here on lowers it
   LeaseRules leases(entry);
   LockRules locks(entry);
@@ -125,6 +127,7 @@ EngineResult<Answer> LeaseTable::tick(Applying& entry) {
     if (!timer) return entry.database.corrupt();
     if (timer->at_ms > now_ms || rung + leases.work() >= kLeaseStepWork) {
       timers_.earliest_ms = std::min(timers_.earliest_ms, timer->at_ms);
+      if (timer->at_ms < now_ms) rung_below_ = cursor.key();
       break;
     }
     if (auto done = ring_timer(*timer, records, leases, locks); !done) return done.error();

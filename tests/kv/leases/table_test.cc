@@ -155,6 +155,18 @@ TEST_F(LeaseTableTest, ALargeLease_EndsInSteps_AndLetsOthersPass) {
   EXPECT_EQ(timers(), 0u);
 }
 
+TEST_F(LeaseTableTest, ManyTimersOfOneMillisecond_RingInSteps_AndNoneIsSkipped) {
+  for (std::size_t i = 0; i < kLeaseStepWork + 5; ++i)
+    step(leased("k" + std::to_string(i), 0, 1000));
+  tick_after(2000);
+  EXPECT_EQ(changes_.size(), kLeaseStepWork);
+  step(leased("a", 0, 1000));
+  tick_after(0);
+  EXPECT_EQ(changes_.size(), 5u);
+  tick_after(2000);
+  EXPECT_EQ(timers(), 0u);
+}
+
 TEST_F(LeaseTableTest, ALeaseThatOutlivesItsKeys_DropsTheirRecords) {
   const LeaseId lease = grant(60'000);
   step(leased("stays", lease));
