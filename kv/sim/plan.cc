@@ -203,6 +203,8 @@ class Draw {
     raft::Random r = random("plan-end");
     plan_.heal_core_only =
         chance(r, 500) && plan_.nodes >= 3 && !plan_.calm && !profile_.ghosts && !profile_.mishaps;
+    // A member that stays away would keep the level down that the crowds need.
+    if (!plan_.crowds.empty() && plan_.levels == Levels::kMixed) plan_.heal_core_only = false;
     plan_.mishaps = profile_.mishaps;
     plan_.ghosts = profile_.ghosts;
   }

@@ -205,7 +205,8 @@ class Run {
     };
     need(clients_.succeeded() >= kSucceededMin, "hardly a call succeeded");
     need(witness.judged > 0, "no call was judged");
-    need(plan_.calm || plan_.faults.empty() || !nemesis_.fired().empty(), "no fault struck");
+    const bool struck = !nemesis_.fired().empty() || upgrades_.replacements() > 0;
+    need(plan_.calm || plan_.faults.empty() || struck, "no fault struck");
     need(ledger_.counts().committed > 0, "nothing was committed");
     need(ledger_.counts().answers > 0, "nothing was applied");
     need(!plan_.visitors || visitors_.succeeded() > 0, "no visitor got an answer");

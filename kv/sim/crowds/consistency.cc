@@ -28,7 +28,7 @@ class ConsistencyCrowd final : public Crowd {
         return check_item(seen.item, model.at(key, model.index_at(seen.revision)));
       });
     };
-    await(actor, "get", home, world().get(actor.at, key, options), then);
+    await(actor, "get", home, world().get(actor.at, key, options), then, refusals());
   }
 
   void list(Actor& actor, Home& home, const ReadOptions& options) {
@@ -41,7 +41,13 @@ class ConsistencyCrowd final : public Crowd {
       });
     };
     await(actor, "list", home, world().scan(actor.at, {.prefix = home.prefix, .read = options}),
-          then);
+          then, refusals());
+  }
+
+  /// A node whose clock and replica are both far behind takes a true revision for a mistake.
+  [[nodiscard]] std::vector<Errc> refusals() const {
+    if (plan().faults.contains(Fault::kWallJump)) return {Errc::kBadRequest};
+    return {};
   }
 
   [[nodiscard]] ReadOptions any_level(Actor& actor, const Home& home) const {
