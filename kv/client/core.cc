@@ -193,8 +193,7 @@ void Core::refused(const CallPtr& call, const Error& error) {
 
 // --- the end of a call -------------------------------------------------------------------------
 
-void Core::give(const CallPtr& ending, const std::function<void(Done&)>& tell) {
-  const CallPtr call = ending;  // which may be its own `self`
+void Core::give(CallPtr call, const std::function<void(Done&)>& tell) {
   if (std::exchange(call->ended, true)) return;
   call->self = nullptr;
   if (call->is_linked()) call->unlink();

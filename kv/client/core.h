@@ -62,8 +62,8 @@ class Core final : private LinkHost, private NumberingHost {
   void end(const CallPtr& call, Error error);
   void cancel(const CallPtr& call);
   void expire(const CallPtr& call);
-  /// Ends the call, and lets `tell` call its callback.
-  void give(const CallPtr& ending, const std::function<void(Done&)>& tell);
+  /// Ends the call, and lets `tell` call its callback. It takes a copy, as `self` may be the last.
+  void give(CallPtr call, const std::function<void(Done&)>& tell);
   void end_all();
   void schedule_tick();
   void tick();

@@ -26,7 +26,8 @@ def main() -> int:
     blocks = [block for page in PAGES for block in pages.blocks_of(page) if block.language == "cpp"]
     source = "".join(as_source(number, block) for number, block in enumerate(blocks))
     compiled = subprocess.run([sys.argv[1], "-std=c++20", "-fsyntax-only", "-Wno-return-type",
-                               "-Ikv/include", "-Ihttp/include", "-xc++", "-"],
+                               "-Ikv/include", "-Ikv/sim/include", "-Ihttp/include",
+                               "-xc++", "-"],
                               input=source.encode(), cwd=pages.ROOT, check=False)
     print(f"Ran {len(blocks)} tests in {len(PAGES)} pages")
     return compiled.returncode if blocks else 1
