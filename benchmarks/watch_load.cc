@@ -34,8 +34,8 @@ using Seconds = std::chrono::duration<double>;
 
 constexpr std::size_t kWriters = 64;
 constexpr int kKeys = 100'000;
-constexpr Seconds kPhaseLasts{2};
-constexpr Seconds kReadWatchersEvery{0.5};
+constexpr Seconds kPhaseLasts{1};
+constexpr Seconds kReadWatchersEvery{0.25};
 
 struct Phase {
   const char* name;
@@ -216,7 +216,7 @@ int main(int argc, char** argv) try {
   files.rlim_cur = files.rlim_max;
   ::setrlimit(RLIMIT_NOFILE, &files);
   measure({static_cast<std::uint16_t>(std::stoi(argv[1])), std::stoi(argv[2])},
-          argc == 4 ? std::max(1, std::stoi(argv[3])) : 7);
+          argc == 4 ? std::max(1, std::stoi(argv[3])) : 11);
   return 0;
 } catch (const std::exception& error) {
   std::fprintf(stderr, "watch_load: %s\n", error.what());

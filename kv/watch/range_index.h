@@ -67,8 +67,12 @@ class RangeIndex {
   [[nodiscard]] bool empty() const { return buckets_.empty(); }
 
  private:
-  struct StemHash : std::hash<std::string_view> {
+  struct StemHash {
     using is_transparent = void;
+    /// Without noexcept the table stores each hash, so a miss does not hash other stems again.
+    std::size_t operator()(std::string_view stem) const {
+      return std::hash<std::string_view>()(stem);
+    }
   };
 
   /// It is never iterated, so its order cannot reach a simulated run.

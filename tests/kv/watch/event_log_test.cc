@@ -67,6 +67,12 @@ TEST_F(EventLogTest, ReplayInOtherBatches_AddsNothingTwice) {
   EXPECT_EQ(read(1, 3), (Revisions{2, 3}));
 }
 
+TEST_F(EventLogTest, ReplicaIsMadeAnew_AddsNothingTwice) {
+  apply(0, 3);
+  apply(1, 5);
+  EXPECT_EQ(read(0, 5), (Revisions{1, 2, 3, 4, 5}));
+}
+
 TEST_F(EventLogTest, SkippedRevisions_AreAGap) {
   apply(0, 2);
   EXPECT_EQ(log_->oldest(1, 5), 5u);
