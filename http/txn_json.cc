@@ -133,9 +133,10 @@ class TxnReader {
     for (std::size_t i = first; i < txn_.conditions.size(); ++i) {
       kv::Compare& compare = txn_.conditions[i];
       compare.scope = *scope;
-      compare.key = subject;
+      if (i + 1 < txn_.conditions.size()) compare.key = subject;
       if (end) compare.end = *end;
     }
+    txn_.conditions.back().key = std::move(subject);
   }
 
   void question(std::string_view name) {

@@ -16,6 +16,8 @@ constexpr std::uint8_t kAttemptFlag = 1;
 constexpr std::size_t kCompareBytesMin = 15;
 constexpr std::size_t kTxnOpBytesMin = 6;
 constexpr std::size_t kResultItemBytesMin = 40;
+constexpr std::size_t kPutResultBytes = 10;
+constexpr std::size_t kResultsReservedMax = 4;
 
 template <class T>
 void append_byte(std::string& out, T value) {
@@ -233,6 +235,7 @@ Result<TxnResult> txn_result_of(const Answer& answer) {
   TxnResult result{.revision = answer.revision, .replayed = answer.replayed};
   ByteReader in(answer.record);
   result.succeeded = read_byte<bool>(in);
+  result.results.reserve(std::min(answer.record.size() / kPutResultBytes, kResultsReservedMax));
   bool readable = in.ok();
   while (readable && !in.done()) {
     readable = result.results.size() < kCommandOperationsMax &&

@@ -1,5 +1,7 @@
 #include "kv/engine/recent_records.h"
 
+#include <algorithm>
+#include <array>
 #include <utility>
 
 namespace cairn::kv {
@@ -20,6 +22,28 @@ const std::string* RecentRecords::find(const Name& name, std::uint64_t word) con
   if (found == places_.end()) return nullptr;
   const Slot& slot = slots_[found->second];
   return slot.word == word ? &slot.record : nullptr;
+}
+
+void RecentRecords::fetch(std::span<const Name> names) const {
+  constexpr std::size_t kLineBytes = 64;
+  constexpr std::size_t kFetchedBytesMax = 8 * kLineBytes;  // the processor foresees the rest
+  std::array<const Slot*, 32> slots;
+  while (!places_.empty() && !names.empty()) {
+    const std::span some = names.first(std::min(names.size(), slots.size()));
+    names = names.subspan(some.size());
+    std::size_t count = 0;
+    for (const Name& name : some) {
+      const auto found = places_.find(name);
+      if (found == places_.end()) continue;
+      slots[count] = &slots_[found->second];
+      __builtin_prefetch(&slots[count++]->word, 1);
+    }
+    for (const Slot* const slot : std::span(slots).first(count)) {
+      const std::size_t bytes = std::min(slot->record.size(), kFetchedBytesMax);
+      for (std::size_t at = 0; at < bytes; at += kLineBytes)
+        __builtin_prefetch(slot->record.data() + at, 1);
+    }
+  }
 }
 
 void RecentRecords::keep(const Name& name, std::uint64_t word, std::string_view record) {

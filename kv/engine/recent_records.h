@@ -11,6 +11,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <span>
 #include <string>
 #include <string_view>
 
@@ -28,6 +29,8 @@ class RecentRecords {
   /// Returns the key's record if the one with this word is here, or else null. It is valid until
   /// the next change.
   [[nodiscard]] const std::string* find(const Name& name, std::uint64_t word) const;
+  /// Asks the processor for the records of these keys, so that the waits for memory overlap.
+  void fetch(std::span<const Name> names) const;
   void keep(const Name& name, std::uint64_t word, std::string_view record);
   void forget(const Name& name);
   /// Evicts down to the bound, and everything once it has long been unused. Call it when a batch

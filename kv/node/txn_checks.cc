@@ -1,13 +1,13 @@
 #include "kv/node/txn_checks.h"
 
 #include <algorithm>
+#include <boost/container/small_vector.hpp>
 #include <chrono>
 #include <cstddef>
 #include <string>
 #include <string_view>
 #include <tuple>
 #include <utility>
-#include <vector>
 
 #include "cairn/kv/lease.h"
 #include "kv/cluster/placement/scope.h"
@@ -48,8 +48,7 @@ struct WrittenKeys {
 /// In sorted order, a write that covers any later one covers its neighbour.
 std::optional<Error> check_written_once(std::string_view part, std::span<const TxnOp> branch) {
   if (branch.size() < 2) return std::nullopt;
-  std::vector<WrittenKeys> writes;
-  writes.reserve(branch.size());
+  boost::container::small_vector<WrittenKeys, 8> writes;
   for (std::size_t i = 0; i < branch.size(); ++i)
     if (!only_reads(branch[i])) writes.push_back({branch[i].key, has_prefix(branch[i]), i});
   std::sort(writes.begin(), writes.end());

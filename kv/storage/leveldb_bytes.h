@@ -1,17 +1,43 @@
 // LevelDB's own byte forms, as far as they are read without it.
 #pragma once
 
-#include <boost/crc.hpp>
+#include <array>
+#include <cstddef>
 #include <cstdint>
 #include <string_view>
 
 namespace cairn::kv {
 
+/// Row n holds the CRC-32C of each byte with n zero bytes behind it.
+inline constexpr auto kCrcRows = [] {
+  constexpr std::uint32_t kPolynomial = 0x82F63B78;  // with its bits reversed
+  std::array<std::array<std::uint32_t, 256>, 8> rows{};
+  for (std::uint32_t byte = 0; byte < 256; ++byte) {
+    std::uint32_t crc = byte;
+    for (auto& row : rows) {
+      for (int bit = 0; bit < 8; ++bit) crc = (crc >> 1) ^ ((crc & 1) * kPolynomial);
+      row[byte] = crc;
+    }
+  }
+  return rows;
+}();
+
+/// Takes eight bytes a step, because the scrubber checks every table that is written.
+inline std::uint32_t crc32c(std::string_view bytes) {
+  std::uint32_t crc = 0xFFFFFFFF;
+  const auto term = [&](std::size_t at, std::size_t row, std::uint32_t carried) {
+    return kCrcRows[row][(static_cast<unsigned char>(bytes[at]) ^ carried) & 0xFF];
+  };
+  for (; bytes.size() >= 8; bytes.remove_prefix(8))
+    crc = term(0, 7, crc) ^ term(1, 6, crc >> 8) ^ term(2, 5, crc >> 16) ^ term(3, 4, crc >> 24) ^
+          term(4, 3, 0) ^ term(5, 2, 0) ^ term(6, 1, 0) ^ term(7, 0, 0);
+  for (; !bytes.empty(); bytes.remove_prefix(1)) crc = term(0, 0, crc) ^ (crc >> 8);
+  return ~crc;
+}
+
 /// LevelDB stores CRC-32C rotated and offset, because checks of checks are weak.
 inline std::uint32_t masked_crc(std::string_view bytes) {
-  boost::crc_optimal<32, 0x1EDC6F41, 0xFFFFFFFF, 0xFFFFFFFF, true, true> crc;
-  crc.process_bytes(bytes.data(), bytes.size());
-  const std::uint32_t value = crc.checksum();
+  const std::uint32_t value = crc32c(bytes);
   return ((value >> 15) | (value << 17)) + 0xa282ead8u;
 }
 

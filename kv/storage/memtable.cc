@@ -1,6 +1,7 @@
 #include "kv/storage/memtable.h"
 
 #include <algorithm>
+#include <array>
 #include <cstring>
 #include <memory>
 #include <new>
@@ -23,6 +24,13 @@ std::size_t aligned(std::size_t bytes) {
   return (bytes + kAlignment - 1) & ~(kAlignment - 1);
 }
 
+/// Asks the processor for an entry and for the first bytes of its key.
+void fetch_entry(const Memtable::Entry& entry) {
+  constexpr std::size_t kKeyBytes = 16;
+  __builtin_prefetch(&entry);
+  __builtin_prefetch(reinterpret_cast<const char*>(&entry + 1) + kKeyBytes);
+}
+
 }  // namespace
 
 std::uint64_t Memtable::hash_of(std::string_view key) noexcept {
@@ -42,16 +50,60 @@ const Memtable::Entry* Memtable::find(std::string_view key, std::uint64_t hash) 
   return entry;
 }
 
-Memtable::Entry& Memtable::entry(std::string_view key, std::uint64_t hash) {
-  Entry*& first = by_hash_[hash];
+void Memtable::locate(std::span<Place> places) const {
+  for (Place& place : places) {
+    const auto found = by_hash_.find(place.hash);
+    place.entry = found == by_hash_.end() ? nullptr : found->second;
+    if (place.entry != nullptr) fetch_entry(*place.entry);
+  }
+  const Position after_last = last_ == nullptr ? end() : ++in_order_.iterator_to(*last_);
+  std::array<Place*, kLocatedAtOnce> unplaced;
+  std::size_t count = 0;
+  for (Place& place : places) {
+    while (place.entry != nullptr && place.entry->key() != place.key)
+      place.entry = place.entry->same_hash;
+    if (place.entry != nullptr) {
+      __builtin_prefetch(place.entry->newest, 1);
+    } else if (last_ != nullptr && last_->key() < place.key &&
+               (after_last == end() || place.key < after_last->key())) {
+      place.successor = after_last;
+    } else {
+      unplaced[count++] = &place;
+    }
+  }
+  find_successors(std::span(unplaced).first(count));
+}
+
+/// All searches go down the tree together, one level in each round.
+void Memtable::find_successors(std::span<Place*> places) const {
+  using Nodes = InOrder::node_traits;
+  std::array<Nodes::node_ptr, kLocatedAtOnce> nodes;
+  nodes.fill(Nodes::get_parent(end().pointed_node()));  // the root
+  for (Place* place : places) place->successor = end();
+  for (bool searching = !in_order_.empty(); std::exchange(searching, false);) {
+    for (std::size_t i = 0; i < places.size(); ++i) {
+      if (nodes[i] == nullptr) continue;
+      const Entry& here = *InOrder::value_traits::to_value_ptr(nodes[i]);
+      const bool before = places[i]->key < here.key();
+      if (before) places[i]->successor = in_order_.iterator_to(here);
+      nodes[i] = before ? Nodes::get_left(nodes[i]) : Nodes::get_right(nodes[i]);
+      if (nodes[i] == nullptr) continue;
+      fetch_entry(*InOrder::value_traits::to_value_ptr(nodes[i]));
+      searching = true;
+    }
+  }
+}
+
+Memtable::Entry& Memtable::make_entry(const Place& place) {
+  const std::string_view key = place.key;
+  Entry*& first = by_hash_[place.hash];
   for (Entry* entry = first; entry != nullptr; entry = entry->same_hash)
-    if (entry->key() == key) return *(last_ = entry);
+    if (entry->key() == key) return *entry;
   auto* const made = new (allocate(sizeof(Entry) + key.size())) Entry;
   made->key_size = static_cast<std::uint32_t>(key.size());
   std::memcpy(static_cast<void*>(made + 1), key.data(), key.size());
   made->same_hash = std::exchange(first, made);
-  const auto after_last = last_ == nullptr ? in_order_.end() : ++in_order_.iterator_to(*last_);
-  in_order_.insert(after_last, *made);
+  in_order_.insert(place.successor, *made);  // it checks the hint, and searches if that is wrong
   return *(last_ = made);
 }
 

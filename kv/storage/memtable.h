@@ -13,6 +13,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <span>
 #include <string_view>
 #include <vector>
 
@@ -67,8 +68,20 @@ class Memtable {
 
   static std::uint64_t hash_of(std::string_view key) noexcept;
   const Entry* find(std::string_view key, std::uint64_t hash) const;
-  /// The key's entry, made if there is none. The next one is made fast if it stands right behind.
-  Entry& entry(std::string_view key, std::uint64_t hash);
+
+  /// A key that is about to be written, and what locate() has found out about it.
+  struct Place {
+    std::string_view key;
+    std::uint64_t hash = 0;
+    Entry* entry = nullptr;  // null while the key has none
+    Position successor{};    // of a key without an entry; it may be out of date
+  };
+  static constexpr std::size_t kLocatedAtOnce = 32;
+  /// Searches for at most kLocatedAtOnce keys side by side, so that their waits for memory overlap.
+  /// A new key right behind the last one that was made needs no search.
+  void locate(std::span<Place> places) const;
+  /// Returns the entry of a located key that had none, which an equal key may have made since.
+  Entry& make_entry(const Place& place);
   /// `newest_reader`: what was written up to this batch may still be read; 0: nobody does.
   void set(Entry& entry, std::string_view bytes, bool removed, Sequence now,
            Sequence newest_reader);
@@ -83,6 +96,7 @@ class Memtable {
  private:
   static constexpr std::size_t kIndexBytes = 2 * (sizeof(std::uint64_t) + sizeof(Entry*));
 
+  void find_successors(std::span<Place*> places) const;
   void* allocate(std::size_t bytes);
   Value* make_value(std::size_t size);
 
@@ -92,7 +106,7 @@ class Memtable {
   std::size_t bytes_ = 0;
   boost::unordered_flat_map<std::uint64_t, Entry*, AsItIs> by_hash_;
   InOrder in_order_;
-  Entry* last_ = nullptr;  // that entry() gave
+  Entry* last_ = nullptr;  // that was made
 };
 
 }  // namespace cairn::kv

@@ -1,5 +1,7 @@
 #include "kv/storage/write_buffer.h"
 
+#include <algorithm>
+#include <span>
 #include <utility>
 
 #include "kv/storage/leveldb_slice.h"
@@ -10,34 +12,43 @@ namespace cairn::kv {
 
 class WriteBuffer::Reader final : public leveldb::WriteBatch::Handler {
  public:
-  explicit Reader(std::vector<Change>& out) : out_(out) {}
+  explicit Reader(WriteBuffer& out) : out_(out) {}
   void Put(const leveldb::Slice& key, const leveldb::Slice& value) override {
-    out_.push_back({view_of(key), view_of(value), false, Memtable::hash_of(view_of(key)), nullptr});
+    add(view_of(key), {view_of(value), false});
   }
-  void Delete(const leveldb::Slice& key) override {
-    out_.push_back({view_of(key), {}, true, Memtable::hash_of(view_of(key)), nullptr});
-  }
+  void Delete(const leveldb::Slice& key) override { add(view_of(key), {{}, true}); }
 
  private:
-  std::vector<Change>& out_;
+  void add(std::string_view key, const Change& change) {
+    out_.places_.push_back({key, Memtable::hash_of(key)});
+    out_.changes_.push_back(change);
+  }
+
+  WriteBuffer& out_;
 };
 
 void WriteBuffer::write(const leveldb::WriteBatch& batch) {
+  places_.clear();
   changes_.clear();
-  Reader reader(changes_);
+  Reader reader(*this);
   (void)batch.Iterate(&reader);  // ours: it is well formed
-  // Finding the place of a new key takes longest: readers get their turn between two of them. An
-  // entry is not seen before it has a value.
-  for (Change& change : changes_) {
+  // Finding the places of new keys takes longest. It needs no lock, because no other thread changes
+  // the table. An entry is not seen before it has a value.
+  for (std::span rest(places_); !rest.empty();) {
+    const std::span some = rest.first(std::min(rest.size(), Memtable::kLocatedAtOnce));
+    rest = rest.subspan(some.size());
+    filling_->locate(some);
     const std::lock_guard lock(mutex_);
-    change.entry = &filling_->entry(change.key, change.hash);
-    __builtin_prefetch(change.entry->newest, 1);
+    for (Memtable::Place& place : some)
+      if (place.entry == nullptr) place.entry = &filling_->make_entry(place);
   }
   const std::lock_guard lock(mutex_);
   const Memtable::Sequence newest_reader = readers_.empty() ? 0 : *readers_.rbegin();
   ++newest_;
-  for (const Change& change : changes_)
-    filling_->set(*change.entry, change.value, change.removed, newest_, newest_reader);
+  for (std::size_t i = 0; i < changes_.size(); ++i) {
+    const auto& [value, removed] = changes_[i];
+    filling_->set(*places_[i].entry, value, removed, newest_, newest_reader);
+  }
 }
 
 std::size_t WriteBuffer::bytes() const {
@@ -55,7 +66,12 @@ bool WriteBuffer::next(std::size_t bytes_max, leveldb::WriteBatch& out) {
   // Nobody changes a table that moves, and only this thread lets it go.
   const auto end = std::as_const(*moving_).end();
   if (next_ == end) return false;
+  // Values lie in the order of their writes, so each is asked for some entries before its turn.
+  constexpr int kEntriesAhead = 8;
+  auto ahead = next_;
+  for (int i = 0; i < kEntriesAhead && ahead != end; ++i) ++ahead;
   for (; next_ != end && out.ApproximateSize() < bytes_max; ++next_) {
+    if (ahead != end) __builtin_prefetch((ahead++)->newest);
     const Memtable::Value* const value = next_->newest;
     if (value == nullptr) continue;
     if (value->removed) {

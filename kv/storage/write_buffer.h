@@ -100,12 +100,12 @@ class WriteBuffer {
   std::multiset<Memtable::Sequence> readers_;
   Memtable::Position next_;  // of what moves; background
   struct Change {
-    std::string_view key, value;
+    std::string_view value;
     bool removed = false;
-    std::uint64_t hash = 0;
-    Memtable::Entry* entry = nullptr;
   };
-  std::vector<Change> changes_;  // of the batch that is written; apply thread
+  // These two describe the batch that is written, record by record; apply thread.
+  std::vector<Memtable::Place> places_;
+  std::vector<Change> changes_;
 };
 
 }  // namespace cairn::kv
