@@ -101,6 +101,7 @@ void Applier::fetch_metadata(std::span<const ApplyItem> items) {
     fetch(decoded_[i].command.txn.then);
   }
   for (const MetadataTable::Name& name : names_) table_.fetch_entry(name);
+  items_.recent_records().fetch(names_);
 }
 
 EngineResult<void> Applier::settle_before(Group& group, const Decoded& decoded) {

@@ -66,6 +66,7 @@ class ItemStore {
   [[nodiscard]] const boost::system::error_code& failure() const { return failure_; }
   /// Runs when a batch has been written.
   void trim() { recent_.trim(); }
+  [[nodiscard]] const RecentRecords& recent_records() const { return recent_; }
   [[nodiscard]] std::size_t recent_records_bytes() const { return recent_.bytes(); }
 
  private:

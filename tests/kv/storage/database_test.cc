@@ -8,7 +8,10 @@
 #include <cerrno>
 #include <cstdlib>
 #include <map>
+#include <string>
+#include <string_view>
 #include <utility>
+#include <vector>
 
 #include "kv/engine/changes.h"
 #include "tests/kv/engine/fixture.h"
@@ -174,10 +177,16 @@ TEST(Database, TooManyFilesOpen_FailsThatReadAlone) {
   EXPECT_EQ(value, "v");
 }
 
+Memtable::Entry& entry_of(Memtable& table, std::string_view key, std::uint64_t hash) {
+  Memtable::Place place{key, hash};
+  table.locate({&place, 1});
+  return place.entry != nullptr ? *place.entry : table.make_entry(place);
+}
+
 TEST(Memtable, Values_AreWrittenOver_UnlessSomebodyReadsThem) {
   Memtable table;
   const std::uint64_t hash = Memtable::hash_of("k");
-  Memtable::Entry& entry = table.entry("k", hash);
+  Memtable::Entry& entry = entry_of(table, "k", hash);
   table.set(entry, "one", false, 1, 0);
   const std::size_t bytes = table.bytes();
   table.set(entry, "two", false, 2, 0);
@@ -192,11 +201,30 @@ TEST(Memtable, Values_AreWrittenOver_UnlessSomebodyReadsThem) {
 
 TEST(Memtable, KeysOfOneHash_AreToldApart) {
   Memtable table;
-  table.set(table.entry("a", 7), "1", false, 1, 0);
-  table.set(table.entry("b", 7), "2", false, 1, 0);
+  table.set(entry_of(table, "a", 7), "1", false, 1, 0);
+  table.set(entry_of(table, "b", 7), "2", false, 1, 0);
   EXPECT_EQ(table.find("a", 7)->newest->bytes(), "1");
   EXPECT_EQ(table.find("b", 7)->newest->bytes(), "2");
   EXPECT_EQ(table.find("c", 7), nullptr);
+}
+
+TEST(Memtable, KeysLocatedTogether_GetOneEntryEach_InOrder) {
+  Memtable table;
+  const Memtable::Entry& known = entry_of(table, "m", 7);
+  const Memtable::Entry& last = entry_of(table, "x", 8);
+  std::vector<Memtable::Place> places{{"d", 1}, {"m", 7}, {"b", 7}, {"z", 2},
+                                      {"d", 1}, {"p", 3}, {"c", 4}, {"y", 5}};
+  table.locate(places);
+  EXPECT_EQ(places[1].entry, &known);
+  EXPECT_EQ(&*places[0].successor, &known);
+  EXPECT_EQ(&*places[5].successor, &last);
+  EXPECT_TRUE(places[3].successor == table.end());
+  for (Memtable::Place& place : places)
+    if (place.entry == nullptr) place.entry = &table.make_entry(place);
+  EXPECT_EQ(places[0].entry, places[4].entry);
+  std::string keys;
+  for (const Memtable::Entry& entry : table) keys += entry.key();
+  EXPECT_EQ(keys, "bcdmpxyz");
 }
 
 TEST(Changes, RecordThatComesAndGoesInOneBatch_IsWrittenOnce) {
