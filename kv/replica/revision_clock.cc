@@ -65,7 +65,9 @@ Stamp RevisionClock::next(std::uint64_t bounded_now_ms) {
   last_ = std::max(last_ + 1, revision_at(bounded_now_ms));
   Stamp stamp;
   stamp.revision = last_;
-  stamp.ceiling = revision_at(bounded_now_ms + kCeilingLeadMs);
+  // The next leader stamps above the ceiling, so any lead over the clock would misdate its writes
+  // for reads by time. None is needed while a revision is closed by an entry of its own.
+  stamp.ceiling = revision_at(bounded_now_ms);
   return stamp;
 }
 

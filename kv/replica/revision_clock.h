@@ -23,7 +23,6 @@ namespace cairn::kv {
 /// 2024-01-01 00:00:00 UTC in milliseconds since 1970.
 inline constexpr std::uint64_t kRevisionEpochMs = 1'704'067'200'000;
 inline constexpr std::uint64_t kClockLeadMsMax = 10'000;  // over the voters' median
-inline constexpr std::uint64_t kCeilingLeadMs = 3'000;    // over the bounded clock
 inline constexpr std::uint64_t kMinRevisionLeadMs =
     20'000;  // a read's wish further ahead is a mistake
 

@@ -101,8 +101,15 @@ TEST(RevisionClock, Ceiling_FollowsTheClock_NeverTheLastRevision) {
   RevisionClock clock;
   clock.start_from(revision_at(kNow + 500'000), 0);
   const Stamp stamp = clock.next(kNow);
-  EXPECT_EQ(stamp.ceiling, revision_at(kNow + kCeilingLeadMs));
+  EXPECT_EQ(stamp.ceiling, revision_at(kNow));
   EXPECT_EQ(stamp.revision, revision_at(kNow + 500'000) + 1);
+}
+
+TEST(RevisionClock, NextLeader_StampsItsWritesWithTheirTime) {
+  const Stamp last = RevisionClock().next(kNow);
+  RevisionClock successor;
+  successor.start_from(last.revision, last.ceiling);
+  EXPECT_EQ(successor.next(kNow + 5).revision, revision_at(kNow + 5));
 }
 
 TEST(RevisionClock, StartFrom_StampsAboveRevisionAndCeiling_AndNeverFallsBack) {
