@@ -218,6 +218,7 @@ void delete_prefix(HandlerContext& context, Call&& call, Responder respond) {
   options.limit = params.number("limit", context.options.remove_limit_default, 1,
                                 context.options.list_limit_max);
   options.idempotency_key = params.idempotency_key();
+  options.fence = params.fence();
   options.explain = call.explain;
   const bool cursor_fine = read_cursor(params, options.cursor);
   if (auto complaint = params.complaint()) {

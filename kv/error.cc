@@ -1,7 +1,55 @@
 #include "cairn/kv/error.h"
 
+#include <cstddef>
+#include <iterator>
+#include <utility>
+
 namespace cairn::kv {
 namespace {
+
+constexpr std::pair<Errc, const char*> kErrcNames[] = {
+    {Errc::kBadRequest, "bad_request"},
+    {Errc::kKeyEmpty, "key_empty"},
+    {Errc::kKeyTooLarge, "key_too_large"},
+    {Errc::kTooLarge, "too_large"},
+    {Errc::kCrossPartition, "cross_partition"},
+    {Errc::kRevisionMismatch, "revision_mismatch"},
+    {Errc::kIdempotencyMismatch, "idempotency_mismatch"},
+    {Errc::kOverloaded, "overloaded"},
+    {Errc::kNoLeader, "no_leader"},
+    {Errc::kTimeout, "timeout"},
+    {Errc::kShuttingDown, "shutting_down"},
+    {Errc::kFenced, "fenced"},
+    {Errc::kDiskFull, "disk_full"},
+    {Errc::kOutcomeUnknown, "outcome_unknown"},
+    {Errc::kLocked, "locked"},
+    {Errc::kAddressInUse, "address_in_use"},
+    {Errc::kConfiguration, "configuration"},
+    {Errc::kCorrupt, "corrupt"},
+    {Errc::kNewerFormat, "newer_format"},
+    {Errc::kForeign, "foreign"},
+    {Errc::kWiped, "wiped"},
+    {Errc::kIo, "io"},
+    {Errc::kInternal, "internal"},
+    {Errc::kChangeUnderWay, "change_under_way"},
+    {Errc::kQuorumLost, "quorum_lost"},
+    {Errc::kUnknownNode, "unknown_node"},
+    {Errc::kMemberExists, "member_exists"},
+    {Errc::kNotCaughtUp, "not_caught_up"},
+    {Errc::kUnchanged, "unchanged"},
+    {Errc::kUpgradePending, "upgrade_pending"},
+    {Errc::kTxnConflict, "txn_conflict"},
+    {Errc::kDuplicateKey, "duplicate_key"},
+    {Errc::kNotANumber, "not_a_number"},
+    {Errc::kOutOfRange, "out_of_range"},
+    {Errc::kCompacted, "compacted"},
+    {Errc::kLeaseNotFound, "lease_not_found"},
+    {Errc::kLockHeld, "lock_held"},
+    {Errc::kLockLost, "lock_lost"},
+    {Errc::kStaleToken, "stale_token"},
+    {Errc::kCancelled, "cancelled"},
+};
+static_assert(std::size(kErrcNames) == static_cast<std::size_t>(kErrcLast), "name each Errc");
 
 class StoreCategory final : public boost::system::error_category {
  public:
@@ -21,88 +69,8 @@ boost::system::error_code make_error_code(Errc e) noexcept {
 }
 
 const char* name(Errc e) noexcept {
-  switch (e) {
-    case Errc::kBadRequest:
-      return "bad_request";
-    case Errc::kKeyEmpty:
-      return "key_empty";
-    case Errc::kKeyTooLarge:
-      return "key_too_large";
-    case Errc::kTooLarge:
-      return "too_large";
-    case Errc::kCrossPartition:
-      return "cross_partition";
-    case Errc::kRevisionMismatch:
-      return "revision_mismatch";
-    case Errc::kIdempotencyMismatch:
-      return "idempotency_mismatch";
-    case Errc::kOverloaded:
-      return "overloaded";
-    case Errc::kNoLeader:
-      return "no_leader";
-    case Errc::kTimeout:
-      return "timeout";
-    case Errc::kShuttingDown:
-      return "shutting_down";
-    case Errc::kFenced:
-      return "fenced";
-    case Errc::kDiskFull:
-      return "disk_full";
-    case Errc::kOutcomeUnknown:
-      return "outcome_unknown";
-    case Errc::kLocked:
-      return "locked";
-    case Errc::kAddressInUse:
-      return "address_in_use";
-    case Errc::kConfiguration:
-      return "configuration";
-    case Errc::kCorrupt:
-      return "corrupt";
-    case Errc::kNewerFormat:
-      return "newer_format";
-    case Errc::kForeign:
-      return "foreign";
-    case Errc::kWiped:
-      return "wiped";
-    case Errc::kIo:
-      return "io";
-    case Errc::kInternal:
-      return "internal";
-    case Errc::kChangeUnderWay:
-      return "change_under_way";
-    case Errc::kQuorumLost:
-      return "quorum_lost";
-    case Errc::kUnknownNode:
-      return "unknown_node";
-    case Errc::kMemberExists:
-      return "member_exists";
-    case Errc::kNotCaughtUp:
-      return "not_caught_up";
-    case Errc::kUnchanged:
-      return "unchanged";
-    case Errc::kUpgradePending:
-      return "upgrade_pending";
-    case Errc::kTxnConflict:
-      return "txn_conflict";
-    case Errc::kDuplicateKey:
-      return "duplicate_key";
-    case Errc::kNotANumber:
-      return "not_a_number";
-    case Errc::kOutOfRange:
-      return "out_of_range";
-    case Errc::kCompacted:
-      return "compacted";
-    case Errc::kLeaseNotFound:
-      return "lease_not_found";
-    case Errc::kLockHeld:
-      return "lock_held";
-    case Errc::kLockLost:
-      return "lock_lost";
-    case Errc::kStaleToken:
-      return "stale_token";
-    case Errc::kCancelled:
-      return "cancelled";
-  }
+  for (const auto& [code, text] : kErrcNames)
+    if (code == e) return text;
   return "unknown";
 }
 

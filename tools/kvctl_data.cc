@@ -137,8 +137,10 @@ int del_prefix(const Context& context) {
     Target target("/v1/kv");
     target.with("prefix", prefix);
     if (!cursor.empty()) target.with("cursor", cursor);
+    HttpRequest request{"DELETE", target.text(), {}, ""};
+    add_fence(context, request);
     HttpResponse response;
-    if (int status = exchange(context, {"DELETE", target.text(), {}, ""}, response)) {
+    if (int status = exchange(context, request, response)) {
       if (deleted > 0) {
         say(std::to_string(deleted) + " keys were deleted before; the same command goes on");
       }
@@ -158,8 +160,8 @@ int del(const Context& context) {
     return fail(kUsage, "del needs a key, or --prefix");
   }
   if (by_prefix) {
-    if (context.settings.given("if-revision") || context.settings.given("fence")) {
-      return fail(kUsage, "--if-revision and --fence are about one key, not a prefix");
+    if (context.settings.given("if-revision")) {
+      return fail(kUsage, "--if-revision is about one key, not a prefix");
     }
     return del_prefix(context);
   }

@@ -61,6 +61,7 @@ Command remove_prefix_command(std::string prefix, std::string start_after,
   command.prefix = std::move(prefix);
   command.start_after = std::move(start_after);
   command.limit = options.limit;
+  command.fence = options.fence;
   command.idempotency_key = options.idempotency_key;
   return command;
 }

@@ -202,6 +202,7 @@ const char* read_remove_prefix(wire::RemovePrefix::Reader from, RemovePrefix& to
   take(cursor, to.options.cursor);
   take(from.getIdempotencyKey(), to.options.idempotency_key);
   to.options.limit = from.getLimit();
+  if (from.hasFence()) to.options.fence = fence_of(from.getFence());
   return nullptr;
 }
 

@@ -85,6 +85,7 @@ struct RemovePrefix {
   cursor @1 :Data;
   idempotencyKey @2 :Data;
   limit @3 :UInt32;
+  fence @4 :Fence;  # null: none
 }
 
 struct Fence {

@@ -97,7 +97,8 @@ std::size_t body_words(const OpenSession&) {
 }
 std::size_t body_words(const RemovePrefix& r) {
   return capnp::sizeInWords<wire::RemovePrefix>() + words_of(r.prefix.size()) +
-         words_of(r.options.cursor.size()) + words_of(r.options.idempotency_key.size());
+         words_of(r.options.cursor.size()) + words_of(r.options.idempotency_key.size()) +
+         words(r.options.fence);
 }
 std::size_t body_words(const Coded& coded) {
   return words_of(coded.bytes.size());
@@ -299,6 +300,7 @@ struct BodyOfRequest {
     set_bytes(from.options.cursor, step, &wire::RemovePrefix::Builder::setCursor);
     set_bytes(from.options.idempotency_key, step, &wire::RemovePrefix::Builder::setIdempotencyKey);
     step.setLimit(from.options.limit);
+    if (from.options.fence) fill(*from.options.fence, step.initFence());
   }
   void operator()(const Coded& from) {
     auto coded = to.initCoded();

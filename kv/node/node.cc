@@ -186,7 +186,7 @@ void Node::remove_prefix(std::string prefix, RemovePrefixOptions options,
   const Micros deadline = parts_->ticker.deadline_of(options.timeout);
   const auto submit_step = [this, deadline](raft::GroupId group, Command step,
                                             Callback<Answer> ended) {
-    parts_->writes.submit(group, std::move(step), deadline, std::move(ended));
+    parts_->prerequisites.submit(group, std::move(step), deadline, std::move(ended));
   };
   std::make_shared<PrefixDelete>(parts_->runtime, partitions, submit_step, std::move(done))
       ->start(std::move(first), cursor.partition, deadline);

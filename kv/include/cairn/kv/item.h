@@ -261,6 +261,8 @@ struct RemovePrefixOptions {
   std::string idempotency_key{};
   /// Return with the answer where the time of its last step went.
   bool explain = false;
+  /// Each step is refused if its partition has heard of a newer token.
+  std::optional<Fence> fence{};
 };
 
 /// A part of a prefix delete: one atomic step in each partition that was reached.

@@ -19,7 +19,7 @@ struct Usage {
   PrefixUsage total{};
   /// The longer prefixes that end at the next '/', in key order.
   std::vector<PrefixUsage> children{};
-  bool more = false;  // there are more children than UsageRequest::limit
+  bool more = false;  // the children end at UsageRequest::limit, or after 250,000 keys were read
   Revision revision = 0;
   TimingPtr timing{};
 };
