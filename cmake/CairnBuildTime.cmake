@@ -47,7 +47,7 @@ endfunction()
 #   test         Tests that leave the work to what they call. They are never optimised.
 #   busy_test    Tests that compute for seconds themselves.
 function(cairn_kind_of target result)
-  set(edges "bench_load|client|http|kv|kv_door.*|kv_offline|net_stream|net_tls|sim_tool|tools")
+  set(edges "bench_load|client|http|kv|kv_door.*|kv_offline|net_stream|net_tls|server|sim_tool|tools")
   if(target MATCHES "^(raft|raft_random|wal|kv_placement)_test$")
     set(${result} busy_test PARENT_SCOPE)
   elseif(target MATCHES "_test$")
@@ -78,7 +78,8 @@ endfunction()
 # Makes the target precompiled_<kind>, whose header all targets of that kind share.
 function(cairn_precompile kind)
   set(headers <algorithm> <array> <atomic> <chrono> <deque> <functional> <map> <memory> <mutex>
-              <optional> <set> <span> <string> <variant> <vector> <boost/system/result.hpp>)
+              <optional> <set> <span> <stop_token> <string> <unordered_map> <variant> <vector>
+              <boost/system/result.hpp>)
   if(kind MATCHES "test")
     list(APPEND headers <filesystem> <future> <gmock/gmock.h> <gtest/gtest.h>)
   endif()

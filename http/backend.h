@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstddef>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -13,6 +14,7 @@
 #include "cairn/kv/request.h"
 #include "cairn/kv/status.h"
 #include "net/asio_loop.h"
+#include "net/tls_context.h"
 
 namespace cairn::http {
 
@@ -22,6 +24,8 @@ class Backend {
  public:
   virtual ~Backend() = default;
   [[nodiscard]] virtual net::AsioLoop& loop() const = 0;
+  /// Returns null without TLS.
+  [[nodiscard]] virtual std::shared_ptr<net::TlsContext> tls() const { return nullptr; }
 
   virtual void put(std::string key, std::string value, kv::WriteOptions options,
                    kv::Callback<kv::PutResult> done) = 0;

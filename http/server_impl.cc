@@ -83,6 +83,7 @@ kv::Result<void> validate(const ServerOptions& o) {
 Server::Impl::Impl(std::shared_ptr<Backend> backend, ServerOptions options)
     : loop_(backend->loop()),
       door_(std::make_shared<Door>(backend, std::move(options))),
+      tls_(backend->tls()),
       listener_(loop_),
       tick_(tick_of(door_->options())) {}
 
@@ -115,9 +116,15 @@ kv::Result<void> Server::Impl::listen() {
 
 void Server::Impl::on_accept(net::Socket socket) {
   const std::size_t max = door_->options().connections_max;
-  const std::size_t ordinary = door_->connections() - door_->waits().connections;
+  std::size_t ordinary = door_->connections() - door_->waits().connections;
+  if (ordinary >= max && handshakes_.drop_oldest()) {
+    door_->metrics().refused(HttpMetrics::Refused::kConnection);
+    --ordinary;
+  }
   if (ordinary < max + std::min(max, kRefusalsMax)) {
-    std::make_shared<Session>(door_, loop_)->start(std::move(socket), ordinary >= max);
+    const auto session = std::make_shared<Session>(door_, loop_);
+    session->start(std::move(socket), ordinary >= max, tls_);
+    if (tls_) handshakes_.add(session, Clock::now() + door_->options().head_timeout);
   } else {
     door_->metrics().refused(HttpMetrics::Refused::kConnection);
   }
@@ -135,6 +142,8 @@ void Server::Impl::on_tick() {
   tick_scheduled_ = false;
   const auto now = Clock::now();
   door_->for_each([now](Connection& c) { c.tick(now); });
+  for (std::size_t late = handshakes_.expire(now); late > 0; --late)
+    door_->metrics().connection_timed_out();
   door_->close_when_due(now);
   if (now >= stop_deadline_) door_->for_each([](Connection& c) { c.abort(); });
   schedule_tick();

@@ -9,6 +9,7 @@
 #include "cairn/http/server.h"
 #include "http/backend.h"
 #include "http/door.h"
+#include "http/handshakes.h"
 #include "net/listener.h"
 #include "wal/process.h"
 
@@ -42,6 +43,8 @@ class Server::Impl : public std::enable_shared_from_this<Server::Impl> {
   const wal::MadeHere made_here_;
   net::AsioLoop& loop_;
   const std::shared_ptr<Door> door_;
+  const std::shared_ptr<net::TlsContext> tls_;
+  Handshakes handshakes_;
   net::Listener listener_;
   const std::chrono::milliseconds tick_;
   bool tick_scheduled_ = false;

@@ -41,9 +41,9 @@ Session::~Session() {
   door_->remove(*this);
 }
 
-void Session::start(net::Socket socket, bool too_many) {
+void Session::start(net::Socket socket, bool too_many, std::shared_ptr<net::TlsContext> tls) {
   door_->add(*this);
-  stream_.adopt(std::move(socket), shared_from_this());
+  stream_.adopt(std::move(socket), shared_from_this(), std::move(tls));
   if (too_many) {
     door_->metrics().refused(HttpMetrics::Refused::kConnection);
     refuse({Code::kOverloaded, "there are too many connections", false});

@@ -12,6 +12,7 @@ class StoreBackend final : public Backend {
   explicit StoreBackend(kv::Store& store) : store_(store) {}
 
   net::AsioLoop& loop() const override { return kv::loop_of(store_); }
+  std::shared_ptr<net::TlsContext> tls() const override { return kv::client_tls_of(store_); }
 
   void put(std::string key, std::string value, kv::WriteOptions options,
            kv::Callback<kv::PutResult> done) override {

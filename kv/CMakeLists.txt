@@ -12,15 +12,16 @@ add_subdirectory(offline)
 
 cairn_library(kv
   async.cc
-  store.cc
-  store_backup.cc
-  test_cluster.cc
-  saga/record.cc
-  saga/saga.cc
+  host/certificates.cc
   host/host.cc
   host/host_metrics.cc
   host/process.cc
-  host/store_loop.cc)
+  host/store_loop.cc
+  saga/record.cc
+  saga/saga.cc
+  store.cc
+  store_backup.cc
+  test_cluster.cc)
 target_include_directories(cairn_kv PUBLIC
   $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include>
   $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)

@@ -95,16 +95,18 @@ std::optional<Error> wrong_identity(const Options& o) {
     if (o.node_id == 0) return wrong("node_id", "is needed with peer");
     const auto address = net::parse_dialable(o.peer);
     if (!address) return wrong("peer", kAddressForm);
-    if (!o.insecure && !is_loopback(address->host)) {
+    if (!o.insecure && !o.peer_tls.given() && !is_loopback(address->host)) {
       return wrong("insecure",
                    "peer listens beyond loopback without TLS: set insecure to allow it");
     }
   }
+  if (o.require_client_certificate && o.client_tls.ca.empty())
+    return wrong("require_client_certificate", "needs TLS, and the authority of the certificates");
   if (!o.http.empty() && !net::parse_dialable(o.http)) return wrong("http", kAddressForm);
   if (!o.client.empty()) {
     const auto address = net::parse_dialable(o.client);
     if (!address) return wrong("client", kAddressForm);
-    if (!o.insecure && !is_loopback(address->host)) {
+    if (!o.insecure && !o.client_tls.given() && !is_loopback(address->host)) {
       return wrong("insecure",
                    "client listens beyond loopback without TLS: set insecure to allow it");
     }

@@ -1,17 +1,26 @@
 #include "net/asio_transport.h"
 
+#include <algorithm>
 #include <map>
 #include <utility>
+#include <vector>
 
+#include "net/address.h"
 #include "net/frame_stream.h"
 #include "net/listener.h"
+#include "net/tls_session.h"
 
 namespace cairn::net {
 
 class AsioTransport::Impl : public std::enable_shared_from_this<Impl> {
  public:
-  Impl(AsioLoop& loop, std::string listen, AsioTransportLimits limits)
-      : loop_(loop), listen_(std::move(listen)), limits_(limits), listener_(loop) {}
+  Impl(AsioLoop& loop, std::string listen, AsioTransportLimits limits,
+       std::shared_ptr<TlsContext> tls)
+      : loop_(loop),
+        listen_(std::move(listen)),
+        limits_(limits),
+        tls_(std::move(tls)),
+        listener_(loop) {}
 
   boost::system::result<void> start(Callbacks callbacks) {
     callbacks_ = std::move(callbacks);
@@ -23,7 +32,7 @@ class AsioTransport::Impl : public std::enable_shared_from_this<Impl> {
 
   ConnectionId dial(const std::string& address) {
     const Connection& connection = add(true);
-    connection.stream->dial(address);
+    connection.stream->dial(address, tls_);
     return connection.id;
   }
 
@@ -54,6 +63,18 @@ class AsioTransport::Impl : public std::enable_shared_from_this<Impl> {
     if (!connection->dialled) --untrusted_;
     connection->stream->allow_frames(limits_.frame_bytes_max);
     connection->stream->prioritise();
+  }
+
+  bool speaks_for(ConnectionId id, std::uint64_t node, const std::string& address) {
+    if (!tls_) return true;
+    const Connection* const connection = find(id);
+    const TlsSession* const session = connection != nullptr ? connection->stream->tls() : nullptr;
+    const auto at = parse_dialable(address);
+    if (session == nullptr || !at || !session->peer_names_host(at->host)) return false;
+    // Several nodes may share a host, so a certificate can name the id as well.
+    std::vector<std::string> nodes = session->peer_uris();
+    std::erase_if(nodes, [](const std::string& uri) { return !uri.starts_with(kNodeUriPrefix); });
+    return nodes.empty() || std::find(nodes.begin(), nodes.end(), node_uri(node)) != nodes.end();
   }
 
   void stop() {
@@ -114,7 +135,7 @@ class AsioTransport::Impl : public std::enable_shared_from_this<Impl> {
       return;
     }
     const Connection& connection = add(false);
-    connection.stream->adopt(std::move(socket));
+    connection.stream->adopt(std::move(socket), tls_);
     announce(connection);
   }
 
@@ -140,6 +161,7 @@ class AsioTransport::Impl : public std::enable_shared_from_this<Impl> {
   AsioLoop& loop_;
   const std::string listen_;
   const AsioTransportLimits limits_;
+  const std::shared_ptr<TlsContext> tls_;
   Callbacks callbacks_;
   Listener listener_;
   std::map<ConnectionId, Connection> connections_;
@@ -149,8 +171,9 @@ class AsioTransport::Impl : public std::enable_shared_from_this<Impl> {
   bool stopped_ = false;
 };
 
-AsioTransport::AsioTransport(AsioLoop& loop, std::string listen, AsioTransportLimits limits)
-    : impl_(std::make_shared<Impl>(loop, std::move(listen), limits)) {}
+AsioTransport::AsioTransport(AsioLoop& loop, std::string listen, AsioTransportLimits limits,
+                             std::shared_ptr<TlsContext> tls)
+    : impl_(std::make_shared<Impl>(loop, std::move(listen), limits, std::move(tls))) {}
 
 AsioTransport::~AsioTransport() {
   impl_->stop();
@@ -173,6 +196,10 @@ void AsioTransport::close(ConnectionId connection) {
 }
 void AsioTransport::trust(ConnectionId connection) {
   impl_->trust(connection);
+}
+bool AsioTransport::speaks_for(ConnectionId connection, std::uint64_t node,
+                               const std::string& address) const {
+  return impl_->speaks_for(connection, node, address);
 }
 void AsioTransport::stop() {
   impl_->stop();

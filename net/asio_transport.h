@@ -13,6 +13,8 @@
 
 namespace cairn::net {
 
+class TlsContext;
+
 struct AsioTransportLimits {
   std::size_t frame_bytes_max = kFrameBytesMax;
   std::size_t untrusted_frame_bytes_max = kUntrustedFrameBytesMax;
@@ -26,7 +28,8 @@ class AsioTransport final : public Transport {
  public:
   /// `listen`: "host:port", port 0 for any, empty for no listener. A name is resolved in start(),
   /// which then may block for a moment.
-  AsioTransport(AsioLoop& loop, std::string listen, AsioTransportLimits limits = {});
+  AsioTransport(AsioLoop& loop, std::string listen, AsioTransportLimits limits = {},
+                std::shared_ptr<TlsContext> tls = {});
   /// On the home executor, or after the loop's thread has gone; not from a callback.
   ~AsioTransport() override;
   AsioTransport(const AsioTransport&) = delete;
@@ -39,6 +42,8 @@ class AsioTransport final : public Transport {
   [[nodiscard]] std::size_t queued_bytes(ConnectionId connection) const override;
   void close(ConnectionId connection) override;
   void trust(ConnectionId connection) override;
+  [[nodiscard]] bool speaks_for(ConnectionId connection, std::uint64_t node,
+                                const std::string& address) const override;
   void stop() override;
 
   /// Of the listener, after start(); 0 without one.

@@ -56,6 +56,11 @@ std::optional<Verdict> PeerSet::Impl::own_verdict(const DecodedFrame& frame) con
 
 void PeerSet::Impl::on_hello(Link& link, DecodedFrame frame) {
   auto& hello = std::get<Hello>(frame.message);
+  if (const auto known = peers.find(frame.from);
+      known != peers.end() && !transport.speaks_for(link.id, frame.from, known->second.address)) {
+    known->second.trouble = "tls_wrong_node";
+    return reject(link.id, "certificate");
+  }
   if (link.asks) return reject(link.id, "unexpected");  // only an answer may come
   if (!link.dialled && options.self < frame.from) return on_question(link, frame);
   if (link.dialled && hello.channel != link.channel) return reject(link.id, "unexpected");

@@ -38,7 +38,7 @@ class Stream final : private Poller::Watcher {
     /// Answers notify_at_turn_end().
     virtual void on_turn_end() {}
     /// The stream has closed itself. `reason` is "closed" or, for a dial, "refused", "unresolved",
-    /// "unreachable" or "timeout"; or one of the words of net/tls_session.h.
+    /// "unreachable" or "timeout"; or one of the words of net/tls_failures.h.
     virtual void on_failed(const char* reason) = 0;
 
    protected:

@@ -82,17 +82,18 @@ struct ContextDraft {
   std::shared_ptr<SSL_CTX> context{SSL_CTX_new(TLS_method()), SSL_CTX_free};
   std::optional<WallTime> expires;
 
-  void set_rules(TlsRole role, bool has_authorities) const {
+  void set_rules(const TlsContext::Settings& settings) const {
+    const TlsRole role = settings.role;
+    const bool mutual = role == TlsRole::kPeer || settings.requires_certificate;
     SSL_CTX* const c = context.get();
     SSL_CTX_set_min_proto_version(c, TLS1_2_VERSION);
     SSL_CTX_set_cipher_list(c, kTls12Ciphers);
     SSL_CTX_set_ciphersuites(c, kTls13Ciphers);
     SSL_CTX_set_options(c, SSL_OP_NO_RENEGOTIATION | SSL_OP_CIPHER_SERVER_PREFERENCE);
     SSL_CTX_set_mode(c, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN);
-    if (role != TlsRole::kServer || has_authorities)
-      SSL_CTX_set_verify(
-          c, SSL_VERIFY_PEER | (role == TlsRole::kPeer ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0),
-          nullptr);
+    if (role != TlsRole::kServer || mutual || !settings.files.ca.empty())
+      SSL_CTX_set_verify(c, SSL_VERIFY_PEER | (mutual ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0),
+                         nullptr);
     // Clients resume by tickets, so a server keeps nothing. Peers always show their certificates.
     const std::array<unsigned char, 5> name{'c', 'a', 'i', 'r', 'n'};
     SSL_CTX_set_session_id_context(c, name.data(), name.size());
@@ -145,7 +146,9 @@ struct ContextDraft {
     return {};
   }
 
-  std::string fill(TlsRole role, const PemFile& cert, const PemFile& key, const PemFile& ca) {
+  std::string fill(const TlsContext::Settings& settings, const PemFile& cert, const PemFile& key,
+                   const PemFile& ca) {
+    const TlsRole role = settings.role;
     if (!context) return "OpenSSL cannot be started";
     for (const PemFile* file : {&cert, &key, &ca})
       if (!file->error().empty()) return file->error();
@@ -153,7 +156,7 @@ struct ContextDraft {
       return "TLS needs both a certificate and its key";
     if (role == TlsRole::kPeer && !ca.given())
       return "peers need the certificate of the authority that signed theirs";
-    set_rules(role, ca.given());
+    set_rules(settings);
     if (cert.given())
       if (std::string wrong = use_certificate(cert, key); !wrong.empty()) return wrong;
     if (ca.given()) return trust(ca);
@@ -180,7 +183,7 @@ bool TlsContext::reload() {
   if (const std::lock_guard lock(mutex_); std::exchange(fingerprint_, fingerprint) == fingerprint)
     return false;
   ContextDraft draft;
-  const std::string wrong = draft.fill(settings_.role, cert, key, ca);
+  const std::string wrong = draft.fill(settings_, cert, key, ca);
   ERR_clear_error();
   const std::lock_guard lock(mutex_);
   status_.reload_error = wrong;
@@ -222,11 +225,8 @@ void TlsContext::count_handshake(bool resumed) {
 }
 
 void TlsContext::count_failure(const char* reason) {
-  {
-    const std::lock_guard lock(mutex_);
-    ++status_.failures[reason];
-  }
-  if (settings_.on_failure) settings_.on_failure(reason);
+  const std::lock_guard lock(mutex_);
+  ++status_.failures[reason];
 }
 
 }  // namespace cairn::net

@@ -6,12 +6,13 @@
 #include <boost/system/result.hpp>
 #include <chrono>
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
 #include <string>
+#include <string_view>
+#include <utility>
 
 struct ssl_ctx_st;
 struct ssl_session_st;
@@ -26,6 +27,12 @@ struct TlsFiles {
   std::string ca{};  // the authorities that are trusted, and their revocation lists
 };
 
+/// A certificate that has such a URI among its names speaks for that node alone.
+inline constexpr std::string_view kNodeUriPrefix = "cairn://node/";
+[[nodiscard]] inline std::string node_uri(std::uint64_t node) {
+  return std::string(kNodeUriPrefix) + std::to_string(node);
+}
+
 enum class TlsRole {
   kPeer,    // accepts and dials; both ends must show a certificate of `ca`
   kServer,  // accepts; a client may show a certificate of `ca`
@@ -39,7 +46,7 @@ struct TlsStatus {
   /// Why the files as they are now cannot be used; the earlier ones are still in force then.
   std::string reload_error{};
   std::uint64_t full_handshakes = 0, resumed_handshakes = 0;
-  std::map<std::string, std::uint64_t> failures{};  // by the reasons of tls_session.h
+  std::map<std::string, std::uint64_t> failures{};  // by the words of net/tls_failures.h
 };
 
 class TlsContext {
@@ -49,8 +56,8 @@ class TlsContext {
     TlsFiles files{};
     /// What a server says to a client that speaks plain HTTP to it.
     std::string answer_to_plain_http{};
-    /// Hears why a connection failed, on any thread.
-    std::function<void(const char* reason)> on_failure{};
+    /// A server refuses clients that show no certificate.
+    bool requires_certificate = false;
   };
 
   /// The error names the file and says what is wrong with it. It never quotes the file.

@@ -1,13 +1,9 @@
 // One TLS connection without a socket: bytes from the wire go in, bytes for the wire come out. One
 // thread uses it at a time.
-//
-// A failure is one of a fixed set of words that begin with "tls_", fit for a metric's label.
-// tls_explanation() turns it into a sentence.
 #pragma once
 
 #include <cstddef>
 #include <memory>
-#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -18,9 +14,6 @@
 struct bio_st;
 
 namespace cairn::net {
-
-/// Says what went wrong and what to do about it. Returns nothing for a word that is not TLS's.
-[[nodiscard]] std::optional<std::string_view> tls_explanation(std::string_view reason);
 
 class TlsSession {
  public:
@@ -51,7 +44,7 @@ class TlsSession {
   void end_output();
   /// Says whether the other end has done that.
   [[nodiscard]] bool input_ended() const { return input_ended_; }
-  /// Returns null unless the connection has failed. output() may then hold a last alert.
+  /// Returns null, or a word of net/tls_failures.h. output() may then hold a last alert.
   [[nodiscard]] const char* failure() const { return failure_; }
 
   // These speak of the certificate that the other end showed, once the session is established.

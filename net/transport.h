@@ -46,6 +46,12 @@ class Transport {
   /// Bytes that came before the hello was done are bounded: until this is called a connection takes
   /// frames of at most 64 KiB and is closed after 5 s.
   virtual void trust(ConnectionId connection) = 0;
+  /// Says whether the other end may be the node with this id and address. With TLS its certificate
+  /// must say so (hazard A10).
+  [[nodiscard]] virtual bool speaks_for(ConnectionId /*connection*/, std::uint64_t /*node*/,
+                                        const std::string& /*address*/) const {
+    return true;
+  }
   /// Stops listening and closes everything; callbacks cease.
   virtual void stop() = 0;
 };

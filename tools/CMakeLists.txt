@@ -3,12 +3,14 @@ add_compile_definitions(CAIRN_VERSION="${PROJECT_VERSION}")
 
 cairn_library(tools
   lib/base64.cc
+  lib/child_process.cc
   lib/cluster_client.cc
   lib/cluster_page.cc
   lib/completion.cc
-  lib/control_group.cc
   lib/console.cc
+  lib/control_group.cc
   lib/environment.cc
+  lib/event_stream.cc
   lib/http_client.cc
   lib/http_message.cc
   lib/json_view.cc
@@ -21,13 +23,12 @@ cairn_library(tools
   lib/setting_values.cc
   lib/settings.cc
   lib/text_table.cc
+  lib/tls_flags.cc
   lib/toml_file.cc
-  lib/units.cc
-  lib/child_process.cc
-  lib/event_stream.cc
-  lib/txn_lines.cc)
+  lib/txn_lines.cc
+  lib/units.cc)
 target_include_directories(cairn_tools SYSTEM PRIVATE ${CAIRN_TOMLPLUSPLUS_INCLUDE_DIR})
-target_link_libraries(cairn_tools PUBLIC Boost::headers Boost::json Threads::Threads)
+target_link_libraries(cairn_tools PUBLIC cairn::net_tls Boost::headers Boost::json Threads::Threads)
 
 cairn_library(certificates lib/certificates.cc)
 target_link_libraries(cairn_certificates PRIVATE OpenSSL::Crypto)
@@ -44,6 +45,7 @@ cairn_library(bench_load
   bench/cluster.cc
   bench/compare.cc
   bench/completion.cc
+  bench/cycles.cc
   bench/environment.cc
   bench/generators.cc
   bench/help.cc
@@ -51,6 +53,7 @@ cairn_library(bench_load
   bench/http_loop.cc
   bench/keys.cc
   bench/lane.cc
+  bench/list_history.cc
   bench/metrics_page.cc
   bench/option_table.cc
   bench/options.cc
@@ -66,13 +69,11 @@ cairn_library(bench_load
   bench/slo.cc
   bench/statistics.cc
   bench/tally.cc
+  bench/txn_http.cc
+  bench/txn_work.cc
   bench/values.cc
   bench/watcher.cc
-  bench/work.cc
-  bench/cycles.cc
-  bench/list_history.cc
-  bench/txn_http.cc
-  bench/txn_work.cc)
+  bench/work.cc)
 cairn_compile_alone(bench/cluster.cc bench/slo.cc bench/work.cc)
 target_link_libraries(cairn_bench_load PUBLIC cairn::tools cairn::net cairn::wal)
 target_compile_definitions(cairn_bench_load PRIVATE CAIRN_BUILD_TYPE="${CMAKE_BUILD_TYPE}")
@@ -88,12 +89,15 @@ configure_file(bench/page/page.cc.in bench_page.cc @ONLY)
 target_sources(cairn_bench_load PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/bench_page.cc)
 
 cairn_program(kvctl
-  LIBS cairn::tools cairn::kv_offline
-  SOURCES kvctl.cc kvctl_backup.cc kvctl_cluster.cc kvctl_completion.cc kvctl_data.cc
-    kvctl_member.cc kvctl_nodes.cc kvctl_offline.cc kvctl_operate.cc kvctl_recover.cc kvctl_states.cc
-    kvctl_status.cc kvctl_flags.cc kvctl_history.cc kvctl_lease.cc kvctl_lock.cc kvctl_txn.cc
+  LIBS cairn::tools cairn::certificates cairn::kv_offline
+  SOURCES kvctl.cc kvctl_backup.cc kvctl_cert.cc kvctl_cluster.cc kvctl_completion.cc kvctl_data.cc
+    kvctl_flags.cc kvctl_history.cc kvctl_lease.cc kvctl_lock.cc kvctl_member.cc kvctl_nodes.cc
+    kvctl_offline.cc kvctl_operate.cc kvctl_recover.cc kvctl_states.cc kvctl_status.cc kvctl_txn.cc
     kvctl_undo.cc kvctl_usage.cc kvctl_watch.cc)
-cairn_program(kvd LIBS cairn::tools cairn::http cairn::kv SOURCES kvd_start.cc kvd.cc kvd_log.cc kvd_options.cc)
+# All of kvd but its main(), which a test replaces to give it a faulty disk.
+cairn_library(server kvd.cc kvd_log.cc kvd_options.cc kvd_retention_options.cc kvd_tls_options.cc)
+target_link_libraries(cairn_server PUBLIC cairn::tools cairn::http cairn::kv)
+cairn_program(kvd LIBS cairn::server SOURCES kvd_start.cc)
 cairn_program(kvbench
   LIBS cairn::bench_load cairn::kv
   SOURCES kvbench.cc bench/session.cc bench/session_verdict.cc bench/native_target.cc

@@ -9,6 +9,7 @@
 #include "tools/lib/environment.h"
 #include "tools/lib/json_view.h"
 #include "tools/lib/near_name.h"
+#include "tools/lib/tls_flags.h"
 
 namespace cairn::tools::ctl {
 namespace {
@@ -124,6 +125,7 @@ int run_verb(const Verb& verb, const std::vector<std::string>& words) {
   if (auto error = parse_endpoints(settings.text("endpoints"), endpoints)) {
     return fail(verb.usage_status, settings.where("endpoints") + ": " + *error);
   }
+  if (auto error = secure_endpoints(settings, endpoints)) return fail(verb.usage_status, *error);
   ClusterClient client(std::move(endpoints), settings.duration("timeout"));
   return verb.run({settings, arguments, *output, client});
 }
@@ -187,12 +189,12 @@ const std::vector<Verb>& verbs() {
       du_verb(),        cluster_verb(), ring_verb(),     member_verb(),  leader_verb(),
       backup_verb(),    restore_verb(), verify_verb(),   wal_verb(),     recover_verb(),
       diff_verb(),      heal_verb(),    replicas_verb(), status_verb(),  drain_verb(),
-      log_level_verb(), compact_verb()};
+      log_level_verb(), compact_verb(), cert_verb()};
   return kVerbs;
 }
 
 std::vector<Setting> common_settings() {
-  return {
+  std::vector<Setting> common{
       {.name = "endpoints",
        .kind = Kind::kList,
        .argument = "URL,...",
@@ -214,6 +216,9 @@ std::vector<Setting> common_settings() {
       switch_flag("explain", "say on stderr where each request's time went"),
       {.name = "help", .kind = Kind::kSwitch, .help = "show this", .flag_only = true},
   };
+  const std::vector<Setting> tls = tls_flags();
+  common.insert(common.begin() + 1, tls.begin(), tls.end());
+  return common;
 }
 
 int exchange(const Context& context, const HttpRequest& request, HttpResponse& response) {

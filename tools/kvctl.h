@@ -66,6 +66,7 @@ struct Verb {
 [[nodiscard]] Verb lease_verb();
 [[nodiscard]] Verb lock_verb();
 [[nodiscard]] Verb du_verb();
+[[nodiscard]] Verb cert_verb();
 
 /// kvctl verify of a backup: a file, a pipe, or "-" for stdin.
 int verify_backup(const Context& context);

@@ -56,8 +56,8 @@ int act_on_lease(const Context& context) {
 
 Verb lease_verb() {
   return {"lease",
-          "grant TIME | renew|show|revoke ID",
-          "make keys end unless somebody renews them",
+          "ACTION TIME|ID",
+          "grant a lease for TIME; renew, show or revoke one",
           "id=$(kvctl lease grant 10s --output raw)\n  kvctl put service/a up --lease $id\n"
           "  kvctl lease renew $id",
           2,

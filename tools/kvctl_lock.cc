@@ -47,7 +47,7 @@ class HeldLock {
     HttpResponse response;
     do {
       Target target(lock_path(context_));
-      target.with("ttl", time_parameter(ttl_)).with("wait", time_parameter(wait));
+      target.with("ttl", time_parameter(ttl_));
       const std::string who = settings.given("value") ? settings.text("value") : host_and_process();
       const Answer answer = context_.client.send_within(write_request("PUT", target.text(), who),
                                                         settings.duration("timeout"), wait);

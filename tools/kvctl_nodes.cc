@@ -50,8 +50,16 @@ std::vector<AskedNode> members_of(const Context& context, const boost::json::obj
   return nodes;
 }
 
-void ask_status(AskedNode& node, milliseconds timeout) {
-  const auto endpoint = parse_endpoint(node.http);
+/// Nodes tell their addresses without a scheme: they are reached like the one that answered.
+std::optional<Endpoint> endpoint_of(const Context& context, const AskedNode& node) {
+  std::optional<Endpoint> endpoint = parse_endpoint(node.http);
+  const Endpoint& known = context.client.current();
+  if (endpoint) *endpoint = {endpoint->host, endpoint->port, known.https, known.tls};
+  return endpoint;
+}
+
+void ask_status(const Context& context, AskedNode& node, milliseconds timeout) {
+  const auto endpoint = endpoint_of(context, node);
   if (!endpoint) {
     node.error = "its HTTP address is not known";
     return;
@@ -59,16 +67,15 @@ void ask_status(AskedNode& node, milliseconds timeout) {
   HttpClient client(*endpoint);
   const Exchange got = client.send({"GET", "/v1/node", {}, ""}, steady_clock::now() + timeout);
   if (!got.response)
-    node.error = "http://" + node.http + ": " + got.error;
+    node.error = endpoint->url() + ": " + got.error;
   else if (got.response->status == 404)
     node.error = "it runs a version without kvctl status";
   else if (got.response->status >= 400)
-    node.error = "http://" + node.http + ": " + parse_problem(*got.response).code;
+    node.error = endpoint->url() + ": " + parse_problem(*got.response).code;
   else
     node.status = json_object(got.response->body);
   if (node.error.empty() && json_number(node.status, "node") != node.id)
-    node.error =
-        "http://" + node.http + " is not this node's: each node needs an --http of its own";
+    node.error = endpoint->url() + " is not this node's: each node needs an --http of its own";
 }
 
 }  // namespace
@@ -82,7 +89,7 @@ int look_at_cluster(const Context& context, ClusterPage& page) {
   std::vector<std::thread> threads;
   threads.reserve(nodes.size());
   for (AskedNode& node : nodes)
-    threads.emplace_back([&node, timeout] { ask_status(node, timeout); });
+    threads.emplace_back([&context, &node, timeout] { ask_status(context, node, timeout); });
   for (std::thread& thread : threads) thread.join();
   page = make_cluster_page(cluster, std::move(nodes));
   return kDone;
@@ -95,10 +102,10 @@ int find_doors(const Context& context, const std::vector<std::uint64_t>& ids,
   for (AskedNode& node : members_of(context, json_object(response.body))) {
     if (!ids.empty() && std::find(ids.begin(), ids.end(), node.id) == ids.end()) continue;
     // Nodes on different machines may all listen at 127.0.0.1:8001: never act on the wrong one.
-    ask_status(node, std::min(kStatusTimeout, context.settings.duration("timeout")));
+    ask_status(context, node, std::min(kStatusTimeout, context.settings.duration("timeout")));
     if (!node.status.empty() && !node.error.empty())
       return fail(kRefused, "node " + std::to_string(node.id) + ": " + node.error);
-    doors.push_back({node.id, parse_endpoint(node.http)});
+    doors.push_back({node.id, endpoint_of(context, node)});
   }
   for (const std::uint64_t id : ids)
     if (std::none_of(doors.begin(), doors.end(), [id](const NodeDoor& d) { return d.id == id; }))

@@ -131,7 +131,7 @@ class WatchFollower {
   std::optional<int> status_;
 };
 
-int watch(const Context& context) {
+int follow_watch(const Context& context) {
   const Settings& settings = context.settings;
   Target target("/v1/watch");
   target.with(settings.on("key") ? "key" : "prefix", context.arguments[0]);
@@ -166,7 +166,7 @@ Verb watch_verb() {
             .help = "end after so many events",
             .min = 1,
             .flag_only = true}},
-          watch};
+          follow_watch};
 }
 
 }  // namespace cairn::tools::ctl

@@ -205,53 +205,6 @@ std::vector<Setting> request_settings() {
   };
 }
 
-std::vector<Setting> retention_settings() {
-  return {
-      {.name = "history",
-       .kind = Kind::kDuration,
-       .argument = "TIME",
-       .fallback = "0",
-       .help = "how far back the past can be read, until kvctl history changes it; 0: off",
-       .min = store_range::kHistory.min,
-       .max = store_range::kHistory.max},
-      {.name = "history-bytes-max",
-       .kind = Kind::kBytes,
-       .argument = "SIZE",
-       .fallback = "1GiB",
-       .help = "old items kept in a partition",
-       .min = store_range::kHistoryBytesMax.min,
-       .max = store_range::kHistoryBytesMax.max},
-      {.name = "watch-window",
-       .kind = Kind::kDuration,
-       .argument = "TIME",
-       .fallback = "10m",
-       .help = "how long events are kept for watches that resume",
-       .min = store_range::kWatchWindow.min,
-       .max = store_range::kWatchWindow.max},
-      {.name = "watch-bytes-max",
-       .kind = Kind::kBytes,
-       .argument = "SIZE",
-       .fallback = "1GiB",
-       .help = "events that this node keeps for watches",
-       .min = store_range::kWatchBytesMax.min,
-       .max = store_range::kWatchBytesMax.max},
-      {.name = "slow-request",
-       .kind = Kind::kDuration,
-       .argument = "TIME",
-       .fallback = "100ms",
-       .help = "requests that take longer are kept at /v1/debug/slow; 0: none",
-       .min = store_range::kSlowRequest.min,
-       .max = store_range::kSlowRequest.max},
-      {.name = "watchers-max",
-       .kind = Kind::kNumber,
-       .argument = "N",
-       .fallback = "10000",
-       .help = "watchers at one time",
-       .min = store_range::kWatchersMax.min,
-       .max = store_range::kWatchersMax.max},
-  };
-}
-
 std::vector<Setting> http_settings() {
   return {
       {.name = "allow-host",
@@ -400,15 +353,6 @@ void read_client_limits(const Settings& settings, kv::ClientDoorLimits& client) 
   client.idle_timeout = settings.duration("client-idle-timeout");
 }
 
-void read_retention(const Settings& settings, kv::Options& store) {
-  store.history = settings.duration("history");
-  store.history_bytes_max = settings.number("history-bytes-max");
-  store.watch_window = settings.duration("watch-window");
-  store.watch_bytes_max = settings.number("watch-bytes-max");
-  store.watchers_max = settings.number("watchers-max");
-  store.slow_request = settings.duration("slow-request");
-}
-
 std::optional<std::string> read_operating_options(const Settings& settings, KvdOptions& options) {
   const std::string& format = settings.text("log-format");
   if (format != "text" && format != "json")
@@ -456,8 +400,8 @@ std::uint64_t default_memory(const std::string& root) {
 std::vector<Setting> kvd_settings() {
   std::vector<Setting> table = identity_settings();
   for (auto& part :
-       {consensus_settings(), storage_settings(), request_settings(), retention_settings(),
-        http_settings(), client_settings(), operating_settings()}) {
+       {consensus_settings(), storage_settings(), request_settings(), kvd_retention_settings(),
+        http_settings(), client_settings(), kvd_tls_settings(), operating_settings()}) {
     table.insert(table.end(), part.begin(), part.end());
   }
   table.push_back({.name = "config",
@@ -516,7 +460,8 @@ std::optional<std::string> read_kvd_options(const Settings& settings, KvdOptions
 
   if (auto error = read_operating_options(settings, options)) return error;
   read_client_limits(settings, store.client_limits);
-  read_retention(settings, store);
+  read_kvd_retention(settings, store);
+  if (auto error = read_kvd_tls(settings, store)) return error;
 
   http::ServerOptions& door = options.http;
   door.listen = settings.text("http");

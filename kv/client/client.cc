@@ -10,6 +10,7 @@
 #include "kv/host/one_answer.h"
 #include "kv/host/system_random.h"
 #include "net/address.h"
+#include "net/tls_context.h"
 
 namespace cairn::kv {
 namespace {
@@ -75,8 +76,9 @@ Result<void> validate(const ClientOptions& o) {
 
 /// It outlives its Client for as long as a handle, a watch or a lock refers to it.
 struct Client::Impl final : Driver {
-  Impl(std::vector<std::string> endpoints, const ClientOptions& options)
-      : core(std::make_shared<client::Core>(std::move(endpoints), options)) {
+  Impl(std::vector<std::string> endpoints, const ClientOptions& options,
+       std::shared_ptr<net::TlsContext> tls)
+      : core(std::make_shared<client::Core>(std::move(endpoints), options, std::move(tls))) {
     core->start();
   }
 
@@ -150,7 +152,14 @@ Result<Client> Client::connect(std::vector<std::string> endpoints, ClientOptions
     if (!net::parse_dialable(endpoint))
       return wrong("endpoints", ("host:port, which this is not: " + endpoint).c_str());
   }
-  Client client(std::make_shared<Impl>(std::move(endpoints), options));
+  std::shared_ptr<net::TlsContext> tls;
+  if (const auto& files = options.tls) {
+    auto loaded =
+        net::TlsContext::load({net::TlsRole::kClient, {files->cert, files->key, files->ca}});
+    if (!loaded) return Error(Errc::kConfiguration, "tls: " + loaded.error());
+    tls = std::move(*loaded);
+  }
+  Client client(std::make_shared<Impl>(std::move(endpoints), options, std::move(tls)));
   Latch<Result<void>> latch;
   client.impl_->core->await_first_node(
       [&latch](Result<void> first) { latch.set(std::move(first)); });

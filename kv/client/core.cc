@@ -19,8 +19,10 @@ constexpr Micros kOnTheWayMax = milliseconds{100};
 
 }  // namespace
 
-Core::Core(std::vector<std::string> endpoints, const ClientOptions& options)
+Core::Core(std::vector<std::string> endpoints, const ClientOptions& options,
+           std::shared_ptr<net::TlsContext> tls)
     : options_(options),
+      tls_(std::move(tls)),
       loop_("cairn-client",
             [this](std::exception_ptr) {
               // An invariant of ours is broken: nobody may wait for what does not come.

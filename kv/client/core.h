@@ -24,7 +24,8 @@ namespace cairn::kv::client {
 class Core final : private LinkHost, private NumberingHost {
  public:
   /// `options` are valid.
-  Core(std::vector<std::string> endpoints, const ClientOptions& options);
+  Core(std::vector<std::string> endpoints, const ClientOptions& options,
+       std::shared_ptr<net::TlsContext> tls);
   /// stop() came before.
   ~Core() override;
 
@@ -98,6 +99,7 @@ class Core final : private LinkHost, private NumberingHost {
 
   const wal::MadeHere made_here_;
   const ClientOptions options_;
+  const std::shared_ptr<net::TlsContext> tls_;  // null without TLS
   net::AsioLoop loop_;
   const std::uint64_t number_;  // the client's, in its frames
 

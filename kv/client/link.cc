@@ -5,14 +5,14 @@
 namespace cairn::kv::client {
 
 Link::Link(LinkHost& host, net::AsioLoop& loop, std::uint64_t client_number,
-           const std::string& address)
+           const std::string& address, std::shared_ptr<net::TlsContext> tls)
     : host_(host),
       client_number_(client_number),
       stream_(std::make_shared<net::FrameStream>(loop, *this, net::FrameDoor::kClient,
                                                  door::kAnswerFrameBytesMax)),
       begun_(host.now()),
       heard_at_(begun_) {
-  stream_->dial(address);
+  stream_->dial(address, std::move(tls));
 }
 
 Link::~Link() {

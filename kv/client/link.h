@@ -35,8 +35,8 @@ class LinkHost {
 class Link final : public net::FrameStream::Owner {
  public:
   /// Dials. `host` outlives it.
-  Link(LinkHost& host, net::AsioLoop& loop, std::uint64_t client_number,
-       const std::string& address);
+  Link(LinkHost& host, net::AsioLoop& loop, std::uint64_t client_number, const std::string& address,
+       std::shared_ptr<net::TlsContext> tls);
   ~Link();
 
   [[nodiscard]] bool up() const { return state_ == State::kUp; }

@@ -8,6 +8,7 @@
 
 #include "kv/client/core.h"
 #include "kv/command/request_codec.h"
+#include "net/tls_failures.h"
 
 namespace cairn::kv::client {
 namespace {
@@ -198,7 +199,7 @@ std::shared_ptr<Link> Core::dial(Door& door) {
   ++stats_.dials;
   door.dial_after = now() + budget_.pause(door.failures);
   schedule_tick();
-  return std::make_shared<Link>(static_cast<LinkHost&>(*this), loop_, number_, door.address);
+  return std::make_shared<Link>(static_cast<LinkHost&>(*this), loop_, number_, door.address, tls_);
 }
 
 bool Core::hello(Link& link, std::uint64_t cluster, NodeNumber node, door::ServerHello hello) {
@@ -230,7 +231,8 @@ void Core::link_lost(Link& link, std::vector<CallPtr> calls, const std::string& 
     door->dial_after = std::max(
         door->dial_after,
         now() + (foreign ? kForeignFor : std::min(kDialPauseMax, budget_.pause(door->failures))));
-    if (door->last_failure.empty() || why != "closed") door->last_failure = why;
+    if (door->last_failure.empty() || why != "closed")
+      door->last_failure = net::tls_explanation(why).value_or(why);
     for (auto& one : door->links)
       if (one.get() == &link) gone_.push_back(std::move(one));
     std::erase(door->links, nullptr);

@@ -5,22 +5,22 @@ set(CAPNPC_OUTPUT_DIR ${PROJECT_BINARY_DIR})
 capnp_generate_cpp(command_schema_sources command_schema_headers command.capnp)
 
 cairn_library(kv_command
-  answer.cc
-  builders.cc
-  command.cc
-  entry.cc
-  message.cc
-  range.cc
   ../error.cc
   ../item.cc
   ../options.cc
   ../txn.cc
-  request_codec.cc
   ../write_batch.cc
+  answer.cc
+  builders.cc
+  command.cc
+  entry.cc
   extended.cc
-  txn_codec.cc
   history_command.cc
   lease_command.cc
+  message.cc
+  range.cc
+  request_codec.cc
+  txn_codec.cc
   ${command_schema_sources}
 )
 set_source_files_properties(${command_schema_sources} PROPERTIES COMPILE_OPTIONS -w)

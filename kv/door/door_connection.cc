@@ -31,8 +31,8 @@ DoorConnection::DoorConnection(DoorServer& server, std::uint64_t number, Micros 
       read_at_(now),
       sent_at_(now) {}
 
-void DoorConnection::adopt(net::Socket socket) {
-  stream_->adopt(std::move(socket));
+void DoorConnection::adopt(net::Socket socket, std::shared_ptr<net::TlsContext> tls) {
+  stream_->adopt(std::move(socket), std::move(tls));
 }
 
 Envelope DoorConnection::envelope() const {

@@ -23,7 +23,7 @@ class DoorConnection final : public net::FrameStream::Owner,
   /// `server` outlives it, or calls abandon() first.
   DoorConnection(DoorServer& server, std::uint64_t number, Micros now);
 
-  void adopt(net::Socket socket);
+  void adopt(net::Socket socket, std::shared_ptr<net::TlsContext> tls);
   [[nodiscard]] std::uint64_t number() const { return number_; }
   [[nodiscard]] bool up() const { return state_ == State::kUp; }
 

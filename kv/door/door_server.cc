@@ -70,7 +70,7 @@ void DoorServer::accepted(net::Socket socket) {
   if (!tick_due_) map_ = seams_.node().cluster_map();  // the first one: nobody kept it fresh
   auto connection = std::make_shared<DoorConnection>(*this, ++last_connection_, now());
   connections_.emplace(connection->number(), connection);
-  connection->adopt(std::move(socket));
+  connection->adopt(std::move(socket), seams_.tls);
   if (too_many) connection->goodbye(Reason::kBusy, kBusyRetryMs);
   schedule_tick();
 }

@@ -17,6 +17,7 @@
 #include "kv/node/node.h"
 #include "net/asio_loop.h"
 #include "net/listener.h"
+#include "net/tls_context.h"
 
 namespace cairn::kv::door {
 
@@ -26,6 +27,8 @@ struct DoorSeams {
   std::function<Node&()> node;
   /// An executor's edge: what a call of the node threw.
   std::function<void(std::exception_ptr)> broken;
+  /// Null without TLS.
+  std::shared_ptr<net::TlsContext> tls{};
 };
 
 class DoorServer {

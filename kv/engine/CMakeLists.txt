@@ -21,34 +21,34 @@ cairn_library(kv_engine
   digest.cc
   engine.cc
   groups.cc
+  history_records.cc
   install.cc
   item_store.cc
   keyed_hash.cc
   keyspace.cc
+  lease_reader.cc
+  lease_records.cc
+  lease_rules.cc
+  leases.cc
+  lock_rules.cc
   look.cc
   metadata_table.cc
+  past_view.cc
   prior_log.cc
+  recent_records.cc
   schema.cc
   snapshot.cc
   snapshot_chunk.cc
   state_hash.cc
   state_view.cc
   table.cc
-  view.cc
-  lease_records.cc
   timed_records.cc
-  leases.cc
-  history_records.cc
-  past_view.cc
-  recent_records.cc
-  usage_records.cc
-  usage_view.cc
   txn_apply.cc
   txn_plan.cc
   txn_read.cc
-  lease_reader.cc
-  lease_rules.cc
-  lock_rules.cc
+  usage_records.cc
+  usage_view.cc
+  view.cc
 )
 
 # The replicated tables, in the order in which a command passes them. tables/NAME.cc defines

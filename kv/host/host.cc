@@ -127,9 +127,8 @@ Result<std::shared_ptr<Host>> Host::open(Options options, std::unique_ptr<wal::F
 
 Result<void> Host::start() {
   try {
-    if (!options_.peer.empty()) {
-      transport_ = std::make_unique<net::AsioTransport>(loop_, options_.peer);
-    }
+    if (auto loaded = certificates_.open(options_, loop_); !loaded) return loaded;
+    if (!options_.peer.empty()) make_transport();
     auto node = Node::open(seams(), options_);
     if (!node && may_open_again(node.error())) {
       run_out(log_);
@@ -146,11 +145,17 @@ Result<void> Host::start() {
   }
 }
 
+void Host::make_transport() {
+  transport_ = std::make_unique<net::AsioTransport>(
+      loop_, options_.peer, net::AsioTransportLimits(), certificates_.peers());
+}
+
 /// It listens now and is served when the loop runs.
 Result<void> Host::open_door() {
   if (options_.client.empty()) return {};
   door::DoorSeams seams;
   seams.loop = &loop_;
+  seams.tls = certificates_.clients();
   seams.node = [this]() -> Node& { return *node_; };
   seams.broken = [this](std::exception_ptr e) { broken(std::move(e)); };
   door_ = std::make_unique<door::DoorServer>(std::move(seams), options_);
@@ -160,6 +165,7 @@ Result<void> Host::open_door() {
 std::vector<Sample> Host::metrics() const {
   std::vector<Sample> samples = node_->metrics();
   add_thread_metrics(samples);
+  certificates_.add_metrics(samples);
   if (door_) door_->add_metrics(samples);
   return samples;
 }
@@ -306,7 +312,7 @@ bool Host::may_open_again(const Error& error) {
 void Host::open_anew() {
   if (stopped_) return;
   node_->release();
-  transport_ = std::make_unique<net::AsioTransport>(loop_, options_.peer);
+  make_transport();
   auto node = Node::open(seams(), options_);
   if (!node && may_open_again(node.error())) {
     log_.post([this] { scrub_.post([this] { loop_.post([this] { open_anew(); }); }); });

@@ -14,6 +14,7 @@
 #include "cairn/kv/members.h"
 #include "cairn/kv/options.h"
 #include "kv/door/door_server.h"
+#include "kv/host/certificates.h"
 #include "kv/host/revocable_view.h"
 #include "kv/node/node.h"
 #include "net/asio_loop.h"
@@ -39,6 +40,7 @@ class Host : public std::enable_shared_from_this<Host> {
   [[nodiscard]] bool left_behind() const { return made_here_.elsewhere(); }
   [[nodiscard]] const Options& options() const { return options_; }
   [[nodiscard]] net::AsioLoop& loop() { return loop_; }
+  [[nodiscard]] const Certificates& certificates() const { return certificates_; }
   [[nodiscard]] const net::AsioLoop& loop() const { return loop_; }
   /// Loop thread only.
   [[nodiscard]] Node& node() { return *node_; }
@@ -96,6 +98,7 @@ class Host : public std::enable_shared_from_this<Host> {
   [[nodiscard]] Result<void> start();
   [[nodiscard]] NodeSeams seams();
   [[nodiscard]] Result<void> open_door();
+  void make_transport();
   [[nodiscard]] std::string thread_name(const char* what) const;
   void broken(std::exception_ptr what) noexcept;
   void log_error(const char* what) noexcept;
@@ -115,6 +118,7 @@ class Host : public std::enable_shared_from_this<Host> {
       std::make_shared<std::atomic<LogLine::Level>>(LogLine::Level::kInfo);
   Options options_;
   const std::unique_ptr<wal::FileSystem> files_;
+  Certificates certificates_;
   net::AsioLoop loop_;
   wal::ThreadExecutor log_;
   wal::ThreadExecutor background_;

@@ -13,4 +13,8 @@ net::AsioLoop& loop_of(const Store& store) {
   return StoreAccess::host(store).loop();
 }
 
+std::shared_ptr<net::TlsContext> client_tls_of(const Store& store) {
+  return StoreAccess::host(store).certificates().clients();
+}
+
 }  // namespace cairn::kv

@@ -1,8 +1,11 @@
 // The event loop of a store, for the HTTP server that runs on it.
 #pragma once
 
+#include <memory>
+
 #include "cairn/kv/store.h"
 #include "net/asio_loop.h"
+#include "net/tls_context.h"
 
 namespace cairn::kv {
 
@@ -10,5 +13,7 @@ namespace cairn::kv {
 [[nodiscard]] bool loop_runs(const Store& store);
 /// The loop lives as long as the store.
 [[nodiscard]] net::AsioLoop& loop_of(const Store& store);
+/// Returns null unless the store's clients speak TLS.
+[[nodiscard]] std::shared_ptr<net::TlsContext> client_tls_of(const Store& store);
 
 }  // namespace cairn::kv

@@ -13,10 +13,14 @@ cairn_library(kv_node
   ../repair/state_watch.cc
   ../repair/states.cc
   ../replica/apply_stage.cc
+  ../replica/flights.cc
   ../replica/forwarder.cc
   ../replica/leader_calls.cc
   ../replica/lifecycle.cc
+  ../replica/list_cursor.cc
+  ../replica/pins.cc
   ../replica/reads.cc
+  ../replica/remote_reads.cc
   ../replica/replica.cc
   ../replica/replica_proposals.cc
   ../replica/revision_clock.cc
@@ -25,21 +29,42 @@ cairn_library(kv_node
   ../replica/scans.cc
   ../replica/snapshot_inbox.cc
   ../replica/snapshot_outbox.cc
+  ../replica/trail.cc
+  ../watch/change_record.cc
+  ../watch/event_files.cc
+  ../watch/event_log.cc
+  ../watch/event_peers.cc
+  ../watch/event_reader.cc
+  ../watch/poll.cc
+  ../watch/watch_cursor.cc
+  ../watch/watches.cc
+  ../watch/watches_parked.cc
   admin.cc
   admin_calls.cc
   admin_desk.cc
   admission.cc
   backups.cc
+  closing.cc
   cluster_report.cc
   compaction.cc
   disk_watch.cc
   feature_levels.cc
+  fenced_queries.cc
   gate.cc
   health_log.cc
+  history_keeper.cc
   joining.cc
+  keep_alives.cc
   leader_balance.cc
   leader_gossip.cc
   leader_transfers.cc
+  lease_calls.cc
+  lease_checks.cc
+  lease_desk.cc
+  lease_expiry.cc
+  lists.cc
+  lock_desk.cc
+  lock_watch.cc
   log_commits.cc
   metrics_report.cc
   node.cc
@@ -53,53 +78,28 @@ cairn_library(kv_node
   peer_links.cc
   peer_requests.cc
   prefix_delete.cc
+  prerequisites.cc
   queries.cc
   reconciler.cc
   record_keeper.cc
   recovery.cc
   refusals.cc
   replica_keeper.cc
+  request_relay.cc
+  requests.cc
   router.cc
   shutdown.cc
   startup.cc
   status_report.cc
+  surveys.cc
   tick_schedule.cc
   ticker.cc
+  timings.cc
+  transactions.cc
   turn.cc
+  txn_checks.cc
   upkeep.cc
   writes.cc
-  request_relay.cc
-  requests.cc
-  ../replica/flights.cc
-  ../replica/list_cursor.cc
-  ../replica/pins.cc
-  ../replica/remote_reads.cc
-  ../replica/trail.cc
-  lists.cc
-  timings.cc
-  ../watch/change_record.cc
-  ../watch/event_files.cc
-  ../watch/event_log.cc
-  ../watch/event_peers.cc
-  ../watch/event_reader.cc
-  ../watch/poll.cc
-  ../watch/watch_cursor.cc
-  ../watch/watches.cc
-  ../watch/watches_parked.cc
-  closing.cc
-  history_keeper.cc
-  surveys.cc
-  transactions.cc
-  txn_checks.cc
-  fenced_queries.cc
-  keep_alives.cc
-  lease_calls.cc
-  lease_checks.cc
-  lease_desk.cc
-  lease_expiry.cc
-  lock_desk.cc
-  lock_watch.cc
-  prerequisites.cc
   ${rpc_schema_sources})
 set_source_files_properties(${rpc_schema_sources} PROPERTIES COMPILE_OPTIONS -w)
 target_compile_definitions(cairn_kv_node PRIVATE CAIRN_VERSION="${PROJECT_VERSION}")

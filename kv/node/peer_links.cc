@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "kv/replica/seams.h"
+#include "net/tls_failures.h"
 
 namespace cairn::kv {
 namespace {
@@ -23,8 +24,8 @@ std::string trouble_text(const char* reason) {
   if (std::strcmp(reason, "unreachable") == 0) return "no route to host";
   if (std::strcmp(reason, "unresolved") == 0) return "its name does not resolve";
   if (std::strcmp(reason, "garbage") == 0 || std::strcmp(reason, "wrong_door") == 0)
-    return "what answers there is not a node's peer port";
-  return reason;
+    return "what answers there is not a node's peer port, or it speaks TLS";
+  return std::string(net::tls_explanation(reason).value_or(reason));
 }
 
 }  // namespace

@@ -11,16 +11,13 @@ target_include_directories(alter_state PRIVATE ${PROJECT_SOURCE_DIR} ${PROJECT_B
 target_link_libraries(alter_state PRIVATE cairn::kv)
 
 # kvd itself, but for the disk under it.
-add_executable(kvd_with_faults kvd_with_faults.cc fault_plan.cc faulty_file_system.cc
-  ${PROJECT_SOURCE_DIR}/tools/kvd.cc ${PROJECT_SOURCE_DIR}/tools/kvd_log.cc
-  ${PROJECT_SOURCE_DIR}/tools/kvd_options.cc)
+add_executable(kvd_with_faults kvd_with_faults.cc fault_plan.cc faulty_file_system.cc)
 cairn_compile_settings(kvd_with_faults)
-target_compile_definitions(kvd_with_faults PRIVATE CAIRN_VERSION="${PROJECT_VERSION}")
 target_include_directories(kvd_with_faults PRIVATE ${PROJECT_SOURCE_DIR} ${PROJECT_BINARY_DIR})
-target_link_libraries(kvd_with_faults PRIVATE cairn::tools cairn::http cairn::kv cairn::wal)
+target_link_libraries(kvd_with_faults PRIVATE cairn::server cairn::wal)
 
 foreach(name alerts backup bench catch_up client_door clients corruption crash disk_full faults filesystems
-             hostile hosts kvctl_coordination manners member operate operator partitions proxy recover rolling rot soak states
+             hostile hosts kvctl_coordination manners member operate operator partitions proxy recover rolling rot soak states tls
              coordination)
   set(command ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py)
   if(name STREQUAL soak)

@@ -1,10 +1,13 @@
 """The verbs of kvctl for transactions, the past, watches, leases and locks, on real nodes."""
 import contextlib
+import fcntl
 import json
 import os
+import pty
 import signal
 import subprocess
 import tempfile
+import termios
 import unittest
 
 from cluster import BIN, Cluster, wait_until
@@ -25,10 +28,10 @@ class Verbs(unittest.TestCase):
         cls.environment = os.environ | {"CAIRN_ENDPOINTS": endpoints,
                                         "PATH": f"{os.path.abspath(BIN)}:{os.environ['PATH']}"}
 
-    def start(self, *words):
+    def start(self, *words, stdin=subprocess.PIPE, **more):
         process = subprocess.Popen(["kvctl", *words], env=self.environment, cwd=self.folder,
-                                   text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                                   stderr=subprocess.PIPE)
+                                   text=True, stdin=stdin, stdout=subprocess.PIPE,
+                                   stderr=subprocess.PIPE, **more)
         self.addCleanup(process.__exit__, None, None, None)
         self.addCleanup(process.kill)
         return process
@@ -54,7 +57,8 @@ class Verbs(unittest.TestCase):
 class OnePartition(Verbs):
     def test_txn_takes_lines_and_json_and_tells_which_branch_ran(self):
         self.put("t/a", "x")
-        lines = ("if t/a == x", "if t/b absent", 'put t/b "two words"', "add t/n -3", "else get t/b")
+        lines = ("if t/a == x", "if t/b absent", 'put t/b "two words"', "add t/n -3",
+                 "else get t/b")
         self.assertRegex(self.kvctl("txn", *lines), r"add +t/n +-3")
         self.assertIn("two words", self.kvctl("txn", given="\r\n".join(lines), status=1))
         self.assertIn("a condition did not hold", self.said)
@@ -91,9 +95,9 @@ class OnePartition(Verbs):
         self.assertRegex(self.kvctl("du", "d/"), r"d/x/ +2 +20 B +#+\nd/y/ +1 +6 B")
 
     def test_explain_names_the_phases_and_the_read_path(self):
-        self.put("e", "1", "--explain")
+        revision = self.put("e", "1", "--explain")
         self.assertRegex(self.said, r"(?m)^commit +\d")
-        self.kvctl("get", "e", "--max-age", "5s", "--explain")
+        self.kvctl("get", "e", "--max-age", "5s", "--min-revision", revision, "--explain")
         self.assertIn("served by: ", self.said)
 
     def test_lease_takes_its_keys_along(self):
@@ -137,13 +141,37 @@ class OnePartition(Verbs):
         self.assertEqual((first.returncode, second.wait(PATIENCE_SECONDS)), (7, 0))
         self.kvctl("put", "j", "1", "--fence", fence, status=1)
         self.assertIn("stale_token", self.said)
+        self.kvctl("del", "--prefix", "j", "--fence", fence, status=1)
+        self.assertEqual(self.items("j"), {"j": "2"})
         self.kvctl("lock", "job", "--", "no-such-program", status=127)
         self.kvctl("lock", "job", "--no-such-flag", "--", "true", status=125)
         self.assertIn("(nobody)", self.kvctl("lock", "job"))
 
+    def test_lock_is_waited_for_elsewhere_when_the_node_falls_silent(self):
+        silent, other, _ = self.cluster.nodes
+        token = other.ask("PUT", "/v1/locks/silent?ttl=600").json()["token"]
+        waiter = self.start("lock", "silent", "--", "true")
+        wait_until(lambda: other.ask("GET", "/v1/locks/silent").json()["waiting"], 20, "a waiter")
+        silent.kill(signal.SIGSTOP)
+        self.addCleanup(self.cluster.wait_ready)
+        self.addCleanup(silent.kill, signal.SIGCONT)
+        wait_until(lambda: other.ask("DELETE", f"/v1/locks/silent?token={token}").status < 500,
+                   20, "the release")
+        self.assertEqual(waiter.wait(PATIENCE_SECONDS), 0)
+
     def test_lock_that_is_lost_ends_the_command_and_what_it_started(self):
+        self.lose_lock()
+
+    def test_lock_that_is_lost_does_so_at_a_terminal_too(self):
+        ends = pty.openpty()
+        for end in ends:
+            self.addCleanup(os.close, end)
+        self.lose_lock(stdin=ends[1], start_new_session=True,
+                       preexec_fn=lambda: fcntl.ioctl(0, termios.TIOCSCTTY, 0))
+
+    def lose_lock(self, **how):
         holder = self.start("lock", "lost", "--ttl", "2s", "--", "sh", "-c",
-                            "echo begun; tail -f /dev/null & wait")
+                            "trap '' HUP; echo begun; tail -f /dev/null & wait", **how)
         self.assertEqual(holder.stdout.readline(), "begun\n")
         holder.send_signal(signal.SIGSTOP)
         self.kvctl("lock", "lost", "--", "true")

@@ -11,7 +11,7 @@ MAY_INCLUDE = {
     "net": ("raft/types.h", "raft/message.h", "wal/executor.h", "wal/process.h"),
     "kv": ("raft/", "wal/", "net/", "cairn/kv/"),
     "http": ("cairn/kv/", "cairn/http/", "kv/host/store_loop.h", "net/address.h", "net/asio_loop.h",
-             "net/listener.h", "net/stream.h", "wal/process.h"),
+             "net/listener.h", "net/stream.h", "net/tls_context.h", "wal/process.h"),
     "tools": ("raft/", "wal/", "net/", "kv/", "http/", "cairn/"),
     "tests": ("raft/", "wal/", "net/", "kv/", "http/", "tools/", "cairn/"),
     "benchmarks": ("raft/", "wal/", "net/", "kv/", "http/", "tools/", "cairn/"),

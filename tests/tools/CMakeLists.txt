@@ -19,9 +19,8 @@ cairn_test(tools_test
 cairn_test(list_history_test LIBS cairn::bench_load SOURCES list_history_test.cc)
 
 cairn_test(kvd_options_test
-  LIBS cairn::tools cairn::http cairn::kv
-  SOURCES kvd_log_test.cc kvd_options_test.cc control_group_test.cc
-    ${PROJECT_SOURCE_DIR}/tools/kvd_log.cc ${PROJECT_SOURCE_DIR}/tools/kvd_options.cc)
+  LIBS cairn::server
+  SOURCES kvd_log_test.cc kvd_options_test.cc control_group_test.cc)
 
 # The programs against a door made of Python, which can fail in every way that is asked of it.
 foreach(test kvctl kvctl_status kvbench kvbench_txn)

@@ -10,6 +10,7 @@
 #include <cerrno>
 #include <utility>
 
+#include "net/tls_failures.h"
 #include "tools/lib/http_client.h"
 
 namespace cairn::tools::bench {
@@ -22,6 +23,7 @@ constexpr std::chrono::seconds kConnectTimeout{5};
 /// Sockets read, and then written, in one system call. With more the server would have nothing to
 /// do until the last request is ready.
 constexpr std::size_t kTogether = 8;
+constexpr std::size_t kRecordsRead = 64u << 10;
 
 }  // namespace
 
@@ -117,9 +119,19 @@ void HttpLoop::connected(Connection& connection, Clock::time_point now) {
     lose(connection, error, now);
     return;
   }
+  watch(connection, false);
+  const Endpoint& endpoint = endpoints_[connection.endpoint];
+  if (!endpoint.https) return opened(connection, now);
+  records_.resize(kTogether * kRecordsRead);
+  connection.state = Connection::State::kSecuring;
+  connection.tls = std::make_shared<net::TlsSession>(endpoint.tls, endpoint.authority());
+  connection.tls->handshake();
+  send_later(connection);
+}
+
+void HttpLoop::opened(Connection& connection, Clock::time_point now) {
   connection.state = Connection::State::kOpen;
   ++open_count_;
-  watch(connection, false);
   if (lane_) fill(connection, now);
 }
 
@@ -128,7 +140,8 @@ void HttpLoop::lose(Connection& connection, const std::string& code, Clock::time
     --open_count_;
   } else {
     ++refusals_;
-    last_error_ = endpoints_[connection.endpoint].url() + ": " + code;
+    last_error_ = endpoints_[connection.endpoint].url() + ": " +
+                  std::string(net::tls_explanation(code).value_or(code));
   }
   if (connection.socket >= 0) ::close(connection.socket);
   connection.socket = -1;
@@ -137,6 +150,8 @@ void HttpLoop::lose(Connection& connection, const std::string& code, Clock::time
   connection.endpoint = (connection.endpoint + 1) % endpoints_.size();
   connection.out.clear();
   connection.out_at = 0;
+  connection.tls.reset();
+  connection.records.clear();
   connection.reader.clear();
   second_steps_ = false;
   in_flight_ -= connection.in_flight.size();
@@ -185,24 +200,50 @@ void HttpLoop::handle(Connection& connection, std::uint32_t events, Clock::time_
 void HttpLoop::receive(std::span<Connection* const> from) {
   calls_.clear();
   for (Connection* connection : from) {
-    const AnswerReader::Space space = connection->reader.space();
+    const AnswerReader::Space space =
+        connection->tls ? AnswerReader::Space{&records_[calls_.size() * kRecordsRead], kRecordsRead}
+                        : connection->reader.space();
     calls_.push_back({net::SocketCall::Kind::kReceive, connection->socket, space.data, space.size});
   }
   sockets_.perform(calls_);
   const auto now = Clock::now();
-  for (std::size_t i = 0; i < calls_.size(); ++i) received(*from[i], calls_[i].result, now);
+  for (std::size_t i = 0; i < calls_.size(); ++i) received(*from[i], calls_[i], now);
   send();
 }
 
-void HttpLoop::received(Connection& connection, int result, Clock::time_point now) {
+bool HttpLoop::decrypt(Connection& connection, std::string_view records, Clock::time_point now) {
+  net::TlsSession& tls = *connection.tls;
+  tls.feed(records);
+  if (connection.state == Connection::State::kSecuring) {
+    tls.handshake();
+    send_later(connection);
+    if (!tls.established()) return tls.failure() == nullptr;
+    opened(connection, now);
+  }
+  for (;;) {
+    const AnswerReader::Space space = connection.reader.space();
+    const std::size_t bytes = tls.read({space.data, space.size});
+    connection.reader.feed(bytes);
+    if (!take_answers(connection, now)) return false;
+    if (bytes < space.size) return tls.failure() == nullptr && !tls.input_ended();
+  }
+}
+
+void HttpLoop::received(Connection& connection, const net::SocketCall& read,
+                        Clock::time_point now) {
+  const int result = read.result;
   if (result == -EAGAIN) return;
   bool alive = result > 0;
-  if (alive) {
+  if (alive && connection.tls) {
+    alive = decrypt(connection,
+                    {static_cast<const char*>(read.data), static_cast<std::size_t>(result)}, now);
+  } else if (alive) {
     connection.reader.feed(static_cast<std::size_t>(result));
     alive = take_answers(connection, now);
   }
   if (!alive) {
-    lose(connection, "connection_lost", now);
+    const char* const failure = connection.tls ? connection.tls->failure() : nullptr;
+    lose(connection, failure != nullptr ? failure : "connection_lost", now);
   } else if (lane_) {
     fill(connection, now);
   }
@@ -269,13 +310,19 @@ void HttpLoop::send_later(Connection& connection) {
 void HttpLoop::send() {
   std::erase_if(to_send_, [](Connection* connection) {
     connection->will_send = false;
-    return connection->state != Connection::State::kOpen;
+    return connection->state != Connection::State::kOpen && !connection->tls;
   });
   calls_.clear();
   for (Connection* connection : to_send_) {
+    if (connection->tls) {
+      if (!connection->out.empty()) connection->tls->write(connection->out);
+      connection->out.clear();
+      connection->records += connection->tls->output();
+      connection->tls->output().clear();
+    }
+    std::string& wire = connection->wire();
     calls_.push_back({net::SocketCall::Kind::kSend, connection->socket,
-                      connection->out.data() + connection->out_at,
-                      connection->out.size() - connection->out_at});
+                      wire.data() + connection->out_at, wire.size() - connection->out_at});
   }
   sockets_.perform(calls_);
   for (std::size_t i = 0; i < calls_.size(); ++i) sent(*to_send_[i], calls_[i].result);
@@ -284,10 +331,10 @@ void HttpLoop::send() {
 
 void HttpLoop::sent(Connection& connection, int result) {
   if (result > 0) connection.out_at += static_cast<std::size_t>(result);
-  const bool rest = connection.out_at < connection.out.size();
+  const bool rest = connection.out_at < connection.wire().size();
   if (rest && (result > 0 || result == -EAGAIN)) return watch(connection, true);
   // An error shows when reading: an answer may still be there.
-  connection.out.clear();
+  connection.wire().clear();
   connection.out_at = 0;
   watch(connection, false);
 }
@@ -300,6 +347,7 @@ void HttpLoop::sweep(Clock::time_point now) {
         if (now >= connection.retry_at) connect(connection, now);
         break;
       case Connection::State::kConnecting:
+      case Connection::State::kSecuring:
         if (now >= connection.connect_until) lose(connection, "no connection in time", now);
         break;
       case Connection::State::kOpen:

@@ -1,11 +1,13 @@
 // Many kept-alive connections under load on one thread, by epoll.
 #pragma once
 
+#include <memory>
 #include <span>
 #include <string>
 #include <vector>
 
 #include "net/socket_calls.h"
+#include "net/tls_session.h"
 #include "tools/bench/answers.h"
 #include "tools/bench/lane.h"
 #include "tools/bench/protocol.h"
@@ -54,14 +56,17 @@ class HttpLoop {
     explicit Connection(std::size_t pipeline) : in_flight(pipeline) {}
 
     int socket = -1;
-    enum class State { kClosed, kConnecting, kOpen } state = State::kClosed;
+    enum class State { kClosed, kConnecting, kSecuring, kOpen } state = State::kClosed;
     bool wants_write = false;
     std::size_t endpoint = 0;
     Clock::time_point retry_at{};
     Clock::time_point connect_until{};
+    std::shared_ptr<net::TlsSession> tls;
+    std::string records;  // With TLS, `out` is encrypted into these, which `out_at` then counts in.
     std::string out;
     std::size_t out_at = 0;
     bool will_send = false;
+    [[nodiscard]] std::string& wire() { return tls ? records : out; }
     AnswerReader reader;
     InFlight in_flight;  // answers come in this order
   };
@@ -73,7 +78,10 @@ class HttpLoop {
   void handle(Connection& connection, std::uint32_t events, Clock::time_point now);
   /// Reads them together; then what their answers bring about leaves.
   void receive(std::span<Connection* const> from);
-  void received(Connection& connection, int result, Clock::time_point now);
+  /// Takes in the bytes of a read, and returns false if the connection has ended.
+  bool decrypt(Connection& connection, std::string_view records, Clock::time_point now);
+  void opened(Connection& connection, Clock::time_point now);
+  void received(Connection& connection, const net::SocketCall& read, Clock::time_point now);
   /// False: an answer said that the connection ends.
   bool take_answers(Connection& connection, Clock::time_point now);
   void begin(Connection& connection, const Operation& operation);
@@ -105,6 +113,7 @@ class HttpLoop {
   bool second_steps_ = false;  // of the connection that is read: begun, not sent
   net::SocketCalls sockets_;
   std::vector<net::SocketCall> calls_;
+  std::vector<char> records_;  // where the reads of one batch put what TLS has encrypted
   std::vector<Connection*> to_read_, to_send_;
   int epoll_ = -1;
   int timer_ = -1;

@@ -8,6 +8,7 @@
 #include "tools/bench/txn_work.h"
 #include "tools/bench/values.h"
 #include "tools/lib/setting_values.h"
+#include "tools/lib/tls_flags.h"
 
 namespace cairn::tools::bench {
 namespace {
@@ -50,6 +51,9 @@ Wrong read_target(const Settings& settings, Options& options) {
                                            : std::nullopt) {
     return settings.where("watch") + ": " + *error;
   }
+  for (auto* list : {&options.endpoints, &options.watch})
+    if (auto error = secure_endpoints(settings, *list)) return error;
+  options.tls = tls_files(settings);
   options.sessions = settings.on("sessions");
   if (options.sessions && options.native.empty()) return "--sessions needs cairn:// endpoints";
   const std::string& target = settings.text("target");

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "net/tls_context.h"
 #include "tools/bench/chaos_plan.h"
 #include "tools/bench/driver.h"
 #include "tools/bench/slo.h"
@@ -20,6 +21,7 @@ struct Options {
   std::vector<Endpoint> endpoints;  // over HTTP
   std::vector<std::string> native;  // or native doors, "host:port"
   bool sessions = false;            // there: writes that may be sent again
+  net::TlsFiles tls;                // With a CA the native door is spoken to by TLS.
   std::vector<Endpoint> watch;      // looked at by HTTP; empty: `endpoints`
   std::string embedded;             // or a store in this directory
   std::size_t nodes = 0;            // or processes of kvd, started here

@@ -13,6 +13,7 @@
 #include <cerrno>
 #include <csignal>
 #include <cstring>
+#include <fstream>
 
 #include "tools/lib/environment.h"
 
@@ -98,6 +99,7 @@ ChildProcess::ChildProcess(const ChildCommand& command) {
       input >= 0 && ::pipe2(report.data(), O_CLOEXEC) == 0 &&
       (child_ended[0] >= 0 || ::pipe2(child_ended.data(), O_CLOEXEC | O_NONBLOCK) == 0);
   std::signal(SIGCHLD, note_child_ended);
+  if (!own_group) ::prctl(PR_SET_CHILD_SUBREAPER, 1);
   const pid_t parent = ::getpid();
   if (prepared) pid_ = ::fork();
   int error = errno;
@@ -129,7 +131,10 @@ ChildProcess::~ChildProcess() {
 std::optional<int> ChildProcess::wait_until(std::chrono::steady_clock::time_point deadline) {
   using std::chrono::milliseconds;
   while (!status_) {
-    if (int status = 0; ::waitpid(pid_, &status, WNOHANG) == pid_) {
+    int status = 0;
+    const pid_t reaped = ::waitpid(-1, &status, WNOHANG);
+    if (reaped > 0 && reaped != pid_) continue;  // an orphan of the command
+    if (reaped == pid_) {
       signal_target = 0;
       status_ = WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
       break;
@@ -153,6 +158,11 @@ void ChildProcess::end_by(std::chrono::steady_clock::time_point deadline) {
   // What the command has started may live on after it.
   if (!wait_until(deadline) || target_ < 0) ::kill(target_, SIGKILL);
   wait();
+  // Without a group of its own, what it has left behind has become this process's children.
+  for (pid_t left = 0; target_ > 0 && std::ifstream("/proc/thread-self/children") >> left;) {
+    ::kill(left, SIGKILL);
+    ::waitpid(left, nullptr, 0);
+  }
 }
 
 int ChildProcess::signal_passed_on() {

@@ -31,8 +31,7 @@ class ChildProcess {
   /// Returns the exit status as a shell reports it, or nullopt if the command still runs then.
   std::optional<int> wait_until(std::chrono::steady_clock::time_point deadline);
   int wait();
-  /// Sends SIGTERM, and SIGKILL at the deadline. Unless the command shares a terminal with this
-  /// program, both reach the processes that it has started too.
+  /// Sends SIGTERM, and SIGKILL at the deadline. The processes that it has started end too.
   void end_by(std::chrono::steady_clock::time_point deadline);
   /// Returns the signal that was passed on to the command, or 0 if none was.
   [[nodiscard]] static int signal_passed_on();

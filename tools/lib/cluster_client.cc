@@ -64,10 +64,11 @@ ClusterClient::ClusterClient(std::vector<Endpoint> endpoints, std::chrono::milli
   }
 }
 
-bool ClusterClient::attempt(const HttpRequest& request, Clock::time_point deadline,
+bool ClusterClient::attempt(const HttpRequest& request, bool waits, Clock::time_point deadline,
                             Answer& answer) {
   HttpClient& client = *clients_[current_];
-  Exchange exchange = client.send(request, deadline);
+  Exchange exchange =
+      waits ? client.send_and_wait(request, deadline) : client.send(request, deadline);
   if (exchange.response && !is_of_a_node(*exchange.response)) {
     exchange.error = "HTTP " + std::to_string(exchange.response->status) +
                      " of a proxy or another server, not of a node";
@@ -128,7 +129,14 @@ Answer ClusterClient::send_within(const HttpRequest& request, std::chrono::milli
       // One silent node must not use up the time of the others.
       const auto from = std::max(Clock::now(), waited);
       const auto share = (deadline - from) / static_cast<std::int64_t>(left);
-      if (attempt(request, from + share, answer)) return answer;
+      const auto rest = std::chrono::ceil<std::chrono::milliseconds>(waited - Clock::now());
+      if (rest.count() > 0) {
+        HttpRequest waiting = request;
+        waiting.target += "&wait=" + std::to_string(rest.count()) + "ms";
+        if (attempt(waiting, true, from + share, answer)) return answer;
+      } else if (attempt(request, false, from + share, answer)) {
+        return answer;
+      }
       current_ = (current_ + 1) % clients_.size();
     }
     if (reached_) pause(answer, deadline);

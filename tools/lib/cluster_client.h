@@ -40,7 +40,8 @@ class ClusterClient {
   /// A read is sent as often as time allows. A write is sent again only if it was never received,
   /// if the answer promises that it never takes effect, or if it has an Idempotency-Key.
   [[nodiscard]] Answer send(const HttpRequest& request);
-  /// Does the same with another timeout, for a request that a node may hold for `wait` besides.
+  /// Does the same with another timeout, and lets a node hold the request for `wait` besides. Each
+  /// try gets what is left of that as the parameter `wait`, behind the query that the target has.
   [[nodiscard]] Answer send_within(const HttpRequest& request, std::chrono::milliseconds timeout,
                                    std::chrono::milliseconds wait = {});
   /// Gives one endpoint's answer to the sink until it ends or is silent for `idle`. The next call
@@ -56,8 +57,8 @@ class ClusterClient {
 
  private:
   /// One try on the current endpoint. True: the answer stands.
-  bool attempt(const HttpRequest& request, std::chrono::steady_clock::time_point deadline,
-               Answer& answer);
+  bool attempt(const HttpRequest& request, bool waits,
+               std::chrono::steady_clock::time_point deadline, Answer& answer);
   void pause(const Answer& answer, std::chrono::steady_clock::time_point deadline) const;
 
   std::vector<std::unique_ptr<HttpClient>> clients_;

@@ -1,4 +1,5 @@
 #include "tools/lib/http_client.h"
+#include "net/tls_failures.h"
 
 #include <netdb.h>
 #include <netinet/in.h>
@@ -11,9 +12,18 @@
 #include <array>
 #include <cerrno>
 #include <cstring>
+#include <utility>
 
 namespace cairn::tools {
 namespace {
+
+constexpr std::chrono::seconds kProbeEvery{2};
+constexpr std::chrono::seconds kProbePatience{3};
+constexpr std::size_t kPieceBytes = 64u << 10;
+
+std::string tls_failure_text(std::string_view reason) {
+  return std::string(net::tls_explanation(reason).value_or(reason));
+}
 
 constexpr std::chrono::milliseconds kNextAddressAfter{250};
 
@@ -86,6 +96,7 @@ std::string connect_result(int socket) {
 void HttpClient::close() {
   if (socket_ >= 0) ::close(socket_);
   socket_ = -1;
+  tls_.reset();
   reader_.clear();
 }
 
@@ -94,7 +105,57 @@ std::string HttpClient::connect(Deadline deadline) {
   socket_ = begin_connect(endpoint_, error);
   if (socket_ < 0) return error;
   if (!wait_for(socket_, POLLOUT, deadline)) return "no connection in time";
-  return connect_result(socket_);
+  error = connect_result(socket_);
+  return error.empty() && endpoint_.https ? shake_hands(deadline) : error;
+}
+
+std::string HttpClient::shake_hands(Deadline deadline) {
+  tls_ = std::make_unique<net::TlsSession>(endpoint_.tls, endpoint_.authority());
+  for (;;) {
+    tls_->handshake();
+    const std::string not_sent = write_all(std::exchange(tls_->output(), {}), deadline);
+    if (tls_->failure() != nullptr) return tls_failure_text(tls_->failure());
+    if (tls_->established() || !not_sent.empty()) return not_sent;
+    if (std::string error = read_wire(records_, deadline); !error.empty()) return error;
+    if (records_.empty()) return tls_failure_text("tls_hung_up");
+    tls_->feed(records_);
+  }
+}
+
+bool HttpClient::await_input(Deadline deadline) const {
+  using std::chrono::steady_clock;
+  while (probes_ && steady_clock::now() + kProbeEvery < deadline) {
+    if (wait_for(socket_, POLLIN, steady_clock::now() + kProbeEvery)) return true;
+    const HttpRequest probe{"GET", "/livez", {}, ""};
+    if (!HttpClient(endpoint_).send(probe, steady_clock::now() + kProbePatience).response)
+      return wait_for(socket_, POLLIN, steady_clock::now() + kNextAddressAfter);
+  }
+  return wait_for(socket_, POLLIN, deadline);
+}
+
+std::string HttpClient::read_wire(std::string& piece, Deadline deadline) const {
+  piece.resize(kPieceBytes);
+  for (;;) {
+    if (!await_input(deadline)) return "no answer in time";
+    const auto n = ::recv(socket_, piece.data(), piece.size(), 0);
+    if (n < 0 && (errno == EAGAIN || errno == EINTR)) continue;
+    if (n < 0) return error_text(errno);
+    piece.resize(static_cast<std::size_t>(n));
+    return "";
+  }
+}
+
+std::string HttpClient::read_some(std::string& piece, Deadline deadline) {
+  if (!tls_) return read_wire(piece, deadline);
+  for (;;) {
+    piece.resize(kPieceBytes);
+    piece.resize(tls_->read(piece));
+    if (tls_->failure() != nullptr) return tls_failure_text(tls_->failure());
+    if (!piece.empty() || tls_->input_ended()) return "";
+    if (std::string error = read_wire(records_, deadline); !error.empty() || records_.empty())
+      return error;
+    tls_->feed(records_);
+  }
 }
 
 std::string HttpClient::write_all(const std::string& bytes, Deadline deadline) {
@@ -113,7 +174,7 @@ std::string HttpClient::write_all(const std::string& bytes, Deadline deadline) {
 }
 
 std::string HttpClient::read_answer(HttpResponse& response, bool to_head, Deadline deadline) {
-  std::array<char, 64 << 10> piece;
+  std::string piece;
   for (;;) {
     switch (reader_.next(response, to_head)) {
       case ResponseReader::Outcome::kAnswer:
@@ -123,18 +184,21 @@ std::string HttpClient::read_answer(HttpResponse& response, bool to_head, Deadli
       case ResponseReader::Outcome::kNeedMore:
         break;
     }
-    if (!wait_for(socket_, POLLIN, deadline)) return "no answer in time";
-    const auto n = ::recv(socket_, piece.data(), piece.size(), 0);
-    if (n > 0) {
-      if (idle_.count() > 0) deadline = std::chrono::steady_clock::now() + idle_;
-      reader_.feed(piece.data(), static_cast<std::size_t>(n));
-    } else if (n == 0) {
+    if (std::string error = read_some(piece, deadline); !error.empty()) return error;
+    if (piece.empty()) {
       const bool whole = reader_.end(response) == ResponseReader::Outcome::kAnswer;
       return whole ? "" : "the connection was closed before an answer";
-    } else if (errno != EAGAIN && errno != EINTR) {
-      return error_text(errno);
     }
+    if (idle_.count() > 0) deadline = std::chrono::steady_clock::now() + idle_;
+    reader_.feed(piece.data(), piece.size());
   }
+}
+
+Exchange HttpClient::send_and_wait(const HttpRequest& request, Deadline deadline) {
+  probes_ = true;
+  Exchange exchange = send(request, deadline);
+  probes_ = false;
+  return exchange;
 }
 
 Exchange HttpClient::download(const HttpRequest& request, std::chrono::milliseconds idle,
@@ -164,8 +228,20 @@ Exchange HttpClient::send(const HttpRequest& request, Deadline deadline) {
   exchange.connected = true;
   HttpResponse response;
   // A server may refuse before it has read all: its answer says more than the failed write.
-  const std::string not_sent = write_all(request.bytes(endpoint_), deadline);
+  std::string bytes = request.bytes(endpoint_);
+  if (tls_) {
+    tls_->write(bytes);
+    bytes = std::exchange(tls_->output(), {});
+  }
+  const std::string not_sent = write_all(bytes, deadline);
   exchange.error = read_answer(response, request.method == "HEAD", deadline);
+  // In TLS 1.3 a client learns only now that its certificate was refused, and nothing was read.
+  if (tls_ && tls_->failure() != nullptr &&
+      std::string_view(tls_->failure()).starts_with("tls_ours")) {
+    exchange.connected = false;
+    close();
+    return exchange;
+  }
   if (!exchange.error.empty() || response.closes || !not_sent.empty()) close();
   if (exchange.error.empty()) {
     exchange.response = std::move(response);

@@ -4,9 +4,11 @@
 #include <netdb.h>
 
 #include <chrono>
+#include <memory>
 #include <optional>
 #include <string>
 
+#include "net/tls_session.h"
 #include "tools/lib/http_message.h"
 
 namespace cairn::tools {
@@ -28,6 +30,10 @@ class HttpClient {
   /// Connects if need be, sends, and waits for the answer until the deadline. Never sends twice.
   [[nodiscard]] Exchange send(const HttpRequest& request,
                               std::chrono::steady_clock::time_point deadline);
+  /// As send(), for a request that the server holds on purpose. It gives up early if the server
+  /// stops answering on a second connection.
+  [[nodiscard]] Exchange send_and_wait(const HttpRequest& request,
+                                       std::chrono::steady_clock::time_point deadline);
   /// As send(), for an answer of any length: its chunks go to the sink, and no time limit but
   /// between two pieces of it.
   [[nodiscard]] Exchange download(const HttpRequest& request, std::chrono::milliseconds idle,
@@ -37,13 +43,22 @@ class HttpClient {
  private:
   using Deadline = std::chrono::steady_clock::time_point;
   std::string connect(Deadline deadline);  // why not; empty: connected
+  [[nodiscard]] bool await_input(Deadline deadline) const;
+  std::string shake_hands(Deadline deadline);
+  /// Puts the next bytes from the socket into `piece`, which is empty at the end of the input.
+  std::string read_wire(std::string& piece, Deadline deadline) const;
+  /// Does the same with the bytes that TLS carries, if there is TLS.
+  std::string read_some(std::string& piece, Deadline deadline);
   std::string write_all(const std::string& bytes, Deadline deadline);
   std::string read_answer(HttpResponse& response, bool to_head, Deadline deadline);
   void close();
 
   Endpoint endpoint_;
   int socket_ = -1;
+  std::unique_ptr<net::TlsSession> tls_;
+  std::string records_;  // what `tls_` is reading
   ResponseReader reader_;
+  bool probes_ = false;                // of send_and_wait()
   std::chrono::milliseconds idle_{0};  // of a download
 };
 

@@ -42,17 +42,20 @@ std::string Endpoint::authority() const {
 }
 
 std::string Endpoint::url() const {
-  return "http://" + authority();
+  return (https ? "https://" : "http://") + authority();
 }
 
 std::optional<Endpoint> parse_endpoint(std::string_view text) {
-  constexpr std::string_view kScheme = "http://";
-  if (equal_ignoring_case(text.substr(0, kScheme.size()), kScheme))
-    text.remove_prefix(kScheme.size());
+  const auto takes = [&text](std::string_view scheme) {
+    const bool has = equal_ignoring_case(text.substr(0, scheme.size()), scheme);
+    if (has) text.remove_prefix(scheme.size());
+    return has;
+  };
+  const bool https = !takes("http://") && takes("https://");
   if (text.ends_with('/')) text.remove_suffix(1);
   auto address = net::parse_dialable(text);
   if (!address || address->host.find('@') != std::string::npos) return std::nullopt;
-  return Endpoint{std::move(address->host), address->port};
+  return Endpoint{std::move(address->host), address->port, https};
 }
 
 std::optional<std::string> parse_endpoints(std::string_view text,

@@ -4,23 +4,30 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
+namespace cairn::net {
+class TlsContext;
+}
+
 namespace cairn::tools {
 
 struct Endpoint {
   std::string host;  // without brackets
   std::uint16_t port = 0;
+  bool https = false;
+  std::shared_ptr<net::TlsContext> tls{};  // secure_endpoints() sets it where `https` is true
 
   [[nodiscard]] std::string authority() const;  // host:port, as Host has it
   [[nodiscard]] std::string url() const;
 };
 
-/// "http://host:port" or "host:port", an IPv6 address in brackets.
+/// "http://host:port", "https://host:port" or "host:port", an IPv6 address in brackets.
 [[nodiscard]] std::optional<Endpoint> parse_endpoint(std::string_view text);
 /// A list with commas; an error names the entry that is none.
 [[nodiscard]] std::optional<std::string> parse_endpoints(std::string_view text,

@@ -30,6 +30,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -37,6 +38,7 @@
 #include "cairn/kv/error.h"
 #include "cairn/kv/key_value.h"
 #include "cairn/kv/store.h"
+#include "cairn/kv/tls.h"
 
 namespace cairn::kv {
 
@@ -68,6 +70,9 @@ struct ClientOptions {
   /// (kOverloaded). 1 .. 10^7, 64 KiB .. 64 GiB.
   std::size_t calls_max = 65'536;
   std::size_t bytes_max = 256u << 20;
+  /// Speak TLS. Without `ca` the system's authorities are trusted; `cert` and `key` are for nodes
+  /// that ask for a certificate. The files are read once, by connect().
+  std::optional<TlsOptions> tls{};
 };
 
 /// Ranges; the error's detail names the field.

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "cairn/kv/error.h"
+#include "cairn/kv/tls.h"
 
 namespace cairn::kv {
 
@@ -150,13 +151,21 @@ struct Options {
   /// leaves history off. They apply until a HistoryRequest has changed the cluster's settings.
   std::chrono::milliseconds history{0};
   std::uint64_t history_bytes_max = 1ull << 30;
-  /// How long events are kept for watches, and the most bytes of log that this node keeps for them.
+  /// How long events are kept for watches, and the most bytes of them that this node keeps.
   std::chrono::milliseconds watch_window{600'000};
   std::uint64_t watch_bytes_max = 256ull << 20;
   /// Calls that wait for events at this node at one time; further ones get kOverloaded.
   std::size_t watchers_max = 10'000;
   /// Requests that take longer are kept for Store::slow_requests(). 0 keeps none.
   std::chrono::milliseconds slow_request{100};
+
+  /// TLS between the nodes, which needs all three files. Every node of a cluster has it, or none.
+  /// A node's certificate must name the host of its `peer` address.
+  TlsOptions peer_tls{};
+  /// TLS at the native door, and for every HTTP server that is started on this store.
+  TlsOptions client_tls{};
+  /// Refuse clients that show no certificate of `client_tls.ca`.
+  bool require_client_certificate = false;
 };
 
 /// Checks ranges and consistency; the error's detail names the field.

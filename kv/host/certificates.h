@@ -1,0 +1,52 @@
+// The TLS contexts of a node: one for its peers, one for the doors of its clients. It follows
+// their files, and tells the operator of certificates that end soon and of handshakes that fail.
+#pragma once
+
+#include <array>
+#include <chrono>
+#include <functional>
+#include <memory>
+#include <vector>
+
+#include "cairn/kv/error.h"
+#include "cairn/kv/members.h"
+#include "cairn/kv/options.h"
+#include "net/asio_loop.h"
+#include "net/tls_context.h"
+
+namespace cairn::kv {
+
+class Certificates {
+ public:
+  /// Reads the files that the options name, and follows them while the loop runs. The error is
+  /// kConfiguration. The loop must stop before this object goes.
+  [[nodiscard]] Result<void> open(const Options& options, net::AsioLoop& loop);
+
+  /// These are null where there is no TLS.
+  [[nodiscard]] const std::shared_ptr<net::TlsContext>& peers() const { return doors_[0].context; }
+  [[nodiscard]] const std::shared_ptr<net::TlsContext>& clients() const {
+    return doors_[1].context;
+  }
+  void add_metrics(std::vector<Sample>& out) const;
+
+ private:
+  struct Door {
+    const char* name = "";
+    std::shared_ptr<net::TlsContext> context{};
+    net::TlsStatus told{};  // as the log knows it
+    std::chrono::microseconds next_warning{0};
+    std::chrono::microseconds next_failures{0};
+  };
+
+  void schedule_look(std::chrono::microseconds delay);
+  /// Runs aside from the loop, since it reads files.
+  void look(Door& door) const;
+  void say(LogLine::Level level, const Door& door, const std::string& text,
+           const char* event) const;
+
+  std::array<Door, 2> doors_{Door{"peer"}, Door{"client"}};
+  const Options* options_ = nullptr;
+  net::AsioLoop* loop_ = nullptr;
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,42 @@
+#include "tools/lib/tls_flags.h"
+
+#include <filesystem>
+#include <memory>
+
+namespace cairn::tools {
+
+std::vector<Setting> tls_flags() {
+  const auto file = [](const char* name, const char* help) {
+    return Setting{.name = name, .kind = Setting::Kind::kPath, .argument = "FILE", .help = help};
+  };
+  // CAIRN_KEY is what `kvctl watch --exec` gives its command, so that flag has no variable.
+  Setting key = file("key", "its private key");
+  key.flag_only = true;
+  key.fallback_comment = "the certificate's name with .key";
+  return {file("ca", "the authority that signed the nodes' certificates; also CAIRN_CA"),
+          file("cert", "a certificate to show to the nodes; also CAIRN_CERT"), key};
+}
+
+net::TlsFiles tls_files(const Settings& settings) {
+  net::TlsFiles files{settings.text("cert"), settings.text("key"), settings.text("ca")};
+  if (files.key.empty() && !files.cert.empty())
+    files.key = std::filesystem::path(files.cert).replace_extension(".key");
+  return files;
+}
+
+std::optional<std::string> secure_endpoints(const Settings& settings,
+                                            std::vector<Endpoint>& endpoints) {
+  std::shared_ptr<net::TlsContext> context;
+  for (Endpoint& endpoint : endpoints) {
+    if (!endpoint.https) continue;
+    if (!context) {
+      const auto loaded = net::TlsContext::load({net::TlsRole::kClient, tls_files(settings)});
+      if (!loaded) return loaded.error();
+      context = *loaded;
+    }
+    endpoint.tls = context;
+  }
+  return std::nullopt;
+}
+
+}  // namespace cairn::tools
