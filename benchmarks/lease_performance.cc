@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <ctime>
 #include <functional>
+#include <future>
 #include <optional>
 #include <semaphore>
 #include <string>
@@ -71,13 +72,16 @@ void put_all(Store& store, std::size_t count, const std::vector<LeaseId>& leases
   });
 }
 
-/// 10,000 leases are renewed every 3 seconds, ten of them every 3 ms. The thread that asks is not
-/// counted.
+/// 10,000 leases are renewed every 3 seconds, ten of them every 3 ms. They are granted at the same
+/// pace, so their timers ring one by one as in real use. The thread that asks is not counted.
 void BM_KeepAlives(benchmark::State& state) {
   const Scratch directory;
   std::atomic<std::size_t> renewed = 0;
   Store store = Store::open({.data_dir = directory / "store"}).value();
-  const std::vector<LeaseId> leases = grant_all(store, 10'000, [] { return seconds{10}; });
+  const std::vector<LeaseId> leases = grant_all(store, 10'000, [next = Clock::now()]() mutable {
+    std::this_thread::sleep_until(next += std::chrono::microseconds{300});
+    return seconds{10};
+  });
   const auto store_cpu_ms = [] {
     return cpu_ms(CLOCK_PROCESS_CPUTIME_ID) - cpu_ms(CLOCK_THREAD_CPUTIME_ID);
   };
@@ -113,20 +117,38 @@ double p999_of_puts(Store& store, Clock::time_point end) {
   return took.at(took.size() * 999 / 1000);
 }
 
-/// 100,000 keys end at one moment. The argument is the number of leases that they belong to.
+/// Returns how long after `end` the last leased key has gone.
+double ms_until_keys_are_gone(Store& store, Clock::time_point end) {
+  std::this_thread::sleep_until(end);
+  while (store.usage({.prefix = "leased/", .limit = 0}).value().total.keys != 0)
+    std::this_thread::sleep_for(milliseconds{20});
+  return ms_since(end);
+}
+
+/// 100,000 keys end. The arguments are the number of leases that they belong to, and the
+/// milliseconds over which the ends of those are spread.
 void BM_Expiry(benchmark::State& state) {
   const Scratch directory;
   Store store = Store::open({.data_dir = directory / "store"}).value();
-  const Clock::time_point end = Clock::now() + seconds{8};
-  put_all(store, 100'000, grant_all(store, static_cast<std::size_t>(state.range(0)), [end] {
+  const std::int64_t leases = state.range(0);
+  const milliseconds spread{state.range(1)};
+  const Clock::time_point first_end = Clock::now() + seconds{8};
+  const Clock::time_point last_end = first_end + spread;
+  std::int64_t granted = 0;
+  put_all(store, 100'000, grant_all(store, static_cast<std::size_t>(leases), [&] {
+            const Clock::time_point end = first_end + spread * granted++ / leases;
             return std::chrono::ceil<milliseconds>(end - Clock::now());
           }));
   for (auto _ : state) {
-    std::this_thread::sleep_until(end - seconds{2});
-    state.counters["calm_p999_ms"] = p999_of_puts(store, end);
-    state.counters["p999_ms"] = p999_of_puts(store, end + seconds{2});
+    std::this_thread::sleep_until(first_end - seconds{2});
+    state.counters["calm_p999_ms"] = p999_of_puts(store, first_end);
+    const double cpu_before = cpu_ms(CLOCK_PROCESS_CPUTIME_ID);
+    auto gone = std::async(std::launch::async, ms_until_keys_are_gone, std::ref(store), last_end);
+    state.counters["p999_ms"] = p999_of_puts(store, last_end + seconds{2});
     state.counters["keys_left_after_2s"] =
         static_cast<double>(store.scan({.prefix = "leased/", .count_only = true}).value().count);
+    state.counters["gone_after_ms"] = gone.get();
+    state.counters["cpu_ms"] = cpu_ms(CLOCK_PROCESS_CPUTIME_ID) - cpu_before;
   }
 }
 
@@ -154,7 +176,12 @@ void BM_Start(benchmark::State& state) {
 }
 
 BENCHMARK(BM_KeepAlives)->Iterations(1)->Unit(benchmark::kSecond);
-BENCHMARK(BM_Expiry)->Arg(100'000)->Arg(1)->Iterations(1)->Unit(benchmark::kSecond);
+BENCHMARK(BM_Expiry)
+    ->Args({100'000, 0})
+    ->Args({100'000, 1000})
+    ->Args({1, 0})
+    ->Iterations(1)
+    ->Unit(benchmark::kSecond);
 BENCHMARK(BM_Start)->Arg(0)->Arg(1)->Iterations(1)->Unit(benchmark::kSecond);
 
 }  // namespace

@@ -37,8 +37,13 @@ void LeaseExpiry::look_at(Replica& leader) {
   leader.propose(encode_command(lease_table_command({})), runtime_.now() + kTickTimeout,
                  [this, group](const ProposeResult& result) {
                    ticking_.erase(group);
-                   if (result.kind != ProposeResult::Kind::kAnswer) return;
-                   if (Replica* const still = replicas_.find(group)) look_at(*still);
+                   if (result.kind != ProposeResult::Kind::kAnswer || !life_.works()) return;
+                   Replica* const still = replicas_.find(group);
+                   if (still == nullptr) return;
+                   // What has become due only since this tick waits for the next look. With many
+                   // leases something always has, and the ticks would never pause.
+                   const Timers::Shown left = storage_.engine().leases().timers(group);
+                   if (left.earliest_ms <= left.now_ms) look_at(*still);
                  });
 }
 
