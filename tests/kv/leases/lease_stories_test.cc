@@ -30,6 +30,23 @@ TEST(Leases, K6_OnAnIdleNodeOrAQuietGroup_AKeyGoesInTime_AndTheTicksEnd) {
   }
 }
 
+TEST(Leases, AKeyEndsEveryMillisecond_TheyShareTicks_AndGoInTime) {
+  LeaseStory story(1);
+  ASSERT_TRUE(story.begin());
+  const NodeId leader = story.leader_up();
+  for (int n = 0; n < 1000; ++n) {
+    (void)story.world.put(leader, "k" + std::to_string(n), "v", {.ttl = seconds{2}});
+    story.world.run_for(milliseconds{1});
+  }
+  const Time put = story.world.now();
+  ASSERT_FALSE(story.put_with(leader, "last", {.ttl = seconds{2}}));
+  story.world.run_for(seconds{1});
+  const Time lived = story.removal_of("last") - put;
+  EXPECT_GE(lived, seconds{2});
+  EXPECT_LE(lived, milliseconds{2500});
+  EXPECT_LE(story.metric(leader, "cairn_lease_ticks_total"), 25);
+}
+
 TEST(Leases, K5_LeadersCrashAndClocksJump_ALeaseEndsNeitherEarlyNorLate) {
   for (const std::uint64_t seed : seeds(3)) {
     LeaseStory story(seed);
