@@ -88,11 +88,12 @@ class Timings {
       Error error = result.error();
       error.timing = std::move(timing);
       result = std::move(error);
-    } else if constexpr (std::is_same_v<T, Reply>) {
-      std::visit([&timing](auto& reply) { reply.timing = std::move(timing); }, *result);
-    } else if constexpr (!std::is_same_v<T, Answer>) {
-      result->timing = std::move(timing);
+      return;
     }
+    if constexpr (std::is_same_v<T, Reply>)
+      std::visit([&timing](auto& reply) { reply.timing = std::move(timing); }, *result);
+    if constexpr (!std::is_same_v<T, Reply> && !std::is_same_v<T, Answer>)
+      result->timing = std::move(timing);
   }
 
   NodeRuntime& runtime_;

@@ -94,7 +94,7 @@ class Memtable {
   std::size_t bytes() const { return bytes_ + by_hash_.size() * kIndexBytes; }
 
  private:
-  static constexpr std::size_t kIndexBytes = 2 * (sizeof(std::uint64_t) + sizeof(Entry*));
+  static constexpr std::size_t kIndexBytes = 2 * (sizeof(std::uint64_t) + sizeof(void*));
 
   void find_successors(std::span<Place*> places) const;
   void* allocate(std::size_t bytes);

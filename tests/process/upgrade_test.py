@@ -9,6 +9,7 @@ from cluster import BIN, PATIENCE, Cluster, Writer, check_history, wait_until
 from old_release import MixedCluster, old_kvd
 
 HOLD = ("--feature-level", "1")
+NEWEST = 3
 
 
 def newer_write(node, key="present", tags="*", name="first"):
@@ -29,7 +30,7 @@ def refused_start(node):
 
 
 def restore_through_level_1(test, kvctl):
-    """Backs up a node at level 2 with this kvctl, and restores it for a node that is held at 1."""
+    """Backs up a node at the newest level with this kvctl, and restores it for one held at 1."""
     def run(*arguments):
         ran = subprocess.run([kvctl, *arguments], capture_output=True, timeout=120 * PATIENCE)
         test.assertEqual(ran.returncode, 0, ran.stderr)
@@ -53,7 +54,7 @@ def restore_through_level_1(test, kvctl):
         test.assertEqual(node.stop(), 0)
         cluster.flags = []
         cluster.start()
-        wait_until(lambda: levels(cluster) == {2}, 30, "level 2")
+        wait_until(lambda: levels(cluster) == {NEWEST}, 30, "the newest level")
         test.assertEqual(newer_write(node).json()["revision"], revision)
 
 
@@ -81,20 +82,21 @@ class Held(unittest.TestCase):
             self.assertEqual(newer_write(node, tags='"5", "6"', name="b").status, 412)
             for _ in range(2):
                 self.assertEqual(newer_write(node, tags=f'"5", "{revision}"', name="c").status, 200)
-            self.assertEqual(node.ask("GET", "/v1/node").json()["feature_level"], 2)
-            self.assertRegex(cluster.kvctl("status")[1], r"LEVEL\n1 .* 2\n")
+            wait_until(lambda: levels(cluster) == {NEWEST}, 30, "the newest level")
+            self.assertEqual(node.ask("GET", "/v1/node").json()["feature_level"], NEWEST)
+            self.assertRegex(cluster.kvctl("status")[1], rf"LEVEL\n1 .* {NEWEST}\n")
 
             self.assertEqual(node.stop(), 0)
             cluster.flags = list(HOLD)
             self.assertIn("a level cannot be lowered", refused_start(node))
 
-    def test_a_backup_of_level_2_needs_only_level_1(self):
+    def test_a_backup_of_plain_items_needs_only_level_1(self):
         restore_through_level_1(self, os.path.join(BIN, "kvctl"))
 
     def test_a_limit_that_comes_too_late_is_named(self):
         with Cluster(size=1) as cluster:
             node = cluster.nodes[0]
-            wait_until(lambda: levels(cluster) == {2}, 30, "level 2")
+            wait_until(lambda: levels(cluster) == {NEWEST}, 30, "the newest level")
             cluster.flags = list(HOLD)
             late = cluster.add_node()
             self.assertEqual(cluster.kvctl("member", "add", f"2={late.peer}")[0], 0)
@@ -174,7 +176,7 @@ class OldRelease(unittest.TestCase):
 
         for node in self.cluster.nodes:
             self.replace(node, old=False)
-        wait_until(lambda: levels(self.cluster) == {2}, 30, "level 2")
+        wait_until(lambda: levels(self.cluster) == {NEWEST}, 30, "the newest level")
         for node in self.cluster.nodes:
             self.assertEqual(newer_write(node).status, 200)
         self.expect_no_way_back(three, peer=one)
@@ -194,7 +196,7 @@ class OldRelease(unittest.TestCase):
 
         self.assertEqual(node.stop(), 0)
         node.old = True
-        self.assertIn("the database has format 2", refused_start(node))
+        self.assertIn(f"the database has format {NEWEST}", refused_start(node))
 
         shutil.rmtree(node.data_dir)
         seen = len(node.log_text())

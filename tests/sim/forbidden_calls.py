@@ -60,12 +60,21 @@ def undefined_in(archive):
             yield member, found.group(1)
 
 
+def users_of_stop_tokens(archive):
+    """A std::stop_token asks for its thread's id only to compare it with itself, on one thread."""
+    listed = subprocess.run(["nm", "-C", "-A", str(archive)], check=True, capture_output=True,
+                            text=True).stdout
+    return {line.split(":")[1].removesuffix(".o") for line in listed.splitlines()
+            if "std::stop_" in line}
+
+
 def findings_in(library, archive):
     """What is asked for and must not be; and how many symbols were looked at."""
     count, found, allowed = 0, [], set()
+    stoppable = users_of_stop_tokens(archive)
     for member, symbol in undefined_in(archive):
         count += 1
-        if not is_forbidden(symbol):
+        if not is_forbidden(symbol) or (symbol == "pthread_self" and member in stoppable):
             continue
         if (library, member) in ALLOWED:
             allowed.add(member)

@@ -22,11 +22,12 @@ constexpr const char* kTwo =
 
 TEST(HttpMessage, Endpoint_Forms) {
   EXPECT_EQ(parse_endpoint("http://127.0.0.1:8001")->url(), "http://127.0.0.1:8001");
+  EXPECT_EQ(parse_endpoint("HTTPS://host:80")->url(), "https://host:80");
   EXPECT_EQ(parse_endpoint("localhost:80/")->authority(), "localhost:80");
   EXPECT_EQ(parse_endpoint("http://[::1]:8001")->host, "::1");
   EXPECT_EQ(parse_endpoint("http://[::1]:8001")->authority(), "[::1]:8001");
   for (const char* bad : {"", "http://", "host", "host:", ":80", "host:0", "host:65536", "::1:80",
-                          "https://host:80", "user@host:80", "host:80/path"}) {
+                          "ftp://host:80", "user@host:80", "host:80/path"}) {
     EXPECT_FALSE(parse_endpoint(bad)) << bad;
   }
 }

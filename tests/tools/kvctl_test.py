@@ -208,7 +208,7 @@ class KvctlTest(DoorTest):
         for arguments in (
             [],
             ["frobnicate"],
-            ["watch", "k"],
+            ["auth", "init"],
             ["get"],
             ["get", "a", "b"],
             ["get", "k", "--output", "xml"],
@@ -232,7 +232,7 @@ class KvctlTest(DoorTest):
     def test_completion_of_bash_completes(self):
         script = self.ok("completion", "bash").decode()
         script += "COMP_WORDS=(kvctl sc); COMP_CWORD=1; _kvctl; echo ${COMPREPLY[*]}\n"
-        script += "COMP_WORDS=(kvctl scan --re); COMP_CWORD=2; _kvctl; echo ${COMPREPLY[*]}\n"
+        script += "COMP_WORDS=(kvctl scan --rever); COMP_CWORD=2; _kvctl; echo ${COMPREPLY[*]}\n"
         status, out, err = run("/bin/bash", "-c", script)
         self.assertEqual((status, out, err), (0, b"scan\n--reverse\n", ""))
         self.assertIn(b"bashcompinit", self.ok("completion", "zsh"))

@@ -173,10 +173,10 @@ TEST_F(OptionsTest, Contradictions_Refused) {
 }
 
 TEST_F(OptionsTest, WhatComesLater_UsageError) {
-  for (const char* workload : {"txn", "watch", "lock"}) {
+  for (const char* workload : {"watch", "lock"}) {
     EXPECT_NE(read({"--workload", workload}), "") << workload;
   }
-  EXPECT_NE(read({"--consistency", "causal"}), "");
+  EXPECT_NE(read({"--consistency", "sequential"}), "");
 }
 
 TEST_F(OptionsTest, Verdicts_AskForWhatTheyNeed) {

@@ -20,7 +20,7 @@ using namespace std::chrono_literals;
 
 /// The strings are long, so that a sanitizer notices if gcc 12 destroys one twice.
 asio::awaitable<void> await_each(KeyValue& kv, const std::string& id) {
-  constexpr auto& token = asio::use_awaitable;
+  const auto& token = asio::use_awaitable;
   Lock lock = (co_await async_lock(kv, id, {.ttl = 1min, .value = id}, token)).value();
   Watch watch = (co_await async_watch(kv, {.prefix = id}, token)).value();
   const LeaseId lease = (co_await async_grant_lease(kv, 1min, token)).value().id;
