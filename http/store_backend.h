@@ -3,6 +3,7 @@
 
 #include <memory>
 
+#include "cairn/kv/store.h"
 #include "http/backend.h"
 
 namespace cairn::http {

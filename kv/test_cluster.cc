@@ -27,7 +27,7 @@ namespace cairn::kv {
 
 namespace {
 
-constexpr std::size_t kNodesMax = 7;
+constexpr std::size_t kTestNodesMax = 7;
 constexpr std::chrono::milliseconds kReadyTimeout{20'000};
 constexpr int kStartAttempts = 5;
 
@@ -140,7 +140,7 @@ TestCluster& TestCluster::operator=(TestCluster&&) noexcept = default;
 
 Result<TestCluster> TestCluster::start(std::size_t nodes,
                                        const std::function<void(Options&)>& adjust) {
-  if (nodes < 1 || nodes > kNodesMax) {
+  if (nodes < 1 || nodes > kTestNodesMax) {
     return Error(Errc::kConfiguration, "nodes: must be from 1 to 7");
   }
   for (int attempt = 1;; ++attempt) {

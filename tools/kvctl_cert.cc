@@ -19,6 +19,7 @@
 #include "tools/kvctl.h"
 #include "tools/kvctl_flags.h"
 #include "tools/lib/certificates.h"
+#include "tools/lib/json_view.h"
 #include "tools/lib/read_file.h"
 #include "tools/lib/text_table.h"
 #include "tools/lib/units.h"
