@@ -42,7 +42,8 @@ bool Ghosts::survivor_goes_on() {
     for (const NodeId ghost : ghosts_) (void)world_.start(ghost);
     world_.run_for(seconds{2});
   }
-  const auto started = world_.start(survivor_);
+  // A restart that the nemesis had planned before it was dismissed may have come meanwhile.
+  const bool started = world_.running(survivor_) || world_.start(survivor_).has_value();
   const auto serves = [this] { return world_.node(survivor_).not_ready_reasons().empty(); };
   if (started && world_.run_until(serves, kReadyWithin) && put(survivor_, "survivor")) return true;
   world_.fail("GHOST: the survivor does not serve alone: " + reasons());
