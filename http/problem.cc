@@ -58,6 +58,7 @@ constexpr ProblemRow kTable[] = {
     {kLockHeld, "lock_held", 409, "Another client holds the lock", Retry::kYes, false},
     {kLockLost, "lock_lost", 409, "The token is not the holder's", Retry::kNo, false},
     {kStaleToken, "stale_token", 412, "The lock has had a newer holder", Retry::kNo, false},
+    {kQuotaExceeded, "quota_exceeded", 507, "The prefix has reached its quota", Retry::kNo, false},
     {kOutcomeUnknown, "outcome_unknown", 504, "Whether the write took effect is not known",
      Retry::kSameIdempotencyKey, false},
     {kDiskFull, "disk_full", 507, "The disk is full", Retry::kYes, false},

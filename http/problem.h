@@ -51,6 +51,7 @@ enum class Code : std::uint8_t {
   kLockHeld,
   kLockLost,
   kStaleToken,
+  kQuotaExceeded,
   kOutcomeUnknown,
   kDiskFull,
 };

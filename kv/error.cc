@@ -48,6 +48,9 @@ constexpr std::pair<Errc, const char*> kErrcNames[] = {
     {Errc::kLockLost, "lock_lost"},
     {Errc::kStaleToken, "stale_token"},
     {Errc::kCancelled, "cancelled"},
+    {Errc::kUnauthenticated, "unauthenticated"},
+    {Errc::kForbidden, "forbidden"},
+    {Errc::kQuotaExceeded, "quota_exceeded"},
 };
 static_assert(std::size(kErrcNames) == static_cast<std::size_t>(kErrcLast), "name each Errc");
 

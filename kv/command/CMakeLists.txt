@@ -6,6 +6,7 @@ capnp_generate_cpp(command_schema_sources command_schema_headers command.capnp)
 
 cairn_library(kv_command
   ../error.cc
+  ../secret.cc
   ../item.cc
   ../options.cc
   ../txn.cc

@@ -37,6 +37,7 @@
 
 #include "cairn/kv/error.h"
 #include "cairn/kv/key_value.h"
+#include "cairn/kv/secret.h"
 #include "cairn/kv/store.h"
 #include "cairn/kv/tls.h"
 
@@ -73,6 +74,8 @@ struct ClientOptions {
   /// Speak TLS. Without `ca` the system's authorities are trusted; `cert` and `key` are for nodes
   /// that ask for a certificate. The files are read once, by connect().
   std::optional<TlsOptions> tls{};
+  /// The token that says who asks, for a cluster that has access control.
+  Secret token{};
 };
 
 /// Ranges; the error's detail names the field.

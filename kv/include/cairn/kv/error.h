@@ -63,8 +63,12 @@ enum class Errc {
   kLockLost,       // the token is not the holder's: stop the work, and acquire again
   kStaleToken,     // the lock has had a newer holder; Error::revision is its token
   kCancelled,      // the caller cancelled; Error::committed says what became of a write
+  // Access and quotas.
+  kUnauthenticated,  // the credentials are missing, unknown, expired or revoked: show others
+  kForbidden,        // the user lacks a right that the request needs: ask an administrator
+  kQuotaExceeded,    // a prefix would hold more than its quota: delete keys, or raise the quota
 };
-inline constexpr Errc kErrcLast = Errc::kCancelled;
+inline constexpr Errc kErrcLast = Errc::kQuotaExceeded;
 
 [[nodiscard]] const boost::system::error_category& error_category() noexcept;
 [[nodiscard]] boost::system::error_code make_error_code(Errc e) noexcept;

@@ -10,7 +10,9 @@
 #include <string_view>
 #include <vector>
 
+#include "cairn/kv/audit.h"
 #include "cairn/kv/error.h"
+#include "cairn/kv/limits.h"
 #include "cairn/kv/tls.h"
 
 namespace cairn::kv {
@@ -166,6 +168,11 @@ struct Options {
   TlsOptions client_tls{};
   /// Refuse clients that show no certificate of `client_tls.ca`.
   bool require_client_certificate = false;
+
+  /// What each user and each address may ask of this node.
+  LimitOptions limits{};
+  /// Where this node records who did what.
+  AuditOptions audit{};
 };
 
 /// Checks ranges and consistency; the error's detail names the field.
