@@ -1,20 +1,24 @@
-// What one user or one address may ask of a node.
+// What one user or one address may ask of a node (docs/limits.md).
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
+#include <string>
+#include <vector>
 
 namespace cairn::kv {
 
 /// A field of 0 sets no limit. A request beyond a limit gets kOverloaded with
-/// Error::retry_after_ms, and nothing is done.
+/// Error::retry_after_ms, and nothing is done. What a second allows may come in one burst.
 struct Allowance {
   std::uint64_t requests_per_second = 0;
   /// Bytes of keys and values, sent and received.
   std::uint64_t bytes_per_second = 0;
-  /// Requests that have no answer yet, and their bytes.
+  /// Requests that have no answer yet, and their bytes. Waits are not among them.
   std::uint64_t requests_under_way = 0;
   std::uint64_t bytes_under_way = 0;
+  /// Watches, and requests that wait for a lock or for a change.
+  std::uint64_t waits_under_way = 0;
 };
 
 /// Each node counts for itself. The program that embeds the node and its peers are not counted.
@@ -23,8 +27,13 @@ struct LimitOptions {
   Allowance per_address{};
   /// Wrong tokens a second that one address may show. 0 sets no limit.
   std::uint64_t failed_logins_per_second = 20;
-  /// Users and addresses that are counted separately at one time.
+  /// Users, and addresses, that are counted at one time. Beyond it the idlest are forgotten.
   std::size_t callers_max = 100'000;
+  /// IPv6 addresses that agree in so many leading bits count as one address.
+  std::uint32_t ipv6_prefix_bits = 64;
+  /// Addresses and networks, such as "10.0.0.0/8", to which `per_address` does not apply. Name
+  /// proxies here, since all their clients have their address.
+  std::vector<std::string> exempt_addresses{};
 };
 
 }  // namespace cairn::kv
