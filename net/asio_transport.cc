@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -60,7 +61,7 @@ class AsioTransport::Impl : public std::enable_shared_from_this<Impl> {
   void trust(ConnectionId id) {
     Connection* const connection = find(id);
     if (connection == nullptr || std::exchange(connection->trusted, true)) return;
-    if (!connection->dialled) --untrusted_;
+    strike_untrusted(*connection);
     connection->stream->allow_frames(limits_.frame_bytes_max);
     connection->stream->prioritise();
   }
@@ -110,6 +111,7 @@ class AsioTransport::Impl : public std::enable_shared_from_this<Impl> {
     const ConnectionId id;
     const bool dialled;
     bool trusted = false;
+    std::string host;  // where an accepted connection comes from
     const std::shared_ptr<FrameStream> stream;
   };
 
@@ -124,19 +126,38 @@ class AsioTransport::Impl : public std::enable_shared_from_this<Impl> {
       const Connection* const late = self->find(id);
       if (late != nullptr && !late->trusted) self->fail(id, "timeout");
     });
-    Connection& connection = connections_.try_emplace(id, *this, id, dialled).first->second;
-    if (!dialled) ++untrusted_;
-    return connection;
+    return connections_.try_emplace(id, *this, id, dialled).first->second;
   }
 
   void take_in(Socket socket) {
-    if (untrusted_ >= limits_.untrusted_connections_max) {
-      ++turned_away_;
-      return;
-    }
-    const Connection& connection = add(false);
+    if (untrusted_ >= limits_.untrusted_connections_max) make_room();
+    if (stopped_) return;
+    Connection& connection = add(false);
+    connection.host = socket.remote_address().host();
+    untrusted_by_host_[connection.host].insert(connection.id);
+    ++untrusted_;
     connection.stream->adopt(std::move(socket), tls_);
     announce(connection);
+  }
+
+  /// Closes the oldest untrusted connection of the host that has the most. So handshakes that stall
+  /// keep no peer out, and a flood from one host displaces only itself (hazard H3).
+  void make_room() {
+    const auto most =
+        std::ranges::max_element(untrusted_by_host_, [](const auto& a, const auto& b) {
+          if (a.second.size() != b.second.size()) return a.second.size() < b.second.size();
+          return *a.second.begin() > *b.second.begin();
+        });
+    if (most == untrusted_by_host_.end()) return;
+    ++turned_away_;
+    fail(*most->second.begin(), "timeout");
+  }
+
+  void strike_untrusted(const Connection& connection) {
+    const auto host = untrusted_by_host_.find(connection.host);
+    if (host == untrusted_by_host_.end()) return;
+    untrusted_ -= host->second.erase(connection.id);
+    if (host->second.empty()) untrusted_by_host_.erase(host);
   }
 
   void announce(const Connection& connection) {
@@ -149,7 +170,7 @@ class AsioTransport::Impl : public std::enable_shared_from_this<Impl> {
   bool forget(ConnectionId id) {
     const Connection* const connection = find(id);
     if (connection == nullptr) return false;
-    if (!connection->dialled && !connection->trusted) --untrusted_;
+    strike_untrusted(*connection);
     connections_.erase(id);
     return true;
   }
@@ -167,6 +188,7 @@ class AsioTransport::Impl : public std::enable_shared_from_this<Impl> {
   std::map<ConnectionId, Connection> connections_;
   ConnectionId last_id_ = 0;
   std::size_t untrusted_ = 0;  // accepted connections whose hello is not done
+  std::map<std::string, std::set<ConnectionId>> untrusted_by_host_;
   std::uint64_t turned_away_ = 0;
   bool stopped_ = false;
 };

@@ -19,9 +19,9 @@ struct AsioTransportLimits {
   std::size_t frame_bytes_max = kFrameBytesMax;
   std::size_t untrusted_frame_bytes_max = kUntrustedFrameBytesMax;
   std::chrono::milliseconds untrusted_timeout{5000};  // from accept or dial to trust()
-  std::size_t untrusted_connections_max = 256;        // accepted ones; further ones are closed
-  std::size_t queue_bytes_max = 96u << 20;            // per connection, waiting to be written
-  std::chrono::milliseconds peer_timeout{5000};       // bytes sent and not acknowledged for so long
+  std::size_t untrusted_connections_max = 256;   // accepted ones; an old one gives way to a new
+  std::size_t queue_bytes_max = 96u << 20;       // per connection, waiting to be written
+  std::chrono::milliseconds peer_timeout{5000};  // bytes sent and not acknowledged for so long
 };
 
 class AsioTransport final : public Transport {
@@ -48,7 +48,7 @@ class AsioTransport final : public Transport {
 
   /// Of the listener, after start(); 0 without one.
   [[nodiscard]] std::uint16_t port() const;
-  /// Accepted and closed at once because too many had not said hello yet.
+  /// Counts the connections that gave way because too many had not said hello yet.
   [[nodiscard]] std::uint64_t turned_away() const;
 
  private:

@@ -79,12 +79,16 @@ std::uint16_t SocketAddress::port() const {
   return ntohs(address.sin_port);
 }
 
-std::string SocketAddress::text() const {
+std::string SocketAddress::host() const {
   std::array<char, NI_MAXHOST> digits{};
   ::getnameinfo(data(), size_, digits.data(), digits.size(), nullptr, 0, NI_NUMERICHOST);
+  return digits.data();
+}
+
+std::string SocketAddress::text() const {
   const bool v6 = storage_.ss_family == AF_INET6;
   std::string out(v6 ? "[" : "");
-  return out.append(digits.data()).append(v6 ? "]:" : ":").append(std::to_string(port()));
+  return out.append(host()).append(v6 ? "]:" : ":").append(std::to_string(port()));
 }
 
 Socket::Socket(Socket&& other) noexcept : descriptor_(std::exchange(other.descriptor_, -1)) {}
@@ -148,6 +152,12 @@ SocketAddress Socket::local_address() const {
   SocketAddress local;
   ::getsockname(descriptor_, local.data(), &local.size_);
   return local;
+}
+
+SocketAddress Socket::remote_address() const {
+  SocketAddress remote;
+  ::getpeername(descriptor_, remote.data(), &remote.size_);
+  return remote;
 }
 
 void Socket::set(int level, int option, int value) const {

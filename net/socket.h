@@ -27,6 +27,8 @@ class SocketAddress {
   [[nodiscard]] static boost::system::result<SocketAddress> look_up(const HostPort& address);
 
   [[nodiscard]] std::uint16_t port() const;
+  /// Returns "127.0.0.1" or "::1", or nothing if there is no address.
+  [[nodiscard]] std::string host() const;
   /// Returns "127.0.0.1:80" or "[::1]:80".
   [[nodiscard]] std::string text() const;
 
@@ -62,6 +64,8 @@ class Socket {
   [[nodiscard]] bool is_open() const { return descriptor_ >= 0; }
   [[nodiscard]] int descriptor() const { return descriptor_; }
   [[nodiscard]] SocketAddress local_address() const;
+  /// Returns the other end's address, which is empty once the connection is gone.
+  [[nodiscard]] SocketAddress remote_address() const;
 
   // The options are set on a best-effort basis: a connection works without them.
   void set_no_delay() const;

@@ -31,9 +31,16 @@ class PemFile {
  public:
   explicit PemFile(const std::string& path) : path_(path) {
     if (path.empty()) return;
+    if (path.find("-----BEGIN") != std::string::npos) {
+      error_ = "the text of a certificate or key was given where the name of its file belongs";
+      return;
+    }
     const std::unique_ptr<std::FILE, int (*)(std::FILE*)> file(std::fopen(path.c_str(), "re"),
                                                                std::fclose);
     std::array<char, 8192> piece{};
+    // Neither a buffer of stdio nor a string that grows may leave a copy of a key behind.
+    if (file) std::setvbuf(file.get(), nullptr, _IONBF, 0);
+    text_.reserve(4 * piece.size());
     while (file && text_.size() <= kPemBytesMax) {
       const std::size_t got = std::fread(piece.data(), 1, piece.size(), file.get());
       if (got == 0) break;

@@ -139,7 +139,7 @@ TEST(AsioTransport, Untrusted_PastItsTime_IsClosed_TrustedIsNot) {
   EXPECT_EQ(b.told.count("close timeout"), 1u);
 }
 
-TEST(AsioTransport, Untrusted_BeyondTheirNumber_AreTurnedAway) {
+TEST(AsioTransport, Untrusted_BeyondTheirNumber_TheOldestGivesWay) {
   AsioTransportLimits limits;
   limits.untrusted_connections_max = 2;
   TcpEnd b(limits);
@@ -147,11 +147,13 @@ TEST(AsioTransport, Untrusted_BeyondTheirNumber_AreTurnedAway) {
   RawClient second(b);
   ASSERT_TRUE(b.told.wait("open", 2));
   RawClient third(b);
-  EXPECT_TRUE(third.closed());
+  ASSERT_TRUE(b.told.wait("open", 3));
+  EXPECT_TRUE(first.closed());
   EXPECT_EQ(on_loop(b.loop, [&] { return b.transport->turned_away(); }), 1u);
-  b.trust(b.opened(0));  // makes room
+  b.trust(b.opened(1));  // makes room
   RawClient fourth(b);
-  EXPECT_TRUE(b.told.wait("open", 3));
+  ASSERT_TRUE(b.told.wait("open", 4));
+  EXPECT_EQ(on_loop(b.loop, [&] { return b.transport->turned_away(); }), 1u);
 }
 
 TEST(AsioTransport, Queue_ThatWouldOverflow_RefusesAndKeepsWhatItHas) {

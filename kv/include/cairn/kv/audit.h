@@ -1,4 +1,4 @@
-// The audit log: one line of JSON for each request, with who asked, what for, and the result.
+// The audit log: lines of JSON that say who did what to which key, and with what result.
 #pragma once
 
 #include <cstddef>
@@ -9,20 +9,26 @@ namespace cairn::kv {
 
 /// What a node does while its audit log cannot be written.
 enum class AuditFailure : std::uint8_t {
-  kRefuse,    // it refuses requests until the log takes lines again
-  kContinue,  // it serves them, and counts the lines that are lost
+  /// It refuses new requests with kFenced until the log takes lines again. Requests that are under
+  /// way finish, and their lines are kept in memory until then.
+  kRefuse,
+  /// It serves them, and counts the lines for which it has no room.
+  kContinue,
 };
 
 struct AuditOptions {
-  /// The path of a file, or "syslog". Empty means that there is no audit log.
+  /// The path of a file, "syslog", or "syslog:" and the path of syslog's socket. Empty means that
+  /// there is no audit log.
   std::string log{};
   AuditFailure on_failure = AuditFailure::kRefuse;
   /// Whether reads that succeed get a line. Writes and refusals always do.
   bool reads = true;
-  /// The file is rotated at this size, and this many rotated files are kept.
+  /// The file is rotated at this size, and this many rotated files are kept, from 1 to 1,000. A
+  /// size of 0 leaves rotation to another program.
   std::uint64_t file_bytes_max = 100ull << 20;
   std::uint32_t files_kept = 10;
-  /// Bytes of lines that wait to be written. Beyond them the log counts as failing.
+  /// Bytes of lines that wait to be written, at least 4,096. Beyond them new requests are refused
+  /// with kOverloaded, or their lines are lost, as `on_failure` says.
   std::size_t queue_bytes_max = 8u << 20;
 };
 
