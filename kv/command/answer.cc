@@ -55,6 +55,10 @@ constexpr KnownRefusal kRefusals[] = {
      "the token is not the newest of its lock: stop the work"},
     {Errc::kCrossPartition, wire::Refusal::CROSS_PARTITION,
      "the key and its lease live in different partitions: give them a common {tag}"},
+    {Errc::kForbidden, wire::Refusal::FORBIDDEN,
+     "rights changed while the request was under way: ask again"},
+    {Errc::kQuotaExceeded, wire::Refusal::QUOTA_EXCEEDED,
+     "a prefix would hold more than its quota: delete keys, or raise the quota"},
 };
 
 const KnownRefusal* find_refusal(Errc code) {
@@ -168,6 +172,7 @@ Error refusal_of(const Answer& answer) {
     case Errc::kCompacted:
     case Errc::kLockHeld:
     case Errc::kStaleToken:
+    case Errc::kForbidden:
       e.revision = answer.revision;
       break;
     case Errc::kOverloaded:

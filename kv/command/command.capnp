@@ -32,6 +32,7 @@ struct Command {
     extended @19 :Extended;
     txn @20 :Data;  # kv/command/txn_codec.h
   }
+  nodeSession @21 :Bool;  # level 4; it takes a bit that was free
 }
 
 # A body with additions that few commands have.
@@ -110,6 +111,9 @@ enum Refusal {
   lockLost @15;
   staleToken @16;
   crossPartition @17;
+  # Only in a group of level 4 or above.
+  forbidden @18;
+  quotaExceeded @19;
 }
 
 struct PreviousItem {

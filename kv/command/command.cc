@@ -313,6 +313,7 @@ boost::system::result<void> read_command(wire::Command::Reader in, Command& comm
   command.epoch = in.getEpoch();
   command.principal = in.getPrincipal();
   command.auth_revision = in.getAuthRevision();
+  command.node_session = in.getNodeSession();
   command.condition.if_revision = in.getIfRevision();
   command.condition.if_absent = in.getIfAbsent();
   command.return_previous = in.getReturnPrevious();
@@ -387,6 +388,7 @@ std::string encode(const Command& command, std::size_t head) {
   out.setEpoch(command.epoch);
   out.setPrincipal(command.principal);
   out.setAuthRevision(command.auth_revision);
+  out.setNodeSession(command.node_session);
   out.setIfRevision(command.condition.if_revision);
   out.setIfAbsent(command.condition.if_absent);
   out.setReturnPrevious(command.return_previous);

@@ -83,11 +83,19 @@ struct SessionStamp {
   std::uint64_t acknowledged = 0;  // answers up to here have arrived: their records may go
 };
 
+/// For whom a command is made, and by which state of users and roles the gate allowed it.
+struct Warrant {
+  std::uint64_t principal = 0;  // the user's id; 0 is the program, or anybody while access is off
+  std::uint64_t auth_revision = 0;  // 0 is a command of the program or of a node, which needs none
+};
+
 struct Command {
   CommandKind kind = CommandKind::kWrite;
-  std::uint64_t principal = 0;      // 0: none yet
-  std::uint64_t auth_revision = 0;  // 0: none yet
-  std::uint32_t epoch = 0;          // of the placement that routed it; checked at apply
+  std::uint64_t principal = 0;  // these two are the command's Warrant
+  std::uint64_t auth_revision = 0;
+  /// `session` is that of the node which forwarded the command, and not the principal's own.
+  bool node_session = false;
+  std::uint32_t epoch = 0;  // of the placement that routed it; checked at apply
   SessionStamp session;
   std::string idempotency_key;  // empty: none
   std::uint32_t idempotency_window_ms = 0;
@@ -138,6 +146,8 @@ struct Answer {
   /// kUpgradePending, and from level 3 on kTooLarge, kTxnConflict, kDuplicateKey, kNotANumber,
   /// kOutOfRange, kCompacted, kLeaseNotFound, kLockHeld, kLockLost, kStaleToken and
   /// kCrossPartition. Of kCompacted, kLockHeld and kStaleToken, `revision` becomes Error::revision.
+  /// Level 4 adds kQuotaExceeded, and kForbidden for a command whose auth revision is below the
+  /// lowest that the partition accepts, which is then in `revision`.
   std::optional<Errc> error;
   bool session_unknown = false;
   bool wrong_epoch = false;

@@ -14,8 +14,10 @@ inline constexpr FeatureLevel kFirstLevel = 1;
 inline constexpr FeatureLevel kRevisionSetsLevel = 2;
 /// Adds transactions, history, leases, locks and fences.
 inline constexpr FeatureLevel kCoordinationLevel = 3;
+/// Adds users, roles, tokens and quotas.
+inline constexpr FeatureLevel kAccessLevel = 4;
 
 /// The highest level that this build can apply.
-inline constexpr FeatureLevel kNewestLevel = kCoordinationLevel;
+inline constexpr FeatureLevel kNewestLevel = kAccessLevel;
 
 }  // namespace cairn::kv

@@ -45,6 +45,13 @@ auto request_fields(V& v) {
                     v.latest, v.bytes_max);
   else if constexpr (std::same_as<T, EventsRequest>)
     return std::tie(v.watch, v.wait, v.timeout, v.explain);
+  else if constexpr (std::same_as<T, Grant>)
+    return std::tie(v.prefix, v.read, v.write, v.lease, v.admin);
+  else if constexpr (std::same_as<T, AuthRequest>)
+    return std::tie(v.action, v.name, v.roles, v.grants, v.ttl, v.note, v.token_id, v.timeout,
+                    v.explain);
+  else if constexpr (std::same_as<T, QuotaRequest>)
+    return std::tie(v.action, v.prefix, v.keys_max, v.bytes_max, v.timeout, v.explain);
   else
     static_assert(sizeof(T) == 0, "list the fields of this type");
 }
@@ -78,15 +85,33 @@ auto travelling_fields(V& v) {
     return std::tie(v.kind, v.item, v.previous, v.expired, v.cursor);
   else if constexpr (std::same_as<T, EventBatch>)
     return std::tie(v.events, v.revision, v.cursor, v.more, v.timing);
+  else if constexpr (std::same_as<T, Role>)
+    return std::tie(v.name, v.grants);
+  else if constexpr (std::same_as<T, User>)
+    return std::tie(v.name, v.id, v.roles);
+  else if constexpr (std::same_as<T, TokenInfo>)
+    return std::tie(v.id, v.user, v.note, v.created_ms, v.expires_ms, v.revoked);
+  else if constexpr (std::same_as<T, AuthState>)
+    return std::tie(v.enabled, v.auth_revision, v.changed, v.users, v.roles, v.tokens, v.secret,
+                    v.revision, v.timing);
+  else if constexpr (std::same_as<T, Quota>)
+    return std::tie(v.prefix, v.keys_max, v.bytes_max, v.keys, v.bytes, v.settled);
+  else if constexpr (std::same_as<T, Quotas>)
+    return std::tie(v.quotas, v.revision, v.timing);
   else
     return request_fields(v);
 }
 
 /// The highest value of each enumeration that travels.
-constexpr std::tuple kLastEnumerators{
-    Compare::Scope::kRange,     Compare::Field::kCreateRevision, Compare::Relation::kGreaterOrEqual,
-    TxnOp::Kind::kRemovePrefix, LeaseRequest::Action::kRevoke,   LockRequest::Action::kInspect,
-    Event::Kind::kRemove};
+constexpr std::tuple kLastEnumerators{Compare::Scope::kRange,
+                                      Compare::Field::kCreateRevision,
+                                      Compare::Relation::kGreaterOrEqual,
+                                      TxnOp::Kind::kRemovePrefix,
+                                      LeaseRequest::Action::kRevoke,
+                                      LockRequest::Action::kInspect,
+                                      Event::Kind::kRemove,
+                                      AuthRequest::Action::kRevokeToken,
+                                      QuotaRequest::Action::kRemove};
 
 class FieldWriter {
  public:
@@ -94,6 +119,7 @@ class FieldWriter {
 
   void write(bool flag) { append_le<std::uint8_t>(bytes, flag ? 1 : 0); }
   void write(const std::string& text) { append_sized(bytes, text); }
+  void write(const Secret& secret) { append_sized(bytes, secret.reveal()); }
   void write(Timeout timeout) {
     write(timeout.over() ? std::chrono::milliseconds{-1} : std::chrono::milliseconds(timeout));
   }
@@ -137,6 +163,7 @@ class FieldReader {
 
   void read(bool& flag) { flag = at_most(1) == 1; }
   void read(std::string& text) { text = in_.sized(); }
+  void read(Secret& secret) { secret = Secret(in_.sized()); }
   void read(Timeout& timeout) { timeout = next<std::chrono::milliseconds>(); }
   void read(TimingPtr& timing) {
     if (next<bool>()) timing = std::make_shared<const Timing>(next<Timing>());
@@ -238,6 +265,12 @@ std::chrono::milliseconds wait_of(const Request& request) {
   return std::chrono::milliseconds{0};
 }
 
+bool is_change(AuthRequest::Action action) {
+  using Action = AuthRequest::Action;
+  return action != Action::kStatus && action != Action::kWhoAmI && action != Action::kListUsers &&
+         action != Action::kListRoles && action != Action::kListTokens;
+}
+
 bool may_write(const Request& request) {
   if (const auto* txn = std::get_if<Txn>(&request))
     return !only_reads(txn->then) || !only_reads(txn->otherwise);
@@ -247,6 +280,9 @@ bool may_write(const Request& request) {
     return lease->action != LeaseRequest::Action::kInspect;
   if (const auto* lock = std::get_if<LockRequest>(&request))
     return lock->action != LockRequest::Action::kInspect;
+  if (const auto* auth = std::get_if<AuthRequest>(&request)) return is_change(auth->action);
+  if (const auto* quota = std::get_if<QuotaRequest>(&request))
+    return quota->action != QuotaRequest::Action::kList;
   return false;
 }
 

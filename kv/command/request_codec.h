@@ -24,6 +24,8 @@ namespace cairn::kv {
 [[nodiscard]] Timeout timeout_of(const Request& request);
 /// Returns how long the request asks to wait for a lock or for events.
 [[nodiscard]] std::chrono::milliseconds wait_of(const Request& request);
+/// Says whether the action changes users, roles or tokens.
+[[nodiscard]] bool is_change(AuthRequest::Action action);
 /// Says whether the request may change replicated state, so that its outcome can be unknown.
 [[nodiscard]] bool may_write(const Request& request);
 

@@ -6,6 +6,7 @@
 #include <variant>
 
 #include "cairn/kv/options.h"
+#include "kv/access/sizes.h"
 #include "kv/command/history_command.h"
 #include "kv/command/lease_command.h"
 #include "kv/command/limits.h"
@@ -29,7 +30,7 @@ std::uint64_t data_bytes_of(const Command& command) {
 
 }  // namespace
 
-std::optional<Error> Gate::admit(const Intent& what, Caller who) {
+std::optional<Error> Gate::admit(const Intent& what, const Caller& who) {
   if (rule_)
     if (auto refused = rule_(what, who)) return refused;
   if (who.kind == Caller::Kind::kPeer) return check_forwarded(what);
@@ -61,10 +62,31 @@ std::optional<Error> Gate::admit(const Intent& what, Caller who) {
       break;
     case Kind::kDrain:
     case Kind::kInspect:
+    case Kind::kDebug:
     case Kind::kCoordinate:
       break;  // these are needed most when the node is unwell
   }
   return std::nullopt;
+}
+
+RequestObserver::Verdict Gate::announce(const Intent& what, const Caller& who) {
+  Arrival arrival{.what = what, .who = who, .bytes = bytes_asked(what)};
+  if (who.login) arrival.address = who.login->credentials.address;
+  RequestObserver::Verdict all;
+  for (RequestObserver* const observer : observers_) {
+    RequestObserver::Verdict one = observer->before(arrival);
+    if (!all.refusal) all.refusal = std::move(one.refusal);
+    if (!all.after) {
+      all.after = std::move(one.after);
+    } else if (one.after) {
+      all.after = [first = std::move(all.after),
+                   next = std::move(one.after)](const Departure& end) {
+        first(end);
+        next(end);
+      };
+    }
+  }
+  return all;
 }
 
 std::optional<Error> Gate::check_forwarded(const Intent& what) {
@@ -93,7 +115,7 @@ std::optional<Error> Gate::check_txn_request(const Intent& what, const Txn& txn)
   return check_txn(members, runtime_.options(), routes_);
 }
 
-std::optional<Error> Gate::check_command(const Intent& what, Caller who) {
+std::optional<Error> Gate::check_command(const Intent& what, const Caller& who) {
   const Command& command = *what.command;
   if (auto refused = check_entry(what, data_bytes_of(command), command.idempotency_key))
     return refused;

@@ -9,10 +9,11 @@
 #include <vector>
 
 #include "cairn/kv/item.h"
+#include "kv/access/intent.h"
+#include "kv/access/observer.h"
 #include "kv/cluster/membership.h"
 #include "kv/command/command.h"
 #include "kv/node/disk_guard.h"
-#include "kv/node/intent.h"
 #include "kv/node/node_runtime.h"
 #include "kv/node/node_storage.h"
 #include "kv/node/replica_set.h"
@@ -34,13 +35,18 @@ class Gate {
         replicas_(replicas) {}
 
   /// Returns the refusal, or nullopt if the request may go on.
-  [[nodiscard]] std::optional<Error> admit(const Intent& what, Caller who);
+  [[nodiscard]] std::optional<Error> admit(const Intent& what, const Caller& who);
+  /// Shows a request to the observers. The verdict has the first refusal and all their `after`.
+  [[nodiscard]] RequestObserver::Verdict announce(const Intent& what, const Caller& who);
+  /// Observers are asked in the order in which they were added, and must outlive all requests.
+  void observe(RequestObserver& observer) { observers_.push_back(&observer); }
+  [[nodiscard]] bool is_observed() const { return !observers_.empty(); }
   void set_rule(GateRule rule) { rule_ = std::move(rule); }
 
  private:
   /// The node that took the request from its client has checked the limits, by its own options.
   [[nodiscard]] std::optional<Error> check_forwarded(const Intent& what);
-  [[nodiscard]] std::optional<Error> check_command(const Intent& what, Caller who);
+  [[nodiscard]] std::optional<Error> check_command(const Intent& what, const Caller& who);
   [[nodiscard]] std::optional<Error> check_txn_request(const Intent& what, const Txn& txn);
   /// Makes the checks of everything that enters a log, where it stores `data` bytes.
   [[nodiscard]] std::optional<Error> check_entry(const Intent& what, std::uint64_t data,
@@ -65,6 +71,7 @@ class Gate {
   const ReplicaSet& replicas_;
 
   GateRule rule_;
+  RequestObservers observers_;
 };
 
 }  // namespace cairn::kv

@@ -15,6 +15,8 @@
 #include "cairn/kv/members.h"
 #include "cairn/kv/options.h"
 #include "cairn/kv/status.h"
+#include "kv/access/intent.h"
+#include "kv/access/sizes.h"
 #include "kv/cluster/placement/cluster_map.h"
 #include "kv/command/builders.h"
 #include "kv/command/command.h"
@@ -22,7 +24,6 @@
 #include "kv/command/txn_codec.h"
 #include "kv/engine/engine.h"
 #include "kv/node/cluster_report.h"
-#include "kv/node/intent.h"
 #include "kv/node/joining.h"
 #include "kv/node/metrics_report.h"
 #include "kv/node/node_parts.h"
@@ -67,6 +68,32 @@ Intent read_intent(Intent::Kind kind, const ReadOptions& options) {
           .timeout = options.timeout,
           .min_revision = options.min_revision,
           .fence = options.fence ? &*options.fence : nullptr};
+}
+
+/// Passes the observers and the gate. If that fails it answers with the refusal and returns false.
+template <class T>
+bool enter(Gate& gate, const Intent& what, const Caller& who, Callback<T>& done) {
+  RequestObserver::Verdict verdict;
+  if (gate.is_observed()) verdict = gate.announce(what, who);
+  if (verdict.after) {
+    done = [after = std::move(verdict.after), inner = std::move(done)](Result<T>&& result) {
+      tell_departure(after, result);
+      inner(std::move(result));
+    };
+  }
+  if (!verdict.refusal) verdict.refusal = gate.admit(what, who);
+  if (verdict.refusal) done(std::move(*verdict.refusal));
+  return !verdict.refusal;
+}
+
+/// Does the same for a request that ends at once, and returns the refusal.
+std::optional<Error> pass_through(Gate& gate, Intent::Kind kind, const Caller& who) {
+  std::optional<Error> refusal;
+  Callback<bool> done = [&refusal](const Result<bool>& passed) {
+    if (!passed) refusal = passed.error();
+  };
+  if (enter(gate, {kind}, who, done)) done(true);
+  return refusal;
 }
 
 }  // namespace
@@ -121,7 +148,7 @@ void Node::submit(Command&& command, std::uint32_t partition, Timeout timeout,
                     .timeout = timeout,
                     .command = &command,
                     .partition = partition};
-  if (auto refused = parts_->gate.admit(what, who)) return done(std::move(*refused));
+  if (!enter(parts_->gate, what, who, done)) return;
   const raft::GroupId group = group_for(command, partition, parts_->routes);
   parts_->prerequisites.submit(group, std::move(command), deadline, std::move(done));
 }
@@ -182,7 +209,7 @@ void Node::remove_prefix(std::string prefix, RemovePrefixOptions options,
                     .timeout = options.timeout,
                     .command = &first,
                     .partition = cursor.partition};
-  if (auto refused = parts_->gate.admit(what, who)) return done(std::move(*refused));
+  if (!enter(parts_->gate, what, who, done)) return;
   const Micros deadline = parts_->ticker.deadline_of(options.timeout);
   const auto submit_step = [this, deadline](raft::GroupId group, Command step,
                                             Callback<Answer> ended) {
@@ -196,12 +223,13 @@ void Node::request(Request request, Callback<Reply> done, Caller who) {
   parts_->timings.watch(timed_request(request), done);
   const Intent what{
       .kind = Intent::Kind::kRequest, .timeout = timeout_of(request), .request = &request};
-  if (auto refused = parts_->gate.admit(what, who)) return done(std::move(*refused));
+  if (!enter(parts_->gate, what, who, done)) return;
   dispatch_request(*parts_, std::move(request), std::move(done));
 }
 
 std::vector<SlowRequest> Node::slow_requests(Caller who) const {
-  return may_inspect(who) ? parts_->timings.slow() : std::vector<SlowRequest>();
+  if (parts_->gate.admit({Intent::Kind::kDebug}, who)) return {};
+  return parts_->timings.slow();
 }
 
 // --- reads -------------------------------------------------------------------------------------
@@ -210,7 +238,7 @@ void Node::get(std::string key, ReadOptions options, Callback<ReadResult> done, 
   parts_->timings.watch({"get", options.explain, parts_->routes.group_of(key)}, done);
   Intent what = read_intent(Intent::Kind::kGet, options);
   what.key = key;
-  if (auto refused = parts_->gate.admit(what, who)) return done(std::move(*refused));
+  if (!enter(parts_->gate, what, who, done)) return;
   if (options.fence) return parts_->fenced_queries.get(std::move(key), options, std::move(done));
   parts_->queries.get(std::move(key), options, std::move(done));
 }
@@ -219,7 +247,7 @@ void Node::scan(ScanOptions options, Callback<ScanResult> done, Caller who) {
   parts_->timings.watch({"list", options.read.explain}, done);
   Intent what = read_intent(Intent::Kind::kScan, options.read);
   what.scan = &options;
-  if (auto refused = parts_->gate.admit(what, who)) return done(std::move(*refused));
+  if (!enter(parts_->gate, what, who, done)) return;
   if (options.read.fence) return parts_->fenced_queries.scan(std::move(options), std::move(done));
   parts_->queries.scan(std::move(options), std::move(done));
 }
@@ -227,20 +255,18 @@ void Node::scan(ScanOptions options, Callback<ScanResult> done, Caller who) {
 void Node::view(ReadOptions options, Callback<std::shared_ptr<const PartitionsView>> done,
                 Caller who) {
   const Intent what = read_intent(Intent::Kind::kView, options);
-  if (auto refused = parts_->gate.admit(what, who)) return done(std::move(*refused));
+  if (!enter(parts_->gate, what, who, done)) return;
   parts_->queries.view(options, std::move(done));
 }
 
 void Node::backup(Callback<std::uint64_t> done, Caller who) {
-  if (auto refused = parts_->gate.admit({Intent::Kind::kBackup}, who))
-    return done(std::move(*refused));
+  if (!enter(parts_->gate, {Intent::Kind::kBackup}, who, done)) return;
   done(parts_->backups.begin(parts_->directory.identity().founding(), parts_->runtime.wall_ms()));
 }
 
 void Node::backup_next(std::uint64_t handle, Callback<std::optional<std::string>> done,
                        Caller who) {
-  if (auto refused = parts_->gate.admit({Intent::Kind::kBackupPiece}, who))
-    return done(std::move(*refused));
+  if (!enter(parts_->gate, {Intent::Kind::kBackupPiece}, who, done)) return;
   parts_->backups.next(handle, std::move(done));
 }
 
@@ -253,7 +279,7 @@ void Node::backup_end(std::uint64_t handle) {
 void Node::change_members(MemberChange change, Callback<MemberPlan> done, Caller who) {
   const Micros deadline = parts_->ticker.deadline_of(change.timeout);
   const Intent what{.kind = Intent::Kind::kChangeMembers, .timeout = change.timeout};
-  if (auto refused = parts_->gate.admit(what, who)) return done(std::move(*refused));
+  if (!enter(parts_->gate, what, who, done)) return;
   parts_->admin.change_members(change, deadline, std::move(done));
 }
 
@@ -261,7 +287,7 @@ void Node::move_leader(std::uint32_t partition, std::uint64_t to, Timeout timeou
                        Callback<std::uint64_t> done, Caller who) {
   const Micros deadline = parts_->ticker.deadline_of(timeout);
   const Intent what{.kind = Intent::Kind::kMoveLeader, .timeout = timeout, .partition = partition};
-  if (auto refused = parts_->gate.admit(what, who)) return done(std::move(*refused));
+  if (!enter(parts_->gate, what, who, done)) return;
   parts_->admin.move_leader({partition, to}, deadline, std::move(done));
 }
 
@@ -270,22 +296,30 @@ void Node::compare_states(const StateComparison& wish, Callback<StateReport> don
                     .timeout = wish.timeout,
                     .partition = wish.metadata ? 0 : wish.partition,
                     .node = wish.node};
-  if (auto refused = parts_->gate.admit(what, who)) return done(std::move(*refused));
+  if (!enter(parts_->gate, what, who, done)) return;
   parts_->states.compare(wish, std::move(done));
 }
 
 void Node::compact(Callback<CompactResult> done, Caller who) {
-  if (auto refused = parts_->gate.admit({Intent::Kind::kCompact}, who))
-    return done(std::move(*refused));
+  if (!enter(parts_->gate, {Intent::Kind::kCompact}, who, done)) return;
   parts_->compaction.request(std::move(done));
 }
 
 void Node::drain(bool on, Caller who) {
-  if (const auto refused = parts_->gate.admit({Intent::Kind::kDrain}, who)) return;
+  if (pass_through(parts_->gate, Intent::Kind::kDrain, who)) return;
   parts_->balance.drain(on);
 }
 
 // --- reports -----------------------------------------------------------------------------------
+
+std::optional<Error> Node::permits(Permission permission, const Caller& who) const {
+  const bool inspects = permission == Permission::kInspect;
+  return pass_through(parts_->gate, inspects ? Intent::Kind::kInspect : Intent::Kind::kDebug, who);
+}
+
+std::optional<Error> Node::refuse_inspection(const Caller& who) const {
+  return parts_->gate.admit({Intent::Kind::kInspect}, who);
+}
 
 bool Node::may_inspect(Caller who) const {
   return !parts_->gate.admit({Intent::Kind::kInspect}, who).has_value();
@@ -298,8 +332,7 @@ std::vector<std::string> Node::not_ready_reasons(Caller who) const {
 }
 
 void Node::survey(std::chrono::milliseconds timeout, Callback<ClusterView> done, Caller who) {
-  if (auto refused = parts_->gate.admit({Intent::Kind::kInspect}, who))
-    return done(std::move(*refused));
+  if (!enter(parts_->gate, {Intent::Kind::kInspect}, who, done)) return;
   survey_cluster(*parts_, timeout, std::move(done));
 }
 
@@ -335,6 +368,10 @@ std::uint64_t Node::id() const {
 
 void Node::set_gate_rule(GateRule rule) {
   parts_->gate.set_rule(std::move(rule));
+}
+
+void Node::observe(RequestObserver& observer) {
+  parts_->gate.observe(observer);
 }
 
 Engine* Node::engine() {

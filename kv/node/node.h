@@ -18,11 +18,11 @@
 #include "cairn/kv/options.h"
 #include "cairn/kv/request.h"
 #include "cairn/kv/status.h"
+#include "kv/access/intent.h"
 #include "kv/cluster/placement/cluster_map.h"
 #include "kv/command/command.h"
 #include "kv/engine/engine.h"
 #include "kv/node/disk_guard.h"
-#include "kv/node/intent.h"
 #include "kv/node/partitions_view.h"
 #include "kv/replica/seams.h"
 #include "net/clock.h"
@@ -35,6 +35,7 @@ namespace cairn::kv {
 
 struct NodeParts;
 class PeerDispatch;
+class RequestObserver;
 class Shutdown;
 class TickSchedule;
 
@@ -93,6 +94,10 @@ class Node {
   [[nodiscard]] ClusterView cluster(Caller who = {}) const;
   /// With what the partitions' leaders say; see Store::async_cluster.
   void survey(std::chrono::milliseconds timeout, Callback<ClusterView> done, Caller who = {});
+  /// Returns the gate's refusal of a report or a switch, if any. Observers see the question.
+  [[nodiscard]] std::optional<Error> permits(Permission permission, const Caller& who) const;
+  /// Like permits() for Permission::kInspect, but no observer sees it.
+  [[nodiscard]] std::optional<Error> refuse_inspection(const Caller& who) const;
   /// Says whether the gate lets this caller see reports and the cluster map.
   [[nodiscard]] bool may_inspect(Caller who) const;
   /// The native door keeps one map for all its clients, and asks may_inspect() for each.
@@ -121,6 +126,7 @@ class Node {
 
   // For tests and the simulator's oracles.
   void set_gate_rule(GateRule rule);
+  void observe(RequestObserver& observer);
   [[nodiscard]] Engine* engine();  // null while unfounded
   struct GroupStatus {
     raft::GroupId group = 0;

@@ -4,16 +4,19 @@
 
 #include <variant>
 
+#include "cairn/kv/auth.h"
 #include "cairn/kv/events.h"
 #include "cairn/kv/history.h"
 #include "cairn/kv/lease.h"
+#include "cairn/kv/quota.h"
 #include "cairn/kv/txn.h"
 #include "cairn/kv/usage.h"
 
 namespace cairn::kv {
 
-using Request =
-    std::variant<Txn, HistoryRequest, UsageRequest, LeaseRequest, LockRequest, EventsRequest>;
-using Reply = std::variant<TxnResult, HistoryState, Usage, Lease, LockState, EventBatch>;
+using Request = std::variant<Txn, HistoryRequest, UsageRequest, LeaseRequest, LockRequest,
+                             EventsRequest, AuthRequest, QuotaRequest>;
+using Reply =
+    std::variant<TxnResult, HistoryState, Usage, Lease, LockState, EventBatch, AuthState, Quotas>;
 
 }  // namespace cairn::kv

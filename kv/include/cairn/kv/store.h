@@ -33,6 +33,7 @@
 #include <string_view>
 #include <vector>
 
+#include "cairn/kv/auth.h"
 #include "cairn/kv/backup_stream.h"
 #include "cairn/kv/error.h"
 #include "cairn/kv/item.h"
@@ -73,6 +74,14 @@ class Store : public KeyValue {
   ~Store() override;  // stop()
   Store(Store&&) noexcept;
   Store& operator=(Store&&) noexcept;
+
+  /// Returns a handle whose calls have the rights and limits of whoever `credentials` name, where
+  /// the store's own calls may do everything. Keep it for as long as the credentials are the same.
+  /// It neither keeps the store open nor stops it: its stop() and its destructor do nothing.
+  [[nodiscard]] Store as(Credentials credentials) const;
+  /// Returns kUnauthenticated or kForbidden if the caller lacks the permission. A call that cannot
+  /// return an error then shows nothing and does nothing. Callbacks may call this.
+  [[nodiscard]] Result<void> permits(Permission permission) const;
 
   /// A view that is linearizable when taken. kBadRequest if a partition has no replica here.
   [[nodiscard]] Result<Snapshot> snapshot(ReadOptions options = {});

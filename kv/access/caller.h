@@ -1,0 +1,40 @@
+// Who asks a node for something.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <utility>
+
+#include "cairn/kv/auth.h"
+
+namespace cairn::kv {
+
+struct Principal;
+
+/// Credentials, and who the gate last found them to be. A door keeps one for as long as a
+/// connection shows the same credentials, so that a token is hashed once and not for each request.
+struct Login {
+  explicit Login(Credentials shown) : credentials(std::move(shown)) {}
+
+  const Credentials credentials;
+  /// Only the gate uses it, on the node's home executor.
+  std::shared_ptr<const Principal> principal;
+};
+
+struct Caller {
+  enum class Kind : std::uint8_t {
+    kProgram,  // the program that embeds the node; it is trusted and may do everything
+    kClient,   // through the native door; `id` numbers the connection
+    kPeer,     // another node; `id` is its number
+    kGuest,    // through Store::as(), which is how the HTTP server calls
+  };
+  Kind kind = Kind::kProgram;
+  std::uint64_t id = 0;
+  /// What a client or a guest has shown. Null means nothing.
+  std::shared_ptr<Login> login{};
+
+  /// Says whether rights and limits apply to the caller.
+  [[nodiscard]] bool is_outsider() const { return kind == Kind::kClient || kind == Kind::kGuest; }
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,61 @@
+// The seam at which limits and the audit log see each request that a node takes from the program or
+// from a client. Requests of peers are not shown, since the node that took them has shown them.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "cairn/kv/error.h"
+#include "cairn/kv/item.h"
+#include "cairn/kv/request.h"
+#include "kv/access/caller.h"
+#include "kv/access/intent.h"
+
+namespace cairn::kv {
+
+/// A request after its credentials were looked up and before its rights are checked. It points into
+/// the request, and is valid only during the call.
+struct Arrival {
+  const Intent& what;
+  const Caller& who;
+  std::string_view address{};  // empty for the program
+  /// The user's id and name. They are 0 and empty for the program, while access control is off, and
+  /// for credentials that name nobody. An expired or revoked token still has its user's name.
+  std::uint64_t principal = 0;
+  std::string_view user{};
+  std::uint64_t token_id = 0;      // 0 unless a known token was shown
+  bool wrong_credentials = false;  // something was shown, and it is refused
+  std::uint64_t bytes = 0;         // of keys and values
+};
+
+/// How a request ended. It is valid only during the call.
+struct Departure {
+  const Error* error = nullptr;  // null if it succeeded
+  Revision revision = 0;
+  std::uint64_t bytes = 0;          // of keys and values in the answer
+  std::optional<bool> succeeded{};  // of a transaction: whether its conditions held
+  const Reply* reply = nullptr;     // of an Intent::Kind::kRequest that succeeded
+};
+
+class RequestObserver {
+ public:
+  using After = std::function<void(const Departure&)>;
+  struct Verdict {
+    /// The first observer's refusal is the request's answer, whatever its rights are.
+    std::optional<Error> refusal{};
+    /// Unless it is empty it runs once, just before the caller is answered, also after a refusal.
+    /// It is dropped without running only when the node is destroyed.
+    After after{};
+  };
+
+  virtual ~RequestObserver() = default;
+  /// Every observer sees every request once, on the home executor, even if another has refused it.
+  [[nodiscard]] virtual Verdict before(const Arrival& request) = 0;
+};
+
+using RequestObservers = std::vector<RequestObserver*>;
+
+}  // namespace cairn::kv

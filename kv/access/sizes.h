@@ -1,0 +1,43 @@
+// What observers are told of the size of requests and of their results.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <type_traits>
+
+#include "cairn/kv/item.h"
+#include "cairn/kv/request.h"
+#include "kv/access/intent.h"
+#include "kv/access/observer.h"
+#include "kv/command/command.h"
+
+namespace cairn::kv {
+
+/// Returns the bytes of the keys and values that a request carries.
+[[nodiscard]] std::uint64_t bytes_asked(const Intent& what);
+
+[[nodiscard]] Departure departure_of(const Answer& answer);
+[[nodiscard]] Departure departure_of(const ReadResult& result);
+[[nodiscard]] Departure departure_of(const ScanResult& result);
+[[nodiscard]] Departure departure_of(const RemovePrefixResult& result);
+[[nodiscard]] Departure departure_of(const Reply& reply);
+/// Describes a piece of a backup.
+[[nodiscard]] Departure departure_of(const std::optional<std::string>& piece);
+/// Other results have neither keys nor a revision.
+template <class T>
+[[nodiscard]] Departure departure_of(const T& /*result*/) {
+  return {};
+}
+
+/// Tells `after` how a request ended. The refusal in an answer counts as an error.
+template <class T>
+void tell_departure(const RequestObserver::After& after, const Result<T>& result) {
+  std::optional<Error> error;
+  if (!result) error = result.error();
+  if constexpr (std::is_same_v<T, Answer>)
+    if (result && result->error) error = refusal_of(*result);
+  after(error ? Departure{.error = &*error} : departure_of(*result));
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,141 @@
+// Users, roles and tokens (docs/access.md). Access control is off until AuthRequest::Action::kInit.
+//
+//   using Action = cairn::kv::AuthRequest::Action;
+//   store.auth({.action = Action::kInit}).value();
+//   store.auth({.action = Action::kPutRole, .name = "shop",
+//               .grants = {{.prefix = "shop/", .read = true, .write = true}}}).value();
+//   store.auth({.action = Action::kPutUser, .name = "ann", .roles = {"shop"}}).value();
+//   Secret token = store.auth({.action = Action::kCreateToken, .name = "ann"}).value().secret;
+//   store.as({.token = token}).put("shop/open", "yes").value();
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "cairn/kv/item.h"
+#include "cairn/kv/secret.h"
+
+namespace cairn::kv {
+
+/// Every token begins with this text.
+inline constexpr std::string_view kTokenPrefix = "cairn_";
+/// The name of the first user, and of the built-in role that has every right on all keys.
+inline constexpr std::string_view kAdminName = "admin";
+/// How long a token lasts unless its request says otherwise, and at most.
+inline constexpr std::chrono::milliseconds kTokenTtlUsual = std::chrono::days{90};
+inline constexpr std::chrono::milliseconds kTokenTtlMax = std::chrono::days{3650};
+
+/// What a caller has shown. A token outweighs a certificate, also if the token is refused.
+struct Credentials {
+  Secret token{};
+  /// The common name of a client certificate that has been verified. It names a user.
+  std::string certificate_name{};
+  /// The client's IP address without a port, for limits and the audit log.
+  std::string address{};
+};
+
+/// Rights on all keys that begin with `prefix`. No right implies another.
+struct Grant {
+  std::string prefix{};
+  bool read = false;   // get, list, watch, compare and count keys; inspect locks
+  bool write = false;  // put and delete keys
+  bool lease = false;  // grant leases, put keys with a lease or a ttl, and take locks
+  /// On the empty prefix it administers the cluster: users, members, backups and history. On any
+  /// prefix it manages the quotas of longer prefixes.
+  bool admin = false;
+  friend bool operator==(const Grant&, const Grant&) = default;
+};
+
+/// Names of roles and users are 1 to 64 letters, digits and characters of "._@:-".
+struct Role {
+  std::string name{};
+  std::vector<Grant> grants{};  // ordered by prefix
+  friend bool operator==(const Role&, const Role&) = default;
+};
+
+struct User {
+  std::string name{};
+  /// It is never used again, so a user who is removed and added anew inherits no token.
+  std::uint64_t id = 0;
+  std::vector<std::string> roles{};  // ordered
+  friend bool operator==(const User&, const User&) = default;
+};
+
+/// What is known of a token without its secret. Times are milliseconds since 1970 UTC.
+struct TokenInfo {
+  std::uint64_t id = 0;
+  std::string user{};  // empty once the user has been removed
+  std::string note{};
+  std::uint64_t created_ms = 0;
+  std::uint64_t expires_ms = 0;
+  bool revoked = false;
+};
+
+/// Each action fills the lists that its comment names. A change fills in what it changed.
+struct AuthState {
+  bool enabled = false;
+  /// The auth revision, which rises with every change of users, roles and tokens.
+  std::uint64_t auth_revision = 0;
+  /// False if it was so already, or if what was to be removed did not exist.
+  bool changed = false;
+  std::vector<User> users{};
+  std::vector<Role> roles{};
+  std::vector<TokenInfo> tokens{};
+  /// The new token. This is the only time that it is shown.
+  Secret secret{};
+  Revision revision = 0;
+  TimingPtr timing{};
+};
+
+/// Once access control is on, an action needs `admin` on the empty prefix unless it says otherwise.
+/// While it is off, all but kStatus, kWhoAmI, kInit and kRestoreAdmin fail with kBadRequest. So
+/// does an action that names an unknown user or role, or that would leave no administrator. A
+/// change holds on every partition when it is answered.
+struct AuthRequest {
+  using Reply = AuthState;
+  enum class Action : std::uint8_t {
+    kStatus,  // says whether access control is on; it needs no credentials
+    kWhoAmI,  // the caller's user, roles and token; any user may ask
+    /// Turns access control on, and returns a token of the user "admin" that lasts for `ttl`. It
+    /// fails with kUnchanged for an administrator if access control is on already.
+    kInit,
+    kDisable,  // turns access control off; users and roles stay, and all tokens are revoked
+    /// Like kInit, also if access control is on. Only the program that embeds a node may ask.
+    kRestoreAdmin,
+    kListUsers,      // all users, or the one with `name`
+    kPutUser,        // adds the user `name` if needed, and sets its `roles`
+    kAssignRoles,    // adds `roles` to the user `name`
+    kUnassignRoles,  // takes `roles` from the user `name`
+    kRemoveUser,     // removes the user `name` and revokes its tokens
+    kListRoles,      // all roles, or the one with `name`
+    kPutRole,        // adds the role `name` if needed, and sets its `grants`
+    kGrant,          // adds the rights in `grants` to the role `name`
+    kRevoke,         // takes the rights in `grants` from the role `name`, prefix by prefix
+    kRemoveRole,     // removes the role `name`, also from its users
+    kListTokens,     // all tokens, or those of the user `name`; users may list their own
+    kCreateToken,    // makes a token for the user `name`, with `ttl` and `note`
+    kRevokeToken,    // revokes the token `token_id`; users may revoke their own
+  };
+
+  Action action = Action::kStatus;
+  std::string name{};
+  std::vector<std::string> roles{};
+  std::vector<Grant> grants{};
+  /// 0 means kTokenTtlUsual, and for kInit and kRestoreAdmin kTokenTtlMax.
+  std::chrono::milliseconds ttl{0};
+  std::string note{};  // what the token is for, in at most 256 bytes
+  std::uint64_t token_id = 0;
+  Timeout timeout{};
+  bool explain = false;
+};
+
+/// What a caller needs for the calls of a Store that cannot return an error.
+enum class Permission : std::uint8_t {
+  kInspect,     // status, metrics, the cluster and the ring: any user has it
+  kAdminister,  // slow requests, draining and the log level: `admin` on the empty prefix
+};
+
+}  // namespace cairn::kv
