@@ -91,7 +91,23 @@ Result<Store> StoreAccess::open(Options options, std::unique_ptr<wal::FileSystem
 }
 
 void Store::stop() {
-  if (impl_ && !impl_->host->left_behind()) impl_->host->stop();
+  if (impl_ && impl_->owns_host() && !impl_->host->left_behind()) impl_->host->stop();
+}
+
+Store Store::as(Credentials credentials) const {
+  Caller guest{.kind = Caller::Kind::kGuest,
+               .login = std::make_shared<Login>(std::move(credentials))};
+  return Store(std::make_shared<Impl>(impl_->host, std::move(guest)));
+}
+
+Result<void> Store::permits(Permission permission) const {
+  Result<void> verdict = Error(Errc::kShuttingDown, "the store has stopped");
+  (void)impl_->look(false, [&](const Node& node) {
+    const std::optional<Error> refused = node.permits(permission, impl_->who);
+    verdict = refused ? Result<void>(*refused) : Result<void>();
+    return true;
+  });
+  return verdict;
 }
 
 const Options& Store::options() const {
@@ -116,61 +132,65 @@ Result<void> Store::wait_ready(milliseconds timeout) {
 void Store::Impl::put(std::string&& key, std::string&& value, WriteOptions&& options,
                       Callback<PutResult>&& done) {
   async<PutResult>(Committed::kUnknown, std::move(done),
-                   [key = std::move(key), value = std::move(value), options = std::move(options)](
-                       Node& node, Callback<PutResult> answer) mutable {
+                   [who = who, key = std::move(key), value = std::move(value),
+                    options = std::move(options)](Node& node, Callback<PutResult> answer) mutable {
                      node.put(std::move(key), std::move(value), std::move(options),
-                              std::move(answer));
+                              std::move(answer), std::move(who));
                    });
 }
 
 void Store::Impl::remove(std::string&& key, WriteOptions&& options, Callback<RemoveResult>&& done) {
   async<RemoveResult>(Committed::kUnknown, std::move(done),
-                      [key = std::move(key), options = std::move(options)](
+                      [who = who, key = std::move(key), options = std::move(options)](
                           Node& node, Callback<RemoveResult> answer) mutable {
-                        node.remove(std::move(key), std::move(options), std::move(answer));
+                        node.remove(std::move(key), std::move(options), std::move(answer),
+                                    std::move(who));
                       });
 }
 
 void Store::Impl::write(WriteBatch&& batch, WriteOptions&& options, Callback<BatchResult>&& done) {
   async<BatchResult>(Committed::kUnknown, std::move(done),
-                     [batch = std::move(batch), options = std::move(options)](
+                     [who = who, batch = std::move(batch), options = std::move(options)](
                          Node& node, Callback<BatchResult> answer) mutable {
-                       node.write(std::move(batch), std::move(options), std::move(answer));
+                       node.write(std::move(batch), std::move(options), std::move(answer),
+                                  std::move(who));
                      });
 }
 
 void Store::Impl::remove_prefix(std::string&& prefix, RemovePrefixOptions&& options,
                                 Callback<RemovePrefixResult>&& done) {
   async<RemovePrefixResult>(Committed::kUnknown, std::move(done),
-                            [prefix = std::move(prefix), options = std::move(options)](
+                            [who = who, prefix = std::move(prefix), options = std::move(options)](
                                 Node& node, Callback<RemovePrefixResult> answer) mutable {
                               node.remove_prefix(std::move(prefix), std::move(options),
-                                                 std::move(answer));
+                                                 std::move(answer), std::move(who));
                             });
 }
 
 void Store::Impl::get(std::string&& key, ReadOptions&& options, Callback<ReadResult>&& done) {
   async<ReadResult>(Committed::kNo, std::move(done),
-                    [key = std::move(key), options = std::move(options)](
+                    [who = who, key = std::move(key), options = std::move(options)](
                         Node& node, Callback<ReadResult> answer) mutable {
-                      node.get(std::move(key), std::move(options), std::move(answer));
+                      node.get(std::move(key), std::move(options), std::move(answer),
+                               std::move(who));
                     });
 }
 
 void Store::Impl::scan(ScanOptions&& options, Callback<ScanResult>&& done) {
   async<ScanResult>(
       Committed::kNo, std::move(done),
-      [options = std::move(options)](Node& node, Callback<ScanResult> answer) mutable {
-        node.scan(std::move(options), std::move(answer));
+      [who = who, options = std::move(options)](Node& node, Callback<ScanResult> answer) mutable {
+        node.scan(std::move(options), std::move(answer), std::move(who));
       });
 }
 
 void Store::Impl::request(Request&& request, Callback<Reply>&& done) {
   const Committed if_dropped = may_write(request) ? Committed::kUnknown : Committed::kNo;
-  async<Reply>(if_dropped, std::move(done),
-               [request = std::move(request)](Node& node, Callback<Reply> answer) mutable {
-                 node.request(std::move(request), std::move(answer));
-               });
+  async<Reply>(
+      if_dropped, std::move(done),
+      [who = who, request = std::move(request)](Node& node, Callback<Reply> answer) mutable {
+        node.request(std::move(request), std::move(answer), std::move(who));
+      });
 }
 
 void Store::Impl::after(microseconds delay, Callback<void>&& done) {
@@ -191,10 +211,9 @@ Result<void> Store::Impl::wait(const std::function<void(Wake)>& begin) {
 // --- membership --------------------------------------------------------------------------------
 
 Result<MemberPlan> Store::change_members(MemberChange change) {
-  return impl_->wait<MemberPlan>(Committed::kUnknown,
-                                 [&change](Node& node, Callback<MemberPlan> done) {
-                                   node.change_members(std::move(change), std::move(done));
-                                 });
+  return impl_->wait<MemberPlan>(Committed::kUnknown, [&](Node& node, Callback<MemberPlan> done) {
+    node.change_members(std::move(change), std::move(done), impl_->who);
+  });
 }
 
 Result<MemberPlan> Store::promote(std::uint64_t member, Timeout timeout) {
@@ -206,101 +225,108 @@ Result<MemberPlan> Store::promote(std::uint64_t member, Timeout timeout) {
 
 Result<void> Store::move_leader(std::uint32_t partition, std::uint64_t to, Timeout timeout) {
   const auto moved = impl_->wait<std::uint64_t>(
-      Committed::kUnknown, [=](Node& node, Callback<std::uint64_t> done) {
-        node.move_leader(partition, to, timeout, std::move(done));
+      Committed::kUnknown, [&](Node& node, Callback<std::uint64_t> done) {
+        node.move_leader(partition, to, timeout, std::move(done), impl_->who);
       });
   if (!moved) return moved.error();
   return {};
 }
 
 Result<StateReport> Store::compare_states(const StateComparison& wish) {
-  return impl_->wait<StateReport>(Committed::kNo, [&wish](Node& node, Callback<StateReport> done) {
-    node.compare_states(wish, std::move(done));
+  return impl_->wait<StateReport>(Committed::kNo, [&](Node& node, Callback<StateReport> done) {
+    node.compare_states(wish, std::move(done), impl_->who);
   });
 }
 
 void Store::async_compare_states(const StateComparison& wish, Callback<StateReport> done) {
   impl_->async<StateReport>(Committed::kNo, std::move(done),
-                            [wish](Node& node, Callback<StateReport> answer) {
-                              node.compare_states(wish, std::move(answer));
+                            [wish, who = impl_->who](Node& node, Callback<StateReport> answer) {
+                              node.compare_states(wish, std::move(answer), who);
                             });
 }
 
 void Store::async_change_members(MemberChange change, Callback<MemberPlan> done) {
-  impl_->async<MemberPlan>(
-      Committed::kUnknown, std::move(done),
-      [change = std::move(change)](Node& node, Callback<MemberPlan> answer) mutable {
-        node.change_members(std::move(change), std::move(answer));
-      });
+  impl_->async<MemberPlan>(Committed::kUnknown, std::move(done),
+                           [change = std::move(change), who = impl_->who](
+                               Node& node, Callback<MemberPlan> answer) mutable {
+                             node.change_members(std::move(change), std::move(answer), who);
+                           });
 }
 
 void Store::async_move_leader(std::uint32_t partition, std::uint64_t to, Timeout timeout,
                               Callback<std::uint64_t> done) {
   impl_->async<std::uint64_t>(Committed::kUnknown, std::move(done),
-                              [=](Node& node, Callback<std::uint64_t> answer) {
-                                node.move_leader(partition, to, timeout, std::move(answer));
+                              [=, who = impl_->who](Node& node, Callback<std::uint64_t> answer) {
+                                node.move_leader(partition, to, timeout, std::move(answer), who);
                               });
 }
 
 // --- what is to be seen ------------------------------------------------------------------------
 
 std::vector<std::string> Store::not_ready_reasons() const {
-  return impl_->look<std::vector<std::string>>(
-      {"the store has stopped"}, [](const Node& node) { return node.not_ready_reasons(); });
+  return impl_->look<std::vector<std::string>>({"the store has stopped"}, [this](const Node& node) {
+    return node.not_ready_reasons(impl_->who);
+  });
 }
 
 ClusterView Store::cluster() const {
   ClusterView stopped;
   stopped.node = node_id();
-  return impl_->look(std::move(stopped), [](const Node& node) { return node.cluster(); });
+  return impl_->look(std::move(stopped),
+                     [this](const Node& node) { return node.cluster(impl_->who); });
 }
 
 void Store::async_cluster(milliseconds timeout, Callback<ClusterView> done) const {
   impl_->async<ClusterView>(Committed::kNo, std::move(done),
-                            [timeout](Node& node, Callback<ClusterView> answer) {
-                              node.survey(timeout, std::move(answer));
+                            [timeout, who = impl_->who](Node& node, Callback<ClusterView> answer) {
+                              node.survey(timeout, std::move(answer), who);
                             });
 }
 
 RingView Store::ring(std::string_view key) const {
-  return impl_->look(RingView(), [key](const Node& node) { return node.ring(key); });
+  return impl_->look(RingView(), [&](const Node& node) { return node.ring(key, impl_->who); });
 }
 
 std::vector<Sample> Store::metrics() const {
-  return impl_->look(std::vector<Sample>(),
-                     [host = impl_->host.get()](const Node&) { return host->metrics(); });
+  return impl_->look(std::vector<Sample>(), [this](const Node& node) {
+    return node.may_inspect(impl_->who) ? impl_->host->metrics() : std::vector<Sample>();
+  });
 }
 
 NodeStatus Store::status() const {
   NodeStatus stopped;
   stopped.node = node_id();
   stopped.not_ready = {"the store has stopped"};
-  return impl_->look(std::move(stopped), [](const Node& node) { return node.status(); });
+  return impl_->look(std::move(stopped),
+                     [this](const Node& node) { return node.status(impl_->who); });
 }
 
 std::vector<SlowRequest> Store::slow_requests() const {
   return impl_->look(std::vector<SlowRequest>(),
-                     [](const Node& node) { return node.slow_requests(); });
+                     [this](const Node& node) { return node.slow_requests(impl_->who); });
 }
 
 void Store::drain(bool on) {
-  impl_->host->run([host = impl_->host.get(), on] { host->node().drain(on); });
+  impl_->host->run(
+      [host = impl_->host.get(), on, who = impl_->who] { host->node().drain(on, who); });
 }
 
 Result<CompactResult> Store::compact() {
-  return impl_->wait<CompactResult>(Committed::kNo, [](Node& node, Callback<CompactResult> done) {
-    node.compact(std::move(done));
-  });
+  return impl_->wait<CompactResult>(Committed::kNo,
+                                    [this](Node& node, Callback<CompactResult> done) {
+                                      node.compact(std::move(done), impl_->who);
+                                    });
 }
 
 void Store::async_compact(Callback<CompactResult> done) {
-  impl_->async<CompactResult>(
-      Committed::kNo, std::move(done),
-      [](Node& node, Callback<CompactResult> answer) { node.compact(std::move(answer)); });
+  impl_->async<CompactResult>(Committed::kNo, std::move(done),
+                              [who = impl_->who](Node& node, Callback<CompactResult> answer) {
+                                node.compact(std::move(answer), who);
+                              });
 }
 
 void Store::set_log_level(LogLine::Level least) {
-  impl_->host->set_log_level(least);
+  if (impl_->owns_host() || permits(Permission::kAdminister)) impl_->host->set_log_level(least);
 }
 
 LogLine::Level Store::log_level() const {
@@ -329,12 +355,15 @@ Result<ScanResult> Snapshot::scan(const ScanOptions& options) const {
 Result<Snapshot> Store::snapshot(ReadOptions options) {
   // Lent on the loop: a view that arrives while stop() runs is on the list that stop() takes back.
   auto lent = impl_->wait<std::shared_ptr<RevocableView>>(
-      Committed::kNo,
-      [h = impl_->host.get(), options](Node& node, Callback<std::shared_ptr<RevocableView>> done) {
-        node.view(options, [h, done](Result<std::shared_ptr<const PartitionsView>> view) {
-          if (!view) return done(view.error());
-          done(h->lend(std::move(*view)));
-        });
+      Committed::kNo, [this, h = impl_->host.get(), options](
+                          Node& node, Callback<std::shared_ptr<RevocableView>> done) {
+        node.view(
+            options,
+            [h, done](Result<std::shared_ptr<const PartitionsView>> view) {
+              if (!view) return done(view.error());
+              done(h->lend(std::move(*view)));
+            },
+            impl_->who);
       });
   if (!lent) return lent.error();
   auto impl = std::make_unique<Snapshot::Impl>();

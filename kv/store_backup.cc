@@ -10,8 +10,8 @@ namespace {
 /// Holds the host weakly: a stream that is kept does not keep a store's threads.
 class HandleStream final : public BackupStream {
  public:
-  HandleStream(const std::shared_ptr<Host>& host, std::uint64_t handle)
-      : host_(host), handle_(handle) {}
+  HandleStream(const std::shared_ptr<Host>& host, std::uint64_t handle, Caller who)
+      : host_(host), handle_(handle), who_(std::move(who)) {}
   HandleStream(const HandleStream&) = delete;
   HandleStream& operator=(const HandleStream&) = delete;
   ~HandleStream() override {
@@ -30,16 +30,17 @@ class HandleStream final : public BackupStream {
       h->call_out([&] { done(std::move(piece)); });
     };
     auto answer = std::make_shared<OneAnswer<Piece>>(std::move(told), Committed::kNo);
-    host->run([h = host.get(), handle = handle_, answer] {
+    host->run([h = host.get(), handle = handle_, answer, who = who_] {
       answer->begin();
-      h->node().backup_next(handle,
-                            [answer](Result<Piece> piece) { answer->give(std::move(piece)); });
+      h->node().backup_next(
+          handle, [answer](Result<Piece> piece) { answer->give(std::move(piece)); }, who);
     });
   }
 
  private:
   const std::weak_ptr<Host> host_;
   const std::uint64_t handle_;
+  const Caller who_;
 };
 
 }  // namespace
@@ -47,14 +48,17 @@ class HandleStream final : public BackupStream {
 void Store::async_backup(Callback<std::shared_ptr<BackupStream>> done) {
   impl_->async<std::shared_ptr<BackupStream>>(
       Committed::kNo, std::move(done),
-      [host = std::weak_ptr(impl_->host)](Node& node,
-                                          Callback<std::shared_ptr<BackupStream>> answer) {
-        node.backup([host, answer = std::move(answer)](Result<std::uint64_t> handle) {
-          const auto alive = host.lock();
-          if (!handle) return answer(handle.error());
-          if (!alive) return answer(Error(Errc::kShuttingDown, "the store has stopped"));
-          answer(std::shared_ptr<BackupStream>(std::make_shared<HandleStream>(alive, *handle)));
-        });
+      [host = std::weak_ptr(impl_->host), who = impl_->who](
+          Node& node, Callback<std::shared_ptr<BackupStream>> answer) {
+        node.backup(
+            [host, who, answer = std::move(answer)](Result<std::uint64_t> handle) {
+              const auto alive = host.lock();
+              if (!handle) return answer(handle.error());
+              if (!alive) return answer(Error(Errc::kShuttingDown, "the store has stopped"));
+              answer(std::shared_ptr<BackupStream>(
+                  std::make_shared<HandleStream>(alive, *handle, who)));
+            },
+            who);
       });
 }
 

@@ -159,6 +159,14 @@ Result<Usage> KeyValue::usage(UsageRequest request) {
   return ask(std::move(request));
 }
 
+Result<AuthState> KeyValue::auth(AuthRequest request) {
+  return ask(std::move(request));
+}
+
+Result<Quotas> KeyValue::quotas(QuotaRequest request) {
+  return ask(std::move(request));
+}
+
 // --- calls with callbacks ----------------------------------------------------------------------
 
 void KeyValue::async_put(std::string key, std::string value, WriteOptions options,
@@ -230,6 +238,14 @@ void KeyValue::async_history(HistoryRequest request, Callback<HistoryState> done
 }
 
 void KeyValue::async_usage(UsageRequest request, Callback<Usage> done) {
+  async_ask(std::move(request), std::move(done));
+}
+
+void KeyValue::async_auth(AuthRequest request, Callback<AuthState> done) {
+  async_ask(std::move(request), std::move(done));
+}
+
+void KeyValue::async_quotas(QuotaRequest request, Callback<Quotas> done) {
   async_ask(std::move(request), std::move(done));
 }
 

@@ -171,6 +171,27 @@ class EngineImpl final : public Engine {
     return known != nullptr ? known->chores() : GroupChores();
   }
 
+  std::uint64_t auth_floor(raft::GroupId group) const override {
+    const Group* const known = groups_.find(group);
+    return known != nullptr ? known->published.auth_floor.load(std::memory_order_acquire) : 0;
+  }
+
+  boost::system::result<Records> records(raft::GroupId group, std::uint8_t space,
+                                         std::string_view prefix) const override {
+    const Group* const known = groups_.find(group);
+    if (known == nullptr) return EngineError::kNoGroup;
+    for (;;) {  // until no snapshot has replaced the generation meanwhile, as in get()
+      const std::uint64_t generation = known->published.generation.load(std::memory_order_acquire);
+      const std::string from = space_prefix(group, generation, Space{space}) + std::string(prefix);
+      Records found;
+      Cursor cursor(*database_, from, nullptr, false);
+      for (; cursor.valid(); cursor.next())
+        found.emplace_back(std::string(prefix).append(cursor.key()), cursor.value());
+      if (auto done = cursor.status(); !done) return done.error();
+      if (known->published.generation.load(std::memory_order_acquire) == generation) return found;
+    }
+  }
+
   boost::system::result<std::unique_ptr<SnapshotSource>> snapshot(
       raft::GroupId group) const override {
     return GroupSnapshot::take(*database_, label_.cluster(), group);

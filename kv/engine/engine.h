@@ -17,6 +17,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "cairn/kv/history.h"
@@ -138,6 +139,8 @@ struct GroupChores {
   bool history_chosen = false;    // by a request, and not by the nodes' options
   Revision history_due = 0;       // from here on an entry would remove old items; 0: there are none
   bool usage_incomplete = false;  // some items are older than the counters and not yet counted
+  bool has_quotas = false;
+  bool quotas_pending = false;  // the keys of some quota are not all counted yet
 };
 
 /// A group's state at one moment as a stream of checksummed chunks. One user at a time, any thread.
@@ -307,6 +310,15 @@ class Engine {
   [[nodiscard]] virtual boost::system::result<Usage> usage(
       raft::GroupId group, const UsageRequest& asked, const std::atomic<bool>& given_up) const = 0;
   [[nodiscard]] virtual GroupChores chores(raft::GroupId group) const = 0;
+  /// Returns the lowest auth revision that the group accepts, or 0 if it accepts any. It is at
+  /// least as new as whatever was read of the group before this call.
+  [[nodiscard]] virtual std::uint64_t auth_floor(raft::GroupId group) const = 0;
+  /// Returns the records of a small table whose keys begin with `prefix`, as of one moment. Their
+  /// keys begin after the space.
+  using Records = std::vector<std::pair<std::string, std::string>>;
+  [[nodiscard]] virtual boost::system::result<Records> records(raft::GroupId group,
+                                                               std::uint8_t space,
+                                                               std::string_view prefix) const = 0;
 
   [[nodiscard]] virtual boost::system::result<std::unique_ptr<SnapshotSource>> snapshot(
       raft::GroupId group) const = 0;

@@ -46,7 +46,9 @@ GroupChores Group::chores() const {
                       published.history_bytes_max},
           .history_chosen = published.history_chosen,
           .history_due = published.history_due,
-          .usage_incomplete = published.usage_incomplete};
+          .usage_incomplete = published.usage_incomplete,
+          .has_quotas = published.has_quotas,
+          .quotas_pending = published.quotas_pending};
 }
 
 void Group::publish() {

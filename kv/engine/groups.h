@@ -63,6 +63,9 @@ struct Group {
     std::atomic<std::uint64_t> history_bytes_max{0}, history_bytes{0};
     std::atomic<Revision> history_due{0};
     std::atomic<bool> history_chosen{false}, usage_incomplete{false};
+    // The tables of access and quotas set these.
+    std::atomic<std::uint64_t> auth_floor{0};
+    std::atomic<bool> has_quotas{false}, quotas_pending{false};
   } published;
   [[nodiscard]] GroupChores chores() const;
 

@@ -20,9 +20,14 @@ namespace cairn::kv {
 /// It outlives its Store for as long as a handle, a watch or a lock refers to it.
 struct Store::Impl final : Driver {
   explicit Impl(std::shared_ptr<Host> h) : host(std::move(h)) {}
+  Impl(std::shared_ptr<Host> h, Caller guest) : host(std::move(h)), who(std::move(guest)) {}
+
+  /// Says whether this is the store itself, and not a handle from Store::as().
+  [[nodiscard]] bool owns_host() const { return who.kind == Caller::Kind::kProgram; }
 
   /// Stops the host, when the Store goes.
   void close() const {
+    if (!owns_host()) return;
     if (host->left_behind())
       wal::keep_for_good(host);
     else
@@ -93,6 +98,7 @@ struct Store::Impl final : Driver {
   [[nodiscard]] Result<void> wait_ready(std::chrono::milliseconds timeout) const;
 
   std::shared_ptr<Host> host;
+  const Caller who{};
 };
 
 /// For the doors that serve on a store's loop, and for tests that give it a disk of theirs.

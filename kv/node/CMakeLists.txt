@@ -100,6 +100,7 @@ cairn_library(kv_node
   txn_checks.cc
   upkeep.cc
   writes.cc
+  ../access/sizes.cc
   ${rpc_schema_sources})
 set_source_files_properties(${rpc_schema_sources} PROPERTIES COMPILE_OPTIONS -w)
 target_compile_definitions(cairn_kv_node PRIVATE CAIRN_VERSION="${PROJECT_VERSION}")

@@ -7,12 +7,12 @@
 #include <string_view>
 #include <utility>
 
+#include "kv/access/intent.h"
 #include "kv/cluster/placement/cluster_record.h"
 #include "kv/command/command.h"
 #include "kv/command/request_codec.h"
 #include "kv/node/admin.h"
 #include "kv/node/cluster_report.h"
-#include "kv/node/intent.h"
 #include "kv/node/peer_links.h"
 #include "kv/node/request_relay.h"
 #include "kv/node/requests.h"

@@ -80,6 +80,26 @@ void answer_peer(NodeParts& parts, raft::GroupId group, EventsRequest&& asked, M
   parts.watches.poll(asked, std::move(done), group);
 }
 
+// Users, roles and tokens.
+void answer(NodeParts& /*parts*/, AuthRequest&& /*asked*/, Callback<AuthState> done) {
+  done(Error(Errc::kBadRequest, "this node has no access control"));
+}
+
+void answer_peer(NodeParts& /*parts*/, raft::GroupId /*group*/, AuthRequest&& /*asked*/,
+                 Micros /*deadline*/, Callback<AuthState> done) {
+  done(Error(Errc::kBadRequest, "requests about users are not relayed"));
+}
+
+// Quotas.
+void answer(NodeParts& /*parts*/, QuotaRequest&& /*asked*/, Callback<Quotas> done) {
+  done(Error(Errc::kBadRequest, "this node has no quotas"));
+}
+
+void answer_peer(NodeParts& /*parts*/, raft::GroupId /*group*/, QuotaRequest&& /*asked*/,
+                 Micros /*deadline*/, Callback<Quotas> done) {
+  done(Error(Errc::kBadRequest, "this node has no quotas"));
+}
+
 }  // namespace
 
 void dispatch_request(NodeParts& parts, Request&& request, Callback<Reply>&& done) {

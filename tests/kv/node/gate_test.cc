@@ -14,7 +14,7 @@ namespace {
 class GateTest : public test::Bench {
  protected:
   using What = Intent::Kind;
-  static constexpr Caller kPeer{Caller::Kind::kPeer, 2};
+  static inline const Caller kPeer{Caller::Kind::kPeer, 2};
 
   GateTest() {
     ClusterRecord record;

@@ -115,6 +115,10 @@ class KeyValue {
   [[nodiscard]] Result<HistoryState> history(HistoryRequest request = {});
   /// Returns how many keys and bytes there are below a prefix.
   [[nodiscard]] Result<Usage> usage(UsageRequest request = {});
+  /// Reads or changes users, roles and tokens (<cairn/kv/auth.h>).
+  [[nodiscard]] Result<AuthState> auth(AuthRequest request = {});
+  /// Lists, sets or removes quotas (<cairn/kv/quota.h>).
+  [[nodiscard]] Result<Quotas> quotas(QuotaRequest request = {});
   /// Carries out any request of <cairn/kv/request.h>, with all the options that it has.
   [[nodiscard]] Result<Reply> request(Request request);
   /// Like request(), for one kind of request and with the type of its reply:
@@ -154,6 +158,8 @@ class KeyValue {
   void async_inspect_lock(std::string name, Callback<LockState> done);
   void async_history(HistoryRequest request, Callback<HistoryState> done);
   void async_usage(UsageRequest request, Callback<Usage> done);
+  void async_auth(AuthRequest request, Callback<AuthState> done);
+  void async_quotas(QuotaRequest request, Callback<Quotas> done);
   void async_request(Request request, Callback<Reply> done);
   template <class Asked>
   void async_ask(Asked asked, Callback<typename Asked::Reply> done) {
