@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "cairn/kv/auth.h"
 #include "cairn/kv/backup_stream.h"
 #include "cairn/kv/item.h"
 #include "cairn/kv/members.h"
@@ -26,6 +27,10 @@ class Backend {
   [[nodiscard]] virtual net::AsioLoop& loop() const = 0;
   /// Returns null without TLS.
   [[nodiscard]] virtual std::shared_ptr<net::TlsContext> tls() const { return nullptr; }
+  /// Returns the same store with the rights of whoever `credentials` name. This one outlives it.
+  [[nodiscard]] virtual std::shared_ptr<Backend> as(const kv::Credentials& credentials) = 0;
+  /// Returns the refusal of the calls that have no error of their own.
+  [[nodiscard]] virtual kv::Result<void> permits(kv::Permission permission) const = 0;
 
   virtual void put(std::string key, std::string value, kv::WriteOptions options,
                    kv::Callback<kv::PutResult> done) = 0;

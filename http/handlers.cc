@@ -29,7 +29,8 @@ Access access_of(Endpoint endpoint, Method method) {
     case Endpoint::kUsage:
       return reads ? Access::kRead : Access::kWriteMany;
     default:
-      return Access::kNothing;
+      if (!is_auth(endpoint)) return Access::kNothing;
+      return reads ? Access::kRead : Access::kWriteMany;
   }
 }
 
@@ -42,10 +43,11 @@ Problem bad_target(std::string detail) {
 
 std::optional<Problem> decode_key(Call& call, const Route& route) {
   if (call.endpoint != Endpoint::kItem && call.endpoint != Endpoint::kRing &&
-      call.endpoint != Endpoint::kLock) {
+      call.endpoint != Endpoint::kLock && !is_auth(call.endpoint)) {
     call.key = route.key;
     return std::nullopt;
   }
+  if (route.key.empty() && is_auth(call.endpoint)) return std::nullopt;
   auto key = percent_decode(route.key);
   if (!key) return bad_target("the key has a \"%\" that two hex digits do not follow");
   if (key->empty() || key->size() > kKeyBytesMax) {
@@ -90,9 +92,11 @@ Response json(std::string body) {
   return r;
 }
 
-Response ready_response(const Backend& backend) {
-  const auto reasons = backend.not_ready_reasons();
-  if (reasons.empty()) return json("{\"status\":\"ok\"}\n");
+Response ready_response(const HandlerContext& context) {
+  if (context.is_ready()) return json("{\"status\":\"ok\"}\n");
+  std::vector<std::string> reasons;
+  if (context.backend.permits(kv::Permission::kInspect))
+    reasons = context.backend.not_ready_reasons();
   Response r = json(render_not_ready(reasons));
   r.status = 503;
   r.retry_after = 1;
@@ -124,6 +128,21 @@ void handle_backup(HandlerContext& context, const Call& call, const Responder& r
       });
 }
 
+kv::Result<void> pass_guard(const Backend& backend, const Call& call) {
+  switch (guard_of(call.endpoint)) {
+    case Guard::kNobody:
+    case Guard::kStore:
+      return {};
+    case Guard::kInspect:
+      return backend.permits(kv::Permission::kInspect);
+    case Guard::kAdminister:
+      return backend.permits(kv::Permission::kAdminister);
+    case Guard::kUnlisted:
+      break;
+  }
+  return kv::Error(kv::Errc::kForbidden, "no right covers this route");
+}
+
 }  // namespace
 
 Call make_call(Request&& request) {
@@ -136,6 +155,9 @@ Call make_call(Request&& request) {
   call.method = request.method;
   call.http_1_0 = request.http_1_0;
   call.origin = std::move(request.origin);
+  // A browser adds cookies to requests that other pages cause, so one opens nothing but a watch.
+  const bool by_cookie = request.token.empty() && found.endpoint == Endpoint::kWatch;
+  call.token = std::move(by_cookie ? request.cookie : request.token);
   const char* const query_fault = decode_query(call, target.query);
   if (found.endpoint == Endpoint::kNone) {
     call.problem.emplace().code = Code::kNotFound;
@@ -180,6 +202,8 @@ void handle(HandlerContext& context, Call&& call, Responder respond) {
     r.preflight = true;
     return respond(std::move(r));
   }
+  if (const auto passed = pass_guard(context.backend, call); !passed)
+    return answer_error(passed.error(), call.is_write(), false, respond);
   switch (call.endpoint) {
     case Endpoint::kItem:
       return handle_item(context, std::move(call), std::move(respond));
@@ -210,6 +234,7 @@ void handle(HandlerContext& context, Call&& call, Responder respond) {
     case Endpoint::kCompact:
       return handle_node(context, std::move(call), std::move(respond));
     default:
+      if (is_auth(call.endpoint)) return handle_auth(context, std::move(call), std::move(respond));
       return handle_admin(context, std::move(call), std::move(respond));
   }
 }
@@ -231,7 +256,7 @@ void handle_admin(HandlerContext& context, Call&& call, Responder respond) {
     case Endpoint::kRing:
       return respond(json(render_ring(call.key, context.backend.ring(call.key))));
     case Endpoint::kReady:
-      return respond(ready_response(context.backend));
+      return respond(ready_response(context));
     case Endpoint::kSlow:
       return respond(slow_requests_response(context.backend));
     case Endpoint::kMetrics:

@@ -32,6 +32,7 @@ struct Call {
   Fields fields;
   std::string origin;
   std::string body;
+  kv::Secret token;
   std::optional<Problem> problem;  // then this is the answer
   bool has_idempotency_key = false;
   bool http_1_0 = false;
@@ -64,6 +65,8 @@ struct HandlerContext {
   std::function<void(std::optional<std::chrono::milliseconds> after)> close_connections;
   /// Says whether the events that wait for slow watchers take too much memory.
   std::function<bool()> watchers_over_budget;
+  /// Says whether the node serves, which is all that a stranger may learn of it.
+  std::function<bool()> is_ready{};
 };
 
 /// Carries the call out. Answers exactly once, now or later.
@@ -81,6 +84,7 @@ void handle_lease(HandlerContext& context, Call&& call, Responder respond);
 void handle_lock(HandlerContext& context, Call&& call, Responder respond);
 void handle_history(HandlerContext& context, Call&& call, Responder respond);
 void handle_usage(HandlerContext& context, Call&& call, Responder respond);
+void handle_auth(HandlerContext& context, Call&& call, Responder respond);
 [[nodiscard]] Response slow_requests_response(const Backend& backend);
 
 /// Calls Responder::begin_wait(), and answers `overloaded` if that returns none.

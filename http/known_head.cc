@@ -13,7 +13,7 @@ bool is_ordinary(const CheckedHead& head, const Request& request) {
   // A target with a host of its own outweighs Host, which was not judged then.
   const bool is_path = head.target.data() == head.request_target.data();
   return is_path && head.keep_alive && !head.http_1_0 && !head.chunked && !head.expect_continue &&
-         head.origin.empty() && request.fields.empty();
+         head.origin.empty() && request.fields.empty() && request.cookie.empty();
 }
 
 /// Reads the digits in front of `text` and takes them away. None: no number, or one that is written
@@ -47,6 +47,7 @@ void KnownHead::learn(std::string_view head, const CheckedHead& checked, const R
   if (rest.size() + kLengthDigits > bytes_max || !is_ordinary(checked, request)) return;
   begin_ = head.substr(0, target_at);
   method_ = request.method;
+  token_ = request.token;
   end_.clear();
   if (!digits.empty()) {
     const auto digits_at = static_cast<std::size_t>(digits.data() - rest.data());

@@ -18,7 +18,8 @@ namespace cairn::http {
 class KnownHead {
  public:
   /// `head` passed the check and the parser, and `request` is what they made of it. Only ordinary
-  /// heads are kept: of moderate size, with nothing this server acts upon but Host and the length.
+  /// heads are kept: of moderate size, with nothing this server acts upon but Host, the length and
+  /// the bearer token.
   void learn(std::string_view head, const CheckedHead& checked, const Request& request,
              const ServerOptions& limits);
 
@@ -31,12 +32,14 @@ class KnownHead {
   [[nodiscard]] std::optional<Repeat> repeated_by(std::string_view in,
                                                   const ServerOptions& limits) const;
   [[nodiscard]] Method method() const { return method_; }
+  [[nodiscard]] const kv::Secret& token() const { return token_; }
 
  private:
   std::string begin_;   // up to the target; empty: none is known
   std::string middle_;  // from there up to the digits of the length, or to the head's end
   std::string end_;     // from the digits on; empty: it has no length
   Method method_ = Method::kOther;
+  kv::Secret token_;
 };
 
 }  // namespace cairn::http

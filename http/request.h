@@ -8,6 +8,7 @@
 #include <string>
 #include <utility>
 
+#include "cairn/kv/secret.h"
 #include "http/response.h"
 
 namespace cairn::http {
@@ -33,6 +34,8 @@ struct Request {
   std::string origin;  // of the page that sent it; empty: no page did
   Fields fields;
   std::string body;
+  kv::Secret token;   // of "Authorization: Bearer"
+  kv::Secret cookie;  // of "Cookie: cairn_token="
 
   [[nodiscard]] bool is_write() const {
     return method == Method::kPut || method == Method::kDelete || method == Method::kPost ||
@@ -54,10 +57,11 @@ class AnswerSink {
 };
 
 /// The right to answer one request. Copyable, since the store's callbacks are; the first answer
-/// counts. Keeps its connection alive.
+/// counts. Keeps its connection alive, and the backend of whoever asked.
 class Responder {
  public:
-  Responder(std::shared_ptr<AnswerSink> sink, std::uint64_t id) : sink_(std::move(sink)), id_(id) {}
+  Responder(std::shared_ptr<AnswerSink> sink, std::uint64_t id, std::shared_ptr<void> guest = {})
+      : sink_(std::move(sink)), id_(id), guest_(std::move(guest)) {}
   void operator()(Response&& response) const { sink_->answer(id_, std::move(response)); }
   /// See AnswerSink. Call it before handle() returns.
   [[nodiscard]] std::optional<std::stop_token> begin_wait() const { return sink_->begin_wait(id_); }
@@ -66,6 +70,7 @@ class Responder {
  private:
   std::shared_ptr<AnswerSink> sink_;
   std::uint64_t id_;
+  std::shared_ptr<void> guest_;
 };
 
 }  // namespace cairn::http

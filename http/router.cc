@@ -15,43 +15,60 @@ struct Row {
   const char* label;
   const char* allow;
   unsigned methods;
+  Guard guard = Guard::kUnlisted;
 };
 
 // In the order of Endpoint.
 constexpr Row kRoutes[kEndpoints] = {
     {"/v1/kv/", "/v1/kv/{key}", "GET, HEAD, PUT, DELETE",
-     kRead | bit(Method::kPut) | bit(Method::kDelete)},
-    {"/v1/kv", "/v1/kv", "GET, HEAD, DELETE", kRead | bit(Method::kDelete)},
-    {"/v1/txn", "/v1/txn", "POST", bit(Method::kPost)},
-    {"/v1/watch", "/v1/watch", "GET", bit(Method::kGet)},
-    {"/v1/leases", "/v1/leases", "POST", bit(Method::kPost)},
+     kRead | bit(Method::kPut) | bit(Method::kDelete), Guard::kStore},
+    {"/v1/kv", "/v1/kv", "GET, HEAD, DELETE", kRead | bit(Method::kDelete), Guard::kStore},
+    {"/v1/txn", "/v1/txn", "POST", bit(Method::kPost), Guard::kStore},
+    {"/v1/watch", "/v1/watch", "GET", bit(Method::kGet), Guard::kStore},
+    {"/v1/leases", "/v1/leases", "POST", bit(Method::kPost), Guard::kStore},
     {"/v1/leases/{}", "/v1/leases/{id}", "GET, HEAD, PUT, DELETE",
-     kRead | bit(Method::kPut) | bit(Method::kDelete)},
+     kRead | bit(Method::kPut) | bit(Method::kDelete), Guard::kStore},
     {"/v1/locks/", "/v1/locks/{name}", "GET, HEAD, PUT, DELETE",
-     kRead | bit(Method::kPut) | bit(Method::kDelete)},
-    {"/v1/history", "/v1/history", "GET, HEAD, PUT", kRead | bit(Method::kPut)},
-    {"/v1/usage", "/v1/usage", "GET, HEAD", kRead},
-    {"/v1/debug/slow", "/v1/debug/slow", "GET, HEAD", kRead},
-    {"/v1/cluster", "/v1/cluster", "GET, HEAD", kRead},
-    {"/v1/cluster/nodes", "/v1/cluster/nodes", "POST", bit(Method::kPost)},
-    {"/v1/cluster/nodes/{}/promote", "/v1/cluster/nodes/{id}/promote", "POST", bit(Method::kPost)},
+     kRead | bit(Method::kPut) | bit(Method::kDelete), Guard::kStore},
+    {"/v1/history", "/v1/history", "GET, HEAD, PUT", kRead | bit(Method::kPut), Guard::kStore},
+    {"/v1/usage", "/v1/usage", "GET, HEAD", kRead, Guard::kStore},
+    {"/v1/debug/slow", "/v1/debug/slow", "GET, HEAD", kRead, Guard::kAdminister},
+    {"/v1/cluster", "/v1/cluster", "GET, HEAD", kRead, Guard::kStore},
+    {"/v1/cluster/nodes", "/v1/cluster/nodes", "POST", bit(Method::kPost), Guard::kStore},
+    {"/v1/cluster/nodes/{}/promote", "/v1/cluster/nodes/{id}/promote", "POST", bit(Method::kPost),
+     Guard::kStore},
     {"/v1/cluster/partitions/{}/leader", "/v1/cluster/partitions/{p}/leader", "POST",
-     bit(Method::kPost)},
+     bit(Method::kPost), Guard::kStore},
     {"/v1/cluster/partitions/{}/diff", "/v1/cluster/partitions/{p}/diff", "POST",
-     bit(Method::kPost)},
+     bit(Method::kPost), Guard::kStore},
     {"/v1/cluster/partitions/{}/heal", "/v1/cluster/partitions/{p}/heal", "POST",
-     bit(Method::kPost)},
-    {"/v1/node", "/v1/node", "GET, HEAD", kRead},
-    {"/v1/node/drain", "/v1/node/drain", "POST, DELETE", bit(Method::kPost) | bit(Method::kDelete)},
-    {"/v1/node/log-level", "/v1/node/log-level", "GET, HEAD, PUT", kRead | bit(Method::kPut)},
-    {"/v1/node/compact", "/v1/node/compact", "POST", bit(Method::kPost)},
-    {"/v1/ring/", "/v1/ring/{key}", "GET, HEAD", kRead},
-    {"/v1/backup", "/v1/backup", "GET", bit(Method::kGet)},
-    {"/health", "/health", "GET, HEAD", kRead},
-    {"/livez", "/livez", "GET, HEAD", kRead},
-    {"/readyz", "/readyz", "GET, HEAD", kRead},
-    {"/metrics", "/metrics", "GET, HEAD", kRead},
-    {"*", "*", "GET, HEAD, PUT, POST, DELETE", 0},
+     bit(Method::kPost), Guard::kStore},
+    {"/v1/node", "/v1/node", "GET, HEAD", kRead, Guard::kInspect},
+    {"/v1/node/drain", "/v1/node/drain", "POST, DELETE", bit(Method::kPost) | bit(Method::kDelete),
+     Guard::kAdminister},
+    {"/v1/node/log-level", "/v1/node/log-level", "GET, HEAD, PUT", kRead | bit(Method::kPut),
+     Guard::kAdminister},
+    {"/v1/node/compact", "/v1/node/compact", "POST", bit(Method::kPost), Guard::kStore},
+    {"/v1/ring/", "/v1/ring/{key}", "GET, HEAD", kRead, Guard::kInspect},
+    {"/v1/backup", "/v1/backup", "GET", bit(Method::kGet), Guard::kStore},
+    {"/health", "/health", "GET, HEAD", kRead, Guard::kNobody},
+    {"/livez", "/livez", "GET, HEAD", kRead, Guard::kNobody},
+    {"/readyz", "/readyz", "GET, HEAD", kRead, Guard::kNobody},
+    {"/metrics", "/metrics", "GET, HEAD", kRead, Guard::kInspect},
+    {"/v1/auth/status", "/v1/auth/status", "GET, HEAD", kRead, Guard::kStore},
+    {"/v1/auth/init", "/v1/auth/init", "POST", bit(Method::kPost), Guard::kStore},
+    {"/v1/auth/disable", "/v1/auth/disable", "POST", bit(Method::kPost), Guard::kStore},
+    {"/v1/auth/whoami", "/v1/auth/whoami", "GET, HEAD", kRead, Guard::kStore},
+    {"/v1/auth/users", "/v1/auth/users", "GET, HEAD", kRead, Guard::kStore},
+    {"/v1/auth/users/{}", "/v1/auth/users/{name}", "GET, HEAD, PUT, POST, DELETE",
+     kRead | bit(Method::kPut) | bit(Method::kPost) | bit(Method::kDelete), Guard::kStore},
+    {"/v1/auth/roles", "/v1/auth/roles", "GET, HEAD", kRead, Guard::kStore},
+    {"/v1/auth/roles/{}", "/v1/auth/roles/{name}", "GET, HEAD, PUT, POST, DELETE",
+     kRead | bit(Method::kPut) | bit(Method::kPost) | bit(Method::kDelete), Guard::kStore},
+    {"/v1/auth/tokens", "/v1/auth/tokens", "GET, HEAD, POST", kRead | bit(Method::kPost),
+     Guard::kStore},
+    {"/v1/auth/tokens/{}", "/v1/auth/tokens/{id}", "DELETE", bit(Method::kDelete), Guard::kStore},
+    {"*", "*", "GET, HEAD, PUT, POST, DELETE", 0, Guard::kNobody},
     {"", "none", "", 0},
 };
 
@@ -95,6 +112,10 @@ const char* allowed_methods(Endpoint endpoint) noexcept {
 
 bool allows(Endpoint endpoint, Method method) noexcept {
   return (row(endpoint).methods & bit(method)) != 0;
+}
+
+Guard guard_of(Endpoint endpoint) noexcept {
+  return row(endpoint).guard;
 }
 
 const char* label(Endpoint endpoint) noexcept {

@@ -1,5 +1,6 @@
 #include "http/store_backend.h"
 
+#include <optional>
 #include <utility>
 
 #include "kv/host/store_loop.h"
@@ -10,9 +11,16 @@ namespace {
 class StoreBackend final : public Backend {
  public:
   explicit StoreBackend(kv::Store& store) : store_(store) {}
+  explicit StoreBackend(kv::Store&& handle) : handle_(std::move(handle)), store_(*handle_) {}
 
   net::AsioLoop& loop() const override { return kv::loop_of(store_); }
   std::shared_ptr<net::TlsContext> tls() const override { return kv::client_tls_of(store_); }
+  std::shared_ptr<Backend> as(const kv::Credentials& credentials) override {
+    return std::make_shared<StoreBackend>(store_.as(credentials));
+  }
+  kv::Result<void> permits(kv::Permission permission) const override {
+    return store_.permits(permission);
+  }
 
   void put(std::string key, std::string value, kv::WriteOptions options,
            kv::Callback<kv::PutResult> done) override {
@@ -70,6 +78,7 @@ class StoreBackend final : public Backend {
   kv::LogLine::Level log_level() const override { return store_.log_level(); }
 
  private:
+  std::optional<kv::Store> handle_;  // of a guest
   kv::Store& store_;
 };
 

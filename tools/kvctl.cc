@@ -10,6 +10,7 @@
 #include "tools/lib/json_view.h"
 #include "tools/lib/near_name.h"
 #include "tools/lib/tls_flags.h"
+#include "tools/lib/token_flags.h"
 
 namespace cairn::tools::ctl {
 namespace {
@@ -25,6 +26,13 @@ const Verb* find_verb(const std::string& name) {
     if (verb.name == name) return &verb;
   }
   return nullptr;
+}
+
+/// The others work on files and need no token.
+bool asks_nodes(const Verb& verb) {
+  const std::string& name = verb.name;
+  return name != "restore" && name != "verify" && name != "wal" && name != "recover" &&
+         name != "cert";
 }
 
 std::string general_help() {
@@ -44,8 +52,7 @@ std::string general_help() {
 
 std::string verb_help(const Verb& verb) {
   return "usage: kvctl " + verb.name + " " + verb.arguments + "\n\n" + verb.summary +
-         "\n\nexample:\n  " + verb.example + "\n\nflags:\n" + Settings(verb.settings).help() +
-         Settings(common_settings()).help();
+         "\n\nexample:\n  " + verb.example + "\n\nflags:\n" + Settings(settings_of(verb)).help();
 }
 
 bool asks_for_help(const std::string& word) {
@@ -97,9 +104,7 @@ std::optional<Output> parse_output(const std::string& text) {
 }
 
 int run_verb(const Verb& verb, const std::vector<std::string>& words) {
-  std::vector<Setting> table = verb.settings;
-  for (Setting& setting : common_settings()) table.push_back(std::move(setting));
-  Settings settings(std::move(table));
+  Settings settings(settings_of(verb));
   const std::size_t value = verb.takes_value ? value_at(settings, words) : kNone;
   if (value != kNone && !only_flags_follow(settings, words, value))
     return fail(verb.usage_status,
@@ -126,6 +131,10 @@ int run_verb(const Verb& verb, const std::vector<std::string>& words) {
     return fail(verb.usage_status, settings.where("endpoints") + ": " + *error);
   }
   if (auto error = secure_endpoints(settings, endpoints)) return fail(verb.usage_status, *error);
+  std::string token;
+  if (auto error = asks_nodes(verb) ? read_token(settings, token) : std::nullopt)
+    return fail(verb.usage_status, *error);
+  for (Endpoint& endpoint : endpoints) entrust(endpoint, token);
   ClusterClient client(std::move(endpoints), settings.duration("timeout"));
   return verb.run({settings, arguments, *output, client});
 }
@@ -170,6 +179,8 @@ std::string refusal_text(const Problem& problem, const HttpResponse& response) {
   if (problem.committed == "unknown") {
     text += " (the write may or may not take effect; look before repeating it)";
   }
+  if (problem.code == "unauthenticated")
+    return text + " (give a token with --token-file or CAIRN_TOKEN)";
   const auto body = json_object(response.body);
   if (body.contains("oldest_revision"))
     return text + " (oldest revision " + json_text(body, "oldest_revision") + ")";
@@ -189,7 +200,7 @@ const std::vector<Verb>& verbs() {
       du_verb(),        cluster_verb(), ring_verb(),     member_verb(),  leader_verb(),
       backup_verb(),    restore_verb(), verify_verb(),   wal_verb(),     recover_verb(),
       diff_verb(),      heal_verb(),    replicas_verb(), status_verb(),  drain_verb(),
-      log_level_verb(), compact_verb(), cert_verb()};
+      log_level_verb(), compact_verb(), cert_verb(),     auth_verb()};
   return kVerbs;
 }
 
@@ -218,7 +229,17 @@ std::vector<Setting> common_settings() {
   };
   const std::vector<Setting> tls = tls_flags();
   common.insert(common.begin() + 1, tls.begin(), tls.end());
+  const std::vector<Setting> token = token_flags();
+  common.insert(common.begin() + 1, token.begin(), token.end());
   return common;
+}
+
+std::vector<Setting> settings_of(const Verb& verb) {
+  std::vector<Setting> all = verb.settings;
+  for (Setting& setting : common_settings())  // `restore` has a --token with another meaning.
+    if (std::ranges::count(verb.settings, setting.name, &Setting::name) == 0)
+      all.push_back(std::move(setting));
+  return all;
 }
 
 int exchange(const Context& context, const HttpRequest& request, HttpResponse& response) {

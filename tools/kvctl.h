@@ -37,6 +37,8 @@ struct Verb {
 
 [[nodiscard]] const std::vector<Verb>& verbs();
 [[nodiscard]] std::vector<Setting> common_settings();
+/// Returns the verb's own settings and the common ones.
+[[nodiscard]] std::vector<Setting> settings_of(const Verb& verb);
 [[nodiscard]] std::string completion(const std::string& shell);
 
 [[nodiscard]] Verb put_verb();
@@ -67,6 +69,7 @@ struct Verb {
 [[nodiscard]] Verb lock_verb();
 [[nodiscard]] Verb du_verb();
 [[nodiscard]] Verb cert_verb();
+[[nodiscard]] Verb auth_verb();
 
 /// kvctl verify of a backup: a file, a pipe, or "-" for stdin.
 int verify_backup(const Context& context);

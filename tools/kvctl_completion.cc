@@ -13,7 +13,7 @@ std::string flags_of(const std::vector<Setting>& settings) {
 
 /// "--file|--data-dir|…": flags behind which a file or directory stands.
 std::string path_flags() {
-  std::string out = "--file";
+  std::string out = "--file|--token-file";
   for (const Verb& verb : verbs()) {
     for (const Setting& setting : verb.settings) {
       using Kind = Setting::Kind;
@@ -59,8 +59,7 @@ std::string bash() {
       "'\n"
       "  case $verb in\n";
   for (const Verb& verb : verbs()) {
-    out += "    " + verb.name + ") words='" + flags_of(verb.settings) +
-           flags_of(common_settings()) + "' ;;\n";
+    out += "    " + verb.name + ") words='" + flags_of(settings_of(verb)) + "' ;;\n";
   }
   out +=
       "    completion) words='bash zsh' ;;\n"

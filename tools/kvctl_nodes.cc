@@ -5,6 +5,7 @@
 #include <thread>
 
 #include "tools/lib/json_view.h"
+#include "tools/lib/token_flags.h"
 #include "tools/lib/units.h"
 
 namespace cairn::tools::ctl {
@@ -50,11 +51,14 @@ std::vector<AskedNode> members_of(const Context& context, const boost::json::obj
   return nodes;
 }
 
-/// Nodes tell their addresses without a scheme: they are reached like the one that answered.
+/// Nodes tell their addresses without a scheme: they are reached like the one that answered. So a
+/// token never goes from TLS to a plain connection, whatever address a node gives.
 std::optional<Endpoint> endpoint_of(const Context& context, const AskedNode& node) {
   std::optional<Endpoint> endpoint = parse_endpoint(node.http);
   const Endpoint& known = context.client.current();
-  if (endpoint) *endpoint = {endpoint->host, endpoint->port, known.https, known.tls};
+  if (!endpoint) return std::nullopt;
+  *endpoint = {endpoint->host, endpoint->port, known.https, known.tls};
+  entrust(*endpoint, known.token);
   return endpoint;
 }
 

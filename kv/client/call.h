@@ -20,6 +20,7 @@ namespace cairn::kv::client {
 
 using Micros = std::chrono::microseconds;
 
+class Breaker;
 class Link;
 
 using Done = std::variant<Callback<PutResult>, Callback<RemoveResult>, Callback<BatchResult>,
@@ -60,6 +61,7 @@ struct Call
   unsigned attempts = 0;
   unsigned redirects = 0;  // followed at once, since the last pause
   unsigned overloads = 0;
+  bool was_held = false;    // by a breaker
   bool maybe_done = false;  // an earlier attempt of a write has an unknown fate
   Error last_error{Errc::kNoLeader, "no node could be reached in time"};
 
@@ -73,10 +75,18 @@ struct Call
   std::uint32_t slot = 0;
   Micros sent_at{0};
   std::size_t sent_bytes = 0;
+  Breaker* node_breaker = nullptr;  // These two count the attempt, unless they are null.
+  Breaker* lane_breaker = nullptr;
 
   [[nodiscard]] bool is_write() const { return effect != Effect::kNone; }
   /// The node may keep it for long, without being slow.
   [[nodiscard]] bool waits() const { return wait.count() > 0; }
+  /// Breakers neither hold nor count it. A lease that missed its renewal would be lost, and a wait
+  /// would keep the one place of a breaker's trial for long.
+  [[nodiscard]] bool passes_breakers() const {
+    return general && (waits() || std::holds_alternative<LeaseRequest>(general->request) ||
+                       std::holds_alternative<LockRequest>(general->request));
+  }
   /// It may be sent again though an earlier attempt may have been carried out.
   [[nodiscard]] bool repeatable() const { return effect != Effect::kEachTime || numbered; }
   /// Returns where its number goes, or null if it needs no session or cannot have one.

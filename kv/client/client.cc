@@ -63,6 +63,11 @@ Result<void> validate(const ClientOptions& o) {
       {"connect_timeout", o.connect_timeout, milliseconds{1}, kDay, "from 1 ms to 24 h"},
       {"dial_timeout", o.dial_timeout, milliseconds{1}, kTenMinutes, "from 1 ms to 10 min"},
       {"stall_timeout", o.stall_timeout, milliseconds{10}, kTenMinutes, "from 10 ms to 10 min"},
+      {"breaker.after", o.breaker.after, milliseconds{1}, kTenMinutes, "from 1 ms to 10 min"},
+      {"breaker.pause_min", o.breaker.pause_min, milliseconds{1}, kTenMinutes,
+       "from 1 ms to 10 min"},
+      {"breaker.pause_max", o.breaker.pause_max, o.breaker.pause_min, kTenMinutes,
+       "from breaker.pause_min to 10 min"},
   };
   for (const Time& t : times)
     if (t.value < t.low || t.value > t.high) return wrong(t.field, t.range);
@@ -71,6 +76,12 @@ Result<void> validate(const ClientOptions& o) {
   if (o.calls_max < 1 || o.calls_max > 10'000'000) return wrong("calls_max", "from 1 to 10^7");
   if (o.bytes_max < (64u << 10) || o.bytes_max > (64ull << 30))
     return wrong("bytes_max", "from 64 KiB to 64 GiB");
+  if (o.retries.burst < 1 || o.retries.burst > 10'000'000)
+    return wrong("retries.burst", "from 1 to 10^7");
+  const auto within = [](double n, double low, double high) { return n >= low && n <= high; };
+  if (!within(o.retries.per_answer, 0, 10)) return wrong("retries.per_answer", "from 0 to 10");
+  if (!within(o.retries.per_second, 1, 1e6)) return wrong("retries.per_second", "from 1 to 10^6");
+  if (o.token.reveal().size() > door::kTokenBytesMax) return wrong("token", "at most 1024 bytes");
   return {};
 }
 

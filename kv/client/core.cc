@@ -17,6 +17,13 @@ constexpr Micros kTickIdle = milliseconds{200};
 // What the node is told to take less than the caller gives, so that its word comes in time.
 constexpr Micros kOnTheWayMax = milliseconds{100};
 
+std::uint16_t protocol_needed(const Call& call) {
+  const bool of_access =
+      call.general && (std::holds_alternative<AuthRequest>(call.general->request) ||
+                       std::holds_alternative<QuotaRequest>(call.general->request));
+  return of_access ? 3 : door::protocol_needed(call.request);
+}
+
 }  // namespace
 
 Core::Core(std::vector<std::string> endpoints, const ClientOptions& options,
@@ -31,7 +38,7 @@ Core::Core(std::vector<std::string> endpoints, const ClientOptions& options,
       number_(std::max<std::uint64_t>(system_random(), 1)),
       routes_(options_, std::move(endpoints), [this](Door& door) { return dial(door); }),
       numbering_(*this),
-      budget_(system_random()) {}
+      budget_(options_.retries, system_random()) {}
 
 Core::~Core() = default;
 
@@ -129,8 +136,9 @@ bool Core::try_route(const CallPtr& call) {
     }
   }
   const std::size_t bytes = door::frame_bytes(call->request);
-  Link* const link = routes_.pick(*call, bytes, moment);
-  if (link == nullptr) return false;
+  const auto [link, turned_away] = routes_.pick(*call, bytes, moment);
+  if (turned_away) hold(call);
+  if (link == nullptr) return turned_away;
   if (auto refused = refuse(*call, *link, bytes)) {
     final_failure(call, std::move(*refused));
     return true;
@@ -140,6 +148,7 @@ bool Core::try_route(const CallPtr& call) {
   const Micros told = left - std::min(left / 10, kOnTheWayMax);
   link->send(call, static_cast<std::uint32_t>(
                        std::max<std::int64_t>(1, std::chrono::ceil<milliseconds>(told).count())));
+  routes_.count_attempt(*call, *link);
   ++stats_.attempts;
   if (call->attempts++ > 0) ++stats_.retries;
   return true;
@@ -148,7 +157,7 @@ bool Core::try_route(const CallPtr& call) {
 std::optional<Error> Core::refuse(const Call& call, const Link& link, std::size_t bytes) const {
   if (bytes > link.frame_bytes_max())
     return Error(Errc::kTooLarge, "the request is larger than the node takes");
-  if (link.protocol() < door::kProtocolMax && link.protocol() < door::protocol_needed(call.request))
+  if (link.protocol() < door::kProtocolMax && link.protocol() < protocol_needed(call))
     return Error(Errc::kUpgradePending, "node " + std::to_string(link.node()) +
                                             " is too old for this request: upgrade it");
   if (call.waits() && !link.has_room_for_wait())
@@ -232,6 +241,7 @@ void Core::cancel(const CallPtr& call) {
 void Core::expire(const CallPtr& call) {
   const bool open = call->link != nullptr || call->maybe_done;
   if (call->link != nullptr) call->link->forget(*call);
+  judge_attempt(*call, kBothFail);
   if (call->is_write() && open) {
     return end(call, Error(Errc::kOutcomeUnknown,
                            "no answer came in time (" + call->last_error.message() + ")",
@@ -241,6 +251,9 @@ void Core::expire(const CallPtr& call) {
   error.committed = Committed::kNo;
   if (!call->is_write() && (open || call->attempts > 0))
     error = Error(Errc::kTimeout, "no answer came in time (" + call->last_error.message() + ")");
+  else if (call->attempts == 0 && call->was_held)
+    error = Error(call->is_write() ? Errc::kNoLeader : Errc::kTimeout,
+                  "the call was not sent, since the cluster keeps failing" + what_doors_said());
   else if (call->attempts == 0)
     error = Error(Errc::kNoLeader, "no node could be reached in time" + what_doors_said());
   end(call, std::move(error));
@@ -266,6 +279,7 @@ void Core::end_all() {
   }
   parked_.clear();
   pausing_.clear();
+  held_.clear();
   for (const auto& door : routes_.doors()) {
     for (const auto& link : door->links) (void)link->close();
     std::move(door->links.begin(), door->links.end(), std::back_inserter(gone_));
@@ -318,12 +332,15 @@ void Core::tick() {
     const CallPtr call = std::move(pausing_.begin()->second);
     pausing_.erase(pausing_.begin());
     if (call->ended) continue;
-    if (call->attempts == 0 || budget_.take())
+    if (call->attempts == 0 || budget_.take()) {
       route(call);
-    else
+    } else {
+      ++stats_.retries_put_off;
       again(call, budget_.pause(call->attempts));
+    }
   }
   route_parked();
+  route_held();
   bool links = false;
   for (const auto& door : routes_.doors()) links = links || !door->links.empty();
   if (links || under_way_ > 0 || !pausing_.empty() || !first_node_.empty()) schedule_tick();
@@ -340,7 +357,8 @@ void Core::end_late(Micros moment) {
   }
   std::erase_if(first_node_, [&](FirstNode& waiter) {
     if (moment < waiter.deadline) return false;
-    waiter.done(Error(Errc::kTimeout, "no endpoint answered in time" + what_doors_said()));
+    waiter.done(not_let_in_.value_or(
+        Error(Errc::kTimeout, "no endpoint answered in time" + what_doors_said())));
     return true;
   });
   if (!first_node_.empty())
@@ -364,6 +382,7 @@ void Core::look_at_links(Micros moment) {
     routes_.avoid(*link, moment + options_.stall_timeout);
     for (const CallPtr& call : link->repeatable()) {
       link->forget(*call);
+      judge_attempt(*call, kNodeFails);
       fate_unknown(call, "the node says nothing");
     }
   }

@@ -8,6 +8,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -77,10 +78,25 @@ class Core final : private LinkHost, private NumberingHost {
   void fate_unknown(const CallPtr& call, const std::string& why);
   void failed(Link& link, const CallPtr& call, door::Failure failure);
   void no_leader(Link& link, const CallPtr& call, const door::Failure& failure);
+  void overloaded(const CallPtr& call, Error error);
   void final_failure(const CallPtr& call, Error error);
   [[nodiscard]] Micros pause_of(const Call& call);
 
+  // --- breakers, in holding.cc
+  struct Signs {
+    Breaker::Sign node, partition;
+  };
+  static constexpr Signs kBothWork{Breaker::Sign::kWorks, Breaker::Sign::kWorks};
+  static constexpr Signs kBothFail{Breaker::Sign::kFails, Breaker::Sign::kFails};
+  static constexpr Signs kNodeFails{Breaker::Sign::kFails, Breaker::Sign::kNothing};
+  [[nodiscard]] static Signs signs_of(Errc answer);
+  /// Every attempt ends with this call, while its door still exists.
+  void judge_attempt(Call& call, Signs signs);
+  void hold(const CallPtr& call);
+  void route_held();
+
   // --- LinkHost, NumberingHost
+  const Secret& token() const override { return options_.token; }
   std::uint64_t cluster_id() const override { return routes_.cluster_id(); }
   bool hello(Link& link, std::uint64_t cluster, NodeNumber node, door::ServerHello hello) override;
   void map_changed(ClusterMap map) override;
@@ -119,13 +135,15 @@ class Core final : private LinkHost, private NumberingHost {
   std::map<std::chrono::milliseconds, Deadlines> deadlines_;  // by timeout: each in order
   std::deque<CallPtr> parked_;                                // until a connection has room
   std::multimap<Micros, CallPtr> pausing_;                    // before the next attempt
-  std::vector<std::shared_ptr<Link>> gone_;  // links that may be on the stack still
+  std::map<std::size_t, std::vector<CallPtr>> held_;  // by lane, until its breakers admit them
+  std::vector<std::shared_ptr<Link>> gone_;           // links that may be on the stack still
   struct FirstNode {
     Micros deadline{0};
     std::function<void(Result<void>)> done;
   };
   std::vector<FirstNode> first_node_;
-  Revision newest_ = 0;  // that any answer has told, for causal reads
+  std::optional<Error> not_let_in_;  // what a node said of the credentials, while there is no map
+  Revision newest_ = 0;              // that any answer has told, for causal reads
   bool tick_due_ = false;
   bool stopping_ = false;
   ClientStats stats_;

@@ -91,7 +91,8 @@ std::vector<CallPtr> Link::repeatable() const {
 
 void Link::on_connected() {
   state_ = State::kHello;
-  door::encode(door::ClientHello{}, {host_.cluster_id(), client_number_, 0}, stream_->out());
+  door::encode(door::ClientHello{.token = host_.token()}, {host_.cluster_id(), client_number_, 0},
+               stream_->out());
   stream_->flush_soon();
 }
 

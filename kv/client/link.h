@@ -17,6 +17,7 @@ class LinkHost {
  public:
   virtual ~LinkHost() = default;
   [[nodiscard]] virtual Micros now() const = 0;
+  [[nodiscard]] virtual const Secret& token() const = 0;
   /// 0: not known yet.
   [[nodiscard]] virtual std::uint64_t cluster_id() const = 0;
   /// False: it is another cluster's, or none's.

@@ -19,6 +19,8 @@ constexpr unsigned kRedirectsMax = 3;
 constexpr unsigned kOverloadsMax = 4;
 constexpr Micros kAvoidFor = std::chrono::seconds{1};
 constexpr Micros kForeignFor = std::chrono::seconds{10};
+// A node that does not know a token yet sends the map when it does, and another may know it.
+constexpr Micros kNewTokenSpreads = milliseconds{500};
 constexpr Micros kDialPauseMax = std::chrono::seconds{1};
 
 /// Makes the caller's result of an answer; nothing if the answer is of another kind.
@@ -71,19 +73,24 @@ void assume_served(const Call& call, door::Reply& reply) {
 
 Micros Core::pause_of(const Call& call) {
   const unsigned before = call.attempts > 0 ? call.attempts - 1 : 0;
-  const Micros asked = milliseconds{std::min(call.last_error.retry_after_ms, 1000u)};
+  const Error& last = call.last_error;
   // A change of leaders takes less than the node's own advice for people.
-  return std::max(budget_.pause(before),
-                  call.last_error.code == Errc::kNoLeader ? Micros{0} : asked);
+  if (last.code == Errc::kNoLeader) return budget_.pause(before);
+  // Advice about one node's load holds in full. After other errors another node is asked.
+  const std::uint32_t asked =
+      last.code == Errc::kOverloaded ? last.retry_after_ms : std::min(last.retry_after_ms, 1000u);
+  return milliseconds{asked} + budget_.pause(before);
 }
 
 void Core::answered(Link& link, CallPtr call, door::Reply reply) {
   if (!call->is_write() && !call->general) routes_.took(link, now() - call->sent_at);
   if (auto* failure = std::get_if<door::Failure>(&reply.body)) {
+    judge_attempt(*call, signs_of(failure->error.code));
     failure->error.timing = std::move(reply.timing);
     newest_ = std::max(newest_, failure->error.applied);
     return failed(link, call, std::move(*failure));
   }
+  judge_attempt(*call, kBothWork);
   if (link.protocol() == 1) assume_served(*call, reply);
   succeeded(call, reply);
 }
@@ -172,14 +179,20 @@ void Core::failed(Link& link, const CallPtr& call, door::Failure failure) {
       routes_.avoid(link, now() + kAvoidFor);
       return again(call, call->attempts < 3 ? Micros{0} : pause_of(*call));
     case Errc::kOverloaded:
-      if (call->overloads++ >= kOverloadsMax && !call->maybe_done)
-        return end(call, std::move(error));
-      return again(call, pause_of(*call));
+      return overloaded(call, std::move(error));
     case Errc::kTimeout:
       return again(call, pause_of(*call));
     default:
       return final_failure(call, std::move(error));
   }
+}
+
+/// If the node asks for a longer pause than the call has time, the caller gets that advice now.
+void Core::overloaded(const CallPtr& call, Error error) {
+  const Micros pause = pause_of(*call);
+  const bool gives_up = call->overloads++ >= kOverloadsMax || now() + pause >= call->deadline;
+  if (gives_up && !call->maybe_done) return end(call, std::move(error));
+  again(call, pause);
 }
 
 void Core::no_leader(Link& link, const CallPtr& call, const door::Failure& failure) {
@@ -206,6 +219,11 @@ bool Core::hello(Link& link, std::uint64_t cluster, NodeNumber node, door::Serve
   const std::uint64_t ours = routes_.cluster_id();
   if (ours != 0 && cluster != 0 && cluster != ours) return false;
   routes_.learn_node(link, node);
+  if (hello.refusal && !routes_.mapped()) {
+    not_let_in_ = std::move(hello.refusal);
+    for (FirstNode& waiter : first_node_)
+      waiter.deadline = std::min(waiter.deadline, now() + kNewTokenSpreads);
+  }
   map_changed(std::move(hello.map));
   return true;
 }
@@ -220,9 +238,11 @@ void Core::learned() {
 
 void Core::caught_up(Link&) {
   route_parked();
+  route_held();
 }
 
 void Core::link_lost(Link& link, std::vector<CallPtr> calls, const std::string& why) {
+  for (const CallPtr& call : calls) judge_attempt(*call, kNodeFails);
   Door* const door = routes_.door_of(link);
   if (door != nullptr) {
     routes_.avoid(link, Micros{0});
@@ -275,6 +295,7 @@ void Core::look(std::function<void(ClientStats)> done) {
   loop_.post([this, done = std::move(done)] {
     ClientStats stats = stats_;
     stats.under_way = under_way_;
+    stats.breakers_open = routes_.breakers_open();
     for (const auto& door : routes_.doors())
       for (const auto& link : door->links) stats.connections += link->up() ? 1 : 0;
     done(stats);

@@ -22,7 +22,9 @@ Effect effect_under(const std::string& idempotency_key) {
 Effect effect_of(const Request& request) {
   if (!may_write(request)) return Effect::kNone;
   if (const auto* txn = std::get_if<Txn>(&request)) return effect_under(txn->idempotency_key);
-  if (std::holds_alternative<HistoryRequest>(request)) return Effect::kEachTime;
+  if (!std::holds_alternative<LeaseRequest>(request) &&
+      !std::holds_alternative<LockRequest>(request))
+    return Effect::kEachTime;
   // A repeat renews or ends the same lease or lock again. A second grant of a lease is one that
   // nobody knows, so it has no keys and expires.
   return Effect::kOnce;

@@ -4,8 +4,26 @@
 #include <utility>
 
 #include "kv/door/routing.h"
+#include "kv/host/system_random.h"
 
 namespace cairn::kv::client {
+namespace {
+
+constexpr std::size_t kLanesBesidePartitions = 2;
+
+bool needs_no_leader(const Call& call) {
+  const ReadOptions* read = door::read_options_of(call.request);
+  return read != nullptr && read->consistency != Consistency::kLinearizable &&
+         read->consistency != Consistency::kLease;
+}
+
+bool has_one_partition(const Call& call) {
+  if (call.general) return std::holds_alternative<Txn>(call.general->request);
+  return !std::holds_alternative<ScanOptions>(call.request.body) &&
+         !std::holds_alternative<door::RemovePrefix>(call.request.body);
+}
+
+}  // namespace
 
 ClientRoutes::ClientRoutes(const ClientOptions& options, std::vector<std::string> endpoints,
                            Dial dial)
@@ -21,8 +39,7 @@ std::uint32_t ClientRoutes::partition(const Call& call) const {
 Door& ClientRoutes::door_at(const std::string& address) {
   for (const auto& door : doors_)
     if (door->address == address) return *door;
-  doors_.push_back(std::make_unique<Door>());
-  doors_.back()->address = address;
+  doors_.push_back(std::make_unique<Door>(address, Breaker(options_.breaker, system_random())));
   return *doors_.back();
 }
 
@@ -47,6 +64,8 @@ bool ClientRoutes::learn(ClusterMap map) {
   if (map.partitions.empty()) return false;
   if (map_.partitions.empty()) {
     map_ = std::move(map);
+    while (lanes_.size() < partitions() + kLanesBesidePartitions)
+      lanes_.emplace_back(options_.breaker, system_random());
   } else {
     if (map.cluster_id != map_.cluster_id || map.partitions.size() != map_.partitions.size())
       return false;
@@ -56,6 +75,7 @@ bool ClientRoutes::learn(ClusterMap map) {
       ClusterMap::Partition& mine = map_.partitions[p];
       ClusterMap::Partition& theirs = map.partitions[p];
       if (theirs.leader != 0 && theirs.term >= mine.term) {
+        if (theirs.term > mine.term) lanes_[p].hasten();
         mine.leader = theirs.leader;
         mine.term = theirs.term;
       }
@@ -117,23 +137,27 @@ void ClientRoutes::want(Door& door, Micros now) {
   if (auto link = dial_(door)) door.links.push_back(std::move(link));
 }
 
-Link* ClientRoutes::link_of(Door& door, std::size_t bytes, Micros now) {
-  if (now < door.avoid_until) return nullptr;
-  want(door, now);
+Link* ClientRoutes::link_of(Door& door, Search& search) {
+  if (search.now < door.avoid_until) return nullptr;
+  if (!search.passes_breakers && !door.breaker.admits(search.now)) {
+    search.turned_away = true;
+    return nullptr;
+  }
+  want(door, search.now);
   Link* best = nullptr;
   for (const auto& link : door.links)
-    if (link->has_room(bytes) && (best == nullptr || link->in_flight() < best->in_flight()))
+    if (link->has_room(search.bytes) && (best == nullptr || link->in_flight() < best->in_flight()))
       best = link.get();
   return best;
 }
 
-Link* ClientRoutes::any(std::size_t bytes, Micros now) {
+Link* ClientRoutes::any(Search& search) {
   // One that is up; only if there is none are others dialled.
   for (const bool dial : {false, true}) {
     for (std::size_t i = 0; i < doors_.size(); ++i) {
       Door& door = *doors_[(turn_ + i) % doors_.size()];
       if (door.links.empty() && !dial) continue;
-      if (Link* const link = link_of(door, bytes, now)) {
+      if (Link* const link = link_of(door, search)) {
         turn_ = (turn_ + i + 1) % doors_.size();
         return link;
       }
@@ -142,14 +166,14 @@ Link* ClientRoutes::any(std::size_t bytes, Micros now) {
   return nullptr;
 }
 
-Link* ClientRoutes::replica(const ClusterMap::Partition& partition, std::size_t bytes, Micros now) {
+Link* ClientRoutes::replica(const ClusterMap::Partition& partition, Search& search) {
   Link* best = nullptr;
   double best_us = 0;
   const std::size_t count = partition.replicas.size();
   const std::size_t first = turn_++;
   for (std::size_t i = 0; i < count; ++i) {
     Door* const door = door_of_node(partition.replicas[(first + i) % count]);
-    Link* const link = door != nullptr ? link_of(*door, bytes, now) : nullptr;
+    Link* const link = door != nullptr ? link_of(*door, search) : nullptr;
     if (link == nullptr) continue;
     if (options_.read_from == ReadFrom::kRoundRobin) return link;
     // A door without an answer yet is tried before it is judged.
@@ -161,17 +185,40 @@ Link* ClientRoutes::replica(const ClusterMap::Partition& partition, std::size_t 
   return best;
 }
 
-Link* ClientRoutes::pick(const Call& call, std::size_t bytes, Micros now) {
-  if (!mapped()) return nullptr;
+ClientRoutes::Choice ClientRoutes::pick(const Call& call, std::size_t bytes, Micros now) {
+  if (!mapped()) return {};
+  Search search{bytes, now, call.passes_breakers()};
+  if (!search.passes_breakers && !lanes_[lane(call)].admits(now)) return {nullptr, true};
   Link* link = nullptr;
-  const ReadOptions* read = door::read_options_of(call.request);
-  const bool any_replica = read != nullptr && read->consistency != Consistency::kLinearizable &&
-                           read->consistency != Consistency::kLease;
   const ClusterMap::Partition& partition = map_.partitions[call.partition];
-  if (any_replica && options_.read_from != ReadFrom::kLeader) link = replica(partition, bytes, now);
+  if (needs_no_leader(call) && options_.read_from != ReadFrom::kLeader)
+    link = replica(partition, search);
   if (link == nullptr && partition.leader != 0)
-    if (Door* const door = door_of_node(partition.leader)) link = link_of(*door, bytes, now);
-  return link != nullptr ? link : any(bytes, now);
+    if (Door* const door = door_of_node(partition.leader)) link = link_of(*door, search);
+  if (link == nullptr) link = any(search);
+  return {link, link == nullptr && search.turned_away};
+}
+
+// --- breakers ----------------------------------------------------------------------------------
+
+std::size_t ClientRoutes::lane(const Call& call) const {
+  if (needs_no_leader(call)) return partitions() + 1;
+  return has_one_partition(call) ? call.partition : partitions();
+}
+
+void ClientRoutes::count_attempt(Call& call, const Link& link) {
+  if (call.passes_breakers()) return;
+  call.node_breaker = &door_of(link)->breaker;
+  call.lane_breaker = &lanes_[lane(call)];
+  call.node_breaker->begin();
+  call.lane_breaker->begin();
+}
+
+std::size_t ClientRoutes::breakers_open() const {
+  std::size_t open = 0;
+  for (const auto& door : doors_) open += door->breaker.closed() ? 0 : 1;
+  for (const Breaker& breaker : lanes_) open += breaker.closed() ? 0 : 1;
+  return open;
 }
 
 }  // namespace cairn::kv::client

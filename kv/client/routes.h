@@ -4,16 +4,21 @@
 
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "cairn/kv/client.h"
+#include "kv/client/breaker.h"
 #include "kv/client/link.h"
 
 namespace cairn::kv::client {
 
 /// A node's native door, as configured or as the nodes told it.
 struct Door {
+  Door(std::string where, const Breaker& fresh) : address(std::move(where)), breaker(fresh) {}
+
   std::string address;
+  Breaker breaker;
   NodeNumber node = 0;  // 0: nobody has answered there yet
   bool configured = false;
   std::vector<std::shared_ptr<Link>> links;
@@ -46,8 +51,18 @@ class ClientRoutes {
   /// The link's node failed to answer: it is not asked for now, nor thought to lead anything.
   void avoid(Link& link, Micros until);
 
-  /// A connection for the call, with room; null: none is up now (those that may help are dialled).
-  [[nodiscard]] Link* pick(const Call& call, std::size_t bytes, Micros now);
+  struct Choice {
+    Link* link = nullptr;      // null: none has room now, and those that may help are dialled
+    bool turned_away = false;  // A breaker is the reason that there is none.
+  };
+  /// Chooses a connection with room for the call.
+  [[nodiscard]] Choice pick(const Call& call, std::size_t bytes, Micros now);
+  /// Lets the breakers count the attempt that the call has begun on this link.
+  void count_attempt(Call& call, const Link& link);
+  /// Calls that fail together share a lane and its breaker. Each partition is a lane. Two more hold
+  /// the calls that need every partition, and the reads that need no leader.
+  [[nodiscard]] std::size_t lane(const Call& call) const;
+  [[nodiscard]] std::size_t breakers_open() const;
   void took(Link& link, Micros duration);
 
   [[nodiscard]] Door* door_of(const Link& link);
@@ -56,17 +71,25 @@ class ClientRoutes {
   void want(Door& door, Micros now);
 
  private:
+  /// One search for a connection.
+  struct Search {
+    std::size_t bytes = 0;
+    Micros now{0};
+    bool passes_breakers = false;
+    bool turned_away = false;
+  };
+
   [[nodiscard]] Door* door_of_node(NodeNumber node);
   [[nodiscard]] Door& door_at(const std::string& address);
-  [[nodiscard]] Link* link_of(Door& door, std::size_t bytes, Micros now);
-  [[nodiscard]] Link* any(std::size_t bytes, Micros now);
-  [[nodiscard]] Link* replica(const ClusterMap::Partition& partition, std::size_t bytes,
-                              Micros now);
+  [[nodiscard]] Link* link_of(Door& door, Search& search);
+  [[nodiscard]] Link* any(Search& search);
+  [[nodiscard]] Link* replica(const ClusterMap::Partition& partition, Search& search);
 
   const ClientOptions& options_;
   const Dial dial_;
   ClusterMap map_;
   std::vector<std::unique_ptr<Door>> doors_;
+  std::vector<Breaker> lanes_;  // Calls point into it, so its size is set once.
   std::size_t turn_ = 0;
 };
 

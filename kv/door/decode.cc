@@ -357,6 +357,9 @@ std::optional<ClientHello> decode_client_hello(std::string_view payload) {
   ClientHello hello;
   const bool ok = with_root<wire::ClientHello>(payload, [&](wire::ClientHello::Reader from) {
     hello = {from.getProtocolMin(), from.getProtocolMax(), from.getFrameBytesMax()};
+    const auto token = from.getToken();
+    if (token.size() > kTokenBytesMax) return false;
+    hello.token = std::string_view(reinterpret_cast<const char*>(token.begin()), token.size());
     return hello.protocol_min != 0 && hello.protocol_min <= hello.protocol_max;
   });
   return ok ? std::optional(hello) : std::nullopt;
@@ -370,6 +373,10 @@ std::optional<ServerHello> decode_server_hello(std::string_view payload) {
     hello.in_flight_max = from.getInFlightMax();
     hello.bytes_in_flight_max = from.getBytesInFlightMax();
     hello.idle_timeout_ms = from.getIdleTimeoutMs();
+    if (Failure refusal; from.hasRefusal()) {
+      if (!read_failure(from.getRefusal(), refusal)) return false;
+      hello.refusal = std::move(refusal.error);
+    }
     return hello.in_flight_max > 0 && hello.bytes_in_flight_max > 0 &&
            hello.frame_bytes_max > net::kFrameHeaderBytes && read_map(from.getMap(), hello.map);
   });

@@ -16,6 +16,7 @@ struct ClientHello {
   protocolMax @1 :UInt16;
   frameBytesMax @2 :UInt64;
   # The largest answer that the client takes.
+  token @3 :Data;  # since version 3; null: none
 }
 
 struct ServerHello {
@@ -26,6 +27,8 @@ struct ServerHello {
   bytesInFlightMax @3 :UInt64;
   idleTimeoutMs @4 :UInt32;
   map @5 :ClusterMap;
+  refusal @6 :Failure;
+  # Since version 3: why the map is empty for these credentials. Null: they were not refused.
 }
 
 struct ClusterMap {

@@ -1,10 +1,12 @@
 #include "kv/door/door_connection.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 #include <variant>
 
 #include "kv/door/door_server.h"
+#include "kv/host/shown_credentials.h"
 
 namespace cairn::kv::door {
 namespace {
@@ -18,6 +20,15 @@ Error overloaded(const char* bound) {
   Error e(Errc::kOverloaded, std::string("the native door's bound is met: ") + bound);
   e.retry_after_ms = 50;
   return e;
+}
+
+/// A client closes the connection on a code that its version does not have. The detail still says
+/// what is wrong.
+Errc code_known_to(std::uint16_t protocol, Errc code) {
+  const Errc last = protocol == 1   ? Errc::kUpgradePending
+                    : protocol == 2 ? Errc::kCancelled
+                                    : kErrcLast;
+  return code > last ? Errc::kBadRequest : code;
 }
 
 }  // namespace
@@ -82,7 +93,13 @@ void DoorConnection::on_hello(const net::FrameHeader& header, std::string_view p
   answer.in_flight_max = static_cast<std::uint32_t>(limits.in_flight_max);
   answer.bytes_in_flight_max = limits.bytes_in_flight_max;
   answer.idle_timeout_ms = static_cast<std::uint32_t>(limits.idle_timeout.count());
-  if (server_->shows_map_to(number_)) answer.map = map;
+  Credentials shown = shown_credentials(stream_->socket(), stream_->tls());
+  shown.token = hello->token;
+  caller_.login = std::make_shared<Login>(std::move(shown));
+  const std::optional<Error> refusal = server_->refuses_hello_of(caller_);
+  lacks_map_ = refusal.has_value();
+  if (!refusal) answer.map = map;
+  if (refusal && refusal->code == Errc::kUnauthenticated) answer.refusal = refusal;
   encode(answer, envelope(), stream_->out());
   stream_->flush_soon();
   stream_->allow_frames(limits.frame_bytes_max);
@@ -171,10 +188,8 @@ void DoorConnection::answer(Reply reply, std::size_t request_bytes) {
   bytes_in_flight_ -= request_bytes;
   if (state_ == State::kClosed || state_ == State::kClosing) return;
   recharge();
-  // A client of the first version would close the connection on a code that it does not know.
-  if (auto* failure = std::get_if<Failure>(&reply.body);
-      failure != nullptr && protocol_ == 1 && failure->error.code > Errc::kUpgradePending)
-    failure->error.code = Errc::kBadRequest;
+  if (auto* failure = std::get_if<Failure>(&reply.body))
+    failure->error.code = code_known_to(protocol_, failure->error.code);
   const bool read = std::holds_alternative<ReadResult>(reply.body) ||
                     std::holds_alternative<ScanResult>(reply.body);
   if (frame_bytes(reply) > kAnswerFrameBytesMax) {
@@ -196,7 +211,8 @@ void DoorConnection::answer(Reply reply, std::size_t request_bytes) {
 
 void DoorConnection::say_map(const ClusterMap& map) {
   if (state_ != State::kUp || stream_->unsent() > server_->limits().bytes_unsent_max) return;
-  if (!server_->shows_map_to(number_)) return;
+  lacks_map_ = server_->hides_map_from(caller_).has_value();
+  if (lacks_map_) return;
   encode(map, envelope(), stream_->out());
   stream_->flush_soon();
 }

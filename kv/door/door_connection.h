@@ -8,6 +8,7 @@
 #include <stop_token>
 #include <string_view>
 
+#include "kv/access/caller.h"
 #include "kv/door/messages.h"
 #include "net/frame_stream.h"
 
@@ -26,6 +27,11 @@ class DoorConnection final : public net::FrameStream::Owner,
   void adopt(net::Socket socket, std::shared_ptr<net::TlsContext> tls);
   [[nodiscard]] std::uint64_t number() const { return number_; }
   [[nodiscard]] bool up() const { return state_ == State::kUp; }
+  [[nodiscard]] bool greeted() const { return client_ != 0; }
+  /// Returns who asks on this connection. Until its hello that is nobody, who has no rights.
+  [[nodiscard]] const Caller& caller() const { return caller_; }
+  /// Says whether the gate kept the latest map from the client. A new token may be known soon.
+  [[nodiscard]] bool lacks_map() const { return lacks_map_; }
 
   /// The answer of a request that was begun with admit().
   void answer(Reply reply, std::size_t request_bytes);
@@ -63,6 +69,8 @@ class DoorConnection final : public net::FrameStream::Owner,
   DoorServer* server_;
   const std::uint64_t number_;
   const std::shared_ptr<net::FrameStream> stream_;
+  Caller caller_{Caller::Kind::kClient, number_};
+  bool lacks_map_ = false;
   State state_ = State::kHello;
   std::uint64_t client_ = 0;  // its own number, from its hello
   std::uint16_t protocol_ = kProtocolMin;

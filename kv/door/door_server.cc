@@ -64,6 +64,7 @@ void DoorServer::finish() {
 void DoorServer::accepted(net::Socket socket) {
   ++metrics_.connections_total;
   const std::size_t max = limits().connections_max;
+  if (connections_.size() >= max) make_room();
   const bool too_many = connections_.size() >= max;
   if (too_many) ++metrics_.refused["connections"];
   if (connections_.size() >= max + std::min(max, kRefusalsMax)) return;  // its destructor closes
@@ -73,6 +74,19 @@ void DoorServer::accepted(net::Socket socket) {
   connection->adopt(std::move(socket), seams_.tls);
   if (too_many) connection->goodbye(Reason::kBusy, kBusyRetryMs);
   schedule_tick();
+}
+
+/// Closes the oldest connection that has not said hello, if there is one, so that handshakes which
+/// stall keep nobody out (hazard H3).
+void DoorServer::make_room() {
+  for (auto at = connections_.lower_bound(oldest_without_hello_); at != connections_.end(); ++at) {
+    oldest_without_hello_ = at->first + 1;
+    if (at->second->greeted()) continue;
+    ++metrics_.refused["hello in time"];
+    at->second->abandon();
+    connections_.erase(at);
+    return;
+  }
 }
 
 void DoorServer::closed(DoorConnection& connection) {
@@ -95,7 +109,7 @@ void DoorServer::tick() {
   const bool news = fresh != map_;
   map_ = std::move(fresh);
   for (const auto& connection : all_connections()) {
-    if (news) connection->say_map(map_);
+    if (news || connection->lacks_map()) connection->say_map(map_);
     connection->tick(moment);
   }
   schedule_tick();
@@ -127,7 +141,7 @@ void DoorServer::begin(std::shared_ptr<DoorConnection> connection, Request reque
 }
 
 Caller DoorServer::caller_of(const Ticket& ticket) const {
-  return {Caller::Kind::kClient, pending_[ticket.place].connection->number()};
+  return pending_[ticket.place].connection->caller();
 }
 
 void DoorServer::begin_on_node(const Ticket& ticket, Request& request) {

@@ -7,6 +7,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -55,9 +56,13 @@ class DoorServer {
   [[nodiscard]] DoorMetrics& metrics() { return metrics_; }
   /// At most a tick old.
   [[nodiscard]] const ClusterMap& map() const { return map_; }
-  /// Asks the node's gate whether this connection may see the map.
-  [[nodiscard]] bool shows_map_to(std::uint64_t connection) {
-    return seams_.node().may_inspect({Caller::Kind::kClient, connection});
+  /// Returns the gate's reason why this client may not see the map, if there is one.
+  [[nodiscard]] std::optional<Error> hides_map_from(const Caller& who) {
+    return seams_.node().refuse_inspection(who);
+  }
+  /// Like hides_map_from() at a hello, which limits and the audit log see as well.
+  [[nodiscard]] std::optional<Error> refuses_hello_of(const Caller& who) {
+    return seams_.node().permits(Permission::kInspect, who);
   }
   [[nodiscard]] std::uint64_t node_id() { return seams_.node().id(); }
   void begin(std::shared_ptr<DoorConnection> connection, Request request, std::size_t bytes);
@@ -83,6 +88,7 @@ class DoorServer {
 
   [[nodiscard]] std::vector<std::shared_ptr<DoorConnection>> all_connections() const;
   void accepted(net::Socket socket);
+  void make_room();
   void schedule_tick();
   void tick();
   void begin_on_node(const Ticket& ticket, Request& request);
@@ -102,6 +108,7 @@ class DoorServer {
   net::Listener listener_;
   std::map<std::uint64_t, std::shared_ptr<DoorConnection>> connections_;
   std::uint64_t last_connection_ = 0;
+  std::uint64_t oldest_without_hello_ = 0;  // All connections below this number have said hello.
   std::vector<Pending> pending_;
   std::vector<std::uint32_t> free_;
   std::size_t bytes_ = 0;

@@ -311,22 +311,23 @@ struct BodyOfRequest {
   void operator()(const Ping&) { to.setPing(); }
 };
 
+void fill(const Failure& from, wire::Failure::Builder failure) {
+  failure.setCode(static_cast<std::uint16_t>(from.error.code));
+  failure.setCommitted(static_cast<std::uint8_t>(from.error.committed));
+  failure.setSessionUnknown(from.session_unknown);
+  failure.setUnrecorded(from.unrecorded);
+  failure.setRetryAfterMs(from.error.retry_after_ms);
+  failure.setRevision(from.error.revision);
+  failure.setLeader(from.leader);
+  failure.setApplied(from.error.applied);
+  failure.setReplayed(from.error.replayed);
+  set_bytes(from.error.detail, failure, &wire::Failure::Builder::setDetail);
+}
+
 struct BodyOfReply {
   wire::Answer::Builder to;
 
-  void operator()(const Failure& from) {
-    auto failure = to.initFailure();
-    failure.setCode(static_cast<std::uint16_t>(from.error.code));
-    failure.setCommitted(static_cast<std::uint8_t>(from.error.committed));
-    failure.setSessionUnknown(from.session_unknown);
-    failure.setUnrecorded(from.unrecorded);
-    failure.setRetryAfterMs(from.error.retry_after_ms);
-    failure.setRevision(from.error.revision);
-    failure.setLeader(from.leader);
-    failure.setApplied(from.error.applied);
-    failure.setReplayed(from.error.replayed);
-    set_bytes(from.error.detail, failure, &wire::Failure::Builder::setDetail);
-  }
+  void operator()(const Failure& from) { fill(from, to.initFailure()); }
   void operator()(const Written& from) {
     auto written = to.initWritten();
     written.setRevision(from.revision);
@@ -369,8 +370,11 @@ struct BodyOfReply {
 }  // namespace
 
 void encode(const ClientHello& hello, const Envelope& envelope, std::string& out) {
-  net::append_frame<wire::ClientHello>(net::FrameType::kClientHello, envelope_of(envelope),
-                                       root_words<wire::ClientHello>(), out, [&](auto root) {
+  const std::string_view token = hello.token.reveal();
+  const std::size_t size = root_words<wire::ClientHello>() + words_of(token.size());
+  net::append_frame<wire::ClientHello>(net::FrameType::kClientHello, envelope_of(envelope), size,
+                                       out, [&](auto root) {
+                                         if (!token.empty()) root.setToken(as_data(token));
                                          root.setProtocolMin(hello.protocol_min);
                                          root.setProtocolMax(hello.protocol_max);
                                          root.setFrameBytesMax(hello.frame_bytes_max);
@@ -378,7 +382,8 @@ void encode(const ClientHello& hello, const Envelope& envelope, std::string& out
 }
 
 void encode(const ServerHello& hello, const Envelope& envelope, std::string& out) {
-  const std::size_t size = root_words<wire::ServerHello>() + words(hello.map);
+  const std::size_t size = root_words<wire::ServerHello>() + words(hello.map) +
+                           (hello.refusal ? body_words(Failure{*hello.refusal}) : 0);
   net::append_frame<wire::ServerHello>(net::FrameType::kServerHello, envelope_of(envelope), size,
                                        out, [&](auto root) {
                                          root.setProtocol(hello.protocol);
@@ -387,6 +392,8 @@ void encode(const ServerHello& hello, const Envelope& envelope, std::string& out
                                          root.setBytesInFlightMax(hello.bytes_in_flight_max);
                                          root.setIdleTimeoutMs(hello.idle_timeout_ms);
                                          fill(hello.map, root.initMap());
+                                         if (hello.refusal)
+                                           fill(Failure{*hello.refusal}, root.initRefusal());
                                        });
 }
 

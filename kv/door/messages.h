@@ -10,6 +10,7 @@
 #include <variant>
 
 #include "cairn/kv/item.h"
+#include "cairn/kv/secret.h"
 #include "kv/cluster/placement/cluster_map.h"
 #include "kv/command/command.h"
 #include "net/frame.h"
@@ -17,15 +18,17 @@
 namespace cairn::kv::door {
 
 inline constexpr std::uint16_t kProtocolMin = 1;
-inline constexpr std::uint16_t kProtocolMax = 2;
+inline constexpr std::uint16_t kProtocolMax = 3;
 /// A whole answer: a page of 8 MiB and the item that went beyond it, with their keys.
 inline constexpr std::size_t kAnswerFrameBytesMax = net::kFrameBytesMax;
 inline constexpr std::size_t kHelloFrameBytesMax = 64u << 10;  // of a client nobody knows yet
+inline constexpr std::size_t kTokenBytesMax = 1024;
 
 struct ClientHello {
   std::uint16_t protocol_min = kProtocolMin;
   std::uint16_t protocol_max = kProtocolMax;
   std::uint64_t frame_bytes_max = kAnswerFrameBytesMax;
+  Secret token{};
 };
 
 struct ServerHello {
@@ -34,7 +37,8 @@ struct ServerHello {
   std::uint32_t in_flight_max = 0;
   std::uint64_t bytes_in_flight_max = 0;
   std::uint32_t idle_timeout_ms = 0;
-  ClusterMap map;  // its cluster id stands in the frame
+  ClusterMap map;                  // its cluster id stands in the frame
+  std::optional<Error> refusal{};  // of the client's credentials; the map is empty then
 };
 
 /// Why a node closes.

@@ -50,6 +50,29 @@ enum class ReadFrom {
   kRoundRobin,  // all replicas in turn
 };
 
+/// The budget that attempts after a failure draw on. A call that finds it empty waits.
+struct RetryOptions {
+  /// Its size, 1 .. 10^7. A change of leaders fails all that is under way at once.
+  std::uint64_t burst = 8192;
+  /// What each good answer adds, 0 .. 10, and what each second adds, 1 .. 10^6.
+  double per_answer = 0.1;
+  double per_second = 50;
+};
+
+/// Each node and each partition has a circuit breaker. An open one pauses, lets one attempt
+/// through, and then more as answers come. Requests about leases and locks, and waits, always pass.
+struct BreakerOptions {
+  /// It opens when four attempts in five have failed for `after` (1 ms .. 10 min), and at least
+  /// `failures` of them. With `failures` 0 it never opens.
+  std::uint32_t failures = 10;
+  std::chrono::milliseconds after{2000};
+  /// The pause doubles from the one to the other while the attempts fail, 1 ms .. 10 min.
+  std::chrono::milliseconds pause_min{100};
+  std::chrono::milliseconds pause_max{1000};
+  /// A call that cannot pass ends at once with kOverloaded, instead of waiting until its deadline.
+  bool fail_fast = false;
+};
+
 struct ClientOptions {
   ReadFrom read_from = ReadFrom::kNearest;
   /// Writes whose fate is unknown are repeated under a session of each partition written to, with
@@ -76,6 +99,8 @@ struct ClientOptions {
   std::optional<TlsOptions> tls{};
   /// The token that says who asks, for a cluster that has access control.
   Secret token{};
+  RetryOptions retries{};
+  BreakerOptions breaker{};
 };
 
 /// Ranges; the error's detail names the field.
@@ -83,14 +108,18 @@ struct ClientOptions {
 
 /// What a client has done so far.
 struct ClientStats {
-  std::uint64_t calls = 0;      // ended
-  std::uint64_t attempts = 0;   // requests sent
-  std::uint64_t retries = 0;    // of them: again, after a failure
-  std::uint64_t redirects = 0;  // of them: because a node named another one as the leader
-  std::uint64_t unknown = 0;    // writes that ended with kOutcomeUnknown
-  std::uint64_t dials = 0;      // connections tried
-  std::size_t connections = 0;  // up now
-  std::size_t under_way = 0;    // calls that have not ended
+  std::uint64_t calls = 0;            // ended
+  std::uint64_t attempts = 0;         // requests sent
+  std::uint64_t retries = 0;          // of them: again, after a failure
+  std::uint64_t redirects = 0;        // of them: because a node named another one as the leader
+  std::uint64_t unknown = 0;          // writes that ended with kOutcomeUnknown
+  std::uint64_t dials = 0;            // connections tried
+  std::size_t connections = 0;        // up now
+  std::size_t under_way = 0;          // calls that have not ended
+  std::uint64_t retries_put_off = 0;  // times that the retry budget was empty
+  std::uint64_t breaks = 0;           // times that a breaker opened
+  std::uint64_t held = 0;             // calls that a breaker turned away
+  std::size_t breakers_open = 0;      // now, including those that let some attempts through
 };
 
 /// Its calls are those of KeyValue. Besides their usual meanings, kOverloaded says that the client
@@ -99,7 +128,8 @@ struct ClientStats {
 class Client : public KeyValue {
  public:
   /// `endpoints`: "host:port" of native doors, at least one; one that answers is enough. Waits
-  /// until one has. Errors: kConfiguration, kTimeout (its detail says what each endpoint said).
+  /// until one has. Errors: kConfiguration, kTimeout (its detail says what each endpoint said),
+  /// kUnauthenticated (its detail says what is wrong with the token or the certificate).
   [[nodiscard]] static Result<Client> connect(std::vector<std::string> endpoints,
                                               ClientOptions options = {});
   ~Client() override;  // stop()

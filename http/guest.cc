@@ -1,0 +1,42 @@
+#include "http/guest.h"
+
+#include <cstddef>
+#include <string_view>
+#include <utility>
+
+#include "kv/host/shown_credentials.h"
+
+namespace cairn::http {
+namespace {
+
+/// The time that it takes does not depend on where two tokens differ.
+bool is_same_token(std::string_view a, std::string_view b) {
+  if (a.size() != b.size()) return false;
+  if (a.data() == b.data()) return true;
+  unsigned difference = 0;
+  for (std::size_t i = 0; i < a.size(); ++i) difference |= static_cast<unsigned char>(a[i] ^ b[i]);
+  return difference == 0;
+}
+
+}  // namespace
+
+Guest::Guest(const HandlerContext& door, kv::Credentials credentials)
+    : credentials_(std::move(credentials)),
+      backend_(door.backend.as(credentials_)),
+      context_{*backend_,
+               door.options,
+               door.own_metrics,
+               door.close_connections,
+               door.watchers_over_budget,
+               [&store = door.backend] { return store.not_ready_reasons().empty(); }} {}
+
+std::shared_ptr<Guest> Guest::showing(const kv::Secret& token, std::shared_ptr<Guest> last,
+                                      const HandlerContext& door, const net::Stream& stream) {
+  if (last && is_same_token(last->credentials_.token.reveal(), token.reveal())) return last;
+  kv::Credentials shown =
+      last ? last->credentials_ : kv::shown_credentials(stream.socket(), stream.tls());
+  shown.token = token;
+  return std::make_shared<Guest>(door, std::move(shown));
+}
+
+}  // namespace cairn::http

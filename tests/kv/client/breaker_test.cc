@@ -1,0 +1,245 @@
+// The client's breakers and its retry budget: alone, in an outage in virtual time, and in a Client.
+#include "kv/client/breaker.h"
+
+#include <gtest/gtest.h>
+
+#include <atomic>
+#include <chrono>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "kv/client/retry_budget.h"
+#include "kv/cluster/placement/hash.h"
+#include "tests/kv/client/fake_node.h"
+
+namespace cairn::kv::client {
+namespace {
+
+using namespace std::chrono_literals;
+using Micros = std::chrono::microseconds;
+using Sign = Breaker::Sign;
+
+class BreakerTest : public testing::Test {
+ protected:
+  /// Makes one attempt of 10 ms, if the breaker admits it.
+  bool attempt(Sign sign) {
+    const Micros began = now_ += 1ms;
+    if (!breaker_.admits(began)) return false;
+    breaker_.begin();
+    breaker_.end(sign, began, now_ += 9ms);
+    return true;
+  }
+  void open() {
+    while (breaker_.closed()) attempt(Sign::kFails);
+  }
+  /// Returns how long it took until an attempt was admitted.
+  Micros await_trial(Sign sign) {
+    const Micros from = now_;
+    while (!attempt(sign)) continue;
+    return now_ - from - 9ms;
+  }
+
+  const BreakerOptions options_{};
+  Breaker breaker_{options_, 7};
+  Micros now_{0};
+};
+
+TEST_F(BreakerTest, ChangeOfLeaders_FailsEverythingBriefly_LeavesItClosed) {
+  for (int change = 0; change < 10; ++change) {
+    for (int i = 0; i < 150; ++i) ASSERT_TRUE(attempt(Sign::kFails));
+    for (int i = 0; i < 50; ++i) ASSERT_TRUE(attempt(Sign::kWorks));
+  }
+  EXPECT_TRUE(breaker_.closed());
+}
+
+TEST_F(BreakerTest, FailuresThatLast_PausesGrowToTheirBound) {
+  open();
+  EXPECT_LE(await_trial(Sign::kFails), options_.pause_min + 1ms);
+  for (int i = 0; i < 5; ++i) await_trial(Sign::kFails);
+  const Micros longest = await_trial(Sign::kFails);
+  EXPECT_GE(longest, options_.pause_max / 2);
+  EXPECT_LE(longest, options_.pause_max + 1ms);
+  breaker_.hasten();
+  EXPECT_TRUE(attempt(Sign::kWorks));
+}
+
+TEST_F(BreakerTest, AfterThePause_OneAttemptThenTwoThenAll) {
+  open();
+  now_ += 1s;
+  ASSERT_TRUE(breaker_.admits(now_));
+  breaker_.begin();
+  EXPECT_FALSE(breaker_.admits(now_));
+  breaker_.end(Sign::kWorks, now_, now_);
+  for (int i = 0; i < 2; ++i, breaker_.begin()) ASSERT_TRUE(breaker_.admits(now_));
+  EXPECT_FALSE(breaker_.admits(now_));
+  for (int i = 0; i < 2; ++i) breaker_.end(Sign::kWorks, now_, now_);
+  for (int i = 0; i < 201; ++i) ASSERT_TRUE(attempt(Sign::kWorks));
+  EXPECT_TRUE(breaker_.closed());
+}
+
+/// A server that does 1,000 requests a second in the order in which they came, also for callers
+/// who have given up. It gets 700 calls a second, and stands still from second 10 to second 20.
+/// A call has 5 s and gives an attempt 1 s, as with the defaults of ClientOptions.
+class Outage {
+ public:
+  Outage(bool careful, std::uint64_t seed)
+      : careful_(careful), breaker_(options_, seed), budget_({}, seed) {}
+
+  /// Returns the calls that were answered in time, second by second.
+  std::vector<int> run(int seconds) {
+    std::vector<int> good(static_cast<std::size_t>(seconds));
+    for (int ms = 0; ms < seconds * 1000; ++ms, now_ += 1ms) {
+      if (ms % 10 < 7) waiting_.push_back(now_ + 5s);
+      give_up_late();
+      send();
+      if ((now_ < 10s || now_ >= 20s) && serve()) ++good[static_cast<std::size_t>(ms / 1000)];
+    }
+    return good;
+  }
+
+ private:
+  struct Attempt {
+    Micros began, deadline;
+  };
+
+  void give_up_late() {
+    budget_.passed(1ms);
+    while (!open_.empty() && now_ >= open_.begin()->second.began + 1s) {
+      const Attempt late = open_.extract(open_.begin()).mapped();
+      breaker_.end(Sign::kFails, late.began, now_);
+      pausing_.emplace(now_ + budget_.pause(1), late.deadline);
+    }
+    while (!pausing_.empty() && pausing_.begin()->first <= now_) {
+      const Micros deadline = pausing_.extract(pausing_.begin()).mapped();
+      if (deadline <= now_) continue;
+      if (!careful_ || budget_.take())
+        waiting_.push_back(deadline);
+      else
+        pausing_.emplace(now_ + budget_.pause(5), deadline);
+    }
+  }
+  void send() {
+    for (; !waiting_.empty(); waiting_.pop_back()) {
+      if (waiting_.back() <= now_) continue;
+      if (careful_ && !breaker_.admits(now_)) return;
+      breaker_.begin();
+      open_[++sent_] = {now_, waiting_.back()};
+    }
+  }
+  bool serve() {
+    if (served_ == sent_) return false;
+    const auto awaited = open_.extract(++served_);
+    if (!awaited) return false;
+    breaker_.end(Sign::kWorks, awaited.mapped().began, now_);
+    budget_.answered();
+    return now_ < awaited.mapped().deadline;
+  }
+
+  const bool careful_;
+  const BreakerOptions options_{};
+  Breaker breaker_;
+  RetryBudget budget_;
+  Micros now_{0};
+  std::vector<Micros> waiting_;  // deadlines of the calls that are to be sent, the newest last
+  std::multimap<Micros, Micros> pausing_;
+  std::map<std::uint64_t, Attempt> open_;  // by their place in the server's queue
+  std::uint64_t sent_ = 0;
+  std::uint64_t served_ = 0;
+};
+
+TEST(OutageTest, NaiveRetries_KeepItAliveAfterItsCauseIsGone) {
+  const std::vector<int> good = Outage(false, 1).run(120);
+  EXPECT_EQ(good[9], 700);
+  for (std::size_t second = 20; second < good.size(); ++second)
+    EXPECT_EQ(good[second], 0) << second;
+}
+
+TEST(OutageTest, BreakerAndBudget_EndItWithinEightSeconds) {
+  for (std::uint64_t seed = 1; seed < 20; seed += 2) {
+    const std::vector<int> good = Outage(true, seed).run(60);
+    for (std::size_t second = 28; second < good.size(); ++second)
+      ASSERT_GE(good[second], 630) << "seed " << seed << ", second " << second;
+  }
+}
+
+// --- in a Client -------------------------------------------------------------------------------
+
+FakeNode::Action answer_get(const door::Request& request, std::optional<Error> refusal) {
+  if (refusal) return {{{request.id, door::Failure{*refusal}}}};
+  return {{{request.id, ReadResult{}}}};
+}
+
+std::string key_of_partition(std::uint32_t partition, const ClusterMap& map) {
+  std::string key = "k";
+  while (partition_of(key, 2, map.hash) != partition) key += 'k';
+  return key;
+}
+
+TEST(ClientBreakerTest, PartitionWithoutQuorum_IsLeftAlone_AndTheOtherIsServed) {
+  std::string bad_key;
+  std::atomic<int> bad_requests{0};
+  FakeNode node(1, [&](const door::Request& request) {
+    if (std::get<door::Get>(request.body).key != bad_key) return answer_get(request, {});
+    ++bad_requests;
+    return answer_get(request, Error(Errc::kNoLeader));
+  });
+  node.map().partitions.push_back(node.map().partitions.front());
+  bad_key = key_of_partition(0, node.map());
+  node.start();
+  const BreakerOptions for_good{3, 1ms, 10min, 10min, true};
+  Client client = Client::connect({node.address()}, {.timeout = 1min, .breaker = for_good}).value();
+
+  for (int call = 0; call < 20; ++call)
+    EXPECT_EQ(client.get(bad_key).error().code, Errc::kOverloaded);
+  EXPECT_EQ(bad_requests, 3);
+  EXPECT_TRUE(client.get(key_of_partition(1, node.map())));
+  const ClientStats stats = client.stats();
+  EXPECT_EQ(stats.breaks, 1u);
+  EXPECT_EQ(stats.breakers_open, 1u);
+  EXPECT_EQ(stats.held, 20u);
+}
+
+TEST(ClientBreakerTest, NodeThatRecovers_AnswersTheCallThatWasHeld) {
+  int refusals = 4;
+  FakeNode node(1, [&](const door::Request& request) {
+    return answer_get(request,
+                      refusals-- > 0 ? std::optional(Error(Errc::kOverloaded)) : std::nullopt);
+  });
+  node.start();
+  const BreakerOptions quick{2, 1ms, 200ms, 200ms};
+  Client client = Client::connect({node.address()}, {.timeout = 1min, .breaker = quick}).value();
+  EXPECT_TRUE(client.get("k"));
+  EXPECT_EQ(client.stats().breaks, 2u);  // the node's and the partition's
+}
+
+TEST(ClientBreakerTest, RetryAfterBeyondTheDeadline_IsPassedToTheCallerAtOnce) {
+  Error busy(Errc::kOverloaded);
+  busy.retry_after_ms = 120'000;
+  FakeNode node(1, [&](const door::Request& request) { return answer_get(request, busy); });
+  node.start();
+  Client client = Client::connect({node.address()}, {.timeout = 1min}).value();
+  EXPECT_EQ(client.get("k").error().retry_after_ms, 120'000u);
+  EXPECT_EQ(node.requests(), 1);
+}
+
+TEST(ClientBreakerTest, OptionsOutOfRange_AreNamed) {
+  EXPECT_TRUE(validate(ClientOptions{.breaker = {.pause_max = 1ms}})
+                  .error()
+                  .detail.starts_with("breaker.pause_max"));
+  EXPECT_TRUE(
+      validate(ClientOptions{.retries = {.burst = 0}}).error().detail.starts_with("retries.burst"));
+}
+
+TEST(ClientBreakerTest, NodeFromBeforeAccessControl_ServesAClientWithAToken) {
+  FakeNode node(1, [](const door::Request& request) { return answer_get(request, {}); });
+  node.speak(2);
+  node.start();
+  Client client = Client::connect({node.address()}, {.token = "cairn_unused"}).value();
+  EXPECT_TRUE(client.get("k"));
+  EXPECT_EQ(client.auth().error().code, Errc::kUpgradePending);
+}
+
+}  // namespace
+}  // namespace cairn::kv::client

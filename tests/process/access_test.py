@@ -1,0 +1,176 @@
+"""Access control on real nodes: each verb of kvctl with each right, and a token's whole life."""
+import json
+import os
+import re
+import subprocess
+import unittest
+
+import tls_test
+from cluster import BIN, Cluster, wait_until
+from tls_test import SecureCluster, path
+
+setUpModule = tls_test.setUpModule
+
+
+def environment(token=None, **more):
+    plain = {name: value for name, value in os.environ.items() if not name.startswith("CAIRN_")}
+    return {**plain, **({"CAIRN_TOKEN": token} if token else {}), **more}
+
+
+class Tools:
+    """Runs the tools against one node, and keeps all that they said on stderr."""
+
+    def __init__(self, *flags):
+        self.flags, self.said = flags, ""
+
+    def command(self, *words, program="kvctl"):
+        return [os.path.join(BIN, program), *self.flags, *words]
+
+    def run(self, token, *words, program="kvctl", **variables):
+        ran = subprocess.run(self.command(*words, program=program), capture_output=True,
+                             errors="replace", env=environment(token, **variables), timeout=120,
+                             check=False)
+        self.said += ran.stderr
+        return ran
+
+    def must(self, token, *words, **more):
+        ran = self.run(token, *words, **more)
+        assert ran.returncode == 0, f"{words}: {ran.stderr}"
+        return ran.stdout.strip()
+
+    def init(self):
+        """A new cluster raises its feature level first."""
+        return wait_until(lambda: self.run(None, "auth", "init").stdout.strip(), 10, "auth init")
+
+    def person(self, admin, name, *grants):
+        self.must(admin, "auth", "role", "set", name, *grants)
+        self.must(admin, "auth", "user", "set", name, name)
+        return self.must(admin, "auth", "token", "create", name)
+
+
+# What each verb needs besides valid credentials: rights on "app/", but admin on all keys.
+VERBS = [
+    ("read", "get app/key"),
+    ("write", "put app/key v"),
+    ("write", "del app/other"),
+    ("read", "scan app/"),
+    ("read", "txn get%app/key"),
+    ("read", "watch app/ --after 0 --count 1"),
+    ("lease", "lease grant 60s --near app/key"),
+    ("lease", "lock app/lock -- true"),
+    ("admin", "history 10m"),
+    ("read", "undo app/ --to 0s --dry-run"),
+    ("read", "du app/"),
+    ("", "cluster"),
+    ("", "ring app/key"),
+    ("", "status"),
+    ("admin", "member remove 9"),
+    ("admin", "leader move 0 9"),
+    ("admin", "replicas 1 --dry-run"),
+    ("admin", "backup -"),
+    ("admin", "diff --node 9"),
+    ("admin", "heal --node 9"),
+    ("admin", "drain 1 --undo"),
+    ("admin", "log-level info"),
+    ("admin", "compact"),
+    ("admin", "auth user list"),
+]
+ASK_NO_NODE = {"restore", "verify", "wal", "recover", "cert", "completion"}
+
+
+class Access(unittest.TestCase):
+    def test_every_verb_with_every_right(self):
+        with Cluster(size=1) as cluster:
+            tools = Tools("--endpoints", f"127.0.0.1:{cluster.nodes[0].http_port}")
+            verbs = set(re.findall(r"^  ([a-z][a-z-]+) ", tools.must(None, "--help"), re.M))
+            self.assertEqual(verbs - ASK_NO_NODE, {line.split()[0] for _, line in VERBS})
+            admin = tools.init()
+            tools.must(admin, "put", "app/key", "v")
+            people = {right: tools.person(admin, f"may-{right}", right, prefix) for right, prefix in
+                      (("read", "app/"), ("write", "app/"), ("lease", "app/"), ("admin", ""))}
+            for needs, line in VERBS:
+                words = [word.replace("%", " ") for word in line.split()]
+                for right, token in (*people.items(), (None, None)):
+                    with self.subTest(line=line, right=right):
+                        ran = tools.run(token, *words)
+                        due = ("unauthenticated" if not token
+                               else "forbidden" if needs not in ("", right) else None)
+                        found = re.search("unauthenticated|forbidden", ran.stderr)
+                        self.assertEqual(found and found[0], due, ran.stderr)
+                        self.assertNotIn(ran.returncode, (0, 2, 3) if due else (2, 3), ran.stderr)
+
+    def test_token_from_its_making_to_its_revocation(self):
+        with SecureCluster(flags=["--partitions", "4"]) as cluster:
+            trust = ("--ca", path("ours/ca.pem"))
+            one, two, three = (Tools("--endpoints", node.url, *trust) for node in cluster.nodes)
+            native = Tools("--endpoints", f"cairn://127.0.0.1:{cluster.nodes[2].client_port}",
+                           *trust)
+            load = ("--workload", "mixed", "--keys", "40", "--ops", "200", "--clients", "2",
+                    "--warmup", "0s")
+            admin = one.init()
+            self.assertIn("unauthenticated", two.run(None, "auth", "init").stderr)
+            ann = one.person(admin, "ann", "read,write", "")
+            for tools in (three, native):
+                tools.must(ann, *load, program="kvbench")
+            two.must(admin, "status")  # It shows the token to the nodes that it learns of.
+
+            # A certificate names a user, and a token outweighs it.
+            as_ada = ("--cert", path("ours/ada.pem"))
+            self.assertIn("unauthenticated", one.run(None, *as_ada, "get", "k").stderr)
+            one.must(admin, "auth", "user", "set", "ada", "ann")
+            self.assertEqual(two.must(None, *as_ada, "auth", "whoami", "--output", "raw"), "ada")
+            native.must(None, *as_ada, *load, program="kvbench")
+
+            with subprocess.Popen(three.command("watch", "w/"), env=environment(ann), text=True,
+                                  stdout=subprocess.PIPE, stderr=subprocess.PIPE) as watch:
+                self.addCleanup(watch.kill)
+                self.assertIn("watching at", watch.stderr.readline())
+                one.must(admin, "put", "w/before", "1")
+                self.assertIn("w/before", watch.stdout.readline())
+                me = json.loads(two.must(ann, "auth", "whoami", "--output", "json"))
+                one.must(admin, "auth", "token", "revoke", me["tokens"][0]["id"])
+                one.must(admin, "put", "w/after", "1")
+                seen, said = watch.communicate(timeout=60)
+            self.assertEqual((seen, watch.returncode), ("", 1))
+            self.assertIn("revoked", said)
+
+            # No node takes it, whichever node leads the key's partition.
+            for tools in (one, two, three):
+                for key in "abcd":
+                    self.assertIn("revoked", tools.run(ann, *as_ada, "put", key, "v").stderr)
+            self.assertIn("revoked", native.run(ann, *load, program="kvbench").stderr)
+            written = "".join([said, *(tools.said for tools in (one, two, three, native)),
+                               *(node.log_text() for node in cluster.nodes)])
+            self.assertFalse(ann in written or admin in written)
+
+    def test_where_a_token_comes_from(self):
+        with Cluster(size=1) as cluster:
+            file = os.path.join(cluster.dir, "cairn-token")
+            node = cluster.nodes[0]
+            tools = Tools("--endpoints", f"127.0.0.1:{node.http_port}")
+            lost = tools.init()
+            node.stop()
+            cluster.flags += ["--admin-token-to", file]
+            node.start()
+            wait_until(lambda: os.path.exists(file), 20, "a new administrator's token")
+            self.assertEqual(os.stat(file).st_mode & 0o777, 0o600)
+            whoami = ("auth", "whoami", "--output", "raw")
+            for token, flags, variables in (
+                    ("wrong", ("--token-file", file), {}),
+                    (None, ("--token", lost), {"CAIRN_TOKEN_FILE": "absent"}),
+                    (None, (), {"CAIRN_TOKEN_FILE": file}),
+                    (None, (), {"CREDENTIALS_DIRECTORY": cluster.dir})):
+                self.assertEqual(tools.must(token, *flags, *whoami, **variables), "admin")
+            for flags in (("--token-file", lost), ("--token", lost + "\r\nHost: x"),
+                          ("auth", "token", "revoke", lost)):
+                ran = tools.run(None, *flags, *(() if flags[0] == "auth" else whoami))
+                self.assertEqual(ran.returncode, 2)
+            self.assertFalse(lost in tools.said)
+            self.assertNotIn("without TLS", tools.said)
+            # It is the same node, by an address that the tools do not take for loopback.
+            far = Tools("--endpoints", f"[::ffff:127.0.0.1]:{node.http_port}")
+            self.assertIn("without TLS", far.run(lost, "auth", "status").stderr)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,91 @@
+#include "tools/lib/token_flags.h"
+
+#include <algorithm>
+#include <atomic>
+#include <cstddef>
+#include <filesystem>
+#include <string_view>
+#include <system_error>
+
+#include "tools/lib/console.h"
+#include "tools/lib/read_file.h"
+#include "tools/lib/units.h"
+
+namespace cairn::tools {
+namespace {
+
+constexpr std::size_t kTokenFileBytesMax = 1024;
+constexpr const char* kTokenCredential = "cairn-token";
+
+/// Returns the path of the systemd credential with this name, or `name` if there is none.
+std::string credential_or_path(const std::string& name) {
+  const auto folder = Settings::process_environment()("CREDENTIALS_DIRECTORY");
+  if (!folder || name.find('/') != std::string::npos) return name;
+  const std::string path = *folder + "/" + name;
+  std::error_code absent;
+  return std::filesystem::exists(path, absent) ? path : name;
+}
+
+/// A line break inside a token would end the field that carries it.
+std::optional<std::string> take_token(std::string_view text, const std::string& origin,
+                                      std::string& token) {
+  text = without_blanks(text);
+  if (text.empty()) return origin + ": the token is empty";
+  if (!std::ranges::all_of(text, [](char c) { return c > ' ' && c < 0x7f; }))
+    return origin + ": this is no token, which is one word of ASCII";
+  token = text;
+  return std::nullopt;
+}
+
+std::optional<std::string> read_token_file(const std::string& name, const std::string& origin,
+                                           std::string& token) {
+  std::string why;
+  const auto text = read_file(credential_or_path(name), kTokenFileBytesMax, why);
+  if (text) return take_token(*text, origin, token);
+  // The reason names the file, and this name may be a token that was put behind the wrong flag.
+  const bool may_be_token = name.find("cairn_") != std::string::npos && name.size() > 40;
+  return origin + ": " + (may_be_token ? "the file cannot be read; a token goes to --token" : why);
+}
+
+bool stays_on_this_machine(const Endpoint& endpoint) {
+  const std::string& host = endpoint.host;
+  return host == "localhost" || host == "::1" ||
+         (host.starts_with("127.") && host.find_first_not_of("0123456789.") == std::string::npos);
+}
+
+}  // namespace
+
+std::vector<Setting> token_flags() {
+  return {{.name = "token-file",
+           .kind = Setting::Kind::kPath,
+           .argument = "FILE",
+           .help = "a file with the token that says who asks; also CAIRN_TOKEN_FILE"},
+          {.name = "token",
+           .argument = "TOKEN",
+           .help = "the token itself, which other users can see in ps; better CAIRN_TOKEN"}};
+}
+
+std::optional<std::string> read_token(const Settings& settings, std::string& token) {
+  const auto is_flag = [&settings](const char* name) {
+    return settings.given(name) && settings.where(name).starts_with("--");
+  };
+  if (is_flag("token") && is_flag("token-file"))
+    return "--token and --token-file contradict each other";
+  if (is_flag("token") || (!settings.text("token").empty() && !is_flag("token-file")))
+    return take_token(settings.text("token"), settings.where("token"), token);
+  if (!settings.text("token-file").empty())
+    return read_token_file(settings.text("token-file"), settings.where("token-file"), token);
+  if (credential_or_path(kTokenCredential) == kTokenCredential) return std::nullopt;
+  return read_token_file(kTokenCredential, "the credential cairn-token", token);
+}
+
+void entrust(Endpoint& endpoint, const std::string& token) {
+  static std::atomic<bool> warned{false};
+  endpoint.token = token;
+  if (token.empty() || endpoint.https || stays_on_this_machine(endpoint) || warned.exchange(true))
+    return;
+  say("warning: the token goes to " + endpoint.authority() +
+      " without TLS, so anybody on the way can read it");
+}
+
+}  // namespace cairn::tools
