@@ -37,7 +37,9 @@ cairn_library(http
   times.cc
   txn_handlers.cc
   txn_json.cc
-  watch_handlers.cc)
+  watch_handlers.cc
+  auth_handlers.cc
+  guest.cc)
 
 target_include_directories(cairn_http PUBLIC
   $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include>

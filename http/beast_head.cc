@@ -3,6 +3,8 @@
 #include <boost/asio/buffer.hpp>
 #include <boost/beast/http/basic_parser.hpp>
 
+#include "http/bearer.h"
+
 namespace cairn::http {
 namespace {
 
@@ -51,6 +53,13 @@ class HeadParser final : public beast_http::basic_parser<true> {
         return add(request_.fields.if_match, value);
       case beast_http::field::if_none_match:
         return add(request_.fields.if_none_match, value);
+      case beast_http::field::authorization:
+        if (!request_.token.empty()) refused = "Authorization stands twice";
+        request_.token = bearer_token({value.data(), value.size()});
+        return;
+      case beast_http::field::cookie:
+        if (request_.cookie.empty()) request_.cookie = cookie_token({value.data(), value.size()});
+        return;
       case beast_http::field::unknown:
         if (boost::beast::iequals(name_text, "Idempotency-Key")) {
           take(request_.fields.idempotency_key, value, "Idempotency-Key stands twice");

@@ -31,6 +31,7 @@ RequestReader::Step RequestReader::head(std::string_view in) {
     const auto repeat = known.repeated_by(in, limits_);
     if (!repeat) continue;
     request_.method = known.method();
+    request_.token = known.token();
     request_.target.assign(repeat->target);
     chunked_ = continue_due_ = false;
     remaining_ = static_cast<std::size_t>(repeat->content_length);

@@ -91,7 +91,9 @@ void append_page_fields(std::string& out, const Response& r) {
   out +=
       "\r\nAccess-Control-Expose-Headers: "
       "Cairn-Revision, ETag, Idempotency-Replayed, Retry-After, Cairn-Read-Path, Cairn-Max-Age, "
-      "Server-Timing\r\n";
+      "Server-Timing, WWW-Authenticate\r\n";
+  // An EventSource can show only a cookie or a certificate, and needs this field for them.
+  if (r.type == ContentType::kEvents) out += "Access-Control-Allow-Credentials: true\r\n";
   if (r.took) out += "Timing-Allow-Origin: " + r.origin + "\r\n";
   if (!r.preflight) return;
   out += "Access-Control-Allow-Methods: ";
@@ -99,7 +101,7 @@ void append_page_fields(std::string& out, const Response& r) {
   out +=
       "\r\nAccess-Control-Allow-Headers: "
       "Cairn-Min-Revision, Content-Type, Idempotency-Key, If-Match, If-None-Match, If-Fence, "
-      "Last-Event-ID\r\n"
+      "Last-Event-ID, Authorization\r\n"
       "Access-Control-Max-Age: 600\r\n";
 }
 
@@ -165,6 +167,7 @@ void append_response(std::string& out, const Response& r, std::string_view date,
   }
   if (r.served) append_served(out, *r.served);
   if (r.took) append_server_timing(out, r.timing.get(), *r.took);
+  if (r.status == 401) out += "WWW-Authenticate: Bearer realm=\"cairn\"\r\n";
   if (r.replayed) out += "Idempotency-Replayed: true\r\n";
   if (r.retry_after != 0) {
     out += "Retry-After: ";

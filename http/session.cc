@@ -194,7 +194,8 @@ void Session::begin_call(Call&& call) {
   exchange.explain = call.explain;
   exchange.began = Clock::now();
   const std::uint64_t id = exchanges_.push(std::move(exchange));
-  handle(door_->handlers(), std::move(call), Responder(shared_from_this(), id));
+  guest_ = Guest::showing(call.token, std::move(guest_), door_->handlers(), stream_);
+  handle(guest_->context(), std::move(call), Responder(shared_from_this(), id, guest_));
 }
 
 // Answered in its turn, behind the requests that came before; then the connection closes.

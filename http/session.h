@@ -15,6 +15,7 @@
 
 #include "http/door.h"
 #include "http/exchanges.h"
+#include "http/guest.h"
 #include "http/in_buffer.h"
 #include "http/request_reader.h"
 #include "http/waits.h"
@@ -83,6 +84,8 @@ class Session final : public Connection,
   RequestReader reader_;
   Exchanges exchanges_;
   Waits waits_;
+  std::shared_ptr<Guest>
+      guest_;                 // of the latest request. A watch is the last, so it keeps its own.
   std::optional<Call> held_;  // read, but must wait for an earlier one (see conflict())
 
   // The body of the answer at the front, when it comes piece by piece; its head has been sent.

@@ -26,7 +26,8 @@ cairn_library(tools
   lib/tls_flags.cc
   lib/toml_file.cc
   lib/txn_lines.cc
-  lib/units.cc)
+  lib/units.cc
+  lib/token_flags.cc)
 target_include_directories(cairn_tools SYSTEM PRIVATE ${CAIRN_TOMLPLUSPLUS_INCLUDE_DIR})
 target_link_libraries(cairn_tools PUBLIC cairn::net_tls Boost::headers Boost::json Threads::Threads)
 
@@ -93,9 +94,10 @@ cairn_program(kvctl
   SOURCES kvctl.cc kvctl_backup.cc kvctl_cert.cc kvctl_cluster.cc kvctl_completion.cc kvctl_data.cc
     kvctl_flags.cc kvctl_history.cc kvctl_lease.cc kvctl_lock.cc kvctl_member.cc kvctl_nodes.cc
     kvctl_offline.cc kvctl_operate.cc kvctl_recover.cc kvctl_states.cc kvctl_status.cc kvctl_txn.cc
-    kvctl_undo.cc kvctl_usage.cc kvctl_watch.cc)
+    kvctl_undo.cc kvctl_usage.cc kvctl_watch.cc kvctl_auth.cc)
 # All of kvd but its main(), which a test replaces to give it a faulty disk.
-cairn_library(server kvd.cc kvd_log.cc kvd_options.cc kvd_retention_options.cc kvd_tls_options.cc)
+cairn_library(server kvd.cc kvd_log.cc kvd_options.cc kvd_retention_options.cc kvd_tls_options.cc
+  kvd_admin_token.cc)
 target_link_libraries(cairn_server PUBLIC cairn::tools cairn::http cairn::kv)
 cairn_program(kvd LIBS cairn::server SOURCES kvd_start.cc)
 cairn_program(kvbench

@@ -17,6 +17,7 @@
 #include <mutex>
 
 #include "cairn/kv/store.h"
+#include "tools/kvd_admin_token.h"
 #include "tools/kvd_heap.h"
 #include "tools/kvd_log.h"
 #include "tools/lib/console.h"
@@ -162,11 +163,25 @@ void look_at_replicas(const kv::Store& store, std::uint32_t asked, const Log& lo
                  " changes that"});
 }
 
+/// Returns false while --admin-token-to has to wait for the cluster, and if it fails for good.
+bool hand_out_admin_token(Events& events, kv::Store& store, const std::string& file,
+                          const Log& log) {
+  const auto issued = issue_admin_token(store, file);
+  if (issued && *issued)
+    log.write({kv::LogLine::Level::kInfo, "an administrator's token is in " + file});
+  if (issued) return true;
+  const kv::Error& error = issued.error();
+  if (!kv::retryable(error.code) && error.code != kv::Errc::kUpgradePending &&
+      error.code != kv::Errc::kOutcomeUnknown)
+    events.store_failed({error.code, "--admin-token-to: " + error.detail});
+  return false;
+}
+
 // Serves until a signal or a failure; prints the ready line when it is due. A service manager holds
 // everything back that is to start after a service which is not ready, other members perhaps: one
 // that may have to wait for them counts as ready when its doors are open.
 Events::Kind serve(Events& events, kv::Store& store, const http::Server& server, bool member,
-                   std::uint32_t replicas_asked, const Log& log) {
+                   const KvdOptions& options, const Log& log) {
   bool ready = false;
   HeapTrimmer heap;
   if (member) tell_service_manager("READY=1\nSTATUS=waiting for the other members");
@@ -174,13 +189,14 @@ Events::Kind serve(Events& events, kv::Store& store, const http::Server& server,
     const auto event = events.wait(ready ? HeapTrimmer::kLookEveryMs : kReadyPollMs);
     if (event != Events::Kind::kNothing) return event;
     if (ready) heap.look();
-    if (!ready && store.not_ready_reasons().empty()) {
+    if (!ready && store.not_ready_reasons().empty() &&
+        hand_out_admin_token(events, store, options.admin_token_to, log)) {
       ready = true;
       const std::string what =
           "ready node=" + std::to_string(store.node_id()) + " http=" + server.address();
       log.say_ready(store.node_id(), what);
       tell_service_manager("READY=1\nSTATUS=" + what);
-      look_at_replicas(store, replicas_asked, log);
+      look_at_replicas(store, options.replicas_asked, log);
     }
   }
 }
@@ -214,7 +230,7 @@ int run(KvdOptions options, const OpenStore& open, Log& log) {
     return fail(configuration ? kBadConfiguration : kCannotGoOn, server.error().message());
   }
 
-  const auto event = serve(events, *store, *server, member, options.replicas_asked, log);
+  const auto event = serve(events, *store, *server, member, options, log);
   const bool failed = event == Events::Kind::kFailure;
   if (failed) fail(kCannotGoOn, events.failure());
   tell_service_manager("STOPPING=1\nSTATUS=" + (failed ? events.failure() : "stopping"));
@@ -263,7 +279,8 @@ int kvd_main(const std::vector<std::string>& arguments, const OpenStore& open) {
   log.write({Level::kInfo, "kvd " CAIRN_VERSION ", data directory " +
                                std::filesystem::absolute(options.store.data_dir).string()});
   auto known = settings.variables();
-  known.emplace_back("CAIRN_ENDPOINTS");  // kvctl's and kvbench's
+  known.insert(known.end(),
+               {"CAIRN_ENDPOINTS", "CAIRN_TOKEN", "CAIRN_TOKEN_FILE"});  // of the tools
   for (std::string& unread : unread_variables(process_variables(), known, false))
     log.write({Level::kWarning, std::move(unread)});
   if (auto fewer = fit_connections(raise_file_limit(), options))

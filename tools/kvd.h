@@ -24,6 +24,7 @@ struct KvdOptions {
   kv::LogLine::Level log_level = kv::LogLine::Level::kInfo;
   /// After SIGTERM: for a load balancer to see that /readyz says so.
   std::chrono::milliseconds drain_time{0};
+  std::string admin_token_to;  // see kvd_admin_token.h
 };
 
 [[nodiscard]] std::vector<Setting> kvd_settings();

@@ -404,6 +404,10 @@ std::vector<Setting> kvd_settings() {
         http_settings(), client_settings(), kvd_tls_settings(), operating_settings()}) {
     table.insert(table.end(), part.begin(), part.end());
   }
+  table.push_back({.name = "admin-token-to",
+                   .kind = Kind::kPath,
+                   .argument = "FILE",
+                   .help = "unless it exists: turn access control on, and write a token there"});
   table.push_back({.name = "config",
                    .kind = Kind::kPath,
                    .argument = "FILE",
@@ -437,6 +441,7 @@ std::optional<std::string> read_kvd_options(const Settings& settings, KvdOptions
   store.partitions = static_cast<std::uint32_t>(settings.number("partitions"));
   store.replicas = static_cast<std::uint32_t>(settings.number("replicas"));
   if (settings.given("replicas")) options.replicas_asked = store.replicas;
+  options.admin_token_to = settings.text("admin-token-to");
   store.insecure = settings.on("insecure");
   store.http = settings.text("http");
   store.client = settings.text("client");

@@ -12,7 +12,9 @@ cairn_library(client
   ../calls/key_value.cc
   ../calls/lock.cc
   ../calls/transact.cc
-  ../calls/watch.cc)
+  ../calls/watch.cc
+  breaker.cc
+  holding.cc)
 target_include_directories(cairn_client PUBLIC
   $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/kv/include>
   $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)

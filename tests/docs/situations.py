@@ -60,6 +60,21 @@ def cluster(stage: Stage) -> None:
     stage.must("status", "--wait")
 
 
+def cluster_with_users(stage: Stage) -> None:
+    def keep(name: str, *arguments: str) -> str:
+        status, token, said = stage.kvctl(*arguments)
+        assert status == 0, said
+        with open(os.path.join(stage.dir, name), "w") as file:
+            file.write(token)
+        return file.name
+
+    cluster(stage)
+    admin = ("--token-file", keep("admin.token", "auth", "init"))
+    stage.must(*admin, "auth", "role", "set", "shop", "read,write", "shop/")
+    stage.must(*admin, "auth", "user", "set", "ann", "shop")
+    keep("ann.token", *admin, "auth", "token", "create", "ann")
+
+
 def stopped_cluster(stage: Stage) -> None:
     cluster(stage)
     stage.stop_all()
@@ -100,4 +115,5 @@ def recovered_cluster(stage: Stage) -> None:
 
 
 SITUATIONS = {make.__name__.replace("_", " "): make for make in (
-    cluster, stopped_cluster, backup, backup_and_new_nodes, moved_node, recovered_cluster)}
+    cluster, cluster_with_users, stopped_cluster, backup, backup_and_new_nodes, moved_node,
+    recovered_cluster)}

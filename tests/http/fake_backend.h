@@ -18,6 +18,12 @@ class FakeBackend final : public Backend {
  public:
   explicit FakeBackend(net::AsioLoop& loop) : loop_(loop) {}
 
+  // It has no access control: tests/kv/doors tries the routes with a real store.
+  std::shared_ptr<Backend> as(const kv::Credentials&) override {
+    return {std::shared_ptr<void>(), this};
+  }
+  kv::Result<void> permits(kv::Permission) const override { return {}; }
+
   enum class Answers { kAtOnce, kPosted, kHeld };
 
   // Set and used on the loop thread, or before the server starts.

@@ -37,7 +37,7 @@ HttpLoop::HttpLoop(const Protocol& protocol, std::vector<Endpoint> endpoints, st
       epoll_(::epoll_create1(EPOLL_CLOEXEC)),
       timer_(::timerfd_create(CLOCK_MONOTONIC, TFD_NONBLOCK | TFD_CLOEXEC)) {
   for (const Endpoint& endpoint : endpoints_) {
-    hosts_.push_back("Host: " + endpoint.authority() + "\r\n");
+    hosts_.push_back(endpoint.head_fields());
   }
   for (std::size_t i = 0; i < connections_.size(); ++i) {
     connections_[i].endpoint = (first + i) % endpoints_.size();

@@ -1,6 +1,7 @@
 #include <utility>
 #include "tools/bench/options.h"
 #include "tools/lib/tls_flags.h"
+#include "tools/lib/token_flags.h"
 
 namespace cairn::tools::bench {
 namespace {
@@ -49,6 +50,7 @@ void add_target(std::vector<Setting>& all) {
                  .help = "nodes, by HTTP or (cairn://HOST:PORT,...) by their native door, or "
                          "embedded:DIR for a store in this process; also CAIRN_ENDPOINTS"});
   for (Setting& flag : tls_flags()) all.push_back(std::move(flag));
+  for (Setting& flag : token_flags()) all.push_back(std::move(flag));
   all.push_back(number("cluster", "",
                        "instead: start N nodes (kvd beside this program) for this run, on free "
                        "ports and in a temporary directory",

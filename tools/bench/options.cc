@@ -9,6 +9,7 @@
 #include "tools/bench/values.h"
 #include "tools/lib/setting_values.h"
 #include "tools/lib/tls_flags.h"
+#include "tools/lib/token_flags.h"
 
 namespace cairn::tools::bench {
 namespace {
@@ -27,6 +28,19 @@ Wrong read_native(const Settings& settings, Options& options) {
       return settings.where("endpoints") + ": \"" + part +
              "\" is no endpoint, such as cairn://127.0.0.1:7001";
     options.native.push_back(part.substr(kNative.size()));
+  }
+  return std::nullopt;
+}
+
+/// The token is Cairn's, so etcd is not shown it.
+Wrong read_credentials(const Settings& settings, Options& options) {
+  if (options.etcd) return std::nullopt;
+  if (auto wrong = read_token(settings, options.token)) return wrong;
+  for (auto* list : {&options.endpoints, &options.watch})
+    for (Endpoint& endpoint : *list) entrust(endpoint, options.token);
+  for (const std::string& address : options.native) {
+    auto door = parse_endpoint(address);
+    if (door && options.tls.ca.empty()) entrust(*door, options.token);
   }
   return std::nullopt;
 }
@@ -63,7 +77,7 @@ Wrong read_target(const Settings& settings, Options& options) {
   if (settings.given("node-flags") && options.nodes == 0) return "--node-flags needs --cluster";
   std::istringstream flags(settings.text("node-flags"));
   for (std::string word; flags >> word;) options.node_flags.push_back(word);
-  return std::nullopt;
+  return read_credentials(settings, options);
 }
 
 Wrong read_mix(const Settings& settings, Work& work) {

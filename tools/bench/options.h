@@ -22,6 +22,7 @@ struct Options {
   std::vector<std::string> native;  // or native doors, "host:port"
   bool sessions = false;            // there: writes that may be sent again
   net::TlsFiles tls;                // With a CA the native door is spoken to by TLS.
+  std::string token;                // for the native door; each HTTP endpoint has its own copy
   std::vector<Endpoint> watch;      // looked at by HTTP; empty: `endpoints`
   std::string embedded;             // or a store in this directory
   std::size_t nodes = 0;            // or processes of kvd, started here

@@ -14,7 +14,7 @@ namespace cairn::tools::bench {
 class Protocol {
  public:
   virtual ~Protocol() = default;
-  /// `host` is the endpoint's "Host: …\r\n".
+  /// `host` is the endpoint's head_fields().
   virtual void append(std::string& out, const Operation& operation,
                       std::string_view host) const = 0;
   [[nodiscard]] virtual Outcome judge(const Operation& operation, const Answer& answer) const = 0;

@@ -89,6 +89,8 @@ std::unique_ptr<Driver> Session::make_driver() {
     kv::ClientOptions client;
     client.timeout = options_.timeout;
     client.sessions = options_.sessions;
+    client.token = options_.token;
+    client.breaker.failures = 0;  // The load is what was asked for, however the cluster fares.
     if (const net::TlsFiles& tls = options_.tls; !tls.ca.empty())
       client.tls = kv::TlsOptions{tls.cert, tls.key, tls.ca};
     client.calls_max = 10'000'000;  // kvbench bounds them itself

@@ -45,6 +45,11 @@ std::string Endpoint::url() const {
   return (https ? "https://" : "http://") + authority();
 }
 
+std::string Endpoint::head_fields() const {
+  const std::string host_field = "Host: " + authority() + "\r\n";
+  return token.empty() ? host_field : host_field + "Authorization: Bearer " + token + "\r\n";
+}
+
 std::optional<Endpoint> parse_endpoint(std::string_view text) {
   const auto takes = [&text](std::string_view scheme) {
     const bool has = equal_ignoring_case(text.substr(0, scheme.size()), scheme);
@@ -87,7 +92,7 @@ std::string percent_encode(std::string_view bytes) {
 }
 
 std::string HttpRequest::bytes(const Endpoint& endpoint) const {
-  std::string out = method + " " + target + " HTTP/1.1\r\nHost: " + endpoint.authority() + "\r\n";
+  std::string out = method + " " + target + " HTTP/1.1\r\n" + endpoint.head_fields();
   for (const auto& [name, value] : fields) out += name + ": " + value + "\r\n";
   if (!body.empty() || method == "PUT" || method == "POST") {
     out += "Content-Length: " + std::to_string(body.size()) + "\r\n";

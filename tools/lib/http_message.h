@@ -22,9 +22,12 @@ struct Endpoint {
   std::uint16_t port = 0;
   bool https = false;
   std::shared_ptr<net::TlsContext> tls{};  // secure_endpoints() sets it where `https` is true
+  std::string token{};                     // A secret that every request shows; empty: none.
 
   [[nodiscard]] std::string authority() const;  // host:port, as Host has it
   [[nodiscard]] std::string url() const;
+  /// Returns the lines that every request to it has: Host, and Authorization if there is a token.
+  [[nodiscard]] std::string head_fields() const;
 };
 
 /// "http://host:port", "https://host:port" or "host:port", an IPv6 address in brackets.
