@@ -5,8 +5,8 @@
 
 #include "cairn/kv/error.h"
 #include "cairn/kv/options.h"
+#include "kv/access/intent.h"
 #include "kv/node/disk_guard.h"
-#include "kv/node/intent.h"
 
 namespace cairn::kv {
 

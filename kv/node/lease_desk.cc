@@ -38,19 +38,21 @@ Error cut_short(const Error& error) {
 
 }  // namespace
 
-void LeaseDesk::answer(LeaseRequest&& request, Callback<Lease>&& done) {
+void LeaseDesk::answer(LeaseRequest&& request, Callback<Lease>&& done, Warrant warrant) {
   using Action = LeaseRequest::Action;
   const Micros deadline = ticker_.deadline_of(request.timeout);
-  if (request.action == Action::kGrant) return grant(std::move(request), deadline, std::move(done));
+  if (request.action == Action::kGrant)
+    return grant(std::move(request), warrant, deadline, std::move(done));
   if (home_of(request.id) >= routes_.partitions()) return done(lease_not_found());
   if (request.action == Action::kKeepAlive)
     return keep_alive(request.id, deadline, std::move(done));
   if (request.action == Action::kRevoke)
-    return revoke(std::move(request), deadline, std::move(done));
+    return revoke(std::move(request), warrant, deadline, std::move(done));
   inspect(home_group(request.id), request.id, deadline, std::move(done));
 }
 
-void LeaseDesk::grant(LeaseRequest&& request, Micros deadline, Callback<Lease>&& done) {
+void LeaseDesk::grant(LeaseRequest&& request, Warrant warrant, Micros deadline,
+                      Callback<Lease>&& done) {
   // A retry must reach the partition that has the first answer.
   const std::string& place = request.near.empty() ? request.idempotency_key : request.near;
   const raft::GroupId group =
@@ -60,7 +62,8 @@ void LeaseDesk::grant(LeaseRequest&& request, Micros deadline, Callback<Lease>&&
   const LeaseCommand command{.kind = LeaseCommand::Kind::kGrant,
                              .flag = request.near.empty(),
                              .ttl_ms = ttl_ms_of(request.ttl),
-                             .partition = partition_of_group(group)};
+                             .partition = partition_of_group(group),
+                             .warrant = warrant};
   auto granted = [done = std::move(done)](Result<LeaseReport> report) {
     if (!report) return done(std::move(report).error());
     done(lease_of(std::move(*report)));
@@ -109,37 +112,42 @@ void LeaseDesk::inspect_here(raft::GroupId group, LeaseId id, Micros deadline,
   calls_.read_lease(group, id, deadline, std::move(was_read));
 }
 
-void LeaseDesk::revoke(LeaseRequest&& request, Micros deadline, Callback<Lease>&& done) {
+void LeaseDesk::revoke(LeaseRequest&& request, Warrant warrant, Micros deadline,
+                       Callback<Lease>&& done) {
   const LeaseId id = request.id;
-  auto begun = [this, id, deadline, done = std::move(done)](Result<LeaseReport> report) {
+  auto begun = [this, id, warrant, deadline, done = std::move(done)](Result<LeaseReport> report) {
     if (!report) return done(std::move(report).error());
     const LeaseStanding home = report->leases.front();
     const auto finish = [id, done, replayed = report->replayed](const Result<LeaseReport>& last) {
+      // Only a branch's first step can be forbidden, and nothing was done before that.
+      if (!last && last.error().code == Errc::kForbidden) return done(last.error());
       if (!last) return done(cut_short(last.error()));
       done(Lease{.id = id, .revision = last->revision, .replayed = replayed});
     };
     if (report->more) return remove_keys(home_group(id), id, deadline, finish);
     if (home.state != LeaseState::kElsewhere) return finish(report);
     // The keys' partition gives the revision that a reader of those keys can ask for.
-    remove_keys(group_of_partition(home.partition), id, deadline,
-                [this, id, deadline, finish](const Result<LeaseReport>& branch) {
-                  if (!branch) return finish(branch);
-                  remove_keys(home_group(id), id, deadline,
-                              [finish, branch](const Result<LeaseReport>& last) {
-                                finish(last ? branch : last);
-                              });
-                });
+    remove_keys(
+        group_of_partition(home.partition), id, deadline,
+        [this, id, deadline, finish](const Result<LeaseReport>& branch) {
+          if (!branch) return finish(branch);
+          remove_keys(
+              home_group(id), id, deadline,
+              [finish, branch](const Result<LeaseReport>& last) { finish(last ? branch : last); });
+        },
+        warrant);
   };
-  calls_.send(home_group(id), {.kind = LeaseCommand::Kind::kRevoke, .id = id}, deadline,
-              std::move(begun), std::move(request.idempotency_key));
+  calls_.send(home_group(id), {.kind = LeaseCommand::Kind::kRevoke, .id = id, .warrant = warrant},
+              deadline, std::move(begun), std::move(request.idempotency_key));
 }
 
-void LeaseDesk::remove_keys(raft::GroupId group, LeaseId id, Micros deadline,
-                            LeaseCalls::Done done) {
+void LeaseDesk::remove_keys(raft::GroupId group, LeaseId id, Micros deadline, LeaseCalls::Done done,
+                            Warrant warrant) {
   if (runtime_.now() >= deadline)
     return done(no_leader("the lease's keys are still being removed"));
-  calls_.send(group, {.kind = LeaseCommand::Kind::kRevoke, .flag = true, .id = id}, deadline,
-              [=, this, done = std::move(done)](Result<LeaseReport> report) {
+  calls_.send(group,
+              {.kind = LeaseCommand::Kind::kRevoke, .flag = true, .id = id, .warrant = warrant},
+              deadline, [=, this, done = std::move(done)](Result<LeaseReport> report) {
                 if (report && report->more) return remove_keys(group, id, deadline, done);
                 done(std::move(report));
               });

@@ -26,7 +26,7 @@ class LeaseDesk {
         calls_(calls),
         keep_alives_(keep_alives) {}
 
-  void answer(LeaseRequest&& request, Callback<Lease>&& done);
+  void answer(LeaseRequest&& request, Callback<Lease>&& done, Warrant warrant = {});
   /// Inspects the lease from the replica here, which is that of its home or of its branch.
   void inspect_here(raft::GroupId group, LeaseId id, Micros deadline, Callback<Lease> done);
   /// Lets the keys of `group`, which is not the lease's home, use the lease. It fails with
@@ -34,12 +34,14 @@ class LeaseDesk {
   void bind(raft::GroupId group, LeaseId id, Micros deadline, Callback<void> done);
 
  private:
-  void grant(LeaseRequest&& request, Micros deadline, Callback<Lease>&& done);
+  void grant(LeaseRequest&& request, Warrant warrant, Micros deadline, Callback<Lease>&& done);
   void keep_alive(LeaseId id, Micros deadline, Callback<Lease>&& done);
   void inspect(raft::GroupId group, LeaseId id, Micros deadline, Callback<Lease> done);
-  void revoke(LeaseRequest&& request, Micros deadline, Callback<Lease>&& done);
-  /// Goes on with a revocation in one partition until no key is left there.
-  void remove_keys(raft::GroupId group, LeaseId id, Micros deadline, LeaseCalls::Done done);
+  void revoke(LeaseRequest&& request, Warrant warrant, Micros deadline, Callback<Lease>&& done);
+  /// Goes on with a revocation in one partition until no key is left there. Only its first step
+  /// carries the warrant, because a lease that has ended must lose all its keys.
+  void remove_keys(raft::GroupId group, LeaseId id, Micros deadline, LeaseCalls::Done done,
+                   Warrant warrant = {});
   /// Takes the next step of bind(), by what the home has said of the lease.
   void follow_home(raft::GroupId group, const LeaseStanding& lease, Micros deadline,
                    const Callback<void>& done);

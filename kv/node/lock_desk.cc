@@ -44,10 +44,11 @@ Error wait_cancelled(Committed committed) {
 
 }  // namespace
 
-void LockDesk::answer(LockRequest&& request, Callback<LockState>&& done, bool relayed) {
+void LockDesk::answer(LockRequest&& request, Callback<LockState>&& done, bool relayed,
+                      Warrant warrant) {
   using Action = LockRequest::Action;
   if (request.action == Action::kRenew || request.action == Action::kRelease)
-    return as_holder(std::move(request), std::move(done));
+    return as_holder(std::move(request), warrant, std::move(done));
   if (relayed && (request.wait.count() < 0 || request.wait > kInspectAgainAfter))
     request.wait = kInspectAgainAfter;
   if (request.stop.stop_requested()) return done(wait_cancelled(Committed::kNo));
@@ -60,6 +61,7 @@ void LockDesk::answer(LockRequest&& request, Callback<LockState>&& done, bool re
   call.group = routes_.group_of(request.name);
   call.wait_until = runtime_.now() + request.wait;
   call.relayed = relayed;
+  call.warrant = warrant;
   call.request = std::move(request);
   call.done = std::move(done);
   if (call.request.stop.stop_possible())
@@ -67,19 +69,20 @@ void LockDesk::answer(LockRequest&& request, Callback<LockState>&& done, bool re
   if (call.request.action == Action::kInspect) return inspect(id);
   const std::string& key = call.request.idempotency_key;
   const std::uint64_t attempt = runtime_.random();
-  call.claim = {.ticket = key.empty() ? attempt : hash128(key).low,
+  call.claim = {.ticket = key.empty() ? attempt : hash128(key).low ^ warrant.principal,
                 .attempt = attempt,
                 .ttl_ms = ttl_ms_of(call.request.ttl),
                 .value = std::move(call.request.value)};
   acquire(id);
 }
 
-void LockDesk::as_holder(LockRequest&& request, Callback<LockState>&& done) {
+void LockDesk::as_holder(LockRequest&& request, Warrant warrant, Callback<LockState>&& done) {
   const bool renews = request.action == LockRequest::Action::kRenew;
   const LeaseCommand command{
       .kind = renews ? LeaseCommand::Kind::kRenewLock : LeaseCommand::Kind::kRelease,
       .revision = request.token,
-      .name = request.name};
+      .name = request.name,
+      .warrant = warrant};
   auto answered = [renews, name = request.name,
                    done = std::move(done)](Result<LeaseReport> report) {
     if (!report) return done(std::move(report).error());
@@ -127,7 +130,8 @@ void LockDesk::acquire(CallId id) {
   const LeaseCommand command{.kind = LeaseCommand::Kind::kAcquire,
                              .flag = call.request.wait.count() > 0,
                              .name = call.request.name,
-                             .claim = call.claim};
+                             .claim = call.claim,
+                             .warrant = call.warrant};
   calls_.send(call.group, command, ticker_.deadline_of(call.request.timeout),
               [this, id](const Result<LeaseReport>& report) { acquire_answered(id, report); });
 }
@@ -136,7 +140,8 @@ void LockDesk::acquire_answered(CallId id, const Result<LeaseReport>& report) {
   Call* const call = find(id);
   if (call == nullptr) return;
   if (!report) {
-    if (!call->queued || report.error().code == Errc::kIdempotencyMismatch)
+    const Errc code = report.error().code;
+    if (!call->queued || code == Errc::kIdempotencyMismatch || code == Errc::kForbidden)
       return finish(id, report.error());
     // Lease time stands still without a leader, so the place may well outlast the trouble.
     call->asleep = true;

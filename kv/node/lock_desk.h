@@ -35,7 +35,8 @@ class LockDesk {
         watch_(watch) {}
 
   /// `relayed`: a peer inspects the lock, and only the replica here may answer.
-  void answer(LockRequest&& request, Callback<LockState>&& done, bool relayed = false);
+  void answer(LockRequest&& request, Callback<LockState>&& done, bool relayed = false,
+              Warrant warrant = {});
   void end_all(const Error& error);
   [[nodiscard]] std::size_t waiting() const { return open_.size(); }
   [[nodiscard]] std::uint64_t refused() const { return refused_; }
@@ -48,6 +49,7 @@ class LockDesk {
     Callback<LockState> done;
     raft::GroupId group = 0;
     Claim claim;
+    Warrant warrant;
     Micros wait_until{0};
     bool relayed = false;
     bool queued = false;
@@ -55,7 +57,7 @@ class LockDesk {
     std::optional<std::stop_callback<std::function<void()>>> on_stop;
   };
 
-  void as_holder(LockRequest&& request, Callback<LockState>&& done);
+  void as_holder(LockRequest&& request, Warrant warrant, Callback<LockState>&& done);
   void inspect(CallId id);
   void inspected(CallId id, Result<LockState> state);
   void acquire(CallId id);
