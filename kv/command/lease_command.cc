@@ -89,6 +89,9 @@ Command lease_table_command(const LeaseCommand& command) {
   carrier.kind = CommandKind::kTable;
   carrier.table = kLeaseTable;
   carrier.level = kCoordinationLevel;
+  carrier.principal = command.warrant.principal;
+  carrier.auth_revision = command.warrant.auth_revision;
+  carrier.node_session = carrier.principal != 0;
   std::string& out = carrier.record;
   append_le(out, static_cast<std::uint8_t>(command.kind));
   append_le(out, static_cast<std::uint8_t>(command.flag));

@@ -71,6 +71,7 @@ struct LeaseCommand {
   std::string name{};
   Claim claim{};
   std::vector<Renewal> renewals{};
+  Warrant warrant{};  // it travels in the Command around these bytes
 };
 
 /// Which keys a lease is for.

@@ -5,6 +5,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <stop_token>
 #include <string>
@@ -64,6 +65,10 @@ struct EventsRequest {
   /// A stop ends the wait with kCancelled.
   std::stop_token stop{};
   bool explain = false;
+  /// Saves a request for each batch. While the request waits, a Store may offer batches to this
+  /// function on its loop thread. If it returns true, the request waits on behind that batch;
+  /// otherwise the batch is the answer. A Client never calls it.
+  std::function<bool(const EventBatch&)> take{};
 };
 
 }  // namespace cairn::kv
