@@ -1,0 +1,101 @@
+#include "kv/command/quota_command.h"
+
+#include <algorithm>
+
+#include "kv/command/limits.h"
+
+namespace cairn::kv {
+namespace {
+
+constexpr std::uint8_t kQuotaRecordForm = 1;
+
+}  // namespace
+
+const char* bound_passed(const Volume& used, const Volume& growth, const Volume& bound) {
+  if (growth.keys > bound.keys - std::min(used.keys, bound.keys)) return "keys_max";
+  if (growth.bytes > bound.bytes - std::min(used.bytes, bound.bytes)) return "bytes_max";
+  return nullptr;
+}
+
+void append_volume(std::string& out, const Volume& volume) {
+  append_le(out, volume.keys);
+  append_le(out, volume.bytes);
+}
+
+Volume read_volume(ByteReader& in) {
+  return {in.le<std::uint64_t>(), in.le<std::uint64_t>()};
+}
+
+void append_quota_record(std::string& out, const QuotaRecord& record) {
+  append_le(out, kQuotaRecordForm);
+  append_le(out, static_cast<std::uint8_t>(record.state));
+  append_le(out, record.ballot);
+  for (const Volume& volume : {record.limit, record.share, record.used}) append_volume(out, volume);
+  if (record.uncounted) append_sized(out, *record.uncounted);
+}
+
+std::optional<QuotaRecord> decode_quota_record(std::string_view bytes) {
+  ByteReader in(bytes);
+  if (in.le<std::uint8_t>() != kQuotaRecordForm) return std::nullopt;
+  QuotaRecord record;
+  record.state = static_cast<QuotaRecord::State>(in.le<std::uint8_t>());
+  record.ballot = in.le<std::uint64_t>();
+  for (Volume* volume : {&record.limit, &record.share, &record.used}) *volume = read_volume(in);
+  if (!in.rest().empty()) record.uncounted = std::string(in.sized());
+  if (!in.done() || record.state > QuotaRecord::State::kRemoving) return std::nullopt;
+  if (record.uncounted && record.uncounted->size() > kCommandKeyBytesMax) return std::nullopt;
+  return record;
+}
+
+Command quota_command(const QuotaCommand& command) {
+  Command out;
+  out.kind = CommandKind::kTable;
+  out.level = kAccessLevel;
+  out.table = kQuotaTable;
+  append_le(out.record, static_cast<std::uint8_t>(command.kind));
+  append_le<std::uint8_t>(out.record, command.at_home ? 1 : 0);
+  append_le(out.record, command.ballot);
+  append_volume(out.record, command.volume);
+  append_sized(out.record, command.prefix);
+  return out;
+}
+
+std::optional<QuotaCommand> decode_quota_command(std::string_view bytes) {
+  using Kind = QuotaCommand::Kind;
+  ByteReader in(bytes);
+  QuotaCommand command;
+  command.kind = static_cast<Kind>(in.le<std::uint8_t>());
+  const auto at_home = in.le<std::uint8_t>();
+  command.at_home = at_home == 1;
+  command.ballot = in.le<std::uint64_t>();
+  command.volume = read_volume(in);
+  command.prefix = in.sized();
+  if (!in.done() || at_home > 1 || command.kind < Kind::kSet || command.kind > Kind::kDrop ||
+      command.prefix.size() > kCommandKeyBytesMax)
+    return std::nullopt;
+  return command;
+}
+
+Answer shortfall_answer(const Shortfall& shortfall) {
+  Answer answer;
+  answer.error = Errc::kOverloaded;
+  append_volume(answer.record, shortfall.growth);
+  answer.record += shortfall.prefix;
+  return answer;
+}
+
+std::optional<Shortfall> shortfall_of(const Answer& answer) {
+  ByteReader in(answer.record);
+  const Volume growth = read_volume(in);
+  if (!is_shortfall(answer) || !in.ok()) return std::nullopt;
+  return Shortfall{std::string(in.rest()), growth};
+}
+
+Answer quota_exceeded_answer(const char* bound) {
+  Answer answer;
+  answer.error = Errc::kQuotaExceeded;
+  answer.member = bound;
+  return answer;
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,94 @@
+// The records and commands of the table of quotas, as values and as bytes (kv/FORMAT.md).
+// kv/limits/README.md explains homes, shares and ballots.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "kv/command/bytes.h"
+#include "kv/command/command.h"
+
+namespace cairn::kv {
+
+inline constexpr std::uint8_t kQuotaTable = 22;
+/// A partition with so many quotas becomes the home of no more. Replicas must agree on it.
+inline constexpr std::size_t kQuotasMax = 4096;
+inline constexpr std::uint64_t kUnlimited = UINT64_MAX;
+
+/// A number of keys, and the bytes of these keys and their values.
+struct Volume {
+  std::uint64_t keys = 0;
+  std::uint64_t bytes = 0;
+  friend bool operator==(const Volume&, const Volume&) = default;
+};
+inline constexpr std::uint64_t Volume::*kMeasures[] = {&Volume::keys, &Volume::bytes};
+inline constexpr Volume kAnyVolume{kUnlimited, kUnlimited};
+
+/// Returns the name of the bound that `used` would pass by growing, or null if it would pass none.
+/// A measure that does not grow passes nothing, however far beyond its bound it is.
+[[nodiscard]] const char* bound_passed(const Volume& used, const Volume& growth,
+                                       const Volume& bound);
+
+/// What one partition keeps of a quota.
+struct QuotaRecord {
+  /// Only a quota's home has another state than kSettled.
+  enum class State : std::uint8_t { kSettled, kChanging, kRemoving };
+
+  State state = State::kSettled;
+  Revision ballot = 0;
+  Volume limit = kAnyVolume;  // for all partitions together
+  Volume share = kAnyVolume;  // up to which this partition may grow
+  Volume used{};              // in this partition
+  /// While older items are being counted: the first key that `used` does not cover, after the
+  /// prefix.
+  std::optional<std::string> uncounted{};
+};
+/// The key of a record is this byte and the prefix, since no record's key may be empty.
+inline constexpr char kQuotaKeyLead = 1;
+void append_quota_record(std::string& out, const QuotaRecord& record);
+[[nodiscard]] std::optional<QuotaRecord> decode_quota_record(std::string_view bytes);
+
+/// Its answer has the record as it is afterwards, or none. A command with a ballot below the
+/// record's is refused with kTxnConflict.
+struct QuotaCommand {
+  enum class Kind : std::uint8_t {
+    // These go to the home, and make their revision the ballot.
+    kSet = 1,  // `volume` is the limit
+    kRemove,
+    kBegin,
+    // These go to every partition of the prefix.
+    kCount,   // takes `volume` as the limit, and counts some older items
+    kFreeze,  // does the same, and gives the share up
+    kGrant,   // takes `volume` as the share
+    kDrop,
+  };
+
+  Kind kind = Kind::kBegin;
+  std::string prefix{};
+  Revision ballot = 0;
+  Volume volume{};
+  bool at_home = false;  // then kCount and kFreeze make no record, so a late one revives none
+};
+[[nodiscard]] Command quota_command(const QuotaCommand& command);
+[[nodiscard]] std::optional<QuotaCommand> decode_quota_command(std::string_view bytes);
+
+/// Why a write took no effect although its quota may have room: the partition's share is too small.
+struct Shortfall {
+  std::string prefix;
+  Volume growth;
+};
+[[nodiscard]] Answer shortfall_answer(const Shortfall& shortfall);
+[[nodiscard]] inline bool is_shortfall(const Answer& answer) {
+  return answer.error == Errc::kOverloaded && !answer.record.empty();
+}
+[[nodiscard]] std::optional<Shortfall> shortfall_of(const Answer& answer);
+/// `bound` is what bound_passed() returned.
+[[nodiscard]] Answer quota_exceeded_answer(const char* bound);
+
+void append_volume(std::string& out, const Volume& volume);
+[[nodiscard]] Volume read_volume(ByteReader& in);
+
+}  // namespace cairn::kv

@@ -1,0 +1,58 @@
+// Holds each user and each address to its allowance (docs/limits.md). It sees requests at the gate,
+// so it covers every door. A request that it refuses is charged to nobody.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "cairn/kv/limits.h"
+#include "kv/access/observer.h"
+#include "kv/limits/accounts.h"
+#include "net/clock.h"
+#include "net/ip_network.h"
+
+namespace cairn::kv {
+
+/// Returns the lane of a request, or nothing if it is never limited.
+[[nodiscard]] std::optional<Lane> lane_of(const Intent& what);
+
+/// Only the home executor uses it.
+class Limiter final : public RequestObserver {
+ public:
+  /// The accounts of one kind of caller.
+  struct Scope {
+    const char* name;     // in metrics
+    const char* subject;  // in refusals
+    Accounts accounts;
+    std::array<std::uint64_t, kLimitNames.size()> refused{};
+  };
+
+  /// `options` have been validated.
+  Limiter(const LimitOptions& options, const net::Clock& clock);
+
+  /// Says whether requests other than those with wrong credentials can be refused.
+  [[nodiscard]] bool limits_requests() const {
+    return users_.accounts.limits() || addresses_.accounts.limits();
+  }
+  [[nodiscard]] Verdict before(const Arrival& request) override;
+  [[nodiscard]] std::array<const Scope*, 4> scopes() const {
+    return {&users_, &addresses_, &anonymous_, &failed_logins_};
+  }
+
+ private:
+  /// Returns nothing for an address that is exempt or is no IP address.
+  [[nodiscard]] std::optional<Accounts::Key> key_of(std::string_view address, bool exempts) const;
+
+  const net::Clock& clock_;
+  const unsigned ipv6_prefix_bits_;
+  std::vector<net::IpNetwork> exempt_;
+  Scope users_;
+  // Those who show no credentials, or wrong ones, never use up what the users at their address
+  // have.
+  Scope addresses_, anonymous_, failed_logins_;
+};
+
+}  // namespace cairn::kv

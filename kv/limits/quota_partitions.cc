@@ -1,0 +1,170 @@
+#include "kv/limits/quota_partitions.h"
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <numeric>
+#include <utility>
+
+#include "kv/cluster/placement/scope.h"
+#include "kv/command/bytes.h"
+#include "kv/command/limits.h"
+#include "kv/replica/errors.h"
+
+namespace cairn::kv {
+namespace {
+
+/// Calls `begin` for each group, and `done` with all results or the first error once all are there.
+template <class T, class Begin>
+void for_each_group(const std::vector<raft::GroupId>& groups, Callback<std::vector<T>> done,
+                    const Begin& begin) {
+  struct Gathering {
+    std::vector<T> results;
+    std::size_t missing = 0;
+    std::optional<Error> error;
+    Callback<std::vector<T>> done;
+  };
+  if (groups.empty()) return done(std::vector<T>());
+  const auto all = std::make_shared<Gathering>(
+      Gathering{std::vector<T>(groups.size()), groups.size(), std::nullopt, std::move(done)});
+  for (std::size_t i = 0; i < groups.size(); ++i) {
+    begin(groups[i], [all, i](Result<T> result) {
+      if (result)
+        all->results[i] = std::move(*result);
+      else if (!all->error)
+        all->error = result.error();
+      if (--all->missing > 0) return;
+      all->error ? all->done(*all->error) : all->done(std::move(all->results));
+    });
+  }
+}
+
+Result<QuotaRecords> stored_quotas(const Engine& engine, const QuotaAsk& ask) {
+  const auto stored = engine.records(ask.group, kQuotaTable, kQuotaKeyLead + ask.prefix);
+  if (!stored) return Error(Errc::kIo, "the engine could not read: " + stored.error().message());
+  QuotaRecords records;
+  for (const auto& [key, bytes] : *stored) {
+    const std::string prefix = key.substr(1);
+    if (ask.kind == QuotaAsk::Kind::kRead && prefix != ask.prefix) break;
+    std::optional<QuotaRecord> record = decode_quota_record(bytes);
+    if (!record) return Error(Errc::kIo, "the record of a quota is damaged");
+    records.emplace(prefix, std::move(*record));
+  }
+  return records;
+}
+
+}  // namespace
+
+std::string encode_quota_ask(const QuotaAsk& ask) {
+  std::string out;
+  append_le(out, static_cast<std::uint8_t>(ask.kind));
+  append_le<std::uint32_t>(out, ask.group);
+  append_volume(out, ask.growth);
+  append_sized(out, ask.prefix);
+  return out;
+}
+
+std::optional<QuotaAsk> decode_quota_ask(std::string_view bytes) {
+  ByteReader in(bytes);
+  QuotaAsk ask;
+  ask.kind = static_cast<QuotaAsk::Kind>(in.le<std::uint8_t>());
+  ask.group = in.le<std::uint32_t>();
+  ask.growth = read_volume(in);
+  ask.prefix = in.sized();
+  if (!in.done() || ask.kind > QuotaAsk::Kind::kSettle || ask.prefix.size() > kCommandKeyBytesMax)
+    return std::nullopt;
+  return ask;
+}
+
+std::string encode_quota_records(const QuotaRecords& records) {
+  std::string out, bytes;
+  for (const auto& [prefix, record] : records) {
+    bytes.clear();
+    append_quota_record(bytes, record);
+    append_sized(out, prefix);
+    append_sized(out, bytes);
+  }
+  return out;
+}
+
+std::optional<QuotaRecords> decode_quota_records(std::string_view bytes) {
+  QuotaRecords records;
+  for (ByteReader in(bytes); !in.rest().empty();) {
+    const std::string_view prefix = in.sized();
+    std::optional<QuotaRecord> record = decode_quota_record(in.sized());
+    if (!record) return std::nullopt;
+    records.emplace(prefix, std::move(*record));
+  }
+  return records;
+}
+
+std::vector<raft::GroupId> QuotaPartitions::all_groups() const {
+  std::vector<raft::GroupId> groups(needs_.routes.partitions());
+  std::iota(groups.begin(), groups.end(), group_of_partition(0));
+  return groups;
+}
+
+std::vector<raft::GroupId> QuotaPartitions::groups_of(std::string_view prefix) const {
+  if (prefix_in_one_partition(prefix, needs_.routes.partitions())) return {home_of(prefix)};
+  std::vector<raft::GroupId> groups = all_groups();
+  std::swap(groups.front(), groups[partition_of_group(home_of(prefix))]);
+  return groups;
+}
+
+void QuotaPartitions::send(raft::GroupId group, const QuotaCommand& command, Micros deadline,
+                           Callback<Answer> done) const {
+  needs_.submit(group, quota_command(command), deadline,
+                [done = std::move(done)](Result<Answer> answer) {
+                  if (answer && answer->error) return done(refusal_of(*answer));
+                  done(std::move(answer));
+                });
+}
+
+void QuotaPartitions::send_each(const std::vector<raft::GroupId>& groups,
+                                const std::function<QuotaCommand(raft::GroupId)>& command_for,
+                                Micros deadline, Each<Answer> done) const {
+  for_each_group<Answer>(groups, std::move(done), [&](raft::GroupId group, Callback<Answer> one) {
+    send(group, command_for(group), deadline, std::move(one));
+  });
+}
+
+void QuotaPartitions::read_each(const std::vector<raft::GroupId>& groups, QuotaAsk ask,
+                                Micros deadline, Each<QuotaRecords> done) const {
+  const auto read = [&](raft::GroupId group, Callback<QuotaRecords> one) {
+    ask.group = group;
+    const Replica* const here = needs_.replicas.find(group);
+    if (here != nullptr && here->may_show() && !needs_.leaders.left_behind(group))
+      return read_here(ask, deadline, std::move(one));
+    ask_peer(group, ask, deadline, std::move(one));
+  };
+  for_each_group<QuotaRecords>(groups, std::move(done), read);
+}
+
+void QuotaPartitions::read_here(const QuotaAsk& ask, Micros deadline,
+                                Callback<QuotaRecords> done) const {
+  needs_.reads.await(ask.group, Freshness(), deadline,
+                     [this, ask, done = std::move(done)](std::optional<Error> error) {
+                       error ? done(std::move(*error)) : read_applied(ask, done);
+                     });
+}
+
+void QuotaPartitions::read_applied(const QuotaAsk& ask, Callback<QuotaRecords> done) const {
+  const auto found = std::make_shared<Result<QuotaRecords>>();
+  needs_.runtime.run(
+      Worker::kRead,
+      [engine = needs_.data.shared_engine(), ask, found] { *found = stored_quotas(*engine, ask); },
+      [found, done = std::move(done)] { done(std::move(*found)); });
+}
+
+void QuotaPartitions::ask_peer(raft::GroupId group, const QuotaAsk& ask, Micros deadline,
+                               Callback<QuotaRecords> done) const {
+  needs_.relay(group, encode_quota_ask(ask), deadline,
+               [done = std::move(done)](const Result<std::string>& body) {
+                 if (!body) return done(body.error());
+                 std::optional<QuotaRecords> records = decode_quota_records(*body);
+                 if (!records) return done(no_leader("a peer gave an answer of another kind"));
+                 done(std::move(*records));
+               });
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,91 @@
+// The way to the table of quotas in any partition, here or on another node.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "cairn/kv/item.h"
+#include "kv/command/quota_command.h"
+#include "kv/replica/reads.h"
+#include "kv/replica/roles.h"
+#include "kv/replica/routes.h"
+
+namespace cairn::kv {
+
+using QuotaRecords = std::map<std::string, QuotaRecord>;  // by prefix
+
+/// The body of a peer's RequestKind::kQuota. Its answer is QuotaRecords.
+struct QuotaAsk {
+  enum class Kind : std::uint8_t {
+    kRead,    // the record of the prefix in `group`
+    kList,    // the records of the prefix and of all longer ones
+    kSettle,  // a round, if the prefix needs one or if `group` lacks room for `growth`
+  };
+  Kind kind = Kind::kRead;
+  raft::GroupId group = 0;
+  std::string prefix{};
+  Volume growth{};
+};
+[[nodiscard]] std::string encode_quota_ask(const QuotaAsk& ask);
+[[nodiscard]] std::optional<QuotaAsk> decode_quota_ask(std::string_view bytes);
+[[nodiscard]] std::string encode_quota_records(const QuotaRecords& records);
+[[nodiscard]] std::optional<QuotaRecords> decode_quota_records(std::string_view bytes);
+
+/// Only the home executor uses it.
+class QuotaPartitions {
+ public:
+  struct Needs {
+    Runtime& runtime;
+    const Routes& routes;
+    const LocalReplicas& replicas;
+    const Leaders& leaders;
+    LocalData& data;
+    Reads& reads;
+    /// Takes a command to its partition's log.
+    std::function<void(raft::GroupId, Command, Micros deadline, Callback<Answer>)> submit;
+    /// Sends a body to the group's leader, or else to another of its replicas.
+    std::function<void(raft::GroupId, std::string, Micros deadline, Callback<std::string>)> relay;
+  };
+  /// One result for each of the groups that were named, in their order.
+  template <class T>
+  using Each = Callback<std::vector<T>>;
+
+  explicit QuotaPartitions(Needs needs) : needs_(std::move(needs)) {}
+
+  /// Returns the group whose record of the quota is the authority.
+  [[nodiscard]] raft::GroupId home_of(std::string_view prefix) const {
+    return needs_.routes.group_of(prefix);
+  }
+  /// Returns the groups that can hold keys with this prefix, the home first.
+  [[nodiscard]] std::vector<raft::GroupId> groups_of(std::string_view prefix) const;
+  [[nodiscard]] std::vector<raft::GroupId> all_groups() const;
+
+  /// A refusal by the table is an error here.
+  void send(raft::GroupId group, const QuotaCommand& command, Micros deadline,
+            Callback<Answer> done) const;
+  /// Sends each group its command, side by side. It ends once all have ended.
+  void send_each(const std::vector<raft::GroupId>& groups,
+                 const std::function<QuotaCommand(raft::GroupId)>& command_for, Micros deadline,
+                 Each<Answer> done) const;
+  /// Reads each group linearizably, at a moment of its own.
+  void read_each(const std::vector<raft::GroupId>& groups, QuotaAsk ask, Micros deadline,
+                 Each<QuotaRecords> done) const;
+  /// Reads the replica here, and never asks another node.
+  void read_here(const QuotaAsk& ask, Micros deadline, Callback<QuotaRecords> done) const;
+  /// Does the same without waiting for the replica to be up to date.
+  void read_applied(const QuotaAsk& ask, Callback<QuotaRecords> done) const;
+  /// Has a node with a replica of `group` answer.
+  void ask_peer(raft::GroupId group, const QuotaAsk& ask, Micros deadline,
+                Callback<QuotaRecords> done) const;
+
+ private:
+  const Needs needs_;
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,53 @@
+// One round for one quota: it takes the home's limit, or its removal, to all partitions of the
+// prefix and divides the free room anew. README.md says why rounds that overlap or break off never
+// give out more than the limit.
+#pragma once
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "kv/limits/quota_partitions.h"
+#include "kv/limits/shares.h"
+
+namespace cairn::kv {
+
+/// Adds up what the partitions have of a quota. `parts` begins with the home's records. The result
+/// has the quota unless the home lacks it or is removing it.
+[[nodiscard]] QuotaRecords total_of(const std::string& prefix,
+                                    const std::vector<QuotaRecords>& parts);
+
+class QuotaRound : public std::enable_shared_from_this<QuotaRound> {
+ public:
+  /// A claim names its partition by the position in QuotaPartitions::groups_of(). `done` gets
+  /// total_of() the partitions, and whether the round wrote anything.
+  QuotaRound(const QuotaPartitions& partitions, const Runtime& runtime, std::string prefix,
+             std::vector<ShareClaim> claims, std::function<void(Result<QuotaRecords>, bool)> done);
+
+  void start();
+
+ private:
+  [[nodiscard]] bool is_needed(const std::vector<QuotaRecords>& parts) const;
+  void begin();
+  void count(QuotaCommand::Kind kind);
+  void grant(const std::vector<Volume>& used);
+  /// Sends the home its command last, so that it stays unsettled unless all others have theirs.
+  void finish(const std::function<QuotaCommand(raft::GroupId)>& command_for,
+              const QuotaRecords& total);
+  /// Wraps a step's callback. It keeps the round alive, and ends it after an error.
+  template <class T, class Next>
+  Callback<T> then(Next next);
+  [[nodiscard]] Micros step_deadline() const;
+
+  const QuotaPartitions& partitions_;
+  const Runtime& runtime_;
+  const std::string prefix_;
+  const std::vector<raft::GroupId> groups_;
+  const std::vector<ShareClaim> claims_;
+  const std::function<void(Result<QuotaRecords>, bool)> done_;
+  bool wrote_ = false;
+  Revision ballot_ = 0;
+  Volume limit_;
+};
+
+}  // namespace cairn::kv
