@@ -9,6 +9,7 @@
 
 #include "cairn/kv/option_ranges.h"
 #include "net/address.h"
+#include "net/ip_network.h"
 
 namespace cairn::kv {
 namespace {
@@ -171,6 +172,31 @@ std::optional<Error> wrong_numbers(const Options& o) {
   return std::nullopt;
 }
 
+std::optional<Error> wrong_limits(const LimitOptions& limits) {
+  std::optional<Error> error;
+  const auto check = [&error](const std::string& name, std::uint64_t value, OptionRange range) {
+    if (!error && !range.contains(value))
+      error = wrong("limits." + name, "must be " + range.text());
+  };
+  using option_ranges::kAllowedBytes, option_ranges::kAllowedCount;
+  for (const auto& [per, allowed] : {std::pair{std::string("per_user."), limits.per_user},
+                                     std::pair{std::string("per_address."), limits.per_address}}) {
+    check(per + "requests_per_second", allowed.requests_per_second, kAllowedCount);
+    check(per + "bytes_per_second", allowed.bytes_per_second, kAllowedBytes);
+    check(per + "requests_under_way", allowed.requests_under_way, kAllowedCount);
+    check(per + "bytes_under_way", allowed.bytes_under_way, kAllowedBytes);
+    check(per + "waits_under_way", allowed.waits_under_way, kAllowedCount);
+  }
+  check("failed_logins_per_second", limits.failed_logins_per_second, kAllowedCount);
+  check("callers_max", limits.callers_max, option_ranges::kCallersMax);
+  check("ipv6_prefix_bits", limits.ipv6_prefix_bits, option_ranges::kIpv6PrefixBits);
+  for (const std::string& network : limits.exempt_addresses)
+    if (!net::parse_ip_network(network))
+      return wrong("limits.exempt_addresses",
+                   "must be IP addresses, or networks such as 10.0.0.0/8");
+  return error;
+}
+
 }  // namespace
 
 std::string OptionRange::text() const {
@@ -199,6 +225,7 @@ std::optional<LogLine::Level> log_level_named(std::string_view name) {
 Result<void> validate(const Options& options) {
   if (auto error = wrong_identity(options)) return *error;
   if (auto error = wrong_numbers(options)) return *error;
+  if (auto error = wrong_limits(options.limits)) return *error;
   return {};
 }
 

@@ -97,7 +97,7 @@ cairn_program(kvctl
     kvctl_undo.cc kvctl_usage.cc kvctl_watch.cc kvctl_auth.cc)
 # All of kvd but its main(), which a test replaces to give it a faulty disk.
 cairn_library(server kvd.cc kvd_log.cc kvd_options.cc kvd_retention_options.cc kvd_tls_options.cc
-  kvd_admin_token.cc)
+  kvd_admin_token.cc kvd_limit_options.cc)
 target_link_libraries(cairn_server PUBLIC cairn::tools cairn::http cairn::kv)
 cairn_program(kvd LIBS cairn::server SOURCES kvd_start.cc)
 cairn_program(kvbench

@@ -31,6 +31,9 @@ struct KvdOptions {
 /// Two parts of those, and what each asks for.
 [[nodiscard]] std::vector<Setting> kvd_retention_settings();
 void read_kvd_retention(const Settings& settings, kv::Options& store);
+[[nodiscard]] std::vector<Setting> kvd_limit_settings();
+[[nodiscard]] std::optional<std::string> read_kvd_limits(const Settings& settings,
+                                                         kv::LimitOptions& limits);
 [[nodiscard]] std::vector<Setting> kvd_tls_settings();
 [[nodiscard]] std::optional<std::string> read_kvd_tls(const Settings& settings, kv::Options& store);
 /// What the settings ask for, or an error naming where the bad value came from.

@@ -399,9 +399,9 @@ std::uint64_t default_memory(const std::string& root) {
 
 std::vector<Setting> kvd_settings() {
   std::vector<Setting> table = identity_settings();
-  for (auto& part :
-       {consensus_settings(), storage_settings(), request_settings(), kvd_retention_settings(),
-        http_settings(), client_settings(), kvd_tls_settings(), operating_settings()}) {
+  for (auto& part : {consensus_settings(), storage_settings(), request_settings(),
+                     kvd_retention_settings(), http_settings(), client_settings(),
+                     kvd_tls_settings(), kvd_limit_settings(), operating_settings()}) {
     table.insert(table.end(), part.begin(), part.end());
   }
   table.push_back({.name = "admin-token-to",
@@ -467,6 +467,7 @@ std::optional<std::string> read_kvd_options(const Settings& settings, KvdOptions
   read_client_limits(settings, store.client_limits);
   read_kvd_retention(settings, store);
   if (auto error = read_kvd_tls(settings, store)) return error;
+  if (auto error = read_kvd_limits(settings, store.limits)) return error;
 
   http::ServerOptions& door = options.http;
   door.listen = settings.text("http");

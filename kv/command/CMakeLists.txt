@@ -22,6 +22,7 @@ cairn_library(kv_command
   range.cc
   request_codec.cc
   txn_codec.cc
+  quota_command.cc
   ${command_schema_sources}
 )
 set_source_files_properties(${command_schema_sources} PROPERTIES COMPILE_OPTIONS -w)

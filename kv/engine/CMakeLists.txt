@@ -60,6 +60,7 @@ set(tables
   leases
   items
   usage
+  quotas
 )
 set(table_declarations "")
 set(table_types "")

@@ -139,8 +139,7 @@ struct GroupChores {
   bool history_chosen = false;    // by a request, and not by the nodes' options
   Revision history_due = 0;       // from here on an entry would remove old items; 0: there are none
   bool usage_incomplete = false;  // some items are older than the counters and not yet counted
-  bool has_quotas = false;
-  bool quotas_pending = false;  // the keys of some quota are not all counted yet
+  bool quotas_pending = false;    // the change of some quota has not reached all its partitions
 };
 
 /// A group's state at one moment as a stream of checksummed chunks. One user at a time, any thread.

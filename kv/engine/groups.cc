@@ -14,6 +14,7 @@ EngineResult<void> Group::adopt(const GroupRecord& head, const StateHash& state,
   current_prefix = prefix(Space::kCurrent);
   observers.clear();
   needs_replaced = false;
+  quota_check = nullptr;
   tables.clear();
   if (auto done = open_tables(database); !done) return done;
   publish();
@@ -47,7 +48,6 @@ GroupChores Group::chores() const {
           .history_chosen = published.history_chosen,
           .history_due = published.history_due,
           .usage_incomplete = published.usage_incomplete,
-          .has_quotas = published.has_quotas,
           .quotas_pending = published.quotas_pending};
 }
 

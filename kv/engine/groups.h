@@ -25,6 +25,8 @@ class BrokenInvariant : public std::logic_error {
   using std::logic_error::logic_error;
 };
 
+class QuotaCheck;
+
 struct Group {
   Group(raft::GroupId id_, const Schema& schema_, const EngineOptions& options_)
       : id(id_), schema(schema_), options(options_) {}
@@ -42,6 +44,7 @@ struct Group {
   std::vector<OpenTable> tables;         // those of its level, in the order of the schema
   std::vector<ItemObserver*> observers;  // among them
   bool needs_replaced = false;           // one of these wants ItemUpdate::replaced
+  QuotaCheck* quota_check = nullptr;     // among them too; null while there are no quotas
   StateHash hash;
   StateMarks marks;
   Timers timers;
@@ -65,7 +68,7 @@ struct Group {
     std::atomic<bool> history_chosen{false}, usage_incomplete{false};
     // The tables of access and quotas set these.
     std::atomic<std::uint64_t> auth_floor{0};
-    std::atomic<bool> has_quotas{false}, quotas_pending{false};
+    std::atomic<bool> quotas_pending{false};
   } published;
   [[nodiscard]] GroupChores chores() const;
 

@@ -101,6 +101,14 @@ cairn_library(kv_node
   upkeep.cc
   writes.cc
   ../access/sizes.cc
+  ../limits/accounts.cc
+  ../limits/limiter.cc
+  ../limits/quota_desk.cc
+  ../limits/quota_keeper.cc
+  ../limits/quota_partitions.cc
+  ../limits/quota_round.cc
+  ../limits/shares.cc
+  ../limits/short_writes.cc
   ${rpc_schema_sources})
 set_source_files_properties(${rpc_schema_sources} PROPERTIES COMPILE_OPTIONS -w)
 target_compile_definitions(cairn_kv_node PRIVATE CAIRN_VERSION="${PROJECT_VERSION}")

@@ -204,6 +204,27 @@ void add_lease_metrics(const NodeParts& parts, Samples& out) {
             double(parts.locks.waiting()));
 }
 
+void add_limit_metrics(const NodeParts& parts, Samples& out) {
+  for (const Limiter::Scope* scope : parts.limiter.scopes()) {
+    const std::string by = label("by", std::string(scope->name));
+    for (std::size_t i = 0; i < kLimitNames.size(); ++i) {
+      if (scope->accounts.allowance().*kLimitFields[i] == 0) continue;
+      out.counter("cairn_limit_refused_total",
+                  "requests refused by a limit of a user or an address", scope->refused[i],
+                  by + ',' + label("limit", std::string(kLimitNames[i])));
+    }
+    if (!scope->accounts.limits()) continue;
+    out.gauge("cairn_limit_callers", "users or addresses that are being counted",
+              double(scope->accounts.size()), by);
+    out.counter("cairn_limit_callers_forgotten_total",
+                "callers forgotten because too many are counted", scope->accounts.forgotten(), by);
+  }
+  out.counter("cairn_quota_rounds_total", "times that this node divided a quota among partitions",
+              parts.quota_keeper.rounds());
+  out.gauge("cairn_quota_writes_waiting", "writes that wait for a larger share of a quota",
+            double(parts.short_writes.size()));
+}
+
 }  // namespace
 
 std::vector<Sample> report_metrics(const NodeParts& parts) {
@@ -249,6 +270,7 @@ std::vector<Sample> report_metrics(const NodeParts& parts) {
   add_peer_metrics(parts.links.metrics(), out);
   add_request_metrics(parts, out);
   add_lease_metrics(parts, out);
+  add_limit_metrics(parts, out);
   out.counter("cairn_snapshots_installed_total", "snapshots installed from leaders",
               parts.inbox.counters().installed);
   out.counter("cairn_snapshots_sent_total", "snapshots sent to followers",

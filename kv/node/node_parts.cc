@@ -1,5 +1,6 @@
 #include "kv/node/node_parts.h"
 
+#include <functional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -10,7 +11,23 @@ namespace cairn::kv {
 
 NodeParts::NodeParts(const NodeSeams& seams, Options options, Joining::Events joined)
     : runtime(seams, std::move(options), life),
-      joining(life, runtime, membership, refusals, directory, links, std::move(joined)) {}
+      joining(life, runtime, membership, refusals, directory, links, std::move(joined)) {
+  gate.observe(limiter);
+  turn.on_short_write(std::bind_front(&ShortWrites::hold, &short_writes));
+}
+
+QuotaPartitions::Needs NodeParts::quota_needs() {
+  const auto submit = [this](raft::GroupId group, Command command, Micros deadline,
+                             Callback<Answer> done) {
+    if (auto refused = refuse_changes(life, membership)) return done(std::move(*refused));
+    writes.submit(group, std::move(command), deadline, std::move(done));
+  };
+  const auto ask_peer = [this](raft::GroupId group, std::string body, Micros deadline,
+                               Callback<std::string> done) {
+    relay.ask(group, RequestKind::kQuota, std::move(body), deadline, std::move(done));
+  };
+  return {runtime, routes, replicas, router, storage, reads, submit, ask_peer};
+}
 
 NodeStorage::Events NodeParts::storage_events() {
   return {

@@ -9,6 +9,9 @@
 
 #include "cairn/kv/options.h"
 #include "kv/cluster/membership.h"
+#include "kv/limits/limiter.h"
+#include "kv/limits/quota_desk.h"
+#include "kv/limits/short_writes.h"
 #include "kv/node/admin_calls.h"
 #include "kv/node/admin_desk.h"
 #include "kv/node/admission.h"
@@ -150,7 +153,15 @@ struct NodeParts {
   Prerequisites prerequisites{runtime, routes, writes, lease_calls, leases};
   FencedQueries fenced_queries{ticker, routes, prerequisites, queries};
 
+  // Limits and quotas.
+  Limiter limiter{runtime.options().limits, *runtime.seams().clock};
+  QuotaPartitions quota_partitions{quota_needs()};
+  QuotaKeeper quota_keeper{quota_partitions, runtime, replicas, router, storage};
+  ShortWrites short_writes{quota_keeper, runtime, replicas};
+  QuotaDesk quotas{quota_partitions, quota_keeper};
+
  private:
+  QuotaPartitions::Needs quota_needs();
   Watches::Needs watches_needs();
   NodeStorage::Events storage_events();
   wal::Task before_install();

@@ -122,6 +122,18 @@ bool serve_relayed(NodeParts& parts, const PeerRequest& asked) {
   return true;
 }
 
+bool serve_quota(NodeParts& parts, const PeerRequest& asked) {
+  const auto ask = decode_quota_ask(asked.body);
+  if (!ask || !parts.life.running()) return false;
+  if (turned_away(parts, asked, {Intent::Kind::kCoordinate})) return true;
+  parts.quota_keeper.serve_peer(*ask, asked.deadline,
+                                [reply = asked.reply](const Result<QuotaRecords>& records) {
+                                  if (!records) return reply(Refusal{records.error()});
+                                  reply(AdminReply{encode_quota_records(*records)});
+                                });
+  return true;
+}
+
 bool serve_backup(NodeParts& parts, const PeerRequest& asked) {
   const auto backup = decode_backup_request(asked.body);
   if (!backup || !can_read(parts, backup->group)) return false;
@@ -165,6 +177,8 @@ bool serve_by_kind(NodeParts& parts, const PeerRequest& asked) {
       return serve_finish_list(parts, asked);
     case RequestKind::kRelayed:
       return serve_relayed(parts, asked);
+    case RequestKind::kQuota:
+      return serve_quota(parts, asked);
     case RequestKind::kBackup:
       return serve_backup(parts, asked);
     case RequestKind::kPartitions:

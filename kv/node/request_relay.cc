@@ -41,20 +41,30 @@ RequestRelay::RequestRelay(const Runtime& runtime, PeerCalls& peers, Leaders& le
 
 void RequestRelay::ask(raft::GroupId group, const Request& request, Micros deadline,
                        Callback<Reply> done) {
-  if (size() >= kRelayedMax) return done(overloaded("too many requests wait for other nodes"));
   std::string body;
   append_le<std::uint32_t>(body, group);
   body += request_bytes(request);
-  auto replied = [kind = request.index(), done = std::move(done)](const Result<RpcReply>& reply) {
+  ask(group, RequestKind::kRelayed, std::move(body), deadline,
+      [kind = request.index(), done = std::move(done)](const Result<std::string>& bytes) {
+        if (!bytes) return done(bytes.error());
+        std::optional<Reply> answer = reply_from(*bytes);
+        if (!answer || answer->index() != kind)
+          return done(no_leader("a peer gave an answer of another kind"));
+        done(std::move(*answer));
+      });
+}
+
+void RequestRelay::ask(raft::GroupId group, RequestKind kind, std::string body, Micros deadline,
+                       Callback<std::string> done) {
+  if (size() >= kRelayedMax) return done(overloaded("too many requests wait for other nodes"));
+  auto replied = [done = std::move(done)](Result<RpcReply> reply) {
     if (!reply) return done(reply.error());
-    const auto* bytes = std::get_if<AdminReply>(&*reply);
-    std::optional<Reply> answer = bytes != nullptr ? reply_from(bytes->body) : std::nullopt;
-    if (!answer || answer->index() != kind)
-      return done(no_leader("a peer gave an answer of another kind"));
-    done(std::move(*answer));
+    auto* const bytes = std::get_if<AdminReply>(&*reply);
+    if (bytes == nullptr) return done(no_leader("a peer gave an answer of another kind"));
+    done(std::move(bytes->body));
   };
   start(std::make_shared<Call>(Call{.group = group,
-                                    .kind = RequestKind::kRelayed,
+                                    .kind = kind,
                                     .body = std::move(body),
                                     .deadline = deadline,
                                     .done = std::move(replied)}));

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <optional>
+#include <string>
 #include <string_view>
 
 #include "cairn/kv/request.h"
@@ -25,6 +26,9 @@ class RequestRelay final : public LeaderCalls {
 
   /// Asks the group's leader first, and other replicas if that one cannot answer now.
   void ask(raft::GroupId group, const Request& request, Micros deadline, Callback<Reply> done);
+  /// Does the same with a peer request of another kind, whose answer is an AdminReply.
+  void ask(raft::GroupId group, RequestKind kind, std::string body, Micros deadline,
+           Callback<std::string> done);
 
  private:
   [[nodiscard]] NodeNumber target(const Call& call) const override;

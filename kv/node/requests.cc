@@ -91,13 +91,14 @@ void answer_peer(NodeParts& /*parts*/, raft::GroupId /*group*/, AuthRequest&& /*
 }
 
 // Quotas.
-void answer(NodeParts& /*parts*/, QuotaRequest&& /*asked*/, Callback<Quotas> done) {
-  done(Error(Errc::kBadRequest, "this node has no quotas"));
+void answer(NodeParts& parts, QuotaRequest&& asked, Callback<Quotas> done) {
+  if (auto refused = parts.levels.admit(quota_command({}), nullptr)) return done(*refused);
+  parts.quotas.answer(asked, parts.ticker.deadline_of(asked.timeout), std::move(done));
 }
 
 void answer_peer(NodeParts& /*parts*/, raft::GroupId /*group*/, QuotaRequest&& /*asked*/,
                  Micros /*deadline*/, Callback<Quotas> done) {
-  done(Error(Errc::kBadRequest, "this node has no quotas"));
+  done(Error(Errc::kBadRequest, "requests about quotas are not relayed"));
 }
 
 }  // namespace

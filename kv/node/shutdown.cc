@@ -52,7 +52,7 @@ void Shutdown::advance() {
   const bool late = parts_.runtime.now() >= deadline_;
   switch (step_) {
     case Step::kDraining: {
-      std::size_t waiting = parts_.forwarder.waiting();
+      std::size_t waiting = parts_.forwarder.waiting() + parts_.short_writes.size();
       for (const auto& [group, r] : parts_.replicas) waiting += r->waiting();
       if (waiting > 0 && !late && !parts_.life.withdrawn()) return;
       step_ = Step::kHandingOver;
@@ -136,6 +136,8 @@ void Shutdown::reopen_with_room() {
 
 void Shutdown::end_all_calls(const Error& error) {
   for (auto& [group, r] : parts_.replicas) r->end_all(ReadIndexResult::kNoLeader);
+  parts_.short_writes.end_all();
+  parts_.quota_keeper.end_all(error);
   parts_.forwarder.end_all(error);
   parts_.keep_alives.end_all(error);
   parts_.locks.end_all(error);

@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <utility>
 #include <vector>
 
@@ -55,6 +56,7 @@ class Turn final : public ReplicaHost {
     log_batcher_.joins(peer);
   }
   void entries_applied(const std::vector<ApplyResult>& results);
+  void on_short_write(std::function<void(ShortWrite&&)> hold) { hold_ = std::move(hold); }
   /// Must be called before a replica leaves the ReplicaSet.
   void forget(const Replica& replica);
   /// The times from proposal to apply.
@@ -80,6 +82,7 @@ class Turn final : public ReplicaHost {
   Trail* trail() override { return &runtime_.trail(); }
   std::uint64_t ticks() override { return ticker_.ticks(); }
   void round_took(Micros duration) override;
+  void hold_for_share(ShortWrite&& write) override { hold_(std::move(write)); }
   std::uint64_t bounded_wall_ms(const std::vector<raft::NodeId>& voters) const override;
 
   /// Waits a moment for the next writes of the clients that were just answered. It uses a timer,
@@ -109,6 +112,7 @@ class Turn final : public ReplicaHost {
   bool pump_scheduled_ = false;
   bool apply_hurried_ = false;
   Durations rounds_;
+  std::function<void(ShortWrite&&)> hold_;
 };
 
 }  // namespace cairn::kv

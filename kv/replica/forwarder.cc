@@ -36,8 +36,9 @@ std::size_t bytes_of(const Command& command) {
 
 /// Refusals that a session does not remember: sent again under its number, the command may be done.
 bool unrecorded(const Answer& answer) {
-  return answer.error && (*answer.error == Errc::kOverloaded ||
-                          *answer.error == Errc::kUpgradePending || answer.wrong_epoch);
+  return answer.error &&
+         (*answer.error == Errc::kOverloaded || *answer.error == Errc::kQuotaExceeded ||
+          *answer.error == Errc::kUpgradePending || answer.wrong_epoch);
 }
 
 }  // namespace

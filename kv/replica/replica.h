@@ -38,6 +38,29 @@ struct PersistUnderWay {
   std::vector<raft::Message> messages_after;
 };
 
+struct ProposeResult {
+  enum class Kind {
+    kAnswer,
+    kNotProposed,  // it never takes effect; `leader` may know better
+    kOverloaded,   // likewise, for now
+    kUnknown,
+  };
+  Kind kind = Kind::kNotProposed;
+  Answer answer;
+  raft::NodeId leader = raft::kNobody;
+  std::string command;  // kNotProposed: the command back, to be sent elsewhere
+};
+
+/// A proposal that was applied without effect, because its partition's share of a quota was too
+/// small. kv/limits/short_writes.h takes care of it.
+struct ShortWrite {
+  raft::GroupId group = 0;
+  Answer answer;
+  std::string command;
+  Micros deadline{0};
+  std::function<void(ProposeResult)> done;
+};
+
 /// Carries out what a replica's Raft core asks for. kv/node/turn.h implements it.
 class ReplicaHost {
  public:
@@ -67,22 +90,12 @@ class ReplicaHost {
   [[nodiscard]] virtual std::uint64_t ticks() = 0;
   /// A proposal was applied this long after it was proposed.
   virtual void round_took(Micros duration) = 0;
+  virtual void hold_for_share(ShortWrite&& write) {
+    write.done({ProposeResult::Kind::kOverloaded, {}, raft::kNobody, {}});
+  }
   /// min(own clock, median + 10 s) of these voters, in wall milliseconds.
   [[nodiscard]] virtual std::uint64_t bounded_wall_ms(
       const std::vector<raft::NodeId>& voters) const = 0;
-};
-
-struct ProposeResult {
-  enum class Kind {
-    kAnswer,
-    kNotProposed,  // it never takes effect; `leader` may know better
-    kOverloaded,   // likewise, for now
-    kUnknown,
-  };
-  Kind kind = Kind::kNotProposed;
-  Answer answer;
-  raft::NodeId leader = raft::kNobody;
-  std::string command;  // kNotProposed: the command back, to be sent elsewhere
 };
 
 enum class ReadIndexResult { kOk, kNoLeader, kTimeout, kOverloaded };

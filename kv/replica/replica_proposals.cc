@@ -1,7 +1,9 @@
 // A leader's proposals: gathered, sent off in batches, and answered once they are applied.
 #include <algorithm>
+#include <string>
 #include <utility>
 
+#include "kv/command/quota_command.h"
 #include "kv/replica/replica.h"
 
 namespace cairn::kv {
@@ -143,6 +145,10 @@ void Replica::resolve(Pending pending, const ApplyResult& result) {
     host_.round_took(now - pending.proposed);
     Answer answer = *result.answer;
     if (answer.error) answer.version = split_entry(*pending.payload)->stamp.revision;
+    if (is_shortfall(answer))
+      return host_.hold_for_share({group_, std::move(answer),
+                                   pending.payload->substr(kEntryHeadBytes), pending.deadline,
+                                   std::move(pending.done)});
     tell(pending, {ProposeResult::Kind::kAnswer, std::move(answer), core_.leader(), {}}, now);
     return;
   }

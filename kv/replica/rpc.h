@@ -34,6 +34,7 @@ enum class RequestKind : std::uint16_t {
   kBackup = 16,
   kRelayed = 17,     // a Request that changes nothing -> its Reply: kv/node/request_relay.h
   kFinishList = 18,  // the name of a list whose pins may go -> nothing
+  kQuota = 24,       // QuotaAsk -> QuotaRecords: kv/limits/quota_partitions.h
 };
 
 struct WriteRequest {

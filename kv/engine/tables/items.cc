@@ -4,6 +4,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "kv/cluster/placement/cluster_record.h"
 #include "kv/command/limits.h"
@@ -11,6 +12,7 @@
 #include "kv/engine/groups.h"
 #include "kv/engine/item_store.h"
 #include "kv/engine/leases.h"
+#include "kv/engine/quota_check.h"
 #include "kv/engine/table.h"
 #include "kv/engine/txn_apply.h"
 
@@ -101,6 +103,14 @@ EngineResult<std::optional<Answer>> extensions_refusal(Applying& entry) {
   return std::optional<Answer>();
 }
 
+EngineResult<std::optional<Answer>> quota_refusal(Applying& entry) {
+  std::vector<IntendedWrite> writes;
+  for (const Operation& operation : entry.command.operations)
+    writes.push_back(
+        {operation.key, operation.value.size(), operation.kind != Operation::Kind::kPut});
+  return entry.group.quota_check->refusal(entry, writes);
+}
+
 EngineResult<Answer> Items::write(Applying& entry) {
   const Command& command = entry.command;
   if (!has_valid_keys(command)) return refused_with(Errc::kBadRequest);
@@ -112,6 +122,11 @@ EngineResult<Answer> Items::write(Applying& entry) {
   if (!command.condition.holds(was_revision)) return mismatch_with(was_revision);
   if (command.level >= kCoordinationLevel) {
     auto refusal = extensions_refusal(entry);
+    if (!refusal) return refusal.error();
+    if (*refusal) return std::move(**refusal);
+  }
+  if (group_.quota_check != nullptr) {
+    auto refusal = quota_refusal(entry);
     if (!refusal) return refusal.error();
     if (*refusal) return std::move(**refusal);
   }

@@ -63,6 +63,12 @@ inline constexpr OptionRange kWatchBytesMax{kBytes, 0, kTiB};
 inline constexpr OptionRange kWatchersMax{kCount, 0, 1'000'000};
 inline constexpr OptionRange kSlowRequest{kMilliseconds, 0, 10 * kMinute};
 
+// These are the fields of LimitOptions. kAllowedCount and kAllowedBytes cover those of Allowance.
+inline constexpr OptionRange kAllowedCount{kCount, 0, 1'000'000'000};
+inline constexpr OptionRange kAllowedBytes{kBytes, 0, kTiB};
+inline constexpr OptionRange kCallersMax{kCount, 1, 10'000'000};
+inline constexpr OptionRange kIpv6PrefixBits{kCount, 1, 128};
+
 // These are the fields of ClientDoorLimits.
 inline constexpr OptionRange kClientConnectionsMax{kCount, 1, 1'000'000};
 inline constexpr OptionRange kClientFrameBytesMax{kBytes, 64 * kKiB, 24 * kMiB};
