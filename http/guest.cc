@@ -4,7 +4,7 @@
 #include <string_view>
 #include <utility>
 
-#include "kv/host/shown_credentials.h"
+#include "net/tls_session.h"
 
 namespace cairn::http {
 namespace {
@@ -16,6 +16,12 @@ bool is_same_token(std::string_view a, std::string_view b) {
   unsigned difference = 0;
   for (std::size_t i = 0; i < a.size(); ++i) difference |= static_cast<unsigned char>(a[i] ^ b[i]);
   return difference == 0;
+}
+
+kv::Credentials credentials_of(const net::Stream& stream) {
+  kv::Credentials shown{.address = stream.socket().remote_address().host()};
+  if (stream.tls() != nullptr) shown.certificate_name = stream.tls()->peer_common_name();
+  return shown;
 }
 
 }  // namespace
@@ -33,8 +39,7 @@ Guest::Guest(const HandlerContext& door, kv::Credentials credentials)
 std::shared_ptr<Guest> Guest::showing(const kv::Secret& token, std::shared_ptr<Guest> last,
                                       const HandlerContext& door, const net::Stream& stream) {
   if (last && is_same_token(last->credentials_.token.reveal(), token.reveal())) return last;
-  kv::Credentials shown =
-      last ? last->credentials_ : kv::shown_credentials(stream.socket(), stream.tls());
+  kv::Credentials shown = last ? last->credentials_ : credentials_of(stream);
   shown.token = token;
   return std::make_shared<Guest>(door, std::move(shown));
 }

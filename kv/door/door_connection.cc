@@ -6,7 +6,7 @@
 #include <variant>
 
 #include "kv/door/door_server.h"
-#include "kv/host/shown_credentials.h"
+#include "net/tls_session.h"
 
 namespace cairn::kv::door {
 namespace {
@@ -93,13 +93,15 @@ void DoorConnection::on_hello(const net::FrameHeader& header, std::string_view p
   answer.in_flight_max = static_cast<std::uint32_t>(limits.in_flight_max);
   answer.bytes_in_flight_max = limits.bytes_in_flight_max;
   answer.idle_timeout_ms = static_cast<std::uint32_t>(limits.idle_timeout.count());
-  Credentials shown = shown_credentials(stream_->socket(), stream_->tls());
-  shown.token = hello->token;
+  Credentials shown{.token = hello->token, .address = stream_->socket().remote_address().host()};
+  if (stream_->tls() != nullptr) shown.certificate_name = stream_->tls()->peer_common_name();
   caller_.login = std::make_shared<Login>(std::move(shown));
   const std::optional<Error> refusal = server_->refuses_hello_of(caller_);
   lacks_map_ = refusal.has_value();
   if (!refusal) answer.map = map;
-  if (refusal && refusal->code == Errc::kUnauthenticated) answer.refusal = refusal;
+  // Too many wrong tokens from one address are answered kOverloaded.
+  if (refusal && (refusal->code == Errc::kUnauthenticated || refusal->code == Errc::kOverloaded))
+    answer.refusal = refusal;
   encode(answer, envelope(), stream_->out());
   stream_->flush_soon();
   stream_->allow_frames(limits.frame_bytes_max);

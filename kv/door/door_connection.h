@@ -27,7 +27,8 @@ class DoorConnection final : public net::FrameStream::Owner,
   void adopt(net::Socket socket, std::shared_ptr<net::TlsContext> tls);
   [[nodiscard]] std::uint64_t number() const { return number_; }
   [[nodiscard]] bool up() const { return state_ == State::kUp; }
-  [[nodiscard]] bool greeted() const { return client_ != 0; }
+  /// Says whether it has said hello, with credentials that the gate took.
+  [[nodiscard]] bool admitted() const { return client_ != 0 && !lacks_map_; }
   /// Returns who asks on this connection. Until its hello that is nobody, who has no rights.
   [[nodiscard]] const Caller& caller() const { return caller_; }
   /// Says whether the gate kept the latest map from the client. A new token may be known soon.

@@ -76,12 +76,12 @@ void DoorServer::accepted(net::Socket socket) {
   schedule_tick();
 }
 
-/// Closes the oldest connection that has not said hello, if there is one, so that handshakes which
-/// stall keep nobody out (hazard H3).
+/// Closes the oldest connection that has not been admitted, if there is one, so that neither
+/// strangers nor handshakes that stall keep anybody out (hazard H3).
 void DoorServer::make_room() {
-  for (auto at = connections_.lower_bound(oldest_without_hello_); at != connections_.end(); ++at) {
-    oldest_without_hello_ = at->first + 1;
-    if (at->second->greeted()) continue;
+  for (auto at = connections_.lower_bound(oldest_unadmitted_); at != connections_.end(); ++at) {
+    oldest_unadmitted_ = at->first + 1;
+    if (at->second->admitted()) continue;
     ++metrics_.refused["hello in time"];
     at->second->abandon();
     connections_.erase(at);

@@ -108,7 +108,7 @@ class DoorServer {
   net::Listener listener_;
   std::map<std::uint64_t, std::shared_ptr<DoorConnection>> connections_;
   std::uint64_t last_connection_ = 0;
-  std::uint64_t oldest_without_hello_ = 0;  // All connections below this number have said hello.
+  std::uint64_t oldest_unadmitted_ = 0;  // All connections below this number were admitted.
   std::vector<Pending> pending_;
   std::vector<std::uint32_t> free_;
   std::size_t bytes_ = 0;
