@@ -100,8 +100,9 @@ void ClusterClient::pause(const Answer& answer, Clock::time_point deadline) cons
   std::chrono::milliseconds wait = kPauseMin;
   if (answer.kind == Answer::Kind::kResponse) {
     const auto seconds = parse_number(answer.response.field("retry-after")).value_or(0);
-    wait =
-        std::max(kPauseMin, std::chrono::milliseconds(std::min<std::uint64_t>(seconds, 1) * 1000));
+    // A limit holds for as long as it says. An outage may end sooner than a node expects.
+    const std::uint64_t most = answer.response.status == 429 ? 3600 : 1;
+    wait = std::max(kPauseMin, std::chrono::milliseconds(std::min(seconds, most) * 1000));
   }
   std::this_thread::sleep_until(std::min(deadline, Clock::now() + wait));
 }
