@@ -70,19 +70,8 @@ void JsonReader::space() {
     text_.remove_prefix(1);
 }
 
-bool JsonReader::at(char c) {
-  space();
-  return text_.starts_with(c);
-}
-
-bool JsonReader::take(char c) {
-  if (!at(c)) return false;
-  text_.remove_prefix(1);
-  return true;
-}
-
-void JsonReader::expect(char c, const char* what) {
-  if (!take(c)) complain(std::string("expected ") + what + " in the JSON of the body");
+void JsonReader::expected(const char* what) {
+  complain(std::string("expected ") + what + " in the JSON of the body");
 }
 
 // Returns whether there is anything inside.
@@ -139,6 +128,15 @@ bool JsonReader::escape(std::string& out) {
 
 std::string JsonReader::string() {
   expect('"', "a string");
+  const std::size_t plain = plain_prefix_size(text_);
+  if (plain == text_.size() || text_[plain] != '"') return rest_of_string();
+  std::string whole(text_.data(), plain);
+  text_.remove_prefix(plain + 1);
+  return whole;
+}
+
+// Reads what follows the opening quote of a string that is not all plain ASCII.
+std::string JsonReader::rest_of_string() {
   std::string out;
   bool ascii = true;
   for (;;) {
@@ -185,7 +183,9 @@ std::string_view JsonReader::bare_number() {
 
 template <class Integer>
 Integer JsonReader::integer(const char* what) {
-  const std::string digits = at('"') ? string() : std::string(bare_number());
+  const bool in_quotes = at('"');
+  const std::string quoted = in_quotes ? string() : std::string();
+  const std::string_view digits = in_quotes ? quoted : bare_number();
   Integer value = 0;
   const char* const end = digits.data() + digits.size();
   const auto parsed = std::from_chars(digits.data(), end, value);
@@ -207,6 +207,14 @@ std::chrono::milliseconds JsonReader::duration() {
     return *time;
   complain("expected seconds, or a duration such as \"30s\" or \"10m\"");
   return {};
+}
+
+bool JsonReader::null() {
+  constexpr std::string_view kNull = "null";
+  space();
+  if (!text_.starts_with(kNull)) return false;
+  text_.remove_prefix(kNull.size());
+  return true;
 }
 
 bool JsonReader::boolean() {

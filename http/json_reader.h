@@ -50,7 +50,11 @@ class JsonReader {
   }
 
   /// Says whether the next value begins with this character.
-  [[nodiscard]] bool at(char c);
+  [[nodiscard]] bool at(char c) {
+    if (text_.starts_with(c)) return true;
+    space();
+    return text_.starts_with(c);
+  }
   /// Reads a string, which must be valid Unicode, as UTF-8.
   std::string string();
   /// Reads a string in base64, with either alphabet and with or without padding.
@@ -62,6 +66,8 @@ class JsonReader {
   /// Reads a number of seconds, or a string such as "10m".
   std::chrono::milliseconds duration();
   bool boolean();
+  /// Reads the next value if it is null, and says whether it was.
+  bool null();
 
   /// The complaint is about the value that is being read, and will name its place.
   void complain(std::string what);
@@ -76,13 +82,21 @@ class JsonReader {
 
  private:
   void space();
-  bool take(char c);
-  void expect(char c, const char* what);
+  bool take(char c) {
+    if (!at(c)) return false;
+    text_.remove_prefix(1);
+    return true;
+  }
+  void expect(char c, const char* what) {
+    if (!take(c)) expected(what);
+  }
+  void expected(const char* what);
   bool open(char begin, char end, const char* what);
   std::string member_name(std::size_t first);
   void too_many(std::size_t max);
   void was_in_member(const std::string& name);
   void was_in_element(std::size_t index);
+  std::string rest_of_string();
   bool escape(std::string& out);
   std::optional<std::uint32_t> code_unit();
   std::string_view bare_number();

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <bit>
 #include <charconv>
 #include <cstring>
 
@@ -42,14 +43,14 @@ constexpr std::array<bool, 256> plain_bytes() {
 }
 constexpr std::array<bool, 256> kPlain = plain_bytes();
 
-/// The same of eight bytes at once, all of them or not. Each term has a high bit where a byte is
-/// not ASCII, DEL, below a space, a quote or a backslash; an earlier byte may carry into one, but
-/// then has its own.
-bool all_plain(std::uint64_t word) {
+/// Returns a word whose first high bit is that of the first of eight bytes that is not plain. Each
+/// term has a high bit where a byte is not ASCII, DEL, below a space, a quote or a backslash; a
+/// byte may carry into a later one, but then has its own.
+std::uint64_t odd_bytes(std::uint64_t word) {
   constexpr std::uint64_t kEach = 0x0101010101010101u;
   const std::uint64_t odd = word | (word + kEach) | (word - kEach * 0x20) |
                             ((word ^ (kEach * '"')) - kEach) | ((word ^ (kEach * '\\')) - kEach);
-  return (odd & (kEach * 0x80)) == 0;
+  return odd & (kEach * 0x80);
 }
 
 /// How many bytes from `p` on are plain.
@@ -57,7 +58,10 @@ std::size_t plain_run(const unsigned char* p, std::size_t n) {
   std::size_t i = 0;
   for (std::uint64_t word; n - i >= sizeof word; i += sizeof word) {
     std::memcpy(&word, p + i, sizeof word);
-    if (!all_plain(word)) break;
+    const std::uint64_t odd = odd_bytes(word);
+    if (odd == 0) continue;
+    if constexpr (std::endian::native != std::endian::little) break;
+    return i + static_cast<std::size_t>(std::countr_zero(odd)) / 8;
   }
   while (i < n && kPlain[p[i]]) ++i;
   return i;

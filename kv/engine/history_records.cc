@@ -15,6 +15,9 @@ constexpr std::uint8_t kHistoryHeadForm = 1;
 /// In an index key a zero byte is followed by one of these.
 constexpr char kEndOfKey = '\x00';
 constexpr char kZeroInKey = '\xff';
+constexpr std::size_t kBlockHeadBytes = sizeof(std::uint64_t);
+/// An old item has a revision and the size of its key before that key.
+constexpr std::size_t kOldItemHeadBytes = sizeof(Revision) + sizeof(std::uint16_t);
 
 }  // namespace
 
@@ -69,6 +72,60 @@ std::optional<OldItem> decode_old_item(std::string_view bytes) {
   item.record = in.rest();
   if (!in.ok() || item.key.empty() || item.key.size() > kCommandKeyBytesMax) return std::nullopt;
   return item;
+}
+
+void append_block_key(std::string& out, Revision replaced, std::uint64_t sequence) {
+  out.append(kBlockKeyPrefix);
+  append_be(out, replaced);
+  append_be(out, sequence);
+}
+
+std::size_t append_to_block(std::string& block, std::uint64_t sequence, const OldItem& item,
+                            bool indexed) {
+  if (block.empty()) append_le(block, sequence);
+  const std::size_t size = kOldItemHeadBytes + item.key.size() + item.record.size();
+  block.push_back(indexed ? '\1' : '\0');
+  append_le(block, static_cast<std::uint32_t>(size));
+  append_old_item(block, item);
+  return size;
+}
+
+std::uint64_t first_in_block(std::string_view block) {
+  return ByteReader(block).le<std::uint64_t>();
+}
+
+void cut_block(std::string& block, std::uint64_t first) {
+  ByteReader in(block);
+  for (auto sequence = in.le<std::uint64_t>(); sequence < first && in.ok(); ++sequence) {
+    in.take(1);
+    in.sized();
+  }
+  if (in.rest().empty()) return block.clear();
+  block.erase(kBlockHeadBytes, block.size() - kBlockHeadBytes - in.rest().size());
+  store_le(first, block.data());
+}
+
+OldItemReader::OldItemReader(std::string_view key, std::string_view value)
+    : in_block_(key.starts_with(kBlockKeyPrefix)) {
+  ByteReader in(in_block_ ? value : key);
+  const auto first = in_block_ ? in.le<std::uint64_t>() : in.be<std::uint64_t>();
+  rest_ = in_block_ ? in.rest() : value;
+  damaged_ = first == kHistoryHeadSequence || rest_.empty() || (!in_block_ && !in.done());
+  sequence_ = first - 1;
+}
+
+bool OldItemReader::next() {
+  if (damaged_ || rest_.empty()) return false;
+  ByteReader in(rest_);
+  const std::uint8_t flags = in_block_ ? in.le<std::uint8_t>() : 1;
+  stored_ = in_block_ ? in.sized() : in.take(rest_.size());
+  rest_ = in.rest();
+  const std::optional<OldItem> item = decode_old_item(stored_);
+  damaged_ = !item || flags > 1;
+  item_ = item.value_or(OldItem());
+  indexed_ = flags == 1;
+  ++sequence_;
+  return !damaged_;
 }
 
 void append_index_prefix(std::string& out, std::string_view key) {

@@ -1,11 +1,17 @@
 // The byte forms of a group's history (kv/FORMAT.md).
 //
 // History is an undo log. Each put or removal that replaces an item keeps the old record under the
-// next sequence number, and an index finds it by key and by the revision that replaced it. So the
-// item of a key at revision R is the first one that was replaced after R, or else the present one,
-// provided that it was written at or before R. Creating a key needs no record.
+// next sequence number. So the item of a key at revision R is the first one that was replaced after
+// R, or else the present one, provided that it was written at or before R. Creating a key needs no
+// record.
+//
+// From level 4 on, old items are appended to blocks, which are ordered by revision. An item's mod
+// revision is the one that replaced its predecessor, so a reader can follow a key back through the
+// blocks. An index by key lets it begin near R, and has an entry for only a few old items. Level 3
+// stored each old item as a record of its own, with an index entry; those stay until they expire.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -42,7 +48,7 @@ inline constexpr std::uint64_t kHistoryHeadSequence = 0;
 void append_history_head(std::string& out, const HistoryHead& head);
 [[nodiscard]] std::optional<HistoryHead> decode_history_head(std::string_view bytes);
 
-/// A value in Space::kOldItem, whose key is the sequence number.
+/// A part of a block, or a whole value in Space::kOldItem whose key is the sequence number.
 struct OldItem {
   Revision replaced = 0;
   std::string_view key;
@@ -50,6 +56,50 @@ struct OldItem {
 };
 void append_old_item(std::string& out, const OldItem& item);
 [[nodiscard]] std::optional<OldItem> decode_old_item(std::string_view bytes);
+
+inline constexpr FeatureLevel kHistoryBlocksLevel = kAccessLevel;
+
+/// The keys of blocks begin with this, so they follow those of single old items.
+inline constexpr std::string_view kBlockKeyPrefix = "\xff";
+/// The block that still grows is the last one.
+inline constexpr std::string_view kOpenBlockKey = "\xff\xff";
+
+/// Appends the key of a full block whose last old item has this revision and number. A seek for the
+/// key that any other old item would give finds that item's block.
+void append_block_key(std::string& out, Revision replaced, std::uint64_t sequence);
+/// Adds an old item to a block, which may be empty. Returns the size of the item without its frame.
+std::size_t append_to_block(std::string& block, std::uint64_t sequence, const OldItem& item,
+                            bool indexed);
+/// Returns the number of a block's first old item, or 0 if the block is empty.
+[[nodiscard]] std::uint64_t first_in_block(std::string_view block);
+/// Removes the old items before the one with this number. The block is empty if none is left.
+void cut_block(std::string& block, std::uint64_t first);
+
+/// Walks the old items of one record of Space::kOldItem, whether that is a block or a single item.
+/// The bytes are hostile.
+class OldItemReader {
+ public:
+  OldItemReader(std::string_view key, std::string_view value);
+
+  /// Goes to the first old item, and then to each next one. Returns false at the end or at damage.
+  [[nodiscard]] bool next();
+  [[nodiscard]] bool damaged() const { return damaged_; }
+  [[nodiscard]] bool in_block() const { return in_block_; }
+  [[nodiscard]] std::uint64_t sequence() const { return sequence_; }
+  [[nodiscard]] const OldItem& item() const { return item_; }
+  /// Returns what append_old_item() made of the item.
+  [[nodiscard]] std::string_view stored() const { return stored_; }
+  [[nodiscard]] bool indexed() const { return indexed_; }
+
+ private:
+  const bool in_block_;
+  std::string_view rest_;
+  bool damaged_ = false;
+  std::uint64_t sequence_ = 0;
+  OldItem item_;
+  std::string_view stored_;
+  bool indexed_ = true;
+};
 
 /// A key in Space::kOldItemIndex. Its value is the old item's mod revision.
 struct OldItemPlace {

@@ -7,15 +7,35 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "kv/command/txn_codec.h"
 #include "kv/engine/groups.h"
 #include "kv/engine/item_store.h"
 #include "kv/engine/leases.h"
+#include "kv/engine/quota_check.h"
 #include "kv/engine/txn_plan.h"
 
 namespace cairn::kv {
 namespace {
+
+KeyStamps stamps_in(const MetadataTable::Entry& entry) {
+  if (!entry.present()) return {};
+  return {entry.create_revision, entry.mod_revision, entry.version};
+}
+
+/// Says whether the conditions will hold, if the metadata in memory tells. No table changes an item
+/// in a transaction's entry before the transaction is planned.
+std::optional<bool> foresee(const TxnBody& txn, const Group& group, ItemStore& items) {
+  for (const Compare& compare : txn.conditions) {
+    if (compare.scope != Compare::Scope::kKey || compare.field == Compare::Field::kValue)
+      return std::nullopt;
+    const MetadataTable::Entry* const known = items.peek(group, compare.key);
+    if (known == nullptr) return std::nullopt;
+    if (!holds_of(compare, stamps_in(*known))) return false;
+  }
+  return true;
+}
 
 class AppliedItems final : public TxnSource {
  public:
@@ -34,9 +54,7 @@ class AppliedItems final : public TxnSource {
   EngineResult<KeyStamps> stamps(std::string_view key) override {
     const auto known = look_up(key);
     if (!known) return known.error();
-    const MetadataTable::Entry& found = **known;
-    if (!found.present()) return KeyStamps();
-    return KeyStamps{found.create_revision, found.mod_revision, found.version};
+    return stamps_in(**known);
   }
 
   EngineResult<std::optional<Item>> item(std::string_view key) override {
@@ -78,9 +96,12 @@ bool txn_reads_batch(const TxnBody& txn, const Group& group, ItemStore& items) {
         op.kind == TxnOp::Kind::kGet || op.kind == TxnOp::Kind::kAdd || op.return_previous;
     return needs_value && items.maybe_unwritten(group, op.key);
   };
-  return std::ranges::any_of(txn.conditions, condition_reads) ||
-         std::ranges::any_of(txn.then, operation_reads) ||
-         std::ranges::any_of(txn.otherwise, operation_reads);
+  if (std::ranges::any_of(txn.conditions, condition_reads)) return true;
+  const bool then_reads = std::ranges::any_of(txn.then, operation_reads);
+  const bool else_reads = std::ranges::any_of(txn.otherwise, operation_reads);
+  if (then_reads == else_reads) return then_reads;
+  // The usual `else` reads the keys of the conditions. It must not end a batch unless it is taken.
+  return foresee(txn, group, items).value_or(then_reads) == then_reads;
 }
 
 EngineResult<Answer> apply_txn(Applying& entry) {
@@ -95,6 +116,14 @@ EngineResult<Answer> apply_txn(Applying& entry) {
     Answer refused = refused_with(**refusal);
     refused.member = member_name(txn_succeeded(plan->answer) ? "then" : "else", write.operation);
     return refused;
+  }
+  if (QuotaCheck* const quotas = entry.group.quota_check) {
+    std::vector<IntendedWrite> writes;
+    for (const PlannedWrite& write : plan->writes)
+      writes.push_back({write.key, write.value.size(), write.after.version == 0});
+    auto refusal = quotas->refusal(entry, writes);
+    if (!refusal) return refusal.error();
+    if (*refusal) return std::move(**refusal);
   }
   for (const PlannedWrite& write : plan->writes) {
     const auto known = items.look_up(write.key);

@@ -30,20 +30,11 @@ bool satisfies(std::strong_ordering order, Compare::Relation relation) {
   return false;
 }
 
-/// For every field but the value.
-bool holds_of(const Compare& compare, const KeyStamps& stamps) {
-  std::uint64_t number = stamps.version != 0 ? 1 : 0;
-  if (compare.field == Compare::Field::kVersion) number = stamps.version;
-  if (compare.field == Compare::Field::kModRevision) number = stamps.mod_revision;
-  if (compare.field == Compare::Field::kCreateRevision) number = stamps.create_revision;
-  return satisfies(number <=> compare.number, compare.relation);
-}
-
 KeyStamps stamps_of(const Item& item) {
   return {item.create_revision, item.mod_revision, item.version};
 }
 
-bool holds_of(const Compare& compare, const Item& item) {
+bool holds_of_item(const Compare& compare, const Item& item) {
   if (compare.field != Compare::Field::kValue) return holds_of(compare, stamps_of(item));
   return satisfies(item.value <=> compare.value, compare.relation);
 }
@@ -129,7 +120,7 @@ bool TxnPlanner::holds(const Compare& compare) {
   if (compare.scope == Compare::Scope::kRange) return holds_in({compare.key, compare.end}, compare);
   if (compare.field != Compare::Field::kValue) return holds_of(compare, stamps(compare.key));
   const std::optional<Item> item = stored_item(compare.key);
-  return item ? holds_of(compare, *item) : compare.relation == Compare::Relation::kNotEqual;
+  return item ? holds_of_item(compare, *item) : compare.relation == Compare::Relation::kNotEqual;
 }
 
 /// The walk ends as soon as the outcome is certain.
@@ -141,7 +132,7 @@ bool TxnPlanner::holds_in(const KeyRange& range, const Compare& compare) {
   }
   bool all = true;
   walk(range, [&](Item&& item) {
-    all = holds_of(compare, item);
+    all = holds_of_item(compare, item);
     return count_visit() && all;
   });
   return all;
@@ -278,6 +269,14 @@ const std::map<std::string_view, std::size_t>& TxnPlanner::written() {
 }
 
 }  // namespace
+
+bool holds_of(const Compare& compare, const KeyStamps& stamps) {
+  std::uint64_t number = stamps.version != 0 ? 1 : 0;
+  if (compare.field == Compare::Field::kVersion) number = stamps.version;
+  if (compare.field == Compare::Field::kModRevision) number = stamps.mod_revision;
+  if (compare.field == Compare::Field::kCreateRevision) number = stamps.create_revision;
+  return satisfies(number <=> compare.number, compare.relation);
+}
 
 boost::system::result<TxnPlan> plan_txn(const TxnBody& txn, Revision revision, TxnSource& source) {
   return TxnPlanner(revision, source).plan(txn);

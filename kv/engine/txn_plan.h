@@ -28,6 +28,9 @@ struct KeyStamps {
   std::uint64_t version = 0;
 };
 
+/// Says whether a condition on any field but the value holds of a key with these stamps.
+[[nodiscard]] bool holds_of(const Compare& compare, const KeyStamps& stamps);
+
 /// A partition's items as they are before the transaction. Keys that are passed in stay valid for
 /// as long as the plan lives.
 class TxnSource {

@@ -59,19 +59,20 @@ void WriteBuffer::seal() {
   auto fresh = std::make_shared<Memtable>();
   const std::lock_guard lock(mutex_);
   moving_ = std::exchange(filling_, std::move(fresh));
-  next_ = moving_->begin();
+  next_ = moving_->end();
 }
 
 bool WriteBuffer::next(std::size_t bytes_max, leveldb::WriteBatch& out) {
   // Nobody changes a table that moves, and only this thread lets it go.
-  const auto end = std::as_const(*moving_).end();
-  if (next_ == end) return false;
+  const auto begin = std::as_const(*moving_).begin();
+  if (next_ == begin) return false;
   // Values lie in the order of their writes, so each is asked for some entries before its turn.
   constexpr int kEntriesAhead = 8;
   auto ahead = next_;
-  for (int i = 0; i < kEntriesAhead && ahead != end; ++i) ++ahead;
-  for (; next_ != end && out.ApproximateSize() < bytes_max; ++next_) {
-    if (ahead != end) __builtin_prefetch((ahead++)->newest);
+  for (int i = 0; i < kEntriesAhead && ahead != begin; ++i) --ahead;
+  while (next_ != begin && out.ApproximateSize() < bytes_max) {
+    if (ahead != begin) __builtin_prefetch((--ahead)->newest);
+    --next_;
     const Memtable::Value* const value = next_->newest;
     if (value == nullptr) continue;
     if (value->removed) {

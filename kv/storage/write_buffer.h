@@ -39,8 +39,9 @@ class WriteBuffer {
   void seal();
 
   // --- background
-  /// Adds the next records of the table that moves, in order, up to about `bytes_max`. False: there
-  /// were none left.
+  /// Adds the next records of the table that moves, up to about `bytes_max`, and returns false if
+  /// none were left. The highest key comes first: LevelDB's skip list then finds each place with
+  /// one comparison a level, a third of what rising keys take.
   [[nodiscard]] bool next(std::size_t bytes_max, leveldb::WriteBatch& out);
   /// LevelDB has them all.
   void moved();

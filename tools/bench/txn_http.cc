@@ -86,9 +86,8 @@ constexpr TxnDialect kEtcdDialect{
 
 void append_txn(std::string& out, const TxnDialect& dialect, const Transaction& txn,
                 std::string_view host) {
-  constexpr std::size_t kUsualBodyBytes = 1000;
-  std::string body;
-  body.reserve(kUsualBodyBytes);
+  thread_local std::string body;  // keeps its memory, as the buffers of plain requests do
+  body.clear();
   const auto add_list = [&](std::string_view name, decltype(dialect.put) member) {
     append_all(body, body.empty() ? "{\"" : ",\"", name, "\":[");
     for (const TxnPart& part : txn.parts) {

@@ -58,6 +58,7 @@ std::string TxnWork::value_of(std::uint64_t balance) const {
 TxnWork::Ptr TxnWork::open_account(std::uint64_t account) const {
   Transaction txn{Transaction::Shape::kBlind, false, {account_part(account)}};
   txn.parts[0].put = value_of(kOpeningBalance);
+  txn.parts[0].balance = kOpeningBalance;
   return std::make_shared<Transaction>(std::move(txn));
 }
 
@@ -92,7 +93,8 @@ TxnWork::Ptr TxnWork::transfer(std::uint64_t from, std::uint64_t to, Random& ran
     const Account& known = accounts_[account];
     Transaction::Part& part = txn->parts.emplace_back(account_part(account));
     part.before.revision = known.revision;
-    part.put = value_of(account == from ? known.balance - amount : known.balance + amount);
+    part.balance = account == from ? known.balance - amount : known.balance + amount;
+    part.put = value_of(part.balance);
   }
   return txn;
 }
@@ -124,7 +126,7 @@ void TxnWork::ended(const Operation& operation, const Outcome& outcome, Clock::t
 void TxnWork::learn_accounts(const Transaction& txn, const Outcome& outcome) {
   for (std::size_t i = 0; i < txn.parts.size(); ++i) {
     const Account now = outcome.seen.empty()
-                            ? Account{outcome.revision, balance_of(txn.parts[i].put)}
+                            ? Account{outcome.revision, txn.parts[i].balance}
                             : Account{outcome.seen[i].revision, balance_of(outcome.seen[i].value)};
     Account& known = accounts_[txn.parts[i].number];
     if (txn.shape == Transaction::Shape::kRead)

@@ -2,12 +2,14 @@
 // older than the window or beyond the bound in bytes. kv/engine/history_records.h describes the
 // records. While history is off and nothing is left of it, the table reads and writes nothing.
 #include <algorithm>
+#include <array>
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "kv/command/bytes.h"
 #include "kv/command/history_command.h"
@@ -35,6 +37,27 @@ constexpr Revision kExpirySlack = Revision{1000} << kRevisionCounterBits;
 constexpr std::uint64_t kSpareBytesMax = 256u << 10;
 /// An entry is one batch in memory. If it replaces more than this, history begins anew after it.
 constexpr std::uint64_t kKeptPerEntryBytesMax = 64u << 20;
+/// A block is full with the old item that takes it to this size, like a block of LevelDB's tables.
+constexpr std::size_t kHistoryBlockBytes = 4096;
+/// Every so many versions of a key have an index entry, which bounds the steps of a reader.
+constexpr std::uint64_t kIndexedVersions = 16;
+
+/// Returns what an old item in a block adds to the state hash. `item_word` is what it added while
+/// it was present, which spares hashing its value again.
+std::uint64_t word_in_block(std::uint64_t sequence, Revision replaced, bool indexed,
+                            std::uint64_t item_word) {
+  std::array<char, 3 * sizeof(std::uint64_t)> bytes;
+  store_le(sequence, bytes.data());
+  store_le(replaced, bytes.data() + sizeof sequence);
+  store_le(std::uint64_t{indexed}, bytes.data() + sizeof sequence + sizeof replaced);
+  return hash64({bytes.data(), bytes.size()}, item_word);
+}
+
+std::uint64_t word_in_block(const OldItemReader& reader) {
+  const OldItem& item = reader.item();
+  return word_in_block(reader.sequence(), item.replaced, reader.indexed(),
+                       StateHash::word_of_record(StateHash::key_hash(item.key), item.record));
+}
 
 class HistoryTable final : public Table, public ItemObserver {
  public:
@@ -66,7 +89,11 @@ class HistoryTable final : public Table, public ItemObserver {
   EngineResult<Answer> obey(Applying& entry);
   void configure(const HistorySettings& settings);
   EngineResult<void> expire_some(Applying& entry);
-  void remove_first(const OldItem& item, std::string_view stored, Changes& changes);
+  void keep_alone(const OldItem& item, std::uint64_t sequence, Changes& changes);
+  void keep_in_block(const OldItem& item, std::uint64_t sequence, bool indexed,
+                     std::uint64_t item_word, Changes& changes);
+  void remove_first(const OldItemReader& reader, Changes& changes);
+  void cut_record(const Cursor& record, bool whole, Changes& changes);
   std::string_view item_key(std::uint64_t sequence);
   std::string_view index_key(const OldItem& item, std::uint64_t sequence);
   void toggle(Space space, std::string_view full_key, std::string_view value);
@@ -80,6 +107,9 @@ class HistoryTable final : public Table, public ItemObserver {
   HistoryHead head_;
   std::uint64_t word_ = 0;  // of the head; 0 while the group has no such record
   bool unsaved_ = false;
+  /// The block that still grows. It is written once a batch, so no block depends on the batches.
+  std::string open_;
+  bool open_unsaved_ = false;
   /// The database holds everything up to this applied index, because reads_database() asked.
   std::optional<raft::Index> settled_at_;
   /// What was kept of the entry that follows the applied index `kept_after_`.
@@ -94,6 +124,8 @@ EngineResult<void> HistoryTable::load(const Database& database, std::uint32_t /*
   if (*stored) {
     head_ = **stored;
     word_ = head_word();
+    const auto found = database.get(items_prefix_ + std::string(kOpenBlockKey), &open_);
+    if (!found) return found.error();
   }
   group_.needs_replaced = head_.on();
   publish();
@@ -139,7 +171,11 @@ void HistoryTable::configure(const HistorySettings& settings) {
 
 void HistoryTable::item_changed(const ItemUpdate& update, Changes& changes) {
   if (!head_.on() || !update.before.present()) return;
-  if (update.before.mod_revision >= update.revision) return;  // nobody could ever see it
+  const bool in_block = group_.record.level >= kHistoryBlocksLevel;
+  // A reader needs an index entry to find a key that is gone, and to skip most of a long history.
+  const bool landmark = !update.after.present() || update.before.version % kIndexedVersions == 0;
+  // Nobody can see an item that its own entry replaces. It is kept only to lead to its predecessor.
+  if (update.before.mod_revision >= update.revision && !(in_block && landmark)) return;
   if (kept_after_ != group_.record.applied) {
     kept_after_ = group_.record.applied;
     kept_bytes_ = 0;
@@ -152,16 +188,41 @@ void HistoryTable::item_changed(const ItemUpdate& update, Changes& changes) {
   const OldItem item{update.revision, update.key, update.replaced};
   if (head_.empty()) head_.first_replaced = item.replaced;
   const std::uint64_t sequence = head_.next++;
+  // Without an index entry a reader searches what the entry replaced, so that must be little.
+  const bool indexed = !in_block || landmark || kept_bytes_ > kHistoryBlockBytes;
+  if (in_block) {
+    keep_in_block(item, sequence, indexed, update.before.word, changes);
+  } else {
+    keep_alone(item, sequence, changes);
+  }
+  if (indexed) {
+    value_.clear();
+    append_le(value_, update.before.mod_revision);
+    changes.put(index_key(item, sequence), value_);
+    toggle(Space::kOldItemIndex, key_, value_);
+  }
+  head_changed();
+}
+
+void HistoryTable::keep_alone(const OldItem& item, std::uint64_t sequence, Changes& changes) {
   value_.clear();
   append_old_item(value_, item);
   head_.bytes += value_.size();
   changes.put(item_key(sequence), value_);
   toggle(Space::kOldItem, key_, value_);
-  value_.clear();
-  append_le(value_, update.before.mod_revision);
-  changes.put(index_key(item, sequence), value_);
-  toggle(Space::kOldItemIndex, key_, value_);
-  head_changed();
+}
+
+void HistoryTable::keep_in_block(const OldItem& item, std::uint64_t sequence, bool indexed,
+                                 std::uint64_t item_word, Changes& changes) {
+  head_.bytes += append_to_block(open_, sequence, item, indexed);
+  group_.hash.toggle_other(word_in_block(sequence, item.replaced, indexed, item_word));
+  open_unsaved_ = true;
+  if (open_.size() < kHistoryBlockBytes) return;
+  key_.assign(items_prefix_);
+  append_block_key(key_, item.replaced, sequence);
+  changes.put(key_, open_);
+  open_.clear();
+  if (open_.capacity() > 4 * kHistoryBlockBytes) open_.shrink_to_fit();
 }
 
 EngineResult<void> HistoryTable::expire_some(Applying& entry) {
@@ -173,35 +234,59 @@ EngineResult<void> HistoryTable::expire_some(Applying& entry) {
   const std::uint64_t end = head_.first + (hurry ? kLongExpiryStep : kExpiryStep);
   const std::uint64_t bytes_before = head_.bytes;
   Cursor cursor(entry.database, items_prefix_, nullptr, false, Cursor::Begin::kNowhere);
-  cursor.seek(item_key(head_.first).substr(items_prefix_.size()));
+  seek_old_item(cursor, head_.first_replaced, head_.first);
   // The cursor lacks only what other tables have replaced in this very entry.
-  Revision next_replaced = entry.revision;
-  for (; cursor.valid() && !head_.empty(); cursor.next()) {
-    const std::optional<OldItem> item = decode_old_item(cursor.value());
-    if (!item) return entry.database.corrupt();
-    head_.first_replaced = item->replaced;
-    const bool needed = due() > group_.record.last_revision && head_.bytes <= bytes_left;
-    if (needed || head_.first == end || bytes_before - head_.bytes >= kExpiryStepBytes) {
-      next_replaced = item->replaced;
-      break;
+  bool stopped = false;
+  while (!stopped && cursor.valid() && !head_.empty()) {
+    // If that has filled the open block, the next step finds the block under its new key.
+    const bool moved = cursor.key() == kOpenBlockKey && first_in_block(open_) != head_.first;
+    const std::uint64_t first = head_.first;
+    OldItemReader reader(cursor.key(), cursor.value());
+    while (!stopped && reader.next()) {
+      head_.first_replaced = reader.item().replaced;
+      const bool needed = due() > group_.record.last_revision && head_.bytes <= bytes_left;
+      stopped =
+          needed || moved || head_.first == end || bytes_before - head_.bytes >= kExpiryStepBytes;
+      if (!stopped) remove_first(reader, entry.changes);
     }
-    remove_first(*item, cursor.value(), entry.changes);
+    if (reader.damaged()) return entry.database.corrupt();
+    if (head_.first != first) cut_record(cursor, !stopped, entry.changes);
+    if (!stopped) cursor.next();
   }
-  head_.first_replaced = head_.empty() ? 0 : next_replaced;
+  if (!stopped) head_.first_replaced = head_.empty() ? 0 : entry.revision;
   head_changed();
   return cursor.status();
 }
 
-void HistoryTable::remove_first(const OldItem& item, std::string_view stored, Changes& changes) {
+/// The record that holds the old item is left to cut_record().
+void HistoryTable::remove_first(const OldItemReader& reader, Changes& changes) {
+  const OldItem& item = reader.item();
   const std::uint64_t sequence = head_.first++;
-  head_.bytes -= std::min<std::uint64_t>(head_.bytes, stored.size());
+  head_.bytes -= std::min<std::uint64_t>(head_.bytes, reader.stored().size());
   head_.floor = std::max(head_.floor, item.replaced);
-  changes.remove(item_key(sequence));
-  toggle(Space::kOldItem, key_, stored);
+  if (reader.in_block()) {
+    group_.hash.toggle_other(word_in_block(reader));
+  } else {
+    toggle(Space::kOldItem, item_key(sequence), reader.stored());
+  }
+  if (!reader.indexed()) return;
   value_.clear();
   append_le(value_, parse_item_trailer(item.record).value_or(ItemMeta()).mod_revision);
   changes.remove(index_key(item, sequence));
   toggle(Space::kOldItemIndex, key_, value_);
+}
+
+/// Takes the old items that were removed out of their record. A block keeps its key meanwhile.
+void HistoryTable::cut_record(const Cursor& record, bool whole, Changes& changes) {
+  if (record.key() == kOpenBlockKey) {
+    open_unsaved_ = true;
+    return cut_block(open_, head_.first);
+  }
+  key_.assign(items_prefix_).append(record.key());
+  if (whole) return changes.remove(key_);
+  value_.assign(record.value());
+  cut_block(value_, head_.first);
+  changes.put(key_, value_);
 }
 
 /// These two build a key of the database in `key_`.
@@ -243,6 +328,10 @@ void HistoryTable::save(Changes& changes) {
   value_.clear();
   append_history_head(value_, head_);
   changes.put(item_key(kHistoryHeadSequence), value_);
+  if (std::exchange(open_unsaved_, false)) {
+    key_.assign(items_prefix_).append(kOpenBlockKey);
+    open_.empty() ? changes.remove(key_) : changes.put(key_, open_);
+  }
   publish();
 }
 
@@ -257,18 +346,38 @@ void HistoryTable::publish() {
 }
 
 bool is_history_head(const TableRecord& record) {
-  return record.space == Space::kOldItem &&
+  return record.space == Space::kOldItem && record.key.size() == sizeof(std::uint64_t) &&
          ByteReader(record.key).be<std::uint64_t>() == kHistoryHeadSequence;
 }
 
 bool accepts_history(const TableRecord& record) {
   if (record.space == Space::kOldItemIndex)
     return decode_index_key(record.key) && record.value.size() == sizeof(Revision);
-  if (record.key.size() != sizeof(std::uint64_t)) return false;
   if (is_history_head(record)) return decode_history_head(record.value).has_value();
-  const std::optional<OldItem> item = decode_old_item(record.value);
-  const std::optional<ItemMeta> meta = item ? parse_item_trailer(item->record) : std::nullopt;
-  return meta && hash128(item->record.substr(0, meta->value_size)) == meta->value_hash;
+  OldItemReader reader(record.key, record.value);
+  for (Revision earlier = 0; reader.next(); earlier = reader.item().replaced) {
+    const OldItem& item = reader.item();
+    const std::optional<ItemMeta> meta = parse_item_trailer(item.record);
+    if (item.replaced < earlier || !meta ||
+        hash128(item.record.substr(0, meta->value_size)) != meta->value_hash)
+      return false;
+  }
+  if (reader.damaged()) return false;
+  if (!reader.in_block() || record.key == kOpenBlockKey) return true;
+  std::string key;
+  append_block_key(key, reader.item().replaced, reader.sequence());
+  return record.key == key;
+}
+
+bool is_history_block(const TableRecord& record) {
+  return record.space == Space::kOldItem && record.key.starts_with(kBlockKeyPrefix);
+}
+
+void hash_history(const TableRecord& record, StateHash& hash) {
+  if (!is_history_block(record)) return hash_whole_record(record, hash);
+  OldItemReader reader(record.key, record.value);
+  while (reader.next()) hash.toggle_other(word_in_block(reader));
+  if (reader.damaged()) hash_whole_record(record, hash);
 }
 
 bool says_history_is_off(const TableRecord& record) {
@@ -281,7 +390,8 @@ Half half_of_history(const TableRecord& record, const HalfOfKey& half_of) {
     const std::optional<OldItemPlace> place = decode_index_key(record.key);
     return place ? half_of(place->key) : Half::kBoth;
   }
-  const auto item = is_history_head(record) ? std::nullopt : decode_old_item(record.value);
+  if (is_history_head(record) || is_history_block(record)) return Half::kBoth;
+  const std::optional<OldItem> item = decode_old_item(record.value);
   return item ? half_of(item->key) : Half::kBoth;
 }
 
@@ -294,9 +404,11 @@ TableType history_table() {
           .counted = false,  // its own head says how many there are, which may be over 2^32
           .make = make_table<HistoryTable>,
           .accepts = accepts_history,
-          .hash = hash_whole_record,
+          .hash = hash_history,
           .half = half_of_history,
-          .dispensable = says_history_is_off};
+          .dispensable = says_history_is_off,
+          .later_keys = kBlockKeyPrefix,
+          .later_since = kHistoryBlocksLevel};
 }
 
 }  // namespace cairn::kv
