@@ -18,6 +18,15 @@ constexpr std::size_t kDecodedBytesKept = 4096;
 /// however much has gathered.
 constexpr std::size_t kBatchBytesMax = 8u << 20;
 
+/// Another thread wrote the entry, so its bytes are asked for while the one before it is decoded.
+void fetch_payload(const raft::Entry& entry) {
+  constexpr std::size_t kLineBytes = 64, kFetchedBytesMax = 1024;
+  if (!entry.data) return;
+  const std::size_t bytes = std::min(entry.data->size(), kFetchedBytesMax);
+  for (std::size_t at = 0; at < bytes; at += kLineBytes)
+    __builtin_prefetch(entry.data->data() + at);
+}
+
 }  // namespace
 
 EngineResult<std::vector<ApplyResult>> Applier::apply(std::span<const ApplyItem> items) {
@@ -33,6 +42,8 @@ EngineResult<std::vector<ApplyResult>> Applier::apply(std::span<const ApplyItem>
       throw BrokenInvariant("apply: entry " + std::to_string(items[i].entry.index) + " after " +
                             std::to_string(group->record.applied));
     }
+    items_.expect(std::span(keys_).subspan(decoded_[i].first_key, decoded_[i].keys),
+                  std::span(names_).subspan(decoded_[i].first_key, decoded_[i].keys));
     if (auto done = settle_before(*group, decoded_[i]); !done) return done.error();
     if (auto done = apply_entry(*group, items[i].entry, decoded_[i], results.emplace_back()); !done)
       return done.error();
@@ -65,6 +76,8 @@ EngineResult<void> Applier::decode(std::span<const ApplyItem> items) {
   for (std::size_t i = 0; i < items.size(); ++i) {
     Decoded& out = decoded_[i];
     out.readable = false;
+    out.first_key = out.keys = 0;
+    if (i + 1 < items.size()) fetch_payload(items[i + 1].entry);
     const raft::Entry& entry = items[i].entry;
     if (entry.kind != raft::EntryKind::kCommand || !entry.data) continue;
     const auto split = split_entry(*entry.data);
@@ -85,6 +98,7 @@ EngineResult<void> Applier::decode(std::span<const ApplyItem> items) {
 
 /// The look-ups of a batch wait for memory side by side, not one after the other.
 void Applier::fetch_metadata(std::span<const ApplyItem> items) {
+  keys_.clear();
   names_.clear();
   const Group* group = nullptr;
   for (std::size_t i = 0; i < items.size(); ++i) {
@@ -93,12 +107,15 @@ void Applier::fetch_metadata(std::span<const ApplyItem> items) {
     if (group == nullptr) return;  // apply() will say so
     const auto fetch = [&](const auto& operations) {
       for (const auto& o : operations) {
+        keys_.push_back(o.key);
         names_.push_back(table_.name_of(group->id, group->record.generation, o.key));
         table_.fetch_bucket(names_.back());
       }
     };
+    decoded_[i].first_key = keys_.size();
     fetch(decoded_[i].command.operations);
     fetch(decoded_[i].command.txn.then);
+    decoded_[i].keys = keys_.size() - decoded_[i].first_key;
   }
   for (const MetadataTable::Name& name : names_) table_.fetch_entry(name);
   items_.recent_records().fetch(names_);

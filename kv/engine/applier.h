@@ -6,6 +6,7 @@
 #include <atomic>
 #include <cstdint>
 #include <span>
+#include <string_view>
 #include <vector>
 
 #include "kv/engine/changes.h"
@@ -46,6 +47,7 @@ class Applier {
     Stamp stamp;
     Command command;
     bool readable = false;
+    std::size_t first_key = 0, keys = 0;  // its part of `keys_` and `names_`
   };
 
   EngineResult<void> decode(std::span<const ApplyItem> items);
@@ -73,7 +75,8 @@ class Applier {
   ItemStore items_;
   std::vector<Group*> touched_;
   std::vector<Decoded> decoded_;            // of the items of this call
-  std::vector<MetadataTable::Name> names_;  // of their keys
+  std::vector<std::string_view> keys_;      // that they write
+  std::vector<MetadataTable::Name> names_;  // of those keys
 };
 
 }  // namespace cairn::kv

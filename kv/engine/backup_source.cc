@@ -88,6 +88,12 @@ EngineResult<FeatureLevel> level_needed(const Database& database, const Moment& 
   };
   const auto space = [&cursor] { return static_cast<Space>(cursor.key().front()); };
   for (const TableType& type : schema.tables()) {
+    if (type.later_since > needed) {
+      const std::string later = static_cast<char>(type.first_space) + std::string(type.later_keys);
+      cursor.seek(later);
+      if (auto done = cursor.status(); !done) return done.error();
+      if (cursor.valid() && cursor.key().starts_with(later)) needed = type.later_since;
+    }
     if (type.since <= needed) continue;
     for (seek(type.first_space); cursor.valid() && space() <= type.last_space; cursor.next()) {
       if (type.dispensable && type.dispensable({space(), cursor.key().substr(1), cursor.value()}))

@@ -11,6 +11,12 @@ constexpr std::size_t kReadRecordKeptMax = 4096;
 
 }  // namespace
 
+MetadataTable::Name ItemStore::name_of(const Group& group, std::string_view key) const {
+  for (std::size_t i = 0; i < expected_keys_.size(); ++i)
+    if (expected_keys_[i] == key) return expected_names_[i];
+  return table_.name_of(group.id, group.record.generation, key);
+}
+
 std::string_view ItemStore::item_key(const Group& group, std::string_view key) {
   key_.assign(group.current_prefix);
   key_.append(key);
@@ -20,7 +26,7 @@ std::string_view ItemStore::item_key(const Group& group, std::string_view key) {
 EngineResult<MetadataTable::Entry*> ItemStore::look_up(Group& group, std::string_view key) {
   const PriorLog::Finder finder = finder_;
   ++finder_.number;
-  const MetadataTable::Name name = table_.name_of(group.id, group.record.generation, key);
+  const MetadataTable::Name name = name_of(group, key);
   MetadataTable::Entry* entry = table_.find(name);
   if (entry == nullptr) {
     std::optional<MetadataTable::Entry> prior = priors_.recall(finder);
@@ -40,7 +46,7 @@ EngineResult<MetadataTable::Entry*> ItemStore::look_up(Group& group, std::string
 
 EngineResult<MetadataTable::Entry*> ItemStore::look_up(Group& group, std::string_view key,
                                                        std::string_view record) {
-  const MetadataTable::Name name = table_.name_of(group.id, group.record.generation, key);
+  const MetadataTable::Name name = name_of(group, key);
   if (MetadataTable::Entry* const known = table_.find(name)) return known;
   const EngineResult<MetadataTable::Entry> read = metadata_of(key, record);
   if (!read) return read.error();
@@ -49,8 +55,7 @@ EngineResult<MetadataTable::Entry*> ItemStore::look_up(Group& group, std::string
 }
 
 bool ItemStore::maybe_unwritten(const Group& group, std::string_view key) {
-  const MetadataTable::Entry* const entry =
-      table_.find(table_.name_of(group.id, group.record.generation, key));
+  const MetadataTable::Entry* const entry = peek(group, key);
   return entry != nullptr && table_.maybe_unwritten(*entry);
 }
 
@@ -166,7 +171,7 @@ void ItemStore::tell(Group& group, ItemUpdate update, std::string_view record) {
   group.record.last_change = group.record.last_revision;
   MetadataTable::Name name;
   if (group.needs_replaced) {
-    name = table_.name_of(group.id, group.record.generation, update.key);
+    name = name_of(group, update.key);
     if (update.before.present()) update.replaced = replaced_record(group, update, name);
   }
   for (ItemObserver* const observer : group.observers) observer->item_changed(update, changes_);

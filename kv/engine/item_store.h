@@ -3,8 +3,11 @@
 // it.
 #pragma once
 
+#include <algorithm>
 #include <atomic>
+#include <cstddef>
 #include <cstdint>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -41,6 +44,17 @@ class ItemStore {
     report_ = report;
   }
 
+  /// Tells the names of keys that the next entry is likely to use, so that none is hashed twice.
+  /// Both must stay valid until the next call.
+  void expect(std::span<const std::string_view> keys, std::span<const MetadataTable::Name> names) {
+    expected_keys_ = keys.first(std::min(keys.size(), kExpectedMax));
+    expected_names_ = names;
+  }
+
+  /// Returns a key's metadata if it is in memory, or else null.
+  [[nodiscard]] const MetadataTable::Entry* peek(const Group& group, std::string_view key) {
+    return table_.find(name_of(group, key));
+  }
   /// Returns a key's metadata with the effects of this batch. Reads the database on a miss.
   EngineResult<MetadataTable::Entry*> look_up(Group& group, std::string_view key);
   /// Does the same for a key whose record a cursor has just read.
@@ -70,6 +84,10 @@ class ItemStore {
   [[nodiscard]] std::size_t recent_records_bytes() const { return recent_.bytes(); }
 
  private:
+  /// Comparing more keys would take longer than hashing one.
+  static constexpr std::size_t kExpectedMax = 4;
+
+  MetadataTable::Name name_of(const Group& group, std::string_view key) const;
   /// Completes the change from the key's metadata before it, and tells the sink.
   void tell_sink(Group& group, ChangeView change, const MetadataTable::Entry& before);
   EngineResult<MetadataTable::Entry> read_metadata(Group& group, std::string_view key);
@@ -93,6 +111,8 @@ class ItemStore {
   PriorLog::Finder finder_;  // names the next look-up of the entry that is being applied
   std::vector<ItemChange>* report_ = nullptr;
   ChangeSink* sink_ = nullptr;
+  std::span<const std::string_view> expected_keys_;
+  std::span<const MetadataTable::Name> expected_names_;
   std::string key_, value_, replaced_;  // scratch
 };
 

@@ -54,39 +54,84 @@ EngineResult<HistoryState> read_history_state(const Database& database, raft::Gr
   return state;
 }
 
+void seek_old_item(Cursor& cursor, Revision replaced, std::uint64_t sequence) {
+  std::string key;
+  append_block_key(key, replaced, sequence);
+  cursor.seek(key);
+  if (cursor.valid() && first_in_block(cursor.value()) <= sequence) return;
+  key.clear();
+  append_be(key, sequence);
+  if (cursor.passed()) cursor.seek(key);
+}
+
 OldItems::OldItems(const Database& database, const Moment& moment, raft::GroupId group,
                    std::uint64_t generation, Revision revision)
     : database_(database),
-      moment_(moment),
-      items_prefix_(space_prefix(group, generation, Space::kOldItem)),
       revision_(revision),
       index_(database, space_prefix(group, generation, Space::kOldItemIndex), moment, true,
+             Cursor::Begin::kNowhere),
+      items_(database, space_prefix(group, generation, Space::kOldItem), moment, true,
              Cursor::Begin::kNowhere) {}
 
-EngineResult<std::optional<std::uint64_t>> OldItems::find(std::string_view key) {
-  using Found = std::optional<std::uint64_t>;
+std::optional<OldItems::Link> OldItems::before(const Later& item) const {
+  if (item.create_revision > revision_) return std::nullopt;
+  return Link{item.mod_revision};
+}
+
+EngineResult<std::optional<OldItems::Link>> OldItems::find(std::string_view key,
+                                                           const std::optional<Later>& present) {
+  using Found = std::optional<Link>;
   std::string first_after;
   append_index_key(first_after, key, revision_ + 1, 0);
   index_.seek(first_after);
   if (auto done = index_.status(); !done) return done.error();
-  if (!index_.valid()) return Found();
-  const std::optional<OldItemPlace> place = decode_index_key(index_.key());
+  const auto place = index_.valid() ? decode_index_key(index_.key()) : std::nullopt;
+  if (index_.valid() && !place) return database_.corrupt();
+  if (!place || place->key != key) return present ? before(*present) : Found();
   ByteReader value(index_.value());
   const auto written = value.le<Revision>();
-  if (!place || !value.done()) return database_.corrupt();
-  return place->key == key && written <= revision_ ? Found(place->sequence) : Found();
+  if (!value.done()) return database_.corrupt();
+  const Link indexed{place->replaced, place->sequence};
+  if (written <= revision_) return Found(indexed);
+  const EngineResult<std::string_view> record = record_at(key, indexed);
+  if (!record) return record.error();
+  const std::optional<ItemMeta> meta = parse_item_trailer(*record);
+  if (!meta) return database_.corrupt();
+  return before({meta->create_revision, meta->mod_revision});
 }
 
-EngineResult<std::string> OldItems::read(std::string_view key, std::uint64_t sequence) const {
-  std::string full_key = items_prefix_;
-  append_be(full_key, sequence);
-  std::string bytes;
-  const EngineResult<bool> found = database_.get(full_key, &bytes, moment_);
-  if (!found) return found.error();
-  const std::optional<OldItem> item = *found ? decode_old_item(bytes) : std::nullopt;
-  if (!item || item->key != key) return database_.corrupt();
-  bytes.erase(0, bytes.size() - item->record.size());
-  return bytes;
+EngineResult<std::string> OldItems::read(std::string_view key, Link link) {
+  for (;;) {
+    const EngineResult<std::string_view> record = record_at(key, link);
+    if (!record) return record.error();
+    const std::optional<ItemMeta> meta = parse_item_trailer(*record);
+    if (!meta || meta->mod_revision >= link.replaced) return database_.corrupt();
+    if (meta->mod_revision <= revision_) return std::string(*record);
+    link = {meta->mod_revision};
+  }
+}
+
+EngineResult<std::string_view> OldItems::record_at(std::string_view key, const Link& link) {
+  if (link.sequence) {
+    seek_old_item(items_, link.replaced, *link.sequence);
+  } else {
+    std::string first_block;
+    append_block_key(first_block, link.replaced, 0);
+    items_.seek(first_block);
+  }
+  for (; items_.valid(); items_.next()) {
+    OldItemReader reader(items_.key(), items_.value());
+    while (reader.next()) {
+      const OldItem& item = reader.item();
+      if (item.replaced > link.replaced) return database_.corrupt();
+      if (item.replaced == link.replaced && item.key == key &&
+          link.sequence.value_or(reader.sequence()) == reader.sequence())
+        return item.record;
+    }
+    if (reader.damaged()) return database_.corrupt();
+  }
+  if (auto done = items_.status(); !done) return done.error();
+  return database_.corrupt();
 }
 
 PastCursor::PastCursor(const Database& database, const Moment& moment, raft::GroupId group,
@@ -139,22 +184,28 @@ EngineResult<void> PastCursor::seek_index(std::string_view bound) {
 
 EngineResult<void> PastCursor::look_at_key() {
   unchanged_ = false;
-  sequence_.reset();
+  link_.reset();
+  std::optional<OldItems::Later> present;
   if (items_.valid() && items_.key() == key_) {
     const std::optional<ItemMeta> meta = parse_item_trailer(items_.value());
     if (!meta) return database_.corrupt();
     unchanged_ = meta->mod_revision <= range_.revision;
+    present = {meta->create_revision, meta->mod_revision};
   }
-  if (unchanged_ || indexed_ != key_) return {};
-  const auto found = old_items_.find(key_);
+  if (unchanged_) return {};
+  if (present && indexed_ != key_) {
+    link_ = old_items_.before(*present);
+    return {};
+  }
+  const auto found = old_items_.find(key_, present);
   if (!found) return found.error();
-  sequence_ = *found;
+  link_ = *found;
   return {};
 }
 
 EngineResult<std::string_view> PastCursor::record() {
-  if (!sequence_) return items_.value();
-  EngineResult<std::string> read = old_items_.read(key_, *sequence_);
+  if (!link_) return items_.value();
+  EngineResult<std::string> read = old_items_.read(key_, *link_);
   if (!read) return read.error();
   old_record_ = std::move(*read);
   return std::string_view(old_record_);

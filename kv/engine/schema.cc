@@ -35,7 +35,9 @@ const TableType* Schema::owner(Space space) const {
 bool Schema::accepts(FeatureLevel level, std::string_view key, std::string_view value) const {
   const TableRecord record = table_record(key, value);
   const TableType* const type = owner(record.space);
-  return type != nullptr && type->since <= level && type->accepts(record);
+  if (type == nullptr || type->since > level) return false;
+  const bool later = record.space == type->first_space && record.key.starts_with(type->later_keys);
+  return (!later || type->later_since <= level) && type->accepts(record);
 }
 
 bool Schema::has_table_for(FeatureLevel level, std::string_view key) const {

@@ -121,6 +121,9 @@ struct TableType {
   /// Says whether a backup may leave the record out, in order to be of a level below `since`. If it
   /// is null, no record may be left out.
   bool (*dispensable)(const TableRecord& record) = nullptr;
+  /// Records of the first space whose keys begin with `later_keys` need the level `later_since`.
+  std::string_view later_keys{};
+  FeatureLevel later_since = kFirstLevel;
 };
 
 /// The usual TableType::make.

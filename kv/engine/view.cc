@@ -107,10 +107,12 @@ boost::system::result<std::optional<Item>> SnapshotView::get_at(raft::GroupId gr
   if (!present || revision >= record->last_change) return present;
   if (*present && (*present)->mod_revision <= revision) return present;
   OldItems old_items(database_, moment_, group, record->generation, revision);
-  const auto sequence = old_items.find(key);
-  if (!sequence) return sequence.error();
-  if (!*sequence) return std::optional<Item>();
-  EngineResult<std::string> old = old_items.read(key, **sequence);
+  std::optional<OldItems::Later> later;
+  if (*present) later = {(*present)->create_revision, (*present)->mod_revision};
+  const auto link = old_items.find(key, later);
+  if (!link) return link.error();
+  if (!*link) return std::optional<Item>();
+  EngineResult<std::string> old = old_items.read(key, **link);
   if (!old) return old.error();
   std::optional<Item> item = to_item(key, std::move(*old));
   if (!item) return database_.corrupt();

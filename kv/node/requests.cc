@@ -1,5 +1,6 @@
 #include "kv/node/requests.h"
 
+#include <concepts>
 #include <utility>
 #include <variant>
 
@@ -22,7 +23,7 @@ Transactions transactions_of(NodeParts& parts) {
   return {parts.routes, parts.levels, parts.reads, parts.relay, parts.prerequisites};
 }
 
-void answer(NodeParts& parts, Txn&& txn, Callback<TxnResult> done) {
+void answer(NodeParts& parts, Txn&& txn, Callback<Reply> done) {
   const Micros deadline = parts.ticker.deadline_of(txn.timeout);
   transactions_of(parts).answer(std::move(txn), deadline, std::move(done));
 }
@@ -106,7 +107,10 @@ void answer_peer(NodeParts& /*parts*/, raft::GroupId /*group*/, QuotaRequest&& /
 void dispatch_request(NodeParts& parts, Request&& request, Callback<Reply>&& done) {
   std::visit(
       [&]<class T>(T& asked) {
-        answer(parts, std::move(asked), as_reply<typename T::Reply>(std::move(done)));
+        if constexpr (std::same_as<T, Txn>)  // so frequent that it is spared a callback
+          answer(parts, std::move(asked), std::move(done));
+        else
+          answer(parts, std::move(asked), as_reply<typename T::Reply>(std::move(done)));
       },
       request);
 }

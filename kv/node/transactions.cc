@@ -9,6 +9,14 @@
 #include "kv/engine/txn_read.h"
 
 namespace cairn::kv {
+namespace {
+
+Result<Reply> txn_reply(Result<TxnResult>&& result) {
+  if (!result) return std::move(result).error();
+  return Reply(std::move(*result));
+}
+
+}  // namespace
 
 void Transactions::read_here(raft::GroupId group, TxnBody&& txn, Micros deadline,
                              Callback<TxnResult> done) {
@@ -31,7 +39,7 @@ void Transactions::read_elsewhere(raft::GroupId group, TxnBody&& txn, Micros dea
   });
 }
 
-void Transactions::answer(Txn&& txn, Micros deadline, Callback<TxnResult> done) {
+void Transactions::answer(Txn&& txn, Micros deadline, Callback<Reply> done) {
   // Below level 3 the way through the log either raises the level or says who holds it back.
   const bool logged = needs_log_entry(txn) || levels_.reached() < kCoordinationLevel;
   Command command = txn_command(txn);
@@ -40,12 +48,15 @@ void Transactions::answer(Txn&& txn, Micros deadline, Callback<TxnResult> done) 
     return prerequisites_.submit(group, std::move(command), deadline,
                                  [done = std::move(done)](Result<Answer> answer) {
                                    if (!answer) return done(std::move(answer).error());
-                                   done(txn_result_of(*answer));
+                                   done(txn_reply(txn_result_of(*answer)));
                                  });
   }
+  auto read = [done = std::move(done)](Result<TxnResult> result) {
+    done(txn_reply(std::move(result)));
+  };
   if (reads_.reads_here(group, {}))
-    return read_here(group, std::move(command.txn), deadline, std::move(done));
-  read_elsewhere(group, std::move(command.txn), deadline, std::move(done));
+    return read_here(group, std::move(command.txn), deadline, std::move(read));
+  read_elsewhere(group, std::move(command.txn), deadline, std::move(read));
 }
 
 void Transactions::answer_peer(raft::GroupId group, Txn&& txn, Micros deadline,

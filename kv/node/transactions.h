@@ -3,6 +3,7 @@
 #pragma once
 
 #include "cairn/kv/item.h"
+#include "cairn/kv/request.h"
 #include "cairn/kv/txn.h"
 #include "kv/command/command.h"
 #include "kv/node/feature_levels.h"
@@ -24,7 +25,8 @@ class Transactions {
         relay_(relay),
         prerequisites_(prerequisites) {}
 
-  void answer(Txn&& txn, Micros deadline, Callback<TxnResult> done);
+  /// The reply is a TxnResult.
+  void answer(Txn&& txn, Micros deadline, Callback<Reply> done);
   /// Reads for a peer that has no replica of the group to read from.
   void answer_peer(raft::GroupId group, Txn&& txn, Micros deadline, Callback<TxnResult> done);
 

@@ -88,7 +88,8 @@ struct Transaction {
     std::uint64_t number = 0;  // of the account or the list
     std::string key{};
     Seen before{};
-    std::string put{};  // empty: the key is not written
+    std::string put{};          // empty: the key is not written
+    std::uint64_t balance = 0;  // that `put` gives an account
   };
   Shape shape = Shape::kGuarded;
   bool of_lists = false;

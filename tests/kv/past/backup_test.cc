@@ -62,7 +62,7 @@ TEST(BackupAtLevel3, CarriesEveryTable) {
   ASSERT_TRUE(old.up() && old.at_level());
   const Furnished furnished(old);
   const std::string backup = take_backup(old, 1).value();
-  EXPECT_EQ(backup[kVersionOffset], kCoordinationLevel);
+  EXPECT_EQ(backup[kVersionOffset], kAccessLevel);  // its history is in blocks
 
   Story fresh(Story::newest(2, 1));
   restore_alone(fresh, backup);
@@ -99,7 +99,7 @@ TEST(StoppedNodeAtLevel3, IsVerifiedDumpedAndRecovered) {
   std::string notes;
   ASSERT_TRUE(dump_wal(disk, "node", [&notes](const WalLine& line) { notes += line.note + '\n'; }));
   EXPECT_EQ(notes.find("does not decode"), std::string::npos);
-  for (const char* kind : {"transaction of 0 conditions and 1", "table of space 2", "level 3"})
+  for (const char* kind : {"transaction of 0 conditions and 1", "table of space 2", "rise to"})
     EXPECT_NE(notes.find(kind), std::string::npos) << kind;
   ASSERT_TRUE(recover(disk, {"node"}, true));
   story.world.forget_leaders();

@@ -15,6 +15,12 @@ inline Command keep_history(std::chrono::milliseconds window, std::uint64_t byte
   return history_command({HistoryCommand::Kind::kChange, {window, bytes_max}});
 }
 
+inline Command raise_to(FeatureLevel level) {
+  Command command = raise_level();
+  command.level = level;
+  return command;
+}
+
 inline Command expire_history() {
   return history_command({});
 }

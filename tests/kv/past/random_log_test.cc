@@ -23,17 +23,22 @@ class RandomLog : public PastTest, public testing::WithParamInterface<std::uint6
     return key;
   }
 
+  std::string random_value() {
+    return std::string(below(below(50) == 0 ? 5000 : 40), 'v') + random_key();
+  }
+
   Command random_command() {
     const std::uint64_t dice = below(100);
-    if (dice < 3) return keep_history(std::chrono::seconds(below(4) * 3), 1024u << below(6));
+    if (dice < 3) return keep_history(std::chrono::seconds(below(4) * 3), 1024u << below(8));
     if (dice < 6) return expire_history();
     if (dice < 10) return remove_prefix(random_key(), 1000);
     Command batch;
     for (std::uint64_t n = 1 + below(4); n > 0; --n) {
-      const bool removes = below(4) == 0;
+      // The key "a" is put so often that its history needs index entries.
+      const bool hot = below(3) == 0;
+      const bool removes = below(hot ? 40 : 4) == 0;
       batch.operations.push_back({removes ? Operation::Kind::kRemove : Operation::Kind::kPut,
-                                  random_key(),
-                                  removes ? "" : std::string(below(40), 'v') + random_key()});
+                                  hot ? "a" : random_key(), removes ? "" : random_value()});
     }
     return batch;
   }
@@ -71,7 +76,7 @@ class RandomLog : public PastTest, public testing::WithParamInterface<std::uint6
     std::advance(state, below(static_cast<std::uint64_t>(std::distance(state, states_.end()))));
     const auto& [revision, contents] = *state;
     reads_of_the_past_ += contents != states_.rbegin()->second ? 1 : 0;
-    const std::string key = random_key();
+    const std::string key = below(3) == 0 ? "a" : random_key();
     EXPECT_EQ(value_at(key, revision), contents.contains(key) ? contents.at(key) : "<none>");
     const EngineView::Range range{.start = random_key(0),
                                   .end = below(2) == 0 ? "" : random_key(),
@@ -144,8 +149,9 @@ TEST_P(RandomLog, PastAndUsage_AreTheModels_OnEveryReplica) {
     Command command = random_command();
     if (i < 20 && command.kind == CommandKind::kTable) continue;
     if (i == 21) command = keep_history(std::chrono::seconds(5));
-    if (i == 20) {
-      run(raise_level());
+    // Some seeds keep history at level 3 for a while, and some to the end.
+    if (i == 20 || i == 22 + 150 * static_cast<int>(GetParam() % 4)) {
+      run(raise_to(i == 20 ? kCoordinationLevel : kNewestLevel));
     } else {
       run_with_model(command);
     }

@@ -117,6 +117,21 @@ TEST_F(TxnApply, ConditionsOnRevisionsOfKeysJustWritten_NeedNoBatchOfTheirOwn) {
   EXPECT_EQ(engine_->metrics().batches, batches + 1);
 }
 
+TEST_F(TxnApply, BranchThatReads_NeedsABatchOfItsOwn_OnlyIfItIsTaken) {
+  const auto set_if_at = [&](Revision seen, const std::string& value) {
+    return command_of({.conditions = {Compare::revision_is("a", seen)},
+                       .then = {TxnOp::put("a", value)},
+                       .otherwise = {TxnOp::get("a")}});
+  };
+  const Revision first = run(put("a", "0")).revision;
+  const std::uint64_t batches = engine_->metrics().batches;
+  const std::vector<Answer> answers =
+      run_batch({set_if_at(first, "1"), set_if_at(first + 1, "2"), set_if_at(first + 2, "3"),
+                 set_if_at(first, "stale")});
+  EXPECT_EQ(engine_->metrics().batches, batches + 2);
+  EXPECT_EQ(txn_result_of(answers.back())->results.at(0).item->value, "3");
+}
+
 TEST_F(TxnApply, RepeatUnderAnIdempotencyKey_GetsTheFirstAnswerAndAddsOnce) {
   const Txn pay{.then = {TxnOp::add("n", 5), TxnOp::get("n")}};
   const auto first = keyed(pay);
