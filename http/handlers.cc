@@ -27,6 +27,7 @@ Access access_of(Endpoint endpoint, Method method) {
     case Endpoint::kLock:
     case Endpoint::kHistory:
     case Endpoint::kUsage:
+    case Endpoint::kQuotas:
       return reads ? Access::kRead : Access::kWriteMany;
     default:
       if (!is_auth(endpoint)) return Access::kNothing;
@@ -222,6 +223,8 @@ void handle(HandlerContext& context, Call&& call, Responder respond) {
       return handle_history(context, std::move(call), std::move(respond));
     case Endpoint::kUsage:
       return handle_usage(context, std::move(call), std::move(respond));
+    case Endpoint::kQuotas:
+      return handle_quotas(context, std::move(call), std::move(respond));
     case Endpoint::kNodes:
     case Endpoint::kPromote:
     case Endpoint::kLeader:

@@ -85,6 +85,7 @@ void handle_lock(HandlerContext& context, Call&& call, Responder respond);
 void handle_history(HandlerContext& context, Call&& call, Responder respond);
 void handle_usage(HandlerContext& context, Call&& call, Responder respond);
 void handle_auth(HandlerContext& context, Call&& call, Responder respond);
+void handle_quotas(HandlerContext& context, Call&& call, Responder respond);
 [[nodiscard]] Response slow_requests_response(const Backend& backend);
 
 /// Calls Responder::begin_wait(), and answers `overloaded` if that returns none.

@@ -32,6 +32,8 @@ constexpr Row kRoutes[kEndpoints] = {
      kRead | bit(Method::kPut) | bit(Method::kDelete), Guard::kStore},
     {"/v1/history", "/v1/history", "GET, HEAD, PUT", kRead | bit(Method::kPut), Guard::kStore},
     {"/v1/usage", "/v1/usage", "GET, HEAD", kRead, Guard::kStore},
+    {"/v1/quotas", "/v1/quotas", "GET, HEAD, PUT, DELETE",
+     kRead | bit(Method::kPut) | bit(Method::kDelete), Guard::kStore},
     {"/v1/debug/slow", "/v1/debug/slow", "GET, HEAD", kRead, Guard::kAdminister},
     {"/v1/cluster", "/v1/cluster", "GET, HEAD", kRead, Guard::kStore},
     {"/v1/cluster/nodes", "/v1/cluster/nodes", "POST", bit(Method::kPost), Guard::kStore},

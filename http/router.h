@@ -19,6 +19,7 @@ enum class Endpoint : std::uint8_t {
   kLock,         // /v1/locks/{name}
   kHistory,      // /v1/history
   kUsage,        // /v1/usage
+  kQuotas,       // /v1/quotas
   kSlow,         // /v1/debug/slow
   kCluster,      // /v1/cluster
   kNodes,        // /v1/cluster/nodes

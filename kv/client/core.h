@@ -89,7 +89,7 @@ class Core final : private LinkHost, private NumberingHost {
   static constexpr Signs kBothWork{Breaker::Sign::kWorks, Breaker::Sign::kWorks};
   static constexpr Signs kBothFail{Breaker::Sign::kFails, Breaker::Sign::kFails};
   static constexpr Signs kNodeFails{Breaker::Sign::kFails, Breaker::Sign::kNothing};
-  [[nodiscard]] static Signs signs_of(Errc answer);
+  [[nodiscard]] static Signs signs_of(const Error& answer);
   /// Every attempt ends with this call, while its door still exists.
   void judge_attempt(Call& call, Signs signs);
   void hold(const CallPtr& call);

@@ -11,8 +11,8 @@ using Sign = Breaker::Sign;
 
 /// A node that says that a partition has no quorum is itself at work, and one that stops says
 /// nothing of its partitions. So one bad partition does not keep calls from the others.
-Core::Signs Core::signs_of(Errc answer) {
-  switch (answer) {
+Core::Signs Core::signs_of(const Error& answer) {
+  switch (answer.code) {
     case Errc::kNoLeader:
     case Errc::kTimeout:
     case Errc::kOutcomeUnknown:
@@ -22,7 +22,8 @@ Core::Signs Core::signs_of(Errc answer) {
     case Errc::kInternal:
       return kNodeFails;
     case Errc::kOverloaded:
-      return kBothFail;
+      // A node that says when to come back sets the pace itself, as it does for a user's limit.
+      return answer.retry_after_ms > 0 ? Signs{Sign::kNothing, Sign::kNothing} : kBothFail;
     default:
       return kBothWork;
   }

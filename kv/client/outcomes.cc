@@ -85,7 +85,7 @@ Micros Core::pause_of(const Call& call) {
 void Core::answered(Link& link, CallPtr call, door::Reply reply) {
   if (!call->is_write() && !call->general) routes_.took(link, now() - call->sent_at);
   if (auto* failure = std::get_if<door::Failure>(&reply.body)) {
-    judge_attempt(*call, signs_of(failure->error.code));
+    judge_attempt(*call, signs_of(failure->error));
     failure->error.timing = std::move(reply.timing);
     newest_ = std::max(newest_, failure->error.applied);
     return failed(link, call, std::move(*failure));

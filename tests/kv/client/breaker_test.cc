@@ -214,14 +214,15 @@ TEST(ClientBreakerTest, NodeThatRecovers_AnswersTheCallThatWasHeld) {
   EXPECT_EQ(client.stats().breaks, 2u);  // the node's and the partition's
 }
 
-TEST(ClientBreakerTest, RetryAfterBeyondTheDeadline_IsPassedToTheCallerAtOnce) {
+TEST(ClientBreakerTest, RetryAfterBeyondTheDeadline_IsPassedOnAtOnce_AndOpensNoBreaker) {
   Error busy(Errc::kOverloaded);
   busy.retry_after_ms = 120'000;
   FakeNode node(1, [&](const door::Request& request) { return answer_get(request, busy); });
   node.start();
-  Client client = Client::connect({node.address()}, {.timeout = 1min}).value();
-  EXPECT_EQ(client.get("k").error().retry_after_ms, 120'000u);
-  EXPECT_EQ(node.requests(), 1);
+  Client client = Client::connect({node.address()}, {.timeout = 1min, .breaker = {1, 1ms}}).value();
+  for (int i = 0; i < 200; ++i) ASSERT_EQ(client.get("k").error().retry_after_ms, 120'000u);
+  EXPECT_EQ(node.requests(), 200);
+  EXPECT_EQ(client.stats().breaks, 0u);
 }
 
 TEST(ClientBreakerTest, OptionsOutOfRange_AreNamed) {
