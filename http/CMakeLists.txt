@@ -39,7 +39,8 @@ cairn_library(http
   txn_json.cc
   watch_handlers.cc
   auth_handlers.cc
-  guest.cc)
+  guest.cc
+  quota_handlers.cc)
 
 target_include_directories(cairn_http PUBLIC
   $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include>
