@@ -13,6 +13,8 @@
 
 namespace cairn::kv {
 
+struct MemberChange;
+
 /// It points into the request, and is valid only during the gate's call.
 struct Intent {
   enum class Kind : std::uint8_t {
@@ -37,14 +39,16 @@ struct Intent {
   };
   Kind kind = Kind::kInspect;
   Timeout timeout{};
-  const Command* command = nullptr;   // kWrite, kRemovePrefix, kOpenSession, kTable
-  std::string_view key{};             // kGet
-  const ScanOptions* scan = nullptr;  // kScan, unless a peer forwards it
-  Revision min_revision = 0;          // kGet, kScan, kView
-  std::uint32_t partition = 0;        // where the caller names one
-  std::uint64_t node = 0;             // kCompareStates
-  const Request* request = nullptr;   // kRequest
-  const Fence* fence = nullptr;       // kGet, kScan, kView
+  const Command* command = nullptr;      // kWrite, kRemovePrefix, kOpenSession, kTable
+  std::string_view key{};                // kGet
+  const ScanOptions* scan = nullptr;     // kScan, unless a peer forwards it
+  Revision min_revision = 0;             // kGet, kScan, kView
+  std::uint32_t partition = 0;           // where the caller names one
+  std::uint64_t node = 0;                // kCompareStates, kMoveLeader
+  const Request* request = nullptr;      // kRequest
+  const Fence* fence = nullptr;          // kGet, kScan, kView
+  const MemberChange* change = nullptr;  // kChangeMembers
+  bool on = false;                       // kDrain
 };
 
 /// Returns how a command is described to the gate.

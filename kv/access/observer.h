@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -28,6 +29,7 @@ struct Arrival {
   std::string_view user{};
   std::uint64_t token_id = 0;      // 0 unless a known token was shown
   bool wrong_credentials = false;  // something was shown, and it is refused
+  bool administrator = false;      // a user with `admin` on the empty prefix
   std::uint64_t bytes = 0;         // of keys and values
 };
 
@@ -54,6 +56,8 @@ class RequestObserver {
   virtual ~RequestObserver() = default;
   /// Every observer sees every request once, on the home executor, even if another has refused it.
   [[nodiscard]] virtual Verdict before(const Arrival& request) = 0;
+  /// Says why it refuses all requests now, or nothing. The node is not ready meanwhile.
+  [[nodiscard]] virtual std::string obstacle() const { return {}; }
 };
 
 using RequestObservers = std::vector<RequestObserver*>;

@@ -166,6 +166,8 @@ Error refusal_of(const Answer& answer) {
   e.replayed = answer.replayed;
   if (const KnownRefusal* const known = find_refusal(e.code)) e.detail = known->detail;
   if (answer.wrong_epoch) e.detail = "the partition's placement changed: ask again";
+  if (e.code == Errc::kForbidden && answer.revision == 0)
+    e.detail = "the user lacks the right `write` on a key of this lease: ask an administrator";
   if (!answer.member.empty()) e.detail = answer.member + ": " + e.detail;
   switch (e.code) {
     case Errc::kRevisionMismatch:

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <memory>
 #include <string>
 #include <variant>
 
@@ -10,6 +11,7 @@
 #include "kv/command/history_command.h"
 #include "kv/command/lease_command.h"
 #include "kv/command/limits.h"
+#include "kv/command/policy.h"
 #include "kv/command/txn_codec.h"
 #include "kv/node/lease_checks.h"
 #include "kv/node/txn_checks.h"
@@ -22,10 +24,24 @@ namespace {
 std::uint64_t data_bytes_of(const Command& command) {
   if (command.kind == CommandKind::kTxn) return bytes_stored_by(TxnMembers(command.txn));
   if (history_command_of(command)) return 0;  // a shorter history is a way out of a full disk
+  // A token must be revocable on a disk that is nearly full.
+  if (command.kind == CommandKind::kTable && command.table == kPolicyTable) return 0;
   std::uint64_t data = command.kind == CommandKind::kTable ? command.record.size() : 0;
   for (const Operation& op : command.operations)
     if (op.kind == Operation::Kind::kPut) data += op.key.size() + op.value.size();
   return data;
+}
+
+void join_verdicts(RequestObserver::Verdict& all, RequestObserver::Verdict&& one) {
+  if (!all.refusal) all.refusal = std::move(one.refusal);
+  if (!all.after) {
+    all.after = std::move(one.after);
+  } else if (one.after) {
+    all.after = [first = std::move(all.after), next = std::move(one.after)](const Departure& end) {
+      first(end);
+      next(end);
+    };
+  }
 }
 
 }  // namespace
@@ -34,6 +50,7 @@ std::optional<Error> Gate::admit(const Intent& what, const Caller& who) {
   if (rule_)
     if (auto refused = rule_(what, who)) return refused;
   if (who.kind == Caller::Kind::kPeer) return check_forwarded(what);
+  if (auto refused = rights_.refuse(what, who)) return refused;
   if (auto bad = check_leases_and_locks(what, runtime_.options(), disk_)) return bad;
   using Kind = Intent::Kind;
   switch (what.kind) {
@@ -72,20 +89,20 @@ std::optional<Error> Gate::admit(const Intent& what, const Caller& who) {
 RequestObserver::Verdict Gate::announce(const Intent& what, const Caller& who) {
   Arrival arrival{.what = what, .who = who, .bytes = bytes_asked(what)};
   if (who.login) arrival.address = who.login->credentials.address;
-  RequestObserver::Verdict all;
-  for (RequestObserver* const observer : observers_) {
-    RequestObserver::Verdict one = observer->before(arrival);
-    if (!all.refusal) all.refusal = std::move(one.refusal);
-    if (!all.after) {
-      all.after = std::move(one.after);
-    } else if (one.after) {
-      all.after = [first = std::move(all.after),
-                   next = std::move(one.after)](const Departure& end) {
-        first(end);
-        next(end);
-      };
-    }
+  std::shared_ptr<const Principal> principal;
+  if (who.is_outsider()) {
+    principal = rights_.principal_of(who);
+    const Standing standing = rights_.standing_of(*principal);
+    arrival.principal = standing == Standing::kUser ? principal->id : 0;
+    arrival.user = principal->name;
+    arrival.token_id = principal->token_id;
+    arrival.wrong_credentials = standing > Standing::kMissing;
+    arrival.administrator = standing == Standing::kUser && principal->administrator;
   }
+  RequestObserver::Verdict all;
+  for (RequestObserver* const observer : observers_) join_verdicts(all, observer->before(arrival));
+  if (doorkeeper_ != nullptr && arrival.wrong_credentials)
+    join_verdicts(all, doorkeeper_->before(arrival));
   return all;
 }
 

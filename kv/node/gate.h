@@ -1,5 +1,5 @@
 // The one gate that every request passes before a node acts on it, whichever door it came through.
-// The checks of the node's state, of time, of limits and of disk space stand here, once.
+// The checks of rights, of the node's state, of time, of limits and of disk space stand here, once.
 #pragma once
 
 #include <cstdint>
@@ -11,6 +11,7 @@
 #include "cairn/kv/item.h"
 #include "kv/access/intent.h"
 #include "kv/access/observer.h"
+#include "kv/access/rights.h"
 #include "kv/cluster/membership.h"
 #include "kv/command/command.h"
 #include "kv/node/disk_guard.h"
@@ -25,14 +26,16 @@ namespace cairn::kv {
 class Gate {
  public:
   Gate(const Lifecycle& life, NodeRuntime& runtime, const Membership& membership,
-       const Routes& routes, DiskGuard& disk, NodeStorage& storage, const ReplicaSet& replicas)
+       const Routes& routes, DiskGuard& disk, NodeStorage& storage, const ReplicaSet& replicas,
+       Rights& rights)
       : life_(life),
         runtime_(runtime),
         membership_(membership),
         routes_(routes),
         disk_(disk),
         storage_(storage),
-        replicas_(replicas) {}
+        replicas_(replicas),
+        rights_(rights) {}
 
   /// Returns the refusal, or nullopt if the request may go on.
   [[nodiscard]] std::optional<Error> admit(const Intent& what, const Caller& who);
@@ -40,7 +43,13 @@ class Gate {
   [[nodiscard]] RequestObserver::Verdict announce(const Intent& what, const Caller& who);
   /// Observers are asked in the order in which they were added, and must outlive all requests.
   void observe(RequestObserver& observer) { observers_.push_back(&observer); }
-  [[nodiscard]] bool is_observed() const { return !observers_.empty(); }
+  /// Adds the one observer that is shown only requests with wrong credentials, after the others.
+  void observe_wrong_credentials(RequestObserver& observer) { doorkeeper_ = &observer; }
+  /// Says whether announce() would show this caller's request to anybody.
+  [[nodiscard]] bool is_observed(const Caller& who) {
+    return !observers_.empty() || (doorkeeper_ != nullptr && rights_.shows_wrong_credentials(who));
+  }
+  [[nodiscard]] const RequestObservers& observers() const { return observers_; }
   void set_rule(GateRule rule) { rule_ = std::move(rule); }
 
  private:
@@ -69,9 +78,11 @@ class Gate {
   DiskGuard& disk_;
   NodeStorage& storage_;
   const ReplicaSet& replicas_;
+  Rights& rights_;
 
   GateRule rule_;
   RequestObservers observers_;
+  RequestObserver* doorkeeper_ = nullptr;
 };
 
 }  // namespace cairn::kv

@@ -1,6 +1,7 @@
 // The face of a node. Each request is described to the gate and then handed to one part.
 #include "kv/node/node.h"
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <functional>
@@ -16,21 +17,19 @@
 #include "cairn/kv/options.h"
 #include "cairn/kv/status.h"
 #include "kv/access/intent.h"
-#include "kv/access/sizes.h"
 #include "kv/cluster/placement/cluster_map.h"
 #include "kv/command/builders.h"
 #include "kv/command/command.h"
 #include "kv/command/request_codec.h"
-#include "kv/command/txn_codec.h"
 #include "kv/engine/engine.h"
 #include "kv/node/cluster_report.h"
 #include "kv/node/joining.h"
 #include "kv/node/metrics_report.h"
+#include "kv/node/node_calls.h"
 #include "kv/node/node_parts.h"
 #include "kv/node/partitions_view.h"
+#include "kv/node/passage.h"
 #include "kv/node/peer_dispatch.h"
-#include "kv/node/prefix_delete.h"
-#include "kv/node/requests.h"
 #include "kv/node/shutdown.h"
 #include "kv/node/startup.h"
 #include "kv/node/status_report.h"
@@ -55,45 +54,21 @@ void give_result(const Callback<BatchResult>& done, const Answer& a) {
   done(BatchResult{a.revision, a.deleted, a.replayed});
 }
 
-/// A command that names keys goes to their partition, any other to the one that its caller names.
-raft::GroupId group_for(const Command& command, std::uint32_t partition, const Routes& routes) {
-  if (command.kind == CommandKind::kWrite && !command.operations.empty())
-    return routes.group_of(command.operations.front().key);
-  if (command.kind == CommandKind::kTxn) return routes.group_of(first_key_of(command.txn));
-  return group_of_partition(partition);
+/// Passes the observers and the gate with a request that ends at once, and returns the refusal.
+std::optional<Error> pass_at_once(NodeParts& parts, const Intent& what, const Caller& who) {
+  if (who.is_outsider()) parts.access.copy.look();
+  Callback<bool> done = [](const Result<bool>&) {};
+  std::optional<Error> refused = show_to_observers(parts.gate, what, who, done);
+  if (!refused) refused = parts.gate.admit(what, who);
+  if (refused) parts.access.rights.count(*refused, who);
+  done(refused ? Result<bool>(*refused) : Result<bool>(true));
+  return refused;
 }
 
-Intent read_intent(Intent::Kind kind, const ReadOptions& options) {
-  return {.kind = kind,
-          .timeout = options.timeout,
-          .min_revision = options.min_revision,
-          .fence = options.fence ? &*options.fence : nullptr};
-}
-
-/// Passes the observers and the gate. If that fails it answers with the refusal and returns false.
-template <class T>
-bool enter(Gate& gate, const Intent& what, const Caller& who, Callback<T>& done) {
-  RequestObserver::Verdict verdict;
-  if (gate.is_observed()) verdict = gate.announce(what, who);
-  if (verdict.after) {
-    done = [after = std::move(verdict.after), inner = std::move(done)](Result<T>&& result) {
-      tell_departure(after, result);
-      inner(std::move(result));
-    };
-  }
-  if (!verdict.refusal) verdict.refusal = gate.admit(what, who);
-  if (verdict.refusal) done(std::move(*verdict.refusal));
-  return !verdict.refusal;
-}
-
-/// Does the same for a request that ends at once, and returns the refusal.
-std::optional<Error> pass_through(Gate& gate, Intent::Kind kind, const Caller& who) {
-  std::optional<Error> refusal;
-  Callback<bool> done = [&refusal](const Result<bool>& passed) {
-    if (!passed) refusal = passed.error();
-  };
-  if (enter(gate, {kind}, who, done)) done(true);
-  return refusal;
+template <class T, class Act>
+void administer(NodeParts& parts, const Intent& what, Caller&& who, Callback<T>&& done, Act act,
+                Proof proof = Proof::kBefore) {
+  pass_gate(parts, AdminCall<T>{{}, what, std::move(act), proof}, std::move(who), std::move(done));
 }
 
 }  // namespace
@@ -143,14 +118,8 @@ void Node::fail(const std::string& what) {
 
 void Node::submit(Command&& command, std::uint32_t partition, Timeout timeout,
                   Callback<Answer>&& done, Caller who) {
-  const Micros deadline = parts_->ticker.deadline_of(timeout);
-  const Intent what{.kind = intent_of(command.kind),
-                    .timeout = timeout,
-                    .command = &command,
-                    .partition = partition};
-  if (!enter(parts_->gate, what, who, done)) return;
-  const raft::GroupId group = group_for(command, partition, parts_->routes);
-  parts_->prerequisites.submit(group, std::move(command), deadline, std::move(done));
+  pass_gate(*parts_, CommandCall{{}, std::move(command), partition, timeout}, std::move(who),
+            std::move(done));
 }
 
 template <class T>
@@ -163,29 +132,30 @@ void Node::write_command(Command&& command, const WriteOptions& options, Callbac
     if (answer->error) return done(refusal_of(*answer));
     give_result(done, *answer);
   };
-  submit(std::move(command), 0, options.timeout, std::move(answered), who);
+  submit(std::move(command), 0, options.timeout, std::move(answered), std::move(who));
 }
 
 void Node::put(std::string key, std::string value, WriteOptions options, Callback<PutResult> done,
                Caller who) {
   write_command<PutResult>(put_command(std::move(key), std::move(value), options), options,
-                           std::move(done), who);
+                           std::move(done), std::move(who));
 }
 
 void Node::remove(std::string key, WriteOptions options, Callback<RemoveResult> done, Caller who) {
   write_command<RemoveResult>(remove_command(std::move(key), options), options, std::move(done),
-                              who);
+                              std::move(who));
 }
 
 void Node::write(WriteBatch batch, WriteOptions options, Callback<BatchResult> done, Caller who) {
-  write_command<BatchResult>(batch_command(batch, options), options, std::move(done), who);
+  write_command<BatchResult>(batch_command(batch, options), options, std::move(done),
+                             std::move(who));
 }
 
 void Node::client_command(Command command, std::uint32_t partition, Timeout timeout,
                           Callback<Answer> done, Caller who) {
   const raft::GroupId group = group_for(command, partition, parts_->routes);
   parts_->timings.watch({kind_of(command), false, group}, done);
-  submit(std::move(command), partition, timeout, std::move(done), who);
+  submit(std::move(command), partition, timeout, std::move(done), std::move(who));
 }
 
 void Node::explained_command(Command command, std::uint32_t partition, Timeout timeout,
@@ -193,7 +163,7 @@ void Node::explained_command(Command command, std::uint32_t partition, Timeout t
   const raft::GroupId group = group_for(command, partition, parts_->routes);
   const Timed what{kind_of(command), true, group};
   submit(std::move(command), partition, timeout, parts_->timings.explained(what, std::move(done)),
-         who);
+         std::move(who));
 }
 
 void Node::remove_prefix(std::string prefix, RemovePrefixOptions options,
@@ -205,26 +175,16 @@ void Node::remove_prefix(std::string prefix, RemovePrefixOptions options,
   if (!options.cursor.empty())
     cursor = decode_cursor(options.cursor).value_or(ScanCursor{partitions, {}});
   Command first = remove_prefix_command(std::move(prefix), std::move(cursor.key), options);
-  const Intent what{.kind = Intent::Kind::kRemovePrefix,
-                    .timeout = options.timeout,
-                    .command = &first,
-                    .partition = cursor.partition};
-  if (!enter(parts_->gate, what, who, done)) return;
-  const Micros deadline = parts_->ticker.deadline_of(options.timeout);
-  const auto submit_step = [this, deadline](raft::GroupId group, Command step,
-                                            Callback<Answer> ended) {
-    parts_->prerequisites.submit(group, std::move(step), deadline, std::move(ended));
-  };
-  std::make_shared<PrefixDelete>(parts_->runtime, partitions, submit_step, std::move(done))
-      ->start(std::move(first), cursor.partition, deadline);
+  pass_gate(*parts_, PrefixCall{{{}, std::move(first), cursor.partition, options.timeout}},
+            std::move(who), std::move(done));
 }
 
 void Node::request(Request request, Callback<Reply> done, Caller who) {
   parts_->timings.watch(timed_request(request), done);
-  const Intent what{
-      .kind = Intent::Kind::kRequest, .timeout = timeout_of(request), .request = &request};
-  if (!enter(parts_->gate, what, who, done)) return;
-  dispatch_request(*parts_, std::move(request), std::move(done));
+  // The gate refuses a longer wait for a lock, and one for events is cut to a day.
+  const auto wait =
+      std::clamp<std::chrono::milliseconds>(wait_of(request), {}, std::chrono::hours{24});
+  pass_gate(*parts_, RequestCall{{}, std::move(request), wait}, std::move(who), std::move(done));
 }
 
 std::vector<SlowRequest> Node::slow_requests(Caller who) const {
@@ -235,39 +195,37 @@ std::vector<SlowRequest> Node::slow_requests(Caller who) const {
 // --- reads -------------------------------------------------------------------------------------
 
 void Node::get(std::string key, ReadOptions options, Callback<ReadResult> done, Caller who) {
-  parts_->timings.watch({"get", options.explain, parts_->routes.group_of(key)}, done);
-  Intent what = read_intent(Intent::Kind::kGet, options);
-  what.key = key;
-  if (!enter(parts_->gate, what, who, done)) return;
-  if (options.fence) return parts_->fenced_queries.get(std::move(key), options, std::move(done));
-  parts_->queries.get(std::move(key), options, std::move(done));
+  const raft::GroupId group = parts_->routes.group_of(key);
+  parts_->timings.watch({"get", options.explain, group}, done);
+  pass_gate(*parts_, GetCall{{}, std::move(key), std::move(options), group}, std::move(who),
+            std::move(done));
 }
 
 void Node::scan(ScanOptions options, Callback<ScanResult> done, Caller who) {
   parts_->timings.watch({"list", options.read.explain}, done);
-  Intent what = read_intent(Intent::Kind::kScan, options.read);
-  what.scan = &options;
-  if (!enter(parts_->gate, what, who, done)) return;
-  if (options.read.fence) return parts_->fenced_queries.scan(std::move(options), std::move(done));
-  parts_->queries.scan(std::move(options), std::move(done));
+  pass_gate(*parts_, ScanCall{{}, std::move(options)}, std::move(who), std::move(done));
 }
 
 void Node::view(ReadOptions options, Callback<std::shared_ptr<const PartitionsView>> done,
                 Caller who) {
-  const Intent what = read_intent(Intent::Kind::kView, options);
-  if (!enter(parts_->gate, what, who, done)) return;
-  parts_->queries.view(options, std::move(done));
+  pass_gate(*parts_, ViewCall{{}, std::move(options)}, std::move(who), std::move(done));
 }
 
 void Node::backup(Callback<std::uint64_t> done, Caller who) {
-  if (!enter(parts_->gate, {Intent::Kind::kBackup}, who, done)) return;
-  done(parts_->backups.begin(parts_->directory.identity().founding(), parts_->runtime.wall_ms()));
+  const auto act = [this](const Callback<std::uint64_t>& begun) {
+    begun(
+        parts_->backups.begin(parts_->directory.identity().founding(), parts_->runtime.wall_ms()));
+  };
+  administer(*parts_, {Intent::Kind::kBackup}, std::move(who), std::move(done), act);
 }
 
 void Node::backup_next(std::uint64_t handle, Callback<std::optional<std::string>> done,
                        Caller who) {
-  if (!enter(parts_->gate, {Intent::Kind::kBackupPiece}, who, done)) return;
-  parts_->backups.next(handle, std::move(done));
+  const auto act = [this, handle](Callback<std::optional<std::string>> piece) {
+    parts_->backups.next(handle, std::move(piece));
+  };
+  administer(*parts_, {Intent::Kind::kBackupPiece}, std::move(who), std::move(done), act,
+             Proof::kRead);
 }
 
 void Node::backup_end(std::uint64_t handle) {
@@ -277,18 +235,25 @@ void Node::backup_end(std::uint64_t handle) {
 // --- admin calls -------------------------------------------------------------------------------
 
 void Node::change_members(MemberChange change, Callback<MemberPlan> done, Caller who) {
-  const Micros deadline = parts_->ticker.deadline_of(change.timeout);
-  const Intent what{.kind = Intent::Kind::kChangeMembers, .timeout = change.timeout};
-  if (!enter(parts_->gate, what, who, done)) return;
-  parts_->admin.change_members(change, deadline, std::move(done));
+  const auto kept = std::make_shared<const MemberChange>(std::move(change));
+  const Intent what{
+      .kind = Intent::Kind::kChangeMembers, .timeout = kept->timeout, .change = kept.get()};
+  const auto act = [this, kept](Callback<MemberPlan> planned) {
+    parts_->admin.change_members(*kept, parts_->ticker.deadline_of(kept->timeout),
+                                 std::move(planned));
+  };
+  administer(*parts_, what, std::move(who), std::move(done), act);
 }
 
 void Node::move_leader(std::uint32_t partition, std::uint64_t to, Timeout timeout,
                        Callback<std::uint64_t> done, Caller who) {
-  const Micros deadline = parts_->ticker.deadline_of(timeout);
-  const Intent what{.kind = Intent::Kind::kMoveLeader, .timeout = timeout, .partition = partition};
-  if (!enter(parts_->gate, what, who, done)) return;
-  parts_->admin.move_leader({partition, to}, deadline, std::move(done));
+  const Intent what{
+      .kind = Intent::Kind::kMoveLeader, .timeout = timeout, .partition = partition, .node = to};
+  const auto act = [=, this](Callback<std::uint64_t> moved) {
+    parts_->admin.move_leader({partition, to}, parts_->ticker.deadline_of(timeout),
+                              std::move(moved));
+  };
+  administer(*parts_, what, std::move(who), std::move(done), act);
 }
 
 void Node::compare_states(const StateComparison& wish, Callback<StateReport> done, Caller who) {
@@ -296,17 +261,21 @@ void Node::compare_states(const StateComparison& wish, Callback<StateReport> don
                     .timeout = wish.timeout,
                     .partition = wish.metadata ? 0 : wish.partition,
                     .node = wish.node};
-  if (!enter(parts_->gate, what, who, done)) return;
-  parts_->states.compare(wish, std::move(done));
+  const auto act = [this, wish](Callback<StateReport> compared) {
+    parts_->states.compare(wish, std::move(compared));
+  };
+  administer(*parts_, what, std::move(who), std::move(done), act);
 }
 
 void Node::compact(Callback<CompactResult> done, Caller who) {
-  if (!enter(parts_->gate, {Intent::Kind::kCompact}, who, done)) return;
-  parts_->compaction.request(std::move(done));
+  const auto act = [this](Callback<CompactResult> compacted) {
+    parts_->compaction.request(std::move(compacted));
+  };
+  administer(*parts_, {Intent::Kind::kCompact}, std::move(who), std::move(done), act);
 }
 
 void Node::drain(bool on, Caller who) {
-  if (pass_through(parts_->gate, Intent::Kind::kDrain, who)) return;
+  if (pass_at_once(*parts_, {.kind = Intent::Kind::kDrain, .on = on}, who)) return;
   parts_->balance.drain(on);
 }
 
@@ -314,26 +283,28 @@ void Node::drain(bool on, Caller who) {
 
 std::optional<Error> Node::permits(Permission permission, const Caller& who) const {
   const bool inspects = permission == Permission::kInspect;
-  return pass_through(parts_->gate, inspects ? Intent::Kind::kInspect : Intent::Kind::kDebug, who);
+  return pass_at_once(*parts_, {inspects ? Intent::Kind::kInspect : Intent::Kind::kDebug}, who);
 }
 
 std::optional<Error> Node::refuse_inspection(const Caller& who) const {
+  if (who.is_outsider()) parts_->access.copy.look();
   return parts_->gate.admit({Intent::Kind::kInspect}, who);
 }
 
 bool Node::may_inspect(Caller who) const {
-  return !parts_->gate.admit({Intent::Kind::kInspect}, who).has_value();
+  return !refuse_inspection(who).has_value();
 }
 
 std::vector<std::string> Node::not_ready_reasons(Caller who) const {
-  if (const auto refused = parts_->gate.admit({Intent::Kind::kInspect}, who))
-    return {refused->detail};
+  if (const auto refused = refuse_inspection(who)) return {refused->detail};
   return report_not_ready(*parts_);
 }
 
 void Node::survey(std::chrono::milliseconds timeout, Callback<ClusterView> done, Caller who) {
-  if (!enter(parts_->gate, {Intent::Kind::kInspect}, who, done)) return;
-  survey_cluster(*parts_, timeout, std::move(done));
+  const auto act = [this, timeout](Callback<ClusterView> seen) {
+    survey_cluster(*parts_, timeout, std::move(seen));
+  };
+  administer(*parts_, {Intent::Kind::kInspect}, std::move(who), std::move(done), act, Proof::kRead);
 }
 
 ClusterView Node::cluster(Caller who) const {

@@ -76,39 +76,41 @@ template CallPtr<StateReport> World::call(NodeId,
 template CallPtr<std::uint64_t> World::call(NodeId,
                                             std::function<void(Node&, Callback<std::uint64_t>)>);
 
-CallPtr<PutResult> World::put(NodeId at, std::string key, std::string value, WriteOptions options) {
+CallPtr<PutResult> World::put(NodeId at, std::string key, std::string value, WriteOptions options,
+                              Caller who) {
   return call<PutResult>(at, [=](Node& node, Callback<PutResult> done) {
-    node.put(key, value, options, std::move(done));
+    node.put(key, value, options, std::move(done), who);
   });
 }
 
-CallPtr<RemoveResult> World::remove(NodeId at, std::string key, WriteOptions options) {
+CallPtr<RemoveResult> World::remove(NodeId at, std::string key, WriteOptions options, Caller who) {
   return call<RemoveResult>(at, [=](Node& node, Callback<RemoveResult> done) {
-    node.remove(key, options, std::move(done));
+    node.remove(key, options, std::move(done), who);
   });
 }
 
-CallPtr<BatchResult> World::write(NodeId at, WriteBatch batch, WriteOptions options) {
+CallPtr<BatchResult> World::write(NodeId at, WriteBatch batch, WriteOptions options, Caller who) {
   return call<BatchResult>(at, [=](Node& node, Callback<BatchResult> done) {
-    node.write(batch, options, std::move(done));
+    node.write(batch, options, std::move(done), who);
   });
 }
 
 CallPtr<RemovePrefixResult> World::remove_prefix(NodeId at, std::string prefix,
-                                                 RemovePrefixOptions options) {
+                                                 RemovePrefixOptions options, Caller who) {
   return call<RemovePrefixResult>(at, [=](Node& node, Callback<RemovePrefixResult> done) {
-    node.remove_prefix(prefix, options, std::move(done));
+    node.remove_prefix(prefix, options, std::move(done), who);
   });
 }
 
-CallPtr<ReadResult> World::get(NodeId at, std::string key, ReadOptions options) {
-  return call<ReadResult>(
-      at, [=](Node& node, Callback<ReadResult> done) { node.get(key, options, std::move(done)); });
+CallPtr<ReadResult> World::get(NodeId at, std::string key, ReadOptions options, Caller who) {
+  return call<ReadResult>(at, [=](Node& node, Callback<ReadResult> done) {
+    node.get(key, options, std::move(done), who);
+  });
 }
 
-CallPtr<ScanResult> World::scan(NodeId at, ScanOptions options) {
+CallPtr<ScanResult> World::scan(NodeId at, ScanOptions options, Caller who) {
   return call<ScanResult>(
-      at, [=](Node& node, Callback<ScanResult> done) { node.scan(options, std::move(done)); });
+      at, [=](Node& node, Callback<ScanResult> done) { node.scan(options, std::move(done), who); });
 }
 
 template CallPtr<Answer> World::call(NodeId, std::function<void(Node&, Callback<Answer>)>);

@@ -68,36 +68,38 @@ struct DriverStage {
 
 class NodeDriver final : public kv::Driver {
  public:
-  NodeDriver(std::shared_ptr<DriverStage> stage, ks::NodeId id)
-      : stage_(std::move(stage)), id_(id) {}
+  NodeDriver(std::shared_ptr<DriverStage> stage, ks::NodeId id, kv::Caller who = {})
+      : stage_(std::move(stage)), id_(id), who_(std::move(who)) {}
 
   void put(std::string&& key, std::string&& value, kv::WriteOptions&& options,
            kv::Callback<kv::PutResult>&& done) override {
-    send(std::move(done), [&](ks::World& w) { return w.put(id_, key, value, options); });
+    send(std::move(done), [&](ks::World& w) { return w.put(id_, key, value, options, who_); });
   }
   void remove(std::string&& key, kv::WriteOptions&& options,
               kv::Callback<kv::RemoveResult>&& done) override {
-    send(std::move(done), [&](ks::World& w) { return w.remove(id_, key, options); });
+    send(std::move(done), [&](ks::World& w) { return w.remove(id_, key, options, who_); });
   }
   void write(kv::WriteBatch&& batch, kv::WriteOptions&& options,
              kv::Callback<kv::BatchResult>&& done) override {
-    send(std::move(done), [&](ks::World& w) { return w.write(id_, batch, options); });
+    send(std::move(done), [&](ks::World& w) { return w.write(id_, batch, options, who_); });
   }
   void remove_prefix(std::string&& prefix, kv::RemovePrefixOptions&& options,
                      kv::Callback<kv::RemovePrefixResult>&& done) override {
-    send(std::move(done), [&](ks::World& w) { return w.remove_prefix(id_, prefix, options); });
+    send(std::move(done),
+         [&](ks::World& w) { return w.remove_prefix(id_, prefix, options, who_); });
   }
   void get(std::string&& key, kv::ReadOptions&& options,
            kv::Callback<kv::ReadResult>&& done) override {
-    send(std::move(done), [&](ks::World& w) { return w.get(id_, key, options); });
+    send(std::move(done), [&](ks::World& w) { return w.get(id_, key, options, who_); });
   }
   void scan(kv::ScanOptions&& options, kv::Callback<kv::ScanResult>&& done) override {
-    send(std::move(done), [&](ks::World& w) { return w.scan(id_, options); });
+    send(std::move(done), [&](ks::World& w) { return w.scan(id_, options, who_); });
   }
   void request(kv::Request&& request, kv::Callback<kv::Reply>&& done) override {
     std::visit(
         [&](auto& asked) {
-          send(std::move(done), [&](ks::World& w) { return w.request(id_, std::move(asked)); });
+          send(std::move(done),
+               [&](ks::World& w) { return w.request(id_, std::move(asked), who_); });
         },
         request);
   }
@@ -148,6 +150,7 @@ class NodeDriver final : public kv::Driver {
 
   const std::shared_ptr<DriverStage> stage_;
   const ks::NodeId id_;
+  const kv::Caller who_;
 };
 
 struct Cluster::Impl {
@@ -277,6 +280,12 @@ void Cluster::end_trouble() {
 kv::KeyValue& Cluster::node(std::uint64_t id) {
   if (const auto known = impl_->nodes.find(id); known != impl_->nodes.end()) return known->second;
   return impl_->nodes.emplace(id, std::make_shared<NodeDriver>(impl_->stage, id)).first->second;
+}
+
+kv::KeyValue Cluster::node_as(std::uint64_t id, kv::Credentials credentials) {
+  kv::Caller guest{.kind = kv::Caller::Kind::kGuest,
+                   .login = std::make_shared<kv::Login>(std::move(credentials))};
+  return kv::KeyValue(std::make_shared<NodeDriver>(impl_->stage, id, std::move(guest)));
 }
 
 void Cluster::async_put(std::uint64_t node, std::string key, std::string value,

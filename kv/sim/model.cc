@@ -68,7 +68,8 @@ void Model::apply(raft::Index index, const CommittedEntry& committed) {
   const bool early = command->level > level_;
   if (committed.answer && early != (committed.answer->error == Errc::kUpgradePending))
     fail(index, "the answer does not fit the group's feature level");
-  if (!committed.answer && command->level >= kCoordinationLevel) whole_ = false;
+  if (!committed.answer && (command->level >= kCoordinationLevel || command->auth_revision != 0))
+    whole_ = false;
   if (command->kind == CommandKind::kTable && committed.changes)
     take_over(index, *committed.changes);
   if (!early && executes(stamp, *command, committed.answer))

@@ -30,6 +30,7 @@ enum class CrowdKind {
   kWatches,
   kLeases,
   kLocks,
+  kAccess,
 };
 
 /// What is asked for. Beyond seed and profile all is for shrinking and for the curious.

@@ -260,6 +260,8 @@ std::vector<Profile> by_feature() {
       unhurried(Time(80'000),
                 crowded("locks", "queues for locks, and holders that pause behind their fences",
                         {kLocks}, {kWallJump, kClockDrift, kStop, kClog})),
+      crowded("access", "tokens that end while their users write and read", {kAccess},
+              {kStop, kClog, kCutOneWay, kSlowNode, kMemberReplace, kPowerCutAll}),
       unhurried(Time(350'000), crowded("features", "all of these at once, while members change",
                                        {kTransactions, kPast, kLists, kConsistency, kUsage,
                                         kWatches, kLeases, kLocks},

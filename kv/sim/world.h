@@ -157,17 +157,20 @@ class World {
 
   // --- calls ------------------------------------------------------------------------------------
   // Each arrives at the node as an event of its own; a node that does not run refuses.
-  CallPtr<PutResult> put(NodeId at, std::string key, std::string value, WriteOptions options = {});
-  CallPtr<RemoveResult> remove(NodeId at, std::string key, WriteOptions options = {});
-  CallPtr<BatchResult> write(NodeId at, WriteBatch batch, WriteOptions options = {});
+  CallPtr<PutResult> put(NodeId at, std::string key, std::string value, WriteOptions options = {},
+                         Caller who = {});
+  CallPtr<RemoveResult> remove(NodeId at, std::string key, WriteOptions options = {},
+                               Caller who = {});
+  CallPtr<BatchResult> write(NodeId at, WriteBatch batch, WriteOptions options = {},
+                             Caller who = {});
   CallPtr<RemovePrefixResult> remove_prefix(NodeId at, std::string prefix,
-                                            RemovePrefixOptions options = {});
-  CallPtr<ReadResult> get(NodeId at, std::string key, ReadOptions options = {});
-  CallPtr<ScanResult> scan(NodeId at, ScanOptions options);
+                                            RemovePrefixOptions options = {}, Caller who = {});
+  CallPtr<ReadResult> get(NodeId at, std::string key, ReadOptions options = {}, Caller who = {});
+  CallPtr<ScanResult> scan(NodeId at, ScanOptions options, Caller who = {});
   /// Sends one alternative of kv::Request, such as a Txn, and answers with its own kind of reply.
   /// The nodes must offer kCoordinationLevel (WorldOptions::level).
   template <class R>
-  CallPtr<typename R::Reply> request(NodeId at, R request);
+  CallPtr<typename R::Reply> request(NodeId at, R request, Caller who = {});
   /// Any call: `begin` runs on the node's home executor and must call its argument once.
   template <class T>
   CallPtr<T> call(NodeId at, std::function<void(Node&, Callback<T>)> begin);
@@ -271,20 +274,23 @@ class World {
 };
 
 template <class R>
-CallPtr<typename R::Reply> World::request(NodeId at, R request) {
+CallPtr<typename R::Reply> World::request(NodeId at, R request, Caller who) {
   using T = typename R::Reply;
   const auto typed = std::make_shared<Call<T>>();
   typed->at = at;
   typed->invoked = now();
   const auto reply = std::make_shared<Reply>();
-  const auto carrier =
-      call<bool>(at, [reply, request = std::move(request)](Node& node, Callback<bool> done) {
-        node.request(request, [reply, done = std::move(done)](Result<Reply> answer) {
+  const auto carrier = call<bool>(at, [reply, request = std::move(request), who = std::move(who)](
+                                          Node& node, Callback<bool> done) {
+    node.request(
+        request,
+        [reply, done = std::move(done)](Result<Reply> answer) {
           if (!answer) return done(answer.error());
           *reply = std::move(*answer);
           done(true);
-        });
-      });
+        },
+        who);
+  });
   carrier->then = [typed, reply](Call<bool>& ended) {
     typed->answered = ended.answered;
     typed->answer.emplace(ended.ok() ? Result<T>(std::get<T>(std::move(*reply)))

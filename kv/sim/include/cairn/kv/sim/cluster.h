@@ -81,6 +81,8 @@ class Cluster {
   /// the node, and go on when it restarts. Callbacks that are still due when the cluster is
   /// destroyed are dropped; later calls fail with kShuttingDown.
   [[nodiscard]] kv::KeyValue& node(std::uint64_t id);
+  /// Like node(), with the rights of whoever `credentials` name, as Store::as() has them.
+  [[nodiscard]] kv::KeyValue node_as(std::uint64_t id, kv::Credentials credentials);
 
   // --- calls. A node that does not run refuses; one that dies leaves the outcome unknown.
   void async_put(std::uint64_t node, std::string key, std::string value, kv::WriteOptions options,

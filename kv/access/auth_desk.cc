@@ -1,0 +1,192 @@
+#include "kv/access/auth_desk.h"
+
+#include <chrono>
+#include <cstddef>
+#include <string>
+
+#include "kv/access/tokens.h"
+#include "kv/command/request_codec.h"
+#include "kv/command/warrant.h"
+#include "kv/replica/errors.h"
+
+namespace cairn::kv {
+namespace {
+
+constexpr raft::GroupId kOrderingGroup = group_of_partition(0);
+constexpr std::size_t kAuthChangesMax = 1024;
+constexpr Micros kSpreadGrace = std::chrono::seconds{1};
+constexpr Micros kRaiseTimeout = std::chrono::seconds{5};
+
+/// Returns the revision that a partition is at, if that is why it refused a change.
+std::optional<std::uint64_t> other_revision_in(const Result<Answer>& answer) {
+  if (!answer || (answer->error != Errc::kRevisionMismatch && auth_floor_in(*answer) == 0))
+    return std::nullopt;
+  return answer->revision;
+}
+
+Error change_not_begun(Error error) {
+  if (error.committed == Committed::kUnknown) return no_leader(error.detail);
+  return error;
+}
+
+Error change_not_everywhere(const Error& error) {
+  return {Errc::kOutcomeUnknown,
+          "the change is made, but some partition does not have it yet: it gets it once it has a "
+          "leader, and a repeat of the request waits for that (" +
+              error.detail + ")",
+          Committed::kPartial};
+}
+
+}  // namespace
+
+void AuthDesk::answer(AuthRequest&& asked, const Caller& who, Micros deadline,
+                      Callback<AuthState> done) {
+  if (asked.action == AuthRequest::Action::kRestoreAdmin && who.is_outsider())
+    return done(Error(Errc::kForbidden, "only the program that runs a node may do this"));
+  Job job{std::move(asked), who, deadline, std::move(done)};
+  if (!is_change(job.asked.action))
+    return copy_.confirm([this, job = std::move(job)] { read(job); });
+  if (changes_.size() >= kAuthChangesMax)
+    return job.done(overloaded("too many changes of rights wait at this node"));
+  changes_.push_back(std::move(job));
+  begin_change();
+}
+
+Result<const Principal*> AuthDesk::user_of(const Job& job) {
+  const Request request = job.asked;
+  const Intent what{.kind = Intent::Kind::kRequest, .request = &request};
+  if (auto refused = needs_.rights.refuse(what, job.who)) return std::move(*refused);
+  const Principal* user =
+      job.who.is_outsider() ? needs_.rights.principal_of(job.who).get() : nullptr;
+  return user != nullptr && user->standing == Standing::kUser ? user : nullptr;
+}
+
+void AuthDesk::read(const Job& job) {
+  const Result<const Principal*> user = user_of(job);
+  if (!user) return job.done(user.error());
+  job.done(read_policy(copy_.policy(), job.asked, *user));
+}
+
+// --- changes -----------------------------------------------------------------------------------
+
+void AuthDesk::begin_change() {
+  if (changes_.empty() || std::exchange(changing_, true)) return;
+  copy_.confirm([this] {
+    if (!makes_token(changes_.front().asked.action) || copy_.policy().enabled) return propose();
+    // If access control came on and the answer failed, its only token would be lost. So all
+    // partitions first show that they take changes.
+    const PolicyPtr policy = copy_.shared();
+    spread(change_between(*policy, *policy), policy, 0, [this](const Result<void>& reached) {
+      reached ? propose() : finish(change_not_begun(reached.error()));
+    });
+  });
+}
+
+void AuthDesk::propose() {
+  const Job& job = changes_.front();
+  if (needs_.runtime.now() >= job.deadline)
+    return finish(try_again(Errc::kTimeout, "rights were not changed in time", 100));
+  const Result<const Principal*> user = user_of(job);
+  if (!user) return finish(user.error());
+  Editor editor{*user, needs_.rights.wall_ms()};
+  if (makes_token(job.asked.action))
+    editor.fresh_token = make_token([this] { return needs_.runtime.random(); });
+  Result<Edited> edited = edit_policy(copy_.policy(), job.asked, editor);
+  if (!edited) return finish(edited.error());
+  // What changes nothing takes the same way, for an earlier attempt may have stopped half way.
+  const auto policy = std::make_shared<const Policy>(std::move(edited->policy));
+  const PolicyChange change = change_between(copy_.policy(), *policy);
+  Command command = policy_command(change);
+  if (*user != nullptr) attach_warrant(command, warrant_of(**user));
+  needs_.submit(kOrderingGroup, std::move(command), job.deadline,
+                [this, change, policy, reply = edited->reply](const Result<Answer>& answer) {
+                  proposed(change, policy, reply, answer);
+                });
+}
+
+void AuthDesk::proposed(const PolicyChange& change, const PolicyPtr& policy, const AuthState& reply,
+                        const Result<Answer>& answer) {
+  if (const std::optional<std::uint64_t> theirs = other_revision_in(answer)) {
+    const auto again = [this](const Result<void>& level) {
+      level ? propose() : finish(change_not_begun(level.error()));
+    };
+    const Micros deadline = changes_.front().deadline;
+    copy_.hear(needs_.routes.leader(kOrderingGroup), *theirs);
+    if (*theirs > change.base) return copy_.catch_up(deadline, again);
+    // A restore or a recovery can leave partition 0 behind the others.
+    return raise(kOrderingGroup, whole_policy(copy_.policy()), copy_.shared(), deadline, again);
+  }
+  if (!answer) return finish(answer.error());
+  if (answer->error) return finish(refusal_of(*answer));
+  copy_.adopt(policy);
+  AuthState made = reply;
+  made.revision = answer->revision;
+  spread(change, policy, 1, [this, made](const Result<void>& everywhere) {
+    if (!everywhere) return finish(change_not_everywhere(everywhere.error()));
+    copy_.tell_peers([this, made] { finish(made); });
+  });
+}
+
+void AuthDesk::finish(Result<AuthState> result) {
+  // A node that is stopping fails each change at once: a loop, not a recursion, ends the queue.
+  const bool stopping = !result && result.error().code == Errc::kShuttingDown;
+  do {
+    const Callback<AuthState> done = std::move(changes_.front().done);
+    changes_.pop_front();
+    done(result);
+  } while (stopping && !changes_.empty());
+  changing_ = false;
+  begin_change();
+}
+
+void AuthDesk::spread(const PolicyChange& change, const PolicyPtr& policy, std::uint32_t first,
+                      Callback<void> done) {
+  struct Round {
+    std::uint32_t missing = 1;
+    Result<void> outcome{};
+  };
+  const auto round = std::make_shared<Round>();
+  const auto raised = [round, done = std::move(done)](const Result<void>& one) {
+    if (round->outcome) round->outcome = one;
+    if (--round->missing == 0) done(round->outcome);
+  };
+  const Micros deadline = changes_.front().deadline;
+  for (std::uint32_t partition = first; partition < needs_.routes.partitions(); ++partition) {
+    ++round->missing;
+    raise(group_of_partition(partition), change, policy, deadline, raised);
+  }
+  raised({});
+}
+
+void AuthDesk::raise(raft::GroupId group, const PolicyChange& change, const PolicyPtr& policy,
+                     Micros deadline, Callback<void> done) {
+  auto answered = [=, this, done = std::move(done)](const Result<Answer>& answer) {
+    const std::optional<std::uint64_t> theirs = other_revision_in(answer);
+    if (answer && (!answer->error || theirs >= policy->revision)) return done({});
+    // It is harmless to send it twice, so a leader that was lost costs only another attempt.
+    const bool lost = !answer && answer.error().code == Errc::kOutcomeUnknown;
+    if ((theirs || lost) && policy->revision != 0 && needs_.runtime.now() < deadline)
+      return raise(group, whole_policy(*policy), policy, deadline, done);
+    done(answer ? refusal_of(*answer) : answer.error());
+  };
+  needs_.submit(group, policy_command(change), deadline, std::move(answered));
+}
+
+void AuthDesk::tick() {
+  const PolicyPtr policy = copy_.shared();
+  const Micros now = needs_.runtime.now();
+  if (std::exchange(seen_revision_, policy->revision) != policy->revision)
+    lagging_after_ = now + kSpreadGrace;
+  if (policy->revision == 0 || now < lagging_after_) return;
+  for (const auto& [id, replica] : needs_.replicas.all()) {
+    const raft::GroupId group = id;
+    if (group == kMetadataGroup || !replica->serves() || raising_.contains(group) ||
+        needs_.data.shared_engine()->auth_floor(group) >= policy->revision)
+      continue;
+    raising_.insert(group);
+    raise(group, whole_policy(*policy), policy, now + kRaiseTimeout,
+          [this, group](const Result<void>&) { raising_.erase(group); });
+  }
+}
+
+}  // namespace cairn::kv

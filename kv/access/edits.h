@@ -1,0 +1,38 @@
+// What each AuthRequest does to a policy and what it answers, as a pure function. Partitions apply
+// only the records that result, so these rules may change without a feature level.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+
+#include "cairn/kv/auth.h"
+#include "cairn/kv/error.h"
+#include "kv/access/principal.h"
+#include "kv/command/policy.h"
+
+namespace cairn::kv {
+
+struct Editor {
+  /// The user who asks, or null for one who may do everything.
+  const Principal* user = nullptr;
+  std::uint64_t now_ms = 0;
+  Secret fresh_token{};  // for the actions that make one
+};
+
+struct Edited {
+  Policy policy;  // it has a higher revision if and only if `reply.changed` is set
+  AuthState reply;
+};
+
+/// Says whether the action makes a token.
+[[nodiscard]] bool makes_token(AuthRequest::Action action);
+/// Carries out an action for which is_change() holds. The gate has checked the rights.
+[[nodiscard]] Result<Edited> edit_policy(const Policy& before, const AuthRequest& asked,
+                                         const Editor& editor);
+/// Answers any other action.
+[[nodiscard]] Result<AuthState> read_policy(const Policy& policy, const AuthRequest& asked,
+                                            const Principal* user);
+/// Returns when the last token of an administrator ends, or 0 if none is left.
+[[nodiscard]] std::uint64_t administrators_end_ms(const Policy& policy, std::uint64_t now_ms);
+
+}  // namespace cairn::kv

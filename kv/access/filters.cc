@@ -1,0 +1,159 @@
+#include "kv/access/filters.h"
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <iterator>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "kv/replica/list_cursor.h"
+#include "kv/replica/scans.h"
+
+namespace cairn::kv {
+namespace {
+
+/// A page takes no further part once it holds this much.
+constexpr std::size_t kPartedPageBytesMax = 1u << 20;
+
+/// One page of a list whose range has gaps.
+class PartedList : public std::enable_shared_from_this<PartedList> {
+ public:
+  PartedList(ScanOptions&& options, std::vector<KeyRange> parts, ScanFunction scan,
+             Callback<ScanResult>&& done)
+      : options_(std::move(options)),
+        parts_(std::move(parts)),
+        scan_(std::move(scan)),
+        done_(std::move(done)) {}
+
+  /// `left` is what the cursor leaves of the range.
+  void start(const KeyRange& left) {
+    std::erase_if(parts_, [&](const KeyRange& part) { return intersection(part, left).empty(); });
+    // An empty range still tells the revision, from which a watch can go on.
+    if (parts_.empty()) parts_.push_back({key_after(left.start), key_after(left.start)});
+    if (!options_.reverse) std::reverse(parts_.begin(), parts_.end());
+    if (!options_.cursor.empty()) {
+      const ListCursor cursor = decode_list_cursor(options_.cursor).value_or(ListCursor());
+      if (cursor.moment.past) options_.read.revision = cursor.moment.revision;
+      const bool inside =
+          parts_.back().contains(decode_cursor(cursor.position).value_or(ScanCursor()).key);
+      position_ = cursor.position;
+      if (!inside) options_.cursor.clear();
+    }
+    read_parts();
+  }
+
+ private:
+  /// A scan may answer inside its call, so this is a loop and not a recursion.
+  void read_parts() {
+    again_ = true;
+    if (std::exchange(looping_, true)) return;
+    while (std::exchange(again_, false)) {
+      ScanOptions part = options_;
+      part.prefix.clear();
+      part.start = parts_.back().start;
+      part.end = parts_.back().end;
+      part.limit -= static_cast<std::uint32_t>(page_.items.size());
+      scan_(std::move(part), [self = shared_from_this()](Result<ScanResult> read) {
+        self->part_read(std::move(read));
+      });
+    }
+    looping_ = false;
+  }
+
+  void part_read(Result<ScanResult>&& read) {
+    // A cursor from before a change of rights may name the pins of other partitions.
+    const bool has_moment = !options_.cursor.empty() && options_.cursor != position_;
+    if (!read && read.error().code == Errc::kBadRequest && has_moment) {
+      options_.cursor = position_;
+      return read_parts();
+    }
+    if (!read) return done_(std::move(read));
+    add(*read);
+    options_.cursor.clear();
+    parts_.pop_back();
+    if (page_.next || parts_.empty()) return done_(std::move(page_));
+    if (page_.items.size() < options_.limit && bytes_ <= kPartedPageBytesMax) return read_parts();
+    page_.next = encode_cursor({0, page_.items.back().key});
+    if (const Revision past = options_.read.revision; past != 0)
+      page_.next = encode_list_cursor({.revision = past, .past = true}, *page_.next);
+    done_(std::move(page_));
+  }
+
+  void add(ScanResult& part) {
+    for (const Item& item : part.items) bytes_ += item.key.size() + item.value.size();
+    std::move(part.items.begin(), part.items.end(), std::back_inserter(page_.items));
+    page_.count += part.count;
+    page_.next = std::move(part.next);
+    page_.revision = std::max(page_.revision, part.revision);
+    Served& served = page_.served;
+    served.path = std::max(served.path, part.served.path);
+    served.age =
+        served.age && part.served.age ? std::max(served.age, part.served.age) : std::nullopt;
+  }
+
+  ScanOptions options_;
+  std::vector<KeyRange> parts_;  // the next one is the last
+  const ScanFunction scan_;
+  const Callback<ScanResult> done_;
+  std::string position_;  // the cursor without its moment
+  ScanResult page_{.served = {ReadPath::kReadIndex, std::chrono::milliseconds{0}}};
+  std::size_t bytes_ = 0;
+  bool looping_ = false, again_ = false;
+};
+
+void filter_events(const KeySet& readable, std::vector<Event>& events) {
+  // The cursor of a revision passes to the last of its events that stays.
+  Event* kept = nullptr;
+  for (Event& event : events) {
+    if (readable.contains(event.item.key))
+      kept = &event;
+    else if (kept != nullptr && kept->item.mod_revision == event.item.mod_revision)
+      kept->cursor = std::move(event.cursor);
+  }
+  std::erase_if(events, [&](const Event& event) { return !readable.contains(event.item.key); });
+}
+
+bool may_see_quota(const Principal& user, const Quota& quota) {
+  return user.readable.covers(range_of_prefix(quota.prefix)) ||
+         std::any_of(user.administered.begin(), user.administered.end(),
+                     [&quota](const std::string& own) { return quota.prefix.starts_with(own); });
+}
+
+}  // namespace
+
+void scan_readable(const KeySet& readable, ScanOptions&& options, ScanFunction scan,
+                   Callback<ScanResult>&& done) {
+  const KeyRange asked = options.prefix.empty() ? KeyRange{options.start, options.end}
+                                                : range_of_prefix(options.prefix);
+  if (readable.covers(asked)) return scan(std::move(options), std::move(done));
+  const Result<EngineView::Range> left = range_of(options);
+  if (!left) return done(left.error());
+  std::make_shared<PartedList>(std::move(options), readable.within(asked), std::move(scan),
+                               std::move(done))
+      ->start({left->start, left->end});
+}
+
+void filter_reply(const Principal& user, Reply& reply) {
+  if (auto* const batch = std::get_if<EventBatch>(&reply)) {
+    filter_events(user.readable, batch->events);
+  } else if (auto* const lease = std::get_if<Lease>(&reply)) {
+    const auto hidden = [&user](const std::string& key) { return !user.readable.contains(key); };
+    if (std::erase_if(lease->keys, hidden) > 0) lease->more = false;
+  } else if (auto* const list = std::get_if<Quotas>(&reply)) {
+    std::erase_if(list->quotas,
+                  [&user](const Quota& quota) { return !may_see_quota(user, quota); });
+  }
+}
+
+void hide_last_key(RemovePrefixResult& result) {
+  if (const auto cursor = result.next ? decode_cursor(*result.next) : std::nullopt)
+    result.next = encode_cursor({cursor->partition, {}});
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,28 @@
+// Takes out of an answer what its user may not read, so that no key, cursor or count tells of it
+// (hazard A3).
+#pragma once
+
+#include <functional>
+
+#include "cairn/kv/item.h"
+#include "cairn/kv/request.h"
+#include "kv/access/principal.h"
+#include "kv/command/key_set.h"
+
+namespace cairn::kv {
+
+using ScanFunction = std::function<void(ScanOptions&&, Callback<ScanResult>&&)>;
+
+/// Answers a list from the parts of its range that are in `readable`; `scan` never sees another
+/// key. If there are several parts, each is read at a moment of its own.
+void scan_readable(const KeySet& readable, ScanOptions&& options, ScanFunction scan,
+                   Callback<ScanResult>&& done);
+
+/// Leaves out the events, the keys of a lease, and the quotas that the user may not see.
+void filter_reply(const Principal& user, Reply& reply);
+
+/// Takes the last deleted key out of the cursor. The keys before it are gone, so the next step
+/// finds the same place.
+void hide_last_key(RemovePrefixResult& result);
+
+}  // namespace cairn::kv

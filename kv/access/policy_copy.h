@@ -1,0 +1,112 @@
+// This node's copy of the policy, and how it is kept current. It is read from the replicas here, or
+// fetched from a peer that is known to have a newer one. It only ever moves forward.
+//
+// A change is answered only once every partition has it. So any one partition that is read
+// linearizably tells whether the copy has all changes that were answered.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "cairn/kv/item.h"
+#include "kv/cluster/membership.h"
+#include "kv/command/policy.h"
+#include "kv/replica/lifecycle.h"
+#include "kv/replica/reads.h"
+#include "kv/replica/roles.h"
+#include "kv/replica/routes.h"
+
+namespace cairn::kv {
+
+/// Only the home executor uses it.
+class PolicyCopy {
+ public:
+  struct Needs {
+    const Lifecycle& life;
+    Runtime& runtime;
+    const Membership& membership;
+    const Routes& routes;
+    const LocalReplicas& replicas;
+    LocalData& data;
+    PeerCalls& peers;
+    Reads& reads;
+    /// This node offers kAccessLevel. Otherwise its cluster has no policy to ask for.
+    bool may_exist = true;
+  };
+  /// Stands for every partition that has a replica here.
+  static constexpr raft::GroupId kAllGroups = kMetadataGroup;
+
+  explicit PolicyCopy(const Needs& needs) : needs_(needs) {}
+  /// Has `changed` run whenever the copy has moved forward.
+  void on_change(std::function<void()> changed) { changed_ = std::move(changed); }
+
+  [[nodiscard]] const Policy& policy() {
+    if (!has_looked_) look();
+    return *policy_;
+  }
+  [[nodiscard]] const std::shared_ptr<const Policy>& shared() const { return policy_; }
+  /// Takes a policy that some partition has applied, if it is newer.
+  void adopt(std::shared_ptr<const Policy> policy);
+  /// Takes the policy of a replica here, if one has a newer one.
+  void look();
+  /// Notes a revision that `from` has seen; `from` may be nobody.
+  void hear(NodeNumber from, std::uint64_t revision);
+  /// Returns the highest revision that this node knows of. It is at least that of all that was read
+  /// of the group before, here or at a peer.
+  [[nodiscard]] std::uint64_t newest_known(raft::GroupId group) const;
+
+  /// Calls `done` once the copy has the newest revision that is known now, or at the deadline.
+  void catch_up(Micros deadline, Callback<void> done);
+  /// Calls `done` once the copy has every change that was answered before this call, or after about
+  /// half a second if no partition tells. Calls share their rounds.
+  void confirm(std::function<void()> done);
+  /// Calls `done` once the peers that answer quickly have this copy's revision.
+  void tell_peers(std::function<void()> done);
+  /// Answers RequestKind::kPolicy: the side with the older revision takes the other's policy.
+  void serve(NodeNumber from, std::string_view body, Callback<std::string> done);
+
+  /// Runs a few times a second.
+  void tick();
+  void end_all(const Error& error);
+
+ private:
+  struct Waiter {
+    std::uint64_t revision = 0;
+    Micros deadline{0};
+    Callback<void> done;
+  };
+
+  void pursue();
+  void pursue_soon();
+  void ask(NodeNumber peer, std::function<void()> done);
+  [[nodiscard]] NodeNumber next_peer();
+  void begin_confirmation();
+  [[nodiscard]] std::vector<raft::GroupId> witnesses();
+
+  const Needs needs_;
+  std::function<void()> changed_;
+  std::shared_ptr<const Policy> policy_ = std::make_shared<const Policy>();
+  bool has_looked_ = false;
+
+  std::uint64_t heard_ = 0;
+  NodeNumber heard_from_ = raft::kNobody;  // it is asked first
+  std::size_t turn_ = 0;                   // chooses among peers and among partitions
+  std::vector<Waiter> waiters_;
+  bool asking_ = false;
+  bool timer_set_ = false;
+
+  std::vector<std::function<void()>> unconfirmed_;  // they wait for the next round
+  bool confirming_ = false;
+
+  Micros next_chores_{0};
+  std::uint64_t flushed_ = 0;  // the revision at the last flush that was asked for
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,54 @@
+// Who a caller is and what it may do, by one revision of the policy.
+#pragma once
+
+#include <cstdint>
+#include <limits>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "cairn/kv/auth.h"
+#include "cairn/kv/error.h"
+#include "kv/command/key_set.h"
+#include "kv/command/policy.h"
+
+namespace cairn::kv {
+
+enum class Standing : std::uint8_t {
+  kUnrestricted,  // access control is off
+  kUser,
+  kMissing,  // the rest are the reasons for kUnauthenticated
+  kUnknownToken,
+  kUnknownCertificate,
+  kExpired,
+  kRevoked,
+};
+
+struct Principal {
+  std::uint64_t auth_revision = 0;
+  Standing standing = Standing::kUnrestricted;  // never kExpired, which depends on the time
+  std::uint64_t id = 0;
+  std::string name{};
+  std::uint64_t token_id = 0;  // 0 for a certificate
+  std::uint64_t expires_ms = std::numeric_limits<std::uint64_t>::max();
+
+  KeySet readable{}, writable{}, leasable{};
+  std::vector<std::string> administered{};  // prefixes
+  bool administrator = false;               // the empty prefix is among them
+  /// The leases whose keys were found to be within `leasable`. Only the home executor uses it.
+  mutable std::set<LeaseId> renewable{};
+
+  [[nodiscard]] bool unrestricted() const { return standing == Standing::kUnrestricted; }
+  [[nodiscard]] Standing standing_at(std::uint64_t now_ms) const {
+    return standing == Standing::kUser && now_ms >= expires_ms ? Standing::kExpired : standing;
+  }
+};
+
+[[nodiscard]] Principal resolve_principal(const Policy& policy, const Credentials& shown);
+/// Says whether the user has `admin` on the empty prefix.
+[[nodiscard]] bool is_administrator(const Policy& policy, const User& user);
+/// Returns kUnauthenticated with the reason, unless the standing is kUnrestricted or kUser.
+[[nodiscard]] std::optional<Error> refuse_standing(Standing standing);
+
+}  // namespace cairn::kv

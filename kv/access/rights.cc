@@ -1,0 +1,37 @@
+#include "kv/access/rights.h"
+
+#include <algorithm>
+
+#include "kv/access/needs.h"
+#include "kv/command/warrant.h"
+
+namespace cairn::kv {
+
+const std::shared_ptr<const Principal>& Rights::principal_of(const Caller& who) {
+  const Policy& policy = copy_.policy();
+  Login& login = who.login ? *who.login : nobody_;
+  if (!login.principal || login.principal->auth_revision != policy.revision)
+    login.principal = std::make_shared<Principal>(resolve_principal(policy, login.credentials));
+  return login.principal;
+}
+
+std::optional<Error> Rights::refuse(const Intent& what, const Caller& who) {
+  if (!who.is_outsider()) return std::nullopt;
+  const Principal& principal = *principal_of(who);
+  if (principal.unrestricted() || is_public(what)) return std::nullopt;
+  if (auto refused = refuse_standing(standing_of(principal))) return refused;
+  return refuse_needs(principal, what);
+}
+
+void Rights::count(const Error& error, const Caller& who) {
+  if (!is_about_rights(error) || !who.is_outsider()) return;
+  const bool forbidden = error.code == Errc::kForbidden;
+  const Standing standing = forbidden ? Standing::kUser : standing_of(*principal_of(who));
+  ++counters_.by_standing[static_cast<std::size_t>(standing)];
+}
+
+Warrant warrant_of(const Principal& principal) {
+  return {principal.id, std::max(principal.auth_revision, kNoPolicyYet)};
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,65 @@
+// The gate's question: may this caller do this, by the node's copy of the policy? A connection's
+// principal is worked out once for each revision, so a request costs no hash and no allocation
+// here.
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "cairn/kv/error.h"
+#include "kv/access/caller.h"
+#include "kv/access/intent.h"
+#include "kv/access/policy_copy.h"
+#include "kv/access/principal.h"
+
+namespace cairn::kv {
+
+/// Only the home executor uses it.
+class Rights {
+ public:
+  /// Counts the refusals that callers were given.
+  struct Counters {
+    std::array<std::uint64_t, static_cast<std::size_t>(Standing::kRevoked) + 1> by_standing{};
+    std::uint64_t judged_again = 0;
+  };
+
+  Rights(PolicyCopy& copy, std::function<std::uint64_t()> wall_ms)
+      : copy_(copy), wall_ms_(std::move(wall_ms)) {}
+
+  /// Returns who an outsider is. The reference lasts until the next call.
+  [[nodiscard]] const std::shared_ptr<const Principal>& principal_of(const Caller& who);
+  [[nodiscard]] Standing standing_of(const Principal& principal) const {
+    return principal.token_id != 0 ? principal.standing_at(wall_ms_()) : principal.standing;
+  }
+  [[nodiscard]] bool shows_wrong_credentials(const Caller& who) {
+    return who.is_outsider() && standing_of(*principal_of(who)) > Standing::kMissing;
+  }
+  /// Returns kUnauthenticated or kForbidden, or nullopt. The program and peers may do everything.
+  [[nodiscard]] std::optional<Error> refuse(const Intent& what, const Caller& who);
+  /// Notes that a caller was given `error`, if that is a refusal of this kind.
+  void count(const Error& error, const Caller& who);
+  void count_judged_again() { ++counters_.judged_again; }
+
+  [[nodiscard]] const Counters& counters() const { return counters_; }
+  [[nodiscard]] PolicyCopy& copy() { return copy_; }
+  [[nodiscard]] std::uint64_t wall_ms() const { return wall_ms_(); }
+
+ private:
+  PolicyCopy& copy_;
+  const std::function<std::uint64_t()> wall_ms_;
+  Login nobody_{Credentials()};  // for callers without a login
+  Counters counters_;
+};
+
+/// Returns what the commands of a principal carry.
+[[nodiscard]] Warrant warrant_of(const Principal& principal);
+[[nodiscard]] inline bool is_about_rights(const Error& error) {
+  return error.code == Errc::kUnauthenticated || error.code == Errc::kForbidden;
+}
+
+}  // namespace cairn::kv

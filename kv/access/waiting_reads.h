@@ -1,0 +1,45 @@
+// Ends the watches and other long polls of users who lose their rights or whose tokens end while
+// they wait. Their answers would be refused anyway; this tells them at once and frees their place.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <stop_token>
+
+#include "cairn/kv/item.h"
+#include "cairn/kv/request.h"
+#include "kv/access/caller.h"
+#include "kv/access/rights.h"
+
+namespace cairn::kv {
+
+/// Only the home executor uses it.
+class WaitingReads {
+ public:
+  explicit WaitingReads(Rights& rights) : rights_(rights) {}
+
+  /// Looks after a request until `done` is called. It replaces both `done` and `stop`, which is the
+  /// request's own stop token.
+  void guard(const Request& request, const Caller& who, std::stop_token& stop,
+             Callback<Reply>& done);
+  /// Judges all of them again.
+  void review();
+
+ private:
+  struct Waiting {
+    Request request;
+    Caller who;
+    Callback<Reply> done;
+    std::stop_source stop;
+    std::optional<std::stop_callback<std::function<void()>>> on_callers_stop;
+  };
+  void end(std::uint64_t id, Result<Reply> result);
+
+  Rights& rights_;
+  std::map<std::uint64_t, Waiting> waiting_;  // bounded by the parts that answer them
+  std::uint64_t last_id_ = 0;
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,30 @@
+// How a command carries its Warrant, and how a partition says that it is too old (hazard A5).
+#pragma once
+
+#include <cstdint>
+
+#include "cairn/kv/error.h"
+#include "kv/command/command.h"
+
+namespace cairn::kv {
+
+/// The auth revision of a client's command while there has never been a policy. It is below that of
+/// every policy, so a node that has not heard of the first one gets no command past it.
+inline constexpr std::uint64_t kNoPolicyYet = 1;
+
+/// Overwrites whatever the command's sender has put in these fields.
+inline void attach_warrant(Command& command, const Warrant& warrant) {
+  command.principal = warrant.principal;
+  command.auth_revision = warrant.auth_revision;
+  command.node_session = warrant.principal != 0 && command.session.client == 0;
+}
+
+/// Returns the auth revision that a partition has asked for with this refusal, or else 0.
+[[nodiscard]] inline std::uint64_t auth_floor_in(const Error& error) {
+  return error.code == Errc::kForbidden ? error.revision : 0;
+}
+[[nodiscard]] inline std::uint64_t auth_floor_in(const Answer& answer) {
+  return answer.error == Errc::kForbidden ? answer.revision : 0;
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,243 @@
+#include "kv/node/node_calls.h"
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <stop_token>
+#include <variant>
+
+#include "kv/access/filters.h"
+#include "kv/access/needs.h"
+#include "kv/command/request_codec.h"
+#include "kv/command/txn_codec.h"
+#include "kv/command/warrant.h"
+#include "kv/node/guarded_view.h"
+#include "kv/node/node_parts.h"
+#include "kv/node/prefix_delete.h"
+#include "kv/node/requests.h"
+
+namespace cairn::kv {
+namespace {
+
+constexpr std::size_t kRenewableLeasesKept = 16'384;
+
+Intent read_intent(Intent::Kind kind, const ReadOptions& options) {
+  return {.kind = kind,
+          .timeout = options.timeout,
+          .min_revision = options.min_revision,
+          .fence = options.fence ? &*options.fence : nullptr};
+}
+
+/// Batches that are taken do not end their request, so they miss the check of its answer. They are
+/// offered only while that check would change nothing, and no observer needs to see them.
+void guard_take(NodeParts& parts, EventsRequest& asked, const Pass& pass) {
+  const Options& options = parts.runtime.options();
+  const bool recorded = !options.audit.log.empty() ||
+                        options.limits.per_user.bytes_per_second != 0 ||
+                        options.limits.per_address.bytes_per_second != 0;
+  if (recorded || (pass.user && !pass.user->readable.covers(range_of_watch(asked.watch))))
+    asked.take = nullptr;
+  if (!asked.take) return;
+  asked.take = [&access = parts.access, judged = parts.access.rights.principal_of(pass.who),
+                take = std::move(asked.take)](const EventBatch& batch) {
+    return access.copy.newest_known(PolicyCopy::kAllGroups) <= judged->auth_revision &&
+           access.rights.standing_of(*judged) != Standing::kExpired && take(batch);
+  };
+}
+
+/// Keep-alives of many callers share an entry, so the lease's keys are judged by a read before it.
+/// Keys that join the lease later were put there by somebody who knew its id.
+void renew_if_allowed(NodeParts& parts, LeaseRequest&& asked,
+                      const std::shared_ptr<const Principal>& user, Callback<Reply>&& done) {
+  const LeaseId id = asked.id;
+  const Timeout timeout = asked.timeout;
+  const Micros deadline = parts.ticker.deadline_of(timeout);
+  auto inspected = [&parts, asked = std::move(asked), user, deadline,
+                    done = std::move(done)](const Result<Lease>& lease) mutable {
+    if (!lease) return done(lease.error());
+    const auto leasable = [&user](const std::string& key) { return user->leasable.contains(key); };
+    if (!std::all_of(lease->keys.begin(), lease->keys.end(), leasable))
+      return done(Error(Errc::kForbidden, "the user " + user->name +
+                                              " lacks the right `lease` on a key of this lease"));
+    if (user->renewable.size() >= kRenewableLeasesKept) user->renewable.clear();
+    if (!lease->keys.empty()) user->renewable.insert(asked.id);
+    asked.timeout = std::max<Micros>(deadline - parts.runtime.now(), std::chrono::milliseconds{1});
+    const Caller judged;
+    dispatch_request(parts, std::move(asked), {judged}, std::move(done));
+  };
+  parts.leases.answer({.id = id, .timeout = timeout}, std::move(inspected));
+}
+
+bool needs_look_at_keys(const LeaseRequest& asked, const Principal& user) {
+  return asked.action == LeaseRequest::Action::kKeepAlive && !user.leasable.covers({}) &&
+         !user.renewable.contains(asked.id);
+}
+
+/// Returns null unless the request is a read that may wait for long.
+std::stop_token* stop_of_waiting_read(Request& request) {
+  if (wait_of(request).count() <= 0 || may_write(request)) return nullptr;
+  if (auto* const events = std::get_if<EventsRequest>(&request)) return &events->stop;
+  auto* const lock = std::get_if<LockRequest>(&request);
+  return lock != nullptr ? &lock->stop : nullptr;
+}
+
+}  // namespace
+
+raft::GroupId group_for(const Command& command, std::uint32_t partition, const Routes& routes) {
+  if (command.kind == CommandKind::kWrite && !command.operations.empty())
+    return routes.group_of(command.operations.front().key);
+  if (command.kind == CommandKind::kTxn) return routes.group_of(first_key_of(command.txn));
+  return group_of_partition(partition);
+}
+
+// --- writes ------------------------------------------------------------------------------------
+
+Intent CommandCall::intent() const {
+  return {.kind = intent_of(command.kind),
+          .timeout = timeout,
+          .command = &command,
+          .partition = partition};
+}
+
+void CommandCall::run(NodeParts& parts, const Pass& pass, Callback<Answer>&& done) {
+  attach_warrant(command, pass.warrant);
+  const raft::GroupId group = group_for(command, partition, parts.routes);
+  parts.prerequisites.submit(group, std::move(command), parts.ticker.deadline_of(timeout),
+                             std::move(done));
+}
+
+bool CommandCall::conclude(const Principal& user, Answer& answer, Micros /*waited*/) {
+  if (answer.more && !user.readable.contains(answer.last_key)) answer.last_key.clear();
+  return true;
+}
+
+void PrefixCall::run(NodeParts& parts, const Pass& pass, Callback<Value>&& done) {
+  attach_warrant(command, pass.warrant);
+  const Micros deadline = parts.ticker.deadline_of(timeout);
+  const auto submit_step = [&parts, deadline](raft::GroupId group, Command step,
+                                              Callback<Answer> ended) {
+    parts.prerequisites.submit(group, std::move(step), deadline, std::move(ended));
+  };
+  std::make_shared<PrefixDelete>(parts.runtime, parts.routes.partitions(), submit_step,
+                                 std::move(done))
+      ->start(std::move(command), partition, deadline);
+}
+
+bool PrefixCall::conclude(const Principal& user, Value& result, Micros /*waited*/) const {
+  if (!user.readable.covers(range_of_prefix(command.prefix))) hide_last_key(result);
+  return true;
+}
+
+// --- reads -------------------------------------------------------------------------------------
+
+Intent GetCall::intent() const {
+  Intent what = read_intent(Intent::Kind::kGet, options);
+  what.key = key;
+  return what;
+}
+
+void GetCall::run(NodeParts& parts, const Pass& /*pass*/, Callback<Value>&& done) {
+  if (options.fence) return parts.fenced_queries.get(std::move(key), options, std::move(done));
+  parts.queries.get(std::move(key), options, std::move(done));
+}
+
+Intent ScanCall::intent() const {
+  Intent what = read_intent(Intent::Kind::kScan, options.read);
+  what.scan = &options;
+  return what;
+}
+
+void ScanCall::run(NodeParts& parts, const Pass& pass, Callback<Value>&& done) {
+  const auto scan = [&parts](ScanOptions&& part, Callback<Value>&& was_read) {
+    if (part.read.fence) return parts.fenced_queries.scan(std::move(part), std::move(was_read));
+    parts.queries.scan(std::move(part), std::move(was_read));
+  };
+  if (!pass.user) return scan(std::move(options), std::move(done));
+  // The node's state may have changed, and time has passed, when a later part is read.
+  const auto scan_part = [&parts, scan, deadline = parts.ticker.deadline_of(options.read.timeout)](
+                             ScanOptions&& part, Callback<Value>&& was_read) {
+    const Micros left = deadline - parts.runtime.now();
+    if (left.count() <= 0)
+      return was_read(Error(Errc::kTimeout, "the list's ranges were not all read in time"));
+    if (!parts.life.serves_reads()) return was_read(Error(Errc::kShuttingDown));
+    part.read.timeout = left;
+    scan(std::move(part), std::move(was_read));
+  };
+  scan_readable(pass.user->readable, std::move(options), scan_part, std::move(done));
+}
+
+Intent ViewCall::intent() const {
+  return read_intent(Intent::Kind::kView, options);
+}
+
+void ViewCall::run(NodeParts& parts, const Pass& pass, Callback<Value>&& done) const {
+  if (!pass.who.is_outsider()) return parts.queries.view(options, std::move(done));
+  Credentials shown = pass.who.login ? pass.who.login->credentials : Credentials();
+  parts.queries.view(options, [published = parts.access.published, shown = std::move(shown),
+                               done = std::move(done)](Result<Value> view) {
+    if (!view) return done(std::move(view));
+    done(guarded_view(std::move(*view), shown, published));
+  });
+}
+
+// --- all other requests ------------------------------------------------------------------------
+
+Proof RequestCall::proof() const {
+  if (std::holds_alternative<AuthRequest>(request)) return Proof::kNone;
+  if (const auto* const txn = std::get_if<Txn>(&request))
+    return needs_log_entry(*txn) ? Proof::kEntry : Proof::kRead;
+  if (!may_write(request)) return Proof::kRead;
+  if (const auto* const lease = std::get_if<LeaseRequest>(&request))
+    return lease->action == LeaseRequest::Action::kKeepAlive ? Proof::kRead : Proof::kEntry;
+  return std::holds_alternative<LockRequest>(request) ? Proof::kEntry : Proof::kBefore;
+}
+
+Intent RequestCall::intent() const {
+  return {.kind = Intent::Kind::kRequest, .timeout = timeout_of(request), .request = &request};
+}
+
+/// Under a key, a waiter that is judged again keeps its place in the lock's queue.
+void RequestCall::prepare(NodeParts& parts) {
+  auto* const lock = std::get_if<LockRequest>(&request);
+  if (lock != nullptr && lock->action == LockRequest::Action::kAcquire && lock->wait.count() > 0 &&
+      lock->idempotency_key.empty())
+    lock->idempotency_key = std::to_string(parts.runtime.random());
+}
+
+void RequestCall::run(NodeParts& parts, const Pass& pass, Callback<Reply>&& done) {
+  if (auto* const events = std::get_if<EventsRequest>(&request); events && pass.who.is_outsider())
+    guard_take(parts, *events, pass);
+  if (pass.user) {
+    auto* const lease = std::get_if<LeaseRequest>(&request);
+    if (lease != nullptr && needs_look_at_keys(*lease, *pass.user))
+      return renew_if_allowed(parts, std::move(*lease), pass.user, std::move(done));
+    if (std::stop_token* const stop = stop_of_waiting_read(request))
+      parts.access.waiting.guard(request, pass.who, *stop, done);
+  }
+  dispatch_request(parts, std::move(request), pass, std::move(done));
+}
+
+void RequestCall::allow(Micros wait, Timeout left) {
+  std::visit(
+      [&](auto& asked) {
+        asked.timeout = left;
+        if constexpr (requires { asked.wait; }) {
+          // A waiter whose time is over must still leave the queue, which one without a wait skips.
+          const std::chrono::milliseconds least{first_wait.count() > 0 ? 1 : 0};
+          asked.wait = std::max(std::chrono::ceil<std::chrono::milliseconds>(wait), least);
+        }
+      },
+      request);
+}
+
+/// A poll whose events were all hidden waits on, so that it does not tell when they happened.
+bool RequestCall::conclude(const Principal& user, Reply& reply, Micros waited) {
+  auto* const batch = std::get_if<EventBatch>(&reply);
+  const bool had_events = batch != nullptr && !batch->events.empty();
+  filter_reply(user, reply);
+  if (!had_events || !batch->events.empty() || batch->more || waited >= first_wait) return true;
+  std::get<EventsRequest>(request).watch.cursor = batch->cursor;
+  return false;
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,187 @@
+// An administrator who makes tokens and ends them, and users who write and read with tokens that
+// may just be ending. Once the end of a token has been answered, nothing that was sent with it is
+// committed, no linearizable read with it begins and succeeds, and no read with it at all sees what
+// was committed later (hazard A5). Showing no token counts as one that `auth init` ends.
+#include <algorithm>
+#include <array>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "kv/sim/crowds/crowd.h"
+
+namespace cairn::kv::sim {
+
+namespace {
+
+class AccessCrowd final : public Crowd {
+ public:
+  explicit AccessCrowd(Scene& scene)
+      : Crowd(scene, "ACCESS", "access", 5,
+              {"access-tokens-ended", "access-writes", "access-reads", "access-refusals",
+               "access-ended-during-a-call", "access-entries-refused"}) {
+    badges_.push_back({.who = {.kind = Caller::Kind::kGuest}, .usable = true});
+  }
+
+ private:
+  using Action = AuthRequest::Action;
+  /// A user with a role and a token of its own.
+  struct Badge {
+    std::string name{};
+    Caller who{};
+    std::uint64_t token_id = 0;
+    bool usable = false;
+    std::optional<Time> ending{};  // when its end was first asked for
+    std::optional<Time> ended{};   // when that was answered
+  };
+
+  void act(Actor& actor) override {
+    if (actor.number == 0) return administer(actor);
+    Home& home = pick_home(actor);
+    if (actor.number == 1) return scribble(actor, home);
+    // Half of the calls show the token that is the next to end, or the one that has just ended.
+    const std::size_t back = chance(actor.random, 500) ? actor.random.between(1, 2) : 0;
+    const std::size_t oldest = chance(actor.random, 100) ? 0 : next_to_end_ + 1;
+    const Badge& badge = badges_[std::min(oldest - std::min(back, oldest), badges_.size() - 1)];
+    if (!badge.usable) return rest(actor);
+    chance(actor.random, 500) ? write(actor, home, badge) : read(actor, home, badge);
+  }
+
+  // --- the administrator. Each step is repeated until it is answered.
+
+  void administer(Actor& actor) {
+    if (next_to_end_ == 0 || (badges_.back().usable && badges_.size() > next_to_end_ + 1))
+      return end_badge(actor, badges_[next_to_end_]);
+    if (badges_.back().usable) badges_.push_back({.name = "u" + std::to_string(badges_.size())});
+    Badge& badge = badges_.back();
+    const Grant grant{.prefix = "access/", .read = true, .write = true};
+    const AuthRequest role{.action = Action::kPutRole, .name = badge.name, .grants = {grant}};
+    change(actor, role, [this, &actor, &badge](const AuthState&) {
+      const AuthRequest user{.action = Action::kPutUser, .name = badge.name, .roles = {badge.name}};
+      change(actor, user, [this, &actor, &badge](const AuthState&) { issue(actor, badge); });
+    });
+  }
+
+  void issue(Actor& actor, Badge& badge) {
+    change(actor, {.action = Action::kCreateToken, .name = badge.name},
+           [this, &actor, &badge](const AuthState& made) {
+             badge.who = {.kind = Caller::Kind::kGuest,
+                          .login = std::make_shared<Login>(Credentials{made.secret})};
+             badge.token_id = made.tokens.front().id;
+             badge.usable = true;
+             rest(actor);
+           });
+  }
+
+  void end_badge(Actor& actor, Badge& badge) {
+    static constexpr std::array kWays{Action::kRevokeToken, Action::kRemoveUser,
+                                      Action::kRemoveRole};
+    const Action way =
+        next_to_end_ == 0 ? Action::kRestoreAdmin : kWays[actor.random.next() % kWays.size()];
+    if (!badge.ending) badge.ending = world().now();
+    change(actor, {.action = way, .name = badge.name, .token_id = badge.token_id},
+           [this, &actor, &badge](const AuthState&) {
+             badge.ended = world().now();
+             ++next_to_end_;
+             reached("access-tokens-ended");
+             rest(actor);
+           });
+  }
+
+  void change(Actor& actor, AuthRequest asked, std::function<void(const AuthState&)> then) {
+    asked.timeout = plan().timeout;
+    await(actor, "change of rights", homes().front(), world().request(actor.at, std::move(asked)),
+          [this, &actor, then = std::move(then)](const Span&, const Result<AuthState>& state) {
+            state ? then(*state) : rest(actor);
+          });
+  }
+
+  // --- the users
+
+  /// Notes a refusal. While the cluster is calm, every refusal must have a reason.
+  template <class T>
+  void judge_refusal(const Span& span, const Badge& badge, const Result<T>& result) {
+    if (badge.ended && *badge.ended > span.begin) reached("access-ended-during-a-call");
+    if (!refused_with(result, Errc::kUnauthenticated) && !refused_with(result, Errc::kForbidden))
+      return;
+    reached("access-refusals");
+    if (plan().calm && !badge.ending) fail(span, "a valid token was refused");
+  }
+
+  void write(Actor& actor, Home& home, const Badge& badge) {
+    const std::string key = pick_key(actor, home), value = new_value();
+    const auto then = [this, &actor, &home, &badge, value](const Span& span,
+                                                           const Result<PutResult>& result) {
+      rest(actor);
+      judge_refusal(span, badge, result);
+      if (result) reached("access-writes");
+      if (result && badge.token_id != 0) worked(home);
+      expect(span, [this, span, &badge, value, result](const Model& model) -> std::string {
+        const std::vector<raft::Index> entries = model.writes_of(value);
+        if (entries.size() > 1) return "took effect twice";
+        if (entries.empty()) return result ? "was answered, but took no effect" : "";
+        if (!may_have_happened(result)) return "was refused, but took effect";
+        return check_before_end(badge, span.group, entries.front(), "took effect");
+      });
+    };
+    await(actor, "put with a token", home,
+          world().put(actor.at, key, value, {.timeout = plan().timeout}, badge.who), then,
+          {Errc::kUnauthenticated, Errc::kForbidden});
+  }
+
+  void read(Actor& actor, Home& home, const Badge& badge) {
+    const bool strong = chance(actor.random, 500);
+    const ReadOptions options{
+        .consistency = strong ? Consistency::kLinearizable : Consistency::kEventual,
+        .timeout = plan().timeout};
+    const auto then = [this, &actor, &badge, strong](const Span& span,
+                                                     const Result<ScanResult>& result) {
+      rest(actor);
+      judge_refusal(span, badge, result);
+      // A list of one who may read nothing is empty, and no refusal.
+      if (!result || result->items.empty()) return;
+      reached("access-reads");
+      if (strong && badge.ended && *badge.ended < span.begin)
+        fail(span, "a linearizable read succeeded after the end of its token was answered");
+      Revision newest = 0;
+      for (const Item& item : result->items) newest = std::max(newest, item.mod_revision);
+      expect(span, [this, span, &badge, newest](const Model& model) {
+        return check_before_end(badge, span.group, model.index_of(newest), "saw an entry");
+      });
+    };
+    await(actor, "list with a token", home,
+          world().scan(actor.at, {.prefix = home.prefix, .read = options}, badge.who), then,
+          {Errc::kUnauthenticated, Errc::kForbidden});
+  }
+
+  std::string check_before_end(const Badge& badge, raft::GroupId group, raft::Index index,
+                               const std::string& what) const {
+    if (index == 0) return what + " that the log does not have";
+    const Time committed = committed_at(group, index);
+    if (!badge.ended || committed <= *badge.ended) return {};
+    return what + " at " + in_ms(committed) + ", but the end of its token was answered at " +
+           in_ms(*badge.ended);
+  }
+
+  void judge_together(const Models& /*models*/) override {
+    for (const auto& [group, log] : scene().ledger.committed())
+      for (const CommittedEntry& entry : log)
+        if (entry.answer && entry.answer->error == Errc::kForbidden)
+          reached("access-entries-refused");
+  }
+
+  std::deque<Badge> badges_;  // they end in this order
+  std::size_t next_to_end_ = 0;
+};
+
+}  // namespace
+
+std::unique_ptr<Crowd> make_access_crowd(Scene& scene) {
+  return std::make_unique<AccessCrowd>(scene);
+}
+
+}  // namespace cairn::kv::sim

@@ -1,0 +1,243 @@
+// The life of users and tokens, and of the state that holds them.
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "cairn/kv/sim/cluster.h"
+#include "kv/offline/recover.h"
+#include "kv/offline/restore.h"
+#include "kv/offline/verify.h"
+#include "tests/kv/access/guarded_story.h"
+#include "tests/kv/offline/disk_tools.h"
+
+namespace cairn::kv::sim {
+namespace {
+
+/// One user who has rights and one who was removed.
+struct Staff {
+  explicit Staff(GuardedStory& story)
+      : admin(story.admin),
+        ann(story.add_user("ann", {on("a/", "rw")})),
+        bob(story.add_user("bob", {on("", "rw")})) {
+    story.remove_user("bob");
+  }
+  void expect_at(GuardedStory& story, NodeId at) const {
+    EXPECT_THAT(story.get_as(stranger(), at, "a/k", {.consistency = Consistency::kEventual}),
+                refused("unauthenticated"));
+    EXPECT_EQ(story.put_as(ann, at, "a/k"), "ok");
+    EXPECT_THAT(story.put_as(ann, at, "b/k"), refused("forbidden"));
+    EXPECT_THAT(story.put_as(bob, at, "a/k"), refused("unauthenticated", "revoked"));
+    EXPECT_EQ(
+        told(story.as(admin, at, AuthRequest{.action = AuthAction::kCreateToken, .name = "ann"})),
+        "ok");
+  }
+  Caller admin, ann, bob;
+};
+
+TEST(Users, AccessIsOffUntilInit_WhichOnlyOneCallerWins) {
+  GuardedStory story(1, 3, 2);
+  ASSERT_TRUE(story.up() && story.at_level());
+  EXPECT_EQ(story.put_as(showing({.token = "anything"}), 1, "k"), "ok");
+  EXPECT_THAT(
+      told(story.as(stranger(), 1, AuthRequest{.action = AuthAction::kPutUser, .name = "ann"})),
+      refused("bad_request", "auth init"));
+  EXPECT_THAT(told(story.as(stranger(), 1, AuthRequest{.action = AuthAction::kRestoreAdmin})),
+              refused("forbidden"));
+  std::vector<CallPtr<AuthState>> inits;
+  for (const NodeId id : {1, 2, 3})
+    inits.push_back(story.world.request(id, AuthRequest{.action = AuthAction::kInit}, stranger()));
+  int winners = 0;
+  for (const auto& init : inits) {
+    const auto state = story.finish(init);
+    winners += state ? 1 : 0;
+    if (state) story.admin = showing({.token = state->secret});
+  }
+  EXPECT_EQ(winners, 1);
+  EXPECT_THAT(told(story.try_change({.action = AuthAction::kInit})), refused("unchanged"));
+  EXPECT_TRUE(story.change({.action = AuthAction::kListTokens}).secret.empty());
+
+  const Caller ann = story.add_user("ann", {});
+  EXPECT_THAT(told(story.as(ann, 2, AuthRequest{.action = AuthAction::kDisable})),
+              refused("forbidden"));
+  story.change({.action = AuthAction::kDisable});
+  EXPECT_EQ(story.put_as(stranger(), 2, "k"), "ok");
+  ASSERT_TRUE(story.as(stranger(), 3, AuthRequest{.action = AuthAction::kInit}));
+  EXPECT_THAT(story.put_as(story.admin, 2, "k"), refused("unauthenticated", "revoked"));
+}
+
+TEST(Users, InitWaitsForTheLastOldMember_D1) {
+  GuardedStory story(2);
+  story.world.offer_level(3, kCoordinationLevel);
+  ASSERT_TRUE(story.up() && story.at_level(kCoordinationLevel));
+  EXPECT_EQ(story.put_as(stranger(), 2, "k"), "ok");
+  EXPECT_THAT(told(story.as(stranger(), 1, AuthRequest{.action = AuthAction::kInit})),
+              refused("upgrade_pending", "node 3"));
+  ASSERT_TRUE(story.world.stop(3));
+  story.world.offer_level(3, kNewestLevel);
+  ASSERT_TRUE(story.world.start(3));
+  ASSERT_TRUE(story.ready() && story.at_level());
+  EXPECT_EQ(told(story.as(stranger(), 3, AuthRequest{.action = AuthAction::kInit})), "ok");
+}
+
+TEST(Users, ARefusalSaysWhatIsWrongWithTheCredentials_A12) {
+  GuardedStory story(3);
+  ASSERT_TRUE(story.open());
+  const Caller brief = story.add_user("ann", {on("", "r")}, seconds{10});
+  const AuthState made = story.change({.action = AuthAction::kCreateToken, .name = "ann"});
+  const Caller ann = showing({.token = made.secret});
+  const Caller certified = showing({.certificate_name = "ann"});
+  for (const Caller& who : {brief, ann, certified}) EXPECT_EQ(story.get_as(who, 2, "k"), "-");
+  const auto waiting = story.world.request(2, EventsRequest{.wait = seconds{600}}, brief);
+  EXPECT_THAT(told(story.finish(waiting)), refused("unauthenticated", "expired"));
+  EXPECT_THAT(story.get_as(brief, 2, "k"), refused("unauthenticated", "expired"));
+  EXPECT_EQ(story.metric(2, "cairn_access_refused_total", "reason=\"expired\""), 2);
+  EXPECT_THAT(story.get_as(showing({.certificate_name = "eve"}), 2, "k"),
+              refused("unauthenticated", "certificate"));
+  EXPECT_THAT(story.get_as(showing({.token = "wrong", .certificate_name = "ann"}), 2, "k"),
+              refused("unauthenticated", "unknown"));
+
+  EXPECT_EQ(story.as(ann, 3, AuthRequest{.action = AuthAction::kListTokens}).value().tokens.size(),
+            2u);
+  EXPECT_EQ(told(story.as(
+                ann, 3,
+                AuthRequest{.action = AuthAction::kRevokeToken, .token_id = made.tokens.at(0).id})),
+            "ok");
+  EXPECT_THAT(story.get_as(ann, 2, "k"), refused("unauthenticated", "revoked"));
+
+  const Caller former = story.add_user("ann", {on("", "r")});
+  story.remove_user("ann");
+  EXPECT_EQ(story.get_as(story.add_user("ann", {on("", "r")}), 2, "k"), "-");
+  EXPECT_THAT(story.get_as(former, 2, "k"), refused("unauthenticated", "revoked"));
+}
+
+TEST(Users, TheLastAdministratorCannotLockEverybodyOut_AndTheProgramIsTheWayBack) {
+  GuardedStory story(4, 1);
+  ASSERT_TRUE(story.open());
+  const auto own = story.change({.action = AuthAction::kWhoAmI}).tokens.at(0).id;
+  const AuthRequest revoke_own{.action = AuthAction::kRevokeToken, .token_id = own};
+  const AuthRequest resign{.action = AuthAction::kRemoveUser, .name = "admin"};
+  for (const AuthRequest& asked :
+       {revoke_own, resign, {.action = AuthAction::kPutUser, .name = "admin"}})
+    EXPECT_THAT(told(story.try_change(asked)), refused("bad_request", "no administrator"));
+  story.change({.action = AuthAction::kPutUser, .name = "tokenless", .roles = {"admin"}});
+  EXPECT_THAT(told(story.try_change(resign)), refused("bad_request", "valid token"));
+
+  const Caller ops = story.add_user("ops", {on("", "a")}, seconds{5});
+  story.change(resign);
+  EXPECT_THAT(told(story.as(ops, 1, AuthRequest{.action = AuthAction::kRemoveRole, .name = "ops"})),
+              refused("bad_request", "valid token"));
+  story.world.run_for(seconds{6});
+  EXPECT_EQ(story.metric(1, "cairn_access_admin_token_seconds"), 0);
+  story.admin = showing(
+      {.token = story.ask(1, AuthRequest{.action = AuthAction::kRestoreAdmin}).value().secret});
+  EXPECT_EQ(story.change({.action = AuthAction::kListUsers}).users.size(), 3u);
+}
+
+TEST(Users, ChangesAtSeveralNodesAtOnce_AreAllKept) {
+  GuardedStory story(5, 3, 3);
+  ASSERT_TRUE(story.open());
+  std::vector<CallPtr<AuthState>> calls;
+  for (NodeId n = 0; n < 12; ++n)
+    calls.push_back(story.world.request(
+        1 + n % 3, AuthRequest{.action = AuthAction::kPutUser, .name = "u" + std::to_string(n)},
+        story.admin));
+  for (const auto& call : calls) EXPECT_EQ(told(story.finish(call)), "ok");
+  EXPECT_EQ(story.change({.action = AuthAction::kListUsers}).users.size(), 13u);
+  story.converge();
+}
+
+TEST(Users, SurvivePowerCutsAndReachANewMemberByASnapshot) {
+  GuardedStory story(6, 3, 2);
+  ASSERT_TRUE(story.open());
+  const Staff staff(story);
+  story.world.run_for(seconds{2});
+  for (const NodeId id : {1, 2, 3}) story.world.crash(id, CrashKind::kLoseUnsynced);
+  ASSERT_TRUE(story.world.start(3));
+  EXPECT_THAT(story.get_as(stranger(), 3, "a/k", {.consistency = Consistency::kEventual}),
+              refused("unauthenticated"))
+      << "a node that comes back alone is not open";
+  ASSERT_TRUE(story.world.start(1) && story.world.start(2) && story.ready());
+  staff.expect_at(story, 2);
+
+  const NodeId fresh = story.world.add_node();
+  ASSERT_TRUE(story.world.start(fresh));
+  const MemberChange change{.add = {{fresh, "127.0.0.1:9004"}}};
+  ASSERT_EQ(told(story.outcome<MemberPlan>(
+                1, [&](Node& node, auto done) { node.change_members(change, done, story.admin); })),
+            "ok");
+  story.world.run_for(seconds{10});
+  ASSERT_TRUE(story.ready());
+  EXPECT_GT(story.metric(fresh, "cairn_snapshots_installed_total"), 0);
+  staff.expect_at(story, fresh);
+}
+
+TEST(Users, SurviveABackup_EvenIfItCaughtAChangeHalfWay_D3) {
+  GuardedStory old(7, 1, 3);
+  ASSERT_TRUE(old.open());
+  Staff staff(old);
+  // Partition 0 is read first, so only the later ones have what is changed after its first piece.
+  using Piece = std::optional<std::string>;
+  const auto handle =
+      old.finish(old.world.call<std::uint64_t>(1, [](Node& node, auto done) { node.backup(done); }))
+          .value();
+  std::string backup;
+  for (int n = 0;; ++n) {
+    const Piece piece =
+        old.finish(old.world.call<Piece>(
+                       1, [=](Node& node, auto done) { node.backup_next(handle, done); }))
+            .value();
+    if (!piece) break;
+    backup += *piece;
+    if (n == 1) old.change({.action = AuthAction::kPutUser, .name = "late"});
+  }
+
+  GuardedStory fresh(8, 1, 3);
+  wal::MemoryFileSystem& disk = fresh.world.disk(1);
+  ASSERT_TRUE(disk.open("backup", wal::OpenMode::kCreateTruncate).value()->write_at(0, backup));
+  RestoreOptions options;
+  options.backup = "backup";
+  options.data_dir = "node";
+  std::uint64_t chance = 1;
+  ASSERT_EQ(told(restore_backup(
+                disk, options, [&chance] { return ++chance; }, nullptr)),
+            "ok");
+  EXPECT_TRUE(verify_directory(disk, "node").value().findings.empty());
+  ASSERT_TRUE(fresh.up());
+  const Engine& engine = *fresh.world.node(1).engine();
+  EXPECT_LT(engine.auth_floor(1), engine.auth_floor(3));
+  staff.expect_at(fresh, 1);
+  EXPECT_EQ(engine.auth_floor(1), engine.auth_floor(3));
+}
+
+TEST(Users, SurviveARecovery_D4) {
+  GuardedStory story(9, 3, 2);
+  ASSERT_TRUE(story.open());
+  const Staff staff(story);
+  story.converge();
+  for (const NodeId id : {1, 2, 3}) story.world.crash(id, CrashKind::kProcess);
+  ASSERT_TRUE(recover(story.world.disk(1), {"node"}, true));
+  story.world.forget_leaders();
+  ASSERT_TRUE(story.world.start(1) && story.ready());
+  staff.expect_at(story, 1);
+}
+
+TEST(Users, WorkInAProgramsSimulatedCluster) {
+  cairn::sim::Cluster cluster(7);
+  cluster.start();
+  KeyValue& program = cluster.node(1);
+  ASSERT_TRUE(program.sleep(seconds{2}));
+  ASSERT_EQ(told(program.auth({.action = AuthAction::kInit})), "ok");
+  program.auth({.action = AuthAction::kPutRole, .name = "shop", .grants = {on("shop/", "rwl")}})
+      .value();
+  program.auth({.action = AuthAction::kPutUser, .name = "ann", .roles = {"shop"}}).value();
+  KeyValue ann = cluster.node_as(
+      2,
+      {.token = program.auth({.action = AuthAction::kCreateToken, .name = "ann"}).value().secret});
+  EXPECT_EQ(told(ann.update("shop/n", [](const auto&) { return std::optional<std::string>("1"); })),
+            "ok");
+  EXPECT_EQ(told(ann.lock("shop/lock")), "ok");
+  EXPECT_THAT(told(ann.put("bank/n", "1")), refused("forbidden", "`write`"));
+}
+
+}  // namespace
+}  // namespace cairn::kv::sim
