@@ -22,6 +22,8 @@ cairn_library(kv_command
   range.cc
   request_codec.cc
   txn_codec.cc
+  key_set.cc
+  policy.cc
   quota_command.cc
   ${command_schema_sources}
 )

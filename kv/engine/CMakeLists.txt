@@ -55,6 +55,7 @@ cairn_library(kv_engine
 # `TableType NAME_table()`.
 set(tables
   sessions
+  access
   idempotency
   history
   leases

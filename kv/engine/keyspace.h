@@ -33,7 +33,6 @@ enum class Space : std::uint8_t {
   kKeyLife = 15,
   kLock = 16,
   kLockWaiter = 17,
-  kAuthFloor = 18,
   kPolicy = 19,
   kQuota = 22,
 };

@@ -109,6 +109,18 @@ cairn_library(kv_node
   ../limits/quota_round.cc
   ../limits/shares.cc
   ../limits/short_writes.cc
+  ../access/auth_desk.cc
+  ../access/edits.cc
+  ../access/filters.cc
+  ../access/needs.cc
+  ../access/policy_copy.cc
+  ../access/principal.cc
+  ../access/rights.cc
+  ../access/tokens.cc
+  ../access/waiting_reads.cc
+  access_control.cc
+  guarded_view.cc
+  node_calls.cc
   ${rpc_schema_sources})
 set_source_files_properties(${rpc_schema_sources} PROPERTIES COMPILE_OPTIONS -w)
 target_compile_definitions(cairn_kv_node PRIVATE CAIRN_VERSION="${PROJECT_VERSION}")
@@ -117,4 +129,4 @@ target_include_directories(cairn_kv_node PUBLIC
 target_link_libraries(cairn_kv_node
   PUBLIC cairn::raft cairn::wal cairn::net cairn::kv_command cairn::kv_placement cairn::kv_identity
          cairn::kv_engine cairn::kv_backup
-  PRIVATE CapnProto::capnp)
+  PRIVATE CapnProto::capnp OpenSSL::SSL)

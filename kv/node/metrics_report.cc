@@ -270,6 +270,7 @@ std::vector<Sample> report_metrics(const NodeParts& parts) {
   add_peer_metrics(parts.links.metrics(), out);
   add_request_metrics(parts, out);
   add_lease_metrics(parts, out);
+  parts.access.add_metrics(out);
   add_limit_metrics(parts, out);
   out.counter("cairn_snapshots_installed_total", "snapshots installed from leaders",
               parts.inbox.counters().installed);

@@ -12,7 +12,8 @@ namespace cairn::kv {
 NodeParts::NodeParts(const NodeSeams& seams, Options options, Joining::Events joined)
     : runtime(seams, std::move(options), life),
       joining(life, runtime, membership, refusals, directory, links, std::move(joined)) {
-  gate.observe(limiter);
+  requests.on_auth_revision(std::bind_front(&PolicyCopy::hear, &access.copy));
+  limiter.limits_requests() ? gate.observe(limiter) : gate.observe_wrong_credentials(limiter);
   turn.on_short_write(std::bind_front(&ShortWrites::hold, &short_writes));
 }
 
@@ -56,6 +57,20 @@ Watches::Needs NodeParts::watches_needs() {
           reads,
           storage.event_log(),
           [this](wal::Task task) -> wal::Task { return runtime.back_home(std::move(task)); }};
+}
+
+PolicyCopy::Needs NodeParts::policy_needs() {
+  return {life,     runtime,  membership,
+          routes,   replicas, storage,
+          requests, reads,    levels.offered() >= kAccessLevel};
+}
+
+AccessControl::Submit NodeParts::policy_submit() {
+  return [this](raft::GroupId group, Command&& command, Micros deadline, Callback<Answer> done) {
+    if (auto refused = refuse_changes(life, membership)) return done(std::move(*refused));
+    ticker.wake_after(1);
+    writes.submit(group, std::move(command), deadline, std::move(done));
+  };
 }
 
 wal::Task NodeParts::before_install() {

@@ -12,6 +12,7 @@
 #include "kv/limits/limiter.h"
 #include "kv/limits/quota_desk.h"
 #include "kv/limits/short_writes.h"
+#include "kv/node/access_control.h"
 #include "kv/node/admin_calls.h"
 #include "kv/node/admin_desk.h"
 #include "kv/node/admission.h"
@@ -134,7 +135,8 @@ struct NodeParts {
                       links, levels,  damage,     admin,    joining};
 
   // Requests.
-  Gate gate{life, runtime, membership, routes, disk, storage, replicas};
+  AccessControl access{runtime, policy_needs(), policy_submit()};
+  Gate gate{life, runtime, membership, routes, disk, storage, replicas, access.rights};
   Writes writes{life,     runtime, membership, routes, storage,
                 replicas, links,   levels,     router, forwarder};
   HistoryKeeper history{life, runtime, routes, storage, replicas, levels};
@@ -163,6 +165,8 @@ struct NodeParts {
  private:
   QuotaPartitions::Needs quota_needs();
   Watches::Needs watches_needs();
+  PolicyCopy::Needs policy_needs();
+  AccessControl::Submit policy_submit();
   NodeStorage::Events storage_events();
   wal::Task before_install();
   States::Quarantined on_quarantine();

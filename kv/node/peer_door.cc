@@ -32,10 +32,18 @@ struct ReplyTo {
   std::uint64_t id;
   const Trail* trail;
   Micros arrived;
+  const PolicyCopy* policy;
+  raft::GroupId group_read = PolicyCopy::kAllGroups;
 
+  [[nodiscard]] ReplyTo after_reading(raft::GroupId group) const {
+    ReplyTo narrowed = *this;
+    narrowed.group_read = group;
+    return narrowed;
+  }
   void operator()(const RpcReply& reply) const {
     const Laps laps = trail->since(arrived);
-    links->send(peer, channel, net::PeerMessage(net::Reply{id, encode_reply(reply, &laps)}));
+    std::string body = encode_reply(reply, &laps, policy->newest_known(group_read));
+    links->send(peer, channel, net::PeerMessage(net::Reply{id, std::move(body)}));
   }
   template <class T>
   void operator()(Result<T> result) const {
@@ -82,13 +90,19 @@ void serve_record(NodeParts& parts, const PeerRequest& asked) {
   asked.reply(AdminReply{encode_cluster_record(parts.membership.record())});
 }
 
+void serve_policy(NodeParts& parts, const PeerRequest& asked) {
+  if (turned_away(parts, asked, {Intent::Kind::kCoordinate})) return;
+  parts.access.copy.serve(asked.reply.peer, asked.body, asked.reply);
+}
+
 // The functions below return false, without a reply, if the peer should ask another node.
 
 bool serve_get(NodeParts& parts, const PeerRequest& asked) {
   auto read = decode_read_request(asked.body);
   if (!read || !can_read(parts, read->group)) return false;
   if (turned_away(parts, asked, {.kind = Intent::Kind::kGet, .key = read->key})) return true;
-  parts.reads.get_here(read->group, std::move(read->key), read->fresh, asked.deadline, asked.reply);
+  parts.reads.get_here(read->group, std::move(read->key), read->fresh, asked.deadline,
+                       asked.reply.after_reading(read->group));
   return true;
 }
 
@@ -169,6 +183,9 @@ bool serve_by_kind(NodeParts& parts, const PeerRequest& asked) {
     case RequestKind::kRecord:
       serve_record(parts, asked);
       return true;
+    case RequestKind::kPolicy:
+      serve_policy(parts, asked);
+      return true;
     case RequestKind::kRead:
       return serve_get(parts, asked);
     case RequestKind::kScan:
@@ -205,7 +222,8 @@ void serve_peer_request(NodeParts& parts, NodeNumber from, net::Channel channel,
   const Micros timeout =
       std::min<Micros>(std::chrono::milliseconds(request.deadline_ms), kRequestTimeoutMax);
   const Micros now = parts.runtime.now();
-  const ReplyTo reply{&parts.links, from, channel, request.id, &parts.runtime.trail(), now};
+  const ReplyTo reply{&parts.links,           from, channel,           request.id,
+                      &parts.runtime.trail(), now,  &parts.access.copy};
   const PeerRequest asked{static_cast<RequestKind>(request.kind), request.body, now + timeout,
                           reply};
   if (!serve_by_kind(parts, asked)) reply(not_leading(raft::kNobody));

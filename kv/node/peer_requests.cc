@@ -32,7 +32,10 @@ void PeerRequests::on_reply(NodeNumber from, const net::Reply& message) {
   const Open open = std::move(it->second);
   open_.erase(it);
   Laps there;
-  end(open, decode_reply(message.body, &there), &there);
+  std::uint64_t auth_revision = 0;
+  std::optional<RpcReply> reply = decode_reply(message.body, &there, &auth_revision);
+  if (auth_revision != 0 && heard_) heard_(from, auth_revision);
+  end(open, std::move(reply), &there);
 }
 
 void PeerRequests::end(const Open& open, std::optional<RpcReply> reply, const Laps* there) {

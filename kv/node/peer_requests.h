@@ -7,6 +7,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "kv/cluster/placement/cluster_record.h"
 #include "kv/node/node_runtime.h"
@@ -31,6 +32,10 @@ class PeerRequests final : public PeerCalls {
   bool bulk_has_room(raft::NodeId member) const override { return links_.bulk_has_room(member); }
   bool is_connected(const ClusterNode& node) const override { return links_.is_connected(node); }
 
+  /// Has `heard` told of the auth revision in a reply, before the reply itself is given.
+  void on_auth_revision(std::function<void(NodeNumber, std::uint64_t)> heard) {
+    heard_ = std::move(heard);
+  }
   void on_reply(NodeNumber from, const net::Reply& message);
   void on_down(NodeNumber peer, net::Channel channel);
   void expire();
@@ -56,6 +61,7 @@ class PeerRequests final : public PeerCalls {
 
   std::map<std::uint64_t, Open> open_;  // by id
   std::uint64_t last_request_ = 0;
+  std::function<void(NodeNumber, std::uint64_t)> heard_;
 };
 
 }  // namespace cairn::kv

@@ -18,14 +18,19 @@ Callback<T> as_reply(Callback<Reply>&& done) {
   };
 }
 
+/// Most kinds are answered in the same way whoever asks.
+template <class Asked>
+concept TakesPass = std::same_as<Asked, LeaseRequest> || std::same_as<Asked, LockRequest> ||
+    std::same_as<Asked, AuthRequest>;
+
 // Transactions.
 Transactions transactions_of(NodeParts& parts) {
   return {parts.routes, parts.levels, parts.reads, parts.relay, parts.prerequisites};
 }
 
-void answer(NodeParts& parts, Txn&& txn, Callback<Reply> done) {
+void answer(NodeParts& parts, Txn&& txn, const Pass& pass, Callback<Reply> done) {
   const Micros deadline = parts.ticker.deadline_of(txn.timeout);
-  transactions_of(parts).answer(std::move(txn), deadline, std::move(done));
+  transactions_of(parts).answer(std::move(txn), deadline, std::move(done), pass.warrant);
 }
 
 void answer_peer(NodeParts& parts, raft::GroupId group, Txn&& txn, Micros deadline,
@@ -52,8 +57,8 @@ void answer_peer(NodeParts& parts, raft::GroupId group, UsageRequest&& asked, Mi
 }
 
 // Leases.
-void answer(NodeParts& parts, LeaseRequest&& asked, Callback<Lease> done) {
-  parts.leases.answer(std::move(asked), std::move(done));
+void answer(NodeParts& parts, LeaseRequest&& asked, const Pass& pass, Callback<Lease> done) {
+  parts.leases.answer(std::move(asked), std::move(done), pass.warrant);
 }
 
 void answer_peer(NodeParts& parts, raft::GroupId group, LeaseRequest&& asked, Micros deadline,
@@ -62,8 +67,8 @@ void answer_peer(NodeParts& parts, raft::GroupId group, LeaseRequest&& asked, Mi
 }
 
 // Locks.
-void answer(NodeParts& parts, LockRequest&& asked, Callback<LockState> done) {
-  parts.locks.answer(std::move(asked), std::move(done));
+void answer(NodeParts& parts, LockRequest&& asked, const Pass& pass, Callback<LockState> done) {
+  parts.locks.answer(std::move(asked), std::move(done), false, pass.warrant);
 }
 
 void answer_peer(NodeParts& parts, raft::GroupId /*group*/, LockRequest&& asked,
@@ -82,8 +87,9 @@ void answer_peer(NodeParts& parts, raft::GroupId group, EventsRequest&& asked, M
 }
 
 // Users, roles and tokens.
-void answer(NodeParts& /*parts*/, AuthRequest&& /*asked*/, Callback<AuthState> done) {
-  done(Error(Errc::kBadRequest, "this node has no access control"));
+void answer(NodeParts& parts, AuthRequest&& asked, const Pass& pass, Callback<AuthState> done) {
+  const Micros deadline = parts.ticker.deadline_of(asked.timeout);
+  parts.access.desk.answer(std::move(asked), pass.who, deadline, std::move(done));
 }
 
 void answer_peer(NodeParts& /*parts*/, raft::GroupId /*group*/, AuthRequest&& /*asked*/,
@@ -104,11 +110,14 @@ void answer_peer(NodeParts& /*parts*/, raft::GroupId /*group*/, QuotaRequest&& /
 
 }  // namespace
 
-void dispatch_request(NodeParts& parts, Request&& request, Callback<Reply>&& done) {
+void dispatch_request(NodeParts& parts, Request&& request, const Pass& pass,
+                      Callback<Reply>&& done) {
   std::visit(
       [&]<class T>(T& asked) {
         if constexpr (std::same_as<T, Txn>)  // so frequent that it is spared a callback
-          answer(parts, std::move(asked), std::move(done));
+          answer(parts, std::move(asked), pass, std::move(done));
+        else if constexpr (TakesPass<T>)
+          answer(parts, std::move(asked), pass, as_reply<typename T::Reply>(std::move(done)));
         else
           answer(parts, std::move(asked), as_reply<typename T::Reply>(std::move(done)));
       },

@@ -3,12 +3,14 @@
 
 #include "cairn/kv/item.h"
 #include "cairn/kv/request.h"
+#include "kv/node/node_calls.h"
 #include "kv/node/node_parts.h"
 
 namespace cairn::kv {
 
 /// Answers a request of this node's own client.
-void dispatch_request(NodeParts& parts, Request&& request, Callback<Reply>&& done);
+void dispatch_request(NodeParts& parts, Request&& request, const Pass& pass,
+                      Callback<Reply>&& done);
 
 /// Answers for `group` alone, from the replica here, what a peer's RequestRelay asks. It is never
 /// relayed again.

@@ -150,6 +150,7 @@ void Shutdown::end_all_calls(const Error& error) {
   parts_.surveys.end_all(error);
   parts_.compaction.end_all(error);
   parts_.requests.end_all();
+  parts_.access.copy.end_all(error);
 }
 
 void Shutdown::end_streams() {

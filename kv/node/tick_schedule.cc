@@ -67,6 +67,7 @@ void TickSchedule::tick() {
   if (parts_.life.running() && comes(kTicksPerDirectoryLook)) parts_.directory.check_in_place();
   if (comes(kTicksPerUpkeep) && (parts_.life.works() || parts_.life.joining())) look_at_health();
   if (parts_.life.running() && comes(kTicksPerUpkeep)) upkeep();
+  if (parts_.life.running() && comes(kTicksPerUpkeep)) parts_.access.tick();
   if (parts_.life.running() && (parts_.gossip.due() || comes(kTicksPerGossip)))
     parts_.gossip.send();
   if (comes(kTicksPerGossip)) parts_.joining.announce();

@@ -6,6 +6,7 @@
 #include "cairn/kv/request.h"
 #include "kv/command/builders.h"
 #include "kv/command/txn_codec.h"
+#include "kv/command/warrant.h"
 #include "kv/engine/txn_read.h"
 
 namespace cairn::kv {
@@ -39,10 +40,11 @@ void Transactions::read_elsewhere(raft::GroupId group, TxnBody&& txn, Micros dea
   });
 }
 
-void Transactions::answer(Txn&& txn, Micros deadline, Callback<Reply> done) {
+void Transactions::answer(Txn&& txn, Micros deadline, Callback<Reply> done, Warrant warrant) {
   // Below level 3 the way through the log either raises the level or says who holds it back.
   const bool logged = needs_log_entry(txn) || levels_.reached() < kCoordinationLevel;
   Command command = txn_command(txn);
+  attach_warrant(command, warrant);
   const raft::GroupId group = routes_.group_of(first_key_of(command.txn));
   if (logged) {
     return prerequisites_.submit(group, std::move(command), deadline,

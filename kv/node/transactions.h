@@ -26,7 +26,7 @@ class Transactions {
         prerequisites_(prerequisites) {}
 
   /// The reply is a TxnResult.
-  void answer(Txn&& txn, Micros deadline, Callback<Reply> done);
+  void answer(Txn&& txn, Micros deadline, Callback<Reply> done, Warrant warrant = {});
   /// Reads for a peer that has no replica of the group to read from.
   void answer_peer(raft::GroupId group, Txn&& txn, Micros deadline, Callback<TxnResult> done);
 

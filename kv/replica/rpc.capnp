@@ -106,4 +106,6 @@ struct Reply {
   pinned @16 :Bool;
   laps @17 :List(Lap);
   lapsGroup @18 :UInt32;
+  authRevision @19 :UInt64;
+  # At least that of whatever was read for this reply; 0 while there is no policy.
 }

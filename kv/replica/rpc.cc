@@ -337,18 +337,21 @@ std::optional<BackupRequest> decode_backup_request(std::string_view bytes) {
   });
 }
 
-std::string encode_reply(const RpcReply& reply, const Laps* laps) {
+std::string encode_reply(const RpcReply& reply, const Laps* laps, std::uint64_t auth_revision) {
   capnp::MallocMessageBuilder message(kFirstWords);
-  const auto to = message.initRoot<wire::Reply>();
+  auto to = message.initRoot<wire::Reply>();
   std::visit(ReplyWriter{to}, reply);
+  to.setAuthRevision(auth_revision);
   if (laps != nullptr && !laps->all().empty()) write_laps(*laps, to);
   return flatten(message);
 }
 
-std::optional<RpcReply> decode_reply(std::string_view bytes, Laps* laps) {
-  return with_message(bytes, [laps](capnp::MessageReader& message) -> std::optional<RpcReply> {
+std::optional<RpcReply> decode_reply(std::string_view bytes, Laps* laps,
+                                     std::uint64_t* auth_revision) {
+  return with_message(bytes, [=](capnp::MessageReader& message) -> std::optional<RpcReply> {
     const auto from = message.getRoot<wire::Reply>();
     if (laps != nullptr) read_laps(from, *laps);
+    if (auth_revision != nullptr) *auth_revision = from.getAuthRevision();
     return read_reply(from);
   });
 }

@@ -34,6 +34,7 @@ enum class RequestKind : std::uint16_t {
   kBackup = 16,
   kRelayed = 17,     // a Request that changes nothing -> its Reply: kv/node/request_relay.h
   kFinishList = 18,  // the name of a list whose pins may go -> nothing
+  kPolicy = 22,      // an auth revision -> a newer policy, if there is one: kv/access/policy_copy.h
   kQuota = 24,       // QuotaAsk -> QuotaRecords: kv/limits/quota_partitions.h
 };
 
@@ -113,7 +114,9 @@ using RpcReply = std::variant<Refusal, Answer, ReadResult, PageReply, BackupChun
 
 /// A reply may carry the laps that its request took on the answering node. A read whose peer does
 /// not say how it was served counts as local and of unknown age.
-[[nodiscard]] std::string encode_reply(const RpcReply& reply, const Laps* laps = nullptr);
-[[nodiscard]] std::optional<RpcReply> decode_reply(std::string_view bytes, Laps* laps = nullptr);
+[[nodiscard]] std::string encode_reply(const RpcReply& reply, const Laps* laps = nullptr,
+                                       std::uint64_t auth_revision = 0);
+[[nodiscard]] std::optional<RpcReply> decode_reply(std::string_view bytes, Laps* laps = nullptr,
+                                                   std::uint64_t* auth_revision = nullptr);
 
 }  // namespace cairn::kv

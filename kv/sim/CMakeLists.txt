@@ -47,7 +47,8 @@ cairn_library(sim
   crowds/past.cc
   crowds/transactions.cc
   crowds/usage.cc
-  crowds/watches.cc)
+  crowds/watches.cc
+  crowds/access.cc)
 target_include_directories(cairn_sim PUBLIC
   $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include>
   $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)

@@ -39,7 +39,7 @@ _KV_FLOOR = {folder: floor for floor, folders in enumerate(KV_FLOORS) for folder
 # all parts. A part is given the few others that it needs.
 SEE_ALL_PARTS = (
     "node", "node_parts", "startup", "shutdown", "tick_schedule", "peer_dispatch", "peer_door",
-    "requests", "cluster_report", "status_report", "metrics_report",
+    "requests", "node_calls", "passage", "cluster_report", "status_report", "metrics_report",
 )  # fmt: skip
 
 # The consensus core is pure: no clock, thread, chance, file or socket can reach it.

@@ -190,7 +190,8 @@ EngineResult<Answer> Sessions::apply(Applying& entry) {
 
 EngineResult<Answer> Sessions::apply_numbered(Applying& entry) {
   const SessionStamp& stamp = entry.command.session;
-  switch (check(stamp, entry.command.principal, entry.now_ms, entry.changes)) {
+  const std::uint64_t owner = entry.command.node_session ? 0 : entry.command.principal;
+  switch (check(stamp, owner, entry.now_ms, entry.changes)) {
     case Verdict::kNew:
       break;
     case Verdict::kReplay:

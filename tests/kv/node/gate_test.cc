@@ -7,6 +7,7 @@
 #include "kv/command/builders.h"
 #include "kv/node/gate.h"
 #include "tests/kv/node/bench.h"
+#include "tests/kv/replica/fake_roles.h"
 
 namespace cairn::kv {
 namespace {
@@ -32,7 +33,11 @@ class GateTest : public test::Bench {
   DiskGuard disk{1u << 20};
   NodeStorage storage{life, runtime, disk, {}};
   ReplicaSet replicas;
-  Gate gate{life, runtime, membership, routes, disk, storage, replicas};
+  test::FakeRoles roles;
+  Reads reads{runtime, roles, roles, replicas, storage, life, 0};
+  PolicyCopy policy{{life, runtime, membership, routes, replicas, storage, roles, reads}};
+  Rights rights{policy, [] { return std::uint64_t{0}; }};
+  Gate gate{life, runtime, membership, routes, disk, storage, replicas, rights};
 
   WriteOptions plain;
   Command put = put_command("k", "v", plain);
