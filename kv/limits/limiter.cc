@@ -93,7 +93,7 @@ RequestObserver::Verdict Limiter::before(const Arrival& request) {
   const bool failed = request.wrong_credentials && failed_logins_.accounts.limits();
   if (!failed && !limits_requests()) return {};
   const std::optional<Lane> lane = failed ? Lane::kData : lane_of(request.what);
-  if (!lane) return {};
+  if (!lane || (request.administrator && *lane == Lane::kControl)) return {};
   const Charge charge{*lane, request.bytes};
   const Meter::Time now = clock_.monotonic();
 

@@ -59,7 +59,11 @@ void QuotaKeeper::run_round(const std::string& prefix) {
 
 void QuotaKeeper::round_ended(const std::string& prefix, const Result<QuotaRecords>& total) {
   Queue& queue = queues_.at(prefix);
-  for (const Waiter& waiter : std::exchange(queue.served, {})) waiter.done(total);
+  // A change of the quota has overtaken the round, so its waiters get the next one.
+  if (!total && total.error().code == Errc::kTxnConflict)
+    queue.next.insert(queue.next.begin(), queue.served.begin(), queue.served.end());
+  else
+    for (const Waiter& waiter : std::exchange(queue.served, {})) waiter.done(total);
   if (queue.next.empty())
     queues_.erase(prefix);
   else

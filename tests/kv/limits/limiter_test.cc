@@ -28,6 +28,7 @@ struct Visitor {
   std::uint64_t user = 0;
   std::string address = "192.0.2.1";
   bool wrong_token = false;
+  bool administrator = false;
 };
 const Visitor kAnn{1}, kBob{2};
 
@@ -41,6 +42,7 @@ class Limits : public testing::Test {
                              .address = visitor.address,
                              .principal = visitor.user,
                              .wrong_credentials = visitor.wrong_token,
+                             .administrator = visitor.administrator,
                              .bytes = bytes});
   }
   RequestObserver::Verdict begin(const Visitor& visitor, std::uint64_t bytes = 1) {
@@ -139,6 +141,9 @@ TEST_F(Limits, AFloodOfDataStopsNeitherLeasesNorAdministration) {
   for (int i = 0; i < 100; ++i) admitted += begin_request(kAnn, AuthRequest{}).refusal ? 0 : 1;
   EXPECT_EQ(admitted, 3);
   EXPECT_FALSE(begin(kBob, {Intent::Kind::kChangeMembers}, 0).refusal);
+  const Visitor root{.user = 3, .administrator = true};
+  for (int i = 0; i < 100; ++i) ASSERT_FALSE(begin_request(root, QuotaRequest{}).refusal);
+  EXPECT_EQ(admitted_of(100, root), 0);  // Its reads and writes count like anybody's.
 }
 
 TEST_F(Limits, AStrangerDoesNotLockOutAUserAtTheSameAddress) {

@@ -89,6 +89,23 @@ TEST(Quota, OneBusyPartitionGetsAllOfIt_InFewRounds) {
   EXPECT_LE(story.metric("cairn_quota_rounds_total"), 10);
 }
 
+TEST(Quota, ChangesThatOvertakeEachOtherAllSucceed_AndTheLastOneHolds) {
+  for (const std::uint64_t seed : seeds(2)) {
+    QuotaStory story(seed, 3, 4);
+    ASSERT_TRUE(story.begin());
+    std::vector<CallPtr<Quotas>> changes;
+    for (std::uint64_t i = 0; i < 12; ++i) {
+      const bool removes = i % 4 == 1;
+      changes.push_back(
+          story.world.request(1 + i % 3, removes ? QuotaRequest{QuotaAction::kRemove, "q/"}
+                                                 : QuotaRequest{QuotaAction::kSet, "q/", 10 + i}));
+      story.world.run_for(milliseconds(i));
+    }
+    for (const auto& change : changes) EXPECT_EQ(outcome_of(story.finish(change)), "ok");
+    EXPECT_EQ(story.put_many("q/", 30).at("ok"), story.quota("q/").keys_max);
+  }
+}
+
 TEST(Quota, KeysThatEndWithTheirLeaseOrTtlMakeRoom_AndARefusalIsNotKeptForItsIdempotencyKey) {
   QuotaStory story(2, 3, 1);
   ASSERT_TRUE(story.begin() && story.set("q/", 2));
