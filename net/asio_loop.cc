@@ -4,6 +4,7 @@
 #include <time.h>
 
 #include <algorithm>
+#include <array>
 #include <atomic>
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/io_context.hpp>
@@ -111,7 +112,7 @@ struct AsioLoop::Impl {
   microseconds alarm_at = microseconds::max();
   std::atomic<std::thread::id> thread_id{};
   std::thread thread;
-  std::optional<asio::thread_pool> aside;
+  std::array<std::optional<asio::thread_pool>, 2> lanes;
 
   void run() {
     thread_id = std::this_thread::get_id();
@@ -226,7 +227,7 @@ void AsioLoop::stop() {
   if (!m.thread.joinable()) return;
   if (asleep) m.wake();
   m.thread.join();
-  m.aside.reset();
+  for (auto& lane : m.lanes) lane.reset();
   m.thread_id = std::thread::id{};
   m.timers.clear();  // here, while the context that their sockets may need still lives
 }
@@ -274,9 +275,10 @@ void AsioLoop::call_after(microseconds delay, wal::Task task) {
   m.set_alarm(now);
 }
 
-void AsioLoop::run_aside(wal::Task work) {
-  if (!impl_->aside) impl_->aside.emplace(1);  // Its thread inherits the blocked signals.
-  asio::post(*impl_->aside, [this, work = std::move(work)]() mutable {
+void AsioLoop::run_aside(Lane lane, wal::Task work) {
+  std::optional<asio::thread_pool>& pool = impl_->lanes[static_cast<std::size_t>(lane)];
+  if (!pool) pool.emplace(1);  // Its thread inherits the blocked signals.
+  asio::post(*pool, [this, work = std::move(work)]() mutable {
     try {
       work();
     } catch (...) {

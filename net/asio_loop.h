@@ -50,9 +50,11 @@ class AsioLoop final : public wal::Executor, public Clock {
   /// On the loop's thread, or before start().
   void call_after(std::chrono::microseconds delay, wal::Task task) override;
 
-  /// Runs `work` on a second thread, which the first call starts. What has not begun when the loop
-  /// stops is dropped. On the loop's thread only.
-  void run_aside(wal::Task work);
+  /// Each lane is a thread, so work in one never waits behind work in the other.
+  enum class Lane { kClients, kPeers };
+  /// Runs `work` on the lane's thread, which the first call starts. What has not begun when the
+  /// loop stops is dropped. On the loop's thread only.
+  void run_aside(Lane lane, wal::Task work);
 
   /// Dropping this handle cancels a look-up that has not begun.
   using Lookup = std::shared_ptr<void>;

@@ -1,6 +1,9 @@
 #include "net/peer_set.h"
 
+#include <algorithm>
+#include <chrono>
 #include <utility>
+#include <variant>
 
 #include "net/peer_set_impl.h"
 
@@ -10,6 +13,11 @@ namespace {
 /// A batch frame is closed when it is this large, so that a receiver may begin with the first part
 /// while the rest is on its way. One message is never split.
 constexpr std::size_t kBatchBytes = 4u << 20;
+/// Further requests and replies are held back while so many bytes of them wait in the transport.
+constexpr std::size_t kCallsQueuedBytesMax = 256u << 10;
+/// The transport does not say when its queue has drained, so it is asked: less and less often while
+/// nothing leaves.
+constexpr std::chrono::milliseconds kHeldPauseMin{1}, kHeldPauseMax{16};
 
 }  // namespace
 
@@ -30,7 +38,47 @@ bool PeerSet::Impl::transmit(ConnectionId id, std::string frame) {
   if (!transport.send(id, std::move(frame))) return false;
   ++metrics.frames_sent;
   metrics.bytes_sent += bytes;
+  if (Link* const link = find(id)) link->queued_behind += bytes;
   return true;
+}
+
+bool PeerSet::Impl::takes_call(Link& link) const {
+  const std::size_t queued = transport.queued_bytes(link.id);
+  link.calls_queued = std::min(link.calls_queued, queued - std::min(queued, link.queued_behind));
+  return link.calls_queued < kCallsQueuedBytesMax;
+}
+
+bool PeerSet::Impl::transmit_call(Link& link, std::string frame) {
+  const std::size_t bytes = frame.size();
+  if (!transmit(link.id, std::move(frame))) return false;
+  link.calls_queued += bytes;
+  link.queued_behind = 0;
+  return true;
+}
+
+bool PeerSet::Impl::transmit_or_hold(Link& link, std::string frame) {
+  if (link.held.empty() && takes_call(link)) return transmit_call(link, std::move(frame));
+  if (link.held.empty()) release_held(link.id, kHeldPauseMin);
+  link.held_bytes += frame.size();
+  link.held.push_back(std::move(frame));
+  return true;
+}
+
+void PeerSet::Impl::release_held(ConnectionId id, std::chrono::milliseconds pause) {
+  clock.call_after(pause, [weak = weak_from_this(), id, pause] {
+    const auto self = weak.lock();
+    Link* const link = self ? self->find(id) : nullptr;
+    if (link == nullptr) return;
+    const std::size_t before = link->held.size();
+    for (; !link->held.empty() && self->takes_call(*link); link->held.pop_front()) {
+      link->held_bytes -= link->held.front().size();
+      if (!self->transmit_call(*link, std::move(link->held.front())))
+        ++self->metrics.messages_dropped;
+    }
+    if (link->held.empty()) return;
+    const bool moved = link->held.size() < before;
+    self->release_held(id, moved ? kHeldPauseMin : std::min(2 * pause, kHeldPauseMax));
+  });
 }
 
 void PeerSet::Impl::send_raft(raft::NodeId to, raft::GroupId group, raft::Message message) {
@@ -75,13 +123,18 @@ void PeerSet::Impl::flush(raft::NodeId id, Peer& peer, std::uint64_t wall_ms) {
 bool PeerSet::Impl::send(raft::NodeId to, Channel channel, const PeerMessage& message) {
   const ConnectionId id = up(to, channel);
   const std::size_t bytes = id == 0 ? 0 : frame_bytes(message);
-  if (id == 0 || bytes > kFrameBytesMax || bytes > queue_room(id, channel)) {
+  const bool is_call =
+      std::holds_alternative<Request>(message) || std::holds_alternative<Reply>(message);
+  Link* const link = is_call ? find(id) : nullptr;
+  const std::size_t held = link != nullptr ? link->held_bytes : 0;
+  if (id == 0 || bytes > kFrameBytesMax || held + bytes > queue_room(id, channel)) {
     ++metrics.messages_dropped;
     return false;
   }
   std::string frame;
   encode_frame(message, cluster_id, options.self, to, frame);
-  if (transmit(id, std::move(frame))) return true;
+  if (link != nullptr ? transmit_or_hold(*link, std::move(frame)) : transmit(id, std::move(frame)))
+    return true;
   ++metrics.messages_dropped;
   return false;
 }

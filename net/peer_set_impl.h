@@ -33,6 +33,12 @@ struct PeerSet::Impl : std::enable_shared_from_this<PeerSet::Impl> {
     bool accepted = false;     // our node accepted it
     bool accepted_us = false;  // they accepted ours
     Hello hello;               // theirs; without the boots, which only the verdict needs
+    // Requests and replies are clients' traffic. Only a little of it is in the transport's queue,
+    // so that Raft messages and snapshots overtake the rest.
+    std::deque<std::string> held;
+    std::size_t held_bytes = 0;
+    std::size_t calls_queued = 0;   // at most so many bytes of them are in that queue
+    std::size_t queued_behind = 0;  // bytes of other frames that were queued after the last of them
   };
 
   struct Peer {
@@ -103,6 +109,10 @@ struct PeerSet::Impl : std::enable_shared_from_this<PeerSet::Impl> {
   [[nodiscard]] ConnectionId up(raft::NodeId peer, Channel channel) const;
   [[nodiscard]] std::size_t queue_room(ConnectionId id, Channel channel) const;
   bool transmit(ConnectionId id, std::string frame);
+  bool transmit_or_hold(Link& link, std::string frame);
+  [[nodiscard]] bool takes_call(Link& link) const;
+  bool transmit_call(Link& link, std::string frame);
+  void release_held(ConnectionId id, std::chrono::milliseconds pause);
 
   [[nodiscard]] bool ours_to_dial(raft::NodeId peer) const { return options.self < peer; }
   [[nodiscard]] bool cluster_fits(const DecodedFrame& frame) const;

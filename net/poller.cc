@@ -17,6 +17,10 @@ namespace {
 constexpr int kEventsPerTurn = 128;
 // Larger batches save little, and all their clients would wait until the last one is served.
 constexpr std::size_t kCallsPerBatch = 8;
+// A turn reads no further batch of clients after this many calls or bytes. The others keep their
+// place for the next turn.
+constexpr std::size_t kClientReadsPerTurn = 128;
+constexpr std::size_t kClientBytesPerTurn = 256u << 10;
 
 Poller::Ready ready_of(std::uint32_t events) {
   const bool end = (events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0;
@@ -45,6 +49,7 @@ Poller::~Poller() {
 bool Poller::add(int socket, std::shared_ptr<Watcher> watcher) {
   const auto index = static_cast<std::size_t>(socket);
   if (index >= watchers_.size()) watchers_.resize(index + 1);
+  is_prioritised_.resize(watchers_.size());
   // Destructors call remove(), so it must find its memory ready.
   removed_.reserve(removed_.size() + watchers_.capacity());
   epoll_event event{};
@@ -55,6 +60,15 @@ bool Poller::add(int socket, std::shared_ptr<Watcher> watcher) {
   return true;
 }
 
+void Poller::prioritise(int socket) {
+  prioritised_.push_back(socket);
+  is_prioritised_[static_cast<std::size_t>(socket)] = true;
+}
+
+bool Poller::is_prioritised(int socket) const {
+  return socket >= 0 && is_prioritised_[static_cast<std::size_t>(socket)];
+}
+
 void Poller::remove(int socket) noexcept {
   // The descriptor's number may soon belong to another socket.
   for (Queue* queue : {&receives_, &sends_})
@@ -62,6 +76,7 @@ void Poller::remove(int socket) noexcept {
       if (call.socket == socket) call = SocketCall();
   std::replace(to_notify_.begin(), to_notify_.end(), socket, -1);
   std::erase(prioritised_, socket);
+  is_prioritised_[static_cast<std::size_t>(socket)] = false;
   removed_.push_back(std::move(watchers_[static_cast<std::size_t>(socket)]));
 }
 
@@ -127,9 +142,9 @@ void Poller::end_turn() {
 /// Reads come first, so that their answers leave in the same turn. Each socket is read once a turn.
 void Poller::do_work() {
   report_results(sends_);
-  for (const std::size_t end = receives_.calls.size(); receives_.made < end;) {
-    make_calls(receives_, std::min(end, receives_.made + kCallsPerBatch));
-    report_results(receives_);
+  if (!receives_.calls.empty()) {
+    send_to_peers();
+    receive();
   }
   const std::size_t notified = to_notify_.size();
   for (std::size_t i = 0; i < notified; ++i)
@@ -140,6 +155,35 @@ void Poller::do_work() {
   for (Queue* queue : {&receives_, &sends_}) {
     erase_first(queue->calls, queue->reported);
     queue->made = queue->reported = 0;
+  }
+}
+
+/// What the turn's tasks and timers have for peers leaves before any client is read.
+void Poller::send_to_peers() {
+  bool any = false;
+  for (std::size_t i = 0, end = to_notify_.size(); i < end; ++i) {
+    if (!is_prioritised(to_notify_[i])) continue;
+    tell(std::exchange(to_notify_[i], -1), [](Watcher& watcher) { watcher.on_turn_end(); });
+    any = true;
+  }
+  if (!any) return;
+  make_calls(sends_, sends_.calls.size());
+  report_results(sends_);
+}
+
+void Poller::receive() {
+  std::vector<SocketCall>& calls = receives_.calls;
+  auto first_client = calls.begin();
+  for (auto call = calls.begin(); call != calls.end(); ++call)
+    if (is_prioritised(call->socket)) std::rotate(first_client++, call, call + 1);
+  const auto peers = static_cast<std::size_t>(first_client - calls.begin());
+  const std::size_t end = std::min(calls.size(), peers + kClientReadsPerTurn);
+  for (std::size_t client_bytes = 0; receives_.made < end && client_bytes < kClientBytesPerTurn;) {
+    const std::size_t begin = receives_.made;
+    make_calls(receives_, std::min(end, begin + kCallsPerBatch));
+    for (std::size_t i = std::max(begin, peers); i < receives_.made; ++i)
+      client_bytes += static_cast<std::size_t>(std::max(calls[i].result, 0));
+    report_results(receives_);
   }
 }
 

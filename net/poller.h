@@ -3,7 +3,9 @@
 // costs. Stream and Listener are its users. It belongs to the loop's thread.
 //
 // A turn is one piece of the loop's work: a batch of tasks, of timers or of socket events. The
-// reads and writes that a turn asks for are made at its end.
+// reads and writes that a turn asks for are made at its end. Peers' come first, and clients' reads
+// are bounded in each turn, so a peer's wait does not grow with the number of clients that have
+// sent.
 #pragma once
 
 #include <cstddef>
@@ -48,9 +50,9 @@ class Poller {
   /// Keeps `watcher` alive until the end of the turn in which it is removed. Returns false if the
   /// kernel refuses.
   [[nodiscard]] bool add(int socket, std::shared_ptr<Watcher> watcher);
-  /// Has the socket served in every turn, even while more sockets are ready than one turn takes.
+  /// Has the socket served first in every turn, even while more are ready than one turn takes.
   /// This is for the few connections to peers, whose heartbeats must not wait behind clients.
-  void prioritise(int socket) { prioritised_.push_back(socket); }
+  void prioritise(int socket);
   /// Cancels the socket's calls. The socket must be closed right afterwards.
   void remove(int socket) noexcept;
   /// Queues a call. Its memory must stay until the result is reported or the socket is removed.
@@ -76,7 +78,10 @@ class Poller {
   };
 
   [[nodiscard]] bool has_work() const;
+  [[nodiscard]] bool is_prioritised(int socket) const;
   void do_work();
+  void send_to_peers();
+  void receive();
   void make_calls(Queue& queue, std::size_t end);
   void report_results(Queue& queue);
   template <class Tell>
@@ -90,6 +95,7 @@ class Poller {
   Queue sends_;
   std::vector<int> to_notify_;
   std::vector<int> prioritised_;
+  std::vector<bool> is_prioritised_;                // indexed by descriptor
   std::vector<std::shared_ptr<Watcher>> watchers_;  // indexed by descriptor
   std::vector<std::shared_ptr<Watcher>> removed_;   // They may still be on the stack.
   bool in_turn_ = false;

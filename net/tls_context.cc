@@ -97,7 +97,9 @@ struct ContextDraft {
     SSL_CTX_set_cipher_list(c, kTls12Ciphers);
     SSL_CTX_set_ciphersuites(c, kTls13Ciphers);
     SSL_CTX_set_options(c, SSL_OP_NO_RENEGOTIATION | SSL_OP_CIPHER_SERVER_PREFERENCE);
-    SSL_CTX_set_mode(c, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN);
+    SSL_CTX_set_mode(c, SSL_MODE_NO_AUTO_CHAIN);
+    // Giving buffers back costs time at each record, and pays only with many idle connections.
+    if (role == TlsRole::kServer) SSL_CTX_set_mode(c, SSL_MODE_RELEASE_BUFFERS);
     if (role != TlsRole::kServer || mutual || !settings.files.ca.empty())
       SSL_CTX_set_verify(c, SSL_VERIFY_PEER | (mutual ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0),
                          nullptr);

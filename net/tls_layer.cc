@@ -26,10 +26,13 @@ void TlsLayer::begin() {
   after_handshake_step();
 }
 
-/// Anybody can make a server compute, so that must not delay Raft's timers (hazard O4).
+/// Anybody can make a server compute, so that must not delay Raft's timers (hazard O4). Peers
+/// must not wait behind the handshakes of clients.
 void TlsLayer::handshake_aside() {
   aside_ = true;
+  const bool of_peer = context_->settings().role == TlsRole::kPeer;
   stream_.loop_.run_aside(
+      of_peer ? AsioLoop::Lane::kPeers : AsioLoop::Lane::kClients,
       [this, weak = std::weak_ptr(shared_), holder = stream_.holder_, &loop = stream_.loop_] {
         const auto shared = weak.lock();
         if (!shared) return;
@@ -97,8 +100,7 @@ void TlsLayer::on_received(std::size_t bytes) {
   if (!shared_->session) shared_->session.emplace(context_);
   shared_->session->feed({shared_->input.data(), bytes});
   if (ready_) return deliver();
-  // Peers are few, and must not wait behind the handshakes of clients.
-  if (context_->settings().role == TlsRole::kServer) return handshake_aside();
+  if (address_.empty()) return handshake_aside();
   shared_->session->handshake();
   after_handshake_step();
 }

@@ -53,7 +53,7 @@ Result<void> Certificates::open(const Options& options, net::AsioLoop& loop) {
 
 void Certificates::schedule_look(std::chrono::microseconds delay) {
   loop_->call_after(delay, [this] {
-    loop_->run_aside([this] {
+    loop_->run_aside(net::AsioLoop::Lane::kClients, [this] {
       for (Door& door : doors_)
         if (door.context) look(door);
       loop_->post([this] { schedule_look(kCertificateLook); });

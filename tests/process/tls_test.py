@@ -2,47 +2,22 @@
 import http.client
 import json
 import os
+import re
 import shutil
 import socket
 import ssl
-import subprocess
-import tempfile
+import threading
 import unittest
 
-from cluster import BIN, Answer, Cluster, Node, free_ports, wait_until
-
-FOLDER = tempfile.TemporaryDirectory()
-
-
-def path(name):
-    return os.path.join(FOLDER.name, name)
-
-
-def run(program, *words):
-    return subprocess.run([os.path.join(BIN, program), *words], capture_output=True, text=True,
-                          timeout=120, check=False)
-
-
-def make(folder, *words):
-    made = run("kvctl", "cert", "--dir", path(folder), "--replace", *words)
-    assert made.returncode == 0, made.stderr
+from certificates import FOLDER, make, make_bad_ones, make_good_ones, path, run, trusting
+from cluster import Answer, Cluster, Node, free_ports, wait_until
+from stalls import stalled_handshakes
 
 
 def setUpModule():
     unittest.addModuleCleanup(FOLDER.cleanup)
-    for folder in ("ours", "foreign"):
-        make(folder, "ca")
-        make(folder, "node", "1=127.0.0.1:9001,2=127.0.0.1:9002", "3=localhost")
-        make(folder, "user", "ada")
-
-
-def trusting(user=None, version=None):
-    context = ssl.create_default_context(cafile=path("ours/ca.pem"))
-    if user:
-        context.load_cert_chain(path(f"{user}.pem"), path(f"{user}.key"))
-    if version:
-        context.minimum_version = context.maximum_version = version
-    return context
+    make_good_ones()
+    make_bad_ones()
 
 
 class SecureNode(Node):
@@ -87,6 +62,17 @@ class SecureCluster(Cluster):
     node_class = SecureNode
 
 
+def put_by_http(port, *more):
+    return run("kvctl", "--endpoints", f"https://127.0.0.1:{port}", "--ca", path("ours/ca.pem"),
+               *more, "put", "k", "v")
+
+
+def put_natively(port, *more, wait=True):
+    return run("kvbench", "--endpoints", f"cairn://127.0.0.1:{port}", "--ca", path("ours/ca.pem"),
+               *more, "--keys", "1", "--ops", "1", "--clients", "1", "--warmup", "0s",
+               "--timeout", "10s" if wait else "300ms")
+
+
 class Tls(unittest.TestCase):
     def test_every_door_and_every_tool_speaks_it(self):
         with SecureCluster() as cluster:
@@ -109,22 +95,13 @@ class Tls(unittest.TestCase):
             plain = run("kvctl", "--endpoints", f"{one.host}:{one.http_port}", "get", "large")
             self.assertIn("use https://", plain.stderr)
 
-    def test_client_without_our_certificate_is_refused_and_both_ends_say_why(self):
-        with SecureCluster(size=1, flags=["--require-client-cert"]) as cluster:
+    def test_node_learns_that_a_client_does_not_trust_it(self):
+        with SecureCluster(size=1) as cluster:
             node = cluster.nodes[0]
-
-            def put(ca, *more):
-                return run("kvctl", "--endpoints", node.url, "--ca", path(f"{ca}/ca.pem"), *more,
-                           "put", "k", "v")
-            self.assertEqual(put("ours", "--cert", path("ours/ada.pem")).returncode, 0)
-            for refused, client_says, node_says in (
-                    (put("ours"), "requires a certificate", "showed no certificate"),
-                    (put("ours", "--cert", path("foreign/ada.pem")), "does not trust this end's",
-                     "an authority that is not trusted here"),
-                    (put("foreign"), "not trusted here", "does not trust this end's")):
-                self.assertEqual(refused.returncode, 3, refused.stderr)
-                self.assertIn(client_says, refused.stderr)
-                node.await_line(node_says)
+            refused = run("kvctl", "--endpoints", node.url, "--ca", path("foreign/ca.pem"),
+                          "get", "k")
+            self.assertEqual(refused.returncode, 3, refused.stderr)
+            node.await_line("does not trust this end's")
 
     def test_certificate_speaks_only_for_its_own_node(self):
         make("ours", "node", "9=db.example")
@@ -171,20 +148,138 @@ class Tls(unittest.TestCase):
             with open(f"{node.data_dir}.key") as key:
                 self.assertNotIn(key.read().splitlines()[1], node.log_text())
 
-    def test_handshakes_that_stall_keep_nobody_out(self):
-        with SecureCluster(size=1, flags=["--connections-max", "20"]) as cluster:
+    def test_ten_thousand_handshakes_that_stall_keep_nobody_out(self):
+        """Hazard H3. No stalled connection may end by its deadline and so make room."""
+        patient = ["--connections-max", "500", "--head-timeout", "10m",
+                   "--client-hello-timeout", "10m"]
+        with SecureCluster(flags=patient) as cluster:
             node = cluster.nodes[0]
-            for _ in range(200):
-                stalled = socket.create_connection((node.host, node.http_port))
-                self.addCleanup(stalled.close)
-                stalled.sendall(b"\x16\x03\x01\x02\x00\x01")
-            self.assertEqual(node.ask("PUT", "/v1/kv/k", b"v").status, 200)
+            with self.subTest(door="HTTP"), stalled_handshakes(node.http_port, 10_000):
+                node.write("k", b"v")
+            with self.subTest(door="native"), stalled_handshakes(node.client_port, 10_000):
+                self.assertEqual(put_natively(node.client_port).returncode, 0)
+            with self.subTest(door="peer"), stalled_handshakes(node.peer_port, 10_000):
+                with socket.create_connection((node.host, node.peer_port)) as connection:
+                    trusting("ours/node2").wrap_socket(connection,
+                                                       server_hostname=node.host).close()
+                cluster.wait_connected()
+                node.write("k", b"w")
 
-    def test_key_that_does_not_fit_ends_the_start(self):
-        started = run("kvd", "--data-dir", path("never"), "--tls-cert", path("ours/node1.pem"),
-                      "--tls-key", path("ours/node2.key"))
-        self.assertEqual(started.returncode, 2)
-        self.assertIn("node2.key is not the key of the certificate", started.stderr)
+    def test_own_files_that_cannot_serve_are_named_at_the_start(self):
+        for cert, key, says in (("node1", "node2", "node2.key is not the key of the certificate"),
+                                ("expired", "expired", "has a certificate that has expired")):
+            def files(prefix):
+                return [f"{prefix}cert", path(f"ours/{cert}.pem"), f"{prefix}key",
+                        path(f"ours/{key}.key"), f"{prefix}ca", path("ours/ca.pem")]
+            port, peer = free_ports(2)
+            node = ["kvd", "--data-dir", path("never"), "--http", f"127.0.0.1:{port}"]
+            for command in (
+                    [*node, *files("--tls-")],
+                    [*node, "--id", "1", "--peer", f"127.0.0.1:{peer}", *files("--peer-tls-")],
+                    ["kvctl", "--endpoints", f"https://127.0.0.1:{port}", *files("--"), "get", "k"],
+                    ["kvbench", "--endpoints", f"cairn://127.0.0.1:{port}", *files("--")]):
+                with self.subTest(program=command[0], says=says):
+                    started = run(*command)
+                    self.assertIn(says, started.stderr)
+                    self.assertEqual(started.returncode, 3 if command[0] == "kvbench" else 2)
+
+
+class Impostor(threading.Thread):
+    """A server of the test's own that shows a certificate, and notes why clients hang up."""
+
+    def __init__(self, stem):
+        super().__init__(daemon=True)
+        self.context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        self.context.load_cert_chain(path(f"{stem}.pem"), path(f"{stem}.key"))
+        self.listener = socket.create_server(("127.0.0.1", 0))
+        self.port = self.listener.getsockname()[1]
+        self.alerts = set()
+
+    def __enter__(self):
+        self.start()
+        return self
+
+    def __exit__(self, *_):
+        self.listener.shutdown(socket.SHUT_RDWR)
+        self.join()
+        self.listener.close()
+
+    def run(self):
+        while True:
+            try:
+                connection, _ = self.listener.accept()
+            except OSError:
+                return
+            with connection:
+                try:
+                    self.context.wrap_socket(connection, server_side=True).close()
+                except OSError as error:
+                    self.alerts.add(getattr(error, "reason", None))
+
+
+class EveryDoor(unittest.TestCase):
+    """Hazard A7: each listener and each dialler refuses each flaw, and both ends learn which."""
+
+    # The certificate, the reason in metrics, what Cairn says of it, and the alert that it sends.
+    FLAWS = (("ours/expired", "tls_expired", "has expired", "CERTIFICATE_EXPIRED"),
+             ("foreign/node2", "tls_unknown_authority", "is not trusted here", "UNKNOWN_CA"),
+             ("ours/self-signed", "tls_self_signed", "is self-signed", "UNKNOWN_CA"),
+             ("ours/revoked", "tls_revoked", "was revoked", "CERTIFICATE_REVOKED"))
+    NONE = (None, "tls_no_certificate", "showed no certificate", "CERTIFICATE_REQUIRED")
+    WRONG_HOST = ("ours/wrong-host", "tls_wrong_host", "does not name its host", "BAD_CERTIFICATE")
+
+    def test_listeners(self):
+        """A client's certificate names no host. Tls has the test of a peer's host."""
+        with SecureCluster(size=1, flags=["--require-client-cert"]) as cluster:
+            node = cluster.nodes[0]
+            for port, door, count in ((node.http_port, "client", 1),
+                                      (node.client_port, "client", 2), (node.peer_port, "peer", 1)):
+                for stem, reason, _, alert in (*self.FLAWS, self.NONE):
+                    with self.subTest(port=port, door=door, reason=reason):
+                        with (socket.create_connection((node.host, port), timeout=30) as connection,
+                              trusting(stem).wrap_socket(connection,
+                                                         server_hostname=node.host) as secured,
+                              self.assertRaisesRegex(ssl.SSLError, alert)):
+                            secured.recv(1)
+                        self.assertEqual(count, node.metric(
+                            f'cairn_tls_failures_total{{door="{door}",reason="{reason}"}}'))
+            for door in ("client", "peer"):
+                for _, _, says, _ in (*self.FLAWS, self.NONE):
+                    wait_until(lambda: re.search(f"{door} TLS: .* {says}", node.log_text()), 20,
+                               f"{door} TLS: {says}")
+
+    def test_clients_say_why_theirs_was_refused(self):
+        with SecureCluster(size=1, flags=["--require-client-cert"]) as cluster:
+            node = cluster.nodes[0]
+            good = put_by_http(node.http_port, "--cert", path("ours/ada.pem"))
+            self.assertEqual(good.returncode, 0, good.stderr)
+            for stem, says in ((None, "requires a certificate"),
+                               ("foreign/ada", "does not trust this end's"),
+                               ("ours/self-signed", "does not trust this end's"),
+                               ("ours/revoked", "certificate as revoked")):
+                shown = ["--cert", path(f"{stem}.pem")] if stem else []
+                with self.subTest(shown=stem):
+                    self.assertIn(says, put_by_http(node.http_port, *shown).stderr)
+                    self.assertIn(says, put_natively(node.client_port, *shown, wait=False).stderr)
+
+    def test_clients_refuse_servers(self):
+        for stem, _, says, alert in (*self.FLAWS, self.WRONG_HOST):
+            for put in (put_by_http, lambda port: put_natively(port, wait=False)):
+                with self.subTest(shown=stem, client=put), Impostor(stem) as server:
+                    self.assertIn(says, put(server.port).stderr)
+                    wait_until(lambda: alert in str(server.alerts), 5, alert)
+
+    def test_peers_refuse_those_that_they_dial(self):
+        flaws = (*self.FLAWS, self.WRONG_HOST)
+        cluster = SecureCluster(size=1 + len(flaws))
+        self.addCleanup(cluster.__exit__, None, None, None)
+        servers = [self.enterContext(Impostor(flaw[0])) for flaw in flaws]
+        for absent, server in zip(cluster.nodes[1:], servers):
+            absent.peer_port = server.port
+        cluster.nodes[0].start()
+        for (_, _, says, alert), server in zip(flaws, servers):
+            cluster.nodes[0].await_line(says)
+            wait_until(lambda: alert in str(server.alerts), 5, alert)
 
 
 if __name__ == "__main__":

@@ -1,0 +1,17 @@
+// Says in the audit log's words what a request does, and how it has ended. Only names are taken
+// from a request: never a value, an idempotency key or a token.
+#pragma once
+
+#include <cstddef>
+
+#include "kv/access/intent.h"
+#include "kv/access/observer.h"
+#include "kv/audit/audit_record.h"
+
+namespace cairn::kv {
+
+/// Adds an act for each key that the request names, but no more than `acts_max`.
+void describe_acts(const Intent& what, std::size_t acts_max, AuditRecord& record);
+void describe_outcome(const Departure& end, AuditRecord& record);
+
+}  // namespace cairn::kv

@@ -1,0 +1,68 @@
+// What the audit log knows of one request, and its form as lines of JSON. A record has no field
+// that could hold a value or a token.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace cairn::kv {
+
+/// The members of a JSON object, each with a comma before it. Texts may hold any bytes: those that
+/// are not printable ASCII are percent-encoded as in a URL, so a line is always one line of ASCII
+/// (hazard H7).
+class AuditFields {
+ public:
+  /// Only the first 4,096 bytes of a text are kept. A longer one gets a member NAME_bytes too.
+  AuditFields& text(std::string_view name, std::string_view bytes);
+  /// Leaves an empty text out.
+  AuditFields& text_if_any(std::string_view name, std::string_view bytes);
+  AuditFields& number(std::string_view name, std::uint64_t value);
+  /// Writes the number as a text, since it may not fit a double (hazard H8).
+  AuditFields& id(std::string_view name, std::uint64_t value);
+  AuditFields& flag(std::string_view name, bool value);
+
+  [[nodiscard]] const std::string& json() const { return json_; }
+
+ private:
+  void begin(std::string_view name);
+
+  std::string json_;
+};
+
+/// One thing that a request does, such as a put of one key. Each gets a line of its own.
+struct AuditAct {
+  enum class Branch : std::uint8_t { kAlways, kThen, kOtherwise };
+  AuditFields fields{};
+  Branch branch = Branch::kAlways;
+};
+
+struct AuditRecord {
+  /// Adds an act, and returns its fields so that the caller can say what it is done to.
+  AuditFields& act(std::string_view action, AuditAct::Branch branch = AuditAct::Branch::kAlways);
+
+  AuditFields who{};
+  std::vector<AuditAct> acts{};
+  std::size_t acts_omitted = 0;
+  AuditFields outcome{};
+  /// The branch that a transaction has taken. The acts of the other get no line.
+  std::optional<AuditAct::Branch> taken{};
+  bool reads_only = false;
+  bool is_txn = false;
+  bool grants_lease = false;
+};
+
+/// When and where a record is written, and its number among those of this process.
+struct AuditStamp {
+  std::uint64_t wall_ms = 0;
+  std::uint64_t node = 0;
+  std::uint64_t request = 0;
+};
+
+/// Appends the lines of a record, and returns how many they are.
+std::size_t append_audit_lines(std::string& out, const AuditRecord& record,
+                               const AuditStamp& stamp);
+
+}  // namespace cairn::kv

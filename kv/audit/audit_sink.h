@@ -1,0 +1,25 @@
+// Where audit lines go. The host supplies a file or syslog, and tests supply their own.
+#pragma once
+
+#include <cstddef>
+#include <string>
+#include <string_view>
+
+namespace cairn::kv {
+
+/// Its calls may block. They are made one at a time, and never on the loop.
+class AuditSink {
+ public:
+  struct Written {
+    std::size_t bytes = 0;
+    std::string error{};  // empty if all bytes were taken
+  };
+
+  virtual ~AuditSink() = default;
+  /// Takes as many bytes as it can. The next call begins with those that it left.
+  virtual Written write(std::string_view lines) = 0;
+  /// Makes durable what it has taken. Returns what went wrong, or nothing.
+  virtual std::string sync() = 0;
+};
+
+}  // namespace cairn::kv

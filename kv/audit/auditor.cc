@@ -1,0 +1,84 @@
+#include "kv/audit/auditor.h"
+
+#include <utility>
+#include <variant>
+
+#include "kv/audit/audit_acts.h"
+
+namespace cairn::kv {
+namespace {
+
+/// A request that had no effect gets no more lines than this, unless it was forbidden. Otherwise a
+/// stranger's few large requests could rotate the whole log away.
+constexpr std::size_t kActsOfARefusal = 16;
+
+const char* door_of(const Arrival& request) {
+  if (request.who.kind == Caller::Kind::kClient) return "native";
+  if (request.who.kind != Caller::Kind::kGuest) return "program";
+  return request.address.empty() ? "guest" : "http";
+}
+
+AuditFields who_asks(const Arrival& request) {
+  AuditFields who;
+  who.text("door", door_of(request))
+      .text_if_any("address", request.address)
+      .text_if_any("user", request.user);
+  if (request.token_id != 0) who.id("token", request.token_id);
+  if (request.who.login)
+    who.text_if_any("certificate", request.who.login->credentials.certificate_name);
+  return who;
+}
+
+/// These touch no key, and an operator needs them most while the audit log fails.
+bool is_operating(Intent::Kind kind) {
+  return kind == Intent::Kind::kInspect || kind == Intent::Kind::kDebug ||
+         kind == Intent::Kind::kDrain;
+}
+
+/// These say nothing when they succeed. A backup has the line of its beginning.
+bool is_routine(Intent::Kind kind) {
+  return kind == Intent::Kind::kInspect || kind == Intent::Kind::kOpenSession ||
+         kind == Intent::Kind::kBackupPiece;
+}
+
+bool is_empty_poll(const Departure& end) {
+  const auto* batch = end.reply != nullptr ? std::get_if<EventBatch>(end.reply) : nullptr;
+  return batch != nullptr && batch->events.empty();
+}
+
+}  // namespace
+
+// No request that passes the gate has so many members.
+Auditor::Auditor(AuditLog& log, const Options& options)
+    : log_(log), acts_max_(3 * options.batch_operations_max + 4096) {}
+
+RequestObserver::Verdict Auditor::before(const Arrival& request) {
+  const Intent::Kind kind = request.what.kind;
+  // Health probes have no credentials, and would fill the log with refusals of details.
+  if (kind == Intent::Kind::kInspect && !request.wrong_credentials) return {};
+  if (!is_operating(kind))
+    if (auto refusal = log_.refusal()) return {.refusal = std::move(refusal)};
+  AuditRecord record{.who = who_asks(request)};
+  describe_acts(request.what, acts_max_, record);
+  const bool only_if_refused = is_routine(kind) || (record.reads_only && !log_.options().reads);
+  return {.after = [this, only_if_refused, record = std::move(record)](
+                       const Departure& end) mutable { finish(record, only_if_refused, end); }};
+}
+
+void Auditor::finish(AuditRecord& record, bool only_if_refused, const Departure& end) {
+  const Error* const error = end.error;
+  if (error == nullptr && (only_if_refused || is_empty_poll(end))) return;
+  describe_outcome(end, record);
+  if (error == nullptr || error->committed != Committed::kNo) return log_.add_served(record);
+  if (error->code != Errc::kForbidden && record.acts.size() > kActsOfARefusal) {
+    record.acts_omitted += record.acts.size() - kActsOfARefusal;
+    record.acts.resize(kActsOfARefusal);
+  }
+  log_.add_refused(record);
+}
+
+std::string Auditor::obstacle() const {
+  return log_.refuses() ? "the audit log cannot be written" : "";
+}
+
+}  // namespace cairn::kv

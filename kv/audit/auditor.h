@@ -1,0 +1,29 @@
+// The audit log's place at the gate: it decides which requests get lines, and which are refused
+// while lines cannot be written.
+#pragma once
+
+#include <cstddef>
+#include <string>
+
+#include "cairn/kv/options.h"
+#include "kv/access/observer.h"
+#include "kv/audit/audit_log.h"
+#include "kv/audit/audit_record.h"
+
+namespace cairn::kv {
+
+class Auditor final : public RequestObserver {
+ public:
+  Auditor(AuditLog& log, const Options& options);
+
+  [[nodiscard]] Verdict before(const Arrival& request) override;
+  [[nodiscard]] std::string obstacle() const override;
+
+ private:
+  void finish(AuditRecord& record, bool only_if_refused, const Departure& end);
+
+  AuditLog& log_;
+  const std::size_t acts_max_;
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,260 @@
+#include "kv/host/audit_sinks.h"
+
+#include <fcntl.h>
+#include <poll.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstdint>
+#include <cstdio>
+#include <filesystem>
+#include <system_error>
+#include <utility>
+
+#include "wal/process.h"
+
+namespace cairn::kv {
+namespace {
+
+/// A pipe or a socket that takes nothing for this long has failed.
+constexpr int kSinkPatienceMs = 500;
+
+/// What both sinks have: a path, and a descriptor that is opened again after a failure.
+class SinkAtPath : public AuditSink {
+ public:
+  explicit SinkAtPath(std::string path) : path_(std::move(path)) {}
+  ~SinkAtPath() override { close(); }
+  SinkAtPath(const SinkAtPath&) = delete;
+  SinkAtPath& operator=(const SinkAtPath&) = delete;
+
+  /// Returns false and sets errno if it fails.
+  [[nodiscard]] virtual bool open() = 0;
+  /// Says what errno means.
+  [[nodiscard]] std::string failure() const {
+    const int error = errno;
+    return path_ + ": " + std::generic_category().message(error);
+  }
+
+ protected:
+  [[nodiscard]] const std::string& path() const { return path_; }
+  [[nodiscard]] int descriptor() const { return descriptor_; }
+  bool adopt(int opened) {
+    if (opened < 0) return false;
+    close();
+    descriptor_ = opened;
+    wal::close_in_children(opened);
+    return true;
+  }
+  void close() {
+    const int error = errno;
+    if (descriptor_ >= 0) ::close(std::exchange(descriptor_, -1));
+    errno = error;
+  }
+  /// Like write(2), but it waits a little for room.
+  [[nodiscard]] ssize_t write_some(std::string_view bytes) const {
+    for (;;) {
+      const ssize_t written = ::write(descriptor_, bytes.data(), bytes.size());
+      if (written >= 0 || (errno != EAGAIN && errno != EINTR)) return written;
+      pollfd room{descriptor_, POLLOUT, 0};
+      if (::poll(&room, 1, kSinkPatienceMs) != 0) continue;
+      errno = ETIMEDOUT;
+      return -1;
+    }
+  }
+
+ private:
+  const std::string path_;
+  int descriptor_ = -1;
+};
+
+/// It looks at its path before each write, so it follows a file that was moved, removed or
+/// truncated without being told.
+class AuditFile final : public SinkAtPath {
+ public:
+  AuditFile(std::string path, const AuditOptions& options)
+      : SinkAtPath(std::move(path)),
+        bytes_max_(options.file_bytes_max),
+        files_kept_(options.files_kept) {}
+
+  bool open() override {
+    const int flags = O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NONBLOCK | O_NOCTTY;
+    if (!adopt(::open(path().c_str(), flags, 0600)) || ::fstat(descriptor(), &file_) != 0)
+      return false;
+    may_end_in_a_line_ = true;
+    return true;
+  }
+
+  Written write(std::string_view lines) override {
+    Written done;
+    while (done.bytes < lines.size()) {
+      const std::string_view rest = lines.substr(done.bytes);
+      if (!follow_path() || !end_torn_line() || !rotate_for(rest.find('\n') + 1))
+        return {done.bytes, failure()};
+      const Written piece = append(what_fits(rest));
+      done = {done.bytes + piece.bytes, piece.error};
+      if (!done.error.empty()) break;
+    }
+    return done;
+  }
+
+  std::string sync() override { return flush() ? "" : failure(); }
+
+ private:
+  [[nodiscard]] std::uint64_t size() const { return static_cast<std::uint64_t>(file_.st_size); }
+  [[nodiscard]] bool is_regular() const { return S_ISREG(file_.st_mode); }
+  [[nodiscard]] bool flush() const { return !is_regular() || ::fdatasync(descriptor()) == 0; }
+
+  /// A link such as /dev/stdout is never renamed, whatever it leads to.
+  [[nodiscard]] bool rotates() const {
+    struct stat named {};
+    return bytes_max_ > 0 && ::lstat(path().c_str(), &named) == 0 && S_ISREG(named.st_mode);
+  }
+
+  bool follow_path() {
+    struct stat now {};
+    if (::stat(path().c_str(), &now) == 0 && now.st_ino == file_.st_ino &&
+        now.st_dev == file_.st_dev) {
+      file_.st_size = now.st_size;
+      return true;
+    }
+    return flush() && open();
+  }
+
+  /// A crash may have left half a line, which must not spoil the next.
+  bool end_torn_line() {
+    if (!may_end_in_a_line_ || !is_regular() || size() == 0) {
+      may_end_in_a_line_ = false;
+      return true;
+    }
+    char last = '\n';
+    if (const int reader = ::open(path().c_str(), O_RDONLY | O_CLOEXEC); reader >= 0) {
+      if (::pread(reader, &last, 1, file_.st_size - 1) != 1) last = '\n';
+      ::close(reader);
+    }
+    if (last != '\n' && write_some("\n") != 1) return false;
+    if (last != '\n') ++file_.st_size;
+    may_end_in_a_line_ = false;
+    return true;
+  }
+
+  bool rotate_for(std::size_t line_bytes) {
+    if (size() == 0 || size() + line_bytes <= bytes_max_ || !rotates()) return true;
+    const auto name = [this](std::uint32_t age) {
+      return age == 0 ? path() : path() + "." + std::to_string(age);
+    };
+    // Only the files below the first free name move, so that a rotation which fails halfway and
+    // is tried again does not push out one more file each time.
+    std::uint32_t free_age = 1;
+    while (free_age < files_kept_ && ::access(name(free_age).c_str(), F_OK) == 0) ++free_age;
+    if (!flush()) return false;
+    for (std::uint32_t age = free_age; age > 0; --age)
+      if (std::rename(name(age - 1).c_str(), name(age).c_str()) != 0) return false;
+    return open();
+  }
+
+  /// Returns the lines that fit into the file, and at least one.
+  [[nodiscard]] std::string_view what_fits(std::string_view lines) const {
+    if (size() + lines.size() <= bytes_max_ || !rotates()) return lines;
+    const std::size_t room = bytes_max_ > size() ? bytes_max_ - size() : 0;
+    const std::size_t end = lines.substr(0, room).rfind('\n');
+    return lines.substr(0, (end != std::string_view::npos ? end : lines.find('\n')) + 1);
+  }
+
+  /// A line that fits only in part is taken back, since the rest might go to another file.
+  Written append(std::string_view lines) {
+    std::size_t done = 0;
+    while (done < lines.size()) {
+      const ssize_t written = write_some(lines.substr(done));
+      if (written < 0) break;
+      done += static_cast<std::size_t>(written);
+    }
+    if (done == lines.size()) return {done};
+    const std::string error = failure();
+    const std::size_t whole = lines.substr(0, done).rfind('\n') + 1;
+    struct stat now {};
+    if (whole < done && is_regular() && ::fstat(descriptor(), &now) == 0 &&
+        ::ftruncate(descriptor(), now.st_size - static_cast<off_t>(done - whole)) == 0)
+      done = whole;
+    return {done, error};
+  }
+
+  const std::uint64_t bytes_max_;
+  const std::uint32_t files_kept_;
+  struct stat file_ {};
+  bool may_end_in_a_line_ = false;
+};
+
+/// It sends datagrams itself, because syslog(3) reports no failure and its settings belong to the
+/// embedding program.
+class AuditSyslog final : public SinkAtPath {
+ public:
+  using SinkAtPath::SinkAtPath;
+
+  bool open() override {
+    sockaddr_un address{};
+    address.sun_family = AF_UNIX;
+    errno = ENAMETOOLONG;
+    if (path().size() >= sizeof address.sun_path) return false;
+    path().copy(address.sun_path, path().size());
+    if (adopt(::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)) &&
+        ::connect(descriptor(), reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0)
+      return true;
+    close();
+    return false;
+  }
+
+  Written write(std::string_view lines) override {
+    std::size_t done = 0;
+    while (done < lines.size()) {
+      const std::size_t end = lines.find('\n', done);
+      message_.assign(head_).append(lines.substr(done, end - done));
+      if (!send()) return {done, failure()};
+      done = end + 1;
+    }
+    return {done};
+  }
+
+  std::string sync() override { return {}; }
+
+ private:
+  /// A daemon that was restarted has a new socket, which is no failure.
+  bool send() {
+    if (descriptor() >= 0 && write_some(message_) >= 0) return true;
+    if (descriptor() >= 0 && errno == ETIMEDOUT) return false;
+    return open() && write_some(message_) >= 0;
+  }
+
+  /// The number says facility authpriv and severity info. The daemon adds time and host.
+  const std::string head_ = "<86>cairn[" + std::to_string(::getpid()) + "]: ";
+  std::string message_;
+};
+
+}  // namespace
+
+std::optional<std::string> syslog_socket_of(std::string_view log) {
+  constexpr std::string_view kPrefix = "syslog:";
+  if (log == "syslog") return "/dev/log";
+  if (!log.starts_with(kPrefix)) return std::nullopt;
+  return std::string(log.substr(kPrefix.size()));
+}
+
+Result<std::unique_ptr<AuditSink>> open_audit_sink(const AuditOptions& options) {
+  const std::optional<std::string> socket = syslog_socket_of(options.log);
+  // The program may change its directory later.
+  std::error_code unknown;
+  const std::string path = std::filesystem::absolute(socket.value_or(options.log), unknown);
+  if (unknown)
+    return Error(Errc::kConfiguration, "audit.log: the path is empty or cannot be found");
+  std::unique_ptr<SinkAtPath> sink;
+  if (socket)
+    sink = std::make_unique<AuditSyslog>(path);
+  else
+    sink = std::make_unique<AuditFile>(path, options);
+  if (!sink->open()) return Error(Errc::kConfiguration, "audit.log: " + sink->failure());
+  return std::unique_ptr<AuditSink>(std::move(sink));
+}
+
+}  // namespace cairn::kv

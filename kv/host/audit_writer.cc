@@ -1,0 +1,41 @@
+#include "kv/host/audit_writer.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <utility>
+
+#include "kv/audit/audit_log.h"
+#include "kv/audit/auditor.h"
+#include "kv/host/audit_sinks.h"
+
+namespace cairn::kv {
+
+AuditWriter::AuditWriter() = default;
+AuditWriter::~AuditWriter() = default;
+
+Result<void> AuditWriter::open(const Options& options, net::AsioLoop& loop, std::string thread_name,
+                               wal::ThreadExecutor::OnBroken broken) {
+  if (options.audit.log.empty()) return {};
+  auto sink = open_audit_sink(options.audit);
+  if (!sink) return sink.error();
+  sink_ = std::move(*sink);
+  thread_ = std::make_unique<wal::ThreadExecutor>(std::move(thread_name), std::move(broken));
+  log_ =
+      std::make_unique<AuditLog>(AuditSeams{&loop, &loop, thread_.get(), sink_.get(), options.log},
+                                 options.audit, std::max<std::uint64_t>(options.node_id, 1));
+  auditor_ = std::make_unique<Auditor>(*log_, options);
+  return {};
+}
+
+void AuditWriter::close() {
+  if (!log_) return;
+  // That thread blocks the signals which a broken pipe or a file's size limit would raise.
+  thread_->post([this] { log_->close(); });
+  thread_->stop(wal::ThreadExecutor::Queued::kFinish);
+}
+
+void AuditWriter::add_metrics(std::vector<Sample>& out) const {
+  if (log_) log_->add_metrics(out);
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,43 @@
+// The audit log of a host, with its sink and its thread. It outlives a node that is opened anew.
+#pragma once
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "cairn/kv/error.h"
+#include "cairn/kv/members.h"
+#include "cairn/kv/options.h"
+#include "kv/access/observer.h"
+#include "net/asio_loop.h"
+#include "wal/thread_executor.h"
+
+namespace cairn::kv {
+
+class AuditLog;
+class AuditSink;
+
+class AuditWriter {
+ public:
+  AuditWriter();
+  ~AuditWriter();
+  AuditWriter(const AuditWriter&) = delete;
+  AuditWriter& operator=(const AuditWriter&) = delete;
+
+  /// Does nothing unless the options ask for an audit log. The error is kConfiguration.
+  [[nodiscard]] Result<void> open(const Options& options, net::AsioLoop& loop,
+                                  std::string thread_name, wal::ThreadExecutor::OnBroken broken);
+  /// Writes what is left. The loop must have stopped.
+  void close();
+  /// Returns null if there is no audit log.
+  [[nodiscard]] RequestObserver* observer() const { return auditor_.get(); }
+  void add_metrics(std::vector<Sample>& out) const;
+
+ private:
+  std::unique_ptr<AuditSink> sink_;
+  std::unique_ptr<AuditLog> log_;
+  std::unique_ptr<RequestObserver> auditor_;
+  std::unique_ptr<wal::ThreadExecutor> thread_;
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,41 @@
+"""Connections that begin a TLS handshake and then say nothing more."""
+import resource
+import socket
+import ssl
+import struct
+import time
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager, suppress
+
+SPARE_FILES = 500
+
+
+def client_hello() -> bytes:
+    sent = ssl.MemoryBIO()
+    client = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).wrap_bio(ssl.MemoryBIO(), sent,
+                                                              server_hostname="localhost")
+    with suppress(ssl.SSLWantReadError):
+        client.do_handshake()
+    return sent.read()
+
+
+@contextmanager
+def stalled_handshakes(port: int, count: int, seconds: float = 0) -> Iterator[int]:
+    """Opens them to a port of 127.0.0.1, spread over so many seconds. Yields their number, which
+    is less than `count` where this process may not have so many files. One in twenty sends a
+    whole hello, which makes the server compute; the others stop after six bytes."""
+    hello = client_hello()
+    most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+    count = min(count, most - SPARE_FILES)
+    began = time.monotonic()
+    with ExitStack() as connections:
+        for number in range(count):
+            if seconds and number % 10 == 0:
+                time.sleep(max(0, began + seconds * number / count - time.monotonic()))
+            connection = connections.enter_context(socket.socket())
+            # A reset at the end leaves no port in TIME_WAIT.
+            connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+            connection.connect(("127.0.0.1", port))
+            connection.send(hello if number % 20 == 0 else hello[:6])
+        yield count
