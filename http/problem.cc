@@ -4,6 +4,7 @@
 #include <iterator>
 #include <string_view>
 
+#include "cairn/kv/auth.h"
 #include "http/json_text.h"
 
 namespace cairn::http {
@@ -90,6 +91,17 @@ std::uint32_t seconds_up(std::uint32_t ms) {
   return std::max(1u, ms / 1000 + (ms % 1000 != 0));
 }
 
+/// A detail may quote a name from the request, and a client may have put its token there.
+std::string without_tokens(std::string text) {
+  constexpr std::size_t kDigitsMin = 16;
+  for (std::size_t at = 0; (at = text.find(kv::kTokenPrefix, at)) != std::string::npos; ++at) {
+    const std::size_t digits = at + kv::kTokenPrefix.size();
+    const std::size_t end = text.find_first_not_of("0123456789abcdef", digits);
+    if (std::min(end, text.size()) >= digits + kDigitsMin) text.replace(at, end - at, "[secret]");
+  }
+  return text;
+}
+
 }  // namespace
 
 std::span<const ProblemRow> problem_table() noexcept {
@@ -151,7 +163,8 @@ Response problem_response(const Problem& problem) {
   b += ",\"status\":";
   append_number(b, static_cast<std::uint64_t>(row.status));
   b += ",\"detail\":";
-  append_json_string(b, problem.detail.empty() ? std::string_view(row.title) : problem.detail);
+  append_json_string(
+      b, problem.detail.empty() ? std::string(row.title) : without_tokens(problem.detail));
   b += ",\"code\":\"";
   b += row.name;
   b += retryable ? "\",\"retryable\":true" : "\",\"retryable\":false";

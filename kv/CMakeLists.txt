@@ -21,7 +21,14 @@ cairn_library(kv
   saga/saga.cc
   store.cc
   store_backup.cc
-  test_cluster.cc)
+  test_cluster.cc
+  audit/audit_acts.cc
+  audit/audit_log.cc
+  audit/audit_record.cc
+  audit/auditor.cc
+  host/audit_sinks.cc
+  host/audit_writer.cc
+  host/private_directory.cc)
 target_include_directories(cairn_kv PUBLIC
   $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include>
   $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)

@@ -152,6 +152,8 @@ std::optional<Error> wrong_numbers(const Options& o) {
       {"watch_bytes_max", o.watch_bytes_max, option_ranges::kWatchBytesMax},
       {"watchers_max", o.watchers_max, option_ranges::kWatchersMax},
       {"slow_request", in_ms(o.slow_request), option_ranges::kSlowRequest},
+      {"audit.files_kept", o.audit.files_kept, option_ranges::kAuditFilesKept},
+      {"audit.queue_bytes_max", o.audit.queue_bytes_max, option_ranges::kAuditQueueBytesMax},
       {"client_limits.connections_max", c.connections_max, option_ranges::kClientConnectionsMax},
       {"client_limits.frame_bytes_max", c.frame_bytes_max, option_ranges::kClientFrameBytesMax},
       {"client_limits.in_flight_max", c.in_flight_max, option_ranges::kClientInFlightMax},

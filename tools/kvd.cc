@@ -22,6 +22,7 @@
 #include "tools/kvd_log.h"
 #include "tools/lib/console.h"
 #include "tools/lib/environment.h"
+#include "tools/lib/secrets.h"
 #include "tools/lib/service_manager.h"
 #include "tools/lib/setting_values.h"
 
@@ -63,7 +64,7 @@ class Log {
 
  private:
   static std::string text(const kv::LogLine& line, LogFormat format) {
-    return format_line(line, format, std::chrono::system_clock::now());
+    return without_secrets(format_line(line, format, std::chrono::system_clock::now()));
   }
 
   const LogFormat format_;
@@ -273,7 +274,8 @@ int kvd_main(const std::vector<std::string>& arguments, const OpenStore& open) {
   if (auto valid = kv::validate(options.store); valid.has_error()) {
     return fail(kBadConfiguration, valid.error().detail);
   }
-  if (settings.on("print-config")) return printed(settings.print_config());
+  if (settings.on("print-config")) return printed(without_secrets(settings.print_config()));
+  if (!settings.on("core-dumps")) forbid_core_dumps();
   using Level = kv::LogLine::Level;
   Log log(options.log_format, options.log_level);
   log.write({Level::kInfo, "kvd " CAIRN_VERSION ", data directory " +

@@ -36,6 +36,9 @@ void read_kvd_retention(const Settings& settings, kv::Options& store);
                                                          kv::LimitOptions& limits);
 [[nodiscard]] std::vector<Setting> kvd_tls_settings();
 [[nodiscard]] std::optional<std::string> read_kvd_tls(const Settings& settings, kv::Options& store);
+[[nodiscard]] std::vector<Setting> kvd_audit_settings();
+[[nodiscard]] std::optional<std::string> read_kvd_audit(const Settings& settings,
+                                                        kv::AuditOptions& audit);
 /// What the settings ask for, or an error naming where the bad value came from.
 [[nodiscard]] std::optional<std::string> read_kvd_options(const Settings& settings,
                                                           KvdOptions& options);

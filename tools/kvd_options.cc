@@ -270,6 +270,9 @@ std::vector<Setting> operating_settings() {
        .fallback = "0s",
        .help = "after SIGTERM, how long others lead and /readyz says 503 before it stops",
        .max = 3'600'000},
+      {.name = "core-dumps",
+       .kind = Kind::kSwitch,
+       .help = "allow core dumps, although they hold private keys, tokens and values"},
   };
 }
 
@@ -399,9 +402,10 @@ std::uint64_t default_memory(const std::string& root) {
 
 std::vector<Setting> kvd_settings() {
   std::vector<Setting> table = identity_settings();
-  for (auto& part : {consensus_settings(), storage_settings(), request_settings(),
-                     kvd_retention_settings(), http_settings(), client_settings(),
-                     kvd_tls_settings(), kvd_limit_settings(), operating_settings()}) {
+  for (auto& part :
+       {consensus_settings(), storage_settings(), request_settings(), kvd_retention_settings(),
+        http_settings(), client_settings(), kvd_tls_settings(), kvd_limit_settings(),
+        kvd_audit_settings(), operating_settings()}) {
     table.insert(table.end(), part.begin(), part.end());
   }
   table.push_back({.name = "admin-token-to",
@@ -468,6 +472,7 @@ std::optional<std::string> read_kvd_options(const Settings& settings, KvdOptions
   read_kvd_retention(settings, store);
   if (auto error = read_kvd_tls(settings, store)) return error;
   if (auto error = read_kvd_limits(settings, store.limits)) return error;
+  if (auto error = read_kvd_audit(settings, store.audit)) return error;
 
   http::ServerOptions& door = options.http;
   door.listen = settings.text("http");
@@ -477,9 +482,8 @@ std::optional<std::string> read_kvd_options(const Settings& settings, KvdOptions
   }
   door.allowed_origins = settings.list("allow-origin");
   for (const std::string& origin : door.allowed_origins) {
-    if (auto fault = http::origin_fault(origin)) {
+    if (auto fault = http::origin_fault(origin))
       return settings.where("allow-origin") + ": " + *fault;
-    }
   }
   door.body_bytes_max = store.value_bytes_max;
   // JSON and base64 make a batch up to half as large again.

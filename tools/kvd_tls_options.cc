@@ -4,13 +4,14 @@
 #include <vector>
 
 #include "tools/kvd.h"
+#include "tools/lib/secrets.h"
 
 namespace cairn::tools {
 namespace {
 
 kv::TlsOptions files_behind(const Settings& settings, const std::string& prefix) {
-  return {settings.text(prefix + "cert"), settings.text(prefix + "key"),
-          settings.text(prefix + "ca")};
+  const auto file = [&](const char* name) { return credential_path(settings.text(prefix + name)); };
+  return {file("cert"), file("key"), file("ca")};
 }
 
 }  // namespace

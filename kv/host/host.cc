@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "kv/cluster/identity/quarantine.h"
+#include "kv/host/private_directory.h"
 #include "kv/host/process.h"
 #include "kv/host/system_random.h"
 
@@ -128,12 +129,15 @@ Result<std::shared_ptr<Host>> Host::open(Options options, std::unique_ptr<wal::F
 Result<void> Host::start() {
   try {
     if (auto loaded = certificates_.open(options_, loop_); !loaded) return loaded;
+    const auto on_broken = [this](std::exception_ptr e) { broken(std::move(e)); };
+    if (auto opened = audit_.open(options_, loop_, thread_name("audit"), on_broken); !opened)
+      return opened;
     if (!options_.peer.empty()) make_transport();
-    auto node = Node::open(seams(), options_);
+    auto node = open_node();
     if (!node && may_open_again(node.error())) {
       run_out(log_);
       run_out(scrub_);
-      node = Node::open(seams(), options_);
+      node = open_node();
     }
     if (!node) return node.error();
     node_ = std::move(*node);
@@ -143,6 +147,14 @@ Result<void> Host::start() {
   } catch (const std::exception& e) {  // this thread is the executor for now
     return Error(Errc::kInternal, e.what());
   }
+}
+
+Result<std::shared_ptr<Node>> Host::open_node() {
+  auto node = Node::open(seams(), options_);
+  if (!node) return node;
+  make_directory_private(options_);
+  if (audit_.observer() != nullptr) (*node)->observe(*audit_.observer());
+  return node;
 }
 
 void Host::make_transport() {
@@ -166,6 +178,7 @@ std::vector<Sample> Host::metrics() const {
   std::vector<Sample> samples = node_->metrics();
   add_thread_metrics(samples);
   certificates_.add_metrics(samples);
+  audit_.add_metrics(samples);
   if (door_) door_->add_metrics(samples);
   return samples;
 }
@@ -313,7 +326,7 @@ void Host::open_anew() {
   if (stopped_) return;
   node_->release();
   make_transport();
-  auto node = Node::open(seams(), options_);
+  auto node = open_node();
   if (!node && may_open_again(node.error())) {
     log_.post([this] { scrub_.post([this] { loop_.post([this] { open_anew(); }); }); });
     return;
@@ -348,6 +361,7 @@ void Host::wait_for_space(const Error& full) {
 // waits for it. What is dropped on the way is answered by its OneAnswer.
 void Host::tear_down() {
   loop_.stop();
+  audit_.close();
   revoke_views(true);
   read_.stop(wal::ThreadExecutor::Queued::kDrop);
   scrub_.stop(wal::ThreadExecutor::Queued::kDrop);

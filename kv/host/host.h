@@ -14,6 +14,7 @@
 #include "cairn/kv/members.h"
 #include "cairn/kv/options.h"
 #include "kv/door/door_server.h"
+#include "kv/host/audit_writer.h"
 #include "kv/host/certificates.h"
 #include "kv/host/revocable_view.h"
 #include "kv/node/node.h"
@@ -97,6 +98,7 @@ class Host : public std::enable_shared_from_this<Host> {
 
   [[nodiscard]] Result<void> start();
   [[nodiscard]] NodeSeams seams();
+  [[nodiscard]] Result<std::shared_ptr<Node>> open_node();
   [[nodiscard]] Result<void> open_door();
   void make_transport();
   [[nodiscard]] std::string thread_name(const char* what) const;
@@ -126,6 +128,7 @@ class Host : public std::enable_shared_from_this<Host> {
   wal::ThreadExecutor read_;
   wal::ThreadExecutor scrub_;
   wal::ThreadExecutor compact_;
+  AuditWriter audit_;
   std::unique_ptr<net::AsioTransport> transport_;
   std::unique_ptr<door::DoorServer> door_;  // null without Options::client
   std::shared_ptr<Node> node_;

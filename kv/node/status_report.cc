@@ -47,6 +47,8 @@ std::vector<std::string> report_not_ready(const NodeParts& parts) {
   else if (parts.life.lacks_room())
     reasons.push_back(kShortage);
   for (std::string& obstacle : parts.admission.obstacles()) reasons.push_back(std::move(obstacle));
+  for (const RequestObserver* const observer : parts.gate.observers())
+    if (std::string why = observer->obstacle(); !why.empty()) reasons.push_back(std::move(why));
   if (parts.balance.draining()) reasons.push_back("draining: other nodes lead its partitions");
   if (parts.life.stop_requested()) reasons.push_back("stopping");
   if (parts.life.joining()) reasons.push_back(parts.joining.reason());

@@ -18,6 +18,8 @@ import threading
 import time
 from urllib.parse import quote
 
+import canaries
+
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.append(os.path.join(HERE, "..", "..", "tools", "peers"))
 
@@ -251,6 +253,7 @@ class Cluster:
             if kind is not None and os.path.exists(node.log_path):
                 print(f"--- node {node.id}\n{node.log_tail()}")
             found += node.sanitizer_reports()
+        found += canaries.leaks_in(self.dir)
         shutil.rmtree(self.dir, ignore_errors=True)
         assert not found, "\n".join(found)
 

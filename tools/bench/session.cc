@@ -88,6 +88,7 @@ std::unique_ptr<Driver> Session::make_driver() {
   if (!options_.native.empty()) {
     kv::ClientOptions client;
     client.timeout = options_.timeout;
+    client.connect_timeout = std::min(client.connect_timeout, client.timeout);
     client.sessions = options_.sessions;
     client.token = options_.token;
     client.breaker.failures = 0;  // The load is what was asked for, however the cluster fares.

@@ -5,6 +5,8 @@
 
 #include <cstdio>
 
+#include "tools/lib/secrets.h"
+
 namespace cairn::tools {
 namespace {
 
@@ -19,7 +21,7 @@ LineSink& standard_error() {
 }
 
 void say(const std::string& line) {
-  standard_error().write(line + "\n");
+  standard_error().write(without_secrets(line) + "\n");
 }
 
 int fail(int status, const std::string& text) {

@@ -8,7 +8,7 @@ build_packages=(
   curl dpkg-dev file
 )
 test_packages=(
-  libgtest-dev libgmock-dev git iproute2 python3-minimal python3 python3-yaml btrfs-progs
+  libgtest-dev libgmock-dev git openssl iproute2 python3-minimal python3 python3-yaml btrfs-progs
   clang clang-format clang-tidy libclang-rt-14-dev flake8 mypy shellcheck
   squashfs-tools wget httpie python3-requests nodejs default-jdk-headless golang-go
   liblua5.3-0 libopentracing-c-wrapper0

@@ -3,6 +3,8 @@
 #include <filesystem>
 #include <memory>
 
+#include "tools/lib/secrets.h"
+
 namespace cairn::tools {
 
 std::vector<Setting> tls_flags() {
@@ -21,7 +23,7 @@ net::TlsFiles tls_files(const Settings& settings) {
   net::TlsFiles files{settings.text("cert"), settings.text("key"), settings.text("ca")};
   if (files.key.empty() && !files.cert.empty())
     files.key = std::filesystem::path(files.cert).replace_extension(".key");
-  return files;
+  return {credential_path(files.cert), credential_path(files.key), credential_path(files.ca)};
 }
 
 std::optional<std::string> secure_endpoints(const Settings& settings,

@@ -17,13 +17,16 @@ from failover import failover
 from growth import growth, many_keys, scans
 from machine import environment
 from result import Results
+from security import audit_log, handshakes, https, native_tls, peer_tls, rights, stalls
 from size import size_and_start
 
 QUICK = {"puts": puts, "gets": gets, "one-node": one_node, "failover": failover}
 FULL = {**QUICK, "embedded": embedded, "mixes": mixes, "growth": growth, "scans": scans,
         "catch-up": catch_up, "compaction": compaction, "size-and-start": size_and_start,
         "many-keys": many_keys, "txn-and-put": txn_and_put, "txn-and-etcd": txn_and_etcd,
-        "history": history, "baseline": baseline}
+        "history": history, "baseline": baseline, "https": https, "native-tls": native_tls,
+        "peer-tls": peer_tls, "handshakes": handshakes, "stalls": stalls, "rights": rights,
+        "audit-log": audit_log}
 README, PICTURE = "benchmarks/README.md", "docs/images/peers.svg"
 
 
@@ -40,6 +43,8 @@ def options():
     parser.add_argument("--rounds", type=int, default=5,
                         help="rounds of each row (default 5; half as many beside ourselves)")
     parser.add_argument("--seconds", type=int, help="length of a run (default 3; --full 2)")
+    parser.add_argument("--patience", type=float, metavar="SECONDS",
+                        help="longest wait for a quiet machine before a run (default 30)")
     parser.add_argument("--add", action="store_true",
                         help="to the results that are there: only these sections are replaced")
     parser.add_argument("--try", dest="trial", action="store_true",
@@ -90,6 +95,8 @@ def measure(asked, sections):
         results.go_on_from(Results.read(os.path.join(asked.out, "peers.json")))
     bench = Bench(data, asked.rounds, results, say, lambda: write(asked.out, results),
                   0.01 if asked.trial else 1)
+    if asked.patience is not None:
+        bench.patience = asked.patience
     lost = []
     try:
         for number, (name, section) in enumerate(sections.items(), 1):

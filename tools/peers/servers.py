@@ -14,11 +14,12 @@ from machine import Failed, free_ports
 BIN = os.environ.get("CAIRN_BIN", "build/release/bin")
 
 
-def ask(port, method, path, body=None, timeout=2):
-    """(status, body) or None when there is no answer."""
-    connection = http.client.HTTPConnection("127.0.0.1", port, timeout=timeout)
+def ask(port, method, path, body=None, timeout=2, trust=None, headers=None):
+    """(status, body) or None when there is no answer. With `trust` it speaks TLS."""
+    connection = (http.client.HTTPSConnection("127.0.0.1", port, timeout=timeout, context=trust)
+                  if trust else http.client.HTTPConnection("127.0.0.1", port, timeout=timeout))
     try:
-        connection.request(method, path, body=body)
+        connection.request(method, path, body=body, headers=headers or {})
         answer = connection.getresponse()
         return answer.status, answer.read()
     except (OSError, http.client.HTTPException):
@@ -102,6 +103,11 @@ class Cairn(Cluster):
         self.native = [0] + free_ports(nodes)
         self.flags = list(flags)
         self.kvd = os.path.join(programs, "kvd")
+        self.trust = None  # an ssl.SSLContext where the HTTP door has TLS
+        self.headers = {}
+
+    def get(self, node, path):
+        return ask(self.http[node], "GET", path, trust=self.trust, headers=self.headers)
 
     def command(self, node):
         command = [self.kvd, "--id", str(node), "--data-dir", self.directory(node),
@@ -113,12 +119,12 @@ class Cairn(Cluster):
         return command + self.flags
 
     def serves(self, node):
-        answer = ask(self.http[node], "GET", "/readyz")
+        answer = self.get(node, "/readyz")
         return answer and answer[0] == 200
 
     def view(self):
         for node in self.processes:
-            answer = ask(self.http[node], "GET", "/v1/cluster")
+            answer = self.get(node, "/v1/cluster")
             if answer and answer[0] == 200:
                 return json.loads(answer[1])
         return None
@@ -139,7 +145,7 @@ class Cairn(Cluster):
 
     def metric(self, node, name):
         """{labels: value} of one metric at one node; nothing while it does not answer."""
-        answer = ask(self.http[node], "GET", "/metrics")
+        answer = self.get(node, "/metrics")
         found = {}
         for line in (answer[1].decode() if answer else "").splitlines():
             series, _, value = line.rpartition(" ")

@@ -69,6 +69,10 @@ inline constexpr OptionRange kAllowedBytes{kBytes, 0, kTiB};
 inline constexpr OptionRange kCallersMax{kCount, 1, 10'000'000};
 inline constexpr OptionRange kIpv6PrefixBits{kCount, 1, 128};
 
+// These are fields of AuditOptions.
+inline constexpr OptionRange kAuditFilesKept{kCount, 1, 1000};
+inline constexpr OptionRange kAuditQueueBytesMax{kBytes, 4 * kKiB, kGiB};
+
 // These are the fields of ClientDoorLimits.
 inline constexpr OptionRange kClientConnectionsMax{kCount, 1, 1'000'000};
 inline constexpr OptionRange kClientFrameBytesMax{kBytes, 64 * kKiB, 24 * kMiB};
