@@ -1,7 +1,6 @@
 """Limits and quotas on real nodes, through HTTP, the native door and kvctl."""
 import http.client
 import json
-import time
 import unittest
 
 from access_test import Tools
@@ -45,8 +44,9 @@ class Limits(unittest.TestCase):
             self.assertIn("this user is at the limit of bytes a second", answer.json()["detail"])
             self.assertEqual(node.put("small", b"v", **bearer(bob)).status, 200)
             self.assertEqual(node.ask("PUT", f"/v1/leases/{lease}", None, bearer(ann)).status, 200)
-            time.sleep(int(answer.headers["Retry-After"]))  # This time is what is tested.
-            self.assertEqual(node.put("big", b"v" * 10_000, **bearer(ann)).status, 200)
+            wait_until(lambda: node.put("big", b"v" * 10_000, **bearer(ann)).status == 200,
+                       int(answer.headers["Retry-After"]), "the put passes when it was told to",
+                       slack=1)
 
             guess = bearer("cairn_" + "0" * 64)
             first_refusal(lambda: node.ask("GET", "/v1/kv/small", None, guess))

@@ -6,7 +6,6 @@
 #include <cstdint>
 #include <future>
 #include <string>
-#include <thread>
 #include <utility>
 #include <vector>
 
@@ -19,10 +18,11 @@ namespace {
 
 /// A new cluster raises its feature level first, and a busy machine may change leaders.
 Quotas set_quota(KeyValue& store, std::uint64_t keys) {
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::minutes{1};
   for (;;) {
     Result<Quotas> set = store.quotas({QuotaRequest::Action::kSet, "q/", keys});
-    if (set || !retryable(set.error().code)) return std::move(set).value();
-    std::this_thread::sleep_for(std::chrono::milliseconds(set.error().retry_after_ms));
+    if (set || !retryable(set.error().code) || std::chrono::steady_clock::now() > deadline)
+      return std::move(set).value();
   }
 }
 
