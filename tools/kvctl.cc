@@ -179,7 +179,7 @@ std::string refusal_text(const Problem& problem, const HttpResponse& response) {
   if (problem.committed == "unknown") {
     text += " (the write may or may not take effect; look before repeating it)";
   }
-  if (problem.code == "unauthenticated")
+  if (problem.code == "unauthenticated" && problem.detail.starts_with("no credentials"))
     return text + " (give a token with --token-file or CAIRN_TOKEN)";
   const auto body = json_object(response.body);
   if (body.contains("oldest_revision"))

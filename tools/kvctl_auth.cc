@@ -1,7 +1,9 @@
 // kvctl auth: turns access control on, and manages users, roles and tokens.
 #include <algorithm>
+#include <array>
 #include <cstddef>
 #include <cstdint>
+#include <ctime>
 #include <functional>
 #include <string>
 #include <string_view>
@@ -41,6 +43,8 @@ std::string auth_names(const AuthAnswer& object, const char* name) {
 /// With --output raw a list is one member of each entry, a line each.
 int show_auth_list(const Context& context, const AuthAnswer& answer, const char* list,
                    const char* member, const TextTable& table) {
+  if (context.arguments.size() > 2 && json_array(answer, list).empty())
+    return fail(kRefused, std::string("there are no ") + list + " for that name");
   if (context.output != Output::kRaw) return show(table.text());
   std::string lines;
   for (const AuthAnswer& entry : auth_objects(answer, list))
@@ -80,12 +84,20 @@ std::string minute_of(const AuthAnswer& token, const char* name) {
   return time + " UTC";
 }
 
+std::string end_of_token(const AuthAnswer& token) {
+  if (json_text(token, "revoked") == "true") return "revoked";
+  std::array<char, 32> now{};
+  const std::time_t seconds = std::time(nullptr);
+  std::tm parts{};
+  std::strftime(now.data(), now.size(), "%FT%T", ::gmtime_r(&seconds, &parts));
+  return json_text(token, "expires") < now.data() ? "expired" : minute_of(token, "expires");
+}
+
 int show_tokens(const Context& context, const AuthAnswer& answer) {
   TextTable table({"ID", "USER", "CREATED", "ENDS", "NOTE"});
   for (const AuthAnswer& token : auth_objects(answer, "tokens")) {
     table.add({printable(json_text(token, "id")), printable(json_text(token, "user")),
-               minute_of(token, "created"),
-               json_text(token, "revoked") == "true" ? "revoked" : minute_of(token, "expires"),
+               minute_of(token, "created"), end_of_token(token),
                printable(json_text(token, "note"))});
   }
   return show_auth_list(context, answer, "tokens", "id", table);
@@ -135,10 +147,11 @@ int ask_auth(const Context& context, const char* method, const std::string& path
   return view(context, json_object(response.body));
 }
 
-/// Returns a view that says `done`, or `absent` if nothing has changed.
+/// Returns a view that says `done`, or fails with `absent` if nothing has changed.
 AuthView removal(const char* done, const char* absent) {
-  return [done, absent](const Context&, const AuthAnswer& answer) {
-    say(json_text(answer, "changed") == "true" ? done : absent);
+  return [done, absent](const Context&, const AuthAnswer& answer) -> int {
+    if (json_text(answer, "changed") != "true") return fail(kRefused, absent);
+    say(done);
     return kDone;
   };
 }
@@ -170,7 +183,12 @@ int change_role(const Context& context, const AuthWords& words, const char* meth
   boost::json::array grants;
   for (std::size_t i = 1; i < words.size(); i += 2) {
     boost::json::array rights;
-    for (const std::string& right : split_list(words[i])) rights.emplace_back(right);
+    for (const std::string& right : split_list(words[i])) {
+      if (right != "read" && right != "write" && right != "lease" && right != "admin")
+        return fail(kUsage,
+                    "rights are read, write, lease and admin, and come before their prefix");
+      rights.emplace_back(right);
+    }
     AuthAnswer grant{{"rights", rights}};
     set_json_bytes(grant, "prefix", words[i + 1]);
     if (words[i + 1].ends_with('*'))
@@ -191,7 +209,7 @@ int revoke_token(const Context& context, const AuthWords& words) {
   if (!parse_number(words[0]))
     return fail(kUsage, "token revoke takes the id that token list or whoami shows");
   return ask_auth(context, "DELETE", auth_path("tokens", words[0]), {},
-                  removal("the token is revoked", "the token was unknown or revoked already"));
+                  removal("the token is revoked", "the token is unknown or revoked already"));
 }
 
 // --- the table of actions ----------------------------------------------------------------------
@@ -226,8 +244,8 @@ void add_named_commands(std::vector<AuthCommand>& all, const std::string& kind,
                  return ask_auth(c, "DELETE", auth_path(path, w[0]), {},
                                  is_user
                                      ? removal("the user is removed, and its tokens are revoked",
-                                               "there was no such user")
-                                     : removal("the role is removed", "there was no such role"));
+                                               "there is no such user")
+                                     : removal("the role is removed", "there is no such role"));
                }}});
 }
 

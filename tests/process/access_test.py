@@ -71,8 +71,8 @@ VERBS = [
     ("admin", "leader move 0 9"),
     ("admin", "replicas 1 --dry-run"),
     ("admin", "backup -"),
-    ("admin", "diff --node 9"),
-    ("admin", "heal --node 9"),
+    ("admin", "diff 0"),
+    ("admin", "heal 0 --node FOLLOWER"),
     ("admin", "drain 1 --undo"),
     ("admin", "log-level info"),
     ("admin", "compact"),
@@ -83,7 +83,7 @@ ASK_NO_NODE = {"restore", "verify", "wal", "recover", "cert", "completion"}
 
 class Access(unittest.TestCase):
     def test_every_verb_with_every_right(self):
-        with Cluster(size=1) as cluster:
+        with Cluster(size=2) as cluster:
             tools = Tools("--endpoints", f"127.0.0.1:{cluster.nodes[0].http_port}")
             verbs = set(re.findall(r"^  ([a-z][a-z-]+) ", tools.must(None, "--help"), re.M))
             self.assertEqual(verbs - ASK_NO_NODE, {line.split()[0] for _, line in VERBS})
@@ -92,6 +92,9 @@ class Access(unittest.TestCase):
             people = {right: tools.person(admin, f"may-{right}", right, prefix) for right, prefix in
                       (("read", "app/"), ("write", "app/"), ("lease", "app/"), ("admin", ""))}
             for needs, line in VERBS:
+                if "FOLLOWER" in line:
+                    view = json.loads(tools.must(admin, "cluster", "--output", "json"))
+                    line = line.replace("FOLLOWER", str(3 - view["partitions"][0]["leader"]))
                 words = [word.replace("%", " ") for word in line.split()]
                 for right, token in (*people.items(), (None, None)):
                     with self.subTest(line=line, right=right):
@@ -124,15 +127,15 @@ class Access(unittest.TestCase):
             self.assertEqual(two.must(None, *as_ada, "auth", "whoami", "--output", "raw"), "ada")
             native.must(None, *as_ada, *load, program="kvbench")
 
-            with subprocess.Popen(three.command("watch", "w/"), env=environment(ann), text=True,
+            with subprocess.Popen(three.command("watch", "{w}/"), env=environment(ann), text=True,
                                   stdout=subprocess.PIPE, stderr=subprocess.PIPE) as watch:
                 self.addCleanup(watch.kill)
                 self.assertIn("watching at", watch.stderr.readline())
-                one.must(admin, "put", "w/before", "1")
-                self.assertIn("w/before", watch.stdout.readline())
+                one.must(admin, "put", "{w}/before", "1")
+                self.assertIn("{w}/before", watch.stdout.readline())
                 me = json.loads(two.must(ann, "auth", "whoami", "--output", "json"))
                 one.must(admin, "auth", "token", "revoke", me["tokens"][0]["id"])
-                one.must(admin, "put", "w/after", "1")
+                one.must(admin, "put", "{w}/after", "1")
                 seen, said = watch.communicate(timeout=60)
             self.assertEqual((seen, watch.returncode), ("", 1))
             self.assertIn("revoked", said)

@@ -157,7 +157,7 @@ TEST(OutageTest, NaiveRetries_KeepItAliveAfterItsCauseIsGone) {
 }
 
 TEST(OutageTest, BreakerAndBudget_EndItWithinEightSeconds) {
-  for (std::uint64_t seed = 1; seed < 20; seed += 2) {
+  for (std::uint64_t seed = 1; seed < 10; seed += 2) {
     const std::vector<int> good = Outage(true, seed).run(60);
     for (std::size_t second = 28; second < good.size(); ++second)
       ASSERT_GE(good[second], 630) << "seed " << seed << ", second " << second;

@@ -1,0 +1,135 @@
+// Every call of a Client with every right, and clients of earlier versions (hazards A1, A3, A12).
+#include <chrono>
+#include <functional>
+#include <optional>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "cairn/kv/client.h"
+#include "cairn/kv/request.h"
+#include "tests/kv/door/raw_client.h"
+#include "tests/kv/rights/people.h"
+
+namespace cairn::kv::rights {
+namespace {
+
+using namespace std::chrono_literals;
+
+static_assert(std::variant_size_v<Request> == 8, "a new kind of request needs its cases below");
+
+template <class T>
+Result<void> outcome(const Result<T>& result) {
+  if (!result) return result.error();
+  return {};
+}
+
+struct CallCase {
+  const char* name;
+  unsigned needs;
+  std::function<Result<void>(Client&, LeaseId)> call;
+};
+
+#define CALL(needs, ...)                                                           \
+  CallCase {                                                                       \
+#__VA_ARGS__, needs,                                                           \
+        [](Client & client,                                                        \
+           [[maybe_unused]] LeaseId lease) { return outcome(client.__VA_ARGS__); } \
+  }
+
+std::vector<CallCase> call_cases() {
+  using Auth = AuthRequest::Action;
+  return {
+      CALL(kWrite, put("app/new", "v")),
+      CALL(kRead | kWrite, put("app/new", "v", {.return_previous = true})),
+      CALL(kWrite | kLease, put("app/new", "v", {.ttl = 1min})),
+      CALL(kWrite, remove("app/new")),
+      CALL(kWrite, write(WriteBatch().put("app/new", "v"))),
+      CALL(kWrite, remove_prefix("app/new")),
+      CALL(kRead, get("app/key")),
+      CALL(kRead, read("app/key", {.consistency = Consistency::kEventual})),
+      CALL(kUser, scan({.prefix = "app/"})),
+      CALL(kUser, for_each({.prefix = "app/"}, [](const Item&) { return true; })),
+      CALL(kRead, txn({.otherwise = {TxnOp::get("app/key")}})),
+      CALL(kRead | kWrite, txn({.then = {TxnOp::add("app/count", 1)}})),
+      CALL(kRead | kWrite, update("app/key", [](const auto&) { return "v"; })),
+      CALL(kRead, watch({.prefix = "app/"})),
+      CALL(kLease, grant_lease(1min, "app/key")),
+      CALL(kLease, keep_alive(lease)),
+      CALL(kLease, inspect_lease(lease)),
+      CALL(kLease | kWrite, revoke_lease(lease)),
+      CALL(kLease, lock("app/lock")),
+      CALL(kRead, inspect_lock("app/lock")),
+      CALL(kUser, history()),
+      CALL(kAdmin, history({.change = HistorySettings{1min}})),
+      CALL(kRead, usage({.prefix = "app/"})),
+      CALL(kUser, auth({.action = Auth::kWhoAmI})),
+      CALL(kAdmin, auth({.action = Auth::kCreateToken, .name = "admin"})),
+      CALL(kAdmin, quotas({.action = QuotaRequest::Action::kRemove, .prefix = "app/"})),
+  };
+}
+
+#undef CALL
+
+class ClientRights : public People {
+ protected:
+  Result<Client> connect(const Person& who) {
+    return Client::connect({native_door()}, {.token = who.token});
+  }
+};
+
+TEST_F(ClientRights, EveryCall_WithEveryRight) {
+  for (const Person& who : people()) {
+    if (who.rights == kNothing) continue;
+    Client client = connect(who).value();
+    const LeaseId lease = furnish();
+    for (const CallCase& one : call_cases()) {
+      const Result<void> result = one.call(client, lease);
+      EXPECT_EQ(result ? std::nullopt : std::optional(result.error().code), who.due(one.needs))
+          << who.name << ": " << one.name << ": " << (result ? "done" : result.error().message());
+    }
+  }
+}
+
+TEST_F(ClientRights, TokenRevokedWhileConnected_EveryCallSaysSo) {
+  Client client = connect(person("root")).value();
+  ASSERT_TRUE(client.put("app/key", "v"));
+  revoke(person("root"));
+  const LeaseId lease = furnish();
+  for (const CallCase& one : call_cases()) {
+    const Result<void> result = one.call(client, lease);
+    ASSERT_FALSE(result) << one.name;
+    EXPECT_EQ(result.error().code, Errc::kUnauthenticated) << one.name;
+    EXPECT_EQ(result.error().committed, Committed::kNo) << one.name;
+    EXPECT_NE(result.error().detail.find("revoked"), std::string::npos) << result.error().detail;
+  }
+}
+
+TEST_F(ClientRights, Connect_WithARevokedToken_SaysSoAndNotTheToken) {
+  const Error refusal = connect(person("revoked")).error();
+  EXPECT_EQ(refusal.code, Errc::kUnauthenticated);
+  EXPECT_NE(refusal.detail.find("revoked"), std::string::npos) << refusal.detail;
+  EXPECT_EQ(refusal.detail.find(person("revoked").token), std::string::npos);
+}
+
+TEST_F(ClientRights, ListsAndLeases_LeaveOutWhatMayNotBeRead) {
+  const LeaseId lease = furnish();
+  Client client = connect(person("nobody")).value();
+  client.put("other/mine", "v").value();
+  EXPECT_EQ(client.scan({}).value().items.size(), 1u);
+  EXPECT_EQ(client.scan({.count_only = true}).value().count, 1u);
+  const auto inspected = connect(person("leaser")).value().inspect_lease(lease);
+  EXPECT_TRUE(!inspected || inspected->keys.empty());
+}
+
+TEST_F(ClientRights, ClientFromBeforeAccessControl_GetsNoMap_AndARefusalThatItCanRead) {
+  RawClient old(native_door());
+  const auto hello = old.hello({.protocol_max = 2});
+  ASSERT_TRUE(hello);
+  EXPECT_TRUE(hello->map.partitions.empty() && hello->map.doors.empty());
+  old.ask({1, 1000, door::Get{"app/key"}});
+  EXPECT_EQ(std::get<door::Failure>(old.answer().value().body).error.code, Errc::kBadRequest);
+}
+
+}  // namespace
+}  // namespace cairn::kv::rights
