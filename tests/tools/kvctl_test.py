@@ -208,7 +208,7 @@ class KvctlTest(DoorTest):
         for arguments in (
             [],
             ["frobnicate"],
-            ["auth", "init"],
+            ["auth", "begin"],
             ["get"],
             ["get", "a", "b"],
             ["get", "k", "--output", "xml"],

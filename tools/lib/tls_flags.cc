@@ -15,12 +15,16 @@ std::vector<Setting> tls_flags() {
   Setting key = file("key", "its private key");
   key.flag_only = true;
   key.fallback_comment = "the certificate's name with .key";
+  Setting same = file("cert-key", "the same, also for a verb whose --key means something else");
   return {file("ca", "the authority that signed the nodes' certificates; also CAIRN_CA"),
-          file("cert", "a certificate to show to the nodes; also CAIRN_CERT"), key};
+          file("cert", "a certificate to show to the nodes; also CAIRN_CERT"), key, same};
 }
 
 net::TlsFiles tls_files(const Settings& settings) {
-  net::TlsFiles files{settings.text("cert"), settings.text("key"), settings.text("ca")};
+  net::TlsFiles files{settings.text("cert"), settings.text("cert-key"), settings.text("ca")};
+  // The --key of `kvctl watch` is a switch of its own.
+  if (settings.given("key") && settings.words_of_flag("--key") == 2)
+    files.key = settings.text("key");
   if (files.key.empty() && !files.cert.empty())
     files.key = std::filesystem::path(files.cert).replace_extension(".key");
   return {credential_path(files.cert), credential_path(files.key), credential_path(files.ca)};
