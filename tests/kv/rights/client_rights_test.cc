@@ -30,7 +30,7 @@ struct CallCase {
   std::function<Result<void>(Client&, LeaseId)> call;
 };
 
-#define CALL(needs, ...)                                                           \
+#define CAIRN_CALL(needs, ...)                                                     \
   CallCase {                                                                       \
 #__VA_ARGS__, needs,                                                           \
         [](Client & client,                                                        \
@@ -40,36 +40,36 @@ struct CallCase {
 std::vector<CallCase> call_cases() {
   using Auth = AuthRequest::Action;
   return {
-      CALL(kWrite, put("app/new", "v")),
-      CALL(kRead | kWrite, put("app/new", "v", {.return_previous = true})),
-      CALL(kWrite | kLease, put("app/new", "v", {.ttl = 1min})),
-      CALL(kWrite, remove("app/new")),
-      CALL(kWrite, write(WriteBatch().put("app/new", "v"))),
-      CALL(kWrite, remove_prefix("app/new")),
-      CALL(kRead, get("app/key")),
-      CALL(kRead, read("app/key", {.consistency = Consistency::kEventual})),
-      CALL(kUser, scan({.prefix = "app/"})),
-      CALL(kUser, for_each({.prefix = "app/"}, [](const Item&) { return true; })),
-      CALL(kRead, txn({.otherwise = {TxnOp::get("app/key")}})),
-      CALL(kRead | kWrite, txn({.then = {TxnOp::add("app/count", 1)}})),
-      CALL(kRead | kWrite, update("app/key", [](const auto&) { return "v"; })),
-      CALL(kRead, watch({.prefix = "app/"})),
-      CALL(kLease, grant_lease(1min, "app/key")),
-      CALL(kLease, keep_alive(lease)),
-      CALL(kLease, inspect_lease(lease)),
-      CALL(kLease | kWrite, revoke_lease(lease)),
-      CALL(kLease, lock("app/lock")),
-      CALL(kRead, inspect_lock("app/lock")),
-      CALL(kUser, history()),
-      CALL(kAdmin, history({.change = HistorySettings{1min}})),
-      CALL(kRead, usage({.prefix = "app/"})),
-      CALL(kUser, auth({.action = Auth::kWhoAmI})),
-      CALL(kAdmin, auth({.action = Auth::kCreateToken, .name = "admin"})),
-      CALL(kAdmin, quotas({.action = QuotaRequest::Action::kRemove, .prefix = "app/"})),
+      CAIRN_CALL(kWrite, put("app/new", "v")),
+      CAIRN_CALL(kRead | kWrite, put("app/new", "v", {.return_previous = true})),
+      CAIRN_CALL(kWrite | kLease, put("app/new", "v", {.ttl = 1min})),
+      CAIRN_CALL(kWrite, remove("app/new")),
+      CAIRN_CALL(kWrite, write(WriteBatch().put("app/new", "v"))),
+      CAIRN_CALL(kWrite, remove_prefix("app/new")),
+      CAIRN_CALL(kRead, get("app/key")),
+      CAIRN_CALL(kRead, read("app/key", {.consistency = Consistency::kEventual})),
+      CAIRN_CALL(kUser, scan({.prefix = "app/"})),
+      CAIRN_CALL(kUser, for_each({.prefix = "app/"}, [](const Item&) { return true; })),
+      CAIRN_CALL(kRead, txn({.otherwise = {TxnOp::get("app/key")}})),
+      CAIRN_CALL(kRead | kWrite, txn({.then = {TxnOp::add("app/count", 1)}})),
+      CAIRN_CALL(kRead | kWrite, update("app/key", [](const auto&) { return "v"; })),
+      CAIRN_CALL(kRead, watch({.prefix = "app/"})),
+      CAIRN_CALL(kLease, grant_lease(1min, "app/key")),
+      CAIRN_CALL(kLease, keep_alive(lease)),
+      CAIRN_CALL(kLease, inspect_lease(lease)),
+      CAIRN_CALL(kLease | kWrite, revoke_lease(lease)),
+      CAIRN_CALL(kLease, lock("app/lock")),
+      CAIRN_CALL(kRead, inspect_lock("app/lock")),
+      CAIRN_CALL(kUser, history()),
+      CAIRN_CALL(kAdmin, history({.change = HistorySettings{1min}})),
+      CAIRN_CALL(kRead, usage({.prefix = "app/"})),
+      CAIRN_CALL(kUser, auth({.action = Auth::kWhoAmI})),
+      CAIRN_CALL(kAdmin, auth({.action = Auth::kCreateToken, .name = "admin"})),
+      CAIRN_CALL(kAdmin, quotas({.action = QuotaRequest::Action::kRemove, .prefix = "app/"})),
   };
 }
 
-#undef CALL
+#undef CAIRN_CALL
 
 class ClientRights : public People {
  protected:
