@@ -35,6 +35,7 @@ using Seconds = std::chrono::duration<double>;
 constexpr std::size_t kWriters = 64;
 constexpr int kKeys = 100'000;
 constexpr Seconds kPhaseLasts{1};
+constexpr Seconds kSettle{0.2};  // so that no phase pays for the hang-ups of the one before
 constexpr Seconds kReadWatchersEvery{0.25};
 
 struct Phase {
@@ -189,21 +190,26 @@ void measure(const Server& server, int rounds) {
   }
   std::mt19937 random(1);
   (void)run_phase(server, kPhases[0], random);  // warms kvd up
-  std::array<std::vector<double>, kPhases.size()> rates, ratios, events, costs;
+  std::array<std::vector<double>, kPhases.size()> rates, ratios, events, costs, shares;
   for (int round = 0; round < rounds; ++round) {
     for (std::size_t i = 0; i < kPhases.size(); ++i) {
       const Figures figures = run_phase(server, kPhases[i], random);
+      std::this_thread::sleep_for(kSettle);
       rates[i].push_back(figures.puts_per_second);
       ratios[i].push_back(figures.puts_per_second / rates[0].back());
       events[i].push_back(figures.events_per_second);
       costs[i].push_back(figures.micros_per_put);
+      shares[i].push_back(costs[0].back() / figures.micros_per_put);
     }
   }
   for (std::size_t i = 0; i < kPhases.size(); ++i) {
     const auto [least, most] = std::minmax_element(ratios[i].begin(), ratios[i].end());
-    std::printf("%-12s %7.0f puts/s  ratio %.2f (%.2f to %.2f)  %6.0f events/s  %.1f us a put\n",
-                kPhases[i].name, median(rates[i]), median(ratios[i]), *least, *most,
-                median(events[i]), median(costs[i]));
+    const auto [low, high] = std::minmax_element(shares[i].begin(), shares[i].end());
+    std::printf(
+        "%-12s %7.0f puts/s  ratio %.2f (%.2f to %.2f)  %6.0f events/s  %.1f us a put  "
+        "ratio %.2f (%.2f to %.2f)\n",
+        kPhases[i].name, median(rates[i]), median(ratios[i]), *least, *most, median(events[i]),
+        median(costs[i]), median(shares[i]), *low, *high);
   }
 }
 

@@ -40,27 +40,52 @@ void EventStream::begin(const kv::Result<kv::EventBatch>& first) {
 
 void EventStream::next(kv::Callback<std::optional<std::string>> done) {
   if (!first_piece_.empty()) return done(std::optional(std::exchange(first_piece_, {})));
+  if (const auto wanted = wanted_.lock()) {
+    *wanted = std::move(done);
+    return;
+  }
   if (!std::exchange(pause_, false)) return fetch(std::move(done));
   context_.backend.loop().call_after(
       kStreamPause, [self = shared_from_this(), done = std::move(done)] { self->fetch(done); });
 }
 
 // After a stop the context may be gone, so nothing but the token is looked at.
-void EventStream::fetch(kv::Callback<std::optional<std::string>> done) {
+void EventStream::fetch(Wanted done) {
   if (ended_ || stop_.stop_requested()) return done(std::optional<std::string>());
   // Without an id the client could not resume, so the first position is asked for at once.
   const auto wait = told_ ? context_.options.watch_heartbeat : std::chrono::milliseconds(0);
-  ask(context_.backend, kv::EventsRequest{.watch = watch_, .wait = wait, .stop = stop_},
-      [self = shared_from_this(), done = std::move(done)](const kv::Result<kv::EventBatch>& batch) {
-        if (self->stop_.stop_requested()) return done(std::optional<std::string>());
-        done(std::optional(batch ? self->tell_batch(*batch) : self->tell_error(batch.error())));
+  const auto self = shared_from_this();
+  const auto wanted = std::make_shared<Wanted>(std::move(done));
+  wanted_ = wanted;
+  kv::EventsRequest request{.watch = watch_, .wait = wait, .stop = stop_};
+  request.take = [self, wanted](const kv::EventBatch& batch) { return self->take(batch, *wanted); };
+  ask(context_.backend, std::move(request),
+      [self, wanted](const kv::Result<kv::EventBatch>& batch) {
+        self->answered(batch, std::exchange(*wanted, nullptr));
       });
+}
+
+bool EventStream::take(const kv::EventBatch& batch, Wanted& wanted) {
+  if (!wanted || stop_.stop_requested() || must_wait(payload_bytes(batch))) return false;
+  std::exchange(wanted, nullptr)(std::optional(tell_batch(batch)));
+  return true;
+}
+
+void EventStream::answered(const kv::Result<kv::EventBatch>& batch, Wanted wanted) {
+  wanted_.reset();
+  if (!wanted) return;  // The client is behind. The cursor stays, so the batch is read again.
+  if (stop_.stop_requested()) return wanted(std::optional<std::string>());
+  wanted(std::optional(batch ? tell_batch(*batch) : tell_error(batch.error())));
+}
+
+bool EventStream::must_wait(std::size_t bytes) const {
+  return bytes > kSmallBatchBytes && context_.watchers_over_budget();
 }
 
 std::string EventStream::tell_batch(const kv::EventBatch& batch) {
   failing_since_.reset();
   const std::size_t bytes = payload_bytes(batch);
-  if (bytes > kSmallBatchBytes && context_.watchers_over_budget()) {
+  if (must_wait(bytes)) {
     pause_ = true;  // The cursor stays, so the batch is read again.
     return {};
   }

@@ -1,8 +1,10 @@
-// The body of a watch. It asks the store for the next batch only when the connection asks for the
-// next piece, so a slow client holds nothing here but its cursor.
+// The body of a watch. It takes a batch from the store only while the connection asks for the next
+// piece, so a slow client holds nothing here but its cursor. As long as the client keeps up, one
+// request to the store brings batch after batch.
 #pragma once
 
 #include <chrono>
+#include <cstddef>
 #include <memory>
 #include <optional>
 #include <stop_token>
@@ -27,7 +29,13 @@ class EventStream final : public BodyStream, public std::enable_shared_from_this
   void next(kv::Callback<std::optional<std::string>> done) override;
 
  private:
-  void fetch(kv::Callback<std::optional<std::string>> done);
+  /// It is set while the connection waits for a piece.
+  using Wanted = kv::Callback<std::optional<std::string>>;
+
+  void fetch(Wanted done);
+  bool take(const kv::EventBatch& batch, Wanted& wanted);
+  void answered(const kv::Result<kv::EventBatch>& batch, Wanted wanted);
+  [[nodiscard]] bool must_wait(std::size_t bytes) const;
   std::string tell_batch(const kv::EventBatch& batch);
   std::string tell_error(const kv::Error& error);
 
@@ -35,6 +43,8 @@ class EventStream final : public BodyStream, public std::enable_shared_from_this
   kv::WatchOptions watch_;  // Its cursor moves with what has been told.
   const std::stop_token stop_;
   std::string first_piece_;
+  /// It belongs to the request that is under way, because it owns the connection, which owns this.
+  std::weak_ptr<Wanted> wanted_;
   std::optional<kv::Revision> told_;  // the newest revision that the client has an id for
   std::optional<std::chrono::steady_clock::time_point> failing_since_;
   bool pause_ = false;

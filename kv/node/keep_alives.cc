@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstdint>
 #include <iterator>
 #include <utility>
 
@@ -11,10 +12,10 @@ namespace cairn::kv {
 namespace {
 
 constexpr std::size_t kKeepAlivesGatheredMax = 131'072;
-/// An entry costs as much as a hundred keep-alives in it. So the more the last one had, the longer
-/// the next one gathers; a keep-alive that comes alone goes at once.
+/// An entry costs as much as a hundred keep-alives in it. So the more the last round had, the
+/// longer the next one gathers; a keep-alive that comes alone goes at once.
 constexpr Micros kPausePerKeepAlive{500};
-constexpr Micros kKeepAlivePauseMax = std::chrono::milliseconds{50};
+constexpr Micros kKeepAlivePauseMax = std::chrono::milliseconds{100};
 
 }  // namespace
 
@@ -26,13 +27,33 @@ void KeepAlives::renew(raft::GroupId group, const Renewal& renewal, Micros deadl
     return done(overloaded("too many keep-alives wait for this partition"));
   }
   queue.gathered.push_back({renewal, deadline, std::move(done)});
-  if (!queue.busy) send(group);
+  if (pause_ends_ && deadline < *pause_ends_ + kKeepAlivePauseMax) queue.hurried = true;
+  if (!queue.busy) go_on(group);
+}
+
+void KeepAlives::begin_round() {
+  std::size_t calls = 0;
+  for (const auto& [group, queue] : queues_)
+    if (!queue.busy) calls += queue.gathered.size();
+  if (calls > 1) {
+    const Micros pause =
+        std::min(kPausePerKeepAlive * static_cast<std::int64_t>(calls), kKeepAlivePauseMax);
+    pause_ends_ = runtime_.now() + pause;
+    if (const auto& hold = runtime_.seams().hold_keep_alives) hold(pause);
+    runtime_.after(pause, [this] {
+      pause_ends_.reset();
+      begin_round();
+    });
+  }
+  for (const auto& [group, queue] : queues_)
+    if (!queue.busy && !queue.gathered.empty()) send(group);
 }
 
 void KeepAlives::send(raft::GroupId group) {
   Queue& queue = queues_[group];
   LeaseCommand command{.kind = LeaseCommand::Kind::kKeepAlive};
   queue.sent_deadline = Micros{0};
+  queue.hurried = false;
   for (; !queue.gathered.empty() && queue.sent.size() < kRenewalsMax; queue.gathered.pop_front()) {
     Call& call = queue.gathered.front();
     if (!call.done) continue;
@@ -54,7 +75,8 @@ void KeepAlives::answered(raft::GroupId group, const Result<LeaseReport>& report
     // Other traffic must not make leases run out (hazard O7).
     queue.gathered.insert(queue.gathered.begin(), std::make_move_iterator(calls.begin()),
                           std::make_move_iterator(calls.end()));
-    return pause(group, kPausePerKeepAlive * 10);
+    queue.hurried = true;
+    return go_on_after(kPausePerKeepAlive * 10, group);
   }
   if (report) {
     ++counters_.entries;
@@ -69,13 +91,19 @@ void KeepAlives::answered(raft::GroupId group, const Result<LeaseReport>& report
     else
       calls[i].done(Renewed{report->leases[i], report->revision});
   }
-  const bool backlog = queue.gathered.size() >= kRenewalsMax;
-  if (report && (backlog || calls.size() <= 1)) return send(group);
-  pause(group, std::min(kPausePerKeepAlive * static_cast<int>(calls.size()), kKeepAlivePauseMax));
+  report ? go_on(group) : go_on_after(kPausePerKeepAlive, group);
 }
 
-void KeepAlives::pause(raft::GroupId group, Micros time) {
-  runtime_.after(time, [this, group] { send(group); });
+void KeepAlives::go_on(raft::GroupId group) {
+  Queue& queue = queues_[group];
+  queue.busy = false;
+  if (queue.gathered.empty()) return;
+  if (!pause_ends_) return begin_round();
+  if (queue.hurried || queue.gathered.size() >= kRenewalsMax) send(group);
+}
+
+void KeepAlives::go_on_after(Micros time, raft::GroupId group) {
+  runtime_.after(time, [this, group] { go_on(group); });
 }
 
 void KeepAlives::tick() {

@@ -1,5 +1,5 @@
-// Gathers the keep-alives for each partition, so that many share one log entry. Each is answered
-// only when its entry has been applied.
+// Gathers keep-alives, so that those of a partition share a log entry, and the entries of all
+// partitions a sync. Each is answered only when its entry has been applied.
 #pragma once
 
 #include <cstddef>
@@ -7,11 +7,12 @@
 #include <deque>
 #include <functional>
 #include <map>
+#include <optional>
 #include <vector>
 
 #include "kv/command/lease_command.h"
 #include "kv/node/lease_calls.h"
-#include "kv/replica/roles.h"
+#include "kv/node/node_runtime.h"
 
 namespace cairn::kv {
 
@@ -25,7 +26,7 @@ class KeepAlives {
     std::uint64_t renewals = 0, entries = 0, refused = 0;
   };
 
-  KeepAlives(Runtime& runtime, LeaseCalls& calls) : runtime_(runtime), calls_(calls) {}
+  KeepAlives(NodeRuntime& runtime, LeaseCalls& calls) : runtime_(runtime), calls_(calls) {}
 
   /// Fails with kLeaseNotFound if the lease has ended.
   void renew(raft::GroupId group, const Renewal& renewal, Micros deadline, Callback<Renewed> done);
@@ -44,16 +45,21 @@ class KeepAlives {
     std::deque<Call> gathered;
     std::vector<Call> sent;
     Micros sent_deadline{0};
-    bool busy = false;  // an entry is under way, or the pause after one is not over
+    bool busy = false;     // an entry is under way, or has just failed
+    bool hurried = false;  // a call has no time to wait for the next round
   };
 
+  /// Sends what has gathered in all partitions, and begins the next pause.
+  void begin_round();
   void send(raft::GroupId group);
   void answered(raft::GroupId group, const Result<LeaseReport>& report);
-  void pause(raft::GroupId group, Micros time);
+  void go_on(raft::GroupId group);
+  void go_on_after(Micros time, raft::GroupId group);
 
-  Runtime& runtime_;
+  NodeRuntime& runtime_;
   LeaseCalls& calls_;
   std::map<raft::GroupId, Queue> queues_;
+  std::optional<Micros> pause_ends_;
   Counters counters_;
 };
 

@@ -12,6 +12,13 @@ namespace {
 /// Lease time that is in no entry is lost with its leader, so it is written at least this often.
 constexpr std::uint64_t kCheckpointMs = 600;
 constexpr Micros kTickTimeout = std::chrono::seconds{5};
+/// Among many leases a timer rings at every look, mostly just to be set again. Every second look is
+/// enough for those.
+constexpr Micros kRoundsApart = std::chrono::milliseconds{150};
+/// Writes get their turn between two rounds, and each round costs a sync. So a round has one tick,
+/// and one more for each such time by which expiry has fallen behind.
+constexpr std::uint64_t kLagPerTickMs = 200;
+constexpr std::uint64_t kTicksAtOnceMax = 4;
 
 }  // namespace
 
@@ -29,22 +36,31 @@ void LeaseExpiry::look_at(Replica& leader) {
   busy_ = true;
   const std::uint64_t now_ms = turn_.lease_time_ms(leader);
   const bool due = timers.earliest_ms <= now_ms;
-  if (due && timers.earliest_ms != 0) lag_ms_ = std::max(lag_ms_, now_ms - timers.earliest_ms);
+  const std::uint64_t lag_ms = due && timers.earliest_ms != 0 ? now_ms - timers.earliest_ms : 0;
+  lag_ms_ = std::max(lag_ms_, lag_ms);
   if (!due && now_ms < timers.now_ms + kCheckpointMs) return;
-  // One step at a time lets the clients' writes in between.
-  if (!ticking_.insert(group).second) return;
-  ++ticks_;
-  leader.propose(encode_command(lease_table_command({})), runtime_.now() + kTickTimeout,
-                 [this, group](const ProposeResult& result) {
-                   ticking_.erase(group);
-                   if (result.kind != ProposeResult::Kind::kAnswer || !life_.works()) return;
-                   Replica* const still = replicas_.find(group);
-                   if (still == nullptr) return;
-                   // What has become due only since this tick waits for the next look. With many
-                   // leases something always has, and the ticks would never pause.
-                   const Timers::Shown left = storage_.engine().leases().timers(group);
-                   if (left.earliest_ms <= left.now_ms) look_at(*still);
-                 });
+  Round& round = rounds_[group];
+  const bool backlog = timers.earliest_ms <= timers.now_ms;
+  if (round.under_way > 0 || (!backlog && runtime_.now() < round.next_at)) return;
+  const std::uint64_t ticks = backlog ? std::min(1 + lag_ms / kLagPerTickMs, kTicksAtOnceMax) : 1;
+  round = {ticks, runtime_.now() + kRoundsApart};
+  ticks_ += ticks;
+  for (std::uint64_t i = 0; i < ticks; ++i) {
+    leader.propose(encode_command(lease_table_command({})), runtime_.now() + kTickTimeout,
+                   [this, group](const ProposeResult& result) {
+                     tick_ended(group, result.kind == ProposeResult::Kind::kAnswer);
+                   });
+  }
+}
+
+void LeaseExpiry::tick_ended(raft::GroupId group, bool applied) {
+  if (--rounds_[group].under_way > 0 || !applied || !life_.works()) return;
+  Replica* const still = replicas_.find(group);
+  if (still == nullptr) return;
+  // What has become due only since this tick waits for the next look. With many leases something
+  // always has, and the ticks would never pause.
+  const Timers::Shown left = storage_.engine().leases().timers(group);
+  if (left.earliest_ms <= left.now_ms) look_at(*still);
 }
 
 }  // namespace cairn::kv

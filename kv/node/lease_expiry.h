@@ -3,7 +3,7 @@
 #pragma once
 
 #include <cstdint>
-#include <set>
+#include <map>
 
 #include "kv/node/node_runtime.h"
 #include "kv/node/node_storage.h"
@@ -29,7 +29,14 @@ class LeaseExpiry {
   [[nodiscard]] std::uint64_t lag_ms() const { return lag_ms_; }
 
  private:
+  /// The ticks of one group that were proposed together.
+  struct Round {
+    std::uint64_t under_way = 0;
+    Micros next_at{0};  // unless they leave something that was due
+  };
+
   void look_at(Replica& leader);
+  void tick_ended(raft::GroupId group, bool applied);
 
   const Lifecycle& life_;
   NodeRuntime& runtime_;
@@ -37,7 +44,7 @@ class LeaseExpiry {
   const ReplicaSet& replicas_;
   Turn& turn_;
 
-  std::set<raft::GroupId> ticking_;  // groups with a tick under way
+  std::map<raft::GroupId, Round> rounds_;
   bool busy_ = false;
   std::uint64_t ticks_ = 0;
   std::uint64_t lag_ms_ = 0;

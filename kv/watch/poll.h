@@ -39,6 +39,8 @@ struct Poll : std::enable_shared_from_this<Poll> {
   /// Since when it has been looking in vain for a replica that can answer.
   std::optional<Micros> troubled_since;
   Callback<EventBatch> done;  // empty once it has ended
+  /// If it is set, it is offered the batches of a parked poll; see EventsRequest::take.
+  std::function<bool(const EventBatch&)> take;
   std::optional<std::stop_callback<std::function<void()>>> on_stop;
 
   /// Where it is filed while it waits for a change.

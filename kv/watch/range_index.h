@@ -5,13 +5,13 @@
 #pragma once
 
 #include <algorithm>
+#include <boost/unordered/unordered_flat_map.hpp>
 #include <cstddef>
 #include <functional>
 #include <list>
 #include <map>
 #include <string>
 #include <string_view>
-#include <unordered_map>
 #include <utility>
 
 #include "kv/command/range.h"
@@ -69,14 +69,14 @@ class RangeIndex {
  private:
   struct StemHash {
     using is_transparent = void;
-    /// Without noexcept the table stores each hash, so a miss does not hash other stems again.
     std::size_t operator()(std::string_view stem) const {
       return std::hash<std::string_view>()(stem);
     }
   };
 
-  /// It is never iterated, so its order cannot reach a simulated run.
-  std::unordered_map<std::string, std::list<T>, StemHash, std::equal_to<>> buckets_;
+  /// Most keys match no stem, which a flat table tells without visiting an element. It is never
+  /// iterated, so its order cannot reach a simulated run.
+  boost::unordered_flat_map<std::string, std::list<T>, StemHash, std::equal_to<>> buckets_;
   std::map<std::size_t, std::size_t> stems_of_length_;
 };
 

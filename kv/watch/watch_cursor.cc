@@ -1,9 +1,11 @@
 #include "kv/watch/watch_cursor.h"
 
+#include <array>
 #include <cstddef>
 #include <optional>
 
 #include "kv/command/bytes.h"
+#include "kv/command/little_endian.h"
 #include "kv/storage/hash.h"
 
 namespace cairn::kv {
@@ -40,12 +42,14 @@ std::optional<std::string> watch_cursor_bytes(std::string_view text) {
 }  // namespace
 
 std::string encode_watch_cursor(const WatchCursor& cursor) {
-  std::string bytes;
-  append_le(bytes, kWatchCursorForm);
-  append_le(bytes, cursor.cluster);
-  append_le(bytes, cursor.partition);
-  append_le(bytes, cursor.position);
-  append_le(bytes, watch_cursor_check(bytes));
+  // Every event has a cursor, so its bytes are put together on the stack.
+  constexpr std::size_t kChecked = 21;
+  std::array<char, kChecked + kWatchCursorCheckBytes> bytes{};
+  store_le(kWatchCursorForm, bytes.data());
+  store_le(cursor.cluster, &bytes[1]);
+  store_le(cursor.partition, &bytes[9]);
+  store_le(cursor.position, &bytes[13]);
+  store_le(watch_cursor_check({bytes.data(), kChecked}), &bytes[kChecked]);
   std::string text(2 * bytes.size(), '0');
   for (std::size_t i = 0; i < bytes.size(); ++i) {
     const auto byte = static_cast<unsigned char>(bytes[i]);

@@ -50,6 +50,7 @@ void Watches::poll(const EventsRequest& request, Callback<EventBatch> done,
   poll->wait_until = poll->began + std::min(request.wait, kPollWaitMax);
   poll->timeout = request.timeout.or_else(needs_.options.timeout);
   poll->done = std::move(done);
+  poll->take = request.take;
   polls_.emplace_hint(polls_.end(), poll->id, poll);
   if (request.stop.stop_possible()) {
     poll->on_stop.emplace(request.stop, needs_.from_any_thread([this, id = poll->id] {
@@ -274,17 +275,20 @@ std::string Watches::cursor_at(const Poll& poll, Revision position) const {
       {needs_.membership.record().cluster_id, partition_of_group(poll.filter.group), position});
 }
 
-void Watches::answer(const PollPtr& poll, std::vector<Event> events, bool more) {
+EventBatch Watches::batch_of(const Poll& poll, std::vector<Event> events, Revision upto) const {
   for (std::size_t i = 0; i < events.size(); ++i) {
     const Revision revision = events[i].item.mod_revision;
     if (i + 1 == events.size() || events[i + 1].item.mod_revision != revision)
-      events[i].cursor = cursor_at(*poll, revision);
+      events[i].cursor = cursor_at(poll, revision);
   }
+  return {.events = std::move(events), .revision = upto, .cursor = cursor_at(poll, upto)};
+}
+
+void Watches::answer(const PollPtr& poll, std::vector<Event> events, bool more) {
   if (!poll->for_peer) counters_.events += events.size();
-  end(poll, EventBatch{.events = std::move(events),
-                       .revision = *poll->position,
-                       .cursor = cursor_at(*poll, *poll->position),
-                       .more = more});
+  EventBatch batch = batch_of(*poll, std::move(events), *poll->position);
+  batch.more = more;
+  end(poll, std::move(batch));
 }
 
 void Watches::end(const PollPtr& poll, Result<EventBatch> result) {

@@ -4,6 +4,8 @@
 // A poll takes one of three ways. Behind the newest revision, it reads the event log: at once if
 // that is quick, else on the read executor, one poll at a time. At the newest revision, it is
 // parked until a change matches. If this node cannot give its events, it asks the other replicas.
+// A parked poll whose caller takes each batch as it comes stays parked, which saves most of the
+// work.
 //
 // An answer without events is given only after a quorum has confirmed the replica, so a watcher is
 // never told that nothing happened by a node that is cut off. Home executor only.
@@ -107,6 +109,8 @@ class Watches {
   [[nodiscard]] bool retries(const PollPtr& poll, Micros patience);
   [[nodiscard]] bool out_of_time(const Poll& poll) const;
   [[nodiscard]] std::string cursor_at(const Poll& poll, Revision position) const;
+  [[nodiscard]] EventBatch batch_of(const Poll& poll, std::vector<Event> events,
+                                    Revision upto) const;
   void answer(const PollPtr& poll, std::vector<Event> events, bool more);
   void end(const PollPtr& poll, Result<EventBatch> result);
 
@@ -116,6 +120,7 @@ class Watches {
   [[nodiscard]] std::vector<PollPtr> unpark_all(raft::GroupId group);
   void offer_changes(raft::GroupId group);
   [[nodiscard]] bool find_matches(raft::GroupId group, Revision head, Matches& matches);
+  [[nodiscard]] bool hand_over(Poll& poll, Revision head, std::size_t& bytes);
   void set_alarm();
   void alarm_rang();
   void probe(raft::GroupId group);

@@ -75,10 +75,14 @@ void Watches::offer_changes(raft::GroupId group) {
     for (const PollPtr& poll : unpark_all(group)) advance(poll);
     return;
   }
-  // All are taken out first, because an answer may bring the next poll at once.
-  for (const PollPtr& poll : matches.polls) unpark(*poll);
-  known->second.offered = head;
   std::size_t bytes = 0;
+  if (matches.count <= kOfferedChangesMax)
+    std::erase_if(matches.polls,
+                  [&](const PollPtr& poll) { return hand_over(*poll, head, bytes); });
+  // The others are all taken out first, because an answer may bring the next poll at once.
+  for (const PollPtr& poll : matches.polls)
+    if (poll->parking) unpark(*poll);
+  known->second.offered = head;
   for (const PollPtr& poll : matches.polls) {
     const std::vector<ChangeView> changes = std::exchange(poll->waking, {});
     if (poll->ended()) continue;
@@ -91,6 +95,21 @@ void Watches::offer_changes(raft::GroupId group) {
     bytes += read.bytes;
     was_read(poll, std::move(read));
   }
+}
+
+/// Offers a parked poll's events to its caller. Returns true if they are taken and it waits on.
+bool Watches::hand_over(Poll& poll, Revision head, std::size_t& bytes) {
+  if (!poll.take || poll.ended() || bytes > kOfferedBytesMax) return false;
+  EventsRead read =
+      events_from(*needs_.log, poll.filter, poll.waking, *poll.position, head, kQuickReadBytes);
+  if (read.end != EventsRead::End::kHead) return false;
+  const EventBatch batch = batch_of(poll, std::move(read.events), head);
+  if (!poll.take(batch)) return false;
+  bytes += read.bytes;
+  counters_.events += batch.events.size();
+  poll.position = head;
+  poll.waking = std::vector<ChangeView>();
+  return true;
 }
 
 /// Returns false unless all changes since the last offer are in memory.

@@ -96,8 +96,7 @@ EngineResult<Answer> LeaseTable::carry_out(Applying& entry, const LeaseCommand& 
 
 /// A timer whose record is gone was removed by an earlier part of the same tick.
 template <class Record, class Rules>
-EngineResult<void> ring_record(const Timer& timer, TimedRecords& records, Rules& rules) {
-  auto record = records.read<Record>(timer.key);
+EngineResult<void> ring_record(const Timer& timer, EngineResult<Record> record, Rules& rules) {
   if (!record) return record.error();
   if (!record->stored() || record->timer_ms != timer.at_ms) return {};
   return rules.ring(timer.key, *record);
@@ -105,10 +104,12 @@ EngineResult<void> ring_record(const Timer& timer, TimedRecords& records, Rules&
 
 EngineResult<void> ring_timer(const Timer& timer, TimedRecords& records, LeaseRules& leases,
                               LockRules& locks) {
-  if (timer.space == Space::kLease) return ring_record<LeaseRecord>(timer, records, leases);
-  if (timer.space == Space::kKeyLife) return ring_record<KeyLifeRecord>(timer, records, leases);
-  if (timer.space == Space::kLock) return ring_record<LockRecord>(timer, records, locks);
-  return ring_record<WaiterRecord>(timer, records, locks);
+  if (timer.space == Space::kLease) return ring_record(timer, leases.read_due(timer.key), leases);
+  if (timer.space == Space::kKeyLife)
+    return ring_record(timer, records.read<KeyLifeRecord>(timer.key), leases);
+  if (timer.space == Space::kLock)
+    return ring_record(timer, records.read<LockRecord>(timer.key), locks);
+  return ring_record(timer, records.read<WaiterRecord>(timer.key), locks);
 }
 
 EngineResult<Answer> LeaseTable::tick(Applying& entry) {

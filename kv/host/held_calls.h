@@ -1,0 +1,57 @@
+// Keeps calls of other threads from waking the loop while the node would only let them wait. A
+// wake-up costs more than ten keep-alives, and they cost less when they are handled in a row.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <memory>
+#include <mutex>
+#include <utility>
+#include <vector>
+
+#include "net/asio_loop.h"
+
+namespace cairn::kv {
+
+class HeldCalls {
+ public:
+  static constexpr std::size_t kHeldMax = 1024;
+
+  explicit HeldCalls(net::AsioLoop& loop) : loop_(loop) {}
+
+  /// What is posted in this time runs at its end, before a timer that is set later for the same
+  /// time. Loop thread only.
+  void hold_for(std::chrono::microseconds time) {
+    auto held = std::make_shared<Tasks>();
+    loop_.call_after(time, [this, held] {
+      {
+        const std::lock_guard lock(mutex_);
+        if (held_.lock() == held) held_.reset();
+      }
+      for (wal::Task& task : *held) std::exchange(task, nullptr)();
+    });
+    const std::lock_guard lock(mutex_);
+    held_ = held;
+  }
+
+  /// Posts the task to the loop at once, unless calls are being held and there is room. Any thread.
+  void post(wal::Task task) {
+    std::shared_ptr<Tasks> held;  // If this is the last owner, the tasks go after the lock.
+    {
+      const std::lock_guard lock(mutex_);
+      held = held_.lock();
+      if (held != nullptr && held->size() < kHeldMax) return held->push_back(std::move(task));
+    }
+    loop_.post(std::move(task));
+  }
+
+ private:
+  using Tasks = std::vector<wal::Task>;
+
+  net::AsioLoop& loop_;
+  std::mutex mutex_;
+  /// The timer owns them, so a loop that stops drops them like its other tasks.
+  std::weak_ptr<Tasks> held_;
+};
+
+}  // namespace cairn::kv
