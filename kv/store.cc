@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string>
 #include <utility>
+#include <variant>
 
 #include "kv/command/request_codec.h"
 #include "kv/host/store_impl.h"
@@ -51,6 +52,12 @@ class ReadyWait : public std::enable_shared_from_this<ReadyWait> {
   microseconds deadline_;
   Callback<void> done_;
 };
+
+bool is_plain_keep_alive(const LeaseRequest& request) {
+  return request.action == LeaseRequest::Action::kKeepAlive && !request.timeout.over() &&
+         milliseconds(request.timeout).count() == 0 && !request.explain &&
+         request.idempotency_key.empty();
+}
 
 }  // namespace
 
@@ -184,7 +191,27 @@ void Store::Impl::scan(ScanOptions&& options, Callback<ScanResult>&& done) {
       });
 }
 
+void Store::Impl::keep_alive(LeaseId lease, Callback<Reply>&& done) const {
+  auto answer =
+      std::make_shared<OneAnswer<Reply>>(std::move(done), Committed::kUnknown, host.get());
+  if (host->left_behind()) return answer->give(forked_away());
+  host->run_keep_alive(
+      task_of(std::move(answer), [who = who, lease](Node& node, Callback<Reply> kept) mutable {
+        node.request(LeaseRequest{.action = LeaseRequest::Action::kKeepAlive, .id = lease},
+                     std::move(kept), std::move(who));
+      }));
+}
+
 void Store::Impl::request(Request&& request, Callback<Reply>&& done) {
+  if (const auto* lease = std::get_if<LeaseRequest>(&request); lease && is_plain_keep_alive(*lease))
+    return keep_alive(lease->id, std::move(done));
+  if (auto* events = std::get_if<EventsRequest>(&request); events && events->take) {
+    events->take = [h = host.get(), take = std::move(events->take)](const EventBatch& batch) {
+      bool taken = false;
+      h->call_out([&] { taken = take(batch); });
+      return taken;
+    };
+  }
   const Committed if_dropped = may_write(request) ? Committed::kUnknown : Committed::kNo;
   async<Reply>(
       if_dropped, std::move(done),

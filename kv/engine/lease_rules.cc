@@ -113,6 +113,17 @@ EngineResult<Answer> LeaseRules::bind(const LeaseCommand& command) {
   return answer_with(command.id, *lease);
 }
 
+EngineResult<LeaseRecord> LeaseRules::read_due(std::string_view key) {
+  if (!leases_.is_near(key)) {
+    leases_.skip(key);
+    return records_.read<LeaseRecord>(key);
+  }
+  const Cursor& cursor = leases_.seek(key);
+  if (auto done = cursor.status(); !done) return done.error();
+  if (!cursor.valid() || cursor.key() != key) return LeaseRecord();
+  return records_.decode<LeaseRecord>(key, cursor.value());
+}
+
 EngineResult<void> LeaseRules::ring(std::string_view key, LeaseRecord& lease) {
   if (!lease.ended() && lease.deadline_ms <= records_.now_ms())
     end_lease(lease, LeaseState::kExpired);
@@ -151,11 +162,7 @@ EngineResult<void> LeaseRules::step(std::string_view id, LeaseRecord& lease) {
 }
 
 EngineResult<void> LeaseRules::walk_keys(std::string_view id, LeaseRecord& lease) {
-  if (!keys_)
-    keys_.emplace(entry_.database, entry_.group.prefix(Space::kLeaseKey), nullptr, false,
-                  Cursor::Begin::kNowhere);
-  Cursor& cursor = *keys_;
-  cursor.seek(std::string(id) + lease.walk_from);
+  Cursor& cursor = keys_.seek(std::string(id) + lease.walk_from);
   lease.walk_from.clear();
   const std::size_t enough = work_ + kLeaseStepWork;
   for (; cursor.valid() && cursor.key().starts_with(id); cursor.next()) {

@@ -3,10 +3,10 @@
 #pragma once
 
 #include <cstddef>
-#include <optional>
 #include <string_view>
 
 #include "kv/command/lease_command.h"
+#include "kv/engine/lease_cursor.h"
 #include "kv/engine/lease_records.h"
 #include "kv/engine/table.h"
 #include "kv/engine/timed_records.h"
@@ -28,6 +28,8 @@ class LeaseRules {
   EngineResult<Answer> prepare(const LeaseCommand& command);
   EngineResult<Answer> bind(const LeaseCommand& command);
 
+  /// Reads a lease that this entry has not written. The database must hold all earlier entries.
+  [[nodiscard]] EngineResult<LeaseRecord> read_due(std::string_view key);
   /// The record's timer is due. The database must hold all earlier entries.
   EngineResult<void> ring(std::string_view key, LeaseRecord& lease);
   EngineResult<void> ring(std::string_view key, KeyLifeRecord& life);
@@ -43,7 +45,8 @@ class LeaseRules {
 
   Applying& entry_;
   TimedRecords records_;
-  std::optional<Cursor> keys_;  // shared by all leases of the entry, which are often neighbours
+  LeaseCursor leases_{entry_, Space::kLease};
+  LeaseCursor keys_{entry_, Space::kLeaseKey};
   std::size_t work_ = 0;
 };
 

@@ -37,10 +37,15 @@ class TimedRecords {
   [[nodiscard]] EngineResult<Record> read(std::string_view key) const {
     const auto bytes = entry_.read_record(full_key(Record::kSpace, key));
     if (!bytes) return bytes.error();
+    if (!*bytes) return Record();
+    return decode<Record>(key, **bytes);
+  }
+  /// Does the rest of read() for a caller that has found the stored bytes itself.
+  template <class Record>
+  [[nodiscard]] EngineResult<Record> decode(std::string_view key, std::string_view bytes) const {
     Record record;
-    if (!*bytes) return record;
-    if (!decode_record(**bytes, record)) return entry_.database.corrupt();
-    record.word = StateHash::record_word(Record::kSpace, key, **bytes);
+    if (!decode_record(bytes, record)) return entry_.database.corrupt();
+    record.word = StateHash::record_word(Record::kSpace, key, bytes);
     return record;
   }
 

@@ -198,6 +198,7 @@ NodeSeams Host::seams() {
   seams.disk_space = [directory = options_.data_dir] { return disk_space(directory); };
   seams.random = system_random;
   seams.reopen = [this] { reopen(); };
+  seams.hold_keep_alives = [this](std::chrono::microseconds time) { keep_alives_.hold_for(time); };
   return seams;
 }
 

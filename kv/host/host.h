@@ -16,6 +16,7 @@
 #include "kv/door/door_server.h"
 #include "kv/host/audit_writer.h"
 #include "kv/host/certificates.h"
+#include "kv/host/held_calls.h"
 #include "kv/host/revocable_view.h"
 #include "kv/node/node.h"
 #include "net/asio_loop.h"
@@ -64,6 +65,10 @@ class Host : public std::enable_shared_from_this<Host> {
     } catch (...) {  // an executor's edge: what is broken is ours, not the caller's
       broken(std::current_exception());
     }
+  }
+  /// Does what run() does, but a keep-alive of another thread may wait while the node gathers them.
+  void run_keep_alive(wal::Task task) {
+    loop_.on_loop_thread() ? run(std::move(task)) : keep_alives_.post(std::move(task));
   }
   /// Runs an embedding program's callback: while it runs, the node is on the stack, and what it
   /// throws is its own matter, not a broken invariant of ours.
@@ -122,6 +127,7 @@ class Host : public std::enable_shared_from_this<Host> {
   const std::unique_ptr<wal::FileSystem> files_;
   Certificates certificates_;
   net::AsioLoop loop_;
+  HeldCalls keep_alives_{loop_};
   wal::ThreadExecutor log_;
   wal::ThreadExecutor background_;
   wal::ThreadExecutor apply_;

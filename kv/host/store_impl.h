@@ -55,11 +55,17 @@ struct Store::Impl final : Driver {
   void submit(Committed if_dropped, Callback<T> done, Begin begin, Host* embedder = nullptr) const {
     auto answer = std::make_shared<OneAnswer<T>>(std::move(done), if_dropped, embedder);
     if (host->left_behind()) return answer->give(forked_away());
-    host->run([h = host.get(), answer, begin = std::move(begin)]() mutable {
+    host->run(task_of(std::move(answer), std::move(begin)));
+  }
+  template <class T, class Begin>
+  [[nodiscard]] auto task_of(std::shared_ptr<OneAnswer<T>> answer, Begin begin) const {
+    return [h = host.get(), answer = std::move(answer), begin = std::move(begin)]() mutable {
       answer->begin();
       begin(h->node(), Callback<T>([answer](Result<T> r) { answer->give(std::move(r)); }));
-    });
+    };
   }
+  /// Takes a keep-alive that names no timeout, which need not wake the loop.
+  void keep_alive(LeaseId lease, Callback<Reply>&& done) const;
 
   /// For callbacks of the embedding program.
   template <class T, class Begin>

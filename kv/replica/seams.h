@@ -2,6 +2,7 @@
 // and sockets; kv/sim fills them with simulated ones.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <optional>
@@ -72,6 +73,9 @@ struct NodeSeams {
   NodeWitness* witness = nullptr;  // null but in the simulator
   /// Waits for the steps of a compaction on demand. If it is null, `scrub` does that.
   wal::Executor* compact = nullptr;
+  /// Tells the host, on home, that keep-alives will only be gathered for this long, so it need not
+  /// wake home for them. It may be empty.
+  std::function<void(std::chrono::microseconds)> hold_keep_alives;
 };
 
 }  // namespace cairn::kv

@@ -132,6 +132,26 @@ TEST_F(Waiting, SlowWatcher_IsNotAskedFor_UntilItReads_AndLosesNothing) {
   await_asked(1);
 }
 
+TEST_F(Waiting, Watcher_TakesBatchesOfOneRequest_UntilItIsSlow_AndThenAsksBehindTheLastTaken) {
+  start({.write_timeout = 10ms, .write_bytes_per_second_min = 1u << 30});
+  Client watcher = watch();
+  await_asked(1);
+  kv::Revision taken = 0;
+  for (bool takes = true; takes && taken < 200; (void)ask(request("GET", "/health"))) {
+    on_loop([&](FakeBackend& b) {
+      const kv::Reply batch = one_put(10 + taken, big_, std::to_string(taken + 1));
+      takes = std::get<kv::EventsRequest>(b.asked.front().request)
+                  .take(std::get<kv::EventBatch>(batch));
+      takes ? void(++taken) : b.reply(batch);
+    });
+  }
+  EXPECT_TRUE(taken > 1 && taken < 30) << taken;
+  EXPECT_EQ(asked_now(), 0u);
+  for (kv::Revision i = 0; i < taken; ++i)
+    ASSERT_TRUE(watcher.read_chunk().ends_with(":" + std::to_string(10 + i) + "}\n\n")) << i;
+  EXPECT_EQ(answer<kv::EventsRequest>(no_events(99, "c")).watch.cursor, std::to_string(taken));
+}
+
 TEST_F(Waiting, SlowWatcher_OverTheBudget_HindersNoWrite_AndIsCutOff) {
   start({.buffer_bytes_max = 1u << 20});
   const Client watcher = watch();

@@ -131,6 +131,26 @@ TEST(Leases, ManyKeepAlives_ShareAFewEntries_AndEachHasItsOwnAnswer) {
   EXPECT_LE(story.metric(follower, "cairn_lease_keep_alive_entries_total"), 5);
 }
 
+TEST(Leases, ASteadyFlowOfKeepAlives_SharesEntriesInAllPartitions_ButAShortTimeoutIsMet) {
+  LeaseStory story(1, 1, 4);
+  ASSERT_TRUE(story.begin());
+  std::vector<LeaseId> leases;
+  for (std::uint32_t p = 0; p < 4; ++p)
+    leases.push_back(story.grant(1, seconds{10}, story.key_in(p)));
+  std::vector<CallPtr<Lease>> calls;
+  for (std::size_t n = 0; n < 3000; ++n) {
+    LeaseRequest request{.action = LeaseAction::kKeepAlive, .id = leases[n % 4]};
+    if (n % 500 == 499) request.timeout = milliseconds{50};
+    calls.push_back(story.world.request(1, request));
+    if (n % 10 == 9) story.world.run_for(milliseconds{3});
+  }
+  for (std::size_t n = 0; n < calls.size(); ++n) {
+    ASSERT_TRUE(story.finish(calls[n]));
+    EXPECT_LE(calls[n]->answered - calls[n]->invoked, milliseconds{n % 500 == 499 ? 50 : 150});
+  }
+  EXPECT_LE(story.metric(1, "cairn_lease_keep_alive_entries_total"), 4 * 25);
+}
+
 TEST(Leases, ARevocation_IsAnsweredWhenAllKeysAreGone_AndItsRepeatIsReplayed) {
   LeaseStory story(1, 1);
   ASSERT_TRUE(story.begin());

@@ -167,6 +167,30 @@ TEST_F(LeaseTableTest, ManyTimersOfOneMillisecond_RingInSteps_AndNoneIsSkipped) 
   EXPECT_EQ(timers(), 0u);
 }
 
+TEST_F(LeaseTableTest, NeighboursThatEndTogether_TakeTheirOwnKeys_AndNoneOfThoseBetween) {
+  raft::Random random(1);
+  std::size_t staying = 0, leases_left = 0;
+  for (int n = 0; n < 150; ++n) {
+    // Runs of leases that stay, and leases with many keys, are more than a cursor steps over.
+    const bool stays = n % 20 >= 14 || random.between(0, 3) == 0;
+    const int count = static_cast<int>(random.between(0, 6));
+    const LeaseId lease = grant(stays ? 60'000 : 1000 + static_cast<std::uint32_t>(n % 7 / 6));
+    if (count > 0)
+      attach_keys(lease, (stays ? "stays/" : "ends/") + std::to_string(n) + "/", count);
+    if (n == 75) stamped_ += 1000;
+    staying += stays ? static_cast<std::size_t>(count) : 0;
+    leases_left += stays ? 1 : 0;
+  }
+  tick_after(2000);
+  EXPECT_EQ(keys().size(), staying);
+  for (const ItemChange& change : changes_) EXPECT_TRUE(change.key.starts_with("ends/"));
+  EXPECT_EQ(timers(), leases_left);
+  count_anew();
+  tick_after(60'000);
+  EXPECT_TRUE(keys().empty());
+  EXPECT_EQ(timers(), 0u);
+}
+
 TEST_F(LeaseTableTest, ALeaseThatOutlivesItsKeys_DropsTheirRecords) {
   const LeaseId lease = grant(60'000);
   step(leased("stays", lease));
