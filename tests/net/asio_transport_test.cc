@@ -29,7 +29,9 @@ std::string frame_with(std::size_t body_bytes, std::uint64_t id = 1) {
 /// A client that speaks bytes, from the test's own thread.
 class RawClient {
  public:
-  explicit RawClient(TcpEnd& end) {
+  explicit RawClient(TcpEnd& end, const char* from = "127.0.0.1") {
+    socket_.open(tcp::v4());
+    socket_.bind({asio::ip::make_address(from), 0});
     const auto port = on_loop(end.loop, [&] { return end.transport->port(); });
     socket_.connect({asio::ip::address_v4::loopback(), port});
   }
@@ -154,6 +156,18 @@ TEST(AsioTransport, Untrusted_BeyondTheirNumber_TheOldestGivesWay) {
   RawClient fourth(b);
   ASSERT_TRUE(b.told.wait("open", 4));
   EXPECT_EQ(on_loop(b.loop, [&] { return b.transport->turned_away(); }), 1u);
+}
+
+TEST(AsioTransport, Untrusted_OfOneHost_DisplaceOnlyEachOther) {
+  AsioTransportLimits limits;
+  limits.untrusted_connections_max = 3;
+  TcpEnd b(limits);
+  RawClient oldest(b, "127.0.0.2");
+  RawClient first(b), second(b), third(b);
+  ASSERT_TRUE(b.told.wait("open", 4));
+  oldest.write(frame_with(2));
+  ASSERT_TRUE(b.told.wait("frame " + std::to_string(frame_with(2).size())));
+  EXPECT_TRUE(first.closed());
 }
 
 TEST(AsioTransport, Queue_ThatWouldOverflow_RefusesAndKeepsWhatItHas) {

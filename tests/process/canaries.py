@@ -1,8 +1,8 @@
 """canaries.py PATH...: fails if a token or a private key stands in any file there (hazard A4).
 
 Every token and key that a test makes is a canary. A Cluster searches its directory before it
-removes it, and tools/test searches what all tests have printed. A test that needs a secret in a
-file gives that file a name that ends with .key or .token.
+removes it, and tools/test searches what all tests have printed. Only two kinds of files may hold
+a secret: those whose names end with .key, and those that have a token and nothing else.
 """
 import errno
 import os
@@ -10,7 +10,6 @@ import re
 import sys
 from collections.abc import Iterator
 
-KEPT_ON_PURPOSE = (".key", ".token")
 SECRETS = {
     # Half of a token counts too.
     "a token": re.compile(rb"cairn_[0-9a-f]{32}"),
@@ -43,13 +42,18 @@ def pieces_of(path: str) -> Iterator[tuple[int, bytes]]:
             offset += size
 
 
+def is_kept_on_purpose(path: str) -> bool:
+    with open(path, "rb") as file:
+        return path.endswith(".key") or bool(re.fullmatch(rb"cairn_[0-9a-f]+\s*", file.read(100)))
+
+
 def leaks_in(path: str) -> list[str]:
     """Says where secrets stand in a file or below a directory, without repeating them."""
     files = [path] + [os.path.join(folder, name) for folder, _, names in os.walk(path)
                       for name in names]
     return [f"{file} has {kind} near byte {offset}" for file in files
             if os.path.isfile(file) and os.access(file, os.R_OK)
-            and not file.endswith(KEPT_ON_PURPOSE)
+            and not is_kept_on_purpose(file)
             for offset, piece in pieces_of(file) for kind in secrets_in(piece)]
 
 

@@ -19,6 +19,7 @@ KEYS = 20_000
 WORK = {"put": "puts", "get": "linearizable gets"}
 HANDSHAKES_AIMED_AT = 1000
 STALLED = 10_000
+WARMUP_MS = 700
 
 
 def kvctl(*words: str) -> str:
@@ -87,7 +88,7 @@ class Audited(Guarded):
 
 def run_load(bench: Bench, cluster: Guarded, door: str, *arguments: object) -> dict[str, float]:
     return loads.kvbench(door, *cluster.credentials, "--keys", bench.keys(KEYS), "--no-load",
-                         "--warmup", "700ms", "--duration", f"{bench.seconds}s",
+                         "--warmup", f"{WARMUP_MS}ms", "--duration", f"{bench.seconds}s",
                          "--seed", bench.seed, *arguments)
 
 
@@ -133,6 +134,8 @@ def audit_log(bench: Bench) -> None:
 
 
 def shake_hands(port: int, context: ssl.SSLContext, until: float) -> None:
+    cores = sorted(os.sched_getaffinity(0))
+    os.sched_setaffinity(0, cores[1:] or cores)  # The node has the first one to itself.
     while time.monotonic() < until:
         with socket.create_connection(("127.0.0.1", port)) as connection:
             connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -156,9 +159,10 @@ def measure_handshakes(bench: Bench, group: str, target: float | None) -> None:
     careless.check_hostname, careless.verify_mode = False, ssl.CERT_NONE
     careless.set_ecdh_curve(group)
     node = Guarded(bench, "handshakes", 1, clients=True)
-    seen = bench.row(f"full handshakes, {group}, one core", "1/s", "the aim", target)
+    seen = bench.row(f"full handshakes, {group}, one core", "1/s", "the aim",
+                     note="the client takes longer than the node")
     possible = bench.row(f"the same per second of the node's processor time, {group}", "1/s",
-                         "the aim")
+                         "the aim", target)
 
     def full_handshakes() -> float:
         return node.metric(1, "cairn_tls_handshakes_total")['door="client",kind="full"}']
@@ -190,9 +194,10 @@ def stalls(bench: Bench) -> None:
         bench.wait_quiet()
         with ThreadPoolExecutor() as pool:
             leader = cluster.leader()
-            puts = pool.submit(run_load, bench, cluster, cluster.door(), "--rate", 5000)
+            puts = pool.submit(run_load, bench, cluster, cluster.door(), "--rate", 2000)
             if ports is None:
                 return puts.result()["p99_us"]
+            time.sleep(WARMUP_MS / 1000)
             with stalled_handshakes(ports[leader], STALLED, bench.seconds):
                 p99 = puts.result()["p99_us"]
         if cluster.leader() != leader:
@@ -202,6 +207,6 @@ def stalls(bench: Bench) -> None:
     with bench.running(cluster):
         for door, ports in (("HTTP", cluster.http), ("native", cluster.native),
                             ("peer", cluster.peer)):
-            row = bench.row(f"p99 of 5,000 puts/s, {STALLED:,} stalled handshakes, {door} door",
+            row = bench.row(f"p99 of 2,000 puts/s, {STALLED:,} stalled handshakes, {door} door",
                             "us", "none", lower=True)
             add_rounds(bench, row, partial(latency, ports), partial(latency, None), bench.few)

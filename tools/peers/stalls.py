@@ -12,8 +12,9 @@ SPARE_FILES = 500
 
 def client_hello() -> bytes:
     sent = ssl.MemoryBIO()
-    client = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).wrap_bio(ssl.MemoryBIO(), sent,
-                                                              server_hostname="localhost")
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.set_ecdh_curve("X25519")
+    client = context.wrap_bio(ssl.MemoryBIO(), sent, server_hostname="localhost")
     with suppress(ssl.SSLWantReadError):
         client.do_handshake()
     return sent.read()
