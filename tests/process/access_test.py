@@ -171,6 +171,7 @@ class Access(unittest.TestCase):
                           ("auth", "token", "revoke", lost)):
                 ran = tools.run(None, *flags, *(() if flags[0] == "auth" else whoami))
                 self.assertEqual(ran.returncode, 2)
+            os.remove(file)  # The search for leaked tokens spares only files named *.token.
             self.assertFalse(lost in tools.said)
             self.assertNotIn("without TLS", tools.said)
             # It is the same node, by an address that the tools do not take for loopback.
