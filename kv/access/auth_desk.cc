@@ -92,20 +92,22 @@ void AuthDesk::propose() {
   if (makes_token(job.asked.action))
     editor.fresh_token = make_token([this] { return needs_.runtime.random(); });
   Result<Edited> edited = edit_policy(copy_.policy(), job.asked, editor);
-  if (!edited) return finish(edited.error());
-  // What changes nothing takes the same way, for an earlier attempt may have stopped half way.
-  const auto policy = std::make_shared<const Policy>(std::move(edited->policy));
+  // An error stands only if the copy was current, and what changes nothing may follow an attempt
+  // that stopped half way. So both go to partition 0 as well, as a change without records.
+  const PolicyPtr policy =
+      edited ? std::make_shared<const Policy>(std::move(edited->policy)) : copy_.shared();
+  const Result<AuthState> reply = edited ? Result<AuthState>(edited->reply) : edited.error();
   const PolicyChange change = change_between(copy_.policy(), *policy);
   Command command = policy_command(change);
   if (*user != nullptr) attach_warrant(command, warrant_of(**user));
   needs_.submit(kOrderingGroup, std::move(command), job.deadline,
-                [this, change, policy, reply = edited->reply](const Result<Answer>& answer) {
+                [this, change, policy, reply](const Result<Answer>& answer) {
                   proposed(change, policy, reply, answer);
                 });
 }
 
-void AuthDesk::proposed(const PolicyChange& change, const PolicyPtr& policy, const AuthState& reply,
-                        const Result<Answer>& answer) {
+void AuthDesk::proposed(const PolicyChange& change, const PolicyPtr& policy,
+                        const Result<AuthState>& reply, const Result<Answer>& answer) {
   if (const std::optional<std::uint64_t> theirs = other_revision_in(answer)) {
     const auto again = [this](const Result<void>& level) {
       level ? propose() : finish(change_not_begun(level.error()));
@@ -116,10 +118,11 @@ void AuthDesk::proposed(const PolicyChange& change, const PolicyPtr& policy, con
     // A restore or a recovery can leave partition 0 behind the others.
     return raise(kOrderingGroup, whole_policy(copy_.policy()), copy_.shared(), deadline, again);
   }
-  if (!answer) return finish(answer.error());
+  if (!answer) return finish(reply ? answer.error() : change_not_begun(answer.error()));
   if (answer->error) return finish(refusal_of(*answer));
+  if (!reply) return finish(reply);
   copy_.adopt(policy);
-  AuthState made = reply;
+  AuthState made = *reply;
   made.revision = answer->revision;
   spread(change, policy, 1, [this, made](const Result<void>& everywhere) {
     if (!everywhere) return finish(change_not_everywhere(everywhere.error()));

@@ -59,7 +59,7 @@ class AuthDesk {
   // These work on the first change in the queue.
   void begin_change();
   void propose();
-  void proposed(const PolicyChange& change, const PolicyPtr& policy, const AuthState& reply,
+  void proposed(const PolicyChange& change, const PolicyPtr& policy, const Result<AuthState>& reply,
                 const Result<Answer>& answer);
   void finish(Result<AuthState> result);
 

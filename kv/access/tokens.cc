@@ -6,7 +6,6 @@
 #include <algorithm>
 #include <array>
 #include <cstddef>
-#include <stdexcept>
 
 namespace cairn::kv {
 namespace {
@@ -27,13 +26,19 @@ Secret make_token(const std::function<std::uint64_t()>& random) {
   return token;
 }
 
+/// OpenSSL's newer interface reads a configuration file and takes locks, which a node must not do
+/// behind its seams. These functions only compute, and cannot fail.
 TokenDigest digest_of_token(std::string_view text) {
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wdeprecated-declarations"
   TokenDigest digest{};
-  // A digest that stayed zero would make all tokens the same.
-  if (SHA256(reinterpret_cast<const unsigned char*>(text.data()), text.size(), digest.data()) ==
-      nullptr)
-    throw std::runtime_error("OpenSSL does not compute SHA-256");
+  SHA256_CTX state;
+  SHA256_Init(&state);
+  SHA256_Update(&state, text.data(), text.size());
+  SHA256_Final(digest.data(), &state);
+  OPENSSL_cleanse(&state, sizeof state);
   return digest;
+#pragma GCC diagnostic pop
 }
 
 const StoredToken* find_token(const Policy& policy, std::string_view text) {

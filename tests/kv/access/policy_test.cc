@@ -77,6 +77,7 @@ TEST(PolicyBytes, HoldNoToken_AndOnlyTheWholeTokenIsFound) {
   EXPECT_THAT(encode_policy_change(whole_policy(drafts.policy)),
               testing::Not(testing::HasSubstr(text.substr(6, 8))));
   EXPECT_NE(find_token(drafts.policy, text), nullptr);
+  EXPECT_EQ(selector_of(digest_of_token("abc")), 0xba7816bf8f01cfeaU) << "SHA-256";
   for (std::size_t i = 0; i < text.size(); ++i) {
     std::string wrong = text;
     wrong[i] ^= 1;

@@ -85,6 +85,16 @@ TEST(Revocation, ACutOffNode_ShowsNothingNewerThanItsRights_AndStillEndsTokens) 
   EXPECT_THAT(story.get_as(ann, 3, "k", kEventually), refused("unauthenticated", "expired"));
 }
 
+TEST(Revocation, ACutOffNode_DoesNotSayThatANewUserIsMissing) {
+  GuardedStory story(2);
+  ASSERT_TRUE(story.open());
+  story.world.isolate(3);
+  story.world.run_for(seconds{2});
+  story.add_user("ann", {});
+  EXPECT_THAT(told(story.try_change({.action = AuthAction::kCreateToken, .name = "ann"}, 3)),
+              refused("no_leader"));
+}
+
 TEST(Revocation, OfSomebodyElse_CostsWritersAndWaitersNothing) {
   GuardedStory story(3, 3, 2);
   ASSERT_TRUE(story.open());
