@@ -27,8 +27,7 @@ cairn_library(kv
   audit/audit_record.cc
   audit/auditor.cc
   host/audit_sinks.cc
-  host/audit_writer.cc
-  host/private_directory.cc)
+  host/audit_writer.cc)
 target_include_directories(cairn_kv PUBLIC
   $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include>
   $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)

@@ -9,7 +9,6 @@
 #include <utility>
 
 #include "kv/cluster/identity/quarantine.h"
-#include "kv/host/private_directory.h"
 #include "kv/host/process.h"
 #include "kv/host/system_random.h"
 
@@ -152,7 +151,6 @@ Result<void> Host::start() {
 Result<std::shared_ptr<Node>> Host::open_node() {
   auto node = Node::open(seams(), options_);
   if (!node) return node;
-  make_directory_private(options_);
   if (audit_.observer() != nullptr) (*node)->observe(*audit_.observer());
   return node;
 }

@@ -138,7 +138,7 @@ class Secrets(unittest.TestCase):
         kvd.wait(60)
         self.assertRegex(str(canaries.leaks_in(folder)), r"/core\S* has")
 
-    def test_data_directory_that_exists_becomes_private(self):
+    def test_data_directory_that_exists_keeps_its_mode_and_holds_only_private_files(self):
         """Hazard A9."""
         folder = self.enterContext(tempfile.TemporaryDirectory())
         data = os.path.join(folder, "cairn-data")
@@ -147,7 +147,10 @@ class Secrets(unittest.TestCase):
         kvd = self.run_kvd(folder, "--audit-log", "cairn-data/audit.log")
         kvd.terminate()
         self.assertEqual(kvd.wait(60), 0)
-        for name in glob.glob(f"{data}/**", recursive=True):
+        self.assertEqual(stat.S_IMODE(os.stat(data).st_mode), 0o755)
+        names = glob.glob(f"{data}/**/*", recursive=True)
+        self.assertIn(f"{data}/audit.log", names)
+        for name in names:
             self.assertEqual(stat.S_IMODE(os.stat(name).st_mode) & 0o077, 0, name)
         self.assertEqual(canaries.leaks_in(data), [])
 
