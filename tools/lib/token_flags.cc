@@ -3,12 +3,11 @@
 #include <algorithm>
 #include <atomic>
 #include <cstddef>
-#include <filesystem>
 #include <string_view>
-#include <system_error>
 
 #include "tools/lib/console.h"
 #include "tools/lib/read_file.h"
+#include "tools/lib/secrets.h"
 #include "tools/lib/units.h"
 
 namespace cairn::tools {
@@ -16,15 +15,6 @@ namespace {
 
 constexpr std::size_t kTokenFileBytesMax = 1024;
 constexpr const char* kTokenCredential = "cairn-token";
-
-/// Returns the path of the systemd credential with this name, or `name` if there is none.
-std::string credential_or_path(const std::string& name) {
-  const auto folder = Settings::process_environment()("CREDENTIALS_DIRECTORY");
-  if (!folder || name.find('/') != std::string::npos) return name;
-  const std::string path = *folder + "/" + name;
-  std::error_code absent;
-  return std::filesystem::exists(path, absent) ? path : name;
-}
 
 /// A line break inside a token would end the field that carries it.
 std::optional<std::string> take_token(std::string_view text, const std::string& origin,
@@ -40,7 +30,7 @@ std::optional<std::string> take_token(std::string_view text, const std::string& 
 std::optional<std::string> read_token_file(const std::string& name, const std::string& origin,
                                            std::string& token) {
   std::string why;
-  const auto text = read_file(credential_or_path(name), kTokenFileBytesMax, why);
+  const auto text = read_file(credential_path(name), kTokenFileBytesMax, why);
   if (text) return take_token(*text, origin, token);
   // The reason names the file, and this name may be a token that was put behind the wrong flag.
   const bool may_be_token = name.find("cairn_") != std::string::npos && name.size() > 40;
@@ -75,7 +65,7 @@ std::optional<std::string> read_token(const Settings& settings, std::string& tok
     return take_token(settings.text("token"), settings.where("token"), token);
   if (!settings.text("token-file").empty())
     return read_token_file(settings.text("token-file"), settings.where("token-file"), token);
-  if (credential_or_path(kTokenCredential) == kTokenCredential) return std::nullopt;
+  if (credential_path(kTokenCredential) == kTokenCredential) return std::nullopt;
   return read_token_file(kTokenCredential, "the credential cairn-token", token);
 }
 
