@@ -1,4 +1,5 @@
-// Bounds on the keys and bytes below a prefix.
+// Bounds on the keys and bytes below a prefix (docs/limits.md). A write that would make a prefix
+// grow beyond one fails with kQuotaExceeded. Deletes and writes that add nothing always pass.
 #pragma once
 
 #include <cstdint>
@@ -18,18 +19,20 @@ struct Quota {
   /// What is in use.
   std::uint64_t keys = 0;
   std::uint64_t bytes = 0;
-  bool settled = true;  // every partition has counted its keys
+  bool settled = true;  // the last change is in force in every partition
 };
 
 struct Quotas {
   std::vector<Quota> quotas{};  // ordered by prefix
-  Revision revision = 0;
+  Revision revision = 0;        // of a change; 0 for a list
   TimingPtr timing{};
 };
 
 struct QuotaRequest {
   using Reply = Quotas;
-  /// kList returns the quotas whose prefixes begin with `prefix`.
+  /// kList returns the quotas whose prefixes begin with `prefix`. kSet replaces both bounds and
+  /// returns the quota once it is in force. kRemove returns the bounds that the prefix had, if any.
+  /// A change that fails with Committed::kYes is finished by the cluster.
   enum class Action : std::uint8_t { kList, kSet, kRemove };
 
   Action action = Action::kList;
