@@ -9,6 +9,8 @@
 #include <cstdio>
 #include <map>
 #include <optional>
+#include <set>
+#include <utility>
 #include <vector>
 
 #include "tools/sim/planted.h"
@@ -138,19 +140,12 @@ std::vector<Task> tasks_of(const MutantsOptions& options) {
 
 /// Each seed that caught something, once more without the bug.
 std::vector<Task> controls_of(const std::vector<Task>& tasks) {
-  std::map<std::string, std::uint64_t> seeds;
-  for (const Task& task : tasks) {
-    seeds[task.run] = std::max(seeds[task.run], task.caught() ? task.seed : 1);
-  }
+  std::set<std::pair<std::string, std::uint64_t>> seeds;
+  for (const Task& task : tasks) seeds.emplace(task.run, task.caught() ? task.seed : 1);
   std::vector<Task> controls;
-  for (const auto& [run, last] : seeds) {
-    for (std::uint64_t seed = 1; seed <= last; ++seed) {
-      Task task;
-      task.run = run;
-      task.seed = task.last = seed;
-      controls.push_back(std::move(task));
-    }
-  }
+  controls.reserve(seeds.size());
+  for (const auto& [run, seed] : seeds)
+    controls.push_back({.run = run, .seed = seed, .last = seed});
   return controls;
 }
 
