@@ -2,7 +2,7 @@
 # whose speed does not matter. docs/building.md has the reasons and the figures.
 
 option(CAIRN_BATCHES "Compile several sources of a target as one" ON)
-set(CAIRN_BATCH_SIZE 8 CACHE STRING "The most sources in one batch")
+set(CAIRN_BATCH_SIZE 16 CACHE STRING "The most sources in one batch")
 # It is off unless a preset turns it on, because ccache must be told to accept such headers.
 option(CAIRN_PRECOMPILE "Precompile the headers of the standard library, Boost and GoogleTest" OFF)
 
@@ -100,9 +100,6 @@ function(cairn_shorten_build target)
   cairn_batches(${target})
   cairn_kind_of(${target} kind)
   cairn_options_of_kind(${target} ${kind})
-  if(kind STREQUAL "test")  # Without optimisation a larger batch still takes only seconds.
-    set_target_properties(${target} PROPERTIES UNITY_BUILD_BATCH_SIZE 16)
-  endif()
   if(CAIRN_PRECOMPILE)
     if(NOT TARGET precompiled_${kind})
       cairn_precompile(${kind})

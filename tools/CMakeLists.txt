@@ -76,7 +76,7 @@ cairn_library(bench_load
   bench/values.cc
   bench/watcher.cc
   bench/work.cc)
-cairn_compile_alone(bench/cluster.cc bench/slo.cc bench/work.cc)
+cairn_compile_alone(bench/cluster.cc bench/work.cc)
 target_link_libraries(cairn_bench_load PUBLIC cairn::tools cairn::net cairn::wal)
 target_compile_definitions(cairn_bench_load PRIVATE CAIRN_BUILD_TYPE="${CMAKE_BUILD_TYPE}")
 

@@ -52,7 +52,7 @@ cairn_library(sim
 target_include_directories(cairn_sim PUBLIC
   $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include>
   $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)
-cairn_compile_alone(durable_tail.cc history.cc mishaps.cc model.cc report.cc visitors.cc world.cc)
+cairn_compile_alone(durable_tail.cc model.cc report.cc)
 target_link_libraries(cairn_sim PUBLIC cairn::kv cairn::kv_node
   cairn::kv_offline cairn::net cairn::wal cairn::raft
   Boost::headers)

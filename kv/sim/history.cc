@@ -11,36 +11,36 @@ namespace cairn::kv::sim {
 
 namespace {
 
-using Kind = Operation::Kind;
+using OperationKind = Operation::Kind;
 
 constexpr Time kNever = Time::max();
 
 bool is_write(const Operation& o) {
-  return o.kind == Kind::kPut || o.kind == Kind::kRemove || o.kind == Kind::kCreate ||
-         o.kind == Kind::kSwap;
+  return o.kind == OperationKind::kPut || o.kind == OperationKind::kRemove ||
+         o.kind == OperationKind::kCreate || o.kind == OperationKind::kSwap;
 }
 
 /// May `o` take effect on `state`, and what is the state then?
 bool apply(const Operation& o, std::uint64_t* state) {
   switch (o.kind) {
-    case Kind::kGet:
+    case OperationKind::kGet:
       return *state == o.value;
-    case Kind::kFound:
+    case OperationKind::kFound:
       return *state != 0;
-    case Kind::kCreate:
+    case OperationKind::kCreate:
       if (*state != 0) return false;
       *state = o.value;
       return true;
-    case Kind::kSwap:
+    case OperationKind::kSwap:
       if (*state != o.expected) return false;
       *state = o.value;
       return true;
-    case Kind::kNotSwapped:
+    case OperationKind::kNotSwapped:
       return *state != o.expected;
-    case Kind::kPut:
+    case OperationKind::kPut:
       *state = o.value;
       return true;
-    case Kind::kRemove:
+    case OperationKind::kRemove:
       *state = 0;
       return true;
   }
@@ -52,12 +52,14 @@ bool apply(const Operation& o, std::uint64_t* state) {
 void drop_unseen(std::vector<Operation>& operations) {
   std::set<std::uint64_t> seen;
   for (const Operation& o : operations) {
-    if (o.kind == Kind::kFound || o.kind == Kind::kCreate || o.kind == Kind::kNotSwapped) return;
-    if (o.kind == Kind::kGet) seen.insert(o.value);
-    if (o.kind == Kind::kSwap) seen.insert(o.expected);
+    if (o.kind == OperationKind::kFound || o.kind == OperationKind::kCreate ||
+        o.kind == OperationKind::kNotSwapped)
+      return;
+    if (o.kind == OperationKind::kGet) seen.insert(o.value);
+    if (o.kind == OperationKind::kSwap) seen.insert(o.expected);
   }
   std::erase_if(operations, [&](const Operation& o) {
-    return o.unknown && o.kind == Kind::kPut && !seen.contains(o.value);
+    return o.unknown && o.kind == OperationKind::kPut && !seen.contains(o.value);
   });
 }
 
@@ -180,21 +182,21 @@ class Search {
   std::unordered_set<Mark, HashOfMark> visited_;
 };
 
-const char* word(Kind kind) {
+const char* word(OperationKind kind) {
   switch (kind) {
-    case Kind::kGet:
+    case OperationKind::kGet:
       return "get";
-    case Kind::kPut:
+    case OperationKind::kPut:
       return "put";
-    case Kind::kRemove:
+    case OperationKind::kRemove:
       return "remove";
-    case Kind::kCreate:
+    case OperationKind::kCreate:
       return "create";
-    case Kind::kFound:
+    case OperationKind::kFound:
       return "create refused";
-    case Kind::kSwap:
+    case OperationKind::kSwap:
       return "swap to";
-    case Kind::kNotSwapped:
+    case OperationKind::kNotSwapped:
       return "swap refused";
   }
   return "?";

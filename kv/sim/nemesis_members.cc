@@ -14,7 +14,7 @@ constexpr std::size_t kNewNodesMax = 3;
 constexpr int kAttempts = 30;
 constexpr Time kLookEvery{300'000};
 
-std::string address_of(NodeId id) {
+std::string member_address(NodeId id) {
   return "127.0.0.1:" + std::to_string(9000 + id);
 }
 
@@ -60,7 +60,7 @@ bool Nemesis::add_or_remove(Fault fault, const Roster& roster, raft::Random& ran
       removed_.erase(goes);
       return false;
     }
-    change.add.push_back({comes, address_of(comes), fault == Fault::kLearnerAdd});
+    change.add.push_back({comes, member_address(comes), fault == Fault::kLearnerAdd});
   }
   std::string detail = change.add.empty() ? "" : "node " + std::to_string(change.add[0].id) + " in";
   if (goes != 0) detail += (detail.empty() ? "node " : ", node ") + std::to_string(goes) + " out";
@@ -127,7 +127,7 @@ bool Nemesis::add_again(const Roster& roster, raft::Random& random) {
   }
   start(node);
   MemberChange change;
-  change.add.push_back({node, address_of(node), false});
+  change.add.push_back({node, member_address(node), false});
   ask_for_change(std::move(change), random, &added_again_);
   return true;
 }

@@ -13,16 +13,16 @@ namespace {
 constexpr raft::GroupId kGroup = 1;
 constexpr std::size_t kVisitors = 3;
 constexpr std::uint64_t kKeys = 6;
-constexpr int kAttempts = 5;
+constexpr int kVisitAttempts = 5;
 
-using Outcome = Visitors::Visit::Outcome;
+using VisitOutcome = Visitors::Visit::Outcome;
 
 }  // namespace
 
 // --- judging -------------------------------------------------------------------------------------
 
 std::string Visitors::judge(const Visit& v, const Model& model) {
-  const bool yes = v.outcome == Outcome::kYes;
+  const bool yes = v.outcome == VisitOutcome::kYes;
   const raft::Index index = yes ? model.index_of(v.revision) : 0;
   if (yes && index == 0 && v.revision != 0) return "at a revision that nobody stamped";
   std::optional<raft::Index> done;
@@ -33,7 +33,8 @@ std::string Visitors::judge(const Visit& v, const Model& model) {
     if (done && *done != here) return "took effect in part";
     done = here;
   }
-  if (done.value_or(0) != 0 && v.outcome == Outcome::kNo) return "was told no, and took effect";
+  if (done.value_or(0) != 0 && v.outcome == VisitOutcome::kNo)
+    return "was told no, and took effect";
   if (done.value_or(0) != 0 && *done <= v.commit_at_begin) return "took effect before it began";
   if (!yes) return {};
   if (done && *done != index) return "was told yes, and did not take effect there";
@@ -111,11 +112,11 @@ std::string Visitors::pick_key(raft::Random& random) {
 void Visitors::end(std::size_t visitor, const VisitPtr& visit, const std::optional<Error>& error) {
   visit->commit_at_end = commit_(kGroup);
   if (!error) {
-    visit->outcome = Outcome::kYes;
+    visit->outcome = VisitOutcome::kYes;
     visitors_[visitor].newest = std::max(visitors_[visitor].newest, visit->revision);
     ++succeeded_;
   } else if (error->committed == Committed::kNo) {
-    visit->outcome = Outcome::kNo;
+    visit->outcome = VisitOutcome::kNo;
   }
   next(visitor, error && error->code != Errc::kRevisionMismatch);
 }
@@ -211,7 +212,7 @@ void Visitors::repeat(std::size_t visitor) {
   world_.put(v.at, key, value, options)->then = [this, visitor, visit, key, value,
                                                  options](const Call<PutResult>& done) {
     if (!done.ok()) return ended(visitor, visit, done);
-    visit->outcome = Outcome::kYes;
+    visit->outcome = VisitOutcome::kYes;
     visit->revision = (**done.answer).revision;
     visit->commit_at_end = commit_(kGroup);
     repeat_with(visitor, key, options.idempotency_key, **done.answer, value);
@@ -291,7 +292,7 @@ void Visitors::send(std::size_t visitor, const VisitPtr& visit,
     Error error = done.ok() ? refusal_of(**done.answer) : done.answer->error();
     const bool lost = done.ok() && (**done.answer).session_unknown;
     if (error.committed != Committed::kNo) numbered->maybe_done = true;
-    if (!lost && numbered->attempts < kAttempts && !stopped_) {
+    if (!lost && numbered->attempts < kVisitAttempts && !stopped_) {
       v.at = v.random.between(1, plan_.nodes);
       world_.at(world_.now() + Time(30'000),
                 [this, visitor, visit, numbered] { send(visitor, visit, numbered); });

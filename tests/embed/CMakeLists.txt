@@ -45,7 +45,7 @@ add_test(NAME embed_publish
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/publish.sh ${PROJECT_SOURCE_DIR} ${repository})
 set_tests_properties(embed_publish PROPERTIES LABELS embed FIXTURES_SETUP published TIMEOUT 120)
 embed_project(fetch_content "-DCAIRN_URL=file://${repository}" -DCMAKE_BUILD_TYPE=Debug
-              -DCMAKE_CXX_FLAGS_DEBUG=-O0 -DCAIRN_BATCH_SIZE=16)
+              -DCMAKE_CXX_FLAGS_DEBUG=-O0 -DCAIRN_BATCH_SIZE=64)
 set_tests_properties(embed_fetch_content PROPERTIES FIXTURES_REQUIRED published
                                                     FIXTURES_SETUP fetched)
 set(fetched ${PROJECT_BINARY_DIR}/embed/fetch_content)

@@ -8,7 +8,7 @@
 namespace cairn::tools::bench {
 namespace {
 
-using What = Clause::What;
+using ClauseKind = Clause::What;
 using Relation = Clause::Relation;
 
 // "p99.9", "p999" and "p9999" as api.md's field names have them, "max", "mean".
@@ -30,31 +30,31 @@ bool read_quantile(std::string_view name, Clause& clause) {
   } else {
     return false;
   }
-  clause.what = What::kQuantile;
+  clause.what = ClauseKind::kQuantile;
   return true;
 }
 
 bool read_name(std::string_view name, Clause& clause) {
   if (name == "errors") {
-    clause.what = What::kErrors;
+    clause.what = ClauseKind::kErrors;
   } else if (name == "error-rate") {
-    clause.what = What::kErrorRate;
+    clause.what = ClauseKind::kErrorRate;
   } else if (name == "rate") {
-    clause.what = What::kRate;
+    clause.what = ClauseKind::kRate;
   } else if (name == "gap") {
-    clause.what = What::kGap;
+    clause.what = ClauseKind::kGap;
   } else {
     return read_quantile(name, clause);
   }
   return true;
 }
 
-std::optional<double> read_bound(std::string_view text, What what) {
+std::optional<double> read_bound(std::string_view text, ClauseKind what) {
   switch (what) {
-    case What::kQuantile:
-    case What::kGap:
+    case ClauseKind::kQuantile:
+    case ClauseKind::kGap:
       return parse_latency(text);
-    case What::kErrorRate: {
+    case ClauseKind::kErrorRate: {
       if (!text.ends_with('%')) return std::nullopt;
       const auto percent = parse_decimal(text.substr(0, text.size() - 1));
       return percent ? std::optional<double>(*percent / 100) : std::nullopt;
@@ -67,7 +67,7 @@ std::optional<double> read_bound(std::string_view text, What what) {
 bool parse_clause(const std::string& text, Clause& clause) {
   clause.text = text;
   if (text == "linearizable" || text == "verified") {
-    clause.what = text == "verified" ? What::kVerified : What::kLinearizable;
+    clause.what = text == "verified" ? ClauseKind::kVerified : ClauseKind::kLinearizable;
     return true;
   }
   const auto at = text.find_first_of("<=>");
@@ -163,15 +163,15 @@ ClauseVerdict judge(const Clause& clause, const Tally& tally, const Findings& fi
   double found = 0;
   ClauseVerdict verdict{clause.text, "", false};
   switch (clause.what) {
-    case What::kLinearizable:
-    case What::kVerified: {
+    case ClauseKind::kLinearizable:
+    case ClauseKind::kVerified: {
       const auto& finding =
-          clause.what == What::kVerified ? findings.verified : findings.linearizable;
+          clause.what == ClauseKind::kVerified ? findings.verified : findings.linearizable;
       verdict.found = found_word(finding);
       verdict.met = finding.value_or(false);
       return verdict;
     }
-    case What::kQuantile:
+    case ClauseKind::kQuantile:
       found = quantile_of(tally, clause.share);
       verdict.found = format_latency(found);
       if (tally.latency.count() == 0) {
@@ -179,19 +179,19 @@ ClauseVerdict judge(const Clause& clause, const Tally& tally, const Findings& fi
         return verdict;
       }
       break;
-    case What::kGap:
+    case ClauseKind::kGap:
       found = 1e6 * static_cast<double>(tally.longest_write_gap().length.count());
       verdict.found = format_latency(found);
       break;
-    case What::kErrors:
+    case ClauseKind::kErrors:
       found = errors;
       verdict.found = fixed(found, 0);
       break;
-    case What::kErrorRate:
+    case ClauseKind::kErrorRate:
       found = all > 0 ? errors / all : 0;
       verdict.found = fixed(100 * found, 3) + "%";
       break;
-    case What::kRate:
+    case ClauseKind::kRate:
       found = tally.per_second();
       verdict.found = fixed(found, 0) + " a second";
       break;
