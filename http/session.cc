@@ -11,7 +11,6 @@ constexpr std::size_t kOutBytesMax = 256u << 10;
 // A body up to this is read to its end even when memory is short: the answer then is orderly.
 constexpr std::size_t kSmallBody = 4u << 10;
 constexpr std::size_t kKeptCapacity = 64u << 10;
-constexpr std::size_t kKeptCapacityOfWatcher = 512;
 // A watcher whose write has waited for so long is the first to go when room is needed.
 constexpr std::chrono::milliseconds kWatcherStall{1000};
 constexpr std::size_t kLingerBytesMax = 8u << 20;
@@ -362,8 +361,9 @@ void Session::on_sent() {
   rests() ? recharge() : pump();
 }
 
+// Watchers are many and mostly idle, so they keep no buffer.
 void Session::let_go_of_sent() {
-  if (sending_.capacity() > (watching_ ? kKeptCapacityOfWatcher : kKeptCapacity)) {
+  if (watching_ || sending_.capacity() > kKeptCapacity) {
     std::string().swap(sending_);
   } else {
     sending_.clear();
