@@ -98,6 +98,8 @@ endfunction()
 # Applies all of the above to a target.
 function(cairn_shorten_build target)
   cairn_batches(${target})
+  # A library need not wait for those that it links, except for the headers that they generate.
+  set_target_properties(${target} PROPERTIES OPTIMIZE_DEPENDENCIES ON)
   cairn_kind_of(${target} kind)
   cairn_options_of_kind(${target} ${kind})
   if(CAIRN_PRECOMPILE)
