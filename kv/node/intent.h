@@ -1,4 +1,0 @@
-// The gate's description of a request, for the parts of a node.
-#pragma once
-
-#include "kv/access/intent.h"
