@@ -64,7 +64,8 @@ void AdminDesk::change_members(const MemberChange& change, Callback<std::string>
 
 void AdminDesk::readmit(const RejoinRequest& request, Callback<std::string> done) {
   records_.refresh();
-  if (links_.up(request.node)) {
+  // The request may have outlived the empty directory that made it, as after a restore.
+  if (request.node == membership_.self() || links_.up(request.node)) {
     done(Error(Errc::kMemberExists, "the directory that is known under this id is connected"));
     return;
   }
