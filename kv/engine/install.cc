@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "kv/engine/tables/access.h"
 #include "kv/storage/leveldb_slice.h"
 
 namespace cairn::kv {
@@ -77,6 +78,8 @@ EngineResult<void> Installs::flip(raft::GroupId group, std::uint64_t generation,
   batch.Put(state_hash_key(group), items.encode(record));
   batch.Delete(garbage_key(group, generation));
   if (known != nullptr) batch.Put(garbage_key(group, old), {});
+  if (known != nullptr)
+    if (auto done = announce_auth_floor(*known, generation, database_); !done) return done;
   const AppliedIndex applied{group, record.applied};
   priors_.interrupt();  // a state that takes the place of a wrong one
   if (auto done = database_.write(batch, std::span(&applied, 1)); !done) return done;

@@ -3,6 +3,8 @@
 //
 // It stands behind the sessions, so that the repeat of a command that did take effect still gets
 // its answer, and before all other tables, so that a refused command learns nothing from them.
+#include "kv/engine/tables/access.h"
+
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -177,6 +179,19 @@ EngineResult<KeySet> AccessTable::writable_by(const Applying& entry,
 }
 
 }  // namespace
+
+EngineResult<void> announce_auth_floor(Group& group, std::uint64_t generation,
+                                       const Database& database) {
+  std::string head;
+  const auto found = database.get(
+      space_prefix(group.id, generation, Space::kPolicy) + std::string(kPolicyHeadKey), &head);
+  if (!found) return found.error();
+  if (!*found) return {};
+  Policy policy;
+  if (!add_policy_record(kPolicyHeadKey, head, policy)) return database.corrupt();
+  group.published.auth_floor.store(policy.revision, std::memory_order_release);
+  return {};
+}
 
 TableType access_table() {
   return {.first_space = Space::kPolicy,
