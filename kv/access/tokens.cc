@@ -41,6 +41,17 @@ TokenDigest digest_of_token(std::string_view text) {
 #pragma GCC diagnostic pop
 }
 
+bool holds_token(std::string_view text) {
+  constexpr std::size_t kDigitsMin = 16;
+  for (std::size_t at = 0; (at = text.find(kTokenPrefix, at)) != std::string_view::npos; ++at) {
+    const std::string_view digits = text.substr(at + kTokenPrefix.size(), kDigitsMin);
+    if (digits.size() == kDigitsMin &&
+        digits.find_first_not_of("0123456789abcdef") == std::string_view::npos)
+      return true;
+  }
+  return false;
+}
+
 const StoredToken* find_token(const Policy& policy, std::string_view text) {
   if (text.size() != kTokenTextBytes) return nullptr;
   const TokenDigest digest = digest_of_token(text);

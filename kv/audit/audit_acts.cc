@@ -9,6 +9,7 @@
 
 #include "cairn/kv/members.h"
 #include "cairn/kv/request.h"
+#include "kv/command/policy.h"
 
 namespace cairn::kv {
 namespace {
@@ -95,9 +96,18 @@ class ActWriter {
 
  private:
   AuditFields& act(std::string_view action, Branch branch = Branch::kAlways) {
-    if (record_.acts.size() < acts_max_) return record_.act(action, branch);
-    ++record_.acts_omitted;
+    if (has_room()) return record_.act(action, branch);
     return unused_ = {};
+  }
+  /// Counts an act as omitted if the record is full.
+  bool has_room() {
+    if (record_.acts.size() < acts_max_) return true;
+    ++record_.acts_omitted;
+    return false;
+  }
+  /// A longer name is invalid, and may be a token in the wrong place.
+  static std::string_view shown_name(std::string_view name) {
+    return name.size() > kAuthNameBytesMax ? "[too long]" : name;
   }
   AuditFields& read(std::string_view action) { return act_or_read(action, true); }
   AuditFields& act_or_read(std::string_view action, bool reads_only) {
@@ -199,11 +209,12 @@ class ActWriter {
                        action == Action::kListTokens;
     const auto line = [&]() -> AuditFields& {
       return act_or_read(action_name(action, kAuthActions), lists)
-          .text_if_any("name", request.name);
+          .text_if_any("name", shown_name(request.name));
     };
-    for (const std::string& role : request.roles) line().text("role", role);
+    for (const std::string& role : request.roles)
+      if (has_room()) line().text("role", shown_name(role));
     for (const Grant& grant : request.grants)
-      line().text("prefix", grant.prefix).text("rights", rights_in(grant));
+      if (has_room()) line().text("prefix", grant.prefix).text("rights", rights_in(grant));
     if (action == Action::kRevokeToken) line().id("revoked_token", request.token_id);
     if (record_.acts.empty()) line();
   }

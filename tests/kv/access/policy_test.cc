@@ -140,6 +140,8 @@ TEST(PolicyEdits, RefuseBadInput_WithoutRepeatingIt) {
               refused("bad_request", "built in"));
   EXPECT_THAT(edit({.action = AuthAction::kCreateToken, .name = "ann", .ttl = seconds{-1}}),
               refused("bad_request", "ttl"));
+  EXPECT_THAT(edit({.action = AuthAction::kCreateToken, .name = "ann", .note = "was " + token}),
+              refused("bad_request", "must not hold a token"));
   std::vector<Grant> many;
   for (int i = 0; i < 600; ++i) many.push_back(on(std::to_string(i) + std::string(4000, 'p'), "r"));
   EXPECT_THAT(edit({.action = AuthAction::kPutRole, .name = "r", .grants = many}),

@@ -148,6 +148,31 @@ TEST_F(Audit, LargeRequestOfAStranger_GetsFewLines) {
   EXPECT_THAT(lines, EndsWith("\"omitted\":19985}\n"));
 }
 
+TEST_F(Audit, TokenInThePlaceOfAName_IsNotWritten) {
+  start();
+  const std::string token = "cairn_" + std::string(64, 'a');
+  AuthRequest asked{.action = AuthRequest::Action::kPutUser, .name = token};
+  asked.roles.assign(40'000, token);
+  const Error refusal(Errc::kBadRequest);
+  ask(asked).after({.error = &refusal});
+  const std::string lines = written();
+  EXPECT_THAT(lines, HasSubstr(R"("name":"[too long]","role":"[too long]")"));
+  EXPECT_FALSE(lines.find(token) != std::string::npos);
+  EXPECT_LT(lines.size(), 1u << 20);
+}
+
+TEST_F(Audit, LeasesLocksAndQuotas_SayWhatWasAskedOfWhich) {
+  start();
+  ask(LeaseRequest{.action = LeaseRequest::Action::kRevoke, .id = 4097}).after({.revision = 5});
+  EXPECT_THAT(written(), HasSubstr(R"("action":"lease.revoke","lease":"4097")"));
+  ask(LockRequest{.action = LockRequest::Action::kAcquire, .name = "job", .value = "the value"})
+      .after({.revision = 6});
+  EXPECT_THAT(written(), HasSubstr(R"("action":"lock.acquire","lock":"job")"));
+  ask(QuotaRequest{.action = QuotaRequest::Action::kSet, .prefix = "a/", .keys_max = 5}).after({});
+  EXPECT_THAT(written(), HasSubstr(R"("action":"quota.set","prefix":"a/","keys_max":5)"));
+  EXPECT_THAT(sink.text, Not(HasSubstr("the value")));
+}
+
 TEST_F(Audit, ReadsThatAreSkipped_StillShowWhenRefused) {
   start({.reads = false});
   const Intent get{.kind = Intent::Kind::kGet, .key = "k"};
