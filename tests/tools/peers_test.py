@@ -150,7 +150,7 @@ cairn_applied_index_lag 3
 """
 
     def test_a_metric_is_found_by_its_whole_name_and_told_by_label(self):
-        asked, servers.ask = servers.ask, lambda *_: (200, self.PAGE)
+        asked, servers.ask = servers.ask, lambda *_, **__: (200, self.PAGE)
         try:
             found = servers.Cairn("nowhere", 1).metric(1, "cairn_applied_index")
         finally:
