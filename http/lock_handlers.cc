@@ -101,8 +101,10 @@ void renew_with_ttl(Backend& backend, Call&& call, const kv::LockRequest& reques
                     const Responder& respond) {
   ask(backend, kv::LockRequest{.name = request.name},
       [&backend, call = std::move(call), request, respond](const kv::Result<kv::LockState>& lock) {
-        if (!lock) return answer_error(lock.error(), true, false, respond);
-        if (lock->token == request.token && lock->ttl != request.ttl)
+        // A holder that may not look at its lock must still be able to renew it.
+        if (!lock && lock.error().code != kv::Errc::kForbidden)
+          return answer_error(lock.error(), true, false, respond);
+        if (lock && lock->token == request.token && lock->ttl != request.ttl)
           return answer_bad_request(
               call, "the parameter ttl is not that of the grant, which a renewal keeps", respond);
         serve(backend, call, request, respond, render_grant);

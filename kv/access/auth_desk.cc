@@ -14,6 +14,8 @@ namespace {
 
 constexpr raft::GroupId kOrderingGroup = group_of_partition(0);
 constexpr std::size_t kAuthChangesMax = 1024;
+/// The rest of the queue is kept for administrators, so that no user can hold up its own removal.
+constexpr std::size_t kAuthChangesOfUsersMax = 16;
 constexpr Micros kSpreadGrace = std::chrono::seconds{1};
 constexpr Micros kRaiseTimeout = std::chrono::seconds{5};
 
@@ -46,7 +48,9 @@ void AuthDesk::answer(AuthRequest&& asked, const Caller& who, Micros deadline,
   Job job{std::move(asked), who, deadline, std::move(done)};
   if (!is_change(job.asked.action))
     return copy_.confirm([this, job = std::move(job)] { read(job); });
-  if (changes_.size() >= kAuthChangesMax)
+  const Result<const Principal*> user = user_of(job);
+  const bool administers = user && (*user == nullptr || (*user)->administrator);
+  if (changes_.size() >= (administers ? kAuthChangesMax : kAuthChangesOfUsersMax))
     return job.done(overloaded("too many changes of rights wait at this node"));
   changes_.push_back(std::move(job));
   begin_change();

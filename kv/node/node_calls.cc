@@ -46,7 +46,7 @@ void guard_take(NodeParts& parts, EventsRequest& asked, const Pass& pass) {
 }
 
 /// Keep-alives of many callers share an entry, so the lease's keys are judged by a read before it.
-/// Keys that join the lease later were put there by somebody who knew its id.
+/// One key of the user's is enough: otherwise anybody could make a lease end by adding a key to it.
 void renew_if_allowed(NodeParts& parts, LeaseRequest&& asked,
                       const std::shared_ptr<const Principal>& user, Callback<Reply>&& done) {
   const LeaseId id = asked.id;
@@ -56,7 +56,7 @@ void renew_if_allowed(NodeParts& parts, LeaseRequest&& asked,
                     done = std::move(done)](const Result<Lease>& lease) mutable {
     if (!lease) return done(lease.error());
     const auto leasable = [&user](const std::string& key) { return user->leasable.contains(key); };
-    if (!std::all_of(lease->keys.begin(), lease->keys.end(), leasable))
+    if (!lease->keys.empty() && !lease->more && std::ranges::none_of(lease->keys, leasable))
       return done(Error(Errc::kForbidden, "the user " + user->name +
                                               " lacks the right `lease` on a key of this lease"));
     if (user->renewable.size() >= kRenewableLeasesKept) user->renewable.clear();

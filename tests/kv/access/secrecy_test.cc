@@ -181,6 +181,8 @@ TEST(Secrecy, ALease_IsJudgedByItsKeys_A1_A3) {
 
     EXPECT_EQ(story.put_as(bob, 2, bobs, {.lease = id}), "ok");
     EXPECT_THAT(told(ask(ann, LeaseAction::kRevoke)), refused("forbidden"));
+    story.change({.action = AuthAction::kPutUser, .name = "another"});  // so ann is judged anew
+    EXPECT_EQ(told(ask(ann, LeaseAction::kKeepAlive)), "ok") << "bob cannot make her key expire";
     EXPECT_EQ(story.put_as(bob, 2, bobs), "ok") << "it takes the key off the lease";
     EXPECT_EQ(told(ask(ann, LeaseAction::kRevoke)), "ok");
     EXPECT_EQ(story.get(1, anns) + story.get(1, bobs), "-v");

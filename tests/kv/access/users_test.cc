@@ -146,6 +146,18 @@ TEST(Users, ChangesAtSeveralNodesAtOnce_AreAllKept) {
   story.converge();
 }
 
+TEST(Users, OneWhoFloodsTheQueueOfChanges_CanStillBeRemoved) {
+  GuardedStory story(5);
+  ASSERT_TRUE(story.open());
+  const Caller ann = story.add_user("ann", {});
+  std::vector<CallPtr<AuthState>> flood(1200);
+  for (auto& call : flood)
+    call =
+        story.world.request(1, AuthRequest{.action = AuthAction::kRevokeToken, .token_id = 1}, ann);
+  EXPECT_EQ(told(story.try_change({.action = AuthAction::kRemoveUser, .name = "ann"})), "ok");
+  EXPECT_THAT(told(story.finish(flood.back())), refused("overloaded"));
+}
+
 TEST(Users, SurvivePowerCutsAndReachANewMemberByASnapshot) {
   GuardedStory story(6, 3, 2);
   ASSERT_TRUE(story.open());

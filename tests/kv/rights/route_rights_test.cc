@@ -183,6 +183,15 @@ TEST_F(RouteRights, EveryRoute_WithEveryRight) {
   FAIL() << "nobody could turn access control off";
 }
 
+TEST_F(RouteRights, HolderWhoMayNotRead_RenewsItsLockWithATtl) {
+  const std::string& leaser = person("leaser").token;
+  ASSERT_EQ(status(leaser, {"PUT", "/v1/locks/app/job?ttl=60", {}, ""}), 200);
+  const auto held = store().inspect_lock("app/job").value();
+  const std::string renewal = "/v1/locks/app/job?ttl=60&token=" + std::to_string(held.token);
+  EXPECT_EQ(status(leaser, {"PUT", renewal, {}, ""}), 200);
+  EXPECT_EQ(status(person("reader").token, {"PUT", renewal, {}, ""}), 403);
+}
+
 TEST_F(RouteRights, RepeatedHeads_OnOneConnection_NeverBorrowAToken) {
   furnish();
   for (int round = 0; round < 3; ++round) {
