@@ -17,7 +17,7 @@ constexpr std::size_t kAuthChangesMax = 1024;
 /// The rest of the queue is kept for administrators, so that no user can hold up its own removal.
 constexpr std::size_t kAuthChangesOfUsersMax = 16;
 constexpr Micros kSpreadGrace = std::chrono::seconds{1};
-constexpr Micros kRaiseTimeout = std::chrono::seconds{5};
+constexpr Micros kFloorRaiseTimeout = std::chrono::seconds{5};
 
 /// Returns the revision that a partition is at, if that is why it refused a change.
 std::optional<std::uint64_t> other_revision_in(const Result<Answer>& answer) {
@@ -191,7 +191,7 @@ void AuthDesk::tick() {
         needs_.data.shared_engine()->auth_floor(group) >= policy->revision)
       continue;
     raising_.insert(group);
-    raise(group, whole_policy(*policy), policy, now + kRaiseTimeout,
+    raise(group, whole_policy(*policy), policy, now + kFloorRaiseTimeout,
           [this, group](const Result<void>&) { raising_.erase(group); });
   }
 }
