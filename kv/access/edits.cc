@@ -217,7 +217,8 @@ class PolicyEdit {
       return bad_auth_request("a token's ttl must be from 1 second to 3650 days");
     if (asked_.note.size() > kTokenNoteBytesMax)
       return Error(Errc::kTooLarge, "the note is over 256 bytes");
-    if (holds_token(asked_.note)) return bad_auth_request("the note must not hold a token");
+    if (without_tokens(asked_.note) != asked_.note)
+      return bad_auth_request("the note must not hold a token");
     forget_ended_tokens();
     const StoredToken token{.digest = digest_of_token(editor_.fresh_token.reveal()),
                             .id = policy_.next_id++,

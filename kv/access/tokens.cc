@@ -41,15 +41,15 @@ TokenDigest digest_of_token(std::string_view text) {
 #pragma GCC diagnostic pop
 }
 
-bool holds_token(std::string_view text) {
+std::string without_tokens(std::string text) {
   constexpr std::size_t kDigitsMin = 16;
-  for (std::size_t at = 0; (at = text.find(kTokenPrefix, at)) != std::string_view::npos; ++at) {
-    const std::string_view digits = text.substr(at + kTokenPrefix.size(), kDigitsMin);
-    if (digits.size() == kDigitsMin &&
-        digits.find_first_not_of("0123456789abcdef") == std::string_view::npos)
-      return true;
+  for (std::size_t at = 0; (at = text.find(kTokenPrefix, at)) != std::string::npos; ++at) {
+    const std::size_t digits = at + kTokenPrefix.size();
+    const std::size_t end = std::min(
+        {text.find_first_not_of("0123456789abcdef", digits), text.size(), at + kTokenTextBytes});
+    if (end >= digits + kDigitsMin) text.replace(at, end - at, "[secret]");
   }
-  return false;
+  return text;
 }
 
 const StoredToken* find_token(const Policy& policy, std::string_view text) {

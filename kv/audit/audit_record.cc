@@ -4,6 +4,8 @@
 #include <charconv>
 #include <chrono>
 
+#include "kv/access/tokens.h"
+
 namespace cairn::kv {
 namespace {
 
@@ -61,7 +63,7 @@ void AuditFields::begin(std::string_view name) {
 AuditFields& AuditFields::text(std::string_view name, std::string_view bytes) {
   begin(name);
   json_ += '"';
-  append_percent_encoded(json_, bytes.substr(0, kAuditTextBytesMax));
+  append_percent_encoded(json_, without_tokens(std::string(bytes.substr(0, kAuditTextBytesMax))));
   json_ += '"';
   if (bytes.size() > kAuditTextBytesMax) number(std::string(name) + "_bytes", bytes.size());
   return *this;

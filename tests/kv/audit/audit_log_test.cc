@@ -161,6 +161,12 @@ TEST_F(Audit, TokenInThePlaceOfAName_IsNotWritten) {
   EXPECT_LT(lines.size(), 1u << 20);
 }
 
+TEST_F(Audit, TokenInAKey_IsMasked_AndTheRestOfTheKeyIsShown) {
+  start();
+  put("keys/cairn_" + std::string(64, 'a') + "abc/cairn_fee");
+  EXPECT_THAT(written(), HasSubstr(R"("key":"keys/[secret]abc/cairn_fee")"));
+}
+
 TEST_F(Audit, LeasesLocksAndQuotas_SayWhatWasAskedOfWhich) {
   start();
   ask(LeaseRequest{.action = LeaseRequest::Action::kRevoke, .id = 4097}).after({.revision = 5});
