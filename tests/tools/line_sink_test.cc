@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <gtest/gtest.h>
+#include <poll.h>
 #include <unistd.h>
 
 #include <array>
@@ -35,6 +36,11 @@ class Pipe {
     if (ends_[0] >= 0) ::close(ends_[0]);
     ends_[0] = -1;
   }
+  /// Returns once the writer has begun, and reads nothing.
+  [[nodiscard]] bool wait_for_bytes() const {
+    pollfd readable{ends_[0], POLLIN, 0};
+    return ::poll(&readable, 1, static_cast<int>(milliseconds(kLong).count())) == 1;
+  }
   /// All that comes up to and with `end`.
   std::string read_until(const std::string& end) {
     std::string text;
@@ -67,22 +73,23 @@ TEST(LineSink, AReaderGetsEveryLineInOrder) {
 TEST(LineSink, AStuckReaderCostsLinesAndIsToldHowMany) {
   Pipe pipe;
   LineSink sink(pipe.writer(), 2000);
-  const std::string full(4096, 'x');
-  sink.write(full);
-  ASSERT_TRUE(sink.flush(kLong));  // the pipe has no room from here on
-  for (int i = 100; i < 1000; ++i) sink.write("line " + std::to_string(i) + "\n");
+  // The sink's thread must be stuck before the first line is lost. One that wakes later takes a
+  // line from the middle, and rightly tells of two gaps.
+  const std::string more_than_fits(100'000, 'x');
+  sink.write(more_than_fits);
+  ASSERT_TRUE(pipe.wait_for_bytes());
+  std::string kept;  // 222 lines of 9 bytes have room
+  for (int i = 100; i < 1000; ++i) {
+    const std::string line = "line " + std::to_string(i) + "\n";
+    sink.write(line);
+    if (i >= 1000 - 222) kept += line;
+  }
   EXPECT_FALSE(sink.flush(milliseconds{1}));
-  // 222 lines of 9 bytes wait, and perhaps one more in the thread's hands.
-  const std::uint64_t lost = sink.lost();
-  EXPECT_GE(lost, 900u - 222u - 1u);
-  EXPECT_LE(lost, 900u - 222u);
+  EXPECT_EQ(sink.lost(), 678u);
 
-  const std::string text = pipe.read_until("line 999\n").substr(full.size());
-  const std::string gap = std::to_string(lost) + " lines were lost here";
-  EXPECT_NE(text.find(gap), std::string::npos) << text.substr(0, 200);
-  EXPECT_EQ(text.find("lost", text.find(gap) + gap.size()), std::string::npos);
-  EXPECT_TRUE(sink.flush(kLong));
-  EXPECT_EQ(sink.lost(), lost);
+  EXPECT_EQ(pipe.read_until("line 999\n").substr(more_than_fits.size()),
+            "678 lines were lost here: nobody read them in time\n" + kept);
+  EXPECT_EQ(sink.lost(), 678u);
 }
 
 TEST(LineSink, TheGapIsToldInTheLogsOwnFormat) {
