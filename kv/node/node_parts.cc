@@ -15,6 +15,7 @@ NodeParts::NodeParts(const NodeSeams& seams, Options options, Joining::Events jo
   requests.on_auth_revision(std::bind_front(&PolicyCopy::hear, &access.copy));
   limiter.limits_requests() ? gate.observe(limiter) : gate.observe_wrong_credentials(limiter);
   turn.on_short_write(std::bind_front(&ShortWrites::hold, &short_writes));
+  turn.on_log_write(std::bind_front(&Watches::lull, &watches));
 }
 
 QuotaPartitions::Needs NodeParts::quota_needs() {

@@ -57,6 +57,7 @@ void Turn::commit_written() {
   log_batcher_.left();
   auto persists = std::make_shared<std::vector<PersistUnderWay>>(std::exchange(written_, {}));
   storage_.commits().add([this, persists] { log_committed(std::move(*persists)); });
+  log_write_begun_();
 }
 
 void Turn::entries_applied(const std::vector<ApplyResult>& results) {

@@ -57,6 +57,8 @@ class Turn final : public ReplicaHost {
   }
   void entries_applied(const std::vector<ApplyResult>& results);
   void on_short_write(std::function<void(ShortWrite&&)> hold) { hold_ = std::move(hold); }
+  /// `begun` is called each time that a write of the log has been handed to the disk.
+  void on_log_write(std::function<void()> begun) { log_write_begun_ = std::move(begun); }
   /// Must be called before a replica leaves the ReplicaSet.
   void forget(const Replica& replica);
   /// The times from proposal to apply.
@@ -113,6 +115,7 @@ class Turn final : public ReplicaHost {
   bool apply_hurried_ = false;
   Durations rounds_;
   std::function<void(ShortWrite&&)> hold_;
+  std::function<void()> log_write_begun_ = [] {};
 };
 
 }  // namespace cairn::kv

@@ -19,6 +19,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <vector>
@@ -69,8 +70,11 @@ class Watches {
   /// Answers a client of this node, or with `peers_group`, a peer that asks about that group.
   void poll(const EventsRequest& request, Callback<EventBatch> done,
             std::optional<raft::GroupId> peers_group = {});
-  /// Wakes the polls that the changes of these entries match.
+  /// Wakes the polls that the changes of these entries match. After a large batch its writers come
+  /// first: the polls are woken at the next lull(), or after a few milliseconds.
   void applied(std::span<const ApplyResult> results);
+  /// Says that the node has begun to write its log, so that home has time to spare.
+  void lull();
   /// Looks after the polls of replicas that got a snapshot, lost their leader or went away.
   void tick();
   void end_all(const Error& error);
@@ -118,6 +122,9 @@ class Watches {
   void park(const PollPtr& poll);
   void unpark(Poll& poll);
   [[nodiscard]] std::vector<PollPtr> unpark_all(raft::GroupId group);
+  void offer_later(raft::GroupId group);
+  void await_lull(Micros delay);
+  void offer_postponed();
   void offer_changes(raft::GroupId group);
   [[nodiscard]] bool find_matches(raft::GroupId group, Revision head, Matches& matches);
   [[nodiscard]] bool hand_over(Poll& poll, Revision head, std::size_t& bytes);
@@ -132,6 +139,9 @@ class Watches {
   std::map<raft::GroupId, Partition> partitions_;
   std::multimap<Micros, Poll*> wake_times_;  // of the parked polls
   std::optional<Micros> alarm_;
+  std::set<raft::GroupId> postponed_;  // whose newest changes wait for a lull
+  Micros postponed_since_{0};
+  bool awaits_lull_ = false;  // a timer is set
   std::deque<PollPtr> slow_reads_;
   bool reading_slowly_ = false;
   Counters counters_;

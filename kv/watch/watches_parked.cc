@@ -14,6 +14,10 @@ namespace {
 /// theirs from the read executor, so that many watchers of the same keys do not hold up writes.
 constexpr std::size_t kOfferedChangesMax = 4096;
 constexpr std::size_t kOfferedBytesMax = 1u << 20;
+/// After a batch of so many entries the next one is likely to be on its way. Sending events now
+/// would hold that up, whereas home has little to do while it is being synced.
+constexpr std::size_t kBusyBatchEntries = 8;
+constexpr Micros kLullWaitMax = std::chrono::milliseconds{4};
 /// Polls whose waits end within this time of a read index share it.
 constexpr Micros kConfirmationLasts = std::chrono::seconds{1};
 /// A replica with parked polls is confirmed this often, even if it believes in a leader.
@@ -61,8 +65,37 @@ void Watches::applied(std::span<const ApplyResult> results) {
     if (std::exchange(last, result.group) == result.group || needs_.life.ended()) continue;
     const Replica* replica = needs_.replicas.find(result.group);
     if (replica != nullptr && replica->diverged()) needs_.log->distrust(result.group);
-    offer_changes(result.group);
+    results.size() < kBusyBatchEntries ? offer_changes(result.group) : offer_later(result.group);
   }
+}
+
+void Watches::offer_later(raft::GroupId group) {
+  const auto known = partitions_.find(group);
+  if (known == partitions_.end() || known->second.parked.empty()) return;
+  if (postponed_.empty()) postponed_since_ = needs_.runtime.now();
+  postponed_.insert(group);
+  await_lull(kLullWaitMax);
+}
+
+/// One timer serves all batches that come while it runs.
+void Watches::await_lull(Micros delay) {
+  if (std::exchange(awaits_lull_, true)) return;
+  needs_.runtime.after(delay, [this] {
+    awaits_lull_ = false;
+    if (postponed_.empty()) return;
+    const Micros left = postponed_since_ + kLullWaitMax - needs_.runtime.now();
+    left > Micros{0} ? await_lull(left) : offer_postponed();
+  });
+}
+
+/// The entries must leave for the peers first, and they do so at the end of this task's turn.
+void Watches::lull() {
+  if (!postponed_.empty()) needs_.from_any_thread([this] { offer_postponed(); })();
+}
+
+void Watches::offer_postponed() {
+  for (const raft::GroupId group : std::exchange(postponed_, {}))
+    if (!needs_.life.ended()) offer_changes(group);
 }
 
 void Watches::offer_changes(raft::GroupId group) {

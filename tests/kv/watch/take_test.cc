@@ -29,6 +29,55 @@ TEST(TakenBatches, LeaveThePollWaiting_AndItsAnswerGoesOnBehindThem) {
   EXPECT_EQ(story.read(1, {.prefix = "a/", .cursor = first_cursor}), Lines{"a/2=v"});
 }
 
+/// A node alone with one watcher of the key "watched".
+struct BusyNode {
+  BusyNode() {
+    EXPECT_TRUE(story.up());
+    EventsRequest request{.watch = story.begin(1, {.key = "watched"}), .wait = seconds{5}};
+    request.take = [this](const EventBatch& /*batch*/) {
+      told_at = story.world.now();
+      return true;
+    };
+    (void)story.world.request(1, request);
+    story.world.run_for(milliseconds{100});
+  }
+  /// Puts the watched key behind so many others, and returns when that was answered.
+  Time put_behind(int others) {
+    for (int i = 0; i < others; ++i) (void)story.world.put(1, "other/" + std::to_string(i), "v");
+    const auto call = story.world.put(1, "watched", "v");
+    EXPECT_TRUE(story.finish(call));
+    return call->answered;
+  }
+  Time await_event() {
+    EXPECT_TRUE(story.world.run_until([this] { return told_at != Time{0}; }, seconds{1}));
+    return told_at;
+  }
+
+  WatchStory story{1, 1};
+  Time told_at{0};
+};
+
+TEST(EventsAndWrites, OneWrite_IsToldAtOnce) {
+  BusyNode node;
+  const Time answered = node.put_behind(0);
+  EXPECT_LE(node.await_event(), answered);
+}
+
+TEST(EventsAndWrites, AfterALargeBatch_EventsLeaveWhileTheNextIsSynced) {
+  BusyNode node;
+  const Time answered = node.put_behind(40);
+  EXPECT_EQ(node.told_at, Time{0});
+  const auto next = node.story.world.put(1, "other/next", "v");
+  EXPECT_LT(node.await_event(), answered + milliseconds{3});
+  EXPECT_FALSE(next->done());
+}
+
+TEST(EventsAndWrites, AfterTheLastLargeBatch_EventsWaitFourMillisecondsAtMost) {
+  BusyNode node;
+  const Time answered = node.put_behind(40);
+  EXPECT_LT(node.await_event(), answered + milliseconds{5});
+}
+
 TEST(TakenBatches, TakenOrDeclinedAtRandom_OverAnIsolation_NoneIsLostOrToldTwice) {
   for (const std::uint64_t seed : seeds(3)) {
     WatchStory story(seed);
