@@ -55,6 +55,14 @@ class Door {
   void for_each(Visit visit) {
     for (auto i = connections_.begin(); i != connections_.end();) visit(*i++);
   }
+  /// Does the same for the `count` connections that this function has left out the longest.
+  template <class Visit>
+  void for_next(std::size_t count, Visit visit) {
+    for (; count > 0 && !connections_.empty(); --count) {
+      connections_.splice(connections_.end(), connections_, connections_.begin());
+      visit(connections_.back());
+    }
+  }
 
   /// Serves what is under way and nothing more; `on_empty` is called each time that the last
   /// connection goes from now on.

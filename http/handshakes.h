@@ -28,14 +28,20 @@ class Handshakes {
     return false;
   }
 
-  /// Forgets those that are done, closes those that are late, and returns how many were.
-  std::size_t expire(Clock::time_point now) {
-    std::erase_if(waiting_, [](const Waiting& one) {
-      const std::shared_ptr<Session> session = one.session.lock();
-      return !session || !session->in_handshake();
-    });
+  /// Closes those that are late, and returns how many were. Those that are done are forgotten when
+  /// they are the oldest, or when they outnumber the server's `connections`.
+  std::size_t expire(Clock::time_point now, std::size_t connections) {
+    if (waiting_.size() > 2 * connections) std::erase_if(waiting_, is_over);
     std::size_t late = 0;
-    while (!waiting_.empty() && waiting_.front().deadline <= now && drop_oldest()) ++late;
+    while (!waiting_.empty()) {
+      if (is_over(waiting_.front())) {
+        waiting_.pop_front();
+      } else if (waiting_.front().deadline <= now) {
+        late += drop_oldest() ? 1 : 0;
+      } else {
+        break;
+      }
+    }
     return late;
   }
 
@@ -44,6 +50,12 @@ class Handshakes {
     std::weak_ptr<Session> session;
     Clock::time_point deadline;
   };
+
+  static bool is_over(const Waiting& one) {
+    const std::shared_ptr<Session> session = one.session.lock();
+    return !session || !session->in_handshake();
+  }
+
   std::deque<Waiting> waiting_;
 };
 

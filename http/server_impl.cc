@@ -14,6 +14,8 @@ using std::chrono::milliseconds;
 
 constexpr milliseconds kTickMax{250};
 constexpr milliseconds kTickMin{5};
+// More connections are looked at in parts. All of 10,000 at once would stop the loop for 3 ms.
+constexpr std::size_t kConnectionsPerTick = 256;
 // Connections over the cap that are told so at the same time; more are just closed.
 constexpr std::size_t kRefusalsMax = 64;
 
@@ -134,15 +136,18 @@ void Server::Impl::on_accept(net::Socket socket) {
 // Runs only while there is something to watch: an idle server does not wake up.
 void Server::Impl::schedule_tick() {
   if (tick_scheduled_ || door_->connections() == 0) return;
-  loop_.call_after(tick_, [self = shared_from_this()] { self->on_tick(); });
+  const std::size_t parts = 1 + door_->connections() / kConnectionsPerTick;
+  loop_.call_after(std::chrono::microseconds(tick_) / parts,
+                   [self = shared_from_this(), parts] { self->on_tick(parts); });
   tick_scheduled_ = true;
 }
 
-void Server::Impl::on_tick() {
+void Server::Impl::on_tick(std::size_t parts) {
   tick_scheduled_ = false;
   const auto now = Clock::now();
-  door_->for_each([now](Connection& c) { c.tick(now); });
-  for (std::size_t late = handshakes_.expire(now); late > 0; --late)
+  door_->for_next((door_->connections() + parts - 1) / parts,
+                  [now](Connection& c) { c.tick(now); });
+  for (std::size_t late = handshakes_.expire(now, door_->connections()); late > 0; --late)
     door_->metrics().connection_timed_out();
   door_->close_when_due(now);
   if (now >= stop_deadline_) door_->for_each([](Connection& c) { c.abort(); });

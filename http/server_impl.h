@@ -36,7 +36,7 @@ class Server::Impl : public std::enable_shared_from_this<Server::Impl> {
   // On the loop thread.
   void on_accept(net::Socket socket);
   void schedule_tick();
-  void on_tick();
+  void on_tick(std::size_t parts);  // looks at one of so many parts of the connections
   void begin_stop();
   void finish_stop();
 

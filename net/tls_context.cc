@@ -22,6 +22,7 @@ using WallTime = std::chrono::system_clock::time_point;
 
 constexpr std::size_t kPemBytesMax = 4u << 20;
 constexpr std::size_t kTicketsMax = 1024;
+constexpr std::size_t kBuffersLentMax = 512;  // of 33 KiB each
 constexpr const char* kTls12Ciphers = "ECDHE+AESGCM:ECDHE+CHACHA20";
 constexpr const char* kTls13Ciphers =
     "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256";
@@ -231,6 +232,18 @@ void TlsContext::keep_ticket(const std::string& address, ssl_session_st* ticket)
 void TlsContext::count_handshake(bool resumed) {
   const std::lock_guard lock(mutex_);
   ++(resumed ? status_.resumed_handshakes : status_.full_handshakes);
+}
+
+bool TlsContext::lend_buffers() {
+  const std::lock_guard lock(mutex_);
+  if (settings_.role != TlsRole::kServer || buffers_lent_ == kBuffersLentMax) return false;
+  ++buffers_lent_;
+  return true;
+}
+
+void TlsContext::return_buffers() {
+  const std::lock_guard lock(mutex_);
+  --buffers_lent_;
 }
 
 void TlsContext::count_failure(const char* reason) {

@@ -5,6 +5,7 @@
 
 #include <boost/system/result.hpp>
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -78,6 +79,9 @@ class TlsContext {
   void keep_ticket(const std::string& address, ssl_session_st* ticket);
   void count_handshake(bool resumed);
   void count_failure(const char* reason);
+  /// A bounded number of a server's connections keep OpenSSL's buffers between records.
+  [[nodiscard]] bool lend_buffers();
+  void return_buffers();
 
   const Settings settings_;
   mutable std::mutex mutex_;
@@ -85,6 +89,7 @@ class TlsContext {
   std::string fingerprint_;  // of the files as they were last read
   std::map<std::string, std::shared_ptr<ssl_session_st>> tickets_;
   TlsStatus status_;
+  std::size_t buffers_lent_ = 0;
 };
 
 }  // namespace cairn::net

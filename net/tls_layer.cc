@@ -13,6 +13,17 @@ constexpr std::size_t kTlsInputMax = 64u << 10;
 constexpr std::size_t kTlsWriteMax = 128u << 10;
 constexpr std::size_t kTlsOutputKept = 16u << 10;
 
+/// Says whether these bytes are the beginning of a handshake record, and not yet all of it.
+bool is_partial_hello(std::string_view bytes) {
+  constexpr char kHandshakeRecord = 22;
+  constexpr std::size_t kHeaderBytes = 5, kRecordBytesMax = 16u << 10;
+  if (bytes.front() != kHandshakeRecord) return false;
+  if (bytes.size() < kHeaderBytes) return true;
+  const std::size_t length =
+      256u * static_cast<unsigned char>(bytes[3]) + static_cast<unsigned char>(bytes[4]);
+  return length <= kRecordBytesMax && bytes.size() < kHeaderBytes + length;
+}
+
 }  // namespace
 
 TlsLayer::TlsLayer(Stream& stream, std::shared_ptr<TlsContext> context, std::string address)
@@ -86,7 +97,7 @@ void TlsLayer::read_wire() {
   std::vector<char>& input = shared_->input;
   if (input.empty() || input_filled_)
     input.resize(std::clamp(4 * input.size(), kTlsInputMin, kTlsInputMax));
-  stream_.receive_from_socket(input);
+  stream_.receive_from_socket(std::span(input).subspan(hello_bytes_));
 }
 
 void TlsLayer::on_received(std::size_t bytes) {
@@ -96,9 +107,14 @@ void TlsLayer::on_received(std::size_t bytes) {
   if (wire_ended_ && (!ready_ || failure_ != nullptr))
     return stream_.fail(address_.empty() ? "closed" : "tls_hung_up");
   if (failure_ != nullptr) return read_wire();
-  input_filled_ = bytes == shared_->input.size();
+  const std::string_view input(shared_->input.data(), std::exchange(hello_bytes_, 0) + bytes);
+  input_filled_ = input.size() == shared_->input.size();
+  if (!shared_->session && is_partial_hello(input)) {
+    hello_bytes_ = input.size();  // A session would take 40 KiB just to wait for the rest.
+    return read_wire();
+  }
   if (!shared_->session) shared_->session.emplace(context_);
-  shared_->session->feed({shared_->input.data(), bytes});
+  shared_->session->feed(input);
   if (ready_) return deliver();
   if (address_.empty()) return handshake_aside();
   shared_->session->handshake();

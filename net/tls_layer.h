@@ -44,7 +44,7 @@ class TlsLayer {
  private:
   /// A step of the handshake on another thread keeps this alive, whatever becomes of the stream.
   struct Shared {
-    std::optional<TlsSession> session;  // An accepted connection gets it with its first bytes.
+    std::optional<TlsSession> session;  // An accepted connection gets it with its first record.
     std::vector<char> input;
   };
 
@@ -64,7 +64,8 @@ class TlsLayer {
   bool aside_ = false;  // another thread has the session
   const char* failure_ = nullptr;
 
-  std::span<char> space_;  // the owner's, while its receive() is under way
+  std::span<char> space_;        // the owner's, while its receive() is under way
+  std::size_t hello_bytes_ = 0;  // of a first record that has come only in part
   bool reading_ = false;
   bool input_filled_ = false;
   bool wire_ended_ = false;

@@ -120,6 +120,7 @@ TlsSession::TlsSession(std::shared_ptr<TlsContext> context, std::string address)
 
 TlsSession::~TlsSession() {
   SSL_free(ssl_);
+  if (keeps_buffers_) context_->return_buffers();
 }
 
 int TlsSession::on_wire_read(bio_st* wire, char* bytes, int size) {
@@ -165,7 +166,16 @@ void TlsSession::handshake() {
   context_->count_handshake(SSL_session_reused(ssl_) == 1);
 }
 
+/// Otherwise a server allocates and frees 16 KiB for each record that it reads or writes.
+void TlsSession::keep_buffers_if_busy() {
+  constexpr unsigned kReadsOfBusyConnection = 64;
+  if (keeps_buffers_ || ++reads_ % kReadsOfBusyConnection != 0) return;
+  keeps_buffers_ = context_->lend_buffers();
+  if (keeps_buffers_) SSL_clear_mode(ssl_, SSL_MODE_RELEASE_BUFFERS);
+}
+
 std::size_t TlsSession::read(std::span<char> space) {
+  keep_buffers_if_busy();
   // Other code on this thread may have left errors, which would be taken for this connection's.
   if (ERR_peek_error() != 0) ERR_clear_error();
   std::size_t filled = 0;

@@ -62,6 +62,7 @@ class TlsSession {
  private:
   static int on_wire_read(bio_st* wire, char* bytes, int size);
   static int on_wire_write(bio_st* wire, const char* bytes, int size);
+  void keep_buffers_if_busy();
   /// Notes what it means that a call of OpenSSL gave this result.
   void judge(int result);
   void fail(const char* reason);
@@ -71,6 +72,8 @@ class TlsSession {
   ssl_st* const ssl_;
   std::string_view input_;
   std::string output_;
+  unsigned reads_ = 0;
+  bool keeps_buffers_ = false;
   bool established_ = false;
   bool input_ended_ = false;
   bool output_ended_ = false;

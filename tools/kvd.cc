@@ -2,6 +2,7 @@
 // exit status, stderr, limits.
 #include "tools/kvd.h"
 
+#include <fcntl.h>
 #include <poll.h>
 #include <sys/eventfd.h>
 #include <sys/resource.h>
@@ -84,6 +85,14 @@ std::size_t raise_file_limit() {
   if (getrlimit(RLIMIT_NOFILE, &limit) != 0) return SIZE_MAX;
   const rlimit highest{limit.rlim_max, limit.rlim_max};
   return setrlimit(RLIMIT_NOFILE, &highest) == 0 ? highest.rlim_cur : limit.rlim_cur;
+}
+
+// Once a process has threads, each doubling of the kernel's table of descriptors stops the thread
+// that needs it for 10 ms or more. A burst of connections would do that to the loop several times.
+void grow_descriptor_table(std::size_t file_limit) {
+  constexpr std::size_t kDescriptorsMax = 32768;  // The table then takes 256 KiB.
+  const int highest = static_cast<int>(std::min(file_limit, kDescriptorsMax)) - 1;
+  if (const int copy = fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, highest); copy >= 0) close(copy);
 }
 
 sigset_t ending_signals() {
@@ -276,6 +285,8 @@ int kvd_main(const std::vector<std::string>& arguments, const OpenStore& open) {
   }
   if (settings.on("print-config")) return printed(without_secrets(settings.print_config()));
   if (!settings.on("core-dumps")) forbid_core_dumps();
+  const std::size_t file_limit = raise_file_limit();
+  grow_descriptor_table(file_limit);  // before the log makes the first thread
   using Level = kv::LogLine::Level;
   Log log(options.log_format, options.log_level);
   log.write({Level::kInfo, "kvd " CAIRN_VERSION ", data directory " +
@@ -285,7 +296,7 @@ int kvd_main(const std::vector<std::string>& arguments, const OpenStore& open) {
                {"CAIRN_ENDPOINTS", "CAIRN_TOKEN", "CAIRN_TOKEN_FILE"});  // of the tools
   for (std::string& unread : unread_variables(process_variables(), known, false))
     log.write({Level::kWarning, std::move(unread)});
-  if (auto fewer = fit_connections(raise_file_limit(), options))
+  if (auto fewer = fit_connections(file_limit, options))
     log.write({Level::kWarning, std::move(*fewer)});
   std::signal(SIGPIPE, SIG_IGN);
   std::signal(SIGXFSZ, SIG_IGN);  // a write past the size limit is an error like any other

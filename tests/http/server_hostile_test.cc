@@ -190,6 +190,15 @@ TEST_F(Hostile, IdleConnection_IsClosedWithoutAnAnswer) {
   EXPECT_TRUE(used.ended());
 }
 
+TEST_F(Hostile, IdleConnections_BehindMoreBusyOnesThanATickLooksAt_AreClosed) {
+  start({.idle_timeout = milliseconds(2000)});
+  on_loop([](FakeBackend& b) { b.answers = FakeBackend::Answers::kHeld; });
+  std::vector<Client> busy, idle;
+  for (int i = 0; i < 260; ++i) busy.emplace_back(client()).send(request("GET", "/v1/kv/a"));
+  for (int i = 0; i < 40; ++i) idle.push_back(client());
+  for (Client& each : idle) ASSERT_TRUE(each.ended());
+}
+
 TEST_F(Hostile, ClientThatTakesNothing_IsDropped) {
   start({.write_timeout = milliseconds(60), .write_bytes_per_second_min = 1u << 30});
   ASSERT_EQ(ask(request("PUT", "/v1/kv/big", std::string(1 << 20, 'x'))).status, 200);

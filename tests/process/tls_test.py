@@ -8,6 +8,7 @@ import socket
 import ssl
 import threading
 import unittest
+from contextlib import suppress
 
 from certificates import FOLDER, make, make_bad_ones, make_good_ones, path, run, trusting
 from cluster import Answer, Cluster, Node, free_ports, wait_until
@@ -147,6 +148,26 @@ class Tls(unittest.TestCase):
                             7 * 86_400 + 1)
             with open(f"{node.data_dir}.key") as key:
                 self.assertNotIn(key.read().splitlines()[1], node.log_text())
+
+    def test_a_long_hello_that_comes_in_pieces_is_answered(self):
+        context = trusting()
+        context.set_alpn_protocols([f"{number:0200}" for number in range(25)])
+        incoming, outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
+        with SecureCluster() as cluster:
+            node = cluster.nodes[0]
+            client = context.wrap_bio(incoming, outgoing, server_hostname=node.host)
+            self.assertRaises(ssl.SSLWantReadError, client.do_handshake)
+            with socket.create_connection((node.host, node.http_port), timeout=30) as connection:
+                connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+                for size in (1, 3, 1, 1019, 1, 3500, -1):
+                    connection.sendall(outgoing.read(size))
+                    node.write("k", b"the node has read that piece by now")
+                while client.version() is None:
+                    answer = connection.recv(65536)
+                    self.assertTrue(answer)
+                    incoming.write(answer)
+                    with suppress(ssl.SSLWantReadError):
+                        client.do_handshake()
 
     def test_ten_thousand_handshakes_that_stall_keep_nobody_out(self):
         """Hazard H3. No stalled connection may end by its deadline and so make room."""
