@@ -32,7 +32,7 @@ enum class Effect : std::uint8_t { kNone, kOnce, kEachTime };
 
 /// What a call keeps of a kv::Request beside its bytes.
 struct GeneralRequest {
-  Request request;
+  Request request;  // A transaction may have lost all members but its first.
   std::stop_token stop;
   std::optional<std::stop_callback<std::function<void()>>> on_stop;
 };

@@ -2,9 +2,11 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstddef>
 #include <memory>
 #include <utility>
 #include <variant>
+#include <vector>
 
 #include "kv/command/request_codec.h"
 #include "kv/host/system_random.h"
@@ -28,6 +30,18 @@ Effect effect_of(const Request& request) {
   // A repeat renews or ends the same lease or lock again. A second grant of a lease is one that
   // nobody knows, so it has no keys and expires.
   return Effect::kOnce;
+}
+
+/// Once a transaction is encoded, only its first key is needed, to find its partition. The rest is
+/// freed now, while the next call can still find that memory in the processor's cache.
+void keep_first_member(Txn& txn) {
+  if (txn.conditions.empty()) {
+    txn.then.resize(std::min<std::size_t>(txn.then.size(), 1));
+    return;
+  }
+  txn.conditions.resize(1);
+  txn.then = std::vector<TxnOp>();
+  txn.otherwise = std::vector<TxnOp>();
 }
 
 }  // namespace
@@ -87,6 +101,7 @@ CallPtr request_call(Request request) {
     call->wait = {};
   call->bytes =
       call->request.body.emplace<door::Coded>(door::Coded{request_bytes(request)}).bytes.size();
+  if (auto* txn = std::get_if<Txn>(&request)) keep_first_member(*txn);
   call->general->request = std::move(request);
   return call;
 }

@@ -176,11 +176,13 @@ class FieldReader {
   void read(std::optional<T>& value) {
     if (next<bool>()) value = next<T>();
   }
-  /// The stated count reserves nothing, so memory grows only with the bytes that are there.
+  /// The stated count reserves little, so memory grows only with the bytes that are there.
   template <class T>
   void read(std::vector<T>& values) {
-    for (auto left = next<std::uint32_t>(); left > 0 && in_.ok(); --left)
-      read(values.emplace_back());
+    constexpr std::uint32_t kReservedMax = 4;
+    auto left = next<std::uint32_t>();
+    values.reserve(std::min(left, kReservedMax));
+    for (; left > 0 && in_.ok(); --left) read(values.emplace_back());
   }
   template <class... Ts>
   void read(std::variant<Ts...>& value) {
@@ -215,9 +217,14 @@ class FieldReader {
   bool valid_ = true;
 };
 
+constexpr std::size_t kUsualMessageBytes = 120;
+constexpr std::size_t kUsualTxnBytes = 1000;
+
+/// `usual` bytes are reserved, so that most values need one allocation.
 template <class T>
-std::string to_field_bytes(const T& value) {
+std::string to_field_bytes(const T& value, std::size_t usual) {
   FieldWriter writer;
+  writer.bytes.reserve(usual);
   writer.write(value);
   return std::move(writer.bytes);
 }
@@ -225,9 +232,9 @@ std::string to_field_bytes(const T& value) {
 template <class T>
 std::optional<T> from_field_bytes(std::string_view bytes) {
   FieldReader reader(bytes);
-  T value;
-  reader.read(value);
-  if (!reader.done()) return std::nullopt;
+  std::optional<T> value(std::in_place);
+  reader.read(*value);
+  if (!reader.done()) value.reset();
   return value;
 }
 
@@ -240,11 +247,12 @@ bool only_reads(const std::vector<TxnOp>& operations) {
 }  // namespace
 
 std::string request_bytes(const Request& request) {
-  return to_field_bytes(request);
+  return to_field_bytes(request,
+                        std::holds_alternative<Txn>(request) ? kUsualTxnBytes : kUsualMessageBytes);
 }
 
 std::string reply_bytes(const Reply& reply) {
-  return to_field_bytes(reply);
+  return to_field_bytes(reply, kUsualMessageBytes);
 }
 
 std::optional<Request> request_from(std::string_view bytes) {

@@ -6,6 +6,7 @@
 
 #include "kv/command/limits.h"
 #include "kv/command/txn_codec.h"
+#include "kv/storage/prefetch.h"
 #include "raft/core.h"
 
 namespace cairn::kv {
@@ -18,13 +19,30 @@ constexpr std::size_t kDecodedBytesKept = 4096;
 /// however much has gathered.
 constexpr std::size_t kBatchBytesMax = 8u << 20;
 
-/// Another thread wrote the entry, so its bytes are asked for while the one before it is decoded.
-void fetch_payload(const raft::Entry& entry) {
-  constexpr std::size_t kLineBytes = 64, kFetchedBytesMax = 1024;
-  if (!entry.data) return;
-  const std::size_t bytes = std::min(entry.data->size(), kFetchedBytesMax);
-  for (std::size_t at = 0; at < bytes; at += kLineBytes)
-    __builtin_prefetch(entry.data->data() + at);
+// A decoded command serves again, but has left the processor's cache since the last batch. Its
+// lists are fetched first, and the texts in them one step later.
+void fetch_lists(const Command& command) {
+  const auto fetch = [](const auto& list) {
+    fetch_memory(list.data(), std::span(list).size_bytes());
+  };
+  fetch(command.operations);
+  fetch(command.txn.conditions);
+  fetch(command.txn.then);
+  fetch(command.txn.otherwise);
+}
+
+void fetch_texts(const Command& command) {
+  static constexpr std::size_t kMembersFetched = 4;
+  const auto fetch = [](const auto& list) {
+    for (const auto& member : std::span(list).first(std::min(list.size(), kMembersFetched))) {
+      fetch_memory(member.key.data());
+      fetch_memory(member.value.data(), member.value.size());
+    }
+  };
+  fetch(command.operations);
+  fetch(command.txn.conditions);
+  fetch(command.txn.then);
+  fetch(command.txn.otherwise);
 }
 
 }  // namespace
@@ -70,6 +88,20 @@ void Applier::release_large(std::size_t used) {
   }
 }
 
+/// Asks for what the entries behind number `at` will be decoded from and into. Another thread wrote
+/// them. Each step follows a pointer that the one before it has fetched.
+void Applier::fetch_ahead(std::span<const ApplyItem> items, std::size_t at) const {
+  if (at + 3 < items.size()) {
+    fetch_memory(items[at + 3].entry.data.get(), sizeof(std::string));
+    fetch_memory(&decoded_[at + 3], sizeof(Decoded));
+  }
+  if (at + 2 < items.size()) {
+    if (const auto& bytes = items[at + 2].entry.data) fetch_memory(bytes->data(), bytes->size());
+    fetch_lists(decoded_[at + 2].command);
+  }
+  if (at + 1 < items.size()) fetch_texts(decoded_[at + 1].command);
+}
+
 EngineResult<void> Applier::decode(std::span<const ApplyItem> items) {
   // All of them before the first is applied: a command of a newer version must leave no trace.
   if (decoded_.size() < items.size()) decoded_.resize(items.size());
@@ -77,7 +109,7 @@ EngineResult<void> Applier::decode(std::span<const ApplyItem> items) {
     Decoded& out = decoded_[i];
     out.readable = false;
     out.first_key = out.keys = 0;
-    if (i + 1 < items.size()) fetch_payload(items[i + 1].entry);
+    fetch_ahead(items, i);
     const raft::Entry& entry = items[i].entry;
     if (entry.kind != raft::EntryKind::kCommand || !entry.data) continue;
     const auto split = split_entry(*entry.data);
@@ -117,7 +149,9 @@ void Applier::fetch_metadata(std::span<const ApplyItem> items) {
     fetch(decoded_[i].command.txn.then);
     decoded_[i].keys = keys_.size() - decoded_[i].first_key;
   }
-  for (const MetadataTable::Name& name : names_) table_.fetch_entry(name);
+  constexpr int kDepths = 3;  // Few buckets hold more entries.
+  for (int depth = 0; depth < kDepths; ++depth)
+    for (const MetadataTable::Name& name : names_) table_.fetch_entry(name, depth);
   items_.recent_records().fetch(names_);
 }
 

@@ -50,6 +50,7 @@ class Applier {
     std::size_t first_key = 0, keys = 0;  // its part of `keys_` and `names_`
   };
 
+  void fetch_ahead(std::span<const ApplyItem> items, std::size_t at) const;
   EngineResult<void> decode(std::span<const ApplyItem> items);
   void fetch_metadata(std::span<const ApplyItem> items);
   EngineResult<void> apply_entry(Group& group, const raft::Entry& entry, const Decoded& decoded,

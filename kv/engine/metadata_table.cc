@@ -5,6 +5,7 @@
 #include <new>
 
 #include "kv/storage/huge_pages.h"
+#include "kv/storage/prefetch.h"
 
 namespace cairn::kv {
 namespace {
@@ -13,12 +14,6 @@ namespace {
 /// gigabyte of them, on all members in the same moment.
 constexpr int kSparedMax = 1024;
 constexpr std::uint8_t kBatches = 32;
-
-/// An object may lie in two lines of the processor's cache; this one holds its end.
-template <class T>
-void fetch_end(const T& object) {
-  __builtin_prefetch(reinterpret_cast<const char*>(&object + 1) - 1, 1);
-}
 
 }  // namespace
 
@@ -40,14 +35,14 @@ MetadataTable::Place& MetadataTable::bucket_of(const Name& name) const {
 }
 
 void MetadataTable::fetch_bucket(const Name& name) const {
-  fetch_end(bucket_of(name));
+  fetch_memory(&bucket_of(name));
 }
 
-void MetadataTable::fetch_entry(const Name& name) const {
-  const Index place = bucket_of(name).first;
-  if (place == kNone) return;
-  __builtin_prefetch(&at(place), 1);
-  fetch_end(at(place));
+void MetadataTable::fetch_entry(const Name& name, int depth) const {
+  Index place = bucket_of(name).first;
+  for (; depth > 0 && place != kNone; --depth)
+    place = at(place).name == name ? kNone : static_cast<Index>(at(place).next);
+  if (place != kNone) fetch_memory(&at(place));
 }
 
 MetadataTable::Index MetadataTable::find_place(const Name& name) const {
@@ -119,9 +114,12 @@ MetadataTable::Index MetadataTable::add_place() {
 void MetadataTable::make_segment(std::size_t number, std::size_t places) {
   const std::size_t bytes = places * sizeof(Place);
   const bool large = bytes >= kHugePageBytes;
-  memory_[number] = std::make_unique_for_overwrite<char[]>(bytes + (large ? kHugePageBytes : 0));
-  char* const begin = memory_[number].get();
-  segments_[number] = reinterpret_cast<Place*>(large ? in_huge_pages(begin, bytes) : begin);
+  // Each place is exactly one line of the processor's cache.
+  std::size_t room = bytes + (large ? kHugePageBytes : sizeof(Place));
+  memory_[number] = std::make_unique_for_overwrite<char[]>(room);
+  void* begin = memory_[number].get();
+  segments_[number] = static_cast<Place*>(large ? in_huge_pages(memory_[number].get(), bytes)
+                                                : std::align(sizeof(Place), bytes, begin, room));
 }
 
 void MetadataTable::enter_bucket(Index place) {

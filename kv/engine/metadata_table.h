@@ -48,10 +48,10 @@ class MetadataTable {
   Name name_of(raft::GroupId group, std::uint64_t generation, std::string_view key) const {
     return keyed_hash(secret_, group, generation, key);
   }
-  /// Says that find() is to come: the memory that it will touch may be fetched meanwhile. First the
-  /// one for all the keys of a batch, then the other.
+  /// Says that find() is to come: the memory that it will touch may be fetched meanwhile. Each is
+  /// called for all the keys of a batch in turn, fetch_entry() for rising depths in the bucket.
   void fetch_bucket(const Name& name) const;
-  void fetch_entry(const Name& name) const;
+  void fetch_entry(const Name& name, int depth) const;
 
   /// Null: not known.
   Entry* find(const Name& name);

@@ -4,6 +4,8 @@
 #include <array>
 #include <utility>
 
+#include "kv/storage/prefetch.h"
+
 namespace cairn::kv {
 namespace {
 
@@ -25,8 +27,6 @@ const std::string* RecentRecords::find(const Name& name, std::uint64_t word) con
 }
 
 void RecentRecords::fetch(std::span<const Name> names) const {
-  constexpr std::size_t kLineBytes = 64;
-  constexpr std::size_t kFetchedBytesMax = 8 * kLineBytes;  // the processor foresees the rest
   std::array<const Slot*, 32> slots;
   while (!places_.empty() && !names.empty()) {
     const std::span some = names.first(std::min(names.size(), slots.size()));
@@ -36,13 +36,10 @@ void RecentRecords::fetch(std::span<const Name> names) const {
       const auto found = places_.find(name);
       if (found == places_.end()) continue;
       slots[count] = &slots_[found->second];
-      __builtin_prefetch(&slots[count++]->word, 1);
+      fetch_memory(slots[count++], sizeof(Slot));
     }
-    for (const Slot* const slot : std::span(slots).first(count)) {
-      const std::size_t bytes = std::min(slot->record.size(), kFetchedBytesMax);
-      for (std::size_t at = 0; at < bytes; at += kLineBytes)
-        __builtin_prefetch(slot->record.data() + at, 1);
-    }
+    for (const Slot* const slot : std::span(slots).first(count))
+      fetch_memory(slot->record.data(), slot->record.size());
   }
 }
 

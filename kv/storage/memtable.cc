@@ -9,6 +9,7 @@
 
 #include "kv/storage/hash.h"
 #include "kv/storage/huge_pages.h"
+#include "kv/storage/prefetch.h"
 
 namespace cairn::kv {
 namespace {
@@ -26,9 +27,8 @@ std::size_t aligned(std::size_t bytes) {
 
 /// Asks the processor for an entry and for the first bytes of its key.
 void fetch_entry(const Memtable::Entry& entry) {
-  constexpr std::size_t kKeyBytes = 16;
-  __builtin_prefetch(&entry);
-  __builtin_prefetch(reinterpret_cast<const char*>(&entry + 1) + kKeyBytes);
+  constexpr std::size_t kKeyBytes = 24;
+  fetch_memory(&entry, sizeof(entry) + kKeyBytes);
 }
 
 }  // namespace
@@ -63,7 +63,9 @@ void Memtable::locate(std::span<Place> places) const {
     while (place.entry != nullptr && place.entry->key() != place.key)
       place.entry = place.entry->same_hash;
     if (place.entry != nullptr) {
-      __builtin_prefetch(place.entry->newest, 1);
+      // The new value will probably be written over this one.
+      if (const Value* old = place.entry->newest)
+        fetch_memory(old, sizeof(Value) + place.value_bytes);
     } else if (last_ != nullptr && last_->key() < place.key &&
                (after_last == end() || place.key < after_last->key())) {
       place.successor = after_last;

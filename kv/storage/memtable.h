@@ -73,8 +73,9 @@ class Memtable {
   struct Place {
     std::string_view key;
     std::uint64_t hash = 0;
-    Entry* entry = nullptr;  // null while the key has none
-    Position successor{};    // of a key without an entry; it may be out of date
+    std::size_t value_bytes = 0;  // of the value to come
+    Entry* entry = nullptr;       // null while the key has none
+    Position successor{};         // of a key without an entry; it may be out of date
   };
   static constexpr std::size_t kLocatedAtOnce = 32;
   /// Searches for at most kLocatedAtOnce keys side by side, so that their waits for memory overlap.

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "kv/storage/leveldb_slice.h"
+#include "kv/storage/prefetch.h"
 
 namespace cairn::kv {
 // --- writing
@@ -20,7 +21,7 @@ class WriteBuffer::Reader final : public leveldb::WriteBatch::Handler {
 
  private:
   void add(std::string_view key, const Change& change) {
-    out_.places_.push_back({key, Memtable::hash_of(key)});
+    out_.places_.push_back({key, Memtable::hash_of(key), change.value.size()});
     out_.changes_.push_back(change);
   }
 
@@ -71,7 +72,7 @@ bool WriteBuffer::next(std::size_t bytes_max, leveldb::WriteBatch& out) {
   auto ahead = next_;
   for (int i = 0; i < kEntriesAhead && ahead != begin; ++i) --ahead;
   while (next_ != begin && out.ApproximateSize() < bytes_max) {
-    if (ahead != begin) __builtin_prefetch((--ahead)->newest);
+    if (ahead != begin) fetch_memory((--ahead)->newest);
     --next_;
     const Memtable::Value* const value = next_->newest;
     if (value == nullptr) continue;
