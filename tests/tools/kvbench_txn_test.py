@@ -37,7 +37,7 @@ class TxnDoor(Door):
         if self.flaw == "refuses and writes" and holds and conditions and len(self.states) % 9 == 0:
             self.write(txn["then"])
             holds = False
-        branch = txn["then" if holds else "else"]
+        branch = txn.get("then" if holds else "else", [])
         if holds and written:
             halved = self.flaw == "pays nobody" and conditions and "list" not in written[0]
             self.write(branch[:1] if halved else branch)

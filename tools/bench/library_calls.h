@@ -77,16 +77,13 @@ void library_scan(Library& library, std::string key, std::uint64_t length, kv::R
 inline kv::Txn declared(const Transaction& txn) {
   kv::Txn out;
   out.then.reserve(txn.parts.size());
-  if (txn.shape == Transaction::Shape::kGuarded) {
-    out.conditions.reserve(txn.parts.size());
-    out.otherwise.reserve(txn.parts.size());
-  }
+  if (txn.shape == Transaction::Shape::kGuarded) out.conditions.reserve(txn.parts.size());
   for (const Transaction::Part& part : txn.parts) {
     if (!part.put.empty()) out.then.push_back(kv::TxnOp::put(part.key, part.put));
     if (txn.shape == Transaction::Shape::kRead) out.then.push_back(kv::TxnOp::get(part.key));
     if (txn.shape != Transaction::Shape::kGuarded) continue;
     out.conditions.push_back(kv::Compare::revision_is(part.key, part.before.revision));
-    out.otherwise.push_back(kv::TxnOp::get(part.key));
+    if (txn.reads_on_conflict) out.otherwise.push_back(kv::TxnOp::get(part.key));
   }
   return out;
 }

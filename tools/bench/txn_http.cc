@@ -100,7 +100,7 @@ void append_txn(std::string& out, const TxnDialect& dialect, const Transaction& 
   const bool guarded = txn.shape == Transaction::Shape::kGuarded;
   if (guarded) add_list(dialect.conditions, dialect.condition);
   add_list(dialect.then, txn.shape == Transaction::Shape::kRead ? dialect.get : dialect.put);
-  if (guarded) add_list(dialect.otherwise, dialect.get);
+  if (guarded && txn.reads_on_conflict) add_list(dialect.otherwise, dialect.get);
   body += '}';
   append_all(out, "POST ", dialect.path, " HTTP/1.1\r\n", host,
              "Content-Type: application/json\r\nContent-Length: ", std::to_string(body.size()),
@@ -116,7 +116,9 @@ Outcome judge_txn(const TxnDialect& dialect, const Transaction& txn, std::string
   if (!reads && json_text(answer, "succeeded") == "true") return outcome;
   for (const boost::json::value& result : json_array(answer, dialect.results))
     outcome.seen.push_back(dialect.seen(as_object_or_empty(&result)));
-  if (outcome.seen.size() != txn.parts.size()) return {Outcome::Result::kError, "not_a_node"};
+  const std::size_t expected = reads || txn.reads_on_conflict ? txn.parts.size() : 0;
+  if (outcome.seen.size() != expected || (expected == 0 && outcome.revision == 0))
+    return {Outcome::Result::kError, "not_a_node"};
   if (!reads) outcome.result = Outcome::Result::kConflict;
   return outcome;
 }

@@ -73,21 +73,33 @@ TxnWork::Ptr TxnWork::next(KeyChooser& chooser, Random& random) {
     const bool reads = random.below(3) == 0;
     return use_lists(reads ? Transaction::Shape::kRead : Transaction::Shape::kGuarded, random);
   }
+  const AccountPair pair = upcoming_ ? *upcoming_ : choose_accounts(chooser, random);
+  upcoming_ = choose_accounts(chooser, random);
+  return transfer(pair, false, random);
+}
+
+/// Their memory is asked for at once, so that the generator does not wait for it later.
+TxnWork::AccountPair TxnWork::choose_accounts(KeyChooser& chooser, Random& random) const {
   const std::uint64_t from = chooser.to_put(random);
-  const std::uint64_t to = chooser.to_put(random);
-  return transfer(from, to != from ? to : (from + 1) % work_.keys, random);
+  std::uint64_t to = chooser.to_put(random);
+  if (to == from) to = (from + 1) % work_.keys;
+  __builtin_prefetch(&accounts_[from]);
+  __builtin_prefetch(&accounts_[to]);
+  return {from, to};
 }
 
 TxnWork::Ptr TxnWork::again(const Transaction& failed, Random& random) {
   const std::lock_guard lock(mutex_);
   if (failed.of_lists) return use_lists(failed.shape, random);
-  return transfer(failed.parts[0].number, failed.parts[1].number, random);
+  return transfer({failed.parts[0].number, failed.parts[1].number}, true, random);
 }
 
 /// A balance stays above 0, which would be no stamp.
-TxnWork::Ptr TxnWork::transfer(std::uint64_t from, std::uint64_t to, Random& random) {
+TxnWork::Ptr TxnWork::transfer(AccountPair pair, bool reads_on_conflict, Random& random) {
+  const auto [from, to] = pair;
   const std::uint64_t amount = std::min(1 + random.below(kAmountMax), accounts_[from].balance - 1);
   auto txn = std::make_shared<Transaction>();
+  txn->reads_on_conflict = reads_on_conflict;
   txn->parts.reserve(2);
   for (const std::uint64_t account : {from, to}) {
     const Account& known = accounts_[account];
@@ -119,6 +131,7 @@ void TxnWork::ended(const Operation& operation, const Outcome& outcome, Clock::t
   const std::lock_guard lock(mutex_);
   if (txn.of_lists) record(operation, outcome, now);
   if (outcome.result == Outcome::Result::kError) return;
+  if (outcome.result == Outcome::Result::kConflict && outcome.seen.empty()) return;
   txn.of_lists ? learn_lists(txn, outcome) : learn_accounts(txn, outcome);
 }
 

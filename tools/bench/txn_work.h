@@ -2,16 +2,18 @@
 // share one TxnWork; any thread may call it.
 //
 // A transfer is one request: if neither account has changed since it was last seen, put both new
-// balances; otherwise read both, and try again. With --check serializable a quarter of the
-// operations append to lists in the same way, or read them.
+// balances. After a conflict it is tried again, and then reads both accounts if it fails once more.
+// With --check serializable a quarter of the operations append to lists, or read them.
 #pragma once
 
 #include <array>
 #include <cstdint>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "tools/bench/generators.h"
@@ -66,9 +68,12 @@ class TxnWork {
     Seen seen;
   };
 
+  using AccountPair = std::pair<std::uint64_t, std::uint64_t>;
+
+  [[nodiscard]] AccountPair choose_accounts(KeyChooser& chooser, Random& random) const;
   [[nodiscard]] Transaction::Part account_part(std::uint64_t account) const;
   [[nodiscard]] std::string value_of(std::uint64_t balance) const;
-  [[nodiscard]] Ptr transfer(std::uint64_t from, std::uint64_t to, Random& random);
+  [[nodiscard]] Ptr transfer(AccountPair pair, bool reads_on_conflict, Random& random);
   [[nodiscard]] Ptr use_lists(Transaction::Shape shape, Random& random);
   void learn_accounts(const Transaction& txn, const Outcome& outcome);
   void learn_lists(const Transaction& txn, const Outcome& outcome);
@@ -82,6 +87,7 @@ class TxnWork {
 
   std::mutex mutex_;  // guards what follows
   std::vector<Account> accounts_;
+  std::optional<AccountPair> upcoming_;  // of the next transfer
   std::array<OpenList, 32> lists_;
   ListElement last_element_ = 0;
   ListHistory history_;

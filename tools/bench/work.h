@@ -80,7 +80,7 @@ struct Seen {
 /// A transaction in the terms that Cairn and etcd share.
 struct Transaction {
   enum class Shape : std::uint8_t {
-    kGuarded,  // makes its puts if all keys are as `before` says, and reads them otherwise
+    kGuarded,  // makes its puts if all keys are as `before` says
     kBlind,    // makes its puts
     kRead,     // reads all keys
   };
@@ -94,6 +94,7 @@ struct Transaction {
   Shape shape = Shape::kGuarded;
   bool of_lists = false;
   std::vector<Part> parts{};
+  bool reads_on_conflict = true;  // A guarded one then reads its keys instead.
 };
 
 /// One request, one of the two of a read-modify-write, or one attempt of a transaction.
