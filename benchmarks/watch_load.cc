@@ -1,9 +1,12 @@
-// What watchers cost the puts of a running kvd: watch_load PORT PID [ROUNDS]
+// What watchers cost the puts of a running kvd: watch_load PORT PID [ROUNDS [PORT2 PID2]]
 //
 // 64 connections put 256-byte values over 100,000 keys, in turn without watchers, beside 5,000 idle
 // ones, and beside 1,000 that take 10,000 events a second together. Watchers are Server-Sent Events
 // streams. They are read a few times a second, because their clients would have machines of their
 // own. The program fails unless every put of a watched key arrives as an event.
+//
+// A second kvd takes the puts without watchers. That is the stricter comparison, because a kvd is
+// somewhat slower for a while after thousands of connections have closed.
 #include <arpa/inet.h>
 #include <netinet/in.h>
 #include <sys/epoll.h>
@@ -20,6 +23,7 @@
 #include <deque>
 #include <exception>
 #include <fstream>
+#include <optional>
 #include <random>
 #include <stdexcept>
 #include <string>
@@ -34,8 +38,9 @@ using Seconds = std::chrono::duration<double>;
 
 constexpr std::size_t kWriters = 64;
 constexpr int kKeys = 100'000;
-constexpr Seconds kPhaseLasts{1};
-constexpr Seconds kSettle{0.2};  // so that no phase pays for the hang-ups of the one before
+constexpr Seconds kPhaseLasts{0.5};  // Short, since the machine's own speed changes by the second.
+constexpr Seconds kPhaseWarmsUp{0.25};  // before that, and not counted
+constexpr Seconds kSettle{0.2};         // so that no phase pays for the hang-ups of the one before
 constexpr Seconds kReadWatchersEvery{0.25};
 
 struct Phase {
@@ -132,13 +137,25 @@ struct Figures {
   double micros_per_put = 0;  // of kvd's processor time
 };
 
+struct Counts {
+  Seconds passed{0};
+  std::size_t puts = 0, events = 0;
+  double processor_seconds = 0;
+};
+
+Figures figures_between(const Counts& begin, const Counts& end) {
+  const double seconds = (end.passed - begin.passed).count();
+  const auto puts = double(end.puts - begin.puts);
+  return {puts / seconds, double(end.events - begin.events) / seconds,
+          (end.processor_seconds - begin.processor_seconds) * 1e6 / puts};
+}
+
 Figures run_phase(const Server& server, const Phase& phase, std::mt19937& random) {
   Connections watchers = open_watchers(server, phase.watchers);
   Connections writers;
   const int poller = ::epoll_create1(0);
   const std::string rest =
       " HTTP/1.1\r\nHost: localhost\r\nContent-Length: 256\r\n\r\n" + std::string(256, 'v');
-  const double spent_before = server.processor_seconds();
   const auto began = Clock::now();
   std::size_t puts = 0, watched = 0, events = 0;
   const auto put = [&](const Connection& writer, Seconds passed) {
@@ -155,25 +172,27 @@ Figures run_phase(const Server& server, const Phase& phase, std::mt19937& random
     put(writer, Seconds{0});
   }
   Seconds passed{0}, read_at = kReadWatchersEvery;
+  std::optional<Counts> warm;
+  const auto counts = [&] { return Counts{passed, puts, watched, server.processor_seconds()}; };
   for (std::size_t working = kWriters; working > 0;) {
     std::array<epoll_event, kWriters> ready{};
     const int count = ::epoll_wait(poller, ready.data(), kWriters, -1);
     passed = Clock::now() - began;
+    if (!warm && passed >= kPhaseWarmsUp) warm = counts();
     for (int i = 0; i < count; ++i) {
       auto& writer = *static_cast<Connection*>(ready[std::size_t(i)].data.ptr);
       if (writer.count("}") == 0) continue;  // the answer's JSON object ends there
-      passed < kPhaseLasts ? put(writer, passed) : void(--working);
+      passed < kPhaseWarmsUp + kPhaseLasts ? put(writer, passed) : void(--working);
     }
     if (watched == 0 || passed < read_at) continue;
     read_at += kReadWatchersEvery;
     events += take_events(watchers);
   }
-  const double spent = server.processor_seconds() - spent_before;
+  const Counts end = counts();
   ::close(poller);
   std::this_thread::sleep_for(kReadWatchersEvery);
   if (events + take_events(watchers) != watched) throw std::runtime_error("events are missing");
-  return {double(puts) / passed.count(), double(watched) / passed.count(),
-          spent * 1e6 / double(puts)};
+  return figures_between(warm.value_or(Counts()), end);
 }
 
 double median(std::vector<double> values) {
@@ -181,7 +200,7 @@ double median(std::vector<double> values) {
   return values[values.size() / 2];
 }
 
-void measure(const Server& server, int rounds) {
+void measure(const Server& server, const Server& unwatched, int rounds) {
   {
     const double before = server.anonymous_kib();
     const Connections idle = open_watchers(server, kPhases[1].watchers);
@@ -189,17 +208,22 @@ void measure(const Server& server, int rounds) {
                 (server.anonymous_kib() - before) / double(idle.size()));
   }
   std::mt19937 random(1);
-  (void)run_phase(server, kPhases[0], random);  // warms kvd up
+  for (const Server& each : {server, unwatched})
+    (void)run_phase(each, kPhases[0], random);  // warms kvd up
   std::array<std::vector<double>, kPhases.size()> rates, ratios, events, costs, shares;
   for (int round = 0; round < rounds; ++round) {
-    for (std::size_t i = 0; i < kPhases.size(); ++i) {
-      const Figures figures = run_phase(server, kPhases[i], random);
+    // The phase without watchers stands between the others, and those change places.
+    const std::size_t first = round % 2 == 0 ? 1 : 2;
+    for (const std::size_t i : {first, std::size_t{0}, 3 - first}) {
+      const Figures figures = run_phase(i == 0 ? unwatched : server, kPhases[i], random);
       std::this_thread::sleep_for(kSettle);
       rates[i].push_back(figures.puts_per_second);
-      ratios[i].push_back(figures.puts_per_second / rates[0].back());
       events[i].push_back(figures.events_per_second);
       costs[i].push_back(figures.micros_per_put);
-      shares[i].push_back(costs[0].back() / figures.micros_per_put);
+    }
+    for (std::size_t i = 0; i < kPhases.size(); ++i) {
+      ratios[i].push_back(rates[i].back() / rates[0].back());
+      shares[i].push_back(costs[0].back() / costs[i].back());
     }
   }
   for (std::size_t i = 0; i < kPhases.size(); ++i) {
@@ -216,13 +240,17 @@ void measure(const Server& server, int rounds) {
 }  // namespace
 
 int main(int argc, char** argv) try {
-  if (argc < 3 || argc > 4) throw std::runtime_error("usage: watch_load PORT PID [ROUNDS]");
+  if (argc != 3 && argc != 4 && argc != 6)
+    throw std::runtime_error("usage: watch_load PORT PID [ROUNDS [PORT2 PID2]]");
   rlimit files{};
   ::getrlimit(RLIMIT_NOFILE, &files);
   files.rlim_cur = files.rlim_max;
   ::setrlimit(RLIMIT_NOFILE, &files);
-  measure({static_cast<std::uint16_t>(std::stoi(argv[1])), std::stoi(argv[2])},
-          argc == 4 ? std::max(1, std::stoi(argv[3])) : 11);
+  const auto server_at = [argv](int at) {
+    return Server{static_cast<std::uint16_t>(std::stoi(argv[at])), std::stoi(argv[at + 1])};
+  };
+  measure(server_at(1), server_at(argc == 6 ? 4 : 1),
+          argc >= 4 ? std::max(1, std::stoi(argv[3])) : 31);
   return 0;
 } catch (const std::exception& error) {
   std::fprintf(stderr, "watch_load: %s\n", error.what());

@@ -1,16 +1,20 @@
 """What bench-peers makes of its measurements: ratios by round, verdicts, table and picture."""
 import json
 import os
+import signal
 import sys
 import tempfile
 import unittest
 import xml.etree.ElementTree as ElementTree
+from contextlib import suppress
+from unittest import mock
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "..", "tools", "peers"))
 
 import page  # noqa: E402
 import servers  # noqa: E402
+import turns  # noqa: E402
 from bench import Bench  # noqa: E402
 from machine import Failed  # noqa: E402
 from result import Results, Row  # noqa: E402
@@ -156,6 +160,27 @@ cairn_applied_index_lag 3
         finally:
             servers.ask = asked
         self.assertEqual(found, {'partition="0"}': 17, 'partition="1"}': 5})
+
+
+class Turns(unittest.TestCase):
+    STOP, GO = signal.SIGSTOP, signal.SIGCONT
+
+    def signals(self, looks):
+        """What two teams are sent until the generators have ended, or looking at them fails."""
+        generators = [mock.Mock(pid=10), mock.Mock(pid=20)]
+        with mock.patch("os.kill") as kill, mock.patch("os.waitid", side_effect=looks), \
+                mock.patch("time.sleep"), suppress(KeyboardInterrupt):
+            turns.take_turns([[10], [20]], generators)
+        return [call.args for call in kill.call_args_list]
+
+    def test_one_side_stops_before_the_other_goes_on_until_both_generators_have_ended(self):
+        self.assertEqual(self.signals([None, "ended", None, "ended", "ended"]),
+                         [(10, self.STOP), (20, self.GO), (20, self.STOP), (10, self.GO),
+                          (10, self.GO), (20, self.GO)])
+
+    def test_an_interruption_leaves_nobody_stopped(self):
+        self.assertEqual(self.signals([None, KeyboardInterrupt])[-2:],
+                         [(10, self.GO), (20, self.GO)])
 
 
 if __name__ == "__main__":

@@ -7,6 +7,7 @@ from bench import GATEWAY, Bench
 from machine import Failed
 from result import Row
 from servers import Cairn, Etcd
+from turns import Side, add_turns
 
 ACCOUNTS = 20_000
 AMONG = f"{ACCOUNTS:,} keys"
@@ -32,14 +33,12 @@ def add_rounds(bench: Bench, row: Row, ours: Callable[[], float], theirs: Callab
 
 def txn_and_put(bench: Bench) -> None:
     """A transfer has two conditions and two puts. Only committed ones count."""
-    with bench.cairn(3) as cairn:
-        def compare(name: str, door: Callable[[], str]) -> None:
+    keys = ["--keys", bench.keys(ACCOUNTS)]
+    with bench.running(Cairn(bench.base, 3, name="txn"), Cairn(bench.base, 3)) as (ours, theirs):
+        for name, native in (("HTTP", False), ("native", True)):
             row = bench.row(f"transfers, {name}, 64 clients", "1/s", "puts", 0.75, note=AMONG)
-            add_rounds(bench, row, lambda: rate_of(bench, door(), "txn"),
-                       lambda: rate_of(bench, door(), "put"))
-
-        compare("HTTP", lambda: http_door(cairn))
-        compare("native", lambda: cairn.native_endpoints([cairn.leader()]))
+            add_turns(bench, row, Side(ours, [*keys, "--workload", "txn"], native),
+                      Side(theirs, [*keys, "--workload", "put"], native))
 
 
 def txn_and_etcd(bench: Bench) -> None:
@@ -63,17 +62,10 @@ def beside(bench: Bench, ours: Cairn, theirs: Cairn, other_side: str,
     with bench.running(ours, theirs):
         for cluster in (ours, theirs):
             bench.load(cluster, bench.keys(100_000))
-
-        def compare(workload: str, work: str, target: float) -> None:
-            def rate(cluster: Cairn) -> float:
-                return bench.kvbench(http_door(cluster), "--workload", workload,
-                                     "--keys", bench.keys(100_000))["ops_per_second"]
-
-            add_rounds(bench, bench.row(work, "1/s", other_side, target),
-                       lambda: rate(ours), lambda: rate(theirs))
-
-        for aim in aims:
-            compare(*aim)
+        for workload, work, target in aims:
+            load = ["--workload", workload, "--keys", bench.keys(100_000), "--no-load"]
+            add_turns(bench, bench.row(work, "1/s", other_side, target), Side(ours, load),
+                      Side(theirs, load))
 
 
 def history(bench: Bench) -> None:

@@ -42,15 +42,29 @@ def constant(port, connections, seconds):
                  f"http://127.0.0.1:{port}"], os.environ)
 
 
+def start_kvbench(endpoint, *arguments):
+    return subprocess.Popen([KVBENCH, "--endpoints", endpoint, "--output", "json",
+                             *map(str, arguments)], stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+                            text=True)
+
+
 def kvbench(endpoint, *arguments):
-    run = subprocess.run([KVBENCH, "--endpoints", endpoint, "--output", "json",
-                          *map(str, arguments)], capture_output=True, text=True)
+    with start_kvbench(endpoint, *arguments) as run:
+        try:
+            return result_of(run)
+        finally:
+            run.kill()
+
+
+def result_of(run):
+    """Waits for a kvbench to end."""
+    stdout, stderr = run.communicate()
     try:
-        result = json.loads(run.stdout)
+        result = json.loads(stdout)
     except ValueError:
-        raise Failed(f"kvbench gave no result: {run.stderr[-300:]}") from None
+        raise Failed(f"kvbench gave no result: {stderr[-300:]}") from None
     if run.returncode:
-        raise Failed(f"kvbench ended with {run.returncode}: {run.stderr[-300:]}")
+        raise Failed(f"kvbench ended with {run.returncode}: {stderr[-300:]}")
     return {"ops_per_second": result["ops_per_second"], "p50_us": result["latency_us"]["p50"],
             "p99_us": result["latency_us"]["p99"], "p999_us": result["latency_us"]["p999"]}
 

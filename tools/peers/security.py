@@ -13,7 +13,8 @@ from bench import Bench
 from coordination import add_rounds
 from machine import Failed, cpu_seconds
 from servers import BIN, Cairn, wait_for
-from stalls import stalled_handshakes
+from stalls import decoy, stalled_handshakes
+from turns import Side, add_turns
 
 KEYS = 20_000
 WORK = {"put": "puts", "get": "linearizable gets"}
@@ -38,7 +39,6 @@ class Guarded(Cairn):
         super().__init__(bench.base, nodes, name=name)
         self.certs = os.path.join(bench.base, name + "-certs")
         self.prefixes = ["--tls-"] * clients + ["--peer-tls-"] * peers
-        self.scheme = "https" if clients else "http"
         self.credentials: list[str] = []  # flags of kvbench
         if self.prefixes:
             kvctl("cert", "--dir", self.certs, "--replace", "ca")
@@ -53,12 +53,6 @@ class Guarded(Cairn):
         return super().command(node) + [f"{prefix}{flag}={self.certs}/{file}"
                                         for prefix in self.prefixes for flag, file in files.items()]
 
-    def door(self, native: bool = False) -> str:
-        leader = self.leader()
-        if native:
-            return self.native_endpoints([leader])
-        return f"{self.scheme}://127.0.0.1:{self.http[leader]}"
-
     def turn_rights_on(self) -> None:
         """The load runs as a user whose role has just the keys that it needs."""
         def keep(name: str, token: str) -> list[str]:
@@ -72,7 +66,7 @@ class Guarded(Cairn):
                 return kvctl(*auth, "init").strip()
             return ""
 
-        auth = ["--endpoints", self.door(), "auth"]
+        auth = ["--endpoints", self.leaders_door(), "auth"]
         root = wait_for(initialise, 30, "the new cluster has raised its feature level")
         self.headers = {"Authorization": f"Bearer {root}"}
         auth = keep("root", root) + auth
@@ -95,10 +89,9 @@ def run_load(bench: Bench, cluster: Guarded, door: str, *arguments: object) -> d
 def compare(bench: Bench, ours: Guarded, what: str, other_side: str, target: float | None,
             native: bool = False, rights_on: bool = False) -> None:
     """Measures puts and gets beside a cluster that has nothing turned on."""
-    def rate(cluster: Guarded, workload: str) -> float:
-        bench.wait_quiet()
-        door = cluster.door(native)
-        return run_load(bench, cluster, door, "--workload", workload)["ops_per_second"]
+    def side(cluster: Guarded, workload: str) -> Side:
+        return Side(cluster, [*cluster.credentials, "--keys", bench.keys(KEYS), "--no-load",
+                              "--workload", workload], native)
 
     plain = Guarded(bench, "plain")
     with bench.running(ours, plain):
@@ -108,7 +101,7 @@ def compare(bench: Bench, ours: Guarded, what: str, other_side: str, target: flo
             bench.load(cluster, bench.keys(KEYS), *cluster.credentials)
         for workload, work in WORK.items():
             row = bench.row(f"{work}, {what}", "1/s", other_side, target, note=f"{KEYS:,} keys")
-            add_rounds(bench, row, partial(rate, ours, workload), partial(rate, plain, workload))
+            add_turns(bench, row, side(ours, workload), side(plain, workload))
 
 
 def https(bench: Bench) -> None:
@@ -187,26 +180,30 @@ def measure_handshakes(bench: Bench, group: str, target: float | None) -> None:
 
 
 def stalls(bench: Bench) -> None:
-    """Puts arrive at a fixed rate, and none may fail, while handshakes pile up at the leader."""
+    """Puts arrive at a fixed rate, and none may fail, while handshakes stall at the leader. The
+    other side has the same handshakes stall at a decoy, since making them takes a core's share."""
     cluster = Guarded(bench, "stalls", clients=True)
 
-    def latency(ports: list[int] | None) -> float:
+    def latency(port: int, arriving: bool) -> float:
         bench.wait_quiet()
+        puts = partial(run_load, bench, cluster, cluster.leaders_door(), "--rate", 2000)
+        if not arriving:
+            with stalled_handshakes(port, STALLED):
+                return puts()["p99_us"]
         with ThreadPoolExecutor() as pool:
-            leader = cluster.leader()
-            puts = pool.submit(run_load, bench, cluster, cluster.door(), "--rate", 2000)
-            if ports is None:
-                return puts.result()["p99_us"]
+            running = pool.submit(puts)
             time.sleep(WARMUP_MS / 1000)
-            with stalled_handshakes(ports[leader], STALLED, bench.seconds):
-                p99 = puts.result()["p99_us"]
-        if cluster.leader() != leader:
-            raise Failed("the leader changed")
-        return p99
+            with stalled_handshakes(port, STALLED, bench.seconds):
+                return running.result()["p99_us"]
 
-    with bench.running(cluster):
+    with bench.running(cluster), decoy() as elsewhere:
+        leader = cluster.leader()
         for door, ports in (("HTTP", cluster.http), ("native", cluster.native),
                             ("peer", cluster.peer)):
-            row = bench.row(f"p99 of 2,000 puts/s, {STALLED:,} stalled handshakes, {door} door",
-                            "us", "none", lower=True)
-            add_rounds(bench, row, partial(latency, ports), partial(latency, None), bench.few)
+            for arriving, verb in ((False, "stall"), (True, "arrive")):
+                work = f"p99 of 2,000 puts/s while {STALLED:,} handshakes {verb}, {door} door"
+                add_rounds(bench, bench.row(work, "us", "at a decoy", lower=True),
+                           partial(latency, ports[leader], arriving),
+                           partial(latency, elsewhere, arriving), bench.few)
+        if cluster.leader() != leader:
+            raise Failed("the leader changed")

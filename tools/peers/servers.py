@@ -135,6 +135,12 @@ class Cairn(Cluster):
             return view and view["partitions"][0]["leader"]
         return wait_for(find, 30, "cairn has a leader")
 
+    def leaders_door(self, native=False):
+        leader = self.leader()
+        if native:
+            return self.native_endpoints([leader])
+        return f"{'https' if self.trust else 'http'}://127.0.0.1:{self.http[leader]}"
+
     def endpoints(self, nodes=None):
         return ",".join(f"http://127.0.0.1:{self.http[node]}"
                         for node in nodes or self.processes)

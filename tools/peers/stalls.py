@@ -1,4 +1,5 @@
 """Connections that begin a TLS handshake and then say nothing more."""
+import multiprocessing
 import resource
 import socket
 import ssl
@@ -18,6 +19,26 @@ def client_hello() -> bytes:
     with suppress(ssl.SSLWantReadError):
         client.do_handshake()
     return sent.read()
+
+
+def accept_and_close(listener: socket.socket) -> None:
+    while True:
+        accepted, _ = listener.accept()
+        with accepted, suppress(OSError):
+            accepted.recv(1)
+
+
+@contextmanager
+def decoy() -> Iterator[int]:
+    """Yields a port of 127.0.0.1 at which another process takes connections and drops them."""
+    with socket.create_server(("127.0.0.1", 0), backlog=socket.SOMAXCONN) as listener:
+        process = multiprocessing.Process(target=accept_and_close, args=(listener,), daemon=True)
+        process.start()
+        try:
+            yield listener.getsockname()[1]
+        finally:
+            process.kill()
+            process.join()
 
 
 @contextmanager
