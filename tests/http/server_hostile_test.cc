@@ -1,6 +1,7 @@
 // Bad input: always an answer where one can be given, never a 500, never another request's harm.
 #include <gmock/gmock.h>
 
+#include <algorithm>
 #include <random>
 
 #include "tests/http/server_fixture.h"
@@ -196,7 +197,9 @@ TEST_F(Hostile, IdleConnections_BehindMoreBusyOnesThanATickLooksAt_AreClosed) {
   std::vector<Client> busy, idle;
   for (int i = 0; i < 260; ++i) busy.emplace_back(client()).send(request("GET", "/v1/kv/a"));
   for (int i = 0; i < 40; ++i) idle.push_back(client());
-  for (Client& each : idle) ASSERT_TRUE(each.ended());
+  EXPECT_TRUE(std::ranges::all_of(idle, &Client::ended));
+  await_held(busy.size());
+  on_loop([](FakeBackend& b) { b.release_all(); });
 }
 
 TEST_F(Hostile, ClientThatTakesNothing_IsDropped) {

@@ -2,6 +2,7 @@
 on, nothing is fenced or lost, and it heals when space comes back. SKIPPED where mounting isn't
 allowed."""
 import os
+import signal
 import subprocess
 import tempfile
 import unittest
@@ -150,12 +151,15 @@ class DiskFull(unittest.TestCase):
                 written[f"k{i}"] = f"value {i} " * 500
                 self.assertEqual(node.put(f"k{i}", written[f"k{i}"].encode()).status, 200)
             ballast = os.path.join(self.disk.path, "ballast")
+            # A node that saw the last megabytes go would begin a flush, and lose that room.
+            node.process.send_signal(signal.SIGSTOP)
             with open(ballast, "wb") as f:
                 try:
                     while True:
                         f.write(b"\0" * (1 << 20))
                 except OSError:
                     pass
+            node.process.send_signal(signal.SIGCONT)
             self.assertLess(self.disk.free(), 1 << 20)
             wait_until(lambda: node.put("full", b"x").status == 507, 5, "writes are refused")
             self.unready_but_not_fenced(node)

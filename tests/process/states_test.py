@@ -18,6 +18,10 @@ class States(unittest.TestCase):
     def test_follower_with_another_state_is_named_and_healed(self):
         with Cluster(3) as cluster:
             cluster.start()
+            # A level that came later would count the altered items, and heal would fetch it all.
+            wait_until(lambda: all(n.ask("GET", "/v1/quotas").status == 200
+                                   and n.metric("cairn_feature_level") >= 4 for n in cluster.nodes),
+                       10, "the new cluster has raised its feature level")
             one = cluster.nodes[0]
             for i in range(200):
                 one.write(f"k{i}", f"value-{i}".encode())

@@ -169,7 +169,7 @@ class Turns(unittest.TestCase):
         """What two teams are sent until the generators have ended, or looking at them fails."""
         generators = [mock.Mock(pid=10), mock.Mock(pid=20)]
         with mock.patch("os.kill") as kill, mock.patch("os.waitid", side_effect=looks), \
-                mock.patch("time.sleep"), suppress(KeyboardInterrupt):
+                mock.patch("turns.TURN_SECONDS", 0), suppress(KeyboardInterrupt):
             turns.take_turns([[10], [20]], generators)
         return [call.args for call in kill.call_args_list]
 
