@@ -2,6 +2,7 @@
 
 #include <dirent.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -17,6 +18,10 @@ namespace {
 
 /// nullopt: /proc does not say; errno says why.
 std::optional<std::size_t> open_files() {
+  // Since Linux 6.2 the directory's size is their number. Listing 10,000 takes 10 ms.
+  struct stat directory {};
+  if (::stat("/proc/self/fd", &directory) == 0 && directory.st_size > 0)
+    return static_cast<std::size_t>(directory.st_size);
   DIR* const all = ::opendir("/proc/self/fd");
   if (all == nullptr) return std::nullopt;
   std::size_t open = 0;
