@@ -160,6 +160,10 @@ class Corruption(unittest.TestCase):
             wait_until(lambda: node.metric("cairn_engine_flushes_total") > 0, 10, "a flush")
             for i in range(FILL):
                 node.write(f"k{i}", b"v" * 1000)
+            # The log is cut at every 20th tick, and a key takes a second of ticks to expire.
+            wait_until(lambda: node.ask("PUT", "/v1/kv/brief?ttl=1", b"v").status == 200, 10,
+                       "a key with a ttl is taken")
+            wait_until(lambda: node.get("brief").status == 404, 10, "that key expires")
             self.assertEqual(node.stop(), 0)
             damage_tables(node)
             self.refuses(node, ".ldb at ", "backup")
