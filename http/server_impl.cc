@@ -14,7 +14,7 @@ using std::chrono::milliseconds;
 
 constexpr milliseconds kTickMax{250};
 constexpr milliseconds kTickMin{5};
-// More connections are looked at in parts. All of 10,000 at once would stop the loop for 3 ms.
+// More connections are looked at in parts. Thousands at once would hold up requests.
 constexpr std::size_t kConnectionsPerTick = 256;
 // Connections over the cap that are told so at the same time; more are just closed.
 constexpr std::size_t kRefusalsMax = 64;

@@ -88,7 +88,7 @@ std::size_t raise_file_limit() {
 }
 
 // Once a process has threads, each doubling of the kernel's table of descriptors stops the thread
-// that needs it for 10 ms or more. A burst of connections would do that to the loop several times.
+// that needs it for a grace period. A burst of connections would do that to the loop several times.
 void grow_descriptor_table(std::size_t file_limit) {
   constexpr std::size_t kDescriptorsMax = 32768;  // The table then takes 256 KiB.
   const int highest = static_cast<int>(std::min(file_limit, kDescriptorsMax)) - 1;

@@ -18,7 +18,7 @@ namespace {
 
 /// nullopt: /proc does not say; errno says why.
 std::optional<std::size_t> open_files() {
-  // Since Linux 6.2 the directory's size is their number. Listing 10,000 takes 10 ms.
+  // Since Linux 6.2 the directory's size is their number. Listing them would hold up the loop.
   struct stat directory {};
   if (::stat("/proc/self/fd", &directory) == 0 && directory.st_size > 0)
     return static_cast<std::size_t>(directory.st_size);
