@@ -6,6 +6,7 @@
 #include "cairn/kv/driver.h"
 #include "kv/client/core.h"
 #include "kv/client/requests.h"
+#include "kv/client/surroundings.h"
 #include "kv/command/builders.h"
 #include "kv/host/one_answer.h"
 #include "kv/host/system_random.h"
@@ -88,9 +89,19 @@ Result<void> validate(const ClientOptions& o) {
 /// It outlives its Client for as long as a handle, a watch or a lock refers to it.
 struct Client::Impl final : Driver {
   Impl(std::vector<std::string> endpoints, const ClientOptions& options,
-       std::shared_ptr<net::TlsContext> tls)
-      : core(std::make_shared<client::Core>(std::move(endpoints), options, std::move(tls))) {
+       std::shared_ptr<net::TlsContext> tls, client::Surroundings surroundings)
+      : core(std::make_shared<client::Core>(std::move(endpoints), options, std::move(tls),
+                                            std::move(surroundings))) {
     core->start();
+  }
+
+  /// Returns the Client that owns `impl`, once a first node has answered.
+  static Result<Client> await_first_node(const std::shared_ptr<Impl>& impl) {
+    Client client(impl);
+    Latch<Result<void>> latch;
+    impl->core->await_first_node([&latch](Result<void> first) { latch.set(std::move(first)); });
+    if (auto first = latch.wait(); !first) return first.error();
+    return client;
   }
 
   /// Stops the thread, when the Client goes.
@@ -132,7 +143,7 @@ struct Client::Impl final : Driver {
     core->call_after(delay, [answer] { answer->give({}); });
   }
   std::chrono::microseconds now() const override { return core->now(); }
-  std::uint64_t random() override { return system_random(); }
+  std::uint64_t random() override { return core->random(); }
   milliseconds timeout() const override { return core->options().timeout; }
 
   Result<void> wait(const std::function<void(Wake)>& begin) override {
@@ -156,7 +167,8 @@ struct Client::Impl final : Driver {
   const std::shared_ptr<client::Core> core;
 };
 
-Result<Client> Client::connect(std::vector<std::string> endpoints, ClientOptions options) {
+Result<Client> client::connect(std::vector<std::string> endpoints, const ClientOptions& options,
+                               Surroundings surroundings) {
   if (auto valid = validate(options); !valid) return valid.error();
   if (endpoints.empty()) return wrong("endpoints", "at least one host:port");
   for (const std::string& endpoint : endpoints) {
@@ -170,12 +182,12 @@ Result<Client> Client::connect(std::vector<std::string> endpoints, ClientOptions
     if (!loaded) return Error(Errc::kConfiguration, "tls: " + loaded.error());
     tls = std::move(*loaded);
   }
-  Client client(std::make_shared<Impl>(std::move(endpoints), options, std::move(tls)));
-  Latch<Result<void>> latch;
-  client.impl_->core->await_first_node(
-      [&latch](Result<void> first) { latch.set(std::move(first)); });
-  if (auto first = latch.wait(); !first) return first.error();
-  return client;
+  return Client::Impl::await_first_node(std::make_shared<Client::Impl>(
+      std::move(endpoints), options, std::move(tls), std::move(surroundings)));
+}
+
+Result<Client> Client::connect(std::vector<std::string> endpoints, ClientOptions options) {
+  return client::connect(std::move(endpoints), options, {.random = system_random});
 }
 
 Client::Client(std::shared_ptr<Impl> impl) : KeyValue(impl), impl_(std::move(impl)) {}

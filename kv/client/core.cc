@@ -5,7 +5,6 @@
 
 #include "kv/client/requests.h"
 #include "kv/host/one_answer.h"
-#include "kv/host/system_random.h"
 
 namespace cairn::kv::client {
 namespace {
@@ -27,7 +26,7 @@ std::uint16_t protocol_needed(const Call& call) {
 }  // namespace
 
 Core::Core(std::vector<std::string> endpoints, const ClientOptions& options,
-           std::shared_ptr<net::TlsContext> tls)
+           std::shared_ptr<net::TlsContext> tls, Surroundings surroundings)
     : options_(options),
       tls_(std::move(tls)),
       loop_("cairn-client",
@@ -35,16 +34,15 @@ Core::Core(std::vector<std::string> endpoints, const ClientOptions& options,
               // An invariant of ours is broken: nobody may wait for what does not come.
               loop_.post([this] { end_all(); });
             }),
-      number_(std::max<std::uint64_t>(system_random(), 1)),
-      routes_(options_, std::move(endpoints), [this](Door& door) { return dial(door); }),
+      clock_(surroundings.clock ? surroundings.clock(loop_) : loop_),
+      random_(std::move(surroundings.random)),
+      number_(std::max<std::uint64_t>(random_(), 1)),
+      routes_(
+          options_, std::move(endpoints), [this](Door& door) { return dial(door); }, random_),
       numbering_(*this),
-      budget_(options_.retries, system_random()) {}
+      budget_(options_.retries, random_()) {}
 
 Core::~Core() = default;
-
-std::uint64_t Core::random() {
-  return system_random();
-}
 
 // --- taking in ---------------------------------------------------------------------------------
 
@@ -303,7 +301,7 @@ void Core::stop() {
 
 void Core::call_after(Micros delay, std::function<void()> task) {
   loop_.post([this, delay, task = std::move(task)]() mutable {
-    if (!stopping_) loop_.call_after(delay, std::move(task));
+    if (!stopping_) clock_.call_after(delay, std::move(task));
   });
 }
 
@@ -315,7 +313,7 @@ void Core::schedule_tick() {
     for (const auto& link : door->links) waits += link->waits();
   const bool busy = under_way_ > waits || !pausing_.empty() || !first_node_.empty();
   const Micros delay = busy ? kTickBusy : kTickIdle;
-  loop_.call_after(delay, [this, delay] {
+  clock_.call_after(delay, [this, delay] {
     tick_due_ = false;
     if (stopping_) return;
     budget_.passed(delay);

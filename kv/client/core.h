@@ -17,6 +17,7 @@
 #include "kv/client/numbering.h"
 #include "kv/client/retry_budget.h"
 #include "kv/client/routes.h"
+#include "kv/client/surroundings.h"
 #include "net/asio_loop.h"
 #include "wal/process.h"
 
@@ -26,7 +27,7 @@ class Core final : private LinkHost, private NumberingHost {
  public:
   /// `options` are valid.
   Core(std::vector<std::string> endpoints, const ClientOptions& options,
-       std::shared_ptr<net::TlsContext> tls);
+       std::shared_ptr<net::TlsContext> tls, Surroundings surroundings);
   /// stop() came before.
   ~Core() override;
 
@@ -43,7 +44,8 @@ class Core final : private LinkHost, private NumberingHost {
   void look(std::function<void(ClientStats)> done);
   /// Any thread. The task runs on the client's thread after `delay`, or is dropped at a stop.
   void call_after(Micros delay, std::function<void()> task);
-  [[nodiscard]] Micros now() const override { return loop_.monotonic(); }
+  [[nodiscard]] Micros now() const override { return clock_.monotonic(); }
+  [[nodiscard]] std::uint64_t random() override { return random_(); }
   /// Any thread but the client's.
   void stop();
 
@@ -104,7 +106,6 @@ class Core final : private LinkHost, private NumberingHost {
   void caught_up(Link& link) override;
   void link_lost(Link& link, std::vector<CallPtr> calls, const std::string& why) override;
   void link_refused(Link& link, const door::Goodbye& word) override;
-  std::uint64_t random() override;
   void numbered(const CallPtr& call) override { route(call); }
   void open_session(std::uint32_t partition, std::uint64_t client) override;
   void refused(const CallPtr& call, const Error& error) override;
@@ -117,6 +118,8 @@ class Core final : private LinkHost, private NumberingHost {
   const ClientOptions options_;
   const std::shared_ptr<net::TlsContext> tls_;  // null without TLS
   net::AsioLoop loop_;
+  net::Clock& clock_;
+  const std::function<std::uint64_t()> random_;
   const std::uint64_t number_;  // the client's, in its frames
 
   // Any thread.

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "kv/door/routing.h"
-#include "kv/host/system_random.h"
 
 namespace cairn::kv::client {
 namespace {
@@ -26,8 +25,8 @@ bool has_one_partition(const Call& call) {
 }  // namespace
 
 ClientRoutes::ClientRoutes(const ClientOptions& options, std::vector<std::string> endpoints,
-                           Dial dial)
-    : options_(options), dial_(std::move(dial)) {
+                           Dial dial, std::function<std::uint64_t()> random)
+    : options_(options), dial_(std::move(dial)), random_(std::move(random)) {
   for (const std::string& endpoint : endpoints) door_at(endpoint).configured = true;
 }
 
@@ -39,7 +38,7 @@ std::uint32_t ClientRoutes::partition(const Call& call) const {
 Door& ClientRoutes::door_at(const std::string& address) {
   for (const auto& door : doors_)
     if (door->address == address) return *door;
-  doors_.push_back(std::make_unique<Door>(address, Breaker(options_.breaker, system_random())));
+  doors_.push_back(std::make_unique<Door>(address, Breaker(options_.breaker, random_())));
   return *doors_.back();
 }
 
@@ -65,7 +64,7 @@ bool ClientRoutes::learn(ClusterMap map) {
   if (map_.partitions.empty()) {
     map_ = std::move(map);
     while (lanes_.size() < partitions() + kLanesBesidePartitions)
-      lanes_.emplace_back(options_.breaker, system_random());
+      lanes_.emplace_back(options_.breaker, random_());
   } else {
     if (map.cluster_id != map_.cluster_id || map.partitions.size() != map_.partitions.size())
       return false;

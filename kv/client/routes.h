@@ -34,7 +34,8 @@ class ClientRoutes {
   /// A connection to dial; null: not now.
   using Dial = std::function<std::shared_ptr<Link>(Door&)>;
 
-  ClientRoutes(const ClientOptions& options, std::vector<std::string> endpoints, Dial dial);
+  ClientRoutes(const ClientOptions& options, std::vector<std::string> endpoints, Dial dial,
+               std::function<std::uint64_t()> random);
 
   [[nodiscard]] bool mapped() const { return !map_.partitions.empty(); }
   [[nodiscard]] std::uint64_t cluster_id() const { return map_.cluster_id; }
@@ -87,6 +88,7 @@ class ClientRoutes {
 
   const ClientOptions& options_;
   const Dial dial_;
+  const std::function<std::uint64_t()> random_;  // seeds the breakers
   ClusterMap map_;
   std::vector<std::unique_ptr<Door>> doors_;
   std::vector<Breaker> lanes_;  // Calls point into it, so its size is set once.

@@ -1,8 +1,9 @@
 """canaries.py PATH...: fails if a token or a private key stands in any file there (hazard A4).
 
-Every token and key that a test makes is a canary. A Cluster searches its directory before it
-removes it, and tools/test searches what all tests have printed. Only two kinds of files may hold
-a secret: those whose names end with .key, and those that have a token and nothing else.
+Every token and key that a test makes is a canary. A test that imports cluster.py searches each
+directory before it removes it, tests/removed_files.cc does so for the C++ tests, and tools/test
+searches what all tests have printed or left behind. Only two kinds of files may hold a secret:
+those whose names end with .key, and those that have a token and nothing else.
 """
 import errno
 import os
@@ -55,6 +56,14 @@ def leaks_in(path: str) -> list[str]:
             if os.path.isfile(file) and os.access(file, os.R_OK)
             and not is_kept_on_purpose(file)
             for offset, piece in pieces_of(file) for kind in secrets_in(piece)]
+
+
+def search_before_removal() -> None:
+    """From now on shutil.rmtree() raises, and removes nothing, where a secret stands."""
+    def search(event: str, arguments: tuple) -> None:
+        if event == "shutil.rmtree" and (found := leaks_in(os.fspath(arguments[0]))):
+            raise AssertionError("\n".join(found))
+    sys.addaudithook(search)
 
 
 def main(paths: list[str]) -> int:

@@ -20,6 +20,8 @@ from urllib.parse import quote
 
 import canaries
 
+canaries.search_before_removal()
+
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.append(os.path.join(HERE, "..", "..", "tools", "peers"))
 
@@ -253,9 +255,10 @@ class Cluster:
             if kind is not None and os.path.exists(node.log_path):
                 print(f"--- node {node.id}\n{node.log_tail()}")
             found += node.sanitizer_reports()
-        found += canaries.leaks_in(self.dir)
-        shutil.rmtree(self.dir, ignore_errors=True)
-        assert not found, "\n".join(found)
+        try:
+            assert not found, "\n".join(found)
+        finally:
+            shutil.rmtree(self.dir, ignore_errors=True)
 
     def start(self):
         for node in self.nodes:

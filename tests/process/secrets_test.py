@@ -136,7 +136,10 @@ class Secrets(unittest.TestCase):
         kvd = self.run_kvd(folder, "--core-dumps")
         kvd.send_signal(signal.SIGQUIT)
         kvd.wait(60)
-        self.assertRegex(str(canaries.leaks_in(folder)), r"/core\S* has")
+        with self.assertRaisesRegex(AssertionError, r"/core\S* has"):
+            shutil.rmtree(folder)
+        for core in glob.glob(f"{folder}/core*"):
+            os.remove(core)
 
     def test_data_directory_that_exists_keeps_its_mode_and_holds_only_private_files(self):
         """Hazard A9."""

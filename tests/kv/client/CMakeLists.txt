@@ -7,4 +7,5 @@ add_test(NAME kv_client_symbols
                  $<TARGET_FILE:client_writer> $<TARGET_FILE:kv_client_test>)
 set_tests_properties(kv_client_symbols PROPERTIES LABELS process TIMEOUT 60)
 
-cairn_test(kv_breaker_test LIBS cairn::client cairn::kv_door_messages SOURCES breaker_test.cc)
+cairn_test(kv_breaker_test LIBS cairn::client cairn::kv_door_messages
+  SOURCES breaker_test.cc outage_test.cc)

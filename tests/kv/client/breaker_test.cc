@@ -1,14 +1,12 @@
-// The client's breakers and its retry budget: alone, in an outage in virtual time, and in a Client.
+// The client's breakers and its retry budget: alone, and in a Client.
 #include "kv/client/breaker.h"
 
 #include <gtest/gtest.h>
 
 #include <atomic>
 #include <chrono>
-#include <map>
 #include <optional>
 #include <string>
-#include <vector>
 
 #include "kv/client/retry_budget.h"
 #include "kv/cluster/placement/hash.h"
@@ -79,89 +77,20 @@ TEST_F(BreakerTest, AfterThePause_OneAttemptThenTwoThenAll) {
   EXPECT_TRUE(breaker_.closed());
 }
 
-/// A server that does 1,000 requests a second in the order in which they came, also for callers
-/// who have given up. It gets 700 calls a second, and stands still from second 10 to second 20.
-/// A call has 5 s and gives an attempt 1 s, as with the defaults of ClientOptions.
-class Outage {
- public:
-  Outage(bool careful, std::uint64_t seed)
-      : careful_(careful), breaker_(options_, seed), budget_({}, seed) {}
-
-  /// Returns the calls that were answered in time, second by second.
-  std::vector<int> run(int seconds) {
-    std::vector<int> good(static_cast<std::size_t>(seconds));
-    for (int ms = 0; ms < seconds * 1000; ++ms, now_ += 1ms) {
-      if (ms % 10 < 7) waiting_.push_back(now_ + 5s);
-      give_up_late();
-      send();
-      if ((now_ < 10s || now_ >= 20s) && serve()) ++good[static_cast<std::size_t>(ms / 1000)];
-    }
-    return good;
-  }
-
- private:
-  struct Attempt {
-    Micros began, deadline;
+TEST(RetryBudgetTest, SpentBudget_IsRefilledByAnswersAndByTime_UpToItsSize) {
+  RetryBudget budget({.burst = 3, .per_answer = 0.25, .per_second = 2}, 1);
+  const auto spend_all = [&budget] {
+    int retries = 0;
+    while (budget.take()) ++retries;
+    return retries;
   };
-
-  void give_up_late() {
-    budget_.passed(1ms);
-    while (!open_.empty() && now_ >= open_.begin()->second.began + 1s) {
-      const Attempt late = open_.extract(open_.begin()).mapped();
-      breaker_.end(Sign::kFails, late.began, now_);
-      pausing_.emplace(now_ + budget_.pause(1), late.deadline);
-    }
-    while (!pausing_.empty() && pausing_.begin()->first <= now_) {
-      const Micros deadline = pausing_.extract(pausing_.begin()).mapped();
-      if (deadline <= now_) continue;
-      if (!careful_ || budget_.take())
-        waiting_.push_back(deadline);
-      else
-        pausing_.emplace(now_ + budget_.pause(5), deadline);
-    }
-  }
-  void send() {
-    for (; !waiting_.empty(); waiting_.pop_back()) {
-      if (waiting_.back() <= now_) continue;
-      if (careful_ && !breaker_.admits(now_)) return;
-      breaker_.begin();
-      open_[++sent_] = {now_, waiting_.back()};
-    }
-  }
-  bool serve() {
-    if (served_ == sent_) return false;
-    const auto awaited = open_.extract(++served_);
-    if (!awaited) return false;
-    breaker_.end(Sign::kWorks, awaited.mapped().began, now_);
-    budget_.answered();
-    return now_ < awaited.mapped().deadline;
-  }
-
-  const bool careful_;
-  const BreakerOptions options_{};
-  Breaker breaker_;
-  RetryBudget budget_;
-  Micros now_{0};
-  std::vector<Micros> waiting_;  // deadlines of the calls that are to be sent, the newest last
-  std::multimap<Micros, Micros> pausing_;
-  std::map<std::uint64_t, Attempt> open_;  // by their place in the server's queue
-  std::uint64_t sent_ = 0;
-  std::uint64_t served_ = 0;
-};
-
-TEST(OutageTest, NaiveRetries_KeepItAliveAfterItsCauseIsGone) {
-  const std::vector<int> good = Outage(false, 1).run(120);
-  EXPECT_EQ(good[9], 700);
-  for (std::size_t second = 20; second < good.size(); ++second)
-    EXPECT_EQ(good[second], 0) << second;
-}
-
-TEST(OutageTest, BreakerAndBudget_EndItWithinEightSeconds) {
-  for (std::uint64_t seed = 1; seed < 10; seed += 2) {
-    const std::vector<int> good = Outage(true, seed).run(60);
-    for (std::size_t second = 28; second < good.size(); ++second)
-      ASSERT_GE(good[second], 630) << "seed " << seed << ", second " << second;
-  }
+  EXPECT_EQ(spend_all(), 3);
+  for (int i = 0; i < 4; ++i) budget.answered();
+  EXPECT_EQ(spend_all(), 1);
+  budget.passed(1s);
+  EXPECT_EQ(spend_all(), 2);
+  budget.passed(1h);
+  EXPECT_EQ(spend_all(), 3);
 }
 
 // --- in a Client -------------------------------------------------------------------------------

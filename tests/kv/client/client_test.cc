@@ -173,6 +173,8 @@ TEST_F(ClientTest, EventualReads_RoundRobin_UseEveryReplica) {
   ReadOptions eventual;
   eventual.consistency = Consistency::kEventual;
   eventual.min_revision = revision;
+  // A replica gets reads once its connection is up, and the first reads only dial it.
+  while (client.stats().connections < 3) ASSERT_EQ(get(client, "k", eventual), "v");
   for (int i = 0; i < 60; ++i) EXPECT_EQ(get(client, "k", eventual), "v");
   for (std::uint64_t id = 1; id <= 3; ++id) {
     double gets = 0;

@@ -1,0 +1,27 @@
+// The seam for a client's time and chance. A test swaps it to run a whole Client in virtual time.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "cairn/kv/client.h"
+#include "net/clock.h"
+#include "wal/executor.h"
+
+namespace cairn::kv::client {
+
+struct Surroundings {
+  /// Returns a clock that outlives the client and runs its timers on `home`, the client's thread.
+  /// If this is empty, the system's clock is used.
+  std::function<net::Clock&(wal::Executor& home)> clock;
+  /// Any thread may call it.
+  std::function<std::uint64_t()> random;
+};
+
+/// Is Client::connect() in other surroundings than the system's.
+[[nodiscard]] Result<Client> connect(std::vector<std::string> endpoints,
+                                     const ClientOptions& options, Surroundings surroundings);
+
+}  // namespace cairn::kv::client
