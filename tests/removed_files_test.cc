@@ -24,7 +24,7 @@ class RemovedFilesTest : public testing::Test {
   void TearDown() override { fs::remove_all(directory_); }
 
   std::string write(const std::string& name, const std::string& bytes, std::streamoff offset = 0) {
-    const std::string path = directory_ + "/" + name;
+    std::string path = directory_ + "/" + name;
     std::ofstream(path).seekp(offset) << bytes;
     return path;
   }

@@ -9,4 +9,4 @@ add_test(NAME style_self_test
 add_test(NAME style_alone
          COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/alone_test.py)
 set_tests_properties(style_layers style_rules style_self_test style_alone
-                     PROPERTIES LABELS style TIMEOUT 60)
+                     PROPERTIES LABELS style TIMEOUT 180)

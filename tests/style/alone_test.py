@@ -34,6 +34,7 @@ class Batch(unittest.TestCase):
         done = subprocess.run(command, cwd=self.root, capture_output=True, text=True)
         self.assertEqual(done.returncode, status, done.stdout + done.stderr)
         self.assertIn(words, done.stdout)
+        return done.stdout
 
     def test_complete_sources_pass(self):
         self.expect(0, "5 files read by clang, 0 refused", "clang_syntax.py")
@@ -49,7 +50,12 @@ class Batch(unittest.TestCase):
 
     def test_lint_of_a_batch_names_the_source_and_its_line(self):
         self.write("d.cc", "\n\nint BadName();\n")
-        self.expect(1, "\nd.cc:3:5: error: invalid case style", "lint.py", "--all")
+        self.write("e.cc", """#include <string>
+            template <class T> T twice(T text) { T moved = std::move(text); return moved + text; }
+            std::string once() { return twice(std::string()); }""")
+        told = self.expect(1, "\nd.cc:3:5: error: invalid case style", "lint.py", "--all")
+        # System headers are not searched, but what our code does with their types is.
+        self.assertRegex(told, r"\ne.cc:2:\d+: error: 'text' used after it was moved")
 
 
 if __name__ == "__main__":

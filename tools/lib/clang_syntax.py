@@ -4,8 +4,8 @@
 usage: clang_syntax.py BUILD_DIR JOBS [--all]
 
 gcc builds Cairn, several sources at once; whoever embeds it may use clang, and a missing include
-shows only where a source is read by itself. Of the tests, those are read that are newer than the
-first release. With --all every test is read, and no header is precompiled.
+shows only where a source is read by itself. With --all the tests are read too, and no header
+is precompiled.
 """
 
 import concurrent.futures
@@ -15,7 +15,7 @@ import sys
 import tempfile
 
 from shared_headers import Includes, choose
-from sources import new_files, sources_of
+from sources import shared_flags, sources_of
 
 WARNINGS = ["-Wall", "-Wextra", "-Wshadow", "-Wthread-safety", "-Wno-missing-field-initializers",
             "-Werror"]
@@ -23,10 +23,9 @@ WARNINGS = ["-Wall", "-Wextra", "-Wshadow", "-Wthread-safety", "-Wno-missing-fie
 Files = dict[str, list[str]]  # The flags of each file, by its absolute path.
 
 
-def files_of(root: pathlib.Path, build: pathlib.Path, all_tests: bool) -> Files:
-    new = set(new_files())
+def files_of(root: pathlib.Path, build: pathlib.Path, with_tests: bool) -> Files:
     files = {str(root / source.path): source.flags for source in sources_of(root, build)
-             if all_tests or source.path.parts[0] != "tests" or str(source.path) in new}
+             if with_tests or source.path.parts[0] != "tests"}
     public = sorted([*root.glob("*/include"), *root.glob("kv/*/include")])
     for folder in public:
         for header in sorted(folder.glob("cairn/**/*.h")):
@@ -72,9 +71,7 @@ def count_refused(files: Files, chosen: dict[str, str], includes: Includes, jobs
         def precompile(header: str) -> bool:
             stem = stems[header]
             pathlib.Path(f"{stem}.h").write_text(f"#include <{includes.name_of(header)}>\n")
-            first, *others = (files[file] for file in users[header])
-            flags = [flag for flag in first
-                     if not flag.startswith("-D") or all(flag in other for other in others)]
+            flags = shared_flags([files[file] for file in users[header]])
             return clang(header, *flags, "-fpch-instantiate-templates", "-x", "c++-header",
                          f"{stem}.h", "-o", f"{stem}.pch")
 

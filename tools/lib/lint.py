@@ -12,12 +12,13 @@ import collections
 import concurrent.futures
 import pathlib
 import re
+import shutil
 import subprocess
 import sys
 import tempfile
 from collections.abc import Callable, Iterable
 
-from sources import Source, new_files, sources_of
+from sources import Source, new_files, shared_flags, sources_of
 
 # The compiler finds reserved names for free, where clang-tidy's check takes a fifth of its time.
 # Templates that nobody instantiates, nearly all of them foreign, need not be parsed.
@@ -42,7 +43,36 @@ def run(command: list[str], reword: Callable[[str], str] = str) -> bool:
     return done.returncode == 0
 
 
-def tidy_together(sources: list[Source], headers: str) -> bool:
+class Shortcuts:
+    """What makes clang-tidy quick: a plugin that keeps it out of system headers, and the build's
+    precompiled headers, made again for clang."""
+
+    def __init__(self, scratch: str) -> None:
+        self._plugin = f"{scratch}/tidy_scope.so"
+        self._scratch = scratch
+        self._precompiled: dict[pathlib.Path, str] = {}
+
+    def commands(self, sources: list[Source]) -> list[list[str]]:
+        """Returns the commands that make them."""
+        llvm = pathlib.Path(shutil.which("clang-tidy") or "").resolve().parents[1]
+        commands = [["clang++", "-std=c++17", "-shared", "-fPIC", f"-isystem{llvm}/include",
+                     str(pathlib.Path(__file__).with_name("tidy_scope.cc")), "-o", self._plugin]]
+        for header in sorted({source.precompiled for source in sources if source.precompiled}):
+            self._precompiled[header] = f"{self._scratch}/{len(commands)}.pch"
+            flags = shared_flags([source.flags for source in sources
+                                  if source.precompiled == header])
+            commands.append(["clang++", *flags, "-fpch-instantiate-templates", "-x", "c++-header",
+                             str(header), "-o", self._precompiled[header]])
+        return commands
+
+    def tidy_options(self) -> list[str]:
+        return [f"--load={self._plugin}", "--checks=cairn-own-code"]
+
+    def compiler_flags(self, source: Source) -> list[str]:
+        return ["-include-pch", self._precompiled[source.precompiled]] if source.precompiled else []
+
+
+def tidy_together(sources: list[Source], headers: str, shortcuts: Shortcuts) -> bool:
     """Runs clang-tidy once, since most of its time goes to the headers that the sources share.
 
     The sources are joined rather than included, because some checks see the main file alone.
@@ -55,8 +85,9 @@ def tidy_together(sources: list[Source], headers: str) -> bool:
         place = re.compile(re.escape(joined.name) + r":(\d+)")
         folders = sorted({f"-iquote{source.path.parent}" for source in sources})
         return run(["clang-tidy", "--quiet", "--warnings-as-errors=*", "--config-file=.clang-tidy",
-                    f"--header-filter=/({headers})$", joined.name, "--", *sources[0].flags,
-                    *folders, *TIDY_FLAGS],
+                    *shortcuts.tidy_options(), f"--header-filter=/({headers})$", joined.name, "--",
+                    *sources[0].flags, *shortcuts.compiler_flags(sources[0]), *folders,
+                    *TIDY_FLAGS],
                    lambda told: place.sub(lambda found: lines[int(found[1]) - 1][0], told))
 
 
@@ -67,8 +98,13 @@ def tidy(sources: list[Source], jobs: int) -> tuple[int, int]:
         groups[source.group].append(source)
     # A new source includes old headers, which are left alone.
     headers = "|".join(re.escape(name) for name in new_files() if name.endswith(".h")) or "none"
-    with concurrent.futures.ThreadPoolExecutor(jobs) as pool:
-        results = list(pool.map(lambda group: tidy_together(group, headers), groups.values()))
+    with (tempfile.TemporaryDirectory() as scratch,
+          concurrent.futures.ThreadPoolExecutor(jobs) as pool):
+        shortcuts = Shortcuts(scratch)
+        if not all(list(pool.map(run, shortcuts.commands(sources)))):
+            return 0, 1
+        results = list(pool.map(lambda group: tidy_together(group, headers, shortcuts),
+                                groups.values()))
     return len(sources), results.count(False)
 
 

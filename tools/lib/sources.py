@@ -15,6 +15,7 @@ from typing import NamedTuple
 # Files that it had are not linted.
 FIRST_RELEASE = "6c6af68"
 
+_PRECOMPILED = re.compile(r"-include (\S+/cmake_pch\.hxx) ")
 _BATCHED = re.compile(r'^#include "(/.+)"$', re.M)
 
 
@@ -22,6 +23,7 @@ class Source(NamedTuple):
     path: pathlib.Path  # relative to the root of the tree
     flags: list[str]
     group: pathlib.Path  # equal for sources that may share a batch
+    precompiled: pathlib.Path | None  # the header that the build reads ahead of it
 
 
 def kept_flags(command: str) -> list[str]:
@@ -39,6 +41,13 @@ def kept_flags(command: str) -> list[str]:
     return kept
 
 
+def shared_flags(of_each: list[list[str]]) -> list[str]:
+    """The flags for a header that is precompiled for several sources: only macros that all have."""
+    first, *others = of_each
+    return [flag for flag in first
+            if not flag.startswith("-D") or all(flag in other for other in others)]
+
+
 def sources_of(root: pathlib.Path, build: pathlib.Path) -> Iterator[Source]:
     """Every source of the tree that `build` compiles, made ones left out, each once."""
     seen: set[pathlib.Path] = set()
@@ -46,12 +55,13 @@ def sources_of(root: pathlib.Path, build: pathlib.Path) -> Iterator[Source]:
         path = pathlib.Path(entry["file"])
         batch = build in path.parents and path.name.startswith("unity_")
         members = map(pathlib.Path, _BATCHED.findall(path.read_text())) if batch else [path]
+        ahead = _PRECOMPILED.search(entry["command"])
         for member in members:
             if member in seen or root not in member.parents or build in member.parents:
                 continue
             seen.add(member)
             yield Source(member.relative_to(root), kept_flags(entry["command"]),
-                         path.parent if batch else path)
+                         path.parent if batch else path, pathlib.Path(ahead[1]) if ahead else None)
 
 
 def _git(*arguments: str) -> list[str]:
