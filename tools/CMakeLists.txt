@@ -100,9 +100,9 @@ cairn_program(kvctl
 cairn_library(server kvd.cc kvd_log.cc kvd_options.cc kvd_retention_options.cc kvd_tls_options.cc
   kvd_admin_token.cc kvd_limit_options.cc kvd_audit_options.cc)
 target_link_libraries(cairn_server PUBLIC cairn::tools cairn::http cairn::kv)
-cairn_program(kvd LIBS cairn::server SOURCES kvd_start.cc)
+cairn_program(kvd LIBS cairn_heap cairn::server SOURCES kvd_start.cc)
 cairn_program(kvbench
-  LIBS cairn::bench_load cairn::kv
+  LIBS cairn_heap cairn::bench_load cairn::kv
   SOURCES kvbench.cc bench/session.cc bench/session_verdict.cc bench/native_target.cc
     bench/store_target.cc)
 

@@ -115,11 +115,16 @@ constexpr std::tuple kLastEnumerators{Compare::Scope::kRange,
 
 class FieldWriter {
  public:
-  std::string bytes;
+  /// Begins with room for `usual` bytes, so that most values need one allocation.
+  explicit FieldWriter(std::size_t usual) : bytes_(usual, '\0') {}
+  [[nodiscard]] std::string finish() && {
+    bytes_.resize(used_);
+    return std::move(bytes_);
+  }
 
-  void write(bool flag) { append_le<std::uint8_t>(bytes, flag ? 1 : 0); }
-  void write(const std::string& text) { append_sized(bytes, text); }
-  void write(const Secret& secret) { append_sized(bytes, secret.reveal()); }
+  void write(bool flag) { write(static_cast<std::uint8_t>(flag ? 1 : 0)); }
+  void write(const std::string& text) { write_sized(text); }
+  void write(const Secret& secret) { write_sized(secret.reveal()); }
   void write(Timeout timeout) {
     write(timeout.over() ? std::chrono::milliseconds{-1} : std::chrono::milliseconds(timeout));
   }
@@ -149,11 +154,26 @@ class FieldWriter {
   template <class T>
   void write(const T& value) {
     if constexpr (std::integral<T> || std::is_enum_v<T>)
-      append_le(bytes, static_cast<std::make_unsigned_t<T>>(value));
+      store_le(static_cast<std::make_unsigned_t<T>>(value), room_for(sizeof(T)));
     else
       std::apply([this](const auto&... field) { (this->write(field), ...); },
                  travelling_fields(value));
   }
+
+ private:
+  /// A transaction has dozens of small fields, and std::string::append would be a call for each.
+  char* room_for(std::size_t size) {
+    if (size > bytes_.size() - used_) bytes_.resize(used_ + size + std::min(used_, kSpareBytesMax));
+    return bytes_.data() + std::exchange(used_, used_ + size);
+  }
+  void write_sized(std::string_view text) {
+    write(static_cast<std::uint32_t>(text.size()));
+    text.copy(room_for(text.size()), text.size());
+  }
+
+  static constexpr std::size_t kSpareBytesMax = 4096;
+  std::string bytes_;
+  std::size_t used_ = 0;
 };
 
 class FieldReader {
@@ -162,7 +182,9 @@ class FieldReader {
   [[nodiscard]] bool done() const { return valid_ && in_.done(); }
 
   void read(bool& flag) { flag = at_most(1) == 1; }
-  void read(std::string& text) { text = in_.sized(); }
+  void read(std::string& text) {
+    if (const std::string_view sent = in_.sized(); !sent.empty() || !text.empty()) text = sent;
+  }
   void read(Secret& secret) { secret = Secret(in_.sized()); }
   void read(Timeout& timeout) { timeout = next<std::chrono::milliseconds>(); }
   void read(TimingPtr& timing) {
@@ -220,13 +242,11 @@ class FieldReader {
 constexpr std::size_t kUsualMessageBytes = 120;
 constexpr std::size_t kUsualTxnBytes = 1000;
 
-/// `usual` bytes are reserved, so that most values need one allocation.
 template <class T>
 std::string to_field_bytes(const T& value, std::size_t usual) {
-  FieldWriter writer;
-  writer.bytes.reserve(usual);
+  FieldWriter writer(usual);
   writer.write(value);
-  return std::move(writer.bytes);
+  return std::move(writer).finish();
 }
 
 template <class T>

@@ -62,11 +62,13 @@ void read_compare(ByteReader& in, Compare& compare) {
   compare.field = read_byte<Compare::Field>(in);
   compare.relation = read_byte<Compare::Relation>(in);
   compare.key = in.sized();
-  compare.end = compare.scope == Compare::Scope::kRange ? in.sized() : std::string_view();
+  compare.end.clear();
+  if (compare.scope == Compare::Scope::kRange) compare.end = in.sized();
   const auto number = in.le<std::uint64_t>();
   const bool of_value = compare.field == Compare::Field::kValue;
   compare.number = of_value ? 0 : number;
-  compare.value = of_value ? in.take(number) : std::string_view();
+  compare.value.clear();
+  if (of_value) compare.value = in.take(number);
 }
 
 void append_branch(std::string& out, const std::vector<TxnOp>& branch) {

@@ -5,11 +5,12 @@ build_packages=(
   g++ cmake ninja-build pkg-config ccache mold
   libboost1.81-dev libboost-json1.81-dev
   libleveldb-dev libcapnp-dev capnproto libxxhash-dev libssl-dev libtomlplusplus-dev
-  curl dpkg-dev file
+  libjemalloc-dev curl dpkg-dev file
 )
 test_packages=(
   libgtest-dev libgmock-dev git openssl iproute2 python3-minimal python3 python3-yaml btrfs-progs
-  clang clang-format clang-tidy libclang-rt-14-dev flake8 mypy shellcheck
+  clang clang-format clang-tidy libclang-14-dev llvm-14-dev libclang-rt-14-dev
+  flake8 mypy shellcheck
   squashfs-tools wget httpie python3-requests nodejs default-jdk-headless golang-go
   liblua5.3-0 libopentracing-c-wrapper0
 )

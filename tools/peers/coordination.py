@@ -10,6 +10,7 @@ from servers import Cairn, Etcd
 from turns import Side, add_turns
 
 ACCOUNTS = 20_000
+TRANSFER_BYTES = 560  # With its key, such a value has as many bytes as a transfer's six texts.
 AMONG = f"{ACCOUNTS:,} keys"
 BASELINE = os.environ.get("CAIRN_BASELINE")  # the directory of another build's kvd
 
@@ -39,6 +40,11 @@ def txn_and_put(bench: Bench) -> None:
             row = bench.row(f"transfers, {name}, 64 clients", "1/s", "puts", 0.75, note=AMONG)
             add_turns(bench, row, Side(ours, [*keys, "--workload", "txn"], native),
                       Side(theirs, [*keys, "--workload", "put"], native))
+        row = bench.row("transfers, native, 64 clients", "1/s", "puts of as many bytes", None,
+                        note=AMONG)
+        add_turns(bench, row, Side(ours, [*keys, "--workload", "txn"], True),
+                  Side(theirs, [*keys, "--workload", "put", "--value-size", str(TRANSFER_BYTES)],
+                       True))
 
 
 def txn_and_etcd(bench: Bench) -> None:
