@@ -2,7 +2,7 @@
 # whose speed does not matter. docs/building.md has the reasons and the figures.
 
 option(CAIRN_BATCHES "Compile several sources of a target as one" ON)
-set(CAIRN_BATCH_SIZE 16 CACHE STRING "The most sources in one batch")
+set(CAIRN_BATCH_SIZE 32 CACHE STRING "The most sources in one batch")
 # It is off unless a preset turns it on, because ccache must be told to accept such headers.
 option(CAIRN_PRECOMPILE "Precompile the headers of the standard library, Boost and GoogleTest" OFF)
 
@@ -14,6 +14,9 @@ math(EXPR cairn_mebibytes_wanted "${cairn_cores} * 2048")
 if(CAIRN_PRECOMPILE AND cairn_mebibytes GREATER cairn_mebibytes_wanted)
   add_compile_options($<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=1048576>)
 endif()
+
+# gcc would inline a recursive function into itself eight deep: two kilobytes for each std::map.
+add_compile_options($<$<CXX_COMPILER_ID:GNU>:--param=max-inline-recursive-depth-auto=0>)
 
 # Of an inline function's copies the linker keeps the first, which should be a library's optimised
 # one and not a test's. Unlike the default linker, mold accepts libraries ahead of their users.

@@ -15,3 +15,8 @@ foreach(example cache configuration election fencing job_queue transfer)
   endif()
   add_test(NAME ${example} COMMAND ${example})
 endforeach()
+
+# The coroutines of the example ../add_subdirectory work with the installed package as well.
+add_executable(coroutines ../add_subdirectory/main.cc)
+target_link_libraries(coroutines PRIVATE cairn::kv)
+add_test(NAME coroutines COMMAND coroutines)
