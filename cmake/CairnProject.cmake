@@ -53,9 +53,6 @@ if(CAIRN_SANITIZE)
     # The sources ask for gcc's macro. The check for use after return is off at run time with both
     # compilers, so its code would only cost time.
     add_compile_options(-D__SANITIZE_ADDRESS__ -fsanitize-address-use-after-return=never)
-    # Checks that are calls make a third less code, which is that much sooner compiled.
-    add_compile_options(-fsanitize-address-outline-instrumentation
-                        "SHELL:-mllvm -asan-optimize-callbacks" "SHELL:-mllvm -fast-isel")
   endif()
   if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
     add_compile_options(-Wno-maybe-uninitialized)  # gcc 12 sees ghosts in instrumented variants
