@@ -44,3 +44,11 @@ if(NOT CAIRN_SANITIZE)
   set_tests_properties(old_release PROPERTIES LABELS full TIMEOUT 3600 RUN_SERIAL ON
     ENVIRONMENT "CAIRN_BIN=$<TARGET_FILE_DIR:kvd>;CAIRN_PATIENCE=4")
 endif()
+
+# It waits until a node has merged its tables and is quiet. A sanitizer keeps what was freed.
+if(NOT CAIRN_SANITIZE)
+  add_test(NAME process_heap
+           COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/heap_test.py)
+  set_tests_properties(process_heap PROPERTIES LABELS full TIMEOUT 600
+    ENVIRONMENT "CAIRN_BIN=$<TARGET_FILE_DIR:kvd>")
+endif()
