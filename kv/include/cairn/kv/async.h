@@ -87,7 +87,10 @@ auto initiate_stoppable(bool writes, std::stop_token given, Start start, Token&&
       [writes](auto handler, const std::stop_token& of_caller, Start go) {
         auto pending = std::make_shared<PendingHandler<decltype(handler)>>(std::move(handler));
         go(pending->connect(writes, of_caller), Callback<T>([pending](Result<T> result) {
-             boost::asio::dispatch(pending->work.get_executor(),
+             // The handler may have run before dispatch() is done with the executor. Without this
+             // work its run() would return then, and the program could destroy it.
+             const auto until_dispatched = pending->work;
+             boost::asio::dispatch(until_dispatched.get_executor(),
                                    [pending, result = std::move(result)]() mutable {
                                      pending->complete(std::move(result));
                                    });
