@@ -247,6 +247,9 @@ TEST_F(StoreProcessTest, Store_IsOpenedAgain_WhileChildrenLive) {
 }
 
 TEST_F(StoreProcessTest, Daemon_OpensWhatItsParentHadOpen) {
+#if defined(__SANITIZE_THREAD__)
+  GTEST_SKIP() << "ThreadSanitizer ends a forked child that starts threads";
+#endif
   int told[2];
   ASSERT_EQ(::pipe2(told, O_CLOEXEC), 0);
   std::fflush(nullptr);
