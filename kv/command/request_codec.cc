@@ -182,9 +182,7 @@ class FieldReader {
   [[nodiscard]] bool done() const { return valid_ && in_.done(); }
 
   void read(bool& flag) { flag = at_most(1) == 1; }
-  void read(std::string& text) {
-    if (const std::string_view sent = in_.sized(); !sent.empty() || !text.empty()) text = sent;
-  }
+  void read(std::string& text) { text = in_.sized(); }
   void read(Secret& secret) { secret = Secret(in_.sized()); }
   void read(Timeout& timeout) { timeout = next<std::chrono::milliseconds>(); }
   void read(TimingPtr& timing) {
