@@ -113,7 +113,9 @@ void Scrubber::step_identity() {
       },
       [this, look] {
         phase_ = Phase::kLog;
-        last_segment_ = 0;
+        last_segment_ = final_segment_ = 0;
+        while (const auto next = data_.log_segment(final_segment_))
+          final_segment_ = next->sequence();
         if (!look->fault.empty()) {
           ++counters_.finds;
           hooks_.identity_found(look->fault);
@@ -123,7 +125,7 @@ void Scrubber::step_identity() {
 }
 
 void Scrubber::step_log() {
-  if (!segment_) segment_ = data_.log_segment(last_segment_);
+  if (!segment_ && last_segment_ < final_segment_) segment_ = data_.log_segment(last_segment_);
   if (!segment_) return list_tables();
   last_segment_ = segment_->sequence();
   const auto look = std::make_shared<Look>();

@@ -93,6 +93,9 @@ class Scrubber {
   std::chrono::microseconds time_credit_{0};
   std::shared_ptr<wal::SegmentCheck> segment_;
   std::uint64_t last_segment_ = 0;
+  /// The newest one when the pass began. A log may grow faster than it is read, and a pass that
+  /// followed it would never come to the tables.
+  std::uint64_t final_segment_ = 0;
   std::vector<std::string> tables_;
   std::vector<raft::GroupId> groups_;
   std::shared_ptr<Counting> counting_;

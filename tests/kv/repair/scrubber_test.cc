@@ -205,7 +205,13 @@ class ScrubbedLog : public ScrubberTest {
     options.segment_bytes = 4096;
     options.spare_segments = 0;
     log = wal::Wal::open(disk, "node/wal", options, home, writer, nullptr).value();
-    for (std::uint64_t i = 1; i <= 9; ++i) {
+    append(9);
+  }
+  ~ScrubbedLog() override { log.reset(); }
+
+  void append(int entries) {
+    for (; entries > 0; --entries) {
+      const std::uint64_t i = ++last_index;
       log->set_hard_state(1, {i, 1, i - 1});
       log->set_config(2, "members.");  // nothing is padded
       log->append(1, i, i, 1, std::string(1000, 'x'));
@@ -213,7 +219,6 @@ class ScrubbedLog : public ScrubberTest {
       wal::run_until_idle(home, writer);
     }
   }
-  ~ScrubbedLog() override { log.reset(); }
 
   std::vector<std::string> segments() {
     std::vector<std::string> paths;
@@ -223,7 +228,18 @@ class ScrubbedLog : public ScrubberTest {
   }
 
   wal::ManualExecutor home, writer;
+  std::uint64_t last_index = 0;
 };
+
+TEST_F(ScrubbedLog, LogThatGrowsFasterThanItIsRead_ThePassStillComesToTheTables) {
+  write(table());
+  disk.flip_bit(kTable, 700, 2);
+  a_look_takes = std::chrono::milliseconds{4};
+  beside = [&] { append(4); };
+  pass();
+  ASSERT_EQ(found.size(), 1u);
+  EXPECT_NE(found.front().find("engine/000005.ldb"), std::string::npos) << found.front();
+}
 
 TEST_F(ScrubbedLog, Whole_NothingIsFound) {
   pass();
