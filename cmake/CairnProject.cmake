@@ -88,6 +88,14 @@ function(cairn_compile_settings target)
   cairn_shorten_build(${target})
 endfunction()
 
+# cairn_includes_xxhash(sources...): at -O2 gcc does not unroll xxHash's inner loop, which then keeps
+# its sums in memory and is less than half as fast. Call it where the target is made.
+function(cairn_includes_xxhash)
+  if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+    set_source_files_properties(${ARGN} PROPERTIES COMPILE_OPTIONS -fpeel-loops)
+  endif()
+endfunction()
+
 # cairn_library(name sources...): the static library cairn_<name>, known as cairn::<name>. What lies
 # in the folder's include/ is public: installed, and compiled alone by the target
 # all_verify_interface_header_sets.

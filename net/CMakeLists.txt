@@ -3,6 +3,7 @@ set_source_files_properties(${peer_sources} PROPERTIES COMPILE_OPTIONS -w)
 
 # Frames, without a socket.
 cairn_library(net_frame error.cc frame.cc frame_reader.cc)
+cairn_includes_xxhash(frame.cc)
 target_link_libraries(cairn_net_frame PUBLIC Boost::headers)
 
 # TLS without a socket. OpenSSL stays inside.

@@ -21,4 +21,5 @@ cairn_library(wal
   wal_upkeep.cc)
 # What a simulated node must not reach is looked for object by object (tests/sim/forbidden_calls.py).
 cairn_compile_alone(posix_file_system.cc process.cc thread_executor.cc)
+cairn_includes_xxhash(record_codec.cc)
 target_link_libraries(cairn_wal PUBLIC Boost::headers Threads::Threads)

@@ -73,6 +73,7 @@ endforeach()
 configure_file(standard_schema.cc.in standard_schema.cc @ONLY)
 target_sources(cairn_kv_engine PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/standard_schema.cc)
 
+cairn_includes_xxhash(../storage/hash.cc)
 target_link_libraries(cairn_kv_engine
   PUBLIC cairn::kv_command cairn::raft cairn::wal Boost::headers
   PRIVATE cairn::kv_placement leveldb::leveldb)
