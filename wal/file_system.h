@@ -13,6 +13,7 @@
 #include <memory>
 #include <span>
 #include <string>
+#include <string_view>
 #include <vector>
 
 namespace cairn::wal {
@@ -41,6 +42,17 @@ class File {
   /// Writes all bytes or fails; after a failure the file's content is unknown.
   [[nodiscard]] virtual Result<void> write_at(std::uint64_t offset,
                                               std::span<const char> bytes) noexcept = 0;
+  /// Does what write_at() would do with the pieces joined, but tells that they are not read soon:
+  /// they need not pass through the system's cache. Nobody may read through this object meanwhile.
+  [[nodiscard]] virtual Result<void> write_uncached(
+      std::uint64_t offset, std::span<const std::string_view> pieces) noexcept {
+    for (const std::string_view piece : pieces) {
+      if (piece.empty()) continue;
+      if (auto written = write_at(offset, piece); !written) return written;
+      offset += piece.size();
+    }
+    return {};
+  }
   /// fdatasync. After one failure the caller must not trust or use this file again (hazard W1).
   [[nodiscard]] virtual Result<void> sync() noexcept = 0;
   [[nodiscard]] virtual Result<std::uint64_t> size() const noexcept = 0;

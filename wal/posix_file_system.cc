@@ -13,8 +13,11 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstdio>
+#include <cstdlib>
 #include <limits>
+#include <memory>
 #include <new>
+#include <string_view>
 
 #include "wal/process.h"
 
@@ -25,6 +28,10 @@ using boost::system::error_code;
 
 constexpr mode_t kFileMode = 0600;
 constexpr mode_t kDirectoryMode = 0700;
+/// Uncached bytes are gathered in a buffer of this size. Less than the minimum is not worth a
+/// request to the disk of its own.
+constexpr std::size_t kDirectBytesMax = 2u << 20;
+constexpr std::size_t kDirectBytesMin = 128u << 10;
 
 error_code last_error() noexcept {
   return system_error(errno);
@@ -67,6 +74,34 @@ Descriptor open_descriptor(const std::string& path, int flags) noexcept {
   return fd;
 }
 
+/// Reads pieces as if they were joined.
+class JoinedPieces {
+ public:
+  explicit JoinedPieces(std::span<const std::string_view> pieces) noexcept : pieces_(pieces) {
+    for (const std::string_view piece : pieces) left_ += piece.size();
+  }
+  [[nodiscard]] std::size_t left() const noexcept { return left_; }
+
+  /// Fills `out`, which is no larger than left().
+  void take(std::span<char> out) noexcept {
+    left_ -= out.size();
+    while (!out.empty()) {
+      if (current_.empty()) {
+        current_ = pieces_.front();
+        pieces_ = pieces_.subspan(1);
+      }
+      const std::size_t copied = current_.copy(out.data(), out.size());
+      current_.remove_prefix(copied);
+      out = out.subspan(copied);
+    }
+  }
+
+ private:
+  std::span<const std::string_view> pieces_;
+  std::string_view current_;
+  std::size_t left_ = 0;
+};
+
 class PosixFile final : public File {
  public:
   explicit PosixFile(Descriptor fd) noexcept : fd_(std::move(fd)) {}
@@ -101,6 +136,29 @@ class PosixFile final : public File {
     return {};
   }
 
+  /// Whole pages go past the cache. The partial ones at both ends go through it, so the file gets
+  /// no padding and no page is written in both ways.
+  Result<void> write_uncached(std::uint64_t offset,
+                              std::span<const std::string_view> pieces) noexcept override {
+    const auto page = static_cast<std::size_t>(::sysconf(_SC_PAGESIZE));
+    JoinedPieces bytes(pieces);
+    if (bytes.left() < kDirectBytesMin || !takes_direct_)
+      return File::write_uncached(offset, pieces);
+    if (!pages_) pages_.reset(static_cast<char*>(std::aligned_alloc(page, kDirectBytesMax)));
+    if (!pages_) return File::write_uncached(offset, pieces);
+    while (bytes.left() > 0) {
+      const bool direct = offset % page == 0 && bytes.left() >= page;
+      const std::size_t size = direct ? std::min(bytes.left(), kDirectBytesMax) / page * page
+                                      : std::min<std::size_t>(bytes.left(), page - offset % page);
+      const std::span part(pages_.get(), size);
+      bytes.take(part);
+      auto written = direct ? write_direct(offset, part) : write_at(offset, part);
+      if (!written) return written;
+      offset += size;
+    }
+    return {};
+  }
+
   Result<void> sync() noexcept override {
     if (uninterrupted([&] { return ::fdatasync(fd_.get()); }) != 0) return last_error();
     return {};
@@ -121,7 +179,24 @@ class PosixFile final : public File {
   }
 
  private:
+  struct Free {
+    void operator()(char* memory) const noexcept { std::free(memory); }
+  };
+
+  /// A file system may refuse the flag or the write, and then gets the bytes in the usual way.
+  Result<void> write_direct(std::uint64_t offset, std::span<const char> pages) noexcept {
+    if (takes_direct_ && ::fcntl(fd_.get(), F_SETFL, O_DIRECT) == 0) {
+      const Result<void> written = write_at(offset, pages);
+      if (::fcntl(fd_.get(), F_SETFL, 0) != 0) return last_error();
+      if (written || written.error() != system_error(EINVAL)) return written;
+    }
+    takes_direct_ = false;
+    return write_at(offset, pages);
+  }
+
   Descriptor fd_;
+  std::unique_ptr<char, Free> pages_;  // null until write_uncached() needs it
+  bool takes_direct_ = true;
 };
 
 class PosixLock final : public FileLock {

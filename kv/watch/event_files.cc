@@ -182,14 +182,10 @@ wal::Result<std::vector<BlockPlace>> EventFiles::append(std::span<const Outgoing
 }
 
 wal::Result<void> EventFiles::write_run(std::string_view list, std::span<const Outgoing> blocks) {
-  std::uint64_t offset = list_.back().bytes;
-  if (auto written = newest_->write_at(offset, list); !written) return written;
-  offset += list.size();
-  for (const auto& [head, bytes] : blocks) {
-    if (bytes->empty()) continue;
-    if (auto written = newest_->write_at(offset, *bytes); !written) return written;
-    offset += head.size;
-  }
+  std::vector<std::string_view> pieces{list};
+  for (const Outgoing& block : blocks) pieces.emplace_back(*block.bytes);
+  // Few events are ever read from a file, and all of them would push the tables out of the cache.
+  if (auto written = newest_->write_uncached(list_.back().bytes, pieces); !written) return written;
   return newest_->sync();
 }
 

@@ -1,13 +1,20 @@
 // Both file systems, the real one and its twin, keep one contract.
 #include "wal/file_system.h"
 
+#include <fcntl.h>
 #include <gtest/gtest.h>
+#include <linux/magic.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cstdlib>
 #include <filesystem>
 #include <string>
+#include <string_view>
+#include <vector>
 
 #include "wal/memory_file_system.h"
 #include "wal/posix_file_system.h"
@@ -69,6 +76,26 @@ TEST_P(FileSystemTest, WriteAndRead_AtOffsets_GapsAreZero) {
   EXPECT_TRUE(file->truncate(5));
   EXPECT_EQ(read(*file), std::string("\0\0\0a\0", 5));
   EXPECT_EQ(files_->file_size(path("f")).value(), 5u);
+}
+
+TEST_P(FileSystemTest, WriteUncached_RunsOfAnySize_StandBehindEachOtherWithoutPadding) {
+  const auto file = open("f");
+  const auto reader = open("f", OpenMode::kRead);
+  std::string all;
+  // They begin and end on and off a page's edge, and one is larger than any buffer.
+  for (const std::size_t size : {262'144u, 200'001u, 7u, 0u, 5'000'000u, 309'592u, 131'072u}) {
+    std::string run(size, '\0');
+    for (std::size_t i = 0; i < size; ++i) run[i] = static_cast<char>((all.size() + i) % 251);
+    const std::string_view bytes = run;
+    const std::vector<std::string_view> pieces{
+        bytes.substr(0, size / 3), {}, bytes.substr(size / 3), {}};
+    ASSERT_TRUE(file->write_uncached(all.size(), pieces)) << size;
+    all += run;
+    ASSERT_EQ(file->size().value(), all.size());
+    ASSERT_TRUE(read(*reader, 0, all.size()) == all) << size;
+  }
+  EXPECT_TRUE(file->write_at(1, std::string_view("abc")));
+  EXPECT_EQ(read(*file, 1, 3), "abc");
 }
 
 TEST_P(FileSystemTest, Open_Modes_CreateKeepOrEmpty) {
@@ -167,6 +194,24 @@ TEST_F(PosixFiles, Modes_OfWhatIsMadeArePrivate_OfWhatWasThereStay) {
   EXPECT_EQ(mode(root_ + "/d/e") & 0777, 0700u);
   EXPECT_TRUE(files_.open(root_ + "/f", OpenMode::kCreate));
   EXPECT_EQ(mode(root_ + "/f"), 0600u);
+}
+
+TEST_F(PosixFiles, WriteUncached_LeavesOnlyItsEndsInTheCache) {
+  struct statfs kind {};
+  ASSERT_EQ(::statfs(root_.c_str(), &kind), 0);
+  if (kind.f_type != EXT4_SUPER_MAGIC && kind.f_type != XFS_SUPER_MAGIC)
+    GTEST_SKIP() << "this file system may cache what it likes";
+  const std::string path = root_ + "/f", bytes(1 << 20, 'a');
+  const std::string_view piece = bytes;
+  ASSERT_TRUE(files_.open(path, OpenMode::kCreate).value()->write_uncached(100, {&piece, 1}));
+
+  const int descriptor = ::open(path.c_str(), O_RDONLY);
+  void* const mapped = ::mmap(nullptr, bytes.size(), PROT_READ, MAP_SHARED, descriptor, 0);
+  std::vector<unsigned char> pages(bytes.size() / static_cast<std::size_t>(::getpagesize()));
+  EXPECT_EQ(::mincore(mapped, bytes.size(), pages.data()), 0);
+  EXPECT_LE(std::ranges::count_if(pages, [](unsigned char page) { return (page & 1) != 0; }), 2);
+  ::munmap(mapped, bytes.size());
+  ::close(descriptor);
 }
 
 // /proc knows no fsync for directories, like squashfs, erofs and ISO images.
