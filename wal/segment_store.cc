@@ -276,7 +276,7 @@ std::optional<LogReached> SegmentStore::reached() const {
 void SegmentStore::retire(SegmentFilePtr segment) {
   std::unique_lock lock(spares_mutex_);
   const bool alone = segment.use_count() == 1;  // no read holds it
-  if (!alone || !takes_spare() || segment->file_bytes != segment_bytes_) {
+  if (!alone || spares_.size() >= spares_max() || segment->file_bytes != segment_bytes_) {
     lock.unlock();  // that may take long
     const std::uint64_t sequence = segment->sequence;
     segment.reset();
@@ -293,6 +293,17 @@ void SegmentStore::retire(SegmentFilePtr segment) {
     return;
   }
   spares_.push_back(std::move(spare));
+}
+
+void SegmentStore::remove_surplus_spares() {
+  for (;;) {
+    std::unique_lock lock(spares_mutex_);
+    if (spares_.size() <= spares_max()) return;
+    Spare spare = std::move(spares_.back());
+    spares_.pop_back();
+    lock.unlock();  // that may take long
+    discard(std::move(spare));
+  }
 }
 
 void SegmentStore::remove_segment(std::uint64_t sequence) {

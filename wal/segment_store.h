@@ -31,8 +31,8 @@ struct WriteOutcome {
 };
 
 /// Owns the directory's files. Used by one disk task at a time (by open() before there is any), and
-/// beside it by one chore at a time, retire() or prepare_spare_step(): they meet over the spares.
-/// abandon() may come from any thread.
+/// beside it by one chore at a time, which retires a segment or makes or removes spares: they meet
+/// over the spares. abandon() and keep_extra_spares() may come from any thread.
 ///
 /// A spare is made under the name "filling-N", becomes "spare-N" when it is filled and synced, and
 /// gets a segment's name when header and birth are in it and synced. So a file with a segment's
@@ -78,6 +78,9 @@ class SegmentStore {
 
   /// A bounded step towards one more spare; true when there is more to do.
   bool prepare_spare_step();
+  /// Sets the number of Wal::keep_extra_spares(), and returns the one before.
+  unsigned keep_extra_spares(unsigned count) { return extra_spares_.exchange(count); }
+  void remove_surplus_spares();
 
   std::string path_of(const std::string& name) const { return directory_ + "/" + name; }
   FileSystem& files() { return files_; }
@@ -98,7 +101,9 @@ class SegmentStore {
   void keep_largest_spares();
   /// One more than is made: a birth then leaves one, and while segments go as fast as they come no
   /// zeros are written.
-  bool takes_spare() const { return spares_wanted_ > 0 && spares_.size() <= spares_wanted_; }
+  std::size_t spares_max() const {
+    return spares_wanted_ > 0 ? spares_wanted_ + 1 + extra_spares_ : 0;
+  }
   [[nodiscard]] Result<Spare> start_spare(std::uint64_t bytes);
   [[nodiscard]] Result<void> fill_step(Spare* spare);
   [[nodiscard]] Result<void> finish_spare(Spare* spare);
@@ -116,6 +121,7 @@ class SegmentStore {
   std::atomic<std::uint64_t> segment_bytes_;
   std::atomic<std::uint64_t> spare_bytes_;  // of the next spare: the same, or twice as much
   const std::size_t spares_wanted_;
+  std::atomic<unsigned> extra_spares_{0};
   const std::function<std::uint64_t()> now_us_;
   std::unique_ptr<File> reached_;
   // Guards the three below. Held for a whole step of a chore: a batch that begins a segment takes

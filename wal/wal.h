@@ -157,6 +157,11 @@ class Wal {
   [[nodiscard]] virtual std::optional<std::uint64_t> term_at(GroupId group,
                                                              std::uint64_t index) const = 0;
 
+  /// So many further segments are kept as spares when they are let go; at first none. A log that is
+  /// trimmed seldom lets several go at once, and would otherwise fill their successors with zeros.
+  /// A lower number removes what is beyond it.
+  virtual void keep_extra_spares(unsigned count) = 0;
+
   /// Writes the clean-stop mark after all that is pending, syncs, then `done`.
   virtual void close(Done done) = 0;
 

@@ -44,6 +44,7 @@ class WalImpl final : public Wal {
   Result<std::vector<LogEntry>> read_now(GroupId group, std::uint64_t from, std::uint64_t to,
                                          std::size_t max_bytes) override;
   std::optional<std::uint64_t> term_at(GroupId group, std::uint64_t index) const override;
+  void keep_extra_spares(unsigned count) override;
   void close(Done done) override;
   bool fenced() const override { return fenced_; }
   bool overloaded() const override { return pending_bytes_ > options_.pending_bytes_max; }

@@ -169,6 +169,14 @@ void WalImpl::on_copy_read(const std::vector<ReadItem>& items,
   kick();
 }
 
+void WalImpl::keep_extra_spares(unsigned count) {
+  const bool fewer = store_->keep_extra_spares(count) > count;
+  if (!fewer || fenced_ || closed_) return;
+  chores_.post([store = store_] {
+    if (!store->abandoned()) store->remove_surplus_spares();
+  });
+}
+
 void WalImpl::want_spare() {
   if (preparing_spare_ || fenced_ || closed_ || options_.spare_segments == 0) return;
   std::uint64_t live = 0;

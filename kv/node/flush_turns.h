@@ -29,13 +29,14 @@ class FlushTurns {
   /// While none is under way. True: one begins.
   [[nodiscard]] bool due(const Amount& now, Micros time) {
     if (std::exchange(seen_, now.written_bytes) != now.written_bytes) calm_since_ = time;
-    const bool calm =
-        time - calm_since_ >= kCalm && now.written_bytes - last_.written_bytes >= kWorthWhileCalm;
+    const bool calm = is_calm(time) && now.written_bytes - last_.written_bytes >= kWorthWhileCalm;
     if (!calm && fullness(now) < next_) return false;
     last_ = now;
     next_ = 1;
     return true;
   }
+  /// Says whether due() has seen no write for a while.
+  [[nodiscard]] bool is_calm(Micros time) const { return time - calm_since_ >= kCalm; }
 
  private:
   static constexpr unsigned kTurns = 3;

@@ -17,6 +17,8 @@ namespace {
 
 constexpr std::uint64_t kEntriesKeptWhenLow = 100;
 constexpr std::uint64_t kCompactionStepBytes = 32u << 20;
+/// With the two that a log always keeps, these are the segments that one flush lets go.
+constexpr unsigned kExtraSpares = 2;
 /// A slow follower may pin so many times `log_bytes_kept`.
 constexpr std::uint64_t kPinnedLogFactor = 4;
 /// At most so much of the log is applied again after a crash.
@@ -62,6 +64,9 @@ void Upkeep::trim_and_flush() {
   const EngineMetrics metrics = storage_.engine().metrics();
   for (const auto& [group, replica] : replicas_) trim(*replica);
   if (!storage_.flush_under_way() && flush_is_due(metrics)) storage_.start_flush();
+  const bool has_room = disk_watch_.space() && DiskGuard::ample(*disk_watch_.space());
+  const bool busy = !flush_turns_.is_calm(runtime_.now());
+  storage_.wal().keep_extra_spares(has_room && busy ? kExtraSpares : 0);
   // Deleted keys free their room only in a merge, which LevelDB would put off until the next write.
   if (disk_.low() && disk_.lets_merge())
     storage_.apply().post([engine = storage_.shared_engine()] { engine->reclaim(); });

@@ -99,6 +99,25 @@ TEST_F(LogSegments, Trim_OldSegments_AreRecycledWithoutZeroing) {
   EXPECT_EQ(found(1)->start_index, 11u);
 }
 
+TEST_F(LogSegments, SeveralGoAtOnce_ExtraSparesServeAgain_UntilTheyAreGivenBack) {
+  wal->keep_extra_spares(2);
+  const auto fill_and_trim = [this] {
+    fill(1, 9);  // three segments
+    trim(1, model.group(1).last() - 1);
+    run();
+  };
+  for (int i = 0; i < 2; ++i) fill_and_trim();
+  const auto opened = files.calls(Call::kOpen);
+  for (int i = 0; i < 3; ++i) fill_and_trim();
+  EXPECT_EQ(files.calls(Call::kOpen), opened) << "a file was made";
+  EXPECT_EQ(files_named("spare-"), 4u);
+
+  wal->keep_extra_spares(0);
+  run();
+  EXPECT_EQ(files_named("spare-"), 2u);
+  survive_power_cut();
+}
+
 TEST_F(LogSegments, SegmentsGoAsFastAsTheyCome_NoneIsFilledWithZeros) {
   fill(1, 4);  // three fill the first
   trim(1, 3);
