@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "kv/command/little_endian.h"
 
@@ -35,6 +36,33 @@ inline void append_sized(std::string& out, std::string_view bytes) {
   out.append(bytes);
 }
 
+/// A form of many small fields is written twice by the same template: to a ByteCounter, and then to
+/// a ByteStorer that has so much room. Appending to a string would be a call for each field.
+struct ByteCounter {
+  std::size_t size = 0;
+
+  template <std::unsigned_integral T>
+  void le(T /*value*/) {
+    size += sizeof(T);
+  }
+  void bytes(std::string_view text) { size += text.size(); }
+  void sized(std::string_view text) { size += sizeof(std::uint32_t) + text.size(); }
+};
+
+struct ByteStorer {
+  char* at = nullptr;
+
+  template <std::unsigned_integral T>
+  void le(T value) {
+    store_le(value, std::exchange(at, at + sizeof(T)));
+  }
+  void bytes(std::string_view text) { at += text.copy(at, text.size()); }
+  void sized(std::string_view text) {
+    le(static_cast<std::uint32_t>(text.size()));
+    bytes(text);
+  }
+};
+
 /// Reads a byte form from front to back. After a read past the end `ok()` is false, and everything
 /// read from then on is zero or empty.
 class ByteReader {
@@ -42,9 +70,14 @@ class ByteReader {
   explicit ByteReader(std::string_view bytes) : bytes_(bytes) {}
 
   template <std::unsigned_integral T>
-  T le() {
-    const std::string_view raw = take(sizeof(T));
-    return raw.empty() ? T{0} : load_le<T>(raw.data());
+  [[gnu::always_inline]] T le() {
+    if (bytes_.size() < sizeof(T)) [[unlikely]] {
+      fail();
+      return 0;
+    }
+    const T value = load_le<T>(bytes_.data());
+    bytes_.remove_prefix(sizeof(T));
+    return value;
   }
 
   template <std::unsigned_integral T>
@@ -73,7 +106,7 @@ class ByteReader {
       fail();
       return {};
     }
-    const std::string_view out = bytes_.substr(0, size);
+    const std::string_view out(bytes_.data(), size);
     bytes_.remove_prefix(size);
     return out;
   }

@@ -10,6 +10,7 @@
 #include "kv/command/command.capnp.h"
 #include "kv/command/extended.h"
 #include "kv/command/limits.h"
+#include "kv/command/little_endian.h"
 #include "kv/command/message.h"
 #include "kv/command/txn_codec.h"
 
@@ -92,8 +93,7 @@ bool well_formed(const Command& command) {
          wire::extensions_fit(command);
 }
 
-/// `txn` is the byte form of the command's transaction, here and in write_body().
-std::size_t message_words(const Command& command, std::string_view txn) {
+std::size_t message_words(const Command& command) {
   std::size_t words = 1 + capnp::sizeInWords<wire::Command>();
   if (command.session.client != 0) words += capnp::sizeInWords<wire::Session>();
   if (is_extended(command)) words += wire::extension_words(command);
@@ -123,7 +123,7 @@ std::size_t message_words(const Command& command, std::string_view txn) {
       words += capnp::sizeInWords<wire::TableCommand>() + wire::blob_words(command.record.size());
       break;
     case CommandKind::kTxn:
-      words += wire::blob_words(txn.size());
+      words += wire::blob_words(encoded_size(command.txn));
       break;
     case CommandKind::kOpenSession:
     case CommandKind::kEmpty:
@@ -159,7 +159,7 @@ void write_operations(const Command& command, wire::Command::Body::Builder body)
   }
 }
 
-void write_body(const Command& command, std::string_view txn, wire::Command::Body::Builder body) {
+void write_body(const Command& command, wire::Command::Body::Builder body) {
   switch (command.kind) {
     case CommandKind::kWrite:
       write_operations(command, body);
@@ -186,9 +186,11 @@ void write_body(const Command& command, std::string_view txn, wire::Command::Bod
     case CommandKind::kRaiseLevel:
       body.setRaiseLevel();
       break;
-    case CommandKind::kTxn:
-      body.setTxn(wire::as_data(txn));
+    case CommandKind::kTxn: {
+      auto out = body.initTxn(static_cast<capnp::uint>(encoded_size(command.txn)));
+      encode_txn(command.txn, out.asChars().begin());
       break;
+    }
     case CommandKind::kTable: {
       auto out = body.initTable();
       out.setTable(command.table);
@@ -377,8 +379,7 @@ namespace {
 
 std::string encode(const Command& command, std::size_t head) {
   if (!well_formed(command)) throw std::logic_error("encode_command: the command is not valid");
-  const std::string txn = command.kind == CommandKind::kTxn ? encode_txn(command.txn) : "";
-  const std::size_t words = message_words(command, txn);
+  const std::size_t words = message_words(command);
   if (words * wire::kWordBytes > kCommandBytesMax - wire::kWordBytes) {
     throw std::logic_error("encode_command: the command is too large");
   }
@@ -406,7 +407,7 @@ std::string encode(const Command& command, std::size_t head) {
   }
   auto body = out.getBody();
   if (is_extended(command)) body = wire::write_extensions(command, body.initExtended());
-  write_body(command, txn, body);
+  write_body(command, body);
   return message.take();
 }
 
@@ -437,6 +438,16 @@ boost::system::result<void> decode_command(std::string_view bytes, Command& into
   } catch (const kj::Exception&) {
     return CommandError::kMalformed;
   }
+}
+
+std::optional<FeatureLevel> glance_at_level(std::string_view bytes) {
+  // The version is the first field of the root, which our builder puts right behind its pointer.
+  // That pointer then begins with 32 zero bits, and the number of its data words follows.
+  constexpr std::size_t kPointer = wire::kWordBytes, kRoot = 2 * wire::kWordBytes;
+  if (bytes.size() < kRoot + wire::kWordBytes || load_le<std::uint32_t>(&bytes[kPointer]) != 0 ||
+      load_le<std::uint16_t>(&bytes[kPointer + sizeof(std::uint32_t)]) == 0)
+    return std::nullopt;
+  return load_le<FeatureLevel>(&bytes[kRoot]);
 }
 
 }  // namespace cairn::kv

@@ -178,6 +178,9 @@ boost::system::error_code make_error_code(CommandError e) noexcept;
 /// The same into a command that was used before, whose buffers serve again. After an error `into`
 /// is of no use but for another call.
 [[nodiscard]] boost::system::result<void> decode_command(std::string_view bytes, Command& into);
+/// Returns the level that a command's bytes state, without checking them. Bytes in an unusual
+/// layout give nothing, and only decode_command() can tell.
+[[nodiscard]] std::optional<FeatureLevel> glance_at_level(std::string_view bytes);
 
 /// Entry payload = stamp + command bytes (as encode_command made them, never re-encoded). In two
 /// steps, so that the bytes are not copied: with a blank head, then stamped.

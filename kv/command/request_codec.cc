@@ -113,18 +113,14 @@ constexpr std::tuple kLastEnumerators{Compare::Scope::kRange,
                                       AuthRequest::Action::kRevokeToken,
                                       QuotaRequest::Action::kRemove};
 
+template <class Out>
 class FieldWriter {
  public:
-  /// Begins with room for `usual` bytes, so that most values need one allocation.
-  explicit FieldWriter(std::size_t usual) : bytes_(usual, '\0') {}
-  [[nodiscard]] std::string finish() && {
-    bytes_.resize(used_);
-    return std::move(bytes_);
-  }
+  Out out;
 
   void write(bool flag) { write(static_cast<std::uint8_t>(flag ? 1 : 0)); }
-  void write(const std::string& text) { write_sized(text); }
-  void write(const Secret& secret) { write_sized(secret.reveal()); }
+  void write(const std::string& text) { out.sized(text); }
+  void write(const Secret& secret) { out.sized(secret.reveal()); }
   void write(Timeout timeout) {
     write(timeout.over() ? std::chrono::milliseconds{-1} : std::chrono::milliseconds(timeout));
   }
@@ -154,26 +150,11 @@ class FieldWriter {
   template <class T>
   void write(const T& value) {
     if constexpr (std::integral<T> || std::is_enum_v<T>)
-      store_le(static_cast<std::make_unsigned_t<T>>(value), room_for(sizeof(T)));
+      out.le(static_cast<std::make_unsigned_t<T>>(value));
     else
       std::apply([this](const auto&... field) { (this->write(field), ...); },
                  travelling_fields(value));
   }
-
- private:
-  /// A transaction has dozens of small fields, and std::string::append would be a call for each.
-  char* room_for(std::size_t size) {
-    if (size > bytes_.size() - used_) bytes_.resize(used_ + size + std::min(used_, kSpareBytesMax));
-    return bytes_.data() + std::exchange(used_, used_ + size);
-  }
-  void write_sized(std::string_view text) {
-    write(static_cast<std::uint32_t>(text.size()));
-    text.copy(room_for(text.size()), text.size());
-  }
-
-  static constexpr std::size_t kSpareBytesMax = 4096;
-  std::string bytes_;
-  std::size_t used_ = 0;
 };
 
 class FieldReader {
@@ -182,7 +163,11 @@ class FieldReader {
   [[nodiscard]] bool done() const { return valid_ && in_.done(); }
 
   void read(bool& flag) { flag = at_most(1) == 1; }
-  void read(std::string& text) { text = in_.sized(); }
+  /// Making a string is cheaper than assigning to one that has to grow.
+  void read(std::string& text) {
+    text.clear();
+    if (const std::string_view bytes = in_.sized(); !bytes.empty()) text = std::string(bytes);
+  }
   void read(Secret& secret) { secret = Secret(in_.sized()); }
   void read(Timeout& timeout) { timeout = next<std::chrono::milliseconds>(); }
   void read(TimingPtr& timing) {
@@ -237,14 +222,13 @@ class FieldReader {
   bool valid_ = true;
 };
 
-constexpr std::size_t kUsualMessageBytes = 120;
-constexpr std::size_t kUsualTxnBytes = 1000;
-
 template <class T>
-std::string to_field_bytes(const T& value, std::size_t usual) {
-  FieldWriter writer(usual);
-  writer.write(value);
-  return std::move(writer).finish();
+std::string to_field_bytes(const T& value) {
+  FieldWriter<ByteCounter> counter{};
+  counter.write(value);
+  std::string bytes(counter.out.size, '\0');
+  FieldWriter<ByteStorer>{{bytes.data()}}.write(value);
+  return bytes;
 }
 
 template <class T>
@@ -265,12 +249,11 @@ bool only_reads(const std::vector<TxnOp>& operations) {
 }  // namespace
 
 std::string request_bytes(const Request& request) {
-  return to_field_bytes(request,
-                        std::holds_alternative<Txn>(request) ? kUsualTxnBytes : kUsualMessageBytes);
+  return to_field_bytes(request);
 }
 
 std::string reply_bytes(const Reply& reply) {
-  return to_field_bytes(reply, kUsualMessageBytes);
+  return to_field_bytes(reply);
 }
 
 std::optional<Request> request_from(std::string_view bytes) {

@@ -46,15 +46,16 @@ bool txn_op_fits(const TxnOp& op) {
   return !op.key.empty() && op.value.size() <= kCommandValueBytesMax;
 }
 
-void append_compare(std::string& out, const Compare& compare) {
-  append_byte(out, compare.scope);
-  append_byte(out, compare.field);
-  append_byte(out, compare.relation);
-  append_sized(out, compare.key);
-  if (compare.scope == Compare::Scope::kRange) append_sized(out, compare.end);
+template <class Out>
+void write_compare(Out& out, const Compare& compare) {
+  out.le(static_cast<std::uint8_t>(compare.scope));
+  out.le(static_cast<std::uint8_t>(compare.field));
+  out.le(static_cast<std::uint8_t>(compare.relation));
+  out.sized(compare.key);
+  if (compare.scope == Compare::Scope::kRange) out.sized(compare.end);
   const bool of_value = compare.field == Compare::Field::kValue;
-  append_le<std::uint64_t>(out, of_value ? compare.value.size() : compare.number);
-  if (of_value) out.append(compare.value);
+  out.le(std::uint64_t{of_value ? compare.value.size() : compare.number});
+  if (of_value) out.bytes(compare.value);
 }
 
 void read_compare(ByteReader& in, Compare& compare) {
@@ -71,19 +72,30 @@ void read_compare(ByteReader& in, Compare& compare) {
   if (of_value) compare.value = in.take(number);
 }
 
-void append_branch(std::string& out, const std::vector<TxnOp>& branch) {
-  append_le(out, static_cast<std::uint32_t>(branch.size()));
+template <class Out>
+void write_branch(Out& out, const std::vector<TxnOp>& branch) {
+  out.le(static_cast<std::uint32_t>(branch.size()));
   for (const TxnOp& op : branch) {
-    append_byte(out, op.kind);
-    append_byte(out, op.return_previous);
-    append_sized(out, op.key);
-    if (op.kind == TxnOp::Kind::kList) append_le(out, op.limit);
-    if (op.kind == TxnOp::Kind::kAdd) append_le(out, static_cast<std::uint64_t>(op.by));
+    out.le(static_cast<std::uint8_t>(op.kind));
+    out.le(static_cast<std::uint8_t>(op.return_previous));
+    out.sized(op.key);
+    if (op.kind == TxnOp::Kind::kList) out.le(op.limit);
+    if (op.kind == TxnOp::Kind::kAdd) out.le(static_cast<std::uint64_t>(op.by));
     if (op.kind != TxnOp::Kind::kPut) continue;
-    append_sized(out, op.value);
-    append_le(out, op.lease);
-    append_le(out, ttl_ms_of(op.ttl));
+    out.sized(op.value);
+    out.le(op.lease);
+    out.le(ttl_ms_of(op.ttl));
   }
+}
+
+template <class Out>
+Out write_txn(Out out, const TxnBody& txn) {
+  out.le(txn.attempt ? kAttemptFlag : std::uint8_t{0});
+  out.le(static_cast<std::uint32_t>(txn.conditions.size()));
+  for (const Compare& compare : txn.conditions) write_compare(out, compare);
+  write_branch(out, txn.then);
+  write_branch(out, txn.otherwise);
+  return out;
 }
 
 bool read_branch(ByteReader& in, std::vector<TxnOp>& branch) {
@@ -172,15 +184,17 @@ std::string_view first_key_of(const TxnBody& txn) {
   return txn.otherwise.empty() ? std::string_view() : txn.otherwise.front().key;
 }
 
+std::size_t encoded_size(const TxnBody& txn) {
+  return write_txn(ByteCounter(), txn).size;
+}
+
+void encode_txn(const TxnBody& txn, char* out) {
+  write_txn(ByteStorer{out}, txn);
+}
+
 std::string encode_txn(const TxnBody& txn) {
-  constexpr std::size_t kMemberBytesMax = 24;  // beside keys and values
-  std::string out;
-  out.reserve(txn.bytes() + kMemberBytesMax * (txn.members() + 1));
-  append_byte(out, txn.attempt ? kAttemptFlag : 0);
-  append_le(out, static_cast<std::uint32_t>(txn.conditions.size()));
-  for (const Compare& compare : txn.conditions) append_compare(out, compare);
-  append_branch(out, txn.then);
-  append_branch(out, txn.otherwise);
+  std::string out(encoded_size(txn), '\0');
+  encode_txn(txn, out.data());
   return out;
 }
 

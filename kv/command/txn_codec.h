@@ -28,6 +28,9 @@ namespace cairn::kv {
 [[nodiscard]] bool well_formed(const TxnBody& txn);
 /// Returns the first key or prefix that the transaction names, whose partition it is sent to.
 [[nodiscard]] std::string_view first_key_of(const TxnBody& txn);
+[[nodiscard]] std::size_t encoded_size(const TxnBody& txn);
+/// `out` has room for encoded_size() bytes.
+void encode_txn(const TxnBody& txn, char* out);
 [[nodiscard]] std::string encode_txn(const TxnBody& txn);
 /// Decodes into a body whose buffers serve again. The result may still not be well_formed().
 [[nodiscard]] bool decode_txn(std::string_view bytes, TxnBody& into);

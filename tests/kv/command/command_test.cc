@@ -101,6 +101,7 @@ TEST(Command_RoundTrip, RandomCommands_ComeBackEqual) {
     ASSERT_TRUE(back.has_value()) << back.error().message();
     expect_equal(command, *back);
     EXPECT_EQ(encode_command(*back), bytes) << "one command, one byte form";
+    EXPECT_EQ(glance_at_level(bytes), back->level);
     if (HasFailure()) return;
   }
 }
@@ -196,6 +197,17 @@ TEST(Command_Decode, NewerVersion_IsSaidSo) {
   EXPECT_EQ(result.error(), CommandError::kNewerVersion);
   bytes[16] = 0;
   EXPECT_EQ(decode_command(bytes).error(), CommandError::kMalformed);
+}
+
+TEST(Command_Decode, RootThatIsNotBehindItsPointer_IsNotJudgedAtAGlance) {
+  std::string bytes = encode_command(one_put());
+  bytes[16] = kNewestLevel + 1;
+  bytes.insert(16, 8, '\0');
+  ++bytes[4];     // the segment has a word more
+  bytes[8] += 4;  // and the root pointer skips it
+  ASSERT_EQ(decode_command(bytes).error(), CommandError::kNewerVersion);
+  EXPECT_EQ(glance_at_level(bytes), std::nullopt);
+  EXPECT_EQ(glance_at_level("short"), std::nullopt);
 }
 
 TEST(Command_Encode, WhatDecodeWouldRefuse_IsRefused) {
