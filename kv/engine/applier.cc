@@ -12,48 +12,50 @@
 namespace cairn::kv {
 namespace {
 
-// Of decoded commands: at most 1 MiB in all between two calls.
-constexpr std::size_t kDecodedKept = 256;
+/// A decoded command that holds more is given back after each call.
 constexpr std::size_t kDecodedBytesKept = 4096;
+/// So many entries are decoded and then applied. That is enough for their look-ups to overlap, and
+/// few enough for the decoded commands to stay in the processor's cache from one use to the next.
+constexpr std::size_t kDecodedAtOnce = 16;
 /// A batch ends with the entry that takes it past this: what waits for the Flusher stays bounded,
 /// however much has gathered.
 constexpr std::size_t kBatchBytesMax = 8u << 20;
 
-// A decoded command serves again, but has left the processor's cache since the last batch. Its
-// lists are fetched first, and the texts in them one step later.
-void fetch_lists(const Command& command) {
-  const auto fetch = [](const auto& list) {
-    fetch_memory(list.data(), std::span(list).size_bytes());
-  };
-  fetch(command.operations);
-  fetch(command.txn.conditions);
-  fetch(command.txn.then);
-  fetch(command.txn.otherwise);
-}
-
-void fetch_texts(const Command& command) {
-  static constexpr std::size_t kMembersFetched = 4;
-  const auto fetch = [](const auto& list) {
-    for (const auto& member : std::span(list).first(std::min(list.size(), kMembersFetched))) {
-      fetch_memory(member.key.data());
-      fetch_memory(member.value.data(), member.value.size());
-    }
-  };
-  fetch(command.operations);
-  fetch(command.txn.conditions);
-  fetch(command.txn.then);
-  fetch(command.txn.otherwise);
+void fetch_bytes(std::span<const ApplyItem> items) {
+  for (const ApplyItem& item : items)
+    if (const auto& bytes = item.entry.data) fetch_memory(bytes->data(), bytes->size());
 }
 
 }  // namespace
 
 EngineResult<std::vector<ApplyResult>> Applier::apply(std::span<const ApplyItem> items) {
-  if (auto done = decode(items); !done) return done.error();
-  fetch_metadata(items);
+  // A batch that holds a command of a newer version must leave no trace.
+  if (has_unknown_command(items)) return EngineError::kUnknownCommand;
   std::vector<ApplyResult> results;
   results.reserve(items.size());
+  const auto first_few = [](std::span<const ApplyItem> all) {
+    return all.first(std::min(all.size(), kDecodedAtOnce));
+  };
+  fetch_bytes(first_few(items));
+  for (std::span rest = items; !rest.empty();) {
+    const std::span some = first_few(rest);
+    rest = rest.subspan(some.size());
+    decode(some);
+    fetch_metadata(some);
+    if (auto done = apply_decoded(some, first_few(rest), results); !done) return done.error();
+  }
+  if (auto done = write_out(); !done) return done.error();
+  counters_.entries += items.size();
+  release_large(items.size());
+  return results;
+}
+
+EngineResult<void> Applier::apply_decoded(std::span<const ApplyItem> items,
+                                          std::span<const ApplyItem> upcoming,
+                                          std::vector<ApplyResult>& results) {
   Group* group = nullptr;
   for (std::size_t i = 0; i < items.size(); ++i) {
+    if (i < upcoming.size()) fetch_bytes(upcoming.subspan(i, 1));
     if (group == nullptr || group->id != items[i].group) group = groups_.find(items[i].group);
     if (group == nullptr) throw BrokenInvariant("apply: an entry of a group that is not here");
     if (items[i].entry.index != group->record.applied + 1) {
@@ -62,23 +64,19 @@ EngineResult<std::vector<ApplyResult>> Applier::apply(std::span<const ApplyItem>
     }
     items_.expect(std::span(keys_).subspan(decoded_[i].first_key, decoded_[i].keys),
                   std::span(names_).subspan(decoded_[i].first_key, decoded_[i].keys));
-    if (auto done = settle_before(*group, decoded_[i]); !done) return done.error();
+    if (auto done = settle_before(*group, decoded_[i]); !done) return done;
     if (auto done = apply_entry(*group, items[i].entry, decoded_[i], results.emplace_back()); !done)
-      return done.error();
+      return done;
     if (changes_.bytes() <= kBatchBytesMax) continue;
-    if (auto done = write_out(); !done) return done.error();
+    if (auto done = write_out(); !done) return done;
   }
-  if (auto done = write_out(); !done) return done.error();
-  counters_.entries += items.size();
-  release_large(items.size());
-  return results;
+  return {};
 }
 
-/// The buffers of small commands serve again; what is large or many is given back.
+/// The buffers of small commands serve again; what is large is given back.
 void Applier::release_large(std::size_t used) {
-  if (decoded_.size() > kDecodedKept) decoded_.resize(kDecodedKept);
-  for (std::size_t i = 0; i < std::min(used, decoded_.size()); ++i) {
-    Command& command = decoded_[i].command;
+  for (Decoded& decoded : std::span(decoded_).first(std::min(used, decoded_.size()))) {
+    Command& command = decoded.command;
     std::size_t held = command.prefix.capacity() + command.record.capacity() +
                        command.operations.capacity() * sizeof(Operation);
     for (const Operation& o : command.operations) held += o.key.capacity() + o.value.capacity();
@@ -88,47 +86,38 @@ void Applier::release_large(std::size_t used) {
   }
 }
 
-/// Asks for what the entries behind number `at` will be decoded from and into. Another thread wrote
-/// them. Each step follows a pointer that the one before it has fetched.
-void Applier::fetch_ahead(std::span<const ApplyItem> items, std::size_t at) const {
-  if (at + 3 < items.size()) {
-    fetch_memory(items[at + 3].entry.data.get(), sizeof(std::string));
-    fetch_memory(&decoded_[at + 3], sizeof(Decoded));
-  }
-  if (at + 2 < items.size()) {
-    if (const auto& bytes = items[at + 2].entry.data) fetch_memory(bytes->data(), bytes->size());
-    fetch_lists(decoded_[at + 2].command);
-  }
-  if (at + 1 < items.size()) fetch_texts(decoded_[at + 1].command);
+bool Applier::has_unknown_command(std::span<const ApplyItem> items) const {
+  // Another thread wrote the entries. The second loop follows a pointer that the first has fetched.
+  for (const ApplyItem& item : items) fetch_memory(item.entry.data.get(), sizeof(std::string));
+  for (const ApplyItem& item : items)
+    if (item.entry.data) fetch_memory(item.entry.data->data(), 2 * kEntryHeadBytes);
+  return std::ranges::any_of(items, [this](const ApplyItem& item) {
+    if (item.entry.kind != raft::EntryKind::kCommand || !item.entry.data) return false;
+    const auto split = split_entry(*item.entry.data);
+    if (!split) return split.error() == CommandError::kNewerVersion;
+    const auto level = glance_at_level(split->command);
+    if (level && *level <= std::min(level_max_, kNewestLevel)) return false;
+    const auto decoded = decode_command(split->command);
+    return decoded ? decoded->level > level_max_ : decoded.error() == CommandError::kNewerVersion;
+  });
 }
 
-EngineResult<void> Applier::decode(std::span<const ApplyItem> items) {
-  // All of them before the first is applied: a command of a newer version must leave no trace.
+void Applier::decode(std::span<const ApplyItem> items) {
   if (decoded_.size() < items.size()) decoded_.resize(items.size());
   for (std::size_t i = 0; i < items.size(); ++i) {
     Decoded& out = decoded_[i];
     out.readable = false;
     out.first_key = out.keys = 0;
-    fetch_ahead(items, i);
     const raft::Entry& entry = items[i].entry;
     if (entry.kind != raft::EntryKind::kCommand || !entry.data) continue;
     const auto split = split_entry(*entry.data);
-    if (!split) {
-      if (split.error() == CommandError::kNewerVersion) return EngineError::kUnknownCommand;
-      continue;
-    }
-    if (const auto decoded = decode_command(split->command, out.command); !decoded) {
-      if (decoded.error() == CommandError::kNewerVersion) return EngineError::kUnknownCommand;
-      continue;
-    }
-    if (out.command.level > level_max_) return EngineError::kUnknownCommand;
+    if (!split || !decode_command(split->command, out.command)) continue;
     out.stamp = split->stamp;
     out.readable = true;
   }
-  return {};
 }
 
-/// The look-ups of a batch wait for memory side by side, not one after the other.
+/// The look-ups of these entries wait for memory side by side, not one after the other.
 void Applier::fetch_metadata(std::span<const ApplyItem> items) {
   keys_.clear();
   names_.clear();
@@ -136,7 +125,7 @@ void Applier::fetch_metadata(std::span<const ApplyItem> items) {
   for (std::size_t i = 0; i < items.size(); ++i) {
     if (!decoded_[i].readable) continue;
     if (group == nullptr || group->id != items[i].group) group = groups_.find(items[i].group);
-    if (group == nullptr) return;  // apply() will say so
+    if (group == nullptr) return;  // apply_decoded() will say so
     const auto fetch = [&](const auto& operations) {
       for (const auto& o : operations) {
         keys_.push_back(o.key);
@@ -149,9 +138,7 @@ void Applier::fetch_metadata(std::span<const ApplyItem> items) {
     fetch(decoded_[i].command.txn.then);
     decoded_[i].keys = keys_.size() - decoded_[i].first_key;
   }
-  constexpr int kDepths = 3;  // Few buckets hold more entries.
-  for (int depth = 0; depth < kDepths; ++depth)
-    for (const MetadataTable::Name& name : names_) table_.fetch_entry(name, depth);
+  table_.fetch_entries(names_);
   items_.recent_records().fetch(names_);
 }
 

@@ -50,9 +50,13 @@ class Applier {
     std::size_t first_key = 0, keys = 0;  // its part of `keys_` and `names_`
   };
 
-  void fetch_ahead(std::span<const ApplyItem> items, std::size_t at) const;
-  EngineResult<void> decode(std::span<const ApplyItem> items);
+  [[nodiscard]] bool has_unknown_command(std::span<const ApplyItem> items) const;
+  void decode(std::span<const ApplyItem> items);
   void fetch_metadata(std::span<const ApplyItem> items);
+  /// The bytes of `upcoming` are fetched meanwhile.
+  EngineResult<void> apply_decoded(std::span<const ApplyItem> items,
+                                   std::span<const ApplyItem> upcoming,
+                                   std::vector<ApplyResult>& results);
   EngineResult<void> apply_entry(Group& group, const raft::Entry& entry, const Decoded& decoded,
                                  ApplyResult& result);
   EngineResult<Answer> apply_command(Group& group, const Stamp& stamp, const Command& command);
@@ -75,7 +79,7 @@ class Applier {
   Changes changes_;
   ItemStore items_;
   std::vector<Group*> touched_;
-  std::vector<Decoded> decoded_;            // of the items of this call
+  std::vector<Decoded> decoded_;            // of the items at hand
   std::vector<std::string_view> keys_;      // that they write
   std::vector<MetadataTable::Name> names_;  // of those keys
 };

@@ -22,11 +22,6 @@ MetadataTable::MetadataTable(std::size_t bytes_max, const HashKey& secret)
   free_ = add_place();
 }
 
-MetadataTable::Place& MetadataTable::at(Index place) const {
-  const Index before = std::bit_floor(place) & ~(kFirstSegment - 1);  // in earlier segments
-  return segments_[segment_of(place)][place - before];
-}
-
 /// The place that holds where the bucket begins.
 MetadataTable::Place& MetadataTable::bucket_of(const Name& name) const {
   const Index mask = std::bit_ceil(places_) - 1;
@@ -38,11 +33,22 @@ void MetadataTable::fetch_bucket(const Name& name) const {
   fetch_memory(&bucket_of(name));
 }
 
-void MetadataTable::fetch_entry(const Name& name, int depth) const {
-  Index place = bucket_of(name).first;
-  for (; depth > 0 && place != kNone; --depth)
-    place = at(place).name == name ? kNone : static_cast<Index>(at(place).next);
-  if (place != kNone) fetch_memory(&at(place));
+void MetadataTable::fetch_entries(std::span<const Name> names) const {
+  constexpr int kDepths = 3;  // Few buckets hold more entries.
+  const auto fetch = [this](Index index) {
+    const Place* const place = index == kNone ? nullptr : &at(index);
+    if (place != nullptr) fetch_memory(place);
+    return place;
+  };
+  std::array<const Place*, 32> places{};
+  while (!names.empty()) {
+    const std::span some = names.first(std::min(names.size(), places.size()));
+    names = names.subspan(some.size());
+    for (std::size_t i = 0; i < some.size(); ++i) places[i] = fetch(bucket_of(some[i]).first);
+    for (int depth = 1; depth < kDepths; ++depth)
+      for (std::size_t i = 0; i < some.size(); ++i)
+        if (places[i] != nullptr && places[i]->name != some[i]) places[i] = fetch(places[i]->next);
+  }
 }
 
 MetadataTable::Index MetadataTable::find_place(const Name& name) const {

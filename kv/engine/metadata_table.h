@@ -17,6 +17,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <span>
 #include <string_view>
 
 #include "cairn/kv/item.h"
@@ -48,10 +49,10 @@ class MetadataTable {
   Name name_of(raft::GroupId group, std::uint64_t generation, std::string_view key) const {
     return keyed_hash(secret_, group, generation, key);
   }
-  /// Says that find() is to come: the memory that it will touch may be fetched meanwhile. Each is
-  /// called for all the keys of a batch in turn, fetch_entry() for rising depths in the bucket.
+  /// Says that find() is to come: the memory that it will touch may be fetched meanwhile. The
+  /// first is called for each of some keys, and then the second for all of them.
   void fetch_bucket(const Name& name) const;
-  void fetch_entry(const Name& name, int depth) const;
+  void fetch_entries(std::span<const Name> names) const;
 
   /// Null: not known.
   Entry* find(const Name& name);
@@ -90,7 +91,11 @@ class MetadataTable {
   static std::size_t segment_of(Index place) {
     return static_cast<std::size_t>(std::bit_width(place / kFirstSegment));
   }
-  Place& at(Index place) const;
+  Place& at(Index place) const {
+    const std::size_t segment = segment_of(place);
+    const Index before = (kFirstSegment / 2 << segment) & ~(kFirstSegment - 1);  // in earlier ones
+    return segments_[segment][place - before];
+  }
   Place& bucket_of(const Name& name) const;
   Index find_place(const Name& name) const;
   Index add_place();

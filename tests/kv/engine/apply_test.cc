@@ -211,9 +211,9 @@ TEST_F(ApplyTest, NewerEntryOrCommand_InABatch_LeavesNoTrace) {
     ASSERT_EQ(newer[version_at], 1);
     newer[version_at] = kNewestLevel + 1;
     std::vector<ApplyItem> items;
-    items.push_back({kGroup, command_entry(2, last_revision() + 1, put("k", "after"))});
-    items.push_back({kGroup, command_entry(3, last_revision() + 2, put("k", "after"))});
-    items[1].entry.data = std::make_shared<const std::string>(newer);
+    for (raft::Index index = 2; index < 100; ++index)  // more than are decoded at once
+      items.push_back({kGroup, command_entry(index, last_revision() + index, put("k", "after"))});
+    items.back().entry.data = std::make_shared<const std::string>(newer);
     const auto results = engine_->apply(items);
     ASSERT_FALSE(results) << version_at;
     EXPECT_EQ(results.error(), EngineError::kUnknownCommand);
