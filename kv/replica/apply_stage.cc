@@ -8,7 +8,9 @@ namespace cairn::kv {
 namespace {
 
 constexpr std::ptrdiff_t kBatchMax = 256;
-constexpr std::size_t kGatheredBytesMax = 256u << 10;
+/// So much is worth two wake-ups. A follower then applies one round's entries while the next round
+/// is being synced; those of several rounds together would outlast the sync and delay its answer.
+constexpr std::size_t kGatheredBytesMax = 16u << 10;
 /// What home applies itself, while that costs no more than the way to the apply thread and back.
 constexpr std::size_t kHereMax = 8;
 constexpr std::size_t kHereBytesMax = 16u << 10;

@@ -100,6 +100,18 @@ TEST_F(ApplyStageTest, NobodyWaits_FewGather) {
   EXPECT_EQ(answers, 10u);
 }
 
+TEST_F(ApplyStageTest, NobodyWaits_TheRoundOfManyClientsDoesNotGather) {
+  Command put;
+  put.operations.push_back({Operation::Kind::kPut, "key", std::string(256, 'v')});
+  for (int client = 0; client < 64; ++client) {
+    stage->add(kGroup, {{++last, 1, raft::EntryKind::kCommand,
+                         make_entry(Stamp{last * 10, 0, 0}, encode_command(put))}});
+  }
+  stage->kick(false);
+  run_until_idle(home, apply);
+  EXPECT_EQ(answers, 64u);
+}
+
 // --- a node alone
 
 class ApplyStageAlone : public ApplyStageTest {
