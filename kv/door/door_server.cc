@@ -177,10 +177,11 @@ void DoorServer::begin_coded(const Ticket& ticket, const Coded& coded, Timeout t
   if (!request) return failed(ticket, Error(Errc::kBadRequest, "the request cannot be read"));
   Pending& pending = pending_[ticket.place];
   pending.partition = partition_for(*request, map_);
-  if (coded.session.client != 0) {
-    auto* txn = std::get_if<Txn>(&*request);
-    if (txn == nullptr)
-      return failed(ticket, Error(Errc::kBadRequest, "this request cannot have a session"));
+  auto* const txn = std::get_if<Txn>(&*request);
+  const bool numbered = coded.session.client != 0;
+  if (numbered && txn == nullptr)
+    return failed(ticket, Error(Errc::kBadRequest, "this request cannot have a session"));
+  if (txn != nullptr && (numbered || needs_log_entry(*txn))) {
     Command command = txn_command(*txn);
     command.session = coded.session;
     return submit(ticket, std::move(command), timeout, txn->explain);

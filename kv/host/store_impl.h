@@ -52,26 +52,28 @@ struct Store::Impl final : Driver {
   /// `begin` is called with the node and a callback, on the loop; `done` runs there too, once.
   /// After stop() there is no loop left and `done` runs inside this call.
   template <class T, class Begin>
-  void submit(Committed if_dropped, Callback<T> done, Begin begin, Host* embedder = nullptr) const {
+  void submit(Committed if_dropped, Callback<T> done, Begin&& begin,
+              Host* embedder = nullptr) const {
     auto answer = std::make_shared<OneAnswer<T>>(std::move(done), if_dropped, embedder);
     if (host->left_behind()) return answer->give(forked_away());
-    host->run(task_of(std::move(answer), std::move(begin)));
+    host->run(task_of(std::move(answer), std::forward<Begin>(begin)));
   }
   template <class T, class Begin>
-  [[nodiscard]] auto task_of(std::shared_ptr<OneAnswer<T>> answer, Begin begin) const {
-    return [h = host.get(), answer = std::move(answer), begin = std::move(begin)]() mutable {
-      answer->begin();
-      begin(h->node(), Callback<T>([answer](Result<T> r) { answer->give(std::move(r)); }));
-    };
+  [[nodiscard]] auto task_of(std::shared_ptr<OneAnswer<T>> answer, Begin&& begin) const {
+    return
+        [h = host.get(), answer = std::move(answer), begin = std::forward<Begin>(begin)]() mutable {
+          answer->begin();
+          begin(h->node(), Callback<T>([answer](Result<T> r) { answer->give(std::move(r)); }));
+        };
   }
   /// Takes a keep-alive that names no timeout, which need not wake the loop.
   void keep_alive(LeaseId lease, Callback<Reply>&& done) const;
 
   /// For callbacks of the embedding program.
   template <class T, class Begin>
-  void async(Committed if_dropped, Callback<T> done, Begin begin) const {
+  void async(Committed if_dropped, Callback<T> done, Begin&& begin) const {
     if (!done) done = [](Result<T>) {};
-    submit<T>(if_dropped, std::move(done), std::move(begin), host.get());
+    submit<T>(if_dropped, std::move(done), std::forward<Begin>(begin), host.get());
   }
 
   [[nodiscard]] std::optional<Error> refuse_waiting() const {

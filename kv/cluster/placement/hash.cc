@@ -31,7 +31,7 @@ std::uint32_t partition_at(std::uint64_t position, std::uint32_t partitions) {
 
 std::uint32_t partition_of(std::string_view key, std::uint32_t partitions,
                            const HashParams& params) {
-  return partition_at(hash_bytes(hashed_part(key), params), partitions);
+  return partitions == 1 ? 0 : partition_at(hash_bytes(hashed_part(key), params), partitions);
 }
 
 std::uint64_t partition_start(std::uint32_t partition, std::uint32_t partitions) {
