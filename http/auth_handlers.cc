@@ -114,7 +114,7 @@ void read_right(JsonReader& json, kv::Grant& grant) {
 kv::Grant read_grant(JsonReader& json) {
   kv::Grant grant;
   int prefixes = 0;
-  json.object([&](const std::string& name) {
+  json.object([&](std::string_view name) {
     if (name == "rights") return json.array([&] { read_right(json, grant); });
     if (name != "prefix" && name != "prefix_base64")
       return json.unknown(name, "known are prefix and rights");
@@ -149,7 +149,7 @@ void read_user_or_role(const Call& call, JsonReader& json, kv::AuthRequest& requ
   const bool is_post = call.method == Method::kPost;
   request.action = is_put ? actions.put : call.is_write() ? actions.remove : actions.show;
   int lists = 0;
-  json.object([&](const std::string& name) {
+  json.object([&](std::string_view name) {
     if (is_post && (name == "add" || name == "remove"))
       request.action = name == "add" ? actions.add : actions.take;
     else if (is_post)
@@ -169,7 +169,7 @@ void read_user_or_role(const Call& call, JsonReader& json, kv::AuthRequest& requ
 
 void read_new_token(JsonReader& json, kv::AuthRequest& request) {
   const bool is_first = request.action == AuthAction::kInit;
-  json.object([&](const std::string& name) {
+  json.object([&](std::string_view name) {
     if (name == "ttl") {
       request.ttl = json.duration();
       if (request.ttl.count() <= 0) json.complain("a token must last for some time");
@@ -224,7 +224,7 @@ std::optional<std::string> read_auth_request(const Call& call, kv::AuthRequest& 
   } else if (request.action == AuthAction::kInit || request.action == AuthAction::kCreateToken) {
     read_new_token(json, request);
   } else {
-    json.object([&](const std::string& name) { json.unknown(name, "this route takes none"); });
+    json.object([&](std::string_view name) { json.unknown(name, "this route takes none"); });
   }
   if (auto complaint = params.complaint()) return complaint;
   return json.finish();

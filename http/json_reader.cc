@@ -47,8 +47,8 @@ void JsonReader::too_many(std::size_t max) {
   complain("the list has more than " + std::to_string(max) + " elements");
 }
 
-void JsonReader::was_in_member(const std::string& name) {
-  if (!std::exchange(name_is_told_, false)) place_.insert(0, "." + name);
+void JsonReader::was_in_member(std::string_view name) {
+  if (!std::exchange(name_is_told_, false)) place_.insert(0, "." + std::string(name));
 }
 
 void JsonReader::was_in_element(std::size_t index) {
@@ -80,13 +80,14 @@ bool JsonReader::open(char begin, char end, const char* what) {
   return !complaint_ && !take(end);
 }
 
-std::string JsonReader::member_name(std::size_t first) {
-  if (!at('"')) expect('"', "a name in double quotes");
-  std::string name = string();
+std::string_view JsonReader::member_name(std::size_t first) {
+  expect('"', "a name in double quotes");
+  const auto plain = rest_if_plain();
+  const std::string_view name = plain ? *plain : unescaped_names_.emplace_front(rest_of_string());
   expect(':', "a colon after a name");
   if (std::find(names_.begin() + static_cast<std::ptrdiff_t>(first), names_.end(), name) !=
       names_.end())
-    complain("the field \"" + name + "\" comes twice");
+    complain("the field \"" + std::string(name) + "\" comes twice");
   if (names_.empty()) names_.reserve(8);
   names_.push_back(name);
   return name;
@@ -128,9 +129,15 @@ bool JsonReader::escape(std::string& out) {
 
 std::string JsonReader::string() {
   expect('"', "a string");
+  const auto plain = rest_if_plain();
+  return plain ? std::string(*plain) : rest_of_string();
+}
+
+// Reads what follows the opening quote of a string, unless it has anything but plain ASCII.
+std::optional<std::string_view> JsonReader::rest_if_plain() {
   const std::size_t plain = plain_prefix_size(text_);
-  if (plain == text_.size() || text_[plain] != '"') return rest_of_string();
-  std::string whole(text_.data(), plain);
+  if (plain == text_.size() || text_[plain] != '"') return std::nullopt;
+  const std::string_view whole(text_.data(), plain);
   text_.remove_prefix(plain + 1);
   return whole;
 }
@@ -173,8 +180,8 @@ std::string JsonReader::base64() {
 
 // Returns nothing for a number with a leading zero, which JSON does not allow.
 std::string_view JsonReader::bare_number() {
-  const std::string_view number(text_.begin(),
-                                std::find_if_not(text_.begin(), text_.end(), is_number_byte));
+  const std::string_view number(
+      text_.begin(), std::ranges::find_if_not(text_, [](char c) { return is_number_byte(c); }));
   text_.remove_prefix(number.size());
   const std::string_view digits = number.substr(number.starts_with('-') ? 1 : 0);
   if (digits.size() > 1 && digits[0] == '0' && digits[1] != '.') return {};

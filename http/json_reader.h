@@ -5,6 +5,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <forward_list>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -26,7 +27,7 @@ class JsonReader {
     if (!open('{', '}', "an object")) return;
     const std::size_t first = names_.size();
     do {
-      const std::string name = member_name(first);
+      const std::string_view name = member_name(first);
       if (complaint_) return;
       member(name);
       if (complaint_) return was_in_member(name);
@@ -92,10 +93,11 @@ class JsonReader {
   }
   void expected(const char* what);
   bool open(char begin, char end, const char* what);
-  std::string member_name(std::size_t first);
+  std::string_view member_name(std::size_t first);
   void too_many(std::size_t max);
-  void was_in_member(const std::string& name);
+  void was_in_member(std::string_view name);
   void was_in_element(std::size_t index);
+  std::optional<std::string_view> rest_if_plain();
   std::string rest_of_string();
   bool escape(std::string& out);
   std::optional<std::uint32_t> code_unit();
@@ -104,7 +106,8 @@ class JsonReader {
   Integer integer(const char* what);
 
   std::string_view text_;
-  std::vector<std::string> names_;  // of the objects that are open, the innermost last
+  std::vector<std::string_view> names_;  // of the objects that are open, the innermost last
+  std::forward_list<std::string> unescaped_names_;  // Other names stand in the text as they are.
   std::optional<std::string> complaint_;
   std::string place_;  // of the complaint; it is put together on the way out
   bool name_is_told_ = false;

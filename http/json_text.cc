@@ -193,7 +193,7 @@ void append_json_bytes(std::string& out, std::string_view name, std::string_view
 void append_number(std::string& out, std::uint64_t n) {
   char text[20];
   const auto end = std::to_chars(text, text + sizeof text, n).ptr;
-  out.append(text, end);
+  out.append(text, static_cast<std::size_t>(end - text));
 }
 
 void append_number_or_null(std::string& out, std::uint64_t n) {

@@ -59,7 +59,7 @@ std::string render_inspected_lease(const kv::Lease& lease) {
 
 std::optional<std::string> read_grant(std::string_view body, kv::LeaseRequest& request) {
   JsonReader json(body.empty() ? "{}" : body);
-  json.object([&](const std::string& name) {
+  json.object([&](std::string_view name) {
     if (name == "ttl")
       request.ttl = read_ttl(json);
     else if (name == "near" && request.near.empty())

@@ -33,7 +33,7 @@ std::string read_peer(JsonReader& json) {
 
 kv::NewMember read_member(JsonReader& json) {
   kv::NewMember member;
-  json.object([&](const std::string& name) {
+  json.object([&](std::string_view name) {
     if (name == "id")
       member.id = json.number();
     else if (name == "peer")
@@ -48,7 +48,7 @@ kv::NewMember read_member(JsonReader& json) {
 
 kv::Member read_address(JsonReader& json) {
   kv::Member member;
-  json.object([&](const std::string& name) {
+  json.object([&](std::string_view name) {
     if (name == "id")
       member.id = json.number();
     else if (name == "peer")
@@ -61,7 +61,7 @@ kv::Member read_address(JsonReader& json) {
 
 std::optional<std::string> read_change(std::string_view body, kv::MemberChange& change) {
   JsonReader json(body);
-  json.object([&](const std::string& name) {
+  json.object([&](std::string_view name) {
     if (name == "add")
       json.array([&] { change.add.push_back(read_member(json)); });
     else if (name == "remove")
@@ -102,7 +102,7 @@ void promote(HandlerContext& context, const Call& call, Responder respond) {
   kv::MemberChange change;
   change.promote = *node;
   JsonReader json(call.body.empty() ? std::string_view("{}") : std::string_view(call.body));
-  json.object([&](const std::string& name) {
+  json.object([&](std::string_view name) {
     if (name == "dry_run")
       change.dry_run = json.boolean();
     else
@@ -119,7 +119,7 @@ void move_leader(HandlerContext& context, const Call& call, Responder respond) {
     return answer_bad_request(call, "the partition must be a number from 0 to 4095", respond);
   std::optional<std::uint64_t> to;
   JsonReader json(call.body);
-  json.object([&](const std::string& name) {
+  json.object([&](std::string_view name) {
     if (name == "to")
       to = json.number();
     else
@@ -148,7 +148,7 @@ void compare(HandlerContext& context, const Call& call, Responder respond) {
         call, "the partition must be a number from 0 to 4095, or \"metadata\"", respond);
   wish.partition = static_cast<std::uint32_t>(*partition);
   JsonReader json(call.body);
-  json.object([&](const std::string& name) {
+  json.object([&](std::string_view name) {
     if (name == "node")
       wish.node = json.number();
     else if (name == "deep" && !wish.heal)

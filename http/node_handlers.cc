@@ -28,7 +28,7 @@ void drain(HandlerContext& context, const Call& call, const Responder& respond) 
   }
   std::uint64_t seconds = 0;
   JsonReader json(call.body.empty() ? std::string_view("{}") : std::string_view(call.body));
-  json.object([&](const std::string& name) {
+  json.object([&](std::string_view name) {
     if (name == "seconds")
       seconds = json.number();
     else
@@ -46,7 +46,7 @@ void log_level(HandlerContext& context, const Call& call, const Responder& respo
   if (call.method == Method::kPut) {
     std::string wanted;
     JsonReader json(call.body);
-    json.object([&](const std::string& name) {
+    json.object([&](std::string_view name) {
       if (name == "level")
         wanted = json.string();
       else
@@ -66,7 +66,7 @@ void log_level(HandlerContext& context, const Call& call, const Responder& respo
 /// Answers when the compaction has ended. It goes on if the client hangs up.
 void compact(HandlerContext& context, const Call& call, const Responder& respond) {
   JsonReader json(call.body.empty() ? std::string_view("{}") : std::string_view(call.body));
-  json.object([&](const std::string& name) { json.unknown(name, "a compaction takes none"); });
+  json.object([&](std::string_view name) { json.unknown(name, "a compaction takes none"); });
   if (auto complaint = json.finish())
     return answer_bad_request(call, std::move(*complaint), respond);
   context.backend.compact([respond](const kv::Result<kv::CompactResult>& result) {

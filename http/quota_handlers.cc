@@ -48,7 +48,7 @@ std::optional<std::uint64_t> read_quota_bound(JsonReader& json) {
 
 std::optional<std::string> read_quota_bounds(const std::string& body, kv::QuotaRequest& request) {
   JsonReader json(body);
-  json.object([&](const std::string& name) {
+  json.object([&](std::string_view name) {
     if (name == "keys_max")
       request.keys_max = read_quota_bound(json);
     else if (name == "bytes_max")

@@ -38,7 +38,7 @@ void change_history(Backend& backend, Call&& call, const Responder& respond) {
   std::optional<std::chrono::milliseconds> window;
   std::optional<std::uint64_t> bytes_max;
   JsonReader json(call.body);
-  json.object([&](const std::string& name) {
+  json.object([&](std::string_view name) {
     if (name == "window")
       window = json.duration();
     else if (name == "bytes_max")
