@@ -55,9 +55,12 @@ void KeyChooser::insert_ended(std::uint64_t key) {
 void append_key(std::string& out, std::uint64_t key, std::size_t size) {
   out += 'k';
   out.append(size - 1, '0');
-  for (std::size_t at = out.size(); key != 0; key /= 10) {
-    out[--at] = static_cast<char>('0' + key % 10);
-  }
+  write_key_number(out, key);
+}
+
+void write_key_number(std::string& out, std::uint64_t key) {
+  for (char* at = out.data() + out.size(); key != 0; key /= 10)
+    *--at = static_cast<char>('0' + key % 10);
 }
 
 std::size_t key_size_min(std::uint64_t keys) {

@@ -49,6 +49,8 @@ class KeyChooser {
 
 /// "k000000000000042": `size` characters.
 void append_key(std::string& out, std::uint64_t key, std::size_t size);
+/// Makes key number 0, with which `out` ends, the one of this number.
+void write_key_number(std::string& out, std::uint64_t key);
 /// Digits that the last key needs, with its letter.
 [[nodiscard]] std::size_t key_size_min(std::uint64_t keys);
 

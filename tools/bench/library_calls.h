@@ -79,7 +79,7 @@ inline kv::Txn declared(const Transaction& txn) {
   out.then.reserve(txn.parts.size());
   if (txn.shape == Transaction::Shape::kGuarded) out.conditions.reserve(txn.parts.size());
   for (const Transaction::Part& part : txn.parts) {
-    if (!part.put.empty()) out.then.push_back(kv::TxnOp::put(part.key, part.put));
+    if (part.writes()) out.then.push_back(kv::TxnOp::put(part.key, value_of(part)));
     if (txn.shape == Transaction::Shape::kRead) out.then.push_back(kv::TxnOp::get(part.key));
     if (txn.shape != Transaction::Shape::kGuarded) continue;
     out.conditions.push_back(kv::Compare::revision_is(part.key, part.before.revision));

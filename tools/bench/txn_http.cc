@@ -4,6 +4,7 @@
 #include <charconv>
 #include <cstddef>
 
+#include "tools/bench/values.h"
 #include "tools/lib/base64.h"
 #include "tools/lib/json_view.h"
 
@@ -49,7 +50,9 @@ constexpr TxnDialect kCairnDialect{
                  std::to_string(part.before.revision), "}");
     },
     [](std::string& out, const TxnPart& part) {
-      append_all(out, R"({"put":")", part.key, R"(","value":")", part.put, R"("})");
+      append_all(out, R"({"put":")", part.key, R"(","value":")");
+      append_value(out, part);
+      out += R"("})";
     },
     [](std::string& out, const TxnPart& part) {
       append_all(out, R"({"get":")", part.key, R"("})");
@@ -71,7 +74,7 @@ constexpr TxnDialect kEtcdDialect{
     },
     [](std::string& out, const TxnPart& part) {
       append_all(out, R"({"request_put":{"key":")", base64_encode(part.key), R"(","value":")",
-                 base64_encode(part.put), R"("}})");
+                 base64_encode(value_of(part)), R"("}})");
     },
     [](std::string& out, const TxnPart& part) {
       append_all(out, R"({"request_range":{"key":")", base64_encode(part.key), R"("}})");
@@ -91,7 +94,7 @@ void append_txn(std::string& out, const TxnDialect& dialect, const Transaction& 
   const auto add_list = [&](std::string_view name, decltype(dialect.put) member) {
     append_all(body, body.empty() ? "{\"" : ",\"", name, "\":[");
     for (const TxnPart& part : txn.parts) {
-      if (member == dialect.put && part.put.empty()) continue;
+      if (member == dialect.put && !part.writes()) continue;
       if (body.back() != '[') body += ',';
       member(body, part);
     }

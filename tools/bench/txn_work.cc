@@ -32,33 +32,38 @@ std::uint64_t balance_of(std::string_view value) {
   return stamp == 0 ? kOpeningBalance : stamp;
 }
 
+std::string first_account_key(const Work& work) {
+  std::string key(kTxnTag);
+  append_key(key, 0, work.key_size - kTxnTag.size());
+  return key;
+}
+
 }  // namespace
 
 TxnWork::TxnWork(const Work& work, bool check, std::uint64_t nonce)
     : work_(work),
       check_(check),
       list_prefix_(std::string(kTxnTag) + "list/" + std::to_string(nonce) + "/"),
+      first_account_(first_account_key(work)),
       values_(work.value_size, work.seed),
       accounts_(work.keys) {
   for (std::uint32_t i = 0; i < lists_.size(); ++i) lists_[i].id = i;
 }
 
 Transaction::Part TxnWork::account_part(std::uint64_t account) const {
-  Transaction::Part part{.number = account, .key = std::string(kTxnTag)};
-  append_key(part.key, account, work_.key_size - kTxnTag.size());
+  Transaction::Part part{.number = account, .key = first_account_};
+  write_key_number(part.key, account);
   return part;
 }
 
-std::string TxnWork::value_of(std::uint64_t balance) const {
-  std::string value = values_.at(balance);
-  write_stamp(value.data(), balance);
-  return value;
+void TxnWork::set_balance(Transaction::Part& part, std::uint64_t balance) const {
+  part.filler = values_.at(balance);
+  part.balance = balance;
 }
 
 TxnWork::Ptr TxnWork::open_account(std::uint64_t account) const {
   Transaction txn{Transaction::Shape::kBlind, false, {account_part(account)}};
-  txn.parts[0].put = value_of(kOpeningBalance);
-  txn.parts[0].balance = kOpeningBalance;
+  set_balance(txn.parts[0], kOpeningBalance);
   return std::make_shared<Transaction>(std::move(txn));
 }
 
@@ -100,13 +105,11 @@ TxnWork::Ptr TxnWork::transfer(AccountPair pair, bool reads_on_conflict, Random&
   const std::uint64_t amount = std::min(1 + random.below(kAmountMax), accounts_[from].balance - 1);
   auto txn = std::make_shared<Transaction>();
   txn->reads_on_conflict = reads_on_conflict;
-  txn->parts.reserve(2);
   for (const std::uint64_t account : {from, to}) {
     const Account& known = accounts_[account];
     Transaction::Part& part = txn->parts.emplace_back(account_part(account));
     part.before.revision = known.revision;
-    part.balance = account == from ? known.balance - amount : known.balance + amount;
-    part.put = value_of(part.balance);
+    set_balance(part, account == from ? known.balance - amount : known.balance + amount);
   }
   return txn;
 }
@@ -120,7 +123,7 @@ TxnWork::Ptr TxnWork::use_lists(Transaction::Shape shape, Random& random) {
     const OpenList& list = lists_[slot];
     Transaction::Part part{list.id, list_prefix_ + std::to_string(list.id), list.seen};
     if (shape == Transaction::Shape::kGuarded && (slot == first || random.below(2) == 0))
-      part.put = list.seen.value + std::to_string(++last_element_) + " ";
+      part.list = list.seen.value + std::to_string(++last_element_) + " ";
     txn->parts.push_back(std::move(part));
   }
   return txn;
@@ -152,8 +155,8 @@ void TxnWork::learn_accounts(const Transaction& txn, const Outcome& outcome) {
 void TxnWork::learn_lists(const Transaction& txn, const Outcome& outcome) {
   for (std::size_t i = 0; i < txn.parts.size(); ++i) {
     const Transaction::Part& part = txn.parts[i];
-    if (outcome.seen.empty() && part.put.empty()) continue;
-    Seen now = outcome.seen.empty() ? Seen{outcome.revision, part.put} : outcome.seen[i];
+    if (outcome.seen.empty() && !part.writes()) continue;
+    Seen now = outcome.seen.empty() ? Seen{outcome.revision, part.list} : outcome.seen[i];
     OpenList& list = lists_[part.number % lists_.size()];
     if (list.id != part.number || now.revision <= list.seen.revision) continue;
     list.seen = std::move(now);
@@ -177,7 +180,7 @@ void TxnWork::record(const Operation& operation, const Outcome& outcome, Clock::
     const Transaction::Part& part = txn.parts[i];
     const auto list = static_cast<std::uint32_t>(part.number);
     appends.steps.push_back({list, 0, elements_of(part.before.value)});
-    if (!part.put.empty()) appends.steps.push_back({list, elements_of(part.put).back()});
+    if (part.writes()) appends.steps.push_back({list, elements_of(part.list).back()});
     if (!outcome.seen.empty()) reads.steps.push_back({list, 0, elements_of(outcome.seen[i].value)});
   }
   if (txn.shape == Transaction::Shape::kGuarded) history_.add(appends);

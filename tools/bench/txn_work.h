@@ -72,7 +72,7 @@ class TxnWork {
 
   [[nodiscard]] AccountPair choose_accounts(KeyChooser& chooser, Random& random) const;
   [[nodiscard]] Transaction::Part account_part(std::uint64_t account) const;
-  [[nodiscard]] std::string value_of(std::uint64_t balance) const;
+  void set_balance(Transaction::Part& part, std::uint64_t balance) const;
   [[nodiscard]] Ptr transfer(AccountPair pair, bool reads_on_conflict, Random& random);
   [[nodiscard]] Ptr use_lists(Transaction::Shape shape, Random& random);
   void learn_accounts(const Transaction& txn, const Outcome& outcome);
@@ -83,6 +83,7 @@ class TxnWork {
   const Work& work_;
   const bool check_;
   const std::string list_prefix_;
+  const std::string first_account_;  // its key
   const ValuePool values_;
 
   std::mutex mutex_;  // guards what follows

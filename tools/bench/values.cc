@@ -27,7 +27,21 @@ void ValuePool::append(std::string& out, const Operation& operation) const {
   }
 }
 
+void append_value(std::string& out, const Transaction::Part& part) {
+  const std::size_t at = out.size();
+  out += part.filler.empty() ? part.list : part.filler;
+  if (!part.filler.empty()) write_stamp(out.data() + at, part.balance);
+}
+
+std::string value_of(const Transaction::Part& part) {
+  if (part.filler.empty()) return part.list;
+  std::string value(part.filler);
+  write_stamp(value.data(), part.balance);
+  return value;
+}
+
 void write_stamp(char* to, std::uint64_t stamp) {
+#pragma GCC unroll 16
   for (int shift = 60; shift >= 0; shift -= 4) *to++ = "0123456789abcdef"[(stamp >> shift) & 15];
 }
 

@@ -24,6 +24,10 @@ class ValuePool {
   std::vector<std::string> values_;
 };
 
+/// Appends the value that a transaction gives one of its keys.
+void append_value(std::string& out, const Transaction::Part& part);
+[[nodiscard]] std::string value_of(const Transaction::Part& part);
+
 /// A stamp is the first 16 characters of a value, in hex.
 constexpr std::size_t kStampSize = 16;
 void write_stamp(char* to, std::uint64_t stamp);

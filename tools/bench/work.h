@@ -2,6 +2,7 @@
 #pragma once
 
 #include <array>
+#include <boost/container/static_vector.hpp>
 #include <chrono>
 #include <cstdint>
 #include <memory>
@@ -88,12 +89,15 @@ struct Transaction {
     std::uint64_t number = 0;  // of the account or the list
     std::string key{};
     Seen before{};
-    std::string put{};          // empty: the key is not written
-    std::uint64_t balance = 0;  // that `put` gives an account
+    std::string list{};         // the new value of a list
+    std::string_view filler{};  // the new value of an account, but for its stamp
+    std::uint64_t balance = 0;  // that stamp
+
+    [[nodiscard]] bool writes() const { return !list.empty() || !filler.empty(); }
   };
   Shape shape = Shape::kGuarded;
   bool of_lists = false;
-  std::vector<Part> parts{};
+  boost::container::static_vector<Part, 2> parts{};
   bool reads_on_conflict = true;  // A guarded one then reads its keys instead.
 };
 
