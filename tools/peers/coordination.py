@@ -7,7 +7,7 @@ from bench import GATEWAY, Bench
 from machine import Failed
 from result import Row
 from servers import Cairn, Etcd
-from turns import Side, add_turns
+from turns import Side, add_turns, await_first_scrub
 
 ACCOUNTS = 20_000
 TRANSFER_BYTES = 560  # With its key, such a value has as many bytes as a transfer's six texts.
@@ -36,6 +36,7 @@ def txn_and_put(bench: Bench) -> None:
     """A transfer has two conditions and two puts. Only committed ones count."""
     keys = ["--keys", bench.keys(ACCOUNTS)]
     with bench.running(Cairn(bench.base, 3, name="txn"), Cairn(bench.base, 3)) as (ours, theirs):
+        await_first_scrub([ours, theirs])
         for name, native in (("HTTP", False), ("native", True)):
             row = bench.row(f"transfers, {name}, 64 clients", "1/s", "puts", 0.75, note=AMONG)
             add_turns(bench, row, Side(ours, [*keys, "--workload", "txn"], native),
@@ -66,6 +67,7 @@ def beside(bench: Bench, ours: Cairn, theirs: Cairn, other_side: str,
            aims: list[tuple[str, str, float]]) -> None:
     """Compares two clusters over HTTP. An aim is a workload, the name of its row and a ratio."""
     with bench.running(ours, theirs):
+        await_first_scrub([ours, theirs])
         for cluster in (ours, theirs):
             bench.load(cluster, bench.keys(100_000))
         for workload, work, target in aims:

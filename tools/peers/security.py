@@ -14,7 +14,7 @@ from coordination import add_rounds
 from machine import Failed, cpu_seconds
 from servers import BIN, Cairn, wait_for
 from stalls import decoy, stalled_handshakes
-from turns import Side, add_turns
+from turns import Side, add_turns, await_first_scrub
 
 KEYS = 20_000
 WORK = {"put": "puts", "get": "linearizable gets"}
@@ -95,6 +95,7 @@ def compare(bench: Bench, ours: Guarded, what: str, other_side: str, target: flo
 
     plain = Guarded(bench, "plain")
     with bench.running(ours, plain):
+        await_first_scrub([ours, plain])
         if rights_on:
             ours.turn_rights_on()
         for cluster in (ours, plain):

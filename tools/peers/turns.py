@@ -17,7 +17,7 @@ from dataclasses import dataclass
 import loads
 from bench import Bench
 from result import Row
-from servers import Cairn
+from servers import Cairn, wait_for
 
 TURN_SECONDS = 0.1  # far below the election timeout
 
@@ -28,6 +28,17 @@ class Side:
     cluster: Cairn
     arguments: Sequence[object]
     native: bool = False
+
+
+def await_first_scrub(clusters: Sequence[Cairn]) -> None:
+    """A node scrubs all that it holds two seconds after its start. If one cluster had its keys by
+    then and the other did not, only the first would be measured with a scrub under way."""
+    for cluster in clusters:
+        def has_scrubbed(one: Cairn = cluster) -> bool:
+            return all(sum(one.metric(node, "cairn_scrub_passes_total").values())
+                       for node in one.processes)
+
+        wait_for(has_scrubbed, 30, f"{cluster.name} has ended its first scrub")
 
 
 def signal_all(pids: list[int], number: signal.Signals) -> None:
