@@ -11,6 +11,8 @@ constexpr std::ptrdiff_t kBatchMax = 256;
 /// So much is worth two wake-ups. A follower then applies one round's entries while the next round
 /// is being synced; those of several rounds together would outlast the sync and delay its answer.
 constexpr std::size_t kGatheredBytesMax = 16u << 10;
+/// A batch of so many bytes that somebody waits for has at least two pieces.
+constexpr std::size_t kHalvedBytesMin = 32u << 10;
 /// What home applies itself, while that costs no more than the way to the apply thread and back.
 constexpr std::size_t kHereMax = 8;
 constexpr std::size_t kHereBytesMax = 16u << 10;
@@ -90,11 +92,12 @@ void ApplyStage::kick(bool hurried) {
 
 /// In pieces: those in front have their answers while the rest is applied.
 void ApplyStage::push_pending() {
-  hurried_ = false;
   const std::size_t bytes = std::exchange(pending_bytes_, 0);
+  const bool halved = std::exchange(hurried_, false) && bytes >= kHalvedBytesMin;
   Batch rest = std::exchange(pending_, {});
+  const std::ptrdiff_t piece = halved ? std::min(kBatchMax, (std::ssize(rest) + 1) / 2) : kBatchMax;
   for (auto from = rest.begin(); from != rest.end();) {
-    const auto to = from + std::min<std::ptrdiff_t>(kBatchMax, rest.end() - from);
+    const auto to = from + std::min(piece, rest.end() - from);
     start_batch(Batch(std::make_move_iterator(from), std::make_move_iterator(to)), bytes);
     from = to;
   }

@@ -58,6 +58,14 @@ class ApplyStageTest : public ::testing::Test {
                          make_entry(Stamp{last * 10, 0, 0}, encode_command(command))}});
     stage->kick(true);
   }
+  void commit_puts(int entries, std::size_t value_bytes) {
+    Command put;
+    put.operations.push_back({Operation::Kind::kPut, "key", std::string(value_bytes, 'v')});
+    for (; entries > 0; --entries) {
+      stage->add(kGroup, {{++last, 1, raft::EntryKind::kCommand,
+                           make_entry(Stamp{last * 10, 0, 0}, encode_command(put))}});
+    }
+  }
   raft::Index applied() const { return engine.state().applied; }
 
   test::SmallEngine engine{{1}};
@@ -100,13 +108,18 @@ TEST_F(ApplyStageTest, NobodyWaits_FewGather) {
   EXPECT_EQ(answers, 10u);
 }
 
+TEST_F(ApplyStageTest, RoundOfLargerWrites_OneHalfIsAnswered_WhileTheOtherIsApplied) {
+  commit_puts(64, 600);
+  stage->kick(true);
+  ASSERT_TRUE(apply.run_one());
+  home.run_all();
+  EXPECT_EQ(answers, 32u);
+  run_until_idle(home, apply);
+  EXPECT_EQ(answers, 64u);
+}
+
 TEST_F(ApplyStageTest, NobodyWaits_TheRoundOfManyClientsDoesNotGather) {
-  Command put;
-  put.operations.push_back({Operation::Kind::kPut, "key", std::string(256, 'v')});
-  for (int client = 0; client < 64; ++client) {
-    stage->add(kGroup, {{++last, 1, raft::EntryKind::kCommand,
-                         make_entry(Stamp{last * 10, 0, 0}, encode_command(put))}});
-  }
+  commit_puts(64, 256);
   stage->kick(false);
   run_until_idle(home, apply);
   EXPECT_EQ(answers, 64u);
