@@ -2,6 +2,7 @@
 
 #include <boost/asio/buffer.hpp>
 #include <boost/beast/http/basic_parser.hpp>
+#include <boost/version.hpp>
 
 #include "http/bearer.h"
 
@@ -102,6 +103,9 @@ class HeadParser final : public beast_http::basic_parser<true> {
     return body.size();
   }
   void on_finish_impl(error_code&) override {}
+#if BOOST_VERSION >= 109000
+  void on_trailer_field_impl(beast_http::field, string_view, string_view, error_code&) override {}
+#endif
 
   Request& request_;
 };

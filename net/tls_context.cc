@@ -6,9 +6,11 @@
 
 #include <algorithm>
 #include <array>
+#include <boost/throw_exception.hpp>
 #include <cerrno>
 #include <cstdio>
 #include <ctime>
+#include <stdexcept>
 #include <string_view>
 #include <system_error>
 #include <utility>
@@ -121,7 +123,7 @@ struct ContextDraft {
     while (X509* const read = PEM_read_bio_X509(source.get(), nullptr, no_passphrase, nullptr)) {
       const std::unique_ptr<X509, void (*)(X509*)> one(read, X509_free);
       expires = std::min(expires.value_or(WallTime::max()), end_of(read));
-      if (X509_cmp_current_time(X509_get0_notAfter(read)) < 0)
+      if (ASN1_TIME_cmp_time_t(X509_get0_notAfter(read), std::time(nullptr)) < 0)
         return cert.says("has a certificate that has expired: make a new one");
       if (std::exchange(first, false) ? SSL_CTX_use_certificate(context.get(), read) != 1
                                       : SSL_CTX_add1_chain_cert(context.get(), read) != 1)
@@ -177,13 +179,17 @@ struct ContextDraft {
 
 }  // namespace
 
-boost::system::result<std::shared_ptr<TlsContext>, std::string> TlsContext::load(
+void throw_exception_from_error(const TlsLoadError& error, const boost::source_location& where) {
+  boost::throw_with_location(std::runtime_error(error.message), where);
+}
+
+boost::system::result<std::shared_ptr<TlsContext>, TlsLoadError> TlsContext::load(
     Settings settings) {
   // A handler at exit would free OpenSSL's state under threads that still use it.
   OPENSSL_init_ssl(OPENSSL_INIT_NO_ATEXIT, nullptr);
   std::shared_ptr<TlsContext> context(new TlsContext(std::move(settings)));
   context->reload();
-  if (!context->current_) return context->status_.reload_error;
+  if (!context->current_) return TlsLoadError{context->status_.reload_error};
   return context;
 }
 

@@ -28,6 +28,14 @@ struct TlsFiles {
   std::string ca{};  // the authorities that are trusted, and their revocation lists
 };
 
+/// Names the file that cannot be used, and says what is wrong with it. It never quotes the file.
+struct TlsLoadError {
+  std::string message;
+};
+/// Boost calls this for value() of a result that holds the error.
+[[noreturn]] void throw_exception_from_error(const TlsLoadError& error,
+                                             const boost::source_location& where);
+
 /// A certificate that has such a URI among its names speaks for that node alone.
 inline constexpr std::string_view kNodeUriPrefix = "cairn://node/";
 [[nodiscard]] inline std::string node_uri(std::uint64_t node) {
@@ -61,8 +69,7 @@ class TlsContext {
     bool requires_certificate = false;
   };
 
-  /// The error names the file and says what is wrong with it. It never quotes the file.
-  [[nodiscard]] static boost::system::result<std::shared_ptr<TlsContext>, std::string> load(
+  [[nodiscard]] static boost::system::result<std::shared_ptr<TlsContext>, TlsLoadError> load(
       Settings settings);
 
   /// Reads the files again, and uses them for new connections if they have changed and fit together

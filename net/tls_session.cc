@@ -4,6 +4,7 @@
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 
+#include <ctime>
 #include <utility>
 
 #include "net/address.h"
@@ -78,9 +79,11 @@ constexpr unsigned kHostRules =
     X509_CHECK_FLAG_NEVER_CHECK_SUBJECT | X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS;
 
 bool expect_host(SSL* ssl, const std::string& host) {
-  if (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), host.c_str()) == 1) return true;
-  SSL_set_hostflags(ssl, kHostRules);
-  return SSL_set1_host(ssl, host.c_str()) == 1 && SSL_set_tlsext_host_name(ssl, host.c_str()) == 1;
+  X509_VERIFY_PARAM* const rules = SSL_get0_param(ssl);
+  if (X509_VERIFY_PARAM_set1_ip_asc(rules, host.c_str()) == 1) return true;
+  X509_VERIFY_PARAM_set_hostflags(rules, kHostRules);
+  return X509_VERIFY_PARAM_set1_host(rules, host.data(), host.size()) == 1 &&
+         SSL_set_tlsext_host_name(ssl, host.c_str()) == 1;
 }
 
 long on_wire_control(BIO* /*wire*/, int command, long /*number*/, void* /*data*/) {
@@ -160,7 +163,7 @@ void TlsSession::handshake() {
   if (result != 1) return judge(result);
   // A resumed session does not check the certificate again, and that may have ended since.
   const X509* const shown = SSL_get0_peer_certificate(ssl_);
-  if (shown != nullptr && X509_cmp_current_time(X509_get0_notAfter(shown)) < 0)
+  if (shown != nullptr && ASN1_TIME_cmp_time_t(X509_get0_notAfter(shown), std::time(nullptr)) < 0)
     return fail("tls_expired");
   established_ = true;
   context_->count_handshake(SSL_session_reused(ssl_) == 1);

@@ -179,7 +179,7 @@ Result<Client> client::connect(std::vector<std::string> endpoints, const ClientO
   if (const auto& files = options.tls) {
     auto loaded =
         net::TlsContext::load({net::TlsRole::kClient, {files->cert, files->key, files->ca}});
-    if (!loaded) return Error(Errc::kConfiguration, "tls: " + loaded.error());
+    if (!loaded) return Error(Errc::kConfiguration, "tls: " + loaded.error().message);
     tls = std::move(*loaded);
   }
   return Client::Impl::await_first_node(std::make_shared<Client::Impl>(

@@ -28,7 +28,7 @@ Result<std::shared_ptr<net::TlsContext>> load_context(const char* option, const 
   if (!tls.given()) return nullptr;
   settings.files = {tls.cert, tls.key, tls.ca};
   auto loaded = net::TlsContext::load(std::move(settings));
-  if (!loaded) return Error(Errc::kConfiguration, option + (": " + loaded.error()));
+  if (!loaded) return Error(Errc::kConfiguration, option + (": " + loaded.error().message));
   return std::move(*loaded);
 }
 

@@ -92,7 +92,7 @@ class Tls : public testing::Test {
   }
   [[nodiscard]] std::shared_ptr<TlsContext> context(TlsRole role, const std::string& stem) const {
     const auto loaded = TlsContext::load({role, files(stem), "plain answer"});
-    EXPECT_TRUE(loaded) << loaded.error();
+    EXPECT_TRUE(loaded) << loaded.error().message;
     return loaded ? *loaded : nullptr;
   }
   void serve(TlsRole role, const std::string& stem) {
@@ -203,7 +203,7 @@ TEST_F(Tls, Files_ThatChange_AreUsedOnceTheyFitTogether) {
 TEST_F(Tls, Files_ThatCannotServe_AreNamed) {
   const auto refusal = [](const TlsFiles& given) {
     const auto loaded = TlsContext::load({TlsRole::kPeer, given});
-    return loaded ? "" : loaded.error();
+    return loaded ? "" : loaded.error().message;
   };
   issue("old", {.use = Use::kNode, .name = "old", .valid_for = std::chrono::hours{-1}}, &authority);
   const TlsFiles node = files("node");

@@ -107,13 +107,16 @@ std::optional<CertifiedKey> make_certificate(const CertificateWish& wish,
       return refuse("the authority's key does not fit its certificate, or has a passphrase");
   }
   X509* const signer = issuer ? issuer.get() : made.get();
-  if (X509_NAME_add_entry_by_NID(X509_get_subject_name(made.get()), NID_commonName, MBSTRING_UTF8,
+  const Owned<X509_NAME> subject(X509_NAME_new(), X509_NAME_free);
+  if (!subject ||
+      X509_NAME_add_entry_by_NID(subject.get(), NID_commonName, MBSTRING_UTF8,
                                  reinterpret_cast<const unsigned char*>(wish.name.data()),
                                  static_cast<int>(wish.name.size()), -1, 0) != 1)
     return refuse("a certificate's name has 1 to 64 characters of UTF-8");
   if (!add_alternative_names(made.get(), wish))
     return refuse("a host must be a name or an IP address, without scheme and port");
   if (X509_set_version(made.get(), X509_VERSION_3) != 1 ||
+      X509_set_subject_name(made.get(), subject.get()) != 1 ||
       X509_set_pubkey(made.get(), key.get()) != 1 ||
       X509_set_issuer_name(made.get(), X509_get_subject_name(signer)) != 1 ||
       !set_serial_and_times(made.get(), wish.valid_for) ||

@@ -7,7 +7,7 @@
 namespace cairn::tools {
 
 boost::json::object json_object(std::string_view text) {
-  boost::json::error_code error;
+  boost::system::error_code error;
   auto value = boost::json::parse(text, error);
   if (error || !value.is_object()) return {};
   return std::move(value.get_object());

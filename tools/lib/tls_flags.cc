@@ -37,7 +37,7 @@ std::optional<std::string> secure_endpoints(const Settings& settings,
     if (!endpoint.https) continue;
     if (!context) {
       const auto loaded = net::TlsContext::load({net::TlsRole::kClient, tls_files(settings)});
-      if (!loaded) return loaded.error();
+      if (!loaded) return loaded.error().message;
       context = *loaded;
     }
     endpoint.tls = context;
