@@ -16,8 +16,10 @@ inline constexpr FeatureLevel kRevisionSetsLevel = 2;
 inline constexpr FeatureLevel kCoordinationLevel = 3;
 /// Adds users, roles, tokens and quotas.
 inline constexpr FeatureLevel kAccessLevel = 4;
+/// kv/FORMAT.md lists what it adds.
+inline constexpr FeatureLevel kFifthLevel = 5;
 
 /// The highest level that this build can apply.
-inline constexpr FeatureLevel kNewestLevel = kAccessLevel;
+inline constexpr FeatureLevel kNewestLevel = kFifthLevel;
 
 }  // namespace cairn::kv

@@ -9,7 +9,7 @@ from cluster import BIN, PATIENCE, Cluster, Writer, check_history, wait_until
 from old_release import MixedCluster, old_kvd
 
 HOLD = ("--feature-level", "1")
-NEWEST = 4
+NEWEST = 5
 
 
 def newer_write(node, key="present", tags="*", name="first"):
