@@ -11,7 +11,7 @@ namespace {
 using ClauseKind = Clause::What;
 using Relation = Clause::Relation;
 
-// "p99.9", "p999" and "p9999" as api.md's field names have them, "max", "mean".
+// Accepts "max", "mean", and percentiles with or without a point: "p99.9", "p999", "p9999".
 bool read_quantile(std::string_view name, Clause& clause) {
   if (name == "max") {
     clause.share = 1;
