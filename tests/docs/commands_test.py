@@ -87,7 +87,7 @@ def passes(block: pages.Block) -> bool:
 def main() -> int:
     mark = "run in full" if "--full" in sys.argv else "run"
     chosen = [word for word in sys.argv[1:] if word != "--full"] or pages.all_pages()
-    blocks = [block for page in chosen for block in pages.blocks_of(page) if block.mark == mark]
+    blocks = [block for page in chosen for block in pages.scripts_of(page, mark)]
     with ThreadPoolExecutor(3) as pool:  # Most of a block's time is spent waiting for nodes.
         failed = list(pool.map(passes, blocks)).count(False)
     print(f"Ran {len(blocks)} tests in {len(chosen)} pages, {failed} failed")

@@ -7,7 +7,7 @@ import os
 import pathlib
 import re
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 SHELLS = ("sh", "bash", "shell", "console")
@@ -53,6 +53,19 @@ def blocks_of(page: str, root: pathlib.Path = ROOT) -> Iterator[Block]:
             if not mark and fence[2] == "console" and page.startswith(prefix):
                 mark, detail = "run by", test
         yield Block(page, text.count("\n", 0, fence.start(2)) + 1, fence[2], fence[3], mark, detail)
+
+
+def scripts_of(page: str, mark: str, root: pathlib.Path = ROOT) -> list[Block]:
+    """Returns the blocks with this mark, each joined with the blocks that continue it."""
+    scripts: list[Block] = []
+    for block in blocks_of(page, root):
+        if block.mark != mark:
+            continue
+        if block.detail == "continued" and scripts:
+            scripts[-1] = replace(scripts[-1], text=scripts[-1].text + block.text)
+        else:
+            scripts.append(block)
+    return scripts
 
 
 def prose_of(path: pathlib.Path) -> str:

@@ -43,6 +43,17 @@ class Pages(unittest.TestCase):
             self.assertEqual(findings_in(f"<!-- {mark} -->\n{COMMANDS}"), "")
         self.assertEqual(findings_in("# A `b`, c\n[a](page.md#a-b-c) `f[i](x)`"), "")
 
+    def test_AContinuedBlock_JoinsTheScriptBeforeIt(self) -> None:
+        blocks = (("run: cluster", "a"), ("not run: it needs Docker", "b"),
+                  ("run: continued", "c"), ("run", "d"))
+        with tempfile.TemporaryDirectory() as folder:
+            root = pathlib.Path(folder)
+            (root / "page.md").write_text(
+                "".join(f"<!-- {mark} -->\n```sh\n{text}\n```\n" for mark, text in blocks))
+            scripts = pages.scripts_of("page.md", "run", root)
+        self.assertEqual([(script.detail, script.text) for script in scripts],
+                         [("cluster", "a\nc\n"), ("", "d\n")])
+
 
 if __name__ == "__main__":
     unittest.main()
