@@ -10,7 +10,7 @@ import sys
 
 import pages
 
-PAGES = ("README.md", "docs/embedding.md")
+PAGES = ("README.md", "docs/embedding.md", "docs/tutorial.md")
 INCLUDE = re.compile(r"^#include.*$", re.M)
 
 
