@@ -6,6 +6,28 @@ set(CAIRN_BATCH_SIZE 32 CACHE STRING "The most sources in one batch")
 # It is off unless a preset turns it on, because ccache must be told to accept such headers.
 option(CAIRN_PRECOMPILE "Precompile the headers of the standard library, Boost and GoogleTest" OFF)
 
+option(CAIRN_ACCELERATE "Use ccache and mold if they are installed" OFF)
+if(CAIRN_ACCELERATE)
+  find_program(CAIRN_CCACHE ccache)
+  find_program(CAIRN_MOLD mold)
+  mark_as_advanced(CAIRN_CCACHE CAIRN_MOLD)
+  if(NOT CMAKE_CXX_COMPILER_LAUNCHER)
+    # Huge pages save a compiler up to a tenth of its time.
+    set(CMAKE_CXX_COMPILER_LAUNCHER env GLIBC_TUNABLES=glibc.malloc.hugetlb=1)
+    if(CAIRN_CCACHE)
+      list(APPEND CMAKE_CXX_COMPILER_LAUNCHER CCACHE_SLOPPINESS=pch_defines,time_macros
+           ${CAIRN_CCACHE})
+    endif()
+  endif()
+  if(CAIRN_MOLD AND NOT CMAKE_EXE_LINKER_FLAGS MATCHES "-fuse-ld")
+    include(CheckLinkerFlag)
+    check_linker_flag(CXX -fuse-ld=mold CAIRN_MOLD_WORKS)
+    if(CAIRN_MOLD_WORKS)
+      string(APPEND CMAKE_EXE_LINKER_FLAGS " -fuse-ld=mold")
+    endif()
+  endif()
+endif()
+
 # gcc's garbage collector walks the whole precompiled header each time. Where there are 2 GiB for
 # each core, it need not run before 1 GiB is used.
 cmake_host_system_information(RESULT cairn_mebibytes QUERY TOTAL_PHYSICAL_MEMORY)
@@ -68,6 +90,9 @@ function(cairn_options_of_kind target kind)
     target_compile_options(${target} PRIVATE -O0)
   elseif(kind STREQUAL "busy_test")
     target_compile_options(${target} PRIVATE $<$<CONFIG:Release>:-O1>)
+  endif()
+  if(CAIRN_COVERAGE AND NOT kind MATCHES "test")
+    target_compile_options(${target} PRIVATE --coverage -O1 -fprofile-abs-path)
   endif()
   if(kind MATCHES "test" AND CAIRN_SANITIZE MATCHES "undefined")
     target_compile_options(${target} PRIVATE -fno-sanitize=undefined)  # what they call is checked

@@ -1,11 +1,27 @@
-# Everything comes from Debian 12 (docs/dependencies.md says what each is for).
+# What the build needs; docs/dependencies.md says what each is for.
+
+if(NOT CMAKE_SYSTEM_NAME STREQUAL "Linux")
+  message(FATAL_ERROR "Cairn is for Linux only")
+endif()
+if((CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 12) OR
+   (CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 14))
+  message(FATAL_ERROR "Cairn needs gcc 12, clang 14 or a newer one, and ${CMAKE_CXX_COMPILER} is "
+                      "version ${CMAKE_CXX_COMPILER_VERSION}. Name another in CXX.")
+endif()
 
 # A program that has Cairn as a subdirectory links these through our libraries, from a directory
 # above this one.
 set(CMAKE_FIND_PACKAGE_TARGETS_GLOBAL ON)
 
 find_package(Threads REQUIRED)
-find_package(Boost 1.81 REQUIRED COMPONENTS json)
+if(CAIRN_TOOLS)
+  find_package(Boost 1.81 CONFIG REQUIRED COMPONENTS json)
+else()
+  find_package(Boost 1.81 CONFIG REQUIRED)
+endif()
+set(cairn_boost_version ${Boost_VERSION_MAJOR}.${Boost_VERSION_MINOR})
+find_path(CAIRN_XXHASH_INCLUDE_DIR xxhash.h REQUIRED)
+mark_as_advanced(CAIRN_XXHASH_INCLUDE_DIR)
 find_package(leveldb REQUIRED)
 get_target_property(cairn_leveldb_kind leveldb::leveldb TYPE)
 if(cairn_leveldb_kind STREQUAL "SHARED_LIBRARY")
@@ -33,9 +49,14 @@ if(CAIRN_TOOLS)
   endif()
 endif()
 if(CAIRN_TESTS)
-  find_package(GTest REQUIRED)
-  find_package(Python3 REQUIRED COMPONENTS Interpreter)
+  find_package(GTest CONFIG REQUIRED)
+  if(NOT TARGET GTest::gmock)
+    message(FATAL_ERROR "The tests need GoogleMock beside GoogleTest; or say -DCAIRN_TESTS=OFF")
+  endif()
+  find_package(Python3 3.11 REQUIRED COMPONENTS Interpreter)
 endif()
 if(CAIRN_BENCHMARKS)
   find_package(benchmark REQUIRED)
 endif()
+# tools/lib/toolchain.sh looks for this line: a later error is not one that packages can mend.
+message(STATUS "Cairn has found all that it depends on")

@@ -31,7 +31,8 @@ function(cairn_rename_installed_dependencies target)
   set_target_properties(${target} PROPERTIES INTERFACE_LINK_LIBRARIES "${renamed}")
 endfunction()
 
-# The static libraries of ours that `target` brings along, itself included, into the variable `out`.
+# Adds `target` and the static libraries of ours that it brings along to the list `out`. Each stands
+# before those that it needs, as a linker wants them.
 function(cairn_closure out target)
   get_target_property(real ${target} ALIASED_TARGET)
   if(real)
@@ -40,7 +41,6 @@ function(cairn_closure out target)
   if(${target} IN_LIST ${out})
     return()
   endif()
-  list(APPEND ${out} ${target})
   get_target_property(libraries ${target} INTERFACE_LINK_LIBRARIES)
   if(libraries)
     string(REGEX MATCHALL "cairn::[a-z_]+" ours "${libraries}")
@@ -48,7 +48,7 @@ function(cairn_closure out target)
       cairn_closure(${out} ${library})
     endforeach()
   endif()
-  set(${out} ${${out}} PARENT_SCOPE)
+  set(${out} ${target} ${${out}} PARENT_SCOPE)
 endfunction()
 
 set(cairn_installed "")
@@ -57,7 +57,11 @@ foreach(name kv http sim)
     cairn_closure(cairn_installed cairn_${name})
   endif()
 endforeach()
+# <cairn/kv/error.h> compares this with the Boost headers that a program is compiled with.
+math(EXPR cairn_boost_number "${Boost_VERSION_MAJOR} * 1000 + ${Boost_VERSION_MINOR}")
+set(cairn_boost_definition CAIRN_BUILT_WITH_BOOST=${cairn_boost_number})
 foreach(library IN LISTS cairn_installed)
+  target_compile_definitions(${library} INTERFACE $<INSTALL_INTERFACE:${cairn_boost_definition}>)
   cairn_rename_installed_dependencies(${library})
   get_target_property(header_sets ${library} INTERFACE_HEADER_SETS)
   set(headers "")
@@ -75,6 +79,6 @@ configure_package_config_file(
   ${PROJECT_SOURCE_DIR}/cmake/cairnConfig.cmake.in ${PROJECT_BINARY_DIR}/cairnConfig.cmake
   INSTALL_DESTINATION ${cairn_package_dir})
 write_basic_package_version_file(${PROJECT_BINARY_DIR}/cairnConfigVersion.cmake
-                                 COMPATIBILITY SameMinorVersion)
+                                 COMPATIBILITY SameMajorVersion)
 install(FILES ${PROJECT_BINARY_DIR}/cairnConfig.cmake ${PROJECT_BINARY_DIR}/cairnConfigVersion.cmake
         DESTINATION ${cairn_package_dir})

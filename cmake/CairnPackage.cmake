@@ -17,6 +17,13 @@ install(FILES ${PROJECT_SOURCE_DIR}/LICENSE DESTINATION share/doc/cairn RENAME c
         COMPONENT service EXCLUDE_FROM_ALL)
 install(FILES ${PROJECT_SOURCE_DIR}/LICENSE DESTINATION share/doc/libcairn-dev RENAME copyright
         COMPONENT development_copyright EXCLUDE_FROM_ALL)
+# These two are compiled in, so their notices go with the packages.
+foreach(library xxhash tomlplusplus)
+  install(FILES /usr/share/doc/lib${library}-dev/copyright DESTINATION share/doc/cairn
+          RENAME copyright.${library} COMPONENT service EXCLUDE_FROM_ALL OPTIONAL)
+endforeach()
+install(FILES /usr/share/doc/libxxhash-dev/copyright DESTINATION share/doc/libcairn-dev
+        RENAME copyright.xxhash COMPONENT development_copyright EXCLUDE_FROM_ALL OPTIONAL)
 
 set(CPACK_GENERATOR DEB)
 set(CPACK_PACKAGE_NAME cairn)
@@ -53,9 +60,9 @@ server kvd as a systemd service, and kvctl, kvbench and kvsim.")
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_NAME libcairn-dev)
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_SECTION libdevel)
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_DEPENDS
-    "libboost1.81-dev, libleveldb-dev, libcapnp-dev, libssl-dev")
+    "libboost${cairn_boost_version}-dev, libleveldb-dev, libcapnp-dev, libssl-dev")
 set(CPACK_DEBIAN_DEVELOPMENT_DESCRIPTION
     "Key-value store with Raft replication, to be embedded
 Headers and static libraries of Cairn for C++ programs, found by CMake's
-find_package(cairn CONFIG).")
+find_package(cairn CONFIG) and by pkg-config.")
 include(CPack)

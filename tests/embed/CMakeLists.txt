@@ -36,6 +36,15 @@ add_test(NAME embed_examples
                  --test-command ${CMAKE_CTEST_COMMAND} --parallel 6 --output-on-failure)
 set_tests_properties(embed_examples PROPERTIES LABELS embed FIXTURES_REQUIRED stage TIMEOUT 300)
 
+if(NOT CAIRN_SANITIZE)
+  add_test(NAME embed_linking
+           COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/linking_test.py)
+  set(told CAIRN_PREFIX=${stage} CXX=${CMAKE_CXX_COMPILER} CAIRN_CMAKE=${CMAKE_COMMAND}
+           PKG_CONFIG_PATH=${stage}/${CMAKE_INSTALL_LIBDIR}/pkgconfig Boost_DIR=${Boost_DIR})
+  set_tests_properties(embed_linking PROPERTIES LABELS embed FIXTURES_REQUIRED stage TIMEOUT 300
+                                                ENVIRONMENT "${told}")
+endif()
+
 embed_project(add_subdirectory "-DCAIRN_SOURCE_DIR=${PROJECT_SOURCE_DIR}")
 set_tests_properties(embed_add_subdirectory PROPERTIES LABELS full)
 
@@ -45,15 +54,15 @@ find_program(CAIRN_FETCH_COMPILER NAMES clang++ ${CMAKE_CXX_COMPILER})
 set(repository ${PROJECT_BINARY_DIR}/embed/cairn.git)
 add_test(NAME embed_publish
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/publish.sh ${PROJECT_SOURCE_DIR} ${repository})
-set_tests_properties(embed_publish PROPERTIES LABELS embed FIXTURES_SETUP published TIMEOUT 120)
+set_tests_properties(embed_publish PROPERTIES LABELS full FIXTURES_SETUP published TIMEOUT 120)
 embed_project(fetch_content "-DCAIRN_URL=file://${repository}" -DCMAKE_BUILD_TYPE=Debug
               -DCMAKE_CXX_FLAGS_DEBUG=-O0 -DCAIRN_BATCH_SIZE=64
               -DCMAKE_CXX_COMPILER=${CAIRN_FETCH_COMPILER} -DCAIRN_WERROR=OFF)
-set_tests_properties(embed_fetch_content PROPERTIES FIXTURES_REQUIRED published
+set_tests_properties(embed_fetch_content PROPERTIES LABELS full FIXTURES_REQUIRED published
                                                     FIXTURES_SETUP fetched)
 set(fetched ${PROJECT_BINARY_DIR}/embed/fetch_content)
 add_test(NAME embed_coroutines COMMAND ${fetched}/coroutines)
-set_tests_properties(embed_coroutines PROPERTIES LABELS embed FIXTURES_REQUIRED fetched TIMEOUT 120)
+set_tests_properties(embed_coroutines PROPERTIES LABELS full FIXTURES_REQUIRED fetched TIMEOUT 120)
 
 add_test(NAME embed_optimised
          COMMAND ${CMAKE_COMMAND} -DSOURCE=${CMAKE_CURRENT_SOURCE_DIR}/add_subdirectory

@@ -4,12 +4,18 @@
 #include <boost/assert/source_location.hpp>
 #include <boost/system/error_code.hpp>
 #include <boost/system/result.hpp>
+#include <boost/version.hpp>
 #include <cstdint>
 #include <stdexcept>
 #include <string>
 #include <utility>
 
 #include "cairn/kv/timing.h"
+
+// An installed Cairn defines this for its users, through CMake and pkg-config.
+#if defined(CAIRN_BUILT_WITH_BOOST) && CAIRN_BUILT_WITH_BOOST != BOOST_VERSION / 100
+#error "Cairn was built with another version of Boost: use that one, or build Cairn with yours"
+#endif
 
 namespace cairn::kv {
 

@@ -1,0 +1,90 @@
+#!/usr/bin/env python3
+"""The installed Cairn in a Makefile, in a plugin, and beside another version of Boost."""
+
+import ctypes
+import os
+import pathlib
+import re
+import shlex
+import subprocess
+import tempfile
+import unittest
+
+HERE = pathlib.Path(__file__).resolve().parent
+CXX, CMAKE = os.environ["CXX"], os.environ["CAIRN_CMAKE"]
+
+OTHER_BOOST = """
+set(PACKAGE_VERSION 1.999.0)
+set(PACKAGE_VERSION_COMPATIBLE TRUE)
+"""
+OTHER_BOOST_TARGETS = "add_library(Boost::headers INTERFACE IMPORTED)\n"
+
+
+class Linking(unittest.TestCase):
+    def setUp(self):
+        self.dir = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+    def attempt(self, *command):
+        done = subprocess.run(command, cwd=self.dir, stdout=subprocess.PIPE,
+                              stderr=subprocess.STDOUT, text=True, check=False)
+        return done.returncode, done.stdout
+
+    def succeed(self, *command):
+        status, output = self.attempt(*command)
+        self.assertEqual(status, 0, output)
+        return output
+
+    def pkg_config(self, option):
+        return shlex.split(self.succeed("pkg-config", option, "cairn"))
+
+    def configure(self, *options):
+        return self.attempt(CMAKE, "-S", HERE / "plugin", "-B", "tree",
+                            "-DCMAKE_BUILD_TYPE=Release",
+                            "-DCMAKE_PREFIX_PATH=" + os.environ["CAIRN_PREFIX"], *options)
+
+    def expect_private_store(self, plugin):
+        exported = self.succeed("nm", "--dynamic", "--defined-only", "--demangle", plugin)
+        self.assertIn(" T plugin_keeps_a_key", exported)
+        self.assertEqual(re.findall(r".*(?:cairn|asio)::.*", exported)[:5], [])
+        keeps_a_key = ctypes.CDLL(str(plugin)).plugin_keeps_a_key
+        keeps_a_key.restype = ctypes.c_bool
+        self.assertTrue(keeps_a_key(bytes(self.dir / "data")))
+
+    def test_a_makefile_links_by_pkg_config(self):
+        self.succeed("make", "-f", HERE / "makefile/Makefile",
+                     f"SOURCE={HERE}/find_package/main.cc")
+        self.assertEqual(self.succeed("./consumer"), "ok\n")
+
+    def test_a_plugin_by_pkg_config_exports_nothing_of_cairn_or_asio(self):
+        self.succeed(CXX, "-std=c++20", "-O2", "-shared", "-fPIC", "-fvisibility=hidden",
+                     *self.pkg_config("--cflags"), HERE / "plugin/plugin.cc",
+                     *self.pkg_config("--libs"), "-o", "plugin.so")
+        self.expect_private_store(self.dir / "plugin.so")
+
+    def test_a_plugin_by_cmake_exports_nothing_and_gets_no_warning(self):
+        status, output = self.configure()
+        self.assertEqual(status, 0, output)
+        self.assertNotIn("Warning", output)
+        self.succeed(CMAKE, "--build", "tree")
+        self.expect_private_store(self.dir / "tree/libplugin.so")
+
+    def test_a_project_that_has_another_boost_is_refused_when_it_is_configured(self):
+        (self.dir / "BoostConfigVersion.cmake").write_text(OTHER_BOOST)
+        (self.dir / "BoostConfig.cmake").write_text(OTHER_BOOST_TARGETS)
+        first = self.dir / "first.cmake"
+        first.write_text(f"find_package(Boost CONFIG REQUIRED PATHS {self.dir} NO_DEFAULT_PATH)\n")
+        status, output = self.configure(f"-DCMAKE_PROJECT_INCLUDE={first}")
+        self.assertNotEqual(status, 0)
+        self.assertRegex(" ".join(output.split()), r"built with Boost 1\.\d+ .* project has 1\.999")
+
+    def test_the_headers_of_another_boost_do_not_compile(self):
+        (self.dir / "boost").mkdir()
+        (self.dir / "boost/version.hpp").write_text("#define BOOST_VERSION 199900\n")
+        status, output = self.attempt(CXX, "-std=c++20", "-E", "-o", os.devnull, "-I.",
+                                      *self.pkg_config("--cflags"), HERE / "plugin/plugin.cc")
+        self.assertNotEqual(status, 0)
+        self.assertIn("Cairn was built with another version of Boost", output)
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
