@@ -31,6 +31,10 @@ foreach(test kvctl kvctl_status kvbench kvbench_txn)
   set_tests_properties(${test}_test PROPERTIES LABELS unit TIMEOUT 120)
 endforeach()
 
+add_test(NAME toolchain_test
+         COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/toolchain_test.py)
+set_tests_properties(toolchain_test PROPERTIES LABELS unit TIMEOUT 120)
+
 add_test(NAME peers_test COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/peers_test.py)
 set_tests_properties(peers_test PROPERTIES LABELS unit TIMEOUT 60)
 cairn_compile_alone(control_group_test.cc lane_test.cc)
