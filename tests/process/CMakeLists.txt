@@ -34,14 +34,20 @@ foreach(name alerts backup bench catch_up client_door clients corruption crash d
   endif()
 endforeach()
 
-# Upgrades. The second test first builds an older release from the repository's history.
+# These need programs that neither the build nor Python brings.
+set_tests_properties(process_alerts process_clients process_filesystems process_hosts process_proxy
+                     PROPERTIES LABELS foreign)
+
+# Upgrades. The tests of released versions first build those from the repository's history.
 set(upgrade_test ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/upgrade_test.py)
 add_test(NAME process_upgrade COMMAND ${upgrade_test} Held)
 set_tests_properties(process_upgrade PROPERTIES LABELS process TIMEOUT 600
   ENVIRONMENT "CAIRN_BIN=$<TARGET_FILE_DIR:kvd>;CAIRN_PATIENCE=4")
 if(NOT CAIRN_SANITIZE)
-  add_test(NAME old_release COMMAND ${upgrade_test} OldRelease)
-  set_tests_properties(old_release PROPERTIES LABELS full TIMEOUT 3600 RUN_SERIAL ON
+  add_test(NAME upgrade_from_6c6af68 COMMAND ${upgrade_test} FromFirstRelease)
+  add_test(NAME upgrade_from_3cf798d COMMAND ${upgrade_test} FromSecondRelease)
+  set_tests_properties(upgrade_from_6c6af68 upgrade_from_3cf798d
+    PROPERTIES LABELS upgrade TIMEOUT 3600 RUN_SERIAL ON
     ENVIRONMENT "CAIRN_BIN=$<TARGET_FILE_DIR:kvd>;CAIRN_PATIENCE=4")
 endif()
 

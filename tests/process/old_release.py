@@ -1,27 +1,28 @@
-"""The release that upgrades are tested against, and nodes that can run it or this build.
+"""The releases that upgrades are tested against, and nodes that can run one of them or this build.
 
-usage: old_release.py DIRECTORY   lets that release write the golden directories of a small cluster
+usage: old_release.py COMMIT DIRECTORY   lets that release write the golden directories of a cluster
 
-CAIRN_OLD_KVD names its kvd. Without that it is built from the repository's history, once, into
-CAIRN_OLD_BUILD (build/old-release).
+CAIRN_KVD_<COMMIT> names a release's kvd. Without that it is built from the repository's history,
+once, into CAIRN_OLD_BUILD (build/old-release).
 """
 import functools
+import json
 import os
 import shutil
 import subprocess
 import sys
 
-from cluster import HERE, Cluster, Node
+from cluster import HERE, Cluster, Node, wait_until
 
-COMMIT = "6c6af68"
+FIRST, SECOND = "6c6af68", "3cf798d"
 ROOT = os.path.normpath(os.path.join(HERE, "..", ".."))
 
 
-def build(directory):
+def build(commit, directory):
     source, tree = os.path.join(directory, "source"), os.path.join(directory, "tree")
-    archive = subprocess.run(["git", "-C", ROOT, "archive", COMMIT], capture_output=True)
+    archive = subprocess.run(["git", "-C", ROOT, "archive", commit], capture_output=True)
     if archive.returncode != 0:
-        sys.exit(f"commit {COMMIT} is missing: git fetch --unshallow, or set CAIRN_OLD_KVD")
+        sys.exit(f"commit {commit} is missing: git fetch --unshallow, or set CAIRN_KVD_{commit}")
     os.makedirs(source, exist_ok=True)
     # The files get the commit's time, so a second run compiles nothing.
     subprocess.run(["tar", "-x", "-C", source], input=archive.stdout, check=True)
@@ -34,9 +35,9 @@ def build(directory):
 
 
 @functools.cache
-def old_kvd():
+def old_kvd(commit):
     builds = os.environ.get("CAIRN_OLD_BUILD", os.path.join(ROOT, "build", "old-release"))
-    return os.environ.get("CAIRN_OLD_KVD") or build(os.path.join(builds, COMMIT))
+    return os.environ.get(f"CAIRN_KVD_{commit}") or build(commit, os.path.join(builds, commit))
 
 
 class MixedNode(Node):
@@ -45,16 +46,48 @@ class MixedNode(Node):
 
     def command(self):
         program, *flags = super().command()
-        return [old_kvd() if self.old else program, *flags, *self.own_flags]
+        return [old_kvd(self.cluster.release) if self.old else program, *flags, *self.own_flags]
 
 
 class MixedCluster(Cluster):
     node_class = MixedNode
 
+    def __init__(self, release, flags):
+        self.release = release
+        super().__init__(flags=flags)
 
-def write_golden(directory):
+
+def fill_tables(node):
+    """Leaves records in every table that level 4 has. Returns the tokens of admin and of ann."""
+    headers = {}
+
+    def ask(method, path, body=None, **more):
+        body = json.dumps(body) if isinstance(body, dict) else body
+        answer = node.ask(method, path, body, {**headers, **more})
+        assert answer.status == 200, answer.body
+        return answer.json()
+    wait_until(lambda: node.ask("GET", "/v1/quotas").status == 200, 10, "feature level 4")
+    ask("PUT", "/v1/history", {"window": "720h"})
+    for version in range(1, 41):  # enough old items for a full block and an open one
+        ask("PUT", "/v1/kv/past", f"version {version}".ljust(200, "."))
+    ask("PUT", "/v1/quotas?prefix=shop/", {"keys_max": 2})
+    ask("POST", "/v1/txn", {"then": [{"add": "shop/sold", "by": 7}]}, **{"Idempotency-Key": "sale"})
+    lease = ask("POST", "/v1/leases", {"ttl": 2_000_000, "near": "leased"})["id"]
+    ask("PUT", f"/v1/kv/leased?lease={lease}", "1")
+    ask("PUT", "/v1/kv/passing?ttl=2000000", "1")
+    token = ask("PUT", "/v1/locks/job?ttl=2000000", "its holder")["token"]
+    for key in ("fenced/a", "fenced/b", "fenced/c"):  # in both partitions
+        ask("PUT", f"/v1/kv/{key}", "1", **{"If-Fence": f"job={token}"})
+    admin = ask("POST", "/v1/auth/init")["token"]
+    headers["Authorization"] = f"Bearer {admin}"
+    ask("PUT", "/v1/auth/roles/shop", {"grants": [{"prefix": "shop/", "rights": ["read"]}]})
+    ask("PUT", "/v1/auth/users/ann", {"roles": ["shop"]})
+    return admin, ask("POST", "/v1/auth/tokens", {"user": "ann"})["token"]
+
+
+def write_golden(release, directory):
     """tests/kv/offline/golden_test.cc expects these items."""
-    cluster = MixedCluster(flags=["--partitions", "2", "--segment-bytes", "64KiB"])
+    cluster = MixedCluster(release, ["--partitions", "2", "--segment-bytes", "64KiB"])
     for node in cluster.nodes:
         node.peer_port = 9000 + node.id  # the simulator's addresses
     with cluster:
@@ -62,12 +95,15 @@ def write_golden(directory):
         for i in range(4):
             assert cluster.nodes[i % 3].put(f"key{i}", f"value {i}").status == 200
         assert cluster.nodes[0].put("once", "1", **{"Idempotency-Key": "first"}).status == 200
+        admin = {}
+        if release != FIRST:
+            admin["Authorization"] = "Bearer " + fill_tables(cluster.nodes[0])[0]
         for node in cluster.nodes:
             assert node.stop() == 0
         cluster.start()
         # These two are in the logs only.
-        assert cluster.nodes[1].put("key4", "value 4").status == 200
-        assert cluster.nodes[2].ask("DELETE", "/v1/kv/key3").status == 200
+        assert cluster.nodes[1].put("key4", "value 4", **admin).status == 200
+        assert cluster.nodes[2].ask("DELETE", "/v1/kv/key3", None, admin).status == 200
         for node in cluster.nodes:
             node.kill()
         for node in cluster.nodes:
@@ -75,6 +111,6 @@ def write_golden(directory):
 
 
 if __name__ == "__main__":
-    if len(sys.argv) != 2:
+    if len(sys.argv) != 3:
         sys.exit(__doc__)
-    write_golden(sys.argv[1])
+    write_golden(*sys.argv[1:])

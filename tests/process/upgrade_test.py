@@ -1,12 +1,12 @@
-"""Feature levels with real processes. `Held` needs this build alone; `OldRelease` runs an older
-release beside it (old_release.py)."""
+"""Feature levels with real processes. `Held` needs this build alone; `FromFirstRelease` and
+`FromSecondRelease` run a release beside it (old_release.py)."""
 import os
 import shutil
 import subprocess
 import unittest
 
 from cluster import BIN, PATIENCE, Cluster, Writer, check_history, wait_until
-from old_release import MixedCluster, old_kvd
+from old_release import FIRST, SECOND, MixedCluster, fill_tables, old_kvd
 
 HOLD = ("--feature-level", "1")
 NEWEST = 5
@@ -106,11 +106,13 @@ class Held(unittest.TestCase):
             self.assertIn("remove --feature-level", refused_start(node))
 
 
-class OldRelease(unittest.TestCase):
+class Upgrade:
+    """The story that is told of each release, which offers `level`."""
+
     def setUp(self):
-        old_kvd()
+        old_kvd(self.release)
         self.cluster = self.enterContext(
-            MixedCluster(flags=["--partitions", "2", "--log-entries-kept", "100"]))
+            MixedCluster(self.release, ["--partitions", "2", "--log-entries-kept", "100"]))
         self.assertEqual(self.cluster.nodes[0].put("present", b"old").status, 200)
         self.writers = [Writer(self.cluster, f"w{i}", i) for i in range(3)]
         for writer in self.writers:
@@ -144,10 +146,10 @@ class OldRelease(unittest.TestCase):
         self.fail(f"node {node.id} got no snapshot")
 
     def expect_waiting_for(self, holder, at):
-        answer = newer_write(at)
+        answer = self.newer_write(at)
         self.assertEqual(answer.status, 503, answer.body)
-        self.assertIn(f"node {holder.id} offers 1", answer.json()["detail"])
-        self.assertEqual(at.metric("cairn_feature_level"), 1)
+        self.assertIn(f"node {holder.id} offers {self.level}", answer.json()["detail"])
+        self.assertEqual(at.metric("cairn_feature_level"), self.level)
 
     def expect_equal_states(self):
         """Leaders compare their followers' hashes with their own while entries are applied."""
@@ -167,9 +169,9 @@ class OldRelease(unittest.TestCase):
         self.expect_waiting_for(three, at=one)
 
         # All run this build, and one node keeps the way back open.
-        self.replace(three, old=False, flags=HOLD)
+        self.replace(three, old=False, flags=("--feature-level", str(self.level)))
         self.expect_waiting_for(three, at=two)
-        self.assertIn("node 3 offers feature level 1", self.cluster.kvctl("status")[1])
+        self.assertIn(f"node 3 offers feature level {self.level}", self.cluster.kvctl("status")[1])
         for node in self.cluster.nodes:
             self.replace(node, old=True)
         self.expect_equal_states()
@@ -178,7 +180,7 @@ class OldRelease(unittest.TestCase):
             self.replace(node, old=False)
         wait_until(lambda: levels(self.cluster) == {NEWEST}, 30, "the newest level")
         for node in self.cluster.nodes:
-            self.assertEqual(newer_write(node).status, 200)
+            self.assertEqual(self.newer_write(node).status, 200)
         self.expect_no_way_back(three, peer=one)
         self.expect_equal_states()
 
@@ -201,11 +203,41 @@ class OldRelease(unittest.TestCase):
         shutil.rmtree(node.data_dir)
         seen = len(node.log_text())
         node.start()
-        wait_until(lambda: "no common protocol version" in node.log_text()[seen:], 30, "a refusal")
-        wait_until(lambda: f"refuses node {node.id}: it offers feature level 1" in peer.log_text(),
-                   30, "the reason")
+        wait_until(lambda: self.refusal in node.log_text()[seen:], 30, "a refusal")
+        reason = f"refuses node {node.id}: it offers feature level {self.level}"
+        wait_until(lambda: reason in peer.log_text(), 30, "the reason")
         self.assertFalse(node.ready())
         self.replace(node, old=False)
+
+
+class FromFirstRelease(Upgrade, unittest.TestCase):
+    release, level, refusal = FIRST, 1, "no common protocol version"
+    newer_write = staticmethod(newer_write)
+
+
+class FromSecondRelease(Upgrade, unittest.TestCase):
+    release, level, refusal = SECOND, 4, "feature level"
+
+    @staticmethod
+    def newer_write(node):
+        """A request that needs level 5."""
+        return node.ask("POST", "/v1/txn", '{"then":[{"add":"hits","by":1,"ttl":600}]}')
+
+    def test_tokens_quotas_and_locks_outlast_the_upgrade(self):
+        for writer in self.writers:
+            writer.stop()
+        admin, ann = ({"Authorization": f"Bearer {token}"}
+                      for token in fill_tables(self.cluster.nodes[0]))
+        for node in self.cluster.nodes:
+            self.assertEqual(node.stop(), 0)
+            node.old = False
+            self.cluster.start()
+            self.assertEqual(node.ask("GET", "/v1/kv/shop/sold?raw", None, ann).body, b"7")
+            self.assertEqual(node.ask("GET", "/v1/kv/past", None, ann).status, 403)
+            lock = node.ask("GET", "/v1/locks/job", None, admin).json()
+            self.assertEqual(lock["value"], "its holder")
+        self.assertEqual(node.put("shop/b", b"1", **admin).status, 200)
+        self.assertEqual(node.put("shop/c", b"1", **admin).json()["code"], "quota_exceeded")
 
 
 if __name__ == "__main__":

@@ -1,6 +1,7 @@
 # What was written for a released version goes on working: a program, and the flags, routes and
 # metrics of the tools.
-add_executable(released_program_test program.cc)
+add_executable(released_program_test program.cc headers_3cf798d.cc)
+cairn_compile_alone(headers_3cf798d.cc)
 cairn_compile_settings(released_program_test)
 set_target_properties(released_program_test PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
 target_link_libraries(released_program_test PRIVATE cairn::kv cairn::http)

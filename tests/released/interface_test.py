@@ -1,19 +1,22 @@
 #!/usr/bin/env python3
-"""The flags, verbs, routes, JSON fields and metrics of the released versions still exist.
+"""The flags, verbs, routes, header fields, JSON, events and metrics of the releases still exist.
 
 interface.txt has a line for each topic, with the facts that the released programs showed about it.
 A build may show more, and never less. At a release, --record adds what this build shows.
 """
 
+import json
 import pathlib
 import re
 import subprocess
 import sys
+import urllib.request
 from collections.abc import Iterator
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.append(str(HERE.parent / "process"))
 
+import certificates  # noqa: E402
 from cluster import BIN, Cluster, Node, free_ports, wait_until  # noqa: E402
 
 RECORD = HERE / "interface.txt"
@@ -49,6 +52,62 @@ REQUESTS = (
     ("POST /v1/node/drain", '{"seconds":600}'),
     ("DELETE /v1/node/drain", None),
 )
+TRANSACTION = {
+    "if": [{"key": "t/a", "exists": False}, {"prefix": "t/", "count": {"lt": 5}},
+           {"key": "t/a", "value": {"ne": "x"}, "version": 0, "mod_revision": {"ge": 0}}],
+    "then": [{"put": "t/a", "value": "1", "ttl": 60}, {"add": "t/n", "by": 2}, {"get": "t/a"},
+             {"list": "t/", "limit": 1}, {"delete": "t/b"}, {"delete_prefix": "u/"}],
+    "else": [{"get": "t/absent"}, {"put_base64": "dC9h", "value_base64": "/w==", "prev": True}],
+}
+# From 3cf798d on. $NAME stands for that member of the latest answer that had one.
+LATER_REQUESTS = (
+    ("PUT /v1/history", '{"window":"10m","bytes_max":1000000}'),
+    ("GET /v1/history", None),
+    ("POST /v1/txn Idempotency-Key:t", json.dumps(TRANSACTION)),
+    ("GET /v1/kv/t/n?revision=$revision", None),
+    ("POST /v1/txn", json.dumps(TRANSACTION)),
+    ("POST /v1/txn?explain", '{"then":[{"add":"t/a","by":1}]}'),
+    ("GET /v1/kv/t/n?revision=1", None),
+    ("GET /v1/kv?prefix=t/&at=-0s", None),
+    ("GET /v1/kv/t/n?consistency=bounded&max_age=1s&explain", None),
+    ("GET /v1/kv/t/n?consistency=causal Cairn-Min-Revision:1", None),
+    ("GET /v1/kv/t/n?wait=1 If-None-Match:\"1\"", None),
+    ("GET /v1/usage?prefix=&limit=5", None),
+    ("POST /v1/leases", '{"ttl":60,"near":"t/a"}'),
+    ("PUT /v1/kv/leased?lease=$id", "1"),
+    ("GET /v1/kv/leased", None),
+    ("PUT /v1/kv/passing?ttl=60", "1"),
+    *((f"{method} /v1/leases/$id", None) for method in ("PUT", "GET", "DELETE")),
+    ("GET /v1/leases/$id?explain", None),
+    ("PUT /v1/locks/job?ttl=60&wait=1", "me"),
+    ("PUT /v1/locks/job", "another"),
+    ("GET /v1/locks/job", None),
+    ("PUT /v1/locks/job?token=$token", None),
+    ("PUT /v1/kv/fenced If-Fence:job=$token", "1"),
+    ("PUT /v1/kv/fenced If-Fence:job=1", "1"),
+    ("DELETE /v1/locks/job?token=$token", None),
+    ("PUT /v1/quotas?prefix=q/", '{"keys_max":0,"bytes_max":100}'),
+    ("PUT /v1/kv/q/a", "1"),
+    ("GET /v1/quotas", None),
+    ("DELETE /v1/quotas?prefix=q/", None),
+    ("POST /v1/node/compact", None),
+    ("HEAD /v1/debug/slow", None),
+    ("GET /v1/auth/status", None),
+    ("POST /v1/auth/init", '{"ttl":"1h"}'),
+    ("GET /v1/kv/without-a-token", None),
+    *((f"{request} Authorization:$admin", body) for request, body in (
+        ("PUT /v1/auth/roles/web", '{"grants":[{"prefix":"web/","rights":["read"]}]}'),
+        ("POST /v1/auth/roles/web", '{"add":[{"prefix":"w/","rights":["write","lease"]}]}'),
+        ("PUT /v1/auth/users/ann", '{"roles":["web"]}'),
+        ("POST /v1/auth/users/ann", '{"remove":["web"]}'),
+        ("POST /v1/auth/tokens", '{"user":"ann","ttl":"12h","note":"n"}'),
+        *((f"GET /v1/auth/{name}", None)
+          for name in ("whoami", "users", "users/ann", "roles", "roles/web", "tokens?user=ann")))),
+    ("GET /v1/kv/forbidden Authorization:$ann", None),
+    *((f"{request} Authorization:$admin", None) for request in (
+        "DELETE /v1/auth/tokens/$token_id", "DELETE /v1/auth/users/ann",
+        "DELETE /v1/auth/roles/web", "POST /v1/auth/disable")),
+)
 
 
 def help_of(command: str) -> str:
@@ -76,23 +135,82 @@ def json_fields(value: object, path: str = "") -> Iterator[str]:
             yield from json_fields(inner, path + "[]")
     elif path == ".code" or value is None:
         yield f"{path}={value or 'null'}"
+    elif path == ".remaining":  # Seconds, which now and then are whole.
+        yield f"{path}:{type(value + 0.5).__name__}"
     else:
         yield f"{path}:{type(value).__name__}"
 
 
+def remember(members: dict[str, object], answer: dict) -> None:
+    members.update(answer)
+    if "tokens" in answer and "token" in answer:
+        made = answer["tokens"][0]
+        members.update({made["user"]: "Bearer " + answer["token"], "token_id": made["id"]})
+
+
 def routes(node: Node) -> Topics:
-    for request, body in REQUESTS:
-        method, target, *fields = request.split()
+    members: dict[str, object] = {}
+    for request, body in REQUESTS + LATER_REQUESTS:
+        method, target, *fields = (re.sub(r"\$(\w+)", lambda name: str(members[name[1]]), word)
+                                   for word in request.split())
         answer = node.ask(method, target, body, dict(field.split(":") for field in fields))
         facts = {str(answer.status), *answer.headers} - {"Date", "Content-Length", "Content-Type"}
         if answer.body and "json" in answer.headers["Content-Type"]:
             facts.update(json_fields(answer.json()))
+            remember(members, answer.json())
         yield request, facts
 
 
+def events(node: Node) -> Topics:
+    """The facts of a watch are the fields of its events, up to a delete or a note of progress."""
+    node.put("w", b"1"), node.put("w", b"2"), node.ask("DELETE", "/v1/kv/w")
+    for target in ("/v1/watch?key=w&after=0&prev", "/v1/watch?prefix=none&filter=put&mode=latest"):
+        with urllib.request.urlopen(f"http://{node.host}:{node.http_port}{target}") as stream:
+            facts, event = {stream.headers.get_content_type()}, ""
+            for line in stream:
+                name, _, value = line.decode().strip().partition(": ")
+                if name == "event":
+                    event = value
+                elif name == "data":
+                    facts.update(json_fields(json.loads(value), event))
+                elif name == "id":
+                    facts.add("id")
+                elif not name and event in ("delete", "progress"):
+                    break
+        yield "GET " + target, facts
+
+
+def guarded_metrics() -> Topics:
+    """Those that a node has only with TLS, an audit log and limits."""
+    certificates.make_good_ones()
+    cluster = Cluster(size=1)
+    cluster.flags = [
+        "--tls-cert", certificates.path("ours/node1.pem"), "--tls-key",
+        certificates.path("ours/node1.key"), "--tls-ca", certificates.path("ours/ca.pem"),
+        "--audit-log", cluster.dir + "/audit", "--user-requests-per-second", "1000"]
+    node = cluster.nodes[0]
+
+    def page() -> str:
+        try:
+            with urllib.request.urlopen(f"https://{node.host}:{node.http_port}/metrics",
+                                        context=certificates.trusting()) as answer:
+                return answer.read().decode()
+        except OSError:
+            return ""
+    try:
+        node.start()
+        wait_until(lambda: "cairn_disk_free_bytes" in page(), 10, "the metrics over TLS")
+        yield from metrics_in(page())
+    finally:
+        cluster.__exit__(None, None, None)
+
+
 def metrics(*nodes: Node) -> Topics:
+    return metrics_in("".join(node.ask("GET", "/metrics").body.decode() for node in nodes))
+
+
+def metrics_in(page: str) -> Topics:
     """The facts of a metric are its type and the names of its labels."""
-    page = "".join(node.ask("GET", "/metrics").body.decode() for node in nodes)
     for name, kind in re.findall(r"^# TYPE (\S+) (\S+)", page, re.M):
         labels = " ".join(re.findall(rf"^{name}(?:_bucket)?\{{(.*)\}}", page, re.M))
         yield name, {kind, *re.findall(r'(\w+=)"', labels)}
@@ -105,7 +223,9 @@ def observe() -> dict[str, set[str]]:
         assert three.nodes[0].put("key", b"value").status == 200
         wait_until(lambda: "cairn_disk_free_bytes" in dict(metrics(node)), 10,
                    "the node has looked at its disk, and shows cairn_disk_free_bytes")
-        return dict([*flags(), *routes(node), *metrics(node, *three.nodes)])
+        wait_until(lambda: node.ask("GET", "/v1/quotas").status == 200, 10, "the newest level")
+        return dict([*flags(), *routes(node), *events(node),
+                     *guarded_metrics(), *metrics(node, *three.nodes)])
 
 
 def main() -> int:

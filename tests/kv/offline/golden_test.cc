@@ -93,6 +93,52 @@ TEST(Golden, ClusterOfAnOlderRelease_GoesOn_AtItsLevelOrTheNewest) {
   }
 }
 
+void expect_coordination_of_second_release(Story& story) {
+  const Item leased = *story.finish(story.world.get(1, "leased")).value().item;
+  EXPECT_EQ(story.ask(2, LeaseRequest{.id = leased.lease}).value().keys,
+            std::vector<std::string>{"leased"});
+  const LockState lock = story.ask(3, LockRequest{.name = "job"}).value();
+  EXPECT_EQ(lock.value, "its holder");
+  for (const char* key : {"fenced/a", "fenced/b", "fenced/c"}) {
+    const WriteOptions stale{.fence = Fence{"job", lock.token - 1}};
+    EXPECT_EQ(story.finish(story.world.put(1, key, "2", stale)).error().code, Errc::kStaleToken);
+  }
+  const Txn sale{.then = {TxnOp::add("shop/sold", 7)}, .idempotency_key = "sale"};
+  EXPECT_TRUE(story.ask(2, sale).value().replayed);
+}
+
+void expect_history_and_policy_of_second_release(Story& story) {
+  const Revision first = story.finish(story.world.get(1, "past")).value().item->create_revision;
+  const auto then = story.finish(story.world.get(2, "past", {.revision = first}));
+  EXPECT_TRUE(then.value().item->value.starts_with("version 1."));
+  EXPECT_EQ(story.ask(3, UsageRequest{.prefix = "fenced/"}).value().total.keys, 3u);
+  const Quota quota = story.ask(1, QuotaRequest{}).value().quotas.at(0);
+  EXPECT_EQ(std::tuple(quota.prefix, quota.keys_max, quota.keys), std::tuple("shop/", 2u, 1u));
+  const AuthState ann =
+      story.ask(2, AuthRequest{.action = AuthRequest::Action::kListUsers, .name = "ann"}).value();
+  EXPECT_TRUE(ann.enabled);
+  EXPECT_EQ(ann.users.at(0).roles, std::vector<std::string>{"shop"});
+}
+
+TEST(Golden, ClusterOfTheSecondRelease_KeepsEveryTable_AtItsLevelOrTheNewest) {
+  for (const FeatureLevel level : {kAccessLevel, kNewestLevel}) {
+    Story story(level, 3);
+    for (NodeId id = 1; id <= 3; ++id) {
+      story.world.disk(id).load(golden_node("cluster-3cf798d/" + std::to_string(id)));
+      story.world.offer_level(id, level);
+    }
+    ASSERT_TRUE(story.up() && story.at_level(level));
+    const auto items = all_items(story, 1);
+    for (const auto& [key, value] : kGoldenItems) EXPECT_EQ(items.at(key).value, value);
+    EXPECT_EQ(items.size(), kGoldenItems.size() + 7);
+    EXPECT_GT(story.world.node(1).engine()->metrics().sessions, 0u);
+    expect_coordination_of_second_release(story);
+    expect_history_and_policy_of_second_release(story);
+    story.converge();
+    for (NodeId id = 1; id <= 3; ++id) expect_sound_groups(story.world.node(id), level);
+  }
+}
+
 TEST(Golden, BackupOfVersion1_IsRestored) {
   Story story(2, 1);
   wal::MemoryFileSystem& disk = story.world.disk(1);
