@@ -7,7 +7,8 @@ cairn_test(removed_files_test SOURCES removed_files_test.cc)
 
 # tests/<folder> mirrors the sources; process has real processes, embed outside projects, style the
 # rules of the house, sim the simulator's own checks, report the pages that programs write. CTest's
-# labels: unit (the default), process, embed, package, style, report (needs a browser).
+# labels: unit (the default), process, embed, package, style, foreign (needs programs of other
+# makers), report (needs a browser), upgrade and full (take minutes).
 foreach(folder raft wal net kv http tools lab fuzz sim report process demos docs released embed
                package style)
   add_subdirectory(${folder})

@@ -5,3 +5,4 @@ foreach(demo raft network consistency replication saga chaos balancer discovery 
   set_tests_properties(demo_${demo} PROPERTIES LABELS process TIMEOUT 300 SKIP_RETURN_CODE 77
                        ENVIRONMENT "CAIRN_BIN=$<TARGET_FILE_DIR:kvd>")
 endforeach()
+set_tests_properties(demo_balancer PROPERTIES LABELS foreign)  # It runs HAProxy.

@@ -279,7 +279,8 @@ class World {
 TEST(RaftRandom_Worlds, EverySeed_KeepsEveryPromiseAndHeals) {
   const std::uint64_t only = from_environment("CAIRN_SEED", 0);
   const std::uint64_t first = only != 0 ? only : 1;
-  const std::uint64_t count = only != 0 ? 1 : from_environment("CAIRN_SEEDS", 300);
+  const std::uint64_t usual = 3 * from_environment("CAIRN_SEEDS_PERCENT", 100);
+  const std::uint64_t count = only != 0 ? 1 : from_environment("CAIRN_SEEDS", usual);
   std::size_t configs = 0;
   for (std::uint64_t seed = first; seed < first + count; ++seed) {
     std::string trace;

@@ -5,7 +5,7 @@ stages_passed=0
 stages_failed=0
 stages_skipped=0
 stages_began=$SECONDS
-stages_broken_build=''
+declare -A stages_not_passed
 stages_seconds=()  # "SECONDS PROCESSOR-SECONDS NAME" of each stage that ran
 stages_head_start=''  # the process of head_start
 
@@ -39,6 +39,9 @@ skip() {
   printf '%s\n' "$1" >"$root/build/logs/.skipped"
 }
 
+# show: what a stage pipes into this is printed below its line, and stays in its log too.
+show() { tee "$root/build/logs/.shown"; }
+
 # How many tests the log of a stage tells of: CTest's closing line counts programs,
 # run_tests of tools/test the cases in them.
 test_counts() {
@@ -53,22 +56,22 @@ test_counts() {
     }' "$1"
 }
 
-# stage NAME COMMAND...: runs the command in a subshell. After a failed build what needs that build
-# is skipped.
+# stage NAME NEEDS COMMAND...: runs the command in a subshell, unless one of the stages that NEEDS
+# lists has not passed.
 stage() {
-  local name=$1
-  shift
-  local slug log began status seconds used
-  slug=$(printf '%s' "$name" | tr -c 'A-Za-z0-9\n' '-')
-  log=$root/build/logs/$slug.log
+  local name=$1 needs=$2
+  shift 2
+  local log=$root/build/logs/$name.log needed began status seconds used
   mkdir -p "$root/build/logs"
-  rm -f "$root/build/logs/.skipped"
-  printf '%-28s ' "$name"
-  if [ -n "$stages_broken_build" ] && [[ $name != *build* ]]; then
-    printf 'SKIPPED  (%s failed)\n' "$stages_broken_build"
+  rm -f "$root/build/logs/.skipped" "$root/build/logs/.shown"
+  printf '%-16s ' "$name"
+  stages_not_passed[$name]=yes
+  for needed in $needs; do
+    if [ -z "${stages_not_passed[$needed]-}" ]; then continue; fi
+    printf 'SKIPPED  (it needs the stage %s)\n' "$needed"
     stages_skipped=$((stages_skipped + 1))
     return
-  fi
+  done
   used=$(processor_seconds)
   began=$(date +%s.%N)
   ("$@") >"$log" 2>&1 </dev/null
@@ -81,11 +84,11 @@ stage() {
   elif [ "$status" -eq 0 ]; then
     printf 'ok      %7s s  %s\n' "$seconds" "$(test_counts "$log")"
     stages_passed=$((stages_passed + 1))
-    if [[ $name == *build* ]]; then stages_broken_build=''; fi
+    stages_not_passed[$name]=''
+    cat "$root/build/logs/.shown" 2>/dev/null
   else
     printf 'FAILED  %7s s\n' "$seconds"
     stages_failed=$((stages_failed + 1))
-    if [[ $name == *build* || $name == packages ]]; then stages_broken_build=$name; fi
     printf -- '--- the last lines of %s\n' "${log#"$root"/}"
     tail -n 80 "$log"
     printf -- '---\n'

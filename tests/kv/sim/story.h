@@ -17,9 +17,12 @@ using std::chrono::milliseconds;
 using std::chrono::seconds;
 
 /// 1 .. count; CAIRN_SEED=N tells the story of that seed alone, CAIRN_SEEDS=N those of 1 .. N.
+/// CAIRN_SEEDS_PERCENT=P tells only that share of them, and at least one.
 inline std::vector<std::uint64_t> seeds(std::uint64_t count) {
   if (const char* one = std::getenv("CAIRN_SEED")) return {std::strtoull(one, nullptr, 10)};
   if (const char* many = std::getenv("CAIRN_SEEDS")) count = std::strtoull(many, nullptr, 10);
+  if (const char* percent = std::getenv("CAIRN_SEEDS_PERCENT"))
+    count = (count * std::strtoull(percent, nullptr, 10) + 99) / 100;
   std::vector<std::uint64_t> all;
   for (std::uint64_t seed = 1; seed <= count; ++seed) all.push_back(seed);
   return all;
