@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "http/json_text.h"
+#include "http/quantities.h"
 #include "http/times.h"
 
 namespace cairn::http {
@@ -214,6 +215,13 @@ std::chrono::milliseconds JsonReader::duration() {
     return *time;
   complain("expected seconds, or a duration such as \"30s\" or \"10m\"");
   return {};
+}
+
+std::uint64_t JsonReader::byte_size() {
+  if (!at('"')) return number();
+  if (const auto size = read_size(string())) return *size;
+  complain("expected a whole number of bytes, or a size such as \"64MiB\" or \"1GB\"");
+  return 0;
 }
 
 bool JsonReader::null() {

@@ -66,6 +66,8 @@ class JsonReader {
   std::int64_t signed_number();
   /// Reads a number of seconds, or a string such as "10m".
   std::chrono::milliseconds duration();
+  /// Reads a number of bytes, or a string such as "64MiB".
+  std::uint64_t byte_size();
   bool boolean();
   /// Reads the next value if it is null, and says whether it was.
   bool null();

@@ -52,7 +52,7 @@ std::optional<std::string> read_quota_bounds(const std::string& body, kv::QuotaR
     if (name == "keys_max")
       request.keys_max = read_quota_bound(json);
     else if (name == "bytes_max")
-      request.bytes_max = read_quota_bound(json);
+      request.bytes_max = json.null() ? std::nullopt : std::optional(json.byte_size());
     else
       json.unknown(name, "known are keys_max and bytes_max; the prefix stands in the query");
   });

@@ -42,7 +42,7 @@ void change_history(Backend& backend, Call&& call, const Responder& respond) {
     if (name == "window")
       window = json.duration();
     else if (name == "bytes_max")
-      bytes_max = json.number();
+      bytes_max = json.byte_size();
     else
       json.unknown(name, "known are window and bytes_max");
   });

@@ -4,18 +4,16 @@
 #include <cstddef>
 #include <cstdint>
 #include <cstdio>
-#include <utility>
 
 #include "http/json_text.h"
+#include "http/quantities.h"
 
 namespace cairn::http {
 namespace {
 
 namespace chrono = std::chrono;
 
-constexpr std::int64_t kBillion = 1'000'000'000;
-
-/// Takes the parts of a duration or a time from the front of a text. A mismatch is remembered.
+/// Takes the parts of a time from the front of a text. A mismatch is remembered.
 class TimeScanner {
  public:
   explicit TimeScanner(std::string_view text) : text_(text) {}
@@ -33,12 +31,6 @@ class TimeScanner {
     const std::string_view run = digits();
     fine_ = fine_ && run.size() == width && value_of(run) <= max;
     return fine_ ? static_cast<int>(value_of(run)) : 0;
-  }
-  /// Takes up to ten digits, so that as many days still fit 64 bits of milliseconds.
-  std::int64_t whole() {
-    const std::string_view run = digits();
-    fine_ = fine_ && run.size() <= 10;
-    return fine_ ? value_of(run) : 0;
   }
   /// Takes a decimal point and its digits, if there are any, as billionths.
   std::int64_t fraction() {
@@ -90,17 +82,11 @@ void append_thousandths(std::string& out, std::int64_t thousandths) {
 }  // namespace
 
 std::optional<chrono::milliseconds> parse_duration(std::string_view text) {
-  static constexpr std::pair<std::string_view, std::int64_t> kUnits[] = {
-      {"", 1000}, {"ms", 1}, {"s", 1000}, {"m", 60'000}, {"h", 3'600'000}, {"d", 86'400'000}};
-  TimeScanner in(text);
-  const std::int64_t whole = in.whole();
-  const std::int64_t billionths = in.fraction();
-  if (!in.fine()) return std::nullopt;
-  for (const auto& [unit, ms] : kUnits) {
-    if (in.rest() == unit)
-      return chrono::milliseconds(whole * ms + (billionths * ms + kBillion - 1) / kBillion);
-  }
-  return std::nullopt;
+  const bool is_bare_number = text.find_first_not_of("0123456789.") == std::string_view::npos &&
+                              !text.starts_with('.') && !text.ends_with('.');
+  const auto exact = is_bare_number ? read_duration(std::string(text) + "s") : read_duration(text);
+  if (!exact) return std::nullopt;
+  return chrono::milliseconds(exact->milliseconds + (exact->picoseconds > 0 ? 1 : 0));
 }
 
 std::optional<WallTime> parse_time(std::string_view text, WallTime now) {

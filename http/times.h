@@ -10,8 +10,8 @@ namespace cairn::http {
 
 using WallTime = std::chrono::sys_time<std::chrono::milliseconds>;
 
-/// Reads a decimal number and one of the units ms, s, m, h and d; without a unit it is seconds.
-/// Parts of a millisecond are rounded up.
+/// Reads what read_duration() of quantities.h does, or a bare number of seconds. Parts of a
+/// millisecond are rounded up.
 [[nodiscard]] std::optional<std::chrono::milliseconds> parse_duration(std::string_view text);
 
 /// Reads a time of RFC 3339, or a duration before `now` such as "-10m". A blank before the offset

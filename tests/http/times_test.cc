@@ -17,8 +17,11 @@ TEST(Times, Durations_HaveUnitsOrAreSeconds) {
   EXPECT_EQ(parse_duration("30d"), 720h);
   EXPECT_EQ(parse_duration("0.0001s"), 1ms);
   EXPECT_EQ(parse_duration("9999999999.999999999999d"), 240'000'000'000h);
+  EXPECT_EQ(parse_duration("1h30m"), 90min);
+  EXPECT_EQ(parse_duration("1 s"), 1s);
+  EXPECT_EQ(parse_duration("1500us"), 2ms);
   for (const char* bad :
-       {"", "s", "-1", "+1", "1.", ".5", "1x", "1 s", "1e3", "99999999999999999999"})
+       {"", "s", "-1", "+1", "1.", ".5", "1x", "1h30", "1.2.3", "1e3", "99999999999999999999"})
     EXPECT_EQ(parse_duration(bad), std::nullopt) << bad;
 }
 

@@ -21,7 +21,11 @@ TEST(Units, Bytes_WithAndWithoutUnit) {
   EXPECT_EQ(parse_bytes("64MiB"), 64ull << 20);
   EXPECT_EQ(parse_bytes("1TiB"), 1ull << 40);
   EXPECT_EQ(parse_bytes("64 mib"), 64ull << 20);
-  for (const char* bad : {"", "MiB", "64MB", "64MiB5", "99999999999TiB", "1.5GiB"}) {
+  EXPECT_EQ(parse_bytes("1GB"), 1'000'000'000u);
+  EXPECT_EQ(parse_bytes("1.5GiB"), 3ull << 29);
+  EXPECT_EQ(parse_bytes("0.5Ti"), 1ull << 39);
+  EXPECT_EQ(parse_bytes("18446744073709551615"), UINT64_MAX);
+  for (const char* bad : {"", "MiB", "1G", "64MiB5", "99999999999TiB", "0.1KiB", "1.000", "7 "}) {
     EXPECT_FALSE(parse_bytes(bad)) << bad;
   }
 }
@@ -34,7 +38,11 @@ TEST(Units, Duration_EveryUnitAndDecimals) {
   EXPECT_EQ(parse_duration("1h"), milliseconds(3'600'000));
   EXPECT_EQ(parse_duration("0"), milliseconds(0));
   EXPECT_EQ(parse_duration("50 MS"), milliseconds(50));
-  for (const char* bad : {"", "50", "ms", "-1s", "1.5ms", "0.0001s", "1,5s", "99999999999999h"}) {
+  EXPECT_EQ(parse_duration("7d"), std::chrono::days(7));
+  EXPECT_EQ(parse_duration("1h30m"), std::chrono::minutes(90));
+  EXPECT_EQ(parse_duration("1m 0.5s 2ms 3000us"), milliseconds(60'505));
+  for (const char* bad : {"", "50", "ms", "-1s", "1.5ms", "0.0001s", "1,5s", "99999999999999h",
+                          "1h30", "30m1h", "1s1s", "1s ", "1.0000000001s", "1h-1m"}) {
     EXPECT_FALSE(parse_duration(bad)) << bad;
   }
 }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "http/quantities.h"
 #include "tools/bench/text.h"
 #include "tools/lib/units.h"
 
@@ -119,23 +120,10 @@ std::string found_word(const std::optional<bool>& finding) {
 }  // namespace
 
 std::optional<double> parse_latency(std::string_view text) {
-  double unit = 0;
-  const auto ends = [&text](std::string_view suffix) {
-    if (!text.ends_with(suffix)) return false;
-    text.remove_suffix(suffix.size());
-    return true;
-  };
-  if (ends("us")) {
-    unit = 1e3;
-  } else if (ends("ms")) {
-    unit = 1e6;
-  } else if (ends("s")) {
-    unit = 1e9;
-  } else {
-    return std::nullopt;
-  }
-  const auto number = parse_decimal(text);
-  return number ? std::optional<double>(*number * unit) : std::nullopt;
+  const auto exact = http::read_duration(text);
+  if (!exact) return std::nullopt;
+  return static_cast<double>(exact->milliseconds) * 1e6 +
+         static_cast<double>(exact->picoseconds) / 1e3;
 }
 
 std::string format_latency(double nanoseconds) {

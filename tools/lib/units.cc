@@ -1,12 +1,11 @@
 #include "tools/lib/units.h"
 
-#include <algorithm>
 #include <array>
-#include <cctype>
 #include <charconv>
 #include <cinttypes>
 #include <cstdio>
-#include <limits>
+
+#include "http/quantities.h"
 
 namespace cairn::tools {
 namespace {
@@ -19,26 +18,6 @@ struct Unit {
 constexpr std::array<Unit, 5> kBytes{
     {{"TiB", 1ull << 40}, {"GiB", 1ull << 30}, {"MiB", 1ull << 20}, {"KiB", 1ull << 10}, {"B", 1}}};
 constexpr std::array<Unit, 4> kDurations{{{"h", 3'600'000}, {"ms", 1}, {"m", 60'000}, {"s", 1000}}};
-
-bool same_letters(std::string_view a, std::string_view b) {
-  return std::equal(a.begin(), a.end(), b.begin(), b.end(), [](unsigned char x, unsigned char y) {
-    return std::tolower(x) == std::tolower(y);
-  });
-}
-
-/// Takes the unit, and blanks before it, off the text's end. Nothing: it has none of these.
-template <std::size_t N>
-const Unit* take_unit(std::string_view& text, const std::array<Unit, N>& units) {
-  for (const Unit& unit : units) {
-    if (text.size() < unit.name.size()) continue;
-    const std::size_t rest = text.size() - unit.name.size();
-    if (!same_letters(text.substr(rest), unit.name)) continue;
-    text = text.substr(0, rest);
-    text = text.substr(0, text.find_last_not_of(' ') + 1);
-    return &unit;
-  }
-  return nullptr;
-}
 
 template <std::size_t N>
 std::string format(std::uint64_t value, const std::array<Unit, N>& units) {
@@ -68,32 +47,15 @@ std::optional<std::uint64_t> parse_number(std::string_view text) {
 }
 
 std::optional<std::uint64_t> parse_bytes(std::string_view text) {
-  const Unit* unit = take_unit(text, kBytes);
-  const std::uint64_t factor = unit == nullptr ? 1 : unit->factor;
-  auto value = parse_number(text);
-  if (!value || *value > std::numeric_limits<std::uint64_t>::max() / factor) return std::nullopt;
-  return *value * factor;
+  return http::read_size(text);
 }
 
 std::optional<std::chrono::milliseconds> parse_duration(std::string_view text) {
+  constexpr std::int64_t kMax = 1'000'000'000'000;  // some thirty years
   if (text == "0") return std::chrono::milliseconds(0);
-  const Unit* unit = take_unit(text, kDurations);
-  if (unit == nullptr) return std::nullopt;
-  const auto point = text.find('.');
-  auto whole = parse_number(text.substr(0, point));
-  constexpr std::uint64_t kMax = 1'000'000'000'000;  // some thirty years
-  if (!whole || *whole > kMax / unit->factor) return std::nullopt;
-  std::uint64_t value = *whole * unit->factor;
-  if (point != std::string_view::npos) {
-    std::string_view digits = text.substr(point + 1);
-    auto fraction = parse_number(digits);
-    if (!fraction || digits.size() > 6) return std::nullopt;
-    std::uint64_t scale = 1;
-    for (std::size_t i = 0; i < digits.size(); ++i) scale *= 10;
-    if (*fraction * unit->factor % scale != 0) return std::nullopt;  // below a millisecond
-    value += *fraction * unit->factor / scale;
-  }
-  return std::chrono::milliseconds(value);
+  const auto exact = http::read_duration(text);
+  if (!exact || exact->picoseconds != 0 || exact->milliseconds > kMax) return std::nullopt;
+  return std::chrono::milliseconds(exact->milliseconds);
 }
 
 std::string format_id(std::uint64_t id) {

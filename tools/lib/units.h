@@ -11,9 +11,10 @@
 namespace cairn::tools {
 
 [[nodiscard]] std::optional<std::uint64_t> parse_number(std::string_view text);
-/// Bytes alone, or with B, KiB, MiB, GiB or TiB, in any letter case and with a blank before it.
+/// Reads what http::read_size() does: 4096, 64MiB, 1GB.
 [[nodiscard]] std::optional<std::uint64_t> parse_bytes(std::string_view text);
-/// ms, s, m or h, written as freely; whole numbers, or decimals down to a millisecond.
+/// Reads what http::read_duration() does, if it comes to whole milliseconds: 50ms, 1h30m, 7d. Only
+/// 0 needs no unit.
 [[nodiscard]] std::optional<std::chrono::milliseconds> parse_duration(std::string_view text);
 
 /// In the largest unit that leaves a whole number: 64MiB, 1500ms.
