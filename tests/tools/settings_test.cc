@@ -9,6 +9,7 @@
 #include <map>
 
 #include "tools/lib/environment.h"
+#include "tools/lib/file_text.h"
 
 namespace cairn::tools {
 namespace {
@@ -149,6 +150,38 @@ TEST_F(SettingsTest, File_BadValue_NamesFileLineAndKey) {
 TEST_F(SettingsTest, File_NotToml_NamesFileAndLine) {
   write_file("partitions = 3\n= 4\n");
   EXPECT_EQ(load_with_file({}).find(path_ + ":2: "), 0u) << load_with_file({});
+}
+
+TEST_F(SettingsTest, File_NestedWithoutEnd_Refused) {
+  const auto repeated = [](const std::string& part) {
+    std::string text;
+    for (int i = 0; i < 200'000; ++i) text += part;
+    return text;
+  };
+  for (const std::string& line :
+       {repeated("a.") + "a = 1", repeated("'a'.") + "a = 1", "[" + repeated("a.") + "a]",
+        "a = {" + repeated("a.") + "a = 1}", "a = " + repeated("["), "a = " + repeated("{a="),
+        R"(a = ["""x"""", '\', {)" + repeated("a.") + "a = 1}]"}) {
+    write_file("# it's deep\n" + line);
+    EXPECT_TRUE(load_with_file({}).starts_with(path_ + ":2: keys or values are nested too deeply"))
+        << line.substr(0, 30);
+  }
+  write_file("# " + repeated(".") + "\nallow_host = \"" + repeated("a.") + "\"");
+  EXPECT_EQ(load_with_file({}), "");
+}
+
+TEST_F(SettingsTest, File_PathThatWouldBeCutOrJoined_Refused) {
+  write_file(R"(data_dir = "a\u0000b")");
+  EXPECT_NE(load_with_file({}).find("zero byte"), std::string::npos);
+  write_file("data_dir = ['a', 'b']");
+  EXPECT_EQ(load_with_file({}), path_ + ":1: data_dir: takes one path, not several");
+}
+
+TEST(FileText, Utf16_IsReadWholeOrLeftAsItIs) {
+  using namespace std::string_literals;
+  EXPECT_EQ(plain_file_text("\xff\xfe\xe4\0\xac\x20\x3d\xd8\0\xde\r\0\n\0"s), "ä€😀\n");
+  for (const std::string& broken : {"\xff\xfex\0y"s, "\xff\xfex\0\x3d\xd8"s})
+    EXPECT_EQ(plain_file_text(broken), broken);
 }
 
 TEST_F(SettingsTest, File_Missing_Refused) {

@@ -1,7 +1,6 @@
 #include "tools/lib/plain_text.h"
 
 #include <algorithm>
-#include <boost/locale/encoding_utf.hpp>
 
 #include "tools/lib/text_table.h"
 #include "tools/lib/units.h"
@@ -9,29 +8,7 @@
 namespace cairn::tools {
 namespace {
 
-constexpr std::string_view kUtf8Mark = "\xef\xbb\xbf";
 constexpr char kNoForm = '\x80';  // where a character has no ASCII form
-
-std::string from_utf16(std::string_view bytes, bool big_endian) {
-  std::u16string units;
-  for (std::size_t i = 0; i + 1 < bytes.size(); i += 2) {
-    const auto first = static_cast<unsigned char>(bytes[i]);
-    const auto second = static_cast<unsigned char>(bytes[i + 1]);
-    units += static_cast<char16_t>(big_endian ? first << 8 | second : second << 8 | first);
-  }
-  if (units.starts_with(u'\ufeff')) units.erase(0, 1);
-  return boost::locale::conv::utf_to_utf<char>(units);
-}
-
-void make_line_ends_plain(std::string& text) {
-  std::size_t to = 0;
-  for (std::size_t i = 0; i < text.size(); ++i) {
-    const bool ends = text[i] == '\r';
-    if (ends && i + 1 < text.size() && text[i + 1] == '\n') continue;
-    text[to++] = ends ? '\n' : text[i];
-  }
-  text.resize(to);
-}
 
 /// The character that the text begins with; one byte where it is no UTF-8.
 std::string_view first_character(std::string_view text) {
@@ -74,20 +51,6 @@ std::string with_ascii_forms(std::string_view text) {
 }
 
 }  // namespace
-
-std::string plain_file_text(std::string bytes) {
-  const bool little = bytes.starts_with("\xff\xfe");
-  const bool big = bytes.starts_with("\xfe\xff");
-  // ASCII in UTF-16 has a zero in every pair, and no text has one otherwise.
-  const bool unmarked = !little && !big && bytes.size() >= 2 && (bytes[0] == 0) != (bytes[1] == 0);
-  if (little || big || unmarked) {
-    bytes = from_utf16(bytes, big || (unmarked && bytes[0] == 0));
-  } else if (bytes.starts_with(kUtf8Mark)) {
-    bytes.erase(0, kUtf8Mark.size());
-  }
-  make_line_ends_plain(bytes);
-  return bytes;
-}
 
 std::string typographic_in(std::string_view line) {
   while (!line.empty()) {

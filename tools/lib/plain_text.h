@@ -5,12 +5,9 @@
 #include <string_view>
 #include <vector>
 
-namespace cairn::tools {
+#include "tools/lib/file_text.h"
 
-/// The text of a file as UTF-8 with "\n" at its line ends and without a byte-order mark. Reads
-/// UTF-8, and UTF-16 that shows itself by its mark or by ASCII at its beginning. Bytes that are
-/// neither stay as they are, for the parser to name.
-[[nodiscard]] std::string plain_file_text(std::string bytes);
+namespace cairn::tools {
 
 /// For an error in a line: "; it has “ in place of \"", if a character there only looks like the
 /// one that was meant; what to do about one that is no UTF-8; else nothing.

@@ -204,6 +204,10 @@ std::optional<std::string> Settings::load_file(const std::string& path) {
     if (!found) return place + ": unknown key " + entry.key + names_near(entry.key, "");
     const std::string origin = place + ": " + entry.key;
     if (!entry.problem.empty()) return origin + ": " + entry.problem;
+    if (entry.value.find('\0') != std::string::npos)
+      return origin + ": the value has a zero byte, at which it would be cut";
+    if (entry.has_several && found->kind == Setting::Kind::kPath)
+      return origin + ": takes one path, not several";
     if (auto error = set(*found, std::move(entry.value), origin)) return error;
   }
   return std::nullopt;

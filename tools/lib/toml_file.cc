@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <array>
 #include <cstdio>
+#include <optional>
 #include <string_view>
 
 #include "tools/lib/plain_text.h"
@@ -44,7 +45,45 @@ TomlEntry entry_of(const toml::key& key, const toml::node& node) {
     }
     entry.value += (entry.value.empty() ? "" : ",") + part;
   }
+  entry.has_several = array->size() > 1;
   return entry;
+}
+
+/// Returns the position of the last character of the string that begins at `at`.
+std::size_t end_of_toml_string(std::string_view text, std::size_t at) {
+  const char quote = text[at];
+  const std::string triple(3, quote);
+  const bool multiline = text.substr(at).starts_with(triple);
+  for (at += multiline ? 3 : 1; at < text.size(); ++at) {
+    if (quote == '"' && text[at] == '\\') {
+      ++at;
+    } else if (!multiline && (text[at] == quote || text[at] == '\n')) {
+      return at;
+    } else if (multiline && text.substr(at).starts_with(triple)) {
+      return std::min(text.find_first_not_of(quote, at), text.size()) - 1;
+    }
+  }
+  return text.size();
+}
+
+/// The TOML library recurses once for each part of a dotted key and each bracket, and would run
+/// out of stack. A flat file needs no dot outside its strings, and one level of brackets. Returns
+/// the position at which there are far more.
+std::optional<std::size_t> nested_too_deeply_at(std::string_view text) {
+  constexpr int kDotsMax = 256;
+  constexpr int kBracketsMax = 16;
+  int dots = 0;
+  int brackets = 0;
+  for (std::size_t at = 0; at < text.size(); ++at) {
+    const char c = text[at];
+    if (c == '#') at = std::min(text.find('\n', at), text.size());
+    if (c == '"' || c == '\'') at = end_of_toml_string(text, at);
+    if (c == '.') ++dots;
+    if (c == '[' || c == '{') ++brackets;
+    if ((c == ']' || c == '}') && brackets > 0) --brackets;
+    if (dots > kDotsMax || brackets > kBracketsMax) return at;
+  }
+  return std::nullopt;
 }
 
 std::string_view line_of(std::string_view text, std::size_t number) {
@@ -61,6 +100,13 @@ TomlFile read_toml(const std::string& path) {
   auto bytes = read_file(path, kBytesMax, file.error);
   if (!bytes) return file;
   const std::string text = plain_file_text(std::move(*bytes));
+  if (const auto at = nested_too_deeply_at(text)) {
+    const auto line = 1 + std::count(text.data(), text.data() + *at, '\n');
+    file.error =
+        path + ":" + std::to_string(line) +
+        ": keys or values are nested too deeply; a setting is a line such as name = \"value\"";
+    return file;
+  }
   try {
     toml::table table = toml::parse(text, path);
     for (const auto& [key, node] : table) file.entries.push_back(entry_of(key, node));

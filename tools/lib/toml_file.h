@@ -12,7 +12,8 @@ struct TomlEntry {
   std::string key;
   std::string value;  // as a flag would have it; an array is joined by commas
   std::uint32_t line = 0;
-  std::string problem;  // what is wrong with the value's type, if anything
+  std::string problem;       // what is wrong with the value's type, if anything
+  bool has_several = false;  // It is an array of more than one element.
 };
 
 struct TomlFile {

@@ -6,7 +6,9 @@
 #include <chrono>
 #include <cstdio>
 #include <fstream>
+#include <sstream>
 
+#include "tools/lib/file_text.h"
 #include "tools/sim/shrink.h"
 
 namespace cairn::sim_tool {
@@ -153,8 +155,11 @@ int replay_file(const SimOptions& options) {
     std::fprintf(stderr, "error: %s cannot be read\n", options.replay.c_str());
     return 2;
   }
+  std::ostringstream bytes;
+  bytes << in.rdbuf();
+  std::istringstream lines(tools::plain_file_text(bytes.str()));
   std::vector<kv::sim::RunRequest> requests;
-  for (std::string line; std::getline(in, line);) {
+  for (std::string line; std::getline(lines, line);) {
     if (line.substr(0, line.find('#')).find_first_not_of(" \t") == std::string::npos) continue;
     kv::sim::RunRequest request;
     if (const std::string wrong = parse_line(line, &request); !wrong.empty()) {

@@ -5,6 +5,10 @@
 #include <cmath>
 #include <fstream>
 #include <sstream>
+#include <utility>
+
+#include "http/quantities.h"
+#include "tools/lib/file_text.h"
 
 namespace cairn::sim_tool {
 
@@ -88,7 +92,7 @@ std::optional<std::string> links_text(std::string_view name, int nodes) {
   file.read(text.data(), static_cast<std::streamsize>(text.size()));
   if (!file.eof()) return std::nullopt;
   text.resize(static_cast<std::size_t>(file.gcount()));
-  return text;
+  return tools::plain_file_text(std::move(text));
 }
 
 }  // namespace
@@ -126,19 +130,17 @@ Time Links::heartbeat() const {
 }
 
 std::optional<Time> parse_time(std::string_view text) {
-  double number = 0;
-  const auto [end, error] = std::from_chars(text.begin(), text.end(), number);
-  if (error != std::errc{} || !(number >= 0) || number > 1e9) return std::nullopt;
-  const std::string_view unit(end, static_cast<std::size_t>(text.end() - end));
-  double us = 1000;
-  if (unit == "s") {
-    us = 1e6;
-  } else if (unit == "us") {
-    us = 1;
-  } else if (unit != "ms" && !unit.empty()) {
-    return std::nullopt;
+  constexpr double kMillisecondsMax = 1e12;
+  double milliseconds = 0;
+  if (const auto exact = http::read_duration(text)) {
+    milliseconds =
+        static_cast<double>(exact->milliseconds) + static_cast<double>(exact->picoseconds) / 1e9;
+  } else {
+    const auto [end, error] = std::from_chars(text.begin(), text.end(), milliseconds);
+    if (error != std::errc{} || end != text.end()) return std::nullopt;
   }
-  return Time{std::llround(number * us)};
+  if (!(milliseconds >= 0) || milliseconds > kMillisecondsMax) return std::nullopt;
+  return Time{std::llround(milliseconds * 1000)};
 }
 
 }  // namespace cairn::sim_tool

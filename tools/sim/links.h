@@ -34,7 +34,7 @@ struct Links {
 /// `name`. Returns nothing and sets `error` if there is no such layout or the file is malformed.
 [[nodiscard]] std::optional<Links> find_links(std::string_view name, int nodes, std::string& error);
 
-/// Reads "300ms", "1.5s" or "20us". A bare number is milliseconds.
+/// Reads "300ms", "1.5s", "20us" or "1h30m". A bare number is milliseconds.
 [[nodiscard]] std::optional<std::chrono::microseconds> parse_time(std::string_view text);
 
 }  // namespace cairn::sim_tool
