@@ -31,6 +31,39 @@ TEST(TxnLines, EveryForm_BecomesItsJson) {
             R"({"add":"n","by":2}],"else":[{"list":"p/","limit":3},{"get_base64":"/w=="}]})");
 }
 
+std::string value_put(const std::string& written) {
+  const auto body = json_object(txn_json("put k " + written));
+  const auto& operations = json_array(body, "then");
+  return operations.empty() ? "(refused)" : json_text(operations[0].as_object(), "value");
+}
+
+TEST(TxnLines, Values_AreKeptAsTypedOrRefused) {
+  EXPECT_EQ(value_put(R"("C:\Users\Public")"), R"(C:\Users\Public)");
+  EXPECT_EQ(value_put(R"("^\d+$")"), R"(^\d+$)");
+  EXPECT_EQ(value_put(R"x(getenv("HOME"))x"), R"x(getenv("HOME"))x");
+  EXPECT_EQ(value_put("version('a')"), "version('a')");
+  EXPECT_EQ(value_put(R"('C:\new\table')"), R"(C:\new\table)");
+  EXPECT_EQ(value_put(R"("one\ntwo\t\"C:\\temp\"")"), "one\ntwo\t\"C:\\temp\"");
+  EXPECT_EQ(value_put("''"), "");
+  for (const char* unclear : {R"("C:\temp")", R"("C:\Users\tom")", R"("\\host\share")",
+                              R"("C:\dir\")", R"("a","b")", "'it''s'", R"x(f("a b"))x"})
+    EXPECT_EQ(value_put(unclear), "(refused)") << unclear;
+}
+
+TEST(TxnLines, NumberForm_SendsJsonNumbers_AndOtherFormsStayBytes) {
+  EXPECT_EQ(txn_json("if number(stock) >= 10\nif number('a b') == -3\nif stock != 10"),
+            R"({"if":[{"key":"stock","value":{"ge":10}},{"key":"a b","value":{"eq":-3}},)"
+            R"({"key":"stock","value":{"ne":"10"}}]})");
+  EXPECT_THAT(txn_json("if number(a) > 1.5"), testing::HasSubstr("whole number"));
+  EXPECT_THAT(txn_json("if a >= 10"), testing::HasSubstr("number(KEY)"));
+}
+
+TEST(TxnLines, Add_TakesATtl) {
+  EXPECT_EQ(txn_json("add hits 1 ttl 60\nadd day 1 TTL 1h30m"),
+            R"({"then":[{"add":"hits","by":1,"ttl":60},{"add":"day","by":1,"ttl":"1h30m"}]})");
+  EXPECT_THAT(txn_json("add hits 1 lease 7"), testing::StartsWith("line 1: "));
+}
+
 TEST(TxnLines, Mistakes_NameTheirLine) {
   for (const char* wrong : {"if a", "if n < 10", "if version(a) > x", "put a", "put a b c",
                             "add n 1.5", "add n 9223372036854775808", "get 'a", "frob a"})

@@ -2,6 +2,7 @@
 //
 //   if a == x
 //   if version(b) < 5
+//   if number(stock) >= 10
 //   put b "two words"
 //   else
 //   get a
