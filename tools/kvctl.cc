@@ -134,7 +134,10 @@ int run_verb(const Verb& verb, const std::vector<std::string>& words) {
   std::string token;
   if (auto error = asks_nodes(verb) ? read_token(settings, token) : std::nullopt)
     return fail(verb.usage_status, *error);
-  for (Endpoint& endpoint : endpoints) entrust(endpoint, token);
+  for (Endpoint& endpoint : endpoints) {
+    entrust(endpoint, token);
+    if (!token.empty()) endpoint.reread_token = token_rereader(settings);
+  }
   ClusterClient client(std::move(endpoints), settings.duration("timeout"));
   return verb.run({settings, arguments, *output, client});
 }
@@ -171,24 +174,6 @@ int kvctl_main(std::vector<std::string> words) {
                 "there is no verb \"" + name + '"' + (near.empty() ? "; see kvctl --help" : near));
   }
   return run_verb(*verb, words);
-}
-
-std::string refusal_text(const Problem& problem, const HttpResponse& response) {
-  std::string text = problem.code;
-  if (!problem.detail.empty()) text += ": " + problem.detail;
-  if (problem.committed == "unknown") {
-    text += " (the write may or may not take effect; look before repeating it)";
-  }
-  if (problem.code == "unauthenticated" && problem.detail.starts_with("no credentials"))
-    return text + " (give a token with --token-file or CAIRN_TOKEN)";
-  const auto body = json_object(response.body);
-  if (body.contains("oldest_revision"))
-    return text + " (oldest revision " + json_text(body, "oldest_revision") + ")";
-  if (problem.code == "lock_held")
-    return text + " (held by " + printable(json_bytes(body, "value").value_or("")) + ")";
-  const std::string revision = json_text(body, "revision");
-  if (!revision.empty()) text += " (current revision " + revision + ")";
-  return text;
 }
 
 }  // namespace
@@ -251,6 +236,28 @@ int exchange(const Context& context, const HttpRequest& request, HttpResponse& r
   return accept_answer(std::move(answer), response);
 }
 
+std::string refusal_text(const HttpResponse& response) {
+  const Problem problem = parse_problem(response);
+  std::string text = problem.code;
+  if (!problem.detail.empty()) text += ": " + problem.detail;
+  if (problem.committed == "unknown") {
+    text += " (the write may or may not take effect; look before repeating it)";
+  }
+  if (problem.code == "unauthenticated" && problem.detail.starts_with("no credentials"))
+    return text + " (give a token with --token-file or CAIRN_TOKEN)";
+  const auto body = json_object(response.body);
+  if (body.contains("oldest_revision"))
+    return text + " (oldest revision " + json_text(body, "oldest_revision") + ")";
+  if (problem.code == "lock_held")
+    return text + " (held by " + printable(json_bytes(body, "value").value_or("")) + ")";
+  const std::string read_at = printable(response.field("cairn-revision"));
+  if (problem.code == "key_not_found" && !read_at.empty())
+    return text + " (read at revision " + read_at + ")";
+  const std::string revision = json_text(body, "revision");
+  if (!revision.empty()) text += " (current revision " + revision + ")";
+  return text;
+}
+
 int accept_answer(Answer answer, HttpResponse& response) {
   switch (answer.kind) {
     case Answer::Kind::kUnreachable:
@@ -265,7 +272,7 @@ int accept_answer(Answer answer, HttpResponse& response) {
   }
   response = std::move(answer.response);
   if (response.status < 400) return kDone;
-  return fail(kRefused, refusal_text(parse_problem(response), response));
+  return fail(kRefused, refusal_text(response));
 }
 
 Target& Target::with(std::string_view name, std::string_view value) {

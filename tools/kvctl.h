@@ -81,6 +81,8 @@ int verify_backup(const Context& context);
                            HttpResponse& response);
 /// Does the same with an answer that the caller has fetched.
 [[nodiscard]] int accept_answer(Answer answer, HttpResponse& response);
+/// Returns what a node's refusal means, for people.
+[[nodiscard]] std::string refusal_text(const HttpResponse& response);
 
 /// A request target with its query.
 class Target {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <iterator>
 #include <thread>
 
 #include "tools/lib/json_view.h"
@@ -51,35 +52,65 @@ std::vector<AskedNode> members_of(const Context& context, const boost::json::obj
   return nodes;
 }
 
-/// Nodes tell their addresses without a scheme: they are reached like the one that answered. So a
-/// token never goes from TLS to a plain connection, whatever address a node gives.
-std::optional<Endpoint> endpoint_of(const Context& context, const AskedNode& node) {
-  std::optional<Endpoint> endpoint = parse_endpoint(node.http);
-  const Endpoint& known = context.client.current();
-  if (!endpoint) return std::nullopt;
-  *endpoint = {endpoint->host, endpoint->port, known.https, known.tls};
-  entrust(*endpoint, known.token);
-  return endpoint;
+Endpoint reached_like(Endpoint model, const Endpoint& address) {
+  model.host = address.host;
+  model.port = address.port;
+  entrust(model, std::string(model.token));
+  return model;
 }
 
-void ask_status(const Context& context, AskedNode& node, milliseconds timeout) {
-  const auto endpoint = endpoint_of(context, node);
-  if (!endpoint) {
-    node.error = "its HTTP address is not known";
-    return;
-  }
-  HttpClient client(*endpoint);
-  const Exchange got = client.send({"GET", "/v1/node", {}, ""}, steady_clock::now() + timeout);
+/// Returns the ways to reach a node, best first. Nodes tell their addresses without a scheme, so
+/// one that is not among --endpoints is reached like the one that answered. A plain connection is
+/// never tried after TLS unless the user has listed it, whatever address a node gives.
+std::vector<Endpoint> ways_to(const Context& context, const AskedNode& node) {
+  const std::optional<Endpoint> address = parse_endpoint(node.http);
+  if (!address) return {};
+  std::vector<Endpoint> listed = context.client.endpoints();
+  std::stable_partition(listed.begin(), listed.end(), [](const Endpoint& e) { return e.https; });
+  const bool mixed = listed.front().https && !listed.back().https;
+  const auto has_address = [&](const Endpoint& e) { return e.authority() == address->authority(); };
+  std::vector<Endpoint> ways;
+  std::copy_if(listed.begin(), listed.end(), std::back_inserter(ways), has_address);
+  if (ways.empty()) ways.push_back(reached_like(context.client.current(), *address));
+  if (!mixed) return ways;
+  if (!ways.front().https) ways.push_back(reached_like(listed.front(), *address));
+  // The list may have the node under another name.
+  std::remove_copy_if(listed.begin(), listed.end(), std::back_inserter(ways), has_address);
+  return ways;
+}
+
+void ask_status_at(const Endpoint& endpoint, AskedNode& node, steady_clock::time_point deadline) {
+  HttpClient client(endpoint);
+  const Exchange got = client.send({"GET", "/v1/node", {}, ""}, deadline);
   if (!got.response)
-    node.error = endpoint->url() + ": " + got.error;
+    node.error = endpoint.url() + ": " + got.error;
   else if (got.response->status == 404)
     node.error = "it runs a version without kvctl status";
   else if (got.response->status >= 400)
-    node.error = endpoint->url() + ": " + parse_problem(*got.response).code;
+    node.error = endpoint.url() + ": " + parse_problem(*got.response).code;
   else
     node.status = json_object(got.response->body);
   if (node.error.empty() && json_number(node.status, "node") != node.id)
-    node.error = endpoint->url() + " is not this node's: each node needs an --http of its own";
+    node.error = endpoint.url() + " is not this node's: each node needs an --http of its own";
+}
+
+/// Returns the endpoint at which the node has answered. If there is none, the best way to it is
+/// returned, and `node` has the error of that one.
+std::optional<Endpoint> ask_status(const Context& context, AskedNode& node, milliseconds timeout) {
+  const std::vector<Endpoint> ways = ways_to(context, node);
+  if (ways.empty()) {
+    node.error = "its HTTP address is not known";
+    return std::nullopt;
+  }
+  const auto deadline = steady_clock::now() + timeout;
+  const AskedNode unasked = node;
+  for (const Endpoint& way : ways) {
+    AskedNode asked = unasked;
+    ask_status_at(way, asked, deadline);
+    if (asked.error.empty() || &way == &ways.front()) node = std::move(asked);
+    if (node.error.empty()) return way;
+  }
+  return ways.front();
 }
 
 }  // namespace
@@ -106,10 +137,11 @@ int find_doors(const Context& context, const std::vector<std::uint64_t>& ids,
   for (AskedNode& node : members_of(context, json_object(response.body))) {
     if (!ids.empty() && std::find(ids.begin(), ids.end(), node.id) == ids.end()) continue;
     // Nodes on different machines may all listen at 127.0.0.1:8001: never act on the wrong one.
-    ask_status(context, node, std::min(kStatusTimeout, context.settings.duration("timeout")));
+    const auto endpoint =
+        ask_status(context, node, std::min(kStatusTimeout, context.settings.duration("timeout")));
     if (!node.status.empty() && !node.error.empty())
       return fail(kRefused, "node " + std::to_string(node.id) + ": " + node.error);
-    doors.push_back({node.id, endpoint_of(context, node)});
+    doors.push_back({node.id, endpoint});
   }
   for (const std::uint64_t id : ids)
     if (std::none_of(doors.begin(), doors.end(), [id](const NodeDoor& d) { return d.id == id; }))

@@ -63,6 +63,19 @@ class SecureCluster(Cluster):
     node_class = SecureNode
 
 
+class HalfSecureCluster(Cluster):
+    """All peers speak TLS, and of the HTTP doors only that of node 2."""
+
+    class PlainDoorNode(Node):
+        def command(self):
+            stem = path(f"ours/node{self.id}")
+            return [*super().command(), "--peer-tls-cert", f"{stem}.pem", "--peer-tls-key",
+                    f"{stem}.key", "--peer-tls-ca", path("ours/ca.pem")]
+
+    def node_class(self, cluster, number, *ports):
+        return (SecureNode if number == 2 else self.PlainDoorNode)(cluster, number, *ports)
+
+
 def put_by_http(port, *more):
     return run("kvctl", "--endpoints", f"https://127.0.0.1:{port}", "--ca", path("ours/ca.pem"),
                *more, "put", "k", "v")
@@ -95,6 +108,29 @@ class Tls(unittest.TestCase):
                 self.assertGreater(json.loads(load.stdout)["ops"], 0)
             plain = run("kvctl", "--endpoints", f"{one.host}:{one.http_port}", "get", "large")
             self.assertIn("use https://", plain.stderr)
+
+    def test_kvctl_works_while_only_some_nodes_speak_it(self):
+        with HalfSecureCluster(size=2) as cluster:
+            plain, secure = (node.http_port for node in cluster.nodes)
+
+            def kvctl(endpoints, *words):
+                return run("kvctl", "--endpoints", endpoints, "--ca", path("ours/ca.pem"), *words)
+
+            for scheme, ports in (("http", (secure, plain)), ("https", (plain, secure))):
+                listed = ",".join(f"{scheme}://127.0.0.1:{port}" for port in ports)
+                for words in (("put", "k", "v"), ("watch", "k", "--after", "0", "--count", "1"),
+                              ("backup", os.path.join(cluster.dir, scheme)),
+                              ("del", "--prefix", "k")):
+                    ran = kvctl(listed, *words)
+                    self.assertEqual(ran.returncode, 0, ran.stderr)
+            for mixed in (f"http://127.0.0.1:{plain},https://127.0.0.1:{secure}",
+                          f"https://127.0.0.1:{secure},http://localhost:{plain}"):
+                page = kvctl(mixed, "status").stdout
+                self.assertEqual(len(re.findall(r"(?m)^[12] +ready", page)), 2, page)
+            # It never goes from TLS to plain HTTP by itself.
+            self.assertEqual(kvctl(f"https://127.0.0.1:{plain}", "get", "k").returncode, 3)
+            self.assertNotRegex(kvctl(f"https://127.0.0.1:{secure}", "status").stdout,
+                                r"(?m)^1 +ready")
 
     def test_node_learns_that_a_client_does_not_trust_it(self):
         with SecureCluster(size=1) as cluster:

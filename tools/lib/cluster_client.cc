@@ -64,11 +64,24 @@ ClusterClient::ClusterClient(std::vector<Endpoint> endpoints, std::chrono::milli
   }
 }
 
+std::vector<Endpoint> ClusterClient::endpoints() const {
+  std::vector<Endpoint> all;
+  all.reserve(clients_.size());
+  for (const auto& client : clients_) all.push_back(client->endpoint());
+  return all;
+}
+
 bool ClusterClient::attempt(const HttpRequest& request, bool waits, Clock::time_point deadline,
                             Answer& answer) {
   HttpClient& client = *clients_[current_];
-  Exchange exchange =
-      waits ? client.send_and_wait(request, deadline) : client.send(request, deadline);
+  Exchange exchange;
+  // A TLS port tells a plain GET, PUT or POST what it is, but hangs up on a DELETE, whose outcome
+  // would then be unknown. So a GET goes first where there is another endpoint to turn to.
+  if (request.method == "DELETE" && clients_.size() > 1 && !client.endpoint().https &&
+      !client.is_connected())
+    exchange.error = client.send({"GET", "/livez", {}, ""}, deadline).error;
+  if (exchange.error.empty())
+    exchange = waits ? client.send_and_wait(request, deadline) : client.send(request, deadline);
   if (exchange.response && !is_of_a_node(*exchange.response)) {
     exchange.error = "HTTP " + std::to_string(exchange.response->status) +
                      " of a proxy or another server, not of a node";

@@ -52,6 +52,7 @@ class ClusterClient {
   /// sink has had a piece, another endpoint is not asked. Empty: all of it came; else why not.
   [[nodiscard]] std::string download(const std::string& target, ResponseReader::Sink sink);
   [[nodiscard]] std::size_t size() const { return clients_.size(); }
+  [[nodiscard]] std::vector<Endpoint> endpoints() const;
   /// The endpoint that answered last.
   [[nodiscard]] const Endpoint& current() const { return clients_[current_]->endpoint(); }
 

@@ -31,6 +31,12 @@ std::string error_text(int error) {
   return std::strerror(error);
 }
 
+/// A TLS port says this to plain HTTP without reading the request, so another node may be asked.
+bool asks_for_tls(const HttpResponse& response) {
+  return response.status == 400 && response.closes &&
+         response.body.find(R"("detail":"this port speaks TLS)") != std::string::npos;
+}
+
 // Waits until the socket can be read or written; false at the deadline.
 bool wait_for(int socket, short events, std::chrono::steady_clock::time_point deadline) {
   for (;;) {
@@ -212,6 +218,18 @@ Exchange HttpClient::download(const HttpRequest& request, std::chrono::milliseco
 }
 
 Exchange HttpClient::send(const HttpRequest& request, Deadline deadline) {
+  Exchange exchange = send_once(request, deadline);
+  if (!exchange.response) return exchange;
+  if (!endpoint_.https && asks_for_tls(*exchange.response))
+    return {.error = "this port speaks TLS: use https://"};
+  if (exchange.response->status != 401 || !endpoint_.reread_token) return exchange;
+  std::string token = endpoint_.reread_token();
+  if (token.empty() || token == endpoint_.token) return exchange;
+  endpoint_.token = std::move(token);
+  return send_once(request, deadline);
+}
+
+Exchange HttpClient::send_once(const HttpRequest& request, Deadline deadline) {
   Exchange exchange;
   if (socket_ >= 0) {
     // A kept connection that the server has closed meanwhile must not look like a lost request.

@@ -27,7 +27,8 @@ class HttpClient {
   HttpClient(const HttpClient&) = delete;
   HttpClient& operator=(const HttpClient&) = delete;
 
-  /// Connects if need be, sends, and waits for the answer until the deadline. Never sends twice.
+  /// Connects if need be, sends, and waits for the answer until the deadline. It sends twice only
+  /// if the token was refused and Endpoint::reread_token gives another.
   [[nodiscard]] Exchange send(const HttpRequest& request,
                               std::chrono::steady_clock::time_point deadline);
   /// As send(), for a request that the server holds on purpose. It gives up early if the server
@@ -39,9 +40,11 @@ class HttpClient {
   [[nodiscard]] Exchange download(const HttpRequest& request, std::chrono::milliseconds idle,
                                   ResponseReader::Sink sink);
   [[nodiscard]] const Endpoint& endpoint() const { return endpoint_; }
+  [[nodiscard]] bool is_connected() const { return socket_ >= 0; }
 
  private:
   using Deadline = std::chrono::steady_clock::time_point;
+  Exchange send_once(const HttpRequest& request, Deadline deadline);
   std::string connect(Deadline deadline);  // why not; empty: connected
   [[nodiscard]] bool await_input(Deadline deadline) const;
   std::string shake_hands(Deadline deadline);

@@ -23,6 +23,8 @@ struct Endpoint {
   bool https = false;
   std::shared_ptr<net::TlsContext> tls{};  // secure_endpoints() sets it where `https` is true
   std::string token{};                     // A secret that every request shows; empty: none.
+  /// If it is set, it is asked after a 401 for the token that holds now. Empty: there is none.
+  std::function<std::string()> reread_token{};
 
   [[nodiscard]] std::string authority() const;  // host:port, as Host has it
   [[nodiscard]] std::string url() const;

@@ -3,9 +3,12 @@
 #include <algorithm>
 #include <atomic>
 #include <cstddef>
+#include <filesystem>
 #include <string_view>
+#include <system_error>
 
 #include "tools/lib/console.h"
+#include "tools/lib/plain_text.h"
 #include "tools/lib/read_file.h"
 #include "tools/lib/secrets.h"
 #include "tools/lib/units.h"
@@ -13,13 +16,13 @@
 namespace cairn::tools {
 namespace {
 
-constexpr std::size_t kTokenFileBytesMax = 1024;
+constexpr std::size_t kTokenFileBytesMax = 16u << 10;
 constexpr const char* kTokenCredential = "cairn-token";
 
 /// A line break inside a token would end the field that carries it.
-std::optional<std::string> take_token(std::string_view text, const std::string& origin,
+std::optional<std::string> take_token(std::string_view written, const std::string& origin,
                                       std::string& token) {
-  text = without_blanks(text);
+  const std::string text = plain_word(written);
   if (text.empty()) return origin + ": the token is empty";
   if (!std::ranges::all_of(text, [](char c) { return c > ' ' && c < 0x7f; }))
     return origin + ": this is no token, which is one word of ASCII";
@@ -27,14 +30,33 @@ std::optional<std::string> take_token(std::string_view text, const std::string& 
   return std::nullopt;
 }
 
+std::string without_comment_lines(std::string_view text) {
+  std::string rest;
+  while (!text.empty()) {
+    const std::string_view line = text.substr(0, std::min(text.find('\n'), text.size() - 1) + 1);
+    if (!without_blanks(line).starts_with('#')) rest += line;
+    text.remove_prefix(line.size());
+  }
+  return rest;
+}
+
 std::optional<std::string> read_token_file(const std::string& name, const std::string& origin,
                                            std::string& token) {
   std::string why;
   const auto text = read_file(credential_path(name), kTokenFileBytesMax, why);
-  if (text) return take_token(*text, origin, token);
+  if (text) return take_token(without_comment_lines(plain_file_text(*text)), origin, token);
   // The reason names the file, and this name may be a token that was put behind the wrong flag.
   const bool may_be_token = name.find("cairn_") != std::string::npos && name.size() > 40;
   return origin + ": " + (may_be_token ? "the file cannot be read; a token goes to --token" : why);
+}
+
+bool is_given_as_flag(const Settings& settings, const char* name) {
+  return settings.given(name) && settings.where(name).starts_with("--");
+}
+
+bool is_token_given_itself(const Settings& settings) {
+  return is_given_as_flag(settings, "token") ||
+         (!settings.text("token").empty() && !is_given_as_flag(settings, "token-file"));
 }
 
 bool stays_on_this_machine(const Endpoint& endpoint) {
@@ -56,17 +78,28 @@ std::vector<Setting> token_flags() {
 }
 
 std::optional<std::string> read_token(const Settings& settings, std::string& token) {
-  const auto is_flag = [&settings](const char* name) {
-    return settings.given(name) && settings.where(name).starts_with("--");
-  };
-  if (is_flag("token") && is_flag("token-file"))
+  if (is_given_as_flag(settings, "token") && is_given_as_flag(settings, "token-file"))
     return "--token and --token-file contradict each other";
-  if (is_flag("token") || (!settings.text("token").empty() && !is_flag("token-file")))
+  if (is_token_given_itself(settings))
     return take_token(settings.text("token"), settings.where("token"), token);
   if (!settings.text("token-file").empty())
     return read_token_file(settings.text("token-file"), settings.where("token-file"), token);
   if (credential_path(kTokenCredential) == kTokenCredential) return std::nullopt;
   return read_token_file(kTokenCredential, "the credential cairn-token", token);
+}
+
+std::function<std::string()> token_rereader(const Settings& settings) {
+  const std::string& given = settings.text("token-file");
+  const std::string name = given.empty() ? kTokenCredential : given;
+  std::error_code unknown;
+  // A pipe has nothing more to give, and opening it again may block.
+  if (is_token_given_itself(settings) || name == "-" ||
+      !std::filesystem::is_regular_file(credential_path(name), unknown))
+    return nullptr;
+  return [name] {
+    std::string token;
+    return read_token_file(name, "", token).has_value() ? "" : token;
+  };
 }
 
 void entrust(Endpoint& endpoint, const std::string& token) {
