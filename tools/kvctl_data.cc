@@ -53,17 +53,17 @@ std::string bytes_or(const boost::json::object& item, const char* name) {
   return json_bytes(item, name).value_or("");
 }
 
-void add_item(TextTable& table, const boost::json::object& item, bool keys_only) {
+std::vector<std::string> item_row(const boost::json::object& item, bool keys_only) {
   std::vector<std::string> row{printable(bytes_or(item, "key"))};
   if (!keys_only) row.push_back(printable(bytes_or(item, "value")));
   row.push_back(json_text(item, "mod_revision"));
   row.push_back(json_text(item, "version"));
-  table.add(std::move(row));
+  return row;
 }
 
-TextTable item_table(bool keys_only) {
-  if (keys_only) return TextTable({"KEY", "REVISION", "VERSION"});
-  return TextTable({"KEY", "VALUE", "REVISION", "VERSION"});
+std::vector<std::string> item_titles(bool keys_only) {
+  if (keys_only) return {"KEY", "REVISION", "VERSION"};
+  return {"KEY", "VALUE", "REVISION", "VERSION"};
 }
 
 int put(const Context& context) {
@@ -94,8 +94,8 @@ int put(const Context& context) {
   std::string text = table.text();
   if (context.settings.on("prev")) {
     const auto* previous = answer.if_contains("prev");
-    TextTable items = item_table(false);
-    if (previous && previous->is_object()) add_item(items, previous->get_object(), false);
+    TextTable items(item_titles(false));
+    if (previous && previous->is_object()) items.add(item_row(previous->get_object(), false));
     text += "\nbefore:\n" + items.text();
   }
   return show(text);
@@ -107,9 +107,26 @@ int get(const Context& context) {
   HttpResponse response;
   if (int status = exchange(context, read_request(context, target), response)) return status;
   if (context.output == Output::kRaw) return show(response.body);
-  if (context.output == Output::kJson) return show(response.body + "\n");
-  TextTable table = item_table(false);
-  add_item(table, json_object(response.body), false);
+  const auto item = json_object(response.body);
+  // A watch must begin after the revision of the read: the item's own may be older than any event.
+  const auto read_at = parse_number(response.field("cairn-revision"));
+  if (context.output == Output::kJson) {
+    // The member is put into the text, so that all else stays as the node wrote it.
+    if (read_at && !item.empty() && !item.contains("revision"))
+      response.body.insert(response.body.rfind('}'), ",\"revision\":" + std::to_string(*read_at));
+    return show(response.body + "\n");
+  }
+  std::vector<std::string> titles = item_titles(false), row = item_row(item, false);
+  if (read_at) {
+    titles.emplace_back("WATCH AFTER");
+    row.push_back(std::to_string(*read_at));
+  }
+  if (const std::string ttl = json_text(item, "ttl"); !ttl.empty()) {
+    titles.emplace_back("TTL");
+    row.push_back(printable(ttl) + "s");
+  }
+  TextTable table(std::move(titles));
+  table.add(std::move(row));
   return show(table.text());
 }
 
@@ -176,6 +193,14 @@ int del(const Context& context) {
   return fail(kRefused, "the key does not exist");
 }
 
+/// Returns whether rights have filtered the answer, and warns if so.
+bool warn_if_filtered(const boost::json::object& answer) {
+  if (json_text(answer, "filtered") != "true") return false;
+  say("warning: rights have filtered this answer: keys that you may not read are left out "
+      "(kvctl auth whoami shows your rights)");
+  return true;
+}
+
 // The pages of a scan as one answer, or printed as they come.
 class ScanOutput {
  public:
@@ -183,12 +208,20 @@ class ScanOutput {
       : context_(context), keys_only_(context.settings.on("keys-only")) {}
 
   int page(const boost::json::object& answer) {
-    revision_ = json_number(answer, "revision");
+    const std::uint64_t revision = json_number(answer, "revision");
+    if (revision_ && revision != *revision_ && !context_.settings.on("allow-changes")) {
+      return fail(kRefused, "the list is incomplete: the nodes no longer keep its revision " +
+                                std::to_string(*revision_) +
+                                ", as after a restart or a minute's pause. Scan again, or let "
+                                "--allow-changes go on at a newer revision");
+    }
+    revision_ = revision;
+    filtered_ = filtered_ || warn_if_filtered(answer);
     if (context_.output == Output::kJson) {
       for (const auto& item : json_array(answer, "items")) items_.push_back(item);
       return kDone;
     }
-    TextTable table = item_table(keys_only_);
+    TextTable table(item_titles(keys_only_));
     std::string raw;
     for (const auto& value : json_array(answer, "items")) {
       if (!value.is_object()) continue;
@@ -196,7 +229,7 @@ class ScanOutput {
       if (context_.output == Output::kRaw) {
         raw += bytes_or(item, "key") + (keys_only_ ? "" : "\t" + bytes_or(item, "value")) + "\n";
       } else {
-        add_item(table, item, keys_only_);
+        table.add(item_row(item, keys_only_));
       }
     }
     return show(context_.output == Output::kRaw ? raw : table.text());
@@ -206,7 +239,8 @@ class ScanOutput {
     if (context_.output == Output::kJson) {
       boost::json::object all{{"items", std::move(items_)}, {"next", nullptr}};
       if (!next.empty()) all["next"] = next;
-      all["revision"] = revision_;
+      all["revision"] = revision_.value_or(0);
+      if (filtered_) all["filtered"] = true;
       return show(boost::json::serialize(all) + "\n");
     }
     if (!next.empty()) say("more keys follow");
@@ -217,7 +251,8 @@ class ScanOutput {
   const Context& context_;
   bool keys_only_;
   boost::json::array items_;
-  std::uint64_t revision_ = 0;
+  std::optional<std::uint64_t> revision_;  // of the page before
+  bool filtered_ = false;
 };
 
 // The range of the flags; false if they contradict each other.
@@ -225,6 +260,7 @@ bool add_range(const Context& context, Target& target) {
   const bool by_ends = context.settings.given("start") || context.settings.given("end");
   const bool by_prefix = context.settings.given("prefix") || !context.arguments.empty();
   if (by_ends && by_prefix) return false;
+  if (context.settings.given("prefix") && !context.arguments.empty()) return false;
   if (!by_ends) {
     target.with("prefix",
                 context.arguments.empty() ? context.settings.text("prefix") : context.arguments[0]);
@@ -238,13 +274,16 @@ bool add_range(const Context& context, Target& target) {
 int scan(const Context& context) {
   const Settings& settings = context.settings;
   Target range("/v1/kv");
-  if (!add_range(context, range)) return fail(kUsage, "give a prefix, or --start and --end");
+  if (!add_range(context, range)) return fail(kUsage, "give one prefix, or --start and --end");
   HttpResponse response;
   if (settings.on("count")) {
+    if (settings.given("limit")) return fail(kUsage, "--count counts all keys: leave out --limit");
     range.with_flag("count_only");
     if (int status = exchange(context, read_request(context, range), response)) return status;
-    if (context.output == Output::kJson) return show(response.body + "\n");
-    return show(json_text(json_object(response.body), "count") + "\n");
+    const auto answer = json_object(response.body);
+    warn_if_filtered(answer);
+    return show((context.output == Output::kJson ? response.body : json_text(answer, "count")) +
+                "\n");
   }
   if (settings.on("reverse")) range.with_flag("reverse");
   if (settings.on("keys-only")) range.with_flag("keys_only");
@@ -316,26 +355,28 @@ Verb del_verb() {
 }
 
 Verb scan_verb() {
-  return {"scan",
-          "[PREFIX]",
-          "list keys and values in order",
-          "kvctl scan user/ --limit 10\n  kvctl scan --start a --end b --keys-only --reverse",
-          0,
-          1,
-          with_read_flags({text_flag("prefix", "P", "keys that begin so"),
-                           text_flag("start", "KEY", "from this key on"),
-                           text_flag("end", "KEY", "up to before this key"),
-                           {.name = "limit",
-                            .kind = Kind::kNumber,
-                            .argument = "N",
-                            .help = "how many at most",
-                            .min = 1,
-                            .flag_only = true,
-                            .fallback_comment = "all"},
-                           switch_flag("reverse", "last key first"),
-                           switch_flag("keys-only", "without values"),
-                           switch_flag("count", "how many there are, alone")}),
-          scan};
+  return {
+      "scan",
+      "[PREFIX]",
+      "list keys and values in order",
+      "kvctl scan user/ --limit 10\n  kvctl scan --start a --end b --keys-only --reverse",
+      0,
+      1,
+      with_read_flags({text_flag("prefix", "P", "keys that begin so"),
+                       text_flag("start", "KEY", "from this key on"),
+                       text_flag("end", "KEY", "up to before this key"),
+                       {.name = "limit",
+                        .kind = Kind::kNumber,
+                        .argument = "N",
+                        .help = "how many at most",
+                        .min = 1,
+                        .flag_only = true,
+                        .fallback_comment = "all"},
+                       switch_flag("reverse", "last key first"),
+                       switch_flag("keys-only", "without values"),
+                       switch_flag("allow-changes", "go on if later pages are of a newer revision"),
+                       switch_flag("count", "how many there are, alone")}),
+      scan};
 }
 
 }  // namespace cairn::tools::ctl

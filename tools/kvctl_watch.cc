@@ -26,6 +26,7 @@ constexpr std::size_t kVariableBytesMax = 100'000;  // Linux refuses a variable 
 
 std::string as_variable(const std::string& bytes) {
   const bool fits = bytes.size() <= kVariableBytesMax && bytes.find('\0') == std::string::npos;
+  if (!fits) say("warning: CAIRN_KEY or CAIRN_VALUE cannot hold this and is empty; use stdin");
   return fits ? bytes : "";
 }
 

@@ -136,6 +136,35 @@ class KvctlTest(DoorTest):
         self.assertEqual(ends, b"p/5\tv5\np/6\tv6\n")
         self.refused(2, "scan", "p/", "--start", "a")
 
+    def test_scan_says_that_rights_have_filtered_it(self):
+        self.door.answers["/v1/kv"] = {"items": [], "count": 0, "revision": 7, "filtered": True}
+        for more in ((), ("--count",), ("--output", "json")):
+            status, out, err = self.kvctl("scan", "p/", *more)
+            self.assertEqual(status, 0)
+            self.assertRegex(err, r"\Awarning: rights have filtered [^\n]+\n\Z")
+        self.assertTrue(json.loads(out)["filtered"])
+
+    def test_scan_refuses_flags_that_it_would_ignore(self):
+        self.refused(2, "scan", "p/", "--prefix", "q/")
+        self.refused(2, "scan", "p/", "--count", "--limit", "3")
+
+    def test_get_shows_a_ttl(self):
+        self.door.answers["/v1/kv/k"] = {"key": "k", "value": "v", "ttl": 59.5}
+        self.assertRegex(self.ok("get", "k").decode(), r"TTL\nk +v +59.5s\n")
+
+    def test_token_file_is_read_as_editors_save_it(self):
+        self.door.items[b"k"] = b"v"
+        with tempfile.NamedTemporaryFile() as file:
+            for saved in (b"\xef\xbb\xbfsesame\r\n", "sesame\r\n".encode("utf-16"), b'"sesame"',
+                          "\u00a0sesame\u200b\n\n".encode(), b"# for ann\rsesame\r"):
+                with open(file.name, "wb") as out:
+                    out.write(saved)
+                self.ok("get", "k", "--token-file", file.name)
+                self.assertEqual(self.door.requests[-1][2]["Authorization"], "Bearer sesame")
+            with open(file.name, "wb") as out:
+                out.write(b"sesame\nanother\n")
+            self.refused(2, "get", "k", "--token-file", file.name)
+
     def test_cluster_and_ring(self):
         status, out, err = self.kvctl("cluster")
         self.assertEqual(status, 1, "a partition has no leader")

@@ -12,6 +12,14 @@ TEST(TextTable, Columns_AsWideAsNeeded_LastUnpadded) {
   EXPECT_EQ(table.text(), "KEY     VALUE\na       one\ngrößer  2\n");
 }
 
+TEST(TextTable, LargeCell_IsWholeAndPadsNoOtherRow) {
+  const std::string large(500'000, 'x');
+  TextTable table({"VALUE", "N"});
+  table.add({large, "1"});
+  table.add({"a", "2"});
+  EXPECT_TRUE(table.text() == "VALUE  N\n" + large + "  1\na      2\n");
+}
+
 TEST(TextTable, Printable_HarmlessToATerminal) {
   EXPECT_EQ(printable("plain größer \xe2\x82\xac"), "plain größer \xe2\x82\xac");
   EXPECT_EQ(printable("a\nb\tc\x1b[2J"), "a\\nb\\tc\\x1b[2J");

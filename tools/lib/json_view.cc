@@ -1,5 +1,8 @@
 #include "tools/lib/json_view.h"
 
+#include <array>
+#include <cstdio>
+
 #include "tools/lib/base64.h"
 #include "tools/lib/text_table.h"
 #include "tools/lib/units.h"
@@ -18,7 +21,10 @@ std::string json_text(const boost::json::object& object, std::string_view name,
   const auto* value = object.if_contains(name);
   if (!value || value->is_null()) return absent;
   if (value->is_string()) return std::string(value->get_string());
-  return boost::json::serialize(*value);
+  if (!value->is_double()) return boost::json::serialize(*value);
+  std::array<char, 32> text{};  // Boost would write 59.5 as 5.95E1.
+  std::snprintf(text.data(), text.size(), "%.15g", value->get_double());
+  return text.data();
 }
 
 std::uint64_t json_number(const boost::json::object& object, std::string_view name) {

@@ -5,6 +5,8 @@
 namespace cairn::tools {
 namespace {
 
+constexpr std::size_t kColumnWidthMax = 80;
+
 // Characters, which is near enough to columns.
 std::size_t width(std::string_view text) {
   return static_cast<std::size_t>(std::count_if(text.begin(), text.end(), [](char c) {
@@ -64,13 +66,14 @@ std::string TextTable::text() const {
   std::vector<std::size_t> widths;
   for (const auto& row : rows_) {
     widths.resize(std::max(widths.size(), row.size()));
-    for (std::size_t i = 0; i < row.size(); ++i) widths[i] = std::max(widths[i], width(row[i]));
+    for (std::size_t i = 0; i < row.size(); ++i)
+      if (width(row[i]) <= kColumnWidthMax) widths[i] = std::max(widths[i], width(row[i]));
   }
   std::string out;
   for (const auto& row : rows_) {
     for (std::size_t i = 0; i < row.size(); ++i) {
       out += row[i];
-      if (i + 1 < row.size()) out += std::string(widths[i] - width(row[i]) + 2, ' ');
+      if (i + 1 < row.size()) out.append(widths[i] - std::min(widths[i], width(row[i])) + 2, ' ');
     }
     out += '\n';
   }

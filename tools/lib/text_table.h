@@ -7,7 +7,8 @@
 
 namespace cairn::tools {
 
-/// Rows of cells with a title each, in columns as wide as they need to be.
+/// Rows of cells with a title each, in columns as wide as they need to be. A cell of more than 80
+/// characters is shown whole, but widens only its own row.
 class TextTable {
  public:
   explicit TextTable(std::vector<std::string> titles) : rows_{std::move(titles)} {}
