@@ -17,11 +17,13 @@ cairn_library(tools
   lib/line_sink.cc
   lib/near_name.cc
   lib/plain_text.cc
+  lib/process_tree.cc
   lib/progress_line.cc
   lib/read_file.cc
   lib/service_manager.cc
   lib/setting_values.cc
   lib/settings.cc
+  lib/supervisor.cc
   lib/text_table.cc
   lib/tls_flags.cc
   lib/toml_file.cc

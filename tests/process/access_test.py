@@ -1,4 +1,5 @@
 """Access control on real nodes: each verb of kvctl with each right, and a token's whole life."""
+import contextlib
 import json
 import os
 import re
@@ -148,6 +149,44 @@ class Access(unittest.TestCase):
             written = "".join([said, *(tools.said for tools in (one, two, three, native)),
                                *(node.log_text() for node in cluster.nodes)])
             self.assertFalse(ann in written or admin in written)
+
+    def test_watch_and_lock_go_on_with_the_new_token_of_their_file(self):
+        with Cluster(size=1) as cluster, contextlib.ExitStack() as stack:
+            tools = Tools("--endpoints", f"127.0.0.1:{cluster.nodes[0].http_port}")
+            admin = tools.init()
+            file = os.path.join(cluster.dir, "ann.token")
+
+            def save(token):
+                with open(file, "w") as out:
+                    out.write(token)
+
+            def revoke(token):
+                made = json.loads(tools.must(token, "auth", "whoami", "--output", "json"))
+                tools.must(admin, "auth", "token", "revoke", made["tokens"][0]["id"])
+
+            def start(*words):
+                process = stack.enter_context(subprocess.Popen(
+                    tools.command(*words), env=environment(CAIRN_TOKEN_FILE=file), text=True,
+                    stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE))
+                stack.callback(process.kill)
+                return process
+
+            old = tools.person(admin, "ann", "read,lease", "")
+            save(old)
+            watch = start("watch", "w/")
+            self.assertIn("watching at", watch.stderr.readline())
+            lock = start("lock", "job", "--ttl", "3s", "--", "sh", "-c", "echo begun; read _")
+            self.assertEqual(lock.stdout.readline(), "begun\n")
+            new = tools.must(admin, "auth", "token", "create", "ann")
+            save(new)
+            revoke(old)
+            tools.must(admin, "put", "w/after", "1")
+            self.assertIn("w/after", watch.stdout.readline())
+            waiter = tools.run(admin, "lock", "job", "--wait", "4s", "--", "true")
+            self.assertIn("lock_held", waiter.stderr)
+            revoke(new)
+            self.assertEqual(lock.wait(60), 125)
+            self.assertRegex(lock.stderr.read(), "revoked.*the command was ended")
 
     def test_where_a_token_comes_from(self):
         with Cluster(size=1) as cluster:

@@ -10,7 +10,7 @@ import tempfile
 import termios
 import unittest
 
-from cluster import BIN, Cluster, wait_until
+from cluster import BIN, Cluster, free_ports, wait_until
 
 PATIENCE_SECONDS = 60
 
@@ -69,6 +69,39 @@ class OnePartition(Verbs):
         self.kvctl("txn", "put t/c 1", "add t/b 1", status=1)
         self.assertIn("not_a_number", self.said)
         self.assertNotIn("t/c", self.items("t/"))
+
+    def test_txn_lines_compare_numbers_and_add_with_a_ttl(self):
+        take = ("txn", "if number(n/stock) >= 10", "add n/stock -10", "add n/hits 1 ttl 60")
+        self.put("n/stock", "9")
+        self.kvctl(*take, status=1)
+        self.assertIn("a condition did not hold", self.said)
+        self.put("n/stock", "100")
+        self.kvctl(*take)
+        self.assertEqual(self.items("n/"), {"n/stock": "90", "n/hits": "1"})
+        self.assertRegex(self.kvctl("get", "n/hits"), r"TTL\n.* [\d.]+s\n")
+
+    def test_get_shows_the_revision_to_watch_after(self):
+        written = int(self.put("g/a", "old"))
+        later = int(self.put("g/b", ""))
+        item = json.loads(self.kvctl("get", "g/a", "--output", "json"))
+        self.assertEqual(item["mod_revision"], written)
+        self.assertGreaterEqual(item["revision"], later)
+        after = self.kvctl("get", "g/a").split()[-1]
+        self.assertGreaterEqual(int(after), later)
+        self.put("g/a", "new")
+        self.assertEqual(self.kvctl("watch", "g/a", "--key", "--after", after, "--count", "1",
+                                    "--output", "raw"), "put\tg/a\tnew\n")
+        self.kvctl("get", "g/absent", status=1)
+        self.assertRegex(self.said, r"read at revision \d+")
+
+    def test_sizes_and_durations_are_read_alike_in_flags_and_requests(self):
+        node = self.cluster.nodes[0]
+        self.kvctl("quota", "set", "q/", "--bytes", "1GB")
+        self.assertIn('"1000000000"', self.kvctl("quota", "list", "--output", "json"))
+        answer = node.ask("PUT", "/v1/quotas?prefix=q/", '{"bytes_max":"1.5GB"}')
+        self.assertIn(b'"1500000000"', answer.body)
+        self.assertEqual(node.ask("POST", "/v1/leases", '{"ttl":"1h30m"}').json()["ttl"], 5400)
+        self.assertIn("168h", self.kvctl("lease", "grant", "7d"))
 
     def test_undo_shows_the_difference_and_then_writes_it_at_one_revision(self):
         self.await_history()
@@ -179,6 +212,120 @@ class OnePartition(Verbs):
         said = holder.communicate(timeout=PATIENCE_SECONDS)[1]  # ends when nobody has the pipes
         self.assertEqual(holder.returncode, 125)
         self.assertIn("the command was ended", said)
+
+
+# Its worker has a session of its own, ignores signals and has lost its parent. It prints its id.
+STUBBORN_JOB = """(setsid sh -c 'trap "" TERM HUP INT USR1; echo $$; exec tail -f /dev/null' &)
+                  tail -f /dev/null"""
+
+
+class Locks(Verbs):
+    def at_terminal(self):
+        """Returns a terminal's other end, and how to start at that terminal with another stdin."""
+        ends = pty.openpty()
+        for end in ends:
+            self.addCleanup(os.close, end)
+        return ends[0], {"stdin": subprocess.DEVNULL, "start_new_session": True,
+                         "preexec_fn": lambda: fcntl.ioctl(ends[1], termios.TIOCSCTTY, 0)}
+
+    def hold(self, *words, job=STUBBORN_JOB, **how):
+        """Returns kvctl and the id of its job's worker."""
+        holder = self.start("lock", self.id(), "--ttl", "2s", *words, "--", "sh", "-c", job, **how)
+        worker = int(holder.stdout.readline())
+        handle = os.pidfd_open(worker)
+
+        def kill_worker():
+            with contextlib.suppress(ProcessLookupError):
+                signal.pidfd_send_signal(handle, signal.SIGKILL)
+            os.close(handle)
+        self.addCleanup(kill_worker)
+        return holder, worker
+
+    def assert_next_holder_is_alone(self, worker):
+        self.kvctl("lock", self.id(), "--", "sh", "-c", f"! kill -0 {worker}")
+
+    def test_no_worker_outlasts_the_lock_when_kvctl_is_killed_with_its_group(self):
+        holder, worker = self.hold(**self.at_terminal()[1])
+        os.killpg(holder.pid, signal.SIGKILL)
+        self.assert_next_holder_is_alone(worker)
+
+    def test_no_worker_outlasts_the_lock_after_a_signal(self):
+        for number, how in ((signal.SIGKILL, {}), (signal.SIGUSR1, {}),
+                            (signal.SIGTERM, self.at_terminal()[1])):
+            with self.subTest(signal=number):
+                holder, worker = self.hold(**how)
+                holder.send_signal(number)
+                self.assert_next_holder_is_alone(worker)
+                self.assertIn(holder.wait(PATIENCE_SECONDS), (-signal.SIGKILL, 128 + number))
+
+    def test_no_worker_outlasts_the_lock_while_kvctl_is_stopped(self):
+        holder, worker = self.hold(**self.at_terminal()[1])
+        os.killpg(holder.pid, signal.SIGSTOP)
+        self.assert_next_holder_is_alone(worker)
+        os.killpg(holder.pid, signal.SIGCONT)
+        self.assertIn("kvctl was stopped", holder.communicate(timeout=PATIENCE_SECONDS)[1])
+        self.assertEqual(holder.returncode, 125)
+
+    def test_no_worker_outlasts_the_lock_when_the_supervisor_is_killed(self):
+        holder, worker = self.hold(job="echo $PPID > supervisor; " + STUBBORN_JOB)
+        with open(os.path.join(self.folder, "supervisor")) as file:
+            os.kill(int(file.read()), signal.SIGKILL)
+        holder.communicate(timeout=PATIENCE_SECONDS)  # ends when the worker's pipes are closed
+        self.assertEqual(holder.returncode, 128 + signal.SIGKILL)
+
+    def test_what_the_command_leaves_running_is_ended_unless_it_is_to_be_kept(self):
+        job = "tail -f /dev/null & echo $!; exit 3"
+        holder, worker = self.hold(job=job)
+        self.assert_next_holder_is_alone(worker)
+        self.assertIn("left processes running", holder.communicate(timeout=PATIENCE_SECONDS)[1])
+        self.assertEqual(holder.returncode, 3)
+        holder, worker = self.hold("--keep-background", job=job)
+        self.assertEqual(holder.wait(PATIENCE_SECONDS), 3)
+        self.kvctl("lock", self.id(), "--", "grep", "-q", "^State:.[RSD]", f"/proc/{worker}/status")
+
+    def test_command_can_prompt_at_the_terminal(self):
+        keyboard, how = self.at_terminal()
+        holder = self.start("lock", "prompt", "--", "sh", "-c", "read a < /dev/tty; echo $a", **how)
+        os.write(keyboard, b"yes\n")
+        self.assertEqual(holder.communicate(timeout=PATIENCE_SECONDS)[0], "yes\n")
+
+    def test_held_by_another_can_have_a_status_of_its_own(self):
+        attempt = ("lock", "taken", "--wait", "0s", "--conflict-exit-code", "75")
+        self.kvctl(*attempt, "--", "true")
+        self.kvctl("lock", "taken", "--", "kvctl", *attempt, "--", "true", status=75)
+        self.kvctl(*attempt, "--endpoints", f"127.0.0.1:{free_ports(1)[0]}", "--", "true",
+                   status=125)
+
+
+class Scans(unittest.TestCase):
+    def test_scan_that_loses_its_moment_fails_unless_changes_are_allowed(self):
+        with Cluster(size=1) as cluster, contextlib.ExitStack() as stack:
+            node = cluster.nodes[0]
+
+            def put_all(keys, value):
+                body = json.dumps({"then": [{"put": key, "value": value} for key in keys]})
+                wait_until(lambda: node.ask("POST", "/v1/txn", body).status == 200, 10, "a write")
+
+            def begin_scan(*more):
+                scan = stack.enter_context(subprocess.Popen(
+                    [os.path.join(BIN, "kvctl"), "--endpoints", f"{node.host}:{node.http_port}",
+                     "scan", "--output", "raw", *more],
+                    stdout=subprocess.PIPE, stderr=subprocess.PIPE, bufsize=0))
+                scan.stdout.read(1)  # The first page is larger than the pipe, so it waits there.
+                return scan
+
+            put_all([f"m/{n}" for n in range(1000)], "x" * 1200)
+            put_all(["a", "z"], "before")
+            undisturbed, strict, lenient = begin_scan(), begin_scan(), begin_scan("--allow-changes")
+            put_all(["a", "z"], "after")
+            self.assertIn(b"z\tbefore", undisturbed.communicate(timeout=PATIENCE_SECONDS)[0])
+            node.kill()
+            cluster.start()
+            printed, said = strict.communicate(timeout=PATIENCE_SECONDS)
+            self.assertEqual((strict.returncode, b"after" in printed), (1, False))
+            self.assertIn(b"the list is incomplete", said)
+            self.assertIn(b"z\tafter", lenient.communicate(timeout=PATIENCE_SECONDS)[0])
+            self.assertEqual(lenient.returncode, 0)
 
 
 class SeveralPartitions(Verbs):

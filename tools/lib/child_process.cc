@@ -4,6 +4,7 @@
 #include <poll.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
+#include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -13,36 +14,40 @@
 #include <cerrno>
 #include <csignal>
 #include <cstring>
-#include <fstream>
+#include <thread>
 
+#include "tools/lib/console.h"
 #include "tools/lib/environment.h"
+#include "tools/lib/process_tree.h"
 
 namespace cairn::tools {
 namespace {
 
-constexpr std::array kEndingSignals{SIGINT, SIGTERM, SIGHUP, SIGQUIT};
+constexpr std::array kPassedSignals{SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2};
+/// How long processes may take to go after SIGKILL.
+constexpr std::chrono::seconds kKillPatience{5};
 
-std::atomic<pid_t> signal_target{0};
+std::atomic<int> signal_channel{-1};
+std::atomic<bool> shares_terminal{false};
 std::atomic<int> last_signal{0};
-std::array<int, 2> child_ended{-1, -1};  // a pipe that gets a byte for each SIGCHLD
 
-void pass_signal_on(int signal, siginfo_t* info, void* /*context*/) {
-  last_signal = signal;
-  const pid_t target = signal_target;
-  // A terminal has signalled its whole foreground group, and so the command too.
-  const bool has_it = target > 0 && info->si_code == SI_KERNEL;
-  if (target != 0 && !has_it) ::kill(target, signal);
+void send_order(int channel, const SupervisorOrder& order) {
+  ::send(channel, &order, sizeof order, MSG_NOSIGNAL | MSG_DONTWAIT);
 }
 
-void note_child_ended(int /*signal*/) {
+void pass_signal_on(int signal, siginfo_t* info, void* /*context*/) {
   const int saved = errno;
-  [[maybe_unused]] const ssize_t written = ::write(child_ended[1], "", 1);
+  last_signal = signal;
+  // A key at the terminal signals its whole foreground group, and so the command too. A hangup
+  // goes to the session's leader alone.
+  const bool has_it = shares_terminal && info->si_code == SI_KERNEL && signal != SIGHUP;
+  if (!has_it) send_order(signal_channel, {.signal = signal});
   errno = saved;
 }
 
 /// Signals that the program was started to ignore, as under nohup, stay ignored.
-void catch_ending_signals(bool on) {
-  for (const int signal : kEndingSignals) {
+void catch_passed_signals(bool on) {
+  for (const int signal : kPassedSignals) {
     struct sigaction action {};
     ::sigaction(signal, nullptr, &action);
     if (action.sa_handler == SIG_IGN) continue;
@@ -83,67 +88,105 @@ int input_file(const std::string& bytes) {
 bool has_terminal() {
   const int terminal = ::open("/dev/tty", O_RDONLY | O_CLOEXEC);
   if (terminal >= 0) ::close(terminal);
-  return terminal >= 0 && ::isatty(STDIN_FILENO) == 1;
+  return terminal >= 0;
 }
 
 }  // namespace
 
-ChildProcess::ChildProcess(const ChildCommand& command) {
+ChildProcess::ChildProcess(const ChildCommand& command) : program_(command.words[0]) {
   std::vector<std::string> words = command.words, entries = environment_of(command);
   const std::vector<char*> arguments = null_terminated(words), variables = null_terminated(entries);
   // A command in a group of its own would be stopped as soon as it read from the terminal.
-  const bool own_group = command.input || !has_terminal();
+  shares_terminal = has_terminal();
+  // Should the supervisor be killed, the command's processes become children of this one.
+  if (command.ends_leftovers && ::prctl(PR_SET_CHILD_SUBREAPER, 1) == 0)
+    unrelated_ = own_descendants();
   const int input = command.input ? input_file(*command.input) : STDIN_FILENO;
-  std::array<int, 2> report{-1, -1};  // carries errno if exec fails
-  const bool prepared =
-      input >= 0 && ::pipe2(report.data(), O_CLOEXEC) == 0 &&
-      (child_ended[0] >= 0 || ::pipe2(child_ended.data(), O_CLOEXEC | O_NONBLOCK) == 0);
-  std::signal(SIGCHLD, note_child_ended);
-  if (!own_group) ::prctl(PR_SET_CHILD_SUBREAPER, 1);
-  const pid_t parent = ::getpid();
-  if (prepared) pid_ = ::fork();
-  int error = errno;
-  if (pid_ == 0) {
-    if (own_group) ::setpgid(0, 0);
-    ::prctl(PR_SET_PDEATHSIG, SIGKILL);
-    std::signal(SIGPIPE, SIG_DFL);
-    if (::getppid() == parent && ::dup2(input, STDIN_FILENO) >= 0)
-      ::execvpe(arguments[0], arguments.data(), variables.data());
-    error = errno;
-    [[maybe_unused]] const ssize_t written = ::write(report[1], &error, sizeof error);
-    ::_exit(error == ENOENT ? 127 : 126);
+  const int error = input < 0 ? errno
+                              : start_supervisor({.arguments = arguments.data(),
+                                                  .variables = variables.data(),
+                                                  .input = input,
+                                                  .own_group = !shares_terminal,
+                                                  .ends_leftovers = command.ends_leftovers,
+                                                  .grace = command.grace,
+                                                  .limit = command.limit});
+  if (command.input && input >= 0) ::close(input);
+  if (error != 0) {
+    failure_ = program_ + " cannot be run: " + std::strerror(error);
+    status_ = 126;
   }
-  ::close(report[1]);
-  const bool failed = pid_ < 0 || ::read(report[0], &error, sizeof error) > 0;
-  ::close(report[0]);
-  if (command.input) ::close(input);
-  if (failed) failure_ = words[0] + " cannot be run: " + std::strerror(error);
-  if (pid_ < 0) status_ = 126;
-  if (pid_ > 0) signal_target = target_ = own_group ? -pid_ : pid_;
-  catch_ending_signals(true);
+  while (!started_ && !status_) take_report();
+}
+
+int ChildProcess::start_supervisor(SupervisedCommand command) {
+  std::array<int, 2> ends{-1, -1};
+  if (::socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends.data()) != 0) return errno;
+  std::signal(SIGCHLD, SIG_DFL);  // If it was ignored, there would be no exit status to wait for.
+  sigset_t all;
+  sigfillset(&all);
+  ::pthread_sigmask(SIG_SETMASK, &all, &command.signal_mask);
+  supervisor_ = ::fork();
+  const int error = supervisor_ < 0 ? errno : 0;
+  if (supervisor_ == 0) {
+    ::close(ends[0]);
+    supervise(command, ends[1]);
+  }
+  ::close(ends[1]);
+  signal_channel = channel_ = ends[0];
+  catch_passed_signals(true);
+  ::pthread_sigmask(SIG_SETMASK, &command.signal_mask, nullptr);
+  return error;
 }
 
 ChildProcess::~ChildProcess() {
-  if (!status_) end_by(std::chrono::steady_clock::now());
-  catch_ending_signals(false);
+  catch_passed_signals(false);
+  signal_channel = -1;
+  end_by(std::chrono::steady_clock::now());
+  if (channel_ >= 0) ::close(channel_);
+}
+
+void ChildProcess::take_report() {
+  using Kind = SupervisorReport::Kind;
+  SupervisorReport report;
+  const ssize_t size = ::recv(channel_, &report, sizeof report, 0);
+  // A supervisor that exits with orders unread causes one ECONNRESET, before its last reports.
+  if (size < 0 && (errno == EINTR || errno == ECONNRESET)) return;
+  if (size <= 0) return end_without_supervisor();
+  if (report.kind == Kind::kStarted) {
+    started_ = true;
+    if (report.value != 0) failure_ = program_ + " cannot be run: " + std::strerror(report.value);
+  } else if (report.kind == Kind::kEndingLeftovers) {
+    say("warning: the command has left processes running; they are being ended");
+  } else {
+    status_ = report.value;
+    ended_by_limit_ = report.kind == Kind::kEndedByLimit;
+    ::waitpid(supervisor_, nullptr, 0);
+  }
+}
+
+void ChildProcess::end_without_supervisor() {
+  ::waitpid(supervisor_, nullptr, 0);  // The kernel kills the command itself along with it.
+  status_ = 128 + SIGKILL;
+  say("warning: the command was killed, because the process that supervised it was");
+  const auto deadline = std::chrono::steady_clock::now() + kKillPatience;
+  while (unrelated_ && std::chrono::steady_clock::now() < deadline) {
+    const std::vector<pid_t> left = own_descendants(*unrelated_);
+    if (left.empty()) return;
+    for (const pid_t pid : left) ::kill(pid, SIGKILL);
+    std::this_thread::sleep_for(std::chrono::milliseconds{5});
+  }
 }
 
 std::optional<int> ChildProcess::wait_until(std::chrono::steady_clock::time_point deadline) {
   using std::chrono::milliseconds;
   while (!status_) {
-    int status = 0;
-    const pid_t reaped = ::waitpid(-1, &status, WNOHANG);
-    if (reaped > 0 && reaped != pid_) continue;  // an orphan of the command
-    if (reaped == pid_) {
-      signal_target = 0;
-      status_ = WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
-      break;
-    }
     const auto left = std::chrono::ceil<milliseconds>(deadline - std::chrono::steady_clock::now());
-    if (left <= milliseconds{0}) break;
-    pollfd ended{child_ended[0], POLLIN, 0};
-    ::poll(&ended, 1, static_cast<int>(std::min(left, milliseconds{60'000}).count()));
-    for (char byte = 0; ::read(child_ended[0], &byte, 1) > 0;) continue;
+    const milliseconds wait = std::clamp(left, milliseconds{0}, milliseconds{60'000});
+    pollfd reported{channel_, POLLIN, 0};
+    if (::poll(&reported, 1, static_cast<int>(wait.count())) > 0)
+      take_report();
+    else if (wait.count() == 0)
+      break;
   }
   return status_;
 }
@@ -152,17 +195,15 @@ int ChildProcess::wait() {
   return wait_until(std::chrono::steady_clock::time_point::max()).value_or(126);
 }
 
-void ChildProcess::end_by(std::chrono::steady_clock::time_point deadline) {
-  if (status_) return;
-  ::kill(target_, SIGTERM);
-  // What the command has started may live on after it.
-  if (!wait_until(deadline) || target_ < 0) ::kill(target_, SIGKILL);
-  wait();
-  // Without a group of its own, what it has left behind has become this process's children.
-  for (pid_t left = 0; target_ > 0 && std::ifstream("/proc/thread-self/children") >> left;) {
-    ::kill(left, SIGKILL);
-    ::waitpid(left, nullptr, 0);
-  }
+void ChildProcess::set_limit(const TimeLimit& limit) const {
+  send_order(channel_, {.limit = limit});
+}
+
+bool ChildProcess::end_by(std::chrono::steady_clock::time_point deadline) {
+  if (status_) return true;
+  const auto now = std::chrono::steady_clock::now();
+  set_limit({now, deadline});
+  return wait_until(std::max(now, deadline) + kKillPatience).has_value();
 }
 
 int ChildProcess::signal_passed_on() {

@@ -1,5 +1,6 @@
-// A command that a program runs for its user. It never outlives the program, and it gets the
-// signals that ask the program to end. A process runs one at a time.
+// A command that a program runs for its user. It shares the program's terminal and gets the signals
+// that are sent to the program. A supervisor process ends it and all its descendants when the
+// program dies or the time limit comes. A process runs one at a time.
 #pragma once
 
 #include <sys/types.h>
@@ -10,12 +11,19 @@
 #include <utility>
 #include <vector>
 
+#include "tools/lib/supervisor.h"
+
 namespace cairn::tools {
 
 struct ChildCommand {
   std::vector<std::string> words;                              // the program is looked up in PATH
   std::vector<std::pair<std::string, std::string>> variables;  // added to the environment
   std::optional<std::string> input{};                          // none: the program's own stdin
+  /// What the command leaves running when it exits is ended too, and counts as the command until
+  /// then. After a signal that is always so.
+  bool ends_leftovers = false;
+  std::chrono::milliseconds grace{0};  // from SIGTERM to SIGKILL, unless the limit comes first
+  TimeLimit limit{};
 };
 
 class ChildProcess {
@@ -31,14 +39,28 @@ class ChildProcess {
   /// Returns the exit status as a shell reports it, or nullopt if the command still runs then.
   std::optional<int> wait_until(std::chrono::steady_clock::time_point deadline);
   int wait();
-  /// Sends SIGTERM, and SIGKILL at the deadline. The processes that it has started end too.
-  void end_by(std::chrono::steady_clock::time_point deadline);
+  /// Replaces the time limit, unless it has been reached. It holds while this process is stopped.
+  void set_limit(const TimeLimit& limit) const;
+  [[nodiscard]] bool ended_by_limit() const { return ended_by_limit_; }
+  /// Sends SIGTERM to the command and its descendants, and SIGKILL at the deadline. Returns false
+  /// if some outlast that, as those of another user do.
+  bool end_by(std::chrono::steady_clock::time_point deadline);
   /// Returns the signal that was passed on to the command, or 0 if none was.
   [[nodiscard]] static int signal_passed_on();
 
  private:
-  pid_t pid_ = -1;
-  pid_t target_ = 0;  // of signals: the process, or its group as a negative number
+  /// Returns errno if there is no supervisor.
+  int start_supervisor(SupervisedCommand command);
+  void take_report();
+  void end_without_supervisor();
+
+  std::string program_;
+  pid_t supervisor_ = -1;
+  int channel_ = -1;
+  bool started_ = false;
+  bool ended_by_limit_ = false;
+  /// The descendants from before the command. It is set if this process adopts orphans.
+  std::optional<std::vector<pid_t>> unrelated_;
   std::optional<int> status_;
   std::string failure_;
 };
