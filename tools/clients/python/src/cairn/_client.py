@@ -1,0 +1,201 @@
+"""The client for asyncio."""
+
+import asyncio
+import ssl
+from collections.abc import AsyncGenerator, Awaitable, Callable, Iterable
+from typing import Any, Self, TypeVar
+
+from ._cluster import Cluster, Request, write_key
+from ._errors import CairnError
+from ._leases import WAIT_MAX, AsyncLease, AsyncLock
+from ._listing import AsyncListing
+from ._transaction import AsyncTransaction, runs, send_txn
+from ._types import (Condition, Consistency, Count, Data, DeleteResult, Fence, HasLeaseId, Holder,
+                     Item, Operation, PutResult, TxnResult)
+from ._watch import AsyncMirror, AsyncWatch
+from ._wire import Json, bytes_of, escape, item_of, lease_id, optional_item, to_bytes
+
+T = TypeVar("T")
+
+
+def _if_match(revision: int | None) -> dict[str, str]:
+    return {} if revision is None else {"If-Match": f'"{revision:d}"'}
+
+
+def _holder_of(lock: Json) -> Holder | None:
+    return Holder(lock["token"], bytes_of(lock, "value")) if lock["held"] else None
+
+
+class AsyncClient:
+    """A client of one cluster, for one event loop. All times are in seconds.
+
+    `token` is a token, or a function that returns the current one. `tls` has the authority to
+    trust and the certificate to show. A call tries one node after another for `timeout`, and gives
+    each of them `attempt_timeout` to answer.
+    """
+
+    def __init__(self, endpoints: str | Iterable[str], *,
+                 token: str | Callable[[], str] | None = None, tls: ssl.SSLContext | None = None,
+                 timeout: float = 30, attempt_timeout: float = 6) -> None:
+        self._cluster = Cluster(endpoints, token, tls, timeout, attempt_timeout)
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
+
+    async def close(self) -> None:
+        """Releases the client's locks, revokes its leases, and ends its watches and calls."""
+        await self._cluster.close()
+
+    def _read(self, path: str, query: dict[str, Any], consistency: Consistency | None,
+              max_age: float | None, revision: int | None, fence: Fence | None) -> Request:
+        query = {**query, "consistency": consistency, "max_age": max_age, "revision": revision}
+        request = Request("GET", path, query, fence=fence)
+        if consistency == "causal" and self._cluster.newest_revision:
+            request.headers["Cairn-Min-Revision"] = str(self._cluster.newest_revision)
+        return request
+
+    async def get(self, key: Data, *, consistency: Consistency | None = None,
+                  max_age: float | None = None, revision: int | None = None,
+                  fence: Fence | None = None) -> Item | None:
+        """Returns the item, or None if the key does not exist. `revision` reads the past."""
+        request = self._read("/v1/kv/" + escape(key), {}, consistency, max_age, revision, fence)
+        try:
+            return item_of(await self._cluster.ask(request))
+        except CairnError as error:
+            if error.code == "key_not_found":
+                return None
+            raise
+
+    async def put(self, key: Data, value: Data, *, ttl: float | None = None,
+                  lease: int | HasLeaseId | None = None, if_revision: int | None = None,
+                  prev: bool = False, fence: Fence | None = None,
+                  idempotency_key: str | None = None) -> PutResult:
+        """Stores the value. `if_revision` is the mod revision that the key must have, or 0 if it
+        must not exist. `prev` also returns the item that was replaced."""
+        answer = await self._cluster.ask(Request(
+            "PUT", "/v1/kv/" + escape(key), {"ttl": ttl, "lease": lease_id(lease), "prev": prev},
+            to_bytes(value), _if_match(if_revision), fence, write_key(idempotency_key)))
+        return PutResult(answer["revision"], int(answer["version"]), answer["created"],
+                         optional_item(answer.get("prev")))
+
+    async def delete(self, key: Data, *, if_revision: int | None = None, prev: bool = False,
+                     fence: Fence | None = None,
+                     idempotency_key: str | None = None) -> DeleteResult:
+        """Deletes the key if it exists."""
+        answer = await self._cluster.ask(Request(
+            "DELETE", "/v1/kv/" + escape(key), {"prev": prev}, b"", _if_match(if_revision), fence,
+            write_key(idempotency_key)))
+        return DeleteResult(answer["revision"], bool(answer["deleted"]),
+                            optional_item(answer.get("prev")))
+
+    async def delete_prefix(self, prefix: Data, *, fence: Fence | None = None) -> int:
+        """Deletes all keys with the prefix, in steps, and returns their number."""
+        deleted, query = 0, {"prefix": to_bytes(prefix)}
+        while True:
+            try:
+                step = await self._cluster.ask(
+                    Request("DELETE", "/v1/kv", query, fence=fence, idempotency_key=write_key()))
+            except CairnError as error:
+                if deleted:
+                    error.committed = "partial"
+                raise
+            deleted += step["deleted"]
+            if step["next"] is None:
+                return deleted
+            query["cursor"] = step["next"]
+
+    async def add(self, key: Data, by: int = 1, *, ttl: float | None = None,
+                  fence: Fence | None = None, idempotency_key: str | None = None) -> int:
+        """Adds to a decimal number, and returns the sum. A key that does not exist counts as 0."""
+        operation: Operation = {"add": key, "by": by}
+        if ttl is not None:
+            operation["ttl"] = ttl
+        answer = await self.txn(then=[operation], fence=fence, idempotency_key=idempotency_key)
+        return answer.results[0].value or 0
+
+    def list(self, prefix: Data | None = None, *, start: Data | None = None,
+             end: Data | None = None, limit: int | None = None, reverse: bool = False,
+             keys_only: bool = False, page_size: int = 1000,
+             consistency: Consistency | None = None, max_age: float | None = None,
+             revision: int | None = None, fence: Fence | None = None) -> AsyncListing:
+        """Iterates over a prefix, or from `start` up to but not including `end`. With `keys_only`
+        the values are empty."""
+        query = {"prefix": prefix, "start": start, "end": end, "reverse": reverse,
+                 "keys_only": keys_only}
+        request = self._read("/v1/kv", query, consistency, max_age, revision, fence)
+        return AsyncListing(self._cluster, request, limit, page_size)
+
+    async def count(self, prefix: Data = "", *, consistency: Consistency | None = None,
+                    max_age: float | None = None, revision: int | None = None,
+                    fence: Fence | None = None) -> Count:
+        """Returns the number of keys with the prefix."""
+        answer = await self._cluster.ask(self._read(
+            "/v1/kv", {"prefix": prefix, "count_only": True}, consistency, max_age, revision,
+            fence))
+        count = Count(answer["count"])
+        count.filtered = answer.get("filtered", False)
+        return count
+
+    async def txn(self, *, when: Iterable[Condition] = (), then: Iterable[Operation] = (),
+                  otherwise: Iterable[Operation] = (), fence: Fence | None = None,
+                  idempotency_key: str | None = None) -> TxnResult:
+        """Runs `then` if all conditions hold and `otherwise` if not, in one round trip."""
+        return await send_txn(self._cluster, when, then, otherwise, fence, idempotency_key)
+
+    async def transact(self, function: Callable[[AsyncTransaction], Awaitable[T]], *,
+                       attempts: int = 100, fence: Fence | None = None) -> T:
+        """Runs the function, commits its writes, and returns its result. After a conflict it runs
+        again, so it should have no other effects. If it raises, nothing is written."""
+        each_run = runs(self._cluster, fence, attempts)
+        while True:
+            transaction, pause = next(each_run)
+            try:
+                result = await function(transaction)
+            except Exception:
+                if not transaction._conflicted:
+                    raise
+            if await transaction._commit():
+                return result
+            await asyncio.sleep(pause)
+
+    def watch(self, prefix: Data | None = None, *, key: Data | None = None,
+              after: int | None = None, cursor: str | None = None,
+              prev: bool = False) -> AsyncWatch:
+        """Watches a prefix or one `key`: from now on, `after` a revision, or from a `cursor`."""
+        return AsyncWatch(self._cluster, {"prefix": prefix, "key": key, "after": after,
+                                          "cursor": cursor, "prev": prev})
+
+    def mirror(self, prefix: Data) -> AsyncMirror:
+        """Loads the items with the prefix into a mapping, which then follows the cluster."""
+        return AsyncMirror(self._cluster, prefix)
+
+    def lease(self, ttl: float = 10, *, near: Data | None = None) -> AsyncLease:
+        """Grants a lease that renews itself. `near` is a key that will be put with it."""
+        return AsyncLease(self._cluster, ttl, near)
+
+    def lock(self, name: Data, *, value: Data = "", ttl: float = 10,
+             wait: float | None = None) -> AsyncLock:
+        """Acquires a lock that renews itself. After `wait` it raises LockHeldError."""
+        return AsyncLock(self._cluster, name, value, ttl, wait)
+
+    def campaign(self, name: Data, value: Data, *, ttl: float = 10) -> AsyncLock:
+        """Waits until this client leads the election. Closing the result resigns."""
+        return self.lock(name, value=value, ttl=ttl)
+
+    async def leader(self, name: Data) -> Holder | None:
+        """Returns who leads the election or holds the lock, if anybody does."""
+        return _holder_of(await self._cluster.ask(Request("GET", "/v1/locks/" + escape(name))))
+
+    async def observe(self, name: Data) -> AsyncGenerator[Holder | None, None]:
+        """Yields the leader, and again when it has changed. Short terms may be left out."""
+        holder = await self.leader(name)
+        while True:
+            yield holder
+            request = Request("GET", "/v1/locks/" + escape(name), wait=WAIT_MAX,
+                              headers={"If-None-Match": f'"{holder.token if holder else 0}"'})
+            while (response := await self._cluster.send(request)).status == 304:
+                pass
+            holder = _holder_of(response.json())

@@ -1,0 +1,304 @@
+"""Sends a request to whichever node serves it: connections, failover and retries."""
+
+import asyncio
+import contextlib
+import json
+import random
+import re
+import ssl
+import uuid
+from collections import defaultdict
+from collections.abc import Awaitable, Callable, Coroutine, Iterable
+from dataclasses import dataclass, field
+from time import monotonic
+from typing import Any, TypeVar
+
+from ._errors import (CairnError, ClosedError, OutcomeUnknownError, TlsError, UnavailableError,
+                      error_of)
+from ._http import Connection, Endpoint
+from ._types import Fence
+from ._wire import Json, escape
+
+T = TypeVar("T")
+_CALLS_MAX = 64
+# The store gives these refusals after it has looked up the idempotency key, so they also settle
+# what became of earlier attempts.
+_SETTLING_STATUSES = (404, 409, 412, 422)
+
+
+@dataclass
+class Request:
+    method: str
+    path: str
+    query: dict[str, Any] = field(default_factory=dict)
+    body: bytes = b""
+    headers: dict[str, str] = field(default_factory=dict)
+    fence: Fence | None = None
+    idempotency_key: str | None = None  # A request is a write if it has one.
+    wait: float = 0  # how long the server may hold it back
+    stream: bool = False
+    timeout: float | None = None
+    attempt_timeout: float | None = None
+
+
+@dataclass
+class Response:
+    endpoint: Endpoint
+    connection: Connection
+    status: int
+    headers: dict[str, str]
+    body: bytes = b""
+
+    def json(self) -> Json:
+        with contextlib.suppress(ValueError):
+            if isinstance(members := json.loads(self.body), dict):
+                return members
+        raise CairnError(f"{self.endpoint.authority} did not answer with JSON: is it a Cairn node?")
+
+    def error(self) -> CairnError:
+        with contextlib.suppress(CairnError):
+            if "code" in (problem := self.json()):
+                return error_of({**problem, "status": self.status})
+        return error_of({"code": f"http_{self.status}", "status": self.status,
+                         "detail": f"the answer of {self.endpoint.authority} is not from Cairn"})
+
+
+def write_key(given: str | None = None) -> str:
+    """Returns the idempotency key for all attempts of one write."""
+    return uuid.uuid4().hex if given is None else _header_value(given, "an idempotency key")
+
+
+def backoff(failures: int, first: float, longest: float) -> float:
+    return random.uniform(0.5, 1) * min(longest, first * (1 << min(failures, 20)))
+
+
+def _header_value(text: str, what: str) -> str:
+    if not re.fullmatch(r"[!-~]+", text):
+        raise ValueError(f"{what} must consist of visible ASCII characters")
+    return text
+
+
+def _parameter(value: Any) -> str:
+    if isinstance(value, float):
+        return f"{value:.3f}"
+    return str(int(value)) if isinstance(value, int) else escape(value)
+
+
+class _Pool:
+    """What belongs to one event loop."""
+
+    def __init__(self) -> None:
+        self.loop = asyncio.get_running_loop()
+        self.slots = asyncio.Semaphore(_CALLS_MAX)
+        self.idle: dict[Endpoint, list[Connection]] = defaultdict(list)
+        self.busy: set[Connection] = set()
+        self.closers: dict[int, Callable[[], Awaitable[None]]] = {}
+
+
+@dataclass
+class _Call:
+    """The state of one request over all its attempts."""
+    request: Request
+    deadline: float
+    waits_until: float
+    sent: bool = False  # by the latest attempt
+    uncertain: bool = False  # whether any attempt may have taken effect
+
+
+class Cluster:
+    def __init__(self, endpoints: str | Iterable[str], token: str | Callable[[], str] | None,
+                 tls: ssl.SSLContext | None, timeout: float, attempt_timeout: float) -> None:
+        urls = endpoints.split(",") if isinstance(endpoints, str) else endpoints
+        self._endpoints = [Endpoint(url) for url in urls]
+        if not self._endpoints:
+            raise ValueError("name at least one endpoint, such as http://localhost:8001")
+        secure = [endpoint.secure for endpoint in self._endpoints]
+        if (tls or any(secure)) and not all(secure):
+            raise ValueError("with TLS, every endpoint must begin with https://")
+        if not (timeout > 0 and attempt_timeout > 0):
+            raise ValueError("a timeout must be a positive number of seconds")
+        self._tls = tls or (ssl.create_default_context() if all(secure) else None)
+        self._token = token
+        self._attempt_timeout = attempt_timeout
+        self._current = 0
+        self._pool: _Pool | None = None
+        self._closed = False
+        self.timeout = timeout
+        self.newest_revision = 0
+
+    @property
+    def pool(self) -> _Pool:
+        """A forked process and a second asyncio.run() begin with connections of their own."""
+        if self._pool is None or self._pool.loop is not asyncio.get_running_loop():
+            self._pool = _Pool()
+        return self._pool
+
+    async def close(self) -> None:
+        await asyncio.gather(*(close() for close in list(self.pool.closers.values())))
+        self._closed = True
+        for connection in list(self.pool.busy):
+            self.discard(connection)
+        await self.close_idle()
+
+    async def close_idle(self) -> None:
+        for connections in self.pool.idle.values():
+            while connections:
+                connections.pop().close()
+        await asyncio.sleep(0)  # A transport closes its socket in the loop's next turn.
+
+    def discard(self, connection: Connection) -> None:
+        if self._pool:
+            self._pool.busy.discard(connection)
+        connection.close()
+
+    def avoid(self, endpoint: Endpoint) -> None:
+        """Moves on to the next node, unless another call has done so already."""
+        if self._endpoints[self._current] is endpoint:
+            self._current = (self._current + 1) % len(self._endpoints)
+
+    async def ask(self, request: Request) -> Json:
+        return (await self.send(request)).json()
+
+    async def send(self, request: Request) -> Response:
+        timeout = self.timeout if request.timeout is None else request.timeout
+        call = _Call(request, monotonic() + timeout, monotonic() + request.wait)
+        if request.wait or request.stream or request.timeout is not None:
+            return await self._retry(call)  # Waits take no slot, and renewals need none.
+        slots = self.pool.slots
+        try:
+            async with asyncio.timeout(timeout):
+                await slots.acquire()
+        except TimeoutError:
+            raise self._final(call, UnavailableError("too many calls are under way")) from None
+        try:
+            return await self._retry(call)
+        finally:
+            slots.release()
+
+    async def _retry(self, call: _Call) -> Response:
+        refused_tls: set[Endpoint] = set()
+        failures = 0
+        # An attempt with less time than this would only make the outcome uncertain.
+        shortest = (call.deadline - monotonic()) / 10
+        while not self._closed:
+            endpoint, began, pause = self._endpoints[self._current], monotonic(), 0.0
+            try:
+                response = await self._attempt(endpoint, call)
+            except OSError as cause:
+                reason = f"{endpoint.authority}: {str(cause) or 'no answer in time'}"
+                error: CairnError = UnavailableError(f"no node answered; last {reason}")
+                if isinstance(cause, ssl.SSLError) and not isinstance(cause, ssl.SSLEOFError):
+                    refused_tls.add(endpoint)
+                    if len(refused_tls) == len(self._endpoints):
+                        error = TlsError(f"check the certificates; {reason}")
+                error.__cause__ = cause
+                call.uncertain |= call.sent
+            else:
+                if response.status in (200, 304):
+                    return response
+                error = response.error()
+                if isinstance(error, UnavailableError) and error.status not in (408, 429):
+                    call.uncertain |= error.committed != "no"
+                if error.status == 429 and response.headers.get("retry-after", "").isdecimal():
+                    pause = int(response.headers["retry-after"])
+            if not isinstance(error, UnavailableError):
+                raise self._final(call, error)
+            self.avoid(endpoint)
+            # The time in which the server was asked to wait does not count against the timeout.
+            call.deadline += max(0, min(monotonic(), call.waits_until) - began)
+            failures += 1
+            if failures % len(self._endpoints) == 0:
+                pause += backoff(failures // len(self._endpoints), 0.02, 1)
+            if monotonic() + pause + shortest >= call.deadline:
+                raise self._final(call, error)
+            await asyncio.sleep(pause)
+        raise self._final(call, ClosedError("the client is closed"))
+
+    @staticmethod
+    def _final(call: _Call, error: CairnError) -> CairnError:
+        """Makes the error of the last attempt tell the truth about all attempts."""
+        if call.request.idempotency_key is None:
+            return error
+        if not call.uncertain or error.status in _SETTLING_STATUSES:
+            error.committed = error.committed or ("unknown" if error.status == 500 else "no")
+            return error
+        if isinstance(error, UnavailableError):
+            cause, error = error, OutcomeUnknownError(f"the write may have taken effect: {error}")
+            error.__cause__ = cause
+        error.committed = "unknown"
+        return error
+
+    async def _attempt(self, endpoint: Endpoint, call: _Call) -> Response:
+        call.sent = False
+        limit = min(self._attempt_timeout, call.request.attempt_timeout or self._attempt_timeout,
+                    call.deadline - monotonic())
+        wait = max(0.0, call.waits_until - monotonic())
+        if wait:
+            return await self.while_alive(endpoint, self._exchange(endpoint, call, wait),
+                                          wait + limit)
+        async with asyncio.timeout(limit):
+            return await self._exchange(endpoint, call, 0)
+
+    async def while_alive(self, endpoint: Endpoint, work: Coroutine[Any, Any, T],
+                          limit: float) -> T:
+        """Waits long for `work`, but raises OSError as soon as the node fails a health check."""
+        task = asyncio.create_task(work)
+        try:
+            async with asyncio.timeout(limit):
+                while not (await asyncio.wait([task], timeout=self._attempt_timeout))[0]:
+                    await self._attempt(endpoint, _Call(Request("GET", "/livez"), float("inf"), 0))
+            return task.result()
+        finally:
+            if not task.cancel() and not task.cancelled():
+                task.exception()  # Otherwise asyncio would log an error that nobody has seen.
+
+    async def _exchange(self, endpoint: Endpoint, call: _Call, wait: float) -> Response:
+        request, pool = call.request, self.pool
+        query = "&".join(f"{name}={_parameter(value)}"
+                         for name, value in {**request.query, "wait": wait or None}.items()
+                         if value is not None and value is not False)
+        target = endpoint.path + request.path + (query and "?" + query)
+        headers = {"Host": endpoint.authority, **self._headers(request)}
+        connection = await self._connect(endpoint)
+        try:
+            call.sent = True
+            status, fields = await connection.request(request.method, target, headers, request.body)
+            response = Response(endpoint, connection, status, fields)
+            if request.stream and status == 200:
+                return response
+            pieces = []
+            while piece := await connection.read():
+                pieces.append(piece)
+        except BaseException:
+            self.discard(connection)
+            raise
+        if connection.is_reusable() and len(pool.idle[endpoint]) < _CALLS_MAX:
+            pool.busy.discard(connection)
+            pool.idle[endpoint].append(connection)
+        else:
+            self.discard(connection)
+        self.newest_revision = max(self.newest_revision, int(fields.get("cairn-revision", 0)))
+        response.body = b"".join(pieces)
+        return response
+
+    async def _connect(self, endpoint: Endpoint) -> Connection:
+        idle = self.pool.idle[endpoint]
+        while idle and not idle[-1].is_reusable():
+            idle.pop().close()
+        connection = idle.pop() if idle else await Connection.open(endpoint, self._tls)
+        if self._closed:
+            connection.close()
+            raise ConnectionAbortedError("the client is closed")
+        self.pool.busy.add(connection)
+        return connection
+
+    def _headers(self, request: Request) -> dict[str, str]:
+        headers = dict(request.headers)
+        if self._token is not None:
+            token = self._token() if callable(self._token) else self._token
+            headers["Authorization"] = "Bearer " + _header_value(token.strip(), "a token")
+        if request.idempotency_key is not None:
+            headers["Idempotency-Key"] = request.idempotency_key
+        if request.fence is not None:
+            headers["If-Fence"] = f"{escape(request.fence.name)}={request.fence.token:d}"
+        return headers

@@ -1,0 +1,45 @@
+"""A list that fetches its pages as it is read."""
+
+from collections.abc import AsyncGenerator, AsyncIterator
+from dataclasses import replace
+
+from ._cluster import Cluster, Request
+from ._types import Item
+from ._wire import item_of
+
+
+class AsyncListing:
+    """Items in key order. Each iteration reads them anew."""
+
+    def __init__(self, cluster: Cluster, request: Request, limit: int | None = None,
+                 page_size: int = 1000) -> None:
+        if limit is not None and limit < 0:
+            raise ValueError("a limit must not be negative")
+        self.revision = 0
+        """The revision of the latest page. It rises only if the cluster lost the first moment."""
+        self.filtered = False
+        """Whether the server reports that it left out keys which the user may not read."""
+        self._cluster = cluster
+        self._request = request
+        self._limit = limit
+        self._page_size = page_size
+
+    async def pages(self) -> AsyncGenerator[list[Item], None]:
+        """Yields the items of one answer at a time."""
+        left, cursor, self.filtered = self._limit, None, False
+        while left is None or left > 0:
+            size = self._page_size if left is None else min(left, self._page_size)
+            query = {**self._request.query, "limit": size, "cursor": cursor}
+            page = await self._cluster.ask(replace(self._request, query=query))
+            self.revision = page["revision"]
+            self.filtered |= page.get("filtered", False)
+            yield [item_of(each) for each in page["items"]]
+            if (cursor := page["next"]) is None:
+                return
+            if left is not None:
+                left -= len(page["items"])
+
+    async def __aiter__(self) -> AsyncIterator[Item]:
+        async for page in self.pages():
+            for item in page:
+                yield item

@@ -1,0 +1,122 @@
+"""Optimistic transactions. Each read checks the reads before it, so that a function never sees
+two moments, and the commit checks them all."""
+
+import asyncio
+import json
+import re
+from collections.abc import Iterable, Iterator
+
+from ._cluster import Cluster, Request, backoff, write_key
+from ._errors import BadRequestError, ClosedError, TooLargeError, TxnConflictError
+from ._types import Condition, Data, Fence, HasLeaseId, Item, Operation, TxnResult
+from ._wire import encode_members, lease_id, to_bytes, to_key, txn_result_of
+
+# The server visits at most 10,000 keys in a transaction, and a list is guarded by two conditions.
+_LIST_MAX = 5000
+Items = list[Item]
+
+
+async def send_txn(cluster: Cluster, when: Iterable[Condition], then: Iterable[Operation],
+                   otherwise: Iterable[Operation], fence: Fence | None,
+                   idempotency_key: str | None = None) -> TxnResult:
+    body = {"if": list(map(encode_members, when)), "then": list(map(encode_members, then)),
+            "else": list(map(encode_members, otherwise))}
+    # Without an idempotency key, a transaction that only reads needs no log entry.
+    writes = any("get_base64" not in each and "list_base64" not in each
+                 for each in body["then"] + body["else"])
+    return txn_result_of(await cluster.ask(Request(
+        "POST", "/v1/txn", body=json.dumps(body).encode(), fence=fence,
+        idempotency_key=write_key(idempotency_key) if writes or idempotency_key else None)))
+
+
+class AsyncTransaction:
+    """One run of a transaction function. It reads at one moment, and sees its own writes."""
+
+    def __init__(self, cluster: Cluster, fence: Fence | None) -> None:
+        self._cluster = cluster
+        self._fence = fence
+        self._guards: dict[tuple[str, bytes], Condition] = {}
+        self._seen: dict[bytes, Item | None] = {}
+        self._writes: dict[bytes, Operation] = {}
+        self._reading = asyncio.Lock()
+        self._conflicted = False
+        self._ended = False
+
+    async def get(self, key: Data) -> Item | None:
+        """Returns the item or None. An item that this run has written has no revisions yet."""
+        name = to_bytes(key)
+        async with self._reading:
+            if name not in self._seen:
+                item = (await self._read({"get": name})).results[0].item
+                self._guards["key", name] = {"key": name,
+                                             "mod_revision": item.mod_revision if item else 0}
+                self._seen.setdefault(name, item)
+        return self._seen[name]
+
+    async def number(self, key: Data) -> int:
+        """Returns the value as a decimal integer, or 0 if the key does not exist."""
+        item = await self.get(key)
+        if item and not re.fullmatch(rb"-?[0-9]+", item.value):
+            raise BadRequestError(f"the value of {item.key!r} is not a decimal integer",
+                                  {"code": "not_a_number"})
+        return int(item.value) if item else 0
+
+    async def list(self, prefix: Data) -> Items:
+        """Returns the items in key order. The run commits only if none came, changed or went."""
+        start = to_bytes(prefix)
+        async with self._reading:
+            answer = await self._read({"list": start, "limit": _LIST_MAX})
+            found = answer.results[0]
+            if found.more:
+                raise TooLargeError("the list is too long for a transaction: use a longer prefix")
+            self._guards["prefix", start] = {"prefix": start, "count": len(found.items),
+                                             "mod_revision": {"le": answer.revision}}
+        items: dict[bytes, Item | None] = {to_bytes(item.key): item for item in found.items}
+        items.update((name, self._seen[name]) for name in self._writes if name.startswith(start))
+        return [item for name in sorted(items) if (item := items[name])]
+
+    def put(self, key: Data, value: Data, *, ttl: float | None = None,
+            lease: int | HasLeaseId | None = None) -> None:
+        """Stores the value when the transaction commits."""
+        item = Item(to_key(key), to_bytes(value), lease=lease_id(lease), ttl=ttl)
+        operation: Operation = {"put": key, "value": item.value}
+        if item.lease is not None:
+            operation["lease"] = item.lease
+        if ttl is not None:
+            operation["ttl"] = ttl
+        self._write(to_bytes(key), operation, item)
+
+    def delete(self, key: Data) -> None:
+        """Deletes the key when the transaction commits."""
+        self._write(to_bytes(key), {"delete": key}, None)
+
+    def _write(self, name: bytes, operation: Operation, item: Item | None) -> None:
+        if self._ended:
+            raise ClosedError("the transaction has ended: write before its function returns")
+        self._writes[name], self._seen[name] = operation, item
+
+    async def _read(self, operation: Operation) -> TxnResult:
+        answer = await send_txn(self._cluster, self._guards.values(), [operation], [], self._fence)
+        if not answer.succeeded:
+            self._conflicted = True
+            raise TxnConflictError("another write came between; the function will run again")
+        return answer
+
+    async def _commit(self) -> bool:
+        """The function runs again only after a commit has failed for certain."""
+        self._ended = True
+        if self._conflicted or not self._writes:
+            return not self._conflicted
+        return bool(await send_txn(self._cluster, self._guards.values(), self._writes.values(), [],
+                                   self._fence))
+
+
+def runs(cluster: Cluster, fence: Fence | None,
+         attempts: int) -> Iterator[tuple[AsyncTransaction, float]]:
+    """Yields each run with the pause that follows its conflict, and raises after the last."""
+    if attempts < 1:
+        raise ValueError("attempts must be at least 1")
+    for conflicts in range(attempts):
+        yield AsyncTransaction(cluster, fence), backoff(conflicts, 0.002, 0.1)
+    raise TxnConflictError(f"other writes were in the way of {attempts} attempts",
+                           {"committed": "no"})

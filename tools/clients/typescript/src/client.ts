@@ -1,0 +1,188 @@
+import { Cluster, jsonOf, type Query, type Request, writeKey } from "./cluster.js";
+import { CairnError } from "./errors.js";
+import { Lease, Lock, WAIT_MAX_MS } from "./leases.js";
+import { Listing } from "./listing.js";
+import { sendTxn, Transaction } from "./transaction.js";
+import type {
+  Abortable, CallOptions, ClientOptions, CountResult, Data, DeleteOptions, DeleteResult,
+  LeaseOptions, ListOptions, LockOptions, PutOptions, PutResult, ReadOptions, Txn, TxnResult,
+  WatchOptions, WriteOptions,
+} from "./types.js";
+import { Mirror, Watch } from "./watch.js";
+import {
+  Holder, type Item, itemOf, leaseId, optionalItem, pathOf, toBytes, valueOf, type WireItem,
+} from "./wire.js";
+
+interface WireWrite {
+  revision: number;
+  version?: string;
+  created?: boolean;
+  deleted: number;
+  prev?: WireItem | null;
+  next: string | null;
+}
+
+type WireLock = Pick<WireItem, "value" | "value_base64"> & { token: number | null };
+
+function holderOf(lock: WireLock): Holder | undefined {
+  return lock.token ? new Holder(lock.token, valueOf(lock)) : undefined;
+}
+
+/** A client of one cluster. */
+export class Client implements AsyncDisposable {
+  readonly #cluster: Cluster;
+
+  /** @param endpoints The URLs of the nodes, as an array or separated by commas. */
+  constructor(endpoints: string | readonly string[], options: ClientOptions = {}) {
+    this.#cluster = new Cluster(endpoints, options);
+  }
+
+  /** Releases the client's locks, revokes its leases, and ends its watches and calls. */
+  close(): Promise<void> {
+    return this.#cluster.close();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  /** Returns the item, or undefined if the key does not exist. */
+  async get(key: Data, options: ReadOptions = {}): Promise<Item | undefined> {
+    try {
+      return itemOf(await this.#cluster.ask(this.#read(pathOf("kv", key), {}, options)));
+    } catch (error) {
+      if (error instanceof CairnError && error.code === "key_not_found") return undefined;
+      throw error;
+    }
+  }
+
+  async put(key: Data, value: Data, options: PutOptions = {}): Promise<PutResult> {
+    const query = { ttl: options.ttl, lease: leaseId(options.lease) };
+    const answer = await this.#write(key, { method: "PUT", query, body: toBytes(value) }, options);
+    const { revision, version, created = false, prev } = answer;
+    return { revision, version: Number(version), created, prev: optionalItem(prev) };
+  }
+
+  /** Deletes the key if it exists. */
+  async delete(key: Data, options: DeleteOptions = {}): Promise<DeleteResult> {
+    const { revision, deleted, prev } = await this.#write(key, { method: "DELETE" }, options);
+    return { revision, deleted: deleted > 0, prev: optionalItem(prev) };
+  }
+
+  /** Deletes all keys with the prefix, in steps, and returns their number. */
+  async deletePrefix(prefix: Data, { fence, signal }: CallOptions = {}): Promise<number> {
+    let deleted = 0;
+    try {
+      for (const query: Query = { prefix: toBytes(prefix) }; ;) {
+        const step = await this.#cluster.ask<WireWrite>(
+          { method: "DELETE", path: "/v1/kv", query, fence, signal, idempotencyKey: writeKey() });
+        deleted += step.deleted;
+        if (step.next === null) return deleted;
+        query.cursor = step.next;
+      }
+    } catch (error) {
+      if (error instanceof CairnError && deleted > 0) error.committed = "partial";
+      throw error;
+    }
+  }
+
+  /** Adds to a decimal 64-bit number, and returns the sum. An absent key counts as 0. */
+  async add(
+    key: Data, by: number | bigint = 1, options: WriteOptions & { ttl?: number } = {},
+  ): Promise<bigint> {
+    const { results } = await this.txn({ then: [{ add: key, by, ttl: options.ttl }] }, options);
+    return results[0]?.value ?? 0n;
+  }
+
+  /** Iterates over the items with the prefix, and fetches pages as they are needed. */
+  list(prefix?: Data, options: ListOptions = {}): Listing {
+    const { start, end, reverse, keysOnly, limit, pageSize } = options;
+    const query = { prefix, start, end, reverse, keys_only: keysOnly };
+    return new Listing(this.#cluster, this.#read("/v1/kv", query, options), limit, pageSize);
+  }
+
+  async count(prefix: Data = "", options: ReadOptions = {}): Promise<CountResult> {
+    const { count, filtered = false } = await this.#cluster.ask<{
+      count: string; filtered?: boolean;
+    }>(this.#read("/v1/kv", { prefix, count_only: true }, options));
+    return { count: Number(count), filtered };
+  }
+
+  /** Checks the conditions and runs one of two branches, in one round trip. */
+  txn(txn: Txn, options: WriteOptions = {}): Promise<TxnResult> {
+    return sendTxn(this.#cluster, txn, options);
+  }
+
+  /**
+   * Runs the function, commits its writes, and returns its result. After a conflict it runs again,
+   * up to `attempts` times, so it should have no other effects. If it throws, nothing is written.
+   */
+  transact<T>(
+    body: (transaction: Transaction) => T | Promise<T>,
+    options: CallOptions & { attempts?: number } = {},
+  ): Promise<T> {
+    return Transaction.run(this.#cluster, body, options);
+  }
+
+  /** Watches a prefix. Every write that begins after the promise resolves is seen. */
+  watch(prefix?: Data, options: WatchOptions = {}): Promise<Watch> {
+    return Watch.open(this.#cluster, prefix, options);
+  }
+
+  /** Loads the items with the prefix into a local copy, which then follows the cluster. */
+  mirror(prefix: Data, options: Abortable = {}): Promise<Mirror> {
+    return Mirror.open(this.#cluster, prefix, options);
+  }
+
+  /** Grants a lease of `ttl` seconds that renews itself. */
+  lease(ttl = 10, options: LeaseOptions = {}): Promise<Lease> {
+    return Lease.grant(this.#cluster, ttl, options);
+  }
+
+  /** Acquires a lock that renews itself. */
+  lock(name: Data, options: LockOptions = {}): Promise<Lock> {
+    return Lock.acquire(this.#cluster, name, options);
+  }
+
+  /** Waits until this client leads the election. Closing the result resigns. */
+  campaign(name: Data, value: Data, options: Abortable & { ttl?: number } = {}): Promise<Lock> {
+    return this.lock(name, { ...options, value });
+  }
+
+  /** Returns who leads the election or holds the lock, if anybody does. */
+  async leader(name: Data, { signal }: Abortable = {}): Promise<Holder | undefined> {
+    const path = pathOf("locks", name);
+    return holderOf(await this.#cluster.ask({ method: "GET", path, signal }));
+  }
+
+  /** Yields the leader, and again when it has changed. Short terms may be left out. */
+  async *observe(name: Data, { signal }: Abortable = {}): AsyncGenerator<Holder | undefined> {
+    let holder = await this.leader(name, { signal });
+    yield holder;
+    for (;;) {
+      const reply = await this.#cluster.send({
+        method: "GET", path: pathOf("locks", name), waitMs: WAIT_MAX_MS, signal,
+        headers: { "If-None-Match": `"${holder?.token ?? 0}"` },
+      });
+      if (reply.response.status !== 304) yield (holder = holderOf(jsonOf(reply) as WireLock));
+    }
+  }
+
+  #read(path: string, query: Query, options: ReadOptions): Request {
+    const { consistency, maxAge, revision, fence, signal } = options;
+    const newest = consistency === "causal" ? this.#cluster.newestRevision : 0;
+    return {
+      method: "GET", path, query: { ...query, consistency, max_age: maxAge, revision }, fence,
+      signal, headers: newest ? { "Cairn-Min-Revision": String(newest) } : {},
+    };
+  }
+
+  #write(key: Data, request: Omit<Request, "path">, options: DeleteOptions): Promise<WireWrite> {
+    const { ifRevision, prev, fence, signal, idempotencyKey } = options;
+    return this.#cluster.ask({
+      ...request, path: pathOf("kv", key), query: { ...request.query, prev }, fence, signal,
+      headers: ifRevision === undefined ? {} : { "If-Match": `"${ifRevision}"` },
+      idempotencyKey: writeKey(idempotencyKey),
+    });
+  }
+}

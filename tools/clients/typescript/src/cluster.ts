@@ -1,0 +1,297 @@
+// Sends a request to whichever node serves it: failover and retries.
+import {
+  CairnError, ClosedError, OutcomeUnknownError, TlsError, UnavailableError,
+} from "./errors.js";
+import { diagnose, errorOf, parseObject } from "./failures.js";
+import { backoff, now, onAbort, sleep, Slots } from "./timing.js";
+import type { CallOptions, ClientOptions, Data, Fetch } from "./types.js";
+import { escape } from "./wire.js";
+
+const CALLS_MAX = 64;
+const TIMER_MAX_MS = 2 ** 31 - 1;
+// The store gives these refusals after it has looked up the idempotency key, so they also settle
+// what became of earlier attempts.
+const SETTLING_STATUSES = [404, 409, 412, 422];
+
+export type Query = Record<string, Data | number | boolean | undefined>;
+
+export interface Request extends CallOptions {
+  method: "GET" | "PUT" | "POST" | "DELETE";
+  path: string;
+  query?: Query;
+  body?: Uint8Array;
+  headers?: Record<string, string>;
+  /** A request is a write if it has one. */
+  idempotencyKey?: string;
+  /** How long the server may hold it back. */
+  waitMs?: number;
+  stream?: boolean;
+  /** It gives something back, so it is sent even after the client has been closed. */
+  cleansUp?: boolean;
+  timeoutMs?: number;
+  attemptTimeoutMs?: number;
+}
+
+/** One request to one node. */
+export interface Exchange {
+  endpoint: string;
+  end(reason?: unknown): void;
+}
+
+export interface Reply extends Exchange {
+  response: Response;
+  /** The body, unless it is a stream. */
+  text: string;
+}
+
+/** The state of one request over all its attempts. */
+interface Call {
+  request: Request;
+  deadline: number;
+  waitsUntil: number;
+  /** Whether any attempt may have taken effect. */
+  uncertain: boolean;
+  refusedTls: Set<string>;
+}
+
+function headerValue(text: string, what: string): string {
+  if (!/^[!-~]+$/.test(text)) throw new TypeError(`${what} must be visible ASCII characters`);
+  return text;
+}
+
+/** Returns the idempotency key for all attempts of one write. */
+export function writeKey(given?: string): string {
+  if (given !== undefined) return headerValue(given, "an idempotency key");
+  const words = typeof crypto === "undefined" // Node 18 has no global crypto.
+    ? [Date.now(), Math.random(), Math.random(), Math.random()]
+    : [...crypto.getRandomValues(new Uint32Array(4))];
+  return words.map((word) => word.toString(36)).join("-");
+}
+
+function parseEndpoint(text: string): string {
+  if (!/^https?:\/\/[^\s/@?#]+(\/[^\s?#]*)?$/i.test(text.trim())) {
+    // The message does not repeat the URL, which may hold a password.
+    throw new TypeError("an endpoint is http://HOST:PORT or https://HOST:PORT");
+  }
+  return new URL(text).href.replace(/\/+$/, "");
+}
+
+function targetOf(path: string, query: Query): string {
+  const parameters = Object.entries(query).flatMap(([name, value]) => {
+    if (value === undefined || value === false) return [];
+    return `${name}=${escape(typeof value === "object" ? value : String(value))}`;
+  });
+  return parameters.length > 0 ? `${path}?${parameters.join("&")}` : path;
+}
+
+/** Makes the error of the last attempt tell the truth about all attempts. */
+function finalError(call: Call, error: CairnError): CairnError {
+  if (call.request.idempotencyKey === undefined) return error;
+  if (!call.uncertain || SETTLING_STATUSES.includes(error.status ?? 0)) {
+    error.committed ??= error.status === 500 ? "unknown" : "no";
+    return error;
+  }
+  if (error instanceof UnavailableError) {
+    const message = `the write may have taken effect: ${error.message}`;
+    return new OutcomeUnknownError(message, { committed: "unknown" }, { cause: error });
+  }
+  error.committed = "unknown";
+  return error;
+}
+
+export function jsonOf({ endpoint, text }: Reply): unknown {
+  const members = parseObject(text);
+  if (!members) throw new CairnError(`${endpoint} did not answer with JSON: is it a Cairn node?`);
+  return members;
+}
+
+const globalFetch: Fetch = (url, init) =>
+  fetch(url, { ...init, body: init.body as BodyInit, cache: "no-store", redirect: "manual" });
+
+export class Cluster {
+  readonly timeoutMs: number;
+  /** The watches, mirrors, leases and locks that closing the client closes. */
+  readonly resources = new Set<{ close(): Promise<void> }>();
+  newestRevision = 0;
+  readonly #endpoints: string[];
+  readonly #attemptTimeoutMs: number;
+  readonly #token: ClientOptions["token"];
+  readonly #fetch: Fetch;
+  readonly #slots = new Slots(CALLS_MAX);
+  readonly #exchanges = new Set<Exchange>();
+  #current = 0;
+  #closed = false;
+
+  constructor(endpoints: string | readonly string[], options: ClientOptions) {
+    const urls = typeof endpoints === "string" ? endpoints.split(",") : endpoints;
+    this.#endpoints = [...new Set(urls.map(parseEndpoint))];
+    const schemes = new Set(this.#endpoints.map((url) => url.split(":")[0]));
+    if (schemes.size === 0) throw new TypeError("name at least one endpoint");
+    if (schemes.size > 1) throw new TypeError("with TLS, every endpoint must begin with https://");
+    this.timeoutMs = options.timeoutMs ?? 30_000;
+    this.#attemptTimeoutMs = options.attemptTimeoutMs ?? 6_000;
+    if (![this.timeoutMs, this.#attemptTimeoutMs].every((ms) => ms > 0 && ms < TIMER_MAX_MS / 2)) {
+      throw new RangeError("a timeout must be above 0 and at most 12 days, in milliseconds");
+    }
+    this.#token = options.token;
+    this.#fetch = options.fetch ?? globalFetch;
+  }
+
+  async close(): Promise<void> {
+    // Waits end first. Otherwise one of them could be granted a lock that is released here.
+    for (const exchange of this.#closed ? [] : this.#exchanges) exchange.end();
+    this.#closed = true;
+    await Promise.allSettled([...this.resources].map((resource) => resource.close()));
+  }
+
+  /** Moves on to the next node, unless another call has done so already. */
+  avoid(endpoint: string): void {
+    if (this.#endpoints[this.#current] === endpoint) {
+      this.#current = (this.#current + 1) % this.#endpoints.length;
+    }
+  }
+
+  async ask<T>(request: Request): Promise<T> {
+    return jsonOf(await this.send(request)) as T;
+  }
+
+  async send(request: Request): Promise<Reply> {
+    const timeoutMs = request.timeoutMs ?? this.timeoutMs;
+    const call: Call = {
+      request, deadline: now() + timeoutMs, waitsUntil: now() + (request.waitMs ?? 0),
+      uncertain: false, refusedTls: new Set(),
+    };
+    // Waits take no slot, and renewals need none.
+    if (request.waitMs || request.stream || request.timeoutMs !== undefined) {
+      return this.#retry(call);
+    }
+    if (!(await this.#slots.acquire(timeoutMs, request.signal))) {
+      throw finalError(call, new UnavailableError("too many calls are under way"));
+    }
+    try {
+      return await this.#retry(call);
+    } finally {
+      this.#slots.release();
+    }
+  }
+
+  #refuses(request: Request): boolean {
+    return this.#closed && !request.cleansUp;
+  }
+
+  async #retry(call: Call): Promise<Reply> {
+    const nodes = this.#endpoints.length;
+    // An attempt with less time than this would only make the outcome uncertain.
+    const shortestMs = (call.deadline - now()) / 10;
+    for (let failures = 1; !this.#refuses(call.request); failures++) {
+      const endpoint = this.#endpoints[this.#current] ?? "";
+      const began = now();
+      const outcome = await this.#attempt(endpoint, call);
+      if (!("error" in outcome)) return outcome;
+      if (!(outcome.error instanceof UnavailableError)) throw finalError(call, outcome.error);
+      this.avoid(endpoint);
+      // The time in which the server was asked to wait does not count against the timeout.
+      call.deadline += Math.max(0, Math.min(now(), call.waitsUntil) - began);
+      let { pauseMs = 0 } = outcome;
+      if (failures % nodes === 0) pauseMs += backoff(failures / nodes, 20, 1000);
+      if (now() + pauseMs + shortestMs >= call.deadline) throw finalError(call, outcome.error);
+      await sleep(pauseMs, call.request.signal);
+    }
+    throw finalError(call, new ClosedError("the client is closed"));
+  }
+
+  async #attempt(
+    endpoint: string, call: Call,
+  ): Promise<Reply | { error: CairnError; pauseMs?: number }> {
+    const { request } = call;
+    const waitMs = Math.max(0, Math.ceil(call.waitsUntil - now()));
+    const limitMs = Math.min(
+      this.#attemptTimeoutMs, request.attemptTimeoutMs ?? Infinity, call.deadline - now());
+    const target = targetOf(request.path, { ...request.query, wait: waitMs > 0 && `${waitMs}ms` });
+    const headers = await this.#headers(request);
+    if (this.#refuses(request)) return { error: new ClosedError("the client is closed") };
+    let reply: Reply;
+    try {
+      reply = await this.#exchange(
+        endpoint, { ...request, path: target, headers, waitMs }, waitMs + limitMs);
+    } catch (cause) {
+      request.signal?.throwIfAborted();
+      const { reason, tls, sent } = diagnose(cause);
+      call.uncertain ||= sent;
+      if (tls) call.refusedTls.add(endpoint);
+      const error = call.refusedTls.size === this.#endpoints.length
+        ? new TlsError(`check the certificates; ${endpoint}: ${reason}`, {}, { cause })
+        : new UnavailableError(`no node answered; last ${endpoint}: ${reason}`, {}, { cause });
+      return { error };
+    }
+    const { status, headers: fields } = reply.response;
+    this.newestRevision = Math.max(this.newestRevision, Number(fields.get("cairn-revision")));
+    if (status === 200 || status === 304) return reply;
+    const error = errorOf(endpoint, status, reply.text);
+    if (error instanceof UnavailableError && status !== 408 && status !== 429) {
+      call.uncertain ||= error.committed !== "no";
+    }
+    return { error, pauseMs: status === 429 ? Number(fields.get("retry-after")) * 1000 || 0 : 0 };
+  }
+
+  async #exchange(endpoint: string, request: Request, limitMs: number): Promise<Reply> {
+    const controller = new AbortController();
+    const unlink = onAbort(request.signal, () => { controller.abort(); });
+    const forget = () => {
+      unlink();
+      this.#exchanges.delete(exchange);
+    };
+    const exchange: Exchange = {
+      endpoint,
+      end(reason) {
+        forget();
+        controller.abort(reason);
+      },
+    };
+    this.#exchanges.add(exchange);
+    const receive = async () => {
+      const { method, headers = {}, body } = request;
+      const send = this.#fetch; // A browser's fetch refuses to be called as our method.
+      const response = await send(
+        endpoint + request.path, { method, headers, body, signal: controller.signal });
+      if (request.stream && response.status === 200) return { ...exchange, response, text: "" };
+      const text = await response.text();
+      forget();
+      return { ...exchange, response, text };
+    };
+    try {
+      return await this.guard(exchange, receive(), limitMs, Boolean(request.waitMs));
+    } catch (error) {
+      exchange.end();
+      throw error;
+    }
+  }
+
+  /** Ends the exchange if `work` takes too long or, with `probe`, the node fails a health check. */
+  async guard<T>(exchange: Exchange, work: Promise<T>, ms: number, probe: boolean): Promise<T> {
+    const end = () => { exchange.end(new Error("no answer in time")); };
+    const check = () => {
+      this.#exchange(exchange.endpoint, { method: "GET", path: "/livez" }, this.#attemptTimeoutMs)
+        .catch(end);
+    };
+    const limit = setTimeout(end, Math.max(0, ms));
+    const checks = probe ? setInterval(check, this.#attemptTimeoutMs) : undefined;
+    try {
+      return await work;
+    } finally {
+      clearTimeout(limit);
+      clearInterval(checks);
+    }
+  }
+
+  async #headers({ headers: given, idempotencyKey, fence }: Request) {
+    const headers = { ...given };
+    const token = typeof this.#token === "function" ? await this.#token() : this.#token;
+    if (token !== undefined) {
+      headers.Authorization = "Bearer " + headerValue(token.trim(), "a token");
+    }
+    if (idempotencyKey !== undefined) headers["Idempotency-Key"] = idempotencyKey;
+    if (fence) headers["If-Fence"] = `${escape(fence.name)}=${fence.token}`;
+    return headers;
+  }
+}

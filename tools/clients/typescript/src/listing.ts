@@ -1,0 +1,50 @@
+import type { Cluster, Request } from "./cluster.js";
+import { type Item, itemOf, type WireItem } from "./wire.js";
+
+interface WirePage {
+  items: WireItem[];
+  next: string | null;
+  revision: number;
+  filtered?: boolean;
+}
+
+/** Items in key order. Each iteration reads them anew, page by page. */
+export class Listing implements AsyncIterable<Item> {
+  /** The revision of the latest page. It rises only if the cluster lost the first moment. */
+  revision = 0;
+  /** Whether the server reports that it left out keys which the user may not read. */
+  filtered = false;
+
+  constructor(
+    private readonly cluster: Cluster, private readonly request: Request,
+    private readonly limit = Infinity, private readonly pageSize = 1000,
+  ) {
+    if (!(limit >= 0)) throw new RangeError("a limit must not be negative");
+  }
+
+  /** Yields the items of one answer at a time. */
+  async *pages(): AsyncGenerator<Item[], void> {
+    let cursor: string | undefined;
+    this.filtered = false;
+    for (let left = this.limit; left > 0;) {
+      const query = { ...this.request.query, limit: Math.min(left, this.pageSize), cursor };
+      const page: WirePage = await this.cluster.ask({ ...this.request, query });
+      this.revision = page.revision;
+      this.filtered ||= page.filtered ?? false;
+      yield page.items.map(itemOf);
+      if (page.next === null) return;
+      cursor = page.next;
+      left -= page.items.length;
+    }
+  }
+
+  async *[Symbol.asyncIterator](): AsyncGenerator<Item, void> {
+    for await (const page of this.pages()) yield* page;
+  }
+
+  async toArray(): Promise<Item[]> {
+    const items: Item[] = [];
+    for await (const page of this.pages()) items.push(...page);
+    return items;
+  }
+}

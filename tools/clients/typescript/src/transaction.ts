@@ -1,0 +1,172 @@
+// Optimistic transactions. Each read checks the reads before it, so that a function never sees two
+// moments, and the commit checks them all.
+import { type Cluster, writeKey } from "./cluster.js";
+import { BadRequestError, ClosedError, TooLargeError, TxnConflictError } from "./errors.js";
+import { backoff, sleep } from "./timing.js";
+import type {
+  CallOptions, Condition, Data, Lifetime, Operation, OperationResult, Txn, TxnResult, WriteOptions,
+} from "./types.js";
+import {
+  encodeMembers, Item, itemOf, leaseId, optionalItem, toBinary, toBytes, toKey, type WireItem,
+} from "./wire.js";
+
+// The server visits at most 10,000 keys in a transaction, and a list is guarded by two conditions.
+const LIST_MAX = 5000;
+
+interface WireResult {
+  item?: WireItem | null;
+  items?: WireItem[];
+  more?: boolean;
+  value?: string;
+  version?: string;
+  created?: boolean;
+  deleted?: number;
+  prev?: WireItem | null;
+}
+
+function resultOf(wire: WireResult): OperationResult {
+  return {
+    item: optionalItem(wire.item), items: wire.items?.map(itemOf) ?? [], more: wire.more ?? false,
+    value: wire.value === undefined ? undefined : BigInt(wire.value),
+    version: wire.version === undefined ? undefined : Number(wire.version),
+    created: wire.created ?? false, deleted: wire.deleted ?? 0, prev: optionalItem(wire.prev),
+  };
+}
+
+export async function sendTxn(
+  cluster: Cluster, txn: Txn, { fence, signal, idempotencyKey }: WriteOptions,
+): Promise<TxnResult> {
+  const { when = [], then = [], otherwise = [], ...unknown } = txn;
+  // Without its conditions a transaction would do harm, so a misspelt member is not ignored.
+  const [misspelt] = Object.keys(unknown);
+  if (misspelt) throw new TypeError(`a transaction has when, then and otherwise, not ${misspelt}`);
+  const body = {
+    if: when.map(encodeMembers), then: then.map(encodeMembers), else: otherwise.map(encodeMembers),
+  };
+  // Without an idempotency key, a transaction that only reads needs no log entry.
+  const writes = [...then, ...otherwise].some((each) => !("get" in each || "list" in each));
+  const answer = await cluster.ask<Omit<TxnResult, "results"> & { results: WireResult[] }>({
+    method: "POST", path: "/v1/txn", body: toBytes(JSON.stringify(body)), fence, signal,
+    idempotencyKey: writes || idempotencyKey ? writeKey(idempotencyKey) : undefined,
+  });
+  const { succeeded, revision, results } = answer;
+  return { succeeded, revision, results: results.map(resultOf) };
+}
+
+/** One run of a transaction function. It reads at one moment, and sees its own writes. */
+export class Transaction {
+  readonly #guards = new Map<string, Condition>();
+  readonly #seen = new Map<string, Item | undefined>();
+  readonly #writes = new Map<string, Operation>();
+  #reading: Promise<unknown> = Promise.resolve();
+  #conflicted = false;
+  #ended = false;
+
+  private constructor(private readonly cluster: Cluster, private readonly options: CallOptions) {}
+
+  static async run<T>(
+    cluster: Cluster, body: (transaction: Transaction) => T | Promise<T>,
+    { attempts = 100, fence, signal }: CallOptions & { attempts?: number },
+  ): Promise<T> {
+    if (!(attempts >= 1)) throw new RangeError("attempts must be at least 1");
+    for (let conflicts = 0; conflicts < attempts; conflicts++) {
+      const transaction = new Transaction(cluster, { fence, signal });
+      try {
+        const result = await body(transaction);
+        if (await transaction.#commit()) return result;
+      } catch (error) {
+        if (!transaction.#conflicted || transaction.#ended) throw error;
+      }
+      await sleep(backoff(conflicts, 2, 100), signal);
+    }
+    const message = `other writes were in the way of ${attempts} attempts`;
+    throw new TxnConflictError(message, { committed: "no" });
+  }
+
+  /** An item that this run has written has no revisions yet. */
+  get(key: Data): Promise<Item | undefined> {
+    return this.#inTurn(async () => {
+      const name = toBinary(key);
+      if (!this.#seen.has(name)) {
+        const item = (await this.#read({ get: key })).results[0]?.item;
+        this.#guards.set("key " + name, { key, modRevision: item?.modRevision ?? 0 });
+        if (!this.#seen.has(name)) this.#seen.set(name, item);
+      }
+      return this.#seen.get(name);
+    });
+  }
+
+  /** Returns the value as a decimal integer, or 0 if the key does not exist. */
+  async number(key: Data): Promise<number> {
+    const text = toBinary((await this.get(key))?.value ?? "0");
+    if (!/^-?\d+$/.test(text)) {
+      const message = `the value of "${toKey(key)}" is not a decimal integer`;
+      throw new BadRequestError(message, { code: "not_a_number" });
+    }
+    if (Number.isSafeInteger(Number(text))) return Number(text);
+    throw new RangeError(`${text} does not fit a number: use get() and BigInt()`);
+  }
+
+  /** Returns the items in key order. The run commits only if none came, changed or went. */
+  list(prefix: Data): Promise<Item[]> {
+    return this.#inTurn(async () => {
+      const start = toBinary(prefix);
+      const { results: [found], revision } = await this.#read({ list: prefix, limit: LIST_MAX });
+      if (!found || found.more) {
+        throw new TooLargeError("the list is too long for a transaction: use a longer prefix");
+      }
+      this.#guards.set(
+        "prefix " + start, { prefix, count: found.items.length, modRevision: { le: revision } });
+      const items = new Map<string, Item | undefined>(
+        found.items.map((item) => [toBinary(item.key), item]));
+      for (const name of this.#writes.keys()) {
+        if (name.startsWith(start)) items.set(name, this.#seen.get(name));
+      }
+      return [...items.keys()].sort().flatMap((name) => items.get(name) ?? []);
+    });
+  }
+
+  /** Stores the value when the transaction commits. */
+  put(key: Data, value: Data, { ttl, lease }: Lifetime = {}): void {
+    const item = new Item(toKey(key), toBytes(value), { ttl, lease: leaseId(lease) });
+    this.#write(key, { put: item.key, value: item.value, ttl, lease }, item);
+  }
+
+  /** Deletes the key when the transaction commits. */
+  delete(key: Data): void {
+    this.#write(key, { delete: toKey(key) }, undefined);
+  }
+
+  #write(key: Data, operation: Operation, item: Item | undefined): void {
+    if (this.#ended) {
+      throw new ClosedError("the transaction has ended: write before its function returns");
+    }
+    this.#writes.set(toBinary(key), operation);
+    this.#seen.set(toBinary(key), item);
+  }
+
+  /** Reads that overlapped would not check each other. */
+  #inTurn<T>(read: () => Promise<T>): Promise<T> {
+    const result = this.#reading.then(read);
+    this.#reading = result.catch(() => undefined);
+    return result;
+  }
+
+  #send(then: Operation[]): Promise<TxnResult> {
+    return sendTxn(this.cluster, { when: [...this.#guards.values()], then }, this.options);
+  }
+
+  async #read(operation: Operation): Promise<TxnResult> {
+    const answer = await this.#send([operation]);
+    if (answer.succeeded) return answer;
+    this.#conflicted = true;
+    throw new TxnConflictError("another write came between; the function will run again");
+  }
+
+  /** The function runs again only after a commit has failed for certain. */
+  async #commit(): Promise<boolean> {
+    this.#ended = true;
+    if (this.#conflicted || this.#writes.size === 0) return !this.#conflicted;
+    return (await this.#send([...this.#writes.values()])).succeeded;
+  }
+}

@@ -1,0 +1,170 @@
+// Watches, and local copies that follow them.
+import type { Cluster, Query } from "./cluster.js";
+import { ClosedError, CompactedError, UnavailableError } from "./errors.js";
+import { type Batch, follow } from "./events.js";
+import { Listing } from "./listing.js";
+import { Resource } from "./resource.js";
+import { backoff, onAbort, sleep, waitAmong } from "./timing.js";
+import type { Abortable, Data, WatchEvent, WatchOptions } from "./types.js";
+import { type Item, toKey } from "./wire.js";
+
+/** Events in revision order, of which none is lost or repeated. Leaving a loop closes it. */
+export class Watch extends Resource implements AsyncIterableIterator<WatchEvent> {
+  /** Where a later watch resumes: behind the last revision that was returned completely. */
+  cursor: string | undefined;
+  readonly #batches: AsyncGenerator<Batch, never>;
+  #batch: Batch | undefined;
+  #fetching: Promise<void> | undefined;
+
+  private constructor(cluster: Cluster, query: Query, signal: AbortSignal | undefined) {
+    super(cluster);
+    onAbort(this.signal, onAbort(signal, () => { this.end(signal?.reason); }));
+    this.#batches = follow(cluster, query, this.signal);
+  }
+
+  static async open(cluster: Cluster, prefix: Data | undefined, options: WatchOptions) {
+    const { key, after, cursor, prev, signal } = options;
+    const watch = new Watch(cluster, { prefix, key, after, cursor, prev }, signal);
+    watch.cursor = cursor;
+    await watch.#fetch();
+    watch.signal.throwIfAborted();
+    return watch;
+  }
+
+  async #fetch(): Promise<void> {
+    try {
+      this.#batch = (await this.#batches.next()).value;
+      if (this.#batch.events.length === 0) this.cursor = this.#batch.cursor;
+    } catch (error) {
+      this.end(error);
+    }
+    this.#fetching = undefined;
+  }
+
+  async next(): Promise<IteratorResult<WatchEvent, undefined>> {
+    while (!this.signal.aborted) {
+      const value = this.#batch?.events.shift();
+      if (value) {
+        if (this.#batch?.events.length === 0) this.cursor = this.#batch.cursor;
+        return { done: false, value };
+      }
+      await (this.#fetching ??= this.#fetch());
+    }
+    if (this.signal.reason instanceof ClosedError) return { done: true, value: undefined };
+    throw this.signal.reason;
+  }
+
+  async return(): Promise<IteratorResult<WatchEvent, undefined>> {
+    await this.close();
+    return { done: true, value: undefined };
+  }
+
+  [Symbol.asyncIterator](): this {
+    return this;
+  }
+}
+
+/** A local copy of a prefix. Reading it throws once it has stopped following the cluster. */
+export class Mirror extends Resource implements Iterable<[string, Item]> {
+  #revision = 0;
+  #items = new Map<string, Item>();
+  readonly #waiters = new Set<() => void>();
+
+  static async open(cluster: Cluster, prefix: Data, { signal }: Abortable): Promise<Mirror> {
+    const mirror = new Mirror(cluster);
+    onAbort(mirror.signal, onAbort(signal, () => { mirror.end(signal?.reason); }));
+    await new Promise<void>((resolve) => {
+      onAbort(mirror.signal, resolve);
+      mirror.#run(prefix, resolve).catch((error: unknown) => { mirror.end(error); });
+    });
+    mirror.signal.throwIfAborted();
+    return mirror;
+  }
+
+  /** The copy shows the prefix as it was at this revision. */
+  get revision(): number {
+    return this.#revision;
+  }
+
+  get size(): number {
+    return this.#current().size;
+  }
+
+  get(key: Data): Item | undefined {
+    return this.#current().get(toKey(key));
+  }
+
+  has(key: Data): boolean {
+    return this.get(key) !== undefined;
+  }
+
+  /** Returns all items of one moment. */
+  snapshot(): Map<string, Item> {
+    return new Map(this.#current());
+  }
+
+  [Symbol.iterator](): Iterator<[string, Item]> {
+    return this.snapshot().entries();
+  }
+
+  /** Waits until the copy has reached the revision. */
+  async waitFor(revision: number, { signal }: Abortable = {}): Promise<void> {
+    while (this.#revision < revision) {
+      this.signal.throwIfAborted();
+      await waitAmong(this.#waiters, undefined, signal);
+    }
+  }
+
+  protected override end(reason: unknown): void {
+    super.end(reason);
+    this.#reach(this.#revision);
+  }
+
+  #current(): Map<string, Item> {
+    this.signal.throwIfAborted();
+    return this.#items;
+  }
+
+  #reach(revision: number): void {
+    this.#revision = revision;
+    for (const wake of this.#waiters) wake();
+  }
+
+  async #run(prefix: Data, ready: () => void): Promise<never> {
+    let begun = false;
+    for (let loads = 0; ; loads++) {
+      if (loads > 0) await sleep(backoff(0, 200, 200), this.signal);
+      try {
+        if (!(await this.#load(prefix))) continue;
+        const query = { prefix, after: this.#revision };
+        for await (const { events, revision } of follow(this.cluster, query, this.signal)) {
+          for (const { key, item } of events) {
+            if (item) this.#items.set(key, item);
+            else this.#items.delete(key);
+          }
+          this.#reach(Math.max(this.#revision, revision));
+          if (!begun) ready();
+          begun = true;
+        }
+      } catch (error) {
+        const passes = error instanceof CompactedError || error instanceof UnavailableError;
+        if (!begun || !passes) throw error;
+      }
+    }
+  }
+
+  /** Returns false if the pages were not all of one moment. */
+  async #load(prefix: Data): Promise<boolean> {
+    const listing = new Listing(
+      this.cluster, { method: "GET", path: "/v1/kv", query: { prefix }, signal: this.signal });
+    const items = new Map<string, Item>();
+    let revision: number | undefined;
+    for await (const page of listing.pages()) {
+      if ((revision ??= listing.revision) !== listing.revision) return false;
+      for (const item of page) items.set(item.key, item);
+    }
+    this.#items = items;
+    this.#reach(listing.revision);
+    return true;
+  }
+}

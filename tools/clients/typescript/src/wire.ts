@@ -1,0 +1,163 @@
+// Converts between JavaScript's values and the URLs and JSON of the HTTP API.
+import type { Data, Lifetime } from "./types.js";
+
+export interface WireItem {
+  key?: string;
+  key_base64?: string;
+  value?: string | null;
+  value_base64?: string;
+  create_revision: number;
+  mod_revision: number;
+  version: string;
+  lease?: string;
+  ttl?: number;
+}
+
+const encoder = new TextEncoder();
+const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+const LONE_SURROGATE = /(\p{Surrogate})/u;
+const ESCAPED_BYTES = 0xdc00;
+const DATA_MEMBERS = new Set([
+  "key", "prefix", "start", "end", "value", "put", "delete", "get", "list", "add", "delete_prefix",
+  "near",
+]);
+
+/** Returns a string with one character for each byte. Such strings sort as the server sorts. */
+export function toBinary(data: Data): string {
+  let binary = "";
+  const bytes = toBytes(data);
+  for (let at = 0; at < bytes.length; at += 8192) {
+    binary += String.fromCharCode(...bytes.subarray(at, at + 8192));
+  }
+  return binary;
+}
+
+function fromBinary(binary: string): Uint8Array {
+  const bytes = new Uint8Array(binary.length);
+  for (let at = 0; at < bytes.length; at++) bytes[at] = binary.charCodeAt(at);
+  return bytes;
+}
+
+/** Returns a copy, so that a retry sends the same bytes whatever the caller does with its own. */
+export function toBytes(data: Data): Uint8Array {
+  if (data instanceof Uint8Array) return new Uint8Array(data);
+  if (typeof data !== "string") {
+    throw new TypeError(`a key or a value is a string or a Uint8Array, not ${typeof data}: ` +
+      "convert it with String() or JSON.stringify()");
+  }
+  if (!LONE_SURROGATE.test(data)) return encoder.encode(data);
+  return fromBinary(data.split(LONE_SURROGATE).map((part, index) => {
+    if (index % 2 === 0) return toBinary(part);
+    const byte = part.charCodeAt(0) - ESCAPED_BYTES;
+    if (byte < 0x80 || byte > 0xff) throw new TypeError("the text has half of a surrogate pair");
+    return String.fromCharCode(byte);
+  }).join(""));
+}
+
+/** In a key that is not UTF-8, each byte above 0x7f becomes a lone surrogate, as toBytes reads. */
+export function toKey(data: Data): string {
+  const bytes = toBytes(data);
+  try {
+    return decoder.decode(bytes);
+  } catch {
+    return toBinary(bytes).replace(/[\x80-\xff]/g,
+      (byte) => String.fromCharCode(ESCAPED_BYTES + byte.charCodeAt(0)));
+  }
+}
+
+/** Escapes slashes too, so that nothing takes a part of a key for a path segment. */
+export function escape(data: Data): string {
+  return toBinary(data).replace(/[^\w.~-]/g,
+    (byte) => "%" + byte.charCodeAt(0).toString(16).padStart(2, "0"));
+}
+
+export function pathOf(route: "kv" | "locks", name: Data): string {
+  const segment = escape(name);
+  if (segment === "." || segment === "..") {
+    throw new TypeError(`fetch cannot send "${segment}" in a path: use another name, or txn()`);
+  }
+  return `/v1/${route}/${segment}`;
+}
+
+export function leaseId(lease: Lifetime["lease"]): string | undefined {
+  return typeof lease === "object" ? lease.id : lease;
+}
+
+function encodeMember(name: string, value: unknown): [string, unknown] {
+  const encoded = (data: unknown) => btoa(toBinary(data as Data));
+  if (name === "lease") return [name, leaseId(value as Lifetime["lease"])];
+  if (name === "by" && typeof value === "number" && !Number.isSafeInteger(value)) {
+    throw new RangeError("add takes an integer, and beyond 2 ** 53 a bigint");
+  }
+  if (!DATA_MEMBERS.has(name)) return [name, typeof value === "bigint" ? String(value) : value];
+  if (name === "value" && typeof value === "number") return [name, value];
+  if (name !== "value" || typeof value !== "object" || !value || value instanceof Uint8Array) {
+    return [name + "_base64", encoded(value)];
+  }
+  const operands = Object.entries(value);
+  if (operands.every(([, operand]) => typeof operand === "number")) return [name, value];
+  return ["value_base64", Object.fromEntries(operands.map(([how, data]) => [how, encoded(data)]))];
+}
+
+/** Gives the members the API's names, and sends keys and values as base64. */
+export function encodeMembers(members: object): Record<string, unknown> {
+  return Object.fromEntries(Object.entries(members)
+    .filter(([, value]) => value !== undefined)
+    .map(([name, value]) => encodeMember(name.replace(/[A-Z]/g, "_$&").toLowerCase(), value)));
+}
+
+export function keyOf(wire: WireItem): string {
+  return wire.key ?? toKey(fromBinary(atob(wire.key_base64 ?? "")));
+}
+
+export function valueOf(wire: Pick<WireItem, "value" | "value_base64">): Uint8Array {
+  return wire.value_base64 ? fromBinary(atob(wire.value_base64)) : encoder.encode(wire.value ?? "");
+}
+
+class Valued {
+  constructor(readonly value: Uint8Array) {}
+
+  /** The value as text. Throws a TypeError if it is not UTF-8. */
+  get text(): string {
+    return decoder.decode(this.value);
+  }
+
+  /** Parses the value as JSON. */
+  json(): unknown {
+    return JSON.parse(this.text);
+  }
+}
+
+/** A key and its value. */
+export class Item extends Valued {
+  readonly createRevision: number;
+  readonly modRevision: number;
+  readonly version: number;
+  readonly lease: string | undefined;
+  /** The seconds that remain, if the key has a ttl and the server reports it. */
+  readonly ttl: number | undefined;
+
+  constructor(readonly key: string, value: Uint8Array, wire: Partial<WireItem>) {
+    super(value);
+    this.createRevision = wire.create_revision ?? 0;
+    this.modRevision = wire.mod_revision ?? 0;
+    this.version = Number(wire.version ?? 0);
+    this.lease = wire.lease;
+    this.ttl = wire.ttl;
+  }
+}
+
+/** The holder of a lock, or the leader of an election. */
+export class Holder extends Valued {
+  constructor(readonly token: number, value: Uint8Array) {
+    super(value);
+  }
+}
+
+export function itemOf(wire: WireItem): Item {
+  return new Item(keyOf(wire), valueOf(wire), wire);
+}
+
+export function optionalItem(wire: WireItem | null | undefined): Item | undefined {
+  return wire ? itemOf(wire) : undefined;
+}
