@@ -38,7 +38,7 @@ def all_pages(root: pathlib.Path = ROOT) -> list[str]:
     """Leaves out hidden folders and build trees."""
     found = []
     for folder, below, files in os.walk(root):
-        below[:] = [name for name in below if not name.startswith((".", "build"))
+        below[:] = [name for name in below if not name.startswith((".", "build", "node_modules"))
                     and not os.path.exists(os.path.join(folder, name, "CMakeCache.txt"))]
         found += [os.path.relpath(os.path.join(folder, name), root)
                   for name in files if name.endswith(".md")]

@@ -1,0 +1,15 @@
+// typescript_test.py runs this in a folder that has a copy of the client as "client".
+import js from "@eslint/js";
+import ts from "typescript-eslint";
+
+export default ts.config(js.configs.recommended, ts.configs.strictTypeChecked, {
+  languageOptions: {
+    parserOptions: { project: "client/tsconfig.json", tsconfigRootDir: process.cwd() },
+  },
+  rules: {
+    "max-len": ["error", 100],
+    "max-lines": ["error", 500],
+    "max-lines-per-function": ["error", 70],
+    "@typescript-eslint/restrict-template-expressions": ["error", { allowNumber: true }],
+  },
+});
