@@ -13,8 +13,9 @@ std::vector<Setting> kvd_audit_settings() {
   return {
       {.name = "audit-log",
        .kind = Setting::Kind::kPath,
-       .argument = "FILE|syslog",
-       .help = "record who does what to which key, as lines of JSON; syslog:PATH names its socket"},
+       .argument = "FILE|-|syslog",
+       .help = "record who does what to which key, as lines of JSON; - is stdout, and syslog:PATH "
+               "names syslog's socket"},
       {.name = "audit-on-failure",
        .kind = Setting::Kind::kWord,
        .argument = "WHAT",

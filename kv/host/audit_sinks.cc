@@ -7,7 +7,9 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
+#include <climits>
 #include <cstdint>
 #include <cstdio>
 #include <filesystem>
@@ -22,7 +24,7 @@ namespace {
 /// A pipe or a socket that takes nothing for this long has failed.
 constexpr int kSinkPatienceMs = 500;
 
-/// What both sinks have: a path, and a descriptor that is opened again after a failure.
+/// What all sinks have: a path, and a descriptor that is opened again after a failure.
 class SinkAtPath : public AuditSink {
  public:
   explicit SinkAtPath(std::string path) : path_(std::move(path)) {}
@@ -187,6 +189,67 @@ class AuditFile final : public SinkAtPath {
   bool may_end_in_a_line_ = false;
 };
 
+/// Writes to stdout or stderr as the process got it. Opening it by name would fail for a socket,
+/// which journald gives, and for a pipe of another user. Others share the stream, so it must stay
+/// blocking, and each write holds whole lines that a pipe takes in one piece.
+class AuditStream final : public SinkAtPath {
+ public:
+  AuditStream(std::string name, int stream) : SinkAtPath(std::move(name)), stream_(stream) {}
+
+  bool open() override {
+    if (!adopt(::fcntl(stream_, F_DUPFD_CLOEXEC, STDERR_FILENO + 1))) return false;
+    if (::fstat(descriptor(), &file_) != 0) return false;
+    const bool writable = (::fcntl(descriptor(), F_GETFL) & O_ACCMODE) != O_RDONLY;
+    errno = EBADF;
+    return writable;
+  }
+
+  Written write(std::string_view lines) override {
+    std::size_t done = 0;
+    while (done < lines.size()) {
+      std::string_view piece = lines.substr(done, PIPE_BUF);
+      if (const std::size_t end = piece.rfind('\n'); end != std::string_view::npos)
+        piece = piece.substr(0, end + 1);
+      const ssize_t written = write_when_ready(piece);
+      if (written < 0 && errno != EAGAIN && errno != EINTR) return {done, failure()};
+      done += static_cast<std::size_t>(std::max<ssize_t>(written, 0));
+    }
+    return {done};
+  }
+
+  std::string sync() override {
+    return !S_ISREG(file_.st_mode) || ::fdatasync(descriptor()) == 0 ? "" : failure();
+  }
+
+ private:
+  [[nodiscard]] ssize_t write_when_ready(std::string_view piece) const {
+    pollfd room{descriptor(), POLLOUT, 0};
+    const int ready = ::poll(&room, 1, kSinkPatienceMs);
+    if (ready == 0) errno = ETIMEDOUT;
+    if (ready <= 0) return -1;
+    if (!S_ISSOCK(file_.st_mode)) return ::write(descriptor(), piece.data(), piece.size());
+    return ::send(descriptor(), piece.data(), piece.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
+  }
+
+  const int stream_;
+  struct stat file_ {};
+};
+
+/// Returns the descriptor if `log` names stdout or stderr, also through links. A regular file that
+/// one of them was redirected to counts only under the stream's own name.
+std::optional<int> standard_stream_of(const std::string& log) {
+  if (log == "-" || log == "/dev/stdout") return STDOUT_FILENO;
+  if (log == "/dev/stderr") return STDERR_FILENO;
+  struct stat named {};
+  if (::stat(log.c_str(), &named) != 0 || S_ISREG(named.st_mode)) return std::nullopt;
+  for (const int stream : {STDOUT_FILENO, STDERR_FILENO}) {
+    struct stat own {};
+    if (::fstat(stream, &own) == 0 && own.st_dev == named.st_dev && own.st_ino == named.st_ino)
+      return stream;
+  }
+  return std::nullopt;
+}
+
 /// It sends datagrams itself, because syslog(3) reports no failure and its settings belong to the
 /// embedding program.
 class AuditSyslog final : public SinkAtPath {
@@ -251,6 +314,8 @@ Result<std::unique_ptr<AuditSink>> open_audit_sink(const AuditOptions& options) 
   std::unique_ptr<SinkAtPath> sink;
   if (socket)
     sink = std::make_unique<AuditSyslog>(path);
+  else if (const std::optional<int> stream = standard_stream_of(options.log))
+    sink = std::make_unique<AuditStream>(*stream == STDOUT_FILENO ? "stdout" : "stderr", *stream);
   else
     sink = std::make_unique<AuditFile>(path, options);
   if (!sink->open()) return Error(Errc::kConfiguration, "audit.log: " + sink->failure());

@@ -70,7 +70,9 @@ std::string words_of(const std::exception_ptr& what) {
 
 std::optional<DiskSpace> disk_space(const std::string& directory) {
   struct statvfs now {};
-  if (::statvfs(directory.c_str(), &now) != 0) return std::nullopt;
+  // Some file systems report a size of 0, such as ramfs and many of FUSE: their room is unknown.
+  if (::statvfs(directory.c_str(), &now) != 0 || now.f_blocks == 0 || now.f_frsize == 0)
+    return std::nullopt;
   return DiskSpace{std::uint64_t{now.f_bavail} * now.f_frsize,
                    std::uint64_t{now.f_blocks} * now.f_frsize};
 }

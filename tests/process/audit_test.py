@@ -4,6 +4,7 @@ import json
 import os
 import resource
 import socket
+import subprocess
 import tempfile
 import unittest
 from urllib.parse import quote, unquote_to_bytes
@@ -172,6 +173,32 @@ class Audit(unittest.TestCase):
             wait_until(node.reasons, 5, "the node misses syslog")
             self.assertEqual(next_line(listen())["key"], "meanwhile")
             cluster.wait_ready()
+
+    def test_stdout_may_be_a_socket_or_a_pipe_under_any_of_its_names(self):
+        folder = self.enterContext(tempfile.TemporaryDirectory())
+        os.symlink("/dev/stdout", f"{folder}/link")
+
+        def socket_ends():
+            return [end.detach() for end in socket.socketpair()]
+        for name, ends in (("/dev/stdout", socket_ends), ("-", socket_ends), ("-", os.pipe),
+                           ("link", socket_ends)):
+            with self.subTest(name=name, ends=ends.__name__):
+                ours, theirs = ends()
+                cluster = Cluster(size=1, flags=["--audit-log", name])
+                node = cluster.nodes[0]
+                program, *flags = node.command()
+                with open(node.log_path, "ab") as log:
+                    node.process = subprocess.Popen([os.path.abspath(program), *flags],
+                                                    stdout=theirs, stderr=log, cwd=folder)
+                with open(ours, "rb") as stream, open(theirs, "wb") as shared, cluster:
+                    node.write("k" * 4000, b"v")  # The line is longer than a pipe takes at once.
+                    self.assertTrue(os.get_blocking(theirs))
+                    shared.close()
+                    self.assertEqual(node.stop(), 0)
+                    lines = [json.loads(line) for line in stream]
+                    self.assertIn("k" * 4000, [line.get("key") for line in lines])
+                    self.assertEqual(lines[-1]["action"], "audit.stop")
+                self.assertEqual(os.listdir(folder), ["link"])
 
     def test_settings_come_from_a_file_and_wrong_ones_end_the_start(self):
         folder = self.enterContext(tempfile.TemporaryDirectory())

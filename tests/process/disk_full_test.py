@@ -15,9 +15,9 @@ SIZE_MIB = 96
 class SmallDisk:
     """A tmpfs of its own; None where that may not be."""
 
-    def __init__(self):
+    def __init__(self, size_mib=SIZE_MIB):
         self.path = tempfile.mkdtemp(prefix="cairn-disk-")
-        command = ["mount", "-t", "tmpfs", "-o", f"size={SIZE_MIB}m", "tmpfs", self.path]
+        command = ["mount", "-t", "tmpfs", "-o", f"size={size_mib}m", "tmpfs", self.path]
         done = subprocess.run(command, capture_output=True)
         self.mounted = done.returncode == 0
         self.why = done.stderr.decode().strip()
@@ -237,6 +237,25 @@ class DiskFull(unittest.TestCase):
                 cluster.wait_ready()
                 self.check_all(node, written)
                 self.assertEqual(node.put("after", b"x").status, 200)
+
+
+class UnknownSize(unittest.TestCase):
+    def test_a_file_system_that_reports_size_0_takes_writes(self):
+        disk = SmallDisk(size_mib=0)  # To tmpfs that means no limit.
+        self.addCleanup(disk.close)
+        if not disk.mounted:
+            self.skipTest(f"no mounting here: {disk.why}")
+        self.assertEqual(os.statvfs(disk.path).f_blocks, 0)
+        cluster = Cluster(size=1, flags=["--segment-bytes", "4MiB"])
+        node = cluster.nodes[0]
+        node.data_dir = os.path.join(disk.path, "d")
+        with cluster:
+            def measured():
+                self.assertEqual(node.put("k", b"v").status, 200)
+                return node.ask("GET", "/v1/node").json()["disk"]["database_bytes"]
+            wait_until(measured, 10, "the node has looked at its disk")
+            self.assertEqual(node.put("k", b"v").status, 200)
+            self.assertEqual(node.metric("cairn_disk_full"), 0)
 
 
 if __name__ == "__main__":
