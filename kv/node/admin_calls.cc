@@ -63,13 +63,18 @@ void AdminCalls::move_leader(const MoveLeaderRequest& request, Micros deadline,
 }
 
 void AdminCalls::rejoin(const RejoinRequest& request, Micros deadline) {
-  ask(RequestKind::kRejoin, kMetadataGroup, encode_rejoin(request), deadline,
-      [](const Result<RpcReply>&) {});
+  if (refuse_changes(life_, membership_)) return;
+  const auto call = std::make_shared<Call>(Call{.group = kMetadataGroup,
+                                                .kind = RequestKind::kRejoin,
+                                                .body = encode_rejoin(request),
+                                                .deadline = deadline,
+                                                .done = [](const Result<RpcReply>&) {},
+                                                .attempts = rejoins_++});
+  if (const NodeNumber to = target(*call); to != raft::kNobody) send(call, to);
 }
 
 void AdminCalls::ask(RequestKind kind, raft::GroupId group, std::string body, Micros deadline,
                      Callback<RpcReply> done) {
-  // The node also makes calls of its own, which come through no door.
   if (auto refused = refuse_changes(life_, membership_)) return done(std::move(*refused));
   if (size() >= kCallsMax)
     return done(Error(Errc::kOverloaded, "too many changes of the cluster are under way"));

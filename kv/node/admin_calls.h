@@ -27,7 +27,8 @@ class AdminCalls final : public LeaderCalls {
 
   void change_members(const MemberChange& change, Micros deadline, Callback<MemberPlan> done);
   void move_leader(const MoveLeaderRequest& request, Micros deadline, Callback<std::uint64_t> done);
-  /// Nobody waits for the answer: the returning node keeps asking until the record names it.
+  /// Asks once, and nobody waits for the answer. A directory keeps asking until the record names
+  /// it, so one that has stopped meanwhile takes no member's place.
   void rejoin(const RejoinRequest& request, Micros deadline);
 
  private:
@@ -44,6 +45,7 @@ class AdminCalls final : public LeaderCalls {
   PeerRequests& requests_;
   Router& router_;
   AdminDesk& desk_;
+  unsigned rejoins_ = 0;  // so that they go to different nodes while no leader is known
 };
 
 }  // namespace cairn::kv

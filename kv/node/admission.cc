@@ -20,6 +20,9 @@ namespace {
 constexpr Micros kAskEvery = std::chrono::milliseconds{500};
 constexpr Micros kRefusalHolds = std::chrono::seconds{1};
 constexpr Micros kRejoinTimeout = std::chrono::seconds{3};
+/// A member of a restored cluster that was never met may just have been started before its restore.
+/// Its empty directory must keep asking for so long before it takes the place of the restored one.
+constexpr Micros kRestoreGrace = std::chrono::seconds{5};
 
 }  // namespace
 
@@ -118,7 +121,7 @@ void Admission::on_refused(NodeNumber peer, const net::PeerRefusal& refusal) {
 void Admission::on_up(NodeNumber peer) {
   wiped_by_.erase(peer);
   refusals_.end(peer);
-  rejoin_asked_.erase(peer);
+  applicants_.erase(peer);
 }
 
 void Admission::watch_refusal() {
@@ -148,7 +151,7 @@ std::vector<KnownMember> Admission::known_members() const {
     return members;
   }
   for (const Member& m : runtime_.options().cluster) members.push_back({m.id, 0});
-  for (const ClusterNode& node : joining_.candidate().nodes)
+  for (const ClusterNode& node : joining_.known_record().nodes)
     if (std::none_of(members.begin(), members.end(),
                      [&](const KnownMember& known) { return known.id == node.id; }))
       members.push_back({node.id, 0});
@@ -166,16 +169,29 @@ void Admission::consider_rejoin(const net::Hello& hello,
     return;
   }
   links_.set_refused(hello.node, false);
-  const auto [known, first] = rejoin_asked_.try_emplace(hello.node);
-  Micros& asked = known->second;
+  const Micros now = runtime_.now();
+  const auto [known, first] = applicants_.try_emplace(hello.node);
   if (first)
     runtime_.log(LogLine::Level::kInfo, "node " + std::to_string(hello.node) +
                                             " asks to come back with an empty directory");
-  if (first || runtime_.now() - asked >= kAskEvery) {
-    asked = runtime_.now();
-    admin_.rejoin({hello.node, hello.incarnation}, asked + kRejoinTimeout);
+  Applicant& applicant = known->second;
+  if (applicant.nonce != hello.nonce) {
+    const ClusterRecord& record = membership_.record();
+    const ClusterNode* const member = record.node(hello.node);
+    const bool awaited = record.epoch == 1 && member != nullptr && !has_met(*member);
+    applicant = {hello.nonce, awaited ? now + kRestoreGrace : now};
+  }
+  if (now >= applicant.next_request) {
+    applicant.next_request = now + kAskEvery;
+    admin_.rejoin({hello.node, hello.incarnation}, now + kRejoinTimeout);
   }
   verdict(Verdict::kBusy);
+}
+
+bool Admission::has_met(const ClusterNode& node) const {
+  const auto known = directory_.identity().peers().find(node.id);
+  return known != directory_.identity().peers().end() &&
+         known->second.incarnation == node.incarnation;
 }
 
 void Admission::superseded(NodeNumber by, std::uint64_t successor) {
@@ -202,11 +218,9 @@ std::string Admission::restored_alone() const {
   std::string strangers;
   std::size_t met = 1;
   for (const ClusterNode& node : record.nodes) {
-    const auto known = directory_.identity().peers().find(node.id);
-    const bool is_met = known != directory_.identity().peers().end() &&
-                        known->second.incarnation == node.incarnation;
+    const bool is_met = has_met(node);
     met += node.id != runtime_.self() && is_met ? 1 : 0;
-    if (node.id != runtime_.self() && !is_met && rejoin_asked_.count(node.id) != 0)
+    if (node.id != runtime_.self() && !is_met && applicants_.count(node.id) != 0)
       strangers += (strangers.empty() ? "node " : ", node ") + std::to_string(node.id);
   }
   if (strangers.empty() || 2 * met > record.nodes.size()) return {};

@@ -61,6 +61,8 @@ class Admission {
   /// Handles a new directory under a known node's id. It is refused while the known one is
   /// connected; otherwise the metadata group gives it the node's place, as a new member.
   void consider_rejoin(const net::Hello& hello, const std::function<void(Verdict)>& verdict);
+  /// Says whether this node has ever met the directory that the record names.
+  [[nodiscard]] bool has_met(const ClusterNode& node) const;
   /// The cluster was recovered without this node. It must stop serving, because it could still form
   /// a majority with others that were left out.
   void superseded(NodeNumber by, std::uint64_t successor);
@@ -81,8 +83,14 @@ class Admission {
   AdminCalls& admin_;
   Joining& joining_;
 
-  std::map<NodeNumber, Micros> wiped_by_;      // since when each peer has disowned this directory
-  std::map<NodeNumber, Micros> rejoin_asked_;  // when each peer's return was last requested
+  /// An empty directory that asks for a peer's place.
+  struct Applicant {
+    std::uint64_t nonce = 0;  // names its process
+    Micros next_request{0};
+  };
+
+  std::map<NodeNumber, Micros> wiped_by_;  // since when each peer has disowned this directory
+  std::map<NodeNumber, Applicant> applicants_;
 };
 
 }  // namespace cairn::kv

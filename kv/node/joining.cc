@@ -72,6 +72,9 @@ void Joining::on_up(const net::Hello& hello) {
   founding_->heard(hello);
   announce();
   try_founding();
+  // Founding hears only the nodes of the options, and the cluster may have none of them left.
+  if (former_ && !founding_under_way_ && hello.founding.cluster_id == former_->record.cluster_id)
+    begin_join(hello.founding);
 }
 
 void Joining::heard(NodeNumber from, const net::FoundingWord& word) {

@@ -68,6 +68,10 @@ class Joining {
   [[nodiscard]] std::uint64_t cluster_id() const { return target_.cluster_id; }
   /// The newest record heard from that cluster.
   [[nodiscard]] const ClusterRecord& candidate() const { return candidate_; }
+  /// The record whose nodes may connect. Until one is heard, it is that of the former life.
+  [[nodiscard]] const ClusterRecord& known_record() const {
+    return candidate_.epoch == 0 && former_ ? former_->record : candidate_;
+  }
   /// Tells operators what the node is waiting for.
   [[nodiscard]] std::string reason() const;
 
