@@ -16,6 +16,7 @@
 #include "tools/kvctl.h"
 #include "tools/lib/progress_line.h"
 #include "tools/lib/setting_values.h"
+#include "tools/lib/text_table.h"
 #include "tools/lib/units.h"
 #include "wal/posix_file_system.h"
 
@@ -277,11 +278,27 @@ std::optional<std::string> read_restore_options(const Settings& settings,
   options.replicas = static_cast<std::uint32_t>(settings.number("replicas"));
   options.token = settings.text("token");
   options.revisions_past = settings.number("revisions-past");
+  options.end_locks = settings.on("end-locks");
   return std::nullopt;
+}
+
+void tell_of_locks(const kv::Restored& restored, bool ended) {
+  if (restored.locks_held == 0) return;
+  std::string names;
+  for (const std::string& name : restored.lock_names)
+    names += (names.empty() ? "" : ", ") + printable(name);
+  if (restored.locks_held > restored.lock_names.size())
+    names += " and " + std::to_string(restored.locks_held - restored.lock_names.size()) + " more";
+  if (ended) return say("these locks were held in the backup, and are free now: " + names);
+  say("warning: these locks go back to whoever held them when the backup was taken, even if they "
+      "have passed to others since: " +
+      names + ". To free them, restore every member anew with --end-locks");
 }
 
 int print_restored(const Context& context, const std::string& dir, const kv::Restored& restored) {
   const std::string cluster = format_id(restored.cluster_id);
+  const bool ended = context.settings.on("end-locks");
+  tell_of_locks(restored, ended);
   if (context.output == Output::kTable) {
     return print(dir + ": cluster " + cluster + ", " + std::to_string(restored.partitions_here) +
                  " of " + std::to_string(restored.partitions) + " partitions, " +
@@ -295,7 +312,9 @@ int print_restored(const Context& context, const std::string& dir, const kv::Res
                                 {"partitions", restored.partitions},
                                 {"partitions_here", restored.partitions_here},
                                 {"keys", std::to_string(restored.items)},
-                                {"revision", restored.revision}};
+                                {"revision", restored.revision},
+                                {"locks_held", ended ? 0 : restored.locks_held},
+                                {"locks_ended", ended ? restored.locks_held : 0}};
   return print(boost::json::serialize(out) + "\n") ? kDone : kRefused;
 }
 
@@ -402,6 +421,10 @@ Verb restore_verb() {
        {.name = "token",
         .argument = "TEXT",
         .help = "tells apart two clusters restored from the same file to the same members",
+        .flag_only = true},
+       {.name = "end-locks",
+        .kind = Kind::kSwitch,
+        .help = "free all locks and make their tokens stale; say it for every member or for none",
         .flag_only = true},
        {.name = "revisions-past",
         .kind = Kind::kNumber,

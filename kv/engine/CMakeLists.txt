@@ -36,6 +36,7 @@ cairn_library(kv_engine
   past_view.cc
   prior_log.cc
   recent_records.cc
+  revision_gaps.cc
   schema.cc
   snapshot.cc
   snapshot_chunk.cc
@@ -62,6 +63,7 @@ set(tables
   items
   usage
   quotas
+  gaps
 )
 set(table_declarations "")
 set(table_types "")

@@ -190,6 +190,7 @@ EngineResult<Answer> Applier::apply_command(Group& group, const Stamp& stamp,
                                             const Command& command) {
   if (command.kind == CommandKind::kRaiseLevel) return raise_level(group, command.level);
   GroupRecord& record = group.record;
+  gaps_.pass(group.id, record.last_revision, stamp.revision, changes_);
   record.last_revision = std::max(record.last_revision, stamp.revision);
   record.ceiling = std::max(record.ceiling, stamp.ceiling);
   record.lease_elapsed = std::max(record.lease_elapsed, stamp.lease_elapsed);

@@ -16,6 +16,7 @@
 #include "kv/engine/item_store.h"
 #include "kv/engine/metadata_table.h"
 #include "kv/engine/prior_log.h"
+#include "kv/engine/revision_gaps.h"
 #include "kv/storage/database.h"
 
 namespace cairn::kv {
@@ -24,12 +25,13 @@ class Applier {
  public:
   /// Commands above the options' feature level are unknown to it.
   Applier(Database& database, DatabaseLabel& label, MetadataTable& table, Groups& groups,
-          PriorLog& priors, ApplyCounters& counters, const EngineOptions& options)
+          PriorLog& priors, LocalGaps& gaps, ApplyCounters& counters, const EngineOptions& options)
       : database_(database),
         label_(label),
         table_(table),
         groups_(groups),
         priors_(priors),
+        gaps_(gaps),
         counters_(counters),
         level_max_(options.feature_level),
         items_(database, table, priors, changes_, counters, 2 * options.write_buffer_bytes) {}
@@ -73,6 +75,7 @@ class Applier {
   MetadataTable& table_;
   Groups& groups_;
   PriorLog& priors_;
+  LocalGaps& gaps_;
   ApplyCounters& counters_;
   const FeatureLevel level_max_;
   std::atomic<bool> reports_{false};

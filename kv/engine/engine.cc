@@ -15,6 +15,7 @@
 #include "kv/engine/open.h"
 #include "kv/engine/past_view.h"
 #include "kv/engine/prior_log.h"
+#include "kv/engine/revision_gaps.h"
 #include "kv/engine/snapshot.h"
 #include "kv/engine/state_view.h"
 #include "kv/engine/usage_view.h"
@@ -35,7 +36,7 @@ class EngineImpl final : public Engine {
         label_(*database_, identity.cluster, identity.node),
         table_(options.metadata_table_bytes, secret),
         priors_(std::move(priors)),
-        applier_(*database_, label_, table_, groups_, priors_, counters_, options),
+        applier_(*database_, label_, table_, groups_, priors_, gaps_, counters_, options),
         installs_(*database_, label_, groups_, priors_, schema_, options_) {}
   ~EngineImpl() override { drop_priors(); }
 
@@ -48,6 +49,7 @@ class EngineImpl final : public Engine {
   EngineResult<void> load(std::string* detail) {
     if (auto done = label_.check(options_, detail); !done) return done;
     if (auto done = load_groups(); !done) return done;
+    if (auto done = gaps_.load(*database_); !done) return done;
     return installs_.load();
   }
 
@@ -147,7 +149,7 @@ class EngineImpl final : public Engine {
   }
 
   std::unique_ptr<EngineView> view() const override {
-    return std::make_unique<SnapshotView>(*database_);
+    return std::make_unique<SnapshotView>(*database_, gaps_);
   }
 
   LeaseReader leases() const override { return {*database_, groups_}; }
@@ -155,6 +157,21 @@ class EngineImpl final : public Engine {
   Revision revision(raft::GroupId group) const override {
     const Group* const known = groups_.find(group);
     return known != nullptr ? known->published.revision.load(std::memory_order_acquire) : 0;
+  }
+
+  boost::system::result<void> open_gap(raft::GroupId group, Revision known,
+                                       Revision resumed) override {
+    if (database_->failed()) return EngineError::kFailed;
+    return gaps_.open(*database_, group, {known, resumed});
+  }
+
+  bool in_gap(raft::GroupId group, Revision asked) const override {
+    return gaps_.any() && gaps_.contain(group, asked, revision(group));
+  }
+
+  std::optional<Command> gap_chore(raft::GroupId group) const override {
+    const Group* const known = groups_.find(group);
+    return known != nullptr ? gap_chore_of(*database_, *known, gaps_.of(group)) : std::nullopt;
   }
 
   boost::system::result<HistoryState> history(raft::GroupId group) const override {
@@ -386,6 +403,7 @@ class EngineImpl final : public Engine {
   MetadataTable table_;
   Groups groups_;
   PriorLog priors_;
+  LocalGaps gaps_;
   ApplyCounters counters_;
   Applier applier_;
   Installs installs_;

@@ -304,6 +304,16 @@ class Engine {
   /// item read before or meanwhile may be newer, so an answer names the higher of the two.
   [[nodiscard]] virtual Revision revision(raft::GroupId group) const = 0;
 
+  /// Notes that the group's past lacks what a former cluster did after `known`, and that it goes on
+  /// from `resumed` (kv/engine/revision_gaps.h). The group need not exist yet. Apply.
+  [[nodiscard]] virtual boost::system::result<void> open_gap(raft::GroupId group, Revision known,
+                                                             Revision resumed) = 0;
+  /// Says whether the revision is in a gap that was noted here. Of a revision that the group has
+  /// not reached, that is certain only after a read index.
+  [[nodiscard]] virtual bool in_gap(raft::GroupId group, Revision revision) const = 0;
+  /// Returns what the group's leader should propose to close its gaps or to replicate them.
+  [[nodiscard]] virtual std::optional<Command> gap_chore(raft::GroupId group) const = 0;
+
   /// These two answer for one group (kv/engine/past_view.h, kv/engine/usage_view.h).
   [[nodiscard]] virtual boost::system::result<HistoryState> history(raft::GroupId group) const = 0;
   [[nodiscard]] virtual boost::system::result<Usage> usage(

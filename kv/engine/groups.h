@@ -69,6 +69,7 @@ struct Group {
     // The tables of access and quotas set these.
     std::atomic<std::uint64_t> auth_floor{0};
     std::atomic<bool> quotas_pending{false};
+    std::atomic<bool> has_gaps{false};  // the table of gaps sets it
   } published;
   [[nodiscard]] GroupChores chores() const;
 

@@ -87,10 +87,22 @@ EngineResult<Revision> SnapshotView::oldest(raft::GroupId group, const GroupReco
   return history->value_or(HistoryHead()).oldest(record);
 }
 
+EngineResult<void> SnapshotView::check_gaps(raft::GroupId group, const GroupRecord& record,
+                                            Revision revision) const {
+  if (gaps_.contain(group, revision, record.last_revision)) return EngineError::kCompacted;
+  if (record.counts.of(kGapSpace) == 0) return {};
+  const auto shared = read_shared_gaps(database_, moment_, group, record.generation);
+  if (!shared) return shared.error();
+  for (const RevisionGap& gap : *shared)
+    if (gap.contains(revision, record.last_revision)) return EngineError::kCompacted;
+  return {};
+}
+
 EngineResult<GroupRecord> SnapshotView::head_for(raft::GroupId group, Revision revision) const {
   EngineResult<GroupRecord> record = head(group);
   if (!record) return record;
   if (revision > record->last_revision) return EngineError::kNotReached;
+  if (auto own = check_gaps(group, *record, revision); !own) return own.error();
   if (revision >= record->last_change) return record;
   const EngineResult<Revision> kept_from = oldest(group, *record);
   if (!kept_from) return kept_from.error();

@@ -8,14 +8,15 @@
 
 #include "kv/engine/engine.h"
 #include "kv/engine/keyspace.h"
+#include "kv/engine/revision_gaps.h"
 #include "kv/storage/database.h"
 
 namespace cairn::kv {
 
 class SnapshotView final : public EngineView {
  public:
-  explicit SnapshotView(const Database& database)
-      : database_(database), moment_(database.moment()) {}
+  SnapshotView(const Database& database, const LocalGaps& gaps)
+      : database_(database), gaps_(gaps), moment_(database.moment()) {}
 
   boost::system::result<std::optional<Item>> get(raft::GroupId group,
                                                  std::string_view key) const override;
@@ -30,12 +31,16 @@ class SnapshotView final : public EngineView {
  private:
   EngineResult<GroupRecord> head(raft::GroupId group) const;
   EngineResult<Revision> oldest(raft::GroupId group, const GroupRecord& record) const;
+  /// Fails with kCompacted if a restore or a recovery has cut the revision out of the past.
+  EngineResult<void> check_gaps(raft::GroupId group, const GroupRecord& record,
+                                Revision revision) const;
   /// Returns the group's head if the group can be read at `revision`.
   EngineResult<GroupRecord> head_for(raft::GroupId group, Revision revision) const;
   EngineResult<Page> scan_past(raft::GroupId group, const GroupRecord& record,
                                const Range& range) const;
 
   const Database& database_;
+  const LocalGaps& gaps_;
   const Moment moment_;
   mutable std::mutex mutex_;
   mutable std::map<raft::GroupId, GroupRecord> heads_;  // read so far

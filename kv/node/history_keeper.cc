@@ -76,10 +76,15 @@ void HistoryKeeper::tend() {
   for (const auto& [group, replica] : replicas_) {
     if (!replica->serves()) continue;
     suggest_settings(*replica);
+    const Duty& duty = duties_[group];
+    if (duty.busy || runtime_.now() < duty.rests_until) continue;
+    if (auto chore = storage_.engine().gap_chore(group)) {
+      propose_chore(group, std::move(*chore));
+      continue;
+    }
     const GroupChores chores = storage_.engine().chores(group);
     const bool expires = chores.history_due != 0 && chores.history_due <= now;
     if (!expires && !chores.usage_incomplete) continue;
-    if (const Duty& duty = duties_[group]; duty.busy || runtime_.now() < duty.rests_until) continue;
     propose_chore(group, chores.usage_incomplete ? count_usage_command() : history_command({}));
   }
 }

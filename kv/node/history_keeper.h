@@ -1,6 +1,7 @@
 // What the leader of a partition does by itself for history and usage. It proposes the settings of
 // Options::history, has old items removed while nobody writes, has items counted that are older
-// than the counters, and stamps above the revisions that are to be closed.
+// than the counters, ends the gap after a restore or a recovery, and stamps above the revisions
+// that are to be closed.
 #pragma once
 
 #include <map>

@@ -6,6 +6,7 @@ cairn_library(kv_offline
   overlay_file_system.cc
   recover.cc
   restore.cc
+  restored_locks.cc
   survivor.cc
   verify.cc
   wal_dump.cc)

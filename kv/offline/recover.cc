@@ -68,6 +68,8 @@ class Recoverer {
   /// The identities first: cut off at any later moment, no survivor starts before this is done once
   /// more. Never could one lead by its new log under the old cluster's id, beside those given up.
   Result<void> carry_out() {
+    // Only the gaps come before, because a repeat no longer knows that somebody was given up.
+    if (auto noted = note_gaps(); !noted) return noted;
     for (const auto& survivor : survivors_) {
       const std::uint32_t generation = next_.node(survivor->identity->node())->generation;
       if (auto recorded = survivor->identity->record_recovery(founding_, next_, generation);
@@ -170,7 +172,8 @@ class Recoverer {
     if (!command) return;
     const bool metadata = part.log.group == kMetadataGroup;
     if (!metadata) note_keys(*command, tail.keys);
-    if (entry.index <= part.state.applied) return;
+    // The stamp of a rise in level is not applied.
+    if (entry.index <= part.state.applied || command->kind == CommandKind::kRaiseLevel) return;
     tail.revision = std::max(tail.revision, split->stamp.revision);
     tail.ceiling = std::max(tail.ceiling, split->stamp.ceiling);
     if (command->kind == CommandKind::kFound && !tail.founding)
@@ -270,6 +273,20 @@ class Recoverer {
     next_.cluster_id = founding_.cluster_id;
     if (!valid_cluster_record(next_) || !valid_founding_record(founding_))
       return Error(Errc::kInternal, "the survivors make no valid cluster record");
+    return {};
+  }
+
+  /// Those who are given up may have written revisions above the end of the best log.
+  Result<void> note_gaps() const {
+    if (dead_.empty()) return {};
+    for (const auto& [group, parts] : parts_) {
+      const Revision last = tails_.at(group).revision;
+      for (const Part& part : parts)
+        if (group != kMetadataGroup && !part.survivor->engine->open_gap(group, last, last))
+          return Error(Errc::kIo, part.survivor->dir + "/engine could not be written");
+    }
+    for (const auto& survivor : survivors_)
+      if (auto flushed = survivor->flush_engine(); !flushed) return flushed;
     return {};
   }
 

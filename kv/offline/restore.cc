@@ -11,6 +11,8 @@
 #include "kv/engine/engine.h"
 #include "kv/engine/keyspace.h"
 #include "kv/engine/snapshot_chunk.h"
+#include "kv/offline/restored_locks.h"
+#include "kv/replica/revision_clock.h"
 #include "raft/core.h"
 #include "wal/manual_executor.h"
 #include "wal/wal.h"
@@ -36,6 +38,8 @@ std::uint64_t incarnation_of(const RestoreOptions& options, const BackupHeader& 
   for (const Member& member : options.cluster) {
     seed += '\n' + std::to_string(member.id) + '=' + member.peer;
   }
+  // Members that differ in this have different states, and must not take each other for peers.
+  if (options.end_locks) seed += "\nend locks";
   return never_zero(hash64(seed));
 }
 
@@ -68,15 +72,23 @@ Result<net::FoundingRecord> new_cluster(const RestoreOptions& options, const Bac
 /// Writes the partitions that belong here into an engine, as snapshots of the new cluster.
 class Installer final : public BackupVisitor {
  public:
+  /// `ending` is null unless the locks are to end.
   Installer(Engine& engine, const net::FoundingRecord& record, std::uint64_t self,
-            Revision revision, const Progress& progress, std::uint64_t total)
+            Revision revision, const LockCensus* ending, const Progress& progress,
+            std::uint64_t total)
       : engine_(engine),
         cluster_(record.cluster_id),
         wanted_(first_cluster_record(record)),
         self_(self),
         revision_(revision),
+        ending_(ending),
         progress_(progress),
         total_(total) {}
+
+  bool header(const BackupHeader& header) override {
+    begun_ = revision_at(header.wall_ms);
+    return true;
+  }
 
   bool partition_begin(std::uint32_t partition, const StreamHead& old) override {
     const auto& members = wanted_.groups.at(partition + 1).voters;
@@ -89,10 +101,15 @@ class Installer final : public BackupVisitor {
     std::sort(record->config.voters.begin(), record->config.voters.end());
     record->config_index = record->applied;
     record->epoch = static_cast<std::uint32_t>(wanted_.epoch);
-    record->last_revision = record->ceiling = revision_;
     // A group that never applied anything begins as any new one does.
     fresh_ = record->applied == 0;
+    // However long a partition had been idle, the backup has all of it up to its own beginning.
+    const Revision known = std::max(record->last_revision, begun_);
+    if (auto noted = engine_.open_gap(partition + 1, known, fresh_ ? 0 : revision_); !noted)
+      return failed(noted.error());
     if (fresh_) return true;
+    record->last_revision = record->ceiling = revision_;
+    if (ending_ != nullptr) ending_->uncount_waiters(partition, record->counts);
     const StreamHead head{cluster_, partition + 1, encode_replicated(*record), record->level};
     writer_ = ChunkWriter();
     writer_.begin(head);
@@ -109,6 +126,11 @@ class Installer final : public BackupVisitor {
     if (!here_) return true;
     if (fresh_) return failed(EngineError::kCorrupt);
     if (key.front() == static_cast<char>(Space::kCurrent)) ++items_;
+    if (ending_ != nullptr) {
+      const auto kept = without_locks(key, value, revision_, scratch_);
+      if (!kept) return true;
+      value = *kept;
+    }
     digest_->add(key, value);
     writer_.add(key, value);
     ++entries_;
@@ -148,8 +170,11 @@ class Installer final : public BackupVisitor {
   const ClusterRecord wanted_;
   const std::uint64_t self_;
   const Revision revision_;
+  const LockCensus* const ending_;
   const Progress& progress_;
   const std::uint64_t total_;
+  Revision begun_ = 0;
+  std::string scratch_;
   bool here_ = false;
   bool fresh_ = false;
   ChunkWriter writer_;
@@ -210,12 +235,13 @@ Result<void> begin_log(wal::FileSystem& files, std::uint64_t cluster, std::uint6
 
 Result<void> fill_engine(wal::FileSystem& files, const BackupFile& backup,
                          const net::FoundingRecord& record, std::uint64_t self,
-                         const std::string& dir, const Progress& progress, Restored* out) {
+                         const std::string& dir, const LockCensus* ending, const Progress& progress,
+                         Restored* out) {
   std::string detail;
   auto engine = Engine::open(files, dir + "/engine", record.cluster_id, self, EngineOptions(),
                              nullptr, &detail);
   if (!engine) return Error(Errc::kIo, dir + "/engine: " + detail);
-  Installer installer(**engine, record, self, out->revision, progress, backup.size());
+  Installer installer(**engine, record, self, out->revision, ending, progress, backup.size());
   const auto walked = backup.walk(installer);
   if (installer.error())
     return Error(Errc::kIo, dir + "/engine could not be written: " + installer.error()->message());
@@ -242,7 +268,8 @@ Result<Restored> restore_backup(wal::FileSystem& files, const RestoreOptions& op
 Result<Restored> restore_backup(wal::FileSystem& files, const BackupFile& backup,
                                 const RestoreOptions& options, const Random64& random,
                                 const Progress& progress) {
-  const auto summary = backup.check(nullptr);
+  LockCensus locks;
+  const auto summary = backup.walk(locks);
   if (!summary) return summary.error();
   const auto record = new_cluster(options, summary->header, random);
   if (!record) return record.error();
@@ -251,10 +278,13 @@ Result<Restored> restore_backup(wal::FileSystem& files, const BackupFile& backup
   out.cluster_id = record->cluster_id;
   out.partitions = record->partitions;
   out.revision = std::max(summary->revision_max, options.revisions_past) + kRevisionLead;
+  out.locks_held = locks.held();
+  out.lock_names = locks.names();
 
   const auto lock = claim(files, options.data_dir);
   if (!lock) return lock.error();
-  if (auto done = fill_engine(files, backup, *record, self, options.data_dir, progress, &out);
+  if (auto done = fill_engine(files, backup, *record, self, options.data_dir,
+                              options.end_locks ? &locks : nullptr, progress, &out);
       !done) {
     return done.error();
   }

@@ -23,14 +23,18 @@ struct RestoreOptions {
   std::string token{};
   /// New revisions are above this one too; for clocks that were wrong.
   Revision revisions_past = 0;
+  /// Frees all locks and makes their tokens stale. Like `token`, it is the same for all members.
+  bool end_locks = false;
 };
 
 struct Restored {
   std::uint64_t cluster_id = 0;
-  std::uint32_t partitions = 0;       // of the cluster
-  std::uint32_t partitions_here = 0;  // with a replica in this directory
-  std::uint64_t items = 0;            // in those
-  Revision revision = 0;              // every new write gets a higher one
+  std::uint32_t partitions = 0;           // of the cluster
+  std::uint32_t partitions_here = 0;      // with a replica in this directory
+  std::uint64_t items = 0;                // in those
+  Revision revision = 0;                  // every new write gets a higher one
+  std::uint64_t locks_held = 0;           // in all partitions, when the backup was taken
+  std::vector<std::string> lock_names{};  // of the first few of them
 };
 
 /// Checks the whole backup first, then writes. The members' directories are made one by one, each

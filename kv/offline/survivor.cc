@@ -109,6 +109,10 @@ Result<void> Survivor::close() {
   engine.reset();
   if (auto opened = open_data(identity->founding().cluster_id); !opened) return opened;
   if (auto closed = close_log(); !closed) return closed;
+  return flush_engine();
+}
+
+Result<void> Survivor::flush_engine() {
   bool flushed = false;
   engine->flush([&](boost::system::result<FlushPoint> point) { flushed = point.has_value(); });
   if (!flushed) return Error(Errc::kIo, dir + "/engine could not be written");

@@ -35,6 +35,7 @@ struct Survivor {
   /// What was added to the log becomes durable, and log and database become the cluster's that the
   /// identity names by now. Nothing of it can be used afterwards.
   [[nodiscard]] Result<void> close();
+  [[nodiscard]] Result<void> flush_engine();
 
  private:
   [[nodiscard]] Result<void> look();

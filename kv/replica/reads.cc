@@ -30,7 +30,8 @@ Error view_error(const boost::system::error_code& code, const EngineView& view,
   if (code == EngineError::kNotReached)
     return Error(Errc::kBadRequest, "revision is of the future: the partition has not reached it");
   if (code != EngineError::kCompacted) return engine_error(code);
-  Error error(Errc::kCompacted, "revision is older than the history that is kept");
+  Error error(Errc::kCompacted,
+              "revision is older than the history that is kept, or a restore or recovery lost it");
   error.revision = view.oldest_revision(group);
   return error;
 }

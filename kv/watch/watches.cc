@@ -77,6 +77,11 @@ void Watches::advance(const PollPtr& poll) {
   const raft::GroupId group = poll->filter.group;
   if (!serves_here(group)) return poll->for_peer ? end(poll, no_leader()) : ask_peers(poll, {});
   const Revision head = head_of(group);
+  if (poll->position && needs_.data.shared_engine()->in_gap(group, *poll->position)) {
+    if (!poll->confirmed) return confirm(poll);
+    ++counters_.compacted;
+    return end(poll, events_gone("a restore or recovery has lost that revision", head));
+  }
   if (!poll->position || *poll->position > head) {
     if (!poll->confirmed) return confirm(poll);
     if (poll->position)

@@ -6,6 +6,7 @@ import unittest
 
 import cluster as processes
 from cluster import Cluster, read_all, wait_until
+from events import Watch
 
 COUNT = 300
 
@@ -83,6 +84,41 @@ class Recover(unittest.TestCase):
                 wait_until(node.ready, 20, "it is a member again")
                 wait_until(lambda node=node: len(read_all(node)) == COUNT + 1, 10, "with all data")
                 self.assertEqual(node.get("after").json()["value"], "2")
+
+    def test_SurvivorThatJoinedLater_TakesTheFoundersBack_AndKnowsWhatItLost(self):
+        with Cluster(size=2, flags=["--replicas", "3"]) as cluster:
+            founders = list(cluster.nodes)
+            late = cluster.add_node()
+            self.assertEqual(cluster.kvctl("member", "add", f"3={late.peer}", "--wait")[0], 0)
+            late.write("k", b"kept")
+            kept = late.get("k").json()["mod_revision"]
+            late.kill()
+            founders[0].write("k", b"lost")
+            lost = founders[0].get("k").json()["mod_revision"]
+            for node in founders:
+                node.kill()
+            status, said = kvctl("recover", "--survivor", late.data_dir, "--yes")
+            self.assertEqual(status, 0, said)
+            late.start()
+            wait_until(late.ready, 20, "it serves alone")
+
+            for node in founders:
+                node.start()
+                wait_until(lambda node=node: any("member add" in r for r in node.reasons()), 15,
+                           "it knows that it was given up")
+            founders[1].kill()  # It must remember whom to ask.
+            founders[1].start()
+            status, _, said = cluster.kvctl("member", "add", f"1={founders[0].peer}",
+                                            f"2={founders[1].peer}", node=late)
+            self.assertEqual(status, 0, said)
+            cluster.wait_ready(10)
+            late.write("k", b"own")
+            for node in cluster.nodes:
+                self.assertEqual(node.get("k").json()["value"], "own")
+                with Watch(node.http_port, f"key=k&after={lost}") as watch:
+                    self.assertEqual(watch.next().name, "compacted")
+                with Watch(node.http_port, f"key=k&after={kept}") as watch:
+                    self.assertEqual(watch.changes(1)[0].data["value"], "own")
 
 
 if __name__ == "__main__":

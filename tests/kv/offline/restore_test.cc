@@ -131,6 +131,49 @@ TEST(Restore, AnotherToken_IsAnotherCluster) {
   }
 }
 
+/// Returns "ok", or the error of a watch after that revision.
+std::string watch_after(Story& story, NodeId at, const std::string& key, Revision after) {
+  const auto batch = story.ask(at, EventsRequest{.watch = {.key = key, .after = after}});
+  if (batch) return "ok";
+  return batch.error().code == Errc::kCompacted ? "compacted" : batch.error().message();
+}
+
+TEST(Restore, RevisionsAfterTheBackup_AreCompacted_AndItsOwnAreNot) {
+  Story old(Story::newest(14, 1, four_partitions));
+  ASSERT_TRUE(old.up() && old.at_level());
+  ASSERT_TRUE(old.ask(1, HistoryRequest{.change = HistorySettings{seconds{3600}}}));
+  const Revision kept = old.finish(old.world.put(1, "k", "kept")).value().revision;
+  const std::string backup = take_backup(old, 1).value();
+  old.world.run_for(seconds{70});
+  const Revision lost = old.finish(old.world.put(1, "k", "lost")).value().revision;
+
+  Story fresh(Story::newest(14, 3));
+  fresh.world.run_for(seconds{100});
+  restore_into(fresh, backup);
+  ASSERT_TRUE(fresh.up() && fresh.at_level());
+  fresh.world.run_for(seconds{2});
+  const Revision own = fresh.finish(fresh.world.put(1, "k", "own")).value().revision;
+  ASSERT_GT(own, lost);
+  fresh.world.run_for(seconds{2});
+  ScanOptions all_partitions;
+  all_partitions.read.revision = own;
+  EXPECT_TRUE(fresh.finish(fresh.world.scan(1, all_partitions))) << "idle ones have no gap there";
+  const auto expect_gap = [&] {
+    for (const NodeId id : {1, 2, 3}) {
+      EXPECT_EQ(watch_after(fresh, id, "k", lost), "compacted");
+      EXPECT_EQ(watch_after(fresh, id, "k", own), "ok");
+      EXPECT_NE(fresh.get(id, "k", {.revision = lost}).find("compacted"), std::string::npos);
+      EXPECT_EQ(fresh.get(id, "k", {.revision = kept}), "kept");
+    }
+  };
+  expect_gap();
+  for (const NodeId id : {1, 2, 3}) fresh.world.crash(id, CrashKind::kPower);
+  fresh.world.wipe(3);
+  ASSERT_TRUE(fresh.up());
+  fresh.converge();
+  expect_gap();
+}
+
 TEST(Restore, DirectoryInUse_IsRefused) {
   Story old(9, 1);
   ASSERT_TRUE(old.up());

@@ -1,0 +1,51 @@
+#include "kv/offline/restored_locks.h"
+
+#include <cstddef>
+
+#include "kv/engine/lease_records.h"
+
+namespace cairn::kv {
+namespace {
+
+constexpr std::size_t kLockNamesTold = 3;
+
+bool lies_in(Space space, std::string_view key) {
+  return key.starts_with(static_cast<char>(space));
+}
+
+bool is_waiter_timer(std::string_view key) {
+  const auto timer = lies_in(Space::kTimer, key) ? parse_timer_key(key.substr(1)) : std::nullopt;
+  return timer && timer->space == Space::kLockWaiter;
+}
+
+}  // namespace
+
+bool LockCensus::entry(std::uint32_t partition, std::string_view key, std::string_view value) {
+  if (is_waiter_timer(key)) ++waiter_timers_[partition];
+  if (!lies_in(Space::kLock, key)) return true;
+  if (LockRecord lock; decode_record(value, lock) && lock.holder) {
+    ++held_;
+    if (names_.size() < kLockNamesTold) names_.emplace_back(key.substr(1));
+  }
+  return true;
+}
+
+void LockCensus::uncount_waiters(std::uint32_t partition, TableCounts& counts) const {
+  if (const auto found = waiter_timers_.find(partition); found != waiter_timers_.end())
+    counts.set(Space::kTimer, counts.of(Space::kTimer) - found->second);
+}
+
+std::optional<std::string_view> without_locks(std::string_view key, std::string_view value,
+                                              Revision token, std::string& scratch) {
+  if (lies_in(Space::kLockWaiter, key) || is_waiter_timer(key)) return std::nullopt;
+  if (!lies_in(Space::kLock, key)) return value;
+  LockRecord lock;
+  if (!decode_record(value, lock)) return value;  // the engine refuses it
+  lock.holder.reset();
+  lock.queue.clear();
+  lock.token = token;
+  scratch = encode_record(lock);
+  return scratch;
+}
+
+}  // namespace cairn::kv

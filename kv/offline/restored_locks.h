@@ -1,0 +1,40 @@
+// The locks in a backup. A restore gives each back to whoever held it then, although it may have
+// passed to another holder since. So a restore reports them, and can end them.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "kv/backup/backup_format.h"
+#include "kv/engine/keyspace.h"
+
+namespace cairn::kv {
+
+/// What a walk over a backup finds of locks.
+class LockCensus final : public BackupVisitor {
+ public:
+  bool entry(std::uint32_t partition, std::string_view key, std::string_view value) override;
+
+  [[nodiscard]] std::uint64_t held() const { return held_; }
+  /// Returns the names of the first few locks that are held.
+  [[nodiscard]] const std::vector<std::string>& names() const { return names_; }
+  /// Takes the timers that without_locks() drops out of a partition's counts.
+  void uncount_waiters(std::uint32_t partition, TableCounts& counts) const;
+
+ private:
+  std::uint64_t held_ = 0;
+  std::vector<std::string> names_;
+  std::map<std::uint32_t, std::uint32_t> waiter_timers_;  // by partition
+};
+
+/// Returns the value that a record has once all locks have ended, or nullopt if it goes. Locks and
+/// fences get `token`, so that every token up to the backup is stale. `scratch` may hold the bytes.
+[[nodiscard]] std::optional<std::string_view> without_locks(std::string_view key,
+                                                            std::string_view value, Revision token,
+                                                            std::string& scratch);
+
+}  // namespace cairn::kv
