@@ -97,7 +97,8 @@ cairn_program(kvctl
   SOURCES kvctl.cc kvctl_backup.cc kvctl_cert.cc kvctl_cluster.cc kvctl_completion.cc kvctl_data.cc
     kvctl_flags.cc kvctl_history.cc kvctl_lease.cc kvctl_lock.cc kvctl_member.cc kvctl_nodes.cc
     kvctl_offline.cc kvctl_operate.cc kvctl_recover.cc kvctl_states.cc kvctl_status.cc kvctl_txn.cc
-    kvctl_undo.cc kvctl_usage.cc kvctl_watch.cc kvctl_auth.cc kvctl_quota.cc)
+    kvctl_undo.cc kvctl_usage.cc kvctl_watch.cc kvctl_auth.cc kvctl_quota.cc
+    kvctl_health.cc)
 # All of kvd but its main(), which a test replaces to give it a faulty disk.
 cairn_library(server kvd.cc kvd_log.cc kvd_options.cc kvd_retention_options.cc kvd_tls_options.cc
   kvd_admin_token.cc kvd_limit_options.cc kvd_audit_options.cc)

@@ -28,11 +28,11 @@ const Verb* find_verb(const std::string& name) {
   return nullptr;
 }
 
-/// The others work on files and need no token.
+/// The others need no token: they work on files, or ask what anybody may know.
 bool asks_nodes(const Verb& verb) {
   const std::string& name = verb.name;
   return name != "restore" && name != "verify" && name != "wal" && name != "recover" &&
-         name != "cert";
+         name != "cert" && name != "health";
 }
 
 std::string general_help() {
@@ -185,7 +185,8 @@ const std::vector<Verb>& verbs() {
       du_verb(),      quota_verb(),     cluster_verb(), ring_verb(),     member_verb(),
       leader_verb(),  backup_verb(),    restore_verb(), verify_verb(),   wal_verb(),
       recover_verb(), diff_verb(),      heal_verb(),    replicas_verb(), status_verb(),
-      drain_verb(),   log_level_verb(), compact_verb(), cert_verb(),     auth_verb()};
+      drain_verb(),   log_level_verb(), compact_verb(), cert_verb(),     auth_verb(),
+      health_verb()};
   return kVerbs;
 }
 

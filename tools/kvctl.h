@@ -58,6 +58,7 @@ struct Verb {
 [[nodiscard]] Verb diff_verb();
 [[nodiscard]] Verb heal_verb();
 [[nodiscard]] Verb status_verb();
+[[nodiscard]] Verb health_verb();
 [[nodiscard]] Verb drain_verb();
 [[nodiscard]] Verb log_level_verb();
 [[nodiscard]] Verb compact_verb();

@@ -292,8 +292,8 @@ int kvd_main(const std::vector<std::string>& arguments, const OpenStore& open) {
   log.write({Level::kInfo, "kvd " CAIRN_VERSION ", data directory " +
                                std::filesystem::absolute(options.store.data_dir).string()});
   auto known = settings.variables();
-  known.insert(known.end(),
-               {"CAIRN_ENDPOINTS", "CAIRN_TOKEN", "CAIRN_TOKEN_FILE"});  // of the tools
+  known.insert(known.end(), {"CAIRN_ENDPOINTS", "CAIRN_TOKEN", "CAIRN_TOKEN_FILE", "CAIRN_CA",
+                             "CAIRN_CERT", "CAIRN_CERT_KEY"});  // of the tools
   for (std::string& unread : unread_variables(process_variables(), known, false))
     log.write({Level::kWarning, std::move(unread)});
   if (auto fewer = fit_connections(file_limit, options))

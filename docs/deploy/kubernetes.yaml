@@ -1,5 +1,19 @@
 # Three members of a Cairn cluster, each with a volume of its own.
 # kubectl apply -f docs/deploy/kubernetes.yaml
+#
+# The Service for clients. It leads only to pods that are ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: cairn-client
+  labels: {app: cairn}
+spec:
+  selector: {app: cairn}
+  ports:
+    - {name: http, port: 8001}
+    - {name: client, port: 7001}
+---
+# The Service by which the members find each other.
 apiVersion: v1
 kind: Service
 metadata:
@@ -38,6 +52,7 @@ spec:
       labels: {app: cairn}
     spec:
       terminationGracePeriodSeconds: 30
+      enableServiceLinks: false     # their variables would begin with CAIRN_, like settings
       securityContext:
         runAsNonRoot: true
         runAsUser: 900
@@ -56,6 +71,7 @@ spec:
       containers:
         - name: kvd
           image: cairn:latest
+          imagePullPolicy: IfNotPresent   # the default for "latest" would ignore a local image
           # cairn-0 is node 1: an id is never 0.
           command: ["/bin/sh", "-c", "exec kvd --id $((${POD_NAME##*-} + 1))"]
           env:
@@ -66,14 +82,21 @@ spec:
             - name: DOMAIN
               value: cairn.$(POD_NAMESPACE).svc.cluster.local
             - {name: CAIRN_DATA_DIR, value: /var/lib/cairn}
-            - {name: CAIRN_HTTP, value: "$(POD_NAME).$(DOMAIN):8001"}
+            # On loopback too, for kubectl port-forward and exec. With IPv6 write "[::]:8001".
+            - {name: CAIRN_HTTP, value: "0.0.0.0:8001"}
+            # Clients and peers are told these two addresses, so they are the pod's name.
             - {name: CAIRN_CLIENT, value: "$(POD_NAME).$(DOMAIN):7001"}
             - {name: CAIRN_PEER, value: "$(POD_NAME).$(DOMAIN):9001"}
             - name: CAIRN_CLUSTER
               value: "1=cairn-0.$(DOMAIN):9001,2=cairn-1.$(DOMAIN):9001,3=cairn-2.$(DOMAIN):9001"
             # What a request may call the pods besides their full names.
-            - {name: CAIRN_ALLOW_HOST, value: "cairn,$(DOMAIN),cairn-0.cairn,cairn-1.cairn,cairn-2.cairn"}
-            # There is no TLS yet: let a network policy admit nobody to port 9001 but these pods.
+            - name: CAIRN_ALLOW_HOST
+              value: "cairn-client,cairn-client.$(POD_NAMESPACE),cairn-client.$(POD_NAMESPACE).svc,\
+                cairn-client.$(POD_NAMESPACE).svc.cluster.local,\
+                cairn,cairn.$(POD_NAMESPACE),cairn.$(POD_NAMESPACE).svc,$(DOMAIN),\
+                $(POD_NAME),$(POD_NAME).cairn,$(POD_NAME).cairn.$(POD_NAMESPACE),\
+                $(POD_NAME).cairn.$(POD_NAMESPACE).svc"
+            # Without kubernetes-tls.yaml, let a network policy admit only these pods to port 9001.
             - {name: CAIRN_INSECURE, value: "true"}
           ports:
             - {name: http, containerPort: 8001}

@@ -6,11 +6,12 @@ import json
 import os
 import re
 import shlex
+import shutil
 import signal
 import subprocess
 import sys
 import unittest
-from typing import Any
+from typing import Any, Sequence
 
 from root import PATIENCE, Root, enter_own_namespaces, wait_until
 
@@ -35,30 +36,57 @@ class Image:
         self.health: list[str] = json.loads(known["HEALTHCHECK"].split(" CMD ", 1)[1])
 
 
-def ask(address: str, port: int, path: str) -> tuple[int, str]:
+def read_yaml(name: str) -> list[dict[str, Any]]:
+    read = "import json, sys, yaml; print(json.dumps(list(yaml.safe_load_all(sys.stdin))))"
+    with open(os.path.join(DEPLOY, name), encoding="utf-8") as manifest:
+        parsed = subprocess.run(["/usr/bin/python3", "-c", read], stdin=manifest, check=True,
+                                capture_output=True).stdout
+    return list(json.loads(parsed))
+
+
+def patched(base: Any, patch: Any) -> Any:
+    """A strategic merge, as far as the patch needs it: null removes, and lists merge by name."""
+    if isinstance(base, dict) and isinstance(patch, dict):
+        both = base | {key: patched(base.get(key), value) for key, value in patch.items()}
+        return {key: value for key, value in both.items() if value is not None}
+    if isinstance(base, list) and isinstance(base[0], dict):
+        return list(patched(*({item["name"]: item for item in side}
+                              for side in (base, patch))).values())
+    return patch
+
+
+def documented(heading: str, word: str) -> str:
+    """The first block of commands below that heading which has the word."""
+    with open(os.path.join(DEPLOY, "..", "behind-a-proxy.md"), encoding="utf-8") as page:
+        below = page.read().split(f"# {heading}\n")[1]
+    return str(next(block for block in re.findall(r"```sh\n(.*?)```", below, re.S)
+                    if word in block))
+
+
+def ask(address: str, port: int, path: str, host: str = "") -> tuple[int, str]:
     """As a kubelet's probe asks; status 0 if nobody answers."""
     connection = http.client.HTTPConnection(address, port, timeout=3 * PATIENCE)
     try:
-        connection.request("GET", path)
+        connection.request("GET", path, headers={"Host": host} if host else {})
         answer = connection.getresponse()
         return answer.status, answer.read().decode()
-    except OSError as error:
+    except (OSError, http.client.HTTPException) as error:
         return 0, str(error)
     finally:
         connection.close()
 
 
 class Pod:
-    """One of a StatefulSet, at an address of its own."""
+    """One of a StatefulSet, in a network of its own that a bridge joins to the others."""
 
     def __init__(self, root: Root, stateful_set: dict[str, Any], ordinal: int) -> None:
         spec = stateful_set["spec"]["template"]["spec"]
         self.container = spec["containers"][0]
         self.user = str(spec["securityContext"]["runAsUser"])
         self.name = f"{stateful_set['metadata']['name']}-{ordinal}"
-        self.address = f"127.0.1.{ordinal + 1}"
+        self.address = f"192.0.2.{ordinal + 1}"
         self.root = root
-        fields = {"metadata.name": self.name, "metadata.namespace": "shop"}
+        fields = {"metadata.name": self.name, "metadata.namespace": "default"}
         self.environment = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin"}
         for variable in self.container["env"]:
             value = variable.get("value")
@@ -66,21 +94,48 @@ class Pod:
                 value = fields[variable["valueFrom"]["fieldRef"]["fieldPath"]]
             self.environment[variable["name"]] = re.sub(
                 r"\$\((\w+)\)", lambda name: self.environment[name[1]], value)
-        self.host = f"{self.name}.{stateful_set['spec']['serviceName']}.shop.svc.cluster.local"
+        self.host = f"{self.name}.{stateful_set['spec']['serviceName']}.default.svc.cluster.local"
+        self.volume = "/volumes/" + self.name
+        # Like a pod's sandbox, this process does nothing but hold the network.
+        self.sandbox = subprocess.Popen(["unshare", "--net", "sh", "-c", "echo; read _"],
+                                        stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        assert self.sandbox.stdout is not None and self.sandbox.stdout.readline()
+        self.enter = ["nsenter", f"--net=/proc/{self.sandbox.pid}/ns/net"]
+        self.link = f"pod{self.sandbox.pid}"
+
+    def plug_in(self) -> None:
+        shell(f"ip link add {self.link} type veth peer name eth0 netns {self.sandbox.pid}; "
+              f"ip link set {self.link} master pods up")
+        shell(f"ip address add {self.address}/24 dev eth0; ip link set eth0 up; ip link set lo up",
+              self.enter)
 
     def start(self) -> "subprocess.Popen[bytes]":
         """On a new volume, which its group owns (fsGroup)."""
-        volume = "/volumes/" + self.name
-        os.makedirs(self.root.path + volume)
-        os.chown(self.root.path + volume, 0, int(self.user))
-        os.chmod(self.root.path + volume, 0o2775)
+        shutil.rmtree(self.root.path + self.volume, ignore_errors=True)
+        os.makedirs(self.root.path + self.volume)
+        os.chown(self.root.path + self.volume, 0, int(self.user))
+        os.chmod(self.root.path + self.volume, 0o2775)
         return self.root.start(self.container["command"], self.user, self.environment,
-                               volume=volume)
+                               volume=self.volume, enter=self.enter)
 
-    def probe(self, kind: str) -> tuple[int, str]:
-        get = self.container[kind]["httpGet"]
+    def execute(self, *command: str) -> tuple[int, str]:
+        """As kubectl exec does it."""
+        process = self.root.start(list(command), self.user, self.environment, enter=self.enter,
+                                  capture=True)
+        said = process.communicate()[0].decode()
+        return process.returncode, said
+
+    def passes(self, kind: str) -> bool:
+        probe = self.container[kind]
+        if "exec" in probe:
+            return self.execute(*probe["exec"]["command"])[0] == 0
         ports = {port["name"]: port["containerPort"] for port in self.container["ports"]}
-        return ask(self.address, ports[get["port"]], get["path"])
+        get = probe["httpGet"]
+        return ask(self.address, ports[get["port"]], get["path"])[0] == 200
+
+
+def shell(script: str, enter: Sequence[str] = ()) -> None:
+    subprocess.run([*enter, "sh", "-ec", script], check=True)
 
 
 class Containers(unittest.TestCase):
@@ -105,48 +160,100 @@ class Containers(unittest.TestCase):
         self.addCleanup(node.kill)
         return node
 
-    def test_Image_ServesAndIsHealthy(self) -> None:
-        image = self.image
-        node = self.started(self.root.start(image.entry, image.user, image.environment,
+    def mount_certificates(self, commands: str) -> None:
+        """Runs the page's commands that make them, and puts them where the user cairn reads."""
+        script = commands.split("mv certs/ca.key")[0]
+        self.root.run("bash", "-ec", f"""cd "$(mktemp -d)"; {script}
+            rm -rf certs/ca.key /etc/cairn/tls; mv certs /etc/cairn/tls
+            chgrp -R cairn /etc/cairn/tls; chmod 755 /etc/cairn/tls; chmod 440 /etc/cairn/tls/*""")
+
+    def run_image(self, variables: dict[str, str]) -> None:
+        image, environment = self.image, self.image.environment | variables
+        self.root.run("find", image.place, "-mindepth", "1", "-delete")
+        node = self.started(self.root.start(image.entry, image.user, environment,
                                             place=image.place))
 
-        def healthy() -> bool:
-            return self.root.start(image.health, image.user, image.environment).wait() == 0
-        wait_until(healthy, 20, lambda: "healthy")
-        self.assertEqual(ask("127.0.0.1", 8001, "/readyz")[0], 200)
+        def succeeds(*command: str) -> bool:
+            process = self.root.start(list(command), image.user, environment, capture=True)
+            self.assertNotIn(b"warning", process.communicate()[0])
+            return process.returncode == 0
+        wait_until(lambda: succeeds(*image.health), 20, lambda: "healthy")
+        self.assertTrue(succeeds("kvctl", "put", "greeting", "hello"))
+        wait_until(lambda: succeeds("kvctl", "auth", "init"), 20, lambda: "access control is on")
+        self.assertFalse(succeeds("kvctl", "get", "greeting"))
+        self.assertTrue(succeeds(*image.health))
         node.send_signal(signal.SIGTERM)
         self.assertEqual(node.wait(timeout=10 * PATIENCE), 0)
-        self.assertFalse(healthy())
+        self.assertFalse(succeeds(*image.health))
 
-    def test_StatefulSet_FoundsAClusterAndServes(self) -> None:
-        read = "import json, sys, yaml; print(json.dumps(list(yaml.safe_load_all(sys.stdin))))"
-        with open(os.path.join(DEPLOY, "kubernetes.yaml"), encoding="utf-8") as manifest:
-            parsed = subprocess.run(["/usr/bin/python3", "-c", read], stdin=manifest, check=True,
-                                    capture_output=True).stdout
-        kinds = {part["kind"]: part for part in json.loads(parsed)}
-        stateful_set, service = kinds["StatefulSet"], kinds["Service"]
-        self.assertEqual(service["spec"]["clusterIP"], "None")
-        self.assertEqual(service["metadata"]["name"], stateful_set["spec"]["serviceName"])
-        labels = stateful_set["spec"]["template"]["metadata"]["labels"]
-        self.assertEqual(service["spec"]["selector"], labels)
+    def test_Image_IsHealthy_AlsoWithAccessControl(self) -> None:
+        self.run_image({})
+
+    def test_Image_IsHealthy_WithTls(self) -> None:
+        commands = documented("In a container", "CAIRN_TLS_CERT")
+        self.mount_certificates(commands)
+        self.run_image(dict(re.findall(r"-e (\w+)=(\S+)", commands)))
+
+    def start_pods(self, stateful_set: dict[str, Any]) -> list[Pod]:
+        """Founds the cluster, and sees that the probes tell alive from ready."""
+        if subprocess.run(["ip", "link", "add", "pods", "type", "bridge"]).returncode != 0:
+            self.skipTest("no bridge can be made here")
+        self.addCleanup(shell, "ip link delete pods")
+        shell("ip address add 192.0.2.254/24 dev pods; ip link set pods up")
         pods = [Pod(self.root, stateful_set, i) for i in range(stateful_set["spec"]["replicas"])]
+        for pod in pods:
+            self.addCleanup(pod.sandbox.communicate)
+            pod.plug_in()
         self.root.write("/etc/hosts", "127.0.0.1 localhost\n" + "".join(
             f"{pod.address} {pod.host} {pod.name}\n" for pod in pods))
-
-        nodes = [self.started(pod.start()) for pod in pods[:2]]
-        wait_until(lambda: pods[0].probe("livenessProbe")[0] == 200, 20, lambda: "alive")
-        self.assertEqual(pods[0].probe("readinessProbe")[0], 503)
-        nodes.append(self.started(pods[2].start()))
+        for pod in pods[:2]:
+            self.started(pod.start())
+        wait_until(lambda: pods[0].passes("livenessProbe"), 20, lambda: "alive")
+        self.assertFalse(pods[0].passes("readinessProbe"))
+        self.started(pods[2].start())
         for pod in pods:
-            wait_until(lambda: pod.probe("readinessProbe")[0] == 200, 30,
-                       lambda: f"{pod.name} ready: {pod.probe('readinessProbe')}")
-        answer = self.root.run("kvctl", "--endpoints", f"http://{pods[1].host}:8001", "put",
-                               "greeting", "hello")
-        self.assertNotIn("error", answer)
-        for node in nodes:
-            node.send_signal(signal.SIGTERM)
-        for node in nodes:
-            self.assertEqual(node.wait(timeout=10 * PATIENCE), 0)
+            wait_until(lambda: pod.passes("readinessProbe"), 30, lambda: f"{pod.name} is ready")
+        return pods
+
+    def operate(self, pods: list[Pod]) -> None:
+        """kvctl asks on loopback, which is also where kubectl port-forward connects."""
+        status, said = pods[0].execute("kvctl", "status", "--wait", "--wait-timeout", "60s")
+        self.assertEqual(status, 0, said)
+        self.assertNotIn("warning", said)
+        wait_until(lambda: pods[0].execute("kvctl", "auth", "init")[0] == 0, 20,
+                   lambda: "access control is on")
+        for pod in pods:
+            self.assertEqual(pod.execute("kvctl", "get", "greeting")[0], 1)
+            self.assertTrue(pod.passes("livenessProbe") and pod.passes("readinessProbe"))
+
+    def test_StatefulSet_ServesUnderEveryName(self) -> None:
+        clients, members, _, stateful_set = read_yaml("kubernetes.yaml")
+        self.assertEqual(members["spec"]["clusterIP"], "None")
+        self.assertEqual(members["metadata"]["name"], stateful_set["spec"]["serviceName"])
+        self.assertNotIn("publishNotReadyAddresses", clients["spec"])
+        pods = self.start_pods(stateful_set)
+        self.assertEqual(pods[0].container["imagePullPolicy"], "IfNotPresent")
+        labels = stateful_set["spec"]["template"]["metadata"]["labels"]
+        names = ["cairn-1.cairn"]
+        for service in (clients, members):
+            self.assertEqual(service["spec"]["selector"], labels)
+            names.append(service["metadata"]["name"])
+        for name in names:
+            for rest in ("", ".default", ".default.svc", ".default.svc.cluster.local"):
+                status, body = ask(pods[1].address, 8001, "/v1/cluster", f"{name}{rest}:8001")
+                self.assertEqual(status, 200, body)
+        self.assertEqual(ask(pods[1].address, 8001, "/v1/cluster", "other.example")[0], 421)
+        self.operate(pods)
+
+    def test_StatefulSet_ServesWithTls_AndRequiredCertificates(self) -> None:
+        self.mount_certificates(documented("With TLS", "cairn-tls"))
+        patch, = read_yaml("kubernetes-tls.yaml")
+        required = {"name": "CAIRN_REQUIRE_CLIENT_CERT", "value": "true"}
+        container = patch["spec"]["template"]["spec"]["containers"][0]
+        container["env"] = patched(container["env"], [required])
+        pods = self.start_pods(patched(read_yaml("kubernetes.yaml")[-1], patch))
+        self.assertNotEqual(ask(pods[0].address, 8001, "/livez")[0], 200)
+        self.operate(pods)
 
 
 if __name__ == "__main__":

@@ -8,7 +8,7 @@ import subprocess
 import sys
 import tempfile
 import time
-from typing import Callable
+from typing import Callable, Sequence
 
 PATIENCE = float(os.environ.get("CAIRN_PATIENCE", "1"))
 
@@ -87,9 +87,10 @@ class Root:
         return int(entry[2]), int(entry[3])
 
     def start(self, command: list[str], user: str, environment: dict[str, str], place: str = "/",
-              volume: str = "") -> "subprocess.Popen[bytes]":
+              volume: str = "", enter: Sequence[str] = (),
+              capture: bool = False) -> "subprocess.Popen[bytes]":
         """A process with nothing but this. `volume`, a folder of this root, is its
-        /var/lib/cairn."""
+        /var/lib/cairn. `enter` is a command that takes it into another network."""
         uid, gid = self.ids(user)
         mount = ["unshare", "--mount", "sh", "-c",
                  'mount --bind "$1" "$2" && shift 2 && exec "$@"', "mount",
@@ -97,7 +98,9 @@ class Root:
         become = ["chroot", f"--userspec={uid}:{gid}", "--groups=", self.path,
                   "env", "--ignore-environment", f"--chdir={place}",
                   *[f"{key}={value}" for key, value in environment.items()]]
-        return subprocess.Popen([*mount, *become, *command], stdin=subprocess.DEVNULL)
+        return subprocess.Popen([*enter, *mount, *become, *command], stdin=subprocess.DEVNULL,
+                                stdout=subprocess.PIPE if capture else None,
+                                stderr=subprocess.STDOUT if capture else None)
 
     def close(self) -> None:
         subprocess.run(["umount", "-R", "-l", self.layer], check=False, capture_output=True)

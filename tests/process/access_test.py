@@ -87,8 +87,10 @@ class Access(unittest.TestCase):
         with Cluster(size=2) as cluster:
             tools = Tools("--endpoints", f"127.0.0.1:{cluster.nodes[0].http_port}")
             verbs = set(re.findall(r"^  ([a-z][a-z-]+) ", tools.must(None, "--help"), re.M))
-            self.assertEqual(verbs - ASK_NO_NODE, {line.split()[0] for _, line in VERBS})
+            self.assertEqual(verbs - ASK_NO_NODE - {"health"},
+                             {line.split()[0] for _, line in VERBS})
             admin = tools.init()
+            self.assertEqual(tools.must(None, "health"), "ready")
             tools.must(admin, "put", "app/key", "v")
             people = {right: tools.person(admin, f"may-{right}", right, prefix) for right, prefix in
                       (("read", "app/"), ("write", "app/"), ("lease", "app/"), ("admin", ""))}
