@@ -148,3 +148,112 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket, job: cairn, instance: n1}
             exp_annotations: {summary: "n1 has nearly as many files open as it may"}
+
+  - name: one node is left, and then none
+    interval: 1m
+    input_series:
+      - {series: 'up{job="cairn",instance="n1"}', values: '0x20'}
+      - {series: 'up{job="cairn",instance="n2"}', values: '1x9 0x10'}
+    alert_rule_test:
+      - {alertname: CairnClusterDown, eval_time: 9m}
+      - alertname: CairnClusterDown
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: page, job: cairn}
+            exp_annotations: {summary: "No node can be scraped: the cluster is down, or nobody watches it"}
+
+  - name: service discovery loses all nodes
+    interval: 1m
+    input_series:
+      - {series: 'up{job="cairn",instance="n1"}', values: '1x4 stale'}
+    alert_rule_test:
+      - {alertname: CairnClusterDown, eval_time: 4m}
+      - alertname: CairnClusterDown
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {severity: page, job: cairn}
+            exp_annotations: {summary: "No node can be scraped: the cluster is down, or nobody watches it"}
+
+  - name: probes and quotas are no failures, and a fifth of the requests is
+    interval: 1m
+    input_series:
+      - {series: 'http_requests_total{job="cairn",instance="n1",endpoint="/readyz",status="503"}', values: '0+600x60'}
+      - {series: 'http_requests_total{job="cairn",instance="n1",endpoint="/v1/kv/{key}",status="507"}', values: '0+60x60'}
+      - {series: 'http_requests_total{job="cairn",instance="n1",endpoint="/v1/kv/{key}",status="200"}', values: '0+180x60'}
+      - {series: 'http_requests_total{job="cairn",instance="n1",endpoint="/v1/kv/{key}",status="503"}', values: '0x29 60+60x30'}
+    alert_rule_test:
+      - {alertname: CairnRequestsFail, eval_time: 29m}
+      - {alertname: CairnRequestsFail, eval_time: 35m}
+      - alertname: CairnRequestsFail
+        eval_time: 50m
+        exp_alerts:
+          - exp_labels: {severity: page, job: cairn}
+            exp_annotations: {summary: "20% of the HTTP requests fail"}
+
+  - name: the audit log fails for a while
+    interval: 1m
+    input_series:
+      - {series: 'cairn_audit_failing{job="cairn",instance="n1"}', values: '0x9 1x9 0x100'}
+      - {series: 'cairn_audit_lost_total{job="cairn",instance="n1"}', values: '0x14 7x105'}
+      - {series: 'cairn_audit_refused_total{job="cairn",instance="n1"}', values: '0x120'}
+    alert_rule_test:
+      - {alertname: CairnAuditLogFailing, eval_time: 9m}
+      - {alertname: CairnAuditLogIncomplete, eval_time: 9m}
+      - alertname: CairnAuditLogFailing
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: page, job: cairn, instance: n1}
+            exp_annotations: {summary: "n1 cannot write its audit log"}
+      - alertname: CairnAuditLogIncomplete
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: cairn, instance: n1}
+            exp_annotations: {summary: "n1 has lost audit lines, or refused requests that it could not record"}
+      - {alertname: CairnAuditLogIncomplete, eval_time: 100m}
+
+  - name: a year is left, then some days, then an hour
+    interval: 1m
+    input_series:
+      - {series: 'cairn_tls_certificate_seconds_left{job="cairn",instance="n1",door="peer"}', values: '31536000x90'}
+      - {series: 'cairn_tls_certificate_seconds_left{job="cairn",instance="n1",door="client"}', values: '31536000x29 864000x29 3600x30'}
+      - {series: 'cairn_tls_revocation_list_expiry_seconds{job="cairn",instance="n1",door="client"}', values: '31536000x29 172800x29 3600x30'}
+      - {series: 'cairn_auth_admin_token_expiry_seconds{job="cairn",instance="n1"}', values: '31536000x29 864000x60'}
+      - {series: 'cairn_auth_admin_token_expiry_seconds{job="cairn",instance="n2"}', values: '31536000x29 864000x60'}
+      - {series: 'cairn_tls_reload_failing{job="cairn",instance="n1",door="client"}', values: '0x29 1x60'}
+    alert_rule_test:
+      - {alertname: CairnCertificateExpiresSoon, eval_time: 29m}
+      - {alertname: CairnRevocationListExpiresSoon, eval_time: 29m}
+      - {alertname: CairnAdminTokenExpiresSoon, eval_time: 29m}
+      - {alertname: CairnTlsFilesUnusable, eval_time: 29m}
+      - {alertname: CairnCertificateAboutToExpire, eval_time: 55m}
+      - {alertname: CairnRevocationListAboutToExpire, eval_time: 55m}
+      - alertname: CairnCertificateExpiresSoon
+        eval_time: 55m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: cairn, instance: n1}
+            exp_annotations: {summary: "A certificate or authority of n1 has less than 21 days left"}
+      - alertname: CairnRevocationListExpiresSoon
+        eval_time: 55m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: cairn, instance: n1}
+            exp_annotations: {summary: "A revocation list of n1 has less than 3 days left"}
+      - alertname: CairnAdminTokenExpiresSoon
+        eval_time: 55m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: cairn}
+            exp_annotations: {summary: "The last token of an administrator has less than 21 days left"}
+      - alertname: CairnTlsFilesUnusable
+        eval_time: 55m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: cairn, instance: n1}
+            exp_annotations: {summary: "n1 cannot use its new TLS files, and may not start with them"}
+      - alertname: CairnCertificateAboutToExpire
+        eval_time: 70m
+        exp_alerts:
+          - exp_labels: {severity: page, job: cairn, instance: n1}
+            exp_annotations: {summary: "A certificate or authority of n1 has less than 3 days left"}
+      - alertname: CairnRevocationListAboutToExpire
+        eval_time: 70m
+        exp_alerts:
+          - exp_labels: {severity: page, job: cairn, instance: n1}
+            exp_annotations: {summary: "A revocation list of n1 has less than 12 hours left"}

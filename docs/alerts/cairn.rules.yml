@@ -2,9 +2,18 @@
 # section of the alert's name; "ticket": somebody looks within a day.
 #
 # They expect the nodes as one job: scrape_configs: [{job_name: cairn, static_configs: [...]}]
+# It must be scraped at least once a minute. If your certificates or revocation lists are renewed
+# more often than monthly, shorten the times of the rules on expiry.
 groups:
   - name: cairn
     rules:
+      # The rules below read the nodes' own metrics, and are silent when there are none.
+      - alert: CairnClusterDown
+        expr: max by (job) (up{job="cairn"}) == 0 or absent(up{job="cairn"})
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "No node can be scraped: the cluster is down, or nobody watches it"
       - alert: CairnNoLeader
         expr: max by (job, partition) (cairn_has_leader) == 0
         for: 30s
@@ -36,6 +45,35 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} knows of a replica whose data differ from the others'"
+      # A probe's 503 is no failed request, and a 507 is a quota or has an alert of its own.
+      - alert: CairnRequestsFail
+        expr: >
+          sum by (job) (rate(http_requests_total{job="cairn", status=~"50[0-4]",
+            endpoint!~"/(readyz|livez|health|metrics)"}[5m]))
+          / sum by (job) (rate(http_requests_total{job="cairn",
+            endpoint!~"/(readyz|livez|health|metrics)"}[5m])) > 0.05
+        for: 10m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the HTTP requests fail"
+      - alert: CairnAuditLogFailing
+        expr: cairn_audit_failing == 1
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} cannot write its audit log"
+      - alert: CairnCertificateAboutToExpire
+        expr: min by (job, instance) (cairn_tls_certificate_seconds_left) < 3 * 86400
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "A certificate or authority of {{ $labels.instance }} has less than 3 days left"
+      - alert: CairnRevocationListAboutToExpire
+        expr: min by (job, instance) (cairn_tls_revocation_list_expiry_seconds) < 12 * 3600
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "A revocation list of {{ $labels.instance }} has less than 12 hours left"
 
       - alert: CairnNodeDown
         expr: up{job="cairn"} == 0
@@ -95,3 +133,32 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} has nearly as many files open as it may"
+      - alert: CairnCertificateExpiresSoon
+        expr: min by (job, instance) (cairn_tls_certificate_seconds_left) < 21 * 86400
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "A certificate or authority of {{ $labels.instance }} has less than 21 days left"
+      - alert: CairnRevocationListExpiresSoon
+        expr: min by (job, instance) (cairn_tls_revocation_list_expiry_seconds) < 3 * 86400
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "A revocation list of {{ $labels.instance }} has less than 3 days left"
+      - alert: CairnAdminTokenExpiresSoon
+        expr: min by (job) (cairn_auth_admin_token_expiry_seconds) < 21 * 86400
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The last token of an administrator has less than 21 days left"
+      - alert: CairnTlsFilesUnusable
+        expr: max by (job, instance) (cairn_tls_reload_failing) == 1
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} cannot use its new TLS files, and may not start with them"
+      - alert: CairnAuditLogIncomplete
+        expr: increase(cairn_audit_lost_total[1h]) > 0 or increase(cairn_audit_refused_total[1h]) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} has lost audit lines, or refused requests that it could not record"

@@ -9,16 +9,26 @@ import subprocess
 import tempfile
 import unittest
 
+import certificates
 import manual
 from cluster import BIN, Cluster, wait_until
 from disk_full_test import SmallDisk
 from faults_test import FaultyCluster
+from tls_test import SecureCluster
 
 ALERTS = os.path.join(manual.DOCS, "alerts")
 RULES = os.path.join(ALERTS, "cairn.rules.yml")
 PROMTOOL = shutil.which("promtool")
 WHY_NOT = "promtool is not installed (tools/test fetches it)"
 NAME = re.compile(r"\b(?:cairn|http|process|consensus|replication|raft)_[a-z0-9_]+")
+
+# These exist only where something expires, and the tests of TLS and access control look at them.
+EXPIRIES = {"cairn_tls_revocation_list_expiry_seconds", "cairn_auth_admin_token_expiry_seconds"}
+
+
+def setUpModule():
+    unittest.addModuleCleanup(certificates.FOLDER.cleanup)
+    certificates.make_good_ones()
 
 
 def text(name):
@@ -32,29 +42,47 @@ def paging():
                       re.S)
 
 
-def firing(cluster, alert):
-    """Would it fire if the cluster stayed as it is? By its metrics pages, as Prometheus reads."""
+def scraped(cluster):
+    """Two hours of what Prometheus would read each minute, its default, if the cluster stayed as it
+    is. Counters go on rising."""
     series = []
     for node in cluster.nodes:
-        if node.process is None:
-            continue
-        for line in node.ask("GET", "/metrics").body.decode().splitlines():
-            sample = re.match(r"([a-z_]+)(?:\{(.*)\})? (\S+)$", line)
-            if sample and sample.group(1).startswith("cairn_"):
-                labels = f'job="cairn",instance="n{node.id}"'
-                labels += "," + sample.group(2) if sample.group(2) else ""
-                series.append({"series": f"{sample.group(1)}{{{labels}}}",
-                               "values": f"{sample.group(3)}x130"})
-    expected = [{"labels": "{}", "value": 1}]
-    count = f'count(ALERTS{{alertname="{alert}",alertstate="firing"}}) > bool 0'
-    test = {"rule_files": [RULES], "evaluation_interval": "30s", "tests": [
-        {"interval": "30s", "input_series": series, "promql_expr_test": [
-            {"expr": count, "eval_time": "1h", "exp_samples": expected}]}]}
+        target = f'job="cairn",instance="n{node.id}"'
+        series.append({"series": f"up{{{target}}}", "values": f"{int(bool(node.process))}x120"})
+        page = node.ask("GET", "/metrics").body.decode() if node.process else ""
+        for name, labels, value in re.findall(r"^([a-z0-9_]+)(?:\{(.*)\})? (\S+)$", page, re.M):
+            value = f"{float(value):f}"
+            step = f"+{value}" if name.endswith(("_total", "_bucket")) else ""
+            series.append({"series": f"{name}{{{target}{',' if labels else ''}{labels}}}",
+                           "values": f"{value}{step}x120"})
+    return series
+
+
+def evaluate(series, expressions):
+    """Returns promtool's complaints unless each expression has a result after an hour."""
+    test = {"rule_files": [RULES], "evaluation_interval": "1m", "tests": [
+        {"interval": "1m", "input_series": series, "promql_expr_test": [
+            {"expr": f"count({expression}) > bool 0", "eval_time": "60m30s",
+             "exp_samples": [{"labels": "{}", "value": 1}]} for expression in expressions]}]}
     with tempfile.NamedTemporaryFile("w", suffix=".yml") as file:
         json.dump(test, file)  # which is YAML as well
         file.flush()
-        return subprocess.run([PROMTOOL, "test", "rules", file.name],
-                              capture_output=True).returncode == 0
+        done = subprocess.run([PROMTOOL, "test", "rules", file.name], capture_output=True,
+                              text=True)
+    return done.stdout + done.stderr if done.returncode else ""
+
+
+def firing(cluster, alert):
+    """Would it fire if the cluster stayed as it is?"""
+    return not evaluate(scraped(cluster), [f'ALERTS{{alertname="{alert}",alertstate="firing"}}'])
+
+
+def panels():
+    return json.loads(text("dashboard.json").replace("$job", "cairn"))["panels"]
+
+
+def queries():
+    return [target["expr"] for panel in panels() for target in panel.get("targets", [])]
 
 
 class Files(unittest.TestCase):
@@ -70,32 +98,91 @@ class Files(unittest.TestCase):
             manual.commands("alerts/runbook.md", alert)
 
     def test_rules_and_dashboard_ask_for_metrics_that_there_are(self):
-        panels = json.loads(text("dashboard.json"))["panels"]
-        queries = [target["expr"] for panel in panels for target in panel.get("targets", [])]
-        self.assertGreater(len(queries), 15)
-        asked = set(NAME.findall(" ".join(queries) + text("cairn.rules.yml")))
-        with Cluster() as cluster:
+        self.assertGreater(len(queries()), 15)
+        asked = set(NAME.findall(" ".join(queries()) + text("cairn.rules.yml")))
+        with SecureCluster(flags=["--audit-log", os.devnull]) as cluster:
             cluster.nodes[0].write("k", b"v")
             shown = set()
             for node in cluster.nodes:
                 page = node.ask("GET", "/metrics").body.decode()
                 shown |= {line.split("{")[0].split(" ")[0] for line in page.splitlines()}
-            self.assertEqual(asked - shown, set())
+            self.assertEqual(asked - shown - EXPIRIES, set())
+
+    @unittest.skipUnless(PROMTOOL, WHY_NOT)
+    def test_no_panel_is_empty_and_nothing_pages_while_all_is_well(self):
+        with Cluster() as cluster:
+            cluster.nodes[0].write("k", b"v")
+            quiet = 'absent(ALERTS{severity="page"})'
+            self.assertEqual(evaluate(scraped(cluster), [*queries(), quiet]), "")
+
+    @unittest.skipUnless(PROMTOOL, WHY_NOT)
+    def test_no_panel_is_green_while_all_nodes_are_down(self):
+        series = [{"series": f'up{{job="cairn",instance="n{i}"}}', "values": "0x120"}
+                  for i in (1, 2, 3)]
+        alarming = {"Failures tolerated": -1, "Nodes down or not ready": 3}
+        expressions = []
+        for panel in (panel for panel in panels() if panel["type"] == "stat"):
+            target, = panel["targets"]
+            self.assertTrue(target["instant"], "a range would show the last value of better times")
+            empty, = panel["fieldConfig"]["defaults"]["mappings"]
+            self.assertEqual((empty["options"]["match"], empty["options"]["result"]["color"]),
+                             ("null", "red"))
+            value = alarming.get(panel["title"])
+            expressions.append(f"({target['expr']}) == {value}" if value
+                               else f"absent({target['expr']})")
+        self.assertEqual(evaluate(series, expressions), "")
 
 
 class Runbook(unittest.TestCase):
     """The commands of a section, on a cluster in the alert's state."""
 
-    def follow(self, cluster, alert):
+    def follow(self, cluster, alert, **environment):
         if PROMTOOL:
             wait_until(lambda: firing(cluster, alert), 20, f"{alert} fires")
         out = ""
         for script in manual.commands("alerts/runbook.md", alert):
-            status, said = manual.run(cluster, script)
+            status, said = manual.run(cluster, script, **environment)
             self.assertIn(status, (0, 1), said)  # 1: something is wrong, which is why one looks
             self.assertNotIn("error: ", said)
             out += said
         return out
+
+    def test_cluster_down(self):
+        with Cluster(size=1) as cluster:
+            script, = manual.commands("alerts/runbook.md", "CairnClusterDown")
+            self.assertEqual(manual.run(cluster, script), (0, "ready\n"))
+            cluster.nodes[0].kill()
+            if PROMTOOL:
+                self.assertTrue(firing(cluster, "CairnClusterDown"))
+            self.assertRegex(manual.run(cluster, script)[1], "cannot be reached.*\nno node serves")
+
+    def test_requests_fail(self):
+        with Cluster(size=2, flags=["--timeout", "200ms"]) as cluster:
+            cluster.nodes[1].kill()
+            wait_until(lambda: cluster.nodes[0].reasons(), 10, "it has lost its majority")
+            self.assertIn("is not ready: ", cluster.kvctl("health")[2])
+            self.assertEqual(cluster.kvctl("health", "--live")[:2], (0, "alive\n"))
+            for _ in range(5):
+                self.assertEqual(cluster.nodes[0].put("k", b"v").status, 503)
+            self.assertIn("node 2 is down", self.follow(cluster, "CairnRequestsFail"))
+
+    def test_audit_log_failing(self):
+        cluster = Cluster(size=1, flags=["--audit-log", "/dev/full"])
+        self.addCleanup(cluster.__exit__, None, None, None)
+        cluster.nodes[0].start()
+        wait_until(lambda: "audit log" in str(cluster.nodes[0].reasons()), 10, "it refuses")
+        self.assertIn("the audit log cannot be written",
+                      self.follow(cluster, "CairnAuditLogFailing"))
+
+    def test_certificate_about_to_expire(self):
+        certificates.make("ours", "node", "1=127.0.0.1", "--days", "2")
+        self.addCleanup(certificates.make, "ours", "node", "1=127.0.0.1")
+        with SecureCluster(size=1) as cluster:
+            node = cluster.nodes[0]
+            trust = {"CAIRN_ENDPOINTS": node.url, "CAIRN_CA": certificates.path("ours/ca.pem")}
+            self.assertIn("ready", self.follow(cluster, "CairnCertificateAboutToExpire", **trust))
+            script, = manual.commands("alerts/runbook.md", "CairnRevocationListAboutToExpire")
+            self.assertIn("ready", manual.run(cluster, script, **trust)[1])
 
     def test_no_leader(self):
         with Cluster() as cluster:
