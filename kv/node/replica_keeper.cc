@@ -16,6 +16,13 @@ namespace {
 
 constexpr int kTickMs = Ticks::kLength / std::chrono::milliseconds{1};
 
+/// Returns the index behind which the group's log began on disk when it was opened.
+raft::Index recovered_log_start(const wal::Wal& wal, raft::GroupId group) {
+  for (const wal::RecoveredGroup& log : wal.recovered())
+    if (log.group == group) return log.start_index;
+  return 0;
+}
+
 }  // namespace
 
 Result<void> ReplicaKeeper::recover() {
@@ -36,6 +43,15 @@ Result<void> ReplicaKeeper::recover() {
 }
 
 void ReplicaKeeper::start() {
+  // Where recovery has completed a snapshot's installation, the log's reset and the snapshot's term
+  // are not on disk yet. The core takes both for durable, so it must stay silent until they are.
+  for (const auto& [group, r] : replicas_) {
+    if (r->core().status().start == recovered_log_start(storage_.wal(), group)) continue;
+    r->freeze();
+    storage_.commit_log([this, reset = group] {
+      if (Replica* const replica = replicas_.find(reset)) replica->thaw();
+    });
+  }
   // A group's only voter need not wait for an election timeout.
   for (const auto& [group, r] : replicas_)
     if (r->core().config().voters == std::vector<raft::NodeId>{membership_.member()} &&

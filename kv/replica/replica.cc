@@ -297,7 +297,7 @@ void Replica::compacted(raft::Index index, raft::Term term) {
 }
 
 bool Replica::wants_snapshot(raft::NodeId from, raft::Term term, const raft::SnapshotMeta& meta) {
-  const bool wanted = !resigned_ && awake().wants_snapshot(from, term, meta);
+  const bool wanted = !resigned_ && !frozen_ && awake().wants_snapshot(from, term, meta);
   host_.mark_dirty(*this);
   return wanted;
 }

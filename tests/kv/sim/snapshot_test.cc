@@ -2,6 +2,7 @@
 #include <utility>
 #include <vector>
 
+#include "kv/sim/ledger.h"
 #include "tests/kv/sim/story.h"
 
 namespace cairn::kv::sim {
@@ -148,6 +149,50 @@ std::pair<raft::Index, raft::Index> ends_of(Story& story, NodeId id) {
   return {0, 0};
 }
 
+/// Leaves `down` switched off, with a snapshot of a new term in its database, and with neither that
+/// term nor the reset in its log. `old` leads at first.
+void cut_power_within_an_install(Story& story, NodeId old, NodeId down) {
+  story.world.crash(down, CrashKind::kPower);
+  // A new term, which `down` hears of together with its snapshot.
+  story.world.crash(old, CrashKind::kProcess);
+  ASSERT_TRUE(story.world.start(old));
+  story.world.run_for(seconds{3});
+  write_much(story, old);
+  story.world.run_for(seconds{10});
+  // `old` has asked for its partition meanwhile: the third one gives the snapshot.
+  (void)story.finish(story.world.call<std::uint64_t>(
+      old, [third = 6 - old - down](Node& node, Callback<std::uint64_t> done) {
+        node.move_leader(0, third, seconds{5}, std::move(done));
+      }));
+  ASSERT_TRUE(story.world.start(down));
+  story.world.hang_disk(down, seconds{20});
+  story.world.run_for(seconds{2});
+  story.world.crash(down, CrashKind::kLoseUnsynced);
+}
+
+TEST(SimSnapshot, StartThatCompletesAnInstall_AcknowledgesOnlyWhatIsDurable) {
+  int runs = 0, flipped = 0;
+  for (const std::uint64_t seed : seeds(3)) {
+    ++runs;
+    Story story(seed, 3, short_log);
+    const auto always = [](NodeId) { return true; };
+    Ledger ledger(story.world, always, always);  // compares each acknowledgement with the disk
+    story.world.observe(&ledger);
+    ASSERT_TRUE(story.up());
+    const NodeId old = story.leader_up();
+    const NodeId down = old == 3 ? 2 : 3;
+    ASSERT_NO_FATAL_FAILURE(cut_power_within_an_install(story, old, down));
+    ASSERT_TRUE(story.world.start(down));
+    flipped += ends_of(story, down).second > 1'000 ? 1 : 0;
+    const std::uint64_t acks = ledger.counts().acks;
+    story.world.hang_disk(down, seconds{5});  // no later write takes the reset along
+    story.world.run_for(seconds{5});
+    ASSERT_TRUE(story.ready());
+    EXPECT_GT(ledger.counts().acks, acks);
+  }
+  EXPECT_GT(2 * flipped, runs) << "the story is about snapshots that were taken";
+}
+
 TEST(SimSnapshot, PowerCut_BeforeTheTermOfASnapshotIsDurable_DoesNotStopALaterStart) {
   int runs = 0, flipped = 0;
   for (const std::uint64_t seed : seeds(5)) {
@@ -156,24 +201,8 @@ TEST(SimSnapshot, PowerCut_BeforeTheTermOfASnapshotIsDurable_DoesNotStopALaterSt
     ASSERT_TRUE(story.up());
     const NodeId old = story.leader_up();
     const NodeId down = old == 3 ? 2 : 3;
-    story.world.crash(down, CrashKind::kPower);
-    // A new term, which `down` hears of together with its snapshot.
-    story.world.crash(old, CrashKind::kProcess);
-    ASSERT_TRUE(story.world.start(old));
-    story.world.run_for(seconds{3});
-    write_much(story, old);
-    story.world.run_for(seconds{10});
-    // `old` has asked for its partition meanwhile: the third one gives the snapshot.
-    (void)story.finish(story.world.call<std::uint64_t>(
-        old, [third = 6 - old - down](Node& node, Callback<std::uint64_t> done) {
-          node.move_leader(0, third, seconds{5}, std::move(done));
-        }));
-    // Its database takes the snapshot, its log takes nothing: neither the term nor the reset.
-    ASSERT_TRUE(story.world.start(down));
-    story.world.hang_disk(down, seconds{20});
-    story.world.run_for(seconds{2});
-    story.world.crash(down, CrashKind::kLoseUnsynced);
-    // Now the start completes the reset. It becomes durable with what another group has to say.
+    ASSERT_NO_FATAL_FAILURE(cut_power_within_an_install(story, old, down));
+    // Now the start completes the reset.
     ASSERT_TRUE(story.world.start(down));
     flipped += ends_of(story, down).second > 1'000 ? 1 : 0;
     ASSERT_TRUE(story.ready());
