@@ -36,8 +36,8 @@ const char* word(Kind kind) {
   return kWords[static_cast<std::size_t>(kind)];
 }
 
-Clients::Clients(World& world, const Plan& plan, CommitOf commit)
-    : world_(world), plan_(plan), commit_(std::move(commit)) {
+Clients::Clients(World& world, const Plan& plan, const Ledger& ledger)
+    : world_(world), plan_(plan), ledger_(ledger) {
   for (NodeId id = 1; id <= plan.nodes; ++id) nodes_.push_back(id);
   for (std::size_t i = 0; i < plan.clients; ++i) {
     Client client;
@@ -134,7 +134,7 @@ Clients::SeenPtr Clients::begin_call(std::size_t client, Kind kind, std::string 
   seen->key = std::move(key);
   seen->group = groups_.at(seen->key);
   seen->begin = world_.now();
-  seen->commit_at_begin = commit_(seen->group);
+  seen->commit_at_begin = ledger_.owed(seen->group);
   seen->who = "client " + std::to_string(client) + " at " + std::to_string(clients_[client].at);
   seen_.push_back(seen);
   numbers_[seen.get()] = seen_.size();
@@ -236,7 +236,8 @@ void Clients::scan(std::size_t client, const SeenPtr& seen) {
 void Clients::ended(std::size_t client, const SeenPtr& seen, const std::optional<Error>& error) {
   --under_way_;
   seen->end = world_.now();
-  seen->commit_at_end = commit_(seen->group);
+  seen->commit_at_begin = ledger_.still_owed(seen->group, seen->begin, seen->commit_at_begin);
+  seen->commit_at_end = ledger_.commit(seen->group);
   if (!error) {
     seen->outcome = Outcome::kOk;
     ++succeeded_;

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "kv/sim/history.h"
+#include "kv/sim/ledger.h"
 #include "kv/sim/plan.h"
 #include "kv/sim/world.h"
 
@@ -27,7 +28,7 @@ struct Seen {
   std::string if_value;      // kSwap: what that revision held
   std::string idempotency_key;
   raft::GroupId group = 0;
-  raft::Index commit_at_begin = 0, commit_at_end = 0;  // highest that any node knew of
+  raft::Index commit_at_begin = 0, commit_at_end = 0;  // Ledger::owed() and Ledger::commit()
   Time begin{0}, end{0};
   // Of a yes:
   Revision revision = 0;
@@ -43,8 +44,7 @@ struct Seen {
 
 class Clients {
  public:
-  using CommitOf = std::function<raft::Index(raft::GroupId)>;
-  Clients(World& world, const Plan& plan, CommitOf commit);
+  Clients(World& world, const Plan& plan, const Ledger& ledger);
   Clients(const Clients&) = delete;
   Clients& operator=(const Clients&) = delete;
 
@@ -89,7 +89,7 @@ class Clients {
 
   World& world_;
   const Plan& plan_;
-  CommitOf commit_;
+  const Ledger& ledger_;
   std::vector<Client> clients_;
   std::vector<NodeId> nodes_;
   std::vector<SeenPtr> seen_;

@@ -119,7 +119,10 @@ void DurableTail::take(const wal::RecordHeader& record, std::string_view payload
       wal::CheckpointPayload all;
       if (!wal::decode_checkpoint(payload, &all)) break;
       group.state = all.hard_state;
-      if (group.terms.empty() || record.index < group.first)
+      // A segment that recovery has rewritten holds no reset, only the start that it has left.
+      const raft::Term known = group.term_at(record.index);
+      const bool was_reset = known != 0 && known != record.term;
+      if (group.terms.empty() || record.index < group.first || was_reset)
         begin_after(group, record.index, record.term);
       cut_after(group, all.last_index);
       break;

@@ -33,7 +33,6 @@ void Ledger::on_node(const NodeEvent& event) {
   if (event.kind == NodeEvent::Kind::kFailed) ended_.emplace(event.life, event.at);
   if (event.kind != NodeEvent::Kind::kStarted) return;
   const auto groups = world_.node(event.node).groups();
-  for (const Node::GroupStatus& group : groups) found_[{event.life, group.group}] = group.applied;
   if (must_remember_(event.node)) recall(event.node);
   if (!is_sound_(event.node)) return;
   for (const Node::GroupStatus& group : groups) compare(event.node, group.member, group.group);
@@ -66,6 +65,7 @@ void Ledger::on_group(const GroupEvent& event) {
   if (now.role == raft::Role::kLeader) still_a_voter(event);
   in_force(event);
   commits_by_quorum(event);
+  note_applied(event);
   raft::Index& commit = commit_[event.group];
   commit = std::max(commit, now.commit);
   raft::Index& in_term = commit_in_term_[{event.group, now.term}];

@@ -56,9 +56,13 @@ class Ledger final : public Observer {
   /// Highest index of the group that any node ever knew to be committed.
   [[nodiscard]] raft::Index commit(raft::GroupId group) const;
   /// What a linearizable read that begins now must see: all that is known to be committed. But a
-  /// group's only member that serves no more applies nothing more, and may answer from what it has:
-  /// of anything later nobody was told.
+  /// group's only member that serves no more may answer from what was applied: nobody was told of
+  /// later entries, so their writes have unknown outcomes and may take effect after the read.
+  /// This is a lower bound only. The upper bound of every answer is commit().
   [[nodiscard]] raft::Index owed(raft::GroupId group) const;
+  /// Corrects what owed() returned at `begin` for a call that ends now: the group's only member
+  /// may have stopped serving while the call was on its way.
+  [[nodiscard]] raft::Index still_owed(raft::GroupId group, Time begin, raft::Index at_begin) const;
   /// Entry i of a group stands at i - 1.
   [[nodiscard]] const std::map<raft::GroupId, std::vector<CommittedEntry>>& committed() const {
     return committed_;
@@ -94,6 +98,10 @@ class Ledger final : public Observer {
     std::uint64_t hash = 0;
     raft::Term previous_term = 0;
   };
+  struct Resignation {
+    Time at{0};
+    raft::Index applied = 0;
+  };
   using EntryKey = std::tuple<raft::GroupId, raft::Index, raft::Term>;
 
   void fail(const std::string& what) { world_.fail(what); }
@@ -112,6 +120,9 @@ class Ledger final : public Observer {
   void state(NodeId node, const ApplyResult& result, CommittedEntry& entry);
   [[nodiscard]] raft::NodeId member_of(NodeId node, LifeId life);
   void kept_hash(NodeId node, const Node::GroupStatus& status);
+  /// Returns the node of the group's only member, or 0 if the group has several.
+  [[nodiscard]] NodeId only_member(raft::GroupId group) const;
+  void note_applied(const GroupEvent& event);
   void still_a_voter(const GroupEvent& event);
   void entries(raft::GroupId group, raft::Term term, const raft::AppendRequest& append);
   void leader(const GroupEvent& event);
@@ -134,9 +145,6 @@ class Ledger final : public Observer {
   std::map<raft::NodeId, std::map<raft::GroupId, Promise>> promises_;            // by member
   std::map<LifeId, raft::NodeId> members_;  // as which a life speaks
   std::map<NodeId, std::pair<LifeId, DurableTail>> tails_;
-  /// Applied when the life began: its database holds that, also where a power cut has kept the log
-  /// from beginning behind an installed snapshot.
-  std::map<std::pair<LifeId, raft::GroupId>, raft::Index> found_;
   using GroupTerm = std::pair<raft::GroupId, raft::Term>;
   std::map<GroupTerm, raft::TermMap> led_;  // a leader's log, as it was sent
   std::map<GroupTerm, std::map<raft::NodeId, raft::Index>> acked_;  // to that leader
@@ -144,6 +152,8 @@ class Ledger final : public Observer {
   std::map<std::pair<LifeId, raft::GroupId>, std::vector<raft::ConfigEntry>> acts_by_;
   std::map<EntryKey, SentEntry> sent_;
   std::map<raft::GroupId, raft::Index> commit_;
+  std::map<raft::GroupId, raft::Index> applied_;       // highest of any node, in any life
+  std::map<raft::GroupId, Resignation> resignations_;  // the last one of a group's only member
   /// Highest commit index that a member showed while it was in this term.
   std::map<std::pair<raft::GroupId, raft::Term>, raft::Index> commit_in_term_;
   std::map<raft::GroupId, std::vector<CommittedEntry>> committed_;

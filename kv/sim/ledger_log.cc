@@ -4,6 +4,8 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+#include <algorithm>
+
 #include "kv/cluster/placement/member.h"
 
 namespace cairn::kv::sim {
@@ -27,17 +29,38 @@ raft::Index Ledger::commit(raft::GroupId group) const {
   return at == commit_.end() ? 0 : at->second;
 }
 
-raft::Index Ledger::owed(raft::GroupId group) const {
+NodeId Ledger::only_member(raft::GroupId group) const {
   const raft::Configuration* const config = configuration(group);
   const bool alone = config && config->voters.size() == 1 && config->voters_outgoing.empty() &&
                      config->learners.empty();
-  if (!alone) return commit(group);
-  const NodeId node = node_of(config->voters.front());
-  if (!world_.running(node)) return commit(group);
+  return alone ? node_of(config->voters.front()) : 0;
+}
+
+void Ledger::note_applied(const GroupEvent& event) {
+  raft::Index& applied = applied_[event.group];
+  applied = std::max(applied, event.now.applied);
+  const bool resigns =
+      event.before.role == raft::Role::kLeader && event.now.role != raft::Role::kLeader;
+  if (resigns && only_member(event.group) == event.node)
+    resignations_[event.group] = {event.at, applied};
+}
+
+raft::Index Ledger::owed(raft::GroupId group) const {
+  const NodeId node = only_member(group);
+  if (node == 0 || !world_.running(node)) return commit(group);
   const bool ended = ended_.contains(world_.life_of(node));
-  for (const Node::GroupStatus& status : world_.node(node).groups())
-    if (status.group == group && (ended || !status.serves)) return status.applied;
+  const auto before = applied_.find(group);  // a new life may not have applied as much yet
+  for (const Node::GroupStatus& status : world_.node(node).groups()) {
+    if (status.group == group && (ended || !status.serves))
+      return std::max(status.applied, before == applied_.end() ? 0 : before->second);
+  }
   return commit(group);
+}
+
+raft::Index Ledger::still_owed(raft::GroupId group, Time begin, raft::Index at_begin) const {
+  const auto last = resignations_.find(group);
+  if (last == resignations_.end() || last->second.at < begin) return at_begin;
+  return std::min(at_begin, last->second.applied);
 }
 
 void Ledger::entries(raft::GroupId group, raft::Term term, const raft::AppendRequest& append) {

@@ -119,8 +119,7 @@ void Ledger::compare(NodeId node, raft::NodeId member, raft::GroupId group) {
   const DurableTail::Group* const held = durable(node, group);
   if (held == nullptr) return;
   ++counts_.compared;
-  const raft::Index found = found_[{world_.life_of(node), group}];
-  judge(member, group, promises_[member][group], held->state, std::max(held->last, found));
+  judge(member, group, promises_[member][group], held->state, held->last);
 }
 
 void Ledger::judge(raft::NodeId member, raft::GroupId group, const Promise& promise,
@@ -147,14 +146,11 @@ void Ledger::judge(raft::NodeId member, raft::GroupId group, const Promise& prom
   }
 }
 
-/// An ack says that the log is the leader's up to there: an older one, as long, is not. Unless the
-/// database began this life with a snapshot in its place: each start drops that log anew until the
-/// drop is durable, and nothing behind the snapshot is applied before.
+/// An ack says that the log is the leader's up to there: an older one, as long, is not.
 void Ledger::same_entry(NodeId node, raft::NodeId member, raft::GroupId group, raft::Term term,
                         raft::Index index) {
   const DurableTail::Group* const held = durable(node, group);
   if (held == nullptr || held->state.term != term || held->last < index) return;
-  if (index <= found_[{world_.life_of(node), group}]) return;
   const raft::Term own = held->term_at(index);
   const raft::Term leaders = led_[{group, term}].at(index).value_or(0);
   if (own == leaders || own == 0 || leaders == 0) return;
@@ -177,8 +173,7 @@ void Ledger::audit(NodeId node, raft::NodeId member) {
   for (const auto& [group, promise] : promises->second) {
     const auto at = log.groups.find(group);
     const wal::RecoveredGroup found = at == log.groups.end() ? wal::RecoveredGroup{} : at->second;
-    judge(member, group, promise, found.hard_state,
-          std::max(found.last_index, found_[{world_.life_of(node), group}]));
+    judge(member, group, promise, found.hard_state, found.last_index);
     const DurableTail::Group* const followed = durable(node, group);
     if (followed->state != found.hard_state || followed->last != found.last_index) {
       fail("HARNESS: the log of " + of_node(node) + ", " + where(group, found.last_index) +

@@ -70,8 +70,8 @@ class Run {
         ledger_(
             world_, [this](NodeId id) { return nemesis_.is_sound(id); },
             [this](NodeId id) { return nemesis_.must_remember(id); }),
-        clients_(world_, plan, [this](raft::GroupId group) { return ledger_.owed(group); }),
-        visitors_(world_, plan, [this](raft::GroupId group) { return ledger_.owed(group); }),
+        clients_(world_, plan, ledger_),
+        visitors_(world_, plan, ledger_),
         crowds_(world_, plan, ledger_),
         liveness_(world_, plan, nemesis_, ledger_, clients_, founders_) {
     // Oracles first: what they say stands in the watchers' pictures at its moment.

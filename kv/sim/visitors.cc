@@ -95,7 +95,8 @@ Visitors::VisitPtr Visitors::begin_visit(std::size_t visitor, const char* what) 
   visit->who = "visitor " + std::to_string(visitor) + " at " +
                std::to_string(visitors_[visitor].at) + ", " + std::to_string(world_.now().count()) +
                " us";
-  visit->commit_at_begin = commit_(kGroup);
+  visit->begin = world_.now();
+  visit->commit_at_begin = ledger_.owed(kGroup);
   visits_.push_back(visit);
   return visit;
 }
@@ -110,7 +111,8 @@ std::string Visitors::pick_key(raft::Random& random) {
 }
 
 void Visitors::end(std::size_t visitor, const VisitPtr& visit, const std::optional<Error>& error) {
-  visit->commit_at_end = commit_(kGroup);
+  visit->commit_at_begin = ledger_.still_owed(kGroup, visit->begin, visit->commit_at_begin);
+  visit->commit_at_end = ledger_.commit(kGroup);
   if (!error) {
     visit->outcome = VisitOutcome::kYes;
     visitors_[visitor].newest = std::max(visitors_[visitor].newest, visit->revision);
@@ -214,7 +216,7 @@ void Visitors::repeat(std::size_t visitor) {
     if (!done.ok()) return ended(visitor, visit, done);
     visit->outcome = VisitOutcome::kYes;
     visit->revision = (**done.answer).revision;
-    visit->commit_at_end = commit_(kGroup);
+    visit->commit_at_end = ledger_.commit(kGroup);
     repeat_with(visitor, key, options.idempotency_key, **done.answer, value);
   };
 }

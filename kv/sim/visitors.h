@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "kv/sim/ledger.h"
 #include "kv/sim/model.h"
 #include "kv/sim/plan.h"
 #include "kv/sim/world.h"
@@ -18,9 +19,8 @@ namespace cairn::kv::sim {
 
 class Visitors {
  public:
-  using CommitOf = std::function<raft::Index(raft::GroupId)>;
-  Visitors(World& world, const Plan& plan, CommitOf commit)
-      : world_(world), plan_(plan), commit_(std::move(commit)) {}
+  Visitors(World& world, const Plan& plan, const Ledger& ledger)
+      : world_(world), plan_(plan), ledger_(ledger) {}
   Visitors(const Visitors&) = delete;
   Visitors& operator=(const Visitors&) = delete;
 
@@ -38,6 +38,7 @@ class Visitors {
     const char* what = "";
     std::string who;                // for people
     std::vector<std::string> puts;  // values, each written once: all of them or none
+    Time begin{0};
     raft::Index commit_at_begin = 0, commit_at_end = 0;
     bool fresh = true;      // sees all that was committed before it began
     Revision revision = 0;  // of a yes
@@ -98,7 +99,7 @@ class Visitors {
 
   World& world_;
   const Plan& plan_;
-  CommitOf commit_;
+  const Ledger& ledger_;
   std::vector<Visitor> visitors_;
   std::vector<VisitPtr> visits_;
   std::uint64_t values_ = 0;

@@ -137,6 +137,7 @@ void Crowd::close(Actor& actor, Span& span, const std::optional<Error>& error,
                   const std::vector<Errc>& refusals) {
   using Kind = ClientEvent::Kind;
   span.end = world().now();
+  span.commit_at_begin = scene_.ledger.still_owed(span.group, span.begin, span.commit_at_begin);
   span.commit_at_end = scene_.ledger.commit(span.group);
   if (!error) return tell(span, Kind::kOk, {});
   tell(span, error->committed == Committed::kNo ? Kind::kRefused : Kind::kUnknown,

@@ -49,7 +49,8 @@ class ListCrowd final : public Crowd {
         if (!each.prefix.starts_with(listing->options.prefix)) continue;
         Span there = span;
         there.group = each.group;
-        there.commit_at_begin = owed.at(each.group);
+        there.commit_at_begin =
+            scene().ledger.still_owed(each.group, span.begin, owed.at(each.group));
         there.commit_at_end = scene().ledger.commit(each.group);
         if (each.group != home.group) reached("list-over-partitions");
         expect_page(listing, each, there, *result);

@@ -1,6 +1,7 @@
 // The oracles of Raft, shown what they must not let pass.
 #include <gmock/gmock.h>
 
+#include "kv/sim/clients.h"
 #include "kv/sim/ledger.h"
 #include "tests/kv/sim/story.h"
 
@@ -105,6 +106,46 @@ TEST_F(SimLedger, OnlyVoterThatServesNoMore_OwesReadsWhatItHasApplied) {
   EXPECT_EQ(ledger_.owed(1), applied + 1) << "another may lead, and answer";
   configures(2, {{2}, {}, {}});
   EXPECT_EQ(ledger_.owed(1), applied);
+}
+
+TEST_F(SimLedger, OnlyVoterThatServesNoMore_OwesWhatAnEarlierLifeApplied) {
+  const raft::Index applied = up().applied;
+  configures(1, {{2}, {}, {}});
+  shows(2, {}, {raft::Role::kLeader, 3, 2, applied + 9, applied + 5, applied + 9});
+  ledger_.on_node({NodeEvent::Kind::kFailed, Time(5), 2, world_.life_of(2), Time(0), "its disk"});
+  EXPECT_EQ(ledger_.owed(1), applied + 5);
+}
+
+TEST_F(SimLedger, OnlyVoterThatResignsDuringACall_OwesItWhatWasApplied) {
+  const GroupEvent::State leads{raft::Role::kLeader, 3, 2, 9, 8, 9};
+  const GroupEvent::State resigned{raft::Role::kFollower, 3, 0, 9, 8, 9};
+  configures(1, {{1, 2}, {}, {}});
+  shows(2, leads, resigned);
+  EXPECT_EQ(ledger_.still_owed(1, Time(0), 9), 9u) << "another may have applied it, and answered";
+  configures(2, {{2}, {}, {}});
+  shows(2, leads, resigned);  // at 1 us
+  EXPECT_EQ(ledger_.still_owed(1, Time(0), 9), 8u);
+  EXPECT_EQ(ledger_.still_owed(1, Time(0), 7), 7u);
+  EXPECT_EQ(ledger_.still_owed(1, Time(2), 9), 9u) << "this call began afterwards";
+}
+
+/// The database of such a node may hold entries that its replica has not counted as applied yet.
+TEST_F(SimLedger, OnlyVoterThatServesNoMore_MayAnswerWithAllThatIsCommitted) {
+  (void)up();
+  configures(1, {{2}, {}, {}});
+  shows(2, {}, leader(3, 10'000, 10'000));
+  ledger_.on_node({NodeEvent::Kind::kFailed, Time(5), 2, world_.life_of(2), Time(0), "its disk"});
+  const Plan plan = *draw_plan({.seed = 1, .profile = "small"});
+  Clients clients(world_, plan, ledger_);
+  clients.begin();
+  world_.run_for(std::chrono::milliseconds{300});
+  clients.stop();
+  ASSERT_TRUE(world_.run_until([&] { return clients.idle(); }, std::chrono::seconds{10}));
+  ASSERT_THAT(clients.seen(), testing::Not(IsEmpty()));
+  for (const auto& seen : clients.seen()) {
+    EXPECT_LT(seen->commit_at_begin, 10'000u);
+    EXPECT_EQ(seen->commit_at_end, 10'000u);
+  }
 }
 
 TEST_F(SimLedger, SecondVoteOfATerm_IsSeen) {
