@@ -26,6 +26,20 @@ void EventQueue::at(Time when, LifeId life, const char* kind, wal::Task run) {
   std::push_heap(heap_.begin(), heap_.end(), later);
 }
 
+void EventQueue::put_back(Time when, Event event) {
+  at(when, event.life, event.kind, std::move(event.run));
+  std::vector<Key> same;
+  for (const Key& key : heap_) {
+    const Event& other = events_[key.slot];
+    if (other.life == event.life && other.kind == event.kind) same.push_back(key);
+  }
+  std::sort(same.begin(), same.end(), later);  // the latest one first
+  auto own = std::find_if(same.begin(), same.end(),
+                          [this](const Key& key) { return key.sequence == sequence_; });
+  for (; own + 1 != same.end(); ++own)
+    std::swap(events_[own->slot].run, events_[(own + 1)->slot].run);
+}
+
 Event EventQueue::pop() {
   if (heap_.empty()) throw std::logic_error("sim: pop from an empty event queue");
   std::pop_heap(heap_.begin(), heap_.end(), later);

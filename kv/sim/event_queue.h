@@ -32,6 +32,9 @@ class EventQueue {
   [[nodiscard]] Time now() const { return now_; }
   /// Not earlier than now.
   void at(Time when, LifeId life, const char* kind, wal::Task run);
+  /// Takes a popped event back, to happen at `when`. Events of its life and kind keep their order:
+  /// it takes the first of their moments, and each one that is due before `when` takes the next.
+  void put_back(Time when, Event event);
   [[nodiscard]] bool empty() const { return heap_.empty(); }
   [[nodiscard]] Time next() const { return heap_.front().at; }
   /// The earliest event; time moves on to it.

@@ -310,7 +310,11 @@ bool World::put_off(Event& event, Life* life) {
   for (SimExecutor* e : {&life->home, &life->log, &life->apply, &life->read}) {
     e->stall_until(life->paused_slot);
   }
-  queue_.at(life->paused_slot, event.life, event.kind, std::move(event.run));
+  if (life->is_task(event)) {
+    queue_.put_back(life->paused_slot, std::move(event));  // an executor keeps its tasks' order
+  } else {
+    queue_.at(life->paused_slot, event.life, event.kind, std::move(event.run));
+  }
   return true;
 }
 

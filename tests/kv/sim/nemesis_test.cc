@@ -3,6 +3,8 @@
 
 #include <gmock/gmock.h>
 
+#include <algorithm>
+
 #include "tests/kv/sim/story.h"
 
 namespace cairn::kv::sim {
@@ -85,6 +87,27 @@ TEST_F(SimNemesis, FaultThatFoundNoVictimForLong_GoesOnAtItsOwnPace) {
   story.world.start_all();
   story.world.run_for(std::chrono::minutes{20});
   EXPECT_NEAR(static_cast<double>(nemesis.fired().at(Fault::kPause)), 110, 30);
+}
+
+TEST(SimPause, ThatIsProlonged_KeepsTheOrderOfANodesTasks) {
+  Story story(1, 1);
+  ASSERT_TRUE(story.up());
+  std::vector<int> ran;
+  const auto post = [&](int number) {
+    (void)story.world.call<bool>(1, [&ran, number](Node&, const Callback<bool>& done) {
+      ran.push_back(number);
+      done(true);
+    });
+  };
+  story.world.pause(1, seconds{1});
+  for (int number = 0; number < 100; ++number) post(number);
+  story.world.run_for(milliseconds{500});
+  story.world.pause(1, seconds{2});
+  story.world.run_for(milliseconds{500} + Time(50));  // half of them have been put off again
+  post(100);
+  story.world.run_for(seconds{3});
+  EXPECT_EQ(ran.size(), 101u);
+  EXPECT_TRUE(std::is_sorted(ran.begin(), ran.end())) << testing::PrintToString(ran);
 }
 
 }  // namespace
