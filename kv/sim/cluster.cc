@@ -1,9 +1,13 @@
 #include "cairn/kv/sim/cluster.h"
 
+#include <algorithm>
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
+#include <set>
 #include <string>
+#include <type_traits>
 #include <utility>
 
 #include "cairn/kv/driver.h"
@@ -20,6 +24,31 @@ namespace ks = kv::sim;
 
 constexpr Duration kCallMax =
     std::chrono::minutes{11};  // above every timeout that may be asked for
+constexpr Duration kCalmWaitMax = std::chrono::hours{25};
+/// Longer spans are refused, so that adding them to the time cannot overflow.
+constexpr Duration kTroubleSpanMax = std::chrono::years{1000};
+
+kv::Result<void> check_trouble(const Trouble& trouble) {
+  const auto bad = [](const char* what) { return kv::Error(kv::Errc::kBadRequest, what); };
+  const auto within = [](Duration span, Duration least) {
+    return span >= least && span <= kTroubleSpanMax;
+  };
+  const bool strength_fits = trouble.strength >= 0.001 && trouble.strength <= 10;  // not NaN
+  if (!strength_fits) return bad("Trouble::strength must be between 0.001 and 10");
+  if (!within(trouble.spell, Duration(1)))
+    return bad("Trouble::spell must be positive and at most 1000 years");
+  if (!within(trouble.calm, Duration(0)))
+    return bad("Trouble::calm must be between zero and 1000 years");
+  if (!within(trouble.wait_max, Duration(1)))
+    return bad("Trouble::wait_max must be positive and at most 1000 years");
+  return {};
+}
+
+kv::Error time_is_over(kv::Committed committed) {
+  return kv::Error(kv::Errc::kTimeout,
+                   "virtual time has reached Cluster::Settings::time_max: end the test or raise it",
+                   committed);
+}
 
 ks::Plan plan_of(std::uint64_t seed, const Cluster::Settings& settings) {
   ks::RunRequest request;
@@ -29,8 +58,11 @@ ks::Plan plan_of(std::uint64_t seed, const Cluster::Settings& settings) {
   // Damage is left out: what became of a program's data would depend on who was hurt. So are
   // changes of members: the program knows its nodes by their ids, and asks them afterwards.
   std::erase_if(plan.faults, [](const auto& fault) {
-    return ks::damages(fault.first) || ks::is_operators(fault.first);
+    return ks::damages(fault.first) || ks::is_operators(fault.first) ||
+           fault.first == ks::Fault::kClockEdge;  // strikes only before the first start
   });
+  // A program that asks for trouble gets some, whatever the seed has drawn.
+  if (plan.faults.empty()) plan.faults[ks::Fault::kKill] = std::chrono::seconds{1};
   return plan;
 }
 
@@ -53,11 +85,24 @@ ks::WorldOptions world_options(std::uint64_t seed, const Cluster::Settings& sett
 struct DriverStage {
   ks::World* world = nullptr;  // null once the cluster is destroyed
   raft::Random random;
-  int time_passes = 0;  // calls on the stack that let time pass
+  Duration time_max{0};
+  std::optional<Trouble> trouble{};  // from begin_trouble() to end_trouble(), calm spells included
+  Duration longest_timer{0};         // of those that were set since the last plain call began
+  int time_passes = 0;               // calls on the stack that let time pass
+
+  [[nodiscard]] bool out_of_time() const { return world->now() >= time_max; }
+  /// Cuts `span` to the virtual time that is left.
+  [[nodiscard]] Duration bounded(Duration span) const {
+    return out_of_time() ? Duration(0) : std::min(span, time_max - world->now());
+  }
+  bool run_until(const std::function<bool()>& predicate, Duration span) {
+    if (out_of_time()) return predicate();
+    return pass_time([&] { return world->run_until(predicate, bounded(span)); });
+  }
 
   /// Runs something that lets time pass, during which no callback may wait.
   template <class Pass>
-  auto pass_time(Pass pass) {
+  std::invoke_result_t<Pass> pass_time(Pass pass) {
     struct Counted {
       int& count;
       ~Counted() { --count; }
@@ -106,6 +151,7 @@ class NodeDriver final : public kv::Driver {
 
   void after(Duration delay, kv::Callback<void>&& done) override {
     if (stage_->world == nullptr) return done(gone());
+    stage_->longest_timer = std::max(stage_->longest_timer, delay);
     stage_->world->at(now() + delay, [done = std::move(done)] { done({}); });
   }
   Duration now() const override { return stage_->world ? stage_->world->now() : kAfterTheEnd; }
@@ -118,17 +164,23 @@ class NodeDriver final : public kv::Driver {
     if (stage_->world == nullptr) return gone();
     if (stage_->time_passes > 0)
       return kv::Error(kv::Errc::kBadRequest, "a plain call cannot wait in a callback: use async_");
+    if (stage_->out_of_time()) return time_is_over(kv::Committed::kNo);
     const auto woken = std::make_shared<bool>(false);
+    stage_->longest_timer = Duration(0);
     begin([woken] { *woken = true; });
-    if (stage_->pass_time(
-            [&] { return stage_->world->run_until([&] { return *woken; }, kWaitMax); }))
-      return {};
-    return kv::Error(kv::Errc::kTimeout, "a day of virtual time passed without an answer",
+    const Duration slept = std::min(stage_->longest_timer, kTroubleSpanMax);
+    const bool troubled = stage_->trouble.has_value();
+    const Duration bound = troubled ? stage_->trouble->wait_max + slept : kCalmWaitMax;
+    if (stage_->run_until([&] { return *woken; }, bound)) return {};
+    if (stage_->out_of_time()) return time_is_over(kv::Committed::kUnknown);
+    return kv::Error(kv::Errc::kTimeout,
+                     troubled ? "no answer within Trouble::wait_max of virtual time: give the call "
+                                "a bound of its own, or raise that one"
+                              : "a day of virtual time passed without an answer",
                      kv::Committed::kUnknown);
   }
 
  private:
-  static constexpr Duration kWaitMax = std::chrono::hours{25};
   static constexpr Duration kAfterTheEnd = std::chrono::years{1000};
 
   static kv::Error gone() { return kv::Error(kv::Errc::kShuttingDown, "the cluster is destroyed"); }
@@ -161,7 +213,8 @@ struct Cluster::Impl {
         ledger(
             world, [](ks::NodeId) { return true; }, [](ks::NodeId) { return true; }),
         random(world.random("program")),
-        stage(std::make_shared<DriverStage>(DriverStage{&world, world.random("calls")})) {
+        stage(std::make_shared<DriverStage>(
+            DriverStage{&world, world.random("calls"), settings.time_max})) {
     world.observe(&ledger);
     world.observe(&nemesis);
   }
@@ -169,13 +222,32 @@ struct Cluster::Impl {
   Impl(const Impl&) = delete;
   Impl& operator=(const Impl&) = delete;
 
-  bool run_until(const std::function<bool()>& predicate, Duration span) {
-    return stage->pass_time([&] { return world.run_until(predicate, span); });
+  void begin_spell(const Trouble& trouble) {
+    nemesis.begin();
+    if (trouble.calm == Duration(0)) return;
+    world.at(world.now() + trouble.spell, [this, trouble, own = troubles] {
+      if (own == troubles) begin_calm(trouble);
+    });
+  }
+
+  void begin_calm(const Trouble& trouble) {
+    heal();
+    world.at(world.now() + trouble.calm, [this, trouble, own = troubles] {
+      if (own == troubles) begin_spell(trouble);
+    });
+  }
+
+  void heal() {
+    std::set<ks::NodeId> all;
+    for (ks::NodeId id = 1; id <= world.nodes(); ++id) all.insert(id);
+    nemesis.end();
+    nemesis.heal(all, true);
   }
 
   template <class T>
   kv::Result<T> wait(const ks::CallPtr<T>& call) {
-    if (run_until([&] { return call->done(); }, kCallMax)) return *call->answer;
+    if (stage->run_until([&] { return call->done(); }, kCallMax)) return *call->answer;
+    if (stage->out_of_time()) return time_is_over(kv::Committed::kUnknown);
     world.fail("a call had no answer");
     return kv::Error(kv::Errc::kInternal, "no answer", kv::Committed::kUnknown);
   }
@@ -192,6 +264,7 @@ struct Cluster::Impl {
   raft::Random random;
   std::shared_ptr<DriverStage> stage;
   std::map<std::uint64_t, kv::KeyValue> nodes;
+  std::uint64_t troubles = 0;  // begun or ended so far: the spells of an earlier one do not go on
 };
 
 Cluster::Cluster(std::uint64_t seed) : Cluster(seed, Settings{}) {}
@@ -206,11 +279,15 @@ Cluster& Cluster::operator=(Cluster&&) noexcept = default;
 Duration Cluster::now() const {
   return impl_->world.now();
 }
+bool Cluster::out_of_time() const {
+  return impl_->stage->out_of_time();
+}
 void Cluster::run_for(Duration span) {
-  impl_->stage->pass_time([&] { impl_->world.run_for(span); });
+  if (out_of_time()) return;
+  impl_->stage->pass_time([&] { impl_->world.run_for(impl_->stage->bounded(span)); });
 }
 bool Cluster::run_until(const std::function<bool()>& predicate, Duration span) {
-  return impl_->run_until(predicate, span);
+  return impl_->stage->run_until(predicate, span);
 }
 void Cluster::at(Duration when, std::function<void()> act) {
   impl_->world.at(when, std::move(act));
@@ -223,12 +300,13 @@ std::uint64_t Cluster::random() {
 
 bool Cluster::start(Duration span) {
   impl_->world.start_all();
-  return impl_->run_until([this] { return impl_->world.all_ready(); }, span);
+  return impl_->stage->run_until([this] { return impl_->world.all_ready(); }, span);
 }
 bool Cluster::running(std::uint64_t node) const {
   return impl_->world.running(node);
 }
 void Cluster::stop(std::uint64_t node) {
+  if (out_of_time()) return kill(node);  // an orderly stop takes time
   impl_->stage->pass_time([&] { impl_->world.stop(node); });
 }
 void Cluster::kill(std::uint64_t node) {
@@ -264,15 +342,25 @@ void Cluster::heal_all() {
   impl_->world.network().unclog_all();
 }
 
+// --- trouble
+
 void Cluster::begin_trouble() {
-  impl_->nemesis.begin();
+  (void)begin_trouble(Trouble{});  // the defaults are in range
+}
+
+kv::Result<void> Cluster::begin_trouble(const Trouble& trouble) {
+  if (auto fits = check_trouble(trouble); !fits) return fits;
+  ++impl_->troubles;
+  impl_->stage->trouble = trouble;
+  impl_->nemesis.set_strength(trouble.strength);
+  impl_->begin_spell(trouble);
+  return {};
 }
 
 void Cluster::end_trouble() {
-  std::set<ks::NodeId> all;
-  for (ks::NodeId id = 1; id <= impl_->world.nodes(); ++id) all.insert(id);
-  impl_->nemesis.end();
-  impl_->nemesis.heal(all, true);
+  ++impl_->troubles;
+  impl_->stage->trouble.reset();
+  impl_->heal();
 }
 
 // --- calls

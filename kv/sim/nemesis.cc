@@ -1,6 +1,7 @@
 #include "kv/sim/nemesis.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace cairn::kv::sim {
 
@@ -27,9 +28,11 @@ void Nemesis::prepare() {
 }
 
 void Nemesis::begin() {
+  ended_ = false;
   for (const auto& [fault, s] : streams_) {
-    if (fault != Fault::kClockEdge) schedule(fault);
+    if (fault != Fault::kClockEdge && !s.scheduled) schedule(fault);
   }
+  if (std::exchange(begun_, true)) return;
   const auto any = [this](const std::function<bool(Fault)>& of) {
     return std::any_of(streams_.begin(), streams_.end(),
                        [&](const auto& s) { return of(s.first); });
@@ -39,6 +42,11 @@ void Nemesis::begin() {
     return damages(f) || f == Fault::kReadFails || is_operators(f);
   };
   if (any(concerns_members)) watch_members();
+}
+
+void Nemesis::set_strength(double strength) {
+  for (auto& [fault, s] : streams_)
+    s.mean = s.wait = std::chrono::duration_cast<Time>(plan_.faults.at(fault) / strength);
 }
 
 void Nemesis::make_sure() {
@@ -52,7 +60,9 @@ void Nemesis::make_sure() {
 void Nemesis::schedule(Fault fault) {
   Stream& s = streams_.at(fault);
   const Time pause = span(s.random, s.wait / 5, s.wait * 2);
+  s.scheduled = true;
   world_.at(plan_.at_work(world_.now() + pause), [this, fault, &s] {
+    s.scheduled = false;
     if (ended_) return;
     // What finds no victim now is tried again soon, and then goes on at its own pace.
     const Time least = std::max(Time(50'000), plan_.rest / 64);

@@ -29,7 +29,10 @@ class Nemesis final : public Observer {
 
   /// Before the first start: what holds from the beginning.
   void prepare();
+  /// Faults begin to strike, for the first time or again after end().
   void begin();
+  /// Faults strike so many times as often as the plan says, from their next draw on.
+  void set_strength(double strength);
   /// If nothing has struck yet, something does: a run without a fault proves nothing about them.
   void make_sure();
   /// No new faults. Those that last go on until heal().
@@ -78,6 +81,7 @@ class Nemesis final : public Observer {
     raft::Random random{0};
     Time mean{0};  // between two, as the plan has it
     Time wait{0};  // mean of the next one
+    bool scheduled = false;
   };
 
   void schedule(Fault fault);
@@ -159,6 +163,7 @@ class Nemesis final : public Observer {
   std::map<Fault, Stream> streams_;
   std::map<Fault, std::uint64_t> fired_;
   std::uint64_t last_fault_ = 0;
+  bool begun_ = false;
   bool ended_ = false;
   std::set<NodeId> core_;
   std::set<NodeId> damaged_;

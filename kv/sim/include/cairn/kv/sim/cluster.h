@@ -27,12 +27,31 @@ namespace cairn::sim {
 
 using Duration = std::chrono::microseconds;
 
+/// Trouble comes in spells. Between two of them the cluster is healed and left alone, so that the
+/// program under test gets work done.
+struct Trouble {
+  /// How often faults strike during a spell, as a multiple of the rate that the seed draws: from
+  /// 0.001 to 10.
+  double strength = 1;
+  /// How long faults strike. It must be positive.
+  Duration spell = std::chrono::seconds{4};
+  /// How long no new fault strikes after a spell. It begins as end_trouble() does. Zero means that
+  /// faults strike without a break, which in many seeds leaves the cluster no time to work.
+  Duration calm = std::chrono::seconds{8};
+  /// While trouble is on, a plain call of node() that has no answer after so long fails with
+  /// kTimeout. The length of a sleep() does not count. Without trouble the bound is 25 hours.
+  Duration wait_max = std::chrono::hours{1};
+};
+
 class Cluster {
  public:
   struct Settings {
     std::size_t nodes = 3;  // 1 .. 7, with ids 1 .. nodes
     /// Each node's options before each start, e.g. partitions. Ids and addresses are given.
     std::function<void(kv::Options&)> adjust{};
+    /// Virtual time stops here. From then on run_for() returns at once, run_until() only looks at
+    /// its predicate, and plain calls fail with kTimeout.
+    Duration time_max = Duration::max();
   };
 
   explicit Cluster(std::uint64_t seed);
@@ -43,6 +62,8 @@ class Cluster {
 
   // --- time
   [[nodiscard]] Duration now() const;
+  /// Settings::time_max is reached. A loop that retries or waits should end on this.
+  [[nodiscard]] bool out_of_time() const;
   void run_for(Duration span);
   /// False: `predicate`, looked at after each event, did not come true within `span`.
   bool run_until(const std::function<bool()>& predicate, Duration span);
@@ -72,8 +93,13 @@ class Cluster {
 
   // --- trouble, drawn from the seed: nodes die, sleep and run slowly, links break, clocks jump,
   // disks fail and fill up. No data is damaged, and the members stay who they are.
+  /// Begins with a spell of the default Trouble.
   void begin_trouble();
-  /// All is healed and runs again.
+  /// Takes the place of any trouble that is on. Fails with kBadRequest, and changes nothing, if a
+  /// field is out of its range.
+  kv::Result<void> begin_trouble(const Trouble& trouble);
+  /// Heals all links and disks and starts all nodes, also those that the program has cut or
+  /// stopped. A pause or a hanging disk ends by itself within four seconds.
   void end_trouble();
 
   /// Returns a node as a program sees a Store or a Client, with every call of theirs. A plain call
