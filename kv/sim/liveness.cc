@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "kv/cluster/identity/identity.h"
+#include "kv/cluster/placement/cluster_record.h"
 #include "kv/cluster/placement/member.h"
 
 namespace cairn::kv::sim {
@@ -17,6 +19,32 @@ constexpr Time kServesWithin = milliseconds{600} * 40;
 constexpr Time kConvergesWithin = milliseconds{600} * 100;
 /// A healed majority that stands still keeps its leaders for so long.
 constexpr Time kStaysLedFor = milliseconds{600} * 4;
+
+/// Returns the members of `core` whose directory knows none of its other members: all peers in its
+/// cluster record have been removed or replaced since. A node trusts no stranger, so such a member
+/// never hears of a newer record.
+std::vector<NodeId> stranded_members(World& world, const std::set<NodeId>& core) {
+  std::map<NodeId, ClusterRecord> records;
+  ClusterRecord newest;
+  for (const NodeId id : core) {
+    if (!world.running(id)) continue;
+    const ClusterRecord& record = records[id] =
+        Identity::remains(world.disk(id), world.options_of(id).data_dir).record;
+    if (record.epoch > newest.epoch) newest = record;
+  }
+  std::vector<NodeId> stranded;
+  for (const auto& [id, record] : records) {
+    if (record.epoch == 0 || record.epoch == newest.epoch || newest.node(id) == nullptr) continue;
+    const auto is_still_a_peer = [&, self = id](const ClusterNode& known) {
+      const ClusterNode* const now = newest.node(known.id);
+      return known.id != self && core.contains(known.id) && now != nullptr &&
+             now->incarnation == known.incarnation;
+    };
+    if (std::none_of(record.nodes.begin(), record.nodes.end(), is_still_a_peer))
+      stranded.push_back(id);
+  }
+  return stranded;
+}
 
 }  // namespace
 
@@ -105,6 +133,11 @@ void Liveness::serve(raft::GroupId group) {
   }
 }
 
+void Liveness::await_done() {
+  const Time deadline = world_.now() + kConvergesWithin;
+  while (!done() && world_.now() < deadline && go_on()) world_.run_for(milliseconds{200});
+}
+
 void Liveness::quiesce() {
   clients_.stop();
   if (!world_.run_until([&] { return clients_.idle(); }, seconds{20})) {
@@ -115,8 +148,13 @@ void Liveness::quiesce() {
     ledger_.compare_digests();
     return;
   }
-  const Time deadline = world_.now() + kConvergesWithin;
-  while (!done() && world_.now() < deadline && go_on()) world_.run_for(milliseconds{200});
+  await_done();
+  if (go_on() && !done()) {
+    // The documented remedy for a stranded member is an empty directory, and it must work.
+    const std::vector<NodeId> stranded = stranded_members(world_, core_);
+    for (const NodeId id : stranded) nemesis_.start_empty(id);
+    if (!stranded.empty()) await_done();
+  }
   if (go_on() && converged() && !members_stand()) {
     world_.fail("MEMBERS: a change of members has not ended after " +
                 std::to_string(kConvergesWithin.count() / 1000) +
@@ -231,7 +269,9 @@ bool Liveness::converged() {
       if (roster.wanted[group - 1].contains(id) && !has) return false;
     }
     for (const Node::GroupStatus& g : groups) {
-      const bool wanted = g.group == 0 || roster.wanted[g.group - 1].contains(id);
+      // In a larger cluster the metadata group leaves nodes behind as a partition does.
+      const bool wanted = g.group == 0 ? roster.nodes.size() <= kMetadataMembersMax
+                                       : roster.wanted[g.group - 1].contains(id);
       if (!wanted && has_left(g.group, g.member)) continue;
       const auto [at, first] = applied.emplace(g.group, g.applied);
       if (at->second != g.applied || g.applied != g.commit || g.applied != g.last) return false;

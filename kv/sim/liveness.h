@@ -61,6 +61,7 @@ class Liveness {
   [[nodiscard]] NodeId may_be_deaf(NodeId leader) const;
   void stays_led();
   [[nodiscard]] bool done() { return converged() && members_stand(); }
+  void await_done();
   [[nodiscard]] bool has_left(raft::GroupId group, raft::NodeId member) const;
   [[nodiscard]] bool converged();
   [[nodiscard]] bool members_stand();

@@ -44,6 +44,8 @@ class Nemesis final : public Observer {
   /// Leaves nodes outside the core in a lasting plight. True: in the same one towards each of the
   /// core, so that none of them can lead whom a part of the core does not hear.
   bool break_for_good(const std::set<NodeId>& core);
+  /// As an operator would, ends the node, empties its directory and starts it again.
+  void start_empty(NodeId node);
 
   [[nodiscard]] const std::map<Fault, std::uint64_t>& fired() const { return fired_; }
   [[nodiscard]] const std::set<NodeId>& damaged() const { return damaged_; }

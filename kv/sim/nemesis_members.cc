@@ -132,6 +132,12 @@ bool Nemesis::add_again(const Roster& roster, raft::Random& random) {
   return true;
 }
 
+void Nemesis::start_empty(NodeId node) {
+  world_.crash(node, CrashKind::kProcess);
+  world_.wipe(node);
+  start(node);
+}
+
 /// Where nodes may be damaged as well, no group gets smaller than it was founded.
 std::size_t Nemesis::fewest_members() const {
   const bool damaging = std::any_of(plan_.faults.begin(), plan_.faults.end(),
