@@ -34,7 +34,9 @@ class Session final : public Connection,
   /// Serves the connection or, if there are `too_many`, says so and closes it.
   void start(net::Socket socket, bool too_many, std::shared_ptr<net::TlsContext> tls);
   /// Of a connection with TLS: says whether it is open and its handshake is not done.
-  [[nodiscard]] bool in_handshake() const { return !closed_ && stream_.tls() == nullptr; }
+  [[nodiscard]] bool in_handshake() const {
+    return !closed_ && stream_.uses_tls() && stream_.tls() == nullptr;
+  }
 
   void answer(std::uint64_t id, Response&& response) override;
   std::optional<std::stop_token> begin_wait(std::uint64_t id) override;

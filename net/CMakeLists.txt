@@ -7,7 +7,7 @@ cairn_includes_xxhash(frame.cc)
 target_link_libraries(cairn_net_frame PUBLIC Boost::headers)
 
 # TLS without a socket. OpenSSL stays inside.
-cairn_library(net_tls tls_context.cc tls_session.cc)
+cairn_library(net_tls tls_context.cc tls_names.cc tls_pem.cc tls_session.cc tls_trust.cc)
 target_link_libraries(cairn_net_tls PUBLIC Boost::headers PRIVATE OpenSSL::SSL)
 
 # The real loop and its sockets. A simulated node never calls them.

@@ -4,7 +4,6 @@
 #include <map>
 #include <set>
 #include <utility>
-#include <vector>
 
 #include "net/address.h"
 #include "net/frame_stream.h"
@@ -33,7 +32,7 @@ class AsioTransport::Impl : public std::enable_shared_from_this<Impl> {
 
   ConnectionId dial(const std::string& address) {
     const Connection& connection = add(true);
-    connection.stream->dial(address, tls_);
+    connection.stream->dial(address, tls_ && tls_->settings().dials_plain ? nullptr : tls_);
     return connection.id;
   }
 
@@ -69,13 +68,12 @@ class AsioTransport::Impl : public std::enable_shared_from_this<Impl> {
   bool speaks_for(ConnectionId id, std::uint64_t node, const std::string& address) {
     if (!tls_) return true;
     const Connection* const connection = find(id);
-    const TlsSession* const session = connection != nullptr ? connection->stream->tls() : nullptr;
+    if (connection == nullptr) return false;
+    // Only a node that is turning TLS on or off has connections without it.
+    if (!connection->stream->uses_tls()) return true;
+    const TlsSession* const session = connection->stream->tls();
     const auto at = parse_dialable(address);
-    if (session == nullptr || !at || !session->peer_names_host(at->host)) return false;
-    // Several nodes may share a host, so a certificate can name the id as well.
-    std::vector<std::string> nodes = session->peer_uris();
-    std::erase_if(nodes, [](const std::string& uri) { return !uri.starts_with(kNodeUriPrefix); });
-    return nodes.empty() || std::find(nodes.begin(), nodes.end(), node_uri(node)) != nodes.end();
+    return session != nullptr && at && session->peer_speaks_for(node, at->host);
   }
 
   void stop() {

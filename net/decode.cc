@@ -75,6 +75,7 @@ bool decode(schema::Hello::Reader from, const FrameHeader& header, Hello& to) {
   to.wall_ms = from.getWallMs();
   to.record_epoch = from.getRecordEpoch();
   to.rejoin = from.getRejoin();
+  to.access_control = from.getAccessControl();
   return decode_boots(from, to) && decode(from.getFounding(), to.founding) &&
          decode_address(from.getHttp(), to.http) && decode_address(from.getClient(), to.client);
 }
@@ -85,6 +86,7 @@ bool decode(schema::HelloReply::Reader from, const FrameHeader&, HelloReply& to)
   to.verdict = static_cast<HelloReply::Verdict>(verdict);
   to.protocol = from.getProtocol();
   to.successor = from.getSuccessor();
+  to.access_control = from.getAccessControl();
   return true;
 }
 

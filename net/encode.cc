@@ -110,6 +110,7 @@ void encode(const Hello& m, const Envelope& e, std::string& out) {
     root.setWallMs(m.wall_ms);
     root.setRecordEpoch(m.record_epoch);
     root.setRejoin(m.rejoin);
+    root.setAccessControl(m.access_control);
     set_bytes(m.client, [&](auto data) { root.setClient(data); });
   });
 }
@@ -119,6 +120,7 @@ void encode(const HelloReply& m, const Envelope& e, std::string& out) {
     root.setVerdict(static_cast<schema::Verdict>(m.verdict));
     root.setProtocol(m.protocol);
     root.setSuccessor(m.successor);
+    root.setAccessControl(m.access_control);
   });
 }
 

@@ -43,6 +43,7 @@ class FrameStream final : private Stream::Owner, public std::enable_shared_from_
   /// Starts by connecting to "host:port". Frames that are queued meanwhile leave afterwards.
   void dial(const std::string& address, std::shared_ptr<TlsContext> tls = {});
   [[nodiscard]] const TlsSession* tls() const { return stream_.tls(); }
+  [[nodiscard]] bool uses_tls() const { return stream_.uses_tls(); }
   void allow_frames(std::size_t bytes_max) { reader_.allow_frames(bytes_max); }
   [[nodiscard]] const Socket& socket() const { return stream_.socket(); }
   void prioritise() { stream_.prioritise(); }

@@ -25,6 +25,7 @@ struct Hello {
   recordEpoch @12 :UInt64;
   rejoin @13 :Bool;
   client @14 :Data;
+  accessControl @15 :Bool;
 }
 
 enum Channel {
@@ -56,6 +57,7 @@ struct HelloReply {
   verdict @0 :Verdict;
   protocol @1 :UInt16;
   successor @2 :UInt64;
+  accessControl @3 :Bool;
 }
 
 enum Verdict {

@@ -138,7 +138,7 @@ void PeerSet::Impl::on_hello_reply(Link& link, const HelloReply& reply, std::uin
     return go_up_if_agreed(id);
   }
   if (link.dialled) peers.at(link.peer).lines[slot(link.channel)].backoff = options.backoff_max;
-  const PeerRefusal refusal{reply.verdict, theirs, reply.successor};
+  const PeerRefusal refusal{reply.verdict, theirs, reply.successor, reply.access_control};
   emit([from = link.peer, refusal](PeerEvents& e) { e.on_refused(from, refusal); });
   drop(id);
 }

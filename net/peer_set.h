@@ -21,6 +21,7 @@ struct PeerRefusal {
   HelloReply::Verdict verdict = HelloReply::Verdict::kBusy;
   std::uint64_t cluster_id = 0;  // that the peer belongs to; 0: none
   std::uint64_t successor = 0;   // HelloReply::successor
+  bool access_control = false;   // HelloReply::access_control
   friend bool operator==(const PeerRefusal&, const PeerRefusal&) = default;
 };
 

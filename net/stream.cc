@@ -47,6 +47,7 @@ void Stream::adopt(Socket socket, const std::shared_ptr<void>& holder,
   if (!watch(std::move(socket))) return fail_soon("closed");
   state_ = State::kConnected;
   if (!tls) return;
+  may_be_plain_ = tls->settings().accepts_plain;
   tls_ = std::make_unique<TlsLayer>(*this, std::move(tls), "");
   tls_->begin();
 }
@@ -112,10 +113,23 @@ void Stream::announce_connected() {
   owner_.on_connected();
 }
 
+/// The byte stays in the socket, for whoever reads next.
+void Stream::choose_by_first_byte() {
+  char first = 0;
+  const ssize_t got = ::recv(socket_.descriptor(), &first, 1, MSG_PEEK | MSG_DONTWAIT);
+  if (got < 0 && errno == EAGAIN) {
+    readable_ = end_seen_ = false;
+    return;
+  }
+  may_be_plain_ = false;
+  if (got == 1 && first != kTlsHandshakeRecord) std::exchange(tls_, nullptr)->step_aside();
+}
+
 void Stream::on_ready(Poller::Ready ready) {
   readable_ = readable_ || ready.read;
   end_seen_ = end_seen_ || ready.end;
   if (state_ == State::kDialling) return finish_connect();
+  if (may_be_plain_ && readable_) choose_by_first_byte();
   if (awaits_room_ && ready.write) submit_send();
   submit_receive();
 }
@@ -246,6 +260,7 @@ void Stream::close() noexcept {
   state_ = State::kClosed;
   unsent_ = 0;
   dial_.reset();
+  plain_count_.reset();
   drop_socket();
 }
 

@@ -51,7 +51,8 @@ class Stream final : private Poller::Watcher {
   Stream& operator=(const Stream&) = delete;
 
   /// Starts on an accepted socket. `holder` is the object that this stream is a member of.
-  /// With `tls`, the first bytes pass once the handshake is done; the owner bounds that time.
+  /// With `tls`, the first bytes pass once the handshake is done; the owner bounds that time. If
+  /// the context accepts plain connections too, the other end's first byte decides.
   void adopt(Socket socket, const std::shared_ptr<void>& holder,
              std::shared_ptr<TlsContext> tls = {});
   /// Starts by connecting to "host:port". The addresses of a name are tried in turn.
@@ -59,6 +60,8 @@ class Stream final : private Poller::Watcher {
             std::shared_ptr<TlsContext> tls = {});
   /// Tells of the other end's certificate. It is null without TLS, and during the handshake.
   [[nodiscard]] const TlsSession* tls() const;
+  /// It is true also while an accepted connection has not shown yet whether it speaks TLS.
+  [[nodiscard]] bool uses_tls() const { return tls_ != nullptr; }
   [[nodiscard]] bool connected() const { return state_ == State::kConnected; }
   /// Gives access to the options of a connected stream's socket.
   [[nodiscard]] const Socket& socket() const { return socket_; }
@@ -104,6 +107,7 @@ class Stream final : private Poller::Watcher {
   void connect_to_next(boost::system::error_code last_error);
   void finish_connect();
   void announce_connected();
+  void choose_by_first_byte();
   void receive_from_socket(std::span<char> space);
   void send_to_socket(std::span<std::string> pieces);
   void request_turn_end();
@@ -121,6 +125,8 @@ class Stream final : private Poller::Watcher {
   Socket socket_;
   std::unique_ptr<Dial> dial_;
   std::unique_ptr<TlsLayer> tls_;
+  bool may_be_plain_ = false;          // The first byte has not come yet.
+  std::shared_ptr<void> plain_count_;  // See TlsContext::count_plain_connection().
 
   std::span<char> space_;           // It is empty while no receive() is under way.
   bool receive_submitted_ = false;  // The poller has the call.

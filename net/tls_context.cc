@@ -1,96 +1,35 @@
 #include "net/tls_context.h"
 
 #include <openssl/err.h>
-#include <openssl/pem.h>
 #include <openssl/ssl.h>
+#include <openssl/x509v3.h>
 
 #include <algorithm>
 #include <array>
 #include <boost/throw_exception.hpp>
-#include <cerrno>
-#include <cstdio>
-#include <ctime>
 #include <stdexcept>
-#include <string_view>
-#include <system_error>
 #include <utility>
+#include <vector>
 
+#include "net/tls_names.h"
+#include "net/tls_pem.h"
 #include "net/tls_session.h"
+#include "net/tls_trust.h"
 
 namespace cairn::net {
 namespace {
 
-using WallTime = std::chrono::system_clock::time_point;
-
-constexpr std::size_t kPemBytesMax = 4u << 20;
 constexpr std::size_t kTicketsMax = 1024;
 constexpr std::size_t kBuffersLentMax = 512;  // of 33 KiB each
 constexpr const char* kTls12Ciphers = "ECDHE+AESGCM:ECDHE+CHACHA20";
 constexpr const char* kTls13Ciphers =
     "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256";
 
-/// A file's text, which is wiped afterwards because it may hold a key.
-class PemFile {
- public:
-  explicit PemFile(const std::string& path) : path_(path) {
-    if (path.empty()) return;
-    if (path.find("-----BEGIN") != std::string::npos) {
-      error_ = "the text of a certificate or key was given where the name of its file belongs";
-      return;
-    }
-    const std::unique_ptr<std::FILE, int (*)(std::FILE*)> file(std::fopen(path.c_str(), "re"),
-                                                               std::fclose);
-    std::array<char, 8192> piece{};
-    // Neither a buffer of stdio nor a string that grows may leave a copy of a key behind.
-    if (file) std::setvbuf(file.get(), nullptr, _IONBF, 0);
-    text_.reserve(4 * piece.size());
-    while (file && text_.size() <= kPemBytesMax) {
-      const std::size_t got = std::fread(piece.data(), 1, piece.size(), file.get());
-      if (got == 0) break;
-      text_.append(piece.data(), got);
-    }
-    if (!file || std::ferror(file.get()) != 0)
-      error_ = says("cannot be read: " + std::generic_category().message(errno));
-    OPENSSL_cleanse(piece.data(), piece.size());
-  }
-  ~PemFile() { OPENSSL_cleanse(text_.data(), text_.size()); }
-  PemFile(const PemFile&) = delete;
-  PemFile& operator=(const PemFile&) = delete;
-
-  [[nodiscard]] bool given() const { return !path_.empty(); }
-  [[nodiscard]] const std::string& path() const { return path_; }
-  [[nodiscard]] const std::string& error() const { return error_; }
-  [[nodiscard]] std::string says(const std::string& what) const { return path_ + " " + what; }
-  [[nodiscard]] std::unique_ptr<BIO, int (*)(BIO*)> open() const {
-    return {BIO_new_mem_buf(text_.data(), static_cast<int>(text_.size())), BIO_free};
-  }
-  [[nodiscard]] std::string digest() const {
-    std::string digest(SHA256_DIGEST_LENGTH, '\0');
-    EVP_Digest(text_.data(), text_.size(), reinterpret_cast<unsigned char*>(digest.data()), nullptr,
-               EVP_sha256(), nullptr);
-    return digest + error_;
-  }
-
- private:
-  std::string path_, text_, error_;
-};
-
-/// Without this OpenSSL would ask for a passphrase on the terminal.
-int no_passphrase(char* /*buffer*/, int /*size*/, int /*writing*/, void* /*data*/) {
-  return -1;
-}
-
-WallTime end_of(const X509* certificate) {
-  std::tm parts{};
-  ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &parts);
-  constexpr std::time_t kLatest = 9'000'000'000;  // The clock's nanoseconds end in the year 2262.
-  return std::chrono::system_clock::from_time_t(std::min(::timegm(&parts), kLatest));
-}
-
 /// An OpenSSL context while it is made. Its functions return what is wrong, or nothing.
 struct ContextDraft {
   std::shared_ptr<SSL_CTX> context{SSL_CTX_new(TLS_method()), SSL_CTX_free};
-  std::optional<WallTime> expires;
+  std::shared_ptr<TlsTrust> trust;  // null without a CA file
+  std::vector<Certificate> chain;   // this end's own certificate comes first
 
   void set_rules(const TlsContext::Settings& settings) const {
     const TlsRole role = settings.role;
@@ -117,44 +56,92 @@ struct ContextDraft {
     SSL_CTX_sess_set_new_cb(c, TlsSession::on_ticket);
   }
 
+  /// An expired certificate of the chain is left out, since the other end may have another way to
+  /// an authority. There is none if no valid certificate has signed this end's own.
+  bool drop_expired_from_chain() {
+    const Certificate own = chain.front();
+    const auto is_issuer = [&own](const Certificate& one) { return has_signed(one, own); };
+    const auto is_valid_issuer = [&](const Certificate& one) {
+      return is_issuer(one) && !has_expired(one);
+    };
+    const bool issuer_expired =
+        std::ranges::any_of(chain, is_issuer) && std::ranges::none_of(chain, is_valid_issuer) &&
+        (!trust || std::ranges::none_of(trust->certificates(), is_valid_issuer));
+    std::erase_if(chain, has_expired);
+    return !has_expired(own) && !issuer_expired;
+  }
+
   std::string use_certificate(const PemFile& cert, const PemFile& key) {
-    const auto source = cert.open();
-    bool first = true;
-    while (X509* const read = PEM_read_bio_X509(source.get(), nullptr, no_passphrase, nullptr)) {
-      const std::unique_ptr<X509, void (*)(X509*)> one(read, X509_free);
-      expires = std::min(expires.value_or(WallTime::max()), end_of(read));
-      if (ASN1_TIME_cmp_time_t(X509_get0_notAfter(read), std::time(nullptr)) < 0)
-        return cert.says("has a certificate that has expired: make a new one");
-      if (std::exchange(first, false) ? SSL_CTX_use_certificate(context.get(), read) != 1
-                                      : SSL_CTX_add1_chain_cert(context.get(), read) != 1)
-        return cert.says("has a certificate whose key or signature is too weak");
-    }
-    if (first) return cert.says("has no certificate in PEM form");
-    const std::unique_ptr<EVP_PKEY, void (*)(EVP_PKEY*)> secret(
-        PEM_read_bio_PrivateKey(key.open().get(), nullptr, no_passphrase, nullptr), EVP_PKEY_free);
-    if (!secret) return key.says("has no private key in PEM form, or one with a passphrase");
-    if (X509_check_private_key(SSL_CTX_get0_certificate(context.get()), secret.get()) != 1 ||
-        SSL_CTX_use_PrivateKey(context.get(), secret.get()) != 1)
-      return key.says("is not the key of the certificate in " + cert.path());
+    PemFile::Contents read = cert.contents();
+    if (!read.error.empty()) return read.error;
+    chain = std::move(read.certificates);
+    const PrivateKey secret = key.private_key();
+    if (!secret) return key.says("has no private key in PEM or DER form, or one with a passphrase");
+    const auto own = std::ranges::find_if(chain, [&secret](const Certificate& one) {
+      return X509_check_private_key(one.get(), secret.get()) == 1;
+    });
+    if (own == chain.end()) return key.says("is not the key of the certificate in " + cert.path());
+    std::rotate(chain.begin(), own, own + 1);
+    if (!drop_expired_from_chain())
+      return cert.says("has a certificate that has expired: make a new one");
+    const auto is_added = [this](const Certificate& one) {
+      return SSL_CTX_add1_chain_cert(context.get(), one.get()) == 1;
+    };
+    if (SSL_CTX_use_certificate(context.get(), chain.front().get()) != 1 ||
+        SSL_CTX_use_PrivateKey(context.get(), secret.get()) != 1 ||
+        !std::all_of(chain.begin() + 1, chain.end(), is_added))
+      return cert.says("has a certificate whose key or signature is too weak");
     return {};
   }
 
-  std::string trust(const PemFile& ca) {
-    X509_STORE* const store = SSL_CTX_get_cert_store(context.get());
-    auto* const all = PEM_X509_INFO_read_bio(ca.open().get(), nullptr, no_passphrase, nullptr);
-    std::optional<WallTime> last;
-    for (int i = 0; i < sk_X509_INFO_num(all); ++i) {
-      const X509_INFO* const info = sk_X509_INFO_value(all, i);
-      if (info->x509 != nullptr && X509_STORE_add_cert(store, info->x509) == 1) {
-        SSL_CTX_add_client_CA(context.get(), info->x509);
-        last = std::max(last.value_or(WallTime::min()), end_of(info->x509));
-      }
-      if (info->crl != nullptr && X509_STORE_add_crl(store, info->crl) == 1)
-        X509_STORE_set_flags(store, X509_V_FLAG_CRL_CHECK);
-    }
-    sk_X509_INFO_pop_free(all, X509_INFO_free);
-    if (!last) return ca.says("has no certificate in PEM form");
-    expires = std::min(expires.value_or(*last), *last);
+  std::string use_authorities(const PemFile& ca) {
+    PemFile::Contents read = ca.contents();
+    if (!read.error.empty()) return read.error;
+    trust = std::make_shared<TlsTrust>(std::move(read));
+    // The context refers to the trust, so whoever keeps the one keeps the other.
+    SSL_CTX* const plain = context.get();
+    context = std::shared_ptr<SSL_CTX>(plain, [owner = context, kept = trust](SSL_CTX*) {});
+    return trust->install(plain) ? "" : ca.says("has a certificate that OpenSSL does not take");
+  }
+
+  [[nodiscard]] WallTime begins() const {
+    return chain.empty() ? WallTime() : wall_time_of(X509_get0_notBefore(chain.front().get()));
+  }
+
+  [[nodiscard]] std::optional<WallTime> expires() const {
+    std::optional<WallTime> first = trust ? std::optional(trust->first_end()) : std::nullopt;
+    for (const Certificate& one : chain)
+      first = std::min(first.value_or(WallTime::max()), end_of(one));
+    return first;
+  }
+
+  [[nodiscard]] std::string own_digest() const {
+    std::string digest(EVP_MAX_MD_SIZE, '\0');
+    if (!chain.empty())
+      X509_digest(chain.front().get(), EVP_sha256(),
+                  reinterpret_cast<unsigned char*>(digest.data()), nullptr);
+    return digest;
+  }
+
+  /// Says why the other end would refuse this node's certificate, as far as it can be told here.
+  [[nodiscard]] std::string flaw(const TlsContext::Settings& settings) const {
+    if (settings.role == TlsRole::kClient) return {};
+    X509* const own = chain.front().get();
+    const auto says = [&settings](const std::string& what) {
+      return settings.files.cert + " has a certificate that " + what;
+    };
+    if (begins() > std::chrono::system_clock::now()) return says("is not valid yet");
+    if (X509_check_purpose(own, X509_PURPOSE_SSL_SERVER, 0) != 1)
+      return says("lacks serverAuth, which a node needs");
+    if (settings.node == 0) return {};
+    if (X509_check_purpose(own, X509_PURPOSE_SSL_CLIENT, 0) != 1)
+      return says("lacks clientAuth, which a node needs to dial its peers");
+    if (!may_speak_for(own, settings.node))
+      return says("is for another node than node " + std::to_string(settings.node));
+    if (!settings.host.empty() && !names_host(own, settings.host))
+      return says("does not name this node's host " + settings.host);
+    if (settings.signed_by_ca && trust && !trust->vouches_for(chain))
+      return says("no valid authority of " + settings.files.ca + " has signed");
     return {};
   }
 
@@ -169,11 +156,13 @@ struct ContextDraft {
     if (role == TlsRole::kPeer && !ca.given())
       return "peers need the certificate of the authority that signed theirs";
     set_rules(settings);
-    if (cert.given())
-      if (std::string wrong = use_certificate(cert, key); !wrong.empty()) return wrong;
-    if (ca.given()) return trust(ca);
-    if (role == TlsRole::kClient) SSL_CTX_set_default_verify_paths(context.get());
-    return {};
+    if (ca.given()) {
+      if (std::string wrong = use_authorities(ca); !wrong.empty()) return wrong;
+    } else if (role == TlsRole::kClient) {
+      SSL_CTX_set_default_verify_paths(context.get());
+      X509_STORE_set_flags(SSL_CTX_get_cert_store(context.get()), X509_V_FLAG_PARTIAL_CHAIN);
+    }
+    return cert.given() ? use_certificate(cert, key) : "";
   }
 };
 
@@ -196,28 +185,53 @@ boost::system::result<std::shared_ptr<TlsContext>, TlsLoadError> TlsContext::loa
 bool TlsContext::reload() {
   const PemFile cert(settings_.files.cert), key(settings_.files.key), ca(settings_.files.ca);
   const std::string fingerprint = cert.digest() + key.digest() + ca.digest();
-  if (const std::lock_guard lock(mutex_); std::exchange(fingerprint_, fingerprint) == fingerprint)
+  const WallTime now = std::chrono::system_clock::now();
+  if (const std::lock_guard lock(mutex_);
+      std::exchange(fingerprint_, fingerprint) == fingerprint && now < read_again_at_)
     return false;
   ContextDraft draft;
-  const std::string wrong = draft.fill(settings_, cert, key, ca);
+  std::string wrong = draft.fill(settings_, cert, key, ca);
+  const std::string flaw = wrong.empty() ? draft.flaw(settings_) : "";
+  const std::string own_digest = draft.own_digest();
+  const auto expires = draft.expires();
+  const bool ca_ends_first = draft.trust && expires == draft.trust->first_end();
+  const auto lists_expire = draft.trust ? draft.trust->first_list_end() : std::nullopt;
   ERR_clear_error();
   const std::lock_guard lock(mutex_);
+  read_again_at_ = draft.begins() > now ? draft.begins() : WallTime::max();
+  // A renewal must not make things worse. A CA file that changes alone is always taken, since it
+  // may withdraw trust.
+  if (!flaw.empty() && current_ && own_digest != own_digest_ && flaw != status_.flaw) wrong = flaw;
   status_.reload_error = wrong;
   if (!wrong.empty()) return true;
   if (current_) ++status_.reloads;
   current_ = std::move(draft.context);
-  status_.expires = draft.expires;
+  own_digest_ = own_digest;
+  status_.flaw = flaw;
+  status_.expires = expires;
+  status_.first_to_expire = ca_ends_first ? settings_.files.ca : settings_.files.cert;
+  status_.revocation_list_expires = lists_expire;
   tickets_.clear();
   return true;
 }
 
-TlsStatus TlsContext::status() const {
+std::shared_ptr<void> TlsContext::count_plain_connection() {
+  ++*open_plain_;
   const std::lock_guard lock(mutex_);
-  return status_;
+  ++status_.plain_connections;
+  return {open_plain_.get(), [open = open_plain_](void*) { --*open; }};
 }
 
-ssl_st* TlsContext::new_connection(const std::string& address) {
+TlsStatus TlsContext::status() const {
   const std::lock_guard lock(mutex_);
+  TlsStatus status = status_;
+  status.open_plain_connections = *open_plain_;
+  return status;
+}
+
+ssl_st* TlsContext::new_connection(const std::string& address, std::shared_ptr<ssl_ctx_st>& rules) {
+  const std::lock_guard lock(mutex_);
+  rules = current_;
   SSL* const ssl = SSL_new(current_.get());
   const auto ticket = tickets_.find(address);
   if (ssl == nullptr || ticket == tickets_.end()) return ssl;

@@ -3,6 +3,7 @@
 // All functions may be called on any thread.
 #pragma once
 
+#include <atomic>
 #include <boost/system/result.hpp>
 #include <chrono>
 #include <cstddef>
@@ -49,13 +50,22 @@ enum class TlsRole {
 };
 
 struct TlsStatus {
-  /// When the first of this end's own certificates, or the last of its authorities, ends.
+  /// When the first of this end's own certificates, or of the authorities that it trusts, ends.
   std::optional<std::chrono::system_clock::time_point> expires{};
   std::uint64_t reloads = 0;
   /// Why the files as they are now cannot be used; the earlier ones are still in force then.
   std::string reload_error{};
   std::uint64_t full_handshakes = 0, resumed_handshakes = 0;
   std::map<std::string, std::uint64_t> failures{};  // by the words of net/tls_failures.h
+  /// When the first revocation list runs out. Its authority's certificates are refused from then
+  /// on.
+  std::optional<std::chrono::system_clock::time_point> revocation_list_expires{};
+  /// The file that `expires` comes from.
+  std::string first_to_expire{};
+  /// Why the other end is likely to refuse the certificate that is in force.
+  std::string flaw{};
+  /// Accepted without TLS: since the start, and those that are still open.
+  std::uint64_t plain_connections = 0, open_plain_connections = 0;
 };
 
 class TlsContext {
@@ -67,22 +77,37 @@ class TlsContext {
     std::string answer_to_plain_http{};
     /// A server refuses clients that show no certificate.
     bool requires_certificate = false;
+    /// The node whose peers see this certificate, or 0, and the host that they dial, if it is
+    /// known.
+    std::uint64_t node = 0;
+    std::string host{};
+    /// The certificate must come from an authority of this end's own CA file.
+    bool signed_by_ca = false;
+    /// While a cluster turns TLS on or off: connections without it are accepted too, and peers are
+    /// dialled without it.
+    bool accepts_plain = false;
+    bool dials_plain = false;
   };
 
   [[nodiscard]] static boost::system::result<std::shared_ptr<TlsContext>, TlsLoadError> load(
       Settings settings);
 
   /// Reads the files again, and uses them for new connections if they have changed and fit together
-  /// (hazard A13). Connections that exist go on. Returns whether status() has news about that.
+  /// (hazard A13). A new certificate with a flaw is not used. Connections that exist go on. Returns
+  /// whether status() has news about that.
   bool reload();
   [[nodiscard]] TlsStatus status() const;
   [[nodiscard]] const Settings& settings() const { return settings_; }
+  /// Counts a connection without TLS as open until the result is dropped.
+  [[nodiscard]] std::shared_ptr<void> count_plain_connection();
 
  private:
   friend class TlsSession;
   explicit TlsContext(Settings settings) : settings_(std::move(settings)) {}
-  /// Offers the last ticket of `address` unless that is empty.
-  [[nodiscard]] ssl_st* new_connection(const std::string& address);
+  /// Offers the last ticket of `address` unless that is empty. The caller keeps `rules` for as long
+  /// as the connection, since its handshake refers to them.
+  [[nodiscard]] ssl_st* new_connection(const std::string& address,
+                                       std::shared_ptr<ssl_ctx_st>& rules);
   void keep_ticket(const std::string& address, ssl_session_st* ticket);
   void count_handshake(bool resumed);
   void count_failure(const char* reason);
@@ -93,7 +118,11 @@ class TlsContext {
   const Settings settings_;
   mutable std::mutex mutex_;
   std::shared_ptr<ssl_ctx_st> current_;
-  std::string fingerprint_;  // of the files as they were last read
+  std::string fingerprint_;                              // of the files as they were last read
+  std::chrono::system_clock::time_point read_again_at_;  // when their certificate becomes valid
+  std::string own_digest_;                               // of the certificate in force
+  const std::shared_ptr<std::atomic<std::uint64_t>> open_plain_ =
+      std::make_shared<std::atomic<std::uint64_t>>(0);
   std::map<std::string, std::shared_ptr<ssl_session_st>> tickets_;
   TlsStatus status_;
   std::size_t buffers_lent_ = 0;

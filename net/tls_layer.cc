@@ -15,9 +15,8 @@ constexpr std::size_t kTlsOutputKept = 16u << 10;
 
 /// Says whether these bytes are the beginning of a handshake record, and not yet all of it.
 bool is_partial_hello(std::string_view bytes) {
-  constexpr char kHandshakeRecord = 22;
   constexpr std::size_t kHeaderBytes = 5, kRecordBytesMax = 16u << 10;
-  if (bytes.front() != kHandshakeRecord) return false;
+  if (bytes.front() != kTlsHandshakeRecord) return false;
   if (bytes.size() < kHeaderBytes) return true;
   const std::size_t length =
       256u * static_cast<unsigned char>(bytes[3]) + static_cast<unsigned char>(bytes[4]);
@@ -35,6 +34,15 @@ void TlsLayer::begin() {
   if (address_.empty()) return read_wire();
   shared_->session.emplace(context_, address_).handshake();
   after_handshake_step();
+}
+
+void TlsLayer::step_aside() {
+  stream_.plain_count_ = context_->count_plain_connection();
+  stream_.receive_from_socket(space_);
+  if (!pieces_.empty())
+    stream_.send_to_socket(pieces_);
+  else if (ending_)
+    stream_.socket_.end_output();
 }
 
 /// Anybody can make a server compute, so that must not delay Raft's timers (hazard O4). Peers

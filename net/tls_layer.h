@@ -15,6 +15,9 @@
 
 namespace cairn::net {
 
+/// The first byte of every TLS connection. No frame and no HTTP request begins with it.
+inline constexpr char kTlsHandshakeRecord = 22;
+
 class TlsLayer {
  public:
   /// `address` is the one that was dialled, or empty for an accepted connection.
@@ -22,6 +25,9 @@ class TlsLayer {
 
   /// The socket is connected.
   void begin();
+  /// The other end speaks no TLS, and nothing has been read yet. Gives the stream what its owner
+  /// has asked for so far.
+  void step_aside();
   /// Returns null until the handshake is done.
   [[nodiscard]] const TlsSession* session() const { return ready_ ? &*shared_->session : nullptr; }
   /// Returns why the connection failed, if TLS was the cause, and `otherwise` if not.

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "net/address.h"
+#include "net/tls_names.h"
 
 namespace cairn::net {
 namespace {
@@ -74,18 +75,6 @@ const char* reason_of_error(int error) {
   }
 }
 
-/// A host counts only among the alternative names. The common name is a user's (hazard A6).
-constexpr unsigned kHostRules =
-    X509_CHECK_FLAG_NEVER_CHECK_SUBJECT | X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS;
-
-bool expect_host(SSL* ssl, const std::string& host) {
-  X509_VERIFY_PARAM* const rules = SSL_get0_param(ssl);
-  if (X509_VERIFY_PARAM_set1_ip_asc(rules, host.c_str()) == 1) return true;
-  X509_VERIFY_PARAM_set_hostflags(rules, kHostRules);
-  return X509_VERIFY_PARAM_set1_host(rules, host.data(), host.size()) == 1 &&
-         SSL_set_tlsext_host_name(ssl, host.c_str()) == 1;
-}
-
 long on_wire_control(BIO* /*wire*/, int command, long /*number*/, void* /*data*/) {
   return command == BIO_CTRL_FLUSH ? 1 : 0;
 }
@@ -95,7 +84,7 @@ long on_wire_control(BIO* /*wire*/, int command, long /*number*/, void* /*data*/
 TlsSession::TlsSession(std::shared_ptr<TlsContext> context, std::string address)
     : context_(std::move(context)),
       address_(std::move(address)),
-      ssl_(context_->new_connection(address_)) {
+      ssl_(context_->new_connection(address_, rules_)) {
   static BIO_METHOD* const method = [] {
     BIO_METHOD* const made = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "cairn");
     if (made == nullptr) return made;
@@ -226,30 +215,9 @@ void TlsSession::fail(const char* reason) {
   context_->count_failure(reason);
 }
 
-bool TlsSession::peer_names_host(const std::string& host) const {
+bool TlsSession::peer_speaks_for(std::uint64_t node, const std::string& host) const {
   X509* const shown = established_ ? SSL_get0_peer_certificate(ssl_) : nullptr;
-  if (shown == nullptr || host.empty()) return false;
-  constexpr int kNoAddress = -2;
-  const int as_address = X509_check_ip_asc(shown, host.c_str(), 0);
-  if (as_address != kNoAddress) return as_address == 1;
-  return X509_check_host(shown, host.data(), host.size(), kHostRules, nullptr) == 1;
-}
-
-std::vector<std::string> TlsSession::peer_uris() const {
-  const X509* const shown = established_ ? SSL_get0_peer_certificate(ssl_) : nullptr;
-  if (shown == nullptr) return {};
-  const std::unique_ptr<GENERAL_NAMES, void (*)(GENERAL_NAMES*)> names(
-      static_cast<GENERAL_NAMES*>(X509_get_ext_d2i(shown, NID_subject_alt_name, nullptr, nullptr)),
-      GENERAL_NAMES_free);
-  std::vector<std::string> uris;
-  for (int i = 0; i < sk_GENERAL_NAME_num(names.get()); ++i) {
-    const GENERAL_NAME* const name = sk_GENERAL_NAME_value(names.get(), i);
-    if (name->type != GEN_URI) continue;
-    const ASN1_STRING* const uri = name->d.uniformResourceIdentifier;
-    uris.emplace_back(reinterpret_cast<const char*>(ASN1_STRING_get0_data(uri)),
-                      ASN1_STRING_length(uri));
-  }
-  return uris;
+  return shown != nullptr && names_host(shown, host) && may_speak_for(shown, node);
 }
 
 std::string TlsSession::peer_common_name() const {

@@ -3,11 +3,11 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <span>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "net/tls_context.h"
 
@@ -49,10 +49,8 @@ class TlsSession {
 
   // These speak of the certificate that the other end showed, once the session is established.
 
-  /// Says whether it lists this host name or IP address among its alternative names.
-  [[nodiscard]] bool peer_names_host(const std::string& host) const;
-  /// Returns the URIs among its alternative names.
-  [[nodiscard]] std::vector<std::string> peer_uris() const;
+  /// Says whether it names this host and, since several nodes may share one, no other node's id.
+  [[nodiscard]] bool peer_speaks_for(std::uint64_t node, const std::string& host) const;
   /// Returns its subject's one common name; empty if there is no certificate, or no such name.
   [[nodiscard]] std::string peer_common_name() const;
 
@@ -69,6 +67,7 @@ class TlsSession {
 
   const std::shared_ptr<TlsContext> context_;
   const std::string address_;
+  std::shared_ptr<ssl_ctx_st> rules_;
   ssl_st* const ssl_;
   std::string_view input_;
   std::string output_;

@@ -84,6 +84,8 @@ struct Hello {
   /// rolled back. Asks to come back as a new member.
   bool rejoin = false;
   std::string client;  // advertised native door, may be empty
+  /// Access control is on in the sender's cluster. A node that waits to join learns it so.
+  bool access_control = false;
 };
 
 /// Says yes or why not; a refused connection is closed after it.
@@ -101,6 +103,7 @@ struct HelloReply {
   /// The cluster that goes on in place of the receiver's (`kvctl recover`), without the receiver;
   /// 0: none.
   std::uint64_t successor = 0;
+  bool access_control = false;  // as in Hello, which a refusal may come without
 };
 
 struct GroupMessage {

@@ -153,6 +153,26 @@ TEST_F(Tls, Certificate_OfAnotherHost_IsRefused_AndBothEndsSayWhy) {
   EXPECT_TRUE(told.wait("server tls_ours_refused"));
 }
 
+TEST_F(Tls, Host_IsTheSame_InAnyCase_AndWithALastDot) {
+  const auto reaches = [this](const std::string& named, const std::string& dialled) {
+    issue("far", {.use = Use::kNode, .name = "far", .hosts = {named}}, &authority);
+    TlsSession acceptor(context(TlsRole::kServer, "far"));
+    TlsSession dialler(context(TlsRole::kClient, ""), "[" + dialled + "]:1");
+    dialler.handshake();
+    acceptor.feed(dialler.output());
+    acceptor.handshake();
+    dialler.feed(acceptor.output());
+    dialler.handshake();
+    return dialler.established() && dialler.peer_speaks_for(1, dialled);
+  };
+  EXPECT_TRUE(reaches("db.example", "DB.Example."));
+  EXPECT_TRUE(reaches("db.example.", "db.example"));
+  EXPECT_TRUE(reaches("*.db.example", "one.db.example."));
+  EXPECT_TRUE(reaches("fe80::1", "FE80:0::1%eth0"));
+  EXPECT_FALSE(reaches("db.example", "db."));
+  EXPECT_FALSE(reaches("db.example", "."));
+}
+
 TEST_F(Tls, Peer_WithAForeignOrSelfSignedOrNoCertificate_IsRefused_AndBothEndsSayWhy) {
   const CertifiedKey foreign = issue("other", {.use = Use::kAuthority, .name = "other"}, nullptr);
   issue("foreign", {.use = Use::kNode, .name = "foreign"}, &foreign);

@@ -1,0 +1,47 @@
+// Whom a CA file trusts, and whom its revocation lists shut out. Private to net/tls_*.
+//
+// Any certificate of the file may end a chain, as with curl. But where the file also has its
+// issuer the chain goes on to that one, so that a root can revoke an intermediate authority.
+#pragma once
+
+#include <openssl/ssl.h>
+
+#include <optional>
+#include <vector>
+
+#include "net/tls_pem.h"
+
+namespace cairn::net {
+
+class TlsTrust {
+ public:
+  explicit TlsTrust(PemFile::Contents file);
+  TlsTrust(const TlsTrust&) = delete;
+  TlsTrust& operator=(const TlsTrust&) = delete;
+  ~TlsTrust() = default;
+
+  /// Makes the context verify by this file. This object must outlive all handshakes of it.
+  [[nodiscard]] bool install(SSL_CTX* context);
+  /// Says whether an authority of the file stands behind the first certificate of `chain`. It does
+  /// not look at revocations.
+  [[nodiscard]] bool vouches_for(const std::vector<Certificate>& chain) const;
+
+  [[nodiscard]] const std::vector<Certificate>& certificates() const { return file_.certificates; }
+  /// Returns when the first authority ends. One that was renewed with its name and key counts once.
+  [[nodiscard]] WallTime first_end() const;
+  /// Returns when the first authority's newest revocation list runs out, if any does.
+  [[nodiscard]] std::optional<WallTime> first_list_end() const;
+
+ private:
+  static int verify_chain(X509_STORE_CTX* check, void* trust);
+  [[nodiscard]] bool add_anchors(X509_STORE* store) const;
+  /// Runs `check` with `known` added to the certificates that the other end has sent.
+  [[nodiscard]] static int verify_with(X509_STORE_CTX* check,
+                                       const std::vector<Certificate>& known);
+
+  const PemFile::Contents file_;
+  std::vector<Certificate> anchors_;
+  std::vector<Certificate> intermediates_;  // their issuers are in the file too
+};
+
+}  // namespace cairn::net
