@@ -10,6 +10,7 @@
 #include <cstring>
 #include <filesystem>
 #include <optional>
+#include <random>
 #include <string>
 #include <system_error>
 #include <vector>
@@ -51,7 +52,9 @@ bool replace_file(const std::string& path, const std::string& text, mode_t mode)
 
 void add_host(CertificateWish& wish, const std::string& address) {
   const auto with_port = net::parse_host_port(address);
-  const std::string host = with_port ? with_port->host : address;
+  std::string host = with_port ? with_port->host : address;
+  if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
+  if (host.ends_with('.')) host.pop_back();  // Clients compare names without it.
   wish.hosts.push_back(host);
   if (host == "127.0.0.1") wish.hosts.emplace_back("localhost");
   if (host == "localhost") wish.hosts.emplace_back("127.0.0.1");
@@ -79,13 +82,25 @@ std::optional<std::vector<WantedCertificate>> wanted_for_nodes(const Context& co
   return nodes;
 }
 
+/// Programs find an authority's revocation list by its name, so no two may have the same.
+std::string new_authority_name() {
+  std::random_device random;
+  std::string name = "Cairn CA ";
+  for (int digit = 0; digit < 12; ++digit) name += "0123456789abcdef"[random() % 16];
+  return name;
+}
+
 std::optional<std::vector<WantedCertificate>> wanted_certificates(const Context& context) {
   const std::vector<std::string>& words = context.arguments;
   if (words[0] == "node") return wanted_for_nodes(context);
   std::vector<WantedCertificate> wanted;
   if (words[0] == "ca" && words.size() == 1)
-    wanted.push_back(
-        {"ca", {CertificateWish::Use::kAuthority, "Cairn CA", {}, {}, std::chrono::days{3650}}});
+    wanted.push_back({"ca",
+                      {CertificateWish::Use::kAuthority,
+                       new_authority_name(),
+                       {},
+                       {},
+                       std::chrono::days{3650}}});
   for (std::size_t i = 1; i < words.size() && words[0] == "user"; ++i) {
     if (words[i] == "ca" || words[i].find('/') != std::string::npos) return std::nullopt;
     wanted.push_back({words[i], {.name = words[i]}});

@@ -21,11 +21,24 @@ int refuse_passphrase(char* /*buffer*/, int /*size*/, int /*writing*/, void* /*d
   return -1;
 }
 
-template <class T>
-Owned<T> from_pem(const std::string& text, T* (*read)(BIO*, T**, pem_password_cb*, void*),
-                  void (*release)(T*)) {
-  const Owned<BIO> source(BIO_new_mem_buf(text.data(), static_cast<int>(text.size())), BIO_vfree);
-  return {read(source.get(), nullptr, refuse_passphrase, nullptr), release};
+Owned<BIO> pem_source(const std::string& text) {
+  return {BIO_new_mem_buf(text.data(), static_cast<int>(text.size())), BIO_vfree};
+}
+
+/// While the authority is changed, its file holds the certificates of two.
+Owned<X509> certificate_of_key(const std::string& text, const EVP_PKEY* key) {
+  const Owned<BIO> source = pem_source(text);
+  for (;;) {
+    Owned<X509> one(PEM_read_bio_X509_AUX(source.get(), nullptr, refuse_passphrase, nullptr),
+                    X509_free);
+    if (!one || X509_check_private_key(one.get(), key) == 1) return one;
+  }
+}
+
+/// Edwards curves bring their own digest.
+bool sign_certificate(X509* certificate, EVP_PKEY* key) {
+  const bool is_edwards = EVP_PKEY_is_a(key, "ED25519") == 1 || EVP_PKEY_is_a(key, "ED448") == 1;
+  return X509_sign(certificate, key, is_edwards ? nullptr : EVP_sha256()) != 0;
 }
 
 template <class Write>
@@ -99,12 +112,13 @@ std::optional<CertifiedKey> make_certificate(const CertificateWish& wish,
   Owned<X509> issuer(nullptr, X509_free);
   Owned<EVP_PKEY> issuer_key(nullptr, EVP_PKEY_free);
   if (authority != nullptr) {
-    issuer = from_pem(authority->certificate, PEM_read_bio_X509, X509_free);
-    issuer_key = from_pem(authority->key, PEM_read_bio_PrivateKey, EVP_PKEY_free);
-    if (!issuer || X509_check_ca(issuer.get()) == 0)
-      return refuse("the authority's certificate is not that of an authority, in PEM form");
-    if (!issuer_key || X509_check_private_key(issuer.get(), issuer_key.get()) != 1)
+    issuer_key.reset(PEM_read_bio_PrivateKey(pem_source(authority->key).get(), nullptr,
+                                             refuse_passphrase, nullptr));
+    if (issuer_key) issuer = certificate_of_key(authority->certificate, issuer_key.get());
+    if (!issuer)
       return refuse("the authority's key does not fit its certificate, or has a passphrase");
+    if (X509_check_ca(issuer.get()) == 0)
+      return refuse("the authority's certificate is not that of an authority, in PEM form");
   }
   X509* const signer = issuer ? issuer.get() : made.get();
   const Owned<X509_NAME> subject(X509_NAME_new(), X509_NAME_free);
@@ -121,7 +135,7 @@ std::optional<CertifiedKey> make_certificate(const CertificateWish& wish,
       X509_set_issuer_name(made.get(), X509_get_subject_name(signer)) != 1 ||
       !set_serial_and_times(made.get(), wish.valid_for) ||
       !add_uses(made.get(), signer, wish.use) ||
-      X509_sign(made.get(), issuer_key ? issuer_key.get() : key.get(), EVP_sha256()) == 0)
+      !sign_certificate(made.get(), issuer_key ? issuer_key.get() : key.get()))
     return refuse("OpenSSL could not sign the certificate");
   return CertifiedKey{
       to_pem([&](BIO* out) { return PEM_write_bio_X509(out, made.get()); }), to_pem([&](BIO* out) {

@@ -1,11 +1,30 @@
 #include "tools/lib/tls_flags.h"
 
+#include <cstddef>
 #include <filesystem>
 #include <memory>
+#include <system_error>
 
+#include "tools/lib/read_file.h"
 #include "tools/lib/secrets.h"
 
 namespace cairn::tools {
+namespace {
+
+/// The key is in the certificate's name with .key or else, as with curl, in the same file.
+std::string usual_key_of(const std::string& cert) {
+  constexpr std::size_t kCertificateBytesMax = 4u << 20;
+  std::string beside = std::filesystem::path(cert).replace_extension(".key");
+  std::error_code unknown;
+  if (std::filesystem::exists(credential_path(beside), unknown) ||
+      !std::filesystem::is_regular_file(credential_path(cert), unknown))
+    return beside;
+  std::string why;
+  const auto text = read_file(credential_path(cert), kCertificateBytesMax, why);
+  return text && text->find("PRIVATE KEY-----") != std::string::npos ? cert : beside;
+}
+
+}  // namespace
 
 std::vector<Setting> tls_flags() {
   const auto file = [](const char* name, const char* help) {
@@ -25,8 +44,7 @@ net::TlsFiles tls_files(const Settings& settings) {
   // The --key of `kvctl watch` is a switch of its own.
   if (settings.given("key") && settings.words_of_flag("--key") == 2)
     files.key = settings.text("key");
-  if (files.key.empty() && !files.cert.empty())
-    files.key = std::filesystem::path(files.cert).replace_extension(".key");
+  if (files.key.empty() && !files.cert.empty()) files.key = usual_key_of(files.cert);
   return {credential_path(files.cert), credential_path(files.key), credential_path(files.ca)};
 }
 
