@@ -45,6 +45,13 @@ void append_led(std::string& out, const kv::LedPartition& led) {
   out += '}';
 }
 
+void append_warning(std::string& out, const kv::NodeWarning& warning) {
+  out += "{\"text\":";
+  append_json_string(out, warning.text);
+  append_flag(out, "urgent", warning.urgent);
+  out += '}';
+}
+
 void append_disk(std::string& out, const kv::DiskStatus& disk) {
   out += "{\"free_bytes\":";
   append_number_string(out, disk.free_bytes);
@@ -105,6 +112,8 @@ std::string render_status(const kv::NodeStatus& status) {
   append_number(out, status.feature_level);
   out += ",\"feature_level_offered\":";
   append_number(out, status.feature_level_offered);
+  if (!status.warnings.empty())
+    append_array(out += ",\"warnings\":", status.warnings, append_warning);
   out += "}\n";
   return out;
 }

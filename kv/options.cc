@@ -115,6 +115,24 @@ std::optional<Error> wrong_identity(const Options& o) {
   return std::nullopt;
 }
 
+std::optional<Error> wrong_tls_modes(const Options& o) {
+  const bool plain_peers = o.peer_tls_mode != TlsMode::kRequire;
+  const bool plain_clients = o.client_tls_mode != TlsMode::kRequire;
+  if (plain_peers && !o.peer_tls.given()) return wrong("peer_tls_mode", "needs peer_tls");
+  if (plain_clients && !o.client_tls.given()) return wrong("client_tls_mode", "needs client_tls");
+  if (plain_clients && o.require_client_certificate)
+    return wrong("require_client_certificate", "cannot hold while clients may come without TLS");
+  const auto is_exposed = [](const std::string& listen) {
+    const auto address = net::parse_dialable(listen);
+    return address && !is_loopback(address->host);
+  };
+  if (!o.insecure &&
+      ((plain_peers && is_exposed(o.peer)) || (plain_clients && is_exposed(o.client))))
+    return wrong("insecure",
+                 "a port beyond loopback takes connections without TLS: set insecure to allow it");
+  return std::nullopt;
+}
+
 std::optional<Error> wrong_numbers(const Options& o) {
   struct Field {
     std::string_view name;
@@ -226,6 +244,7 @@ std::optional<LogLine::Level> log_level_named(std::string_view name) {
 
 Result<void> validate(const Options& options) {
   if (auto error = wrong_identity(options)) return *error;
+  if (auto error = wrong_tls_modes(options)) return *error;
   if (auto error = wrong_numbers(options)) return *error;
   if (auto error = wrong_limits(options.limits)) return *error;
   return {};

@@ -324,8 +324,11 @@ NodeStatus Store::status() const {
   NodeStatus stopped;
   stopped.node = node_id();
   stopped.not_ready = {"the store has stopped"};
-  return impl_->look(std::move(stopped),
-                     [this](const Node& node) { return node.status(impl_->who); });
+  return impl_->look(std::move(stopped), [this](const Node& node) {
+    NodeStatus status = node.status(impl_->who);
+    if (node.may_inspect(impl_->who)) impl_->host->certificates().add_warnings(status.warnings);
+    return status;
+  });
 }
 
 std::vector<SlowRequest> Store::slow_requests() const {
@@ -354,6 +357,10 @@ void Store::async_compact(Callback<CompactResult> done) {
 
 void Store::set_log_level(LogLine::Level least) {
   if (impl_->owns_host() || permits(Permission::kAdminister)) impl_->host->set_log_level(least);
+}
+
+void Store::reload_files() {
+  if (impl_->owns_host() || permits(Permission::kAdminister)) impl_->host->reload_files();
 }
 
 LogLine::Level Store::log_level() const {

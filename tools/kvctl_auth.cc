@@ -103,13 +103,23 @@ int show_tokens(const Context& context, const AuthAnswer& answer) {
   return show_auth_list(context, answer, "tokens", "id", table);
 }
 
+std::string auth_count(std::size_t count, const char* thing) {
+  return std::to_string(count) + " " + thing + (count == 1 ? "" : "s");
+}
+
 /// Only the token goes to stdout, so that it can be put into a file or a variable.
 int show_new_token(const Context&, const AuthAnswer& answer) {
-  for (const AuthAnswer& token : auth_objects(answer, "tokens")) {
-    say("token " + printable(json_text(token, "id")) + " of the user " +
-        printable(json_text(token, "user")) + " lasts until " + minute_of(token, "expires") +
-        "; it is shown only this once");
+  const std::vector<AuthAnswer> tokens = auth_objects(answer, "tokens");
+  if (!tokens.empty()) {
+    say("token " + printable(json_text(tokens.front(), "id")) + " of the user " +
+        printable(json_text(tokens.front(), "user")) + " lasts until " +
+        minute_of(tokens.front(), "expires") + "; it is shown only this once");
   }
+  const std::size_t users = json_array(answer, "users").size();
+  if (!tokens.empty() && (users > 1 || tokens.size() > 1))
+    say("also in force from now on: " + auth_count(std::max<std::size_t>(users, 1) - 1, "user") +
+        " and " + auth_count(tokens.size() - 1, "token") +
+        " made earlier; check them with kvctl auth user list and kvctl auth token list");
   return show(json_text(answer, "token") + "\n");
 }
 
@@ -142,9 +152,13 @@ int ask_auth(const Context& context, const char* method, const std::string& path
   }
   HttpResponse response;
   if (int status = exchange(context, request, response)) return status;
+  const AuthAnswer answer = json_object(response.body);
+  if (json_text(answer, "enabled") == "false" && json_text(answer, "changed") == "true" &&
+      path != "disable")
+    say("access control is off: this takes effect with kvctl auth init");
   if (context.output == Output::kJson)
     return show(std::string(without_blanks(response.body)) + "\n");
-  return view(context, json_object(response.body));
+  return view(context, answer);
 }
 
 /// Returns a view that says `done`, or fails with `absent` if nothing has changed.

@@ -16,6 +16,7 @@
 #include <cstdio>
 #include <filesystem>
 #include <mutex>
+#include <utility>
 
 #include "cairn/kv/store.h"
 #include "tools/kvd_admin_token.h"
@@ -103,7 +104,16 @@ sigset_t ending_signals() {
   return set;
 }
 
-// What the main thread waits for: a signal to end, or the store's word that it cannot go on.
+/// Keeps SIGHUP pending until somebody reads it, and returns the set that holds it.
+sigset_t block_reload_signal() {
+  sigset_t set;
+  sigemptyset(&set);
+  sigaddset(&set, SIGHUP);
+  pthread_sigmask(SIG_BLOCK, &set, nullptr);
+  return set;
+}
+
+// What the main thread waits for: a signal, or the store's word that it cannot go on.
 class Events {
  public:
   // Before any thread is made: they all inherit the mask, and only the descriptor tells of signals.
@@ -111,10 +121,13 @@ class Events {
     sigset_t set = ending_signals();
     pthread_sigmask(SIG_BLOCK, &set, nullptr);
     signals_ = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
+    set = block_reload_signal();
+    reloads_ = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
     failures_ = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
   }
   ~Events() {
     ::close(signals_);
+    ::close(reloads_);
     ::close(failures_);
   }
   Events(const Events&) = delete;
@@ -132,11 +145,16 @@ class Events {
     [[maybe_unused]] auto written = ::write(failures_, &one, sizeof one);
   }
 
-  enum class Kind { kNothing, kSignal, kFailure };
+  enum class Kind { kNothing, kSignal, kFailure, kReload };
   Kind wait(int timeout_ms) {
-    std::array<pollfd, 2> waits{{{signals_, POLLIN, 0}, {failures_, POLLIN, 0}}};
+    std::array<pollfd, 3> waits{
+        {{signals_, POLLIN, 0}, {failures_, POLLIN, 0}, {reloads_, POLLIN, 0}}};
     if (::poll(waits.data(), waits.size(), timeout_ms) <= 0) return Kind::kNothing;
-    return waits[1].revents != 0 ? Kind::kFailure : Kind::kSignal;
+    if (waits[1].revents != 0) return Kind::kFailure;
+    if (waits[0].revents != 0) return Kind::kSignal;
+    signalfd_siginfo taken{};
+    [[maybe_unused]] auto got = ::read(reloads_, &taken, sizeof taken);
+    return Kind::kReload;
   }
   std::string failure() {
     std::lock_guard lock(mutex_);
@@ -145,6 +163,7 @@ class Events {
 
   // From here on a further signal ends the process at once.
   void next_signal_ends_at_once() {
+    ::close(std::exchange(reloads_, -1));  // SIGHUP must not cut the draining short.
     signalfd_siginfo first{};
     [[maybe_unused]] auto got = ::read(signals_, &first, sizeof first);
     struct sigaction action {};
@@ -157,6 +176,7 @@ class Events {
 
  private:
   int signals_ = -1;
+  int reloads_ = -1;
   int failures_ = -1;
   std::mutex mutex_;  // guards failure_
   std::string failure_;
@@ -177,8 +197,7 @@ void look_at_replicas(const kv::Store& store, std::uint32_t asked, const Log& lo
 bool hand_out_admin_token(Events& events, kv::Store& store, const std::string& file,
                           const Log& log) {
   const auto issued = issue_admin_token(store, file);
-  if (issued && *issued)
-    log.write({kv::LogLine::Level::kInfo, "an administrator's token is in " + file});
+  if (issued && *issued) log.write(**issued);
   if (issued) return true;
   const kv::Error& error = issued.error();
   if (!kv::retryable(error.code) && error.code != kv::Errc::kUpgradePending &&
@@ -197,7 +216,15 @@ Events::Kind serve(Events& events, kv::Store& store, const http::Server& server,
   if (member) tell_service_manager("READY=1\nSTATUS=waiting for the other members");
   for (;;) {
     const auto event = events.wait(ready ? HeapTrimmer::kLookEveryMs : kReadyPollMs);
-    if (event != Events::Kind::kNothing) return event;
+    if (event == Events::Kind::kReload) {
+      log.write({kv::LogLine::Level::kInfo,
+                 "SIGHUP: reading the certificates and opening the audit log again; a change of "
+                 "settings needs a restart",
+                 "reload", store.node_id()});
+      store.reload_files();
+    } else if (event != Events::Kind::kNothing) {
+      return event;
+    }
     if (ready) heap.look();
     if (!ready && store.not_ready_reasons().empty() &&
         hand_out_admin_token(events, store, options.admin_token_to, log)) {
@@ -224,6 +251,7 @@ int run(KvdOptions options, const OpenStore& open, Log& log) {
   options.store.data_dir = whole_path(options.store.data_dir);
   options.store.log = [&log](const kv::LogLine& line) { log.write(line); };
   options.store.on_failure = [&events](const kv::Error& error) { events.store_failed(error); };
+  options.store.awaits_access_control = !options.admin_token_to.empty();
   options.http.stop_timeout = kHttpStopTimeout;
   options.http.more_metrics = log_metrics;
 
@@ -284,6 +312,7 @@ int kvd_main(const std::vector<std::string>& arguments, const OpenStore& open) {
     return fail(kBadConfiguration, valid.error().detail);
   }
   if (settings.on("print-config")) return printed(without_secrets(settings.print_config()));
+  block_reload_signal();
   if (!settings.on("core-dumps")) forbid_core_dumps();
   const std::size_t file_limit = raise_file_limit();
   grow_descriptor_table(file_limit);  // before the log makes the first thread

@@ -411,7 +411,7 @@ std::vector<Setting> kvd_settings() {
   table.push_back({.name = "admin-token-to",
                    .kind = Kind::kPath,
                    .argument = "FILE",
-                   .help = "unless it exists: turn access control on, and write a token there"});
+                   .help = "turn access control on and write a token there, unless it is done"});
   table.push_back({.name = "config",
                    .kind = Kind::kPath,
                    .argument = "FILE",

@@ -103,6 +103,9 @@ void AuthDesk::propose() {
   const Result<AuthState> reply = edited ? Result<AuthState>(edited->reply) : edited.error();
   const PolicyChange change = change_between(copy_.policy(), *policy);
   Command command = policy_command(change);
+  // Below that level a partition would refuse the writes that are under way meanwhile.
+  if (!policy->enabled && !copy_.policy().enabled && policy->revision != change.base)
+    command.level = kFifthLevel;
   if (*user != nullptr) attach_warrant(command, warrant_of(**user));
   needs_.submit(kOrderingGroup, std::move(command), job.deadline,
                 [this, change, policy, reply](const Result<Answer>& answer) {

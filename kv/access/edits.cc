@@ -33,6 +33,10 @@ Error access_is_off() {
   return bad_auth_request("access control is off: turn it on with `kvctl auth init`");
 }
 
+std::vector<Grant> administrator_grants() {
+  return {{.read = true, .write = true, .lease = true, .admin = true}};
+}
+
 /// A name that fails is never repeated in an error, since it may be a token in the wrong place.
 std::optional<Error> check_auth_name(std::string_view name) {
   const auto allowed = [](char c) {
@@ -86,12 +90,17 @@ class PolicyEdit {
       : before_(before), asked_(asked), editor_(editor), policy_(before) {}
 
   Result<Edited> run() && {
+    // A policy of revision 0 has no records to compare.
+    policy_.revision = std::max(before_.revision, kNoPolicyYet);
+    policy_.roles[std::string(kAdminName)] = administrator_grants();
+    const PolicyRecords old_records = records_of(policy_);
     if (auto refused = carry_out()) return std::move(*refused);
     if (auto refused = refuse_lockout()) return std::move(*refused);
-    const PolicyRecords old_records = records_of(before_), records = records_of(policy_);
+    const PolicyRecords records = records_of(policy_);
     if (policy_bytes(records) > std::max(kPolicyBytesMax, policy_bytes(old_records)))
       return Error(Errc::kTooLarge, "users, roles and tokens would be over 2 MiB: remove some");
-    reply_.changed = !before_.enabled || records != old_records;
+    reply_.changed = records != old_records;
+    if (!reply_.changed) policy_ = before_;
     // The clock keeps revisions apart from those that a recovered cluster has lost.
     if (reply_.changed)
       policy_.revision =
@@ -107,9 +116,9 @@ class PolicyEdit {
       return Error(Errc::kUnchanged, "access control is on already");
     if (asked_.action == AuthAction::kInit || asked_.action == AuthAction::kRestoreAdmin)
       return make_administrator();
-    if (!policy_.enabled) return access_is_off();
     switch (asked_.action) {
       case AuthAction::kDisable:
+        if (!policy_.enabled) return access_is_off();
         policy_.enabled = false;
         for (auto& [selector, token] : policy_.tokens) token.revoked = true;
         return std::nullopt;
@@ -144,13 +153,22 @@ class PolicyEdit {
   std::optional<Error> make_administrator() {
     const std::string admin(kAdminName);
     policy_.enabled = true;
-    policy_.roles[admin] = {{.read = true, .write = true, .lease = true, .admin = true}};
     User& user = find_or_add_user(admin);
     std::set<std::string> roles(user.roles.begin(), user.roles.end());
     roles.insert(admin);
     user.roles.assign(roles.begin(), roles.end());
     reply_.users = {user};
-    return create_token(user, kTokenTtlMax);
+    if (auto refused = create_token(user, kTokenTtlMax)) return refused;
+    if (!before_.enabled) name_what_comes_into_force();
+    return std::nullopt;
+  }
+
+  /// Anybody could have made these, so whoever turns access control on must see them.
+  void name_what_comes_into_force() {
+    for (const auto& [id, user] : before_.users)
+      if (user.name != kAdminName) reply_.users.push_back(user);
+    for (const auto& [selector, token] : before_.tokens)
+      if (token.is_live(editor_.now_ms)) reply_.tokens.push_back(token_info(before_, token));
   }
 
   std::optional<Error> change_user() {
@@ -320,7 +338,6 @@ Result<AuthState> read_policy(const Policy& policy, const AuthRequest& asked,
   AuthState reply{.enabled = policy.enabled, .auth_revision = policy.revision};
   if (asked.action == AuthAction::kWhoAmI && user != nullptr) describe_caller(policy, *user, reply);
   if (asked.action == AuthAction::kStatus || asked.action == AuthAction::kWhoAmI) return reply;
-  if (!policy.enabled) return access_is_off();
   const auto wanted = [&asked](const std::string& name) {
     return asked.name.empty() || name == asked.name;
   };

@@ -27,11 +27,15 @@ std::shared_ptr<const Policy> policy_of_records(const Records& records) {
 
 std::shared_ptr<const Policy> policy_in_reply(const std::optional<RpcReply>& reply) {
   const auto* const bytes = reply ? std::get_if<AdminReply>(&*reply) : nullptr;
-  const auto change = bytes != nullptr ? decode_policy_change(bytes->body) : std::nullopt;
-  return change && change->whole ? policy_of_records(change->puts) : nullptr;
+  return bytes != nullptr ? decode_whole_policy(bytes->body) : nullptr;
 }
 
 }  // namespace
+
+std::shared_ptr<const Policy> decode_whole_policy(std::string_view bytes) {
+  const auto change = decode_policy_change(bytes);
+  return change && change->whole ? policy_of_records(change->puts) : nullptr;
+}
 
 // --- what is known -----------------------------------------------------------------------------
 

@@ -18,7 +18,9 @@ const std::shared_ptr<const Principal>& Rights::principal_of(const Caller& who) 
 std::optional<Error> Rights::refuse(const Intent& what, const Caller& who) {
   if (!who.is_outsider()) return std::nullopt;
   const Principal& principal = *principal_of(who);
-  if (principal.unrestricted() || is_public(what)) return std::nullopt;
+  if (is_public(what)) return std::nullopt;
+  if (principal.unrestricted())
+    return principal.auth_revision == 0 && stand_in_ ? stand_in_(what, who) : std::nullopt;
   if (auto refused = refuse_standing(standing_of(principal))) return refused;
   return refuse_needs(principal, what);
 }

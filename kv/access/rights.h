@@ -31,6 +31,10 @@ class Rights {
   Rights(PolicyCopy& copy, std::function<std::uint64_t()> wall_ms)
       : copy_(copy), wall_ms_(std::move(wall_ms)) {}
 
+  using Judge = std::function<std::optional<Error>(const Intent&, const Caller&)>;
+  /// Has `judge` decide about outsiders for as long as the copy is empty.
+  void judge_without_policy(Judge judge) { stand_in_ = std::move(judge); }
+
   /// Returns who an outsider is. The reference lasts until the next call.
   [[nodiscard]] const std::shared_ptr<const Principal>& principal_of(const Caller& who);
   [[nodiscard]] Standing standing_of(const Principal& principal) const {
@@ -52,6 +56,7 @@ class Rights {
  private:
   PolicyCopy& copy_;
   const std::function<std::uint64_t()> wall_ms_;
+  Judge stand_in_;
   Login nobody_{Credentials()};  // for callers without a login
   Counters counters_;
 };

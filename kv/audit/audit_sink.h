@@ -20,6 +20,8 @@ class AuditSink {
   virtual Written write(std::string_view lines) = 0;
   /// Makes durable what it has taken. Returns what went wrong, or nothing.
   virtual std::string sync() = 0;
+  /// Lets go of what it has open and opens its target again. Returns what went wrong, or nothing.
+  virtual std::string reopen() { return {}; }
 };
 
 }  // namespace cairn::kv

@@ -34,6 +34,10 @@ class SinkAtPath : public AuditSink {
 
   /// Returns false and sets errno if it fails.
   [[nodiscard]] virtual bool open() = 0;
+  std::string reopen() override {
+    std::string unsynced = sync();
+    return open() ? unsynced : failure();
+  }
   /// Says what errno means.
   [[nodiscard]] std::string failure() const {
     const int error = errno;

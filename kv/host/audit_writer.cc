@@ -27,6 +27,20 @@ Result<void> AuditWriter::open(const Options& options, net::AsioLoop& loop, std:
   return {};
 }
 
+void AuditWriter::reopen(const Options& options) {
+  if (!log_) return;
+  thread_->post([this, &options] {
+    const std::string failure = sink_->reopen();
+    if (!options.log) return;
+    if (failure.empty())
+      options.log({LogLine::Level::kInfo, "the audit log was opened again", "audit_reopened",
+                   options.node_id});
+    else
+      options.log({LogLine::Level::kWarning, "the audit log cannot be opened again: " + failure,
+                   "audit_reopen_failed", options.node_id});
+  });
+}
+
 void AuditWriter::close() {
   if (!log_) return;
   // That thread blocks the signals which a broken pipe or a file's size limit would raise.

@@ -27,6 +27,8 @@ class AuditWriter {
   /// Does nothing unless the options ask for an audit log. The error is kConfiguration.
   [[nodiscard]] Result<void> open(const Options& options, net::AsioLoop& loop,
                                   std::string thread_name, wal::ThreadExecutor::OnBroken broken);
+  /// Opens the sink again, and logs how that went. `options` are those of open().
+  void reopen(const Options& options);
   /// Writes what is left. The loop must have stopped.
   void close();
   /// Returns null if there is no audit log.

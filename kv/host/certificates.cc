@@ -1,15 +1,19 @@
 #include "kv/host/certificates.h"
 
+#include <algorithm>
 #include <string>
 #include <utility>
 
+#include "kv/node/expiry_text.h"
+#include "net/address.h"
 #include "net/tls_failures.h"
 
 namespace cairn::kv {
 namespace {
 
 constexpr std::chrono::seconds kCertificateLook{1};
-constexpr std::chrono::days kExpiryNotice{30};
+/// Revocation lists are short-lived, so the notice of certificates would never end for them.
+constexpr std::chrono::days kListExpiryNotice{7};
 constexpr std::chrono::hours kExpiryWarningEvery{24};
 /// Anybody can make a handshake fail, so these lines must not fill the log.
 constexpr std::chrono::seconds kFailureLineEvery{10};
@@ -32,18 +36,58 @@ Result<std::shared_ptr<net::TlsContext>> load_context(const char* option, const 
   return std::move(*loaded);
 }
 
+/// Returns the host by which peers dial this node, or nothing if the options do not tell.
+std::string own_peer_host(const Options& options) {
+  auto address = net::parse_dialable(options.peer);
+  for (const Member& member : options.cluster)
+    if (member.id == options.node_id) address = net::parse_dialable(member.peer);
+  return !address || address->host == "0.0.0.0" || address->host == "::" ? "" : address->host;
+}
+
+std::chrono::milliseconds time_until(std::chrono::system_clock::time_point end) {
+  return std::chrono::floor<std::chrono::milliseconds>(end - std::chrono::system_clock::now());
+}
+
+/// Says which of the certificates and revocation lists in force run out soon.
+std::vector<NodeWarning> expiry_warnings(const net::TlsFiles& files, const net::TlsStatus& status) {
+  std::vector<NodeWarning> all;
+  if (status.expires && time_until(*status.expires) < kExpiryNotice) {
+    const auto days = std::chrono::ceil<std::chrono::days>(time_until(*status.expires)).count();
+    all.push_back({(days > 0 ? "a certificate ends within " + std::to_string(days) + " days"
+                             : "a certificate has ended") +
+                   ": replace " + status.first_to_expire});
+  }
+  if (const auto end = status.revocation_list_expires; end && time_until(*end) < kListExpiryNotice)
+    all.push_back({"a revocation list in " + files.ca + " " + expiry_text(time_until(*end)) +
+                       ": put a new one there, or its authority's certificates are refused",
+                   time_until(*end).count() <= 0});
+  return all;
+}
+
 }  // namespace
 
 Result<void> Certificates::open(const Options& options, net::AsioLoop& loop) {
   options_ = &options;
   loop_ = &loop;
-  auto for_peers = load_context("peer_tls", options.peer.empty() ? TlsOptions() : options.peer_tls,
-                                {.role = net::TlsRole::kPeer});
+  const TlsOptions peer_files = options.peer.empty() ? TlsOptions() : options.peer_tls;
+  auto for_peers = load_context("peer_tls", peer_files,
+                                {.role = net::TlsRole::kPeer,
+                                 .node = options.node_id,
+                                 .host = own_peer_host(options),
+                                 .signed_by_ca = true,
+                                 .accepts_plain = options.peer_tls_mode != TlsMode::kRequire,
+                                 .dials_plain = options.peer_tls_mode == TlsMode::kAllow});
   if (!for_peers) return for_peers.error();
+  // A renewal that is not good enough for the peers is not shown to clients either.
+  const bool shared = peer_files.given() && peer_files.cert == options.client_tls.cert;
   auto for_clients = load_context("client_tls", options.client_tls,
                                   {.role = net::TlsRole::kServer,
                                    .answer_to_plain_http = answer_to_plain_http(),
-                                   .requires_certificate = options.require_client_certificate});
+                                   .requires_certificate = options.require_client_certificate,
+                                   .node = shared ? options.node_id : 0,
+                                   .host = shared ? own_peer_host(options) : "",
+                                   .signed_by_ca = shared && peer_files.ca == options.client_tls.ca,
+                                   .accepts_plain = options.client_tls_mode != TlsMode::kRequire});
   if (!for_clients) return for_clients.error();
   doors_[0].context = std::move(*for_peers);
   doors_[1].context = std::move(*for_clients);
@@ -55,35 +99,46 @@ void Certificates::schedule_look(std::chrono::microseconds delay) {
   loop_->call_after(delay, [this] {
     loop_->run_aside(net::AsioLoop::Lane::kClients, [this] {
       for (Door& door : doors_)
-        if (door.context) look(door);
+        if (door.context) look(door, false);
       loop_->post([this] { schedule_look(kCertificateLook); });
     });
   });
 }
 
-void Certificates::look(Door& door) const {
+void Certificates::reload() {
+  if (!peers() && !clients()) return;
+  loop_->run_aside(net::AsioLoop::Lane::kClients, [this] {
+    for (Door& door : doors_)
+      if (door.context) look(door, true);
+  });
+}
+
+void Certificates::look(Door& door, bool asked) const {
   using Level = LogLine::Level;
-  const bool changed = door.context->reload();
+  const bool has_news = door.context->reload() || asked;
   const net::TlsStatus status = door.context->status();
   const std::chrono::microseconds now = loop_->monotonic();
-  if (changed && !status.reload_error.empty()) {
+  if (has_news && !status.reload_error.empty()) {
     say(Level::kWarning, door, status.reload_error + "; the earlier files stay in force",
         "tls_reload_failed");
-  } else if (changed) {
+  } else if (has_news) {
     say(Level::kInfo, door, "the certificates were read again", "tls_reloaded");
     door.next_warning = now;
   }
-  const auto left = status.expires.value_or(std::chrono::system_clock::time_point::max()) -
-                    std::chrono::system_clock::now();
-  if (left < kExpiryNotice && now >= door.next_warning) {
-    const auto days = std::chrono::ceil<std::chrono::days>(left).count();
-    say(Level::kWarning, door,
-        (days > 0 ? "a certificate ends within " + std::to_string(days) + " days"
-                  : "a certificate has ended") +
-            ": replace " + door.context->settings().files.cert + ", or the CA's if that ends first",
-        "tls_expiring");
-    door.next_warning = now + kExpiryWarningEvery;
+  if (std::exchange(door.told.flaw, status.flaw) != status.flaw && !status.flaw.empty())
+    say(Level::kWarning, door, status.flaw, "tls_unfit");
+  if (now >= door.next_warning) {
+    for (const NodeWarning& warning : expiry_warnings(door.context->settings().files, status)) {
+      say(Level::kWarning, door, warning.text, "tls_expiring");
+      door.next_warning = now + kExpiryWarningEvery;
+    }
   }
+  tell_failures(door, status);
+}
+
+void Certificates::tell_failures(Door& door, const net::TlsStatus& status) const {
+  using Level = LogLine::Level;
+  const std::chrono::microseconds now = loop_->monotonic();
   for (const auto& [reason, count] : status.failures) {
     const bool is_new = !door.told.failures.contains(reason);
     if (!is_new && (count == door.told.failures[reason] || now < door.next_failures)) continue;
@@ -102,6 +157,24 @@ void Certificates::say(LogLine::Level level, const Door& door, const std::string
     options_->log({level, door.name + (" TLS: " + text), event, options_->node_id});
 }
 
+void Certificates::add_warnings(std::vector<NodeWarning>& out) const {
+  const auto add = [&out](NodeWarning warning) {  // Both doors may have the same files.
+    if (std::ranges::find(out, warning.text, &NodeWarning::text) == out.end())
+      out.push_back(std::move(warning));
+  };
+  for (const Door& door : doors_) {
+    if (!door.context) continue;
+    const net::TlsStatus status = door.context->status();
+    for (NodeWarning& warning : expiry_warnings(door.context->settings().files, status))
+      add(std::move(warning));
+    if (!status.reload_error.empty())
+      add({status.reload_error + "; the earlier files stay in force until the next start"});
+    if (!status.flaw.empty()) add({status.flaw});
+    if (door.context->settings().accepts_plain)
+      add({door.name + std::string("s may still connect without TLS")});
+  }
+}
+
 void Certificates::add_metrics(std::vector<Sample>& out) const {
   using Type = Sample::Type;
   for (const Door& door : doors_) {
@@ -112,12 +185,22 @@ void Certificates::add_metrics(std::vector<Sample>& out) const {
       out.push_back(
           {name, "door=\"" + (door.name + ('"' + label)), static_cast<double>(value), type, help});
     };
+    const auto seconds_until = [](std::chrono::system_clock::time_point end) {
+      return std::chrono::floor<std::chrono::seconds>(time_until(end)).count();
+    };
     if (status.expires)
-      add("cairn_tls_certificate_seconds_left", "",
-          std::chrono::floor<std::chrono::seconds>(*status.expires -
-                                                   std::chrono::system_clock::now())
-              .count(),
-          Type::kGauge, "time until this node's certificate or its authority's ends");
+      add("cairn_tls_certificate_seconds_left", "", seconds_until(*status.expires), Type::kGauge,
+          "time until the first of this node's certificate, its chain and its authorities ends");
+    if (status.revocation_list_expires)
+      add("cairn_tls_revocation_list_expiry_seconds", "",
+          seconds_until(*status.revocation_list_expires), Type::kGauge,
+          "time until the first revocation list runs out");
+    if (door.context->settings().accepts_plain) {
+      add("cairn_tls_plain_connections", "", status.open_plain_connections, Type::kGauge,
+          "open connections that were accepted without TLS");
+      add("cairn_tls_plain_connections_total", "", status.plain_connections, Type::kCounter,
+          "connections that were accepted without TLS");
+    }
     add("cairn_tls_reloads_total", "", status.reloads, Type::kCounter,
         "times that changed certificates were taken over");
     add("cairn_tls_reload_failing", "", !status.reload_error.empty(), Type::kGauge,

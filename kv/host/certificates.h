@@ -11,6 +11,7 @@
 #include "cairn/kv/error.h"
 #include "cairn/kv/members.h"
 #include "cairn/kv/options.h"
+#include "cairn/kv/status.h"
 #include "net/asio_loop.h"
 #include "net/tls_context.h"
 
@@ -28,6 +29,9 @@ class Certificates {
     return doors_[1].context;
   }
   void add_metrics(std::vector<Sample>& out) const;
+  void add_warnings(std::vector<NodeWarning>& out) const;
+  /// Looks at the files now, and logs the outcome even if they are as before. Loop thread only.
+  void reload();
 
  private:
   struct Door {
@@ -40,7 +44,8 @@ class Certificates {
 
   void schedule_look(std::chrono::microseconds delay);
   /// Runs aside from the loop, since it reads files.
-  void look(Door& door) const;
+  void look(Door& door, bool asked) const;
+  void tell_failures(Door& door, const net::TlsStatus& status) const;
   void say(LogLine::Level level, const Door& door, const std::string& text,
            const char* event) const;
 

@@ -183,6 +183,14 @@ std::vector<Sample> Host::metrics() const {
   return samples;
 }
 
+void Host::reload_files() {
+  if (left_behind()) return;
+  loop_.post([this] {
+    certificates_.reload();
+    audit_.reopen(options_);
+  });
+}
+
 NodeSeams Host::seams() {
   NodeSeams seams;
   seams.files = files_.get();
@@ -197,6 +205,7 @@ NodeSeams Host::seams() {
   seams.background = &background_;
   seams.disk_space = [directory = options_.data_dir] { return disk_space(directory); };
   seams.random = system_random;
+  seams.keeps_last_policy = true;
   seams.reopen = [this] { reopen(); };
   seams.hold_keep_alives = [this](std::chrono::microseconds time) { keep_alives_.hold_for(time); };
   return seams;

@@ -50,6 +50,7 @@ class Host : public std::enable_shared_from_this<Host> {
   [[nodiscard]] std::vector<Sample> metrics() const;
   /// Any thread.
   void set_log_level(LogLine::Level least) { *log_level_ = least; }
+  void reload_files();
   [[nodiscard]] LogLine::Level log_level() const { return *log_level_; }
 
   /// Runs `task` on the loop: now, if this is the loop's thread and the node is not on the stack;

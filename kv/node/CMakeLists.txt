@@ -119,6 +119,7 @@ cairn_library(kv_node
   ../access/tokens.cc
   ../access/waiting_reads.cc
   access_control.cc
+  policy_stand_in.cc
   guarded_view.cc
   node_calls.cc
   ${rpc_schema_sources})

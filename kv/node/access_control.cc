@@ -9,17 +9,21 @@
 #include <utility>
 
 #include "kv/access/edits.h"
+#include "kv/node/expiry_text.h"
 
 namespace cairn::kv {
 
 AccessControl::AccessControl(NodeRuntime& runtime, const PolicyCopy::Needs& needs, Submit submit)
     : copy(needs),
+      stand_in(runtime, needs),
       rights(copy, std::bind_front(&NodeRuntime::wall_ms, &runtime)),
       desk({runtime, needs.routes, needs.replicas, needs.data, rights, std::move(submit)}),
       runtime_(runtime),
       life_(needs.life) {
+  rights.judge_without_policy(std::bind_front(&PolicyStandIn::refuse, &stand_in));
   copy.on_change([this] {
     publish();
+    if (life_.works()) stand_in.remember(copy.shared());
     runtime_.after(Micros{0}, [this] { waiting.review(); });  // a request may be on the stack
   });
 }
@@ -31,11 +35,27 @@ void AccessControl::publish() {
 void AccessControl::tick() {
   copy.tick();
   if (life_.works()) desk.tick();
+  if (life_.works()) stand_in.remember(copy.shared());
   if (!copy.shared()->enabled) return;
   publish();
   if (runtime_.now() < next_review_) return;
   next_review_ = runtime_.now() + std::chrono::seconds{1};
   waiting.review();  // for tokens that have expired
+}
+
+std::optional<std::chrono::milliseconds> AccessControl::admin_token_left() const {
+  const Policy& policy = *copy.shared();
+  const std::uint64_t end_ms = policy.enabled ? administrators_end_ms(policy, 0) : 0;
+  if (end_ms == 0) return std::nullopt;
+  return std::chrono::milliseconds(end_ms) - std::chrono::milliseconds(runtime_.wall_ms());
+}
+
+void AccessControl::add_warnings(std::vector<NodeWarning>& out) const {
+  const auto left = admin_token_left();
+  if (!left || *left >= kExpiryNotice) return;
+  out.push_back({"the last token of an administrator " + expiry_text(*left) +
+                 (left->count() > 0 ? ": make another with kvctl auth token create"
+                                    : ": start a node with --admin-token-to")});
 }
 
 void AccessControl::add_metrics(Samples& out) const {
@@ -51,6 +71,10 @@ void AccessControl::add_metrics(Samples& out) const {
   const std::uint64_t end_ms = std::max(administrators_end_ms(policy, now_ms), now_ms);
   out.gauge("cairn_access_admin_token_seconds", "until the last administrator's token expires",
             static_cast<double>(end_ms - now_ms) / 1000);
+  if (const auto left = admin_token_left())
+    out.gauge("cairn_auth_admin_token_expiry_seconds",
+              "until the last administrator's token expires; absent if there is none to expire",
+              std::chrono::duration<double>(*left).count());
   constexpr std::array kReasons{std::pair{Standing::kUser, "forbidden"},
                                 std::pair{Standing::kMissing, "missing"},
                                 std::pair{Standing::kUnknownToken, "unknown_token"},

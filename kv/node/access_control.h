@@ -1,15 +1,20 @@
 // The parts of kv/access as one node has them.
 #pragma once
 
+#include <chrono>
 #include <functional>
 #include <memory>
+#include <optional>
+#include <vector>
 
+#include "cairn/kv/status.h"
 #include "kv/access/auth_desk.h"
 #include "kv/access/policy_copy.h"
 #include "kv/access/rights.h"
 #include "kv/access/waiting_reads.h"
 #include "kv/node/guarded_view.h"
 #include "kv/node/node_runtime.h"
+#include "kv/node/policy_stand_in.h"
 #include "kv/node/samples.h"
 
 namespace cairn::kv {
@@ -23,8 +28,10 @@ class AccessControl {
   /// Runs a few times a second, also on a node that takes no writes.
   void tick();
   void add_metrics(Samples& out) const;
+  void add_warnings(std::vector<NodeWarning>& out) const;
 
   PolicyCopy copy;
+  PolicyStandIn stand_in;
   Rights rights;
   AuthDesk desk;
   WaitingReads waiting{rights};
@@ -32,6 +39,9 @@ class AccessControl {
 
  private:
   void publish();
+  /// Returns the time until the last administrator's token expires, which may be past. Returns
+  /// nullopt while access control is off, and where administrators have only certificates.
+  [[nodiscard]] std::optional<std::chrono::milliseconds> admin_token_left() const;
 
   NodeRuntime& runtime_;
   const Lifecycle& life_;

@@ -19,18 +19,26 @@ constexpr Micros kRecordTimeout = std::chrono::seconds{2};
 }  // namespace
 
 net::Hello PeerDispatch::make_hello(NodeNumber to, net::Channel channel) {
-  return parts_.admission.make_hello(to, channel);
+  net::Hello hello = parts_.admission.make_hello(to, channel);
+  hello.access_control = parts_.access.copy.policy().enabled;
+  return hello;
 }
 
 void PeerDispatch::on_hello(const net::Hello& hello, std::function<void(Verdict)> verdict) {
+  parts_.access.stand_in.hear(hello.node, hello.access_control);
   parts_.admission.on_hello(hello, verdict);
 }
 
 net::HelloReply PeerDispatch::reply_to_refused(const net::Hello& hello, Verdict verdict) {
-  return parts_.admission.reply_to_refused(hello, verdict);
+  net::HelloReply reply = parts_.admission.reply_to_refused(hello, verdict);
+  reply.access_control = parts_.access.copy.policy().enabled;
+  return reply;
 }
 
 void PeerDispatch::on_refused(NodeNumber peer, const net::PeerRefusal& refusal) {
+  // Only these refusals are sure to say; the others may follow a hello, which has.
+  if (refusal.access_control || refusal.verdict == Verdict::kUnknownNode)
+    parts_.access.stand_in.hear(peer, refusal.access_control);
   parts_.admission.on_refused(peer, refusal);
 }
 

@@ -82,6 +82,7 @@ void say_started(NodeParts& parts) {
 
 Result<void> open_directory(NodeParts& parts) {
   if (auto locked = parts.directory.lock(); !locked) return locked;
+  parts.access.stand_in.recall();
   auto identified = parts.directory.open_identity();
   if (!identified && identified.error().code == Errc::kCorrupt) {
     if (auto cleared = parts.damage.identity_at_start(identified.error()); !cleared) return cleared;

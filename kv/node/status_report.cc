@@ -98,6 +98,7 @@ NodeStatus report_status(const NodeParts& parts, Micros started_at) {
   }
   status.feature_level = parts.levels.reached();
   status.feature_level_offered = parts.levels.offered();
+  parts.access.add_warnings(status.warnings);
   status.under_way = work_under_way(parts);
   if (parts.storage.has_engine()) {
     const EngineMetrics engine = parts.storage.engine().metrics();

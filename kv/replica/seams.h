@@ -76,6 +76,8 @@ struct NodeSeams {
   /// Tells the host, on home, that keep-alives will only be gathered for this long, so it need not
   /// wake home for them. It may be empty.
   std::function<void(std::chrono::microseconds)> hold_keep_alives;
+  /// Keep a spare copy of users, roles and tokens beside the database (kv/node/policy_stand_in.h).
+  bool keeps_last_policy = false;
 };
 
 }  // namespace cairn::kv

@@ -2,12 +2,15 @@
 import contextlib
 import json
 import os
+import pathlib
 import re
+import shutil
+import signal
 import subprocess
 import unittest
 
 import tls_test
-from cluster import BIN, Cluster, wait_until
+from cluster import BIN, Cluster, Writer, wait_until
 from tls_test import SecureCluster, path
 
 setUpModule = tls_test.setUpModule
@@ -16,6 +19,17 @@ setUpModule = tls_test.setUpModule
 def environment(token=None, **more):
     plain = {name: value for name, value in os.environ.items() if not name.startswith("CAIRN_")}
     return {**plain, **({"CAIRN_TOKEN": token} if token else {}), **more}
+
+
+def bearing(token):
+    return {"Authorization": f"Bearer {token}"} if token else {}
+
+
+def status_at(node, target, token=None):
+    try:
+        return node.ask("GET", target, headers=bearing(token)).status
+    except OSError:
+        return None
 
 
 class Tools:
@@ -218,6 +232,122 @@ class Access(unittest.TestCase):
             # It is the same node, by an address that the tools do not take for loopback.
             far = Tools("--endpoints", f"[::ffff:127.0.0.1]:{node.http_port}")
             self.assertIn("without TLS", far.run(lost, "auth", "status").stderr)
+
+    def test_users_and_tokens_are_made_first_while_clients_write(self):
+        with Cluster(flags=["--partitions", "2"]) as cluster:
+            node = cluster.nodes[0]
+            tools = Tools("--endpoints", f"127.0.0.1:{node.http_port}")
+            wait_until(lambda: tools.run(None, "auth", "user", "set", "ops", "admin").stdout, 10,
+                       "the cluster has raised its feature level")
+            writers = [Writer(cluster, f"w{number}", number) for number in range(4)]
+            for writer in writers:
+                writer.start()
+                self.addCleanup(writer.done.set)
+            ann = [tools.person(None, f"user{number}", "write", "a/") for number in range(5)][0]
+            self.assertIn("takes effect with kvctl auth init", tools.said)
+            for writer in writers:
+                writer.done.set()
+                writer.join()
+                self.assertNotEqual(writer.acknowledged, {})
+            self.assertEqual(sum(one.metric("cairn_access_judged_again_total")
+                                 for one in cluster.nodes), 0)
+            tools.must(ann, "put", "b/k", "v")
+            self.assertNotIn(b"cairn_auth_admin_token_expiry", node.ask("GET", "/metrics").body)
+
+            admin = tools.must(None, "auth", "init", "--ttl", "3d")
+            self.assertIn("6 users and 5 tokens made earlier", tools.said)
+            tools.must(ann, "put", "a/k", "v")
+            self.assertIn("forbidden", tools.run(ann, "put", "b/k", "v").stderr)
+            self.assertEqual(node.put("a/k", b"v").status, 401)
+            self.assertIn("the last token of an administrator expires within 3 days",
+                          tools.run(admin, "status").stdout)
+            page = node.ask("GET", "/metrics", headers=bearing(admin)).body.decode()
+            left = re.search(r"^cairn_auth_admin_token_expiry_seconds (\S+)", page, re.M)[1]
+            self.assertAlmostEqual(float(left), 3 * 86_400, delta=600)
+
+    def test_a_token_file_that_is_empty_or_foreign_leaves_no_cluster_open(self):
+        with Cluster(size=1) as cluster:
+            node = cluster.nodes[0]
+            file = os.path.join(cluster.dir, "admin.token")
+            tools = Tools("--endpoints", f"127.0.0.1:{node.http_port}")
+            cluster.flags += ["--admin-token-to", file]
+
+            def restart(text=None):
+                """With a text, on new data and with that text in the file."""
+                node.stop()
+                if text is not None:
+                    shutil.rmtree(node.data_dir)
+                    pathlib.Path(file).write_text(text)
+                starts = node.log_text().count("ready node")
+                node.start()
+                wait_until(lambda: node.log_text().count("ready node") > starts
+                           or node.process.poll() is not None, 20, "it has started or ended")
+                return pathlib.Path(file).read_text().strip()
+
+            first = restart("")
+            self.assertEqual(node.put("k", b"v").status, 401)
+            self.assertEqual(restart(), first)
+            second = restart(first)
+            self.assertEqual(node.put("k", b"v").status, 401)
+            self.assertEqual(pathlib.Path(file + ".old").read_text().strip(), first)
+            tools.must(second, "auth", "disable")
+            self.assertEqual(restart(), second)
+            self.assertIn("access control was turned off", node.log_text())
+            self.assertEqual(node.put("k", b"v").status, 200)
+            self.assertEqual(restart("some other file"), "some other file")
+            self.assertEqual(node.process.poll(), 1)
+            self.assertIn("holds no token", node.log_text())
+
+    def expect_guarded(self, node):
+        wait_until(lambda: status_at(node, "/v1/node") == 401, 20, "it asks for a token")
+        self.assertEqual(status_at(node, "/metrics"), 401)
+        self.assertEqual(node.ask("PUT", "/v1/node/log-level", b'{"level":"debug"}').status, 401)
+        self.assertEqual(status_at(node, "/livez"), 200)
+
+    def test_a_node_that_waits_to_join_asks_for_a_token(self):
+        with Cluster(size=1) as cluster:
+            tools = Tools("--endpoints", f"127.0.0.1:{cluster.nodes[0].http_port}")
+            admin = tools.init()
+            late = cluster.add_node()
+            self.expect_guarded(late)
+            self.assertEqual(status_at(late, "/v1/node", "wrong"), 503)
+            tools.must(admin, "member", "add", f"2={late.peer}")
+            wait_until(lambda: status_at(late, "/v1/node", admin) == 200, 20, "it knows the users")
+
+    def test_a_node_that_was_given_up_goes_by_the_users_that_it_knew(self):
+        with Cluster(size=2) as cluster:
+            lost, survivor = cluster.nodes
+            admin = Tools("--endpoints", f"127.0.0.1:{lost.http_port}").init()
+            wait_until(lambda: os.path.exists(os.path.join(lost.data_dir, "access")), 10,
+                       "it has stored them")
+            for node in cluster.nodes:
+                node.stop()
+            Tools().must(None, "recover", "--survivor", survivor.data_dir, "--yes")
+            survivor.start()
+            lost.start()
+            wait_until(lambda: os.path.exists(os.path.join(lost.data_dir, "quarantine")), 20,
+                       "it has set its data aside")
+            for node in cluster.nodes:
+                node.stop()
+            lost.start()
+            self.expect_guarded(lost)
+            self.assertEqual(status_at(lost, "/v1/node", admin), 200)
+            self.assertEqual(status_at(lost, "/v1/node", "wrong"), 401)
+
+    def test_sighup_opens_the_audit_log_again(self):
+        with Cluster(size=1) as cluster:
+            node = cluster.nodes[0]
+            log = os.path.join(cluster.dir, "audit.log")
+            cluster.flags += ["--audit-log", log]
+            node.stop()
+            cluster.start()
+            os.rename(log, log + ".1")
+            node.kill(signal.SIGHUP)
+            wait_until(lambda: "the audit log was opened again" in node.log_text(), 10, "its word")
+            self.assertTrue(os.path.exists(log))
+            node.write("after-the-signal", b"v")
+            self.assertEqual(node.stop(), 0)
+            self.assertIn("after-the-signal", pathlib.Path(log).read_text())
 
 
 if __name__ == "__main__":

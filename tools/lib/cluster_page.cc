@@ -5,6 +5,7 @@
 #include <cstdlib>
 #include <map>
 #include <set>
+#include <utility>
 
 #include "tools/lib/json_view.h"
 #include "tools/lib/text_table.h"
@@ -101,6 +102,26 @@ void judge_node(const AskedNode& node, ClusterPage& page) {
   for (const auto& what : json_array(node.status, "under_way"))
     if (what.is_string() && what.get_string() != "drains")
       page.notes.push_back(who + " " + std::string(what.get_string()));
+}
+
+/// What several nodes say alike is shown once.
+void judge_warnings(ClusterPage& page) {
+  std::map<std::pair<bool, std::string>, std::string> nodes;
+  for (const AskedNode& node : page.nodes) {
+    for (const auto& value : json_array(node.status, "warnings")) {
+      if (!value.is_object()) continue;
+      const json::object& warning = value.get_object();
+      std::string& list = nodes[{is_true(warning, "urgent"), json_text(warning, "text")}];
+      list += (list.empty() ? "" : ", ") + node_name(node.id);
+    }
+  }
+  for (const auto& [warning, list] : nodes) {
+    const auto& [urgent, text] = warning;
+    if (urgent)
+      page.problems.push_back(list + ": " + text);
+    else
+      page.notes.push_back("warning: " + list + ": " + text);
+  }
 }
 
 void judge_led(const json::object& led, ClusterPage& page) {
@@ -245,6 +266,7 @@ ClusterPage make_cluster_page(const json::object& cluster, std::vector<AskedNode
   page.nodes = std::move(nodes);
   for (const AskedNode& node : page.nodes) judge_node(node, page);
   judge_partitions(cluster, page);
+  judge_warnings(page);
   compare_versions(page);
   compare_feature_levels(page);
   if (is_true(cluster, "change_under_way"))

@@ -3,6 +3,7 @@ cairn_library(kv_identity
   founding_record.cc
   identity.cc
   judge.cc
+  last_policy.cc
   quarantine.cc
   sealed_file.cc
 )

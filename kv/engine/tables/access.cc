@@ -87,6 +87,7 @@ class AccessTable final : public Table {
   Group& group_;
   const std::string prefix_;
   std::uint64_t floor_ = 0;
+  bool enabled_ = false;                        // access control is on
   std::map<std::string, std::uint64_t> words_;  // what each record adds to the state hash
 };
 
@@ -98,6 +99,7 @@ EngineResult<void> AccessTable::load(const Database& database, std::uint32_t /*c
     words_.emplace(cursor.key(),
                    StateHash::record_word(Space::kPolicy, cursor.key(), cursor.value()));
   }
+  enabled_ = policy.enabled;
   set_floor(policy.revision);
   return cursor.status();
 }
@@ -115,7 +117,9 @@ Answer AccessTable::refused_at_floor(Errc code) const {
 
 EngineResult<Answer> AccessTable::apply(Applying& entry) {
   const Command& command = entry.command;
-  if (command.auth_revision != 0 && command.auth_revision < floor_) {
+  // While everybody may do everything, it does not matter by which rights a command was judged.
+  const bool open_to_all = !enabled_ && group_.record.level >= kFifthLevel;
+  if (command.auth_revision != 0 && command.auth_revision < floor_ && !open_to_all) {
     entry.may_repeat = true;
     return refused_at_floor(Errc::kForbidden);
   }
@@ -133,6 +137,8 @@ Answer AccessTable::change(Applying& entry, PolicyChange&& change) {
   while (change.whole && !words_.empty()) remove(std::string(words_.begin()->first), entry.changes);
   for (const std::string& key : change.removes) remove(key, entry.changes);
   for (auto& [key, value] : change.puts) {
+    if (Policy head; key == kPolicyHeadKey && add_policy_record(key, value, head))
+      enabled_ = head.enabled;
     const std::uint64_t word = StateHash::record_word(Space::kPolicy, key, value);
     group_.hash.toggle_other(std::exchange(words_[key], word) ^ word);
     entry.changes.put_record(prefix_ + key, std::move(value));

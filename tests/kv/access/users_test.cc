@@ -38,9 +38,8 @@ TEST(Users, AccessIsOffUntilInit_WhichOnlyOneCallerWins) {
   GuardedStory story(1, 3, 2);
   ASSERT_TRUE(story.up() && story.at_level());
   EXPECT_EQ(story.put_as(showing({.token = "anything"}), 1, "k"), "ok");
-  EXPECT_THAT(
-      told(story.as(stranger(), 1, AuthRequest{.action = AuthAction::kPutUser, .name = "ann"})),
-      refused("bad_request", "auth init"));
+  EXPECT_THAT(told(story.as(stranger(), 1, AuthRequest{.action = AuthAction::kDisable})),
+              refused("bad_request", "auth init"));
   EXPECT_THAT(told(story.as(stranger(), 1, AuthRequest{.action = AuthAction::kRestoreAdmin})),
               refused("forbidden"));
   std::vector<CallPtr<AuthState>> inits;
@@ -63,6 +62,40 @@ TEST(Users, AccessIsOffUntilInit_WhichOnlyOneCallerWins) {
   EXPECT_EQ(story.put_as(stranger(), 2, "k"), "ok");
   ASSERT_TRUE(story.as(stranger(), 3, AuthRequest{.action = AuthAction::kInit}));
   EXPECT_THAT(story.put_as(story.admin, 2, "k"), refused("unauthenticated", "revoked"));
+}
+
+TEST(Users, AreMadeBeforeInit_AndNoWriteIsRefusedMeanwhile) {
+  GuardedStory story(1, 3, 2);
+  ASSERT_TRUE(story.up() && story.at_level());
+  story.world.run_for(seconds{1});
+  story.admin = stranger();
+  const Caller ann = story.add_user("ann", {on("a/", "w")});
+  const auto change =
+      story.world.request(1, AuthRequest{.action = AuthAction::kPutUser, .name = "bob"});
+  std::vector<CallPtr<PutResult>> puts;
+  for (NodeId n = 0; n < 200; ++n) {
+    puts.push_back(story.world.put(1 + n % 3, "k" + std::to_string(n), "v", {}, stranger()));
+    story.world.run_for(milliseconds{1});
+  }
+  EXPECT_EQ(told(story.finish(change)), "ok");
+  for (const auto& put : puts) EXPECT_EQ(told(story.finish(put)), "ok");
+
+  const AuthState first = story.change({.action = AuthAction::kInit});
+  EXPECT_EQ(first.users.size(), 3u);
+  EXPECT_EQ(first.tokens.at(1).user, "ann");
+  EXPECT_EQ(story.put_as(ann, 2, "a/k"), "ok");
+  EXPECT_THAT(story.put_as(ann, 2, "b/k"), refused("forbidden"));
+  EXPECT_THAT(story.put_as(stranger(), 2, "a/k"), refused("unauthenticated"));
+}
+
+TEST(Users, AreNotMadeBeforeInit_WhileAMemberWouldRefuseWritesForIt) {
+  GuardedStory story(2);
+  story.world.offer_level(3, kAccessLevel);
+  ASSERT_TRUE(story.up() && story.at_level(kAccessLevel));
+  EXPECT_THAT(
+      told(story.as(stranger(), 1, AuthRequest{.action = AuthAction::kPutUser, .name = "ann"})),
+      refused("upgrade_pending"));
+  EXPECT_EQ(told(story.as(stranger(), 1, AuthRequest{.action = AuthAction::kInit})), "ok");
 }
 
 TEST(Users, InitWaitsForTheLastOldMember_D1) {

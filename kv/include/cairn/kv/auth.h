@@ -91,16 +91,17 @@ struct AuthState {
 };
 
 /// Once access control is on, an action needs `admin` on the empty prefix unless it says otherwise.
-/// While it is off, all but kStatus, kWhoAmI, kInit and kRestoreAdmin fail with kBadRequest. So
-/// does an action that names an unknown user or role, or that would leave no administrator. A
-/// change holds on every partition when it is answered.
+/// While it is off, anybody may prepare users, roles and tokens. An action that names an unknown
+/// user or role, or that would leave no administrator, fails with kBadRequest. A change holds on
+/// every partition when it is answered.
 struct AuthRequest {
   using Reply = AuthState;
   enum class Action : std::uint8_t {
     kStatus,  // says whether access control is on; it needs no credentials
     kWhoAmI,  // the caller's user, roles and token; any user may ask
     /// Turns access control on, and returns a token of the user "admin" that lasts for `ttl`. It
-    /// fails with kUnchanged for an administrator if access control is on already.
+    /// fails with kUnchanged for an administrator if access control is on already. The users
+    /// and valid tokens that were made before are listed behind the new ones.
     kInit,
     kDisable,  // turns access control off; users and roles stay, and all tokens are revoked
     /// Like kInit, also if access control is on. Only the program that embeds a node may ask.

@@ -161,7 +161,7 @@ struct Options {
   /// Requests that take longer are kept for Store::slow_requests(). 0 keeps none.
   std::chrono::milliseconds slow_request{100};
 
-  /// TLS between the nodes, which needs all three files. Every node of a cluster has it, or none.
+  /// TLS between the nodes, which needs all three files. See also `peer_tls_mode`.
   /// A node's certificate must name the host of its `peer` address.
   TlsOptions peer_tls{};
   /// TLS at the native door, and for every HTTP server that is started on this store.
@@ -173,6 +173,13 @@ struct Options {
   LimitOptions limits{};
   /// Where this node records who did what.
   AuditOptions audit{};
+
+  /// Whether connections without TLS are still taken. For clients kPrefer and kAllow are the same.
+  TlsMode peer_tls_mode = TlsMode::kRequire;
+  TlsMode client_tls_mode = TlsMode::kRequire;
+  /// The program is going to turn access control on. Until the cluster has its first user, this
+  /// node refuses all clients instead of letting them do everything.
+  bool awaits_access_control = false;
 };
 
 /// Checks ranges and consistency; the error's detail names the field.

@@ -47,6 +47,12 @@ struct CompactResult {
   std::uint64_t bytes_before = 0, bytes_after = 0;
 };
 
+/// Something that will shut users or peers out unless an operator acts.
+struct NodeWarning {
+  std::string text{};   // what it is, and what to do
+  bool urgent = false;  // It does so already.
+};
+
 struct NodeStatus {
   std::uint64_t node = 0;
   std::string version{};                 // of the program, "0.1.0"
@@ -64,6 +70,8 @@ struct NodeStatus {
   std::vector<std::pair<std::string, std::uint64_t>> counts{};
   /// The feature level that this node's data have reached, and the highest that it offers.
   std::uint32_t feature_level = 0, feature_level_offered = 0;
+  /// Certificates, revocation lists and tokens that run out, and TLS files that cannot be used.
+  std::vector<NodeWarning> warnings{};
 };
 
 }  // namespace cairn::kv

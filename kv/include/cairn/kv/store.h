@@ -142,6 +142,9 @@ class Store : public KeyValue {
   /// Drains the node, or ends that: it hands its partitions to others, is not ready meanwhile, and
   /// serves on. status().leads is empty once others lead. A restart ends it too.
   void drain(bool on);
+  /// Reads the TLS files again and reopens the audit log, as kvd does on SIGHUP. It returns at
+  /// once, and the log tells the outcome.
+  void reload_files();
   /// Compacts this node's database, so that deleted and overwritten values give their disk space
   /// back now. Returns when that is done, which takes as long as rewriting the database; reads and
   /// writes go on meanwhile. What an open Snapshot or backup still sees is kept. Errors: kDiskFull

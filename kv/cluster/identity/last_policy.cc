@@ -1,0 +1,38 @@
+#include "kv/cluster/identity/last_policy.h"
+
+#include <utility>
+
+#include "kv/cluster/identity/sealed_file.h"
+#include "kv/command/bytes.h"
+#include "kv/command/policy.h"
+
+namespace cairn::kv {
+namespace {
+
+constexpr SealedFileKind kLastPolicyFile{
+    .name = "access", .number = 6, .version = 1, .payload_bytes_max = 4 * kPolicyBytesMax};
+
+}  // namespace
+
+Result<std::optional<LastPolicy>> read_last_policy(wal::FileSystem& files, const std::string& dir) {
+  const auto bytes = read_sealed(files, dir, kLastPolicyFile);
+  if (!bytes) return bytes.error();
+  const std::optional<std::string>& payload = *bytes;
+  if (!payload) return std::optional<LastPolicy>();
+  ByteReader in(*payload);
+  LastPolicy last;
+  last.cluster_id = in.le<std::uint64_t>();
+  last.encoded = in.sized();
+  if (!in.done()) return Error(Errc::kCorrupt, "access: bad content");
+  return std::optional<LastPolicy>(std::move(last));
+}
+
+Result<void> write_last_policy(wal::FileSystem& files, const std::string& dir,
+                               const LastPolicy& last) {
+  std::string payload;
+  append_le(payload, last.cluster_id);
+  append_le(payload, static_cast<std::uint32_t>(last.encoded.size()));
+  return write_sealed(files, dir, kLastPolicyFile, payload + last.encoded);
+}
+
+}  // namespace cairn::kv
