@@ -98,7 +98,8 @@ function(cairn_options_of_kind target kind)
     target_compile_options(${target} PRIVATE -fno-sanitize=undefined)  # what they call is checked
   endif()
   if(CAIRN_PRECOMPILE)
-    target_compile_options(${target} PRIVATE -fPIC  # programs would get -fPIE
+    # Programs would get -fPIE, and some builds of our dependencies bring -pthread along.
+    target_compile_options(${target} PRIVATE -fPIC -pthread
                            "$<$<CXX_COMPILER_ID:Clang>:SHELL:-Xclang -fno-pch-timestamp>")
   endif()
 endfunction()
