@@ -1,10 +1,14 @@
 // transact() and update(): optimistic transactions made of declared ones. Each read is a Txn whose
 // conditions check the reads before it, so the function never sees two moments. The commit is a Txn
 // under the same conditions.
+#include <array>
+#include <charconv>
 #include <chrono>
+#include <cmath>
 #include <cstdint>
 #include <exception>
 #include <functional>
+#include <limits>
 #include <memory>
 #include <optional>
 #include <stop_token>
@@ -142,7 +146,7 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
   [[nodiscard]] std::optional<Error> refuse(const TransactFunction& function) const {
     if (!function) return Error(Errc::kBadRequest, "a transaction needs a function");
     if (options_.attempts_max == 0) return Error(Errc::kBadRequest, "attempts_max must not be 0");
-    if (options_.timeout.over()) return Error(Errc::kTimeout, "the call was given no time");
+    if (options_.timeout.over()) return calls::given_no_time();
     return std::nullopt;
   }
 
@@ -359,8 +363,39 @@ Transaction& Transaction::put(std::string_view key, std::string_view value, Life
   return *this;
 }
 
-Transaction& Transaction::put(std::string_view key, std::int64_t number, Lifetime lifetime) {
-  return put(key, std::to_string(number), lifetime);
+namespace {
+
+template <class Floating>
+std::string fixed_decimal(Transaction::Run& run, Floating number) {
+  if (!std::isfinite(number)) run.fail(Error(Errc::kNotANumber, "put takes only finite numbers"));
+  using Limits = std::numeric_limits<Floating>;
+  // The smallest numbers are the longest: a sign, "0.", their zeros and their digits.
+  std::array<char, 8 - Limits::min_exponent10 + 2 * Limits::max_digits10> text{};
+  char* const end =
+      std::to_chars(text.data(), text.data() + text.size(), number, std::chars_format::fixed).ptr;
+  return {text.data(), end};
+}
+
+}  // namespace
+
+std::string Transaction::decimal(float number) {
+  return fixed_decimal(run_, number);
+}
+
+std::string Transaction::decimal(double number) {
+  return fixed_decimal(run_, number);
+}
+
+std::string Transaction::decimal(long double number) {
+  return fixed_decimal(run_, number);
+}
+
+std::int64_t Transaction::exactly(long double number) {
+  if (std::trunc(number) != number)
+    run_.fail(Error(Errc::kNotANumber, "add takes only whole numbers: count in a smaller unit"));
+  if (number < -0x1p63L || number >= 0x1p63L)
+    run_.fail(Error(Errc::kOutOfRange, "add takes only numbers that fit a signed 64-bit integer"));
+  return static_cast<std::int64_t>(number);
 }
 
 Transaction& Transaction::remove(std::string_view key) {

@@ -61,6 +61,12 @@ template <class T>
   return left == Micros{0} ? Micros{-1} : left;
 }
 
+/// Returns `usual`, or what is left until the deadline if that is less.
+[[nodiscard]] inline Timeout timeout_within(const Driver& driver, Micros deadline,
+                                            std::chrono::milliseconds usual) {
+  return deadline - driver.now() >= usual ? Timeout(usual) : time_until(driver, deadline);
+}
+
 /// Returns when a wait that begins now ends. No wait given, or one of centuries, never ends.
 [[nodiscard]] inline Micros end_of_wait(const Driver& driver,
                                         std::optional<std::chrono::milliseconds> wait) {
@@ -72,6 +78,10 @@ template <class T>
 [[nodiscard]] inline std::chrono::milliseconds wait_until(const Driver& driver, Micros end,
                                                           std::chrono::milliseconds most) {
   return std::clamp(std::chrono::ceil<std::chrono::milliseconds>(end - driver.now()), {}, most);
+}
+
+[[nodiscard]] inline Error given_no_time() {
+  return Error(Errc::kTimeout, "the call was given no time");
 }
 
 [[nodiscard]] inline Error cancelled(Committed committed = Committed::kNo) {

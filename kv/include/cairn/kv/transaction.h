@@ -9,17 +9,37 @@
 #pragma once
 
 #include <chrono>
+#include <concepts>
 #include <cstdint>
 #include <functional>
 #include <optional>
 #include <stop_token>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "cairn/kv/item.h"
 
 namespace cairn::kv {
+namespace detail {
+
+/// The type that a value has in arithmetic. Enums and types such as std::atomic<int> have one too.
+template <class T>
+using Promoted = decltype(+std::declval<const T&>());
+
+template <class T>
+concept UnicodeUnit = std::same_as<T, wchar_t> || std::same_as<T, char8_t> ||
+    std::same_as<T, char16_t> || std::same_as<T, char32_t>;
+
+template <class T>
+concept Whole =
+    std::integral<Promoted<T>> && !UnicodeUnit<T> && (sizeof(Promoted<T>) <= sizeof(std::int64_t));
+
+template <class T>
+concept Arithmetic = Whole<T> || std::floating_point<Promoted<T>>;
+
+}  // namespace detail
 
 /// When a key that a transaction puts ends, as in WriteOptions. By default it never does.
 struct Lifetime {
@@ -52,12 +72,33 @@ class Transaction {
 
   /// Stores a value. A later write of the same key replaces this one.
   Transaction& put(std::string_view key, std::string_view value, Lifetime lifetime = {});
-  /// Stores a number in decimal.
-  Transaction& put(std::string_view key, std::int64_t number, Lifetime lifetime = {});
+  /// Stores a number in decimal, with the digits that it takes to read the same number back and
+  /// without an exponent. A `char` is stored as that character, and a `bool` as 1 or 0. Infinity
+  /// and NaN end the call with kNotANumber.
+  template <detail::Arithmetic Number>
+  Transaction& put(std::string_view key, const Number& number, Lifetime lifetime = {}) {
+    if constexpr (std::same_as<Number, char>) {
+      return put(key, std::string_view(&number, 1), lifetime);
+    } else if constexpr (detail::Whole<Number>) {
+      return put(key, std::to_string(+number), lifetime);
+    } else {
+      return put(key, decimal(+number), lifetime);
+    }
+  }
   /// Deletes the key if it exists.
   Transaction& remove(std::string_view key);
   /// Adds to a number without reading it, so that other writers of the key cause no conflict.
   Transaction& add(std::string_view key, std::int64_t by);
+  /// Likewise for other types. A fraction ends the call with kNotANumber, and a number beyond
+  /// std::int64_t with kOutOfRange.
+  template <detail::Arithmetic Number>
+  Transaction& add(std::string_view key, const Number& by) {
+    const auto number = +by;
+    if constexpr (detail::Whole<Number>) {
+      if (std::in_range<std::int64_t>(number)) return add(key, static_cast<std::int64_t>(number));
+    }
+    return add(key, exactly(static_cast<long double>(number)));
+  }
   /// Drops all writes of this run, later ones too. The call succeeds with `committed` false.
   void abort();
 
@@ -65,6 +106,11 @@ class Transaction {
 
  private:
   explicit Transaction(Run& run) : run_(run) {}
+  std::string decimal(float number);
+  std::string decimal(double number);
+  std::string decimal(long double number);
+  std::int64_t exactly(long double number);
+
   Run& run_;
 };
 

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <chrono>
+#include <concepts>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -75,6 +76,9 @@ struct TxnOp {
   /// Adds to a decimal 64-bit number; an absent key counts as 0. It can fail the transaction with
   /// kNotANumber or kOutOfRange.
   [[nodiscard]] static TxnOp add(std::string key, std::int64_t by);
+  /// A fraction would be cut off.
+  template <std::floating_point Fraction>
+  static TxnOp add(std::string key, Fraction by) = delete;
   /// Deletes all keys with this prefix.
   [[nodiscard]] static TxnOp remove_prefix(std::string prefix);
 };
