@@ -8,6 +8,7 @@
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <stop_token>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -23,6 +24,10 @@ constexpr std::chrono::milliseconds kLockWaitMax = std::chrono::hours{24};
 /// The holder gives up one part in so many of the ttl, in case its clock is slow.
 constexpr int kDriftParts = 100;
 constexpr int kRenewalsPerTtl = 3;
+/// A request that times out says why, so its answer gets a moment to come before the call gives up.
+constexpr std::chrono::milliseconds kLateAnswerGrace{50};
+/// Timers cannot be cancelled, so a long wait sets short ones that do not pile up.
+constexpr calls::Micros kDeadlineTimerMax = std::chrono::seconds{1};
 
 }  // namespace
 
@@ -34,11 +39,21 @@ class Lock::State : public std::enable_shared_from_this<State> {
       : kv_(kv),
         name_(std::move(name)),
         options_(std::move(options)),
-        wait_end_(calls::end_of_wait(driver(), options_.wait)) {}
+        timeout_(options_.timeout.or_else(driver().timeout())),
+        wait_end_(calls::end_of_wait(driver(), options_.wait)),
+        give_up_at_(wait_end_ + timeout_),
+        on_callers_stop_(options_.stop, [this] { withdraw_.request_stop(); }) {}
 
   void begin(Callback<Lock> done) {
+    if (options_.timeout.over()) return done(calls::given_no_time());
     acquired_ = std::move(done);
-    give_up_at_ = wait_end_ + driver().timeout();
+    {
+      const std::lock_guard lock(mutex_);
+      stop_handle_ = driver().before_stop([weak = weak_from_this()] {
+        if (const auto self = weak.lock()) self->driver_stops();
+      });
+    }
+    if (options_.wait) watch_deadline();
     enter_queue();
   }
 
@@ -55,15 +70,24 @@ class Lock::State : public std::enable_shared_from_this<State> {
     const bool in_time = held();
     const Phase was = phase_;
     if (was == Phase::kHeld) phase_ = in_time ? Phase::kReleased : Phase::kLost;
+    StopHandle handle = std::move(stop_handle_);
     lock.unlock();
     if (was == Phase::kReleased) return done({});
-    if (in_time) return send_release(driver().now() + driver().timeout(), 0, std::move(done));
-    if (was == Phase::kHeld) drop_grant();
+    if (in_time) {
+      return send_release(driver().now() + timeout_, 0,
+                          [handle, done = std::move(done)](Result<void> released) mutable {
+                            handle.reset();
+                            done(std::move(released));
+                          });
+    }
+    if (was == Phase::kHeld) drop_grant(std::move(handle));
     done(Error(Errc::kLockLost, "the lock was lost before it was given back"));
   }
 
  private:
   enum class Phase { kAcquiring, kHeld, kLost, kReleased };
+  /// A stop of the driver waits briefly for it: it is kept while the cluster may count on us.
+  using StopHandle = std::shared_ptr<void>;
 
   LockRequest request(LockRequest::Action action, Timeout timeout) const {
     return {.action = action, .name = name_, .token = token_, .timeout = timeout};
@@ -81,14 +105,15 @@ class Lock::State : public std::enable_shared_from_this<State> {
   }
 
   void acquire() {
-    if (options_.stop.stop_requested()) return not_acquired(calls::cancelled());
+    if (withdraw_.stop_requested()) return not_acquired(calls::cancelled());
     kv_.async_ask(LockRequest{.action = LockRequest::Action::kAcquire,
                               .name = name_,
                               .value = options_.value,
                               .ttl = options_.ttl,
                               .wait = calls::wait_until(driver(), wait_end_, kLockWaitMax),
                               .idempotency_key = contender_,
-                              .stop = options_.stop},
+                              .timeout = calls::timeout_within(driver(), give_up_at_, timeout_),
+                              .stop = withdraw_.get_token()},
                   [self = shared_from_this()](const Result<LockState>& state) {
                     state ? self->answered(*state)
                           : self->try_again(state.error(), &State::acquire);
@@ -109,6 +134,7 @@ class Lock::State : public std::enable_shared_from_this<State> {
   }
 
   void confirm() {
+    if (withdraw_.stop_requested()) return not_acquired(calls::cancelled());
     kv_.async_ask(
         request(LockRequest::Action::kRenew, renewal_interval()),
         [self = shared_from_this(), sent = driver().now()](const Result<LockState>& state) {
@@ -120,27 +146,62 @@ class Lock::State : public std::enable_shared_from_this<State> {
 
   void try_again(const Error& error, void (State::*step)()) {
     maybe_granted_ = maybe_granted_ || error.committed == Committed::kUnknown;
-    if (!calls::is_transient(error) || driver().now() >= give_up_at_) return not_acquired(error);
+    const calls::Micros pause = calls::pause_after(driver(), failures_++);
+    if (!calls::is_transient(error) || driver().now() + pause >= give_up_at_)
+      return not_acquired(error);
     Callback<void> woken = [self = shared_from_this(), step](const Result<void>& slept) {
       slept ? std::invoke(step, *self) : self->not_acquired(slept.error());
     };
-    kv_.async_sleep(calls::pause_after(driver(), failures_++),
-                    kv_.cancellable(options_.stop, Committed::kNo, std::move(woken)));
+    kv_.async_sleep(pause,
+                    kv_.cancellable(withdraw_.get_token(), Committed::kNo, std::move(woken)));
+  }
+
+  /// A node may need several steps to end a wait, each with a timeout of its own, so the caller is
+  /// answered from here in time. A grant that comes later is given back.
+  void watch_deadline() {
+    const calls::Micros left = give_up_at_ + kLateAnswerGrace - driver().now();
+    kv_.async_sleep(std::min(left, kDeadlineTimerMax),
+                    [weak = weak_from_this(), left](const Result<void>& slept) {
+                      if (const auto self = slept ? weak.lock() : nullptr)
+                        self->deadline_timer_rang(left <= kDeadlineTimerMax);
+                    });
+  }
+
+  void deadline_timer_rang(bool over) {
+    std::unique_lock lock(mutex_);
+    if (!acquired_) return;
+    if (!over) return watch_deadline();
+    const Callback<Lock> done = std::exchange(acquired_, nullptr);
+    lock.unlock();
+    withdraw_.request_stop();
+    done(Error(Errc::kOutcomeUnknown, "the lock's partition did not answer in time: try again",
+               Committed::kUnknown));
   }
 
   void not_acquired(Error error) {
-    if (token_ != 0) drop_grant();
+    std::unique_lock lock(mutex_);
+    if (driver_stops_) error = stopping();
+    const Callback<Lock> done = std::exchange(acquired_, nullptr);
+    StopHandle handle = std::move(stop_handle_);
+    lock.unlock();
+    if (token_ != 0) drop_grant(handle);
     if (maybe_granted_) error.committed = Committed::kUnknown;
-    std::exchange(acquired_, nullptr)(std::move(error));
+    handle.reset();
+    if (done) done(std::move(error));
   }
 
   void hold(calls::Micros since) {
     std::unique_lock lock(mutex_);
+    if (driver_stops_ || !acquired_) {
+      lock.unlock();
+      return not_acquired(calls::cancelled());
+    }
+    const Callback<Lock> done = std::exchange(acquired_, nullptr);
     phase_ = Phase::kHeld;
     renewed(since);
     while_held(valid_until_ - driver().now(), &State::expire);
     lock.unlock();
-    std::exchange(acquired_, nullptr)(Lock(shared_from_this()));
+    done(Lock(shared_from_this()));
   }
 
   // --- holding: all of these run under the mutex
@@ -149,6 +210,7 @@ class Lock::State : public std::enable_shared_from_this<State> {
     const calls::Micros ttl = options_.ttl;
     valid_until_ = since + ttl - ttl / kDriftParts;
     failures_ = 0;
+    renewal_failure_.clear();
     while_held(since + renewal_interval() - driver().now(), &State::renew);
   }
 
@@ -179,6 +241,7 @@ class Lock::State : public std::enable_shared_from_this<State> {
     } else if (state.error().code == Errc::kLockLost) {
       lose(state.error());
     } else {
+      renewal_failure_ = " (" + state.error().message() + ")";
       while_held(std::min(calls::pause_after(driver(), failures_++), renewal_interval() / 4),
                  &State::renew);
     }
@@ -187,19 +250,37 @@ class Lock::State : public std::enable_shared_from_this<State> {
   void expire() {
     const calls::Micros left = valid_until_ - driver().now();
     if (left > calls::Micros{0}) return while_held(left, &State::expire);
-    drop_grant();
-    lose(Error(Errc::kLockLost, "the lock could not be renewed within its ttl"));
+    drop_grant(std::move(stop_handle_));
+    lose(Error(Errc::kLockLost, "the lock could not be renewed within its ttl" + renewal_failure_));
   }
 
   void lose(const Error& why) {
+    stop_handle_.reset();
     if (std::exchange(phase_, Phase::kLost) == Phase::kHeld && options_.on_lost)
       options_.on_lost(why);
   }
 
   // --- giving back
 
+  static Error stopping() { return {Errc::kShuttingDown, "the store or client is stopping"}; }
+
+  /// A waiter leaves the queue. A holder is told first, so that the next cannot begin before that.
+  void driver_stops() {
+    const std::lock_guard lock(mutex_);
+    driver_stops_ = true;
+    withdraw_.request_stop();
+    if (phase_ != Phase::kHeld) return;
+    StopHandle handle = std::move(stop_handle_);
+    (void)calls::guarded([this] { lose(stopping()); });
+    drop_grant(std::move(handle));
+  }
+
   /// Tries once to spare the next in the queue the rest of the ttl.
-  void drop_grant() { kv_.async_ask(request(LockRequest::Action::kRelease, {}), nullptr); }
+  void drop_grant(StopHandle handle) {
+    kv_.async_ask(
+        request(LockRequest::Action::kRelease, {}),
+        [handle = std::move(handle)](const Result<LockState>&) mutable { handle.reset(); });
+  }
 
   void send_release(calls::Micros deadline, unsigned failures, Callback<void> done) {
     kv_.async_ask(
@@ -219,17 +300,23 @@ class Lock::State : public std::enable_shared_from_this<State> {
   KeyValue kv_;
   const std::string name_;
   const LockOptions options_;
+  const std::chrono::milliseconds timeout_;
+  const calls::Micros wait_end_;
+  const calls::Micros give_up_at_;
+  std::stop_source withdraw_;  // ends the wait for the lock
+  std::stop_callback<std::function<void()>> on_callers_stop_;
 
   // These change only before the lock is handed out.
-  const calls::Micros wait_end_;
-  calls::Micros give_up_at_{0};
-  Callback<Lock> acquired_;
   std::string contender_;
   calls::Micros entered_at_{0};
   bool maybe_granted_ = false;
   Revision token_ = 0;
 
   mutable std::recursive_mutex mutex_;
+  Callback<Lock> acquired_;  // empty once the caller has its answer
+  StopHandle stop_handle_;
+  bool driver_stops_ = false;
+  std::string renewal_failure_;
   Phase phase_ = Phase::kAcquiring;
   calls::Micros valid_until_{0};
   unsigned failures_ = 0;

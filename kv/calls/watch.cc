@@ -1,11 +1,11 @@
 // A watch as a series of long polls, each of which goes on behind the cursor of the one before.
 #include "cairn/kv/watch.h"
 
+#include <algorithm>
 #include <chrono>
 #include <functional>
 #include <memory>
 #include <mutex>
-#include <optional>
 #include <stop_token>
 #include <string>
 #include <utility>
@@ -19,6 +19,11 @@ namespace {
 
 /// A poll ends after so long, so that a Client leaves a node that is cut off from its cluster.
 constexpr std::chrono::milliseconds kPollMax = std::chrono::seconds{10};
+
+/// Says whether the program must be given this batch. Any other only moves the position.
+bool has_news(const EventBatch& batch) {
+  return !batch.events.empty();
+}
 
 }  // namespace
 
@@ -34,19 +39,20 @@ class Watch::State : public std::enable_shared_from_this<State> {
     kv_.async_ask(EventsRequest{.watch = options_},
                   [self = shared_from_this(), done = std::move(done)](Result<EventBatch> batch) {
                     if (!batch) return done(batch.error());
-                    if (batch->events.empty())
+                    if (!has_news(*batch))
                       self->options_.cursor = std::move(batch->cursor);
                     else
-                      self->first_ = std::move(*batch);
+                      self->ready_ = std::make_shared<EventBatch>(std::move(*batch));
                     done(Watch(self));
                     if (self->on_batch_) self->follow();
                   });
   }
 
-  void next(const NextOptions& options, Callback<EventBatch> done) {
+  void next(const NextOptions& options, Callback<Offer> done) {
     const std::lock_guard lock(mutex_);
     if (on_batch_) return done(Error(Errc::kBadRequest, "this watch has a callback"));
     if (waiting_) return done(Error(Errc::kBadRequest, "another call waits on this watch"));
+    if (options.timeout.over()) return done(calls::given_no_time());
     wait(options, std::move(done));
   }
 
@@ -58,6 +64,7 @@ class Watch::State : public std::enable_shared_from_this<State> {
   void cancel() {
     cancel_.request_stop();
     const std::lock_guard callback_has_ended(mutex_);
+    if (const PollPtr under_way = poll_.lock()) under_way->stop.request_stop();
   }
 
   Driver& driver() const { return *kv_.driver(); }
@@ -76,28 +83,44 @@ class Watch::State : public std::enable_shared_from_this<State> {
     std::stop_callback<Stop> by_caller;
     std::stop_callback<Stop> by_watch;
     calls::Micros end{0};
+    std::chrono::milliseconds timeout{0};
     unsigned failures = 0;
-    Callback<EventBatch> done;
+    bool inside_call = false;  // under the mutex
+    Callback<Offer> done;
   };
   using WaitPtr = std::shared_ptr<Wait>;
 
+  /// A request for events. It goes on when its wait is cancelled, and the next wait joins it.
+  /// Otherwise waits that are shorter than a round trip would never get a batch.
+  struct Poll {
+    std::stop_source stop;
+    calls::Micros end{0};
+    std::chrono::milliseconds timeout{0};
+    Callback<EventBatch> tell_wait;
+  };
+  using PollPtr = std::shared_ptr<Poll>;
+
   void follow() {
     const std::lock_guard lock(mutex_);
-    wait({}, [self = shared_from_this()](Result<EventBatch> batch) {
+    wait({}, [self = shared_from_this()](const Result<Offer>& offer) {
       const std::lock_guard in_callback(self->mutex_);
       if (self->cancel_.stop_requested()) return;
-      const bool goes_on = batch.has_value();
-      const Result<void> ran = calls::guarded([&] { self->on_batch_(std::move(batch)); });
-      if (goes_on) ran ? self->follow() : self->on_batch_(ran.error());
+      if (!offer) return self->on_batch_(offer.error());
+      const Result<void> ran = calls::guarded([&] { (*offer)(self->on_batch_); });
+      ran ? self->follow() : self->on_batch_(ran.error());
     });
   }
 
-  void wait(const NextOptions& options, Callback<EventBatch> done) {
+  void wait(const NextOptions& options, Callback<Offer> done) {
     const auto one = std::make_shared<Wait>(options.stop, cancel_.get_token());
     one->end = calls::end_of_wait(driver(), options.wait);
+    one->timeout = options.timeout.or_else(driver().timeout());
     one->done = std::move(done);
     waiting_ = true;
-    first_ ? poll_after({}, one) : poll(one);
+    if (ready_) return poll_after({}, one);
+    one->inside_call = true;
+    poll(one);
+    one->inside_call = false;
   }
 
   void poll_after(calls::Micros pause, const WaitPtr& one) {
@@ -109,46 +132,114 @@ class Watch::State : public std::enable_shared_from_this<State> {
   }
 
   void poll(const WaitPtr& one) {
-    if (one->stop.stop_requested()) return finish(*one, calls::cancelled());
-    if (auto first = std::exchange(first_, std::nullopt)) return finish(*one, std::move(*first));
-    const std::stop_token stop = one->stop.get_token();
-    Callback<EventBatch> answered = [self = shared_from_this(), one](Result<EventBatch> batch) {
-      self->polled(one, std::move(batch));
-    };
-    kv_.async_ask(EventsRequest{.watch = options_,
-                                .wait = calls::wait_until(driver(), one->end, kPollMax),
-                                .stop = stop},
-                  kv_.cancellable(stop, Committed::kNo, std::move(answered)));
+    std::unique_lock lock(mutex_);
+    const bool stopped = one->stop.stop_requested();
+    if (stopped || ready_) {
+      Result<Offer> offer = stopped ? Result<Offer>(calls::cancelled()) : offer_of_ready();
+      lock.unlock();
+      return finish(*one, std::move(offer));
+    }
+    PollPtr request = poll_.lock();
+    const bool joins = request && request->end <= one->end && request->timeout <= one->timeout;
+    if (!joins) {
+      if (request) request->stop.request_stop();
+      poll_ = request = std::make_shared<Poll>();
+      request->end = std::min<calls::Micros>(one->end, driver().now() + kPollMax);
+      request->timeout = one->timeout;
+    }
+    request->tell_wait = kv_.cancellable<EventBatch>(
+        one->stop.get_token(), Committed::kNo,
+        [self = shared_from_this(), one, joins](Result<EventBatch> batch) {
+          // What a request of an earlier wait did not find may have been written since.
+          joins ? self->poll(one) : self->polled(one, std::move(batch));
+        });
+    if (joins) return;
+    EventsRequest asked{
+        .watch = options_,
+        .wait = calls::wait_until(driver(), one->end, kPollMax),
+        .timeout = calls::timeout_within(driver(), one->end + one->timeout, one->timeout),
+        .stop = request->stop.get_token()};
+    lock.unlock();
+    kv_.async_ask(std::move(asked), [self = shared_from_this(), request](Result<EventBatch> batch) {
+      self->answered(request, std::move(batch));
+    });
+  }
+
+  /// Events are kept here until they are handed out, whatever has become of the wait.
+  void answered(const PollPtr& request, Result<EventBatch> batch) {
+    std::unique_lock lock(mutex_);
+    if (poll_.lock() != request) return;
+    poll_.reset();
+    if (batch && !has_news(*batch))
+      options_.cursor = batch->cursor;
+    else if (batch)
+      ready_ = std::make_shared<EventBatch>(std::exchange(*batch, {}));
+    const Callback<EventBatch> tell_wait = std::move(request->tell_wait);
+    lock.unlock();
+    tell_wait(std::move(batch));
   }
 
   void polled(const WaitPtr& one, Result<EventBatch> batch) {
-    const bool over = driver().now() >= one->end;
+    std::unique_lock lock(mutex_);
+    // Asio queues an answer that comes inside its call, and a rival of `||` could overtake it
+    // there.
+    if (ready_ && one->inside_call) return poll_after({}, one);
+    const bool decided = ready_ || one->stop.stop_requested();
+    lock.unlock();
+    if (decided) return poll(one);
+    const calls::Micros left = one->end - driver().now();
+    const bool over = left <= calls::Micros{0};
     if (!batch && !over && calls::is_transient(batch.error()))
-      return poll_after(calls::pause_after(driver(), one->failures++), one);
-    if (!batch || over || !batch->events.empty()) return finish(*one, std::move(batch));
+      return poll_after(std::min(left, calls::pause_after(driver(), one->failures++)), one);
+    if (!batch) return finish(*one, batch.error());
+    if (over) return finish(*one, Offer([empty = *batch](const auto& take) { take(empty); }));
     one->failures = 0;
-    {
-      const std::lock_guard lock(mutex_);
-      options_.cursor = std::move(batch->cursor);
-    }
     poll(one);
   }
 
-  void finish(Wait& one, Result<EventBatch> batch) {
+  void finish(Wait& one, Result<Offer> offer) {
     {
       const std::lock_guard lock(mutex_);
-      if (batch) options_.cursor = batch->cursor;
       waiting_ = false;
     }
-    std::exchange(one.done, nullptr)(std::move(batch));
+    std::exchange(one.done, nullptr)(std::move(offer));
+  }
+
+  Offer offer_of_ready() {
+    return [self = shared_from_this(), batch = ready_](const Callback<EventBatch>& take) {
+      self->hand_out(batch, take);
+    };
+  }
+
+  /// Only this moves the position past events.
+  void hand_out(const std::shared_ptr<EventBatch>& batch, const Callback<EventBatch>& take) {
+    std::unique_lock lock(mutex_);
+    if (ready_ != batch) {
+      lock.unlock();
+      return take(Error(Errc::kBadRequest, "another call on this watch has taken the batch"));
+    }
+    ready_.reset();
+    const std::string behind = batch->cursor;
+    std::string before = std::exchange(options_.cursor, behind);
+    lock.unlock();
+    try {
+      take(std::move(*batch));
+    } catch (...) {
+      lock.lock();
+      // A callback that has asked for the next batch was done with this one.
+      const bool went_on = waiting_ || ready_ || !poll_.expired() || options_.cursor != behind;
+      if (!went_on) options_.cursor = std::move(before);
+      throw;
+    }
   }
 
   KeyValue kv_;
   std::stop_source cancel_;
   mutable std::recursive_mutex mutex_;
-  WatchOptions options_;  // only the one wait that is under way changes its cursor
+  WatchOptions options_;  // its cursor is the position behind what has been handed out
   const Callback<EventBatch> on_batch_;
-  std::optional<EventBatch> first_;  // what the first request found, until it is taken
+  std::shared_ptr<EventBatch> ready_;  // events that have come and are not handed out yet
+  std::weak_ptr<Poll> poll_;           // there is none while a batch is ready
   bool waiting_ = false;
 };
 
@@ -169,11 +260,18 @@ Watch& Watch::operator=(Watch&& other) noexcept {
 Result<EventBatch> Watch::next(NextOptions options) {
   if (!state_) return calls::cancelled();
   return calls::wait_for<EventBatch>(state_->driver(), [&](Callback<EventBatch>&& done) {
-    state_->next(options, std::move(done));
+    async_next(std::move(options), std::move(done));
   });
 }
 
+// NOLINTNEXTLINE(performance-unnecessary-value-param): the signature is public.
 void Watch::async_next(NextOptions options, Callback<EventBatch> done) {
+  async_offer(options, [done = calls::or_dropped(std::move(done))](const Result<Offer>& offer) {
+    offer ? (*offer)(done) : done(offer.error());
+  });
+}
+
+void Watch::async_offer(const NextOptions& options, Callback<Offer> done) {
   done = calls::or_dropped(std::move(done));
   // The copy keeps the state alive, should a callback that runs at once destroy the watch.
   const std::shared_ptr<State> state = state_;

@@ -9,6 +9,11 @@
 //
 // The token's cancellation slot ends a call with kCancelled. A call that may write takes only
 // terminal cancellation, and Error::committed is kUnknown if the write may still take effect.
+// `async_next(watch, token) || timer` loses no event, provided that its coroutine runs on one
+// thread or on a strand, as Asio requires of every cancellation.
+//
+// If the handler's execution context is destroyed first, the call is cancelled and the handler is
+// destroyed without being called.
 //
 // Inside a co_await expression gcc 12 destroys twice what a lambda captures, and the strings in
 // `WriteOptions{...}`. Give options there in braces alone, as above, or by name. Requests,
@@ -16,12 +21,7 @@
 #pragma once
 
 #include <boost/asio/any_io_executor.hpp>
-#include <boost/asio/associated_cancellation_slot.hpp>
-#include <boost/asio/associated_executor.hpp>
 #include <boost/asio/async_result.hpp>
-#include <boost/asio/cancellation_type.hpp>
-#include <boost/asio/dispatch.hpp>
-#include <boost/asio/executor_work_guard.hpp>
 #include <chrono>
 #include <concepts>
 #include <cstdint>
@@ -34,6 +34,7 @@
 
 #include "cairn/kv/braced_options.h"
 #include "cairn/kv/key_value.h"
+#include "cairn/kv/pending_call.h"
 #include "cairn/kv/store.h"
 
 namespace cairn::kv {
@@ -46,55 +47,17 @@ namespace cairn::kv {
 
 namespace detail {
 
-/// A handler from the start of its call until it has run.
-template <class Handler>
-struct PendingHandler {
-  explicit PendingHandler(Handler&& given)
-      : handler(std::move(given)), work(boost::asio::get_associated_executor(handler)) {}
-
-  /// Returns a token that the handler's cancellation slot stops, and `given` too.
-  std::stop_token connect(bool writes, const std::stop_token& given) {
-    using boost::asio::cancellation_type;
-    auto slot = boost::asio::get_associated_cancellation_slot(handler);
-    if (!slot.is_connected()) return given;
-    const std::stop_source source;
-    const auto stop = [source] { std::stop_source(source).request_stop(); };
-    slot.assign([stop, writes](cancellation_type type) {
-      const cancellation_type taken = writes ? cancellation_type::terminal : cancellation_type::all;
-      if ((type & taken) != cancellation_type::none) stop();
-    });
-    on_stop.emplace(given, stop);
-    return source.get_token();
-  }
-
-  template <class T>
-  void complete(Result<T> result) {
-    boost::asio::get_associated_cancellation_slot(handler).clear();
-    Handler last = std::move(handler);
-    const auto until_it_returns = std::move(work);
-    std::move(last)(std::move(result));
-  }
-
-  Handler handler;
-  boost::asio::executor_work_guard<boost::asio::associated_executor_t<Handler>> work;
-  std::optional<std::stop_callback<std::function<void()>>> on_stop;
-};
-
-/// Begins a call that heeds a stop token: `start` is given the token and the callback.
-template <class T, class Start, class Token>
-auto initiate_stoppable(bool writes, std::stop_token given, Start start, Token&& token) {
+/// Begins a call: `start` is given the pending call and the callback. The callback takes an
+/// `Answer`, which hand_over() turns into the handler's `T`.
+template <class T, class Answer = T, class Start, class Token>
+auto initiate_stoppable(bool writes, std::optional<std::stop_token> given, Start start,
+                        Token&& token) {
   return boost::asio::async_initiate<Token, void(Result<T>)>(
-      [writes](auto handler, const std::stop_token& of_caller, Start go) {
+      [writes](auto handler, const std::optional<std::stop_token>& of_caller, Start go) {
         auto pending = std::make_shared<PendingHandler<decltype(handler)>>(std::move(handler));
-        go(pending->connect(writes, of_caller), Callback<T>([pending](Result<T> result) {
-             // The handler may have run before dispatch() is done with the executor. Without this
-             // work its run() would return then, and the program could destroy it.
-             const auto until_dispatched = pending->work;
-             boost::asio::dispatch(until_dispatched.get_executor(),
-                                   [pending, result = std::move(result)]() mutable {
-                                     pending->complete(std::move(result));
-                                   });
-           }));
+        pending->connect(writes, of_caller);
+        go(*pending, Callback<Answer>(
+                         [pending](Result<Answer> result) { pending->answer(std::move(result)); }));
       },
       token, std::move(given), std::move(start));
 }
@@ -103,11 +66,12 @@ auto initiate_stoppable(bool writes, std::stop_token given, Start start, Token&&
 template <class T, class Token, class Call, class... Arguments>
 auto initiate(const KeyValue& kv, bool writes, Token&& token, Call call, Arguments... arguments) {
   auto start = [handle = kv, writes, call, ... kept = std::move(arguments)](
-                   const std::stop_token& stop, Callback<T> done) mutable {
+                   PendingCall& pending, Callback<T> done) mutable {
     const Committed committed = writes ? Committed::kUnknown : Committed::kNo;
-    (handle.*call)(std::move(kept)..., handle.cancellable(stop, committed, std::move(done)));
+    (handle.*call)(std::move(kept)...,
+                   handle.cancellable(pending.stop_token(), committed, std::move(done)));
   };
-  return initiate_stoppable<T>(writes, {}, std::move(start), std::forward<Token>(token));
+  return initiate_stoppable<T>(writes, std::nullopt, std::move(start), std::forward<Token>(token));
 }
 
 /// Begins `(kv.*call)(arguments..., options, done)`, which ends by `options.stop`.
@@ -116,9 +80,9 @@ auto initiate_with_stop(const KeyValue& kv, bool writes, Token&& token, Call cal
                         Arguments... arguments) {
   std::stop_token given = options.stop;
   auto start = [handle = kv, call, options = std::move(options), ... kept = std::move(arguments)](
-                   const std::stop_token& stop, Callback<T> done) mutable {
-    options.stop = stop;
-    (handle.*call)(std::move(kept)..., std::move(options), std::move(done));
+                   PendingCall& pending, Callback<T> done) mutable {
+    options.stop = pending.stop_token();
+    (handle.*call)(pending.guard(std::move(kept))..., std::move(options), std::move(done));
   };
   return initiate_stoppable<T>(writes, std::move(given), std::move(start),
                                std::forward<Token>(token));
@@ -206,19 +170,13 @@ template <class Options = detail::BracedScanOptions<detail::BracedReadOptions>, 
 auto async_for_each(KeyValue& kv, Options options, std::function<bool(const Item&)> visit,
                     Token&& token) {
   auto start = [handle = kv, options = ScanOptions(std::move(options)), visit = std::move(visit)](
-                   const std::stop_token& stop, Callback<std::uint64_t> done) mutable {
-    if (visit) {
-      visit = [stop, visit](const Item& item) {
-        if (stop.stop_requested())
-          throw Exception(Error(Errc::kCancelled, "the call was cancelled"));
-        return visit(item);
-      };
-    }
-    handle.async_for_each(std::move(options), std::move(visit),
-                          handle.cancellable(stop, Committed::kNo, std::move(done)));
+                   detail::PendingCall& pending, Callback<std::uint64_t> done) mutable {
+    handle.async_for_each(
+        std::move(options), pending.guard(std::move(visit)),
+        handle.cancellable(pending.stop_token(), Committed::kNo, std::move(done)));
   };
-  return detail::initiate_stoppable<std::uint64_t>(detail::kReads, {}, std::move(start),
-                                                   std::forward<Token>(token));
+  return detail::initiate_stoppable<std::uint64_t>(detail::kReads, std::stop_token(),
+                                                   std::move(start), std::forward<Token>(token));
 }
 
 // --- requests and transactions -----------------------------------------------------------------
@@ -286,15 +244,17 @@ auto async_watch(KeyValue& kv, Options options, Token&& token) {
                                  Callback<EventBatch>());
 }
 
-/// A cancellation ends this wait only, and the watch keeps its position.
+/// A cancellation ends this wait only. A batch that has come meanwhile is kept for the next call.
 template <class Options = detail::BracedNextOptions, class Token>
 auto async_next(Watch& watch, Options options, Token&& token) {
   const NextOptions next = std::move(options);
-  auto start = [&watch, wait = next.wait](const std::stop_token& stop, Callback<EventBatch> done) {
-    watch.async_next({wait, stop}, std::move(done));
+  auto start = [&watch, next](detail::PendingCall& pending, Callback<Watch::Offer> done) {
+    NextOptions stoppable = next;
+    stoppable.stop = pending.stop_token();
+    watch.async_offer(stoppable, std::move(done));
   };
-  return detail::initiate_stoppable<EventBatch>(detail::kReads, next.stop, start,
-                                                std::forward<Token>(token));
+  return detail::initiate_stoppable<EventBatch, Watch::Offer>(detail::kReads, next.stop, start,
+                                                              std::forward<Token>(token));
 }
 template <class Token>
 auto async_next(Watch& watch, Token&& token) {
@@ -330,7 +290,8 @@ auto async_revoke_lease(KeyValue& kv, LeaseId lease, Token&& token) {
                                  &KeyValue::async_revoke_lease, lease);
 }
 
-/// The Lock's destructor waits for its release, which async_release() spares a coroutine.
+/// The Lock's destructor waits for its release, which async_release() spares a coroutine. A lock
+/// that is granted after a cancellation is given back.
 template <class Options = detail::BracedLockOptions, class Token>
 auto async_lock(KeyValue& kv, std::string name, Options options, Token&& token) {
   return detail::initiate_with_stop<Lock>(kv, detail::kWrites, std::forward<Token>(token),
@@ -342,13 +303,14 @@ auto async_lock(KeyValue& kv, std::string name, Token&& token) {
   return async_lock(kv, std::move(name), {}, std::forward<Token>(token));
 }
 
-/// A release is not cancelled: it ends within the store's timeout.
+/// A release is not cancelled: it ends within LockOptions::timeout.
 template <class Token>
 auto async_release(Lock& lock, Token&& token) {
-  auto start = [&lock](const std::stop_token&, Callback<void> done) {
+  auto start = [&lock](detail::PendingCall&, Callback<void> done) {
     lock.async_release(std::move(done));
   };
-  return detail::initiate_stoppable<void>(detail::kWrites, {}, start, std::forward<Token>(token));
+  return detail::initiate_stoppable<void>(detail::kWrites, std::nullopt, start,
+                                          std::forward<Token>(token));
 }
 
 template <class Token>

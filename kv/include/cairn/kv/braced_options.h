@@ -119,7 +119,10 @@ struct BracedLockOptions {
   std::chrono::milliseconds ttl = LockOptions().ttl;
   std::optional<std::chrono::milliseconds> wait{};
   std::string_view value{};
-  operator LockOptions() const { return {ttl, wait, std::string(value)}; }  // NOLINT: converts
+  Timeout timeout{};
+  operator LockOptions() const {  // NOLINT: converts
+    return {.ttl = ttl, .wait = wait, .value = std::string(value), .timeout = timeout};
+  }
 };
 
 struct BracedWatchOptions {
@@ -149,7 +152,8 @@ struct BracedWatchOptions {
 
 struct BracedNextOptions {
   std::optional<std::chrono::milliseconds> wait{};
-  operator NextOptions() const { return {wait}; }  // NOLINT: converts
+  Timeout timeout{};
+  operator NextOptions() const { return {.wait = wait, .timeout = timeout}; }  // NOLINT: converts
 };
 
 }  // namespace cairn::kv::detail

@@ -6,6 +6,7 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <string>
 
 #include "cairn/kv/item.h"
@@ -46,6 +47,13 @@ class Driver {
   /// Calls `begin`, and returns once the function that `begin` was given has been called. Where the
   /// caller must not wait, such as in a callback, it fails without calling `begin`.
   [[nodiscard]] virtual Result<void> wait(const std::function<void(Wake)>& begin) = 0;
+
+  /// Calls `task` on the driver's thread when a stop begins, or inside this call if one has begun.
+  /// The driver then serves requests for a short time more, until the returned handle is dropped.
+  /// Locks are given back in this way. A driver that wraps another should pass the call on.
+  [[nodiscard]] virtual std::shared_ptr<void> before_stop(const std::function<void()>& /*task*/) {
+    return nullptr;
+  }
 };
 
 }  // namespace cairn::kv

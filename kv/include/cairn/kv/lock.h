@@ -31,18 +31,23 @@ struct LockOptions {
   std::string value{};
   /// It is called once if the lock is lost before it is given back, like any callback of the store.
   /// The error is kLockLost if the cluster says so or no renewal succeeded within `ttl`, and
-  /// kShuttingDown if the store has stopped.
+  /// kShuttingDown if the store stops. A stop gives the lock back as soon as this has returned.
   std::function<void(const Error&)> on_lost{};
   /// A stop ends the wait with kCancelled. It does nothing to a lock that was granted.
   std::stop_token stop{};
+  /// How long the cluster may take to answer. With a `wait`, acquiring ends within the sum of the
+  /// two. Giving the lock back, also in the destructor, ends within this time. By default it is the
+  /// timeout of the store or client.
+  Timeout timeout{};
 };
 
-/// Any thread may use it. It may outlive its store, and is lost then.
+/// Any thread may use it. It may outlive its store, which gives the lock back when it stops.
 class Lock {
  public:
   /// Makes an object that holds no lock.
   Lock() = default;
-  /// Gives the lock back and waits for that. In a callback it does not wait.
+  /// Gives the lock back and waits for that, for LockOptions::timeout at most. It does not wait in
+  /// a callback, or after async_release().
   ~Lock();
   Lock(Lock&&) noexcept = default;
   /// Gives this lock back, and takes over the other.

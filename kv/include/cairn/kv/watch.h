@@ -13,6 +13,7 @@
 #pragma once
 
 #include <chrono>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <stop_token>
@@ -28,6 +29,9 @@ struct NextOptions {
   std::optional<std::chrono::milliseconds> wait{};
   /// A stop ends this wait with kCancelled. The watch keeps its position.
   std::stop_token stop{};
+  /// How long the cluster may take to answer beyond `wait`, so that the call ends within the sum of
+  /// the two. By default it is the timeout of the store or client.
+  Timeout timeout{};
 };
 
 /// Any thread may use it. It may outlive its store, and then answers with kShuttingDown.
@@ -44,11 +48,20 @@ class Watch {
   /// Waits for the next batch. It fails with kBadRequest if the watch has a callback, or if another
   /// call is waiting.
   [[nodiscard]] Result<EventBatch> next(NextOptions options = {});
-  /// Like next(), with the result given to `done`.
+  /// Like next(), with the result given to `done`. If `done` throws, the next call gets its events
+  /// again.
   void async_next(NextOptions options, Callback<EventBatch> done);
 
+  /// A batch that has come. Calling it hands the batch to a function, on the caller's thread.
+  using Offer = std::function<void(const Callback<EventBatch>&)>;
+  /// Like async_next(), but the watch moves on only when the offer is called. If it is dropped, the
+  /// batch stays for the next call. This is for adapters that pass an answer to another thread,
+  /// where it may no longer be wanted.
+  void async_offer(const NextOptions& options, Callback<Offer> done);
+
   /// Returns the position behind the batches handed out so far, for WatchOptions::cursor. It is
-  /// empty while the watch is still at the position that its options gave.
+  /// empty while the watch is still at the position that its options gave. A batch whose callback
+  /// has thrown does not count as handed out.
   [[nodiscard]] std::string cursor() const;
 
   /// Ends the watch. A waiting next() fails with kCancelled. The watch's callback is not called
