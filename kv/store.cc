@@ -53,6 +53,10 @@ class ReadyWait : public std::enable_shared_from_this<ReadyWait> {
   Callback<void> done_;
 };
 
+Error snapshot_moved_from() {
+  return {Errc::kBadRequest, "this Snapshot was moved from: use the one that it was moved to"};
+}
+
 bool is_plain_keep_alive(const LeaseRequest& request) {
   return request.action == LeaseRequest::Action::kKeepAlive && !request.timeout.over() &&
          milliseconds(request.timeout).count() == 0 && !request.explain &&
@@ -64,17 +68,21 @@ bool is_plain_keep_alive(const LeaseRequest& request) {
 // --- opening and ending ------------------------------------------------------------------------
 
 Store::Store(std::shared_ptr<Impl> impl) : KeyValue(impl), impl_(std::move(impl)) {}
-Store::Store(Store&&) noexcept = default;
+
+Store::Store(Store&& other) noexcept : Store(other.impl_) {
+  moved_from_ = std::exchange(other.moved_from_, true);
+}
 
 Store::~Store() {
-  if (impl_) impl_->close();
+  if (!moved_from_) impl_->close();
 }
 
 Store& Store::operator=(Store&& other) noexcept {
   if (this == &other) return *this;
-  if (impl_) impl_->close();
+  if (!moved_from_) impl_->close();
   KeyValue::operator=(other);
-  impl_ = std::move(other.impl_);
+  impl_ = other.impl_;
+  moved_from_ = std::exchange(other.moved_from_, true);
   return *this;
 }
 
@@ -98,13 +106,23 @@ Result<Store> StoreAccess::open(Options options, std::unique_ptr<wal::FileSystem
 }
 
 void Store::stop() {
-  if (impl_ && impl_->owns_host() && !impl_->host->left_behind()) impl_->host->stop();
+  if (!moved_from_ && impl_->owns_host() && !impl_->host->left_behind()) impl_->stop();
+}
+
+void Store::Impl::stop() const {
+  // The copies outlive a callback that destroys the Store meanwhile.
+  const std::shared_ptr<Host> stopping = host;
+  const std::shared_ptr<StopTasks> tasks = stop_tasks;
+  if (auto run_tasks = tasks->begin()) stopping->loop().post(std::move(run_tasks));
+  // The loop cannot wait for itself. There the tasks still run first, and the node drains them.
+  if (!stopping->loop().on_loop_thread()) tasks->await_end();
+  stopping->stop();
 }
 
 Store Store::as(Credentials credentials) const {
   Caller guest{.kind = Caller::Kind::kGuest,
                .login = std::make_shared<Login>(std::move(credentials))};
-  return Store(std::make_shared<Impl>(impl_->host, std::move(guest)));
+  return Store(std::make_shared<Impl>(*impl_, std::move(guest)));
 }
 
 Result<void> Store::permits(Permission permission) const {
@@ -379,10 +397,12 @@ Snapshot::Snapshot(Snapshot&&) noexcept = default;
 Snapshot& Snapshot::operator=(Snapshot&&) noexcept = default;
 
 Result<std::optional<Item>> Snapshot::get(std::string_view key) const {
+  if (!impl_) return snapshot_moved_from();
   return impl_->view->get(key);
 }
 
 Result<ScanResult> Snapshot::scan(const ScanOptions& options) const {
+  if (!impl_) return snapshot_moved_from();
   return impl_->view->scan(options);
 }
 

@@ -59,6 +59,10 @@ std::vector<std::uint16_t> free_ports(std::size_t count) {
   return {ports.begin(), ports.end()};
 }
 
+Error test_cluster_moved_from() {
+  return {Errc::kBadRequest, "this TestCluster was moved from: use the one that it was moved to"};
+}
+
 /// A directory of its own, gone at the end.
 class TemporaryDirectory {
  public:
@@ -159,36 +163,38 @@ Result<TestCluster> TestCluster::start(std::size_t nodes,
 }
 
 std::size_t TestCluster::size() const {
-  return impl_->stores.size();
+  return impl_ ? impl_->stores.size() : 0;
 }
 
 Store& TestCluster::node(std::uint64_t id) {
-  auto& store = impl_->stores.at(id);
-  if (!store) throw std::logic_error("TestCluster: this member does not run");
-  return *store;
+  if (!running(id)) throw std::logic_error("TestCluster: this member does not run");
+  return *impl_->stores.at(id);
 }
 
 std::vector<std::string> TestCluster::client_endpoints() const {
   std::vector<std::string> endpoints;
+  if (!impl_) return endpoints;
   for (const auto& [id, options] : impl_->options)
     if (!options.client.empty()) endpoints.push_back(options.client);
   return endpoints;
 }
 
 bool TestCluster::running(std::uint64_t id) const {
-  return impl_->stores.at(id).has_value();
+  return impl_ && impl_->stores.at(id).has_value();
 }
 
 void TestCluster::stop(std::uint64_t id) {
-  impl_->stores.at(id).reset();
+  if (impl_) impl_->stores.at(id).reset();
 }
 
 Result<void> TestCluster::restart(std::uint64_t id) {
+  if (!impl_) return test_cluster_moved_from();
   if (running(id)) stop(id);
   return impl_->open(id);
 }
 
 Result<void> TestCluster::wait_ready(std::chrono::milliseconds timeout) {
+  if (!impl_) return test_cluster_moved_from();
   std::optional<std::chrono::microseconds> deadline;  // of the clock that all members share
   for (auto& [id, store] : impl_->stores) {
     if (!store) continue;

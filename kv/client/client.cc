@@ -1,6 +1,7 @@
 #include "cairn/kv/client.h"
 
 #include <functional>
+#include <memory>
 #include <utility>
 
 #include "cairn/kv/driver.h"
@@ -9,6 +10,8 @@
 #include "kv/client/surroundings.h"
 #include "kv/command/builders.h"
 #include "kv/host/one_answer.h"
+#include "kv/host/run_detached.h"
+#include "kv/host/stop_tasks.h"
 #include "kv/host/system_random.h"
 #include "net/address.h"
 #include "net/tls_context.h"
@@ -21,6 +24,11 @@ using std::chrono::milliseconds;
 
 Error wrong(std::string field, const char* range) {
   return Error(Errc::kConfiguration, std::move(field) + ": must be " + range);
+}
+
+Result<void> validate_token(const Secret& token) {
+  if (token.reveal().size() > door::kTokenBytesMax) return wrong("token", "at most 1024 bytes");
+  return {};
 }
 
 }  // namespace
@@ -82,8 +90,7 @@ Result<void> validate(const ClientOptions& o) {
   const auto within = [](double n, double low, double high) { return n >= low && n <= high; };
   if (!within(o.retries.per_answer, 0, 10)) return wrong("retries.per_answer", "from 0 to 10");
   if (!within(o.retries.per_second, 1, 1e6)) return wrong("retries.per_second", "from 1 to 10^6");
-  if (o.token.reveal().size() > door::kTokenBytesMax) return wrong("token", "at most 1024 bytes");
-  return {};
+  return validate_token(o.token);
 }
 
 /// It outlives its Client for as long as a handle, a watch or a lock refers to it.
@@ -105,11 +112,27 @@ struct Client::Impl final : Driver {
   }
 
   /// Stops the thread, when the Client goes.
-  void close() const {
+  void close() {
     if (core->left_behind())
       wal::keep_for_good(core);
     else
-      core->stop();
+      stop();
+  }
+
+  void stop() {
+    if (auto run_tasks = stop_tasks->begin()) core->call_after({}, std::move(run_tasks));
+    // The copies outlive a callback that destroys the Client meanwhile.
+    const auto finish = [stopping = core, tasks = stop_tasks] {
+      tasks->await_end();
+      stopping->stop();
+    };
+    if (!core->on_thread()) return finish();
+    // A thread cannot join itself, so another one does it and keeps the core until then.
+    if (std::exchange(stopped_in_callback, true)) return;
+    if (stop_tasks->finished()) core->close();
+    if (run_detached(finish)) return;
+    core->close();
+    wal::keep_for_good(core);
   }
 
   void put(std::string&& key, std::string&& value, WriteOptions&& options,
@@ -158,6 +181,10 @@ struct Client::Impl final : Driver {
     return {};
   }
 
+  std::shared_ptr<void> before_stop(const std::function<void()>& task) override {
+    return core->left_behind() ? nullptr : stop_tasks->add(task);
+  }
+
   template <class T>
   void submit(CallPtr call, Callback<T>& done) {
     call->done = std::move(done);
@@ -165,6 +192,8 @@ struct Client::Impl final : Driver {
   }
 
   const std::shared_ptr<client::Core> core;
+  const std::shared_ptr<StopTasks> stop_tasks = std::make_shared<StopTasks>();
+  bool stopped_in_callback = false;  // the client's thread only
 };
 
 Result<Client> client::connect(std::vector<std::string> endpoints, const ClientOptions& options,
@@ -191,29 +220,41 @@ Result<Client> Client::connect(std::vector<std::string> endpoints, ClientOptions
 }
 
 Client::Client(std::shared_ptr<Impl> impl) : KeyValue(impl), impl_(std::move(impl)) {}
-Client::Client(Client&&) noexcept = default;
+
+Client::Client(Client&& other) noexcept : Client(other.impl_) {
+  moved_from_ = std::exchange(other.moved_from_, true);
+}
 
 Client::~Client() {
-  if (impl_) impl_->close();
+  if (!moved_from_) impl_->close();
 }
 
 Client& Client::operator=(Client&& other) noexcept {
   if (this == &other) return *this;
-  if (impl_) impl_->close();
+  if (!moved_from_) impl_->close();
   KeyValue::operator=(other);
-  impl_ = std::move(other.impl_);
+  impl_ = other.impl_;
+  moved_from_ = std::exchange(other.moved_from_, true);
   return *this;
 }
 
+Result<void> Client::set_token(Secret token) {
+  if (impl_->core->left_behind()) return forked_away();
+  if (auto valid = validate_token(token); !valid) return valid;
+  impl_->core->set_token(std::move(token));
+  return {};
+}
+
 ClientStats Client::stats() const {
-  if (impl_->core->left_behind() || impl_->core->on_thread()) return {};
+  if (impl_->core->left_behind()) return {};
+  if (impl_->core->on_thread()) return impl_->core->stats();
   Latch<ClientStats> latch;
   impl_->core->look([&latch](ClientStats stats) { latch.set(stats); });
   return latch.wait();
 }
 
 void Client::stop() {
-  if (!impl_->core->left_behind()) impl_->core->stop();
+  if (!moved_from_ && !impl_->core->left_behind()) impl_->stop();
 }
 
 }  // namespace cairn::kv

@@ -37,6 +37,7 @@ Core::Core(std::vector<std::string> endpoints, const ClientOptions& options,
       clock_(surroundings.clock ? surroundings.clock(loop_) : loop_),
       random_(std::move(surroundings.random)),
       number_(std::max<std::uint64_t>(random_(), 1)),
+      token_(options_.token),
       routes_(
           options_, std::move(endpoints), [this](Door& door) { return dial(door); }, random_),
       numbering_(*this),
@@ -80,8 +81,28 @@ void Core::take_in() {
     taken_.swap(inbox_);
     if (inbox_state_ == Inbox::kWoken) inbox_state_ = Inbox::kOpen;
   }
+  adopt_new_token();
   for (CallPtr& call : taken_) begin(std::exchange(call, nullptr));
   taken_.clear();
+}
+
+void Core::set_token(Secret token) {
+  {
+    const std::lock_guard lock(mutex_);
+    new_token_ = std::move(token);
+  }
+  loop_.post([this] { adopt_new_token(); });
+}
+
+/// A node learns the token from a connection's hello, so a new token needs new connections.
+void Core::adopt_new_token() {
+  std::unique_lock lock(mutex_);
+  std::optional<Secret> next = std::exchange(new_token_, std::nullopt);
+  lock.unlock();
+  if (!next || next->reveal() == token_.reveal()) return;
+  token_ = std::move(*next);
+  for (const auto& door : routes_.doors())
+    for (const auto& link : door->links) link->retire();
 }
 
 void Core::begin(const CallPtr& call) {
@@ -287,13 +308,17 @@ void Core::end_all() {
     waiter.done(Error(Errc::kShuttingDown, "the client has stopped"));
 }
 
-void Core::stop() {
-  const std::lock_guard one_at_a_time(stop_mutex_);
+void Core::close() {
   {
     const std::lock_guard lock(mutex_);
     inbox_state_ = Inbox::kClosed;
   }
   loop_.post([this] { end_all(); });
+}
+
+void Core::stop() {
+  const std::lock_guard one_at_a_time(stop_mutex_);
+  close();
   loop_.stop();
 }
 
@@ -324,6 +349,7 @@ void Core::schedule_tick() {
 void Core::tick() {
   const Micros moment = now();
   gone_.clear();
+  close_retired_links();
   look_at_links(moment);
   end_late(moment);
   while (!pausing_.empty() && pausing_.begin()->first <= moment) {
@@ -361,6 +387,17 @@ void Core::end_late(Micros moment) {
   });
   if (!first_node_.empty())
     for (const auto& door : routes_.doors()) routes_.want(*door, moment);
+}
+
+void Core::close_retired_links() {
+  for (const auto& door : routes_.doors()) {
+    for (auto& link : door->links) {
+      if (!link->retired() || link->in_flight() > 0) continue;
+      (void)link->close();
+      gone_.push_back(std::move(link));
+    }
+    std::erase(door->links, nullptr);
+  }
 }
 
 void Core::look_at_links(Micros moment) {

@@ -42,11 +42,17 @@ class Core final : private LinkHost, private NumberingHost {
   void await_first_node(std::function<void(Result<void>)> done);
   /// Any thread.
   void look(std::function<void(ClientStats)> done);
+  /// The client's thread.
+  [[nodiscard]] ClientStats stats();
+  /// Any thread. Calls that are submitted afterwards show this token.
+  void set_token(Secret token);
   /// Any thread. The task runs on the client's thread after `delay`, or is dropped at a stop.
   void call_after(Micros delay, std::function<void()> task);
   [[nodiscard]] Micros now() const override { return clock_.monotonic(); }
   [[nodiscard]] std::uint64_t random() override { return random_(); }
-  /// Any thread but the client's.
+  /// Any thread. Refuses further calls, and has those under way ended.
+  void close();
+  /// Any thread but the client's. Closes, and joins the thread.
   void stop();
 
  private:
@@ -55,6 +61,7 @@ class Core final : private LinkHost, private NumberingHost {
   // --- calls, in core.cc
   [[nodiscard]] std::optional<Error> refuse(const Call& call);
   void take_in();
+  void adopt_new_token();
   void begin(const CallPtr& call);
   void route(const CallPtr& call);
   /// False: no connection has room for it now.
@@ -73,6 +80,7 @@ class Core final : private LinkHost, private NumberingHost {
   void tick();
   void end_late(Micros moment);
   void look_at_links(Micros moment);
+  void close_retired_links();
 
   // --- what becomes of an attempt, in outcomes.cc
   void succeeded(const CallPtr& call, door::Reply& reply);
@@ -81,6 +89,7 @@ class Core final : private LinkHost, private NumberingHost {
   void failed(Link& link, const CallPtr& call, door::Failure failure);
   void no_leader(Link& link, const CallPtr& call, const door::Failure& failure);
   void overloaded(const CallPtr& call, Error error);
+  void unauthenticated(const Link& link, const CallPtr& call, Error error);
   void final_failure(const CallPtr& call, Error error);
   [[nodiscard]] Micros pause_of(const Call& call);
 
@@ -98,7 +107,7 @@ class Core final : private LinkHost, private NumberingHost {
   void route_held();
 
   // --- LinkHost, NumberingHost
-  const Secret& token() const override { return options_.token; }
+  const Secret& token() const override { return token_; }
   std::uint64_t cluster_id() const override { return routes_.cluster_id(); }
   bool hello(Link& link, std::uint64_t cluster, NodeNumber node, door::ServerHello hello) override;
   void map_changed(ClusterMap map) override;
@@ -125,12 +134,14 @@ class Core final : private LinkHost, private NumberingHost {
   // Any thread.
   std::atomic<std::size_t> under_way_{0};
   std::atomic<std::size_t> bytes_{0};
-  std::mutex stop_mutex_;
-  std::mutex mutex_;  // guards the two below
+  std::recursive_mutex stop_mutex_;  // A callback that the stop runs may stop the client again.
+  std::mutex mutex_;                 // guards the three below
+  std::optional<Secret> new_token_;
   std::vector<CallPtr> inbox_;
   enum class Inbox { kOpen, kWoken, kClosed } inbox_state_ = Inbox::kOpen;
 
   // The client's thread.
+  Secret token_;
   std::vector<CallPtr> taken_;
   ClientRoutes routes_;
   Numbering numbering_;

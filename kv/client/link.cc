@@ -22,7 +22,7 @@ Link::~Link() {
 // --- requests ----------------------------------------------------------------------------------
 
 bool Link::has_room(std::size_t bytes) const {
-  if (state_ != State::kUp || in_flight_ >= limits_.in_flight_max) return false;
+  if (state_ != State::kUp || retired_ || in_flight_ >= limits_.in_flight_max) return false;
   return in_flight_ == 0 || bytes_in_flight_ + bytes <= limits_.bytes_in_flight_max;
 }
 

@@ -41,6 +41,9 @@ class Link final : public net::FrameStream::Owner {
   ~Link();
 
   [[nodiscard]] bool up() const { return state_ == State::kUp; }
+  /// Its token has been replaced: it takes no further calls, and is closed when it has none.
+  [[nodiscard]] bool retired() const { return retired_; }
+  void retire() { retired_ = true; }
   [[nodiscard]] std::size_t in_flight() const { return in_flight_; }
   /// Counts the calls in flight that wait for a lock or for events.
   [[nodiscard]] std::size_t waits() const { return waits_; }
@@ -102,6 +105,7 @@ class Link final : public net::FrameStream::Owner {
   std::size_t bytes_in_flight_ = 0;
   std::size_t waits_ = 0;
   bool pinged_ = false;
+  bool retired_ = false;
   Micros begun_;
   Micros heard_at_;
   std::string broken_;  // close when what is being read has been told: why

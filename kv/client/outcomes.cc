@@ -180,6 +180,8 @@ void Core::failed(Link& link, const CallPtr& call, door::Failure failure) {
       return again(call, call->attempts < 3 ? Micros{0} : pause_of(*call));
     case Errc::kOverloaded:
       return overloaded(call, std::move(error));
+    case Errc::kUnauthenticated:
+      return unauthenticated(link, call, std::move(error));
     case Errc::kTimeout:
       return again(call, pause_of(*call));
     default:
@@ -193,6 +195,14 @@ void Core::overloaded(const CallPtr& call, Error error) {
   const bool gives_up = call->overloads++ >= kOverloadsMax || now() + pause >= call->deadline;
   if (gives_up && !call->maybe_done) return end(call, std::move(error));
   again(call, pause);
+}
+
+/// A refusal of a token that has been replaced says nothing about the new one.
+void Core::unauthenticated(const Link& link, const CallPtr& call, Error error) {
+  adopt_new_token();
+  if (!link.retired() || error.committed != Committed::kNo)
+    return final_failure(call, std::move(error));
+  call->cancelled ? cancel(call) : route(call);
 }
 
 void Core::no_leader(Link& link, const CallPtr& call, const door::Failure& failure) {
@@ -288,18 +298,19 @@ void Core::await_first_node(std::function<void(Result<void>)> done) {
 }
 
 void Core::look(std::function<void(ClientStats)> done) {
-  {
-    const std::lock_guard lock(mutex_);
-    if (inbox_state_ == Inbox::kClosed) return done({});
-  }
-  loop_.post([this, done = std::move(done)] {
-    ClientStats stats = stats_;
-    stats.under_way = under_way_;
-    stats.breakers_open = routes_.breakers_open();
-    for (const auto& door : routes_.doors())
-      for (const auto& link : door->links) stats.connections += link->up() ? 1 : 0;
-    done(stats);
-  });
+  // Under the lock no stop can come between the check and the post, and drop the task.
+  const std::lock_guard lock(mutex_);
+  if (inbox_state_ == Inbox::kClosed) return done({});
+  loop_.post([this, done = std::move(done)] { done(stats()); });
+}
+
+ClientStats Core::stats() {
+  ClientStats now = stats_;
+  now.under_way = under_way_;
+  now.breakers_open = routes_.breakers_open();
+  for (const auto& door : routes_.doors())
+    for (const auto& link : door->links) now.connections += link->up() ? 1 : 0;
+  return now;
 }
 
 }  // namespace cairn::kv::client

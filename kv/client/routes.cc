@@ -132,7 +132,10 @@ void ClientRoutes::took(Link& link, Micros duration) {
 // --- choosing ----------------------------------------------------------------------------------
 
 void ClientRoutes::want(Door& door, Micros now) {
-  if (door.links.size() >= options_.connections_per_node || now < door.dial_after) return;
+  const auto in_use = std::count_if(door.links.begin(), door.links.end(),
+                                    [](const auto& link) { return !link->retired(); });
+  if (std::cmp_greater_equal(in_use, options_.connections_per_node) || now < door.dial_after)
+    return;
   if (auto link = dial_(door)) door.links.push_back(std::move(link));
 }
 

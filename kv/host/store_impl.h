@@ -13,14 +13,17 @@
 #include "cairn/kv/store.h"
 #include "kv/host/host.h"
 #include "kv/host/one_answer.h"
+#include "kv/host/stop_tasks.h"
 #include "kv/host/system_random.h"
 
 namespace cairn::kv {
 
 /// It outlives its Store for as long as a handle, a watch or a lock refers to it.
 struct Store::Impl final : Driver {
-  explicit Impl(std::shared_ptr<Host> h) : host(std::move(h)) {}
-  Impl(std::shared_ptr<Host> h, Caller guest) : host(std::move(h)), who(std::move(guest)) {}
+  explicit Impl(std::shared_ptr<Host> h)
+      : host(std::move(h)), stop_tasks(std::make_shared<StopTasks>()) {}
+  Impl(const Impl& store, Caller guest)
+      : host(store.host), stop_tasks(store.stop_tasks), who(std::move(guest)) {}
 
   /// Says whether this is the store itself, and not a handle from Store::as().
   [[nodiscard]] bool owns_host() const { return who.kind == Caller::Kind::kProgram; }
@@ -31,8 +34,9 @@ struct Store::Impl final : Driver {
     if (host->left_behind())
       wal::keep_for_good(host);
     else
-      host->stop();
+      stop();
   }
+  void stop() const;
 
   void put(std::string&& key, std::string&& value, WriteOptions&& options,
            Callback<PutResult>&& done) override;
@@ -48,6 +52,9 @@ struct Store::Impl final : Driver {
   std::uint64_t random() override { return system_random(); }
   std::chrono::milliseconds timeout() const override { return host->options().timeout; }
   Result<void> wait(const std::function<void(Wake)>& begin) override;
+  std::shared_ptr<void> before_stop(const std::function<void()>& task) override {
+    return host->left_behind() ? nullptr : stop_tasks->add(task);
+  }
 
   /// `begin` is called with the node and a callback, on the loop; `done` runs there too, once.
   /// After stop() there is no loop left and `done` runs inside this call.
@@ -106,6 +113,7 @@ struct Store::Impl final : Driver {
   [[nodiscard]] Result<void> wait_ready(std::chrono::milliseconds timeout) const;
 
   std::shared_ptr<Host> host;
+  const std::shared_ptr<StopTasks> stop_tasks;
   const Caller who{};
 };
 

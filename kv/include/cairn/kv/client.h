@@ -17,8 +17,8 @@
 // ends with kOutcomeUnknown (Error::committed tells).
 //
 // Threads: one of its own, which blocks signals. Every function may be called from any thread,
-// several at once, but for moving and destruction, which need the object to oneself; neither they
-// nor stop() may happen in a callback. Callbacks run on the client's thread: they must not block,
+// several at once, but for moving and destruction, which need the object to oneself. A callback
+// may stop or destroy its client. Callbacks run on the client's thread: they must not block,
 // and a plain call made there fails with kBadRequest. They run inside the call only if it is
 // refused at once (kOverloaded, no time left, or after stop()).
 //
@@ -97,7 +97,8 @@ struct ClientOptions {
   /// Speak TLS. Without `ca` the system's authorities are trusted; `cert` and `key` are for nodes
   /// that ask for a certificate. The files are read once, by connect().
   std::optional<TlsOptions> tls{};
-  /// The token that says who asks, for a cluster that has access control.
+  /// The token that says who asks, for a cluster that has access control. Client::set_token()
+  /// replaces it.
   Secret token{};
   RetryOptions retries{};
   BreakerOptions breaker{};
@@ -133,22 +134,33 @@ class Client : public KeyValue {
   [[nodiscard]] static Result<Client> connect(std::vector<std::string> endpoints,
                                               ClientOptions options = {});
   ~Client() override;  // stop()
+  /// The client that is moved from becomes a handle of the same client: all its calls go on
+  /// working, but its stop() and its destructor do nothing.
   Client(Client&&) noexcept;
   Client& operator=(Client&&) noexcept;
 
   /// Returns what the client has done so far.
   [[nodiscard]] ClientStats stats() const;
 
-  /// Closes the connections and joins the thread. Again: nothing. Any thread may call it while
-  /// others wait in calls: theirs end at once, with kShuttingDown, or kOutcomeUnknown for a write
-  /// that was sent, and so does every later call. Destroy the client when they have returned.
+  /// Uses this token for all later calls, on new connections. Watches, locks and leases go on: a
+  /// request under way that is refused for the old token is sent again with the new one. It does
+  /// not wait and does not ask the cluster, so a wrong token shows in the calls that follow.
+  /// It fails with kConfiguration if the token is too long.
+  [[nodiscard]] Result<void> set_token(Secret token);
+
+  /// Gives its locks back (waiting half a second at most for that), closes the connections and
+  /// joins the thread. Again: nothing. Any thread may call it while others wait in calls: theirs
+  /// end then, with kShuttingDown, or kOutcomeUnknown for a write that was sent, and so does every
+  /// later call. Destroy the client when they have returned. In a callback it returns at once, and
+  /// the callbacks of other calls run afterwards.
   void stop();
 
   struct Impl;
 
  private:
   explicit Client(std::shared_ptr<Impl> impl);
-  std::shared_ptr<Impl> impl_;
+  std::shared_ptr<Impl> impl_;  // never null
+  bool moved_from_ = false;
 };
 
 }  // namespace cairn::kv

@@ -20,9 +20,9 @@ class Secret {
   Secret(const std::string& text) : Secret(std::string_view(text)) {}
 
   /// Says whether there is no text.
-  [[nodiscard]] bool empty() const { return size_ == 0; }
+  [[nodiscard]] bool empty() const { return !bytes_; }
   /// Returns the text, which is valid as long as this secret is unchanged.
-  [[nodiscard]] std::string_view reveal() const { return {bytes_.get(), size_}; }
+  [[nodiscard]] std::string_view reveal() const { return {bytes_.get(), bytes_ ? size_ : 0}; }
 
  private:
   std::shared_ptr<const char> bytes_;

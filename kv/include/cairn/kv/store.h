@@ -72,6 +72,8 @@ class Store : public KeyValue {
   /// kAddressInUse, kCorrupt, kNewerFormat, kForeign, kIo.
   [[nodiscard]] static Result<Store> open(Options options);
   ~Store() override;  // stop()
+  /// The store that is moved from becomes a handle of the same store: all its calls go on working,
+  /// but its stop() and its destructor do nothing.
   Store(Store&&) noexcept;
   Store& operator=(Store&&) noexcept;
 
@@ -157,11 +159,12 @@ class Store : public KeyValue {
   void set_log_level(LogLine::Level least);
   [[nodiscard]] LogLine::Level log_level() const;
 
-  /// Stops: hands leadership over, flushes, joins every thread. Bounded by about three seconds
-  /// whatever happens; again is a no-op. Any thread may call it while others wait in calls, as a
-  /// program does on Ctrl-C: theirs end at once, with kShuttingDown, with kNoLeader if they were
-  /// waiting for one, or with kOutcomeUnknown for a write that may have taken effect; later calls
-  /// with kShuttingDown. Destroy the store when they have returned.
+  /// Stops: gives its locks back, hands leadership over, flushes, joins every thread. Whatever
+  /// happens it takes half a second for the locks and about three seconds for the rest at most;
+  /// again is a no-op. Any thread may call it while others wait in calls, as a program does on
+  /// Ctrl-C: theirs end at once, with kShuttingDown, with kNoLeader if they were waiting for one,
+  /// or with kOutcomeUnknown for a write that may have taken effect; later calls with
+  /// kShuttingDown. Destroy the store when they have returned.
   void stop();
 
   struct Impl;
@@ -169,7 +172,8 @@ class Store : public KeyValue {
  private:
   explicit Store(std::shared_ptr<Impl> impl);
   friend struct StoreAccess;
-  std::shared_ptr<Impl> impl_;
+  std::shared_ptr<Impl> impl_;  // never null
+  bool moved_from_ = false;
 };
 
 }  // namespace cairn::kv

@@ -1,0 +1,74 @@
+// What a Store or a Client finishes before it stops, such as giving back its locks. It stands
+// behind Driver::before_stop().
+#pragma once
+
+#include <chrono>
+#include <condition_variable>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <utility>
+
+namespace cairn::kv {
+
+/// Any thread may use it. It must be owned by a shared pointer.
+class StopTasks : public std::enable_shared_from_this<StopTasks> {
+ public:
+  /// Without a quorum no task can finish, and a stop must not wait for one.
+  static constexpr std::chrono::milliseconds kWaitMax{500};
+
+  /// The task counts as unfinished until the handle is dropped. It runs here if the stop has begun.
+  [[nodiscard]] std::shared_ptr<void> add(std::function<void()> task) {
+    std::unique_lock lock(mutex_);
+    if (deadline_) {
+      lock.unlock();
+      task();
+      return nullptr;
+    }
+    const std::uint64_t id = ++last_id_;
+    unfinished_.emplace(id, std::move(task));
+    lock.unlock();
+    return {this, [self = shared_from_this(), id](void*) { self->finish(id); }};
+  }
+
+  /// Begins the stop. Returns what must run on the driver's thread, which is empty if there is no
+  /// task or the stop had begun before.
+  [[nodiscard]] std::function<void()> begin() {
+    const std::lock_guard lock(mutex_);
+    if (deadline_) return nullptr;
+    deadline_ = std::chrono::steady_clock::now() + kWaitMax;
+    if (unfinished_.empty()) return nullptr;
+    return [tasks = unfinished_] {
+      for (const auto& [id, task] : tasks) task();
+    };
+  }
+
+  [[nodiscard]] bool finished() {
+    const std::lock_guard lock(mutex_);
+    return unfinished_.empty();
+  }
+
+  /// Waits until all tasks have finished, or until kWaitMax after begin().
+  void await_end() {
+    std::unique_lock lock(mutex_);
+    if (deadline_) changed_.wait_until(lock, *deadline_, [this] { return unfinished_.empty(); });
+  }
+
+ private:
+  void finish(std::uint64_t id) {
+    const std::lock_guard lock(mutex_);
+    unfinished_.erase(id);
+    if (unfinished_.empty()) changed_.notify_all();
+  }
+
+  std::mutex mutex_;
+  std::condition_variable changed_;
+  std::map<std::uint64_t, std::function<void()>> unfinished_;
+  std::uint64_t last_id_ = 0;
+  std::optional<std::chrono::steady_clock::time_point> deadline_;
+};
+
+}  // namespace cairn::kv
