@@ -112,7 +112,8 @@ Result<SagaReport> Saga::drive(Held held) {
     Result<Held> saved = save(std::move(next));
     if (!saved) return saved.error();
     held = *std::move(saved);
-    if (again) pause(held.record.attempts);
+    if (!again) continue;
+    if (const Result<void> paused = pause(held.record.attempts); !paused) return paused.error();
   }
   return held.report();
 }
@@ -159,7 +160,8 @@ Result<Saga::Held> Saga::save(Held next) {
     }
     const bool may_help = retryable(code) || code == Errc::kOutcomeUnknown;
     if (!may_help || attempt >= options_.attempts_max) return put.error();
-    pause(attempt);
+    if (const Result<void> paused = pause(attempt); !paused)
+      return Error(paused.error().code, paused.error().detail, put.error().committed);
   }
 }
 
@@ -171,7 +173,7 @@ Result<Saga::Held> Saga::wait_for_other(Held seen) {
     if (!*now) return Error(Errc::kBadRequest, "this saga was forgotten while it was under way");
     if (!(*now)->record.under_way() || (*now)->revision == seen.revision) return **now;
     seen = **now;
-    sleep(options_.abandoned_after);
+    if (const Result<void> slept = sleep(options_.abandoned_after); !slept) return slept.error();
   }
 }
 
@@ -213,7 +215,7 @@ Result<std::vector<SagaReport>> Saga::take_over() {
                    [](const Held& held) { return held.record.under_way(); })) {
     return reports;
   }
-  sleep(options_.abandoned_after);
+  if (const Result<void> slept = sleep(options_.abandoned_after); !slept) return slept.error();
   for (const Held& seen : *before) {
     if (!seen.record.under_way()) continue;
     Result<std::optional<Held>> now = load(seen.key);
@@ -269,18 +271,23 @@ Result<void> Saga::forget(std::string_view id) {
   return {};
 }
 
-void Saga::pause(std::uint32_t attempts) {
+Result<void> Saga::pause(std::uint32_t attempts) {
   std::chrono::milliseconds time = options_.pause_min;
   for (std::uint32_t i = 1; i < attempts && time < options_.pause_max; ++i) time *= 2;
-  sleep(std::min(time, options_.pause_max));
+  return sleep(std::min(time, options_.pause_max));
 }
 
-void Saga::sleep(std::chrono::milliseconds time) {
-  if (options_.pause) return options_.pause(time);
+Result<void> Saga::sleep(std::chrono::milliseconds time) {
+  if (options_.pause) {
+    options_.pause(time);
+    time = {};  // The database is still asked, since that tells whether it has stopped.
+  }
+  if (database_.sleep) return database_.sleep(time);
   std::mutex alone;
   std::condition_variable never;
   std::unique_lock lock(alone);
   never.wait_for(lock, time, [] { return false; });
+  return {};
 }
 
 }  // namespace cairn::kv

@@ -17,9 +17,11 @@
 #pragma once
 
 #include <chrono>
+#include <concepts>
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -112,11 +114,11 @@ struct SagaOptions {
   std::chrono::milliseconds abandoned_after{30'000};
   /// Called after each step on the thread that runs the saga. Must not throw.
   std::function<void(const SagaEvent&)> on_step{};
-  /// Waits for so long; a test puts its own clock here. Empty: the calling thread sleeps.
+  /// Waits for so long; a test puts its own clock here. Empty: SagaDatabase::sleep.
   std::function<void(std::chrono::milliseconds)> pause{};
 };
 
-/// What a saga needs of a database: a Store, a Client, or a test's map. It must outlive the saga.
+/// What a saga needs of a database: a Store, a Client, a simulated node, or a test's map.
 struct SagaDatabase {
   std::function<Result<std::optional<Item>>(const std::string& key)> get{};
   std::function<Result<PutResult>(const std::string& key, const std::string& value,
@@ -124,24 +126,43 @@ struct SagaDatabase {
       put{};
   std::function<Result<RemoveResult>(const std::string& key, const WriteOptions& options)> remove{};
   std::function<Result<ScanResult>(const ScanOptions& options)> scan{};
+  /// Waits by the database's clock, and fails if the database stops meanwhile. Empty: the calling
+  /// thread sleeps.
+  std::function<Result<void>(std::chrono::milliseconds)> sleep{};
 
+  /// Of a KeyValue it keeps a handle, so the store or client may be moved or destroyed. Any other
+  /// database must outlive the saga.
   template <class Database>
   [[nodiscard]] static SagaDatabase of(Database& database) {
+    if constexpr (std::derived_from<Database, KeyValue>) {
+      const auto handle = std::make_shared<KeyValue>(database);
+      SagaDatabase calls = through(handle);
+      calls.sleep = [handle](std::chrono::milliseconds time) { return handle->sleep(time); };
+      return calls;
+    } else {
+      return through(&database);
+    }
+  }
+
+ private:
+  template <class Pointer>
+  static SagaDatabase through(const Pointer& database) {
     SagaDatabase calls;
-    calls.get = [&database](const std::string& key) { return database.get(key); };
-    calls.put = [&database](const std::string& key, const std::string& value,
-                            const WriteOptions& options) {
-      return database.put(key, value, options);
+    calls.get = [database](const std::string& key) { return database->get(key); };
+    calls.put = [database](const std::string& key, const std::string& value,
+                           const WriteOptions& options) {
+      return database->put(key, value, options);
     };
-    calls.remove = [&database](const std::string& key, const WriteOptions& options) {
-      return database.remove(key, options);
+    calls.remove = [database](const std::string& key, const WriteOptions& options) {
+      return database->remove(key, options);
     };
-    calls.scan = [&database](const ScanOptions& options) { return database.scan(options); };
+    calls.scan = [database](const ScanOptions& options) { return database->scan(options); };
     return calls;
   }
 };
 
-/// Sagas of one kind. Calls wait for their end and may be made on several threads at once.
+/// Sagas of one kind. Calls wait for their end and may be made on several threads at once. When
+/// the store or client stops, they end with kShuttingDown as soon as the step under way returns.
 ///
 /// A saga's state is the key `{saga/KIND/ID}`. Keys of yours that begin with it live in the same
 /// partition, so that one WriteBatch can hold several of them.
@@ -189,8 +210,8 @@ class Saga {
   [[nodiscard]] SagaAnswer call(const Held& held);
   [[nodiscard]] Result<Held> save(Held next);
   [[nodiscard]] Result<Held> wait_for_other(Held seen);
-  void pause(std::uint32_t attempts);
-  void sleep(std::chrono::milliseconds time);
+  [[nodiscard]] Result<void> pause(std::uint32_t attempts);
+  [[nodiscard]] Result<void> sleep(std::chrono::milliseconds time);
 
   SagaDatabase database_;
   std::string kind_;
