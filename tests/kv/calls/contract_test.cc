@@ -149,6 +149,49 @@ TEST_P(Contract, Transact_ThatCannotGoOn_WritesNothing) {
   EXPECT_EQ(at("w"), "-");
 }
 
+TEST_P(Contract, Transact_StoresNumbersAsTheyAre) {
+  const auto stored = [](const auto& value) {
+    const auto result = kv().transact([&](Transaction& t) { t.put(key("n"), value); });
+    return result ? at("n") : outcome_of(result);
+  };
+  enum Mask : std::uint64_t { kAll = std::numeric_limits<std::uint64_t>::max() };
+  EXPECT_EQ(stored(19.99), "19.99");
+  EXPECT_EQ(stored(19.99F), "19.99");
+  EXPECT_EQ(stored(1e6), "1000000");
+  EXPECT_EQ(stored(std::atomic<double>(0.5)), "0.5");
+  EXPECT_EQ(stored(-std::numeric_limits<double>::denorm_min()),
+            "-0." + std::string(323, '0') + "5");
+  EXPECT_EQ(stored(std::numeric_limits<double>::infinity()), "not_a_number");
+  EXPECT_EQ(stored('y'), "y");
+  EXPECT_EQ(stored(std::uint8_t{121}), "121");
+  EXPECT_EQ(stored(true), "1");
+  EXPECT_EQ(stored(0), "0");
+  EXPECT_EQ(stored(std::numeric_limits<std::uint64_t>::max()), "18446744073709551615");
+  EXPECT_EQ(stored(kAll), "18446744073709551615");
+  EXPECT_EQ(stored(std::numeric_limits<std::int64_t>::min()), "-9223372036854775808");
+  ASSERT_TRUE(kv().transact([](Transaction& t) { t.put(key("n"), {}); }));
+  EXPECT_EQ(at("n"), "");
+}
+
+template <class By>
+constexpr bool kDeclaredAddTakes = requires(By by) {
+  TxnOp::add("n", by);
+};
+static_assert(kDeclaredAddTakes<std::size_t> && !kDeclaredAddTakes<double>);
+
+TEST_P(Contract, Transact_AddsOnlyWhatItCanAddExactly) {
+  const auto added = [](auto by) {
+    return outcome_of(kv().transact([&](Transaction& t) { t.add(key("n"), by); }));
+  };
+  EXPECT_EQ(added(std::size_t{5}), "ok");
+  EXPECT_EQ(added(-2.0), "ok");
+  EXPECT_EQ(added(0.5), "not_a_number");
+  EXPECT_EQ(added(std::numeric_limits<double>::quiet_NaN()), "not_a_number");
+  EXPECT_EQ(added(1e19), "out_of_range");
+  EXPECT_EQ(added(std::numeric_limits<std::uint64_t>::max()), "out_of_range");
+  EXPECT_EQ(at("n"), "3");
+}
+
 TEST_P(Contract, Repeat_UnderItsKey_GetsTheFirstResult_ThoughItsFunctionAborts) {
   const TransactOptions once{.idempotency_key = key("order")};
   EXPECT_FALSE(kv().transact(pay_ten, once).value().committed) << "an abort is not kept";
@@ -264,6 +307,28 @@ TEST_P(Contract, Watch_CallsBack_UntilItIsCancelled) {
   ASSERT_TRUE(kv().remove(key("k")));
   ASSERT_TRUE(witness.next());
   EXPECT_EQ(told.size(), 0u);
+}
+
+TEST_P(Contract, Watch_WhoseCallbackThrows_StaysBeforeThatBatch) {
+  Answers<EventBatch> told;
+  const auto choke_on_two = [tell = told.callback()](const Result<EventBatch>& batch) {
+    if (batch && batch->events.at(0).item.value == "2") throw std::runtime_error("mine");
+    tell(batch);
+  };
+  const Watch watch = kv().watch({.key = key("k")}, choke_on_two).value();
+  set("k", "1");
+  const std::string behind_one = told.take(kv()).value().cursor;
+  set("k", "2");
+  EXPECT_EQ(outcome_of(told.take(kv())), "bad_request");
+  Watch resumed = kv().watch({.key = key("k"), .cursor = watch.cursor()}).value();
+  EXPECT_EQ(watch.cursor(), behind_one);
+
+  Answers<Watch::Offer> offers;
+  resumed.async_offer({}, offers.callback());
+  ASSERT_TRUE(offers.take(kv())) << "this offer is dropped";
+  resumed.async_offer({}, offers.callback());
+  EXPECT_THROW(offers.take(kv()).value()(choke_on_two), std::runtime_error);
+  EXPECT_EQ(resumed.next({.wait = 0ms}).value().events.at(0).item.value, "2");
 }
 
 TEST_P(Contract, Lease_EndsItsKeys) {

@@ -1,7 +1,9 @@
 // Handles, watches and locks when their Store or Client is moved, destroyed or loses its node.
 #include <future>
+#include <memory>
 
 #include "cairn/kv/client.h"
+#include "cairn/kv/saga.h"
 #include "cairn/kv/test_cluster.h"
 #include "tests/kv/calls/support.h"
 #include "tests/kv/store/support.h"
@@ -53,6 +55,120 @@ TEST_F(Ends, OfAClient_AreToldToAllThatOutliveIt_AndItsPlaceInAQueueGoes) {
   ASSERT_TRUE(eventually(node, [&] { return waiting() == 1; }));
   client.stop();
   EXPECT_TRUE(eventually(node, [&] { return waiting() == 0; }));
+}
+
+/// `observer` outlives the owner, which is a Store or a Client.
+template <class Owner>
+void stop_with_a_lock(Owner& owner, KeyValue& observer) {
+  const auto state = [&] { return observer.inspect_lock("name").value(); };
+  Answers<void> lost;
+  Answers<Lock> own_waiter;
+  const std::chrono::hours ttl{1};
+  const Lock lock = owner.lock("name", {.ttl = ttl, .on_lost = lost.callback()}).value();
+  owner.async_lock("name", {.ttl = ttl}, own_waiter.callback());
+  ASSERT_TRUE(eventually(observer, [&] { return state().waiting == 1; }));
+  owner.stop();
+  EXPECT_EQ(lost.size(), 1u);
+  EXPECT_FALSE(lock.held());
+  EXPECT_EQ(outcome_of(own_waiter.take(observer)), "shutting_down");
+  EXPECT_TRUE(eventually(observer, [&] { return !state().held; }));
+}
+
+TEST_F(Ends, ThatAreClean_GiveLocksBack) {
+  TestCluster cluster = TestCluster::start(3).value();
+  Client client = Client::connect(cluster.client_endpoints()).value();
+  stop_with_a_lock(client, cluster.node(1));
+  stop_with_a_lock(cluster.node(2), cluster.node(1));
+}
+
+TEST_F(Ends, OfAStoreInItsOwnCallback_GiveLocksBack) {
+  Store& own = open();
+  const Lock lock = own.lock("name", {.ttl = std::chrono::hours{1}}).value();
+  Promised<void> stopped;
+  own.async_sleep({}, [&own, tell = stopped.callback()](const Result<void>& slept) {
+    own.stop();
+    tell(slept);
+  });
+  ASSERT_TRUE(stopped.get());
+  EXPECT_FALSE(open().inspect_lock("name").value().held);
+}
+
+TEST_F(Ends, OfAClientInItsOwnCallback_AreLikeAnyOther) {
+  TestCluster cluster = TestCluster::start(1).value();
+  Store& node = cluster.node(1);
+  for (const bool with_lock : {false, true}) {
+    auto client = std::make_unique<Client>(Client::connect(cluster.client_endpoints()).value());
+    KeyValue handle = *client;
+    const Lock lock =
+        with_lock ? handle.lock("name", {.ttl = std::chrono::hours{1}}).value() : Lock();
+    Promised<void> sleeper;
+    Promised<PutResult> destroyed;
+    handle.async_sleep(std::chrono::hours{1}, sleeper.callback());
+    handle.async_put("k", "v", {}, [&, tell = destroyed.callback()](const Result<PutResult>& put) {
+      EXPECT_EQ(client->stats().connections, 1u);
+      client->stop();
+      client.reset();
+      tell(put);
+    });
+    EXPECT_TRUE(destroyed.get());
+    EXPECT_EQ(outcome_of(sleeper.get()), "shutting_down");
+    EXPECT_EQ(outcome_of(handle.get("k")), "shutting_down");
+    EXPECT_TRUE(eventually(node, [&] { return !node.inspect_lock("name").value().held; }));
+  }
+}
+
+// NOLINTBEGIN(bugprone-use-after-move): that is what this is about.
+TEST_F(Ends, WhatWasMovedFrom_CanStillBeAsked) {
+  TestCluster first_cluster = TestCluster::start(1).value();
+  TestCluster cluster = std::move(first_cluster);
+  EXPECT_EQ(first_cluster.size(), 0u);
+  EXPECT_EQ(outcome_of(first_cluster.wait_ready(seconds{1})), "bad_request");
+
+  Client first_client = Client::connect(cluster.client_endpoints()).value();
+  Client client = std::move(first_client);
+  first_client.stop();
+  EXPECT_EQ(first_client.stats().connections, 1u);
+  EXPECT_TRUE(client.put("k", "v"));
+
+  Store& first_store = cluster.node(1);
+  Store owner = std::move(first_store);
+  first_store.stop();
+  EXPECT_EQ(first_store.node_id(), 1u);
+  EXPECT_TRUE(first_store.as({}).wait_ready(seconds{20}));
+  Snapshot first_view = first_store.snapshot().value();
+  const Snapshot view = std::move(first_view);
+  EXPECT_EQ(outcome_of(first_view.get("k")), "bad_request");
+  EXPECT_EQ(outcome_of(first_view.scan({})), "bad_request");
+  EXPECT_EQ(value(view.get("k")), "v");
+  owner = Store::open(options()).value();
+  EXPECT_EQ(outcome_of(first_store.get("k")), "shutting_down");
+  EXPECT_FALSE(first_store.status().not_ready.empty());
+
+  Secret first_secret = "token";
+  const Secret secret = std::move(first_secret);
+  EXPECT_TRUE(first_secret.empty() && first_secret.reveal().empty());
+}
+// NOLINTEND(bugprone-use-after-move)
+
+TEST_F(Ends, ASaga_FollowsItsStoreThroughAMove_AndEndsWithItsStop) {
+  auto first = std::make_unique<Store>(Store::open(options()).value());
+  std::promise<void> paused;
+  const auto pay = [&paused](const SagaCall& call) {
+    if (call.id == "quick") return SagaAnswer::done();
+    paused.set_value();
+    return SagaAnswer::again("not now");
+  };
+  const std::chrono::hours pause{1};
+  Saga saga(*first, "order", {{"pay", pay}}, {.pause_min = pause, .pause_max = pause});
+  Store moved = std::move(*first);
+  first.reset();
+  EXPECT_EQ(saga.run("quick").value().state, SagaState::kDone);
+
+  auto slow = std::async(std::launch::async, [&] { return saga.run("slow"); });
+  paused.get_future().wait();
+  ASSERT_TRUE(eventually(moved, [&] { return saga.unfinished().value().at(0).attempts == 1; }));
+  moved.stop();
+  EXPECT_EQ(outcome_of(slow.get()), "shutting_down");
 }
 
 TEST_F(Ends, OfTheLeader_LeaveAClientItsWatchAndItsLock) {

@@ -3,6 +3,7 @@
 #include <stop_token>
 
 #include "cairn/kv/driver.h"
+#include "cairn/kv/saga.h"
 #include "cairn/kv/sim/cluster.h"
 #include "tests/kv/calls/support.h"
 
@@ -203,6 +204,41 @@ TEST(Trouble, Holder_WhoseLockIsTakenAway_HearsOfItAtTheNextRenewal) {
       LockRequest{.action = LockRequest::Action::kRelease, .name = "name", .token = lock.token()}));
   EXPECT_TRUE(cluster.run_until([&] { return lost; }, 4s));
   EXPECT_FALSE(lock.held());
+}
+
+TEST(NoQuorum, WaitsAndReleases_EndWithinTheirTimeout) {
+  for (std::uint64_t survivor = 1; survivor <= 3; ++survivor) {
+    sim::Cluster cluster = started(6);
+    KeyValue& kv = cluster.node(survivor);
+    const auto time_of_call = [&](const std::function<void()>& call) {
+      const auto begun = kv.now();
+      call();
+      return std::chrono::ceil<std::chrono::milliseconds>(kv.now() - begun).count();
+    };
+    Watch watch = kv.watch({.key = "k"}).value();
+    Lock held = kv.lock("held", {.ttl = 1min, .timeout = 200ms}).value();
+    Answers<Lock> queued;
+    kv.async_lock("held", {.wait = 500ms, .timeout = 200ms}, queued.callback());
+    cluster.run_for(100ms);
+    cluster.isolate(survivor);
+
+    EXPECT_LE(time_of_call([&] { EXPECT_FALSE(queued.take(kv)); }), 700);
+    const LockOptions bounded{.wait = 500ms, .timeout = 200ms};
+    EXPECT_LE(time_of_call([&] { EXPECT_FALSE(kv.lock("free", bounded)); }), 800);
+    EXPECT_LE(time_of_call([&] { EXPECT_FALSE(watch.next({.wait = 500ms, .timeout = 200ms})); }),
+              800);
+    EXPECT_LE(time_of_call([&] { held = Lock(); }), 300);
+    EXPECT_LE(time_of_call([&] { EXPECT_FALSE(kv.lock("free", {.wait = 500ms})); }), 5600);
+  }
+}
+
+TEST(SimulatedCluster, ASagaPausesInVirtualTime) {
+  sim::Cluster cluster = started(1);
+  const auto later = [](const SagaCall&) { return SagaAnswer::again("not now"); };
+  Saga saga(cluster.node(1), "order", {{"pay", later}}, {.pause_min = 10s, .pause_max = 10s});
+  const auto begun = cluster.now();
+  EXPECT_EQ(saga.run("7").value().state, SagaState::kUndone);
+  EXPECT_GE(cluster.now() - begun, 90s);
 }
 
 TEST(SimulatedCluster, MayBeOutlived) {
