@@ -60,7 +60,7 @@ Error snapshot_moved_from() {
 bool is_plain_keep_alive(const LeaseRequest& request) {
   return request.action == LeaseRequest::Action::kKeepAlive && !request.timeout.over() &&
          milliseconds(request.timeout).count() == 0 && !request.explain &&
-         request.idempotency_key.empty();
+         request.idempotency_key.empty() && request.ttl.count() == 0;
 }
 
 }  // namespace

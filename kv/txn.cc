@@ -18,6 +18,13 @@ Compare Compare::value_is(std::string key, std::string value) {
   return {.key = std::move(key), .field = Field::kValue, .value = std::move(value)};
 }
 
+Compare Compare::value_as_number(std::string key, Relation relation, std::int64_t number) {
+  return {.key = std::move(key),
+          .field = Field::kValueAsNumber,
+          .relation = relation,
+          .number = static_cast<std::uint64_t>(number)};
+}
+
 Compare Compare::revision_is(std::string key, Revision revision) {
   return {.key = std::move(key), .field = Field::kModRevision, .number = revision};
 }
@@ -40,6 +47,10 @@ TxnOp TxnOp::list(std::string prefix, std::uint32_t limit) {
 
 TxnOp TxnOp::add(std::string key, std::int64_t by) {
   return {.kind = Kind::kAdd, .key = std::move(key), .by = by};
+}
+
+TxnOp TxnOp::add(std::string key, std::int64_t by, std::chrono::milliseconds ttl) {
+  return {.kind = Kind::kAdd, .key = std::move(key), .by = by, .ttl = ttl};
 }
 
 TxnOp TxnOp::remove_prefix(std::string prefix) {

@@ -12,6 +12,7 @@
 #include <variant>
 #include <vector>
 
+#include "kv/access/needs.h"
 #include "kv/replica/list_cursor.h"
 #include "kv/replica/scans.h"
 
@@ -102,7 +103,8 @@ class PartedList : public std::enable_shared_from_this<PartedList> {
   const ScanFunction scan_;
   const Callback<ScanResult> done_;
   std::string position_;  // the cursor without its moment
-  ScanResult page_{.served = {ReadPath::kReadIndex, std::chrono::milliseconds{0}}};
+  ScanResult page_{.served = {ReadPath::kReadIndex, std::chrono::milliseconds{0}},
+                   .filtered = true};
   std::size_t bytes_ = 0;
   bool looping_ = false, again_ = false;
 };
@@ -111,9 +113,12 @@ void filter_events(const KeySet& readable, std::vector<Event>& events) {
   // The cursor of a revision passes to the last of its events that stays.
   Event* kept = nullptr;
   for (Event& event : events) {
+    const Revision revision = event.item.mod_revision;
+    const bool ends_revision =
+        &event == &events.back() || (&event)[1].item.mod_revision != revision;
     if (readable.contains(event.item.key))
       kept = &event;
-    else if (kept != nullptr && kept->item.mod_revision == event.item.mod_revision)
+    else if (ends_revision && kept != nullptr && kept->item.mod_revision == revision)
       kept->cursor = std::move(event.cursor);
   }
   std::erase_if(events, [&](const Event& event) { return !readable.contains(event.item.key); });
@@ -139,16 +144,36 @@ void scan_readable(const KeySet& readable, ScanOptions&& options, ScanFunction s
       ->start({left->start, left->end});
 }
 
-void filter_reply(const Principal& user, Reply& reply) {
+void filter_reply(const Principal& user, const Request& asked, Reply& reply) {
   if (auto* const batch = std::get_if<EventBatch>(&reply)) {
     filter_events(user.readable, batch->events);
+    batch->filtered = !user.readable.covers(range_of_watch(std::get<EventsRequest>(asked).watch));
   } else if (auto* const lease = std::get_if<Lease>(&reply)) {
     const auto hidden = [&user](const std::string& key) { return !user.readable.contains(key); };
-    if (std::erase_if(lease->keys, hidden) > 0) lease->more = false;
+    lease->filtered = std::erase_if(lease->keys, hidden) > 0;
+    if (lease->filtered) lease->more = false;
+  } else if (auto* const leases = std::get_if<LeaseList>(&reply)) {
+    leases->filtered = !user.leasable.covers({});
+    if (leases->filtered)
+      std::erase_if(leases->leases,
+                    [&user](const ListedLease& one) { return one.granted_by != user.id; });
   } else if (auto* const list = std::get_if<Quotas>(&reply)) {
     std::erase_if(list->quotas,
                   [&user](const Quota& quota) { return !may_see_quota(user, quota); });
+    const auto& wanted = std::get<QuotaRequest>(asked);
+    list->filtered = wanted.action == QuotaRequest::Action::kList &&
+                     !may_see_quota(user, {.prefix = wanted.prefix});
   }
+}
+
+std::optional<Error> narrow_to_own_leases(const Principal& user, LeaseListRequest& asked) {
+  if (user.leasable.covers({})) return std::nullopt;
+  if (asked.granted_by != 0 && asked.granted_by != user.id)
+    return Error(Errc::kForbidden, "the user " + user.name +
+                                       " lacks the right `lease` on all keys, and so may list only "
+                                       "its own leases");
+  asked.granted_by = user.id;
+  return std::nullopt;
 }
 
 void hide_last_key(RemovePrefixResult& result) {

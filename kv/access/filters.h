@@ -3,6 +3,7 @@
 #pragma once
 
 #include <functional>
+#include <optional>
 
 #include "cairn/kv/item.h"
 #include "cairn/kv/request.h"
@@ -14,12 +15,19 @@ namespace cairn::kv {
 using ScanFunction = std::function<void(ScanOptions&&, Callback<ScanResult>&&)>;
 
 /// Answers a list from the parts of its range that are in `readable`; `scan` never sees another
-/// key. If there are several parts, each is read at a moment of its own.
+/// key. If there are several parts, each is read at a moment of its own. Whether the answer is
+/// `filtered` depends on the rights alone, so it tells nothing of hidden keys.
 void scan_readable(const KeySet& readable, ScanOptions&& options, ScanFunction scan,
                    Callback<ScanResult>&& done);
 
-/// Leaves out the events, the keys of a lease, and the quotas that the user may not see.
-void filter_reply(const Principal& user, Reply& reply);
+/// Leaves out the events, the keys of a lease, and the quotas that the user may not see, and sets
+/// the reply's `filtered`.
+void filter_reply(const Principal& user, const Request& asked, Reply& reply);
+
+/// A user without `lease` on all keys lists only the leases that it granted. Returns the refusal if
+/// it asks for those of another.
+[[nodiscard]] std::optional<Error> narrow_to_own_leases(const Principal& user,
+                                                        LeaseListRequest& asked);
 
 /// Takes the last deleted key out of the cursor. The keys before it are gone, so the next step
 /// finds the same place.

@@ -170,6 +170,13 @@ class NeedLister {
     return need(inspects ? Right::kRead : Right::kLease, Extent::kKey, asked.name);
   }
 
+  /// The answer is narrowed to the leases that the user may see.
+  bool list(const LeaseListRequest& /*asked*/) { return need(Right::kLease, Extent::kAnywhere); }
+
+  bool list(const LockListRequest& asked) {
+    return need(Right::kRead, Extent::kPrefix, asked.prefix);
+  }
+
   bool list(const EventsRequest& asked) {
     const KeyRange range = range_of_watch(asked.watch);
     return need(Right::kRead, Extent::kPartOfRange, range.start, range.end);

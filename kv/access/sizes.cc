@@ -79,6 +79,8 @@ Departure departure_of(const Reply& reply) {
     for (const std::string& key : lease->keys) end.bytes += key.size();
   } else if (const auto* lock = std::get_if<LockState>(&reply)) {
     end.bytes = lock->value.size();
+  } else if (const auto* list = std::get_if<LockList>(&reply)) {
+    for (const LockState& held : list->locks) end.bytes += held.name.size() + held.value.size();
   }
   return end;
 }

@@ -194,6 +194,11 @@ class ActWriter {
     act_or_read(action_name(request.action, kLockActions), keeps).text("lock", request.name);
   }
 
+  void describe(const LeaseListRequest& /*request*/) { read("lease.list"); }
+  void describe(const LockListRequest& request) {
+    read("lock.list").text("prefix", request.prefix);
+  }
+
   void describe(const EventsRequest& request) {
     const WatchOptions& watch = request.watch;
     if (watch.key.empty())

@@ -81,7 +81,8 @@ Attempt::Lookup<std::vector<Item>> Attempt::list(std::string_view prefix,
   if (found == listings_.end()) return TxnOp::list(std::string(prefix), asked);
   const Listing& listing = found->second;
   if (listing.more && (!limit || listing.items.size() < wanted))
-    return Error(Errc::kTooLarge, "the prefix has more than a transaction can list: give a limit");
+    return Error(Errc::kTooLarge, "the prefix has more than the " + std::to_string(kListedMax) +
+                                      " keys that a transaction can list: give a limit");
 
   std::map<std::string_view, std::optional<Item>> merged;
   for (const Item& item : listing.items) merged.emplace(item.key, item);

@@ -24,6 +24,26 @@ LeaseRequest lease_grant(std::chrono::milliseconds ttl, std::string near) {
   return {.action = LeaseRequest::Action::kGrant, .ttl = ttl, .near = std::move(near)};
 }
 
+bool has_lifetime(const WriteOptions& options) {
+  return options.lease != 0 || options.ttl.count() != 0;
+}
+
+bool puts_nothing(const WriteBatch& batch) {
+  return std::ranges::all_of(batch.operations(), &WriteBatch::Operation::remove);
+}
+
+Error lifetime_without_put() {
+  return Error(Errc::kBadRequest, "only a put takes a lease or a ttl: leave them out of a delete");
+}
+
+/// Refuses on the thread of the callbacks, as the driver would.
+template <class T>
+void refuse_lifetime(KeyValue& kv, Callback<T> done) {
+  kv.async_sleep({}, [done = or_dropped(std::move(done))](const Result<void>&) {
+    done(lifetime_without_put());
+  });
+}
+
 /// The position of a for_each() among the pages of its range.
 struct PageWalk {
   ScanOptions options;
@@ -74,12 +94,14 @@ Result<PutResult> KeyValue::put(std::string_view key, std::string_view value,
 }
 
 Result<RemoveResult> KeyValue::remove(std::string_view key, WriteOptions options) {
+  if (has_lifetime(options)) return lifetime_without_put();
   return wait_for<RemoveResult>(*driver_, [&](Callback<RemoveResult>&& done) {
     driver_->remove(std::string(key), std::move(options), std::move(done));
   });
 }
 
 Result<BatchResult> KeyValue::write(const WriteBatch& batch, WriteOptions options) {
+  if (has_lifetime(options) && puts_nothing(batch)) return lifetime_without_put();
   return wait_for<BatchResult>(*driver_, [&](Callback<BatchResult>&& done) {
     driver_->write(WriteBatch(batch), std::move(options), std::move(done));
   });
@@ -151,6 +173,14 @@ Result<LockState> KeyValue::inspect_lock(std::string_view name) {
   return ask(LockRequest{.action = LockRequest::Action::kInspect, .name = std::string(name)});
 }
 
+Result<LeaseList> KeyValue::list_leases(LeaseListRequest request) {
+  return ask(std::move(request));
+}
+
+Result<LockList> KeyValue::list_locks(LockListRequest request) {
+  return ask(std::move(request));
+}
+
 Result<HistoryState> KeyValue::history(HistoryRequest request) {
   return ask(request);
 }
@@ -175,10 +205,12 @@ void KeyValue::async_put(std::string key, std::string value, WriteOptions option
 }
 
 void KeyValue::async_remove(std::string key, WriteOptions options, Callback<RemoveResult> done) {
+  if (has_lifetime(options)) return refuse_lifetime(*this, std::move(done));
   driver_->remove(std::move(key), std::move(options), or_dropped(std::move(done)));
 }
 
 void KeyValue::async_write(WriteBatch batch, WriteOptions options, Callback<BatchResult> done) {
+  if (has_lifetime(options) && puts_nothing(batch)) return refuse_lifetime(*this, std::move(done));
   driver_->write(std::move(batch), std::move(options), or_dropped(std::move(done)));
 }
 
@@ -231,6 +263,14 @@ void KeyValue::async_revoke_lease(LeaseId lease, Callback<Lease> done) {
 void KeyValue::async_inspect_lock(std::string name, Callback<LockState> done) {
   async_ask(LockRequest{.action = LockRequest::Action::kInspect, .name = std::move(name)},
             std::move(done));
+}
+
+void KeyValue::async_list_leases(LeaseListRequest request, Callback<LeaseList> done) {
+  async_ask(std::move(request), std::move(done));
+}
+
+void KeyValue::async_list_locks(LockListRequest request, Callback<LockList> done) {
+  async_ask(std::move(request), std::move(done));
 }
 
 void KeyValue::async_history(HistoryRequest request, Callback<HistoryState> done) {

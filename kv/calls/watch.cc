@@ -22,7 +22,7 @@ constexpr std::chrono::milliseconds kPollMax = std::chrono::seconds{10};
 
 /// Says whether the program must be given this batch. Any other only moves the position.
 bool has_news(const EventBatch& batch) {
-  return !batch.events.empty();
+  return !batch.events.empty() || batch.initial;
 }
 
 }  // namespace

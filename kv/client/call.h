@@ -35,6 +35,7 @@ struct GeneralRequest {
   Request request;  // A transaction may have lost all members but its first.
   std::stop_token stop;
   std::optional<std::stop_callback<std::function<void()>>> on_stop;
+  std::uint16_t protocol = 0;  // the lowest version of a node that understands it
 };
 
 struct Call;

@@ -17,10 +17,7 @@ constexpr Micros kTickIdle = milliseconds{200};
 constexpr Micros kOnTheWayMax = milliseconds{100};
 
 std::uint16_t protocol_needed(const Call& call) {
-  const bool of_access =
-      call.general && (std::holds_alternative<AuthRequest>(call.general->request) ||
-                       std::holds_alternative<QuotaRequest>(call.general->request));
-  return of_access ? 3 : door::protocol_needed(call.request);
+  return call.general ? call.general->protocol : door::protocol_needed(call.request);
 }
 
 }  // namespace
@@ -175,7 +172,9 @@ bool Core::try_route(const CallPtr& call) {
 
 std::optional<Error> Core::refuse(const Call& call, const Link& link, std::size_t bytes) const {
   if (bytes > link.frame_bytes_max())
-    return Error(Errc::kTooLarge, "the request is larger than the node takes");
+    return Error(Errc::kTooLarge, "the request is over the " +
+                                      std::to_string(link.frame_bytes_max()) +
+                                      " bytes that the node takes");
   if (link.protocol() < door::kProtocolMax && link.protocol() < protocol_needed(call))
     return Error(Errc::kUpgradePending, "node " + std::to_string(link.node()) +
                                             " is too old for this request: upgrade it");

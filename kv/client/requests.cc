@@ -94,6 +94,7 @@ CallPtr request_call(Request request) {
   } else if (const auto* events = std::get_if<EventsRequest>(&request)) {
     call->general->stop = events->stop;
   }
+  call->general->protocol = first_protocol_of(request);
   call->asked = timeout_of(request);
   call->effect = effect_of(request);
   call->wait = std::clamp(wait_of(request), {}, kLongestWait);

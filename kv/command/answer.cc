@@ -8,6 +8,7 @@
 
 #include "kv/command/command.capnp.h"
 #include "kv/command/command.h"
+#include "kv/command/lifetime_word.h"
 #include "kv/command/limits.h"
 #include "kv/command/message.h"
 
@@ -82,7 +83,7 @@ bool read_refusal(wire::Refusal refusal, std::optional<Errc>& error) {
 
 bool is_short(const Answer& answer) {
   return answer.record.empty() && answer.member.empty() &&
-         (!answer.previous || answer.previous->lease == 0);
+         (!answer.previous || lifetime_word(*answer.previous) == 0);
 }
 
 wire::Answer::Builder begin_answer(const Answer& answer, capnp::MessageBuilder& message) {
@@ -92,7 +93,7 @@ wire::Answer::Builder begin_answer(const Answer& answer, capnp::MessageBuilder& 
         .as<wire::Answer>();
   }
   auto out = message.initRoot<wire::Answer>();
-  if (answer.previous) out.setPreviousLease(answer.previous->lease);
+  if (answer.previous) out.setPreviousLease(lifetime_word(*answer.previous));
   if (!answer.record.empty()) out.setRecord(wire::as_data(answer.record));
   if (!answer.member.empty()) out.setMember(wire::as_data(answer.member));
   return out;
@@ -148,7 +149,7 @@ boost::system::result<Answer> read_answer(wire::Answer::Reader in) {
   answer.member = wire::as_view(in.getMember());
   if (in.hasPrevious()) {
     answer.previous = read_item(in.getPrevious());
-    answer.previous->lease = in.getPreviousLease();
+    set_lifetime(*answer.previous, in.getPreviousLease());
   }
   if (!well_formed(answer)) return CommandError::kMalformed;
   return answer;
@@ -168,6 +169,7 @@ Error refusal_of(const Answer& answer) {
   if (answer.wrong_epoch) e.detail = "the partition's placement changed: ask again";
   if (e.code == Errc::kForbidden && answer.revision == 0)
     e.detail = "the user lacks the right `write` on a key of this lease: ask an administrator";
+  if (e.code == Errc::kQuotaExceeded && !answer.record.empty()) e.detail = answer.record;
   if (!answer.member.empty()) e.detail = answer.member + ": " + e.detail;
   switch (e.code) {
     case Errc::kRevisionMismatch:

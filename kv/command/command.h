@@ -115,6 +115,10 @@ struct Command {
   FeatureLevel level = kFirstLevel;
 };
 
+[[nodiscard]] inline bool adds_with_lifetime(const TxnOp& op) {
+  return op.kind == TxnOp::Kind::kAdd && (op.lease != 0 || op.ttl.count() != 0);
+}
+
 /// Says whether the command has a fence, requirements, or a put with a lease or a time to live.
 [[nodiscard]] inline bool is_extended(const Command& command) {
   for (const Operation& operation : command.operations)
@@ -122,11 +126,22 @@ struct Command {
   return command.fence || !command.requirements.empty();
 }
 
+/// Says whether a condition compares a value as a number, or an `add` has a lease or a ttl.
+template <class AnyTxn>
+[[nodiscard]] bool needs_fifth_level(const AnyTxn& txn) {
+  const auto of_number = [](const Compare& c) { return c.field == Compare::Field::kValueAsNumber; };
+  return std::ranges::any_of(txn.conditions, of_number) ||
+         std::ranges::any_of(txn.then, adds_with_lifetime) ||
+         std::ranges::any_of(txn.otherwise, adds_with_lifetime);
+}
+
 /// Returns the feature level that a command needs. It is also the version of the command's bytes,
 /// so a build that lacks the level stops at the command and does not misread it.
 [[nodiscard]] inline FeatureLevel level_of(const Command& command) {
-  if (command.kind == CommandKind::kTxn || is_extended(command))
-    return std::max(command.level, kCoordinationLevel);
+  if (command.kind == CommandKind::kTxn)
+    return std::max(command.level,
+                    needs_fifth_level(command.txn) ? kFifthLevel : kCoordinationLevel);
+  if (is_extended(command)) return std::max(command.level, kCoordinationLevel);
   const bool second = command.condition.revision_in || command.kind >= CommandKind::kRaiseLevel;
   return std::max(command.level, second ? kRevisionSetsLevel : kFirstLevel);
 }
@@ -152,7 +167,7 @@ struct Answer {
   bool session_unknown = false;
   bool wrong_epoch = false;
   bool replayed = false;
-  bool created = false;
+  bool created = false;       // of a revocation: its user is the one who granted the lease
   Revision revision = 0;      // the command's own; of a mismatch: the key's current mod revision
   std::uint64_t version = 0;  // the item's; of a refusal: the newest revision applied, if told
   std::uint64_t deleted = 0;
@@ -160,6 +175,7 @@ struct Answer {
   bool more = false;  // kRemovePrefix: go on after `last_key`
   std::string last_key;
   /// What a table or a transaction answers, in its own byte form; at most kAnswerRecordBytesMax.
+  /// Of kQuotaExceeded it is a sentence that names the bound.
   std::string record;
   /// The member of the request that caused a refusal, such as "then[2]"; it may be empty.
   std::string member;

@@ -84,6 +84,17 @@ bool read_claim(ByteReader& in, Claim& claim) {
   return retried <= 1 && claim.value.size() <= kLockValueBytesMax;
 }
 
+LockState lock_state_of(std::string_view name, const LockStanding& lock) {
+  if (!lock.holder) return {.name = std::string(name)};
+  return {.name = std::string(name),
+          .held = true,
+          .token = lock.token,
+          .value = lock.holder->value,
+          .ttl = std::chrono::milliseconds(lock.holder->ttl_ms),
+          .remaining = std::chrono::milliseconds(lock.remaining_ms),
+          .waiting = lock.waiting};
+}
+
 Command lease_table_command(const LeaseCommand& command) {
   Command carrier;
   carrier.kind = CommandKind::kTable;
@@ -175,6 +186,7 @@ Result<LeaseReport> report_of(const Result<Answer>& answer) {
   report->revision = answer->revision;
   report->more = answer->more;
   report->replayed = answer->replayed;
+  report->by_granter = answer->created;
   return std::move(*report);
 }
 

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "cairn/kv/item.h"
+#include "cairn/kv/lease.h"
 #include "kv/command/bytes.h"
 #include "kv/command/command.h"
 
@@ -104,6 +105,9 @@ struct LockStanding {
   [[nodiscard]] Revision held_token() const { return holder ? token : 0; }
 };
 
+/// Returns what a caller is told of a lock.
+[[nodiscard]] LockState lock_state_of(std::string_view name, const LockStanding& lock);
+
 /// How things stand after a command, or at a read.
 struct LeaseReport {
   std::uint64_t now_ms = 0;  // lease time
@@ -113,6 +117,7 @@ struct LeaseReport {
   Revision revision = 0;
   bool more = false;
   bool replayed = false;
+  bool by_granter = false;  // kRevoke: the user who asks is the one who granted the lease
   std::vector<std::string> keys{};
 };
 

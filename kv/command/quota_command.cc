@@ -91,10 +91,19 @@ std::optional<Shortfall> shortfall_of(const Answer& answer) {
   return Shortfall{std::string(in.rest()), growth};
 }
 
-Answer quota_exceeded_answer(const char* bound) {
+Answer quota_exceeded_answer(std::string_view bound, std::string_view prefix, const Volume& limit) {
+  constexpr std::size_t kShownMax = 128;
+  std::string shown(prefix.substr(0, kShownMax));
+  std::ranges::replace_if(
+      shown, [](char c) { return c < ' ' || c > '~'; }, '?');
+  if (prefix.size() > kShownMax) shown += "...";
+  const std::string most = bound == "keys_max" ? std::to_string(limit.keys) + " keys"
+                                               : std::to_string(limit.bytes) + " bytes";
   Answer answer;
   answer.error = Errc::kQuotaExceeded;
   answer.member = bound;
+  answer.record = "the prefix \"" + shown + "\" would hold more than its quota of " + most +
+                  ": delete keys, or raise the quota";
   return answer;
 }
 

@@ -85,8 +85,9 @@ struct Shortfall {
   return answer.error == Errc::kOverloaded && !answer.record.empty();
 }
 [[nodiscard]] std::optional<Shortfall> shortfall_of(const Answer& answer);
-/// `bound` is what bound_passed() returned.
-[[nodiscard]] Answer quota_exceeded_answer(const char* bound);
+/// `bound` is what bound_passed() returned for the limit of the quota on `prefix`.
+[[nodiscard]] Answer quota_exceeded_answer(std::string_view bound, std::string_view prefix,
+                                           const Volume& limit);
 
 void append_volume(std::string& out, const Volume& volume);
 [[nodiscard]] Volume read_volume(ByteReader& in);

@@ -12,6 +12,8 @@
 #include <vector>
 
 #include "kv/command/bytes.h"
+#include "kv/command/command.h"
+#include "kv/command/lifetime_word.h"
 
 namespace cairn::kv {
 namespace {
@@ -52,6 +54,10 @@ auto request_fields(V& v) {
                     v.explain);
   else if constexpr (std::same_as<T, QuotaRequest>)
     return std::tie(v.action, v.prefix, v.keys_max, v.bytes_max, v.timeout, v.explain);
+  else if constexpr (std::same_as<T, LeaseListRequest>)
+    return std::tie(v.limit, v.cursor, v.granted_by, v.timeout, v.explain);
+  else if constexpr (std::same_as<T, LockListRequest>)
+    return std::tie(v.prefix, v.limit, v.cursor, v.timeout, v.explain);
   else
     static_assert(sizeof(T) == 0, "list the fields of this type");
 }
@@ -60,8 +66,8 @@ auto request_fields(V& v) {
 template <class V>
 auto travelling_fields(V& v) {
   using T = std::remove_const_t<V>;
-  if constexpr (std::same_as<T, Item>)
-    return std::tie(v.key, v.value, v.create_revision, v.mod_revision, v.version, v.lease);
+  if constexpr (std::same_as<T, Item>)  // its lifetime word follows
+    return std::tie(v.key, v.value, v.create_revision, v.mod_revision, v.version);
   else if constexpr (std::same_as<T, Phase>)
     return std::tie(v.name, v.duration, v.detail);
   else if constexpr (std::same_as<T, Timing>)
@@ -98,13 +104,42 @@ auto travelling_fields(V& v) {
     return std::tie(v.prefix, v.keys_max, v.bytes_max, v.keys, v.bytes, v.settled);
   else if constexpr (std::same_as<T, Quotas>)
     return std::tie(v.quotas, v.revision, v.timing);
+  else if constexpr (std::same_as<T, ListedLease>)
+    return std::tie(v.id, v.ttl, v.remaining, v.granted_by);
+  else if constexpr (std::same_as<T, LeaseList>)
+    return std::tie(v.leases, v.next, v.revision, v.timing);
+  else if constexpr (std::same_as<T, LockList>)
+    return std::tie(v.locks, v.next, v.revision, v.timing);
   else
     return request_fields(v);
 }
 
+/// Returns references to the flags that follow a whole request or reply, lowest bit first.
+template <class V>
+auto trailing_flags(V& v) {
+  using T = std::remove_const_t<V>;
+  if constexpr (std::same_as<T, EventsRequest>)
+    return std::tie(v.watch.initial, v.watch.cursor_per_event);
+  else if constexpr (std::same_as<T, EventBatch>)
+    return std::tie(v.filtered, v.initial);
+  else if constexpr (requires { v.filtered; })
+    return std::tie(v.filtered);
+  else
+    return std::tuple<>();
+}
+
+template <class T>
+std::uint8_t flag_byte_of(const T& value) {
+  unsigned byte = 0;
+  [[maybe_unused]] unsigned bit = 0;
+  std::apply([&](const auto&... flag) { ((byte |= (flag ? 1U : 0U) << bit++), ...); },
+             trailing_flags(value));
+  return static_cast<std::uint8_t>(byte);
+}
+
 /// The highest value of each enumeration that travels.
 constexpr std::tuple kLastEnumerators{Compare::Scope::kRange,
-                                      Compare::Field::kCreateRevision,
+                                      Compare::Field::kValueAsNumber,
                                       Compare::Relation::kGreaterOrEqual,
                                       TxnOp::Kind::kRemovePrefix,
                                       LeaseRequest::Action::kRevoke,
@@ -117,9 +152,14 @@ template <class Out>
 class FieldWriter {
  public:
   Out out;
+  bool for_older_client = false;
 
   void write(bool flag) { write(static_cast<std::uint8_t>(flag ? 1 : 0)); }
   void write(const std::string& text) { out.sized(text); }
+  void write(const Item& item) {
+    write_fields(item);
+    out.le(for_older_client ? item.lease : lifetime_word(item));
+  }
   void write(const Secret& secret) { out.sized(secret.reveal()); }
   void write(Timeout timeout) {
     write(timeout.over() ? std::chrono::milliseconds{-1} : std::chrono::milliseconds(timeout));
@@ -145,15 +185,27 @@ class FieldWriter {
   template <class... Ts>
   void write(const std::variant<Ts...>& value) {
     write(static_cast<std::uint8_t>(value.index()));
-    std::visit([this](const auto& alternative) { this->write(alternative); }, value);
+    std::visit([this](const auto& alternative) { this->write_whole(alternative); }, value);
   }
   template <class T>
   void write(const T& value) {
     if constexpr (std::integral<T> || std::is_enum_v<T>)
       out.le(static_cast<std::make_unsigned_t<T>>(value));
     else
-      std::apply([this](const auto&... field) { (this->write(field), ...); },
-                 travelling_fields(value));
+      write_fields(value);
+  }
+
+ private:
+  template <class T>
+  void write_fields(const T& value) {
+    std::apply([this](const auto&... field) { (this->write(field), ...); },
+               travelling_fields(value));
+  }
+  template <class T>
+  void write_whole(const T& value) {
+    write_fields(value);
+    if (const std::uint8_t flags = flag_byte_of(value); flags != 0 && !for_older_client)
+      out.le(flags);
   }
 };
 
@@ -167,6 +219,10 @@ class FieldReader {
   void read(std::string& text) {
     text.clear();
     if (const std::string_view bytes = in_.sized(); !bytes.empty()) text = std::string(bytes);
+  }
+  void read(Item& item) {
+    read_fields(item);
+    set_lifetime(item, in_.le<std::uint64_t>());
   }
   void read(Secret& secret) { secret = Secret(in_.sized()); }
   void read(Timeout& timeout) { timeout = next<std::chrono::milliseconds>(); }
@@ -193,7 +249,7 @@ class FieldReader {
   void read(std::variant<Ts...>& value) {
     const std::size_t wanted = at_most(sizeof...(Ts) - 1);
     std::size_t index = 0;
-    ((index++ == wanted ? read(value.template emplace<Ts>()) : void()), ...);
+    ((index++ == wanted ? read_whole(value.template emplace<Ts>()) : void()), ...);
   }
   template <class T>
   void read(T& value) {
@@ -202,10 +258,24 @@ class FieldReader {
     else if constexpr (std::integral<T>)
       value = static_cast<T>(in_.le<std::make_unsigned_t<T>>());
     else
-      std::apply([this](auto&... field) { (this->read(field), ...); }, travelling_fields(value));
+      read_fields(value);
   }
 
  private:
+  template <class T>
+  void read_fields(T& value) {
+    std::apply([this](auto&... field) { (this->read(field), ...); }, travelling_fields(value));
+  }
+  template <class T>
+  void read_whole(T& value) {
+    read_fields(value);
+    if (in_.rest().empty()) return;
+    const unsigned byte = in_.le<std::uint8_t>();
+    [[maybe_unused]] unsigned bit = 0;
+    std::apply([&](auto&... flag) { ((flag = ((byte >> bit++) & 1U) != 0), ...); },
+               trailing_flags(value));
+    valid_ = valid_ && byte != 0 && byte == flag_byte_of(value);
+  }
   template <class T>
   T next() {
     T value{};
@@ -223,11 +293,11 @@ class FieldReader {
 };
 
 template <class T>
-std::string to_field_bytes(const T& value) {
-  FieldWriter<ByteCounter> counter{};
+std::string to_field_bytes(const T& value, bool for_older_client = false) {
+  FieldWriter<ByteCounter> counter{{}, for_older_client};
   counter.write(value);
   std::string bytes(counter.out.size, '\0');
-  FieldWriter<ByteStorer>{{bytes.data()}}.write(value);
+  FieldWriter<ByteStorer>{{bytes.data()}, for_older_client}.write(value);
   return bytes;
 }
 
@@ -252,8 +322,21 @@ std::string request_bytes(const Request& request) {
   return to_field_bytes(request);
 }
 
-std::string reply_bytes(const Reply& reply) {
-  return to_field_bytes(reply);
+std::string reply_bytes(const Reply& reply, std::uint16_t protocol) {
+  return to_field_bytes(reply, protocol < kListsProtocol);
+}
+
+std::uint16_t first_protocol_of(const Request& request) {
+  if (const auto* txn = std::get_if<Txn>(&request))
+    return needs_fifth_level(*txn) ? kListsProtocol : 2;
+  if (const auto* events = std::get_if<EventsRequest>(&request))
+    return flag_byte_of(*events) != 0 ? kListsProtocol : 2;
+  if (std::holds_alternative<LeaseListRequest>(request) ||
+      std::holds_alternative<LockListRequest>(request))
+    return kListsProtocol;
+  const bool of_access =
+      std::holds_alternative<AuthRequest>(request) || std::holds_alternative<QuotaRequest>(request);
+  return of_access ? 3 : 2;
 }
 
 std::optional<Request> request_from(std::string_view bytes) {

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "kv/command/bytes.h"
+#include "kv/command/lifetime_word.h"
 #include "kv/command/limits.h"
 
 namespace cairn::kv {
@@ -13,6 +14,9 @@ namespace {
 
 /// The first byte of a body is a set of flags; the others are free for the phases of a commit.
 constexpr std::uint8_t kAttemptFlag = 1;
+/// The flags of an operation.
+constexpr std::uint8_t kPreviousFlag = 1;
+constexpr std::uint8_t kAddLifetimeFlag = 2;
 constexpr std::size_t kCompareBytesMin = 15;
 constexpr std::size_t kTxnOpBytesMin = 6;
 constexpr std::size_t kResultItemBytesMin = 40;
@@ -31,7 +35,7 @@ T read_byte(ByteReader& in) {
 
 bool compare_fits(const Compare& compare) {
   return compare.scope <= Compare::Scope::kRange &&
-         compare.field <= Compare::Field::kCreateRevision &&
+         compare.field <= Compare::Field::kValueAsNumber &&
          compare.relation <= Compare::Relation::kGreaterOrEqual &&
          (compare.scope != Compare::Scope::kKey || !compare.key.empty()) &&
          compare.key.size() <= kCommandKeyBytesMax && compare.end.size() <= kTxnEndBytesMax &&
@@ -77,12 +81,14 @@ void write_branch(Out& out, const std::vector<TxnOp>& branch) {
   out.le(static_cast<std::uint32_t>(branch.size()));
   for (const TxnOp& op : branch) {
     out.le(static_cast<std::uint8_t>(op.kind));
-    out.le(static_cast<std::uint8_t>(op.return_previous));
+    const bool timed_add = adds_with_lifetime(op);
+    out.le(static_cast<std::uint8_t>((op.return_previous ? kPreviousFlag : 0) |
+                                     (timed_add ? kAddLifetimeFlag : 0)));
     out.sized(op.key);
     if (op.kind == TxnOp::Kind::kList) out.le(op.limit);
     if (op.kind == TxnOp::Kind::kAdd) out.le(static_cast<std::uint64_t>(op.by));
-    if (op.kind != TxnOp::Kind::kPut) continue;
-    out.sized(op.value);
+    if (op.kind == TxnOp::Kind::kPut) out.sized(op.value);
+    if (op.kind != TxnOp::Kind::kPut && !timed_add) continue;
     out.le(op.lease);
     out.le(ttl_ms_of(op.ttl));
   }
@@ -105,15 +111,17 @@ bool read_branch(ByteReader& in, std::vector<TxnOp>& branch) {
   for (TxnOp& op : branch) {
     op.kind = read_byte<TxnOp::Kind>(in);
     const auto flags = in.le<std::uint8_t>();
-    if (flags > 1) return false;
-    op.return_previous = flags != 0;
+    if (flags > (kPreviousFlag | kAddLifetimeFlag)) return false;
+    op.return_previous = (flags & kPreviousFlag) != 0;
+    const bool timed_add = (flags & kAddLifetimeFlag) != 0;
     op.key = in.sized();
     const bool puts = op.kind == TxnOp::Kind::kPut;
     op.limit = op.kind == TxnOp::Kind::kList ? in.le<std::uint32_t>() : 0;
     op.by = op.kind == TxnOp::Kind::kAdd ? static_cast<std::int64_t>(in.le<std::uint64_t>()) : 0;
     op.value = puts ? in.sized() : std::string_view();
-    op.lease = puts ? in.le<std::uint64_t>() : 0;
-    op.ttl = std::chrono::milliseconds(puts ? in.le<std::uint32_t>() : 0);
+    op.lease = puts || timed_add ? in.le<std::uint64_t>() : 0;
+    op.ttl = std::chrono::milliseconds(puts || timed_add ? in.le<std::uint32_t>() : 0);
+    if (timed_add != adds_with_lifetime(op)) return false;
   }
   return true;
 }
@@ -124,7 +132,7 @@ void append_result_item(std::string& out, const Item& item) {
   append_le(out, item.create_revision);
   append_le(out, item.mod_revision);
   append_le(out, item.version);
-  append_le(out, item.lease);
+  append_le(out, lifetime_word(item));
 }
 
 Item read_result_item(ByteReader& in) {
@@ -134,7 +142,7 @@ Item read_result_item(ByteReader& in) {
   item.create_revision = in.le<std::uint64_t>();
   item.mod_revision = in.le<std::uint64_t>();
   item.version = in.le<std::uint64_t>();
-  item.lease = in.le<std::uint64_t>();
+  set_lifetime(item, in.le<std::uint64_t>());
   return item;
 }
 

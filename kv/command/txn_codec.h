@@ -15,6 +15,10 @@ namespace cairn::kv {
 [[nodiscard]] inline bool only_reads(const TxnOp& op) {
   return op.kind == TxnOp::Kind::kGet || op.kind == TxnOp::Kind::kList;
 }
+/// Says whether the condition needs more of an item than its revisions and its version.
+[[nodiscard]] inline bool reads_value(const Compare& compare) {
+  return compare.field == Compare::Field::kValue || compare.field == Compare::Field::kValueAsNumber;
+}
 /// Says whether TxnOp::key is a prefix.
 [[nodiscard]] inline bool has_prefix(const TxnOp& op) {
   return op.kind == TxnOp::Kind::kList || op.kind == TxnOp::Kind::kRemovePrefix;

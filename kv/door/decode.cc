@@ -89,6 +89,7 @@ bool read_item(wire::Item::Reader from, Item& to) {
   to.mod_revision = from.getModRevision();
   to.version = from.getVersion();
   to.lease = from.getLease();
+  to.ttl = std::chrono::milliseconds{from.getTtlMs()};
   return true;
 }
 
@@ -295,6 +296,7 @@ bool read_page(wire::Page::Reader from, ScanResult& to) {
     if (!read_item(item, to.items.emplace_back())) return false;
   if (from.getMore()) take(next, to.next.emplace());
   to.count = from.getCount();
+  to.filtered = from.getFiltered();
   to.revision = from.getRevision();
   return read_served(from, to.served);
 }

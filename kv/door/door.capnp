@@ -175,6 +175,7 @@ struct Item {
   modRevision @3 :UInt64;
   version @4 :UInt64;
   lease @5 :UInt64;
+  ttlMs @6 :UInt32;  # since version 4
 }
 
 struct Answer {
@@ -254,4 +255,5 @@ struct Page {
   revision @4 :UInt64;
   path @5 :UInt8;
   ageMs @6 :Int64 = -1;
+  filtered @7 :Bool;  # since version 4
 }

@@ -195,8 +195,9 @@ void DoorConnection::answer(Reply reply, std::size_t request_bytes) {
   const bool read = std::holds_alternative<ReadResult>(reply.body) ||
                     std::holds_alternative<ScanResult>(reply.body);
   if (frame_bytes(reply) > kAnswerFrameBytesMax) {
-    send({reply.id, Failure{Error(Errc::kTooLarge, "the answer is too large: ask for fewer items"),
-                            false, false, 0}});
+    Error large(Errc::kTooLarge, "the answer is over " + std::to_string(kAnswerFrameBytesMax) +
+                                     " bytes: ask for fewer items");
+    send({reply.id, Failure{std::move(large), false, false, 0}});
   } else if (read && server_->over_budget()) {  // it can be read again
     refuse(reply.id, kAllBytes);
   } else {

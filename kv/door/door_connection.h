@@ -26,6 +26,7 @@ class DoorConnection final : public net::FrameStream::Owner,
 
   void adopt(net::Socket socket, std::shared_ptr<net::TlsContext> tls);
   [[nodiscard]] std::uint64_t number() const { return number_; }
+  [[nodiscard]] std::uint16_t protocol() const { return protocol_; }
   [[nodiscard]] bool up() const { return state_ == State::kUp; }
   /// Says whether it has said hello, with credentials that the gate took.
   [[nodiscard]] bool admitted() const { return client_ != 0 && !lacks_map_; }

@@ -196,7 +196,7 @@ void DoorServer::begin_coded(const Ticket& ticket, const Coded& coded, Timeout t
       *request);
   const auto answer = [ticket](Result<kv::Reply> reply) {
     if (!reply) return ticket.server->failed(ticket, reply.error());
-    ticket.server->answered(ticket, Reply{0, Coded{reply_bytes(*reply)}});
+    ticket.server->answered(ticket, Reply{0, ticket.server->coded_for(ticket, *reply)});
   };
   seams_.node().request(std::move(*request), answer, caller_of(ticket));
 }
@@ -221,6 +221,11 @@ Failure DoorServer::failure_of(const Error& error, std::uint32_t partition) {
   Failure failure{error, false, false, 0};
   if (error.code == Errc::kNoLeader) failure.leader = seams_.node().leader_of_partition(partition);
   return failure;
+}
+
+Coded DoorServer::coded_for(const Ticket& ticket, const kv::Reply& reply) const {
+  const std::shared_ptr<DoorConnection>& connection = pending_[ticket.place].connection;
+  return {reply_bytes(reply, connection ? connection->protocol() : kProtocolMax)};
 }
 
 void DoorServer::answered(const Ticket& ticket, Reply reply) {
@@ -254,7 +259,7 @@ void DoorServer::answered_command(const Ticket& ticket, Result<Answer> answer, T
   } else if (pending.command == CommandKind::kTxn) {
     Result<TxnResult> result = txn_result_of(*answer);
     if (!result) return failed(ticket, result.error());
-    reply.body = Coded{reply_bytes(std::move(*result))};
+    reply.body = coded_for(ticket, std::move(*result));
   }
   answered(ticket, std::move(reply));
 }

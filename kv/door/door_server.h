@@ -96,6 +96,8 @@ class DoorServer {
   void submit(const Ticket& ticket, Command&& command, Timeout timeout, bool explain);
   [[nodiscard]] Caller caller_of(const Ticket& ticket) const;
   Ticket enter(Pending pending);
+  /// Encodes a reply in the version that the client speaks.
+  [[nodiscard]] Coded coded_for(const Ticket& ticket, const kv::Reply& reply) const;
   void answered(const Ticket& ticket, Reply reply);
   void answered_command(const Ticket& ticket, Result<Answer> answer, TimingPtr timing);
   template <class T>

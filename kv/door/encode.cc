@@ -181,6 +181,7 @@ void fill(const Item& from, wire::Item::Builder to) {
   to.setModRevision(from.mod_revision);
   to.setVersion(from.version);
   to.setLease(from.lease);
+  to.setTtlMs(static_cast<std::uint32_t>(from.ttl.count()));
 }
 
 void fill(const Fence& from, wire::Fence::Builder to) {
@@ -346,6 +347,7 @@ struct BodyOfReply {
   void operator()(const ScanResult& from) {
     auto page = to.initPage();
     page.setCount(from.count);
+    page.setFiltered(from.filtered);
     page.setRevision(from.revision);
     fill_served(from.served, page);
     page.setMore(from.next.has_value());

@@ -103,6 +103,13 @@ EngineResult<FeatureLevel> level_needed(const Database& database, const Moment& 
     }
     if (auto done = cursor.status(); !done) return done.error();
   }
+  // From level 5 on a lease may name its granter, and an item with a ttl records that.
+  for (const Space timed : {Space::kLease, Space::kKeyLife}) {
+    if (record.level < kFifthLevel) break;
+    seek(timed);
+    if (auto done = cursor.status(); !done) return done.error();
+    if (cursor.valid() && space() == timed) needed = std::max(needed, kFifthLevel);
+  }
   for (seek(Space::kSessionAnswer); cursor.valid() && space() == Space::kSessionAnswer;
        cursor.next())
     if (is_newer_refusal(cursor.value())) return record.level;

@@ -142,6 +142,12 @@ class EngineImpl final : public Engine {
     for (;;) {
       const std::uint64_t generation = known->published.generation.load(std::memory_order_acquire);
       auto item = read_item_at(*database_, nullptr, group, generation, key);
+      if (item && *item && (*item)->ttl.count() != 0) {
+        const Moment newest;
+        const TtlCountdown ttls{*database_, newest, group, generation,
+                                known->timers.shown().now_ms};
+        if (auto done = ttls.apply_to(**item); !done) return done.error();
+      }
       // A generation is taken apart only after the flip away from it was published, so what was
       // read is whole if the flip is not seen now.
       if (known->published.generation.load(std::memory_order_acquire) == generation) return item;

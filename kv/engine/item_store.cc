@@ -1,4 +1,5 @@
 #include "kv/engine/item_store.h"
+#include "kv/command/lifetime_word.h"
 
 #include <optional>
 #include <utility>
@@ -104,15 +105,15 @@ void ItemStore::tell_sink(Group& group, ChangeView change, const MetadataTable::
   if (previous) {
     change.has_previous = true;
     change.previous_value = previous->value;
-    change.previous_lease = previous->lease;
+    change.previous_lease = lifetime_word(*previous);
   }
   sink_->changed(group.id, change);
 }
 
 void ItemStore::put(Group& group, Revision revision, std::string_view key, std::string_view value,
-                    MetadataTable::Entry& entry, LeaseId lease) {
+                    MetadataTable::Entry& entry, std::uint64_t lifetime) {
   if (sink_ != nullptr)
-    tell_sink(group, {.key = key, .value = value, .revision = revision, .lease = lease}, entry);
+    tell_sink(group, {.key = key, .value = value, .revision = revision, .lease = lifetime}, entry);
   const MetadataTable::Entry was = entry;
   const Revision replaced = entry.present() ? entry.mod_revision : 0;
   if (!entry.present()) {
@@ -126,7 +127,7 @@ void ItemStore::put(Group& group, Revision revision, std::string_view key, std::
   meta.create_revision = entry.create_revision;
   meta.mod_revision = entry.mod_revision;
   meta.version = entry.version;
-  meta.lease = lease;
+  meta.lease = lifetime;
   meta.value_size = static_cast<std::uint32_t>(value.size());
   entry.value_size = meta.value_size;
   meta.value_hash = hash128(value);
@@ -140,7 +141,7 @@ void ItemStore::put(Group& group, Revision revision, std::string_view key, std::
   if (report_ == nullptr) return;
   report_->push_back({ItemChange::Kind::kPut, std::string(key), std::string(value),
                       entry.mod_revision, replaced, entry.create_revision, entry.version});
-  report_->back().lease = lease;
+  report_->back().lease = lease_in_word(lifetime);
 }
 
 void ItemStore::remove(Group& group, Revision revision, std::string_view key,

@@ -65,9 +65,9 @@ class ItemStore {
   /// Reads an item that is present and that this batch has not changed.
   EngineResult<Item> read_item(Group& group, std::string_view key);
 
-  /// `entry` is what look_up() returned for the key.
+  /// `entry` is what look_up() returned for the key. `lifetime` is a lifetime word.
   void put(Group& group, Revision revision, std::string_view key, std::string_view value,
-           MetadataTable::Entry& entry, LeaseId lease = 0);
+           MetadataTable::Entry& entry, std::uint64_t lifetime = 0);
   /// Removes an item that is present.
   void remove(Group& group, Revision revision, std::string_view key, MetadataTable::Entry& entry,
               bool expired = false);

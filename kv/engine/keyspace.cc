@@ -1,6 +1,7 @@
 #include "kv/engine/keyspace.h"
 
 #include "kv/command/bytes.h"
+#include "kv/command/lifetime_word.h"
 #include "raft/core.h"
 
 namespace cairn::kv {
@@ -246,7 +247,7 @@ std::optional<Item> to_item(std::string_view key, std::string&& record) {
   item.create_revision = meta->create_revision;
   item.mod_revision = meta->mod_revision;
   item.version = meta->version;
-  item.lease = meta->lease;
+  set_lifetime(item, meta->lease);
   return item;
 }
 

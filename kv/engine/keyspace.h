@@ -123,7 +123,7 @@ struct ItemMeta {
   Revision create_revision = 0;
   Revision mod_revision = 0;
   std::uint64_t version = 0;
-  std::uint64_t lease = 0;
+  std::uint64_t lease = 0;  // a lifetime word (kv/command/lifetime_word.h)
   std::uint32_t value_size = 0;
   Hash128 value_hash;
 };

@@ -1,9 +1,12 @@
 #include "kv/engine/lease_reader.h"
 
+#include <chrono>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "kv/command/lease_command.h"
+#include "kv/command/range.h"
 #include "kv/engine/digest.h"
 #include "kv/engine/groups.h"
 #include "kv/engine/lease_records.h"
@@ -69,6 +72,35 @@ EngineResult<void> list_attached(const FrozenGroup& group, LeaseId id, std::size
   return cursor.status();
 }
 
+/// Walks the records of a space that begin with `prefix` and follow `after`, and gives `take` those
+/// that `wants`. Returns the last key that it looked at if it has stopped at one of its bounds.
+template <class Record, class Wants, class Take>
+EngineResult<std::optional<std::string>> walk_records(const FrozenGroup& group,
+                                                      const std::string& prefix,
+                                                      const std::string& after, std::uint32_t limit,
+                                                      Wants wants, Take take) {
+  constexpr std::size_t kLookedAtBytesMax = 1u << 20;
+  Cursor cursor(group.database, group.prefix(Record::kSpace), group.moment, false,
+                Cursor::Begin::kNowhere);
+  std::optional<std::string> last;
+  std::size_t bytes = 0;
+  for (cursor.seek(after.empty() ? prefix : key_after(after));
+       cursor.valid() && cursor.key().starts_with(prefix); cursor.next()) {
+    if (bytes > kLookedAtBytesMax) return last;
+    Record record;
+    if (!decode_record(cursor.value(), record)) return group.database.corrupt();
+    record.word = StateHash::record_word(Record::kSpace, cursor.key(), cursor.value());
+    if (wants(record)) {
+      if (limit-- == 0) return last;
+      take(cursor.key(), record);
+    }
+    bytes += cursor.key().size() + cursor.value().size();
+    last = cursor.key();
+  }
+  if (auto done = cursor.status(); !done) return done.error();
+  return std::optional<std::string>();
+}
+
 }  // namespace
 
 Timers::Shown LeaseReader::timers(raft::GroupId group) const {
@@ -103,6 +135,45 @@ boost::system::result<LeaseReport> LeaseReader::lock(raft::GroupId group,
   LeaseReport report = frozen->blank_report();
   report.lock = record->standing(report.now_ms);
   return report;
+}
+
+boost::system::result<LeaseList> LeaseReader::list(raft::GroupId group,
+                                                   const LeaseListRequest& asked) const {
+  const auto frozen = freeze_group(database_, group);
+  if (!frozen) return frozen.error();
+  LeaseList list{.revision = frozen->head.last_revision};
+  const auto wants = [&asked](const LeaseRecord& lease) {
+    return lease.alive() && !lease.is_branch() &&
+           (asked.granted_by == 0 || lease.granted_by == asked.granted_by);
+  };
+  const auto take = [&](std::string_view key, const LeaseRecord& lease) {
+    list.leases.push_back(
+        {.id = ByteReader(key).be<LeaseId>(),
+         .ttl = std::chrono::milliseconds(lease.ttl_ms),
+         .remaining = std::chrono::milliseconds(lease.remaining_ms(frozen->head.lease_elapsed)),
+         .granted_by = lease.granted_by});
+  };
+  auto next = walk_records<LeaseRecord>(*frozen, {}, asked.cursor, asked.limit, wants, take);
+  if (!next) return next.error();
+  list.next = std::move(*next);
+  return list;
+}
+
+boost::system::result<LockList> LeaseReader::list(raft::GroupId group,
+                                                  const LockListRequest& asked) const {
+  const auto frozen = freeze_group(database_, group);
+  if (!frozen) return frozen.error();
+  LockList list{.revision = frozen->head.last_revision};
+  const auto is_held = [](const LockRecord& lock) { return lock.holder.has_value(); };
+  const auto take = [&](std::string_view name, const LockRecord& lock) {
+    list.locks.push_back(lock_state_of(name, lock.standing(frozen->head.lease_elapsed)));
+    list.locks.back().revision = list.revision;
+  };
+  auto next =
+      walk_records<LockRecord>(*frozen, asked.prefix, asked.cursor, asked.limit, is_held, take);
+  if (!next) return next.error();
+  list.next = std::move(*next);
+  return list;
 }
 
 }  // namespace cairn::kv

@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "cairn/kv/item.h"
+#include "cairn/kv/lease.h"
 #include "kv/engine/timers.h"
 #include "raft/types.h"
 
@@ -31,6 +32,12 @@ class LeaseReader {
                                                          std::size_t keys_max) const;
   [[nodiscard]] boost::system::result<LeaseReport> lock(raft::GroupId group,
                                                         std::string_view name) const;
+  /// These return the group's part of a list. Its `next` is the last key that was looked at, if
+  /// there are more: a lock's name, or a lease's id as numbered_key() writes it.
+  [[nodiscard]] boost::system::result<LeaseList> list(raft::GroupId group,
+                                                      const LeaseListRequest& asked) const;
+  [[nodiscard]] boost::system::result<LockList> list(raft::GroupId group,
+                                                     const LockListRequest& asked) const;
 
  private:
   const Database& database_;

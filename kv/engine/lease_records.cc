@@ -44,6 +44,7 @@ std::string encode_record(const LeaseRecord& record) {
   append_le(out, record.keys);
   append_le(out, record.keys_after_sweep);
   append_sized(out, record.walk_from);
+  if (record.granted_by != 0) append_le(out, record.granted_by);
   return out;
 }
 
@@ -57,6 +58,10 @@ bool decode_record(std::string_view bytes, LeaseRecord& record) {
   record.keys = in.le<std::uint64_t>();
   record.keys_after_sweep = in.le<std::uint64_t>();
   record.walk_from = in.sized();
+  if (!in.rest().empty()) {
+    record.granted_by = in.le<std::uint64_t>();
+    if (record.granted_by == 0) return false;
+  }
   return in.done() && record.state <= LeaseState::kExpired;
 }
 

@@ -2,6 +2,8 @@
 // times in them are lease time, which only the stamps of a group's entries move.
 #pragma once
 
+#include <algorithm>
+#include <chrono>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -45,12 +47,15 @@ struct LeaseRecord : TimedRecord {
   std::uint64_t keys = 0;
   std::uint64_t keys_after_sweep = 0;
   std::string walk_from;  // where a sweep or the removal of its keys goes on
+  /// The user who granted it, in its home from feature level 5 on. 0 is nobody.
+  std::uint64_t granted_by = 0;
 
   [[nodiscard]] bool ended() const { return state >= LeaseState::kRevoked; }
   /// A lease that outlives many of its keys must not gather their records without end.
   [[nodiscard]] bool needs_sweep() const {
     return keys > 2 * keys_after_sweep + 1000 || !walk_from.empty();
   }
+  [[nodiscard]] bool is_branch() const { return branch != 0 && state != LeaseState::kElsewhere; }
   [[nodiscard]] bool alive() const { return stored() && state < LeaseState::kPrepared; }
   [[nodiscard]] LeaseStanding standing(LeaseId id, std::uint64_t now_ms) const;
 };
@@ -59,6 +64,13 @@ struct LeaseRecord : TimedRecord {
 struct KeyLifeRecord : TimedRecord {
   static constexpr Space kSpace = Space::kKeyLife;
   Revision mod_revision = 0;
+
+  /// Returns the rest of the ttl of an item that still exists, which is never 0.
+  [[nodiscard]] std::chrono::milliseconds left_of(std::chrono::milliseconds ttl,
+                                                  std::uint64_t now_ms) const {
+    return std::clamp(std::chrono::milliseconds(remaining_ms(now_ms)), std::chrono::milliseconds{1},
+                      ttl);
+  }
 };
 
 /// A lock. While nobody holds it, and in other partitions than its own, the record only remembers

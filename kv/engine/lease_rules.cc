@@ -36,6 +36,7 @@ EngineResult<Answer> LeaseRules::grant(const LeaseCommand& command) {
   if (records_.full() || lease->stored() || id == 0) return records_.no_room();
   lease->state = command.flag ? LeaseState::kUnbound : LeaseState::kHere;
   lease->ttl_ms = command.ttl_ms;
+  if (entry_.group.record.level >= kFifthLevel) lease->granted_by = entry_.command.principal;
   lease->deadline_ms = records_.deadline_after(command.ttl_ms);
   records_.write(key, *lease);
   return answer_with(id, *lease);
@@ -74,8 +75,11 @@ EngineResult<Answer> LeaseRules::revoke(const LeaseCommand& command) {
   const bool goes_on = command.flag;
   if (!goes_on && (!lease->stored() || lease->ended())) return refused_with(Errc::kLeaseNotFound);
   // The branch ends first, so that a revocation that is cut short can be repeated.
-  if (!lease->stored() || (!goes_on && lease->state == LeaseState::kElsewhere))
-    return answer_with(command.id, *lease);
+  if (!lease->stored() || (!goes_on && lease->state == LeaseState::kElsewhere)) {
+    Answer answer = answer_with(command.id, *lease);
+    answer.created = lease->granted_by != 0 && lease->granted_by == entry_.command.principal;
+    return answer;
+  }
   if (!lease->ended()) end_lease(*lease, LeaseState::kRevoked);
   if (auto done = step(key, *lease); !done) return done.error();
   Answer answer = answer_with(command.id, *lease);

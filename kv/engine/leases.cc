@@ -15,6 +15,15 @@ EngineResult<std::optional<Errc>> check_lease(Applying& entry, LeaseId lease) {
   return std::optional<Errc>();
 }
 
+EngineResult<void> count_down_ttl(Applying& entry, Item& item) {
+  if (item.ttl.count() == 0) return {};
+  const TimedRecords records(entry);
+  const auto life = records.read<KeyLifeRecord>(item.key);
+  if (!life) return life.error();
+  item.ttl = life->left_of(item.ttl, records.now_ms());
+  return {};
+}
+
 EngineResult<void> attach_key(Applying& entry, std::string_view key, const KeyLifetime& lifetime) {
   TimedRecords records(entry);
   if (lifetime.lease == 0) {

@@ -5,12 +5,14 @@
 // off its lease without reading or writing anything more.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <optional>
 #include <string_view>
 
 #include "cairn/kv/error.h"
 #include "cairn/kv/item.h"
+#include "kv/command/lifetime_word.h"
 #include "kv/engine/item_store.h"
 #include "kv/engine/table.h"
 
@@ -30,12 +32,23 @@ struct KeyLifetime {
 [[nodiscard]] EngineResult<void> attach_key(Applying& entry, std::string_view key,
                                             const KeyLifetime& lifetime);
 
+/// Says whether an item that is put now records its ttl.
+[[nodiscard]] inline bool items_keep_ttls(const Applying& entry) {
+  return entry.group.record.level >= kFifthLevel;
+}
+
+/// Replaces the ttl of a stored item, if it has one, by what is left of it.
+[[nodiscard]] EngineResult<void> count_down_ttl(Applying& entry, Item& item);
+
 /// Puts an item. `known` is what ItemStore::look_up() returned, and check_lease() has passed.
 [[nodiscard]] inline EngineResult<void> put_item(Applying& entry, std::string_view key,
                                                  std::string_view value,
                                                  const KeyLifetime& lifetime,
                                                  MetadataTable::Entry& known) {
-  entry.items.put(entry.group, entry.revision, key, value, known, lifetime.lease);
+  std::uint64_t word = lifetime.lease;
+  if (lifetime.ttl_ms != 0 && word == 0 && items_keep_ttls(entry))
+    word = ttl_word(std::chrono::milliseconds(lifetime.ttl_ms));
+  entry.items.put(entry.group, entry.revision, key, value, known, word);
   if (lifetime.lease == 0 && lifetime.ttl_ms == 0) return {};
   return attach_key(entry, key, lifetime);
 }

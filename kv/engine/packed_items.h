@@ -2,6 +2,7 @@
 // another: with a piece for each key and value both would wait for each other in malloc.
 #pragma once
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -9,6 +10,7 @@
 #include <vector>
 
 #include "cairn/kv/item.h"
+#include "kv/command/lifetime_word.h"
 
 namespace cairn::kv {
 
@@ -19,10 +21,11 @@ class PackedItems {
     std::string_view key, value;
     Revision create_revision = 0, mod_revision = 0;
     std::uint64_t version = 0;
-    LeaseId lease = 0;
+    std::uint64_t lease = 0;  // a lifetime word
 
     Item item() const {
-      return {std::string(key), std::string(value), create_revision, mod_revision, version, lease};
+      return {std::string(key), std::string(value),   create_revision,   mod_revision,
+              version,          lease_in_word(lease), ttl_in_word(lease)};
     }
   };
 
@@ -36,6 +39,9 @@ class PackedItems {
                        item.mod_revision, item.version, item.lease});
     bytes_.append(item.key).append(item.value);
   }
+
+  std::chrono::milliseconds ttl_of(std::size_t i) const { return ttl_in_word(places_[i].lease); }
+  void set_ttl(std::size_t i, std::chrono::milliseconds ttl) { places_[i].lease = ttl_word(ttl); }
 
   std::size_t size() const { return places_.size(); }
   bool empty() const { return places_.empty(); }

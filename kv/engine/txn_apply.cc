@@ -28,8 +28,7 @@ KeyStamps stamps_in(const MetadataTable::Entry& entry) {
 /// in a transaction's entry before the transaction is planned.
 std::optional<bool> foresee(const TxnBody& txn, const Group& group, ItemStore& items) {
   for (const Compare& compare : txn.conditions) {
-    if (compare.scope != Compare::Scope::kKey || compare.field == Compare::Field::kValue)
-      return std::nullopt;
+    if (compare.scope != Compare::Scope::kKey || reads_value(compare)) return std::nullopt;
     const MetadataTable::Entry* const known = items.peek(group, compare.key);
     if (known == nullptr) return std::nullopt;
     if (!holds_of(compare, stamps_in(*known))) return false;
@@ -63,6 +62,7 @@ class AppliedItems final : public TxnSource {
     if (!(*known)->present()) return std::optional<Item>();
     auto read = entry_.items.read_item(entry_.group, key);
     if (!read) return read.error();
+    if (auto done = count_down_ttl(entry_, *read); !done) return done.error();
     return std::optional<Item>(std::move(*read));
   }
 
@@ -72,10 +72,13 @@ class AppliedItems final : public TxnSource {
     for (cursor.seek(range.start); cursor.valid() && range.contains(cursor.key()); cursor.next()) {
       std::optional<Item> found = to_item(cursor.key(), std::string(cursor.value()));
       if (!found) return entry_.database.corrupt();
+      if (auto done = count_down_ttl(entry_, *found); !done) return done;
       if (!visit(std::move(*found))) break;
     }
     return cursor.status();
   }
+
+  bool keeps_ttls() const override { return items_keep_ttls(entry_); }
 
  private:
   Applying& entry_;
@@ -88,7 +91,7 @@ class AppliedItems final : public TxnSource {
 bool txn_reads_batch(const TxnBody& txn, const Group& group, ItemStore& items) {
   const auto condition_reads = [&](const Compare& compare) {
     if (compare.scope != Compare::Scope::kKey) return true;
-    return compare.field == Compare::Field::kValue && items.maybe_unwritten(group, compare.key);
+    return reads_value(compare) && items.maybe_unwritten(group, compare.key);
   };
   const auto operation_reads = [&](const TxnOp& op) {
     if (has_prefix(op)) return true;

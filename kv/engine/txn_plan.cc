@@ -1,6 +1,7 @@
 #include "kv/engine/txn_plan.h"
 
 #include <charconv>
+#include <chrono>
 #include <compare>
 #include <map>
 #include <system_error>
@@ -34,16 +35,8 @@ KeyStamps stamps_of(const Item& item) {
   return {item.create_revision, item.mod_revision, item.version};
 }
 
-bool holds_of_item(const Compare& compare, const Item& item) {
-  if (compare.field != Compare::Field::kValue) return holds_of(compare, stamps_of(item));
-  return satisfies(item.value <=> compare.value, compare.relation);
-}
-
-/// Returns nothing for a removal.
-std::optional<Item> item_after(const PlannedWrite& write) {
-  if (write.after.version == 0) return std::nullopt;
-  return Item{std::string(write.key),   std::string(write.value), write.after.create_revision,
-              write.after.mod_revision, write.after.version,      write.lease};
+bool holds_of_number(const Compare& compare, std::int64_t number) {
+  return satisfies(number <=> static_cast<std::int64_t>(compare.number), compare.relation);
 }
 
 /// After a refusal or an error of the source, every step here returns at once with some value, and
@@ -57,6 +50,11 @@ class TxnPlanner {
  private:
   bool holds(const Compare& compare);
   bool holds_in(const KeyRange& range, const Compare& compare);
+  bool holds_of_item(const Compare& compare, const Item& item);
+  /// Refuses the transaction if the value is no decimal 64-bit number.
+  std::int64_t number_in(const Item& item);
+  /// Returns nothing for a removal.
+  [[nodiscard]] std::optional<Item> item_after(const PlannedWrite& write) const;
   TxnOpResult carry_out(const TxnOp& op);
   void put(PlannedWrite write, const KeyStamps& before, TxnOpResult& result);
   void add(const TxnOp& op, TxnOpResult& result);
@@ -118,9 +116,37 @@ bool TxnPlanner::holds(const Compare& compare) {
   if (compare.scope == Compare::Scope::kPrefix)
     return holds_in(range_of_prefix(compare.key), compare);
   if (compare.scope == Compare::Scope::kRange) return holds_in({compare.key, compare.end}, compare);
-  if (compare.field != Compare::Field::kValue) return holds_of(compare, stamps(compare.key));
-  const std::optional<Item> item = stored_item(compare.key);
-  return item ? holds_of_item(compare, *item) : compare.relation == Compare::Relation::kNotEqual;
+  if (!reads_value(compare)) return holds_of(compare, stamps(compare.key));
+  if (const std::optional<Item> item = stored_item(compare.key))
+    return holds_of_item(compare, *item);
+  if (compare.field == Compare::Field::kValueAsNumber) return holds_of_number(compare, 0);
+  return compare.relation == Compare::Relation::kNotEqual;
+}
+
+bool TxnPlanner::holds_of_item(const Compare& compare, const Item& item) {
+  if (compare.field == Compare::Field::kValueAsNumber)
+    return holds_of_number(compare, number_in(item));
+  if (compare.field != Compare::Field::kValue) return holds_of(compare, stamps_of(item));
+  return satisfies(item.value <=> compare.value, compare.relation);
+}
+
+std::int64_t TxnPlanner::number_in(const Item& item) {
+  std::int64_t number = 0;
+  const char* const end = item.value.data() + item.value.size();
+  const auto parsed = std::from_chars(item.value.data(), end, number);
+  if (parsed.ec != std::errc() || parsed.ptr != end) refuse(Errc::kNotANumber);
+  return number;
+}
+
+std::optional<Item> TxnPlanner::item_after(const PlannedWrite& write) const {
+  if (write.after.version == 0) return std::nullopt;
+  return Item{.key = std::string(write.key),
+              .value = std::string(write.value),
+              .create_revision = write.after.create_revision,
+              .mod_revision = write.after.mod_revision,
+              .version = write.after.version,
+              .lease = write.lease,
+              .ttl = std::chrono::milliseconds(source_.keeps_ttls() ? write.ttl_ms : 0)};
 }
 
 /// The walk ends as soon as the outcome is certain.
@@ -181,15 +207,13 @@ void TxnPlanner::put(PlannedWrite write, const KeyStamps& before, TxnOpResult& r
 
 void TxnPlanner::add(const TxnOp& op, TxnOpResult& result) {
   const std::optional<Item> item = stored_item(op.key);
+  const std::int64_t number = item ? number_in(*item) : 0;
   if (stopped()) return;
-  std::int64_t number = 0;
-  if (item) {
-    const char* const end = item->value.data() + item->value.size();
-    const auto parsed = std::from_chars(item->value.data(), end, number);
-    if (parsed.ec != std::errc() || parsed.ptr != end) return refuse(Errc::kNotANumber);
-  }
   if (__builtin_add_overflow(number, op.by, &result.number)) return refuse(Errc::kOutOfRange);
-  put({op.key, plan_.texts.emplace_front(std::to_string(result.number))},
+  put({.key = op.key,
+       .value = plan_.texts.emplace_front(std::to_string(result.number)),
+       .lease = op.lease,
+       .ttl_ms = ttl_ms_of(op.ttl)},
       item ? stamps_of(*item) : KeyStamps(), result);
 }
 

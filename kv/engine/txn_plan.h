@@ -43,6 +43,8 @@ class TxnSource {
   virtual boost::system::result<std::optional<Item>> item(std::string_view key) = 0;
   /// Visits the items of the range in the order of their keys.
   virtual boost::system::result<void> walk(const KeyRange& range, const Visitor& visit) = 0;
+  /// Says whether an item that the transaction puts will show its ttl.
+  [[nodiscard]] virtual bool keeps_ttls() const { return false; }
 };
 
 struct PlannedWrite {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "kv/engine/digest.h"
+#include "kv/engine/lease_records.h"
 #include "kv/engine/past_view.h"
 #include "kv/storage/hash.h"
 
@@ -64,6 +65,35 @@ EngineResult<std::optional<Item>> read_item_at(const Database& database, const M
   return item;
 }
 
+EngineResult<std::chrono::milliseconds> TtlCountdown::left_of(std::string_view key,
+                                                              std::chrono::milliseconds ttl) const {
+  std::string bytes;
+  const EngineResult<bool> found =
+      database.get(space_prefix(group, generation, Space::kKeyLife).append(key), &bytes, moment);
+  if (!found) return found.error();
+  KeyLifeRecord life;  // Without a moment, the key may have expired since its item was read.
+  if (*found && !decode_record(bytes, life)) return database.corrupt();
+  return life.left_of(ttl, now_ms);
+}
+
+EngineResult<void> TtlCountdown::apply_to(Item& item) const {
+  if (item.ttl.count() == 0) return {};
+  const auto left = left_of(item.key, item.ttl);
+  if (!left) return left.error();
+  item.ttl = *left;
+  return {};
+}
+
+EngineResult<void> TtlCountdown::apply_to(PackedItems& items) const {
+  for (std::size_t i = 0; i < items.size(); ++i) {
+    if (items.ttl_of(i).count() == 0) continue;
+    const auto left = left_of(items[i].key, items.ttl_of(i));
+    if (!left) return left.error();
+    items.set_ttl(i, *left);
+  }
+  return {};
+}
+
 EngineResult<GroupRecord> SnapshotView::head(raft::GroupId group) const {
   const std::lock_guard lock(mutex_);
   const auto known = heads_.find(group);
@@ -77,7 +107,11 @@ boost::system::result<std::optional<Item>> SnapshotView::get(raft::GroupId group
                                                              std::string_view key) const {
   const EngineResult<GroupRecord> record = head(group);
   if (!record) return record.error();
-  return read_item_at(database_, moment_, group, record->generation, key);
+  auto item = read_item_at(database_, moment_, group, record->generation, key);
+  if (!item || !*item) return item;
+  const TtlCountdown ttls{database_, moment_, group, record->generation, record->lease_elapsed};
+  if (auto done = ttls.apply_to(**item); !done) return done.error();
+  return item;
 }
 
 EngineResult<Revision> SnapshotView::oldest(raft::GroupId group, const GroupRecord& record) const {
@@ -183,6 +217,9 @@ boost::system::result<Page> SnapshotView::scan(raft::GroupId group, const Range&
   }
   if (auto done = cursor.status(); !done) return done.error();
   if (!page.more) page.last_key.clear();
+  if (range.revision != 0) return page;
+  const TtlCountdown ttls{database_, moment_, group, record->generation, record->lease_elapsed};
+  if (auto done = ttls.apply_to(page.items); !done) return done.error();
   return page;
 }
 

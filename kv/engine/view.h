@@ -3,6 +3,7 @@
 #pragma once
 
 #include <array>
+#include <chrono>
 #include <map>
 #include <mutex>
 
@@ -44,6 +45,21 @@ class SnapshotView final : public EngineView {
   const Moment moment_;
   mutable std::mutex mutex_;
   mutable std::map<raft::GroupId, GroupRecord> heads_;  // read so far
+};
+
+/// Tells what is left of the ttls of a group's present items at the lease time `now_ms`.
+struct TtlCountdown {
+  const Database& database;
+  const Moment& moment;  // null reads the newest state
+  raft::GroupId group = 0;
+  std::uint64_t generation = 0;
+  std::uint64_t now_ms = 0;
+
+  [[nodiscard]] EngineResult<std::chrono::milliseconds> left_of(
+      std::string_view key, std::chrono::milliseconds ttl) const;
+  /// These two replace each ttl by what is left of it.
+  [[nodiscard]] EngineResult<void> apply_to(Item& item) const;
+  [[nodiscard]] EngineResult<void> apply_to(PackedItems& items) const;
 };
 
 /// An item by its full key, as of `moment` or now.

@@ -50,7 +50,7 @@ void ShortWrites::answered(const LineName& name, const Result<QuotaRecords>& tot
         quota != nullptr ? bound_passed(quota->used, growth, quota->limit) : nullptr;
     Replica* const leader = replicas_.find(write.group);
     if (bound != nullptr) {
-      Answer refusal = quota_exceeded_answer(bound);
+      Answer refusal = quota_exceeded_answer(bound, name.second, quota->limit);
       refusal.version = write.answer.version;
       write.done({ProposeResult::Kind::kAnswer, std::move(refusal), raft::kNobody, {}});
     } else if (total && leader != nullptr) {

@@ -53,6 +53,7 @@ cairn_library(kv_node
   gate.cc
   health_log.cc
   history_keeper.cc
+  initial_items.cc
   joining.cc
   keep_alives.cc
   leader_balance.cc
@@ -62,6 +63,7 @@ cairn_library(kv_node
   lease_checks.cc
   lease_desk.cc
   lease_expiry.cc
+  lease_lists.cc
   lists.cc
   lock_desk.cc
   lock_watch.cc

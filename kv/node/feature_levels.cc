@@ -75,7 +75,8 @@ std::optional<Error> FeatureLevels::admit_at(FeatureLevel needed, Replica* repli
       if (offer ? *offer < needed : leads) return upgrade_pending(needed, node.id, offer);
     }
   }
-  if (leads && is_below(*replica, needed)) raise(*replica, needed);
+  // Old commands do more at a newer level, so a new cluster does not stop at the one it needs.
+  if (leads && is_below(*replica, needed)) raise(*replica, std::max(needed, agreed()));
   return std::nullopt;
 }
 

@@ -37,6 +37,8 @@ std::optional<Error> check_lease_request(const LeaseRequest& request, const Opti
     return Error(Errc::kBadRequest, "there is no such action on a lease");
   if (auto bad = check_retry_key(request.idempotency_key)) return bad;
   if (request.action != LeaseRequest::Action::kGrant) return std::nullopt;
+  if (request.id != 0)
+    return Error(Errc::kBadRequest, "a grant takes no id: use the one that it answers with");
   if (request.near.size() > limits.key_bytes_max)
     return Error(Errc::kKeyTooLarge,
                  "`near` is over " + std::to_string(limits.key_bytes_max) + " bytes");
@@ -51,6 +53,8 @@ std::optional<Error> check_lock_request(const LockRequest& request, const Option
   if (request.wait.count() < 0 || request.wait > kLockWaitMax)
     return Error(Errc::kBadRequest, "the wait must be from 0 to 24 hours");
   if (request.action != LockRequest::Action::kAcquire) return std::nullopt;
+  if (request.token != 0)
+    return Error(Errc::kBadRequest, "acquiring takes no token: to keep a lock, renew it");
   if (request.value.size() > kLockValueBytesMax)
     return Error(Errc::kTooLarge,
                  "the lock's value is over " + std::to_string(kLockValueBytesMax) + " bytes");

@@ -44,6 +44,8 @@ void LeaseDesk::answer(LeaseRequest&& request, Callback<Lease>&& done, Warrant w
   if (request.action == Action::kGrant)
     return grant(std::move(request), warrant, deadline, std::move(done));
   if (home_of(request.id) >= routes_.partitions()) return done(lease_not_found());
+  if (request.action == Action::kKeepAlive && request.ttl.count() != 0)
+    return keep_alive_for(request.id, request.ttl, deadline, std::move(done));
   if (request.action == Action::kKeepAlive)
     return keep_alive(request.id, deadline, std::move(done));
   if (request.action == Action::kRevoke)
@@ -87,6 +89,18 @@ void LeaseDesk::keep_alive(LeaseId id, Micros deadline, Callback<Lease>&& done) 
   keep_alives_.renew(home_group(id), {.id = id}, deadline, std::move(at_home));
 }
 
+void LeaseDesk::keep_alive_for(LeaseId id, std::chrono::milliseconds ttl, Micros deadline,
+                               Callback<Lease>&& done) {
+  auto looked = [this, id, ttl, deadline,
+                 done = std::move(done)](const Result<Lease>& lease) mutable {
+    if (!lease) return done(lease.error());
+    if (lease->ttl == ttl) return keep_alive(id, deadline, std::move(done));
+    done(Error(Errc::kBadRequest,
+               "a keep-alive keeps the ttl of the grant: for another ttl, grant a new lease"));
+  };
+  inspect(home_group(id), id, deadline, std::move(looked));
+}
+
 void LeaseDesk::inspect(raft::GroupId group, LeaseId id, Micros deadline, Callback<Lease> done) {
   if (calls_.readable_here(group)) return inspect_here(group, id, deadline, std::move(done));
   relay_.ask(group, LeaseRequest{.id = id}, deadline,
@@ -126,6 +140,8 @@ void LeaseDesk::revoke(LeaseRequest&& request, Warrant warrant, Micros deadline,
     };
     if (report->more) return remove_keys(home_group(id), id, deadline, finish);
     if (home.state != LeaseState::kElsewhere) return finish(report);
+    // A branch does not know the granter, whose revocation needs no right on the keys.
+    const Warrant for_branch{report->by_granter ? 0 : warrant.principal, warrant.auth_revision};
     // The keys' partition gives the revision that a reader of those keys can ask for.
     remove_keys(
         group_of_partition(home.partition), id, deadline,
@@ -135,7 +151,7 @@ void LeaseDesk::revoke(LeaseRequest&& request, Warrant warrant, Micros deadline,
               home_group(id), id, deadline,
               [finish, branch](const Result<LeaseReport>& last) { finish(last ? branch : last); });
         },
-        warrant);
+        for_branch);
   };
   calls_.send(home_group(id), {.kind = LeaseCommand::Kind::kRevoke, .id = id, .warrant = warrant},
               deadline, std::move(begun), std::move(request.idempotency_key));

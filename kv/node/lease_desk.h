@@ -36,6 +36,9 @@ class LeaseDesk {
  private:
   void grant(LeaseRequest&& request, Warrant warrant, Micros deadline, Callback<Lease>&& done);
   void keep_alive(LeaseId id, Micros deadline, Callback<Lease>&& done);
+  /// Refuses a keep-alive that names another ttl than the lease has.
+  void keep_alive_for(LeaseId id, std::chrono::milliseconds ttl, Micros deadline,
+                      Callback<Lease>&& done);
   void inspect(raft::GroupId group, LeaseId id, Micros deadline, Callback<Lease> done);
   void revoke(LeaseRequest&& request, Warrant warrant, Micros deadline, Callback<Lease>&& done);
   /// Goes on with a revocation in one partition until no key is left there. Only its first step

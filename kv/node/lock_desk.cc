@@ -18,16 +18,10 @@ constexpr std::chrono::seconds kInspectAgainAfter{2};
 constexpr Micros kAcquireAgainAfter = std::chrono::milliseconds{100};
 
 LockState state_of(const std::string& name, const LeaseReport& report, bool granted = false) {
-  LockState state{
-      .name = name, .granted = granted, .revision = report.revision, .replayed = report.replayed};
-  const LockStanding& lock = report.lock;
-  if (!lock.holder) return state;
-  state.held = true;
-  state.token = lock.token;
-  state.value = lock.holder->value;
-  state.ttl = std::chrono::milliseconds(lock.holder->ttl_ms);
-  state.remaining = std::chrono::milliseconds(lock.remaining_ms);
-  state.waiting = lock.waiting;
+  LockState state = lock_state_of(name, report.lock);
+  state.granted = granted;
+  state.revision = report.revision;
+  state.replayed = report.replayed;
   return state;
 }
 
@@ -36,6 +30,10 @@ bool is_granted(const Claim& claim, const LeaseReport& report) {
   const std::optional<Claim>& holder = report.lock.holder;
   return holder && holder->ticket == claim.ticket &&
          (holder->attempt == claim.attempt || holder->retried);
+}
+
+bool has_own_ttl(const LockRequest& request) {
+  return request.ttl != LockRequest().ttl && request.ttl.count() != 0;
 }
 
 Error wait_cancelled(Committed committed) {
@@ -47,6 +45,8 @@ Error wait_cancelled(Committed committed) {
 void LockDesk::answer(LockRequest&& request, Callback<LockState>&& done, bool relayed,
                       Warrant warrant) {
   using Action = LockRequest::Action;
+  if (request.action == Action::kRenew && (has_own_ttl(request) || !request.value.empty()))
+    return renew_if_unchanged(std::move(request), warrant, std::move(done));
   if (request.action == Action::kRenew || request.action == Action::kRelease)
     return as_holder(std::move(request), warrant, std::move(done));
   if (relayed && (request.wait.count() < 0 || request.wait > kInspectAgainAfter))
@@ -74,6 +74,25 @@ void LockDesk::answer(LockRequest&& request, Callback<LockState>&& done, bool re
                 .ttl_ms = ttl_ms_of(call.request.ttl),
                 .value = std::move(call.request.value)};
   acquire(id);
+}
+
+void LockDesk::renew_if_unchanged(LockRequest&& request, Warrant warrant,
+                                  Callback<LockState>&& done) {
+  LockRequest look{.name = request.name, .timeout = request.timeout};
+  const Micros deadline = ticker_.deadline_of(request.timeout);
+  auto looked = [this, request = std::move(request), warrant, deadline,
+                 done = std::move(done)](const Result<LockState>& lock) mutable {
+    if (!lock) return done(lock.error());
+    const bool differs = (has_own_ttl(request) && request.ttl != lock->ttl) ||
+                         (!request.value.empty() && request.value != lock->value);
+    if (lock->held && lock->token == request.token && differs)
+      return done(Error(Errc::kBadRequest,
+                        "a renewal keeps the ttl and the value of the grant: to change them, "
+                        "release the lock and acquire it again"));
+    request.timeout = std::max<Micros>(deadline - runtime_.now(), std::chrono::milliseconds{1});
+    as_holder(std::move(request), warrant, std::move(done));
+  };
+  answer(std::move(look), std::move(looked), false);
 }
 
 void LockDesk::as_holder(LockRequest&& request, Warrant warrant, Callback<LockState>&& done) {

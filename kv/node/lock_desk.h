@@ -57,6 +57,8 @@ class LockDesk {
     std::optional<std::stop_callback<std::function<void()>>> on_stop;
   };
 
+  /// Refuses a renewal that names another ttl or value than the grant has.
+  void renew_if_unchanged(LockRequest&& request, Warrant warrant, Callback<LockState>&& done);
   void as_holder(LockRequest&& request, Warrant warrant, Callback<LockState>&& done);
   void inspect(CallId id);
   void inspected(CallId id, Result<LockState> state);

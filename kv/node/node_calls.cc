@@ -12,6 +12,8 @@
 #include "kv/command/txn_codec.h"
 #include "kv/command/warrant.h"
 #include "kv/node/guarded_view.h"
+#include "kv/node/initial_items.h"
+#include "kv/node/lease_lists.h"
 #include "kv/node/node_parts.h"
 #include "kv/node/prefix_delete.h"
 #include "kv/node/requests.h"
@@ -45,27 +47,60 @@ void guard_take(NodeParts& parts, EventsRequest& asked, const Pass& pass) {
   };
 }
 
+/// Says whether the user granted the lease. The answer is no where that is not recorded.
+void ask_if_granted_by(NodeParts& parts, LeaseId id, std::uint64_t user, Timeout timeout,
+                       Callback<bool>&& done) {
+  const Caller judged;
+  dispatch_request(
+      parts, LeaseListRequest{.limit = 1, .cursor = lease_cursor_after(id - 1), .timeout = timeout},
+      {judged}, [id, user, done = std::move(done)](const Result<Reply>& reply) {
+        if (!reply && reply.error().code != Errc::kUpgradePending) return done(reply.error());
+        const auto is_theirs = [id, user](const ListedLease& lease) {
+          return lease.id == id && lease.granted_by == user;
+        };
+        done(reply && std::ranges::any_of(std::get<LeaseList>(*reply).leases, is_theirs));
+      });
+}
+
 /// Keep-alives of many callers share an entry, so the lease's keys are judged by a read before it.
-/// One key of the user's is enough: otherwise anybody could make a lease end by adding a key to it.
+/// One key of the user's is enough, and so is having granted the lease: otherwise anybody could
+/// make a lease end by adding a key to it.
 void renew_if_allowed(NodeParts& parts, LeaseRequest&& asked,
                       const std::shared_ptr<const Principal>& user, Callback<Reply>&& done) {
   const LeaseId id = asked.id;
   const Timeout timeout = asked.timeout;
-  const Micros deadline = parts.ticker.deadline_of(timeout);
-  auto inspected = [&parts, asked = std::move(asked), user, deadline,
-                    done = std::move(done)](const Result<Lease>& lease) mutable {
+  const auto left = [&parts, deadline = parts.ticker.deadline_of(timeout)] {
+    return std::max<Micros>(deadline - parts.runtime.now(), std::chrono::milliseconds{1});
+  };
+  const auto renew = [&parts, asked = std::move(asked), user, left, done](bool for_good) {
+    if (user->renewable.size() >= kRenewableLeasesKept) user->renewable.clear();
+    if (for_good) user->renewable.insert(asked.id);
+    LeaseRequest allowed = asked;
+    allowed.timeout = left();
+    const Caller judged;
+    dispatch_request(parts, std::move(allowed), {judged}, Callback<Reply>(done));
+  };
+  auto inspected = [&parts, id, user, left, renew, done](const Result<Lease>& lease) {
     if (!lease) return done(lease.error());
     const auto leasable = [&user](const std::string& key) { return user->leasable.contains(key); };
-    if (!lease->keys.empty() && !lease->more && std::ranges::none_of(lease->keys, leasable))
-      return done(Error(Errc::kForbidden, "the user " + user->name +
-                                              " lacks the right `lease` on a key of this lease"));
-    if (user->renewable.size() >= kRenewableLeasesKept) user->renewable.clear();
-    if (!lease->keys.empty()) user->renewable.insert(asked.id);
-    asked.timeout = std::max<Micros>(deadline - parts.runtime.now(), std::chrono::milliseconds{1});
-    const Caller judged;
-    dispatch_request(parts, std::move(asked), {judged}, std::move(done));
+    if (lease->keys.empty() || lease->more || std::ranges::any_of(lease->keys, leasable))
+      return renew(!lease->keys.empty());
+    ask_if_granted_by(parts, id, user->id, left(), [user, renew, done](const Result<bool>& own) {
+      if (!own) return done(own.error());
+      if (*own) return renew(true);
+      done(Error(Errc::kForbidden,
+                 "the user " + user->name + " lacks the right `lease` on a key of this lease"));
+    });
   };
   parts.leases.answer({.id = id, .timeout = timeout}, std::move(inspected));
+}
+
+/// Returns what lists with the rights of a pass, also after the call that the pass was given to.
+ScanFunction scan_as(NodeParts& parts, const Pass& pass) {
+  return [&parts, user = pass.user](ScanOptions&& options, Callback<ScanResult>&& done) {
+    const Caller judged;
+    ScanCall{{}, std::move(options)}.run(parts, {judged, {}, user}, std::move(done));
+  };
 }
 
 bool needs_look_at_keys(const LeaseRequest& asked, const Principal& user) {
@@ -205,9 +240,16 @@ void RequestCall::prepare(NodeParts& parts) {
 }
 
 void RequestCall::run(NodeParts& parts, const Pass& pass, Callback<Reply>&& done) {
-  if (auto* const events = std::get_if<EventsRequest>(&request); events && pass.who.is_outsider())
-    guard_take(parts, *events, pass);
+  if (auto* const events = std::get_if<EventsRequest>(&request)) {
+    if (awaits_initial_items(events->watch))
+      return read_initial_items({parts.runtime, parts.ticker, parts.membership, parts.routes,
+                                 parts.queries, parts.watches},
+                                std::move(*events), scan_as(parts, pass), std::move(done));
+    if (pass.who.is_outsider()) guard_take(parts, *events, pass);
+  }
   if (pass.user) {
+    if (auto* const list = std::get_if<LeaseListRequest>(&request))
+      if (auto refused = narrow_to_own_leases(*pass.user, *list)) return done(std::move(*refused));
     auto* const lease = std::get_if<LeaseRequest>(&request);
     if (lease != nullptr && needs_look_at_keys(*lease, *pass.user))
       return renew_if_allowed(parts, std::move(*lease), pass.user, std::move(done));
@@ -234,7 +276,8 @@ void RequestCall::allow(Micros wait, Timeout left) {
 bool RequestCall::conclude(const Principal& user, Reply& reply, Micros waited) {
   auto* const batch = std::get_if<EventBatch>(&reply);
   const bool had_events = batch != nullptr && !batch->events.empty();
-  filter_reply(user, reply);
+  filter_reply(user, request, reply);
+  if (batch != nullptr && batch->initial) return true;
   if (!had_events || !batch->events.empty() || batch->more || waited >= first_wait) return true;
   std::get<EventsRequest>(request).watch.cursor = batch->cursor;
   return false;

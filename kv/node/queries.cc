@@ -18,8 +18,12 @@ namespace cairn::kv {
 namespace {
 
 std::optional<Error> check_max_age(const ReadOptions& options) {
-  if (options.max_age.count() >= 0) return std::nullopt;
-  return Error(Errc::kBadRequest, "max_age is negative");
+  if (options.max_age.count() == 0) return std::nullopt;
+  if (options.max_age.count() < 0) return Error(Errc::kBadRequest, "max_age is negative");
+  // The other levels are fresher than any max_age asks.
+  if (options.consistency != Consistency::kEventual && options.consistency != Consistency::kCausal)
+    return std::nullopt;
+  return Error(Errc::kBadRequest, "an eventual or causal read has no max_age: use kBounded");
 }
 
 Error view_of_the_past() {
@@ -39,6 +43,8 @@ class LocalView final : public PartitionsView {
 
   Result<ScanResult> scan(const ScanOptions& options) const override {
     if (options.read.revision != 0) return view_of_the_past();
+    if (options.read.fence)
+      return Error(Errc::kBadRequest, "a snapshot takes no fence: give it to a get or a list");
     auto range = range_of(options);
     if (!range) return range.error();
     std::vector<PageReply> pages;

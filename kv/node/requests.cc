@@ -76,6 +76,25 @@ void answer_peer(NodeParts& parts, raft::GroupId /*group*/, LockRequest&& asked,
   parts.locks.answer(std::move(asked), std::move(done), true);
 }
 
+// Lists of leases and locks.
+template <class Asked>
+concept ListsHolders =
+    std::same_as<Asked, LeaseListRequest> || std::same_as<Asked, LockListRequest>;
+
+template <ListsHolders Asked>
+void answer(NodeParts& parts, Asked&& asked, Callback<typename Asked::Reply> done) {
+  Command of_this_level;  // A peer below that level could not read the request.
+  of_this_level.level = kFifthLevel;
+  if (auto refused = parts.levels.admit(of_this_level, nullptr)) return done(*refused);
+  parts.surveys.list(asked, std::move(done));
+}
+
+template <ListsHolders Asked>
+void answer_peer(NodeParts& parts, raft::GroupId group, Asked&& asked, Micros deadline,
+                 Callback<typename Asked::Reply> done) {
+  parts.surveys.read_here(group, asked, deadline, std::move(done));
+}
+
 // Events.
 void answer(NodeParts& parts, EventsRequest&& asked, Callback<EventBatch> done) {
   parts.watches.poll(asked, std::move(done));

@@ -10,6 +10,8 @@
 
 #include "cairn/kv/option_ranges.h"
 #include "kv/command/limits.h"
+#include "kv/engine/lease_reader.h"
+#include "kv/node/lease_lists.h"
 #include "kv/replica/errors.h"
 
 namespace cairn::kv {
@@ -148,6 +150,17 @@ void Surveys::usage(const UsageRequest& asked, Callback<Usage> done) {
           });
 }
 
+template <class Asked>
+void Surveys::list(const Asked& asked, Callback<typename Asked::Reply> done) {
+  using Parts = std::vector<typename Asked::Reply>;
+  if (auto bad = check_list_request(asked)) return done(std::move(*bad));
+  ask_all(asked, ticker_.deadline_of(asked.timeout),
+          [limit = asked.limit, done = std::move(done)](Result<Parts> parts) {
+            if (!parts) return done(parts.error());
+            done(merge_lists(std::move(*parts), limit));
+          });
+}
+
 void Surveys::submit(raft::GroupId group, const HistoryCommand& command, Micros deadline,
                      Callback<Answer> done) {
   Command table_command = history_command(command);
@@ -224,6 +237,18 @@ void Surveys::read_here(raft::GroupId group, const UsageRequest& asked, Micros d
       std::move(done));
 }
 
+template <class Asked>
+void Surveys::read_here(raft::GroupId group, const Asked& list, Micros deadline,
+                        Callback<typename Asked::Reply> done) {
+  if (auto bad = check_list_request(list)) return done(std::move(*bad));
+  read_fresh<typename Asked::Reply>(
+      group, deadline,
+      [group, list](const Engine& engine, const std::atomic<bool>&) {
+        return engine.leases().list(group, list);
+      },
+      std::move(done));
+}
+
 template <class T>
 void Surveys::read_fresh(raft::GroupId group, Micros deadline, Read<T> read, Callback<T> done) {
   auto fresh = [this, deadline, read = std::move(read),
@@ -266,5 +291,11 @@ void Surveys::end_all(const Error& error) {
   for (const auto& [id, reading] : std::exchange(readings_, {}))
     if (!reading->ended.exchange(true)) reading->fail(error);
 }
+
+template void Surveys::list(const LeaseListRequest&, Callback<LeaseList>);
+template void Surveys::list(const LockListRequest&, Callback<LockList>);
+template void Surveys::read_here(raft::GroupId, const LeaseListRequest&, Micros,
+                                 Callback<LeaseList>);
+template void Surveys::read_here(raft::GroupId, const LockListRequest&, Micros, Callback<LockList>);
 
 }  // namespace cairn::kv

@@ -1,6 +1,6 @@
-// Answers the requests that concern all partitions: how much history is kept, and how much there is
-// below a prefix. Each partition is read linearizably, at a moment of its own, here or on a node
-// that has a replica.
+// Answers the requests that concern all partitions: how much history is kept, how much there is
+// below a prefix, and which leases and locks there are. Each partition is read linearizably, at a
+// moment of its own, here or on a node that has a replica.
 #pragma once
 
 #include <atomic>
@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "cairn/kv/history.h"
+#include "cairn/kv/lease.h"
 #include "cairn/kv/usage.h"
 #include "kv/command/history_command.h"
 #include "kv/node/gate.h"
@@ -46,6 +47,9 @@ class Surveys {
 
   void history(const HistoryRequest& asked, Callback<HistoryState> done);
   void usage(const UsageRequest& asked, Callback<Usage> done);
+  /// `Asked` is LeaseListRequest or LockListRequest.
+  template <class Asked>
+  void list(const Asked& asked, Callback<typename Asked::Reply> done);
   /// Reads the state of all partitions' history, and changes nothing.
   void history_state(Micros deadline, Callback<HistoryState> done);
   /// Has a partition's leader propose a command of the history table.
@@ -57,6 +61,9 @@ class Surveys {
                  Callback<HistoryState> done);
   void read_here(raft::GroupId group, const UsageRequest& asked, Micros deadline,
                  Callback<Usage> done);
+  template <class Asked>
+  void read_here(raft::GroupId group, const Asked& list, Micros deadline,
+                 Callback<typename Asked::Reply> done);
 
   /// Ends the reads that are past their deadline.
   void tick();

@@ -12,8 +12,8 @@ namespace {
 
 constexpr std::array<const char*, 9> kPhaseNames{"queue",  "forward", "propose", "log", "ack",
                                                  "commit", "apply",   "confirm", "read"};
-constexpr std::array kRequestNames{"txn",  "history", "usage", "lease",
-                                   "lock", "events",  "auth",  "quota"};
+constexpr std::array kRequestNames{"txn",    "history", "usage", "lease",  "lock",
+                                   "events", "auth",    "quota", "leases", "locks"};
 static_assert(kRequestNames.size() == std::variant_size_v<Request>);
 
 std::string detail_of(const Lap& lap) {

@@ -41,9 +41,10 @@ void Transactions::read_elsewhere(raft::GroupId group, TxnBody&& txn, Micros dea
 }
 
 void Transactions::answer(Txn&& txn, Micros deadline, Callback<Reply> done, Warrant warrant) {
-  // Below level 3 the way through the log either raises the level or says who holds it back.
-  const bool logged = needs_log_entry(txn) || levels_.reached() < kCoordinationLevel;
+  const bool writes = needs_log_entry(txn);
   Command command = txn_command(txn);
+  // Below its level the way through the log either raises the level or says who holds it back.
+  const bool logged = writes || levels_.reached() < level_of(command);
   attach_warrant(command, warrant);
   const raft::GroupId group = routes_.group_of(first_key_of(command.txn));
   if (logged) {

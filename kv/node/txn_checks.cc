@@ -17,6 +17,8 @@
 namespace cairn::kv {
 namespace {
 
+constexpr std::uint32_t kDefaultListLimit = 100;  // of TxnOp::limit
+
 Error at_member(std::string_view part, std::size_t index, Error error) {
   error.detail = member_name(part, index) + ": " + error.detail;
   return error;
@@ -32,6 +34,34 @@ std::optional<Error> check_lifetime(LeaseId lease, std::chrono::milliseconds ttl
   if (lease != 0) return Error(Errc::kBadRequest, "give either lease or ttl, not both");
   if (ttl >= kTtlMin && ttl <= kTtlMax) return std::nullopt;
   return Error(Errc::kBadRequest, "ttl must be from 1 second to 30 days");
+}
+
+/// An operand that the field does not use shows that another comparison was meant.
+std::optional<Error> check_operands(const Compare& compare) {
+  if (compare.field == Compare::Field::kValue && compare.number != 0)
+    return Error(Errc::kBadRequest,
+                 "the field kValue compares bytes with `value`: to compare with `number`, use "
+                 "kValueAsNumber");
+  if (compare.field != Compare::Field::kValue && !compare.value.empty())
+    return Error(Errc::kBadRequest,
+                 "this field is compared with `number`: to compare with `value`, use kValue");
+  return std::nullopt;
+}
+
+/// Likewise for the fields of an operation that belong to other kinds.
+std::optional<Error> check_operands(const TxnOp& op) {
+  using Kind = TxnOp::Kind;
+  const bool puts = op.kind == Kind::kPut;
+  if (!puts && !op.value.empty()) return Error(Errc::kBadRequest, "only a put takes a value");
+  if (!puts && op.kind != Kind::kAdd && (op.lease != 0 || op.ttl.count() != 0))
+    return Error(Errc::kBadRequest, "only a put or an add takes a lease or a ttl");
+  if (op.return_previous && !puts && op.kind != Kind::kRemove)
+    return Error(Errc::kBadRequest, "only a put or a delete returns the previous item");
+  if (op.by != 0 && op.kind != Kind::kAdd)
+    return Error(Errc::kBadRequest, "only an add takes `by`");
+  if (op.kind != Kind::kList && op.limit != 0 && op.limit != kDefaultListLimit)
+    return Error(Errc::kBadRequest, "only a list takes a limit");
+  return std::nullopt;
 }
 
 /// A write with `prefix` covers every key below `key`.
@@ -74,9 +104,10 @@ class MemberChecks {
   }
 
   std::optional<Error> condition(const Compare& compare) {
-    if (compare.scope > Compare::Scope::kRange || compare.field > Compare::Field::kCreateRevision ||
+    if (compare.scope > Compare::Scope::kRange || compare.field > Compare::Field::kValueAsNumber ||
         compare.relation > Compare::Relation::kGreaterOrEqual)
       return Error(Errc::kBadRequest, "the scope, field or relation is unknown");
+    if (auto bad = check_operands(compare)) return bad;
     if (auto bad = value(compare.value)) return bad;
     if (compare.scope != Compare::Scope::kRange && !compare.end.empty())
       return Error(Errc::kBadRequest, "only a range has an end");
@@ -100,10 +131,7 @@ class MemberChecks {
   std::optional<Error> operation(const TxnOp& op) {
     using Kind = TxnOp::Kind;
     if (op.kind > Kind::kRemovePrefix) return Error(Errc::kBadRequest, "the kind is unknown");
-    if (op.kind != Kind::kPut && (op.lease != 0 || op.ttl.count() != 0 || !op.value.empty()))
-      return Error(Errc::kBadRequest, "only a put takes a value, a lease or a ttl");
-    if (op.return_previous && op.kind != Kind::kPut && op.kind != Kind::kRemove)
-      return Error(Errc::kBadRequest, "only a put or a delete returns the previous item");
+    if (auto bad = check_operands(op)) return bad;
     if (op.kind == Kind::kList && (op.limit < 1 || op.limit > kTxnVisitsMax))
       return Error(Errc::kBadRequest, "limit must be from 1 to 10000");
     if (auto bad = check_lifetime(op.lease, op.ttl)) return bad;

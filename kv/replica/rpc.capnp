@@ -53,7 +53,7 @@ struct Item {
   createRevision @2 :UInt64;
   modRevision @3 :UInt64;
   version @4 :UInt64;
-  lease @5 :UInt64;
+  lease @5 :UInt64;  # kv/command/lifetime_word.h
 }
 
 struct Failure {

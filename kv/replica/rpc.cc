@@ -8,8 +8,10 @@
 #include <chrono>
 #include <cstring>
 #include <limits>
+#include <type_traits>
 
 #include "kv/command/bytes.h"
+#include "kv/command/lifetime_word.h"
 #include "kv/replica/rpc.capnp.h"
 
 namespace cairn::kv {
@@ -69,7 +71,10 @@ void write_item(const AnyItem& from, wire::Item::Builder to) {
   to.setCreateRevision(from.create_revision);
   to.setModRevision(from.mod_revision);
   to.setVersion(from.version);
-  to.setLease(from.lease);
+  if constexpr (std::is_same_v<AnyItem, Item>)
+    to.setLease(lifetime_word(from));
+  else
+    to.setLease(from.lease);
 }
 
 Item read_item(wire::Item::Reader from) {
@@ -79,7 +84,7 @@ Item read_item(wire::Item::Reader from) {
   to.create_revision = from.getCreateRevision();
   to.mod_revision = from.getModRevision();
   to.version = from.getVersion();
-  to.lease = from.getLease();
+  set_lifetime(to, from.getLease());
   return to;
 }
 

@@ -17,6 +17,24 @@ bool relation_holds(Compare::Relation relation, std::strong_ordering order) {
   return relation == kNotEqual || relation == kGreater || relation == kGreaterOrEqual;
 }
 
+std::optional<std::int64_t> decimal_in(const std::string& value) {
+  std::int64_t number = 0;
+  const char* const end = value.data() + value.size();
+  const auto [stop, error] = std::from_chars(value.data(), end, number);
+  return error == std::errc() && stop == end ? std::optional(number) : std::nullopt;
+}
+
+/// Returns nothing if it meets a value that is no number before the outcome is certain.
+std::optional<bool> holds_for_numbers(const Compare& compare, const std::vector<Item>& scope) {
+  for (const Item& item : scope) {
+    const std::optional<std::int64_t> number = decimal_in(item.value);
+    if (!number) return std::nullopt;
+    if (!relation_holds(compare.relation, *number <=> static_cast<std::int64_t>(compare.number)))
+      return false;
+  }
+  return true;
+}
+
 bool holds_for_item(const Compare& compare, const Item& item) {
   using enum Compare::Field;
   if (compare.field == kValue)
@@ -33,12 +51,16 @@ bool is_in_scope(const Compare& compare, const std::string& key) {
   return key >= compare.key && (compare.end.empty() || key < compare.end);
 }
 
-bool holds_for_state(const Compare& compare, const Items& items) {
+std::optional<bool> holds_for_state(const Compare& compare, const Items& items) {
   std::vector<Item> scope;
   for (const auto& [key, item] : items)
     if (is_in_scope(compare, key)) scope.push_back(item);
   if (compare.field == Compare::Field::kCount)
     return relation_holds(compare.relation, std::uint64_t{scope.size()} <=> compare.number);
+  if (compare.field == Compare::Field::kValueAsNumber) {
+    if (scope.empty() && compare.scope == Compare::Scope::kKey) scope.push_back({.value = "0"});
+    return holds_for_numbers(compare, scope);
+  }
   if (scope.empty() && compare.scope == Compare::Scope::kKey) {
     if (compare.field != Compare::Field::kValue) return holds_for_item(compare, Item{});
     return compare.relation == Compare::Relation::kNotEqual;
@@ -99,15 +121,13 @@ class TxnBranch {
   }
 
   void add(const TxnOp& op, TxnOpResult& result) {
-    std::int64_t number = 0;
-    if (const Item* const before = find(op.key)) {
-      const char* const end = before->value.data() + before->value.size();
-      const auto [stop, error] = std::from_chars(before->value.data(), end, number);
-      if (error != std::errc() || stop != end) effect_.error = Errc::kNotANumber;
-    }
-    if (!effect_.error && __builtin_add_overflow(number, op.by, &result.number))
+    const Item* const before = find(op.key);
+    const std::optional<std::int64_t> number = decimal_in(before != nullptr ? before->value : "0");
+    if (!number)
+      effect_.error = Errc::kNotANumber;
+    else if (__builtin_add_overflow(*number, op.by, &result.number))
       effect_.error = Errc::kOutOfRange;
-    put(op, std::to_string(result.number), 0, result);
+    put(op, std::to_string(result.number), op.lease, result);
   }
 
   void remove(const std::string& key, TxnOpResult& result) {
@@ -125,8 +145,13 @@ class TxnBranch {
 TxnEffect effect_of(const Txn& txn, Items items, Revision revision) {
   TxnEffect effect;
   effect.result.revision = revision;
-  effect.result.succeeded = std::ranges::all_of(
-      txn.conditions, [&](const Compare& compare) { return holds_for_state(compare, items); });
+  effect.result.succeeded = true;
+  for (const Compare& compare : txn.conditions) {
+    const std::optional<bool> holds = holds_for_state(compare, items);
+    if (!holds) return {Errc::kNotANumber, {}, {}};
+    effect.result.succeeded = *holds;
+    if (!*holds) break;
+  }
   TxnBranch branch(items, effect);
   for (const TxnOp& op : effect.result.succeeded ? txn.then : txn.otherwise) {
     branch.run(op);

@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "kv/command/lifetime_word.h"
 #include "kv/watch/change_record.h"
 #include "wal/shortage.h"
 
@@ -94,9 +95,10 @@ class EventGatherer {
   }
 
   static Item item_of(const ChangeView& change) {
-    return {std::string(change.key), std::string(change.value),
-            change.create_revision,  change.revision,
-            change.version,          change.lease};
+    return {std::string(change.key),  std::string(change.value),
+            change.create_revision,   change.revision,
+            change.version,           lease_in_word(change.lease),
+            ttl_in_word(change.lease)};
   }
 
   /// Returns the slice with its bytes, or ends the read.
@@ -134,7 +136,8 @@ class EventGatherer {
                   change.create_revision,
                   change.replaced,
                   version,
-                  change.previous_lease};
+                  lease_in_word(change.previous_lease),
+                  ttl_in_word(change.previous_lease)};
     }
     // A batch may write a key repeatedly. The search then ends at the change itself, which it knows
     // by its address, so it must look at the very same bytes.

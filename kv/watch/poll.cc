@@ -57,6 +57,7 @@ Result<void> prepare_poll(const WatchOptions& watch, const Routes& routes, std::
                  .previous = watch.previous,
                  .latest = watch.latest,
                  .bytes_max = std::clamp<std::size_t>(watch.bytes_max, 1, kEventBatchBytesMax)};
+  poll.cursor_per_event = watch.cursor_per_event;
   if (watch.cursor.empty()) {
     poll.position = watch.after;
     poll.from_oldest = watch.after == Revision{0};
@@ -65,6 +66,10 @@ Result<void> prepare_poll(const WatchOptions& watch, const Routes& routes, std::
   const auto position = position_in_cursor(watch.cursor, cluster, partition_of_group(*group));
   if (!position) return position.error();
   poll.position = *position;
+  if (const auto told = told_in_cursor(watch.cursor)) {
+    poll.begun_inside = *position + 1;
+    poll.told = *told;
+  }
   return {};
 }
 

@@ -14,6 +14,7 @@
 #include "kv/replica/routes.h"
 #include "kv/watch/event_reader.h"
 #include "kv/watch/range_index.h"
+#include "kv/watch/watch_cursor.h"
 
 namespace cairn::kv {
 
@@ -25,6 +26,10 @@ struct Poll : std::enable_shared_from_this<Poll> {
   EventFilter filter;
   /// The events up to here are not wanted, or there are none. Empty until "now" is known.
   std::optional<Revision> position;
+  /// Its cursor stood inside this revision, behind the event `told`. 0 if it stood between two.
+  Revision begun_inside = 0;
+  EventName told{};
+  bool cursor_per_event = false;
   /// It asks for the oldest events, so its position moves past those that are gone.
   bool from_oldest = false;
   /// A peer asks, so no other node is asked in turn.

@@ -2,6 +2,7 @@
 
 #include <array>
 #include <cstddef>
+#include <map>
 #include <optional>
 
 #include "kv/command/bytes.h"
@@ -14,6 +15,8 @@ namespace {
 constexpr std::uint8_t kWatchCursorForm = 1;
 constexpr std::size_t kWatchCursorTextMax = 2048;
 constexpr std::size_t kWatchCursorCheckBytes = 4;
+/// An EventName stands in the place of this partition, which nodes of earlier releases pass over.
+constexpr std::uint32_t kEventNameEntry = UINT32_MAX;
 constexpr std::string_view kWatchCursorDigits = "0123456789abcdef";
 
 std::uint32_t watch_cursor_check(std::string_view bytes) {
@@ -43,15 +46,21 @@ std::optional<std::string> watch_cursor_bytes(std::string_view text) {
 
 std::string encode_watch_cursor(const WatchCursor& cursor) {
   // Every event has a cursor, so its bytes are put together on the stack.
-  constexpr std::size_t kChecked = 21;
-  std::array<char, kChecked + kWatchCursorCheckBytes> bytes{};
+  constexpr std::size_t kPlainBytes = 21, kLongerBytes = 33;
+  std::array<char, kLongerBytes + kWatchCursorCheckBytes> bytes{};
   store_le(kWatchCursorForm, bytes.data());
   store_le(cursor.cluster, &bytes[1]);
   store_le(cursor.partition, &bytes[9]);
   store_le(cursor.position, &bytes[13]);
-  store_le(watch_cursor_check({bytes.data(), kChecked}), &bytes[kChecked]);
-  std::string text(2 * bytes.size(), '0');
-  for (std::size_t i = 0; i < bytes.size(); ++i) {
+  if (cursor.told) {
+    store_le(kEventNameEntry, &bytes[21]);
+    store_le(cursor.told->key_hash, &bytes[25]);
+    store_le(cursor.told->occurrence, &bytes[29]);
+  }
+  const std::size_t checked = cursor.told ? kLongerBytes : kPlainBytes;
+  store_le(watch_cursor_check({bytes.data(), checked}), &bytes[checked]);
+  std::string text(2 * (checked + kWatchCursorCheckBytes), '0');
+  for (std::size_t i = 0; i < checked + kWatchCursorCheckBytes; ++i) {
     const auto byte = static_cast<unsigned char>(bytes[i]);
     text[2 * i] = kWatchCursorDigits[byte >> 4];
     text[2 * i + 1] = kWatchCursorDigits[byte & 15];
@@ -79,6 +88,29 @@ Result<Revision> position_in_cursor(std::string_view text, std::uint64_t cluster
   if (!position)
     return Error(Errc::kBadRequest, "the cursor is of a watch of another partition's keys");
   return *position;
+}
+
+std::optional<EventName> told_in_cursor(std::string_view text) {
+  const std::string bytes = watch_cursor_bytes(text).value_or("");
+  ByteReader in(bytes);
+  in.take(sizeof(kWatchCursorForm) + sizeof(WatchCursor::cluster));
+  while (!in.rest().empty()) {
+    const auto entry = in.le<std::uint32_t>();
+    const EventName name{in.le<std::uint32_t>(), in.le<std::uint32_t>()};
+    if (entry == kEventNameEntry) return name;
+  }
+  return std::nullopt;
+}
+
+std::vector<EventName> names_of_events(std::span<const Event> events) {
+  std::map<std::uint32_t, std::uint32_t> occurrences;
+  std::vector<EventName> names;
+  names.reserve(events.size());
+  for (const Event& event : events) {
+    const auto hash = static_cast<std::uint32_t>(hash64(event.item.key));
+    names.push_back({hash, ++occurrences[hash]});
+  }
+  return names;
 }
 
 }  // namespace cairn::kv

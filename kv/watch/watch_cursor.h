@@ -2,18 +2,31 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
+#include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "cairn/kv/error.h"
+#include "cairn/kv/events.h"
 #include "cairn/kv/item.h"
 
 namespace cairn::kv {
+
+/// Names an event among those of its revision, whichever others a filter leaves out.
+struct EventName {
+  std::uint32_t key_hash = 0;
+  std::uint32_t occurrence = 0;  // counts the revision's events with this hash, from 1
+  friend bool operator==(const EventName&, const EventName&) = default;
+};
 
 struct WatchCursor {
   std::uint64_t cluster = 0;
   std::uint32_t partition = 0;
   Revision position = 0;  // the events up to here have been told
+  /// The events of the revision `position + 1` have been told up to this one.
+  std::optional<EventName> told{};
 };
 
 [[nodiscard]] std::string encode_watch_cursor(const WatchCursor& cursor);
@@ -21,5 +34,11 @@ struct WatchCursor {
 /// Returns the cursor's position in that partition of that cluster, or kBadRequest.
 [[nodiscard]] Result<Revision> position_in_cursor(std::string_view text, std::uint64_t cluster,
                                                   std::uint32_t partition);
+
+/// Returns WatchCursor::told of a cursor that position_in_cursor() has accepted.
+[[nodiscard]] std::optional<EventName> told_in_cursor(std::string_view text);
+
+/// Returns the names of the events of one revision.
+[[nodiscard]] std::vector<EventName> names_of_events(std::span<const Event> events);
 
 }  // namespace cairn::kv

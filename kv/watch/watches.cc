@@ -275,17 +275,36 @@ bool Watches::out_of_time(const Poll& poll) const {
   return needs_.runtime.now() >= poll.wait_until + poll.timeout / 4;
 }
 
-std::string Watches::cursor_at(const Poll& poll, Revision position) const {
-  return encode_watch_cursor(
-      {needs_.membership.record().cluster_id, partition_of_group(poll.filter.group), position});
+std::string Watches::cursor_at(const Poll& poll, Revision position,
+                               std::optional<EventName> told) const {
+  if (!told && position + 1 == poll.begun_inside) told = poll.told;
+  return encode_watch_cursor({needs_.membership.record().cluster_id,
+                              partition_of_group(poll.filter.group), position, told});
+}
+
+/// Gives cursors to the events of one revision. Returns how many of them were told before.
+std::size_t Watches::mark_revision(const Poll& poll, std::span<Event> events) const {
+  const Revision revision = events.front().item.mod_revision;
+  events.back().cursor = cursor_at(poll, revision);
+  const bool resumes = revision == poll.begun_inside;
+  if (!resumes && (!poll.cursor_per_event || events.size() == 1)) return 0;
+  const std::vector<EventName> names = names_of_events(events);
+  for (std::size_t i = 0; poll.cursor_per_event && i + 1 < events.size(); ++i)
+    events[i].cursor = cursor_at(poll, revision - 1, names[i]);
+  // With `latest` the event may be missing now. Repeating some is better than losing any.
+  const auto last_told = resumes ? std::ranges::find(names, poll.told) : names.end();
+  return last_told == names.end() ? 0 : static_cast<std::size_t>(last_told - names.begin()) + 1;
 }
 
 EventBatch Watches::batch_of(const Poll& poll, std::vector<Event> events, Revision upto) const {
-  for (std::size_t i = 0; i < events.size(); ++i) {
-    const Revision revision = events[i].item.mod_revision;
-    if (i + 1 == events.size() || events[i + 1].item.mod_revision != revision)
-      events[i].cursor = cursor_at(poll, revision);
+  std::size_t told = 0;  // Only the first revision can have any.
+  for (std::size_t first = 0, i = 0; i < events.size(); ++i) {
+    if (i + 1 < events.size() && events[i + 1].item.mod_revision == events[i].item.mod_revision)
+      continue;
+    told += mark_revision(poll, std::span(events).subspan(first, i + 1 - first));
+    first = i + 1;
   }
+  events.erase(events.begin(), events.begin() + static_cast<std::ptrdiff_t>(told));
   return {.events = std::move(events), .revision = upto, .cursor = cursor_at(poll, upto)};
 }
 

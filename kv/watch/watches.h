@@ -112,7 +112,9 @@ class Watches {
   void peers_answered(const PollPtr& poll, EventPeers::Outcome outcome);
   [[nodiscard]] bool retries(const PollPtr& poll, Micros patience);
   [[nodiscard]] bool out_of_time(const Poll& poll) const;
-  [[nodiscard]] std::string cursor_at(const Poll& poll, Revision position) const;
+  [[nodiscard]] std::string cursor_at(const Poll& poll, Revision position,
+                                      std::optional<EventName> told = {}) const;
+  [[nodiscard]] std::size_t mark_revision(const Poll& poll, std::span<Event> events) const;
   [[nodiscard]] EventBatch batch_of(const Poll& poll, std::vector<Event> events,
                                     Revision upto) const;
   void answer(const PollPtr& poll, std::vector<Event> events, bool more);

@@ -20,6 +20,7 @@
 #include "kv/engine/groups.h"
 #include "kv/engine/lease_records.h"
 #include "kv/engine/table.h"
+#include "kv/engine/timed_records.h"
 
 namespace cairn::kv {
 namespace {
@@ -158,6 +159,10 @@ void AccessTable::remove(const std::string& key, Changes& changes) {
 EngineResult<Answer> AccessTable::revoke_if_allowed(Applying& entry) const {
   const std::optional<LeaseCommand> command = decode_lease_command(entry.command.record);
   if (!command) return refused_with(Errc::kBadRequest);
+  // Others can put keys on a lease, and must not keep its granter from revoking it that way.
+  const auto lease = TimedRecords(entry).read<LeaseRecord>(numbered_key(command->id));
+  if (!lease) return lease.error();
+  if (lease->granted_by == entry.command.principal) return entry.pass_on();
   const EngineResult<KeySet> writable = writable_by(entry, entry.command.principal);
   if (!writable) return writable.error();
   const EngineResult<bool> allowed = lease_stays_within(entry, command->id, *writable);

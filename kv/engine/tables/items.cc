@@ -134,6 +134,7 @@ EngineResult<Answer> Items::write(Applying& entry) {
   if (command.return_previous && was_present) {
     EngineResult<Item> previous = entry.items.read_item(group_, first.key);
     if (!previous) return previous.error();
+    if (auto done = count_down_ttl(entry, *previous); !done) return done.error();
     answer.previous = std::move(*previous);
   }
   for (const Operation& operation : command.operations) {

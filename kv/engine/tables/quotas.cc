@@ -181,7 +181,7 @@ EngineResult<std::optional<Answer>> QuotaTable::refusal(Applying& entry,
   for (const Effect& effect : *effects) {
     const QuotaRecord& record = effect.quota->record;
     if (const char* bound = bound_passed(record.used, effect.growth(), record.limit)) {
-      refused = quota_exceeded_answer(bound);
+      refused = quota_exceeded_answer(bound, effect.quota->prefix, record.limit);
       break;
     }
     if (!refused && bound_passed(record.used, effect.growth(), record.share) != nullptr)

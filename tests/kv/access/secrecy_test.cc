@@ -180,12 +180,18 @@ TEST(Secrecy, ALease_IsJudgedByItsKeys_A1_A3) {
     EXPECT_EQ(story.get(1, anns), "v");
 
     EXPECT_EQ(story.put_as(bob, 2, bobs, {.lease = id}), "ok");
-    EXPECT_THAT(told(ask(ann, LeaseAction::kRevoke)), refused("forbidden"));
+    EXPECT_THAT(told(ask(bob, LeaseAction::kRevoke)), refused("forbidden"));
+    EXPECT_TRUE(ask(ann, LeaseAction::kInspect).value().filtered);
     story.change({.action = AuthAction::kPutUser, .name = "another"});  // so ann is judged anew
     EXPECT_EQ(told(ask(ann, LeaseAction::kKeepAlive)), "ok") << "bob cannot make her key expire";
-    EXPECT_EQ(story.put_as(bob, 2, bobs), "ok") << "it takes the key off the lease";
-    EXPECT_EQ(told(ask(ann, LeaseAction::kRevoke)), "ok");
-    EXPECT_EQ(story.get(1, anns) + story.get(1, bobs), "-v");
+    EXPECT_EQ(story.put_as(ann, 2, anns), "ok") << "it takes the key off the lease";
+    story.change({.action = AuthAction::kPutUser, .name = "a-third"});
+    EXPECT_EQ(told(ask(ann, LeaseAction::kKeepAlive)), "ok") << "she granted it";
+    const LeaseList bobs_leases = story.as(bob, 3, LeaseListRequest()).value();
+    EXPECT_TRUE(bobs_leases.filtered && bobs_leases.leases.empty());
+    EXPECT_FALSE(story.as(ann, 3, LeaseListRequest()).value().leases.empty());
+    EXPECT_EQ(told(ask(ann, LeaseAction::kRevoke)), "ok") << "bob cannot keep her from it";
+    EXPECT_EQ(story.get(1, anns) + story.get(1, bobs), "v-");
   }
 }
 

@@ -375,6 +375,127 @@ TEST_P(Contract, Lock_IsHandedOn_AndFencesItsOldHolderOut) {
   EXPECT_FALSE(kv().inspect_lock(key("lock")).value().held);
 }
 
+TEST_P(Contract, ValueAsNumber_ComparesNumbers_AndValueComparesBytes) {
+  const auto at_least = [](const char* name, std::int64_t least) {
+    return kv().txn({.conditions = {Compare::value_as_number(
+                         key(name), Compare::Relation::kGreaterOrEqual, least)}});
+  };
+  set("stock", "9");
+  set("text", "nine");
+  EXPECT_FALSE(at_least("stock", 10).value().succeeded);
+  EXPECT_TRUE(at_least("stock", -10).value().succeeded);
+  EXPECT_TRUE(at_least("absent", 0).value().succeeded);
+  EXPECT_EQ(outcome_of(at_least("text", 0)), "not_a_number");
+  Compare bytes{key("stock"), Compare::Field::kValue, Compare::Relation::kGreaterOrEqual, 0, "10"};
+  EXPECT_TRUE(kv().txn({.conditions = {bytes}}).value().succeeded);
+  bytes.number = 500;
+  EXPECT_EQ(outcome_of(kv().txn({.conditions = {bytes}})), "bad_request");
+}
+
+TEST_P(Contract, PartsThatWouldBeIgnored_AreRefused) {
+  set("k", "v");
+  EXPECT_EQ(outcome_of(kv().remove(key("k"), {.ttl = 1h})), "bad_request");
+  EXPECT_EQ(outcome_of(kv().write(WriteBatch().remove(key("k")), {.lease = 7})), "bad_request");
+  EXPECT_EQ(outcome_of(kv().get(key("k"), {.consistency = Consistency::kEventual, .max_age = 1s})),
+            "bad_request");
+  EXPECT_EQ(at("k"), "v");
+
+  LeaseRequest lease{.action = LeaseRequest::Action::kGrant, .ttl = 1min};
+  lease.id = kv().ask(lease).value().id;
+  EXPECT_EQ(outcome_of(kv().ask(lease)), "bad_request");
+  lease.action = LeaseRequest::Action::kKeepAlive;
+  EXPECT_EQ(outcome_of(kv().ask(lease)), "ok");
+  lease.ttl = 1h;
+  EXPECT_EQ(outcome_of(kv().ask(lease)), "bad_request");
+
+  LockRequest lock{LockRequest::Action::kAcquire, key("lock"), "me", 1min};
+  lock.token = kv().ask(lock).value().token;
+  EXPECT_EQ(outcome_of(kv().ask(lock)), "bad_request");
+  lock.action = LockRequest::Action::kRenew;
+  EXPECT_EQ(outcome_of(kv().ask(lock)), "ok");
+  lock.value = "another";
+  EXPECT_EQ(outcome_of(kv().ask(lock)), "bad_request");
+}
+
+TEST_P(Contract, Item_ShowsWhatIsLeftOfItsTtl) {
+  const TxnResult added =
+      kv().txn({.then = {TxnOp::add(key("hits"), 1, 1h), TxnOp::get(key("hits"))}}).value();
+  EXPECT_EQ(added.results.at(1).item.value().ttl, 1h);
+  ASSERT_TRUE(eventually(kv(), [] { return kv().get(key("hits")).value().value().ttl < 1h; }));
+  for (const Item& item :
+       {kv().scan({.prefix = key("hits")}).value().items.at(0),
+        kv().txn({.then = {TxnOp::get(key("hits"))}}).value().results.at(0).item.value(),
+        kv().put(key("hits"), "0", {.return_previous = true}).value().previous.value()}) {
+    EXPECT_TRUE(item.ttl > 59min && item.ttl < 1h) << item.ttl.count();
+    EXPECT_EQ(item.lease, 0u);
+  }
+  EXPECT_EQ(kv().get(key("hits")).value().value().ttl, 0ms);
+}
+
+TEST_P(Contract, LeasesAndLocks_AreListedInPages_AcrossPartitions) {
+  std::vector<LeaseId> granted, listed;
+  std::vector<Lock> locks;
+  for (int i = 0; i < 5; ++i) {
+    granted.push_back(kv().grant_lease(7h).value().id);
+    kv().put(key(std::to_string(i)), "", {.lease = granted.back()}).value();
+    locks.push_back(kv().lock(GetParam() + "/" + std::to_string(i), {.value = "me"}).value());
+  }
+  locks.back().release().value();
+  for (LeaseListRequest page{.limit = 2};;) {
+    const LeaseList list = kv().list_leases(page).value();
+    for (const ListedLease& lease : list.leases)
+      if (lease.ttl == 7h) listed.push_back(lease.id);
+    if (!list.next) break;
+    page.cursor = *list.next;
+  }
+  std::ranges::sort(granted);
+  EXPECT_EQ(listed, granted);
+  for (const LeaseId id : granted) kv().revoke_lease(id).value();
+
+  const LockList first = kv().list_locks({.prefix = GetParam() + "/", .limit = 3}).value();
+  const LockList rest =
+      kv().list_locks({.prefix = GetParam() + "/", .cursor = first.next.value()}).value();
+  EXPECT_EQ(first.locks.size(), 3u);
+  ASSERT_EQ(rest.locks.size(), 1u);
+  EXPECT_EQ(rest.locks[0].token, locks[3].token());
+  EXPECT_FALSE(rest.next);
+}
+
+TEST_P(Contract, InitialWatch_GivesTheItemsOfOneMoment_AndThenTheChanges) {
+  for (const char* name : {"a", "b", "c"}) set(name, name);
+  Watch watch = kv().watch({.prefix = key(""), .bytes_max = 1, .initial = true}).value();
+  set("c", "C");
+  std::string told;
+  for (bool more = true; more;) {
+    const EventBatch batch = watch.next().value();
+    ASSERT_TRUE(batch.initial);
+    for (const Event& event : batch.events) told += event.item.value;
+    more = batch.more;
+  }
+  EXPECT_EQ(told, "abc");
+  const EventBatch change = watch.next().value();
+  EXPECT_FALSE(change.initial);
+  EXPECT_EQ(change.events.at(0).item.value, "C");
+
+  const EventBatch none = kv().watch({.key = key("none"), .initial = true}).value().next().value();
+  EXPECT_TRUE(none.initial && !none.more && none.events.empty());
+  EXPECT_EQ(outcome_of(kv().watch({.prefix = key(""), .after = 1, .initial = true})),
+            "bad_request");
+}
+
+TEST_P(Contract, Watch_ResumesInsideABatch_BehindAnyEvent) {
+  const Revision before = set("k", "0");
+  kv().write(WriteBatch().put(key("k"), "1").put(key("j"), "2").put(key("k"), "3")).value();
+  WatchOptions options{.prefix = key(""), .after = before, .cursor_per_event = true};
+  for (const char* rest : {"123", "23", "3"}) {
+    const EventBatch batch = kv().watch(options).value().next().value();
+    std::string told;
+    for (const Event& event : batch.events) told += event.item.value;
+    ASSERT_EQ(told, rest);
+    options.cursor = batch.events.front().cursor;
+  }
+}
+
 TEST_P(Contract, InACallback_PlainCallsAreRefused_ButALockIsGivenBack) {
   Answers<TransactResult> inside;
   kv().async_lock(key("lock"), {.ttl = 1h}, [tell = inside.callback()](const Result<Lock>& lock) {

@@ -28,6 +28,20 @@ TEST(RequestCodec, Transaction_ArrivesAsItLeft) {
   EXPECT_EQ(txn.fence.value().token, 9u);
 }
 
+TEST(RequestCodec, TtlsAndFlags_ReachANewClient_AndAnOlderOneGetsTheBytesItKnows) {
+  const EventBatch plain{.events = {{.item = {"k", "v"}}}};
+  EventBatch rich = plain;
+  rich.events[0].item.ttl = std::chrono::seconds{5};
+  rich.filtered = true;
+  const auto back = std::get<EventBatch>(reply_from(reply_bytes(rich)).value());
+  EXPECT_EQ(back.events.at(0).item.ttl, std::chrono::seconds{5});
+  EXPECT_EQ(back.events.at(0).item.lease, 0u);
+  EXPECT_TRUE(back.filtered && !back.initial);
+  EXPECT_EQ(reply_bytes(rich, 3), reply_bytes(plain));
+  EXPECT_EQ(first_protocol_of(EventsRequest{}), 2);
+  EXPECT_EQ(first_protocol_of(EventsRequest{.watch = {.initial = true}}), kListsProtocol);
+}
+
 TEST(RequestCodec, Bytes_CutOrChanged_AreRefusedOrReadAsWhatTheySay) {
   const std::string request = request_bytes(full_transaction());
   const std::string reply = reply_bytes(

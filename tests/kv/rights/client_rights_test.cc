@@ -1,6 +1,7 @@
 // Every call of a Client with every right, and clients of earlier versions (hazards A1, A3, A12).
 #include <chrono>
 #include <functional>
+#include <map>
 #include <optional>
 #include <string>
 #include <variant>
@@ -16,7 +17,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-static_assert(std::variant_size_v<Request> == 8, "a new kind of request needs its cases below");
+static_assert(std::variant_size_v<Request> == 10, "a new kind of request needs its cases below");
 
 template <class T>
 Result<void> outcome(const Result<T>& result) {
@@ -60,6 +61,8 @@ std::vector<CallCase> call_cases() {
       CAIRN_CALL(kLease | kWrite, revoke_lease(lease)),
       CAIRN_CALL(kLease, lock("app/lock")),
       CAIRN_CALL(kRead, inspect_lock("app/lock")),
+      CAIRN_CALL(kLease, list_leases()),
+      CAIRN_CALL(kRead, list_locks({.prefix = "app/"})),
       CAIRN_CALL(kUser, history()),
       CAIRN_CALL(kAdmin, history({.change = HistorySettings{1min}})),
       CAIRN_CALL(kRead, usage({.prefix = "app/"})),
@@ -118,8 +121,34 @@ TEST_F(ClientRights, ListsAndLeases_LeaveOutWhatMayNotBeRead) {
   client.put("other/mine", "v").value();
   EXPECT_EQ(client.scan({}).value().items.size(), 1u);
   EXPECT_EQ(client.scan({.count_only = true}).value().count, 1u);
+  EXPECT_TRUE(client.scan({.prefix = "app/"}).value().filtered);
+  EXPECT_TRUE(client.scan({.count_only = true}).value().filtered);
+  EXPECT_FALSE(client.scan({.prefix = "other/"}).value().filtered);
   const auto inspected = connect(person("leaser")).value().inspect_lease(lease);
   EXPECT_TRUE(!inspected || inspected->keys.empty());
+}
+
+TEST_F(ClientRights, InitialWatch_OfAFilteredRange_AddsUpToOneState) {
+  furnish();
+  Client client = connect(person("nobody")).value();
+  for (const char* key : {"other/a", "other/b", "other/c"}) client.put(key, key).value();
+  Watch watch = client.watch({.bytes_max = 1, .initial = true}).value();
+  client.remove("other/a").value();
+  client.put("other/c", "new").value();
+  std::map<std::string, std::string> copy;
+  EventBatch batch{.more = true};
+  while (batch.more) {
+    batch = watch.next().value();
+    EXPECT_TRUE(batch.initial && batch.filtered);
+    for (const Event& event : batch.events) {
+      copy[event.item.key] = event.item.value;
+      if (event.kind == Event::Kind::kRemove) copy.erase(event.item.key);
+    }
+  }
+  // The later pages are of the first one's moment if that was pinned, and else of the present.
+  const bool caught_up = batch.revision >= store().get("other/c").value()->mod_revision;
+  EXPECT_EQ(copy.size(), caught_up ? 2u : 3u);
+  EXPECT_EQ(copy["other/c"], caught_up ? "new" : "other/c");
 }
 
 TEST_F(ClientRights, ClientFromBeforeAccessControl_GetsNoMap_AndARefusalThatItCanRead) {

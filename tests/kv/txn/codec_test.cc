@@ -42,6 +42,19 @@ TEST(TxnCodec, ExtendedWrite_ComesBackWholeAtLevelThree) {
   EXPECT_EQ(encode_command(back), encode_command(extended_batch()));
 }
 
+TEST(TxnCodec, NumericConditionAndTimedAdd_NeedLevelFive_AndNothingElseDoes) {
+  const auto sent = [](Txn txn) {
+    return decode_command(encode_command(command_of(std::move(txn)))).value();
+  };
+  EXPECT_EQ(sent({.then = {TxnOp::add("n", 1)}}).level, kCoordinationLevel);
+  const Command timed = sent({.otherwise = {TxnOp::add("n", 1, std::chrono::seconds{3})}});
+  EXPECT_EQ(timed.level, kFifthLevel);
+  EXPECT_EQ(timed.txn.otherwise.at(0).ttl, std::chrono::seconds{3});
+  EXPECT_EQ(
+      sent({.conditions = {Compare::value_as_number("n", Compare::Relation::kLess, -1)}}).level,
+      kFifthLevel);
+}
+
 TEST(TxnCodec, CommandThatServesAgain_KeepsNothingOfTheOneBefore) {
   WriteOptions none;
   const std::string plain = encode_command(put_command("k", "v", none));

@@ -101,10 +101,12 @@ class RandomTxns {
     made.scope = static_cast<Compare::Scope>(below(2) == 0 ? 0 : below(3));
     made.key = letters(made.scope == Compare::Scope::kKey ? 1 : 0);
     if (made.scope == Compare::Scope::kRange) made.end = letters(0);
-    made.field = static_cast<Compare::Field>(below(5));
+    made.field = static_cast<Compare::Field>(below(6));
     made.relation = static_cast<Compare::Relation>(below(6));
     if (made.field == Compare::Field::kValue)
       made.value = value();
+    else if (made.field == Compare::Field::kValueAsNumber)
+      made.number = below(5) - 2;  // wraps to a negative number
     else
       made.number = made.field >= Compare::Field::kModRevision ? newest - below(20) : below(4);
     return made;

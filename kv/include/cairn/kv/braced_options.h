@@ -136,6 +136,8 @@ struct BracedWatchOptions {
   std::optional<Event::Kind> only{};
   bool latest = false;
   std::size_t bytes_max = WatchOptions().bytes_max;
+  bool initial = false;
+  bool cursor_per_event = false;
   operator WatchOptions() const {  // NOLINT: converts
     return {std::string(key),
             std::string(prefix),
@@ -146,7 +148,9 @@ struct BracedWatchOptions {
             previous,
             only,
             latest,
-            bytes_max};
+            bytes_max,
+            initial,
+            cursor_per_event};
   }
 };
 

@@ -23,7 +23,8 @@ struct Event {
   Item item{};
   std::optional<Item> previous{};  // if it was asked for and there was one
   bool expired = false;            // it was removed because its lease or ttl had ended
-  /// Only the last event of a revision has one. A watch from it goes on behind that revision.
+  /// A watch from it goes on behind this event. Of the changes of one revision only the last has
+  /// one, unless WatchOptions::cursor_per_event is set.
   std::string cursor{};
 };
 
@@ -43,6 +44,11 @@ struct WatchOptions {
   bool latest = false;                // leave out events that the same batch would replace
   /// A batch ends with the revision that takes it past this many bytes.
   std::size_t bytes_max = 256u << 10;
+  /// Begin with the present items as puts, in batches that have EventBatch::initial. It excludes
+  /// `after`. With a cursor the watch goes on where that stands, among these items or behind them.
+  bool initial = false;
+  /// Give every event a cursor, so that a watch can be resumed inside a transaction.
+  bool cursor_per_event = false;
 };
 
 struct EventBatch {
@@ -51,6 +57,11 @@ struct EventBatch {
   std::string cursor{};   // goes on behind this batch
   bool more = false;      // the batch met its bound, and further events are waiting
   TimingPtr timing{};
+  /// The batch belongs to the present items that WatchOptions::initial asks for. The last such
+  /// batch has `more` false, and comes even if it is empty. The events up to it give exactly the
+  /// state at its revision.
+  bool initial = false;
+  bool filtered = false;  // the user may read only a part of the watched keys
 };
 
 /// Asks for the next batch. It fails with kCompacted if events behind its position are no longer

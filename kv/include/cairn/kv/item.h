@@ -37,6 +37,9 @@ struct Item {
   Revision mod_revision = 0;
   std::uint64_t version = 0;  // 1 when created, +1 with each put
   LeaseId lease = 0;          // the lease that it ends with
+  /// The time that is left of its ttl, at least 1 ms; 0 if it has none. An item of an event or of
+  /// the past has the whole ttl that it was put with. Puts below feature level 5 show none.
+  std::chrono::milliseconds ttl{0};
 };
 
 enum class Consistency {
@@ -110,7 +113,7 @@ struct ReadOptions {
   /// See at least this revision (from an earlier answer). 0: any.
   Revision min_revision = 0;
   Timeout timeout{};
-  /// How old the answer to a kBounded read may be.
+  /// How old the answer to a kBounded read may be. kEventual and kCausal refuse it.
   std::chrono::milliseconds max_age{0};
   /// Read the state as it was at this revision; 0 reads the present. It fails with kCompacted
   /// beyond the history that is kept, and with kBadRequest for a revision of the future.
@@ -160,6 +163,7 @@ struct WriteOptions {
   /// before that).
   std::optional<RevisionSet> require_revision_in{};
   /// What is put ends with this lease. A put without `lease` and `ttl` takes the key off its lease.
+  /// A write that puts nothing refuses both.
   LeaseId lease = 0;
   /// What is put ends after this time, from 1 s to 30 days. It excludes `lease`; 0 means never.
   std::chrono::milliseconds ttl{0};
@@ -251,6 +255,8 @@ struct ScanResult {
   Revision revision = 0;              // highest applied of the partitions read
   Served served{};
   TimingPtr timing{};
+  /// The user may not read all of the range, so the items and the count may lack keys.
+  bool filtered = false;
 };
 
 struct RemovePrefixOptions {

@@ -104,10 +104,14 @@ class KeyValue {
   [[nodiscard]] Result<Lease> inspect_lease(LeaseId lease);
   /// Ends the lease and deletes its keys.
   [[nodiscard]] Result<Lease> revoke_lease(LeaseId lease);
+  /// Returns one page of the living leases.
+  [[nodiscard]] Result<LeaseList> list_leases(LeaseListRequest request = {});
   /// Waits for a lock, which is granted in the order of asking (<cairn/kv/lock.h>).
   [[nodiscard]] Result<Lock> lock(std::string_view name, LockOptions options = {});
   /// Returns who holds a lock, and how many wait for it.
   [[nodiscard]] Result<LockState> inspect_lock(std::string_view name);
+  /// Returns one page of the locks that are held.
+  [[nodiscard]] Result<LockList> list_locks(LockListRequest request = {});
 
   // Everything else.
 
@@ -156,6 +160,8 @@ class KeyValue {
   void async_revoke_lease(LeaseId lease, Callback<Lease> done);
   void async_lock(std::string name, LockOptions options, Callback<Lock> done);
   void async_inspect_lock(std::string name, Callback<LockState> done);
+  void async_list_leases(LeaseListRequest request, Callback<LeaseList> done);
+  void async_list_locks(LockListRequest request, Callback<LockList> done);
   void async_history(HistoryRequest request, Callback<HistoryState> done);
   void async_usage(UsageRequest request, Callback<Usage> done);
   void async_auth(AuthRequest request, Callback<AuthState> done);

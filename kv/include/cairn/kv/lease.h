@@ -26,6 +26,7 @@ struct Lease {
   Revision revision = 0;
   bool replayed = false;
   TimingPtr timing{};
+  bool filtered = false;  // `keys` lacks some that the user may not read
 };
 
 /// Every action but kGrant fails with kLeaseNotFound once the lease has ended.
@@ -35,7 +36,7 @@ struct LeaseRequest {
 
   Action action = Action::kInspect;
   LeaseId id = 0;                    // every action but kGrant
-  std::chrono::milliseconds ttl{0};  // kGrant
+  std::chrono::milliseconds ttl{0};  // kGrant; kKeepAlive refuses another than that of the grant
   /// kGrant: the lease is for keys in the partition of this key or {tag}.
   std::string near{};
   std::string idempotency_key{};
@@ -59,7 +60,8 @@ struct LockState {
 };
 
 /// kAcquire answers with `granted` false, and the holder, when `wait` is over. kRenew and kRelease
-/// fail with kLockLost unless `token` is the holder's.
+/// fail with kLockLost unless `token` is the holder's. A renewal keeps the ttl and the value of the
+/// grant, and fails with kBadRequest if it is given others. kAcquire takes no token.
 struct LockRequest {
   using Reply = LockState;
   enum class Action : std::uint8_t { kAcquire, kRenew, kRelease, kInspect };
@@ -75,6 +77,52 @@ struct LockRequest {
   Timeout timeout{};  // beyond `wait`
   /// A stop ends the wait with kCancelled and gives up the place in the queue.
   std::stop_token stop{};
+  bool explain = false;
+};
+
+struct ListedLease {
+  LeaseId id = 0;
+  std::chrono::milliseconds ttl{0};
+  std::chrono::milliseconds remaining{0};
+  std::uint64_t granted_by = 0;  // User::id; 0 for the program, or while access control was off
+};
+
+struct LeaseList {
+  std::vector<ListedLease> leases{};  // ordered by id
+  std::optional<std::string> next{};  // pass it as `cursor` to go on, also after a short page
+  bool filtered = false;              // the user's rights show only the leases that it granted
+  Revision revision = 0;
+  TimingPtr timing{};
+};
+
+/// Lists one page of the living leases. Each partition is read at a moment of its own. It needs
+/// feature level 5.
+struct LeaseListRequest {
+  using Reply = LeaseList;
+
+  std::uint32_t limit = 100;  // 1 .. 10,000
+  std::string cursor{};
+  std::uint64_t granted_by = 0;  // only the leases of this user; 0 lists all
+  Timeout timeout{};
+  bool explain = false;
+};
+
+struct LockList {
+  std::vector<LockState> locks{};     // ordered by name
+  std::optional<std::string> next{};  // pass it as `cursor` to go on, also after a short page
+  Revision revision = 0;
+  TimingPtr timing{};
+};
+
+/// Lists one page of the locks that are held. Each partition is read at a moment of its own. It
+/// needs feature level 5.
+struct LockListRequest {
+  using Reply = LockList;
+
+  std::string prefix{};
+  std::uint32_t limit = 100;  // 1 .. 10,000
+  std::string cursor{};
+  Timeout timeout{};
   bool explain = false;
 };
 

@@ -26,6 +26,7 @@ struct Quotas {
   std::vector<Quota> quotas{};  // ordered by prefix
   Revision revision = 0;        // of a change; 0 for a list
   TimingPtr timing{};
+  bool filtered = false;  // the user's rights may hide quotas from this list
 };
 
 struct QuotaRequest {

@@ -14,9 +14,10 @@
 
 namespace cairn::kv {
 
-using Request = std::variant<Txn, HistoryRequest, UsageRequest, LeaseRequest, LockRequest,
-                             EventsRequest, AuthRequest, QuotaRequest>;
-using Reply =
-    std::variant<TxnResult, HistoryState, Usage, Lease, LockState, EventBatch, AuthState, Quotas>;
+using Request =
+    std::variant<Txn, HistoryRequest, UsageRequest, LeaseRequest, LockRequest, EventsRequest,
+                 AuthRequest, QuotaRequest, LeaseListRequest, LockListRequest>;
+using Reply = std::variant<TxnResult, HistoryState, Usage, Lease, LockState, EventBatch, AuthState,
+                           Quotas, LeaseList, LockList>;
 
 }  // namespace cairn::kv

@@ -18,12 +18,22 @@
 namespace cairn::kv {
 
 /// One condition. An absent key has version and revisions 0, and no value: of the comparisons of
-/// its value only kNotEqual holds.
+/// its bytes only kNotEqual holds. An operand that the field does not use must be left empty or 0
+/// (kBadRequest otherwise).
 struct Compare {
   /// kPrefix and kRange ask it of every key that exists there.
   enum class Scope : std::uint8_t { kKey, kPrefix, kRange };
-  /// kCount is the number of keys in the scope, so 0 or 1 for a single key.
-  enum class Field : std::uint8_t { kCount, kValue, kVersion, kModRevision, kCreateRevision };
+  enum class Field : std::uint8_t {
+    kCount,  // the number of keys in the scope, so 0 or 1 for a single key
+    kValue,  // the bytes of the value, so "9" is greater than "10"
+    kVersion,
+    kModRevision,
+    kCreateRevision,
+    /// The value as TxnOp::add() reads it: an absent key is 0, and a value that is no decimal
+    /// number fails the transaction with kNotANumber. `number` holds a signed number for it, which
+    /// value_as_number() sets. It needs feature level 5.
+    kValueAsNumber,
+  };
   enum class Relation : std::uint8_t {
     kEqual,
     kNotEqual,
@@ -47,12 +57,15 @@ struct Compare {
   [[nodiscard]] static Compare absent(std::string key);
   /// The key has this value.
   [[nodiscard]] static Compare value_is(std::string key, std::string value);
+  /// The key's value, as a decimal number, is in this relation to `number`.
+  [[nodiscard]] static Compare value_as_number(std::string key, Relation relation,
+                                               std::int64_t number);
   /// The key has this mod revision; 0 means that it does not exist.
   [[nodiscard]] static Compare revision_is(std::string key, Revision revision);
 };
 
 /// One operation. A branch writes each key at most once (kDuplicateKey), and its reads see the
-/// writes before them.
+/// writes before them. A field that its kind does not use must keep its default (kBadRequest).
 struct TxnOp {
   enum class Kind : std::uint8_t { kPut, kRemove, kGet, kList, kAdd, kRemovePrefix };
 
@@ -62,8 +75,8 @@ struct TxnOp {
   std::int64_t by = 0;               // kAdd
   std::uint32_t limit = 100;         // kList, 1 .. 10,000
   bool return_previous = false;      // kPut and kRemove
-  LeaseId lease = 0;                 // kPut, as in WriteOptions
-  std::chrono::milliseconds ttl{0};  // kPut, as in WriteOptions
+  LeaseId lease = 0;                 // kPut and kAdd, as in WriteOptions
+  std::chrono::milliseconds ttl{0};  // kPut and kAdd, as in WriteOptions
 
   /// Stores the value.
   [[nodiscard]] static TxnOp put(std::string key, std::string value);
@@ -76,9 +89,13 @@ struct TxnOp {
   /// Adds to a decimal 64-bit number; an absent key counts as 0. It can fail the transaction with
   /// kNotANumber or kOutOfRange.
   [[nodiscard]] static TxnOp add(std::string key, std::int64_t by);
+  /// Adds to a number, and lets the key end after `ttl` from now. It needs feature level 5.
+  [[nodiscard]] static TxnOp add(std::string key, std::int64_t by, std::chrono::milliseconds ttl);
   /// A fraction would be cut off.
   template <std::floating_point Fraction>
   static TxnOp add(std::string key, Fraction by) = delete;
+  template <std::floating_point Fraction>
+  static TxnOp add(std::string key, Fraction by, std::chrono::milliseconds ttl) = delete;
   /// Deletes all keys with this prefix.
   [[nodiscard]] static TxnOp remove_prefix(std::string prefix);
 };
