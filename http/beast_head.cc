@@ -58,6 +58,10 @@ class HeadParser final : public beast_http::basic_parser<true> {
         if (!request_.token.empty()) refused = "Authorization stands twice";
         request_.token = bearer_token({value.data(), value.size()});
         return;
+      case beast_http::field::accept:
+        if (value.find("text/event-stream") != string_view::npos)
+          request_.fields.accepts_events = true;
+        return;
       case beast_http::field::cookie:
         if (request_.cookie.empty()) request_.cookie = cookie_token({value.data(), value.size()});
         return;

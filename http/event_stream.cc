@@ -31,6 +31,14 @@ bool is_passing(kv::Errc error) noexcept {
          error == kv::Errc::kOverloaded;
 }
 
+void tell_passing_refusal_in_stream(Response& response) {
+  if (response.status != 429 && response.status != 503) return;
+  response.body.clear();
+  append_comment(response.body, response.status == 429 ? "overloaded" : "unavailable");
+  response.status = 200;
+  response.type = ContentType::kEvents;
+}
+
 EventStream::EventStream(HandlerContext& context, kv::WatchOptions watch, std::stop_token stop)
     : context_(context), watch_(std::move(watch)), stop_(std::move(stop)) {}
 
@@ -91,8 +99,17 @@ std::string EventStream::tell_batch(const kv::EventBatch& batch) {
   }
   std::string out;
   out.reserve(bytes + 256 * batch.events.size());
-  for (const kv::Event& event : batch.events) append_event(out, event, watch_.previous);
-  if (!batch.events.empty()) {
+  for (std::size_t i = 0; i < batch.events.size(); ++i) {
+    const bool more = watch_.cursor_per_event && !batch.initial && i + 1 < batch.events.size() &&
+                      batch.events[i + 1].item.mod_revision == batch.events[i].item.mod_revision;
+    append_event(out, batch.events[i], watch_.previous, more);
+  }
+  if (batch.initial) {
+    if (!batch.more) {
+      append_progress(out, batch);
+      told_ = batch.revision;
+    }
+  } else if (!batch.events.empty()) {
     told_ = batch.events.back().item.mod_revision;
   } else {
     if (told_ && !batch.more) append_comment(out, "idle");

@@ -19,6 +19,10 @@ namespace cairn::http {
 /// Says whether asking the store again soon may end this error.
 [[nodiscard]] bool is_passing(kv::Errc error) noexcept;
 
+/// An EventSource gives up for good at any status but 200. So this turns a 429 or a 503 into a
+/// stream that names the refusal in a comment and ends, after which the client connects again.
+void tell_passing_refusal_in_stream(Response& response);
+
 class EventStream final : public BodyStream, public std::enable_shared_from_this<EventStream> {
  public:
   /// A stop ends the stream in an orderly way.

@@ -20,7 +20,7 @@ void open_event(std::string& out, std::string_view cursor, std::string_view name
 
 }  // namespace
 
-void append_event(std::string& out, const kv::Event& event, bool with_previous) {
+void append_event(std::string& out, const kv::Event& event, bool with_previous, bool more) {
   const kv::Item& item = event.item;
   const bool put = event.kind == kv::Event::Kind::kPut;
   open_event(out, event.cursor, put ? "put" : "delete");
@@ -28,6 +28,7 @@ void append_event(std::string& out, const kv::Event& event, bool with_previous) 
   out += ",\"revision\":";
   append_number(out, item.mod_revision);
   if (event.expired) out += ",\"reason\":\"expired\"";
+  if (more) out += ",\"more\":true";
   if (with_previous) {
     out += ",\"prev\":";
     append_item_or_null(out, event.previous);
@@ -39,6 +40,7 @@ void append_progress(std::string& out, const kv::EventBatch& batch) {
   open_event(out, batch.cursor, "progress");
   out += "\"revision\":";
   append_number(out, batch.revision);
+  append_filtered(out, batch.filtered);
   out += "}\n\n";
 }
 

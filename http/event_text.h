@@ -8,8 +8,8 @@
 
 namespace cairn::http {
 
-/// Only an event with a cursor gets an `id`, so a client resumes between revisions, never in one.
-void append_event(std::string& out, const kv::Event& event, bool with_previous);
+/// Only an event with a cursor gets an `id`. `more` says that its revision has further events.
+void append_event(std::string& out, const kv::Event& event, bool with_previous, bool more = false);
 /// Says that everything up to the batch's revision has been told.
 void append_progress(std::string& out, const kv::EventBatch& batch);
 void append_compacted(std::string& out, kv::Revision oldest);

@@ -22,6 +22,7 @@ struct Exchange {
   bool is_request = true;  // false: an answer to what never was one
   bool done = false;
   bool explain = false;
+  bool resumes_watch = false;
   bool waited = false;  // Its duration was the client's choice, and says nothing about the server.
   Clock::time_point began;
   Response response;

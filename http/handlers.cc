@@ -24,6 +24,7 @@ Access access_of(Endpoint endpoint, Method method) {
     case Endpoint::kWatch:
     case Endpoint::kLeases:
     case Endpoint::kLease:
+    case Endpoint::kLocks:
     case Endpoint::kLock:
     case Endpoint::kHistory:
     case Endpoint::kUsage:
@@ -54,6 +55,7 @@ std::optional<Problem> decode_key(Call& call, const Route& route) {
   if (key->empty() || key->size() > kKeyBytesMax) {
     Problem p;
     p.code = key->empty() ? Code::kKeyEmpty : Code::kKeyTooLarge;
+    if (!key->empty()) p.detail = "the key is over " + std::to_string(kKeyBytesMax) + " bytes";
     return p;
   }
   call.key = std::move(*key);
@@ -217,6 +219,7 @@ void handle(HandlerContext& context, Call&& call, Responder respond) {
     case Endpoint::kLeases:
     case Endpoint::kLease:
       return handle_lease(context, std::move(call), std::move(respond));
+    case Endpoint::kLocks:
     case Endpoint::kLock:
       return handle_lock(context, std::move(call), std::move(respond));
     case Endpoint::kHistory:

@@ -185,7 +185,7 @@ class Checker {
     if (!hosts()) return;
     head.origin = origin_.value_or("");
     if (head.content_length > body_limit(head.target, limits_)) {
-      return (void)refuse(Code::kTooLarge, "the body is over the limit");
+      return (void)refuse(Code::kTooLarge, body_too_large(body_limit(head.target, limits_)));
     }
   }
 
@@ -228,6 +228,10 @@ bool is_path_target(std::string_view target) noexcept {
 std::size_t body_limit(std::string_view target, const ServerOptions& limits) noexcept {
   const bool is_txn = target == "/v1/txn" || target.starts_with("/v1/txn?");
   return is_txn ? limits.txn_body_bytes_max : limits.body_bytes_max;
+}
+
+std::string body_too_large(std::size_t limit) {
+  return "the body is over the limit of " + std::to_string(limit) + " bytes";
 }
 
 bool is_write_method(std::string_view method) noexcept {

@@ -80,6 +80,9 @@ struct HeadVerdict {
 [[nodiscard]] std::size_t body_limit(std::string_view target, const ServerOptions& limits) noexcept;
 
 /// Does this method ask for a change?
+/// Returns the detail of the refusal of a body that is over this limit.
+[[nodiscard]] std::string body_too_large(std::size_t limit);
+
 [[nodiscard]] bool is_write_method(std::string_view method) noexcept;
 
 }  // namespace cairn::http

@@ -21,7 +21,8 @@ class JsonReader {
       : text_(text.substr(text.starts_with("\xef\xbb\xbf") ? 3 : 0)) {}
 
   /// Calls `member` with each name. It must read the value or call unknown(), which also keeps the
-  /// number of names small. A name that comes twice is a complaint.
+  /// number of names small. A name that comes twice is a complaint. A member that is null
+  /// counts as absent.
   template <class Member>
   void object(Member member) {
     if (!open('{', '}', "an object")) return;
@@ -29,7 +30,10 @@ class JsonReader {
     do {
       const std::string_view name = member_name(first);
       if (complaint_) return;
-      member(name);
+      if (null())
+        names_.pop_back();
+      else
+        member(name);
       if (complaint_) return was_in_member(name);
     } while (take(','));
     names_.resize(first);
@@ -56,6 +60,11 @@ class JsonReader {
     space();
     return text_.starts_with(c);
   }
+  /// Says whether the next value begins like a number.
+  [[nodiscard]] bool at_number() {
+    space();
+    return !text_.empty() && (text_[0] == '-' || (text_[0] >= '0' && text_[0] <= '9'));
+  }
   /// Reads a string, which must be valid Unicode, as UTF-8.
   std::string string();
   /// Reads a string in base64, with either alphabet and with or without padding.
@@ -69,8 +78,6 @@ class JsonReader {
   /// Reads a number of bytes, or a string such as "64MiB".
   std::uint64_t byte_size();
   bool boolean();
-  /// Reads the next value if it is null, and says whether it was.
-  bool null();
 
   /// The complaint is about the value that is being read, and will name its place.
   void complain(std::string what);
@@ -85,6 +92,8 @@ class JsonReader {
 
  private:
   void space();
+  /// Reads the next value if it is null, and says whether it was.
+  bool null();
   bool take(char c) {
     if (!at(c)) return false;
     text_.remove_prefix(1);

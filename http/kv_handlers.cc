@@ -6,7 +6,6 @@
 #include "http/checked_write.h"
 #include "http/handlers.h"
 #include "http/item_wait.h"
-#include "http/json_text.h"
 #include "http/params.h"
 #include "http/render.h"
 #include "http/serve.h"
@@ -141,6 +140,7 @@ void put_item(HandlerContext& context, Call&& call, Responder respond) {
 void delete_item(HandlerContext& context, Call&& call, Responder respond) {
   Params params(call.query, call.fields);
   auto [options, beyond] = params.write_terms(false);
+  params.no_body(call.body);
   const bool prev = options.return_previous = params.flag("prev");
   options.explain = call.explain;
   if (auto complaint = params.complaint()) {
@@ -160,18 +160,6 @@ void delete_item(HandlerContext& context, Call&& call, Responder respond) {
       ->start();
 }
 
-// Our cursor is the store's in base64url. False: it is not one.
-bool read_cursor(Params& params, std::string& cursor) {
-  const auto text = params.text("cursor");
-  if (!text) return true;
-  auto bytes = decode_base64url(*text);
-  if (!bytes || bytes->empty()) return false;
-  cursor = std::move(*bytes);
-  return true;
-}
-
-constexpr const char* kBadCursor = "the parameter cursor is not one that this server gave out";
-
 void list(HandlerContext& context, Call&& call, Responder respond) {
   Params params(call.query, call.fields);
   kv::ScanOptions options;
@@ -189,11 +177,11 @@ void list(HandlerContext& context, Call&& call, Responder respond) {
   options.read = params.read_options();
   options.read.explain = call.explain;
   params.no_tags();
-  const bool cursor_fine = read_cursor(params, options.cursor);
+  params.no_body(call.body);
+  options.cursor = params.cursor();
   if (auto complaint = params.complaint()) {
     return answer_bad_request(call, std::move(*complaint), respond);
   }
-  if (!cursor_fine) return answer_bad_request(call, kBadCursor, respond);
   if (prefix && (start || end)) {
     return answer_bad_request(call, "the parameter prefix excludes start and end", respond);
   }
@@ -220,11 +208,11 @@ void delete_prefix(HandlerContext& context, Call&& call, Responder respond) {
   options.idempotency_key = params.idempotency_key();
   options.fence = params.fence();
   options.explain = call.explain;
-  const bool cursor_fine = read_cursor(params, options.cursor);
+  params.no_body(call.body);
+  options.cursor = params.cursor();
   if (auto complaint = params.complaint()) {
     return answer_bad_request(call, std::move(*complaint), respond);
   }
-  if (!cursor_fine) return answer_bad_request(call, kBadCursor, respond);
   // To delete everything one says so: ?prefix= with nothing behind it.
   if (!prefix) return answer_bad_request(call, "the parameter prefix is missing", respond);
   context.backend.remove_prefix(

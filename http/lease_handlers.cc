@@ -9,6 +9,7 @@
 #include "http/json_reader.h"
 #include "http/json_text.h"
 #include "http/params.h"
+#include "http/render.h"
 #include "http/serve.h"
 #include "http/times.h"
 
@@ -53,11 +54,41 @@ std::string render_inspected_lease(const kv::Lease& lease) {
       to += '"';
     });
   }
+  append_filtered(out, lease.filtered);
   out += lease.more ? ",\"more\":true}\n" : "}\n";
   return out;
 }
 
-std::optional<std::string> read_grant(std::string_view body, kv::LeaseRequest& request) {
+std::string render_lease_list(const kv::LeaseList& list) {
+  std::string out = "{\"leases\":";
+  append_array(out, list.leases, [](std::string& to, const kv::ListedLease& lease) {
+    append_number_string(to += "{\"id\":", lease.id);
+    append_seconds(to += ",\"ttl\":", lease.ttl);
+    append_seconds(to += ",\"remaining\":", lease.remaining);
+    to += '}';
+  });
+  append_next(out, list.next);
+  append_number(out += ",\"revision\":", list.revision);
+  append_filtered(out, list.filtered);
+  return out + "}\n";
+}
+
+void list_leases(HandlerContext& context, const Call& call, Responder respond) {
+  Params params(call.query, call.fields);
+  kv::LeaseListRequest request;
+  request.limit =
+      params.number("limit", context.options.list_limit_default, 1, context.options.list_limit_max);
+  request.cursor = params.cursor();
+  params.no_tags();
+  params.no_body(call.body);
+  if (auto complaint = params.complaint())
+    return answer_bad_request(call, std::move(*complaint), respond);
+  serve(context.backend, call, std::move(request), std::move(respond), render_lease_list);
+}
+
+/// A keep-alive may repeat the body of its grant. The store refuses it if the ttl is another.
+std::optional<std::string> read_lease_terms(std::string_view body, bool grants,
+                                            kv::LeaseRequest& request) {
   JsonReader json(body.empty() ? "{}" : body);
   json.object([&](std::string_view name) {
     if (name == "ttl")
@@ -69,25 +100,29 @@ std::optional<std::string> read_grant(std::string_view body, kv::LeaseRequest& r
     else
       json.unknown(name, "a lease has a ttl and may have one near");
   });
-  if (request.ttl.count() == 0) json.complain("the field \"ttl\" is missing");
+  if (grants && request.ttl.count() == 0) json.complain("the field \"ttl\" is missing");
   return json.finish();
 }
 
 }  // namespace
 
 void handle_lease(HandlerContext& context, Call&& call, Responder respond) {
+  const bool of_all = call.endpoint == Endpoint::kLeases;
+  if (of_all && !call.is_write()) return list_leases(context, call, std::move(respond));
   Params params(call.query, call.fields);
   kv::LeaseRequest request;
   if (call.is_write())
     request.idempotency_key = params.idempotency_key();
   else
     params.no_tags();
+  if (call.method == Method::kDelete) params.no_body(call.body);
   auto complaint = params.complaint();
-  if (!complaint && call.endpoint == Endpoint::kLeases) complaint = read_grant(call.body, request);
+  if (!complaint && (of_all || call.method == Method::kPut))
+    complaint = read_lease_terms(call.body, of_all, request);
   if (complaint) return answer_bad_request(call, std::move(*complaint), respond);
 
   auto* render = render_living_lease;
-  if (call.endpoint == Endpoint::kLeases) {
+  if (of_all) {
     request.action = LeaseAction::kGrant;
   } else if (const auto id = parse_lease_id(call.key); !id) {
     const kv::Error error(kv::Errc::kLeaseNotFound, "the path does not end in the id of a lease");

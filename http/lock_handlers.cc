@@ -1,4 +1,4 @@
-// /v1/locks/{name}.
+// /v1/locks and /v1/locks/{name}.
 #include <chrono>
 #include <string>
 #include <utility>
@@ -45,13 +45,22 @@ std::string render_release(const kv::LockState& lock) {
   return out + "}\n";
 }
 
-std::string render_lock(const kv::LockState& lock) {
+std::string lock_object(const kv::LockState& lock) {
   std::string out = open_lock_object(lock) + (lock.held ? ",\"held\":true" : ",\"held\":false");
   append_holder(out, lock);
   out += ",\"remaining\":";
   append_seconds(out, lock.remaining);
   out += ",\"waiting\":";
   append_number(out, lock.waiting);
+  return out + "}";
+}
+
+std::string render_lock_list(const kv::LockList& list) {
+  std::string out = "{\"locks\":";
+  append_array(out, list.locks,
+               [](std::string& to, const kv::LockState& lock) { to += lock_object(lock); });
+  append_next(out, list.next);
+  append_number(out += ",\"revision\":", list.revision);
   return out + "}\n";
 }
 
@@ -121,9 +130,9 @@ void put_lock(Backend& backend, Call&& call, Responder respond) {
   request.idempotency_key = params.idempotency_key();
   if (auto complaint = params.complaint())
     return answer_bad_request(call, std::move(*complaint), respond);
+  request.value = std::move(call.body);
   if (request.token == 0) {
     request.action = LockAction::kAcquire;
-    request.value = std::move(call.body);
     return acquire(backend, call, std::move(request), std::move(respond));
   }
   request.action = LockAction::kRenew;
@@ -146,7 +155,7 @@ void answer_lock(const kv::Result<kv::LockState>& lock, const TagList& known,
                  const Responder& respond) {
   if (!lock) return answer_error(lock.error(), false, false, respond);
   const bool unchanged = known.names(lock->token);
-  Response r = reply_response(*lock, unchanged ? "" : render_lock(*lock));
+  Response r = reply_response(*lock, unchanged ? "" : lock_object(*lock) + "\n");
   r.etag = lock->token;
   if (unchanged) r.status = 304;
   respond(std::move(r));
@@ -175,9 +184,24 @@ void get_lock(Backend& backend, const Call& call, Responder respond) {
       });
 }
 
+void list_locks(HandlerContext& context, const Call& call, Responder respond) {
+  Params params(call.query, call.fields);
+  kv::LockListRequest request;
+  request.prefix = params.text("prefix").value_or("");
+  request.limit =
+      params.number("limit", context.options.list_limit_default, 1, context.options.list_limit_max);
+  request.cursor = params.cursor();
+  params.no_tags();
+  params.no_body(call.body);
+  if (auto complaint = params.complaint())
+    return answer_bad_request(call, std::move(*complaint), respond);
+  serve(context.backend, call, std::move(request), std::move(respond), render_lock_list);
+}
+
 }  // namespace
 
 void handle_lock(HandlerContext& context, Call&& call, Responder respond) {
+  if (call.endpoint == Endpoint::kLocks) return list_locks(context, call, std::move(respond));
   switch (call.method) {
     case Method::kPut:
       return put_lock(context.backend, std::move(call), std::move(respond));

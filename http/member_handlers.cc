@@ -59,6 +59,12 @@ kv::Member read_address(JsonReader& json) {
   return member;
 }
 
+std::uint32_t read_replicas(JsonReader& json) {
+  const std::uint64_t replicas = json.number();
+  if (replicas < 1 || replicas > 255) json.complain("expected 1 to 255");
+  return static_cast<std::uint32_t>(replicas);
+}
+
 std::optional<std::string> read_change(std::string_view body, kv::MemberChange& change) {
   JsonReader json(body);
   json.object([&](std::string_view name) {
@@ -69,8 +75,7 @@ std::optional<std::string> read_change(std::string_view body, kv::MemberChange& 
     else if (name == "update")
       json.array([&] { change.update.push_back(read_address(json)); });
     else if (name == "replicas")
-      change.replicas =
-          static_cast<std::uint32_t>(std::clamp<std::uint64_t>(json.number(), 1, 255));
+      change.replicas = read_replicas(json);
     else if (name == "dry_run")
       change.dry_run = json.boolean();
     else

@@ -126,6 +126,14 @@ std::chrono::milliseconds Params::wait_for_change() {
   return time;
 }
 
+std::string Params::cursor() {
+  const auto encoded = text("cursor");
+  if (!encoded) return {};
+  std::string bytes = decode_base64url(*encoded).value_or("");
+  if (bytes.empty()) complain("the parameter cursor is not one that this server gave out");
+  return bytes;
+}
+
 std::optional<kv::Fence> Params::fence() {
   fence_used_ = true;
   if (!fields_.if_fence) return std::nullopt;
@@ -250,6 +258,12 @@ Params::WriteTerms Params::write_terms(bool create) {
 void Params::no_tags() {
   if (fields_.if_match || fields_.if_none_match == "*") return;
   conditions_used_ = true;
+}
+
+void Params::no_body(std::string_view body) {
+  // Some clients send an empty object or null with every request.
+  if (body != "null" && body.find_first_not_of("{} \t\r\n") != std::string_view::npos)
+    complain("this request takes no body: give its terms as parameters or header fields");
 }
 
 std::string Params::idempotency_key() {

@@ -36,6 +36,8 @@ class Params {
   std::chrono::milliseconds wait();
   /// Reads ?wait= of a read, which needs If-None-Match to say what it has seen.
   std::chrono::milliseconds wait_for_change();
+  /// Reads ?cursor= of a list, which is the store's in base64url. It is empty if it is absent.
+  std::string cursor();
   /// Reads If-Fence.
   std::optional<kv::Fence> fence();
   /// Reads Last-Event-ID, which is empty if it is absent.
@@ -56,6 +58,8 @@ class Params {
   WriteTerms write_terms(bool create);
   /// The answers of this route have no ETag: If-None-Match always holds, unless it is "*".
   void no_tags();
+  /// Complains of a body that says anything, for a route whose terms all stand in the query.
+  void no_body(std::string_view body);
 
   /// Call last: the first thing wrong, or what nobody asked for. None: all is well.
   [[nodiscard]] std::optional<std::string> complaint();

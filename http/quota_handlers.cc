@@ -9,6 +9,7 @@
 #include "http/json_reader.h"
 #include "http/json_text.h"
 #include "http/params.h"
+#include "http/render.h"
 #include "http/serve.h"
 
 namespace cairn::http {
@@ -36,23 +37,18 @@ void append_quota(std::string& out, const kv::Quota& quota) {
 std::string render_quotas(const kv::Quotas& all) {
   std::string out = "{\"quotas\":";
   append_array(out, all.quotas, append_quota);
+  append_filtered(out, all.filtered);
   out += "}\n";
   return out;
-}
-
-/// Null means no bound, as it does in answers.
-std::optional<std::uint64_t> read_quota_bound(JsonReader& json) {
-  if (json.null()) return std::nullopt;
-  return json.number();
 }
 
 std::optional<std::string> read_quota_bounds(const std::string& body, kv::QuotaRequest& request) {
   JsonReader json(body);
   json.object([&](std::string_view name) {
     if (name == "keys_max")
-      request.keys_max = read_quota_bound(json);
+      request.keys_max = json.number();
     else if (name == "bytes_max")
-      request.bytes_max = json.null() ? std::nullopt : std::optional(json.byte_size());
+      request.bytes_max = json.byte_size();
     else
       json.unknown(name, "known are keys_max and bytes_max; the prefix stands in the query");
   });

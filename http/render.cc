@@ -1,6 +1,7 @@
 #include "http/render.h"
 
 #include "http/json_text.h"
+#include "http/times.h"
 
 namespace cairn::http {
 namespace {
@@ -8,18 +9,6 @@ namespace {
 void append_previous(std::string& out, const std::optional<kv::Item>& previous) {
   out += ",\"prev\":";
   append_item_or_null(out, previous);
-}
-
-// The store's cursor is any bytes; in an answer and a query it travels as base64url.
-void append_next(std::string& out, const std::optional<std::string>& next) {
-  out += ",\"next\":";
-  if (!next) {
-    out += "null";
-    return;
-  }
-  out += '"';
-  append_base64url(out, *next);
-  out += '"';
 }
 
 void append_node(std::string& out, const kv::NodeView& node) {
@@ -103,6 +92,22 @@ void append_partition(std::string& out, const kv::PartitionView& partition) {
 
 }  // namespace
 
+// The store's cursor is any bytes; in an answer and a query it travels as base64url.
+void append_next(std::string& out, const std::optional<std::string>& next) {
+  out += ",\"next\":";
+  if (!next) {
+    out += "null";
+    return;
+  }
+  out += '"';
+  append_base64url(out, *next);
+  out += '"';
+}
+
+void append_filtered(std::string& out, bool filtered) {
+  if (filtered) out += ",\"filtered\":true";
+}
+
 void append_item_members(std::string& out, const kv::Item& item, bool with_value) {
   append_json_bytes(out, "key", item.key);
   if (with_value) {
@@ -118,6 +123,10 @@ void append_item_members(std::string& out, const kv::Item& item, bool with_value
   if (item.lease != 0) {
     out += ",\"lease\":";
     append_number_string(out, item.lease);
+  }
+  if (item.ttl.count() != 0) {
+    out += ",\"ttl\":";
+    append_seconds(out, item.ttl);
   }
 }
 
@@ -179,6 +188,7 @@ std::string render_scan(const kv::ScanResult& result, bool keys_only, bool count
   }
   out += ",\"revision\":";
   append_number(out, result.revision);
+  append_filtered(out, result.filtered);
   out += "}\n";
   return out;
 }

@@ -13,6 +13,9 @@
 
 namespace cairn::http {
 
+/// These two append a further member, with its comma. `filtered` is left out unless it is true.
+void append_next(std::string& out, const std::optional<std::string>& next);
+void append_filtered(std::string& out, bool filtered);
 /// Appends what stands between the braces of an item.
 void append_item_members(std::string& out, const kv::Item& item, bool with_value);
 void append_item(std::string& out, const kv::Item& item, bool with_value);

@@ -19,10 +19,11 @@ enum class Method : std::uint8_t { kGet, kHead, kPut, kDelete, kPost, kOptions, 
 struct Fields {
   std::optional<std::string> if_match, if_none_match, idempotency_key, min_revision, last_event_id,
       if_fence;
+  bool accepts_events = false;  // Accept names text/event-stream, as that of an EventSource does
 
   [[nodiscard]] bool empty() const {
     return !if_match && !if_none_match && !idempotency_key && !min_revision && !last_event_id &&
-           !if_fence;
+           !if_fence && !accepts_events;
   }
 };
 

@@ -87,7 +87,8 @@ RequestReader::Step RequestReader::body(std::string_view in) {
     case ChunkReader::Result::kDone:
       return {Event::kRequest, before - in.size()};
     case ChunkReader::Result::kTooLarge:
-      return refuse({Code::kTooLarge, "the body is over the limit", request_.is_write()});
+      return refuse({Code::kTooLarge, body_too_large(body_limit(request_.target, limits_)),
+                     request_.is_write()});
     case ChunkReader::Result::kTooMuchBeside:
       return refuse({Code::kHeaderTooLarge, "the chunks' extensions and trailers are too large",
                      request_.is_write()});

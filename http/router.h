@@ -16,6 +16,7 @@ enum class Endpoint : std::uint8_t {
   kWatch,        // /v1/watch
   kLeases,       // /v1/leases
   kLease,        // /v1/leases/{id}
+  kLocks,        // /v1/locks
   kLock,         // /v1/locks/{name}
   kHistory,      // /v1/history
   kUsage,        // /v1/usage

@@ -1,4 +1,5 @@
 #include "http/session.h"
+#include "http/event_stream.h"
 
 #include <exception>
 #include <utility>
@@ -191,6 +192,7 @@ void Session::begin_call(Call&& call) {
   exchange.access = {call.access, call.key_hash};
   exchange.origin = call.origin;
   exchange.explain = call.explain;
+  exchange.resumes_watch = call.endpoint == Endpoint::kWatch && call.fields.last_event_id;
   exchange.began = Clock::now();
   const std::uint64_t id = exchanges_.push(std::move(exchange));
   guest_ = Guest::showing(call.token, std::move(guest_), door_->handlers(), stream_);
@@ -224,6 +226,7 @@ void Session::answer(std::uint64_t id, Response&& response) {
     door_->metrics().refused(HttpMetrics::Refused::kMemory);
     response = problem_response({.code = Code::kOverloaded});
   }
+  if (e->resumes_watch) tell_passing_refusal_in_stream(response);
   // A watch keeps its place among the waiting requests until the connection closes.
   e->waited = !waits_.empty() && !response.stream && waits_.end(id);
   exchanges_.answer(*e, std::move(response));

@@ -67,8 +67,8 @@ const char* misplaced(const OperationExtras& has, OpKind kind) {
     return has.by ? "\"by\" belongs to add" : "add needs \"by\"";
   if (has.limit && kind != OpKind::kList) return "\"limit\" belongs to list";
   if (has.prev && !put && kind != OpKind::kRemove) return "\"prev\" belongs to put and delete";
-  if (has.lease && !put) return "\"lease\" belongs to put";
-  if (has.ttl && !put) return "\"ttl\" belongs to put";
+  if (has.lease && !put && kind != OpKind::kAdd) return "\"lease\" belongs to put and add";
+  if (has.ttl && !put && kind != OpKind::kAdd) return "\"ttl\" belongs to put and add";
   if (has.lease && has.ttl) return "\"lease\" and \"ttl\" exclude each other";
   return nullptr;
 }
@@ -145,7 +145,7 @@ class TxnReader {
       const Relation relation = json_.boolean() ? Relation::kGreater : Relation::kEqual;
       txn_.conditions.push_back({.field = Field::kCount, .relation = relation});
     } else if (bytes.stem == "value") {
-      comparisons(Field::kValue, [&](kv::Compare& compare) { compare.value = bytes.read(json_); });
+      comparisons(Field::kValue, [&](kv::Compare& compare) { value_operand(bytes, compare); });
     } else if (const auto field = look_up(kNumberFields, name)) {
       comparisons(*field, [this](kv::Compare& compare) { compare.number = json_.number(); });
     } else {
@@ -153,6 +153,16 @@ class TxnReader {
                     "a condition has key or prefix, and exists, value, version, mod_revision or "
                     "create_revision");
     }
+  }
+
+  // A JSON number compares numbers, and a string compares bytes.
+  void value_operand(const BytesName& name, kv::Compare& compare) {
+    if (name.encoded || !json_.at_number()) {
+      compare.value = name.read(json_);
+      return;
+    }
+    compare.field = Field::kValueAsNumber;
+    compare.number = static_cast<std::uint64_t>(json_.signed_number());
   }
 
   // Reads an operand, which asks for equality, or an object such as {"ge":1,"lt":5}.
@@ -214,7 +224,7 @@ class TxnReader {
     } else {
       json_.unknown(name,
                     "an operation is put (with value, lease, ttl, prev), delete (with prev), get, "
-                    "list (with limit), add (with by) or delete_prefix");
+                    "list (with limit), add (with by, lease, ttl) or delete_prefix");
     }
   }
 

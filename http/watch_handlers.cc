@@ -49,6 +49,9 @@ kv::WatchOptions read_watch(Params& params) {
   read_watched_keys(params, watch);
   read_watch_position(params, watch);
   watch.previous = params.flag("prev");
+  watch.initial = params.flag("initial");
+  if (watch.initial && watch.after)
+    params.complain("the parameters initial and after exclude each other");
   if (const auto filter = params.text("filter")) {
     watch.only = *filter == "put" ? kv::Event::Kind::kPut : kv::Event::Kind::kRemove;
     if (*filter != "put" && *filter != "delete")
@@ -73,7 +76,10 @@ bool is_told_in_stream(kv::Errc error, bool resumes) {
 void handle_watch(HandlerContext& context, Call&& call, Responder respond) {
   Params params(call.query, call.fields);
   kv::WatchOptions watch = read_watch(params);
+  // An EventSource hands out each event as it comes, so it must be able to resume behind any.
+  watch.cursor_per_event = call.fields.accepts_events;
   params.no_tags();
+  params.no_body(call.body);
   if (auto complaint = params.complaint())
     return answer_bad_request(call, std::move(*complaint), respond);
   const auto stop = begin_wait(call, respond);

@@ -20,7 +20,7 @@ TEST(Router, Paths_FindTheirRoute) {
   EXPECT_EQ(route("/v1/cluster/partitions/3/leader").endpoint, Endpoint::kLeader);
   for (const char* none :
        {"/", "", "/v1", "/v1/kvx", "/v1/kv%2Fa", "/V1/kv/a", "//v1/kv/a", "/health/", "/v1/txn/",
-        "/v1/locks", "/v1/leases/", "/v1/leases/1/2", "/v1/ring", "/v1/cluster/nodes/",
+        "/v1/lock", "/v1/leases/", "/v1/leases/1/2", "/v1/ring", "/v1/cluster/nodes/",
         "/v1/cluster/nodes/1", "/v1/cluster/nodes/1/2/promote", "/v1/cluster/nodes//promote",
         "/v1/cluster/partitions/leader"}) {
     EXPECT_EQ(route(none).endpoint, Endpoint::kNone) << none;

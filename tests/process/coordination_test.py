@@ -62,8 +62,8 @@ class Contract:
         items = self.ok("GET", "/v1/kv?prefix=@" + query)["items"]
         return {item["key"].removeprefix(self.t): item["value"] for item in items}
 
-    def watch(self, query, last_id=None):
-        return Watch(next(self.turns).http_port, query.replace("@", quote(self.t)), last_id)
+    def watch(self, query, last_id=None, accept=None):
+        return Watch(next(self.turns).http_port, query.replace("@", quote(self.t)), last_id, accept)
 
     def told(self, events):
         return [(event.name, event.data["key"].removeprefix(self.t)) for event in events]
@@ -206,6 +206,88 @@ class Contract:
             with self.subTest(query), self.watch(query, last_id) as watch:
                 self.assertEqual(self.told(watch.changes(1)), [first])
 
+    def test_EventSource_CutInsideATransaction_GetsNoEventTwice(self):
+        query = f"prefix=@&after={self.put('before')}"
+        self.ok("POST", "/v1/txn", {"then": [{"put": "@" + key, "value": ""} for key in "abc"]})
+        last_id, events = None, []
+        for _ in "abc":
+            with self.watch(query, last_id, "text/event-stream") as watch:
+                events += watch.changes(1)
+                last_id = watch.last_id
+        self.assertEqual(self.told(events), [("put", key) for key in "abc"])
+        self.assertEqual([event.data.get("more") for event in events], [True, True, None])
+
+    def test_Initial_GivesTheItems_ThenProgress_ThenChanges(self):
+        self.put("b")
+        self.put("a")
+        with self.watch("prefix=@&initial") as watch:
+            first, second, progress = watch.next(), watch.next(), watch.next()
+            self.assertEqual(self.told([first, second]), [("put", "a"), ("put", "b")])
+            self.assertEqual(progress.name, "progress")
+            self.put("c")
+            self.assertEqual(self.told(watch.changes(1)), [("put", "c")])
+        for last_id, rest in ((first.id, "bc"), (second.id, "c"), (progress.id, "c")):
+            with self.watch("prefix=@&initial", last_id) as watch:
+                self.assertEqual(self.told(watch.changes(len(rest))), [("put", k) for k in rest])
+        with self.watch("key=@a&initial") as watch:
+            self.assertEqual([watch.next().name, watch.next().name], ["put", "progress"])
+        self.refused(400, "bad_request", "GET", "/v1/watch?key=@a&initial&after=1", naming="after")
+
+    def test_Numbers_CompareAsNumbers_AndStringsAsBytes(self):
+        def holds(key, value):
+            return self.ok("POST", "/v1/txn", {"if": [{"key": key, "value": value}]})["succeeded"]
+        self.put("stock", "9")
+        self.put("text", "nine")
+        self.assertEqual([holds("@stock", {"ge": 10}), holds("@stock", {"ge": "10"}),
+                          holds("@stock", 9), holds("@absent", {"gt": -1, "lt": 1})],
+                         [False, True, True, True])
+        self.refused(422, "not_a_number", "POST", "/v1/txn", {"if": [{"key": "@text", "value": 1}]},
+                     naming="if[0]")
+        self.refused(400, "bad_request", "POST", "/v1/txn", {"if": [{"key": "@k", "value": 1.5}]})
+
+    def test_Null_MeansAbsent_AndNoBodyIsIgnored(self):
+        put = {"put": "@k", "value": "v", "ttl": None, "lease": None, "get": None}
+        self.ok("POST", "/v1/txn", {"if": None, "then": [put], "else": None, "fence": None})
+        self.refused(400, "bad_request", "POST", "/v1/txn", {"if": [{"key": "@k", "value": None}]})
+        path = "/v1/leases/" + self.ok("POST", "/v1/leases", {"ttl": 60, "near": None})["id"]
+        self.ok("PUT", path, {"ttl": 60})
+        self.refused(400, "bad_request", "PUT", path, {"ttl": 600}, naming="ttl")
+        self.refused(400, "bad_request", "DELETE", "/v1/kv?prefix=@", {"limit": 1}, naming="body")
+        self.assertEqual(self.values(), {"k": "v"})
+
+    def test_Ttl_IsShownOnEveryNode(self):
+        revision = self.ok("POST", "/v1/txn",
+                           {"then": [{"add": "@hits", "by": 1, "ttl": 60}]})["revision"]
+        for _ in self.cluster.nodes:
+            item = self.ok("GET", "/v1/kv/@hits")
+            self.assertTrue(0 < item["ttl"] <= 60 and "lease" not in item, item)
+        for _ in self.cluster.nodes:
+            self.assertLessEqual(self.ok("GET", "/v1/kv?prefix=@")["items"][0]["ttl"], 60)
+        self.put("hits")
+        self.assertNotIn("ttl", self.ok("GET", "/v1/kv/@hits"))
+        self.assertEqual(self.ok("GET", f"/v1/kv/@hits?revision={revision}")["ttl"], 60)
+
+    def test_Holders_AreListed(self):
+        lease = self.ok("POST", "/v1/leases", {"ttl": 60})["id"]
+        for name in "ab":
+            self.ok("PUT", f"/v1/locks/@{name}?ttl=60", "me")
+        for _ in self.cluster.nodes:
+            self.assertIn(lease, [one["id"] for one in self.ok("GET", "/v1/leases")["leases"]])
+        first = self.ok("GET", "/v1/locks?prefix=@&limit=1")
+        rest = self.ok("GET", "/v1/locks?prefix=@&cursor=" + first["next"])
+        self.assertEqual([(one["name"], one["value"]) for one in first["locks"] + rest["locks"]],
+                         [(self.t + "a", "me"), (self.t + "b", "me")])
+        self.assertIsNone(rest["next"])
+        self.refused(400, "bad_request", "GET", "/v1/leases?cursor=AAAA", naming="cursor")
+
+    def test_Refusals_NameTheirBound(self):
+        self.ok("PUT", "/v1/quotas?prefix=@", {"keys_max": 1})
+        self.put("a")
+        self.refused(507, "quota_exceeded", "PUT", "/v1/kv/@b", "v",
+                     naming=f'"{self.t}" would hold more than its quota of 1 keys')
+        self.refused(413, "too_large", "PUT", "/v1/kv/@a", naming="1048576",
+                     Content_Length="2000000")
+
     def test_BadWatch_IsRefusedBeforeTheStream(self):
         self.refused(400, "bad_request", "GET", f"/v1/watch?key=@k&after={FUTURE}")
         self.refused(400, "bad_request", "GET", "/v1/watch?key=@k", Last_Event_ID="AAAA")
@@ -336,6 +418,16 @@ class SeveralPartitions(Contract, unittest.TestCase):
         codes = {self.ask("PUT", f"/v1/kv/leased/{i}?lease={lease}", "").json().get("code")
                  for i in range(60)}
         self.assertEqual(codes, {None, "cross_partition"})
+
+
+class Crowded(unittest.TestCase):
+    def test_Watch_ThatResumes_IsToldOfTheRefusalInTheStream(self):
+        with Cluster(1, ["--watchers-max", "1"]) as cluster:
+            node = cluster.nodes[0]
+            with Watch(node.http_port, "key=k") as first:
+                self.assertEqual(node.ask("GET", "/v1/watch?key=k").status, 429)
+                with Watch(node.http_port, "key=k", first.next().id) as resumed:
+                    self.assertEqual([resumed.next().data, resumed.next()], ["overloaded", None])
 
 
 class Stopping(unittest.TestCase):

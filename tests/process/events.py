@@ -11,11 +11,12 @@ Event = collections.namedtuple("Event", "name data id")
 class Watch:
     """One stream. `last_id` is what a reconnect sends as Last-Event-ID."""
 
-    def __init__(self, port, query, last_id=None):
+    def __init__(self, port, query, last_id=None, accept=None):
         self.connection = http.client.HTTPConnection("127.0.0.1", port,
                                                      timeout=5 * SLACK * PATIENCE)
+        fields = {"Last-Event-ID": last_id, "Accept": accept}
         self.connection.request("GET", "/v1/watch?" + query,
-                                headers={"Last-Event-ID": last_id} if last_id else {})
+                                headers={name: text for name, text in fields.items() if text})
         self.answer = self.connection.getresponse()
         assert self.answer.status == 200, self.answer.read()
         assert self.answer.headers["Content-Type"] == "text/event-stream"
