@@ -68,6 +68,7 @@ struct Verb {
 [[nodiscard]] Verb watch_verb();
 [[nodiscard]] Verb lease_verb();
 [[nodiscard]] Verb lock_verb();
+[[nodiscard]] Verb locks_verb();
 [[nodiscard]] Verb du_verb();
 [[nodiscard]] Verb quota_verb();
 [[nodiscard]] Verb cert_verb();

@@ -28,6 +28,7 @@ struct Version {
   std::string key, value;
   std::uint64_t revision = 0;
   bool leased = false;
+  bool has_ttl = false;
 };
 
 /// Reads the keys below a prefix in order, one page in memory at a time.
@@ -45,7 +46,7 @@ class Listing {
     if (at_ == page_.size() || !page_[at_].is_object()) return kDone;
     const auto& item = page_[at_++].get_object();
     current = {json_bytes(item, "key").value_or(""), json_bytes(item, "value").value_or(""),
-               json_number(item, "mod_revision"), item.contains("lease")};
+               json_number(item, "mod_revision"), item.contains("lease"), item.contains("ttl")};
     return kDone;
   }
 
@@ -60,6 +61,10 @@ class Listing {
     HttpResponse response;
     if (int status = exchange(context_, {"GET", target.text(), {}, ""}, response)) return status;
     const auto answer = json_object(response.body);
+    if (json_text(answer, "filtered") == "true")
+      return fail(kRefused,
+                  "forbidden: your rights hide a part of this prefix, so undo cannot see all that "
+                  "has changed; name a prefix that you may read, or ask an administrator");
     // "Ten minutes ago" moves on, so later pages name the revision of the first.
     if (moment_.first == "at") moment_ = {"revision", json_text(answer, "revision")};
     page_ = json_array(answer, "items");
@@ -81,10 +86,16 @@ struct Difference {
   std::optional<Version> now, then;
 
   [[nodiscard]] const std::string& key() const { return now ? now->key : then->key; }
-  /// An item that had a lease is not brought back, since it would then never end.
-  [[nodiscard]] bool skipped() const { return then && then->leased; }
+  /// A key of a lease belongs to whoever keeps that alive, and one that came back would never end.
+  [[nodiscard]] bool leased() const { return (then && then->leased) || (now && now->leased); }
+  /// A key that was permanent then is made so again, whatever ttl it has got since.
+  [[nodiscard]] bool timed() const { return then ? then->has_ttl : now->has_ttl; }
+  [[nodiscard]] bool skipped() const { return leased() || timed(); }
+  [[nodiscard]] bool differs() const {
+    return !then || !now || then->value != now->value || (now->has_ttl && !skipped());
+  }
   [[nodiscard]] const char* action() const {
-    if (skipped()) return "skip (leased)";
+    if (skipped()) return leased() ? "skip (leased)" : "skip (ttl)";
     return !then ? "delete" : now ? "revert" : "restore";
   }
 };
@@ -111,8 +122,7 @@ int find_differences(const Context& context, std::vector<Difference>& found) {
       next.now = present.current;
     if (int status = next.then ? past.advance() : kDone) return status;
     if (int status = next.now ? present.advance() : kDone) return status;
-    if (!next.then || !next.now || next.then->value != next.now->value)
-      found.push_back(std::move(next));
+    if (next.differs()) found.push_back(std::move(next));
   }
   return kDone;
 }
@@ -209,6 +219,16 @@ int show_differences(const Context& context, const std::vector<Difference>& diff
   return show(boost::json::serialize(all) + "\n");
 }
 
+/// Without history, only a moment after which nothing has changed can still be read.
+int warn_if_history_is_off(const Context& context) {
+  HttpResponse response;
+  if (int status = exchange(context, {"GET", "/v1/history", {}, ""}, response)) return status;
+  if (json_text(json_object(response.body), "window") == "0")
+    say("history is off, so no change can be undone; `kvctl history 10m` keeps changes from now "
+        "on");
+  return kDone;
+}
+
 int undo(const Context& context) {
   if (!context.settings.given("to"))
     return fail(kUsage, "undo needs --to: a time ago such as 10m, a date and time, or a revision");
@@ -216,10 +236,15 @@ int undo(const Context& context) {
     return fail(kUsage, "an empty prefix means every key there is; add --all if so");
   std::vector<Difference> differences;
   std::vector<Step> steps;
+  if (int status = warn_if_history_is_off(context)) return status;
   if (int status = find_differences(context, differences)) return status;
   if (int status = plan_steps(context, differences, steps)) return status;
   if (int status = show_differences(context, differences, steps.size())) return status;
-  if (steps.empty()) say("there is nothing to undo");
+  if (const auto skipped = std::ranges::count_if(differences, &Difference::skipped); skipped > 0)
+    say("keys that are skipped because they have or had a lease or a ttl: " +
+        std::to_string(skipped));
+  if (steps.empty())
+    say(differences.empty() ? "there is nothing to undo" : "nothing else has changed");
   if (steps.size() > 1)
     say("this takes " + std::to_string(steps.size()) +
         " transactions: each is atomic, but readers can see the state between them");

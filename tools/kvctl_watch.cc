@@ -62,11 +62,14 @@ class WatchFollower {
   }
 
  private:
-  /// A revision's events are told once its last one has come, so a reconnect repeats none.
+  /// An event is told once an id has come that resumes behind it, so a reconnect repeats none.
   bool take(std::string_view bytes) {
-    if (!std::exchange(connected_, true)) say("watching at " + context_.client.current().url());
     stream_.feed(bytes);
     while (std::optional<StreamEvent> event = stream_.next()) {
+      // A stream that has only a comment is a refusal.
+      if (!event->name.empty() && !std::exchange(connected_, true))
+        say("watching at " + context_.client.current().url());
+      if (event->name == "progress") note_progress(*event);
       if (event->name == "compacted") {
         status_ = fail(kRefused,
                        "compacted: those events are no longer kept; read the keys anew, and watch "
@@ -84,6 +87,11 @@ class WatchFollower {
       }
     }
     return true;
+  }
+
+  void note_progress(const StreamEvent& event) {
+    if (json_text(json_object(event.data), "filtered") == "true" && !std::exchange(warned_, true))
+      say("your rights hide a part of the watched keys, whose changes are left out");
   }
 
   int tell(const StreamEvent& event) const {
@@ -129,6 +137,7 @@ class WatchFollower {
   std::vector<StreamEvent> unfinished_;
   std::string cursor_;
   bool connected_ = false;
+  bool warned_ = false;  // of a filter
   std::optional<int> status_;
 };
 
@@ -138,7 +147,8 @@ int follow_watch(const Context& context) {
   target.with(settings.on("key") ? "key" : "prefix", context.arguments[0]);
   for (const char* name : {"after", "filter"})
     if (settings.given(name)) target.with(name, settings.text(name));
-  if (settings.on("prev")) target.with_flag("prev");
+  for (const char* name : {"prev", "initial"})
+    if (settings.on(name)) target.with_flag(name);
   if (settings.on("latest")) target.with("mode", "latest");
   return WatchFollower(context).follow(target.text());
 }
@@ -155,6 +165,7 @@ Verb watch_verb() {
           1,
           {switch_flag("key", "watch this very key, not all that begin so"),
            text_flag("after", "REV", "begin behind this revision; 0: with the oldest kept"),
+           switch_flag("initial", "begin with the present items, as puts"),
            text_flag("filter", "put|delete", "only events of this kind"),
            switch_flag("prev", "show the value before as well"),
            switch_flag("latest", "leave out what has been replaced when it would be read"),

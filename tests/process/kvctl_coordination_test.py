@@ -122,6 +122,40 @@ class OnePartition(Verbs):
         self.kvctl("undo", "u/", "--to", "1h", status=1)
         self.assertIn("oldest revision", self.said)
 
+    def test_undo_skips_and_names_keys_with_a_ttl_or_a_lease(self):
+        self.await_history()
+        self.put("s/permanent", "same")
+        then = self.put("s/expired", "x", "--ttl", "1s")
+        lease = self.kvctl("lease", "grant", "1m", "--output", "raw").strip()
+        self.put("s/leased", "up", "--lease", lease)
+        self.put("s/permanent", "same", "--ttl", "1h")
+        wait_until(lambda: "s/expired" not in self.items("s/"), 10, "the key has expired")
+        self.assertEqual(self.kvctl("undo", "s/", "--to", then, "--output", "raw"),
+                         "skip (ttl)\ts/expired\nskip (leased)\ts/leased\nrevert\ts/permanent\n")
+        self.assertEqual(self.items("s/"), {"s/leased": "up", "s/permanent": "same"})
+
+    def test_keep_alive_says_that_it_ends_and_forever_goes_on(self):
+        lease = self.kvctl("lease", "grant", "3s", "--output", "raw").strip()
+        keeper = self.start("lease", "keep-alive", lease, "--forever")
+        self.kvctl("lease", "keep-alive", lease)
+        self.assertIn("--forever", self.said)
+        self.put("k/clock", "", "--ttl", "4s")
+        wait_until(lambda: not self.items("k/"), 20, "more than the lease's ttl has passed")
+        self.assertIn(lease, self.kvctl("lease", "list", "--output", "raw").split())
+        self.kvctl("lease", "revoke", lease)
+        self.assertIn("lease_not_found", keeper.communicate(timeout=PATIENCE_SECONDS)[1])
+        self.assertEqual(keeper.returncode, 1)
+
+    def test_locks_lists_the_holders(self):
+        listed = self.kvctl("lock", "held/a", "--", "kvctl", "locks", "held/", "--output", "raw")
+        self.assertEqual(listed, "held/a\n")
+        self.assertEqual(self.kvctl("locks", "held/", "--output", "raw"), "")
+
+    def test_watch_begins_with_the_present_items(self):
+        self.put("i/a", "1")
+        self.assertEqual(self.kvctl("watch", "i/", "--initial", "--count", "1", "--output", "raw"),
+                         "put\ti/a\t1\n")
+
     def test_du_sums_by_prefix(self):
         self.kvctl("txn", "put d/x/1 12345", "put d/x/2 12345", "put d/y/1 1")
         self.assertEqual(self.kvctl("du", "d/", "--output", "raw"), "3\t26\n")
@@ -340,6 +374,8 @@ class SeveralPartitions(Verbs):
         self.assertRegex(self.said, r"^this takes [2-4] transactions")
         self.assertEqual(self.items("m/"), dict.fromkeys(keys, "old"))
         self.assertEqual(self.kvctl("history", "off", "--output", "raw"), "off\n")
+        self.kvctl("undo", "m/", "--to", str(then), status=1)
+        self.assertIn("history is off", self.said)
 
 
 if __name__ == "__main__":
