@@ -21,8 +21,13 @@ class TxnModel {
  public:
   Result<TxnResult> apply(const Txn& txn, Revision revision) {
     TxnResult result;
-    result.succeeded =
-        std::ranges::all_of(txn.conditions, [&](const Compare& c) { return holds(c); });
+    bool met_text = false;
+    const auto failed =
+        std::ranges::find_if(txn.conditions, [&](const Compare& c) { return !holds(c, met_text); });
+    if (met_text)
+      return Error(Errc::kNotANumber,
+                   member_name("if", static_cast<std::size_t>(failed - txn.conditions.begin())));
+    result.succeeded = failed == txn.conditions.end();
     const auto before = items;
     for (const TxnOp& op : result.succeeded ? txn.then : txn.otherwise) {
       TxnOpResult one{.kind = op.kind};
@@ -45,7 +50,7 @@ class TxnModel {
     return outcomes[static_cast<int>(relation)];
   }
 
-  bool holds(const Compare& c) const {
+  bool holds(const Compare& c, bool& met_text) const {
     std::vector<Item> found;
     for (const auto& [key, item] : items) {
       const bool in_scope[] = {key == c.key, key.starts_with(c.key),
@@ -56,10 +61,15 @@ class TxnModel {
       return related<std::uint64_t>(found.size(), c.relation, c.number);
     if (c.scope == Compare::Scope::kKey && found.empty()) {
       if (c.field == Compare::Field::kValue) return c.relation == Compare::Relation::kNotEqual;
-      found.emplace_back();
+      found.push_back({.value = "0"});
     }
     return std::ranges::all_of(found, [&](const Item& item) {
       if (c.field == Compare::Field::kValue) return related(item.value, c.relation, c.value);
+      if (c.field == Compare::Field::kValueAsNumber) {
+        met_text = item.value == "text";
+        return !met_text && related<std::int64_t>(std::stoll(item.value), c.relation,
+                                                  static_cast<std::int64_t>(c.number));
+      }
       const std::uint64_t numbers[] = {0, 0, item.version, item.mod_revision, item.create_revision};
       return related(numbers[static_cast<int>(c.field)], c.relation, c.number);
     });
