@@ -28,6 +28,7 @@ Image golden_node(const std::string& name = "node") {
   Image image;
   image.directories = {"node", "node/engine", "node/wal"};
   const fs::path root = fs::path(CAIRN_GOLDEN) / name;
+  if (fs::exists(root / "events")) image.directories.insert(image.directories.end(), "node/events");
   for (const auto& entry : fs::recursive_directory_iterator(root)) {
     if (!entry.is_regular_file()) continue;
     image.files["node/" + fs::relative(entry.path(), root).generic_string()] = file(entry.path());
