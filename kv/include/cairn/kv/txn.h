@@ -60,6 +60,9 @@ struct Compare {
   /// The key's value, as a decimal number, is in this relation to `number`.
   [[nodiscard]] static Compare value_as_number(std::string key, Relation relation,
                                                std::int64_t number);
+  /// A fraction would be cut off.
+  template <std::floating_point Fraction>
+  static Compare value_as_number(std::string key, Relation relation, Fraction number) = delete;
   /// The key has this mod revision; 0 means that it does not exist.
   [[nodiscard]] static Compare revision_is(std::string key, Revision revision);
 };
