@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "kv/engine/digest.h"
+#include "kv/engine/history_records.h"
 #include "kv/engine/keyspace.h"
 #include "kv/engine/snapshot.h"
 #include "kv/engine/snapshot_chunk.h"
@@ -109,6 +110,13 @@ EngineResult<FeatureLevel> level_needed(const Database& database, const Moment& 
     seek(timed);
     if (auto done = cursor.status(); !done) return done.error();
     if (cursor.valid() && space() == timed) needed = std::max(needed, kFifthLevel);
+  }
+  // An old item in a block of the history may record a ttl, also after its key has ended.
+  if (record.level >= kFifthLevel) {
+    const std::string blocks = static_cast<char>(Space::kOldItem) + std::string(kBlockKeyPrefix);
+    cursor.seek(blocks);
+    if (auto done = cursor.status(); !done) return done.error();
+    if (cursor.valid() && cursor.key().starts_with(blocks)) needed = std::max(needed, kFifthLevel);
   }
   for (seek(Space::kSessionAnswer); cursor.valid() && space() == Space::kSessionAnswer;
        cursor.next())

@@ -82,7 +82,7 @@ EngineResult<std::optional<std::string>> walk_records(const FrozenGroup& group,
   constexpr std::size_t kLookedAtBytesMax = 1u << 20;
   Cursor cursor(group.database, group.prefix(Record::kSpace), group.moment, false,
                 Cursor::Begin::kNowhere);
-  std::optional<std::string> last;
+  std::optional<std::string> last, last_taken;
   std::size_t bytes = 0;
   for (cursor.seek(after.empty() ? prefix : key_after(after));
        cursor.valid() && cursor.key().starts_with(prefix); cursor.next()) {
@@ -91,8 +91,10 @@ EngineResult<std::optional<std::string>> walk_records(const FrozenGroup& group,
     if (!decode_record(cursor.value(), record)) return group.database.corrupt();
     record.word = StateHash::record_word(Record::kSpace, cursor.key(), cursor.value());
     if (wants(record)) {
-      if (limit-- == 0) return last;
+      // The cursor of a full page must not give away a record that the caller may not see.
+      if (limit-- == 0) return last_taken ? last_taken : last;
       take(cursor.key(), record);
+      last_taken = cursor.key();
     }
     bytes += cursor.key().size() + cursor.value().size();
     last = cursor.key();

@@ -62,7 +62,7 @@ TEST(BackupAtLevel3, CarriesEveryTable) {
   ASSERT_TRUE(old.up() && old.at_level());
   const Furnished furnished(old);
   const std::string backup = take_backup(old, 1).value();
-  EXPECT_EQ(backup[kVersionOffset], kAccessLevel);  // its history is in blocks
+  EXPECT_EQ(backup[kVersionOffset], kFifthLevel);  // its old items may record a ttl
 
   Story fresh(Story::newest(2, 1));
   restore_alone(fresh, backup);
