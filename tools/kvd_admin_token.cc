@@ -69,20 +69,26 @@ kv::Result<void> write_token_file(const std::string& file, const Make& make) {
 }
 
 TokenNews make_admin_token(kv::Store& store, const std::string& file, const std::string& more) {
-  const auto written = write_token_file(file, [&store]() -> kv::Result<kv::Secret> {
+  std::size_t earlier_tokens = 0;
+  const auto written = write_token_file(file, [&]() -> kv::Result<kv::Secret> {
     const auto state = store.auth({.action = kv::AuthRequest::Action::kRestoreAdmin});
     if (!state) return state.error();
+    earlier_tokens = state->tokens.size() - 1;
     return state->secret;
   });
   if (!written) return written.error();
-  return token_news(kv::LogLine::Level::kInfo, "an administrator's token is in " + file + more);
+  const std::string news = "an administrator's token is in " + file + more;
+  if (earlier_tokens == 0) return token_news(kv::LogLine::Level::kInfo, news);
+  return token_news(kv::LogLine::Level::kWarning,
+                    news + "; tokens that anybody could make while access control was off are " +
+                        "now in force: " + std::to_string(earlier_tokens) +
+                        "; check them with kvctl auth token list");
 }
 
 /// `auth disable` revokes all tokens, among them the first administrator's.
 bool was_turned_off(const kv::AuthState& state) {
-  return std::ranges::any_of(state.tokens, [](const kv::TokenInfo& token) {
-    return token.revoked && (token.user == kv::kAdminName || token.user.empty());
-  });
+  return std::ranges::all_of(state.tokens, &kv::TokenInfo::revoked) &&
+         std::ranges::count(state.tokens, kv::kAdminName, &kv::TokenInfo::user) > 0;
 }
 
 }  // namespace

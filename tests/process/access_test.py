@@ -300,6 +300,27 @@ class Access(unittest.TestCase):
             self.assertEqual(node.process.poll(), 1)
             self.assertIn("holds no token", node.log_text())
 
+    def test_tokens_made_before_neither_keep_a_cluster_open_nor_come_into_force_in_silence(self):
+        with Cluster(size=1) as other:
+            def initialised():
+                return other.nodes[0].ask("POST", "/v1/auth/init").json().get("token")
+            foreign = wait_until(initialised, 10, "another cluster's token")
+        with Cluster(size=1) as cluster:
+            node = cluster.nodes[0]
+            for user in ("eve", "gone"):
+                wait_until(lambda: node.ask("PUT", f"/v1/auth/users/{user}", '{"roles":[]}')
+                           .status == 200, 10, "a user")
+                made = node.ask("POST", "/v1/auth/tokens", f'{{"user":"{user}"}}')
+                self.assertEqual(made.status, 200)
+            self.assertEqual(node.ask("DELETE", "/v1/auth/users/gone").status, 200)
+            file = pathlib.Path(cluster.dir, "admin.token")
+            file.write_text(foreign)
+            cluster.flags += ["--admin-token-to", str(file)]
+            node.stop()
+            node.start()
+            wait_until(lambda: "are now in force: 1;" in node.log_text(), 10, "a warning")
+            self.assertEqual(node.put("k", b"v").status, 401)
+
     def expect_guarded(self, node):
         wait_until(lambda: status_at(node, "/v1/node") == 401, 20, "it asks for a token")
         self.assertEqual(status_at(node, "/metrics"), 401)
