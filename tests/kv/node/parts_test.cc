@@ -151,7 +151,7 @@ TEST_F(Parts, AForwardedTableCommandRaisesTheLevelAndIsApplied) {
   pass();
   ASSERT_TRUE(written.result) << written.result.error().message();
   EXPECT_EQ(written.result->error, Errc::kBadRequest) << "no table takes it";
-  EXPECT_EQ(node(1).levels.reached(), kRevisionSetsLevel);
+  EXPECT_EQ(node(1).levels.reached(), kNewestLevel);
 }
 
 TEST_F(Parts, AnAdminCallFindsTheLeaderAndItsTransferIsReported) {

@@ -107,7 +107,7 @@ TEST(Consistency, EveryNodeSaysHowItServedAGetAndAList) {
       SCOPED_TRACE("node " + std::to_string(id) + ", level " + std::to_string(int(level)));
       for (const NodeId any : story.world.running()) ASSERT_EQ(story.get(any, "k"), "v");
       warm(story, leader);
-      const ReadOptions options = ReadStory::at(level, seconds{2});
+      const ReadOptions options = ReadStory::at(level, seconds{level == kBounded ? 2 : 0});
       const Served get = story.finish(story.world.get(id, "k", options)).value().served;
       const Served list = story.finish(story.world.scan(id, {.read = options})).value().served;
       for (const Served& served : {get, list}) {
