@@ -229,6 +229,16 @@ int warn_if_history_is_off(const Context& context) {
   return kDone;
 }
 
+/// Items record their ttl from feature level 5 on.
+int warn_if_ttls_are_unknown(const Context& context) {
+  HttpResponse response;
+  if (int status = exchange(context, {"GET", "/v1/node", {}, ""}, response)) return status;
+  if (json_number(json_object(response.body), "feature_level") < 5)
+    say("the cluster is below feature level 5, so undo cannot tell which keys had a ttl: one that "
+        "it brings back stays for ever");
+  return kDone;
+}
+
 int undo(const Context& context) {
   if (!context.settings.given("to"))
     return fail(kUsage, "undo needs --to: a time ago such as 10m, a date and time, or a revision");
@@ -237,6 +247,7 @@ int undo(const Context& context) {
   std::vector<Difference> differences;
   std::vector<Step> steps;
   if (int status = warn_if_history_is_off(context)) return status;
+  if (int status = warn_if_ttls_are_unknown(context)) return status;
   if (int status = find_differences(context, differences)) return status;
   if (int status = plan_steps(context, differences, steps)) return status;
   if (int status = show_differences(context, differences, steps.size())) return status;

@@ -90,6 +90,12 @@ class Held(unittest.TestCase):
             cluster.flags = list(HOLD)
             self.assertIn("a level cannot be lowered", refused_start(node))
 
+    def test_undo_warns_while_items_do_not_record_their_ttl(self):
+        with Cluster(size=1, flags=["--feature-level", "4", "--history", "10m"]) as cluster:
+            wait_until(lambda: levels(cluster) == {4}, 30, "level 4")
+            said = cluster.kvctl("undo", "a/", "--to", "0s", "--dry-run")[2]
+            self.assertIn("cannot tell which keys had a ttl", said)
+
     def test_a_backup_of_plain_items_needs_only_level_1(self):
         restore_through_level_1(self, os.path.join(BIN, "kvctl"))
 
