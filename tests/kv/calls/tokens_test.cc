@@ -196,7 +196,7 @@ TEST_F(Tokens, Context_ThatIsDestroyedFirst_TakesItsCallsWithIt) {
     asio::co_spawn(*context, wait_for_events(*kv, watch, waits), asio::detached);
     async_lock(*kv, "name", asio::bind_executor(asio::make_strand(*context), never));
     async_sleep(*kv, 1h, asio::bind_executor(*context, never));
-    while (!waits) context->run_one();
+    while (!waits && !context->stopped()) context->run_one();
     ASSERT_TRUE(eventually(*kv, [&] { return waiting() == 1; }));
     context.reset();
 

@@ -112,11 +112,10 @@ boost::asio::execution_context* context_of(const Executor& executor) {
   if constexpr (std::same_as<Executor, asio::any_io_executor>) {
     if (executor == asio::any_io_executor(asio::system_executor())) return nullptr;
   }
-  if constexpr (std::same_as<Executor, asio::system_executor>) {
-    return nullptr;
-  } else if constexpr (requires(asio::execution_context * context) {
-                         context = &asio::query(executor, asio::execution::context);
-                       }) {
+  constexpr bool kNamesContext = requires(asio::execution_context * context) {
+    context = &asio::query(executor, asio::execution::context);
+  };
+  if constexpr (kNamesContext && !std::same_as<Executor, asio::system_executor>) {
     return &asio::query(executor, asio::execution::context);
   } else if constexpr (!asio::execution::is_executor<Executor>::value) {
     return &executor.context();
