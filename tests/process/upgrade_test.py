@@ -204,7 +204,7 @@ class Upgrade:
 
         self.assertEqual(node.stop(), 0)
         node.old = True
-        self.assertIn(f"the database has format {NEWEST}", refused_start(node))
+        self.assertRegex(refused_start(node), f"database (has format|is at feature level) {NEWEST}")
 
         shutil.rmtree(node.data_dir)
         seen = len(node.log_text())
