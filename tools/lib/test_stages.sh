@@ -129,7 +129,11 @@ start_asan_build() {
   fi
 }
 asan_build() { build_preset asan; }
-asan_unit() { CAIRN_SEEDS_PERCENT=20 run_tests asan -LE "$other_labels"; }
+# These four take a third of the time, and mostly test the simulator and the lab themselves.
+asan_unit() {
+  CAIRN_SEEDS_PERCENT=20 run_tests asan -LE "$other_labels" \
+    -E '^(kv_sim_run_test|lab_test|kvsim_regressions|kvsim_membership)$'
+}
 same_hash() { python3 -B tests/sim/same_hash.py build/{release,asan}/bin/kvsim; }
 
 # --- The tier "full" ---
@@ -154,7 +158,7 @@ alone() {
     with_huge_pages python3 -B tools/lib/clang_syntax.py build/release "$jobs" --all
 }
 lint_all() { run_linters "$jobs" --all; }
-asan_all_seeds() { run_tests asan -L simulated; }
+asan_all_seeds() { run_tests asan -LE "$other_labels"; }
 asan_process() { run_tests asan -L 'process|foreign'; }
 tsan_build() { build_preset tsan; }
 # A simulated cluster is one thread: nothing there for ThreadSanitizer.
