@@ -61,11 +61,12 @@ def undefined_in(archive):
 
 
 def users_of_stop_tokens(archive):
-    """A std::stop_token asks for its thread's id only to compare it with itself, on one thread."""
+    """A std::stop_token asks for its thread's id only to compare it with itself, on one thread.
+    Where all of it is inlined, only the wait of a stop callback's destructor is left to see."""
     listed = subprocess.run(["nm", "-C", "-A", str(archive)], check=True, capture_output=True,
                             text=True).stdout
     return {line.split(":")[1].removesuffix(".o") for line in listed.splitlines()
-            if "std::stop_" in line}
+            if "std::stop_" in line or "std::__detail::__wait_impl" in line}
 
 
 def findings_in(library, archive):
