@@ -24,6 +24,10 @@ class PeerRequests final : public PeerCalls {
   PeerRequests(NodeRuntime& runtime, Ticker& ticker, PeerLinks& links)
       : runtime_(runtime), ticker_(ticker), links_(links) {}
 
+  /// Makes the request ids of this boot differ from those of every other one. A peer replies on
+  /// whichever connection it has by then, so a reply to an earlier boot can arrive in this one.
+  void begin_boot(std::uint64_t nonce) { last_request_ = nonce / 2; }
+
   bool try_request(NodeNumber to, net::Channel channel, RequestKind kind, std::string body,
                    Micros deadline, Replied done) override;
   bool send_bulk(raft::NodeId member, const net::PeerMessage& message) override {

@@ -89,6 +89,7 @@ Result<void> open_directory(NodeParts& parts) {
     identified = parts.directory.open_identity();
   }
   if (!identified) return identified;
+  parts.requests.begin_boot(parts.directory.identity().nonce());
   if (parts.directory.identity().founded()) return open_founded(parts);
   if (auto recalled = parts.joining.recall_former_life(); !recalled) return recalled;
   if (!parts.runtime.options().cluster.empty() || parts.joining.returns()) return {};

@@ -231,5 +231,41 @@ TEST(SimCrash, FailedSync_FencesTheNode_AndTheOthersGoOn) {
   }
 }
 
+TEST(SimCrash, LateReplyToANodesEarlierBoot_DoesNotAnswerARequestOfItsNextBoot) {
+  for (const std::uint64_t seed : seeds(3)) {
+    Story story(seed, 4, [](Options& options) {
+      options.partitions = 1;
+      options.election_timeout = seconds{2};
+    });
+    World& world = story.world;
+    ASSERT_TRUE(story.up());
+    const NodeId leader = story.leader_up();
+    ASSERT_TRUE(story.put(leader, "earlier", "value of earlier"));
+    ASSERT_TRUE(story.put(leader, "later", "value of later"));
+    NodeId asker = 0;  // It has no replica of the partition, so it forwards its reads.
+    for (const NodeId id : world.running())
+      if (!world.state_of(id, 1)) asker = id;
+    ASSERT_NE(asker, 0u);
+    ASSERT_EQ(story.get(asker, "earlier"), "value of earlier");
+
+    // The leader holds all reads until a follower confirms them.
+    for (const NodeId id : world.running())
+      if (id != leader && id != asker) world.pause(id, milliseconds{800});
+    for (int i = 0; i < 50; ++i) (void)world.get(asker, "earlier");
+    world.run_for(milliseconds{20});
+    world.crash(asker, CrashKind::kProcess);
+    ASSERT_TRUE(world.start(asker));
+    world.run_for(milliseconds{500});
+    std::vector<CallPtr<ReadResult>> reads(50);
+    for (auto& read : reads) read = world.get(asker, "later");
+
+    for (const auto& read : reads) {
+      const Result<ReadResult> result = story.finish(read);
+      ASSERT_TRUE(result) << result.error().message();
+      ASSERT_EQ(result->item.value_or(Item{}).value, "value of later");
+    }
+  }
+}
+
 }  // namespace
 }  // namespace cairn::kv::sim
