@@ -79,13 +79,14 @@ Result<std::uint64_t> Backups::begin(const net::FoundingRecord& cluster, std::ui
     return e;
   }
   auto job = std::make_shared<Job>();
-  job->handle = ++last_;
   job->header.cluster = cluster.cluster_id;
   job->header.partitions = cluster.partitions;
   job->header.hash_id = cluster.hash_id;
   job->header.hash_seed = cluster.hash_seed;
   job->header.wall_ms = wall_ms;
   job->header.id = runtime_.random();
+  // A caller may still hold a handle from before the node was opened anew, so it is not counted.
+  job->handle = job->header.id;
   job->used = runtime_.now();
   jobs_.emplace(job->handle, job);
   return job->handle;

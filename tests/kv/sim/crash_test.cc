@@ -267,5 +267,29 @@ TEST(SimCrash, LateReplyToANodesEarlierBoot_DoesNotAnswerARequestOfItsNextBoot) 
   }
 }
 
+// A stream of Store::async_backup keeps its handle while a damaged node is opened anew.
+TEST(SimCrash, BackupHandleOfAnEarlierBoot_TakesNoPieceOfALaterBackup) {
+  Story story(1, 1);
+  const auto begin_backup = [&] {
+    return story.finish(story.world.call<std::uint64_t>(
+        1, [](Node& node, Callback<std::uint64_t> done) { node.backup(std::move(done)); }));
+  };
+  const auto next_piece = [&](std::uint64_t handle) {
+    using Piece = std::optional<std::string>;
+    return story.finish(story.world.call<Piece>(1, [handle](Node& node, Callback<Piece> done) {
+      node.backup_next(handle, std::move(done));
+    }));
+  };
+  ASSERT_TRUE(story.up());
+  const Result<std::uint64_t> earlier = begin_backup();
+  story.world.crash(1, CrashKind::kProcess);
+  ASSERT_TRUE(story.up());
+  const Result<std::uint64_t> later = begin_backup();
+  ASSERT_TRUE(earlier && later);
+
+  EXPECT_FALSE(next_piece(*earlier));
+  EXPECT_TRUE(next_piece(*later));
+}
+
 }  // namespace
 }  // namespace cairn::kv::sim
