@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "kv/cluster/identity/identity.h"
 #include "kv/cluster/placement/member.h"
 #include "kv/sim/nemesis.h"
 
@@ -39,6 +40,23 @@ std::uint64_t batches_of(Node& node) {
 raft::NodeId member_at(Node& node) {
   const auto groups = node.groups();
   return groups.empty() ? 0 : groups.front().member;
+}
+
+/// Returns 0 if the directory has no identity that can be read.
+std::uint64_t incarnation_in(const wal::MemoryFileSystem::Image& image, const std::string& dir) {
+  wal::MemoryFileSystem copy;
+  copy.load(image);
+  const Result<Identity> identity = Identity::look(copy, dir);
+  return identity ? identity->incarnation() : 0;
+}
+
+/// Whether the node has begun another directory between the two images. Its files may equal the old
+/// ones in places, but damage to them would be booked to the member that the node was, and taken
+/// for repaired as soon as the node is back.
+bool is_new_directory(const wal::MemoryFileSystem::Image& then,
+                      const wal::MemoryFileSystem::Image& now, const std::string& dir) {
+  const std::uint64_t incarnation = incarnation_in(now, dir);
+  return incarnation != 0 && incarnation != incarnation_in(then, dir);
 }
 
 }  // namespace
@@ -185,6 +203,7 @@ bool Nemesis::rot(NodeId node, Fault fault, raft::Random& random) {
   const std::size_t sector = offset / kSector * kSector;
   const std::string_view here = std::string_view(bytes).substr(sector, kSector);
   if (is_zero(here) || here != std::string_view(before).substr(sector, kSector)) return false;
+  if (is_new_directory(old->second.image, now, world_.options_of(node).data_dir)) return false;
   damaged_.insert(node);
   // As which it is damaged: it may have come back from earlier damage a moment ago.
   raft::NodeId was = old->second.member;
