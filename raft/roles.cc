@@ -56,6 +56,8 @@ void Core::Impl::become_follower(Term term, NodeId leader) {
   uncommitted_.clear();
   uncommitted_bytes_ = 0;
   feed_due_ = false;
+  // The host sends a snapshot in the term that it finds, and the receiver follows the sender.
+  out_.snapshots.clear();
   transferee_ = kNobody;
   drop_lease();
   quiet_ = false;

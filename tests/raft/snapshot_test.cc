@@ -72,6 +72,20 @@ TEST_F(RaftBegunAnew, OnlyAnOldWishArrives_CostsAProbe) {
   EXPECT_EQ(world.core(1).status().peers.back().match, 2u);
 }
 
+// The host would send it under the new term, and the receiver would take the sender for the leader
+// of that term and ignore the real one.
+TEST_F(RaftSnapshot, LeaderDeposedBeforeItsHostLooks_AsksForNone) {
+  leave_three_behind();
+  Core& core = world.core(1);
+  const Message has_nothing{3, 1, 1, AppendReply{true, 0, 0, 0, true}};
+  core.step(has_nothing);  // The first reply only voids what 3 has acknowledged.
+  core.step(has_nothing);
+  ASSERT_EQ(core.status().peers.back().state, PeerStatus::State::kSnapshot);
+  core.step(Message{2, 1, 2, Heartbeat{}});
+  ASSERT_EQ(core.leader(), 2u);
+  EXPECT_TRUE(core.take_ready().snapshots.empty());
+}
+
 TEST_F(RaftSnapshot, Nobody_IsOfferedOneWhileAway) {
   ASSERT_EQ(world.elect(1), 1u);
   world.crash(3);
