@@ -63,6 +63,13 @@ void Ledger::on_group(const GroupEvent& event) {
     leader(event);
   }
   if (now.role == raft::Role::kLeader) still_a_voter(event);
+  const auto led = leaders_.find({event.group, now.term});
+  if (now.role != raft::Role::kLeader && now.leader != 0 && led != leaders_.end() &&
+      led->second.first != now.leader) {
+    broken("ONE-LEADER", " follows " + of_node(now.leader) + " in term " +
+                             std::to_string(now.term) + ", which " + of_node(led->second.first) +
+                             " leads");
+  }
   in_force(event);
   commits_by_quorum(event);
   note_applied(event);

@@ -78,6 +78,14 @@ TEST_F(SimLedger, TwoLeadersOfOneTerm_AreSeen) {
   EXPECT_THAT(failures(), Contains(HasSubstr("ONE-LEADER")));
 }
 
+TEST_F(SimLedger, FollowerOfANodeThatDoesNotLeadItsTerm_IsSeen) {
+  shows(1, {}, leader(3, 0, 1));
+  shows(2, {}, follower(3, 0, 1));
+  EXPECT_THAT(failures(), IsEmpty());
+  shows(3, {}, {raft::Role::kFollower, 3, 2, 0, 0, 1});
+  EXPECT_THAT(failures(), Contains(HasSubstr("follows node 2 in term 3, which node 1 leads")));
+}
+
 TEST_F(SimLedger, LeaderWhoseRemovalIsCommitted_IsSeen) {
   configures(1, {{2, 3}, {1, 2, 3}, {}});
   shows(1, {}, leader(3, 1, 2));
