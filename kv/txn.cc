@@ -6,6 +6,10 @@
 
 namespace cairn::kv {
 
+std::string detail::digits_beyond_int64(std::uint64_t number) {
+  return std::in_range<std::int64_t>(number) ? std::string() : std::to_string(number);
+}
+
 Compare Compare::exists(std::string key) {
   return {.key = std::move(key), .number = 1};
 }

@@ -24,7 +24,7 @@ Result<std::optional<Item>> item_after(const TxnOp& write, const std::optional<I
   Result<std::int64_t> sum = number_of(before);
   if (sum) sum = checked_sum(*sum, write.by);
   if (!sum) return sum.error();
-  return std::optional(Item{.key = write.key, .value = std::to_string(*sum)});
+  return std::optional(Item{.key = write.key, .value = std::to_string(*sum), .lease = write.lease});
 }
 
 /// A key that came or changed since the listing has a higher revision than all that were listed,
@@ -118,6 +118,10 @@ Result<void> Attempt::write(TxnOp operation) {
     return {};
   }
   TxnOp& merged = earlier->second;
+  if (operation.lease != 0 || operation.ttl.count() != 0) {
+    merged.lease = operation.lease;
+    merged.ttl = operation.ttl;
+  }
   if (merged.kind == TxnOp::Kind::kAdd) {
     const Result<std::int64_t> by = checked_sum(merged.by, operation.by);
     if (!by) return by.error();

@@ -9,6 +9,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <utility>
 
 #include "cairn/kv/driver.h"
@@ -44,16 +45,30 @@ void refuse_lifetime(KeyValue& kv, Callback<T> done) {
   });
 }
 
-/// The position of a for_each() among the pages of its range.
+/// The position of a walk among the pages of its range. `Visited` is Item or ScanResult.
+template <class Visited>
 struct PageWalk {
   ScanOptions options;
+  std::function<bool(const Visited&)> visit;
   std::uint64_t visited = 0;
 
-  /// Visits the items of a page, and says whether another page is wanted.
-  bool take(ScanResult& page, const std::function<bool(const Item&)>& visit) {
-    for (const Item& item : page.items) {
+  [[nodiscard]] std::optional<Error> refusal() const {
+    if (options.count_only) return Error(Errc::kBadRequest, "count_only has no items: use scan()");
+    if (!visit) return Error(Errc::kBadRequest, "for_each needs a function");
+    return std::nullopt;
+  }
+
+  /// Visits a page or its items, and says whether another page is wanted.
+  bool take(ScanResult& page) {
+    const auto goes_on = [this](const Visited& one) {
       ++visited;
-      if (!visit(item)) return false;
+      return visit(one);
+    };
+    if constexpr (std::is_same_v<Visited, Item>) {
+      for (const Item& item : page.items)
+        if (!goes_on(item)) return false;
+    } else if (!goes_on(page)) {
+      return false;
     }
     if (!page.next) return false;
     options.cursor = std::move(*page.next);
@@ -61,25 +76,40 @@ struct PageWalk {
   }
 };
 
-std::optional<Error> refuse_walk(const ScanOptions& options, bool has_function) {
-  if (options.count_only) return Error(Errc::kBadRequest, "count_only has no items: use scan()");
-  if (!has_function) return Error(Errc::kBadRequest, "for_each needs a function");
-  return std::nullopt;
+template <class Visited>
+Result<std::uint64_t> walk_pages(KeyValue& kv, ScanOptions options,
+                                 const std::function<bool(const Visited&)>& visit) {
+  PageWalk<Visited> walk{std::move(options), nullptr};
+  if (visit) walk.visit = std::cref(visit);  // a copy would lose what the function keeps in itself
+  if (auto refused = walk.refusal()) return std::move(*refused);
+  for (;;) {
+    Result<ScanResult> page = kv.scan(walk.options);
+    if (!page) return page.error();
+    if (!walk.take(*page)) return walk.visited;
+  }
 }
 
-struct AsyncPageWalk : PageWalk {
-  std::function<bool(const Item&)> visit;
+template <class Visited>
+struct AsyncPageWalk : PageWalk<Visited> {
   Callback<std::uint64_t> done;
 };
 
-void walk_on(KeyValue kv, const std::shared_ptr<AsyncPageWalk>& walk) {
+template <class Visited>
+void walk_on(KeyValue kv, const std::shared_ptr<AsyncPageWalk<Visited>>& walk) {
+  if (auto refused = walk->refusal()) return walk->done(std::move(*refused));
   kv.async_scan(walk->options, [kv, walk](Result<ScanResult> page) {
     if (!page) return walk->done(page.error());
     bool more = false;
-    const Result<void> ran = calls::guarded([&] { more = walk->take(*page, walk->visit); });
+    const Result<void> ran = calls::guarded([&] { more = walk->take(*page); });
     if (!ran) return walk->done(ran.error());
     more ? walk_on(kv, walk) : walk->done(walk->visited);
   });
+}
+
+template <class Visited>
+void begin_walk(const KeyValue& kv, PageWalk<Visited> walk, Callback<std::uint64_t> done) {
+  walk_on(kv, std::make_shared<AsyncPageWalk<Visited>>(
+                  AsyncPageWalk<Visited>{std::move(walk), or_dropped(std::move(done))}));
 }
 
 }  // namespace
@@ -134,13 +164,12 @@ Result<ScanResult> KeyValue::scan(ScanOptions options) {
 
 Result<std::uint64_t> KeyValue::for_each(ScanOptions options,
                                          const std::function<bool(const Item&)>& visit) {
-  if (auto refused = refuse_walk(options, visit != nullptr)) return std::move(*refused);
-  PageWalk walk{std::move(options)};
-  for (;;) {
-    Result<ScanResult> page = scan(walk.options);
-    if (!page) return page.error();
-    if (!walk.take(*page, visit)) return walk.visited;
-  }
+  return walk_pages(*this, std::move(options), visit);
+}
+
+Result<std::uint64_t> KeyValue::for_each_page(ScanOptions options,
+                                              const std::function<bool(const ScanResult&)>& visit) {
+  return walk_pages(*this, std::move(options), visit);
 }
 
 Result<Reply> KeyValue::request(Request request) {
@@ -229,10 +258,13 @@ void KeyValue::async_scan(ScanOptions options, Callback<ScanResult> done) {
 
 void KeyValue::async_for_each(ScanOptions options, std::function<bool(const Item&)> visit,
                               Callback<std::uint64_t> done) {
-  done = or_dropped(std::move(done));
-  if (auto refused = refuse_walk(options, visit != nullptr)) return done(std::move(*refused));
-  walk_on(*this, std::make_shared<AsyncPageWalk>(
-                     AsyncPageWalk{{std::move(options)}, std::move(visit), std::move(done)}));
+  begin_walk<Item>(*this, {std::move(options), std::move(visit)}, std::move(done));
+}
+
+void KeyValue::async_for_each_page(ScanOptions options,
+                                   std::function<bool(const ScanResult&)> visit,
+                                   Callback<std::uint64_t> done) {
+  begin_walk<ScanResult>(*this, {std::move(options), std::move(visit)}, std::move(done));
 }
 
 void KeyValue::async_request(Request request, Callback<Reply> done) {

@@ -404,7 +404,13 @@ Transaction& Transaction::remove(std::string_view key) {
 }
 
 Transaction& Transaction::add(std::string_view key, std::int64_t by) {
-  run_.write(TxnOp::add(std::string(key), by));
+  return add(key, by, Lifetime());
+}
+
+Transaction& Transaction::add(std::string_view key, std::int64_t by, Lifetime lifetime) {
+  TxnOp operation = TxnOp::add(std::string(key), by, lifetime.ttl);
+  operation.lease = lifetime.lease;
+  run_.write(std::move(operation));
   return *this;
 }
 

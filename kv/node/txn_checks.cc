@@ -36,8 +36,18 @@ std::optional<Error> check_lifetime(LeaseId lease, std::chrono::milliseconds ttl
   return Error(Errc::kBadRequest, "ttl must be from 1 second to 30 days");
 }
 
+/// Recognises the unsigned number that TxnOp::add() or Compare::value_as_number() could not take.
+std::optional<Error> check_fits_int64(std::uint64_t number, const std::string& value) {
+  if (value.empty() || value != detail::digits_beyond_int64(number)) return std::nullopt;
+  return Error(Errc::kOutOfRange, value +
+                                      " does not fit a signed 64-bit number; if a negative number "
+                                      "was meant, give it a signed type");
+}
+
 /// An operand that the field does not use shows that another comparison was meant.
 std::optional<Error> check_operands(const Compare& compare) {
+  if (compare.field == Compare::Field::kValueAsNumber)
+    if (auto bad = check_fits_int64(compare.number, compare.value)) return bad;
   if (compare.field == Compare::Field::kValue && compare.number != 0)
     return Error(Errc::kBadRequest,
                  "the field kValue compares bytes with `value`: to compare with `number`, use "
@@ -51,6 +61,8 @@ std::optional<Error> check_operands(const Compare& compare) {
 /// Likewise for the fields of an operation that belong to other kinds.
 std::optional<Error> check_operands(const TxnOp& op) {
   using Kind = TxnOp::Kind;
+  if (op.kind == Kind::kAdd)
+    if (auto bad = check_fits_int64(static_cast<std::uint64_t>(op.by), op.value)) return bad;
   const bool puts = op.kind == Kind::kPut;
   if (!puts && !op.value.empty()) return Error(Errc::kBadRequest, "only a put takes a value");
   if (!puts && op.kind != Kind::kAdd && (op.lease != 0 || op.ttl.count() != 0))

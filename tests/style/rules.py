@@ -76,7 +76,8 @@ _BRACED = re.compile(r"[(,]\s*(?:[\w:]+(?:<[^<>]*>)?)?\s*\{")
 _NAMED_BRACES = re.compile(r"[(,]\s*[\w:]+(?:<[^<>]*>)?\s*\{")
 # Where braces alone make what has no destructor (cairn/kv/async.h).
 _TAKES_BRACES = re.compile(
-    r"\basync_(?:put|remove(?:_prefix)?|write|get|scan|for_each|transact|update|watch|next|lock)\("
+    r"\basync_(?:put|remove(?:_prefix)?|write|get|scan|for_each(?:_page)?|transact|update|watch"
+    r"|next|lock)\("
 )
 
 

@@ -144,6 +144,28 @@ TEST_P(Contract, Transact_AddsOnlyWhatItCanAddExactly) {
   EXPECT_EQ(at("n"), "3");
 }
 
+TEST_P(Contract, Transact_AddsWithALifetime) {
+  const LeaseId lease = kv().grant_lease(std::chrono::minutes{5}, key("")).value().id;
+  const Lifetime hour{.ttl = std::chrono::hours{1}};
+  ASSERT_TRUE(kv().transact([&](Transaction& t) {
+    t.add(key("twice"), 1).add(key("twice"), std::size_t{2}, hour);
+    t.put(key("leased"), 4, hour).add(key("leased"), 1, {.lease = lease});
+  }));
+  EXPECT_EQ(at("twice") + at("leased"), "35");
+  EXPECT_GT(kv().get(key("twice")).value().value().ttl, std::chrono::minutes{59});
+  EXPECT_EQ(kv().get(key("leased")).value().value().lease, lease);
+  ASSERT_TRUE(kv().revoke_lease(lease));
+}
+
+TEST_P(Contract, UnsignedOperand_BeyondInt64_IsRefused) {
+  constexpr auto kHuge = std::numeric_limits<std::uint64_t>::max();
+  const auto is = [](auto n) { return Compare::value_as_number(key("n"), {}, n); };
+  EXPECT_EQ(outcome_of(kv().txn({.then = {TxnOp::add(key("n"), kHuge)}})), "out_of_range");
+  EXPECT_EQ(outcome_of(kv().txn({.conditions = {is(kHuge)}})), "out_of_range");
+  ASSERT_TRUE(kv().txn({.conditions = {is(0U)}, .then = {TxnOp::add(key("n"), kHuge / 2)}}));
+  EXPECT_EQ(at("n"), "9223372036854775807");
+}
+
 TEST_P(Contract, Repeat_UnderItsKey_GetsTheFirstResult_ThoughItsFunctionAborts) {
   const TransactOptions once{.idempotency_key = key("order")};
   EXPECT_FALSE(kv().transact(pay_ten, once).value().committed) << "an abort is not kept";
@@ -189,6 +211,10 @@ TEST_P(Contract, ForEach_WalksThePages_UntilItIsToldToStop) {
                       visited.callback());
   EXPECT_EQ(visited.take(kv()).value(), 3u);
   EXPECT_EQ(seen, "abcdegfe");
+  const auto whole = [](const ScanResult& page) { return !page.filtered; };
+  EXPECT_EQ(kv().for_each_page({.prefix = key("none")}, whole).value(), 1u);
+  kv().async_for_each_page({.prefix = key(""), .limit = 2}, whole, visited.callback());
+  EXPECT_EQ(visited.take(kv()).value(), 4u);
   EXPECT_EQ(kv().usage({.prefix = key("")}).value().total.keys, 7u);
   EXPECT_EQ(kv().remove_prefix(key("")).value().deleted, 7u);
 }

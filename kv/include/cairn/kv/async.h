@@ -179,6 +179,19 @@ auto async_for_each(KeyValue& kv, Options options, std::function<bool(const Item
                                                    std::move(start), std::forward<Token>(token));
 }
 
+template <class Options = detail::BracedScanOptions<detail::BracedReadOptions>, class Token>
+auto async_for_each_page(KeyValue& kv, Options options,
+                         std::function<bool(const ScanResult&)> visit, Token&& token) {
+  auto start = [handle = kv, options = ScanOptions(std::move(options)), visit = std::move(visit)](
+                   detail::PendingCall& pending, Callback<std::uint64_t> done) mutable {
+    handle.async_for_each_page(
+        std::move(options), pending.guard(std::move(visit)),
+        handle.cancellable(pending.stop_token(), Committed::kNo, std::move(done)));
+  };
+  return detail::initiate_stoppable<std::uint64_t>(detail::kReads, std::stop_token(),
+                                                   std::move(start), std::forward<Token>(token));
+}
+
 // --- requests and transactions -----------------------------------------------------------------
 
 /// A request with a stop token waits for the node's answer to its cancellation, so a lock that was

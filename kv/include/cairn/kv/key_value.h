@@ -72,6 +72,10 @@ class KeyValue {
   /// given. ScanOptions::limit is the size of the pages, and the timeout is that of each page.
   [[nodiscard]] Result<std::uint64_t> for_each(ScanOptions options,
                                                const std::function<bool(const Item&)>& visit);
+  /// Likewise with each page, of which there is at least one, and returns how many pages it was
+  /// given. Unlike an item, a page tells its revision and whether rights have filtered it.
+  [[nodiscard]] Result<std::uint64_t> for_each_page(
+      ScanOptions options, const std::function<bool(const ScanResult&)>& visit);
 
   // Transactions. They have the errors of reads and of writes.
 
@@ -145,6 +149,8 @@ class KeyValue {
   /// `visit` runs like a callback. If it throws, the call ends with kBadRequest.
   void async_for_each(ScanOptions options, std::function<bool(const Item&)> visit,
                       Callback<std::uint64_t> done);
+  void async_for_each_page(ScanOptions options, std::function<bool(const ScanResult&)> visit,
+                           Callback<std::uint64_t> done);
   void async_txn(Txn txn, Callback<TxnResult> done);
   /// `function` runs like a callback, so it cannot wait for a read: it is left there, and run again
   /// from its beginning when the answer has come. If it throws, the call ends with kBadRequest.

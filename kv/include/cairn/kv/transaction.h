@@ -41,7 +41,7 @@ concept Arithmetic = Whole<T> || std::floating_point<Promoted<T>>;
 
 }  // namespace detail
 
-/// When a key that a transaction puts ends, as in WriteOptions. By default it never does.
+/// When a key that a transaction writes ends, as in WriteOptions. By default it never does.
 struct Lifetime {
   LeaseId lease = 0;
   std::chrono::milliseconds ttl{0};
@@ -89,15 +89,19 @@ class Transaction {
   Transaction& remove(std::string_view key);
   /// Adds to a number without reading it, so that other writers of the key cause no conflict.
   Transaction& add(std::string_view key, std::int64_t by);
+  /// Likewise, and gives the key a lifetime, which begins anew with each such add. It replaces the
+  /// lifetime that this run gave the key before, and needs feature level 5.
+  Transaction& add(std::string_view key, std::int64_t by, Lifetime lifetime);
   /// Likewise for other types. A fraction ends the call with kNotANumber, and a number beyond
   /// std::int64_t with kOutOfRange.
   template <detail::Arithmetic Number>
-  Transaction& add(std::string_view key, const Number& by) {
+  Transaction& add(std::string_view key, const Number& by, Lifetime lifetime = {}) {
     const auto number = +by;
     if constexpr (detail::Whole<Number>) {
-      if (std::in_range<std::int64_t>(number)) return add(key, static_cast<std::int64_t>(number));
+      if (std::in_range<std::int64_t>(number))
+        return add(key, static_cast<std::int64_t>(number), lifetime);
     }
-    return add(key, exactly(static_cast<long double>(number)));
+    return add(key, exactly(static_cast<long double>(number)), lifetime);
   }
   /// Drops all writes of this run, later ones too. The call succeeds with `committed` false.
   void abort();

@@ -11,11 +11,19 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "cairn/kv/item.h"
 
 namespace cairn::kv {
+namespace detail {
+
+/// Returns the number in decimal if it does not fit std::int64_t, and else nothing. The functions
+/// that make conditions and operations cannot fail, so they leave this in `value` to be refused.
+[[nodiscard]] std::string digits_beyond_int64(std::uint64_t number);
+
+}  // namespace detail
 
 /// One condition. An absent key has version and revisions 0, and no value: of the comparisons of
 /// its bytes only kNotEqual holds. An operand that the field does not use must be left empty or 0
@@ -60,6 +68,14 @@ struct Compare {
   /// The key's value, as a decimal number, is in this relation to `number`.
   [[nodiscard]] static Compare value_as_number(std::string key, Relation relation,
                                                std::int64_t number);
+  /// A number beyond std::int64_t fails the transaction with kOutOfRange.
+  template <std::unsigned_integral Unsigned>
+  [[nodiscard]] static Compare value_as_number(std::string key, Relation relation,
+                                               Unsigned number) {
+    Compare compare = value_as_number(std::move(key), relation, static_cast<std::int64_t>(number));
+    compare.value = detail::digits_beyond_int64(number);
+    return compare;
+  }
   /// A fraction would be cut off.
   template <std::floating_point Fraction>
   static Compare value_as_number(std::string key, Relation relation, Fraction number) = delete;
@@ -94,6 +110,13 @@ struct TxnOp {
   [[nodiscard]] static TxnOp add(std::string key, std::int64_t by);
   /// Adds to a number, and lets the key end after `ttl` from now. It needs feature level 5.
   [[nodiscard]] static TxnOp add(std::string key, std::int64_t by, std::chrono::milliseconds ttl);
+  /// A number beyond std::int64_t fails the transaction with kOutOfRange.
+  template <std::unsigned_integral Unsigned>
+  [[nodiscard]] static TxnOp add(std::string key, Unsigned by, std::chrono::milliseconds ttl = {}) {
+    TxnOp operation = add(std::move(key), static_cast<std::int64_t>(by), ttl);
+    operation.value = detail::digits_beyond_int64(by);
+    return operation;
+  }
   /// A fraction would be cut off.
   template <std::floating_point Fraction>
   static TxnOp add(std::string key, Fraction by) = delete;
