@@ -44,6 +44,10 @@ kv::Result<void> check_trouble(const Trouble& trouble) {
   return {};
 }
 
+kv::Error cluster_is_gone() {
+  return kv::Error(kv::Errc::kShuttingDown, "the cluster was destroyed or moved from");
+}
+
 kv::Error time_is_over(kv::Committed committed) {
   return kv::Error(kv::Errc::kTimeout,
                    "virtual time has reached Cluster::Settings::time_max: end the test or raise it",
@@ -83,14 +87,14 @@ ks::WorldOptions world_options(std::uint64_t seed, const Cluster::Settings& sett
 
 /// What the drivers know of their cluster, which they may outlive.
 struct DriverStage {
-  ks::World* world = nullptr;  // null once the cluster is destroyed
+  ks::World* world = nullptr;  // null once the cluster is destroyed, and in a stand-in
   raft::Random random;
   Duration time_max{0};
   std::optional<Trouble> trouble{};  // from begin_trouble() to end_trouble(), calm spells included
   Duration longest_timer{0};         // of those that were set since the last plain call began
   int time_passes = 0;               // calls on the stack that let time pass
 
-  [[nodiscard]] bool out_of_time() const { return world->now() >= time_max; }
+  [[nodiscard]] bool out_of_time() const { return world == nullptr || world->now() >= time_max; }
   /// Cuts `span` to the virtual time that is left.
   [[nodiscard]] Duration bounded(Duration span) const {
     return out_of_time() ? Duration(0) : std::min(span, time_max - world->now());
@@ -150,7 +154,7 @@ class NodeDriver final : public kv::Driver {
   }
 
   void after(Duration delay, kv::Callback<void>&& done) override {
-    if (stage_->world == nullptr) return done(gone());
+    if (stage_->world == nullptr) return done(cluster_is_gone());
     stage_->longest_timer = std::max(stage_->longest_timer, delay);
     stage_->world->at(now() + delay, [done = std::move(done)] { done({}); });
   }
@@ -161,7 +165,7 @@ class NodeDriver final : public kv::Driver {
   }
 
   kv::Result<void> wait(const std::function<void(Wake)>& begin) override {
-    if (stage_->world == nullptr) return gone();
+    if (stage_->world == nullptr) return cluster_is_gone();
     if (stage_->time_passes > 0)
       return kv::Error(kv::Errc::kBadRequest, "a plain call cannot wait in a callback: use async_");
     if (stage_->out_of_time()) return time_is_over(kv::Committed::kNo);
@@ -183,12 +187,11 @@ class NodeDriver final : public kv::Driver {
  private:
   static constexpr Duration kAfterTheEnd = std::chrono::years{1000};
 
-  static kv::Error gone() { return kv::Error(kv::Errc::kShuttingDown, "the cluster is destroyed"); }
   bool exists() const { return stage_->world && id_ >= 1 && id_ <= stage_->world->nodes(); }
 
   template <class T, class Begin>
   void send(kv::Callback<T>&& done, Begin begin) {
-    if (stage_->world == nullptr) return done(gone());
+    if (stage_->world == nullptr) return done(cluster_is_gone());
     if (!exists()) return done(kv::Error(kv::Errc::kUnknownNode, "no node has this id"));
     begin(*stage_->world)->then = [done = std::move(done)](auto& call) {
       if (call.ok()) return done(T(std::move(**call.answer)));
@@ -246,6 +249,7 @@ struct Cluster::Impl {
 
   template <class T>
   kv::Result<T> wait(const ks::CallPtr<T>& call) {
+    if (stage->world == nullptr) return cluster_is_gone();
     if (stage->run_until([&] { return call->done(); }, kCallMax)) return *call->answer;
     if (stage->out_of_time()) return time_is_over(kv::Committed::kUnknown);
     world.fail("a call had no answer");
@@ -253,7 +257,8 @@ struct Cluster::Impl {
   }
 
   template <class T>
-  static void then(const ks::CallPtr<T>& call, kv::Callback<T> done) {
+  void then(const ks::CallPtr<T>& call, kv::Callback<T> done) {
+    if (stage->world == nullptr) return done(cluster_is_gone());
     call->then = [done = std::move(done)](ks::Call<T>& c) { done(*c.answer); };
   }
 
@@ -274,72 +279,84 @@ Cluster::~Cluster() = default;
 Cluster::Cluster(Cluster&&) noexcept = default;
 Cluster& Cluster::operator=(Cluster&&) noexcept = default;
 
+/// What was moved from gets a stand-in whose time is over, with a node for every possible id.
+Cluster::Impl& Cluster::impl() const {
+  constexpr std::size_t kClusterNodesMax = 7;
+  if (!impl_) {
+    impl_ = std::make_unique<Impl>(0, Settings{.nodes = kClusterNodesMax});
+    impl_->stage->world = nullptr;
+    impl_->world.fail("this Cluster was moved from: use the one that it was moved to");
+  }
+  return *impl_;
+}
+
 // --- time
 
 Duration Cluster::now() const {
-  return impl_->world.now();
+  return impl().world.now();
 }
 bool Cluster::out_of_time() const {
-  return impl_->stage->out_of_time();
+  return impl().stage->out_of_time();
 }
 void Cluster::run_for(Duration span) {
   if (out_of_time()) return;
-  impl_->stage->pass_time([&] { impl_->world.run_for(impl_->stage->bounded(span)); });
+  impl().stage->pass_time([&] { impl().world.run_for(impl().stage->bounded(span)); });
 }
 bool Cluster::run_until(const std::function<bool()>& predicate, Duration span) {
-  return impl_->stage->run_until(predicate, span);
+  return impl().stage->run_until(predicate, span);
 }
 void Cluster::at(Duration when, std::function<void()> act) {
-  impl_->world.at(when, std::move(act));
+  impl().world.at(when, std::move(act));
 }
 std::uint64_t Cluster::random() {
-  return impl_->random.next();
+  return impl().random.next();
 }
 
 // --- nodes
 
 bool Cluster::start(Duration span) {
-  impl_->world.start_all();
-  return impl_->stage->run_until([this] { return impl_->world.all_ready(); }, span);
+  if (impl().stage->world == nullptr) return false;
+  impl().world.start_all();
+  return impl().stage->run_until([this] { return impl().world.all_ready(); }, span);
 }
 bool Cluster::running(std::uint64_t node) const {
-  return impl_->world.running(node);
+  return impl().world.running(node);
 }
 void Cluster::stop(std::uint64_t node) {
   if (out_of_time()) return kill(node);  // an orderly stop takes time
-  impl_->stage->pass_time([&] { impl_->world.stop(node); });
+  impl().stage->pass_time([&] { impl().world.stop(node); });
 }
 void Cluster::kill(std::uint64_t node) {
-  impl_->world.crash(node, ks::CrashKind::kProcess);
+  impl().world.crash(node, ks::CrashKind::kProcess);
 }
 void Cluster::cut_power(std::uint64_t node) {
-  impl_->world.crash(node, ks::CrashKind::kPowerTorn);
+  impl().world.crash(node, ks::CrashKind::kPowerTorn);
 }
 void Cluster::restart(std::uint64_t node) {
-  if (impl_->world.running(node)) return;
-  if (const auto started = impl_->world.start(node); !started) {
-    impl_->world.fail("node " + std::to_string(node) +
+  if (impl().world.running(node)) return;
+  if (const auto started = impl().world.start(node); !started) {
+    impl().world.fail("node " + std::to_string(node) +
                       " does not start: " + started.error().message());
   }
 }
 void Cluster::pause(std::uint64_t node, Duration span) {
-  impl_->world.pause(node, span);
+  impl().world.pause(node, span);
 }
 
 // --- network
 
 void Cluster::cut(std::uint64_t from, std::uint64_t to) {
-  impl_->world.network().cut(from, to);
+  impl().world.network().cut(from, to);
 }
 void Cluster::heal(std::uint64_t from, std::uint64_t to) {
-  impl_->world.network().heal(from, to);
+  impl().world.network().heal(from, to);
 }
 void Cluster::isolate(std::uint64_t node) {
-  impl_->world.isolate(node);
+  impl().world.isolate(node);
 }
 void Cluster::heal_all() {
-  impl_->world.network().heal_all();
-  impl_->world.network().unclog_all();
+  impl().world.network().heal_all();
+  impl().world.network().unclog_all();
 }
 
 // --- trouble
@@ -350,87 +367,87 @@ void Cluster::begin_trouble() {
 
 kv::Result<void> Cluster::begin_trouble(const Trouble& trouble) {
   if (auto fits = check_trouble(trouble); !fits) return fits;
-  ++impl_->troubles;
-  impl_->stage->trouble = trouble;
-  impl_->nemesis.set_strength(trouble.strength);
-  impl_->begin_spell(trouble);
+  ++impl().troubles;
+  impl().stage->trouble = trouble;
+  impl().nemesis.set_strength(trouble.strength);
+  impl().begin_spell(trouble);
   return {};
 }
 
 void Cluster::end_trouble() {
-  ++impl_->troubles;
-  impl_->stage->trouble.reset();
-  impl_->heal();
+  ++impl().troubles;
+  impl().stage->trouble.reset();
+  impl().heal();
 }
 
 // --- calls
 
 kv::KeyValue& Cluster::node(std::uint64_t id) {
-  if (const auto known = impl_->nodes.find(id); known != impl_->nodes.end()) return known->second;
-  return impl_->nodes.emplace(id, std::make_shared<NodeDriver>(impl_->stage, id)).first->second;
+  if (const auto known = impl().nodes.find(id); known != impl().nodes.end()) return known->second;
+  return impl().nodes.emplace(id, std::make_shared<NodeDriver>(impl().stage, id)).first->second;
 }
 
 kv::KeyValue Cluster::node_as(std::uint64_t id, kv::Credentials credentials) {
   kv::Caller guest{.kind = kv::Caller::Kind::kGuest,
                    .login = std::make_shared<kv::Login>(std::move(credentials))};
-  return kv::KeyValue(std::make_shared<NodeDriver>(impl_->stage, id, std::move(guest)));
+  return kv::KeyValue(std::make_shared<NodeDriver>(impl().stage, id, std::move(guest)));
 }
 
 void Cluster::async_put(std::uint64_t node, std::string key, std::string value,
                         kv::WriteOptions options, kv::Callback<kv::PutResult> done) {
-  Impl::then(impl_->world.put(node, std::move(key), std::move(value), std::move(options)),
-             std::move(done));
+  impl().then(impl().world.put(node, std::move(key), std::move(value), std::move(options)),
+              std::move(done));
 }
 void Cluster::async_remove(std::uint64_t node, std::string key, kv::WriteOptions options,
                            kv::Callback<kv::RemoveResult> done) {
-  Impl::then(impl_->world.remove(node, std::move(key), std::move(options)), std::move(done));
+  impl().then(impl().world.remove(node, std::move(key), std::move(options)), std::move(done));
 }
 void Cluster::async_write(std::uint64_t node, kv::WriteBatch batch, kv::WriteOptions options,
                           kv::Callback<kv::BatchResult> done) {
-  Impl::then(impl_->world.write(node, std::move(batch), std::move(options)), std::move(done));
+  impl().then(impl().world.write(node, std::move(batch), std::move(options)), std::move(done));
 }
 void Cluster::async_get(std::uint64_t node, std::string key, kv::ReadOptions options,
                         kv::Callback<kv::ReadResult> done) {
-  Impl::then(impl_->world.get(node, std::move(key), options), std::move(done));
+  impl().then(impl().world.get(node, std::move(key), options), std::move(done));
 }
 void Cluster::async_scan(std::uint64_t node, kv::ScanOptions options,
                          kv::Callback<kv::ScanResult> done) {
-  Impl::then(impl_->world.scan(node, std::move(options)), std::move(done));
+  impl().then(impl().world.scan(node, std::move(options)), std::move(done));
 }
 
 kv::Result<kv::PutResult> Cluster::put(std::uint64_t node, std::string key, std::string value,
                                        kv::WriteOptions options) {
-  return impl_->wait(impl_->world.put(node, std::move(key), std::move(value), std::move(options)));
+  return impl().wait(impl().world.put(node, std::move(key), std::move(value), std::move(options)));
 }
 kv::Result<kv::RemoveResult> Cluster::remove(std::uint64_t node, std::string key,
                                              kv::WriteOptions options) {
-  return impl_->wait(impl_->world.remove(node, std::move(key), std::move(options)));
+  return impl().wait(impl().world.remove(node, std::move(key), std::move(options)));
 }
 kv::Result<kv::BatchResult> Cluster::write(std::uint64_t node, kv::WriteBatch batch,
                                            kv::WriteOptions options) {
-  return impl_->wait(impl_->world.write(node, std::move(batch), std::move(options)));
+  return impl().wait(impl().world.write(node, std::move(batch), std::move(options)));
 }
 kv::Result<kv::ReadResult> Cluster::get(std::uint64_t node, std::string key,
                                         kv::ReadOptions options) {
-  return impl_->wait(impl_->world.get(node, std::move(key), options));
+  return impl().wait(impl().world.get(node, std::move(key), options));
 }
 kv::Result<kv::ScanResult> Cluster::scan(std::uint64_t node, kv::ScanOptions options) {
-  return impl_->wait(impl_->world.scan(node, std::move(options)));
+  return impl().wait(impl().world.scan(node, std::move(options)));
 }
 
 // --- what is seen
 
 bool Cluster::converged() {
-  return impl_->world.converged();
+  return impl().world.converged();
 }
 const std::vector<std::string>& Cluster::failures() const {
-  return impl_->world.failures();
+  return impl().world.failures();
 }
 std::uint64_t Cluster::trace_hash() const {
-  return impl_->world.trace_hash();
+  return impl().world.trace_hash();
 }
 std::string Cluster::recent_log() const {
-  return impl_->world.recent_log();
+  return impl().world.recent_log();
 }
 
 }  // namespace cairn::sim

@@ -19,6 +19,26 @@ sim::Cluster started(std::uint64_t seed) {
   return cluster;
 }
 
+TEST(SimulatedCluster, ThatWasMovedFrom_RefusesCallsAndSaysWhy) {
+  sim::Cluster first = started(1);
+  sim::Cluster second = std::move(first);
+  EXPECT_FALSE(first.start());
+  first.begin_trouble();
+  first.stop(3);
+  first.run_for(1s);
+  EXPECT_TRUE(first.out_of_time());
+  EXPECT_EQ(outcome_of(first.put(1, "k", "v")), "shutting_down");
+  EXPECT_EQ(outcome_of(first.node(2).get("k")), "shutting_down");
+  std::string told;
+  first.async_get(1, "k", {}, [&](const Result<ReadResult>& read) { told = outcome_of(read); });
+  EXPECT_EQ(told, "shutting_down");
+  EXPECT_NE(first.failures().at(0).find("moved from"), std::string::npos);
+
+  first = std::move(second);
+  EXPECT_TRUE(first.put(1, "k", "v"));
+  EXPECT_TRUE(first.failures().empty());
+}
+
 /// Carries out everything, but loses the answers of the first commits.
 class LosingDriver final : public Driver {
  public:

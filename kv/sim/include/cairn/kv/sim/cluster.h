@@ -57,6 +57,8 @@ class Cluster {
   explicit Cluster(std::uint64_t seed);
   Cluster(std::uint64_t seed, Settings settings);
   ~Cluster();
+  /// The cluster that was moved from is out of time: its calls fail with kShuttingDown, and its
+  /// failures() say why.
   Cluster(Cluster&&) noexcept;
   Cluster& operator=(Cluster&&) noexcept;
 
@@ -143,7 +145,9 @@ class Cluster {
 
  private:
   struct Impl;
-  std::unique_ptr<Impl> impl_;
+  [[nodiscard]] Impl& impl() const;
+
+  mutable std::unique_ptr<Impl> impl_;  // null after a move, until impl() is called
 };
 
 }  // namespace cairn::sim
