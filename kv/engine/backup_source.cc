@@ -8,11 +8,13 @@
 #include <string_view>
 #include <utility>
 
+#include "kv/command/txn_codec.h"
 #include "kv/engine/digest.h"
 #include "kv/engine/history_records.h"
 #include "kv/engine/keyspace.h"
 #include "kv/engine/snapshot.h"
 #include "kv/engine/snapshot_chunk.h"
+#include "kv/engine/tables/idempotency.h"
 
 namespace cairn::kv {
 namespace {
@@ -67,14 +69,29 @@ class LoweredSnapshot final : public SnapshotSource {
   std::optional<StateDigest> digest_;  // empty before the first chunk
 };
 
-/// Says whether an answer that a session keeps has a refusal that level 1 does not know.
-bool is_newer_refusal(std::string_view stored) {
+/// An older version would take the ttl of an item for the id of a lease.
+bool has_item_with_ttl(const Answer& answer) {
+  const auto has_ttl = [](const Item& item) { return item.ttl.count() != 0; };
+  if (answer.previous && has_ttl(*answer.previous)) return true;
+  if (answer.error || answer.record.empty()) return false;
+  // An answer does not name its command, so the record may be another table's and not decode.
+  const Result<TxnResult> txn = txn_result_of(answer);
+  return txn && std::any_of(txn->results.begin(), txn->results.end(), [&](const TxnOpResult& one) {
+           return (one.item && has_ttl(*one.item)) ||
+                  std::any_of(one.items.begin(), one.items.end(), has_ttl);
+         });
+}
+
+/// Returns a level that can read an answer which a session or an idempotency key keeps.
+FeatureLevel level_of_stored_answer(std::string_view stored) {
   const auto answer = decode_answer(stored);
-  if (!answer || !answer->error) return false;
+  if (!answer) return kFirstLevel;
+  if (has_item_with_ttl(*answer)) return kFifthLevel;
   constexpr std::array kFirstRefusals{Errc::kRevisionMismatch, Errc::kIdempotencyMismatch,
                                       Errc::kOverloaded, Errc::kBadRequest, Errc::kNoLeader};
-  return std::find(kFirstRefusals.begin(), kFirstRefusals.end(), *answer->error) ==
-         kFirstRefusals.end();
+  const bool newer = answer->error && std::find(kFirstRefusals.begin(), kFirstRefusals.end(),
+                                                *answer->error) == kFirstRefusals.end();
+  return newer ? kAccessLevel : kFirstLevel;
 }
 
 EngineResult<FeatureLevel> level_needed(const Database& database, const Moment& moment,
@@ -118,11 +135,16 @@ EngineResult<FeatureLevel> level_needed(const Database& database, const Moment& 
     if (auto done = cursor.status(); !done) return done.error();
     if (cursor.valid() && cursor.key().starts_with(blocks)) needed = std::max(needed, kFifthLevel);
   }
-  for (seek(Space::kSessionAnswer); cursor.valid() && space() == Space::kSessionAnswer;
-       cursor.next())
-    if (is_newer_refusal(cursor.value())) return record.level;
-  if (auto done = cursor.status(); !done) return done.error();
-  return needed;
+  for (const Space kept : {Space::kSessionAnswer, Space::kIdempotency}) {
+    for (seek(kept); needed < record.level && cursor.valid() && space() == kept; cursor.next()) {
+      const std::string answer = kept == Space::kSessionAnswer
+                                     ? std::string(cursor.value())
+                                     : answer_in_idempotency_record(cursor.value()).value_or("");
+      needed = std::max(needed, level_of_stored_answer(answer));
+    }
+    if (auto done = cursor.status(); !done) return done.error();
+  }
+  return std::min(needed, record.level);
 }
 
 }  // namespace

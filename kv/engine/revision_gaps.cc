@@ -72,13 +72,19 @@ std::optional<Command> gap_chore_of(const Database& database, const Group& group
   command.kind = CommandKind::kEmpty;
   // Until an idle partition has had a command, its gap would grow into the new cluster's own time.
   if (std::any_of(local.begin(), local.end(), is_open_gap)) return command;
-  // Without history the table stays empty, so that backups can keep a lower level.
   const Group::Published& now = group.published;
   const bool has_history = now.history_window_ms > 0;
-  if (now.level < kFifthLevel || (has_history ? local.empty() : !now.has_gaps)) return std::nullopt;
+  if (now.level < kFifthLevel || (local.empty() && (has_history || !now.has_gaps)))
+    return std::nullopt;
   const auto shared = read_shared_gaps(database, nullptr, group.id, now.generation);
   if (!shared) return std::nullopt;
-  const RevisionGaps wanted = has_history ? merge_gaps(*shared, local) : RevisionGaps();
+  RevisionGaps wanted = merge_gaps(*shared, local);
+  if (!has_history) {
+    // Nothing before the last change can be read. Such gaps go, so backups can have a lower level.
+    const EngineResult<GroupRecord> record = read_group(database, nullptr, group.id);
+    if (!record) return std::nullopt;
+    std::erase_if(wanted, [&](const RevisionGap& gap) { return gap.until <= record->last_change; });
+  }
   if (wanted == *shared) return std::nullopt;
   command.kind = CommandKind::kTable;
   command.level = kFifthLevel;

@@ -4,8 +4,8 @@
 //
 // Restore and recovery note a gap in each directory that they make, outside the replicated state,
 // so it needs no feature level. The first command that follows closes it, alike on every replica.
-// From level 5 on, a partition with history also keeps its gaps in a table (tables/gaps.cc), which
-// snapshots and backups carry along with that history.
+// From level 5 on, a partition also keeps its gaps in a table (tables/gaps.cc), which snapshots and
+// backups carry. Without history it does so only until its first change after a gap.
 #pragma once
 
 #include <atomic>

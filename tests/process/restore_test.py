@@ -99,6 +99,26 @@ class Restore(unittest.TestCase):
             newest.start()
             expect_gap(newest.nodes[0])
 
+    def test_without_history_a_member_that_joins_knows_the_gap_too(self):
+        with Cluster(1) as old, self.unstarted(1) as new:
+            file = self.back_up(old)
+            lost = self.put(old.nodes[0], b"lost")
+            self.restore(new, new.nodes[0], file)
+            new.start()
+
+            def backup_level():
+                name = self.back_up(new)
+                with open(name, "rb") as backup:
+                    os.remove(name)
+                    return backup.read(9)[8]
+            wait_until(lambda: backup_level() == 5, 20, "the gap is in the replicated state")
+            joined = new.add_node()
+            self.assertEqual(new.kvctl("member", "add", f"2={joined.peer}", "--wait")[0], 0)
+            self.assertEqual([read_at(node, lost) for node in new.nodes], ["compacted"] * 2)
+            self.put(joined, b"own")
+            wait_until(lambda: backup_level() == 1, 20, "the gap is no longer needed")
+            self.assertEqual([read_at(node, lost) for node in new.nodes], ["compacted"] * 2)
+
     def test_locks_come_back_with_a_warning_or_end(self):
         with Cluster(1, ["--partitions", "4"]) as old:
             node = old.nodes[0]

@@ -1,6 +1,8 @@
 // The table of idempotency keys: which request came with a key and what it was answered, until the
 // record expires by log time. The records and an index in order of expiry live in the database.
 // Only the beginning of the index is in memory, whatever the table's size.
+#include "kv/engine/tables/idempotency.h"
+
 #include <algorithm>
 #include <map>
 #include <optional>
@@ -246,6 +248,12 @@ bool accepts_idempotency(const TableRecord& record) {
 }
 
 }  // namespace
+
+std::optional<std::string> answer_in_idempotency_record(std::string_view record) {
+  std::optional<IdempotencyRecord> decoded = decode_idempotency(record);
+  if (!decoded) return std::nullopt;
+  return std::move(decoded->answer);
+}
 
 TableType idempotency_table() {
   return {.first_space = Space::kIdempotency,
