@@ -29,6 +29,8 @@ std::string render_history(const kv::HistoryState& state) {
   append_number_string(out, state.bytes);
   out += ",\"revision\":";
   append_number(out, state.revision);
+  if (state.ttls_unknown_until != 0)
+    append_number(out += ",\"ttls_unknown_until\":", state.ttls_unknown_until);
   out += "}\n";
   return out;
 }

@@ -220,23 +220,36 @@ int show_differences(const Context& context, const std::vector<Difference>& diff
 }
 
 /// Without history, only a moment after which nothing has changed can still be read.
-int warn_if_history_is_off(const Context& context) {
-  HttpResponse response;
-  if (int status = exchange(context, {"GET", "/v1/history", {}, ""}, response)) return status;
-  if (json_text(json_object(response.body), "window") == "0")
+void warn_if_history_is_off(const boost::json::object& history) {
+  if (json_text(history, "window") == "0")
     say("history is off, so no change can be undone; `kvctl history 10m` keeps changes from now "
         "on");
+}
+
+/// Finds the revision up to which items do not record their ttl. They do from feature level 5 on.
+int find_unknown_ttls(const Context& context, const boost::json::object& history,
+                      std::uint64_t& until) {
+  HttpResponse response;
+  if (int status = exchange(context, {"GET", "/v1/node", {}, ""}, response)) return status;
+  const bool recorded = json_number(json_object(response.body), "feature_level") >= 5;
+  until = recorded ? json_number(history, "ttls_unknown_until") : UINT64_MAX;
   return kDone;
 }
 
-/// Items record their ttl from feature level 5 on.
-int warn_if_ttls_are_unknown(const Context& context) {
-  HttpResponse response;
-  if (int status = exchange(context, {"GET", "/v1/node", {}, ""}, response)) return status;
-  if (json_number(json_object(response.body), "feature_level") < 5)
-    say("the cluster is below feature level 5, so undo cannot tell which keys had a ttl: one that "
-        "it brings back stays for ever");
-  return kDone;
+/// Names the keys that come back as permanent ones although they may have had a ttl.
+void warn_of_unknown_ttls(const std::vector<Difference>& differences, std::uint64_t until) {
+  constexpr std::size_t kNamedKeysMax = 20;
+  std::size_t count = 0;
+  std::string names;
+  for (const Difference& d : differences) {
+    if (d.skipped() || !d.then || d.then->revision > until) continue;
+    if (++count <= kNamedKeysMax) names += " " + printable(d.key());
+  }
+  if (count > kNamedKeysMax) names += " and " + std::to_string(count - kNamedKeysMax) + " more";
+  if (count > 0)
+    say("warning: undo cannot tell which keys had a ttl if they were put below feature level 5. "
+        "These come back without one, so delete those that were meant to expire:" +
+        names);
 }
 
 int undo(const Context& context) {
@@ -246,11 +259,16 @@ int undo(const Context& context) {
     return fail(kUsage, "an empty prefix means every key there is; add --all if so");
   std::vector<Difference> differences;
   std::vector<Step> steps;
-  if (int status = warn_if_history_is_off(context)) return status;
-  if (int status = warn_if_ttls_are_unknown(context)) return status;
+  HttpResponse response;
+  if (int status = exchange(context, {"GET", "/v1/history", {}, ""}, response)) return status;
+  const auto history = json_object(response.body);
+  warn_if_history_is_off(history);
+  std::uint64_t ttls_unknown_until = 0;
+  if (int status = find_unknown_ttls(context, history, ttls_unknown_until)) return status;
   if (int status = find_differences(context, differences)) return status;
   if (int status = plan_steps(context, differences, steps)) return status;
   if (int status = show_differences(context, differences, steps.size())) return status;
+  warn_of_unknown_ttls(differences, ttls_unknown_until);
   if (const auto skipped = std::ranges::count_if(differences, &Difference::skipped); skipped > 0)
     say("keys that are skipped because they have or had a lease or a ttl: " +
         std::to_string(skipped));

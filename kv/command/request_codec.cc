@@ -206,6 +206,8 @@ class FieldWriter {
     write_fields(value);
     if (const std::uint8_t flags = flag_byte_of(value); flags != 0 && !for_older_client)
       out.le(flags);
+    if constexpr (std::same_as<T, HistoryState>)
+      if (value.ttls_unknown_until != 0 && !for_older_client) write(value.ttls_unknown_until);
   }
 };
 
@@ -270,6 +272,11 @@ class FieldReader {
   void read_whole(T& value) {
     read_fields(value);
     if (in_.rest().empty()) return;
+    if constexpr (std::same_as<T, HistoryState>) {
+      read(value.ttls_unknown_until);
+      valid_ = valid_ && value.ttls_unknown_until != 0;
+      return;
+    }
     const unsigned byte = in_.le<std::uint8_t>();
     [[maybe_unused]] unsigned bit = 0;
     std::apply([&](auto&... flag) { ((flag = ((byte >> bit++) & 1U) != 0), ...); },

@@ -208,6 +208,9 @@ EngineResult<Answer> Applier::raise_level(Group& group, FeatureLevel level) {
   if (auto done = label_.raise(level); !done) return done.error();
   const FeatureLevel before = std::exchange(group.record.level, level);
   if (before < kCoordinationLevel) group.record.last_change = group.record.last_revision;
+  // Levels 3 and 4 have ttls, but their items do not record them.
+  if (before >= kCoordinationLevel && before < kFifthLevel && level >= kFifthLevel)
+    group.record.ttls_unknown_until = group.record.last_change;
   if (auto done = group.open_tables(database_); !done) return done.error();
   for (const auto& [type, table] : group.tables)
     if (type->since > before)

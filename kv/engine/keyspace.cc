@@ -157,6 +157,8 @@ std::string encode_replicated(const GroupRecord& record) {
   append_le(out, record.epoch);
   append_level_and_counts(out, record);
   append_sized(out, raft::encode_configuration(record.config));
+  if (record.level >= kFifthLevel && record.ttls_unknown_until != 0)
+    append_le(out, record.ttls_unknown_until);
   return out;
 }
 
@@ -173,6 +175,10 @@ std::optional<GroupRecord> decode_replicated(std::string_view bytes) {
   record.epoch = in.le<std::uint32_t>();
   if (!read_level_and_counts(in, form, record)) return std::nullopt;
   const auto config = raft::decode_configuration(in.sized());
+  if (record.level >= kFifthLevel && in.ok() && !in.done()) {
+    record.ttls_unknown_until = in.le<Revision>();
+    if (record.ttls_unknown_until == 0) return std::nullopt;
+  }
   if (!in.done() || !config) return std::nullopt;
   record.config = *config;
   return record;

@@ -108,6 +108,8 @@ struct GroupRecord {
   TableCounts counts;
   /// No item has changed after it. Below level 3 it is not stored, and read as `last_revision`.
   Revision last_change = 0;
+  /// The rise to level 5 sets it. Items that were put up to here do not record their ttl.
+  Revision ttls_unknown_until = 0;
   // Local.
   std::uint64_t generation = 0;
   raft::Index installed_index = 0;

@@ -49,6 +49,7 @@ EngineResult<HistoryState> read_history_state(const Database& database, raft::Gr
   state.settings = head.settings;
   state.bytes = head.bytes;
   state.revision = record->last_revision;
+  state.ttls_unknown_until = record->ttls_unknown_until;
   // A group in which no item has ever changed could be read at any revision.
   if (head.on()) state.oldest = record->last_change != 0 ? head.oldest(*record) : head.floor;
   return state;

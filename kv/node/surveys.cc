@@ -45,6 +45,7 @@ HistoryState merge_history(const std::vector<HistoryState>& parts) {
     all.oldest = std::max(all.oldest, part.oldest);
     all.revision = std::max(all.revision, part.revision);
     all.bytes += part.bytes;
+    all.ttls_unknown_until = std::max(all.ttls_unknown_until, part.ttls_unknown_until);
   }
   if (all.settings.window.count() == 0) all.oldest = 0;
   return all;

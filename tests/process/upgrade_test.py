@@ -1,5 +1,6 @@
 """Feature levels with real processes. `Held` needs this build alone; `FromFirstRelease` and
 `FromSecondRelease` run a release beside it (old_release.py)."""
+import json
 import os
 import shutil
 import subprocess
@@ -90,11 +91,50 @@ class Held(unittest.TestCase):
             cluster.flags = list(HOLD)
             self.assertIn("a level cannot be lowered", refused_start(node))
 
-    def test_undo_warns_while_items_do_not_record_their_ttl(self):
-        with Cluster(size=1, flags=["--feature-level", "4", "--history", "10m"]) as cluster:
+    def test_undo_names_the_keys_that_were_put_before_items_recorded_their_ttl(self):
+        flags = ["--history", "10m", "--replicas", "1"]
+        with Cluster(size=2, flags=["--feature-level", "4", *flags]) as cluster:
+            node = cluster.nodes[0]
             wait_until(lambda: levels(cluster) == {4}, 30, "level 4")
-            said = cluster.kvctl("undo", "a/", "--to", "0s", "--dry-run")[2]
-            self.assertIn("cannot tell which keys had a ttl", said)
+
+            def expect_warning(then):
+                for asked in cluster.nodes:  # One of them has no replica.
+                    said = cluster.kvctl("undo", "a/", "--to", then, "--dry-run", node=asked)[2]
+                    self.assertRegex(said, "cannot tell which keys had a ttl.*: a/old\n")
+
+            then = cluster.kvctl("put", "a/old", "v", "--ttl", "1h", "--output", "raw")[1].strip()
+            self.assertEqual(cluster.kvctl("put", "a/old", "w", "--ttl", "1h")[0], 0)
+            expect_warning(then)
+            for each in cluster.nodes:
+                each.stop()
+            cluster.flags = flags
+            cluster.start()
+            wait_until(lambda: "ttls_unknown_until" in node.ask("GET", "/v1/history").json(), 30,
+                       "the partition is at level 5")
+            wait_until(lambda: levels(cluster) == {NEWEST}, 30, "the newest level")
+            then = cluster.kvctl("put", "a/new", "v", "--output", "raw")[1].strip()
+            self.assertEqual(cluster.kvctl("del", "--prefix", "a/")[0], 0)
+            expect_warning(then)
+
+    def test_a_backup_has_the_level_of_the_answers_that_it_keeps(self):
+        def backup_level_after(operation):
+            with Cluster(size=1) as cluster:
+                node, file = cluster.nodes[0], os.path.join(cluster.dir, "backup")
+                wait_until(lambda: levels(cluster) == {NEWEST}, 30, "the newest level")
+                self.assertEqual(node.ask("PUT", "/v1/kv/k?ttl=600", b"text").status, 200)
+                node.ask(*operation, {"Idempotency-Key": "kept"})
+                self.assertEqual(node.ask("PUT", "/v1/kv/k?ttl=1", b"").status, 200)
+                wait_until(lambda: node.get("k").status == 404, 20, "the key has expired")
+                self.assertEqual(cluster.kvctl("backup", file)[0], 0)
+                with open(file, "rb") as backup:
+                    return backup.read(9)[8]
+
+        def txn(**operation):
+            return "POST", "/v1/txn", json.dumps({"then": [operation]})
+        self.assertEqual(backup_level_after(("PUT", "/v1/kv/k?prev&ttl=600", b"")), 5)
+        self.assertEqual(backup_level_after(txn(list="")), 5)
+        self.assertEqual(backup_level_after(txn(add="k", by=1)), 4)  # It is refused.
+        self.assertEqual(backup_level_after(("PUT", "/v1/kv/k?ttl=600", b"")), 1)
 
     def test_a_backup_of_plain_items_needs_only_level_1(self):
         restore_through_level_1(self, os.path.join(BIN, "kvctl"))

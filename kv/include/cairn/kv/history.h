@@ -23,6 +23,9 @@ struct HistoryState {
   std::uint64_t bytes = 0;  // of old items, in all partitions
   Revision revision = 0;    // the newest
   TimingPtr timing{};
+  /// An item whose mod revision is not above this was put below feature level 5, so it shows no ttl
+  /// even if it has one. It is 0 if there never were such items, and until that level is reached.
+  Revision ttls_unknown_until = 0;
 };
 
 /// Asks what is kept, after changing the settings of all partitions if `change` is given.
