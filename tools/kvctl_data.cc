@@ -121,9 +121,9 @@ int get(const Context& context) {
     titles.emplace_back("WATCH AFTER");
     row.push_back(std::to_string(*read_at));
   }
-  if (const std::string ttl = json_text(item, "ttl"); !ttl.empty()) {
+  if (item.contains("ttl")) {
     titles.emplace_back("TTL");
-    row.push_back(printable(ttl) + "s");
+    row.push_back(rough_seconds_text(item, "ttl"));
   }
   TextTable table(std::move(titles));
   table.add(std::move(row));

@@ -81,9 +81,21 @@ std::string time_parameter(std::chrono::milliseconds time) {
   return std::to_string(time.count()) + "ms";
 }
 
-std::string seconds_text(const boost::json::object& answer, const char* name) {
+namespace {
+
+std::chrono::milliseconds seconds_member(const boost::json::object& answer, const char* name) {
   const double seconds = std::strtod(json_text(answer, name, "0").c_str(), nullptr);
-  return format_duration(std::chrono::milliseconds(std::llround(seconds * 1000)));
+  return std::chrono::milliseconds(std::llround(seconds * 1000));
+}
+
+}  // namespace
+
+std::string seconds_text(const boost::json::object& answer, const char* name) {
+  return format_duration(seconds_member(answer, name));
+}
+
+std::string rough_seconds_text(const boost::json::object& answer, const char* name) {
+  return format_rough_duration(seconds_member(answer, name));
 }
 
 void say_timing(const HttpResponse& response) {

@@ -29,6 +29,8 @@ void add_fence(const Context& context, HttpRequest& request);
 [[nodiscard]] std::string time_parameter(std::chrono::milliseconds time);
 /// Returns a member that holds seconds, for people.
 [[nodiscard]] std::string seconds_text(const boost::json::object& answer, const char* name);
+/// Likewise for a table that people read: 59m1s.
+[[nodiscard]] std::string rough_seconds_text(const boost::json::object& answer, const char* name);
 
 /// Says on stderr what the answer's Server-Timing field holds, and what served a read.
 void say_timing(const HttpResponse& response);

@@ -30,7 +30,7 @@ int show_lease(const Context& context, const HttpRequest& request, HttpResponse&
     keys += (keys.empty() ? "" : " ") +
             printable(key.is_string() ? std::string(key.get_string()) : serialize(key));
   table.add({id, seconds_text(lease, "ttl"),
-             seconds_text(lease, lease.contains("remaining") ? "remaining" : "ttl"), keys});
+             rough_seconds_text(lease, lease.contains("remaining") ? "remaining" : "ttl"), keys});
   return show(context, response, id, table);
 }
 
@@ -88,8 +88,9 @@ int renew_lease(const Context& context, const std::string& path) {
 }
 
 /// Shows all pages of the list `name`. `row` makes the cells of an entry, of which the first is its
-/// raw output.
-int show_list(const Context& context, const Target& target, const char* name, TextTable table,
+/// raw output. `if_filtered` is said if rights have left entries out.
+int show_list(const Context& context, const Target& target, const char* name,
+              const char* if_filtered, TextTable table,
               std::vector<std::string> (*row)(const boost::json::object&)) {
   boost::json::array all;
   std::string raw, cursor;
@@ -112,7 +113,7 @@ int show_list(const Context& context, const Target& target, const char* name, Te
     filtered = filtered || json_text(page, "filtered") == "true";
     cursor = json_text(page, "next");
   } while (!cursor.empty());
-  if (filtered) say("your rights show only the leases that you granted");
+  if (filtered) say(if_filtered);
   if (context.output != Output::kJson)
     return show(context.output == Output::kRaw ? raw : table.text());
   boost::json::object answer;
@@ -122,20 +123,23 @@ int show_list(const Context& context, const Target& target, const char* name, Te
 }
 
 std::vector<std::string> lease_row(const boost::json::object& lease) {
-  return {json_text(lease, "id"), seconds_text(lease, "ttl"), seconds_text(lease, "remaining")};
+  return {json_text(lease, "id"), seconds_text(lease, "ttl"),
+          rough_seconds_text(lease, "remaining")};
 }
 
 std::vector<std::string> lock_row(const boost::json::object& lock) {
   return {json_bytes(lock, "name").value_or(""), json_text(lock, "token"),
-          seconds_text(lock, "remaining"), json_text(lock, "waiting"),
+          rough_seconds_text(lock, "remaining"), json_text(lock, "waiting"),
           printable(json_bytes(lock, "value").value_or(""))};
 }
 
 int list_locks(const Context& context) {
   Target target("/v1/locks");
   if (!context.arguments.empty()) target.with("prefix", context.arguments[0]);
-  return show_list(context, target, "locks",
-                   TextTable({"NAME", "TOKEN", "REMAINING", "WAITING", "HOLDER"}), lock_row);
+  return show_list(
+      context, target, "locks",
+      "warning: rights have filtered this answer: locks that you may not read are left out",
+      TextTable({"NAME", "TOKEN", "REMAINING", "WAITING", "HOLDER"}), lock_row);
 }
 
 int act_on_lease(const Context& context) {
@@ -149,8 +153,9 @@ int act_on_lease(const Context& context) {
     return fail(kUsage, "--forever belongs to lease renew and lease keep-alive");
   if (action == "list") {
     if (context.arguments.size() > 1) return fail(kUsage, "lease list takes no further argument");
-    return show_list(context, Target("/v1/leases"), "leases", TextTable({"ID", "TTL", "REMAINING"}),
-                     lease_row);
+    return show_list(context, Target("/v1/leases"), "leases",
+                     "your rights show only the leases that you granted",
+                     TextTable({"ID", "TTL", "REMAINING"}), lease_row);
   }
   if (context.arguments.size() < 2)
     return fail(kUsage, "lease " + action + (action == "grant" ? " needs a time" : " needs an id"));

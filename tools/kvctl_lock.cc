@@ -161,7 +161,7 @@ int show_holder(const Context& context) {
   const std::string holder = json_bytes(lock, "value").value_or("");
   TextTable table({"HOLDER", "TOKEN", "REMAINING", "WAITING"});
   table.add({held ? printable(holder) : "(nobody)", held ? json_text(lock, "token") : "-",
-             held ? seconds_text(lock, "remaining") : "-", json_text(lock, "waiting")});
+             held ? rough_seconds_text(lock, "remaining") : "-", json_text(lock, "waiting")});
   return show(context, response, holder, table);
 }
 
@@ -178,7 +178,7 @@ int run_under_lock(const Context& context) {
                         .grace = lock.grace(),
                         .limit = lock.limit()});
   if (!command.failure().empty()) fail(kLockFailed, command.failure());
-  return lock.keep_while(command);
+  return die_if_interrupted(lock.keep_while(command));
 }
 
 }  // namespace

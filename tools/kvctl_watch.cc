@@ -125,7 +125,8 @@ class WatchFollower {
                         value});
     if (!child.failure().empty()) return fail(kRefused, child.failure());
     const int status = child.wait();
-    if (const int signal = ChildProcess::signal_passed_on()) return 128 + signal;
+    if (const int signal = ChildProcess::signal_passed_on())
+      return die_if_interrupted(128 + signal);
     if (status != 0)
       say("the command ended with status " + std::to_string(status) + " at revision " + revision);
     return kDone;

@@ -298,6 +298,7 @@ constexpr const char* kUsage =
 }  // namespace
 
 int kvd_main(const std::vector<std::string>& arguments, const OpenStore& open) {
+  block_reload_signal();  // first, because reading the settings may take any time
   open_missing_streams();
   Settings settings(kvd_settings());
   if (auto error = settings.load(arguments, Settings::process_environment())) {
@@ -312,7 +313,6 @@ int kvd_main(const std::vector<std::string>& arguments, const OpenStore& open) {
     return fail(kBadConfiguration, valid.error().detail);
   }
   if (settings.on("print-config")) return printed(without_secrets(settings.print_config()));
-  block_reload_signal();
   if (!settings.on("core-dumps")) forbid_core_dumps();
   const std::size_t file_limit = raise_file_limit();
   grow_descriptor_table(file_limit);  // before the log makes the first thread

@@ -4,6 +4,7 @@ import fcntl
 import json
 import os
 import pty
+import re
 import signal
 import subprocess
 import tempfile
@@ -78,7 +79,7 @@ class OnePartition(Verbs):
         self.put("n/stock", "100")
         self.kvctl(*take)
         self.assertEqual(self.items("n/"), {"n/stock": "90", "n/hits": "1"})
-        self.assertRegex(self.kvctl("get", "n/hits"), r"TTL\n.* [\d.]+s\n")
+        self.assertRegex(self.kvctl("get", "n/hits"), r"TTL\n.* [\d.hm]+[hms]\n")
 
     def test_get_shows_the_revision_to_watch_after(self):
         written = int(self.put("g/a", "old"))
@@ -132,6 +133,7 @@ class OnePartition(Verbs):
         wait_until(lambda: "s/expired" not in self.items("s/"), 10, "the key has expired")
         self.assertEqual(self.kvctl("undo", "s/", "--to", then, "--output", "raw"),
                          "skip (ttl)\ts/expired\nskip (leased)\ts/leased\nrevert\ts/permanent\n")
+        self.assertNotIn("cannot tell", self.said)
         self.assertEqual(self.items("s/"), {"s/leased": "up", "s/permanent": "same"})
 
     def test_keep_alive_says_that_it_ends_and_forever_goes_on(self):
@@ -150,6 +152,12 @@ class OnePartition(Verbs):
         listed = self.kvctl("lock", "held/a", "--", "kvctl", "locks", "held/", "--output", "raw")
         self.assertEqual(listed, "held/a\n")
         self.assertEqual(self.kvctl("locks", "held/", "--output", "raw"), "")
+
+    def test_the_time_that_is_left_is_shown_in_large_units(self):
+        lease = self.kvctl("lease", "grant", "1h", "--output", "raw").strip()
+        wait_until(lambda: re.search(lease + r" +1h +59m\d+s\n", self.kvctl("lease", "list")), 10,
+                   "some of the hour has passed")
+        self.kvctl("lease", "revoke", lease)
 
     def test_watch_begins_with_the_present_items(self):
         self.put("i/a", "1")
@@ -259,8 +267,12 @@ class Locks(Verbs):
         ends = pty.openpty()
         for end in ends:
             self.addCleanup(os.close, end)
+
+        def take_terminal():
+            fcntl.ioctl(ends[1], termios.TIOCSCTTY, 0)
+            signal.signal(signal.SIGINT, signal.SIG_DFL)  # A background job inherits it ignored.
         return ends[0], {"stdin": subprocess.DEVNULL, "start_new_session": True,
-                         "preexec_fn": lambda: fcntl.ioctl(ends[1], termios.TIOCSCTTY, 0)}
+                         "preexec_fn": take_terminal}
 
     def hold(self, *words, job=STUBBORN_JOB, **how):
         """Returns kvctl and the id of its job's worker."""
@@ -322,6 +334,23 @@ class Locks(Verbs):
         holder = self.start("lock", "prompt", "--", "sh", "-c", "read a < /dev/tty; echo $a", **how)
         os.write(keyboard, b"yes\n")
         self.assertEqual(holder.communicate(timeout=PATIENCE_SECONDS)[0], "yes\n")
+
+    def test_ctrl_c_stops_the_calling_script_unless_the_command_handles_it(self):
+        def interrupt(command):
+            keyboard, how = self.at_terminal()
+            with subprocess.Popen(["bash", "-c", f"kvctl {command}; echo went on"], text=True,
+                                  env=self.environment, stdout=subprocess.PIPE, **how) as script:
+                self.assertEqual(script.stdout.readline(), "\n")
+                os.write(keyboard, b"\x03")
+                return script.communicate(timeout=PATIENCE_SECONDS)[0]
+
+        job = "echo; exec tail -f /dev/null"
+        self.assertEqual(interrupt(f"lock ctrl-c --ttl 1h -- sh -c '{job}'"), "")
+        self.kvctl("lock", "ctrl-c", "--wait", "0s", "--", "true")
+        self.put("ctrl-c", "")
+        self.assertEqual(interrupt(f"watch ctrl-c --initial --exec '{job}'"), "")
+        job = 'trap "exit 0" INT; echo; read line < /dev/tty'
+        self.assertEqual(interrupt(f"lock ctrl-c -- sh -c '{job}'"), "went on\n")
 
     def test_held_by_another_can_have_a_status_of_its_own(self):
         attempt = ("lock", "taken", "--wait", "0s", "--conflict-exit-code", "75")

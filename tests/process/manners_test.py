@@ -4,6 +4,7 @@ import fcntl
 import os
 import resource
 import shutil
+import signal
 import socket
 import subprocess
 import tempfile
@@ -137,6 +138,14 @@ class StartTest(Started):
         lines = self.log_until_ready(self.start(CAIRN_DATADIR="elsewhere"))
         self.assertIn(f"data directory {self.dir}/cairn-data\n", lines[0])
         self.assertIn("did you mean CAIRN_DATA_DIR?", "".join(lines))
+
+    def test_sighup_while_the_settings_are_read_does_not_end_it(self):
+        settings = os.path.join(self.dir, "settings.toml")
+        os.mkfifo(settings)
+        process = self.start("--config", settings)
+        with open(settings, "w"):  # This returns once the node has opened the other end.
+            process.send_signal(signal.SIGHUP)
+        self.assertRegex(self.log_until_ready(process)[-1], "^ready ")
 
     def test_a_variable_in_lower_case_is_pointed_out(self):
         lines = self.log_until_ready(self.start(cairn_data_dir="elsewhere"))

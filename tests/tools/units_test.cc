@@ -55,6 +55,14 @@ TEST(Units, Format_LargestWholeUnit) {
   EXPECT_EQ(format_duration(milliseconds(0)), "0");
 }
 
+TEST(Units, RoughDuration_HasTwoUnitsAtMost) {
+  EXPECT_EQ(format_rough_duration(milliseconds(3'541'484)), "59m1s");
+  EXPECT_EQ(format_rough_duration(milliseconds(183'659'000)), "2d3h");
+  EXPECT_EQ(format_rough_duration(milliseconds(3'600'900)), "1h");
+  EXPECT_EQ(format_rough_duration(milliseconds(8'499)), "8.4s");
+  EXPECT_EQ(format_rough_duration(milliseconds(350)), "350ms");
+}
+
 TEST(Units, List_PartsBetweenCommas) {
   EXPECT_EQ(split_list(""), std::vector<std::string>{});
   EXPECT_EQ(split_list("a"), std::vector<std::string>{"a"});

@@ -210,4 +210,12 @@ int ChildProcess::signal_passed_on() {
   return last_signal;
 }
 
+int die_if_interrupted(int status) {
+  if (last_signal != SIGINT || status != 128 + SIGINT) return status;
+  standard_error().flush(std::chrono::seconds{1});
+  std::signal(SIGINT, SIG_DFL);
+  std::raise(SIGINT);
+  return status;
+}
+
 }  // namespace cairn::tools

@@ -65,4 +65,9 @@ class ChildProcess {
   std::string failure_;
 };
 
+/// Ends this process by SIGINT if it got that signal while a command ran, and `status` says that
+/// the signal ended the command. A shell stops its script only if what it waits for dies that way.
+/// Otherwise it returns `status`. Call it when everything has been cleaned up.
+[[nodiscard]] int die_if_interrupted(int status);
+
 }  // namespace cairn::tools

@@ -1,5 +1,6 @@
 #include "tools/lib/units.h"
 
+#include <algorithm>
 #include <array>
 #include <charconv>
 #include <cinttypes>
@@ -70,6 +71,21 @@ std::string format_bytes(std::uint64_t bytes) {
 
 std::string format_duration(std::chrono::milliseconds duration) {
   return format(static_cast<std::uint64_t>(duration.count()), kDurations);
+}
+
+std::string format_rough_duration(std::chrono::milliseconds duration) {
+  constexpr std::array<Unit, 4> kUnits{
+      {{"d", 86'400'000}, {"h", 3'600'000}, {"m", 60'000}, {"s", 1000}}};
+  const auto ms = static_cast<std::uint64_t>(std::max<std::int64_t>(duration.count(), 0));
+  const auto part = [](std::uint64_t time, const Unit& unit) {
+    return time < unit.factor ? "" : std::to_string(time / unit.factor) + std::string(unit.name);
+  };
+  for (std::size_t i = 0; i + 1 < kUnits.size(); ++i)
+    if (ms >= kUnits[i].factor)
+      return part(ms, kUnits[i]) + part(ms % kUnits[i].factor, kUnits[i + 1]);
+  if (ms < 1000) return format(ms, kDurations);
+  const std::uint64_t tenths = ms % 1000 / 100;
+  return std::to_string(ms / 1000) + (tenths != 0 ? "." + std::to_string(tenths) : "") + "s";
 }
 
 std::optional<MemberAddress> parse_member(std::string_view text) {

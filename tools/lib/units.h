@@ -20,6 +20,8 @@ namespace cairn::tools {
 /// In the largest unit that leaves a whole number: 64MiB, 1500ms.
 [[nodiscard]] std::string format_bytes(std::uint64_t bytes);
 [[nodiscard]] std::string format_duration(std::chrono::milliseconds duration);
+/// For people: rounded down to its two largest units, as in 59m1s, 2d3h, 8.4s or 350ms.
+[[nodiscard]] std::string format_rough_duration(std::chrono::milliseconds duration);
 
 /// 16 hexadecimal digits, as ids of clusters and backups are shown.
 [[nodiscard]] std::string format_id(std::uint64_t id);
