@@ -60,6 +60,7 @@ std::string render_lock_list(const kv::LockList& list) {
   append_array(out, list.locks,
                [](std::string& to, const kv::LockState& lock) { to += lock_object(lock); });
   append_next(out, list.next);
+  append_filtered(out, list.filtered);
   append_number(out += ",\"revision\":", list.revision);
   return out + "}\n";
 }

@@ -263,15 +263,29 @@ void add_named_commands(std::vector<AuthCommand>& all, const std::string& kind,
                }}});
 }
 
+/// Says false if it cannot be told, as below feature level 5.
+bool has_living_leases(const Context& context) {
+  const Answer answer =
+      context.client.send_within({"GET", "/v1/leases?limit=1", {}, ""}, std::chrono::seconds{1});
+  return answer.kind == Answer::Kind::kResponse &&
+         !json_array(json_object(answer.response.body), "leases").empty();
+}
+
+int turn_on_access_control(const Context& context, const AuthWords& /*words*/) {
+  const bool has_leases = has_living_leases(context);
+  if (int status = ask_auth(context, "POST", "init", with_ttl(context, {}), show_new_token))
+    return status;
+  if (has_leases)
+    say("warning: the present leases belong to no user, so only who has rights on all keys of one "
+        "can renew or revoke it; let their holders grant new ones, and see kvctl lease list");
+  return kDone;
+}
+
 std::vector<AuthCommand> auth_commands() {
   const auto plain = [](const char* method, const char* path, const AuthView& view) {
     return [=](const Context& c, const AuthWords&) { return ask_auth(c, method, path, {}, view); };
   };
-  std::vector<AuthCommand> all{{"init", "[--ttl TIME]", 0, 0,
-                                [](const Context& c, const AuthWords&) {
-                                  return ask_auth(c, "POST", "init", with_ttl(c, {}),
-                                                  show_new_token);
-                                }},
+  std::vector<AuthCommand> all{{"init", "[--ttl TIME]", 0, 0, turn_on_access_control},
                                {"status", "", 0, 0, plain("GET", "status", show_auth_status)},
                                {"whoami", "", 0, 0, plain("GET", "whoami", show_identity)},
                                {"disable", "", 0, 0, plain("POST", "disable", show_auth_status)}};

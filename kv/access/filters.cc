@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "kv/access/needs.h"
+#include "kv/command/limits.h"
 #include "kv/replica/list_cursor.h"
 #include "kv/replica/scans.h"
 
@@ -124,6 +125,29 @@ void filter_events(const KeySet& readable, std::vector<Event>& events) {
   std::erase_if(events, [&](const Event& event) { return !readable.contains(event.item.key); });
 }
 
+/// Returns the highest possible name that is below `name`, which must not be empty.
+std::string name_before(std::string name) {
+  const auto last = static_cast<unsigned char>(name.back());
+  name.pop_back();
+  if (last == 0) return name;
+  name.push_back(static_cast<char>(last - 1));
+  name.resize(std::max<std::size_t>(name.size(), kCommandKeyBytesMax), '\xff');
+  return name;
+}
+
+void filter_locks(const KeySet& readable, const std::string& prefix, LockList& list) {
+  const KeyRange asked = range_of_prefix(prefix);
+  list.filtered = !readable.covers(asked);
+  std::erase_if(list.locks, [&](const LockState& lock) { return !readable.contains(lock.name); });
+  if (!list.next || readable.contains(*list.next)) return;
+  // The cursor names a hidden lock. It gives way to the end of the readable range before it, from
+  // which skip_hidden_locks() finds the next such range.
+  const std::string hidden = *std::exchange(list.next, std::nullopt);
+  if (readable.within({hidden, asked.end}).empty()) return;
+  const std::vector<KeyRange> before = readable.within({asked.start, hidden});
+  list.next = before.empty() ? asked.start : before.back().end;
+}
+
 bool may_see_quota(const Principal& user, const Quota& quota) {
   return user.readable.covers(range_of_prefix(quota.prefix)) ||
          std::any_of(user.administered.begin(), user.administered.end(),
@@ -157,6 +181,8 @@ void filter_reply(const Principal& user, const Request& asked, Reply& reply) {
     if (leases->filtered)
       std::erase_if(leases->leases,
                     [&user](const ListedLease& one) { return one.granted_by != user.id; });
+  } else if (auto* const locks = std::get_if<LockList>(&reply)) {
+    filter_locks(user.readable, std::get<LockListRequest>(asked).prefix, *locks);
   } else if (auto* const list = std::get_if<Quotas>(&reply)) {
     std::erase_if(list->quotas,
                   [&user](const Quota& quota) { return !may_see_quota(user, quota); });
@@ -174,6 +200,17 @@ std::optional<Error> narrow_to_own_leases(const Principal& user, LeaseListReques
                                        "its own leases");
   asked.granted_by = user.id;
   return std::nullopt;
+}
+
+void skip_hidden_locks(const Principal& user, LockListRequest& asked) {
+  KeyRange left = range_of_prefix(asked.prefix);
+  if (!asked.cursor.empty()) {
+    if (!left.contains(asked.cursor)) return;  // The list refuses it.
+    left.start = key_after(asked.cursor);
+  }
+  const std::vector<KeyRange> parts = user.readable.within(left);
+  if (!parts.empty() && parts.front().start > left.start)
+    asked.cursor = name_before(parts.front().start);
 }
 
 void hide_last_key(RemovePrefixResult& result) {

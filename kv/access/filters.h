@@ -20,14 +20,17 @@ using ScanFunction = std::function<void(ScanOptions&&, Callback<ScanResult>&&)>;
 void scan_readable(const KeySet& readable, ScanOptions&& options, ScanFunction scan,
                    Callback<ScanResult>&& done);
 
-/// Leaves out the events, the keys of a lease, and the quotas that the user may not see, and sets
-/// the reply's `filtered`.
+/// Leaves out the events, the keys of a lease, and the leases, locks and quotas that the user may
+/// not see, and sets the reply's `filtered`.
 void filter_reply(const Principal& user, const Request& asked, Reply& reply);
 
 /// A user without `lease` on all keys lists only the leases that it granted. Returns the refusal if
 /// it asks for those of another.
 [[nodiscard]] std::optional<Error> narrow_to_own_leases(const Principal& user,
                                                         LeaseListRequest& asked);
+
+/// Moves the cursor to just before the next name that the user may read.
+void skip_hidden_locks(const Principal& user, LockListRequest& asked);
 
 /// Takes the last deleted key out of the cursor. The keys before it are gone, so the next step
 /// finds the same place.

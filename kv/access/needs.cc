@@ -173,9 +173,8 @@ class NeedLister {
   /// The answer is narrowed to the leases that the user may see.
   bool list(const LeaseListRequest& /*asked*/) { return need(Right::kLease, Extent::kAnywhere); }
 
-  bool list(const LockListRequest& asked) {
-    return need(Right::kRead, Extent::kPrefix, asked.prefix);
-  }
+  /// The answer has only the locks that the user may read.
+  static bool list(const LockListRequest& /*asked*/) { return true; }
 
   bool list(const EventsRequest& asked) {
     const KeyRange range = range_of_watch(asked.watch);

@@ -168,7 +168,9 @@ Error refusal_of(const Answer& answer) {
   if (const KnownRefusal* const known = find_refusal(e.code)) e.detail = known->detail;
   if (answer.wrong_epoch) e.detail = "the partition's placement changed: ask again";
   if (e.code == Errc::kForbidden && answer.revision == 0)
-    e.detail = "the user lacks the right `write` on a key of this lease: ask an administrator";
+    e.detail =
+        "the user lacks the right `write` on a key of this lease, and is not recorded as its "
+        "granter (a lease from before access control has none): ask an administrator";
   if (e.code == Errc::kQuotaExceeded && !answer.record.empty()) e.detail = answer.record;
   if (!answer.member.empty()) e.detail = answer.member + ": " + e.detail;
   switch (e.code) {

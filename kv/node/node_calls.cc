@@ -89,7 +89,9 @@ void renew_if_allowed(NodeParts& parts, LeaseRequest&& asked,
       if (!own) return done(own.error());
       if (*own) return renew(true);
       done(Error(Errc::kForbidden,
-                 "the user " + user->name + " lacks the right `lease` on a key of this lease"));
+                 "the user " + user->name +
+                     " lacks the right `lease` on a key of this lease, and is not recorded as its "
+                     "granter (a lease from before access control has none): grant a new lease"));
     });
   };
   parts.leases.answer({.id = id, .timeout = timeout}, std::move(inspected));
@@ -250,6 +252,8 @@ void RequestCall::run(NodeParts& parts, const Pass& pass, Callback<Reply>&& done
   if (pass.user) {
     if (auto* const list = std::get_if<LeaseListRequest>(&request))
       if (auto refused = narrow_to_own_leases(*pass.user, *list)) return done(std::move(*refused));
+    if (auto* const list = std::get_if<LockListRequest>(&request))
+      skip_hidden_locks(*pass.user, *list);
     auto* const lease = std::get_if<LeaseRequest>(&request);
     if (lease != nullptr && needs_look_at_keys(*lease, *pass.user))
       return renew_if_allowed(parts, std::move(*lease), pass.user, std::move(done));

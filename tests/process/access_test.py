@@ -1,4 +1,5 @@
 """Access control on real nodes: each verb of kvctl with each right, and a token's whole life."""
+import base64
 import contextlib
 import json
 import os
@@ -74,7 +75,7 @@ VERBS = [
     ("lease", "lease grant 60s --near app/key"),
     ("lease", "lock app/lock -- true"),
     ("lease", "lease list"),
-    ("read", "locks app/"),
+    ("", "locks app/"),
     ("admin", "history 10m"),
     ("read", "undo app/ --to 0s --dry-run"),
     ("read", "du app/"),
@@ -266,6 +267,58 @@ class Access(unittest.TestCase):
             page = node.ask("GET", "/metrics", headers=bearing(admin)).body.decode()
             left = re.search(r"^cairn_auth_admin_token_expiry_seconds (\S+)", page, re.M)[1]
             self.assertAlmostEqual(float(left), 3 * 86_400, delta=600)
+
+    def test_lists_of_locks_and_leases_name_nothing_hidden_not_even_in_a_cursor(self):
+        with Cluster(size=1, flags=["--partitions", "2"]) as cluster:
+            node = cluster.nodes[0]
+            tools = Tools("--endpoints", f"127.0.0.1:{node.http_port}")
+            admin = tools.init()
+            ann = tools.person(admin, "ann", "read,lease", "b/", "read", "d/")
+
+            def pages(kind, limit):
+                """Returns what ann is given: the entries, and the bytes of the cursors."""
+                entries, cursors, query = [], [], ""
+                while True:
+                    page = node.ask("GET", f"/v1/{kind}?limit={limit}{query}",
+                                    headers=bearing(ann)).json()
+                    self.assertTrue(page["filtered"])
+                    entries += page[kind]
+                    if page["next"] is None:
+                        return entries, cursors
+                    cursors.append(base64.urlsafe_b64decode(page["next"] + "=="))
+                    query = "&cursor=" + page["next"]
+
+            own = ["b/", "b/1", "b/2", "d/1"]
+            for name in [*own, *(f"{part}/hidden{n}" for part in "ace" for n in range(3))]:
+                taken = node.ask("PUT", f"/v1/locks/{name}?ttl=600", headers=bearing(admin))
+                self.assertEqual(taken.status, 200)
+            leases = [tools.must(who, "lease", "grant", "10m", "--near", "b/", "--output", "raw")
+                      for who in (ann, admin) * 3]
+            for limit in (1, 2, 4, 100):
+                locks, cursors = pages("locks", limit)
+                self.assertEqual([lock["name"] for lock in locks], own)
+                self.assertNotIn(b"hidden", b"".join(cursors))
+                listed, cursors = pages("leases", limit)
+                self.assertCountEqual([lease["id"] for lease in listed], leases[::2])
+                self.assertLessEqual({str(int.from_bytes(cursor, "big")) for cursor in cursors},
+                                     set(leases[::2]))
+            for prefix, names in (("", own), ("c/", []), ("d/", ["d/1"])):
+                ran = tools.run(ann, "locks", prefix, "--output", "raw")
+                self.assertEqual((ran.returncode, ran.stdout.split()), (0, names))
+                self.assertEqual("rights have filtered" in ran.stderr, prefix != "d/")
+
+    def test_a_lease_from_before_init_has_no_granter_and_that_is_said(self):
+        with Cluster(size=1) as cluster:
+            tools = Tools("--endpoints", f"127.0.0.1:{cluster.nodes[0].http_port}")
+            ann = tools.person(None, "ann", "write,lease", "a/")
+            lease = tools.must(ann, "lease", "grant", "10m", "--output", "raw")
+            tools.must(None, "put", "b/k", "v", "--lease", lease)
+            admin = tools.init()
+            self.assertIn("the present leases belong to no user", tools.said)
+            for action in ("renew", "revoke"):
+                self.assertIn("a lease from before access control",
+                              tools.run(ann, "lease", action, lease).stderr)
+            tools.must(admin, "lease", "revoke", lease)
 
     def test_a_token_file_that_is_empty_or_foreign_leaves_no_cluster_open(self):
         with Cluster(size=1) as cluster:

@@ -167,7 +167,7 @@ TEST_F(Matrix, Requests_A1) {
     request("lock", "l", LockRequest{.action = action, .name = "p/k"});
   request("lock inspection", "r", LockRequest{.name = "p/k"});
   request("list of leases", "L", LeaseListRequest());
-  request("list of locks", "r", LockListRequest{.prefix = "p/"});
+  request("list of locks", "", LockListRequest{.prefix = "p/"});
   request("initial watch", "r", EventsRequest{.watch = {.key = "p/k", .initial = true}});
   request("watch of a key", "r", EventsRequest{.watch = {.key = "p/k"}});
   request("watch of a range", "r", EventsRequest{.watch = {.start = "p/a", .end = "p/l"}});

@@ -62,7 +62,7 @@ std::vector<CallCase> call_cases() {
       CAIRN_CALL(kLease, lock("app/lock")),
       CAIRN_CALL(kRead, inspect_lock("app/lock")),
       CAIRN_CALL(kLease, list_leases()),
-      CAIRN_CALL(kRead, list_locks({.prefix = "app/"})),
+      CAIRN_CALL(kUser, list_locks({.prefix = "app/"})),
       CAIRN_CALL(kUser, history()),
       CAIRN_CALL(kAdmin, history({.change = HistorySettings{1min}})),
       CAIRN_CALL(kRead, usage({.prefix = "app/"})),
@@ -124,6 +124,10 @@ TEST_F(ClientRights, ListsAndLeases_LeaveOutWhatMayNotBeRead) {
   EXPECT_TRUE(client.scan({.prefix = "app/"}).value().filtered);
   EXPECT_TRUE(client.scan({.count_only = true}).value().filtered);
   EXPECT_FALSE(client.scan({.prefix = "other/"}).value().filtered);
+  bool filtered = false;
+  const auto note = [&filtered](const ScanResult& page) { return filtered = page.filtered; };
+  EXPECT_TRUE(client.for_each_page({.prefix = "app/"}, note) && filtered);
+  EXPECT_TRUE(client.list_locks().value().filtered);
   const auto inspected = connect(person("leaser")).value().inspect_lease(lease);
   EXPECT_TRUE(!inspected || inspected->keys.empty());
 }

@@ -47,7 +47,7 @@ const std::vector<RouteCase>& route_cases() {
       {kRead, "GET", "/v1/watch?prefix=app/&after=0"},
       {kLease, "POST", "/v1/leases", R"({"ttl":60,"near":"app/key"})"},
       {kLease, "GET", "/v1/leases"},
-      {kRead, "GET", "/v1/locks?prefix=app/"},
+      {kUser, "GET", "/v1/locks?prefix=app/"},
       {kRead, "GET", "/v1/watch?prefix=app/&initial"},
       {kLease, "GET", "/v1/leases/LEASE"},
       {kLease, "PUT", "/v1/leases/LEASE"},

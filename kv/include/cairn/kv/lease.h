@@ -112,6 +112,7 @@ struct LockList {
   std::optional<std::string> next{};  // pass it as `cursor` to go on, also after a short page
   Revision revision = 0;
   TimingPtr timing{};
+  bool filtered = false;  // the user may not read all of the prefix, so locks may be missing
 };
 
 /// Lists one page of the locks that are held. Each partition is read at a moment of its own. It
