@@ -196,6 +196,8 @@ bool TlsContext::reload() {
   const auto expires = draft.expires();
   const bool ca_ends_first = draft.trust && expires == draft.trust->first_end();
   const auto lists_expire = draft.trust ? draft.trust->first_list_end() : std::nullopt;
+  auto without_list =
+      draft.trust ? draft.trust->authorities_without_list() : std::vector<std::string>();
   ERR_clear_error();
   const std::lock_guard lock(mutex_);
   read_again_at_ = draft.begins() > now ? draft.begins() : WallTime::max();
@@ -211,6 +213,8 @@ bool TlsContext::reload() {
   status_.expires = expires;
   status_.first_to_expire = ca_ends_first ? settings_.files.ca : settings_.files.cert;
   status_.revocation_list_expires = lists_expire;
+  status_.authorities_without_list = std::move(without_list);
+  status_.failures_before_reload = status_.failures;
   tickets_.clear();
   return true;
 }

@@ -15,6 +15,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 struct ssl_ctx_st;
 struct ssl_session_st;
@@ -66,6 +67,11 @@ struct TlsStatus {
   std::string flaw{};
   /// Accepted without TLS: since the start, and those that are still open.
   std::uint64_t plain_connections = 0, open_plain_connections = 0;
+  /// The authorities whose certificates are all refused, because only others have a revocation
+  /// list.
+  std::vector<std::string> authorities_without_list{};
+  /// What `failures` was when the files in force were read.
+  std::map<std::string, std::uint64_t> failures_before_reload{};
 };
 
 class TlsContext {

@@ -4,6 +4,7 @@
 #include <openssl/x509v3.h>
 
 #include <algorithm>
+#include <array>
 #include <memory>
 #include <utility>
 
@@ -25,6 +26,13 @@ bool has_signed_list(const X509* issuer, X509_CRL* list) {
 bool is_same_authority(const Certificate& a, const Certificate& b) {
   return X509_subject_name_cmp(a.get(), b.get()) == 0 &&
          EVP_PKEY_eq(X509_get0_pubkey(a.get()), X509_get0_pubkey(b.get())) == 1;
+}
+
+std::string subject_text(const Certificate& certificate) {
+  std::array<char, 256> text{};
+  X509_NAME_oneline(X509_get_subject_name(certificate.get()), text.data(),
+                    static_cast<int>(text.size()));
+  return text.data();
 }
 
 /// Returns the lists that apply to the certificate being checked. OpenSSL would choose by the
@@ -161,6 +169,32 @@ std::optional<WallTime> TlsTrust::first_list_end() const {
     first = std::min(first, end);
   }
   return first != WallTime::max() ? std::optional(first) : std::nullopt;
+}
+
+std::vector<std::string> TlsTrust::authorities_without_list() const {
+  const std::vector<Certificate>& all = file_.certificates;
+  // A list of an unknown signer may be that of an intermediate which the other end sends along.
+  const auto has_known_signer = [&all](const RevocationList& list) {
+    return std::ranges::any_of(all, [&list](const Certificate& one) {
+      return has_signed_list(one.get(), list.get()) ||
+             (!is_self_signed(one.get()) &&
+              X509_NAME_cmp(X509_get_issuer_name(one.get()), X509_CRL_get_issuer(list.get())) == 0);
+    });
+  };
+  std::vector<std::string> names;
+  if (file_.lists.empty() || !std::ranges::all_of(file_.lists, has_known_signer)) return names;
+  for (const Certificate& one : all) {
+    const auto is_own = [&one](const RevocationList& list) {
+      return has_signed_list(one.get(), list.get());
+    };
+    const auto is_subordinate = [&one](const Certificate& other) {
+      return !is_same_authority(one, other) && has_signed(one, other);
+    };
+    if (!has_expired(one) && std::ranges::none_of(file_.lists, is_own) &&
+        std::ranges::none_of(all, is_subordinate))
+      names.push_back(subject_text(one));
+  }
+  return names;
 }
 
 }  // namespace cairn::net

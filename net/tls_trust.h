@@ -7,6 +7,7 @@
 #include <openssl/ssl.h>
 
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "net/tls_pem.h"
@@ -31,6 +32,9 @@ class TlsTrust {
   [[nodiscard]] WallTime first_end() const;
   /// Returns when the first authority's newest revocation list runs out, if any does.
   [[nodiscard]] std::optional<WallTime> first_list_end() const;
+  /// Returns the names of the authorities whose certificates are all refused because the file has
+  /// revocation lists, but none for them.
+  [[nodiscard]] std::vector<std::string> authorities_without_list() const;
 
  private:
   static int verify_chain(X509_STORE_CTX* check, void* trust);

@@ -64,6 +64,27 @@ std::vector<NodeWarning> expiry_warnings(const net::TlsFiles& files, const net::
   return all;
 }
 
+/// Says which authorities are locked out because the CA file has revocation lists only for others.
+std::vector<NodeWarning> missing_list_warnings(const net::TlsFiles& files,
+                                               const net::TlsStatus& status) {
+  std::vector<NodeWarning> all;
+  all.reserve(status.authorities_without_list.size());
+  for (const std::string& name : status.authorities_without_list)
+    all.push_back({files.ca + " has revocation lists, but none of the authority " + name +
+                       ", so its certificates are refused: add its list, even an empty one",
+                   true});
+  return all;
+}
+
+/// The file does not show every authority that needs a list, but a refused handshake does.
+bool has_refused_for_want_of_list(const net::TlsStatus& status) {
+  const auto count_in = [](const auto& failures) -> std::uint64_t {
+    const auto found = failures.find("tls_revocations_unknown");
+    return found == failures.end() ? 0 : found->second;
+  };
+  return count_in(status.failures) > count_in(status.failures_before_reload);
+}
+
 }  // namespace
 
 Result<void> Certificates::open(const Options& options, net::AsioLoop& loop) {
@@ -128,6 +149,11 @@ void Certificates::look(Door& door, bool asked) const {
   if (std::exchange(door.told.flaw, status.flaw) != status.flaw && !status.flaw.empty())
     say(Level::kWarning, door, status.flaw, "tls_unfit");
   if (now >= door.next_warning) {
+    for (const NodeWarning& warning :
+         missing_list_warnings(door.context->settings().files, status)) {
+      say(Level::kWarning, door, warning.text, "tls_unfit");
+      door.next_warning = now + kExpiryWarningEvery;
+    }
     for (const NodeWarning& warning : expiry_warnings(door.context->settings().files, status)) {
       say(Level::kWarning, door, warning.text, "tls_expiring");
       door.next_warning = now + kExpiryWarningEvery;
@@ -165,8 +191,12 @@ void Certificates::add_warnings(std::vector<NodeWarning>& out) const {
   for (const Door& door : doors_) {
     if (!door.context) continue;
     const net::TlsStatus status = door.context->status();
-    for (NodeWarning& warning : expiry_warnings(door.context->settings().files, status))
-      add(std::move(warning));
+    const net::TlsFiles& files = door.context->settings().files;
+    for (NodeWarning& warning : expiry_warnings(files, status)) add(std::move(warning));
+    for (NodeWarning& warning : missing_list_warnings(files, status)) add(std::move(warning));
+    if (status.authorities_without_list.empty() && has_refused_for_want_of_list(status))
+      add({"a certificate was refused because " + files.ca +
+           " has no current revocation list of its authority: add one"});
     if (!status.reload_error.empty())
       add({status.reload_error + "; the earlier files stay in force until the next start"});
     if (!status.flaw.empty()) add({status.flaw});

@@ -154,6 +154,25 @@ class Authorities(unittest.TestCase):
         self.assertEqual(self.node.verdict_on("east-user"), "ok")
         self.assertNotEqual(self.node.verdict_on("west-user"), "ok")
 
+    def test_an_authority_that_lacks_a_list_is_named(self):
+        issue("other", None, AUTHORITY)
+        self.node.trust("east.pem", "east.crl", "other.pem")
+        status = self.node.kvctl("status", "--output", "json")
+        self.assertEqual(status.returncode, 1)
+        self.assertIn("none of the authority /CN=other", json.loads(status.stdout)["problems"][0])
+        wait_until(lambda: "/CN=other" in self.node.log_text(), 10, "the log names it too")
+        self.node.trust("root.pem", "east.pem", "east.crl", "other.pem", revoke("o.crl", "other"))
+        self.assertEqual(self.node.kvctl("status").returncode, 0)
+
+    def test_an_intermediate_that_only_its_users_send_is_told_of_at_the_first_refusal(self):
+        self.node.trust("root.pem", "east.crl")
+        self.assertNotIn("revocation", self.node.kvctl("status").stdout)
+        self.assertNotEqual(self.node.verdict_on("west-chain"), "ok")
+        wait_until(lambda: "no current revocation list" in self.node.kvctl("status").stdout, 10,
+                   "status warns")
+        self.node.trust("root.pem", "east.crl", "west.crl")
+        self.assertNotIn("revocation", self.node.kvctl("status").stdout)
+
     def test_two_authorities_of_one_name_each_have_their_list(self):
         names = []
         for twin, days in (("old", 10), ("new", 20)):
@@ -179,7 +198,8 @@ class Authorities(unittest.TestCase):
         self.assertIsNone(self.node.gauge("cairn_tls_revocation_list_expiry_seconds"))
         self.assertNotIn("warning", self.node.kvctl("status").stdout)
         issue("aging", None, AUTHORITY, days=5)
-        self.node.trust("aging.pem", "root.pem", revoke("brief.crl", "root", lasts="-crlhours 3"))
+        self.node.trust("aging.pem", revoke("aging.crl", "aging"),
+                        "root.pem", revoke("brief.crl", "root", lasts="-crlhours 3"))
         self.assertAlmostEqual(self.node.gauge("cairn_tls_certificate_seconds_left"), 5 * DAY,
                                delta=600)
         status = self.node.kvctl("status")
