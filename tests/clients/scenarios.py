@@ -89,6 +89,12 @@ class Keys:
         self.assertEqual(self.client.count("n/"), 1500)
         self.assertEqual(self.client.delete_prefix("n/"), 1500)
 
+    def test_ACounterWithATtl_ShowsWhatIsLeftOfIt(self):
+        self.assertEqual(self.client.add("hits", 2, ttl=600), 2)
+        self.assertAlmostEqual(self.client.get("hits").ttl, 600, delta=100)
+        self.client.add("hits")
+        self.assertIsNone(self.client.get("hits").ttl)
+
     def test_FieldsOfNewerServers_ArePassedOnOrIgnored(self):
         page = {"items": [wire_item("k", 5, ttl=1.5, novelty=[])], "next": None, "revision": 5,
                 "count": "1", "filtered": True}
@@ -260,6 +266,30 @@ class Watches:
         rest = self.threads.submit(list, events)
         watch.close()
         self.assertEqual(rest.result(), [])
+
+    def test_AnInitialWatch_BeginsWithThePresentItems_AndResumesAmongThem(self):
+        for name in ("i/b", "i/a"):
+            self.client.put(name, "v")
+        watch = self.client.watch("i/", initial=True)
+        events = iter(watch)
+        self.assertEqual(next(events).key, "i/a")
+        resumed = iter(self.client.watch("i/", initial=True, cursor=watch.cursor))
+        self.client.delete("i/a")
+        for each in (events, resumed):
+            self.assertEqual(sorted((event.type, event.key) for event in take(each, 2)),
+                             [("delete", "i/a"), ("put", "i/b")])
+        self.assertFalse(watch.filtered)
+        self.fails(cairn.BadRequestError, self.client.watch, "i/", initial=True, after=1)
+
+    def test_AWatchAndAMirror_SayThatRightsFilterThem(self):
+        progress = 'id: c1\nevent: progress\ndata: {"revision":5,"filtered":true}\n\n'
+        page = json.dumps({"items": [], "next": None, "revision": 5, "filtered": True})
+        node = self.enterContext(ScriptedNode(*[(200, progress)] * 100))
+        with self.connect(node.url).watch("") as watch:
+            self.assertTrue(watch.filtered)
+        node = self.enterContext(ScriptedNode((200, page), *[(200, progress)] * 100))
+        with self.connect(node.url).mirror("") as mirror:
+            self.assertTrue(mirror.filtered)
 
     def test_AStreamThatBreaksWithinATransaction_RepeatsNothing(self):
         start = wire_event("progress", 1, cursor="c1") + ": idle\n\nevent: novelty\ndata: ?\n\n"

@@ -12,9 +12,12 @@ export interface Batch {
   events: WatchEvent[];
   revision: number;
   cursor: string;
+  filtered: boolean;
 }
 
-type WireEvent = WireItem & { revision: number; reason?: string; prev?: WireItem | null };
+type WireEvent = WireItem & {
+  revision: number; reason?: string; prev?: WireItem | null; filtered?: boolean;
+};
 
 function eventOf(type: "put" | "delete", wire: WireEvent): WatchEvent {
   const common = {
@@ -64,7 +67,7 @@ async function* batchesOf(cluster: Cluster, reply: Reply): AsyncGenerator<Batch,
       const wire = JSON.parse(data) as WireEvent;
       if (type !== "progress") events.push(eventOf(type, wire));
       if (cursor === undefined) continue;
-      yield { events, revision: wire.revision, cursor };
+      yield { events, revision: wire.revision, cursor, filtered: wire.filtered ?? false };
       events = [];
     }
   }

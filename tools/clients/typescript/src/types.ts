@@ -88,6 +88,8 @@ export interface WatchOptions extends Abortable {
   after?: number;
   /** Begins at the `cursor` of an earlier watch. */
   cursor?: string;
+  /** Begins with a put for each present item, unless there is a `cursor`. */
+  initial?: boolean;
   /** Events also have the item as it was before. */
   prev?: boolean;
 }

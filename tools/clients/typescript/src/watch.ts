@@ -12,6 +12,8 @@ import { type Item, toKey } from "./wire.js";
 export class Watch extends Resource implements AsyncIterableIterator<WatchEvent> {
   /** Where a later watch resumes: behind the last revision that was returned completely. */
   cursor: string | undefined;
+  /** Whether the server has reported that the user may not read all the watched keys. */
+  filtered = false;
   readonly #batches: AsyncGenerator<Batch, never>;
   #batch: Batch | undefined;
   #fetching: Promise<void> | undefined;
@@ -23,8 +25,8 @@ export class Watch extends Resource implements AsyncIterableIterator<WatchEvent>
   }
 
   static async open(cluster: Cluster, prefix: Data | undefined, options: WatchOptions) {
-    const { key, after, cursor, prev, signal } = options;
-    const watch = new Watch(cluster, { prefix, key, after, cursor, prev }, signal);
+    const { key, after, cursor, prev, initial, signal } = options;
+    const watch = new Watch(cluster, { prefix, key, after, cursor, prev, initial }, signal);
     watch.cursor = cursor;
     await watch.#fetch();
     watch.signal.throwIfAborted();
@@ -34,6 +36,7 @@ export class Watch extends Resource implements AsyncIterableIterator<WatchEvent>
   async #fetch(): Promise<void> {
     try {
       this.#batch = (await this.#batches.next()).value;
+      this.filtered ||= this.#batch.filtered;
       if (this.#batch.events.length === 0) this.cursor = this.#batch.cursor;
     } catch (error) {
       this.end(error);
@@ -66,6 +69,8 @@ export class Watch extends Resource implements AsyncIterableIterator<WatchEvent>
 
 /** A local copy of a prefix. Reading it throws once it has stopped following the cluster. */
 export class Mirror extends Resource implements Iterable<[string, Item]> {
+  /** Whether the server has reported that it left out keys which the user may not read. */
+  filtered = false;
   #revision = 0;
   #items = new Map<string, Item>();
   readonly #waiters = new Set<() => void>();
@@ -137,7 +142,9 @@ export class Mirror extends Resource implements Iterable<[string, Item]> {
       try {
         if (!(await this.#load(prefix))) continue;
         const query = { prefix, after: this.#revision };
-        for await (const { events, revision } of follow(this.cluster, query, this.signal)) {
+        const batches = follow(this.cluster, query, this.signal);
+        for await (const { events, revision, filtered } of batches) {
+          this.filtered ||= filtered;
           for (const { key, item } of events) {
             if (item) this.#items.set(key, item);
             else this.#items.delete(key);
@@ -164,6 +171,7 @@ export class Mirror extends Resource implements Iterable<[string, Item]> {
       for (const item of page) items.set(item.key, item);
     }
     this.#items = items;
+    this.filtered = listing.filtered;
     this.#reach(listing.revision);
     return true;
   }

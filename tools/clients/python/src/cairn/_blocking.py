@@ -152,6 +152,11 @@ class Watch(_Handle[AsyncWatch]):
         """Where a later watch resumes: behind the last revision that was returned completely."""
         return self._inner.cursor
 
+    @property
+    def filtered(self) -> bool:
+        """Whether the server has reported that the user may not read all the watched keys."""
+        return self._inner.filtered
+
     poll = _blocking(AsyncWatch.poll)
 
     def __iter__(self) -> Self:
@@ -172,6 +177,11 @@ class Mirror(_Handle[AsyncMirror], ItemMapping):
     def revision(self) -> int:
         """The copy shows the prefix as it was at this revision."""
         return self._inner.revision
+
+    @property
+    def filtered(self) -> bool:
+        """Whether the server has reported that it left out keys which the user may not read."""
+        return self._inner.filtered
 
     wait_for = _blocking(AsyncMirror.wait_for)
 

@@ -163,10 +163,11 @@ class AsyncClient:
 
     def watch(self, prefix: Data | None = None, *, key: Data | None = None,
               after: int | None = None, cursor: str | None = None,
-              prev: bool = False) -> AsyncWatch:
-        """Watches a prefix or one `key`: from now on, `after` a revision, or from a `cursor`."""
+              prev: bool = False, initial: bool = False) -> AsyncWatch:
+        """Watches a prefix or one `key`: from now on, `after` a revision, or from a `cursor`.
+        With `initial` it begins with a put for each present item, unless it has a cursor."""
         return AsyncWatch(self._cluster, {"prefix": prefix, "key": key, "after": after,
-                                          "cursor": cursor, "prev": prev})
+                                          "cursor": cursor, "prev": prev, "initial": initial})
 
     def mirror(self, prefix: Data) -> AsyncMirror:
         """Loads the items with the prefix into a mapping, which then follows the cluster."""

@@ -27,6 +27,7 @@ class _Batch:
     events: list[Event]
     revision: int
     cursor: str
+    filtered: bool
 
 
 class _Parser:
@@ -65,7 +66,7 @@ class _Parser:
         if b"id" not in fields:
             return None
         events, self._events = self._events, []
-        return _Batch(events, data["revision"], fields[b"id"].decode())
+        return _Batch(events, data["revision"], fields[b"id"].decode(), data.get("filtered", False))
 
 
 async def _follow(cluster: Cluster, query: dict[str, Any],
@@ -106,6 +107,8 @@ class AsyncWatch(Resource):
         super().__init__(cluster)
         self.cursor: str | None = query["cursor"]
         """Where a later watch resumes: behind the last revision that was returned completely."""
+        self.filtered = False
+        """Whether the server has reported that the user may not read all the watched keys."""
         self._query = query
         self._pending: deque[tuple[Event, str | None]] = deque()
 
@@ -113,6 +116,7 @@ class AsyncWatch(Resource):
         await _follow(self._cluster, self._query, self._receive)
 
     async def _receive(self, batch: _Batch) -> None:
+        self.filtered |= batch.filtered
         self._pending.extend((event, None) for event in batch.events)
         if self._pending:
             self._pending[-1] = (self._pending[-1][0], batch.cursor)
@@ -168,6 +172,8 @@ class AsyncMirror(Resource, ItemMapping):
         super().__init__(cluster)
         self.revision = 0
         """The copy shows the prefix as it was at this revision."""
+        self.filtered = False
+        """Whether the server has reported that it left out keys which the user may not read."""
         self._prefix = prefix
         self._items: dict[str, Item] = {}
         self._mutex = threading.Lock()  # The blocking client reads from other threads.
@@ -195,6 +201,7 @@ class AsyncMirror(Resource, ItemMapping):
             items.update((item.key, item) for item in page)
         with self._mutex:
             self._items, self.revision = items, listing.revision
+            self.filtered = listing.filtered
         self._notify()
         return True
 
@@ -206,6 +213,7 @@ class AsyncMirror(Resource, ItemMapping):
                 else:
                     self._items.pop(event.key, None)
             self.revision = max(self.revision, batch.revision)
+            self.filtered |= batch.filtered
         self._ready = True
         self._notify()
 
