@@ -75,6 +75,16 @@ const char* reason_of_error(int error) {
   }
 }
 
+constexpr std::size_t kRecordHeaderBytes = 5;
+
+/// Says whether a connection's first bytes are an HTTP method, or the beginning of a longer one.
+/// OpenSSL itself knows only four methods.
+bool opens_like_http(std::string_view opening) {
+  const std::size_t end = opening.find_first_not_of("ABCDEFGHIJKLMNOPQRSTUVWXYZ");
+  return opening.size() == kRecordHeaderBytes &&
+         (end == std::string_view::npos || (end > 0 && opening[end] == ' '));
+}
+
 long on_wire_control(BIO* /*wire*/, int command, long /*number*/, void* /*data*/) {
   return command == BIO_CTRL_FLUSH ? 1 : 0;
 }
@@ -147,6 +157,7 @@ int TlsSession::on_ticket(ssl_st* ssl, ssl_session_st* ticket) {
 
 void TlsSession::handshake() {
   if (established_ || failure_ != nullptr) return;
+  opening_ += input_.substr(0, kRecordHeaderBytes - opening_.size());
   ERR_clear_error();
   const int result = SSL_do_handshake(ssl_);
   if (result != 1) return judge(result);
@@ -204,7 +215,8 @@ void TlsSession::judge(int result) {
     return;
   }
   const int error = ERR_GET_REASON(ERR_peek_last_error());
-  if (error == SSL_R_HTTP_REQUEST) output_ = context_->settings().answer_to_plain_http;
+  if (address_.empty() && opens_like_http(opening_))
+    output_ = context_->settings().answer_to_plain_http;
   const long verdict = SSL_get_verify_result(ssl_);
   fail(verdict != X509_V_OK ? reason_of_verdict(verdict) : reason_of_error(error));
 }

@@ -71,6 +71,7 @@ class TlsSession {
   ssl_st* const ssl_;
   std::string_view input_;
   std::string output_;
+  std::string opening_;  // the first bytes from the wire, as many as a record's header has
   unsigned reads_ = 0;
   bool keeps_buffers_ = false;
   bool established_ = false;

@@ -200,6 +200,17 @@ TEST_F(Tls, PlainHttp_GetsAnAnswerThatItCanRead) {
   EXPECT_EQ(client->received, "plain answer");
 }
 
+TEST_F(Tls, PlainHttp_GetsThatAnswerWhateverItsMethod_ButOtherBytesDoNot) {
+  serve(TlsRole::kServer, "node");
+  std::vector<std::shared_ptr<SecureEnd>> clients;
+  for (const std::string method : {"DELETE", "OPTIONS", "PATCH", "COPY", "CRNC\1"})
+    clients.push_back(dial(nullptr, {method + " / HTTP/1.1\r\n\r\n"}));
+  ASSERT_TRUE(told.wait("echoed", clients.size()));
+  loop.stop();
+  for (const auto& client : clients)
+    EXPECT_EQ(client->received == "plain answer", client != clients.back()) << client->pieces[0];
+}
+
 TEST_F(Tls, Files_ThatChange_AreUsedOnceTheyFitTogether) {
   serve(TlsRole::kServer, "node");
   EXPECT_FALSE(server->reload());
