@@ -130,6 +130,36 @@ TEST(HttpMessage, Reader_Garbage_Broken) {
   }
 }
 
+TEST(HttpMessage, Reader_HeadChunkLineOrTrailerWithoutEnd_Broken) {
+  const std::string chunked = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n";
+  const std::string large(70'000, 'x');
+  for (const std::string& bytes : {"HTTP/1.1 200 OK\r\nA: " + large, chunked + "1;" + large,
+                                   chunked + "0\r\nA: " + large + "\r\n\r\n"}) {
+    ResponseReader reader;
+    reader.feed(bytes.data(), bytes.size());
+    HttpResponse response;
+    EXPECT_EQ(reader.next(response), Outcome::kBroken) << bytes.substr(0, 60);
+  }
+}
+
+TEST(HttpMessage, Reader_Sink_GetsAGoodAnswerAsItComes_ButNoRefusal) {
+  const std::string rest = " X\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nab\r\n1\r\nc\r\n0\r\n\r\n";
+  ResponseReader reader;
+  std::string sunk;
+  reader.set_sink([&sunk](std::string_view piece) { return (sunk += piece).size() <= 3; });
+  std::vector<std::string> bodies;
+  HttpResponse response;
+  for (const char byte : "HTTP/1.1 200" + rest + "HTTP/1.1 503" + rest) {
+    reader.feed(&byte, 1);
+    if (reader.next(response) == Outcome::kAnswer) bodies.push_back(response.body);
+  }
+  EXPECT_EQ(sunk, "abc");
+  EXPECT_EQ(bodies, (std::vector<std::string>{"", "abc"}));
+  const std::string too_much = "HTTP/1.1 200" + rest;
+  reader.feed(too_much.data(), too_much.size());
+  EXPECT_EQ(reader.next(response), Outcome::kBroken);
+}
+
 /// A listening socket on 127.0.0.1, and its address as a resolver gives it.
 class Listening {
  public:

@@ -33,14 +33,13 @@ HttpLoop::HttpLoop(const Protocol& protocol, std::vector<Endpoint> endpoints, st
       endpoints_(std::move(endpoints)),
       pipeline_(pipeline),
       timeout_(timeout),
-      connections_(connections, Connection(pipeline)),
       epoll_(::epoll_create1(EPOLL_CLOEXEC)),
       timer_(::timerfd_create(CLOCK_MONOTONIC, TFD_NONBLOCK | TFD_CLOEXEC)) {
   for (const Endpoint& endpoint : endpoints_) {
     hosts_.push_back(endpoint.head_fields());
   }
-  for (std::size_t i = 0; i < connections_.size(); ++i) {
-    connections_[i].endpoint = (first + i) % endpoints_.size();
+  for (std::size_t i = 0; i < connections; ++i) {
+    connections_.emplace_back(pipeline).endpoint = (first + i) % endpoints_.size();
   }
   epoll_event event{};
   event.events = EPOLLIN;

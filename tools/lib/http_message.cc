@@ -1,7 +1,7 @@
 #include "tools/lib/http_message.h"
 
-#include <algorithm>
-#include <charconv>
+#include <boost/beast/http/parser.hpp>
+#include <boost/beast/http/string_body.hpp>
 
 #include "net/address.h"
 #include "tools/lib/units.h"
@@ -9,29 +9,16 @@
 namespace cairn::tools {
 namespace {
 
-constexpr std::size_t kHeadMax = 64 << 10;
-constexpr std::size_t kBodyMax = 256u << 20;
-constexpr std::size_t kKeepConsumed = 64 << 10;
-
-char lower(char c) {
-  return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-}
+constexpr std::uint32_t kHeadMax = 64 << 10;
+constexpr std::uint64_t kBodyMax = 256u << 20;
 
 bool unreserved(char c) {
   return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-' ||
          c == '.' || c == '_' || c == '~' || c == '/';
 }
 
-std::string_view trim(std::string_view text) {
-  while (!text.empty() && (text.front() == ' ' || text.front() == '\t')) text.remove_prefix(1);
-  while (!text.empty() && (text.back() == ' ' || text.back() == '\t')) text.remove_suffix(1);
-  return text;
-}
-
-bool equal_ignoring_case(std::string_view text, std::string_view lower_text) {
-  return text.size() == lower_text.size() &&
-         std::equal(text.begin(), text.end(), lower_text.begin(),
-                    [](char a, char b) { return lower(a) == b; });
+bool equal_ignoring_case(std::string_view a, std::string_view b) {
+  return boost::beast::iequals({a.data(), a.size()}, {b.data(), b.size()});
 }
 
 }  // namespace
@@ -100,134 +87,90 @@ std::string HttpRequest::bytes(const Endpoint& endpoint) const {
   return out + "\r\n" + body;
 }
 
-std::string_view HttpResponse::field(std::string_view lower_name) const {
-  std::string_view rest = fields;
-  while (!rest.empty()) {
-    const std::string_view line = rest.substr(0, rest.find("\r\n"));
-    if (line.size() > lower_name.size() && line[lower_name.size()] == ':' &&
-        equal_ignoring_case(line.substr(0, lower_name.size()), lower_name)) {
-      return trim(line.substr(lower_name.size() + 1));
-    }
-    rest.remove_prefix(std::min(rest.size(), line.size() + 2));
-  }
+std::string_view HttpResponse::field(std::string_view name) const {
+  for (const auto& [known, value] : fields)
+    if (equal_ignoring_case(known, name)) return value;
   return {};
 }
 
+struct ResponseReader::Parser
+    : boost::beast::http::response_parser<boost::beast::http::string_body> {
+  explicit Parser(bool to_head) {
+    header_limit(kHeadMax);
+    body_limit(kBodyMax);
+    skip(to_head);
+  }
+
+  /// Takes the place of the body, once on_chunk_body() has been told so.
+  std::size_t operator()(std::uint64_t, boost::beast::string_view piece,
+                         boost::beast::error_code& error) const {
+    if (!(*sink)({piece.data(), piece.size()})) error = boost::beast::http::error::bad_chunk;
+    return piece.size();
+  }
+
+  const Sink* sink = nullptr;
+  std::size_t head_bytes = 0;
+};
+
+ResponseReader::ResponseReader() = default;
+ResponseReader::~ResponseReader() = default;
+ResponseReader::ResponseReader(ResponseReader&&) noexcept = default;
+ResponseReader& ResponseReader::operator=(ResponseReader&&) noexcept = default;
+
 void ResponseReader::clear() {
   buffer_.clear();
-  at_ = 0;
-  framing_ = Framing::kHead;
-}
-
-void ResponseReader::drop_consumed() {
-  if (at_ == buffer_.size()) {
-    buffer_.clear();
-    at_ = 0;
-  } else if (at_ > kKeepConsumed) {
-    buffer_.erase(0, at_);
-    at_ = 0;
-  }
+  parser_.reset();
 }
 
 ResponseReader::Outcome ResponseReader::next(HttpResponse& response, bool to_head) {
   for (;;) {
-    Outcome outcome =
-        framing_ == Framing::kHead ? read_head(partial_, to_head) : read_body(partial_);
-    if (outcome != Outcome::kAnswer) return outcome;
-    if (framing_ != Framing::kHead) continue;  // only the head was read
-    if (partial_.status < 200) continue;       // 100 Continue and its like
-    std::swap(response, partial_);
-    drop_consumed();
-    return Outcome::kAnswer;
+    if (const Outcome outcome = parse(to_head); outcome != Outcome::kAnswer) return outcome;
+    take(response);
+    if (response.status >= 200) return Outcome::kAnswer;  // not 100 Continue and its like
   }
 }
 
 ResponseReader::Outcome ResponseReader::end(HttpResponse& response) {
-  if (framing_ != Framing::kUntilEnd) return Outcome::kBroken;
-  partial_.body.assign(buffer_, at_);
-  clear();
-  std::swap(response, partial_);
+  if (!parser_ || !parser_->is_header_done() || !parser_->need_eof()) return Outcome::kBroken;
+  take(response);
   return Outcome::kAnswer;
 }
 
-// Leaves framing_ at what the body is like; kHead if there is none.
-ResponseReader::Outcome ResponseReader::read_head(HttpResponse& response, bool to_head) {
-  const std::string_view all = std::string_view(buffer_).substr(at_);
-  const auto end = all.find("\r\n\r\n");
-  if (end == std::string_view::npos) {
-    return all.size() > kHeadMax ? Outcome::kBroken : Outcome::kNeedMore;
-  }
-  const std::string_view head = all.substr(0, end);
-  const std::string_view line = head.substr(0, head.find("\r\n"));
-  const std::uint64_t status = line.size() < 12 ? 0 : parse_number(line.substr(9, 3)).value_or(0);
-  if (!line.starts_with("HTTP/1.") || status < 100) return Outcome::kBroken;
-  response.status = static_cast<int>(status);
-  response.body.clear();
-  const std::size_t fields_at = std::min(head.size(), line.size() + 2);
-  response.fields.assign(head, fields_at);
-  at_ += end + 4;
-  response.closes =
-      line.starts_with("HTTP/1.0") || equal_ignoring_case(response.field("connection"), "close");
-  if (to_head || status < 200 || status == 204 || status == 304) {
-    framing_ = Framing::kHead;
-  } else if (equal_ignoring_case(response.field("transfer-encoding"), "chunked")) {
-    framing_ = Framing::kChunks;
-  } else if (const std::string_view length = response.field("content-length"); !length.empty()) {
-    auto value = parse_number(length);
-    if (!value || *value > kBodyMax) return Outcome::kBroken;
-    length_ = *value;
-    framing_ = Framing::kLength;
-  } else {
-    response.closes = true;
-    framing_ = Framing::kUntilEnd;
-  }
-  return Outcome::kAnswer;
-}
-
-ResponseReader::Outcome ResponseReader::read_body(HttpResponse& response) {
-  if (framing_ == Framing::kChunks) return read_chunks(response);
-  if (buffer_.size() - at_ > kBodyMax) return Outcome::kBroken;
-  if (framing_ == Framing::kUntilEnd || buffer_.size() - at_ < length_) return Outcome::kNeedMore;
-  response.body.assign(buffer_, at_, length_);
-  at_ += length_;
-  framing_ = Framing::kHead;
-  return Outcome::kAnswer;
-}
-
-// Reads all chunks at once or none of them, but for a sink.
-ResponseReader::Outcome ResponseReader::read_chunks(HttpResponse& response) {
-  std::string body;
-  std::size_t at = at_;
-  for (;;) {
-    const auto line_end = buffer_.find("\r\n", at);
-    if (line_end == std::string::npos) break;
-    std::size_t size = 0;
-    auto [end, error] = std::from_chars(buffer_.data() + at, buffer_.data() + line_end, size, 16);
-    if (error != std::errc{} || size > kBodyMax) return Outcome::kBroken;
-    if (end != buffer_.data() + line_end && *end != ';' && *end != ' ') return Outcome::kBroken;
-    at = line_end + 2;
-    if (size == 0) {
-      // Trailer fields, if any, end like a head.
-      const auto stop = buffer_.compare(at, 2, "\r\n") == 0 ? at : buffer_.find("\r\n\r\n", at);
-      if (stop == std::string::npos) break;
-      at_ = stop == at ? at + 2 : stop + 4;
-      response.body = std::move(body);
-      framing_ = Framing::kHead;
-      return Outcome::kAnswer;
+ResponseReader::Outcome ResponseReader::parse(bool to_head) {
+  if (!parser_) parser_ = std::make_unique<Parser>(to_head);
+  Parser& parser = *parser_;
+  parser.sink = &sink_;
+  boost::beast::error_code error;
+  std::size_t used = 0;
+  while (!error && !parser.is_done() && used < buffer_.size()) {
+    const bool in_head = !parser.is_header_done();
+    // Beast throws on a field of more than 64 KiB, so it never sees that much at once.
+    const auto window = boost::asio::buffer(boost::asio::buffer(buffer_) + used, kHeadMax);
+    const std::size_t taken = parser.put(window, error);
+    used += taken;
+    if (in_head && (parser.head_bytes += taken) > kHeadMax) return Outcome::kBroken;
+    if (in_head && !error && sink_ && parser.is_header_done() && parser.chunked() &&
+        parser.get().result_int() < 300) {
+      parser.body_limit(boost::none);
+      parser.on_chunk_body(parser);
     }
-    if (buffer_.size() < at + size + 2) break;
-    if (buffer_.compare(at + size, 2, "\r\n") != 0) return Outcome::kBroken;
-    if (sink_ && response.status < 300) {
-      if (!sink_(std::string_view(buffer_).substr(at, size))) return Outcome::kBroken;
-      at_ = at + size + 2;
-      drop_consumed();
-      at = at_;
-      continue;
-    }
-    body.append(buffer_, at, size);
-    at += size + 2;
   }
-  return buffer_.size() - at_ > kBodyMax ? Outcome::kBroken : Outcome::kNeedMore;
+  buffer_.erase(0, used);
+  if (parser.is_done()) return Outcome::kAnswer;
+  const bool broken = error && error != boost::beast::http::error::need_more;
+  // Beast does not bound the line of a chunk, nor the trailer.
+  return broken || buffer_.size() > kHeadMax ? Outcome::kBroken : Outcome::kNeedMore;
+}
+
+void ResponseReader::take(HttpResponse& response) {
+  auto& message = parser_->get();
+  response = {static_cast<int>(message.result_int()),
+              {},
+              std::move(message.body()),
+              !parser_->keep_alive()};
+  for (const auto& field : message)
+    response.fields.emplace_back(field.name_string(), field.value());
+  parser_.reset();
 }
 
 }  // namespace cairn::tools

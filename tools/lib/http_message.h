@@ -52,17 +52,22 @@ struct HttpRequest {
 
 struct HttpResponse {
   int status = 0;
-  std::string fields;  // as they came, a line each, without the first line
+  std::vector<std::pair<std::string, std::string>> fields;
   std::string body;
   bool closes = false;  // no further answer comes on this connection
 
-  /// The value of the first field with this name (written in lower case); empty: none.
-  [[nodiscard]] std::string_view field(std::string_view lower_name) const;
+  /// The value of the first field with this name, in any case; empty: none.
+  [[nodiscard]] std::string_view field(std::string_view name) const;
 };
 
-/// Cuts a stream of bytes into answers.
+/// Cuts a stream of bytes into answers, with Beast's parser.
 class ResponseReader {
  public:
+  ResponseReader();
+  ~ResponseReader();
+  ResponseReader(ResponseReader&&) noexcept;
+  ResponseReader& operator=(ResponseReader&&) noexcept;
+
   void feed(const char* data, std::size_t size) { buffer_.append(data, size); }
   enum class Outcome { kNeedMore, kAnswer, kBroken };
   /// The next answer, if all of it is there. `to_head`: it answers a HEAD and has no body.
@@ -70,22 +75,18 @@ class ResponseReader {
   /// The connection has ended: an answer without a length ends here.
   Outcome end(HttpResponse& response);
   void clear();
-  /// Chunks of a good answer go here instead of into its body, each as it comes. False: broken.
+  /// The chunks of a good answer go here instead of into its body, in pieces of any size as they
+  /// arrive. Returning false breaks the answer off.
   using Sink = std::function<bool(std::string_view)>;
   void set_sink(Sink sink) { sink_ = std::move(sink); }
 
  private:
-  Outcome read_head(HttpResponse& response, bool to_head);
-  Outcome read_body(HttpResponse& response);
-  Outcome read_chunks(HttpResponse& response);
-  void drop_consumed();
+  struct Parser;
+  [[nodiscard]] Outcome parse(bool to_head);
+  void take(HttpResponse& response);
 
-  enum class Framing { kHead, kLength, kChunks, kUntilEnd };
-  std::string buffer_;
-  std::size_t at_ = 0;  // consumed so far
-  Framing framing_ = Framing::kHead;
-  std::size_t length_ = 0;
-  HttpResponse partial_;
+  std::string buffer_;              // what the parser has not consumed
+  std::unique_ptr<Parser> parser_;  // of the answer that is being read
   Sink sink_;
 };
 

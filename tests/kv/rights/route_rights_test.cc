@@ -156,7 +156,8 @@ class RouteRights : public People {
           << answer.body;
     }
     EXPECT_EQ(answer.field("www-authenticate").starts_with("Bearer"), answer.status == 401);
-    const std::string all = answer.fields + answer.body;
+    std::string all = answer.body;
+    for (const auto& [name, value] : answer.fields) all.append(name).append(": ").append(value);
     EXPECT_TRUE(who.reads() || route.target == "/v1/backup" || all.find("hidden") == all.npos)
         << all;
     EXPECT_TRUE(who.token.empty() || all.find(who.token) == all.npos);
