@@ -4,8 +4,6 @@
 #include <iterator>
 #include <string>
 
-#include "http/prometheus.h"
-
 namespace cairn::http {
 namespace {
 
@@ -26,15 +24,22 @@ constexpr Bucket kBounds[HttpMetrics::kBuckets] = {
 constexpr const char* kRequestsHelp = "HTTP requests answered.";
 constexpr const char* kDurationHelp = "Time from a whole request to its answer.";
 
-std::string series_labels(std::size_t method, std::size_t endpoint) {
-  return metric_label("method", label(static_cast<Method>(method))) + "," +
-         metric_label("endpoint", label(static_cast<Endpoint>(endpoint)));
+using MetricLabels = std::vector<kv::MetricLabel>;
+
+MetricLabels with_label(MetricLabels labels, const char* name, std::string value) {
+  labels.push_back({name, std::move(value)});
+  return labels;
 }
 
-kv::Sample duration_part(const char* suffix, std::string labels, double value) {
+kv::Sample duration_part(const char* suffix, MetricLabels labels, double value) {
   constexpr const char* kFamily = "http_request_duration_seconds";
-  return {std::string(kFamily) + suffix,    std::move(labels), value,
-          kv::Sample::Type::kHistogramPart, kDurationHelp,     kFamily};
+  return {std::string(kFamily) + suffix,
+          "",
+          value,
+          kv::Sample::Type::kHistogramPart,
+          kDurationHelp,
+          kFamily,
+          std::move(labels)};
 }
 
 }  // namespace
@@ -73,23 +78,24 @@ void HttpMetrics::append_series(std::vector<kv::Sample>& out) const {
   for (std::size_t m = 0; m < kMethods; ++m) {
     for (std::size_t e = 0; e < kEndpoints; ++e) {
       const Series& s = series_[m][e];
-      const std::string labels = series_labels(m, e);
+      const MetricLabels labels{{"method", label(static_cast<Method>(m))},
+                                {"endpoint", label(static_cast<Endpoint>(e))}};
       for (std::size_t i = 0; i < kStatuses; ++i) {
         if (s.by_status[i] == 0) continue;
         const std::string status = kStatusList[i] == 0 ? "other" : std::to_string(kStatusList[i]);
-        out.push_back({"http_requests_total", labels + "," + metric_label("status", status),
-                       static_cast<double>(s.by_status[i]), kv::Sample::Type::kCounter,
-                       kRequestsHelp, ""});
+        out.push_back({"http_requests_total", "", static_cast<double>(s.by_status[i]),
+                       kv::Sample::Type::kCounter, kRequestsHelp, "",
+                       with_label(labels, "status", status)});
       }
       if (s.count == 0) continue;
       std::uint64_t below = 0;
       for (std::size_t i = 0; i < kBuckets; ++i) {
         below += s.buckets[i];
-        out.push_back(duration_part("_bucket", labels + "," + metric_label("le", kBounds[i].text),
+        out.push_back(duration_part("_bucket", with_label(labels, "le", kBounds[i].text),
                                     static_cast<double>(below)));
       }
-      out.push_back(duration_part("_bucket", labels + "," + metric_label("le", "+Inf"),
-                                  static_cast<double>(s.count)));
+      out.push_back(
+          duration_part("_bucket", with_label(labels, "le", "+Inf"), static_cast<double>(s.count)));
       out.push_back(duration_part("_sum", labels, static_cast<double>(s.nanoseconds) * 1e-9));
       out.push_back(duration_part("_count", labels, static_cast<double>(s.count)));
     }
@@ -109,9 +115,8 @@ std::vector<kv::Sample> HttpMetrics::samples(std::size_t connections, std::size_
   out.push_back({"cairn_http_watchers", "", static_cast<double>(watchers), Type::kGauge,
                  "Open watches, and requests that wait for a change or a lock.", ""});
   for (std::size_t i = 0; i < refused_.size(); ++i) {
-    out.push_back({"cairn_http_refused_total", metric_label("reason", kReasons[i]),
-                   static_cast<double>(refused_[i]), Type::kCounter,
-                   "Turned away by the door itself.", ""});
+    out.push_back({"cairn_http_refused_total", "", static_cast<double>(refused_[i]), Type::kCounter,
+                   "Turned away by the door itself.", "", with_label({}, "reason", kReasons[i])});
   }
   out.push_back({"cairn_http_timeouts_total", "", static_cast<double>(timeouts_), Type::kCounter,
                  "Connections that met a deadline.", ""});

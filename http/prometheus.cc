@@ -47,6 +47,12 @@ bool are_labels(std::string_view text) {
   return true;
 }
 
+bool has_valid_labels(const kv::Sample& s) {
+  const auto is_named = [](const kv::MetricLabel& one) { return is_name(one.name); };
+  return s.labels.empty() ? std::all_of(s.label_list.begin(), s.label_list.end(), is_named)
+                          : are_labels(s.labels);
+}
+
 const char* type_of(kv::Sample::Type type) {
   switch (type) {
     case kv::Sample::Type::kCounter:
@@ -101,9 +107,9 @@ void append_family(std::string& out, const Family& family) {
   out += '\n';
   for (const kv::Sample* s : family.samples) {
     out += s->name;
-    if (!s->labels.empty()) {
+    if (!s->labels.empty() || !s->label_list.empty()) {
       out += '{';
-      out += s->labels;
+      out += s->labels.empty() ? kv::label_text(s->label_list) : s->labels;
       out += '}';
     }
     out += ' ';
@@ -119,7 +125,7 @@ std::string render_prometheus(const std::vector<kv::Sample>& samples) {
   std::map<std::string_view, std::size_t> known;
   for (const kv::Sample& s : samples) {
     const std::string_view name = family_of(s);
-    if (!is_name(s.name) || !is_name(name) || !are_labels(s.labels)) continue;
+    if (!is_name(s.name) || !is_name(name) || !has_valid_labels(s)) continue;
     const auto [at, is_new] = known.try_emplace(name, families.size());
     if (is_new) families.push_back({name, &s, {}});
     families[at->second].samples.push_back(&s);
@@ -127,21 +133,6 @@ std::string render_prometheus(const std::vector<kv::Sample>& samples) {
   std::string out;
   out.reserve(samples.size() * 80);
   for (const Family& family : families) append_family(out, family);
-  return out;
-}
-
-std::string metric_label(std::string_view name, std::string_view value) {
-  std::string out(name);
-  out += "=\"";
-  for (const char c : value) {
-    if (c == '\\' || c == '"') out += '\\';
-    if (c == '\n') {
-      out += "\\n";
-    } else {
-      out += c;
-    }
-  }
-  out += '"';
   return out;
 }
 

@@ -14,7 +14,4 @@ namespace cairn::http {
 /// first come. A sample whose name or labels are not of the format's form is left out.
 [[nodiscard]] std::string render_prometheus(const std::vector<kv::Sample>& samples);
 
-/// `name="value"` with the value escaped.
-[[nodiscard]] std::string metric_label(std::string_view name, std::string_view value);
-
 }  // namespace cairn::http

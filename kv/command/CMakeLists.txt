@@ -8,6 +8,7 @@ cairn_library(kv_command
   ../error.cc
   ../secret.cc
   ../item.cc
+  ../metric_labels.cc
   ../options.cc
   ../txn.cc
   ../write_batch.cc

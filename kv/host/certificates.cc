@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "kv/node/expiry_text.h"
+#include "kv/node/samples.h"
 #include "net/address.h"
 #include "net/tls_failures.h"
 
@@ -210,38 +211,38 @@ void Certificates::add_metrics(std::vector<Sample>& out) const {
   for (const Door& door : doors_) {
     if (!door.context) continue;
     const net::TlsStatus status = door.context->status();
-    const auto add = [&](const char* name, const std::string& label, auto value, Type type,
+    const auto add = [&](const char* name, const Labels& more, auto value, Type type,
                          const char* help) {
-      out.push_back(
-          {name, "door=\"" + (door.name + ('"' + label)), static_cast<double>(value), type, help});
+      Samples(out).add(name, help, type, static_cast<double>(value),
+                       label("door", door.name) + more);
     };
     const auto seconds_until = [](std::chrono::system_clock::time_point end) {
       return std::chrono::floor<std::chrono::seconds>(time_until(end)).count();
     };
     if (status.expires)
-      add("cairn_tls_certificate_seconds_left", "", seconds_until(*status.expires), Type::kGauge,
+      add("cairn_tls_certificate_seconds_left", {}, seconds_until(*status.expires), Type::kGauge,
           "time until the first of this node's certificate, its chain and its authorities ends");
     if (status.revocation_list_expires)
-      add("cairn_tls_revocation_list_expiry_seconds", "",
+      add("cairn_tls_revocation_list_expiry_seconds", {},
           seconds_until(*status.revocation_list_expires), Type::kGauge,
           "time until the first revocation list runs out");
     if (door.context->settings().accepts_plain) {
-      add("cairn_tls_plain_connections", "", status.open_plain_connections, Type::kGauge,
+      add("cairn_tls_plain_connections", {}, status.open_plain_connections, Type::kGauge,
           "open connections that were accepted without TLS");
-      add("cairn_tls_plain_connections_total", "", status.plain_connections, Type::kCounter,
+      add("cairn_tls_plain_connections_total", {}, status.plain_connections, Type::kCounter,
           "connections that were accepted without TLS");
     }
-    add("cairn_tls_reloads_total", "", status.reloads, Type::kCounter,
+    add("cairn_tls_reloads_total", {}, status.reloads, Type::kCounter,
         "times that changed certificates were taken over");
-    add("cairn_tls_reload_failing", "", !status.reload_error.empty(), Type::kGauge,
+    add("cairn_tls_reload_failing", {}, !status.reload_error.empty(), Type::kGauge,
         "1 while the certificate files cannot be used");
     const char* const handshakes = "TLS handshakes that succeeded";
-    add("cairn_tls_handshakes_total", ",kind=\"full\"", status.full_handshakes, Type::kCounter,
+    add("cairn_tls_handshakes_total", label("kind", "full"), status.full_handshakes, Type::kCounter,
         handshakes);
-    add("cairn_tls_handshakes_total", ",kind=\"resumed\"", status.resumed_handshakes,
+    add("cairn_tls_handshakes_total", label("kind", "resumed"), status.resumed_handshakes,
         Type::kCounter, handshakes);
     for (const auto& [reason, count] : status.failures)
-      add("cairn_tls_failures_total", ",reason=\"" + reason + '"', count, Type::kCounter,
+      add("cairn_tls_failures_total", label("reason", reason), count, Type::kCounter,
           "TLS connections that failed");
   }
 }

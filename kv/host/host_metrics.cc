@@ -3,6 +3,7 @@
 
 #include "kv/host/host.h"
 #include "kv/host/process.h"
+#include "kv/node/samples.h"
 
 namespace cairn::kv {
 namespace {
@@ -15,8 +16,7 @@ double seconds(nanoseconds time) {
 
 void add(std::vector<Sample>& out, const char* name, const char* help, const char* thread,
          nanoseconds time) {
-  const std::string labels = std::string("thread=\"") + thread + '"';
-  out.push_back({name, labels, seconds(time), Sample::Type::kCounter, help});
+  Samples(out).add(name, help, Sample::Type::kCounter, seconds(time), label("thread", thread));
 }
 
 nanoseconds this_thread() {

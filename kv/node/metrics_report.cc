@@ -27,7 +27,7 @@ void add_lag_metrics(const Replica& replica, std::uint64_t self, Samples& out) {
   const auto add = [&](std::uint64_t node, Micros behind) {
     out.gauge("replication_lag_seconds", "how long a replica has been behind its leader's log",
               static_cast<double>(behind.count()) / 1e6,
-              label("shard", partition_of_group(replica.group())) + ',' + label("replica", node));
+              label("shard", partition_of_group(replica.group())) + label("replica", node));
   };
   add(self, Micros{0});
   for (const raft::PeerStatus& peer : replica.core().status().peers)
@@ -36,7 +36,7 @@ void add_lag_metrics(const Replica& replica, std::uint64_t self, Samples& out) {
 
 /// The family's _bucket, _sum and _count.
 void add_histogram(const char* family, const char* help, const Durations& durations,
-                   const std::string& labels, Samples& out) {
+                   const Labels& labels, Samples& out) {
   std::uint64_t total = 0;
   for (std::size_t i = 0; i <= Durations::kBoundsMicros.size(); ++i) {
     total += durations.count(i);
@@ -47,8 +47,7 @@ void add_histogram(const char* family, const char* help, const Durations& durati
                     static_cast<double>(Durations::kBoundsMicros[i]) / 1e6);
       bound = text;
     }
-    out.part(family, "_bucket", help, static_cast<double>(total),
-             labels + (labels.empty() ? "" : ",") + label("le", bound));
+    out.part(family, "_bucket", help, static_cast<double>(total), labels + label("le", bound));
   }
   out.part(family, "_sum", help, durations.sum_seconds(), labels);
   out.part(family, "_count", help, static_cast<double>(total), labels);
@@ -206,12 +205,12 @@ void add_lease_metrics(const NodeParts& parts, Samples& out) {
 
 void add_limit_metrics(const NodeParts& parts, Samples& out) {
   for (const Limiter::Scope* scope : parts.limiter.scopes()) {
-    const std::string by = label("by", std::string(scope->name));
+    const Labels by = label("by", std::string(scope->name));
     for (std::size_t i = 0; i < kLimitNames.size(); ++i) {
       if (scope->accounts.allowance().*kLimitFields[i] == 0) continue;
       out.counter("cairn_limit_refused_total",
                   "requests refused by a limit of a user or an address", scope->refused[i],
-                  by + ',' + label("limit", std::string(kLimitNames[i])));
+                  by + label("limit", std::string(kLimitNames[i])));
     }
     if (!scope->accounts.limits()) continue;
     out.gauge("cairn_limit_callers", "users or addresses that are being counted",
@@ -228,7 +227,8 @@ void add_limit_metrics(const NodeParts& parts, Samples& out) {
 }  // namespace
 
 std::vector<Sample> report_metrics(const NodeParts& parts) {
-  Samples out;
+  std::vector<Sample> samples;
+  Samples out(samples);
   add_health_metrics(parts, out);
   for (const auto& [group, r] : parts.replicas) {
     if (group == kMetadataGroup) continue;
@@ -291,7 +291,7 @@ std::vector<Sample> report_metrics(const NodeParts& parts) {
   }
   out.gauge("cairn_forwarded_writes_waiting", "writes under way to other nodes",
             double(parts.forwarder.waiting()));
-  return out.take();
+  return samples;
 }
 
 }  // namespace cairn::kv

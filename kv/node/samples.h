@@ -11,37 +11,44 @@
 
 namespace cairn::kv {
 
-/// Collects samples under one family of help texts.
+using Labels = std::vector<MetricLabel>;
+
+/// Returns a list of one label. Lists are joined with +.
+inline Labels label(const char* name, std::string value) {
+  return {{name, std::move(value)}};
+}
+
+inline Labels label(const char* name, std::uint64_t value) {
+  return label(name, std::to_string(value));
+}
+
+inline Labels operator+(Labels first, const Labels& second) {
+  first.insert(first.end(), second.begin(), second.end());
+  return first;
+}
+
+/// Appends samples to a list, with their labels as data and as text.
 class Samples {
  public:
-  void add(const char* name, const char* help, Sample::Type type, double value,
-           std::string labels = {}) {
-    samples_.push_back({name, std::move(labels), value, type, help, {}});
+  explicit Samples(std::vector<Sample>& list) : list_(list) {}
+
+  void add(std::string name, const char* help, Sample::Type type, double value,
+           const Labels& labels = {}, const char* family = "") {
+    list_.push_back({std::move(name), label_text(labels), value, type, help, family, labels});
   }
-  void counter(const char* name, const char* help, std::uint64_t value, std::string labels = {}) {
-    add(name, help, Sample::Type::kCounter, static_cast<double>(value), std::move(labels));
+  void counter(const char* name, const char* help, std::uint64_t value, const Labels& labels = {}) {
+    add(name, help, Sample::Type::kCounter, static_cast<double>(value), labels);
   }
-  void gauge(const char* name, const char* help, double value, std::string labels = {}) {
-    add(name, help, Sample::Type::kGauge, value, std::move(labels));
+  void gauge(const char* name, const char* help, double value, const Labels& labels = {}) {
+    add(name, help, Sample::Type::kGauge, value, labels);
   }
   void part(const char* family, const char* suffix, const char* help, double value,
-            std::string labels) {
-    samples_.push_back({std::string(family) + suffix, std::move(labels), value,
-                        Sample::Type::kHistogramPart, help, family});
+            const Labels& labels) {
+    add(std::string(family) + suffix, help, Sample::Type::kHistogramPart, value, labels, family);
   }
-  std::vector<Sample> take() { return std::move(samples_); }
 
  private:
-  std::vector<Sample> samples_;
+  std::vector<Sample>& list_;
 };
-
-/// `key="value"`; the value needs no escapes.
-inline std::string label(const char* key, std::uint64_t value) {
-  return std::string(key) + "=\"" + std::to_string(value) + '"';
-}
-
-inline std::string label(const char* key, const std::string& value) {
-  return std::string(key) + "=\"" + value + '"';
-}
 
 }  // namespace cairn::kv

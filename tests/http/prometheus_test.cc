@@ -50,9 +50,15 @@ TEST(Prometheus, Samples_ThatWouldBreakThePage_AreLeftOut) {
                                                        {"a", "x=\"1\\", 1}}) {
     EXPECT_EQ(render_prometheus({bad}), "") << bad.name << bad.labels;
   }
-  const std::string label = metric_label("x", "a\"b\\c\nd");
-  EXPECT_EQ(label, "x=\"a\\\"b\\\\c\\nd\"");
-  EXPECT_EQ(render_prometheus({{"a", label, 1}}), "# TYPE a gauge\na{" + label + "} 1\n");
+  EXPECT_EQ(render_prometheus({{.name = "a", .label_list = {{"x=\"1\",y", "2"}}}}), "");
+}
+
+TEST(Prometheus, Labels_AsData_AreEscaped_AndTextGoesFirst) {
+  kv::Sample sample{.name = "a", .value = 1, .label_list = {{"x", "a\"b\\c\nd"}, {"y", ""}}};
+  EXPECT_EQ(render_prometheus({sample}), "# TYPE a gauge\na{x=\"a\\\"b\\\\c\\nd\",y=\"\"} 1\n");
+  // A program that knows only the text may have changed it in a sample of the store.
+  sample.labels = "site=\"b\"";
+  EXPECT_EQ(render_prometheus({sample}), "# TYPE a gauge\na{site=\"b\"} 1\n");
 }
 
 TEST(HttpMetrics, Answers_AreCountedByRoute) {

@@ -1,4 +1,5 @@
 // The node's side of the native door: who is let in, what is refused and in which words.
+#include <algorithm>
 #include <deque>
 #include <map>
 #include <set>
@@ -232,6 +233,9 @@ TEST_F(DoorTest, TooManyConnections_AreToldSo) {
   RawClient three = dial();
   EXPECT_EQ(three.goodbye(), Reason::kBusy);
   EXPECT_EQ(refused("connections"), 1);
+  const std::vector<Sample> samples = cluster_->node(1).metrics();
+  const std::vector<MetricLabel> as_data{{"bound", "connections"}};
+  EXPECT_EQ(std::ranges::count(samples, as_data, &Sample::label_list), 1);
   one.ask(put(1, "k", "v"));
   EXPECT_TRUE(one.answer());
 }

@@ -128,14 +128,27 @@ struct RingView {
   std::vector<std::uint64_t> nodes{};
 };
 
-/// One number for a metrics page.
+/// One dimension of a metric, such as {"partition", "3"}. The value may be any text.
+struct MetricLabel {
+  std::string name{};
+  std::string value{};
+
+  bool operator==(const MetricLabel&) const = default;
+};
+
+/// Writes labels as Prometheus does: `partition="3",replica="1"`, with the values escaped.
+[[nodiscard]] std::string label_text(const std::vector<MetricLabel>& labels);
+
+/// One number for a metrics page. The store's samples have their labels in both forms. A program's
+/// own need only one; if they have both, the page shows the text.
 struct Sample {
   std::string name{};
-  std::string labels{};  // `partition="3"`, comma separated, or empty
+  std::string labels{};  // label_text() of `label_list`
   double value = 0;
   enum class Type { kCounter, kGauge, kHistogramPart } type = Type::kGauge;
   std::string help{};
   std::string family{};  // of a histogram's _bucket/_sum/_count samples; else empty
+  std::vector<MetricLabel> label_list{};
 };
 
 }  // namespace cairn::kv
