@@ -15,6 +15,7 @@ cairn_library(http
   kv_handlers.cc
   member_handlers.cc
   node_handlers.cc
+  option_rows.cc
   params.cc
   problem.cc
   prometheus.cc

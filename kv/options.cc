@@ -8,13 +8,12 @@
 #include <utility>
 
 #include "cairn/kv/option_ranges.h"
+#include "kv/option_table.h"
 #include "net/address.h"
 #include "net/ip_network.h"
 
 namespace cairn::kv {
 namespace {
-
-using std::chrono::milliseconds;
 
 constexpr std::size_t kFoundersMax = 256;
 
@@ -133,90 +132,6 @@ std::optional<Error> wrong_tls_modes(const Options& o) {
   return std::nullopt;
 }
 
-std::optional<Error> wrong_numbers(const Options& o) {
-  struct Field {
-    std::string_view name;
-    std::uint64_t value;
-    OptionRange range;
-    std::string_view or_zero{};  // It is empty unless 0 is allowed besides the range.
-  };
-  // A negative time becomes larger than any range allows.
-  const auto in_ms = [](milliseconds time) { return static_cast<std::uint64_t>(time.count()); };
-  const ClientDoorLimits& c = o.client_limits;
-  const Field fields[] = {
-      {"partitions", o.partitions, option_ranges::kPartitions, ", or 0 for what was founded"},
-      {"lease_drift_ppm", o.lease_drift_ppm, option_ranges::kLeaseDriftPpm, ", or 0 for no leases"},
-      {"replicas", o.replicas, option_ranges::kReplicas},
-      {"heartbeat", in_ms(o.heartbeat), option_ranges::kHeartbeat},
-      {"election_timeout", in_ms(o.election_timeout), option_ranges::kElectionTimeout},
-      {"log_entries_kept", o.log_entries_kept, option_ranges::kLogEntriesKept},
-      {"log_bytes_kept", o.log_bytes_kept, option_ranges::kLogBytesKept},
-      {"unflushed_entries_max", o.unflushed_entries_max, option_ranges::kUnflushedEntriesMax},
-      {"segment_bytes", o.segment_bytes, option_ranges::kSegmentBytes},
-      {"memory_bytes", o.memory_bytes, option_ranges::kMemoryBytes},
-      {"scrub_bytes_per_second", o.scrub_bytes_per_second, option_ranges::kScrubBytesPerSecond},
-      {"snapshot_bytes_per_second", o.snapshot_bytes_per_second,
-       option_ranges::kSnapshotBytesPerSecond},
-      {"key_bytes_max", o.key_bytes_max, option_ranges::kKeyBytesMax},
-      {"value_bytes_max", o.value_bytes_max, option_ranges::kValueBytesMax},
-      {"batch_bytes_max", o.batch_bytes_max, option_ranges::kBatchBytesMax},
-      {"batch_operations_max", o.batch_operations_max, option_ranges::kBatchOperationsMax},
-      {"timeout", in_ms(o.timeout), option_ranges::kTimeout},
-      {"idempotency_window", in_ms(o.idempotency_window), option_ranges::kIdempotencyWindow},
-      {"idempotency_keys_max", o.idempotency_keys_max, option_ranges::kIdempotencyKeysMax},
-      {"history", in_ms(o.history), option_ranges::kHistory},
-      {"history_bytes_max", o.history_bytes_max, option_ranges::kHistoryBytesMax},
-      {"watch_window", in_ms(o.watch_window), option_ranges::kWatchWindow},
-      {"watch_bytes_max", o.watch_bytes_max, option_ranges::kWatchBytesMax},
-      {"watchers_max", o.watchers_max, option_ranges::kWatchersMax},
-      {"slow_request", in_ms(o.slow_request), option_ranges::kSlowRequest},
-      {"audit.files_kept", o.audit.files_kept, option_ranges::kAuditFilesKept},
-      {"audit.queue_bytes_max", o.audit.queue_bytes_max, option_ranges::kAuditQueueBytesMax},
-      {"client_limits.connections_max", c.connections_max, option_ranges::kClientConnectionsMax},
-      {"client_limits.frame_bytes_max", c.frame_bytes_max, option_ranges::kClientFrameBytesMax},
-      {"client_limits.in_flight_max", c.in_flight_max, option_ranges::kClientInFlightMax},
-      {"client_limits.bytes_in_flight_max", c.bytes_in_flight_max,
-       option_ranges::kClientBytesInFlightMax},
-      {"client_limits.bytes_unsent_max", c.bytes_unsent_max, option_ranges::kClientBytesUnsentMax},
-      {"client_limits.bytes_max", c.bytes_max, option_ranges::kClientBytesMax},
-      {"client_limits.hello_timeout", in_ms(c.hello_timeout), option_ranges::kClientHelloTimeout},
-      {"client_limits.idle_timeout", in_ms(c.idle_timeout), option_ranges::kClientIdleTimeout},
-      {"client_limits.write_timeout", in_ms(c.write_timeout), option_ranges::kClientWriteTimeout},
-  };
-  for (const Field& field : fields) {
-    if (field.range.contains(field.value) || (field.value == 0 && !field.or_zero.empty())) continue;
-    return wrong(field.name, "must be " + field.range.text().append(field.or_zero));
-  }
-  if (o.election_timeout < 4 * o.heartbeat)
-    return wrong("election_timeout", "must be at least 4 heartbeats");
-  return std::nullopt;
-}
-
-std::optional<Error> wrong_limits(const LimitOptions& limits) {
-  std::optional<Error> error;
-  const auto check = [&error](const std::string& name, std::uint64_t value, OptionRange range) {
-    if (!error && !range.contains(value))
-      error = wrong("limits." + name, "must be " + range.text());
-  };
-  using option_ranges::kAllowedBytes, option_ranges::kAllowedCount;
-  for (const auto& [per, allowed] : {std::pair{std::string("per_user."), limits.per_user},
-                                     std::pair{std::string("per_address."), limits.per_address}}) {
-    check(per + "requests_per_second", allowed.requests_per_second, kAllowedCount);
-    check(per + "bytes_per_second", allowed.bytes_per_second, kAllowedBytes);
-    check(per + "requests_under_way", allowed.requests_under_way, kAllowedCount);
-    check(per + "bytes_under_way", allowed.bytes_under_way, kAllowedBytes);
-    check(per + "waits_under_way", allowed.waits_under_way, kAllowedCount);
-  }
-  check("failed_logins_per_second", limits.failed_logins_per_second, kAllowedCount);
-  check("callers_max", limits.callers_max, option_ranges::kCallersMax);
-  check("ipv6_prefix_bits", limits.ipv6_prefix_bits, option_ranges::kIpv6PrefixBits);
-  for (const std::string& network : limits.exempt_addresses)
-    if (!net::parse_ip_network(network))
-      return wrong("limits.exempt_addresses",
-                   "must be IP addresses, or networks such as 10.0.0.0/8");
-  return error;
-}
-
 }  // namespace
 
 std::string OptionRange::text() const {
@@ -245,8 +160,14 @@ std::optional<LogLine::Level> log_level_named(std::string_view name) {
 Result<void> validate(const Options& options) {
   if (auto error = wrong_identity(options)) return *error;
   if (auto error = wrong_tls_modes(options)) return *error;
-  if (auto error = wrong_numbers(options)) return *error;
-  if (auto error = wrong_limits(options.limits)) return *error;
+  Options copy = options;  // Rows can write their fields.
+  if (auto checked = option_table(copy).check(); !checked) return checked;
+  if (options.election_timeout < 4 * options.heartbeat)
+    return wrong("election_timeout", "must be at least 4 heartbeats");
+  for (const std::string& network : options.limits.exempt_addresses)
+    if (!net::parse_ip_network(network))
+      return wrong("limits.exempt_addresses",
+                   "must be IP addresses, or networks such as 10.0.0.0/8");
   return {};
 }
 

@@ -31,6 +31,7 @@ cairn_library(tools
   lib/units.cc
   lib/token_flags.cc
   lib/secrets.cc)
+cairn_compile_alone(lib/http_message.cc)  # the only one that includes Beast
 target_include_directories(cairn_tools SYSTEM PRIVATE ${CAIRN_TOMLPLUSPLUS_INCLUDE_DIR})
 target_link_libraries(cairn_tools PUBLIC cairn::net_tls Boost::headers Boost::json Threads::Threads)
 
@@ -100,8 +101,7 @@ cairn_program(kvctl
     kvctl_undo.cc kvctl_usage.cc kvctl_watch.cc kvctl_auth.cc kvctl_quota.cc
     kvctl_health.cc)
 # All of kvd but its main(), which a test replaces to give it a faulty disk.
-cairn_library(server kvd.cc kvd_log.cc kvd_options.cc kvd_retention_options.cc kvd_tls_options.cc
-  kvd_admin_token.cc kvd_limit_options.cc kvd_audit_options.cc)
+cairn_library(server kvd.cc kvd_log.cc kvd_options.cc kvd_admin_token.cc kvd_flags.cc)
 target_link_libraries(cairn_server PUBLIC cairn::tools cairn::http cairn::kv)
 cairn_program(kvd LIBS cairn_heap cairn::server SOURCES kvd_start.cc)
 cairn_program(kvbench

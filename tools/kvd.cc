@@ -313,7 +313,7 @@ int kvd_main(const std::vector<std::string>& arguments, const OpenStore& open) {
     return fail(kBadConfiguration, valid.error().detail);
   }
   if (settings.on("print-config")) return printed(without_secrets(settings.print_config()));
-  if (!settings.on("core-dumps")) forbid_core_dumps();
+  if (!options.core_dumps) forbid_core_dumps();
   const std::size_t file_limit = raise_file_limit();
   grow_descriptor_table(file_limit);  // before the log makes the first thread
   using Level = kv::LogLine::Level;

@@ -25,20 +25,10 @@ struct KvdOptions {
   /// After SIGTERM: for a load balancer to see that /readyz says so.
   std::chrono::milliseconds drain_time{0};
   std::string admin_token_to;  // see kvd_admin_token.h
+  bool core_dumps = false;
 };
 
 [[nodiscard]] std::vector<Setting> kvd_settings();
-/// Two parts of those, and what each asks for.
-[[nodiscard]] std::vector<Setting> kvd_retention_settings();
-void read_kvd_retention(const Settings& settings, kv::Options& store);
-[[nodiscard]] std::vector<Setting> kvd_limit_settings();
-[[nodiscard]] std::optional<std::string> read_kvd_limits(const Settings& settings,
-                                                         kv::LimitOptions& limits);
-[[nodiscard]] std::vector<Setting> kvd_tls_settings();
-[[nodiscard]] std::optional<std::string> read_kvd_tls(const Settings& settings, kv::Options& store);
-[[nodiscard]] std::vector<Setting> kvd_audit_settings();
-[[nodiscard]] std::optional<std::string> read_kvd_audit(const Settings& settings,
-                                                        kv::AuditOptions& audit);
 /// What the settings ask for, or an error naming where the bad value came from.
 [[nodiscard]] std::optional<std::string> read_kvd_options(const Settings& settings,
                                                           KvdOptions& options);

@@ -9,6 +9,8 @@ cairn_library(kv_command
   ../secret.cc
   ../item.cc
   ../metric_labels.cc
+  ../option_rows.cc
+  ../option_table.cc
   ../options.cc
   ../txn.cc
   ../write_batch.cc

@@ -1,6 +1,9 @@
 #include <gtest/gtest.h>
 
+#include <set>
+
 #include "tools/kvd.h"
+#include "tools/kvd_flags.h"
 
 namespace cairn::tools {
 namespace {
@@ -149,6 +152,79 @@ TEST_F(KvdOptionsTest, Limits_ReachStoreAndDoor) {
   EXPECT_EQ(options_.http.idle_timeout, std::chrono::seconds(2));
   EXPECT_EQ(options_.http.allowed_hosts, std::vector<std::string>{"cairn.example"});
   EXPECT_EQ(options_.http.allowed_origins, std::vector<std::string>{"https://ui.example"});
+}
+
+TEST_F(KvdOptionsTest, TlsFlags_HoldForPeersToo_UnlessTheyHaveTheirOwn) {
+  ASSERT_EQ(
+      read({"--tls-cert=c", "--tls-key=k", "--tls-ca=a", "--peer-tls-ca=p", "--tls-mode=allow"}),
+      "");
+  const kv::Options& store = options_.store;
+  EXPECT_EQ(store.peer_tls.cert + store.peer_tls.key + store.peer_tls.ca, "ckp");
+  EXPECT_EQ(store.client_tls.ca, "a");
+  EXPECT_EQ(store.peer_tls_mode, kv::TlsMode::kAllow);
+  ASSERT_EQ(read({"--peer-tls-cert=c", "--peer-tls-key=k", "--tls-ca=a", "--tls-mode=prefer"}), "");
+  EXPECT_FALSE(store.client_tls.given());
+  EXPECT_EQ(store.client_tls_mode, kv::TlsMode::kRequire);
+  EXPECT_EQ(store.peer_tls_mode, kv::TlsMode::kPrefer);
+  EXPECT_EQ(read({"--tls-mode=off"}), "--tls-mode: must be require, prefer or allow");
+}
+
+TEST(OptionRows, NewOption_IsItsFieldAndOneRow) {
+  std::uint64_t cache_bytes = 4u << 20;
+  kv::OptionTable table;
+  table.add(kv::OptionTopic::kStorage, {{"cache_bytes",
+                                         &cache_bytes,
+                                         {kv::option_ranges::kBytes, 1024, 1u << 30},
+                                         "cache",
+                                         "its size"}});
+  Settings settings(settings_of(table));
+  EXPECT_EQ(settings.help(), "  --cache SIZE                its size (default 4MiB)\n");
+  const auto variable = [](const std::string& name) {
+    return name == "CAIRN_CACHE" ? std::optional<std::string>("2KiB") : std::nullopt;
+  };
+  EXPECT_EQ(settings.load({"--cache=1"}, variable), "--cache: 1 is out of range: 1KiB .. 1GiB");
+  ASSERT_EQ(settings.load({}, variable), std::nullopt);
+  EXPECT_EQ(settings.print_config(), "cache = \"2KiB\"  # CAIRN_CACHE\n");
+  ASSERT_EQ(write_fields(settings, table), std::nullopt);
+  EXPECT_EQ(cache_bytes, 2048u);
+  cache_bytes = 1;
+  EXPECT_EQ(table.check().error().detail, "cache_bytes: must be from 1 KiB to 1 GiB");
+}
+
+TEST(OptionRows, SwitchOrList_KeepsItsDefault_UntilItIsGiven) {
+  bool on = true;
+  std::vector<std::string> list{"a", "b"};
+  kv::OptionTable table;
+  table.add(kv::OptionTopic::kStorage, {{"on", &on, {}, "on"}, {"list", &list, {}, "list"}});
+  Settings settings(settings_of(table));
+  ASSERT_EQ(write_fields(settings, table), std::nullopt);
+  EXPECT_TRUE(on);
+  EXPECT_EQ(list, (std::vector<std::string>{"a", "b"}));
+  const auto nothing = [](const std::string&) { return std::optional<std::string>(); };
+  ASSERT_EQ(settings.load({"--on=false", "--list="}, nothing), std::nullopt);
+  ASSERT_EQ(write_fields(settings, table), std::nullopt);
+  EXPECT_FALSE(on);
+  EXPECT_TRUE(list.empty());
+}
+
+TEST(OptionRows, NoTwo_ShareANameAFieldOrAFlag) {
+  kv::Options options;
+  const kv::OptionTable table = kv::option_table(options);
+  std::set<std::string> names;
+  std::set<const void*> fields;
+  for (const kv::OptionRow& row : table.rows()) {
+    EXPECT_TRUE(names.insert(row.name).second) << row.name;
+    std::visit(
+        [&](const auto& field) {
+          if constexpr (std::is_pointer_v<std::decay_t<decltype(field)>>) {
+            EXPECT_TRUE(fields.insert(field).second) << row.name;
+          }
+        },
+        row.field);
+  }
+  std::set<std::string> flags;
+  for (const Setting& setting : kvd_settings())
+    EXPECT_TRUE(flags.insert(setting.name).second) << setting.name;
 }
 
 }  // namespace

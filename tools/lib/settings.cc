@@ -52,8 +52,8 @@ std::string variable_of(const Setting& setting) {
 
 Settings::Settings(std::vector<Setting> table) : table_(std::move(table)) {
   for (const Setting& setting : table_) {
-    const bool is_switch = setting.kind == Setting::Kind::kSwitch;
-    values_[setting.name] = {is_switch ? "false" : setting.fallback, ""};
+    const bool is_off = setting.kind == Setting::Kind::kSwitch && setting.fallback.empty();
+    values_[setting.name] = {is_off ? "false" : setting.fallback, ""};
   }
 }
 

@@ -1,5 +1,5 @@
-// The values that the numeric fields of ServerOptions may have. Server::start() and the flags of
-// kvd both take their bounds from here.
+// The values that numeric fields of ServerOptions may have, for programs that want to know them
+// ahead. The error of Server::start() states the range of any field.
 #pragma once
 
 #include "cairn/kv/option_ranges.h"

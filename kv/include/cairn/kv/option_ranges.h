@@ -1,5 +1,5 @@
-// The values that the numeric fields of Options may have. validate() and the flags of kvd both
-// take their bounds from here.
+// The values that numeric fields of Options may have, for programs that want to know them ahead.
+// The error of validate() states the range of any field, also of one that is not named here.
 #pragma once
 
 #include <cstdint>

@@ -1,0 +1,13 @@
+// The rows of ServerOptions in the table of options (kv/option_table.h).
+#pragma once
+
+#include <vector>
+
+#include "cairn/http/server.h"
+#include "kv/option_table.h"
+
+namespace cairn::http {
+
+[[nodiscard]] std::vector<kv::OptionRow> option_rows(ServerOptions& options);
+
+}  // namespace cairn::http
