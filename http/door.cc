@@ -2,6 +2,7 @@
 
 #include <time.h>
 
+#include <algorithm>
 #include <utility>
 
 namespace cairn::http {
@@ -19,6 +20,20 @@ std::vector<std::string> member_addresses(const Backend& backend, const ServerOp
   return addresses;
 }
 
+net::ConnectionLimits connection_limits(const ServerOptions& o) {
+  using std::chrono::milliseconds;
+  return {.connections_max = o.connections_max,
+          .bytes_max = o.buffer_bytes_max,
+          .handshake_timeout = std::min(o.head_timeout, o.idle_timeout),
+          .over_limit_timeout = std::min(o.head_timeout, milliseconds{1000}),
+          .idle_timeout = o.idle_timeout,
+          .request_head_timeout = o.head_timeout,
+          .request_body_timeout = o.request_timeout,
+          .closing_timeout = o.linger_timeout,
+          .shutdown_timeout = o.stop_timeout,
+          .round_max = std::min(o.write_timeout / 4, milliseconds{250})};
+}
+
 }  // namespace
 
 Door::Door(std::shared_ptr<Backend> backend, ServerOptions options)
@@ -26,40 +41,13 @@ Door::Door(std::shared_ptr<Backend> backend, ServerOptions options)
       options_(std::move(options)),
       policy_(options_.allowed_hosts, options_.allowed_origins,
               [this] { return member_addresses(*backend_, options_); }),
+      host_(std::make_shared<net::ConnectionHost>(backend_->loop(), connection_limits(options_))),
       handlers_{*backend_, options_,
                 [this] {
-                  return metrics_.samples(count_, buffered_ + buffered_events_, waits_.requests);
+                  return metrics_.samples(host_->connections(), host_->bytes(), waiting_requests_);
                 },
-                [this](auto after) { close_connections(after); },
-                [this] { return watchers_over_budget(); }} {}
-
-void Door::add(Connection& connection) {
-  connections_.push_back(connection);
-  ++count_;
-}
-
-void Door::remove(Connection& connection) {
-  if (!connection.is_linked()) return;
-  connection.unlink();
-  if (--count_ == 0 && on_empty_) on_empty_();
-}
-
-void Door::wind_down(std::function<void()> on_empty) {
-  stopping_ = true;
-  on_empty_ = std::move(on_empty);
-  for_each([](Connection& c) { c.wind_down(); });
-}
-
-void Door::close_connections(std::optional<std::chrono::milliseconds> after) {
-  close_at_.reset();
-  if (after) close_at_ = Clock::now() + *after;
-}
-
-void Door::close_when_due(Clock::time_point now) {
-  if (!close_at_ || now < *close_at_) return;
-  close_at_.reset();
-  for_each([](Connection& c) { c.wind_down(); });
-}
+                [this](auto after) { host_->drain_after(after); },
+                [this] { return host_->over_budget(net::ConnectionHost::Budget::kStreams); }} {}
 
 const std::string& Door::date() {
   timespec now{};

@@ -1,4 +1,4 @@
-// The listening socket, the one timer, and the stop.
+// Starts the HTTP server on its connection host, and stops it from any thread.
 #pragma once
 
 #include <condition_variable>
@@ -9,14 +9,9 @@
 #include "cairn/http/server.h"
 #include "http/backend.h"
 #include "http/door.h"
-#include "http/handshakes.h"
-#include "net/listener.h"
 #include "wal/process.h"
 
 namespace cairn::http {
-
-/// ServerOptions within their ranges; the error's detail names the option.
-[[nodiscard]] kv::Result<void> validate(const ServerOptions& options);
 
 class Server::Impl : public std::enable_shared_from_this<Server::Impl> {
  public:
@@ -24,9 +19,10 @@ class Server::Impl : public std::enable_shared_from_this<Server::Impl> {
   [[nodiscard]] static kv::Result<std::shared_ptr<Impl>> start(std::shared_ptr<Backend> backend,
                                                                ServerOptions options);
   Impl(std::shared_ptr<Backend> backend, ServerOptions options);
+  ~Impl() { host_.stop_accepting(); }
 
-  [[nodiscard]] std::uint16_t port() const { return listener_.address().port(); }
-  [[nodiscard]] std::string address() const { return listener_.address().text(); }
+  [[nodiscard]] std::uint16_t port() const { return host_.address().port(); }
+  [[nodiscard]] std::string address() const { return host_.address().text(); }
   void stop();
   /// In a forked child: the loop that this lives on is the parent's.
   [[nodiscard]] bool left_behind() const { return made_here_.elsewhere(); }
@@ -34,21 +30,14 @@ class Server::Impl : public std::enable_shared_from_this<Server::Impl> {
  private:
   kv::Result<void> listen();
   // On the loop thread.
-  void on_accept(net::Socket socket);
-  void schedule_tick();
-  void on_tick(std::size_t parts);  // looks at one of so many parts of the connections
+  void on_accept(net::Socket socket, net::ConnectionHost::Admission admission);
   void begin_stop();
-  void finish_stop();
 
   const wal::MadeHere made_here_;
   net::AsioLoop& loop_;
   const std::shared_ptr<Door> door_;
   const std::shared_ptr<net::TlsContext> tls_;
-  Handshakes handshakes_;
-  net::Listener listener_;
-  const std::chrono::milliseconds tick_;
-  bool tick_scheduled_ = false;
-  Clock::time_point stop_deadline_ = Clock::time_point::max();
+  net::ConnectionHost& host_;
 
   // Shared with the thread that stops the server.
   std::mutex mutex_;

@@ -25,29 +25,24 @@ std::chrono::milliseconds time_to_send(std::size_t bytes, const ServerOptions& o
          std::chrono::milliseconds(bytes * 1000 / options.write_bytes_per_second_min);
 }
 
+bool resumes_watch(const Call& call) {
+  return call.endpoint == Endpoint::kWatch && call.fields.last_event_id;
+}
+
 }  // namespace
 
 Session::Session(std::shared_ptr<Door> door, net::AsioLoop& loop)
-    : door_(std::move(door)),
+    : HostedConnection(door->host()),
+      door_(std::move(door)),
       stream_(loop, *this),
       in_(unread_max(door_->options())),
       reader_(door_->options(), door_->policy()),
       exchanges_(door_->options().pipeline_max),
-      waits_(door_->waits()),
-      idle_since_(Clock::now()) {}
+      waits_(door_->waiting_requests()) {}
 
-Session::~Session() {
-  door_->charge(charged_, 0, watching_);
-  door_->remove(*this);
-}
-
-void Session::start(net::Socket socket, bool too_many, std::shared_ptr<net::TlsContext> tls) {
-  door_->add(*this);
+void Session::start(net::Socket socket, bool over_limit, std::shared_ptr<net::TlsContext> tls) {
+  over_limit_ = over_limit;
   stream_.adopt(std::move(socket), shared_from_this(), std::move(tls));
-  if (too_many) {
-    door_->metrics().refused(HttpMetrics::Refused::kConnection);
-    refuse({Code::kOverloaded, "there are too many connections", false});
-  }
   pump();
 }
 
@@ -70,7 +65,7 @@ void Session::pump() {
 
 // Over the budget: nothing. Whoever takes no answers is given no more of them.
 std::size_t Session::unsent_max() const {
-  return door_->over_budget() ? 0 : kOutBytesMax;
+  return host().over_budget() ? 0 : kOutBytesMax;
 }
 
 bool Session::room() const {
@@ -101,6 +96,12 @@ bool Session::step() {
 }
 
 bool Session::on_event(RequestReader::Event event) {
+  if (over_limit_) {
+    const bool awaits_head = event == RequestReader::Event::kMore && !end_of_input_ &&
+                             reader_.phase() != RequestReader::Phase::kBody;
+    if (!awaits_head) refuse_over_limit(event == RequestReader::Event::kRequest);
+    return false;
+  }
   switch (event) {
     case RequestReader::Event::kRequest:
       admit();
@@ -128,7 +129,7 @@ void Session::on_incomplete() {
     }
   } else if (reader_.body_bytes() > kSmallBody) {
     recharge();
-    if (!door_->over_budget()) return;
+    if (!host().over_budget()) return;
     door_->metrics().refused(HttpMetrics::Refused::kMemory);
     refuse(
         {Code::kOverloaded, "too many bytes of requests and answers are held", reader_.is_write()});
@@ -172,7 +173,7 @@ void Session::admit() {
   if (!request.keep_alive) no_more_ = true;
   Call call = make_call(std::move(request));
   if (call.endpoint == Endpoint::kWatch && call.method == Method::kGet) no_more_ = true;
-  if (door_->over_budget() && call.access != Access::kNothing) {
+  if (host().over_budget() && call.access != Access::kNothing) {
     door_->metrics().refused(HttpMetrics::Refused::kMemory);
     call.problem.emplace().code = Code::kOverloaded;
     if (call.is_write()) call.problem->committed = kv::Committed::kNo;
@@ -192,28 +193,45 @@ void Session::begin_call(Call&& call) {
   exchange.access = {call.access, call.key_hash};
   exchange.origin = call.origin;
   exchange.explain = call.explain;
-  exchange.resumes_watch = call.endpoint == Endpoint::kWatch && call.fields.last_event_id;
+  exchange.resumes_watch = resumes_watch(call);
   exchange.began = Clock::now();
   const std::uint64_t id = exchanges_.push(std::move(exchange));
   guest_ = Guest::showing(call.token, std::move(guest_), door_->handlers(), stream_);
   handle(guest_->context(), std::move(call), Responder(shared_from_this(), id, guest_));
 }
 
-// Answered in its turn, behind the requests that came before; then the connection closes.
 void Session::refuse(const Refusal& refusal) {
   if (no_more_) return;
-  no_more_ = true;
-  std::string origin = reader_.origin();
-  reader_.abandon();
   Problem problem;
   problem.code = refusal.code;
   problem.detail = refusal.detail;
   if (refusal.is_write) problem.committed = kv::Committed::kNo;
+  Response response = problem_response(problem);
+  response.origin = reader_.origin();
+  answer_and_close(std::move(response));
+}
+
+// The request is read first, because a 429 would end an EventSource that resumes for good.
+void Session::refuse_over_limit(bool has_request) {
+  Response response =
+      problem_response({.code = Code::kOverloaded, .detail = "there are too many connections"});
+  response.origin = reader_.origin();
+  if (has_request) {
+    const Call call = make_call(reader_.take());
+    if (resumes_watch(call) && call.method == Method::kGet)
+      tell_passing_refusal_in_stream(response);
+  }
+  answer_and_close(std::move(response));
+}
+
+// Answered in its turn, behind the requests that came before; then the connection closes.
+void Session::answer_and_close(Response&& response) {
+  no_more_ = true;
+  reader_.abandon();
   Exchange exchange;
   exchange.is_request = false;
   exchange.done = true;
-  exchange.response = problem_response(problem);
-  exchange.response.origin = std::move(origin);
+  exchange.response = std::move(response);
   exchanges_.push(std::move(exchange));
   send_done();
 }
@@ -222,24 +240,26 @@ void Session::answer(std::uint64_t id, Response&& response) {
   Exchange* e = closed_ ? nullptr : exchanges_.under_way(id);
   if (e == nullptr) return;
   // What was read can be read again; what was written must be told.
-  if (e->access.access == Access::kRead && door_->over_budget()) {
+  if (e->access.access == Access::kRead && host().over_budget()) {
     door_->metrics().refused(HttpMetrics::Refused::kMemory);
     response = problem_response({.code = Code::kOverloaded});
   }
   if (e->resumes_watch) tell_passing_refusal_in_stream(response);
   // A watch keeps its place among the waiting requests until the connection closes.
   e->waited = !waits_.empty() && !response.stream && waits_.end(id);
+  if (e->waited) set_long_lived(!waits_.empty());
   exchanges_.answer(*e, std::move(response));
   send_done();
   pump();
 }
 
 std::optional<std::stop_token> Session::begin_wait(std::uint64_t id) {
-  if (door_->waits().requests >= door_->options().watchers_max) {
+  if (door_->waiting_requests() >= door_->options().watchers_max) {
     door_->metrics().refused(HttpMetrics::Refused::kWatcher);
     return std::nullopt;
   }
   std::stop_token stop = waits_.begin(id);
+  set_long_lived(true);
   if (hung_up() || winding_down_) waits_.stop_all();
   return stop;
 }
@@ -260,7 +280,7 @@ void Session::send_done() {
       streaming_ = e->response.stream;  // it stays at the front until its body's end
       in_chunks_ = !e->response.until_close;
       if (e->response.type == ContentType::kEvents) {
-        door_->charge(std::exchange(charged_, 0), 0, watching_);
+        use_budget(Budget::kStreams);
         watching_ = true;
       }
     } else {
@@ -305,11 +325,8 @@ void Session::send_continue() {
 }
 
 void Session::recharge() {
-  if (closed_) return;
-  const std::size_t now = in_.extra() + reader_.body_bytes() + (held_ ? held_->body.size() : 0) +
-                          exchanges_.waiting_bytes() + out_.size() + stream_.unsent();
-  door_->charge(charged_, now, watching_);
-  charged_ = now;
+  charge(in_.extra() + reader_.body_bytes() + (held_ ? held_->body.size() : 0) +
+         exchanges_.waiting_bytes() + out_.size() + stream_.unsent());
 }
 
 // --- the stream -------------------------------------------------------------------------------
@@ -319,7 +336,7 @@ void Session::read() {
   if (reading_ || end_of_input_) return;
   const bool takes_requests = !no_more_ && room();
   if (takes_requests && reader_.phase() == RequestReader::Phase::kBody)
-    return read_some(door_->over_budget() ? Expect::kHead : Expect::kBody);
+    return read_some(host().over_budget() ? Expect::kHead : Expect::kBody);
   if (waits_.empty()) return takes_requests ? read_some(Expect::kHead) : void();
   // Only a read shows that the client of a waiting request has hung up.
   if (no_more_) in_.consume(in_.unread().size());
@@ -375,9 +392,10 @@ void Session::let_go_of_sent() {
 
 // A watcher may be as slow as it likes while it is in nobody's way, and can resume if it is cut
 // off.
-bool Session::write_is_overdue(Clock::time_point now) const {
-  if (!writing_ || now < write_deadline_) return false;
-  return !watching_ || winding_down_ || end_of_input_ || door_->watchers_over_budget();
+Session::Time Session::write_deadline() const {
+  const bool in_the_way =
+      !watching_ || winding_down_ || end_of_input_ || host().over_budget(Budget::kStreams);
+  return writing_ && in_the_way ? write_deadline_ : Time::max();
 }
 
 // The last answer is sent. What the client still sends is dropped for a while: closing on unread
@@ -385,7 +403,7 @@ bool Session::write_is_overdue(Clock::time_point now) const {
 void Session::linger() {
   if (!stream_.end_output() || end_of_input_ || !said_close_ || watching_) return close();
   lingering_ = true;
-  linger_deadline_ = Clock::now() + door_->options().linger_timeout;
+  lingering_since_ = Clock::now();
   if (!reading_) linger_read();
 }
 
@@ -404,40 +422,51 @@ void Session::close() {
   streaming_.reset();
   waits_.stop_all();
   waits_.clear();
-  door_->charge(std::exchange(charged_, 0), 0, watching_);
-  door_->remove(*this);
+  leave_host();
 }
 
 // --- deadlines --------------------------------------------------------------------------------
 
-void Session::tick(Clock::time_point now) {
-  const ServerOptions& options = door_->options();
-  if (lingering_) {
-    if (now >= linger_deadline_) close();
-    return;
+Session::Status Session::poll(Time now) {
+  if (lingering_) return {Phase::kClosing, lingering_since_};
+  if (!established()) {
+    if (over_limit_) idle_since_ = now;  // Its request cannot come before the handshake ends.
+    return {Phase::kHandshake, accepted_};
   }
-  if (write_is_overdue(now)) {
-    door_->metrics().connection_timed_out();
-    return close();
+  if (over_limit_ && !no_more_) return {Phase::kOverLimit, idle_since_};
+  const Time write_by = write_deadline();
+  const bool server_is_slow = !reading_ || (!waits_.empty() && !room());
+  const RequestReader::Phase read = reader_.phase();
+  if (!server_is_slow && read != RequestReader::Phase::kIdle) {
+    const bool in_head = read == RequestReader::Phase::kHead;
+    return {in_head ? Phase::kRequestHead : Phase::kRequestBody, request_began_, write_by};
   }
-  if (!reading_ || (!waits_.empty() && !room())) return;  // it is we who are slow
-  using Phase = RequestReader::Phase;
-  const Phase phase = reader_.phase();
-  if (phase == Phase::kIdle) {
-    if (exchanges_.empty() && !writing_ && now >= idle_since_ + options.idle_timeout) close();
-    return;
+  const bool idle = !server_is_slow && exchanges_.empty() && !writing_;
+  return {idle ? Phase::kIdle : Phase::kBusy, idle_since_, write_by};
+}
+
+void Session::on_timeout(Phase phase) {
+  if (phase == Phase::kIdle || phase == Phase::kClosing) return close();
+  if (phase == Phase::kOverLimit) {
+    refuse_over_limit(false);
+    return pump();
   }
-  const auto allowed = phase == Phase::kHead ? options.head_timeout : options.request_timeout;
-  if (now < request_began_ + allowed) return;
   door_->metrics().connection_timed_out();
+  if (phase == Phase::kHandshake) return close();
   refuse({Code::kTimeout,
-          phase == Phase::kHead ? "the head was not complete in time"
-                                : "the body was not complete in time",
+          phase == Phase::kRequestHead ? "the head was not complete in time"
+                                       : "the body was not complete in time",
           reader_.is_write()});
   pump();
 }
 
-void Session::wind_down() {
+void Session::abort(AbortCause cause) {
+  if (cause == AbortCause::kEvicted) door_->metrics().refused(HttpMetrics::Refused::kConnection);
+  if (cause == AbortCause::kWriteTimeout) door_->metrics().connection_timed_out();
+  close();
+}
+
+void Session::drain() {
   winding_down_ = true;
   const bool idle = exchanges_.empty() && !held_ && !writing_ && in_.unread().empty() &&
                     reader_.phase() == RequestReader::Phase::kIdle;

@@ -23,27 +23,27 @@
 
 namespace cairn::http {
 
-class Session final : public Connection,
+class Session final : public net::HostedConnection,
                       public AnswerSink,
                       private net::Stream::Owner,
                       public std::enable_shared_from_this<Session> {
  public:
   Session(std::shared_ptr<Door> door, net::AsioLoop& loop);
-  ~Session() override;
 
-  /// Serves the connection or, if there are `too_many`, says so and closes it.
-  void start(net::Socket socket, bool too_many, std::shared_ptr<net::TlsContext> tls);
-  /// Of a connection with TLS: says whether it is open and its handshake is not done.
-  [[nodiscard]] bool in_handshake() const {
-    return !closed_ && stream_.uses_tls() && stream_.tls() == nullptr;
-  }
+  /// Serves the connection or, if it is `over_limit`, refuses its first request and closes it.
+  void start(net::Socket socket, bool over_limit, std::shared_ptr<net::TlsContext> tls);
 
   void answer(std::uint64_t id, Response&& response) override;
   std::optional<std::stop_token> begin_wait(std::uint64_t id) override;
   [[nodiscard]] bool hung_up() const override { return closed_ || end_of_input_; }
-  void tick(Clock::time_point now) override;
-  void wind_down() override;
-  void abort() override { close(); }
+
+  [[nodiscard]] bool established() const override {
+    return !stream_.uses_tls() || stream_.tls() != nullptr;
+  }
+  [[nodiscard]] Status poll(Time now) override;
+  void on_timeout(Phase phase) override;
+  void drain() override;
+  void abort(AbortCause cause) override;
 
  private:
   // Going on.
@@ -61,6 +61,8 @@ class Session final : public Connection,
   void admit();
   void begin_call(Call&& call);
   void refuse(const Refusal& refusal);
+  void refuse_over_limit(bool has_request);
+  void answer_and_close(Response&& response);
   void send_done();
   void pull();
   void pulled(kv::Result<std::optional<std::string>> piece);
@@ -75,7 +77,7 @@ class Session final : public Connection,
   void read_some(InBuffer::Expect expect);
   void write();
   void let_go_of_sent();
-  [[nodiscard]] bool write_is_overdue(Clock::time_point now) const;
+  [[nodiscard]] Time write_deadline() const;
   void linger();
   void linger_read();
   void close();
@@ -97,9 +99,9 @@ class Session final : public Connection,
 
   std::string out_;      // answers to be sent
   std::string sending_;  // answers being sent
-  std::size_t charged_ = 0;
   std::size_t lingered_ = 0;
 
+  bool over_limit_ = false;
   bool pumping_ = false;
   bool reading_ = false;
   bool writing_ = false;
@@ -113,10 +115,11 @@ class Session final : public Connection,
   bool lingering_ = false;
   bool closed_ = false;
 
+  const Clock::time_point accepted_ = Clock::now();
   Clock::time_point request_began_;  // of the one being read
-  Clock::time_point idle_since_;
+  Clock::time_point idle_since_ = accepted_;
   Clock::time_point write_deadline_;
-  Clock::time_point linger_deadline_;
+  Clock::time_point lingering_since_;
 };
 
 }  // namespace cairn::http

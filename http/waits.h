@@ -10,15 +10,10 @@
 
 namespace cairn::http {
 
-/// The sums over all connections of a server.
-struct WaitCounts {
-  std::size_t requests = 0;
-  std::size_t connections = 0;
-};
-
 class Waits {
  public:
-  explicit Waits(WaitCounts& counts) : counts_(counts) {}
+  /// `total` counts those of all connections of a server.
+  explicit Waits(std::size_t& total) : total_(total) {}
   ~Waits() { clear(); }
   Waits(const Waits&) = delete;
   Waits& operator=(const Waits&) = delete;
@@ -27,8 +22,7 @@ class Waits {
 
   std::stop_token begin(std::uint64_t id) {
     waits_.emplace_back(id, std::stop_source());
-    ++counts_.requests;
-    if (waits_.size() == 1) ++counts_.connections;
+    ++total_;
     return waits_.back().second.get_token();
   }
 
@@ -36,8 +30,7 @@ class Waits {
   bool end(std::uint64_t id) {
     if (std::erase_if(waits_, [id](const auto& wait) { return wait.first == id; }) == 0)
       return false;
-    --counts_.requests;
-    if (waits_.empty()) --counts_.connections;
+    --total_;
     return true;
   }
 
@@ -51,7 +44,7 @@ class Waits {
   }
 
  private:
-  WaitCounts& counts_;
+  std::size_t& total_;
   std::vector<std::pair<std::uint64_t, std::stop_source>> waits_;
 };
 

@@ -13,6 +13,7 @@ target_link_libraries(cairn_net_tls PUBLIC Boost::headers PRIVATE OpenSSL::SSL)
 # The real loop and its sockets. A simulated node never calls them.
 cairn_library(net_stream
   asio_loop.cc
+  connection_host.cc
   frame_stream.cc
   listener.cc
   poller.cc

@@ -11,8 +11,6 @@
 namespace cairn::kv::door {
 namespace {
 
-// For the client to read the last word and close.
-constexpr std::chrono::microseconds kClosingMax = std::chrono::seconds{2};
 constexpr std::size_t kSessionsSpare = 16;
 constexpr const char* kAllBytes = "bytes of all connections";
 
@@ -33,17 +31,16 @@ Errc code_known_to(std::uint16_t protocol, Errc code) {
 
 }  // namespace
 
-DoorConnection::DoorConnection(DoorServer& server, std::uint64_t number, Micros now)
-    : server_(&server),
-      number_(number),
+DoorConnection::DoorConnection(DoorServer& server, std::uint64_t number)
+    : HostedConnection(server.host()),
+      server_(&server),
       stream_(std::make_shared<net::FrameStream>(server.loop(), *this, net::FrameDoor::kClient,
                                                  kHelloFrameBytesMax)),
-      since_(now),
-      read_at_(now),
-      sent_at_(now) {}
+      caller_{Caller::Kind::kClient, number} {}
 
 void DoorConnection::adopt(net::Socket socket, std::shared_ptr<net::TlsContext> tls) {
   stream_->adopt(std::move(socket), std::move(tls));
+  self_ = shared_from_this();
 }
 
 Envelope DoorConnection::envelope() const {
@@ -136,7 +133,7 @@ const char* DoorConnection::over(const Request& request, std::size_t bytes) {
   if (in_flight_ > 0 && bytes_in_flight_ + bytes > limits.bytes_in_flight_max)
     return "bytes in flight";
   if (stream_->unsent() > limits.bytes_unsent_max) return "answers not taken";
-  if (in_flight_ > 0 && server_->over_budget()) return kAllBytes;
+  if (in_flight_ > 0 && host().over_budget()) return kAllBytes;
   if (std::holds_alternative<OpenSession>(request.body) &&
       ++sessions_opened_ > 2 * server_->map().partitions.size() + kSessionsSpare) {
     return "sessions opened";
@@ -198,7 +195,7 @@ void DoorConnection::answer(Reply reply, std::size_t request_bytes) {
     Error large(Errc::kTooLarge, "the answer is over " + std::to_string(kAnswerFrameBytesMax) +
                                      " bytes: ask for fewer items");
     send({reply.id, Failure{std::move(large), false, false, 0}});
-  } else if (read && server_->over_budget()) {  // it can be read again
+  } else if (read && host().over_budget()) {  // it can be read again
     refuse(reply.id, kAllBytes);
   } else {
     send(reply);
@@ -207,8 +204,7 @@ void DoorConnection::answer(Reply reply, std::size_t request_bytes) {
   const std::size_t bound = 2 * server_->limits().bytes_unsent_max + kAnswerFrameBytesMax;
   if (stream_->unsent() > bound) {
     ++server_->metrics().refused["answers not taken: closed"];
-    abandon();
-    server_->closed(*this);
+    close();
   }
 }
 
@@ -223,7 +219,7 @@ void DoorConnection::say_map(const ClusterMap& map) {
 void DoorConnection::goodbye(Reason reason, std::uint32_t retry_after_ms) {
   if (state_ == State::kClosing || state_ == State::kClosed) return;
   state_ = State::kClosing;
-  since_ = server_->now();
+  since_ = net::ConnectionHost::now();
   Goodbye word;
   word.reason = reason;
   word.retry_after_ms = retry_after_ms;
@@ -233,47 +229,49 @@ void DoorConnection::goodbye(Reason reason, std::uint32_t retry_after_ms) {
 }
 
 void DoorConnection::recharge() {
-  const std::size_t now = bytes_in_flight_ + stream_->unsent();
-  server_->charge(charged_, now);
-  charged_ = now;
+  charge(bytes_in_flight_ + stream_->unsent());
 }
 
-// --- the end -----------------------------------------------------------------------------------
+// --- deadlines, and the end ----------------------------------------------------------------------
 
-void DoorConnection::on_closed(const char*) {
-  abandon();
-  server_->closed(*this);
-}
-
-void DoorConnection::abandon() {
-  if (state_ == State::kClosed) return;
-  state_ = State::kClosed;
-  stream_->close();
-  server_->charge(std::exchange(charged_, 0), 0);
-  end_waits();
-}
-
-void DoorConnection::tick(Micros now) {
-  const ClientDoorLimits& limits = server_->limits();
+DoorConnection::Status DoorConnection::poll(Time now) {
+  if (lacks_map_) say_map(server_->map());
   recharge();
-  if (std::exchange(bytes_read_, stream_->bytes_read()) != stream_->bytes_read()) read_at_ = now;
+  if (state_ == State::kClosing) return {Phase::kClosing, since_};
+  if (std::exchange(bytes_read_, stream_->bytes_read()) != stream_->bytes_read() || in_flight_ > 0)
+    read_at_ = now;
   if (std::exchange(bytes_sent_, stream_->bytes_sent()) != stream_->bytes_sent() ||
       stream_->unsent() == 0) {
     sent_at_ = now;
   }
-  if (in_flight_ > 0) read_at_ = now;  // it is we who are slow
-  if (state_ == State::kClosing ? now >= since_ + kClosingMax
-                                : now >= sent_at_ + limits.write_timeout) {
-    if (state_ != State::kClosing) ++server_->metrics().refused["answers not taken in time"];
-    abandon();
-    server_->closed(*this);
-  } else if (state_ == State::kHello && now >= since_ + limits.hello_timeout) {
+  const Time write_by = sent_at_ + server_->limits().write_timeout;
+  if (state_ == State::kHello) return {Phase::kHandshake, since_, write_by};
+  return {Phase::kIdle, read_at_, write_by};
+}
+
+void DoorConnection::on_timeout(Phase phase) {
+  if (phase == Phase::kClosing) return close();
+  if (phase == Phase::kHandshake) {
     ++server_->metrics().refused["hello in time"];
-    goodbye(Reason::kTimeout);
-  } else if (state_ == State::kUp && now >= read_at_ + limits.idle_timeout) {
-    ++server_->metrics().closed_idle;
-    goodbye(Reason::kIdle);
+    return goodbye(Reason::kTimeout);
   }
+  ++server_->metrics().closed_idle;
+  goodbye(Reason::kIdle);
+}
+
+void DoorConnection::abort(AbortCause cause) {
+  if (cause == AbortCause::kEvicted) ++server_->metrics().refused["hello in time"];
+  if (cause == AbortCause::kWriteTimeout) ++server_->metrics().refused["answers not taken in time"];
+  close();
+}
+
+void DoorConnection::close() {
+  if (state_ == State::kClosed) return;
+  const std::shared_ptr<DoorConnection> until_return = std::move(self_);
+  state_ = State::kClosed;
+  stream_->close();
+  leave_host();
+  end_waits();
 }
 
 }  // namespace cairn::kv::door

@@ -1,7 +1,6 @@
 // One client's connection at a node: its hello, its requests, its bounds. Loop thread only.
 #pragma once
 
-#include <chrono>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -10,30 +9,25 @@
 
 #include "kv/access/caller.h"
 #include "kv/door/messages.h"
+#include "net/connection_host.h"
 #include "net/frame_stream.h"
 
 namespace cairn::kv::door {
 
 class DoorServer;
 
-class DoorConnection final : public net::FrameStream::Owner,
+class DoorConnection final : public net::HostedConnection,
+                             public net::FrameStream::Owner,
                              public std::enable_shared_from_this<DoorConnection> {
  public:
-  using Micros = std::chrono::microseconds;
+  /// `server` outlives it, or aborts it first.
+  DoorConnection(DoorServer& server, std::uint64_t number);
 
-  /// `server` outlives it, or calls abandon() first.
-  DoorConnection(DoorServer& server, std::uint64_t number, Micros now);
-
+  /// The connection keeps itself alive from here until it closes.
   void adopt(net::Socket socket, std::shared_ptr<net::TlsContext> tls);
-  [[nodiscard]] std::uint64_t number() const { return number_; }
   [[nodiscard]] std::uint16_t protocol() const { return protocol_; }
-  [[nodiscard]] bool up() const { return state_ == State::kUp; }
-  /// Says whether it has said hello, with credentials that the gate took.
-  [[nodiscard]] bool admitted() const { return client_ != 0 && !lacks_map_; }
   /// Returns who asks on this connection. Until its hello that is nobody, who has no rights.
   [[nodiscard]] const Caller& caller() const { return caller_; }
-  /// Says whether the gate kept the latest map from the client. A new token may be known soon.
-  [[nodiscard]] bool lacks_map() const { return lacks_map_; }
 
   /// The answer of a request that was begun with admit().
   void answer(Reply reply, std::size_t request_bytes);
@@ -42,10 +36,13 @@ class DoorConnection final : public net::FrameStream::Owner,
   void say_map(const ClusterMap& map);
   /// Says why, and closes when that is sent.
   void goodbye(Reason reason, std::uint32_t retry_after_ms = 0);
-  /// Looks at its deadlines.
-  void tick(Micros now);
-  /// Closes at once, without a word to the server.
-  void abandon();
+
+  /// Says whether it has said hello, with credentials that the gate took.
+  [[nodiscard]] bool established() const override { return client_ != 0 && !lacks_map_; }
+  [[nodiscard]] Status poll(Time now) override;
+  void on_timeout(Phase phase) override;
+  void drain() override { goodbye(Reason::kStopping); }
+  void abort(AbortCause cause) override;
 
  private:
   enum class State { kHello, kUp, kClosing, kClosed };
@@ -53,7 +50,7 @@ class DoorConnection final : public net::FrameStream::Owner,
   void on_frame(const net::FrameView& frame) override;
   void on_read_end() override;
   void on_bad_frame(const char* reason) override;
-  void on_closed(const char* reason) override;
+  void on_closed(const char*) override { close(); }
 
   [[nodiscard]] bool addressed_right(const net::FrameHeader& header) const;
   void on_hello(const net::FrameHeader& header, std::string_view payload);
@@ -66,24 +63,25 @@ class DoorConnection final : public net::FrameStream::Owner,
   void recharge();
   void cancel_wait(std::uint64_t request);
   void end_waits();
+  /// This may destroy the object.
+  void close();
   [[nodiscard]] Envelope envelope() const;
 
   DoorServer* server_;
-  const std::uint64_t number_;
+  std::shared_ptr<DoorConnection> self_;
   const std::shared_ptr<net::FrameStream> stream_;
-  Caller caller_{Caller::Kind::kClient, number_};
-  bool lacks_map_ = false;
+  Caller caller_;
+  bool lacks_map_ = false;  // The gate kept the map back. A new token may be known soon.
   State state_ = State::kHello;
   std::uint64_t client_ = 0;  // its own number, from its hello
   std::uint16_t protocol_ = kProtocolMin;
   std::map<std::uint64_t, std::stop_source> waits_;  // by the id of their request
   std::size_t in_flight_ = 0;
   std::size_t bytes_in_flight_ = 0;
-  std::size_t charged_ = 0;  // of the server's budget
   std::size_t sessions_opened_ = 0;
-  Micros since_;    // accepted; later: closing
-  Micros read_at_;  // when it was last seen to have read
-  Micros sent_at_;  // when the client was last seen to take bytes
+  Time since_ = net::ConnectionHost::now();  // accepted; later: closing
+  Time read_at_ = since_;                    // when it was last seen to have read
+  Time sent_at_ = since_;                    // when the client was last seen to take bytes
   std::uint64_t bytes_read_ = 0;
   std::uint64_t bytes_sent_ = 0;
 };

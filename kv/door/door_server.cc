@@ -13,28 +13,38 @@
 namespace cairn::kv::door {
 namespace {
 
-using std::chrono::microseconds;
 using std::chrono::milliseconds;
 
-constexpr microseconds kTick = milliseconds{100};
-constexpr microseconds kTickMin = milliseconds{5};
-// Connections over the bound that are told so at the same time; more are just closed.
-constexpr std::size_t kRefusalsMax = 64;
 constexpr std::uint32_t kBusyRetryMs = 1000;
+
+net::ConnectionLimits connection_limits(const ClientDoorLimits& l) {
+  return {.connections_max = l.connections_max,
+          .bytes_max = l.bytes_max,
+          .handshake_timeout = l.hello_timeout,
+          .idle_timeout = l.idle_timeout,
+          .closing_timeout = milliseconds{2000},  // for the client to read the Goodbye and close
+          .round_max = std::min(l.write_timeout / 4, milliseconds{100})};
+}
 
 }  // namespace
 
 DoorServer::DoorServer(DoorSeams seams, const Options& options)
-    : seams_(std::move(seams)), options_(options), listener_(*seams_.loop) {}
+    : seams_(std::move(seams)),
+      options_(options),
+      host_(std::make_shared<net::ConnectionHost>(*seams_.loop, connection_limits(limits()))) {}
 
 DoorServer::~DoorServer() {
-  for (const auto& [number, connection] : connections_) connection->abandon();
+  host_->stop_accepting();
+  host_->for_each(
+      [](net::HostedConnection& c) { c.abort(net::HostedConnection::AbortCause::kShutdown); });
 }
 
 Result<void> DoorServer::listen() {
-  const auto opened = listener_.open(options_.client);
+  const auto opened = host_->open(options_.client);
   if (opened) {
-    listener_.start([this](net::Socket socket) { accepted(std::move(socket)); });
+    host_->start(
+        [this](net::Socket socket, auto admission) { accepted(std::move(socket), admission); },
+        [this] { refresh_map(); });
     return {};
   }
   if (opened.error() == boost::system::errc::address_in_use)
@@ -42,77 +52,23 @@ Result<void> DoorServer::listen() {
   return Error(Errc::kIo, "client address " + options_.client + ": " + opened.error().message());
 }
 
-/// A copy: they may go while they are visited.
-std::vector<std::shared_ptr<DoorConnection>> DoorServer::all_connections() const {
-  std::vector<std::shared_ptr<DoorConnection>> all;
-  all.reserve(connections_.size());
-  for (const auto& [number, connection] : connections_) all.push_back(connection);
-  return all;
-}
-
-void DoorServer::stop_accepting() {
-  listener_.stop();
-}
-
-void DoorServer::finish() {
-  stop_accepting();
-  for (const auto& connection : all_connections()) connection->goodbye(Reason::kStopping);
-}
-
-// --- connections -------------------------------------------------------------------------------
-
-void DoorServer::accepted(net::Socket socket) {
+void DoorServer::accepted(net::Socket socket, net::ConnectionHost::Admission admission) {
+  using Admission = net::ConnectionHost::Admission;
   ++metrics_.connections_total;
-  const std::size_t max = limits().connections_max;
-  if (connections_.size() >= max) make_room();
-  const bool too_many = connections_.size() >= max;
-  if (too_many) ++metrics_.refused["connections"];
-  if (connections_.size() >= max + std::min(max, kRefusalsMax)) return;  // its destructor closes
-  if (!tick_due_) map_ = seams_.node().cluster_map();  // the first one: nobody kept it fresh
-  auto connection = std::make_shared<DoorConnection>(*this, ++last_connection_, now());
-  connections_.emplace(connection->number(), connection);
+  if (admission != Admission::kServe) ++metrics_.refused["connections"];
+  if (admission == Admission::kDrop) return;
+  if (host_->connections() == 0) refresh_map();  // There were no rounds to keep it fresh.
+  const auto connection = std::make_shared<DoorConnection>(*this, ++last_connection_);
   connection->adopt(std::move(socket), seams_.tls);
-  if (too_many) connection->goodbye(Reason::kBusy, kBusyRetryMs);
-  schedule_tick();
+  if (admission == Admission::kRefuse) connection->goodbye(Reason::kBusy, kBusyRetryMs);
 }
 
-/// Closes the oldest connection that has not been admitted, if there is one, so that neither
-/// strangers nor handshakes that stall keep anybody out (hazard H3).
-void DoorServer::make_room() {
-  for (auto at = connections_.lower_bound(oldest_unadmitted_); at != connections_.end(); ++at) {
-    oldest_unadmitted_ = at->first + 1;
-    if (at->second->admitted()) continue;
-    ++metrics_.refused["hello in time"];
-    at->second->abandon();
-    connections_.erase(at);
-    return;
-  }
-}
-
-void DoorServer::closed(DoorConnection& connection) {
-  connections_.erase(connection.number());
-}
-
-/// Runs only while there is something to watch: an idle door does not wake up.
-void DoorServer::schedule_tick() {
-  if (tick_due_ || connections_.empty()) return;
-  tick_due_ = true;
-  const auto& l = limits();
-  const microseconds shortest = std::min({l.hello_timeout, l.idle_timeout, l.write_timeout});
-  seams_.loop->call_after(std::clamp(shortest / 4, kTickMin, kTick), [this] { tick(); });
-}
-
-void DoorServer::tick() {
-  tick_due_ = false;
-  const microseconds moment = now();
+void DoorServer::refresh_map() {
   ClusterMap fresh = seams_.node().cluster_map();
-  const bool news = fresh != map_;
+  if (fresh == map_) return;
   map_ = std::move(fresh);
-  for (const auto& connection : all_connections()) {
-    if (news || connection->lacks_map()) connection->say_map(map_);
-    connection->tick(moment);
-  }
-  schedule_tick();
+  host_->for_each(
+      [this](net::HostedConnection& c) { static_cast<DoorConnection&>(c).say_map(map_); });
 }
 
 // --- requests ----------------------------------------------------------------------------------
@@ -272,7 +228,7 @@ void DoorServer::answered_with(const Ticket& ticket, Result<T> result) {
 }
 
 void DoorServer::add_metrics(std::vector<Sample>& samples) const {
-  metrics_.add_to(samples, connections_.size(), pending_.size() - free_.size(), bytes_);
+  metrics_.add_to(samples, host_->connections(), pending_.size() - free_.size(), host_->bytes());
 }
 
 }  // namespace cairn::kv::door

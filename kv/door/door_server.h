@@ -1,11 +1,10 @@
-// The native door of a node: its listener, its connections, and what they have under way. Loop
-// thread only, but for listen(), which comes before the loop runs.
+// The server of the native protocol: what its connections have under way at the node. Loop thread
+// only, but for listen(), which comes before the loop runs.
 #pragma once
 
 #include <cstdint>
 #include <exception>
 #include <functional>
-#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -17,7 +16,7 @@
 #include "kv/door/messages.h"
 #include "kv/node/node.h"
 #include "net/asio_loop.h"
-#include "net/listener.h"
+#include "net/connection_host.h"
 #include "net/tls_context.h"
 
 namespace cairn::kv::door {
@@ -44,17 +43,17 @@ class DoorServer {
   /// The error is kAddressInUse, kConfiguration or kIo.
   [[nodiscard]] Result<void> listen();
   /// Accepts no more; who is connected goes on.
-  void stop_accepting();
+  void stop_accepting() { host_->stop_accepting(); }
   /// Says goodbye to all.
-  void finish();
+  void finish() { host_->shut_down(); }
   void add_metrics(std::vector<Sample>& samples) const;
 
   // --- for its connections
   [[nodiscard]] const ClientDoorLimits& limits() const { return options_.client_limits; }
   [[nodiscard]] net::AsioLoop& loop() { return *seams_.loop; }
-  [[nodiscard]] std::chrono::microseconds now() const { return seams_.loop->monotonic(); }
+  [[nodiscard]] const std::shared_ptr<net::ConnectionHost>& host() const { return host_; }
   [[nodiscard]] DoorMetrics& metrics() { return metrics_; }
-  /// At most a tick old.
+  /// At most one of the host's rounds old.
   [[nodiscard]] const ClusterMap& map() const { return map_; }
   /// Returns the gate's reason why this client may not see the map, if there is one.
   [[nodiscard]] std::optional<Error> hides_map_from(const Caller& who) {
@@ -66,9 +65,6 @@ class DoorServer {
   }
   [[nodiscard]] std::uint64_t node_id() { return seams_.node().id(); }
   void begin(std::shared_ptr<DoorConnection> connection, Request request, std::size_t bytes);
-  void charge(std::size_t before, std::size_t after) { bytes_ = bytes_ - before + after; }
-  [[nodiscard]] bool over_budget() const { return bytes_ > limits().bytes_max; }
-  void closed(DoorConnection& connection);
 
  private:
   /// A request that the node has. Its callback carries its place here and no more, which fits a
@@ -86,11 +82,8 @@ class DoorServer {
     std::uint32_t place, generation;
   };
 
-  [[nodiscard]] std::vector<std::shared_ptr<DoorConnection>> all_connections() const;
-  void accepted(net::Socket socket);
-  void make_room();
-  void schedule_tick();
-  void tick();
+  void accepted(net::Socket socket, net::ConnectionHost::Admission admission);
+  void refresh_map();
   void begin_on_node(const Ticket& ticket, Request& request);
   void begin_coded(const Ticket& ticket, const Coded& coded, Timeout timeout);
   void submit(const Ticket& ticket, Command&& command, Timeout timeout, bool explain);
@@ -107,15 +100,11 @@ class DoorServer {
 
   const DoorSeams seams_;
   const Options& options_;
-  net::Listener listener_;
-  std::map<std::uint64_t, std::shared_ptr<DoorConnection>> connections_;
+  const std::shared_ptr<net::ConnectionHost> host_;
   std::uint64_t last_connection_ = 0;
-  std::uint64_t oldest_unadmitted_ = 0;  // All connections below this number were admitted.
   std::vector<Pending> pending_;
   std::vector<std::uint32_t> free_;
-  std::size_t bytes_ = 0;
   ClusterMap map_;
-  bool tick_due_ = false;
   DoorMetrics metrics_;
 };
 

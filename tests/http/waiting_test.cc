@@ -119,6 +119,23 @@ TEST_F(Waiting, Watch_WithoutALeader_IsRefusedIfNew_ButHeldIfItResumes) {
   EXPECT_TRUE(resumed.read_chunk().starts_with("id: YzY\nevent: put\n"));
 }
 
+TEST_F(Waiting, Watch_OverTheConnectionLimit_IsRefusedIfNew_ButToldInTheStreamIfItResumes) {
+  start({.allowed_origins = {"https://ui.example"}, .connections_max = 2});
+  Client first = client(), second = client();
+  for (Client* open : {&first, &second})
+    ASSERT_EQ(open->ask(request("GET", "/health")).status, 200);
+  EXPECT_EQ(code_of(ask(request("GET", "/v1/watch"))), "overloaded");
+
+  Client resumed = client();
+  const Answer told = resumed.ask(
+      request("GET", "/v1/watch", "", "Last-Event-ID: YzU\r\nOrigin: https://ui.example\r\n"));
+  EXPECT_EQ(told.status, 200);
+  EXPECT_EQ(told.field("content-type"), "text/event-stream");
+  EXPECT_EQ(told.field("access-control-allow-origin"), "https://ui.example");
+  EXPECT_EQ(told.body, ": overloaded\n\n");
+  EXPECT_TRUE(resumed.ended());
+}
+
 // Hazard H13.
 TEST_F(Waiting, SlowWatcher_IsNotAskedFor_UntilItReads_AndLosesNothing) {
   start({.write_timeout = 10ms, .write_bytes_per_second_min = 1u << 30});

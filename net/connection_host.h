@@ -1,0 +1,194 @@
+// What every server does for its connections, whatever protocol they speak: it accepts them, limits
+// their number and their memory, enforces their deadlines, and drains them. The host never sees a
+// request, so a connection may carry one at a time, a pipeline, or many streams.
+//
+// It is made by std::make_shared and belongs to the loop's thread. Its connections keep it alive.
+#pragma once
+
+#include <array>
+#include <boost/intrusive/list.hpp>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "net/asio_loop.h"
+#include "net/listener.h"
+
+namespace cairn::net {
+
+class ConnectionHost;
+
+/// The part of a server's connection that the host works with. It counts from its construction
+/// until leave_host() or its destruction. The host does not own it.
+class HostedConnection {
+ public:
+  using Time = std::chrono::steady_clock::time_point;
+
+  /// What a connection waits for. ConnectionLimits has a timeout for each phase but kBusy.
+  enum class Phase : std::uint8_t {
+    kHandshake,    // TLS, and the protocol's own hello
+    kOverLimit,    // the request that it will refuse
+    kIdle,         // the next request, with nothing under way
+    kRequestHead,  // the rest of a request's head
+    kRequestBody,  // the rest of its body
+    kClosing,      // the client's close, after the last bytes were sent
+    kBusy,         // the server, or an open stream, which may be silent for ever
+  };
+  struct Status {
+    Phase phase = Phase::kBusy;
+    Time since{};  // The phase's timeout counts from here.
+    /// The client must have taken what is being sent by then.
+    Time write_deadline = Time::max();
+  };
+  enum class AbortCause : std::uint8_t { kEvicted, kWriteTimeout, kShutdown };
+  /// Streams of events have their own budget, so that slow readers cost no other request.
+  enum class Budget : std::uint8_t { kRequests, kStreams };
+
+  HostedConnection(const HostedConnection&) = delete;
+  HostedConnection& operator=(const HostedConnection&) = delete;
+
+  /// Says whether the client has got through the handshake. Until then a new one may evict it.
+  [[nodiscard]] virtual bool established() const = 0;
+  /// The host calls this once in each round. It must not close the connection.
+  [[nodiscard]] virtual Status poll(Time now) = 0;
+  /// The phase has lasted too long. The connection closes, or says why and moves to another phase.
+  virtual void on_timeout(Phase phase) = 0;
+  /// Takes no new request, and closes when those under way are answered. It may come repeatedly.
+  virtual void drain() = 0;
+  /// Closes at once, which includes leave_host().
+  virtual void abort(AbortCause cause) = 0;
+
+ protected:
+  explicit HostedConnection(std::shared_ptr<ConnectionHost> host);
+  ~HostedConnection() { leave_host(); }
+
+  [[nodiscard]] const ConnectionHost& host() const { return *host_; }
+  /// States how many bytes the connection holds now. It does nothing after leave_host().
+  void charge(std::size_t bytes);
+  /// Moves what is charged, and what will be, to another budget.
+  void use_budget(Budget budget);
+  /// A long-lived connection does not count against connections_max. The server bounds them.
+  void set_long_lived(bool long_lived);
+  /// Gives back the connection's place and its bytes. A second call does nothing.
+  void leave_host();
+
+ private:
+  friend class ConnectionHost;
+  using Hook = boost::intrusive::list_member_hook<
+      boost::intrusive::link_mode<boost::intrusive::auto_unlink>>;
+
+  const std::shared_ptr<ConnectionHost> host_;
+  Hook in_all_;
+  Hook in_newcomers_;
+  std::size_t* account_;  // the sum of its budget; null once it has left
+  std::size_t charged_ = 0;
+  bool long_lived_ = false;
+};
+
+struct ConnectionLimits {
+  using Timeout = std::optional<std::chrono::milliseconds>;  // none: no limit
+
+  std::size_t connections_max = 1000;
+  /// The bytes that all connections together may hold, in each budget. The host only keeps count:
+  /// a connection asks over_budget() and refuses in its protocol's words.
+  std::size_t bytes_max = SIZE_MAX;
+  Timeout handshake_timeout{};
+  Timeout over_limit_timeout{};
+  Timeout idle_timeout{};
+  Timeout request_head_timeout{};
+  Timeout request_body_timeout{};
+  Timeout closing_timeout{};
+  /// From shut_down() until the remaining connections are aborted.
+  Timeout shutdown_timeout{};
+  /// The longest time between two rounds. It is at most a quarter of the shortest timeout.
+  std::chrono::microseconds round_max = std::chrono::milliseconds{250};
+};
+
+class ConnectionHost : public std::enable_shared_from_this<ConnectionHost> {
+ public:
+  using Time = HostedConnection::Time;
+  using Budget = HostedConnection::Budget;
+
+  enum class Admission : std::uint8_t {
+    kServe,
+    kRefuse,  // The server makes a connection that says that there are too many, and closes.
+    kDrop,    // Too many are being refused already. The server only counts it.
+  };
+  using Accepted = std::function<void(Socket, Admission)>;
+
+  ConnectionHost(AsioLoop& loop, const ConnectionLimits& limits);
+
+  /// See Listener::open(). Like it, this may be called on any thread.
+  [[nodiscard]] boost::system::result<void> open(const std::string& address) {
+    return listener_.open(address);
+  }
+  [[nodiscard]] const SocketAddress& address() const { return listener_.address(); }
+  /// `on_round` runs before each round. There are none while no connection is open.
+  void start(Accepted accepted, std::function<void()> on_round = {});
+  /// Gives the port back. The owner of the callbacks calls this, at the latest, before it goes.
+  void stop_accepting() noexcept { listener_.stop(); }
+
+  /// Drains the connections that are open after this time, and goes on accepting. Without a time it
+  /// withdraws an earlier call.
+  void drain_after(std::optional<std::chrono::milliseconds> delay);
+  /// Accepts no more and drains all. `done` is called when none is left, perhaps inside this call.
+  /// A second call does nothing.
+  void shut_down(std::function<void()> done = {});
+  /// `visit` may close connections.
+  void for_each(const std::function<void(HostedConnection&)>& visit) { visit_next(count_, visit); }
+
+  /// The clock of every Time here.
+  [[nodiscard]] static Time now() { return std::chrono::steady_clock::now(); }
+  [[nodiscard]] std::size_t connections() const { return count_; }
+  [[nodiscard]] std::size_t bytes() const { return bytes_[0] + bytes_[1]; }
+  [[nodiscard]] bool over_budget(Budget budget = Budget::kRequests) const {
+    return bytes_[static_cast<std::size_t>(budget)] > limits_.bytes_max;
+  }
+
+ private:
+  friend class HostedConnection;
+  template <HostedConnection::Hook HostedConnection::*kHook>
+  using List = boost::intrusive::list<
+      HostedConnection,
+      boost::intrusive::member_hook<HostedConnection, HostedConnection::Hook, kHook>,
+      boost::intrusive::constant_time_size<false>>;
+
+  [[nodiscard]] Admission admit();
+  void evict_oldest_newcomer();
+  /// Visits the `count` connections that have not been visited for the longest time.
+  void visit_next(std::size_t count, const std::function<void(HostedConnection&)>& visit);
+  void schedule_tick();
+  void tick(std::size_t parts);
+  void check_deadlines(HostedConnection& connection, Time now) const;
+  void finish_if_empty();
+
+  AsioLoop& loop_;
+  const ConnectionLimits limits_;
+  const std::chrono::microseconds round_;
+  Listener listener_;
+  std::function<void()> on_round_;
+  std::function<void()> on_shut_down_;
+  List<&HostedConnection::in_all_> all_;
+  /// Oldest first. Those that are established by now leave it when an eviction passes them.
+  List<&HostedConnection::in_newcomers_> newcomers_;
+  std::size_t count_ = 0;
+  std::size_t long_lived_ = 0;
+  std::array<std::size_t, 2> bytes_{};  // by Budget
+  bool tick_scheduled_ = false;
+  bool shutting_down_ = false;
+  Time next_round_{};
+  Time drain_at_ = Time::max();
+  Time abort_at_ = Time::max();
+};
+
+inline void HostedConnection::charge(std::size_t bytes) {
+  if (account_ == nullptr) return;
+  *account_ = *account_ - charged_ + bytes;
+  charged_ = bytes;
+}
+
+}  // namespace cairn::net
