@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "kv/cluster/placement/hash.h"
+#include "kv/cluster/placement/partition_map.h"
 #include "kv/cluster/placement/ring.h"
 
 namespace cairn::kv {
@@ -12,8 +12,8 @@ namespace {
 
 void BM_PartitionOfKey(benchmark::State& state) {
   const std::string key(static_cast<std::size_t>(state.range(0)), 'k');
-  const HashParams params;
-  for (auto _ : state) benchmark::DoNotOptimize(partition_of(key, 64, params));
+  const PartitionMap map = PartitionMap::founding(64, {});
+  for (auto _ : state) benchmark::DoNotOptimize(map.partition_of(key));
   state.SetItemsProcessed(state.iterations());
 }
 BENCHMARK(BM_PartitionOfKey)->Arg(16)->Arg(256)->Arg(4096);

@@ -19,8 +19,8 @@ std::string joined(const std::vector<kv::NodeNumber>& nodes) {
   return text.empty() ? "none" : text;
 }
 
-std::string part_name(std::uint32_t group) {
-  return group == 0 ? "metadata" : std::to_string(group - 1);
+std::string part_name(const kv::RecoveredPart& part) {
+  return part.group == kv::kMetadataGroup ? "metadata" : std::to_string(part.partition);
 }
 
 std::string keys_of(const kv::RecoveredPart& part) {
@@ -38,7 +38,7 @@ std::string as_json(const kv::Recovery& recovery, bool done) {
   for (const kv::RecoveredPart& p : recovery.parts) {
     boost::json::array keys;
     for (const std::string& key : p.last_keys) keys.emplace_back(key);
-    parts.push_back(boost::json::object{{"partition", part_name(p.group)},
+    parts.push_back(boost::json::object{{"partition", part_name(p)},
                                         {"survivor", p.survivor},
                                         {"last", std::to_string(p.last)},
                                         {"term", std::to_string(p.last_term)},
@@ -59,12 +59,12 @@ std::string as_json(const kv::Recovery& recovery, bool done) {
 std::string as_text(const kv::Recovery& recovery, bool done) {
   TextTable table({"PARTITION", "FROM NODE", "LOG UP TO", "TERM", "KNOWN COMMITTED", "LAST KEYS"});
   for (const kv::RecoveredPart& p : recovery.parts)
-    table.add({part_name(p.group), std::to_string(p.survivor), std::to_string(p.last),
+    table.add({part_name(p), std::to_string(p.survivor), std::to_string(p.last),
                std::to_string(p.last_term), std::to_string(p.commit), keys_of(p)});
   std::string text = table.text();
   for (const kv::RecoveredPart& p : recovery.parts)
     if (p.odd)
-      text += "partition " + part_name(p.group) +
+      text += "partition " + part_name(p) +
               ": a majority had found this state to differ from theirs; it is taken as it is\n";
   text +=
       "survivors: " + joined(recovery.survivors) + "; given up: " + joined(recovery.dead) + "\n";

@@ -12,7 +12,6 @@
 namespace cairn::kv {
 namespace {
 
-constexpr raft::GroupId kOrderingGroup = group_of_partition(0);
 constexpr std::size_t kAuthChangesMax = 1024;
 /// The rest of the queue is kept for administrators, so that no user can hold up its own removal.
 constexpr std::size_t kAuthChangesOfUsersMax = 16;
@@ -107,7 +106,7 @@ void AuthDesk::propose() {
   if (!policy->enabled && !copy_.policy().enabled && policy->revision != change.base)
     command.level = kFifthLevel;
   if (*user != nullptr) attach_warrant(command, warrant_of(**user));
-  needs_.submit(kOrderingGroup, std::move(command), job.deadline,
+  needs_.submit(ordering_group(), std::move(command), job.deadline,
                 [this, change, policy, reply](const Result<Answer>& answer) {
                   proposed(change, policy, reply, answer);
                 });
@@ -120,10 +119,10 @@ void AuthDesk::proposed(const PolicyChange& change, const PolicyPtr& policy,
       level ? propose() : finish(change_not_begun(level.error()));
     };
     const Micros deadline = changes_.front().deadline;
-    copy_.hear(needs_.routes.leader(kOrderingGroup), *theirs);
+    copy_.hear(needs_.routes.leader(ordering_group()), *theirs);
     if (*theirs > change.base) return copy_.catch_up(deadline, again);
     // A restore or a recovery can leave partition 0 behind the others.
-    return raise(kOrderingGroup, whole_policy(copy_.policy()), copy_.shared(), deadline, again);
+    return raise(ordering_group(), whole_policy(copy_.policy()), copy_.shared(), deadline, again);
   }
   if (!answer) return finish(reply ? answer.error() : change_not_begun(answer.error()));
   if (answer->error) return finish(refusal_of(*answer));
@@ -163,7 +162,7 @@ void AuthDesk::spread(const PolicyChange& change, const PolicyPtr& policy, std::
   const Micros deadline = changes_.front().deadline;
   for (std::uint32_t partition = first; partition < needs_.routes.partitions(); ++partition) {
     ++round->missing;
-    raise(group_of_partition(partition), change, policy, deadline, raised);
+    raise(needs_.routes.map().group_of_partition(partition), change, policy, deadline, raised);
   }
   raised({});
 }

@@ -52,6 +52,9 @@ class AuthDesk {
   };
   using PolicyPtr = std::shared_ptr<const Policy>;
 
+  [[nodiscard]] raft::GroupId ordering_group() const {
+    return needs_.routes.map().group_of_partition(0);
+  }
   /// Judges the job by the copy as it is now, and returns its user, or null if it may do all.
   [[nodiscard]] Result<const Principal*> user_of(const Job& job);
   void read(const Job& job);

@@ -183,12 +183,9 @@ void PolicyCopy::confirm(std::function<void()> done) {
 
 /// A partition that this node leads comes first, then those whose leader it knows.
 std::vector<raft::GroupId> PolicyCopy::witnesses() {
-  const std::uint32_t partitions = needs_.routes.partitions();
-  std::vector<raft::GroupId> groups;
-  groups.reserve(partitions);
-  ++turn_;
-  for (std::size_t i = 0; i < partitions; ++i)
-    groups.push_back(group_of_partition(static_cast<std::uint32_t>((turn_ + i) % partitions)));
+  std::vector<raft::GroupId> groups = needs_.routes.map().groups();
+  const auto first = static_cast<std::ptrdiff_t>(++turn_ % std::max<std::size_t>(groups.size(), 1));
+  std::rotate(groups.begin(), groups.begin() + first, groups.end());
   std::stable_partition(groups.begin(), groups.end(), [this](raft::GroupId group) {
     return needs_.routes.leader(group) != raft::kNobody;
   });

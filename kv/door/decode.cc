@@ -57,8 +57,9 @@ bool read_map(wire::ClusterMap::Reader from, ClusterMap& to) {
   const auto partitions = from.getPartitions();
   if (doors.size() > kNodesMax || partitions.size() > kPartitionsMax) return false;
   to.epoch = from.getEpoch();
-  to.hash = {from.getHashId(), from.getHashSeed()};
-  if (partitions.size() > 0 && to.hash.id != kHashXxh3) return false;
+  const HashParams hash{from.getHashId(), from.getHashSeed()};
+  if (partitions.size() > 0 && hash.id != kHashXxh3) return false;
+  to.partition_map = PartitionMap::founding(partitions.size(), hash);
   NodeNumber last = 0;
   for (const wire::Door::Reader door : doors) {
     const std::string_view address = as_view(door.getAddress());

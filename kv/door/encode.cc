@@ -151,8 +151,8 @@ std::size_t words(const Reply& reply) {
 
 void fill(const ClusterMap& m, wire::ClusterMap::Builder to) {
   to.setEpoch(m.epoch);
-  to.setHashId(m.hash.id);
-  to.setHashSeed(m.hash.seed);
+  to.setHashId(m.partition_map.hash().id);
+  to.setHashSeed(m.partition_map.hash().seed);
   if (!m.doors.empty()) {
     auto doors = to.initDoors(static_cast<capnp::uint>(m.doors.size()));
     for (capnp::uint i = 0; i < doors.size(); ++i) {

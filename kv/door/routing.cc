@@ -3,15 +3,13 @@
 #include <string_view>
 #include <variant>
 
-#include "kv/cluster/placement/hash.h"
 #include "kv/command/lease_id.h"
 
 namespace cairn::kv::door {
 namespace {
 
 std::uint32_t partition_of_key(std::string_view key, const ClusterMap& map) {
-  const auto partitions = static_cast<std::uint32_t>(map.partitions.size());
-  return partitions == 0 ? 0 : partition_of(key, partitions, map.hash);
+  return map.partition_map.partition_of(key);
 }
 
 std::string_view first_key(const Txn& txn) {

@@ -3,7 +3,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
-#include <numeric>
 #include <utility>
 
 #include "kv/cluster/placement/scope.h"
@@ -98,16 +97,10 @@ std::optional<QuotaRecords> decode_quota_records(std::string_view bytes) {
   return records;
 }
 
-std::vector<raft::GroupId> QuotaPartitions::all_groups() const {
-  std::vector<raft::GroupId> groups(needs_.routes.partitions());
-  std::iota(groups.begin(), groups.end(), group_of_partition(0));
-  return groups;
-}
-
 std::vector<raft::GroupId> QuotaPartitions::groups_of(std::string_view prefix) const {
   if (prefix_in_one_partition(prefix, needs_.routes.partitions())) return {home_of(prefix)};
   std::vector<raft::GroupId> groups = all_groups();
-  std::swap(groups.front(), groups[partition_of_group(home_of(prefix))]);
+  std::swap(groups.front(), groups[needs_.routes.map().partition_of(prefix)]);
   return groups;
 }
 

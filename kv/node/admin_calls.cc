@@ -10,7 +10,6 @@
 #include "cairn/kv/error.h"
 #include "kv/replica/errors.h"
 #include "kv/replica/replica.h"
-#include "kv/replica/routes.h"
 #include "net/wire.h"
 
 namespace cairn::kv {
@@ -40,11 +39,12 @@ Callback<RpcReply> decoded(Callback<T> done, Decode decode) {
 }  // namespace
 
 AdminCalls::AdminCalls(const Runtime& runtime, const Lifecycle& life, const Membership& membership,
-                       const ReplicaSet& replicas, PeerRequests& requests, Router& router,
-                       AdminDesk& desk)
+                       const PartitionMap& map, const ReplicaSet& replicas, PeerRequests& requests,
+                       Router& router, AdminDesk& desk)
     : LeaderCalls(runtime, kAdminRetryAfter),
       life_(life),
       membership_(membership),
+      map_(map),
       replicas_(replicas),
       requests_(requests),
       router_(router),
@@ -58,7 +58,7 @@ void AdminCalls::change_members(const MemberChange& change, Micros deadline,
 
 void AdminCalls::move_leader(const MoveLeaderRequest& request, Micros deadline,
                              Callback<std::uint64_t> done) {
-  ask(RequestKind::kMoveLeader, group_of_partition(request.partition), encode_move(request),
+  ask(RequestKind::kMoveLeader, map_.group_of_partition(request.partition), encode_move(request),
       deadline, decoded<std::uint64_t>(std::move(done), decode_number));
 }
 

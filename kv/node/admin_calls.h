@@ -8,6 +8,7 @@
 #include "cairn/kv/item.h"
 #include "cairn/kv/members.h"
 #include "kv/cluster/membership.h"
+#include "kv/cluster/placement/partition_map.h"
 #include "kv/node/admin.h"
 #include "kv/node/admin_desk.h"
 #include "kv/node/peer_requests.h"
@@ -23,7 +24,8 @@ namespace cairn::kv {
 class AdminCalls final : public LeaderCalls {
  public:
   AdminCalls(const Runtime& runtime, const Lifecycle& life, const Membership& membership,
-             const ReplicaSet& replicas, PeerRequests& requests, Router& router, AdminDesk& desk);
+             const PartitionMap& map, const ReplicaSet& replicas, PeerRequests& requests,
+             Router& router, AdminDesk& desk);
 
   void change_members(const MemberChange& change, Micros deadline, Callback<MemberPlan> done);
   void move_leader(const MoveLeaderRequest& request, Micros deadline, Callback<std::uint64_t> done);
@@ -41,6 +43,7 @@ class AdminCalls final : public LeaderCalls {
 
   const Lifecycle& life_;
   const Membership& membership_;
+  const PartitionMap& map_;
   const ReplicaSet& replicas_;
   PeerRequests& requests_;
   Router& router_;

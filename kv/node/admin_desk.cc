@@ -13,7 +13,8 @@ namespace cairn::kv {
 bool AdminDesk::serve(RequestKind kind, std::string_view body, Micros deadline,
                       const std::function<void(RpcReply)>& done) {
   const auto move = kind == RequestKind::kMoveLeader ? decode_move(body) : std::nullopt;
-  const raft::GroupId group = move ? group_of_partition(move->partition) : kMetadataGroup;
+  const raft::GroupId group =
+      move ? routes_.map().group_of_partition(move->partition) : kMetadataGroup;
   Replica* leading = replicas_.find(group);
   if (leading == nullptr || !leading->serves() || !life_.works()) {
     const bool leads = leading != nullptr && leading->leads();

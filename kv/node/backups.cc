@@ -4,7 +4,6 @@
 #include <vector>
 
 #include "kv/replica/errors.h"
-#include "kv/replica/routes.h"
 
 namespace cairn::kv {
 namespace {
@@ -115,7 +114,7 @@ void Backups::advance(const JobPtr& job, Callback<std::optional<std::string>> do
     job->phase = Job::Phase::kEnded;
     return done(std::optional(job->writer.finish()));
   }
-  const raft::GroupId group = group_of_partition(job->partition);
+  const raft::GroupId group = map_.group_of_partition(job->partition);
   const Replica* const here = replicas_.find(group);
   if (job->peer == raft::kNobody && (job->stream || (here != nullptr && !here->diverged())))
     return advance_here(job, std::move(done));
@@ -128,10 +127,10 @@ void Backups::write_header(const JobPtr& job, Callback<std::optional<std::string
   const auto level = std::make_shared<FeatureLevel>(kFirstLevel);
   runtime_.run(
       Worker::kScrub,
-      [engine = data_.shared_engine(), partitions = job->header.partitions, level] {
-        for (std::uint32_t p = 0; engine && p < partitions; ++p)
-          if (const auto needed = engine->backup_level(group_of_partition(p)))
-            *level = std::max(*level, *needed);
+      [engine = data_.shared_engine(), groups = map_.groups(), level] {
+        if (!engine) return;
+        for (const raft::GroupId group : groups)
+          if (const auto needed = engine->backup_level(group)) *level = std::max(*level, *needed);
       },
       [job, level, done = std::move(done)] {
         job->header.level = *level;
@@ -143,7 +142,7 @@ void Backups::write_header(const JobPtr& job, Callback<std::optional<std::string
 void Backups::advance_here(const JobPtr& job, Callback<std::optional<std::string>> done) {
   if (!job->stream)
     job->stream = std::make_shared<PartitionStream>(runtime_, data_, reads_,
-                                                    group_of_partition(job->partition));
+                                                    map_.group_of_partition(job->partition));
   PartitionStream::next(
       job->stream, [this, job, done = std::move(done)](Result<std::optional<std::string>> chunk) {
         if (!chunk || !current(job)) return done(chunk ? gone() : chunk.error());
@@ -152,7 +151,7 @@ void Backups::advance_here(const JobPtr& job, Callback<std::optional<std::string
 }
 
 void Backups::advance_there(const JobPtr& job, Callback<std::optional<std::string>> done) {
-  const raft::GroupId group = group_of_partition(job->partition);
+  const raft::GroupId group = map_.group_of_partition(job->partition);
   if (job->sequence == 0) {
     job->peer = leaders_.any_member(group, job->attempts++);
     job->remote = ++last_;

@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "kv/backup/backup_format.h"
+#include "kv/cluster/placement/partition_map.h"
 #include "kv/engine/engine.h"
 #include "kv/replica/reads.h"
 #include "kv/replica/replica.h"
@@ -45,9 +46,10 @@ class PartitionStream {
 
 class Backups {
  public:
-  Backups(Runtime& runtime, PeerCalls& peers, Leaders& leaders, const LocalReplicas& replicas,
-          LocalData& data, Reads& reads)
+  Backups(Runtime& runtime, const PartitionMap& map, PeerCalls& peers, Leaders& leaders,
+          const LocalReplicas& replicas, LocalData& data, Reads& reads)
       : runtime_(runtime),
+        map_(map),
         peers_(peers),
         leaders_(leaders),
         replicas_(replicas),
@@ -103,6 +105,7 @@ class Backups {
   [[nodiscard]] bool current(const JobPtr& job) const { return jobs_.count(job->handle) != 0; }
 
   Runtime& runtime_;
+  const PartitionMap& map_;
   PeerCalls& peers_;
   Leaders& leaders_;
   const LocalReplicas& replicas_;

@@ -125,7 +125,7 @@ NodeView node_view(const NodeParts& parts, NodeNumber id) {
 }
 
 PartitionView partition_view(const NodeParts& parts, std::uint32_t partition) {
-  const raft::GroupId group = group_of_partition(partition);
+  const raft::GroupId group = parts.routes.map().group_of_partition(partition);
   PartitionView view;
   view.id = partition;
   view.leader = parts.routes.leader(group);
@@ -175,7 +175,7 @@ void survey_cluster(NodeParts& parts, std::chrono::milliseconds timeout,
   survey->done = std::move(done);
   std::map<NodeNumber, std::vector<std::uint32_t>> asked;
   for (const PartitionView& partition : survey->view.partitions) {
-    const raft::GroupId group = group_of_partition(partition.id);
+    const raft::GroupId group = parts.routes.map().group_of_partition(partition.id);
     NodeNumber who = partition.leader;
     if (who == 0) who = parts.router.any_member(group, 0);  // it may have heard of one
     if (who != 0 && who != parts.runtime.self()) asked[who].push_back(partition.id);
@@ -194,7 +194,7 @@ std::vector<PartitionView> held_partitions(const NodeParts& parts,
   std::vector<PartitionView> views;
   for (const std::uint32_t partition : partitions)
     if (partition < parts.routes.partitions() &&
-        parts.replicas.find(group_of_partition(partition)) != nullptr)
+        parts.replicas.find(parts.routes.map().group_of_partition(partition)) != nullptr)
       views.push_back(partition_view(parts, partition));
   return views;
 }
@@ -203,7 +203,7 @@ RingView report_ring(const NodeParts& parts, std::string_view key) {
   RingView view;
   if (parts.routes.partitions() == 0) return view;
   const raft::GroupId group = parts.routes.group_of(key);
-  view.partition = partition_of_group(group);
+  view.partition = parts.routes.map().partition_of_group(group);
   const Replica* here = parts.replicas.find(group);
   view.leader = here != nullptr && here->has_state() ? node_of(here->core().leader())
                                                      : parts.routes.leader(group);
@@ -217,7 +217,7 @@ ClusterMap report_map(const NodeParts& parts) {
   if (record.epoch == 0) return map;
   map.cluster_id = record.cluster_id;
   map.epoch = record.epoch;
-  map.hash = record.hash;
+  map.partition_map = parts.routes.map();
   for (const ClusterNode& node : record.nodes) {
     const auto facts = parts.links.all().find(node.id);
     std::string address;
@@ -229,7 +229,7 @@ ClusterMap report_map(const NodeParts& parts) {
   }
   map.partitions.reserve(parts.routes.partitions());
   for (std::uint32_t p = 0; p < parts.routes.partitions(); ++p) {
-    const raft::GroupId group = group_of_partition(p);
+    const raft::GroupId group = parts.routes.map().group_of_partition(p);
     map.partitions.push_back(
         {parts.routes.leader(group), parts.routes.term(group), parts.routes.members(group)});
   }

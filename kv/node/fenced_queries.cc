@@ -4,7 +4,7 @@
 #include <utility>
 #include <vector>
 
-#include "kv/cluster/placement/scope.h"
+#include "kv/replica/scans.h"
 
 namespace cairn::kv {
 namespace {
@@ -14,16 +14,6 @@ Fence take_fence(ReadOptions& options) {
   options.consistency = Consistency::kLinearizable;
   options.max_age = {};
   return *std::exchange(options.fence, std::nullopt);
-}
-
-std::vector<raft::GroupId> groups_under(const ScanOptions& options, const Routes& routes) {
-  const std::uint32_t partitions = routes.partitions();
-  if (prefix_in_one_partition(options.prefix, partitions)) return {routes.group_of(options.prefix)};
-  if (range_in_one_partition(options.start, options.end, partitions))
-    return {routes.group_of(options.start)};
-  std::vector<raft::GroupId> all;
-  for (std::uint32_t p = 0; p < partitions; ++p) all.push_back(group_of_partition(p));
-  return all;
 }
 
 }  // namespace
@@ -42,7 +32,7 @@ void FencedQueries::scan(ScanOptions&& options, Callback<ScanResult>&& done) {
   const auto read = [this, options](Callback<ScanResult> was_read) {
     queries_.scan(ScanOptions(options), std::move(was_read));
   };
-  prerequisites_.fenced<ScanResult>(groups_under(options, routes_), fence,
+  prerequisites_.fenced<ScanResult>(groups_of_scan(options, routes_.map()), fence,
                                     ticker_.deadline_of(options.read.timeout), read,
                                     std::move(done));
 }

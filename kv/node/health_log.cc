@@ -5,8 +5,6 @@
 #include <cstdlib>
 #include <utility>
 
-#include "kv/replica/routes.h"
-
 namespace cairn::kv {
 namespace {
 
@@ -43,21 +41,23 @@ std::string advice_for_missing(NodeNumber node, bool founded) {
 
 }  // namespace
 
-std::string group_list(const std::vector<raft::GroupId>& groups) {
+std::string group_list(const std::vector<raft::GroupId>& groups, const PartitionMap& map) {
+  std::vector<std::uint32_t> numbers;
+  for (const raft::GroupId group : groups)
+    if (group != kMetadataGroup) numbers.push_back(map.partition_of_group(group));
+  std::sort(numbers.begin(), numbers.end());
+  const bool metadata = numbers.size() < groups.size();
   std::string text;
-  std::size_t ranges = 0, named = 0;
-  const bool metadata = !groups.empty() && groups.front() == kMetadataGroup;
-  for (std::size_t i = metadata ? 1 : 0; i < groups.size() && ranges < kRangesTold; ++ranges) {
-    std::size_t last = i;
-    while (last + 1 < groups.size() && groups[last + 1] == groups[last] + 1) ++last;
-    text += (text.empty() ? "" : ", ") + std::to_string(partition_of_group(groups[i]));
-    if (last > i) text += "-" + std::to_string(partition_of_group(groups[last]));
-    named += last - i + 1;
-    i = last + 1;
+  std::size_t named = 0;
+  for (std::size_t ranges = 0; named < numbers.size() && ranges < kRangesTold; ++ranges) {
+    std::size_t last = named;
+    while (last + 1 < numbers.size() && numbers[last + 1] == numbers[last] + 1) ++last;
+    text += (text.empty() ? "" : ", ") + std::to_string(numbers[named]);
+    if (last > named) text += "-" + std::to_string(numbers[last]);
+    named = last + 1;
   }
-  const std::size_t partitions = groups.size() - (metadata ? 1 : 0);
-  if (partitions > 0) text.insert(0, partitions == 1 ? "partition " : "partitions ");
-  if (named < partitions) text += " and " + std::to_string(partitions - named) + " more";
+  if (!numbers.empty()) text.insert(0, numbers.size() == 1 ? "partition " : "partitions ");
+  if (named < numbers.size()) text += " and " + std::to_string(numbers.size() - named) + " more";
   if (metadata) text += text.empty() ? "the metadata group" : " and the metadata group";
   return text;
 }
@@ -86,8 +86,9 @@ std::string span_text(microseconds span) {
   return text;
 }
 
-HealthLog::HealthLog(std::function<void(LogLine)> write)
-    : write_(std::move(write)),
+HealthLog::HealthLog(const PartitionMap& map, std::function<void(LogLine)> write)
+    : map_(map),
+      write_(std::move(write)),
       leaderless_({}, kLeaderlessHold),
       leads_({}, kLeadsHold),
       clock_off_(false, kClockHold) {}
@@ -134,7 +135,7 @@ void HealthLog::look_at_leaders(const HealthFacts& facts, Micros now) {
     } else {
       const std::string missing = unreachable(facts.peers);
       say(LogLine::Level::kError, "quorum_lost",
-          group_list(facts.leaderless) + (facts.leaderless.size() == 1 ? " has" : " have") +
+          group_list(facts.leaderless, map_) + (facts.leaderless.size() == 1 ? " has" : " have") +
               " no leader: writes there fail; " +
               (missing.empty()
                    ? "all nodes are connected, so one should be elected soon"
@@ -143,7 +144,7 @@ void HealthLog::look_at_leaders(const HealthFacts& facts, Micros now) {
   }
   if (leads_.look(facts.leads, now))
     say(LogLine::Level::kInfo, "leads",
-        facts.leads.empty() ? "leads no partition" : "leads " + group_list(facts.leads));
+        facts.leads.empty() ? "leads no partition" : "leads " + group_list(facts.leads, map_));
 }
 
 void HealthLog::look_at_clock(milliseconds offset, Micros now) {

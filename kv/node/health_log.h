@@ -13,6 +13,7 @@
 #include "cairn/kv/options.h"
 #include "cairn/kv/status.h"
 #include "kv/cluster/placement/member.h"
+#include "kv/cluster/placement/partition_map.h"
 #include "kv/node/steady.h"
 #include "raft/types.h"
 
@@ -33,8 +34,9 @@ struct HealthFacts {
   bool founded = true;  // this node belongs to a cluster
 };
 
-/// "partitions 0-3, 7 and the metadata group"; groups are sorted. Long lists are cut short.
-[[nodiscard]] std::string group_list(const std::vector<raft::GroupId>& groups);
+/// "partitions 0-3, 7 and the metadata group". Long lists are cut short.
+[[nodiscard]] std::string group_list(const std::vector<raft::GroupId>& groups,
+                                     const PartitionMap& map);
 /// Names the peers that are not connected: "node 3 (db3:9001): connection refused, node 4 ...".
 [[nodiscard]] std::string unreached_text(const std::vector<PeerStatus>& peers);
 /// "3 s", "2 min", "5 h"
@@ -44,7 +46,7 @@ class HealthLog {
  public:
   using Micros = std::chrono::microseconds;
 
-  explicit HealthLog(std::function<void(LogLine)> write);
+  HealthLog(const PartitionMap& map, std::function<void(LogLine)> write);
 
   /// A few times a second.
   void look(const HealthFacts& facts, Micros now);
@@ -60,6 +62,7 @@ class HealthLog {
   void look_at_clock(std::chrono::milliseconds offset, Micros now);
   void say(LogLine::Level level, const char* event, std::string text) const;
 
+  const PartitionMap& map_;
   const std::function<void(LogLine)> write_;
   std::map<NodeNumber, Peer> peers_;
   Steady<std::vector<raft::GroupId>> leaderless_;

@@ -142,7 +142,8 @@ class InitialRead : public std::enable_shared_from_this<InitialRead> {
     Revision base = place_.position.value_or(0);
     if (is_first_page_ && !page.filtered) {
       base = page.revision;
-      at_.base = encode_watch_cursor({cluster(), partition_of_group(place_.filter.group), base});
+      at_.base = encode_watch_cursor(
+          {cluster(), parts_.routes.map().partition_of_group(place_.filter.group), base});
     }
     at_.newest = std::max(at_.newest, page.revision);
     std::string position;

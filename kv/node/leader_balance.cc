@@ -3,8 +3,6 @@
 #include <chrono>
 #include <utility>
 
-#include "kv/replica/routes.h"
-
 namespace cairn::kv {
 namespace {
 
@@ -22,9 +20,9 @@ void LeaderBalance::ask_to_lead() {
                                  [](const auto& r) { return r.second->caught_up(); });
   if (!ready) lead_after_ = runtime_.now() + kSettlesIn;
   if (asks_to_lead_ || runtime_.now() < lead_after_) return;
-  while (lead_next_ < membership_.record().partitions()) {
+  while (lead_next_ < map_.size()) {
     const std::uint32_t partition = lead_next_++;
-    const raft::GroupId group = group_of_partition(partition);
+    const raft::GroupId group = map_.group_of_partition(partition);
     const Replica* here = replicas_.find(group);
     if (here == nullptr || here->leads() ||
         membership_.record().groups[group].voters.front() != membership_.member())

@@ -9,6 +9,7 @@
 
 #include "kv/cluster/membership.h"
 #include "kv/cluster/placement/cluster_record.h"
+#include "kv/cluster/placement/partition_map.h"
 #include "kv/node/admin_calls.h"
 #include "kv/node/node_runtime.h"
 #include "kv/node/peer_links.h"
@@ -27,10 +28,12 @@ namespace cairn::kv {
 class LeaderBalance {
  public:
   LeaderBalance(NodeRuntime& runtime, Ticker& ticker, const Membership& membership,
-                const ReplicaSet& replicas, const PeerLinks& links, Turn& turn, AdminCalls& admin)
+                const PartitionMap& map, const ReplicaSet& replicas, const PeerLinks& links,
+                Turn& turn, AdminCalls& admin)
       : runtime_(runtime),
         ticker_(ticker),
         membership_(membership),
+        map_(map),
         replicas_(replicas),
         links_(links),
         turn_(turn),
@@ -56,6 +59,7 @@ class LeaderBalance {
   NodeRuntime& runtime_;
   Ticker& ticker_;
   const Membership& membership_;
+  const PartitionMap& map_;
   const ReplicaSet& replicas_;
   const PeerLinks& links_;
   Turn& turn_;

@@ -55,8 +55,8 @@ void LeaderGossip::on_raft_event(const Replica& replica, const raft::Event& even
   if (routes_.leader(replica.group()) != leader) ++leader_changes_;
   routes_.leads(replica.group(), event.term, leader);
   if (event.kind == Kind::kBecameLeader) {
-    runtime_.log(LogLine::kDebug,
-                 "leads " + group_name(replica.group()) + " in term " + std::to_string(event.term));
+    runtime_.log(LogLine::kDebug, "leads " + routes_.map().group_name(replica.group()) +
+                                      " in term " + std::to_string(event.term));
     send();
   }
   forwarder_.leader_known(replica.group());

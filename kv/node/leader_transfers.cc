@@ -6,13 +6,12 @@
 
 #include "kv/replica/errors.h"
 #include "kv/replica/replica.h"
-#include "kv/replica/routes.h"
 
 namespace cairn::kv {
 
 void LeaderTransfers::begin(const MoveLeaderRequest& request, Micros deadline,
                             Callback<std::string> done) {
-  const raft::GroupId group = group_of_partition(request.partition);
+  const raft::GroupId group = map_.group_of_partition(request.partition);
   Replica* leading = replicas_.find(group);
   const raft::NodeId to = membership_.member_of(request.to);
   const std::string who = "node " + std::to_string(request.to);

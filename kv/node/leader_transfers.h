@@ -5,6 +5,7 @@
 #include <string>
 
 #include "kv/cluster/membership.h"
+#include "kv/cluster/placement/partition_map.h"
 #include "kv/node/admin.h"
 #include "kv/node/node_runtime.h"
 #include "kv/node/peer_links.h"
@@ -15,10 +16,11 @@ namespace cairn::kv {
 
 class LeaderTransfers {
  public:
-  LeaderTransfers(NodeRuntime& runtime, const Membership& membership, const ReplicaSet& replicas,
-                  const PeerLinks& links, const States& states)
+  LeaderTransfers(NodeRuntime& runtime, const Membership& membership, const PartitionMap& map,
+                  const ReplicaSet& replicas, const PeerLinks& links, const States& states)
       : runtime_(runtime),
         membership_(membership),
+        map_(map),
         replicas_(replicas),
         links_(links),
         states_(states) {}
@@ -40,6 +42,7 @@ class LeaderTransfers {
 
   NodeRuntime& runtime_;
   const Membership& membership_;
+  const PartitionMap& map_;
   const ReplicaSet& replicas_;
   const PeerLinks& links_;
   const States& states_;

@@ -11,10 +11,6 @@
 namespace cairn::kv {
 namespace {
 
-raft::GroupId home_group(LeaseId id) {
-  return group_of_partition(home_of(id));
-}
-
 Lease lease_of(const LeaseStanding& lease, Revision revision) {
   return {.id = lease.id,
           .ttl = std::chrono::milliseconds(lease.ttl_ms),
@@ -38,6 +34,10 @@ Error cut_short(const Error& error) {
 
 }  // namespace
 
+raft::GroupId LeaseDesk::home_group(LeaseId id) const {
+  return routes_.map().group_of_partition(home_of(id));
+}
+
 void LeaseDesk::answer(LeaseRequest&& request, Callback<Lease>&& done, Warrant warrant) {
   using Action = LeaseRequest::Action;
   const Micros deadline = ticker_.deadline_of(request.timeout);
@@ -58,13 +58,13 @@ void LeaseDesk::grant(LeaseRequest&& request, Warrant warrant, Micros deadline,
   // A retry must reach the partition that has the first answer.
   const std::string& place = request.near.empty() ? request.idempotency_key : request.near;
   const raft::GroupId group =
-      place.empty()
-          ? group_of_partition(static_cast<std::uint32_t>(runtime_.random() % routes_.partitions()))
-          : routes_.group_of(place);
+      place.empty() ? routes_.map().group_of_partition(
+                          static_cast<std::uint32_t>(runtime_.random() % routes_.partitions()))
+                    : routes_.group_of(place);
   const LeaseCommand command{.kind = LeaseCommand::Kind::kGrant,
                              .flag = request.near.empty(),
                              .ttl_ms = ttl_ms_of(request.ttl),
-                             .partition = partition_of_group(group),
+                             .partition = routes_.map().partition_of_group(group),
                              .warrant = warrant};
   auto granted = [done = std::move(done)](Result<LeaseReport> report) {
     if (!report) return done(std::move(report).error());
@@ -79,8 +79,9 @@ void LeaseDesk::keep_alive(LeaseId id, Micros deadline, Callback<Lease>&& done) 
     if (!home) return done(home.error());
     const LeaseStanding& lease = home->lease;
     if (lease.state != LeaseState::kElsewhere) return done(lease_of(lease, home->revision));
-    keep_alives_.renew(group_of_partition(lease.partition), {lease.id, lease.branch, lease.ttl_ms},
-                       deadline, [done](const Result<Renewed>& branch) {
+    keep_alives_.renew(routes_.map().group_of_partition(lease.partition),
+                       {lease.id, lease.branch, lease.ttl_ms}, deadline,
+                       [done](const Result<Renewed>& branch) {
                          if (branch) return done(lease_of(branch->lease, branch->revision));
                          const Error& error = branch.error();
                          done(error.code == Errc::kLeaseNotFound ? error : cut_short(error));
@@ -117,11 +118,13 @@ void LeaseDesk::inspect_here(raft::GroupId group, LeaseId id, Micros deadline,
     const LeaseStanding home = report->leases.front();
     if (home.ended()) return done(lease_not_found());
     if (home.state != LeaseState::kElsewhere) return done(lease_of(std::move(*report)));
-    inspect(group_of_partition(home.partition), id, deadline, [home, done](Result<Lease> lease) {
-      if (lease)
-        lease->remaining = std::min(lease->remaining, std::chrono::milliseconds(home.remaining_ms));
-      done(std::move(lease));
-    });
+    inspect(routes_.map().group_of_partition(home.partition), id, deadline,
+            [home, done](Result<Lease> lease) {
+              if (lease)
+                lease->remaining =
+                    std::min(lease->remaining, std::chrono::milliseconds(home.remaining_ms));
+              done(std::move(lease));
+            });
   };
   calls_.read_lease(group, id, deadline, std::move(was_read));
 }
@@ -144,7 +147,7 @@ void LeaseDesk::revoke(LeaseRequest&& request, Warrant warrant, Micros deadline,
     const Warrant for_branch{report->by_granter ? 0 : warrant.principal, warrant.auth_revision};
     // The keys' partition gives the revision that a reader of those keys can ask for.
     remove_keys(
-        group_of_partition(home.partition), id, deadline,
+        routes_.map().group_of_partition(home.partition), id, deadline,
         [this, id, deadline, finish](const Result<LeaseReport>& branch) {
           if (!branch) return finish(branch);
           remove_keys(
@@ -182,7 +185,7 @@ void LeaseDesk::bind(raft::GroupId group, LeaseId id, Micros deadline, Callback<
 /// good, so a step that arrives late cannot bring back a lease that has ended.
 void LeaseDesk::follow_home(raft::GroupId group, const LeaseStanding& lease, Micros deadline,
                             const Callback<void>& done) {
-  const std::uint32_t partition = partition_of_group(group);
+  const std::uint32_t partition = routes_.map().partition_of_group(group);
   if (lease.ended()) return done(lease_not_found());
   if (lease.state == LeaseState::kElsewhere && lease.partition == partition)
     return keep_alives_.renew(group, {lease.id, lease.branch, lease.remaining_ms}, deadline,

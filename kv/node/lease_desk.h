@@ -34,6 +34,7 @@ class LeaseDesk {
   void bind(raft::GroupId group, LeaseId id, Micros deadline, Callback<void> done);
 
  private:
+  [[nodiscard]] raft::GroupId home_group(LeaseId id) const;
   void grant(LeaseRequest&& request, Warrant warrant, Micros deadline, Callback<Lease>&& done);
   void keep_alive(LeaseId id, Micros deadline, Callback<Lease>&& done);
   /// Refuses a keep-alive that names another ttl than the lease has.

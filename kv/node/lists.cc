@@ -7,27 +7,11 @@
 #include <utility>
 #include <vector>
 
-#include "kv/cluster/placement/scope.h"
 #include "kv/replica/freshness.h"
 #include "kv/replica/list_cursor.h"
 #include "kv/replica/scans.h"
 
 namespace cairn::kv {
-namespace {
-
-/// A list within one {tag} asks that partition alone, so its revision is the partition's own.
-std::vector<raft::GroupId> groups_of(const ScanOptions& options, const Routes& routes) {
-  const std::uint32_t partitions = routes.partitions();
-  if (prefix_in_one_partition(options.prefix, partitions)) return {routes.group_of(options.prefix)};
-  if (range_in_one_partition(options.start, options.end, partitions))
-    return {routes.group_of(options.start)};
-  std::vector<raft::GroupId> groups;
-  groups.reserve(partitions);
-  for (std::uint32_t p = 0; p < partitions; ++p) groups.push_back(group_of_partition(p));
-  return groups;
-}
-
-}  // namespace
 
 struct Lists::Job {
   ScanOptions options;
@@ -44,7 +28,7 @@ struct Lists::Job {
 void Lists::scan(ScanOptions&& options, Micros deadline, Callback<ScanResult>&& done) {
   if (const auto range = range_of(options); !range) return done(range.error());
   const auto job = std::make_shared<Job>();
-  job->groups = groups_of(options, routes_);
+  job->groups = groups_of_scan(options, routes_.map());
   job->moment = decode_list_cursor(options.cursor).value_or(ListCursor{}).moment;
   std::vector<NodeNumber>& holders = job->moment.holders;
   if (holders.size() == 1) holders.resize(job->groups.size(), NodeNumber{holders.front()});

@@ -22,12 +22,14 @@
 namespace cairn::kv {
 namespace {
 
-void add_lag_metrics(const Replica& replica, std::uint64_t self, Samples& out) {
+void add_lag_metrics(const NodeParts& parts, const Replica& replica, Samples& out) {
+  const NodeNumber self = parts.runtime.self();
   if (!replica.leads()) return;
   const auto add = [&](std::uint64_t node, Micros behind) {
     out.gauge("replication_lag_seconds", "how long a replica has been behind its leader's log",
               static_cast<double>(behind.count()) / 1e6,
-              label("shard", partition_of_group(replica.group())) + label("replica", node));
+              label("shard", parts.routes.map().partition_of_group(replica.group())) +
+                  label("replica", node));
   };
   add(self, Micros{0});
   for (const raft::PeerStatus& peer : replica.core().status().peers)
@@ -160,7 +162,8 @@ void add_health_metrics(const NodeParts& parts, Samples& out) {
   for (const auto& [group, r] : parts.replicas)
     if (group != kMetadataGroup)
       out.gauge("cairn_has_leader", "1 while this node knows a leader of the partition",
-                r->core().leader() != raft::kNobody, label("partition", partition_of_group(group)));
+                r->core().leader() != raft::kNobody,
+                label("partition", parts.routes.map().partition_of_group(group)));
   for (const PeerStatus& peer : parts.links.statuses())
     out.gauge("cairn_peer_up", "1 while this node is connected to the peer", peer.up,
               label("peer", peer.node));
@@ -232,17 +235,17 @@ std::vector<Sample> report_metrics(const NodeParts& parts) {
   add_health_metrics(parts, out);
   for (const auto& [group, r] : parts.replicas) {
     if (group == kMetadataGroup) continue;
-    const std::uint32_t partition = partition_of_group(group);
+    const std::uint32_t partition = parts.routes.map().partition_of_group(group);
     out.gauge("cairn_is_leader", "1 where this node leads the partition", r->leads(),
               label("partition", partition));
   }
   for (const auto& [group, r] : parts.replicas) {
     if (group == kMetadataGroup) continue;
     out.gauge("cairn_applied_index", "newest applied entry, by partition", double(r->applied()),
-              label("partition", partition_of_group(group)));
+              label("partition", parts.routes.map().partition_of_group(group)));
   }
   for (const auto& [group, r] : parts.replicas)
-    if (group != kMetadataGroup) add_lag_metrics(*r, parts.runtime.self(), out);
+    if (group != kMetadataGroup) add_lag_metrics(parts, *r, out);
   add_histogram("consensus_round_duration_seconds", "from proposal to applied", parts.turn.rounds(),
                 label("node_id", parts.runtime.self()), out);
   add_histogram("cairn_wal_sync_duration_seconds", "time of a sync of the write-ahead log",

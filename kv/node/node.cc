@@ -328,7 +328,7 @@ ClusterMap Node::cluster_map() const {
 }
 
 NodeNumber Node::leader_of_partition(std::uint32_t partition) const {
-  return parts_->routes.leader(group_of_partition(partition));
+  return parts_->routes.leader(parts_->routes.map().group_of_partition(partition));
 }
 
 std::uint64_t Node::id() const {

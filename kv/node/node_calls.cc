@@ -124,7 +124,7 @@ raft::GroupId group_for(const Command& command, std::uint32_t partition, const R
   if (command.kind == CommandKind::kWrite && !command.operations.empty())
     return routes.group_of(command.operations.front().key);
   if (command.kind == CommandKind::kTxn) return routes.group_of(first_key_of(command.txn));
-  return group_of_partition(partition);
+  return routes.map().group_of_partition(partition);
 }
 
 // --- writes ------------------------------------------------------------------------------------
@@ -155,8 +155,7 @@ void PrefixCall::run(NodeParts& parts, const Pass& pass, Callback<Value>&& done)
                                               Callback<Answer> ended) {
     parts.prerequisites.submit(group, std::move(step), deadline, std::move(ended));
   };
-  std::make_shared<PrefixDelete>(parts.runtime, parts.routes.partitions(), submit_step,
-                                 std::move(done))
+  std::make_shared<PrefixDelete>(parts.runtime, parts.routes.map(), submit_step, std::move(done))
       ->start(std::move(command), partition, deadline);
 }
 

@@ -83,12 +83,12 @@ struct NodeParts {
   PeerClocks clocks{*runtime.seams().clock};
   Beats beats;
   Refusals refusals;
-  Timings timings{runtime};
+  Timings timings{runtime, routes.map()};
 
   // Its data.
   DiskGuard disk{runtime.options().segment_bytes};
   NodeDirectory directory{life, runtime};
-  NodeStorage storage{life, runtime, disk, storage_events()};
+  NodeStorage storage{life, runtime, routes.map(), disk, storage_events()};
   DiskWatch disk_watch{life, runtime, disk, storage};
   ReplicaSet replicas;
 
@@ -108,8 +108,9 @@ struct NodeParts {
   SnapshotOutbox outbox{runtime, requests, replicas, storage,
                         runtime.options().snapshot_bytes_per_second};
   SnapshotInbox inbox{runtime, requests, replicas, storage, before_install()};
-  Backups backups{runtime, requests, router, replicas, storage, reads};
-  States states{runtime, requests, replicas, storage, runtime.self(), on_quarantine()};
+  Backups backups{runtime, routes.map(), requests, router, replicas, storage, reads};
+  States states{runtime, routes.map(),   requests,       replicas,
+                storage, runtime.self(), on_quarantine()};
   Damage damage =
       Damage(runtime, requests, replicas, storage, life, membership, states, runtime.seams(),
              runtime.options(), std::bind_front(&NodeDirectory::change_identity, &directory));
@@ -125,10 +126,10 @@ struct NodeParts {
   // Changes of the cluster.
   RecordKeeper records{life,    runtime,  membership, routes, refusals, directory,
                        storage, replicas, links,      damage, gossip,   keeper};
-  LeaderTransfers transfers{runtime, membership, replicas, links, states};
+  LeaderTransfers transfers{runtime, membership, routes.map(), replicas, links, states};
   AdminDesk desk{life, membership, routes, replicas, links, gossip, keeper, records, transfers};
-  AdminCalls admin{runtime, life, membership, replicas, requests, router, desk};
-  LeaderBalance balance{runtime, ticker, membership, replicas, links, turn, admin};
+  AdminCalls admin{runtime, life, membership, routes.map(), replicas, requests, router, desk};
+  LeaderBalance balance{runtime, ticker, membership, routes.map(), replicas, links, turn, admin};
   Reconciler reconciler{membership, gossip, keeper, records, balance};
   Joining joining;
   Admission admission{life,  runtime, membership, refusals, directory, storage,

@@ -6,7 +6,6 @@
 #include <optional>
 
 #include "kv/node/recovery.h"
-#include "kv/replica/routes.h"
 #include "kv/replica/seams.h"
 #include "kv/storage/table_check.h"
 
@@ -226,7 +225,7 @@ bool NodeStorage::has_room(raft::GroupId group, std::uint64_t bytes) {
   }
   if (lack_room_.insert(group).second)
     runtime_.log(LogLine::Level::kError, "the disk has no room for a snapshot of " +
-                                             group_name(group) + ": it comes once there is");
+                                             map_.group_name(group) + ": it comes once there is");
   return false;
 }
 

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "cairn/kv/options.h"
+#include "kv/cluster/placement/partition_map.h"
 #include "kv/command/feature_level.h"
 #include "kv/engine/engine.h"
 #include "kv/engine/open.h"
@@ -40,8 +41,9 @@ class NodeStorage final : public LocalData {
     std::function<void(const std::string& where)> log_damaged;
   };
 
-  NodeStorage(Lifecycle& life, NodeRuntime& runtime, const DiskGuard& disk, Events events)
-      : life_(life), runtime_(runtime), disk_(disk), events_(std::move(events)) {}
+  NodeStorage(Lifecycle& life, NodeRuntime& runtime, const PartitionMap& map, const DiskGuard& disk,
+              Events events)
+      : life_(life), runtime_(runtime), map_(map), disk_(disk), events_(std::move(events)) {}
 
   [[nodiscard]] Result<void> open_log(std::uint64_t cluster_id);
   [[nodiscard]] Result<void> open_engine(std::uint64_t cluster_id, FeatureLevel offered);
@@ -113,6 +115,7 @@ class NodeStorage final : public LocalData {
 
   Lifecycle& life_;
   NodeRuntime& runtime_;
+  const PartitionMap& map_;
   const DiskGuard& disk_;
   const Events events_;
 

@@ -4,7 +4,6 @@
 #include <string>
 
 #include "cairn/kv/error.h"
-#include "kv/replica/routes.h"
 #include "kv/replica/scans.h"
 
 namespace cairn::kv {
@@ -17,7 +16,7 @@ void PrefixDelete::start(Command first_step, std::uint32_t partition, Micros dea
 }
 
 void PrefixDelete::take_step() {
-  submit_(group_of_partition(partition_), step_,
+  submit_(map_.group_of_partition(partition_), step_,
           [self = shared_from_this()](const Result<Answer>& answer) { self->step_ended(answer); });
 }
 
@@ -35,7 +34,7 @@ void PrefixDelete::step_ended(const Result<Answer>& answer) {
   moved_ = true;
   step_.limit -= static_cast<std::uint32_t>(std::min<std::uint64_t>(step_.limit, answer->deleted));
   step_.start_after = answer->more ? answer->last_key : std::string();
-  if (!answer->more && ++partition_ == partitions_)
+  if (!answer->more && ++partition_ == map_.size())
     done_(std::move(result_));
   else if (answer->more || step_.limit == 0 || runtime_.now() >= no_step_after_)
     answer_so_far();

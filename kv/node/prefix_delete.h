@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "cairn/kv/item.h"
+#include "kv/cluster/placement/partition_map.h"
 #include "kv/command/command.h"
 #include "kv/replica/roles.h"
 
@@ -15,10 +16,10 @@ class PrefixDelete : public std::enable_shared_from_this<PrefixDelete> {
  public:
   using Submit = std::function<void(raft::GroupId, Command, Callback<Answer>)>;
 
-  PrefixDelete(const Runtime& runtime, std::uint32_t partitions, Submit submit,
+  PrefixDelete(const Runtime& runtime, PartitionMap map, Submit submit,
                Callback<RemovePrefixResult> done)
       : runtime_(runtime),
-        partitions_(partitions),
+        map_(std::move(map)),
         submit_(std::move(submit)),
         done_(std::move(done)) {}
 
@@ -32,7 +33,7 @@ class PrefixDelete : public std::enable_shared_from_this<PrefixDelete> {
   void answer_so_far();
 
   const Runtime& runtime_;
-  const std::uint32_t partitions_;
+  const PartitionMap map_;
   const Submit submit_;
   const Callback<RemovePrefixResult> done_;
   Command step_;

@@ -79,7 +79,9 @@ void Prerequisites::prepare(raft::GroupId group, Command&& command, Micros deadl
 void Prerequisites::bind_next(const std::shared_ptr<Job>& job) {
   while (!job->leases.empty()) {
     const LeaseId id = job->leases.extract(job->leases.begin()).value();
-    if (home_of(id) == partition_of_group(job->group) || is_known({job->group, id, {}})) continue;
+    if (home_of(id) == routes_.map().partition_of_group(job->group) ||
+        is_known({job->group, id, {}}))
+      continue;
     return leases_.bind(job->group, id, job->deadline, [this, job, id](const Result<void>& bound) {
       if (bound)
         note({job->group, id, {}});

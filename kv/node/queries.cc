@@ -32,11 +32,11 @@ Error view_of_the_past() {
 
 class LocalView final : public PartitionsView {
  public:
-  LocalView(std::unique_ptr<EngineView> view, Routes routes)
-      : view_(std::move(view)), routes_(std::move(routes)) {}
+  LocalView(std::unique_ptr<EngineView> view, PartitionMap map)
+      : view_(std::move(view)), map_(std::move(map)) {}
 
   Result<std::optional<Item>> get(std::string_view key) const override {
-    auto item = view_->get(routes_.group_of(key), key);
+    auto item = view_->get(map_.group_of(key), key);
     if (!item) return Error(Errc::kIo, item.error().message());
     return std::move(*item);
   }
@@ -48,8 +48,7 @@ class LocalView final : public PartitionsView {
     auto range = range_of(options);
     if (!range) return range.error();
     std::vector<PageReply> pages;
-    for (std::uint32_t p = 0; p < routes_.partitions(); ++p) {
-      const raft::GroupId group = group_of_partition(p);
+    for (const raft::GroupId group : map_.groups()) {
       auto page = scan_fully(*view_, group, *range);
       if (!page) return Error(Errc::kIo, page.error().message());
       pages.push_back({std::move(*page), view_->revision(group), {ReadPath::kPinned}});
@@ -59,7 +58,7 @@ class LocalView final : public PartitionsView {
 
  private:
   std::unique_ptr<EngineView> view_;
-  Routes routes_;
+  PartitionMap map_;
 };
 
 }  // namespace
@@ -129,7 +128,7 @@ void Queries::view(ReadOptions options, Callback<std::shared_ptr<const Partition
   auto job = std::make_shared<Job>();
   job->missing = routes_.partitions();
   for (std::uint32_t p = 0; p < routes_.partitions(); ++p) {
-    const Replica* here = replicas_.find(group_of_partition(p));
+    const Replica* here = replicas_.find(routes_.map().group_of_partition(p));
     if (here == nullptr || !here->has_state()) {
       done(Error(Errc::kBadRequest, "partition " + std::to_string(p) + " has no replica here"));
       return;
@@ -142,7 +141,7 @@ void Queries::view(ReadOptions options, Callback<std::shared_ptr<const Partition
   }
   const Micros deadline = ticker_.deadline_of(options.timeout);
   for (std::uint32_t p = 0; p < routes_.partitions(); ++p) {
-    reads_.await(group_of_partition(p), fresh, deadline,
+    reads_.await(routes_.map().group_of_partition(p), fresh, deadline,
                  [this, job, done](std::optional<Error> error) {
                    if (job->ended) return;
                    if (error) {
@@ -151,7 +150,7 @@ void Queries::view(ReadOptions options, Callback<std::shared_ptr<const Partition
                    } else if (--job->missing == 0) {
                      job->ended = true;
                      done(std::shared_ptr<const PartitionsView>(
-                         std::make_shared<LocalView>(storage_.engine().view(), routes_)));
+                         std::make_shared<LocalView>(storage_.engine().view(), routes_.map())));
                    }
                  });
   }

@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "kv/engine/look.h"
-#include "kv/replica/routes.h"
 #include "kv/storage/manifest.h"
 
 namespace cairn::kv {
@@ -29,9 +28,9 @@ Result<std::vector<std::string>> names_in(wal::FileSystem& files, const std::str
 
 /// Reads a bounded suffix of the log into memory. All unapplied entries are searched, because a
 /// configuration among them is in force already.
-Result<void> restore_entries(wal::Wal& wal, raft::GroupId group, raft::Restored& r) {
+Result<void> restore_entries(wal::Wal& wal, raft::GroupId group, const std::string& where,
+                             raft::Restored& r) {
   if (r.last_index == r.start_index) return {};
-  const std::string where = group_name(group);
   const std::uint64_t entries = r.last_index - r.start_index;
   const std::uint64_t mean = wal.live_bytes(group) / entries + 1;
   const std::uint64_t tail = r.last_index - std::min(entries, kTailBytes / mean + 1) + 1;
@@ -85,12 +84,12 @@ bool log_has_all(const wal::Wal& wal, const Membership& membership) {
 }
 
 Result<raft::Restored> restore_group(wal::Wal& wal, const EngineGroup& state,
-                                     const wal::RecoveredGroup* log) {
+                                     const wal::RecoveredGroup* log, const PartitionMap& map) {
   raft::Restored r;
   r.config = state.config;
   r.config_index = state.config_index == 0 ? state.applied : state.config_index;
   r.applied = state.applied;
-  const std::string where = group_name(state.group);
+  const std::string where = map.group_name(state.group);
   if (log == nullptr) {
     if (state.applied > 0 && state.installed_index != state.applied)
       return Error(Errc::kCorrupt,
@@ -133,7 +132,7 @@ Result<raft::Restored> restore_group(wal::Wal& wal, const EngineGroup& state,
     return Error(Errc::kCorrupt, where + ": the log begins at " + std::to_string(r.start_index) +
                                      ", the engine ends at " + std::to_string(state.applied));
   r.hard_state.commit = std::max(r.hard_state.commit, state.applied);
-  if (auto read = restore_entries(wal, state.group, r); !read) return read.error();
+  if (auto read = restore_entries(wal, state.group, where, r); !read) return read.error();
   return r;
 }
 

@@ -29,6 +29,7 @@ inline constexpr std::string_view kRetiredConfig = "retired";
 /// Returns what the group's core starts from, and completes a snapshot's install that a crash has
 /// interrupted. `log` is null if the log does not know the group.
 [[nodiscard]] Result<raft::Restored> restore_group(wal::Wal& wal, const EngineGroup& state,
-                                                   const wal::RecoveredGroup* log);
+                                                   const wal::RecoveredGroup* log,
+                                                   const PartitionMap& map);
 
 }  // namespace cairn::kv

@@ -34,7 +34,7 @@ Result<void> ReplicaKeeper::recover() {
     if (auto made = create_group(group, logs[group]); !made) return made;
   for (const EngineGroup& state : storage_.engine().groups()) {
     if (state.group >= groups || retiring_.count(state.group) != 0) continue;
-    auto restored = restore_group(storage_.wal(), state, logs[state.group]);
+    auto restored = restore_group(storage_.wal(), state, logs[state.group], routes_.map());
     if (!restored) return restored.error();
     promises_.erase(state.group);
     adopt_replica(state.group, std::move(*restored), state);
@@ -131,7 +131,7 @@ Result<void> ReplicaKeeper::create_group(raft::GroupId group, const wal::Recover
     return {};
   }
   if (const auto made = storage_.engine().create_group(group, config, routes_.epoch()); !made)
-    return data_error(made.error(), "the engine could not make " + group_name(group));
+    return data_error(made.error(), "the engine could not make " + routes_.map().group_name(group));
   return {};
 }
 
@@ -183,7 +183,7 @@ void ReplicaKeeper::replica_created(raft::GroupId group, const EngineGroup& stat
   storage_.wal().set_config(group, {});
   adopt_replica(group, std::move(restored), state);
   runtime_.log(LogLine::Level::kInfo,
-               "begins a replica of " + group_name(group) + ": waits for its state");
+               "begins a replica of " + routes_.map().group_name(group) + ": waits for its state");
 }
 
 void ReplicaKeeper::adopt_replica(raft::GroupId group, raft::Restored restored,
@@ -206,7 +206,7 @@ void ReplicaKeeper::retire(raft::GroupId group) {
   storage_.set_flushed(group, 0);
   states_.forget(group);
   inbox_.drop(group);
-  runtime_.log(LogLine::Level::kInfo, "retires its replica of " + group_name(group));
+  runtime_.log(LogLine::Level::kInfo, "retires its replica of " + routes_.map().group_name(group));
   storage_.wal().set_config(group, kRetiredConfig);
   storage_.commit_log([this, group] { finish_retirement(group); });
 }

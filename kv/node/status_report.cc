@@ -25,13 +25,13 @@ std::vector<std::string> work_under_way(const NodeParts& parts) {
   if (parts.balance.draining()) all.emplace_back("drains");
   if (parts.compaction.under_way()) all.emplace_back("compacts its database");
   for (const auto& [group, peer] : parts.outbox.under_way())
-    all.push_back("sends a snapshot of " + group_name(group) + " to node " +
+    all.push_back("sends a snapshot of " + parts.routes.map().group_name(group) + " to node " +
                   std::to_string(node_of(peer)));
   for (const auto& [group, peer] : parts.inbox.under_way())
-    all.push_back("takes a snapshot of " + group_name(group) + " from node " +
+    all.push_back("takes a snapshot of " + parts.routes.map().group_name(group) + " from node " +
                   std::to_string(node_of(peer)));
   for (const auto& [group, why] : parts.reconciler.stalled())
-    if (!why.empty()) all.push_back("moves " + group_name(group) + ": " + why);
+    if (!why.empty()) all.push_back("moves " + parts.routes.map().group_name(group) + ": " + why);
   return all;
 }
 
@@ -60,10 +60,10 @@ std::vector<std::string> report_not_ready(const NodeParts& parts) {
   for (raft::GroupId group = 0;
        parts.life.running() && group < parts.membership.record().groups.size(); ++group)
     if (parts.membership.wants(group) && parts.replicas.find(group) == nullptr)
-      reasons.push_back(group_name(group) + " has no replica here yet");
+      reasons.push_back(parts.routes.map().group_name(group) + " has no replica here yet");
   for (std::string& fault : parts.states.faults()) reasons.push_back(std::move(fault));
   for (const auto& [group, r] : parts.replicas) {
-    const std::string name = group_name(group);
+    const std::string name = parts.routes.map().group_name(group);
     if (r->core().leader() == raft::kNobody)
       reasons.push_back(name + " has no leader");
     else if (!r->caught_up())
@@ -94,7 +94,7 @@ NodeStatus report_status(const NodeParts& parts, Micros started_at) {
   for (const auto& [group, r] : parts.replicas) {
     if (r->leads()) status.leads.push_back(led_partition(parts, *r));
     if (r->core().leader() == raft::kNobody && group != kMetadataGroup)
-      status.leaderless.push_back(partition_of_group(group));
+      status.leaderless.push_back(parts.routes.map().partition_of_group(group));
   }
   status.feature_level = parts.levels.reached();
   status.feature_level_offered = parts.levels.offered();
@@ -113,7 +113,7 @@ LedPartition led_partition(const NodeParts& parts, const Replica& replica) {
   const auto up = [&parts](raft::NodeId member) { return parts.links.reaches(node_of(member)); };
   LedPartition led;
   led.metadata = replica.group() == kMetadataGroup;
-  if (!led.metadata) led.partition = partition_of_group(replica.group());
+  if (!led.metadata) led.partition = parts.routes.map().partition_of_group(replica.group());
   led.term = status.term;
   led.failures_tolerated = failures_tolerated(status.config.voters, up);
   if (!status.config.voters_outgoing.empty())

@@ -167,7 +167,7 @@ void Surveys::submit(raft::GroupId group, const HistoryCommand& command, Micros 
   Command table_command = history_command(command);
   const Intent what{.kind = Intent::Kind::kTable,
                     .command = &table_command,
-                    .partition = partition_of_group(group)};
+                    .partition = routes_.map().partition_of_group(group)};
   if (auto refused = gate_.admit(what, Caller())) return done(std::move(*refused));
   writes_.submit(group, std::move(table_command), deadline,
                  [done = std::move(done)](Result<Answer> answer) {
@@ -181,7 +181,7 @@ void Surveys::submit_to_all(const HistoryCommand& command, Micros deadline,
   const std::uint32_t partitions = routes_.partitions();
   auto outcomes = std::make_shared<std::vector<Result<Answer>>>();
   for (std::uint32_t p = 0; p < partitions; ++p) {
-    submit(group_of_partition(p), command, deadline,
+    submit(routes_.map().group_of_partition(p), command, deadline,
            [outcomes, partitions, done](Result<Answer> answer) {
              outcomes->push_back(std::move(answer));
              if (outcomes->size() == partitions) done(std::move(*outcomes));
@@ -206,7 +206,7 @@ void Surveys::ask_all(const Asked& asked, Micros deadline,
     if (job->parts.size() == partitions) std::exchange(job->done, nullptr)(std::move(job->parts));
   };
   for (std::uint32_t p = 0; p < partitions && job->done; ++p) {
-    const raft::GroupId group = group_of_partition(p);
+    const raft::GroupId group = routes_.map().group_of_partition(p);
     const Replica* const here = replicas_.find(group);
     if (here != nullptr && here->may_show() && !leaders_.left_behind(group)) {
       read_here(group, asked, deadline, collect);

@@ -31,7 +31,7 @@ std::uint64_t ticks_per_beat(const Options& options) {
 TickSchedule::TickSchedule(NodeParts& parts, Shutdown& shutdown)
     : parts_(parts),
       shutdown_(shutdown),
-      health_log_(std::bind_front(&NodeRuntime::write, &parts.runtime)) {
+      health_log_(parts.routes.map(), std::bind_front(&NodeRuntime::write, &parts.runtime)) {
   parts_.ticker.attach(*this);
 }
 

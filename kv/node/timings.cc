@@ -5,7 +5,6 @@
 #include <string>
 
 #include "kv/command/request_codec.h"
-#include "kv/replica/routes.h"
 
 namespace cairn::kv {
 namespace {
@@ -87,10 +86,11 @@ std::vector<SlowRequest> Timings::slow() const {
   requests.reserve(slow_.size());
   for (const Slow& one : slow_) {
     const raft::GroupId group = one.what.group != 0 ? one.what.group : one.laps.group;
+    const std::uint32_t partition = map_.partition_of_group(group);
     const std::chrono::milliseconds ended(static_cast<std::int64_t>(one.ended_ms));
     requests.push_back({.ended = std::chrono::system_clock::time_point(ended),
                         .kind = one.what.kind,
-                        .partition = group != 0 ? partition_of_group(group) : 0,
+                        .partition = partition != kNoPartition ? partition : 0,
                         .outcome = one.failure ? name(*one.failure) : "ok",
                         .timing = timing_of(one.laps, one.took, one.what.waits)});
   }

@@ -17,6 +17,7 @@
 #include "cairn/kv/item.h"
 #include "cairn/kv/request.h"
 #include "cairn/kv/timing.h"
+#include "kv/cluster/placement/partition_map.h"
 #include "kv/command/command.h"
 #include "kv/node/node_runtime.h"
 #include "kv/replica/trail.h"
@@ -39,8 +40,8 @@ class Timings {
  public:
   static constexpr std::size_t kSlowKept = 256;
 
-  explicit Timings(NodeRuntime& runtime)
-      : runtime_(runtime), slow_after_(runtime.options().slow_request) {}
+  Timings(NodeRuntime& runtime, const PartitionMap& map)
+      : runtime_(runtime), map_(map), slow_after_(runtime.options().slow_request) {}
 
   /// Times a request from now until `done` is called.
   template <class T>
@@ -97,6 +98,7 @@ class Timings {
   }
 
   NodeRuntime& runtime_;
+  const PartitionMap& map_;
   const Micros slow_after_;
   std::deque<Slow> slow_;
   std::uint64_t slow_total_ = 0;

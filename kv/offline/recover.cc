@@ -9,10 +9,10 @@
 
 #include "kv/cluster/identity/founding_record.h"
 #include "kv/cluster/identity/identity.h"
+#include "kv/cluster/placement/partition_map.h"
 #include "kv/engine/engine.h"
 #include "kv/offline/lost_identity.h"
 #include "kv/offline/survivor.h"
-#include "kv/replica/routes.h"
 #include "raft/core.h"
 
 namespace cairn::kv {
@@ -247,9 +247,9 @@ class Recoverer {
     }
     for (raft::GroupId group = 0; group < next_.groups.size(); ++group)
       if (parts_.count(group) == 0)
-        return Error(
-            Errc::kConfiguration,
-            group_name(group) + " has no replica in these directories: name another survivor too");
+        return Error(Errc::kConfiguration,
+                     next_.partition_map().group_name(group) +
+                         " has no replica in these directories: name another survivor too");
     std::set<NodeNumber> alive;
     for (const auto& s : survivors_) {
       const ClusterNode* known = next_.node(s->identity->node());
@@ -333,7 +333,7 @@ class Recoverer {
     std::vector<std::uint64_t> predecessors = tails_.at(kMetadataGroup).predecessors;
     predecessors.push_back(former_);
     Command command;
-    command.epoch = Routes().epoch();
+    command.epoch = next_.partition_map().epoch();
     const auto put = [&command](std::string_view key, std::string value) {
       command.operations.push_back({Operation::Kind::kPut, std::string(key), std::move(value)});
     };
@@ -350,10 +350,12 @@ class Recoverer {
     out.epoch = next_.epoch;
     out.dead = dead_;
     for (const auto& s : survivors_) out.survivors.push_back(s->identity->node());
+    const PartitionMap map = next_.partition_map();
     for (const auto& [group, parts] : parts_) {
       const Part& best = parts.front();
       RecoveredPart part;
       part.group = group;
+      part.partition = map.partition_of_group(group);
       part.survivor = best.survivor->identity->node();
       part.last = best.log.last_index;
       part.last_term = best.log.last_term;

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "kv/cluster/placement/cluster_record.h"
+#include "kv/cluster/placement/partition_map.h"
 #include "wal/file_system.h"
 
 namespace cairn::kv {
@@ -26,6 +27,7 @@ struct RecoveredPart {
   /// A majority had found that its state is not what this log makes of it. No sound one has as
   /// much: it is taken as it is.
   bool odd = false;
+  std::uint32_t partition = kNoPartition;  // the metadata group has none
 };
 
 struct Recovery {

@@ -91,7 +91,8 @@ class Installer final : public BackupVisitor {
   }
 
   bool partition_begin(std::uint32_t partition, const StreamHead& old) override {
-    const auto& members = wanted_.groups.at(partition + 1).voters;
+    const raft::GroupId group = map_.group_of_partition(partition);
+    const auto& members = wanted_.groups.at(group).voters;
     here_ = std::find(members.begin(), members.end(), self_) != members.end();
     if (!here_) return true;
     auto record = decode_replicated(old.replicated);
@@ -100,17 +101,17 @@ class Installer final : public BackupVisitor {
     record->config.voters.assign(members.begin(), members.end());
     std::sort(record->config.voters.begin(), record->config.voters.end());
     record->config_index = record->applied;
-    record->epoch = static_cast<std::uint32_t>(wanted_.epoch);
+    record->epoch = map_.epoch();
     // A group that never applied anything begins as any new one does.
     fresh_ = record->applied == 0;
     // However long a partition had been idle, the backup has all of it up to its own beginning.
     const Revision known = std::max(record->last_revision, begun_);
-    if (auto noted = engine_.open_gap(partition + 1, known, fresh_ ? 0 : revision_); !noted)
+    if (auto noted = engine_.open_gap(group, known, fresh_ ? 0 : revision_); !noted)
       return failed(noted.error());
     if (fresh_) return true;
     record->last_revision = record->ceiling = revision_;
     if (ending_ != nullptr) ending_->uncount_waiters(partition, record->counts);
-    const StreamHead head{cluster_, partition + 1, encode_replicated(*record), record->level};
+    const StreamHead head{cluster_, group, encode_replicated(*record), record->level};
     writer_ = ChunkWriter();
     writer_.begin(head);
     digest_.emplace(head.replicated);
@@ -168,6 +169,7 @@ class Installer final : public BackupVisitor {
   Engine& engine_;
   const std::uint64_t cluster_;
   const ClusterRecord wanted_;
+  const PartitionMap map_ = wanted_.partition_map();
   const std::uint64_t self_;
   const Revision revision_;
   const LockCensus* const ending_;

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "kv/replica/errors.h"
-#include "kv/replica/routes.h"
 
 namespace cairn::kv {
 namespace {
@@ -86,9 +85,9 @@ void States::hear(NodeNumber leader, std::string_view body) {
   for (const StateAnswer& a : *answers) {
     Replica* const here = replicas_.find(a.group);
     if (here == nullptr || node_of(here->core().leader()) != leader) continue;
-    const std::string what = "its state of " + group_name(a.group) + " differs from that of node " +
-                             std::to_string(leader) + ", its leader, at index " +
-                             std::to_string(a.index);
+    const std::string what = "its state of " + map_.group_name(a.group) +
+                             " differs from that of node " + std::to_string(leader) +
+                             ", its leader, at index " + std::to_string(a.index);
     switch (a.verdict) {
       case StateVerdict::kUnknown:
         break;
@@ -124,13 +123,14 @@ std::string States::judge(NodeNumber from, const std::vector<StateWord>& words) 
         word, from, data_.shared_engine()->state_mark_at(word.group, word.index), self_, voters);
     const bool differs = verdict == StateVerdict::kDiffers || verdict == StateVerdict::kDiverged;
     if (differs && !differed)
-      runtime_.log(LogLine::Level::kError,
-                   "the state of " + group_name(word.group) + " at node " + std::to_string(from) +
-                       " differs from the own at index " + std::to_string(word.index));
+      runtime_.log(LogLine::Level::kError, "the state of " + map_.group_name(word.group) +
+                                               " at node " + std::to_string(from) +
+                                               " differs from the own at index " +
+                                               std::to_string(word.index));
     answers.push_back({word.group, word.index, verdict});
     if (const auto diverged = watch_.leader_diverged_at(word.group))
       quarantine(*r, *diverged,
-                 "its state of " + group_name(word.group) +
+                 "its state of " + map_.group_name(word.group) +
                      ", which it leads, differs from a majority's at index " +
                      std::to_string(*diverged));
   }
@@ -184,7 +184,7 @@ std::vector<std::string> States::faults() const {
   for (const auto& [group, differs] : differs_) faults.push_back(differs.what);
   for (const auto& [group, r] : replicas_.all())
     if (r->diverged())
-      faults.push_back(group_name(group) +
+      faults.push_back(map_.group_name(group) +
                        " is quarantined: its state here is not the others' (index " +
                        std::to_string(r->diverged_at()) + "); see kvctl diff, kvctl heal");
   return faults;
@@ -198,7 +198,7 @@ void States::counted(raft::GroupId group, const StateView& moment, const StateBu
   const auto mended = healed_.extract(group);
   const bool is_old = !mended.empty() && moment.applied() <= mended.mapped();
   if (here == nullptr || here->diverged() || repair_.mends(group) || is_old) return;
-  const std::string what = "the data of " + group_name(group) +
+  const std::string what = "the data of " + map_.group_name(group) +
                            " are not what was applied here up to index " +
                            std::to_string(moment.applied());
   const raft::Configuration& config = here->core().config();
@@ -239,9 +239,10 @@ void States::compare(const StateComparison& wish, Callback<StateReport> done) {
 }
 
 void States::compare_here(const StateComparison& wish, Callback<StateReport> done) {
-  const raft::GroupId group = wish.metadata ? kMetadataGroup : group_of_partition(wish.partition);
+  const raft::GroupId group =
+      wish.metadata ? kMetadataGroup : map_.group_of_partition(wish.partition);
   const Replica* const here = replicas_.find(group);
-  const std::string name = group_name(group);
+  const std::string name = map_.group_name(group);
   if (here == nullptr || !here->has_state())
     return done(Error(Errc::kUnknownNode, "this node has no replica of " + name));
   if (here->leads())
@@ -265,7 +266,7 @@ void States::healed(raft::GroupId group, raft::Index index) {
   Replica* const here = replicas_.find(group);
   if (here == nullptr) return;
   here->set_diverged(0);
-  runtime_.log(LogLine::Level::kInfo, "its state of " + group_name(group) + " is sound again");
+  runtime_.log(LogLine::Level::kInfo, "its state of " + map_.group_name(group) + " is sound again");
 }
 
 }  // namespace cairn::kv

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "kv/cluster/placement/member.h"
+#include "kv/cluster/placement/partition_map.h"
 #include "kv/repair/state_repair.h"
 #include "kv/repair/state_views.h"
 #include "kv/repair/state_watch.h"
@@ -30,9 +31,10 @@ class States {
   /// this node, not even after a restart.
   using Quarantined = std::function<void(raft::GroupId, raft::Index)>;
 
-  States(Runtime& runtime, PeerCalls& peers, const LocalReplicas& replicas, LocalData& data,
-         NodeNumber self, Quarantined quarantined)
+  States(Runtime& runtime, const PartitionMap& map, PeerCalls& peers, const LocalReplicas& replicas,
+         LocalData& data, NodeNumber self, Quarantined quarantined)
       : runtime_(runtime),
+        map_(map),
         peers_(peers),
         replicas_(replicas),
         data_(data),
@@ -88,6 +90,7 @@ class States {
   };
 
   Runtime& runtime_;
+  const PartitionMap& map_;
   PeerCalls& peers_;
   const LocalReplicas& replicas_;
   LocalData& data_;

@@ -5,13 +5,8 @@
 
 namespace cairn::kv {
 
-std::string group_name(raft::GroupId group) {
-  return group == kMetadataGroup ? std::string("the metadata group")
-                                 : "partition " + std::to_string(partition_of_group(group));
-}
-
 void Routes::update(const ClusterRecord& record) {
-  hash_ = record.hash;
+  map_ = record.partition_map();
   nodes_.clear();
   for (const ClusterNode& node : record.nodes) nodes_.push_back(node.id);
   members_.assign(record.groups.size(), {});
@@ -19,14 +14,6 @@ void Routes::update(const ClusterRecord& record) {
     for (const raft::NodeId member : record.groups[group].voters)
       members_[group].push_back(node_of(member));
   leads_.resize(record.groups.size());
-}
-
-std::uint32_t Routes::partitions() const {
-  return members_.empty() ? 0 : static_cast<std::uint32_t>(members_.size() - 1);
-}
-
-raft::GroupId Routes::group_of(std::string_view key) const {
-  return group_of_partition(partition_of(key, partitions(), hash_));
 }
 
 bool Routes::known(raft::GroupId group) const {

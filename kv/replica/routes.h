@@ -4,24 +4,14 @@
 #pragma once
 
 #include <cstdint>
-#include <string>
 #include <string_view>
 #include <vector>
 
 #include "kv/cluster/placement/cluster_record.h"
+#include "kv/cluster/placement/partition_map.h"
 #include "raft/types.h"
 
 namespace cairn::kv {
-
-inline constexpr raft::GroupId kMetadataGroup = 0;
-[[nodiscard]] constexpr raft::GroupId group_of_partition(std::uint32_t partition) {
-  return partition + 1;
-}
-[[nodiscard]] constexpr std::uint32_t partition_of_group(raft::GroupId group) {
-  return group - 1;
-}
-/// For people.
-[[nodiscard]] std::string group_name(raft::GroupId group);
 
 class Routes {
  public:
@@ -29,10 +19,12 @@ class Routes {
   /// The record changed: who leads is still known.
   void update(const ClusterRecord& record);
 
-  [[nodiscard]] std::uint32_t partitions() const;
-  /// Of the map from keys to partitions, which commands carry: it never changed yet.
-  [[nodiscard]] std::uint32_t epoch() const { return 1; }
-  [[nodiscard]] raft::GroupId group_of(std::string_view key) const;
+  /// The reference stays valid, and always shows the current map. Copy it to keep one epoch.
+  [[nodiscard]] const PartitionMap& map() const { return map_; }
+  [[nodiscard]] std::uint32_t partitions() const { return map_.size(); }
+  /// The epoch of the partition map, which commands carry.
+  [[nodiscard]] std::uint32_t epoch() const { return map_.epoch(); }
+  [[nodiscard]] raft::GroupId group_of(std::string_view key) const { return map_.group_of(key); }
   /// Nodes that are wanted there, with a vote; the first one is preferred as leader. While the
   /// group is on its way, others may hold it still.
   [[nodiscard]] const std::vector<raft::NodeId>& members(raft::GroupId group) const;
@@ -53,7 +45,7 @@ class Routes {
     raft::NodeId node = raft::kNobody;
     raft::Term term = 0;
   };
-  HashParams hash_;
+  PartitionMap map_;
   std::vector<NodeNumber> nodes_;                 // sorted
   std::vector<std::vector<NodeNumber>> members_;  // by group
   std::vector<Lead> leads_;                       // by group

@@ -5,6 +5,7 @@
 #include <memory>
 #include <utility>
 
+#include "kv/cluster/placement/scope.h"
 #include "kv/command/range.h"
 #include "kv/replica/list_cursor.h"
 
@@ -93,6 +94,13 @@ Result<EngineView::Range> range_of(const ScanOptions& options) {
   else
     range.start = cursor->key + '\0';
   return range;
+}
+
+std::vector<raft::GroupId> groups_of_scan(const ScanOptions& options, const PartitionMap& map) {
+  if (prefix_in_one_partition(options.prefix, map.size())) return {map.group_of(options.prefix)};
+  if (range_in_one_partition(options.start, options.end, map.size()))
+    return {map.group_of(options.start)};
+  return map.groups();
 }
 
 boost::system::result<EngineView::Page> scan_fully(const EngineView& view, raft::GroupId group,

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "cairn/kv/item.h"
+#include "kv/cluster/placement/partition_map.h"
 #include "kv/engine/engine.h"
 #include "kv/replica/rpc.h"
 
@@ -26,6 +27,11 @@ struct ScanCursor {
 /// The half-open range that `options` and its cursor leave to do, as one partition reads it. The
 /// error is kBadRequest.
 [[nodiscard]] Result<EngineView::Range> range_of(const ScanOptions& options);
+
+/// Returns the groups that can hold keys of the scan. A scan within one {tag} has only one, so its
+/// revision is that partition's own.
+[[nodiscard]] std::vector<raft::GroupId> groups_of_scan(const ScanOptions& options,
+                                                        const PartitionMap& map);
 
 /// One page of a view; a count goes over the whole range, in steps that hold little memory, until
 /// nobody waits for it any more.

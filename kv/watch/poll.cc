@@ -63,7 +63,8 @@ Result<void> prepare_poll(const WatchOptions& watch, const Routes& routes, std::
     poll.from_oldest = watch.after == Revision{0};
     return {};
   }
-  const auto position = position_in_cursor(watch.cursor, cluster, partition_of_group(*group));
+  const auto position =
+      position_in_cursor(watch.cursor, cluster, routes.map().partition_of_group(*group));
   if (!position) return position.error();
   poll.position = *position;
   if (const auto told = told_in_cursor(watch.cursor)) {
@@ -73,7 +74,7 @@ Result<void> prepare_poll(const WatchOptions& watch, const Routes& routes, std::
   return {};
 }
 
-WatchOptions options_of(const Poll& poll, std::uint64_t cluster) {
+WatchOptions options_of(const Poll& poll, const Routes& routes, std::uint64_t cluster) {
   const EventFilter& filter = poll.filter;
   WatchOptions watch{.start = filter.range.start,
                      .end = filter.range.end,
@@ -84,7 +85,7 @@ WatchOptions options_of(const Poll& poll, std::uint64_t cluster) {
                      .bytes_max = filter.bytes_max};
   // As `after`, a position of 0 would mean the oldest events that happen to be kept.
   if (poll.position == Revision{0} && !poll.from_oldest)
-    watch.cursor = encode_watch_cursor({cluster, partition_of_group(filter.group), 0});
+    watch.cursor = encode_watch_cursor({cluster, routes.map().partition_of_group(filter.group), 0});
   return watch;
 }
 

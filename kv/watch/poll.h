@@ -67,6 +67,7 @@ struct Poll : std::enable_shared_from_this<Poll> {
                                         Poll& poll);
 
 /// Returns the options that make another node go on where the poll stands.
-[[nodiscard]] WatchOptions options_of(const Poll& poll, std::uint64_t cluster);
+[[nodiscard]] WatchOptions options_of(const Poll& poll, const Routes& routes,
+                                      std::uint64_t cluster);
 
 }  // namespace cairn::kv

@@ -216,7 +216,7 @@ void Watches::ask_peers(const PollPtr& poll, std::optional<Error> compacted) {
       std::clamp(poll->wait_until - needs_.runtime.now(), Micros{0}, kRelayedWaitMax);
   const Micros patience = poll->timeout / 2;
   const EventsRequest request{
-      .watch = options_of(*poll, needs_.membership.record().cluster_id),
+      .watch = options_of(*poll, needs_.routes, needs_.membership.record().cluster_id),
       .wait = std::chrono::ceil<std::chrono::milliseconds>(waits ? wait : Micros{0}),
       .timeout = patience};
   // A further node is asked only while its answer can still come before the poll's deadline.
@@ -279,7 +279,8 @@ std::string Watches::cursor_at(const Poll& poll, Revision position,
                                std::optional<EventName> told) const {
   if (!told && position + 1 == poll.begun_inside) told = poll.told;
   return encode_watch_cursor({needs_.membership.record().cluster_id,
-                              partition_of_group(poll.filter.group), position, told});
+                              needs_.routes.map().partition_of_group(poll.filter.group), position,
+                              told});
 }
 
 /// Gives cursors to the events of one revision. Returns how many of them were told before.

@@ -3,6 +3,7 @@ cairn_library(kv_placement
   cluster_change.cc
   cluster_record.cc
   hash.cc
+  partition_map.cc
   ring.cc
   walk.cc
 )

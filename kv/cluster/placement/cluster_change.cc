@@ -295,13 +295,14 @@ MemberPlan plan_of(const ClusterRecord& before, const ClusterRecord& after,
     return known == nullptr || known->member() != member || known->learner ||
            known->state == State::kJoining || facts.alive(node_of(member));
   };
+  const PartitionMap map = after.partition_map();
   MemberPlan plan;
   bool first = true;
   for (raft::GroupId group = 0; group < after.groups.size(); ++group) {
     GroupPlan one =
         group_plan(voters_now(before, group, facts), after.groups[group], alive_now, alive_then);
-    one.metadata = group == 0;
-    one.partition = group == 0 ? 0 : group - 1;
+    one.metadata = group == kMetadataGroup;
+    one.partition = one.metadata ? 0 : map.partition_of_group(group);
     const std::uint64_t fresh = members_new(before.groups[group], after.groups[group]);
     if (fresh > 0) one.bytes_to_ship = fresh * facts.bytes(group);
     plan.bytes_to_ship += one.bytes_to_ship;

@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "kv/cluster/placement/hash.h"
 #include "kv/cluster/placement/member.h"
+#include "kv/cluster/placement/partition_map.h"
 
 namespace cairn::kv {
 
@@ -25,9 +25,9 @@ struct ClusterMap {
   };
   std::uint64_t cluster_id = 0;  // 0: the node belongs to none yet
   std::uint64_t epoch = 0;       // of the cluster record
-  HashParams hash;
-  std::vector<Door> doors;  // of the nodes that have one, rising by node
-  std::vector<Partition> partitions;
+  PartitionMap partition_map;
+  std::vector<Door> doors;            // of the nodes that have one, rising by node
+  std::vector<Partition> partitions;  // one for each of the partition map
   friend bool operator==(const ClusterMap&, const ClusterMap&) = default;
 };
 

@@ -184,12 +184,13 @@ void place_groups(ClusterRecord& record) {
   }
   RingParams params;
   params.hash = record.hash;
-  const std::uint32_t partitions = record.partitions();
+  const PartitionMap map = record.partition_map();
+  const std::uint32_t partitions = map.size();
   const ReplicaTable table = place(voters, partitions, record.replicas, params);
   const ReplicaTable wide = place(all, partitions, record.replicas, params);
   record.groups[0] = wanted_group(record, first_nodes(voters), first_nodes(all));
   for (std::uint32_t p = 0; p < partitions; ++p)
-    record.groups[p + 1] = wanted_group(record, table[p], wide[p]);
+    record.groups[map.group_of_partition(p)] = wanted_group(record, table[p], wide[p]);
 }
 
 }  // namespace cairn::kv

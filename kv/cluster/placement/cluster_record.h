@@ -9,8 +9,8 @@
 #include <string_view>
 #include <vector>
 
-#include "kv/cluster/placement/hash.h"
 #include "kv/cluster/placement/member.h"
+#include "kv/cluster/placement/partition_map.h"
 #include "kv/command/command.h"
 
 namespace cairn::kv {
@@ -52,10 +52,14 @@ struct ClusterRecord {
   HashParams hash;
   std::uint32_t replicas = 0;
   std::vector<ClusterNode> nodes;   // sorted by id
-  std::vector<WantedGroup> groups;  // by group: 0 is the metadata group, p + 1 partition p
+  std::vector<WantedGroup> groups;  // by group; 0 is the metadata group
 
   [[nodiscard]] std::uint32_t partitions() const {
     return groups.empty() ? 0 : static_cast<std::uint32_t>(groups.size() - 1);
+  }
+  /// Builds the map anew. The record stores only the number of partitions, so it is a founding map.
+  [[nodiscard]] PartitionMap partition_map() const {
+    return PartitionMap::founding(partitions(), hash);
   }
   /// Null: no such node.
   [[nodiscard]] const ClusterNode* node(NodeNumber id) const;

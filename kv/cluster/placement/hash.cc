@@ -29,11 +29,6 @@ std::uint32_t partition_at(std::uint64_t position, std::uint32_t partitions) {
   return static_cast<std::uint32_t>((Wide{position} * partitions) >> 64);
 }
 
-std::uint32_t partition_of(std::string_view key, std::uint32_t partitions,
-                           const HashParams& params) {
-  return partitions == 1 ? 0 : partition_at(hash_bytes(hashed_part(key), params), partitions);
-}
-
 std::uint64_t partition_start(std::uint32_t partition, std::uint32_t partitions) {
   // The least h with h × partitions >= partition × 2^64.
   return static_cast<std::uint64_t>(((Wide{partition} << 64) + partitions - 1) / partitions);

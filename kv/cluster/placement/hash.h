@@ -26,10 +26,8 @@ struct HashParams {
 /// "a{b" and "}a{" are taken whole.
 [[nodiscard]] std::string_view hashed_part(std::string_view key);
 
-/// The high 64 bits of (hash × partitions): partition p is the interval of the circle from
-/// partition_start(p) up to the next one's start. `partitions` is at least 1.
-[[nodiscard]] std::uint32_t partition_of(std::string_view key, std::uint32_t partitions,
-                                         const HashParams& params);
+/// These two cut the circle into equal intervals, as a founding PartitionMap does. Interval p runs
+/// from partition_start(p) up to the start of the next. `partitions` is at least 1.
 [[nodiscard]] std::uint32_t partition_at(std::uint64_t position, std::uint32_t partitions);
 [[nodiscard]] std::uint64_t partition_start(std::uint32_t partition, std::uint32_t partitions);
 

@@ -102,7 +102,8 @@ FakeNode::Action answer_get(const door::Request& request, std::optional<Error> r
 
 std::string key_of_partition(std::uint32_t partition, const ClusterMap& map) {
   std::string key = "k";
-  while (partition_of(key, 2, map.hash) != partition) key += 'k';
+  const PartitionMap halves = PartitionMap::founding(2, map.partition_map.hash());
+  while (halves.partition_of(key) != partition) key += 'k';
   return key;
 }
 

@@ -84,7 +84,7 @@ Reply explained_read() {
 ClusterMap some_map() {
   ClusterMap map;
   map.epoch = 3;
-  map.hash.seed = 77;
+  map.partition_map = PartitionMap::founding(2, {.seed = 77});
   map.doors = {{1, "127.0.0.1:7001"}, {3, "[::1]:7003"}};
   map.partitions = {{1, 5, {1, 2, 3}}, {0, 0, {}}};
   return map;

@@ -12,7 +12,6 @@
 #include "cairn/kv/sim/cluster.h"
 #include "kv/offline/restore.h"
 #include "kv/offline/verify.h"
-#include "kv/replica/routes.h"
 #include "tests/kv/offline/disk_tools.h"
 
 namespace cairn::kv::sim {
@@ -124,7 +123,7 @@ TEST(Quota, WhileAPartitionIsDown_TheOthersUseTheirShares_AndAChangeFinishesLate
   QuotaStory story(3, 3, 6, 1);
   ASSERT_TRUE(story.begin() && story.set("q/", 600));
   const auto node_of_key = [&](const std::string& key) {
-    return story.world.leader(group_of_partition(story.world.node(1).ring(key).partition));
+    return story.world.leader(story.world.node(1).cluster_map().partition_map.group_of(key));
   };
   const NodeId here = node_of_key("q/");
   NodeId down = here;

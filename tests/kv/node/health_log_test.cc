@@ -4,8 +4,6 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "kv/replica/routes.h"
-
 namespace cairn::kv {
 namespace {
 
@@ -32,7 +30,8 @@ class HealthLogTest : public ::testing::Test {
   HealthFacts facts_;
   std::vector<LogLine> lines_;
   std::chrono::microseconds now_{0};
-  HealthLog log_{[this](LogLine line) { lines_.push_back(std::move(line)); }};
+  const PartitionMap map_ = PartitionMap::founding(1000, {});
+  HealthLog log_{map_, [this](LogLine line) { lines_.push_back(std::move(line)); }};
 };
 
 TEST_F(HealthLogTest, PeerDies_AndComesBack_OneLineEach_WithItsAddress) {
@@ -64,7 +63,7 @@ TEST_F(HealthLogTest, MajorityLost_SaysWhomToStart_AndWhenItIsBack) {
   during(seconds{5});
   lose(0);
   lose(1);
-  facts_.leaderless = {kMetadataGroup, group_of_partition(0), group_of_partition(1)};
+  facts_.leaderless = {kMetadataGroup, map_.group_of_partition(0), map_.group_of_partition(1)};
   auto lines = during(seconds{30});
   ASSERT_EQ(lines.size(), 3u) << "two peers and the majority";
   EXPECT_EQ(lines[2].event, "quorum_lost");
@@ -80,7 +79,7 @@ TEST_F(HealthLogTest, MajorityLost_SaysWhomToStart_AndWhenItIsBack) {
 
 TEST_F(HealthLogTest, AnElection_IsNoLostMajority) {
   during(seconds{5});
-  facts_.leaderless = {group_of_partition(0)};
+  facts_.leaderless = {map_.group_of_partition(0)};
   EXPECT_TRUE(during(seconds{1}).empty());
   facts_.leaderless.clear();
   EXPECT_TRUE(during(seconds{5}).empty());
@@ -109,11 +108,17 @@ TEST_F(HealthLogTest, ClockIsOff_IsSaidOnce_AndWhenItAgreesAgain) {
 }
 
 TEST(GroupListTest, LongLists_AreCutShort) {
+  const PartitionMap map = PartitionMap::founding(60, {});
   std::vector<raft::GroupId> groups;
   for (raft::GroupId group = 1; group < 60; group += 2) groups.push_back(group);
-  EXPECT_EQ(group_list(groups), "partitions 0, 2, 4, 6, 8, 10, 12, 14 and 22 more");
-  EXPECT_EQ(group_list({kMetadataGroup}), "the metadata group");
-  EXPECT_EQ(group_list({group_of_partition(3)}), "partition 3");
+  EXPECT_EQ(group_list(groups, map), "partitions 0, 2, 4, 6, 8, 10, 12, 14 and 22 more");
+  EXPECT_EQ(group_list({kMetadataGroup}, map), "the metadata group");
+  EXPECT_EQ(group_list({map.group_of_partition(3)}, map), "partition 3");
+}
+
+TEST(GroupListTest, GroupsInAnotherOrder_AreNamedByTheirPartitions) {
+  const auto map = PartitionMap::make(2, {}, {{9, {{0, 5}}}, {4, {{6, ~std::uint64_t{0}}}}});
+  EXPECT_EQ(group_list({4, 9}, map.value()), "partitions 0-1");
 }
 
 }  // namespace

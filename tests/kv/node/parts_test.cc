@@ -64,7 +64,7 @@ TEST_F(Unfounded, JoiningWaitsForEveryFounder) {
 
 class Parts : public Unfounded {
  protected:
-  static constexpr raft::GroupId kData = group_of_partition(0);
+  static constexpr raft::GroupId kData = 1;  // the group of the only partition
 
   void SetUp() override {
     for (int i = 0; i < 3; ++i) add_node();

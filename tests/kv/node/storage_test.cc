@@ -62,8 +62,10 @@ class NodeStorageTest : public test::Bench {
 
   std::string events;
   DiskGuard disk{machine.options.segment_bytes};
+  const PartitionMap map = PartitionMap::founding(1, {});
   NodeStorage storage{life,
                       runtime,
+                      map,
                       disk,
                       {[](const std::vector<ApplyResult>&) {}, [this] { events += "earlier "; },
                        [] {}, [this](const std::string&) { events += "damaged "; }}};
@@ -101,9 +103,9 @@ TEST_F(NodeStorageTest, OnlyASnapshotMayPutTheEngineAheadOfTheLog) {
   state.config.voters = {1};
   state.applied = 50;
   state.applied_term = 4;
-  EXPECT_EQ(restore_group(storage.wal(), state, nullptr).error().code, Errc::kCorrupt);
+  EXPECT_EQ(restore_group(storage.wal(), state, nullptr, map).error().code, Errc::kCorrupt);
   state.installed_index = 50;
-  const auto restored = restore_group(storage.wal(), state, nullptr);
+  const auto restored = restore_group(storage.wal(), state, nullptr, map);
   ASSERT_TRUE(restored);
   EXPECT_EQ(restored->start_index, 50u);
   EXPECT_EQ(restored->hard_state.term, 4u);

@@ -6,6 +6,8 @@
 #include <stdexcept>
 #include <string>
 
+#include "kv/cluster/placement/partition_map.h"
+
 namespace cairn::kv {
 namespace {
 
@@ -20,21 +22,23 @@ TEST(Hash_Tag, Rule_IsThatOfTheContract) {
 }
 
 TEST(Hash_Partition, KeysWithOneTag_GoTogether) {
+  const PartitionMap map = PartitionMap::founding(64, {});
   for (int i = 0; i < 100; ++i) {
     const std::string tag = "{t" + std::to_string(i) + "}";
-    EXPECT_EQ(partition_of(tag + "a", 64, {}), partition_of("b" + tag, 64, {}));
-    EXPECT_EQ(partition_of(tag, 64, {}), partition_of("t" + std::to_string(i), 64, {}));
+    EXPECT_EQ(map.partition_of(tag + "a"), map.partition_of("b" + tag));
+    EXPECT_EQ(map.partition_of(tag), map.partition_of("t" + std::to_string(i)));
   }
 }
 
 // Data lies where this says: these values may never change.
 TEST(Hash_Partition, KnownKeys_StayWhereTheyAre) {
+  const PartitionMap map = PartitionMap::founding(1024, {});
   EXPECT_EQ(hash_bytes("", {}), 0x2d06800538d394c2u);  // XXH3-64 of nothing
   EXPECT_EQ(hash_bytes("a", {}), 0xe6c632b61e964e1fu);
   EXPECT_EQ(hash_bytes("a", {.id = kHashXxh3, .seed = 5}), 0x279ea5e9e34a4886u);
-  EXPECT_EQ(partition_of("a", 1024, {}), 923u);
-  EXPECT_EQ(partition_of("key-1", 1024, {}), 180u);
-  EXPECT_EQ(partition_of("{user1}.name", 1024, {}), 959u);
+  EXPECT_EQ(map.partition_of("a"), 923u);
+  EXPECT_EQ(map.partition_of("key-1"), 180u);
+  EXPECT_EQ(map.partition_of("{user1}.name"), 959u);
 }
 
 TEST(Hash_Partition, Intervals_TileTheCircle) {
