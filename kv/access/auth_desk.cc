@@ -1,5 +1,6 @@
 #include "kv/access/auth_desk.h"
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <string>
@@ -8,6 +9,7 @@
 #include "kv/command/request_codec.h"
 #include "kv/command/warrant.h"
 #include "kv/replica/errors.h"
+#include "kv/replica/fan_out.h"
 
 namespace cairn::kv {
 namespace {
@@ -150,21 +152,16 @@ void AuthDesk::finish(Result<AuthState> result) {
 
 void AuthDesk::spread(const PolicyChange& change, const PolicyPtr& policy, std::uint32_t first,
                       Callback<void> done) {
-  struct Round {
-    std::uint32_t missing = 1;
-    Result<void> outcome{};
+  const auto from_first = [first](const PartitionMap& map) {
+    std::vector<raft::GroupId> groups = map.groups();
+    groups.erase(groups.begin(), groups.begin() + std::min(first, map.size()));
+    return groups;
   };
-  const auto round = std::make_shared<Round>();
-  const auto raised = [round, done = std::move(done)](const Result<void>& one) {
-    if (round->outcome) round->outcome = one;
-    if (--round->missing == 0) done(round->outcome);
+  const auto step = [this, change, policy, deadline = changes_.front().deadline](
+                        std::size_t, raft::GroupId group, Callback<void> raised) {
+    raise(group, change, policy, deadline, std::move(raised));
   };
-  const Micros deadline = changes_.front().deadline;
-  for (std::uint32_t partition = first; partition < needs_.routes.partitions(); ++partition) {
-    ++round->missing;
-    raise(needs_.routes.map().group_of_partition(partition), change, policy, deadline, raised);
-  }
-  raised({});
+  visit_partitions(needs_.routes.map(), from_first, step, std::move(done), {.awaits_all = true});
 }
 
 void AuthDesk::raise(raft::GroupId group, const PolicyChange& change, const PolicyPtr& policy,

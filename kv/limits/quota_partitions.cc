@@ -1,5 +1,6 @@
 #include "kv/limits/quota_partitions.h"
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -9,33 +10,18 @@
 #include "kv/command/bytes.h"
 #include "kv/command/limits.h"
 #include "kv/replica/errors.h"
+#include "kv/replica/fan_out.h"
 
 namespace cairn::kv {
 namespace {
 
-/// Calls `begin` for each group, and `done` with all results or the first error once all are there.
-template <class T, class Begin>
-void for_each_group(const std::vector<raft::GroupId>& groups, Callback<std::vector<T>> done,
-                    const Begin& begin) {
-  struct Gathering {
-    std::vector<T> results;
-    std::size_t missing = 0;
-    std::optional<Error> error;
-    Callback<std::vector<T>> done;
-  };
-  if (groups.empty()) return done(std::vector<T>());
-  const auto all = std::make_shared<Gathering>(
-      Gathering{std::vector<T>(groups.size()), groups.size(), std::nullopt, std::move(done)});
-  for (std::size_t i = 0; i < groups.size(); ++i) {
-    begin(groups[i], [all, i](Result<T> result) {
-      if (result)
-        all->results[i] = std::move(*result);
-      else if (!all->error)
-        all->error = result.error();
-      if (--all->missing > 0) return;
-      all->error ? all->done(*all->error) : all->done(std::move(all->results));
-    });
-  }
+/// A quota's shares belong to one set of groups. So a change of the partition map fails the step,
+/// and the next round chooses the groups again.
+template <class T>
+void for_each_group(const PartitionMap& map, const std::vector<raft::GroupId>& groups,
+                    PartitionStep<T> step, Callback<std::vector<T>> done) {
+  gather_partitions<T>(map, [groups](const PartitionMap&) { return groups; }, std::move(step),
+                       std::move(done), {.awaits_all = true, .attempts_max = 1});
 }
 
 Result<QuotaRecords> stored_quotas(const Engine& engine, const QuotaAsk& ask) {
@@ -99,7 +85,7 @@ std::optional<QuotaRecords> decode_quota_records(std::string_view bytes) {
 
 std::vector<raft::GroupId> QuotaPartitions::groups_of(std::string_view prefix) const {
   if (prefix_in_one_partition(prefix, needs_.routes.partitions())) return {home_of(prefix)};
-  std::vector<raft::GroupId> groups = all_groups();
+  std::vector<raft::GroupId> groups = needs_.routes.map().groups();
   std::swap(groups.front(), groups[needs_.routes.map().partition_of(prefix)]);
   return groups;
 }
@@ -116,21 +102,26 @@ void QuotaPartitions::send(raft::GroupId group, const QuotaCommand& command, Mic
 void QuotaPartitions::send_each(const std::vector<raft::GroupId>& groups,
                                 const std::function<QuotaCommand(raft::GroupId)>& command_for,
                                 Micros deadline, Each<Answer> done) const {
-  for_each_group<Answer>(groups, std::move(done), [&](raft::GroupId group, Callback<Answer> one) {
-    send(group, command_for(group), deadline, std::move(one));
-  });
+  std::vector<QuotaCommand> commands(groups.size());
+  std::transform(groups.begin(), groups.end(), commands.begin(), command_for);
+  auto step = [this, commands = std::move(commands), deadline](std::size_t i, raft::GroupId group,
+                                                               Callback<Answer> one) {
+    send(group, commands[i], deadline, std::move(one));
+  };
+  for_each_group<Answer>(needs_.routes.map(), groups, std::move(step), std::move(done));
 }
 
 void QuotaPartitions::read_each(const std::vector<raft::GroupId>& groups, QuotaAsk ask,
                                 Micros deadline, Each<QuotaRecords> done) const {
-  const auto read = [&](raft::GroupId group, Callback<QuotaRecords> one) {
+  auto read = [this, ask = std::move(ask), deadline](std::size_t, raft::GroupId group,
+                                                     Callback<QuotaRecords> one) mutable {
     ask.group = group;
     const Replica* const here = needs_.replicas.find(group);
     if (here != nullptr && here->may_show() && !needs_.leaders.left_behind(group))
       return read_here(ask, deadline, std::move(one));
     ask_peer(group, ask, deadline, std::move(one));
   };
-  for_each_group<QuotaRecords>(groups, std::move(done), read);
+  for_each_group<QuotaRecords>(needs_.routes.map(), groups, std::move(read), std::move(done));
 }
 
 void QuotaPartitions::read_here(const QuotaAsk& ask, Micros deadline,

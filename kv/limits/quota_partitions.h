@@ -64,9 +64,6 @@ class QuotaPartitions {
   }
   /// Returns the groups that can hold keys with this prefix, the home first.
   [[nodiscard]] std::vector<raft::GroupId> groups_of(std::string_view prefix) const;
-  [[nodiscard]] std::vector<raft::GroupId> all_groups() const {
-    return needs_.routes.map().groups();
-  }
 
   /// A refusal by the table is an error here.
   void send(raft::GroupId group, const QuotaCommand& command, Micros deadline,

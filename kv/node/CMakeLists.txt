@@ -13,6 +13,7 @@ cairn_library(kv_node
   ../repair/state_watch.cc
   ../repair/states.cc
   ../replica/apply_stage.cc
+  ../replica/fan_out.cc
   ../replica/flights.cc
   ../replica/forwarder.cc
   ../replica/leader_calls.cc

@@ -1,6 +1,6 @@
 #include "kv/node/fenced_queries.h"
 
-#include <cstdint>
+#include <functional>
 #include <utility>
 #include <vector>
 
@@ -23,8 +23,9 @@ void FencedQueries::get(std::string&& key, ReadOptions options, Callback<ReadRes
   const auto read = [this, key, options](Callback<ReadResult> was_read) {
     queries_.get(std::string(key), options, std::move(was_read));
   };
-  prerequisites_.fenced<ReadResult>({routes_.group_of(key)}, fence,
-                                    ticker_.deadline_of(options.timeout), read, std::move(done));
+  const auto its_group = [key](const PartitionMap& map) { return std::vector{map.group_of(key)}; };
+  prerequisites_.fenced<ReadResult>(its_group, fence, ticker_.deadline_of(options.timeout), read,
+                                    std::move(done));
 }
 
 void FencedQueries::scan(ScanOptions&& options, Callback<ScanResult>&& done) {
@@ -32,7 +33,7 @@ void FencedQueries::scan(ScanOptions&& options, Callback<ScanResult>&& done) {
   const auto read = [this, options](Callback<ScanResult> was_read) {
     queries_.scan(ScanOptions(options), std::move(was_read));
   };
-  prerequisites_.fenced<ScanResult>(groups_of_scan(options, routes_.map()), fence,
+  prerequisites_.fenced<ScanResult>(std::bind_front(groups_of_scan, options), fence,
                                     ticker_.deadline_of(options.read.timeout), read,
                                     std::move(done));
 }

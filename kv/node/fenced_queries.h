@@ -8,22 +8,19 @@
 #include "kv/node/prerequisites.h"
 #include "kv/node/queries.h"
 #include "kv/node/ticker.h"
-#include "kv/replica/routes.h"
 
 namespace cairn::kv {
 
 class FencedQueries {
  public:
-  FencedQueries(Ticker& ticker, const Routes& routes, Prerequisites& prerequisites,
-                Queries& queries)
-      : ticker_(ticker), routes_(routes), prerequisites_(prerequisites), queries_(queries) {}
+  FencedQueries(Ticker& ticker, Prerequisites& prerequisites, Queries& queries)
+      : ticker_(ticker), prerequisites_(prerequisites), queries_(queries) {}
 
   void get(std::string&& key, ReadOptions options, Callback<ReadResult>&& done);
   void scan(ScanOptions&& options, Callback<ScanResult>&& done);
 
  private:
   Ticker& ticker_;
-  const Routes& routes_;
   Prerequisites& prerequisites_;
   Queries& queries_;
 };

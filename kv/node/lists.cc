@@ -15,14 +15,10 @@ namespace cairn::kv {
 
 struct Lists::Job {
   ScanOptions options;
-  std::vector<raft::GroupId> groups;  // consecutive
-  ListMoment moment;                  // with a holder for each group, or nobody
+  std::vector<raft::GroupId> groups;
+  ListMoment moment;  // with a holder for each group, or nobody
   Micros deadline{0};
   Callback<ScanResult> done;
-
-  [[nodiscard]] NodeNumber& holder_of(raft::GroupId group) {
-    return moment.holders[group - groups.front()];
-  }
 };
 
 void Lists::scan(ScanOptions&& options, Micros deadline, Callback<ScanResult>&& done) {
@@ -43,33 +39,39 @@ void Lists::scan(ScanOptions&& options, Micros deadline, Callback<ScanResult>&& 
   job->deadline = deadline;
   job->done = std::move(done);
   if (resumes) return resume_moment(job);
-  finish(*job);
   begin_moment(job);
 }
 
 void Lists::begin_moment(const JobPtr& job) {
-  // A member of an earlier release neither pins nor knows the cursor.
-  const bool pins = !job->options.count_only && levels_.agreed() >= kCoordinationLevel;
-  const Freshness fresh = freshness_of(job->options.read);
-  job->moment = {.list = pins ? std::max<std::uint64_t>(runtime_.random(), 1) : 0,
-                 .revision = fresh.min_revision,
-                 .past = fresh.revision != 0,
-                 .holders = std::vector<NodeNumber>(job->groups.size(), raft::kNobody)};
-  const PinWish pin{job->moment.list,
-                    job->groups.size() == 1 ? PinWish::Use::kKeepIfMore : PinWish::Use::kKeep};
-  const auto source = [&](raft::GroupId group, EngineView::Range range, Callback<PageReply> page) {
-    read_page_({group, std::move(range), fresh, pin}, job->deadline,
-               [this, job, group, page = std::move(page)](Result<PageReply> reply) {
+  const auto renew_moment = [this, job](const PartitionMap& map) {
+    finish(*job);
+    job->groups = groups_of_scan(job->options, map);
+    // A member of an earlier release neither pins nor knows the cursor.
+    const bool pins = !job->options.count_only && levels_.agreed() >= kCoordinationLevel;
+    const Freshness fresh = freshness_of(job->options.read);
+    job->moment = {.list = pins ? std::max<std::uint64_t>(runtime_.random(), 1) : 0,
+                   .revision = fresh.min_revision,
+                   .past = fresh.revision != 0,
+                   .holders = std::vector<NodeNumber>(job->groups.size(), raft::kNobody)};
+    return job->groups;
+  };
+  const auto source = [this, job](std::size_t index, raft::GroupId group, EngineView::Range range,
+                                  Callback<PageReply> page) {
+    const PinWish pin{job->moment.list,
+                      job->groups.size() == 1 ? PinWish::Use::kKeepIfMore : PinWish::Use::kKeep};
+    read_page_({group, std::move(range), freshness_of(job->options.read), pin}, job->deadline,
+               [this, job, index, page = std::move(page)](Result<PageReply> reply) {
                  if (reply && reply->pinned)
-                   job->holder_of(group) = reply->from != 0 ? reply->from : runtime_.self();
+                   job->moment.holders[index] = reply->from != 0 ? reply->from : runtime_.self();
                  page(std::move(reply));
                });
   };
-  scan_groups(job->groups, job->options, source, [this, job](Result<ScanResult> result) {
-    if (result) return answer(*job, std::move(*result));
-    finish(*job);
-    job->done(std::move(result));
-  });
+  scan_groups(routes_.map(), renew_moment, job->options, source,
+              [this, job](Result<ScanResult> result) {
+                if (result) return answer(*job, std::move(*result));
+                finish(*job);
+                job->done(std::move(result));
+              });
 }
 
 void Lists::resume_moment(const JobPtr& job) {
@@ -77,18 +79,19 @@ void Lists::resume_moment(const JobPtr& job) {
   const Micros patience = runtime_.now() + (job->deadline - runtime_.now()) / 2;
   const Freshness fresh{.revision = job->options.read.revision};
   // One failure begins a new moment at once, while the other partitions are still being asked.
-  const auto source = [&, moment = job->moment](raft::GroupId group, EngineView::Range range,
-                                                Callback<PageReply> page) {
-    const NodeNumber holder = elsewhere(moment.holders[group - job->groups.front()]);
+  const auto source = [=, this, moment = job->moment](std::size_t index, raft::GroupId group,
+                                                      EngineView::Range range,
+                                                      Callback<PageReply> page) {
+    const NodeNumber holder = elsewhere(moment.holders[index]);
     reads_.pinned_page(holder, {group, std::move(range), fresh, {moment.list}},
                        holder == raft::kNobody ? job->deadline : patience, std::move(page));
   };
-  scan_groups(job->groups, job->options, source, [this, job](Result<ScanResult> result) {
+  const auto pinned = [job](const PartitionMap&) { return job->groups; };
+  scan_groups(routes_.map(), pinned, job->options, source, [this, job](Result<ScanResult> result) {
     if (result) return answer(*job, std::move(*result));
     const Errc code = result.error().code;
     if (code == Errc::kOverloaded || code == Errc::kShuttingDown || runtime_.now() >= job->deadline)
       return job->done(std::move(result));
-    finish(*job);
     begin_moment(job);
   });
 }

@@ -154,7 +154,7 @@ struct NodeParts {
   LockWatch lock_watch{runtime, storage, relay, lease_calls};
   LockDesk locks{runtime, ticker, routes, relay, lease_calls, lock_watch};
   Prerequisites prerequisites{runtime, routes, writes, lease_calls, leases};
-  FencedQueries fenced_queries{ticker, routes, prerequisites, queries};
+  FencedQueries fenced_queries{ticker, prerequisites, queries};
 
   // Limits and quotas.
   Limiter limiter{runtime.options().limits, *runtime.seams().clock};

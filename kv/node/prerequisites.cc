@@ -130,27 +130,20 @@ void Prerequisites::tell(raft::GroupId group, const Fence& fence, std::uint64_t 
   calls_.send(group, command, deadline, std::move(done));
 }
 
-void Prerequisites::check_all(const std::vector<raft::GroupId>& groups, const Fence& fence,
-                              Micros deadline, bool introduces, Checked done) {
-  struct Round {
-    std::size_t missing = 0;
-    Checked done;
+void Prerequisites::check_all(const SelectGroups& groups, const Fence& fence, Micros deadline,
+                              bool introduces, Callback<void> done) {
+  const auto check = [=, this](std::size_t, raft::GroupId group, Callback<void> ended) {
+    const auto checked = [token = fence.token,
+                          ended = std::move(ended)](const Result<Revision>& newest) {
+      if (!newest) return ended(not_begun(newest.error()));
+      *newest == token ? ended({}) : ended(token_refused(*newest));
+    };
+    if (introduces) return introduce(group, fence, deadline, checked);
+    tell(group, fence, 0, deadline, [checked](const Result<LeaseReport>& report) {
+      checked(report ? Result<Revision>(report->lock.token) : report.error());
+    });
   };
-  const auto round = std::make_shared<Round>(Round{groups.size(), std::move(done)});
-  const auto checked = [round, token = fence.token](const Result<Revision>& newest) {
-    if (!round->done) return;
-    if (!newest) return std::exchange(round->done, {})(not_begun(newest.error()));
-    if (*newest != token) return std::exchange(round->done, {})(token_refused(*newest));
-    if (--round->missing == 0) std::exchange(round->done, {})(std::nullopt);
-  };
-  for (const raft::GroupId group : groups) {
-    if (introduces)
-      introduce(group, fence, deadline, checked);
-    else
-      tell(group, fence, 0, deadline, [checked](const Result<LeaseReport>& report) {
-        checked(report ? Result<Revision>(report->lock.token) : report.error());
-      });
-  }
+  visit_partitions(routes_.map(), groups, check, std::move(done));
 }
 
 bool Prerequisites::is_known(const Fact& fact) const {

@@ -9,17 +9,16 @@
 #include <functional>
 #include <map>
 #include <memory>
-#include <optional>
 #include <string>
 #include <tuple>
 #include <utility>
-#include <vector>
 
 #include "cairn/kv/item.h"
 #include "kv/command/command.h"
 #include "kv/node/lease_calls.h"
 #include "kv/node/lease_desk.h"
 #include "kv/node/writes.h"
+#include "kv/replica/fan_out.h"
 #include "kv/replica/roles.h"
 #include "kv/replica/routes.h"
 
@@ -27,8 +26,6 @@ namespace cairn::kv {
 
 class Prerequisites {
  public:
-  using Checked = std::function<void(std::optional<Error>)>;
-
   Prerequisites(Runtime& runtime, const Routes& routes, Writes& writes, LeaseCalls& calls,
                 LeaseDesk& leases)
       : runtime_(runtime), routes_(routes), writes_(writes), calls_(calls), leases_(leases) {}
@@ -43,15 +40,15 @@ class Prerequisites {
   /// Runs `read` once all `groups` have heard of the token, and passes its result on if none of
   /// them has heard of a newer one afterwards.
   template <class T>
-  void fenced(const std::vector<raft::GroupId>& groups, const Fence& fence, Micros deadline,
+  void fenced(const SelectGroups& groups, const Fence& fence, Micros deadline,
               std::function<void(Callback<T>)> read, Callback<T> done) {
-    check_all(groups, fence, deadline, true, [=, this](std::optional<Error> refused) {
-      if (refused) return done(std::move(*refused));
+    check_all(groups, fence, deadline, true, [=, this](const Result<void>& heard) {
+      if (!heard) return done(heard.error());
       read([=, this](Result<T> result) {
         if (!result) return done(std::move(result));
         const auto kept = std::make_shared<Result<T>>(std::move(result));
-        check_all(groups, fence, deadline, false, [kept, done](std::optional<Error> overtaken) {
-          done(overtaken ? Result<T>(std::move(*overtaken)) : std::move(*kept));
+        check_all(groups, fence, deadline, false, [kept, done](const Result<void>& newest) {
+          newest ? done(std::move(*kept)) : done(newest.error());
         });
       });
     });
@@ -68,8 +65,8 @@ class Prerequisites {
   void introduce(raft::GroupId group, const Fence& fence, Micros deadline, Callback<Revision> done);
   void tell(raft::GroupId group, const Fence& fence, std::uint64_t until_ms, Micros deadline,
             LeaseCalls::Done done);
-  void check_all(const std::vector<raft::GroupId>& groups, const Fence& fence, Micros deadline,
-                 bool introduces, Checked done);
+  void check_all(const SelectGroups& groups, const Fence& fence, Micros deadline, bool introduces,
+                 Callback<void> done);
 
   [[nodiscard]] bool is_known(const Fact& fact) const;
   void note(Fact fact);

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "kv/engine/engine.h"
+#include "kv/replica/fan_out.h"
 #include "kv/replica/freshness.h"
 #include "kv/replica/replica.h"
 #include "kv/replica/rpc.h"
@@ -121,12 +122,6 @@ void Queries::view(ReadOptions options, Callback<std::shared_ptr<const Partition
   // A lease would save a long-lived view little, so it asks a quorum.
   if (options.consistency == Consistency::kLease) options.consistency = Consistency::kLinearizable;
   const Freshness fresh = freshness_of(options);
-  struct Job {
-    std::size_t missing = 0;
-    bool ended = false;
-  };
-  auto job = std::make_shared<Job>();
-  job->missing = routes_.partitions();
   for (std::uint32_t p = 0; p < routes_.partitions(); ++p) {
     const Replica* here = replicas_.find(routes_.map().group_of_partition(p));
     if (here == nullptr || !here->has_state()) {
@@ -140,20 +135,17 @@ void Queries::view(ReadOptions options, Callback<std::shared_ptr<const Partition
     }
   }
   const Micros deadline = ticker_.deadline_of(options.timeout);
-  for (std::uint32_t p = 0; p < routes_.partitions(); ++p) {
-    reads_.await(routes_.map().group_of_partition(p), fresh, deadline,
-                 [this, job, done](std::optional<Error> error) {
-                   if (job->ended) return;
-                   if (error) {
-                     job->ended = true;
-                     done(std::move(*error));
-                   } else if (--job->missing == 0) {
-                     job->ended = true;
-                     done(std::shared_ptr<const PartitionsView>(
-                         std::make_shared<LocalView>(storage_.engine().view(), routes_.map())));
-                   }
-                 });
-  }
+  const auto catch_up = [=, this](std::size_t, raft::GroupId group, Callback<void> ended) {
+    reads_.await(group, fresh, deadline, [ended = std::move(ended)](std::optional<Error> error) {
+      error ? ended(std::move(*error)) : ended({});
+    });
+  };
+  auto freeze = [this, done = std::move(done)](const Result<void>& caught_up) {
+    if (!caught_up) return done(caught_up.error());
+    done(std::shared_ptr<const PartitionsView>(
+        std::make_shared<LocalView>(storage_.engine().view(), routes_.map())));
+  };
+  visit_partitions(routes_.map(), &PartitionMap::groups, catch_up, std::move(freeze));
 }
 
 }  // namespace cairn::kv

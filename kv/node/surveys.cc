@@ -13,6 +13,7 @@
 #include "kv/engine/lease_reader.h"
 #include "kv/node/lease_lists.h"
 #include "kv/replica/errors.h"
+#include "kv/replica/fan_out.h"
 
 namespace cairn::kv {
 namespace {
@@ -51,23 +52,6 @@ HistoryState merge_history(const std::vector<HistoryState>& parts) {
   return all;
 }
 
-/// Returns the first failure of a change, with what is known of the change as a whole.
-std::optional<Error> failure_of_change(const std::vector<Result<Answer>>& outcomes) {
-  std::optional<Error> failure;
-  bool took_effect = false, may_take_effect = false;
-  for (const Result<Answer>& outcome : outcomes) {
-    took_effect = took_effect || outcome.has_value();
-    if (outcome) continue;
-    may_take_effect = may_take_effect || outcome.error().committed == Committed::kUnknown;
-    if (!failure) failure = outcome.error();
-  }
-  if (failure && (took_effect || may_take_effect)) {
-    failure->committed = took_effect ? Committed::kPartial : Committed::kUnknown;
-    failure->detail += "; some partitions may have the new settings, so repeat the request";
-  }
-  return failure;
-}
-
 }  // namespace
 
 Usage merge_usage(const std::vector<Usage>& parts, std::uint32_t limit) {
@@ -103,7 +87,7 @@ void Surveys::history(const HistoryRequest& asked, Callback<HistoryState> done) 
   // A node that has just started would else say that history is off, against its options.
   const HistorySettings wanted{runtime_.options().history, runtime_.options().history_bytes_max};
   submit_to_all({HistoryCommand::Kind::kSuggest, wanted}, deadline,
-                [this, deadline, done = std::move(done)](const std::vector<Result<Answer>>&) {
+                [this, deadline, done = std::move(done)](const Result<void>&) {
                   history_state(deadline, done);
                 });
 }
@@ -128,8 +112,8 @@ void Surveys::change_history(const HistorySettings& settings, Micros deadline,
     done(std::move(error));
   };
   submit_to_all({HistoryCommand::Kind::kChange, settings}, deadline,
-                [this, deadline, done, report](const std::vector<Result<Answer>>& outcomes) {
-                  if (auto failure = failure_of_change(outcomes)) return done(std::move(*failure));
+                [this, deadline, done, report](const Result<void>& changed) {
+                  if (!changed) return done(changed.error());
                   history_state(deadline, report);
                 });
 }
@@ -176,47 +160,42 @@ void Surveys::submit(raft::GroupId group, const HistoryCommand& command, Micros 
                  });
 }
 
-void Surveys::submit_to_all(const HistoryCommand& command, Micros deadline,
-                            std::function<void(std::vector<Result<Answer>>)> done) {
-  const std::uint32_t partitions = routes_.partitions();
-  auto outcomes = std::make_shared<std::vector<Result<Answer>>>();
-  for (std::uint32_t p = 0; p < partitions; ++p) {
-    submit(routes_.map().group_of_partition(p), command, deadline,
-           [outcomes, partitions, done](Result<Answer> answer) {
-             outcomes->push_back(std::move(answer));
-             if (outcomes->size() == partitions) done(std::move(*outcomes));
+void Surveys::submit_to_all(const HistoryCommand& command, Micros deadline, Callback<void> done) {
+  const auto effect = std::make_shared<Committed>(Committed::kNo);
+  const auto step = [=, this](std::size_t, raft::GroupId group, Callback<void> ended) {
+    submit(group, command, deadline,
+           [effect, ended = std::move(ended)](const Result<Answer>& answer) {
+             if (answer) *effect = Committed::kPartial;
+             if (*effect == Committed::kNo && answer.error().committed == Committed::kUnknown)
+               *effect = Committed::kUnknown;
+             answer ? ended({}) : ended(answer.error());
            });
-  }
+  };
+  auto conclude = [effect, done = std::move(done)](const Result<void>& outcome) {
+    if (outcome || *effect == Committed::kNo) return done(outcome);
+    Error failure = outcome.error();
+    failure.committed = *effect;
+    failure.detail += "; some partitions may have the new settings, so repeat the request";
+    done(std::move(failure));
+  };
+  visit_partitions(routes_.map(), &PartitionMap::groups, step, std::move(conclude),
+                   {.awaits_all = true});
 }
 
 template <class Asked>
 void Surveys::ask_all(const Asked& asked, Micros deadline,
                       Callback<std::vector<typename Asked::Reply>> done) {
   using Part = typename Asked::Reply;
-  struct Job {
-    std::vector<Part> parts;
-    Callback<std::vector<Part>> done;  // empty once it has been called
-  };
-  const std::uint32_t partitions = routes_.partitions();
-  const auto job = std::make_shared<Job>(Job{{}, std::move(done)});
-  const auto collect = [job, partitions](Result<Part> part) {
-    if (!job->done) return;
-    if (!part) return std::exchange(job->done, nullptr)(part.error());
-    job->parts.push_back(std::move(*part));
-    if (job->parts.size() == partitions) std::exchange(job->done, nullptr)(std::move(job->parts));
-  };
-  for (std::uint32_t p = 0; p < partitions && job->done; ++p) {
-    const raft::GroupId group = routes_.map().group_of_partition(p);
+  const auto ask = [=, this](std::size_t, raft::GroupId group, Callback<Part> answered) {
     const Replica* const here = replicas_.find(group);
-    if (here != nullptr && here->may_show() && !leaders_.left_behind(group)) {
-      read_here(group, asked, deadline, collect);
-      continue;
-    }
-    relay_.ask(group, asked, deadline, [collect](Result<Reply> reply) {
-      if (!reply) return collect(reply.error());
-      collect(std::get<Part>(std::move(*reply)));
+    if (here != nullptr && here->may_show() && !leaders_.left_behind(group))
+      return read_here(group, asked, deadline, std::move(answered));
+    relay_.ask(group, asked, deadline, [answered = std::move(answered)](Result<Reply> reply) {
+      if (!reply) return answered(reply.error());
+      answered(std::get<Part>(std::move(*reply)));
     });
-  }
+  };
+  gather_partitions<Part>(routes_.map(), &PartitionMap::groups, ask, std::move(done));
 }
 
 void Surveys::read_here(raft::GroupId group, const HistoryRequest& /*asked*/, Micros deadline,

@@ -83,8 +83,8 @@ class Surveys {
   void change_history(const HistorySettings& settings, Micros deadline,
                       Callback<HistoryState> done);
   [[nodiscard]] bool awaits_suggestion() const;
-  void submit_to_all(const HistoryCommand& command, Micros deadline,
-                     std::function<void(std::vector<Result<Answer>>)> done);
+  /// A failure says what is known of the change as a whole.
+  void submit_to_all(const HistoryCommand& command, Micros deadline, Callback<void> done);
   template <class Asked>
   void ask_all(const Asked& asked, Micros deadline,
                Callback<std::vector<typename Asked::Reply>> done);

@@ -162,42 +162,28 @@ ScanResult merge_pages(const ScanOptions& options, const std::vector<PageReply>&
   return result;
 }
 
-void scan_groups(const std::vector<raft::GroupId>& groups, ScanOptions options,
-                 const PageSource& source, Callback<ScanResult> done) {
-  auto range = range_of(options);
-  if (!range) {
-    done(range.error());
-    return;
-  }
-  struct Job {
-    ScanOptions options;
-    std::vector<PageReply> pages;
-    std::size_t missing = 0;
-    bool ended = false;
-    Callback<ScanResult> done;
-  };
+void scan_groups(const PartitionMap& map, SelectGroups select, ScanOptions options,
+                 PageSource source, Callback<ScanResult> done) {
+  auto whole = range_of(options);
+  if (!whole) return done(whole.error());
+  const auto range = std::make_shared<EngineView::Range>(std::move(*whole));
   // What all partitions may answer together is bounded, however many there are.
-  const std::size_t share = 2 * kResultBytesMax / std::max<std::size_t>(groups.size(), 1);
-  range->bytes_max = std::clamp<std::size_t>(share, kPageBytesMin, range->bytes_max);
-  auto job = std::make_shared<Job>();
-  job->options = std::move(options);
-  job->missing = groups.size();
-  job->done = std::move(done);
-  for (const raft::GroupId group : groups) {
-    source(group, *range, [job](Result<PageReply> reply) {
-      if (job->ended) return;
-      if (!reply) {
-        job->ended = true;
-        job->done(reply.error());
-        return;
-      }
-      job->pages.push_back(std::move(*reply));
-      if (--job->missing == 0) {
-        job->ended = true;
-        job->done(merge_pages(job->options, job->pages));
-      }
-    });
-  }
+  auto select_and_share = [range, most = range->bytes_max,
+                           select = std::move(select)](const PartitionMap& current) {
+    std::vector<raft::GroupId> groups = select(current);
+    const std::size_t share = 2 * kResultBytesMax / std::max<std::size_t>(groups.size(), 1);
+    range->bytes_max = std::clamp<std::size_t>(share, kPageBytesMin, most);
+    return groups;
+  };
+  auto read = [range, source = std::move(source)](std::size_t index, raft::GroupId group,
+                                                  Callback<PageReply> page) {
+    source(index, group, *range, std::move(page));
+  };
+  auto merge = [options = std::move(options),
+                done = std::move(done)](const Result<std::vector<PageReply>>& pages) {
+    pages ? done(merge_pages(options, *pages)) : done(pages.error());
+  };
+  gather_partitions<PageReply>(map, std::move(select_and_share), std::move(read), std::move(merge));
 }
 
 }  // namespace cairn::kv

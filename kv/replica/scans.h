@@ -12,6 +12,7 @@
 #include "cairn/kv/item.h"
 #include "kv/cluster/placement/partition_map.h"
 #include "kv/engine/engine.h"
+#include "kv/replica/fan_out.h"
 #include "kv/replica/rpc.h"
 
 namespace cairn::kv {
@@ -43,9 +44,10 @@ struct ScanCursor {
 [[nodiscard]] ScanResult merge_pages(const ScanOptions& options,
                                      const std::vector<PageReply>& pages);
 
-/// Asks all groups for their page; one failure fails the whole.
-using PageSource = std::function<void(raft::GroupId, EngineView::Range, Callback<PageReply>)>;
-void scan_groups(const std::vector<raft::GroupId>& groups, ScanOptions options,
-                 const PageSource& source, Callback<ScanResult> done);
+/// Asks the selected groups for their pages with gather_partitions(), and merges them.
+using PageSource =
+    std::function<void(std::size_t index, raft::GroupId, EngineView::Range, Callback<PageReply>)>;
+void scan_groups(const PartitionMap& map, SelectGroups select, ScanOptions options,
+                 PageSource source, Callback<ScanResult> done);
 
 }  // namespace cairn::kv

@@ -4,6 +4,7 @@ cairn_test(kv_node_test
     ../repair/scrubber_test.cc
     ../repair/state_watch_test.cc
     ../replica/apply_stage_test.cc
+    ../replica/fan_out_test.cc
     ../replica/forwarder_test.cc
     ../replica/lifecycle_test.cc
     ../replica/proposal_batcher_test.cc

@@ -212,15 +212,14 @@ void scan_matches_brute_force(std::mt19937& random) {
     if (key >= whole->start && (whole->end.empty() || key < whole->end)) wanted.push_back(key);
   if (options.reverse) std::reverse(wanted.begin(), wanted.end());
 
-  std::vector<raft::GroupId> groups;
-  for (raft::GroupId g = 1; g <= partitions; ++g) groups.push_back(g);
+  const PartitionMap map = PartitionMap::founding(static_cast<std::uint32_t>(partitions), {});
   const std::size_t cut = 1 + random() % 600;
   std::vector<std::string> got;
   for (int step = 0; step < 400; ++step) {
     std::optional<ScanResult> result;
     scan_groups(
-        groups, options,
-        [&](raft::GroupId group, EngineView::Range range, Callback<PageReply> page) {
+        map, &PartitionMap::groups, options,
+        [&](std::size_t, raft::GroupId group, EngineView::Range range, Callback<PageReply> page) {
           range.bytes_max = cut;
           const FakeView view(parts[group - 1]);
           page(PageReply{*view.scan(group, range), group});
@@ -256,8 +255,9 @@ TEST(ScanGroups, OneFailure_FailsTheWhole_Once) {
   int answers = 0;
   Errc code{};
   scan_groups(
-      {1, 2, 3}, {},
-      [](raft::GroupId group, const EngineView::Range&, const Callback<PageReply>& page) {
+      PartitionMap::founding(3, {}), &PartitionMap::groups, {},
+      [](std::size_t, raft::GroupId group, const EngineView::Range&,
+         const Callback<PageReply>& page) {
         if (group == 1)
           page(PageReply{});
         else
@@ -272,12 +272,12 @@ TEST(ScanGroups, OneFailure_FailsTheWhole_Once) {
 }
 
 TEST(ScanGroups, ManyPartitions_ShareTheByteBound) {
-  std::vector<raft::GroupId> groups;
-  for (raft::GroupId g = 1; g <= 64; ++g) groups.push_back(g);
+  const PartitionMap map = PartitionMap::founding(64, {});
   std::size_t together = 0;
   scan_groups(
-      groups, {},
-      [&](raft::GroupId, const EngineView::Range& range, const Callback<PageReply>& page) {
+      map, &PartitionMap::groups, {},
+      [&](std::size_t, raft::GroupId, const EngineView::Range& range,
+          const Callback<PageReply>& page) {
         together += range.bytes_max;
         page(PageReply{});
       },
@@ -292,8 +292,9 @@ TEST(ScanGroups, LargeValues_AnAnswerIsBoundedByBytes) {
   std::size_t bytes = 0;
   bool more = false;
   scan_groups(
-      {1}, {},
-      [&](raft::GroupId group, EngineView::Range range, const Callback<PageReply>& page) {
+      PartitionMap::founding(1, {}), &PartitionMap::groups, {},
+      [&](std::size_t, raft::GroupId group, EngineView::Range range,
+          const Callback<PageReply>& page) {
         range.bytes_max = 1u << 30;
         page(PageReply{*view.scan(group, range), 1});
       },
