@@ -144,11 +144,11 @@ void Shutdown::end_all_calls(const Error& error) {
   parts_.reads.end_all(error);
   parts_.relay.end_all(error);
   parts_.watches.end_all(error);
+  parts_.surveys.end_all(error);
   parts_.states.end_comparison(error);
+  parts_.compaction.end_all(error);
   parts_.transfers.end_all(error);
   parts_.admin.end_all(error);
-  parts_.surveys.end_all(error);
-  parts_.compaction.end_all(error);
   parts_.requests.end_all();
   parts_.access.copy.end_all(error);
 }

@@ -143,8 +143,8 @@ void TickSchedule::upkeep() {
     parts_.records.propose_founding(*metadata);
   parts_.levels.tend(parts_.replicas.all());
   parts_.history.tend();
-  parts_.quota_keeper.tend();
   parts_.short_writes.tend();
+  parts_.quota_keeper.tend();
   parts_.keeper.campaign_first();
   reconcile();
   parts_.admission.watch_refusal();
