@@ -70,7 +70,7 @@ void QuotaKeeper::round_ended(const std::string& prefix, const Result<QuotaRecor
     run_round(prefix);
 }
 
-void QuotaKeeper::tend() {
+void QuotaKeeper::tick() {
   std::vector<Waiter> overdue;
   for (auto& [prefix, queue] : queues_) {
     for (std::vector<Waiter>* waiters : {&queue.served, &queue.next}) {

@@ -33,7 +33,7 @@ class QuotaKeeper {
 
   /// Ends the waits that are overdue, and takes up the changes that others have left unfinished.
   /// Runs a few times a second.
-  void tend();
+  void tick();
   void end_all(const Error& error);
   /// Counts the rounds that wrote to the logs.
   [[nodiscard]] std::uint64_t rounds() const { return rounds_; }

@@ -22,8 +22,8 @@ class ShortWrites {
 
   void hold(ShortWrite&& write);
   /// Gives the writes that are overdue back to their callers. Runs a few times a second.
-  void tend() { give_back_upto(runtime_.now()); }
-  void end_all() { give_back_upto(Micros::max()); }
+  void tick() { give_back_upto(runtime_.now()); }
+  void end_all(const Error& /*error*/) { give_back_upto(Micros::max()); }
   [[nodiscard]] std::size_t size() const { return size_; }
 
  private:

@@ -48,6 +48,7 @@ cairn_library(kv_node
   closing.cc
   cluster_report.cc
   compaction.cc
+  disk_parts.cc
   disk_watch.cc
   feature_levels.cc
   fenced_queries.cc
@@ -65,10 +66,12 @@ cairn_library(kv_node
   lease_desk.cc
   lease_expiry.cc
   lease_lists.cc
+  lease_parts.cc
   lists.cc
   lock_desk.cc
   lock_watch.cc
   log_commits.cc
+  member_parts.cc
   metrics_report.cc
   node.cc
   node_directory.cc
@@ -79,6 +82,7 @@ cairn_library(kv_node
   peer_dispatch.cc
   peer_door.cc
   peer_links.cc
+  peer_parts.cc
   peer_requests.cc
   prefix_delete.cc
   prerequisites.cc
@@ -88,9 +92,12 @@ cairn_library(kv_node
   recovery.cc
   refusals.cc
   replica_keeper.cc
+  replication_parts.cc
   request_relay.cc
   requests.cc
   router.cc
+  runtime_parts.cc
+  serve_parts.cc
   shutdown.cc
   startup.cc
   status_report.cc

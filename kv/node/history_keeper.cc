@@ -71,7 +71,7 @@ void HistoryKeeper::suggest_settings(Replica& leader) {
                  });
 }
 
-void HistoryKeeper::tend() {
+void HistoryKeeper::tick() {
   const Revision now = revision_at(runtime_.wall_ms());
   for (const auto& [group, replica] : replicas_) {
     if (!replica->serves()) continue;

@@ -24,7 +24,7 @@ class HistoryKeeper {
                 NodeStorage& storage, const ReplicaSet& replicas, FeatureLevels& levels);
 
   /// Runs a few times a second.
-  void tend();
+  void tick();
   /// Returns the highest revision that this node knows not to be of the future: the end of the
   /// present millisecond, or the newest that any group has applied here.
   [[nodiscard]] Revision present() const;

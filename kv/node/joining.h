@@ -30,14 +30,14 @@ class Joining {
   };
 
   Joining(Lifecycle& life, NodeRuntime& runtime, const Membership& membership, Refusals& refusals,
-          NodeDirectory& directory, PeerLinks& links, Events events)
+          NodeDirectory& directory, PeerLinks& links)
       : life_(life),
         runtime_(runtime),
         membership_(membership),
         refusals_(refusals),
         directory_(directory),
-        links_(links),
-        events_(std::move(events)) {}
+        links_(links) {}
+  void connect(Events events) { events_ = std::move(events); }
 
   /// Reads what the directory remembers of a life whose data were set aside.
   [[nodiscard]] Result<void> recall_former_life();
@@ -92,7 +92,7 @@ class Joining {
   Refusals& refusals_;
   NodeDirectory& directory_;
   PeerLinks& links_;
-  const Events events_;
+  Events events_;
 
   std::unique_ptr<Founding> founding_;  // null once the node has a cluster
   bool founding_under_way_ = false;     // the identity is being written

@@ -79,7 +79,7 @@ Node::Node(const NodeSeams& seams, Options options)
     : parts_(std::make_unique<NodeParts>(seams, std::move(options),
                                          Joining::Events{[this] { return open_data(*parts_); },
                                                          [this] {
-                                                           begin_serving(*parts_);
+                                                           parts_->duties.start();
                                                            parts_->turn.schedule_pump();
                                                          }})),
       shutdown_(std::make_unique<Shutdown>(*parts_)),

@@ -41,9 +41,10 @@ class NodeStorage final : public LocalData {
     std::function<void(const std::string& where)> log_damaged;
   };
 
-  NodeStorage(Lifecycle& life, NodeRuntime& runtime, const PartitionMap& map, const DiskGuard& disk,
-              Events events)
-      : life_(life), runtime_(runtime), map_(map), disk_(disk), events_(std::move(events)) {}
+  NodeStorage(Lifecycle& life, NodeRuntime& runtime, const PartitionMap& map, const DiskGuard& disk)
+      : life_(life), runtime_(runtime), map_(map), disk_(disk) {}
+  /// Call it before the log is opened.
+  void connect(Events events) { events_ = std::move(events); }
 
   [[nodiscard]] Result<void> open_log(std::uint64_t cluster_id);
   [[nodiscard]] Result<void> open_engine(std::uint64_t cluster_id, FeatureLevel offered);
@@ -117,7 +118,7 @@ class NodeStorage final : public LocalData {
   NodeRuntime& runtime_;
   const PartitionMap& map_;
   const DiskGuard& disk_;
-  const Events events_;
+  Events events_;
 
   Durations syncs_;
   std::unique_ptr<wal::Wal> wal_;

@@ -48,11 +48,11 @@ void PeerRequests::on_down(NodeNumber peer, net::Channel channel) {
   end_if([&](const Open& open) { return open.to == peer && open.channel == channel; });
 }
 
-void PeerRequests::expire() {
+void PeerRequests::tick() {
   end_if([now = runtime_.now()](const Open& open) { return open.deadline <= now; });
 }
 
-void PeerRequests::end_all() {
+void PeerRequests::end_all(const Error& /*error*/) {
   for (auto& [id, open] : std::exchange(open_, {})) open.done(std::nullopt);
 }
 

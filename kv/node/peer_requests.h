@@ -42,8 +42,8 @@ class PeerRequests final : public PeerCalls {
   }
   void on_reply(NodeNumber from, const net::Reply& message);
   void on_down(NodeNumber peer, net::Channel channel);
-  void expire();
-  void end_all();
+  void tick();
+  void end_all(const Error& /*error*/);
   [[nodiscard]] bool waited_for() const { return !open_.empty(); }
 
  private:

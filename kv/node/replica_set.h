@@ -1,6 +1,7 @@
 // Owns the replicas on this node, and finds one by its group in constant time.
 #pragma once
 
+#include <algorithm>
 #include <memory>
 #include <utility>
 #include <vector>
@@ -34,6 +35,17 @@ class ReplicaSet final : public LocalReplicas {
   void clear() {
     by_group_.clear();
     owned_.clear();
+  }
+
+  /// Ends the proposals and reads that are past their deadline.
+  void tick() {
+    for (const auto& [group, replica] : owned_) replica->expire();
+  }
+  void end_all(const Error& /*error*/) {
+    for (const auto& [group, replica] : owned_) replica->end_all(ReadIndexResult::kNoLeader);
+  }
+  [[nodiscard]] bool waited_for() const {
+    return std::any_of(begin(), end(), [](const auto& one) { return one.second->waited_for(); });
   }
 
  private:

@@ -1,13 +1,16 @@
 // Gathers what the metrics page shows.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
+#include <cstdio>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "cairn/kv/item.h"
 #include "cairn/kv/members.h"
+#include "kv/replica/durations.h"
 
 namespace cairn::kv {
 
@@ -50,5 +53,24 @@ class Samples {
  private:
   std::vector<Sample>& list_;
 };
+
+/// The family's _bucket, _sum and _count.
+inline void add_histogram(const char* family, const char* help, const Durations& durations,
+                          const Labels& labels, Samples& out) {
+  std::uint64_t total = 0;
+  for (std::size_t i = 0; i <= Durations::kBoundsMicros.size(); ++i) {
+    total += durations.count(i);
+    std::string bound = "+Inf";
+    if (i < Durations::kBoundsMicros.size()) {
+      char text[24];
+      std::snprintf(text, sizeof text, "%g",
+                    static_cast<double>(Durations::kBoundsMicros[i]) / 1e6);
+      bound = text;
+    }
+    out.part(family, "_bucket", help, static_cast<double>(total), labels + label("le", bound));
+  }
+  out.part(family, "_sum", help, durations.sum_seconds(), labels);
+  out.part(family, "_count", help, static_cast<double>(total), labels);
+}
 
 }  // namespace cairn::kv

@@ -63,8 +63,7 @@ void Shutdown::advance() {
     }
     case Step::kHandingOver: {
       if (!parts_.storage.apply().idle() && !late) return;
-      end_all_calls(Error(Errc::kShuttingDown, "this node is stopping"));
-      end_streams();
+      parts_.duties.end_all(Error(Errc::kShuttingDown, "this node is stopping"));
       parts_.links.stop();
       step_ = Step::kFlushing;
       deadline_ = parts_.runtime.now() + kFlushMax;
@@ -102,8 +101,7 @@ void Shutdown::on_withdrawn(const Error& error) {
   parts_.storage.stop_commits();
   for (const auto& [group, replica] : parts_.replicas) replica->resign();
   parts_.turn.pump();  // sends the hand-over; nothing is written any more
-  end_all_calls(error);
-  end_streams();
+  parts_.duties.end_all(error);
   // The connections close only after those messages have left.
   parts_.runtime.set_timer(kFarewell, [this] { parts_.links.stop(); });
 }
@@ -115,8 +113,7 @@ void Shutdown::on_awaiting_room(const std::string& why) {
 
 void Shutdown::on_failed(const Error& error) {
   parts_.storage.stop();
-  end_all_calls(error);
-  end_streams();
+  parts_.duties.end_all(error);
   parts_.links.stop();
   if (parts_.life.stopping())
     parts_.ticker.wake_after(0);  // the tick that failed may have set no timer
@@ -134,33 +131,6 @@ void Shutdown::reopen_with_room() {
   });
 }
 
-void Shutdown::end_all_calls(const Error& error) {
-  for (auto& [group, r] : parts_.replicas) r->end_all(ReadIndexResult::kNoLeader);
-  parts_.short_writes.end_all();
-  parts_.quota_keeper.end_all(error);
-  parts_.forwarder.end_all(error);
-  parts_.keep_alives.end_all(error);
-  parts_.locks.end_all(error);
-  parts_.reads.end_all(error);
-  parts_.relay.end_all(error);
-  parts_.watches.end_all(error);
-  parts_.surveys.end_all(error);
-  parts_.states.end_comparison(error);
-  parts_.compaction.end_all(error);
-  parts_.transfers.end_all(error);
-  parts_.admin.end_all(error);
-  parts_.requests.end_all();
-  parts_.access.copy.end_all(error);
-}
-
-void Shutdown::end_streams() {
-  parts_.outbox.stop();
-  parts_.inbox.stop();
-  parts_.backups.stop();
-  parts_.states.stop_serving();
-  parts_.damage.stop();
-}
-
 void Shutdown::close_log() {
   if (step_ != Step::kFlushing) return;
   step_ = Step::kClosing;
@@ -173,7 +143,7 @@ void Shutdown::close_log() {
 
 void Shutdown::finish() {
   if (parts_.life.stopped()) return;
-  end_all_calls(Error(Errc::kShuttingDown, "this node is stopping"));
+  parts_.duties.end_all(Error(Errc::kShuttingDown, "this node is stopping"));
   parts_.storage.stop();
   parts_.links.stop();
   parts_.life.finish_stopping();

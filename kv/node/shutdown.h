@@ -28,9 +28,6 @@ class Shutdown final : private Lifecycle::Observer {
   void on_report(const Error& error) override;
 
   void reopen_with_room();
-  void end_all_calls(const Error& error);
-  /// Ends whatever holds a view of the engine or writes into it piece by piece.
-  void end_streams();
   void close_log();
   void finish();
 

@@ -129,27 +129,11 @@ Result<void> start_parts(NodeParts& parts, net::PeerEvents& events) {
   }
   say_started(parts);
   if (parts.life.joining()) parts.joining.start();
-  if (parts.life.running()) begin_serving(parts);
+  if (parts.life.running()) parts.duties.start();
   parts.ticker.wake_after(0);
   parts.turn.schedule_pump();
   parts.joining.try_founding();
   return {};
-}
-
-void begin_serving(NodeParts& parts) {
-  if (!parts.directory.identity().has_log())  // if this fails, the next start tries again
-    parts.directory.change_identity([](Identity& identity) { return identity.record_log(); },
-                                    [](const Result<void>&) {});
-  if (parts.membership.removed() && parts.membership.record().node(parts.runtime.self()) != nullptr)
-    parts.damage.disowned(Distrust::kReplaced, "another directory has taken its place");
-  if (const ClusterNode* me = parts.membership.record().node(parts.runtime.self());
-      me != nullptr && !me->peer.empty() && me->peer != parts.runtime.options().peer)
-    parts.runtime.log(LogLine::Level::kWarning,
-                      "its peers know it at " + me->peer + ", and it listens at " +
-                          parts.runtime.options().peer +
-                          ": if they cannot reach it there, kvctl member update tells them");
-  parts.records.refresh();
-  parts.keeper.start();
 }
 
 }  // namespace cairn::kv

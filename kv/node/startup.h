@@ -13,7 +13,5 @@ namespace cairn::kv {
 [[nodiscard]] Result<void> open_data(NodeParts& parts);
 /// Begins to listen, dial and tick.
 [[nodiscard]] Result<void> start_parts(NodeParts& parts, net::PeerEvents& events);
-/// Sets the replicas to work, once the node is both started and running.
-void begin_serving(NodeParts& parts);
 
 }  // namespace cairn::kv

@@ -1,9 +1,8 @@
-// Says which part does what at which tick, and how long the node may sleep.
+// Says which phases are due at a tick, and how long the node may sleep.
 #pragma once
 
 #include <cstdint>
 
-#include "kv/node/health_log.h"
 #include "kv/node/node_parts.h"
 #include "kv/node/shutdown.h"
 #include "kv/node/ticker.h"
@@ -18,15 +17,9 @@ class TickSchedule final : private Ticker::Sleeper {
   /// Periodic work that fell due during a sleep is done at the first tick after it.
   void tick() override;
   std::uint64_t idle_ticks() override;
-  /// Sends one heartbeat for all quiet groups, and tells them of peers that have fallen silent.
-  void show_life();
-  void look_at_health();
-  void upkeep();
-  void reconcile();
 
   NodeParts& parts_;
   Shutdown& shutdown_;
-  HealthLog health_log_;
   std::uint64_t last_tick_ = 0;
 };
 

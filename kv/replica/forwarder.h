@@ -34,6 +34,7 @@ class Forwarder {
   void tick();
   void end_all(const Error& error);
   [[nodiscard]] std::size_t waiting() const { return waiting_; }
+  [[nodiscard]] bool waited_for() const { return waiting_ > 0; }
 
  private:
   struct Call {

@@ -41,6 +41,7 @@ class LeaderCalls {
   void end_all(const Error& error);
   /// A call counts until the tick after its end.
   [[nodiscard]] std::size_t size() const { return calls_.size(); }
+  [[nodiscard]] bool waited_for() const { return !calls_.empty(); }
 
  protected:
   LeaderCalls(const Runtime& runtime, Micros retry_after)

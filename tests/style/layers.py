@@ -42,6 +42,11 @@ SEE_ALL_PARTS = (
     "requests", "node_calls", "passage", "cluster_report", "status_report", "metrics_report",
 )  # fmt: skip
 
+# The groups of a node's parts, lowest first. The file `<group>_parts.h` holds a group, and only the
+# groups above it and the files of SEE_ALL_PARTS may include it.
+PART_GROUPS = ("runtime", "disk", "peer", "replication", "serve", "member", "lease", "node")
+_GROUP_RANK = {f"{group}_parts": rank for rank, group in enumerate(PART_GROUPS)}
+
 # The consensus core is pure: no clock, thread, chance, file or socket can reach it.
 CORE_NEVER = (
     "thread", "mutex", "shared_mutex", "condition_variable", "future", "chrono", "ctime", "random",
@@ -63,6 +68,19 @@ def _begins(name, prefixes):
     return any(name == p or name.startswith(p if p.endswith("/") else p + "/") for p in prefixes)
 
 
+def _group_refusal(path, name):
+    own, other = (file.split("/")[-1].split(".")[0] for file in (path, name))
+    if not other.endswith("_parts") or own in SEE_ALL_PARTS:
+        return None
+    if other not in _GROUP_RANK:
+        return f'"{name}" needs a place in PART_GROUPS of tests/style/layers.py'
+    if own not in _GROUP_RANK:
+        return "a part of the node must not see all parts of a group: pass it those that it needs"
+    if _GROUP_RANK[other] > _GROUP_RANK[own]:
+        return f'a group of parts must not include "{name}", which is not below it'
+    return None
+
+
 def _kv_refusal(path, name):
     if path.count("/") == 1:
         return None
@@ -71,10 +89,7 @@ def _kv_refusal(path, name):
         return f"kv/{own}/ needs a place in KV_FLOORS of tests/style/layers.py"
     if other != own and _KV_FLOOR.get(other, len(KV_FLOORS)) >= _KV_FLOOR[own]:
         return f'kv/{own}/ must not include "{name}", which is not below it'
-    if name == "kv/node/node_parts.h":
-        if path.removeprefix("kv/node/").split(".")[0] not in SEE_ALL_PARTS:
-            return "a part of the node must not see all parts: pass it those that it needs"
-    return None
+    return _group_refusal(path, name) if other == "node" else None
 
 
 def _refusal(source, quote, name):

@@ -66,6 +66,14 @@ class Planted(unittest.TestCase):
         self.refused(layers.check_layers, "kv/node/turn.cc", wiring, "all parts")
         self.allowed(layers.check_layers, "kv/node/shutdown.h", wiring)
 
+    def test_layers_group_of_parts_seen_from_below_refused(self):
+        check, group = layers.check_layers, '#include "kv/node/peer_parts.h"\n'
+        self.allowed(check, "kv/node/peer_parts.cc", group)
+        self.allowed(check, "kv/node/replication_parts.h", group)
+        self.refused(check, "kv/node/disk_parts.cc", group, "not below")
+        self.refused(check, "kv/node/turn.cc", group, "all parts")
+        self.refused(check, "kv/node/lease_parts.h", '#include "kv/node/x_parts.h"\n', "a place")
+
     def test_layers_impure_core_refused(self):
         for name in layers.CORE_NEVER:
             name = name + "types.h" if name.endswith("/") else name

@@ -17,6 +17,7 @@ cairn_test(kv_node_test
     ../replica/snapshot_streams_test.cc
     admin_test.cc
     disk_guard_test.cc
+    duties_test.cc
     feature_levels_test.cc
     flush_turns_test.cc
     gate_test.cc

@@ -31,7 +31,7 @@ class GateTest : public test::Bench {
   Membership membership{1};
   Routes routes;
   DiskGuard disk{1u << 20};
-  NodeStorage storage{life, runtime, routes.map(), disk, {}};
+  NodeStorage storage{life, runtime, routes.map(), disk};
   ReplicaSet replicas;
   test::FakeRoles roles;
   Reads reads{runtime, roles, roles, replicas, storage, life, 0};

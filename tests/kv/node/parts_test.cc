@@ -25,7 +25,7 @@ struct WiredParts {
     machine.options.log_entries_kept = 2;
     parts = std::make_shared<NodeParts>(
         machine.seams, machine.options,
-        Joining::Events{[this] { return open_data(*parts); }, [this] { begin_serving(*parts); }});
+        Joining::Events{[this] { return open_data(*parts); }, [this] { parts->duties.start(); }});
     parts->runtime.bind(parts);
     dispatch = std::make_unique<PeerDispatch>(*parts);
     EXPECT_TRUE(open_directory(*parts));
@@ -119,7 +119,7 @@ TEST_F(Parts, APeerRequestEndsOnceThoughItsReplyComesLate) {
     node(1).requests.request(peer, net::Channel::kControl, RequestKind::kRecord, {}, soon(),
                              [&](const auto& reply) { replies.push_back(reply.has_value()); });
   pass(1000);
-  node(1).requests.expire();
+  node(1).requests.tick();
   network.heal();
   pass();
   EXPECT_EQ(replies, (std::vector{true, false}));

@@ -55,6 +55,8 @@ class NodeStorageTest : public test::Bench {
  protected:
   void SetUp() override {
     ASSERT_TRUE(machine.files.create_directories("data"));
+    storage.connect({[](const std::vector<ApplyResult>&) {}, [this] { events += "earlier "; },
+                     [] {}, [this](const std::string&) { events += "damaged "; }});
     ASSERT_TRUE(storage.open_log(7));
     ASSERT_TRUE(storage.open_engine(7, kNewestLevel));
     life.begin_running();
@@ -63,12 +65,7 @@ class NodeStorageTest : public test::Bench {
   std::string events;
   DiskGuard disk{machine.options.segment_bytes};
   const PartitionMap map = PartitionMap::founding(1, {});
-  NodeStorage storage{life,
-                      runtime,
-                      map,
-                      disk,
-                      {[](const std::vector<ApplyResult>&) {}, [this] { events += "earlier "; },
-                       [] {}, [this](const std::string&) { events += "damaged "; }}};
+  NodeStorage storage{life, runtime, map, disk};
 };
 
 TEST_F(NodeStorageTest, EarlierWritersCommitFirst) {

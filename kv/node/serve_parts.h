@@ -1,0 +1,49 @@
+// The parts that answer requests: the gate with its rights and limits, reads, writes and watches.
+#pragma once
+
+#include <cstdint>
+
+#include "kv/limits/limiter.h"
+#include "kv/limits/quota_desk.h"
+#include "kv/limits/short_writes.h"
+#include "kv/node/access_control.h"
+#include "kv/node/closing.h"
+#include "kv/node/gate.h"
+#include "kv/node/history_keeper.h"
+#include "kv/node/queries.h"
+#include "kv/node/replication_parts.h"
+#include "kv/node/surveys.h"
+#include "kv/node/writes.h"
+#include "kv/watch/watches.h"
+
+namespace cairn::kv {
+
+struct ServeParts : ReplicationParts {
+  ServeParts(const NodeSeams& seams, Options options);
+
+  AccessControl access{runtime, policy_needs(), policy_submit()};
+  Gate gate{life, runtime, membership, routes, disk, storage, replicas, access.rights};
+  Writes writes{life,     runtime, membership, routes, storage,
+                replicas, links,   levels,     router, forwarder};
+  HistoryKeeper history{life, runtime, routes, storage, replicas, levels};
+  Surveys surveys{runtime, ticker, routes, storage, replicas, router, reads, relay, gate, writes};
+  Closing closing{storage, history, surveys};
+  Queries queries{runtime, ticker, routes, storage, replicas, levels, reads, closing};
+  Watches watches{watches_needs()};
+
+  Limiter limiter{runtime.options().limits, *runtime.seams().clock};
+  QuotaPartitions quota_partitions{quota_needs()};
+  QuotaKeeper quota_keeper{quota_partitions, runtime, replicas, router, storage};
+  ShortWrites short_writes{quota_keeper, runtime, replicas};
+  QuotaDesk quotas{quota_partitions, quota_keeper};
+
+ private:
+  QuotaPartitions::Needs quota_needs();
+  Watches::Needs watches_needs();
+  PolicyCopy::Needs policy_needs();
+  AccessControl::Submit policy_submit();
+};
+
+void add_queue_refusals(const char* queue, std::uint64_t count, Samples& out);
+
+}  // namespace cairn::kv
