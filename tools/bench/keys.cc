@@ -1,5 +1,6 @@
 #include "tools/bench/keys.h"
 
+#include <charconv>
 namespace cairn::tools::bench {
 
 KeyChooser::KeyChooser(Distribution distribution, std::uint64_t keys, std::uint64_t first_insert,
@@ -61,6 +62,15 @@ void append_key(std::string& out, std::uint64_t key, std::size_t size) {
 void write_key_number(std::string& out, std::uint64_t key) {
   for (char* at = out.data() + out.size(); key != 0; key /= 10)
     *--at = static_cast<char>('0' + key % 10);
+}
+
+std::optional<std::uint64_t> number_of_key(std::string_view key) {
+  if (!key.starts_with('k')) return std::nullopt;
+  std::uint64_t number = 0;
+  const char* const end = key.data() + key.size();
+  const auto parsed = std::from_chars(key.data() + 1, end, number);
+  if (parsed.ec != std::errc() || parsed.ptr != end) return std::nullopt;
+  return number;
 }
 
 std::size_t key_size_min(std::uint64_t keys) {

@@ -5,6 +5,7 @@
 #include <deque>
 #include <optional>
 #include <string>
+#include <string_view>
 
 #include "tools/bench/generators.h"
 
@@ -51,6 +52,8 @@ class KeyChooser {
 void append_key(std::string& out, std::uint64_t key, std::size_t size);
 /// Makes key number 0, with which `out` ends, the one of this number.
 void write_key_number(std::string& out, std::uint64_t key);
+/// Returns the number of a key that append_key() made, and nothing for any other text.
+[[nodiscard]] std::optional<std::uint64_t> number_of_key(std::string_view key);
 /// Digits that the last key needs, with its letter.
 [[nodiscard]] std::size_t key_size_min(std::uint64_t keys);
 

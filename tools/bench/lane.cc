@@ -131,10 +131,12 @@ void Lane::choose(Operation& operation) {
     case Kind::kPut:
       operation.action = Action::kPut;
       operation.key = chooser_.to_put(random_);
+      operation.keyed = work_.mix->keyed;
       return;
     case Kind::kInsert:
+    case Kind::kQueue:
       operation.action = Action::kPut;
-      operation.key = chooser_.to_insert();
+      operation.tail = operation.key = chooser_.to_insert();
       tally_.next_insert = chooser_.next_insert();
       return;
     case Kind::kScan:
@@ -168,6 +170,20 @@ std::optional<Operation> Lane::txn_ended(const Operation& operation, const Outco
   return std::nullopt;
 }
 
+std::optional<Operation> Lane::next_in_queue(const Operation& done, const Outcome& outcome) const {
+  const std::uint64_t oldest = done.tail - work_.keys;
+  if (done.kind != Kind::kQueue || (done.action == Action::kRemove && done.key == oldest))
+    return std::nullopt;
+  Operation next = done;
+  next.action = done.action == Action::kPut ? Action::kScan : Action::kRemove;
+  next.key = done.action == Action::kPut ? 0 : oldest;
+  next.length = 1;
+  // The lanes of an earlier phase stopped unevenly. A key that they left would stay the head.
+  const std::uint64_t first_of_phase = std::max(work_.keys, phase_.first_insert) - work_.keys;
+  if (outcome.first_key && *outcome.first_key < first_of_phase) next.key = *outcome.first_key;
+  return next;
+}
+
 std::optional<Operation> Lane::ended(const Operation& operation, const Outcome& outcome,
                                      Clock::time_point now) {
   if (operation.action == Action::kTxn) return txn_ended(operation, outcome, now);
@@ -176,7 +192,7 @@ std::optional<Operation> Lane::ended(const Operation& operation, const Outcome& 
     return std::nullopt;
   }
   if (witness_ != nullptr) witness_->ended(operation, outcome, now);
-  if (operation.kind == Kind::kInsert) chooser_.insert_ended(operation.key);
+  if (operation.tail != 0 && operation.action == Action::kPut) chooser_.insert_ended(operation.key);
   if (outcome.result == Outcome::Result::kError) {
     failed(operation, outcome.code, now);
     return std::nullopt;
@@ -197,6 +213,10 @@ std::optional<Operation> Lane::ended(const Operation& operation, const Outcome& 
     return second;
   }
   tally_.items += outcome.items;
+  if (auto next = next_in_queue(operation, outcome)) {
+    next->asked = now;
+    return next;
+  }
   succeeded(operation, now);
   return std::nullopt;
 }
@@ -215,7 +235,7 @@ void Lane::count(Clock::time_point now) {
 
 void Lane::succeeded(const Operation& operation, Clock::time_point now) {
   const std::uint64_t latency = nanoseconds(now - operation.due);
-  const bool write = operation.action == Action::kPut ||
+  const bool write = operation.action == Action::kPut || operation.action == Action::kRemove ||
                      (operation.txn && operation.txn->shape != Transaction::Shape::kRead);
   tally_.latency.record(latency);
   tally_.service.record(nanoseconds(now - operation.began));

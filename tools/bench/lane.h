@@ -43,6 +43,9 @@ class Lane {
   void choose_txn(Operation& operation);
   std::optional<Operation> txn_ended(const Operation& operation, const Outcome& outcome,
                                      Clock::time_point now);
+  /// Returns the next step of an operation of a queue, or nothing after its last.
+  [[nodiscard]] std::optional<Operation> next_in_queue(const Operation& done,
+                                                       const Outcome& outcome) const;
   void succeeded(const Operation& operation, Clock::time_point now);
   void failed(const Operation& operation, const std::string& code, Clock::time_point now);
   void count(Clock::time_point now);

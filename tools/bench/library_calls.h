@@ -31,8 +31,11 @@ inline kv::ReadOptions read_options(const Work& work, const Operation& operation
 }
 
 template <class Library>
-void library_put(Library& library, std::string key, std::string value, CallTarget::Done done) {
-  library.async_put(std::move(key), std::move(value), {},
+void library_put(Library& library, std::string key, std::string value, bool keyed,
+                 CallTarget::Done done) {
+  kv::WriteOptions options;
+  if (keyed) options.idempotency_key = fresh_idempotency_key();
+  library.async_put(std::move(key), std::move(value), std::move(options),
                     [done = std::move(done)](const kv::Result<kv::PutResult>& result) {
                       done(result.has_error() ? failed_outcome(result.error()) : Outcome{});
                     });
@@ -69,6 +72,8 @@ void library_scan(Library& library, std::string key, std::uint64_t length, kv::R
                          outcome = failed_outcome(result.error());
                        } else {
                          outcome.items = result->items.size();
+                         if (outcome.items != 0)
+                           outcome.first_key = number_of_key(result->items.front().key);
                        }
                        done(std::move(outcome));
                      });
@@ -112,8 +117,14 @@ void library_call(Library& library, const Work& work, const ValuePool& values,
     case Operation::Action::kPut: {
       std::string value;
       values.append(value, operation);
-      return library_put(library, std::move(key), std::move(value), std::move(done));
+      return library_put(library, std::move(key), std::move(value), operation.keyed,
+                         std::move(done));
     }
+    case Operation::Action::kRemove:
+      return library.async_remove(
+          std::move(key), {}, [done = std::move(done)](const kv::Result<kv::RemoveResult>& result) {
+            done(result ? Outcome{} : failed_outcome(result.error()));
+          });
     case Operation::Action::kGet:
       return library_get(library, std::move(key), read_options(work, operation), std::move(done));
     case Operation::Action::kScan:

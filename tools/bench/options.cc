@@ -120,6 +120,11 @@ Wrong read_consistency(const Settings& settings, Options& options) {
 
 Wrong check_txn_work(const Options& options) {
   const Work& work = options.work;
+  const bool queue = work.mix->share(Kind::kQueue) > 0;
+  if (options.etcd && (queue || work.mix->keyed))
+    return "--workload " + std::string(work.mix->name) + " needs --target cairn";
+  if (queue && options.stamps())
+    return "--workload queue deletes keys, so leave out --check linearizable and --verify";
   if (work.mix->share(Kind::kTxn) == 0)
     return options.check_serializable ? Wrong("--check serializable needs --workload txn")
                                       : Wrong();
@@ -148,7 +153,8 @@ Wrong read_work(const Settings& settings, Options& options) {
   // Inserted keys have larger numbers than those that are loaded.
   constexpr std::size_t kInsertSize = 12;
   std::size_t least = key_size_min(work.keys);
-  if (work.mix->share(Kind::kInsert) > 0) least = std::max(least, kInsertSize);
+  if (work.mix->share(Kind::kInsert) + work.mix->share(Kind::kQueue) > 0)
+    least = std::max(least, kInsertSize);
   if (work.mix->share(Kind::kTxn) > 0) least += kTxnTag.size();
   if (work.key_size < least) {
     return settings.where("key-size") + ": " + std::to_string(work.keys) + " keys of " +

@@ -23,6 +23,7 @@ Outcome problem_of(const Operation& operation, const Answer& answer) {
   response.status = answer.status;
   response.body = answer.body;
   const Problem problem = parse_problem(response);
+  if (operation.action == Action::kRemove && problem.code == "key_not_found") return {};
   if (operation.action == Action::kGet && problem.code == "key_not_found") {
     return {Outcome::Result::kAbsent};
   }
@@ -35,6 +36,14 @@ std::uint64_t count_of(std::string_view text, std::string_view word) {
   std::uint64_t count = 0;
   for (auto at = text.find(word); at != text.npos; at = text.find(word, at + word.size())) ++count;
   return count;
+}
+
+std::optional<std::uint64_t> first_key_in(std::string_view list) {
+  constexpr std::string_view kMember = "\"key\":\"";
+  const std::size_t at = list.find(kMember);
+  if (at == list.npos) return std::nullopt;
+  list.remove_prefix(at + kMember.size());
+  return number_of_key(list.substr(0, list.find('"')));
 }
 
 class CairnProtocol final : public Protocol {
@@ -53,6 +62,7 @@ class CairnProtocol final : public Protocol {
         append_key(out, operation.key, work_.key_size);
         out += " HTTP/1.1\r\n";
         out += host;
+        if (operation.keyed) out += "Idempotency-Key: " + fresh_idempotency_key() + "\r\n";
         out += length_;
         values_.append(out, operation);
         return;
@@ -63,6 +73,11 @@ class CairnProtocol final : public Protocol {
         append_key(out, operation.key, work_.key_size);
         if (!operation.linearizable && !query_.empty()) (out += '?') += query_;
         break;
+      case Action::kRemove:
+        out += "DELETE /v1/kv/";
+        append_key(out, operation.key, work_.key_size);
+        ((out += " HTTP/1.1\r\n") += host) += "\r\n";
+        return;
       case Action::kScan:
         out += "GET /v1/kv?start=";
         append_key(out, operation.key, work_.key_size);
@@ -87,6 +102,7 @@ class CairnProtocol final : public Protocol {
     Outcome outcome;
     if (operation.action == Action::kScan) {
       outcome.items = count_of(answer.body, "\"mod_revision\":");
+      if (operation.kind == Kind::kQueue) outcome.first_key = first_key_in(answer.body);
     } else if (stamps_ && operation.action == Action::kGet) {
       outcome.stamp = read_stamp(find_value(answer.body));
     }

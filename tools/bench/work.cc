@@ -1,6 +1,8 @@
 #include "tools/bench/work.h"
 
 #include <algorithm>
+#include <atomic>
+#include <random>
 
 namespace cairn::tools::bench {
 
@@ -18,6 +20,8 @@ const char* kind_name(Kind kind) {
       return "read-modify-write";
     case Kind::kTxn:
       return "txn";
+    case Kind::kQueue:
+      return "queue";
   }
   return "?";
 }
@@ -30,13 +34,15 @@ const char* consistency_name(Consistency consistency) {
 // YCSB's core workloads as its own files have them, with scans of 1 to 100 items.
 const std::vector<Mix>& mixes() {
   using D = Distribution;
-  //                       get put ins scan rmw txn
+  //                       get put ins scan rmw txn queue
   static const std::vector<Mix> kMixes{
       {"put", {0, 1000, 0, 0, 0}, D::kUniform, "overwrite keys"},
       {"get", {1000, 0, 0, 0, 0}, D::kUniform, "read keys"},
       {"mixed", {500, 500, 0, 0, 0}, D::kUniform, "half puts, half gets"},
       {"scan", {0, 0, 0, 1000, 0}, D::kUniform, "read 1 to --scan-length items from a key on"},
       {"txn", {0, 0, 0, 0, 0, 1000}, D::kUniform, "transfers: two conditions and two puts"},
+      {"keyed", {0, 1000}, D::kUniform, "overwrite keys, each with a fresh idempotency key", true},
+      {"queue", {0, 0, 0, 0, 0, 0, 1000}, D::kUniform, "put at the tail, list the head, delete it"},
       {"ycsb-a", {500, 500, 0, 0, 0}, D::kZipfian, "update heavy: 50 % get, 50 % put"},
       {"ycsb-b", {950, 50, 0, 0, 0}, D::kZipfian, "read mostly: 95 % get, 5 % put"},
       {"ycsb-c", {1000, 0, 0, 0, 0}, D::kZipfian, "read only"},
@@ -45,6 +51,17 @@ const std::vector<Mix>& mixes() {
       {"ycsb-f", {500, 0, 0, 0, 500}, D::kZipfian, "50 % get, 50 % read-modify-write"},
   };
   return kMixes;
+}
+
+std::string fresh_idempotency_key() {
+  static const std::string kRun = [] {
+    std::random_device device;
+    return std::to_string(device()) + std::to_string(device());
+  }();
+  static std::atomic<std::uint64_t> made{0};
+  // Clients use random keys, which cost the store more than keys in order would.
+  constexpr std::uint64_t kScatter = 0x9e3779b97f4a7c15;
+  return std::to_string(++made * kScatter) + '-' + kRun;
 }
 
 const Mix* find_mix(std::string_view name) {

@@ -21,9 +21,10 @@ enum class Consistency { kLinearizable, kLease, kCausal, kBounded, kEventual };
 /// Returns the name that --consistency and the HTTP API use.
 [[nodiscard]] const char* consistency_name(Consistency consistency);
 
-/// What an operation counts as. kModify is a get and then a put of the same key.
-enum class Kind { kGet, kPut, kInsert, kScan, kModify, kTxn };
-constexpr std::size_t kKinds = 6;
+/// What an operation counts as. kModify is a get and then a put of the same key. kQueue puts a
+/// key at the tail, lists the first item, and deletes the key that is --keys before the tail.
+enum class Kind { kGet, kPut, kInsert, kScan, kModify, kTxn, kQueue };
+constexpr std::size_t kKinds = 7;
 [[nodiscard]] const char* kind_name(Kind kind);
 
 /// A workload: how many per mille of its operations are of each kind.
@@ -32,6 +33,7 @@ struct Mix {
   std::array<unsigned, kKinds> per_mille;
   Distribution distribution;
   std::string_view about;
+  bool keyed = false;  // Each put has an idempotency key of its own.
 
   [[nodiscard]] unsigned share(Kind kind) const {
     return per_mille[static_cast<std::size_t>(kind)];
@@ -39,6 +41,9 @@ struct Mix {
 };
 [[nodiscard]] const std::vector<Mix>& mixes();
 [[nodiscard]] const Mix* find_mix(std::string_view name);
+
+/// Returns an idempotency key that no call before has, in this run or another.
+[[nodiscard]] std::string fresh_idempotency_key();
 
 class TxnWork;
 
@@ -101,10 +106,10 @@ struct Transaction {
   bool reads_on_conflict = true;  // A guarded one then reads its keys instead.
 };
 
-/// One request, one of the two of a read-modify-write, or one attempt of a transaction.
+/// One request, one step of a read-modify-write or of a queue, or one attempt of a transaction.
 struct Operation {
   /// What is asked of the server.
-  enum class Action : std::uint8_t { kGet, kPut, kScan, kTxn };
+  enum class Action : std::uint8_t { kGet, kPut, kScan, kTxn, kRemove };
   Action action = Action::kGet;
   Kind kind = Kind::kGet;
   bool linearizable = false;  // of a read: whatever the run's consistency is
@@ -117,6 +122,8 @@ struct Operation {
   Clock::time_point asked;  // when this request was made
   std::shared_ptr<const Transaction> txn{};
   std::uint32_t conflicts = 0;  // that its earlier attempts met
+  bool keyed = false;           // of a put: it gets a fresh idempotency key
+  std::uint64_t tail = 0;       // of a queue: the key that it has put
 };
 
 /// What became of a request.
@@ -128,6 +135,7 @@ struct Outcome {
   std::uint64_t items = 0;     // that a scan returned
   std::uint64_t revision = 0;  // of a transaction
   std::vector<Seen> seen{};    // for each part of a transaction that read; otherwise empty
+  std::optional<std::uint64_t> first_key{};  // that a scan returned
 };
 
 }  // namespace cairn::tools::bench
