@@ -44,7 +44,7 @@ Door::Door(std::shared_ptr<Backend> backend, ServerOptions options)
       host_(std::make_shared<net::ConnectionHost>(backend_->loop(), connection_limits(options_))),
       handlers_{*backend_, options_,
                 [this] {
-                  return metrics_.samples(host_->connections(), host_->bytes(), waiting_requests_);
+                  return metrics_.samples(host_->connections(), host_->bytes(), waits_.requests);
                 },
                 [this](auto after) { host_->drain_after(after); },
                 [this] { return host_->over_budget(net::ConnectionHost::Budget::kStreams); }} {}

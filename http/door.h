@@ -11,6 +11,7 @@
 #include "http/handlers.h"
 #include "http/host_policy.h"
 #include "http/http_metrics.h"
+#include "http/waits.h"
 #include "net/connection_host.h"
 
 namespace cairn::http {
@@ -28,7 +29,7 @@ class Door {
 
   [[nodiscard]] const std::shared_ptr<net::ConnectionHost>& host() const { return host_; }
   /// Counts the requests that may last long, over all connections (see Waits).
-  [[nodiscard]] std::size_t& waiting_requests() { return waiting_requests_; }
+  [[nodiscard]] WaitCounts& waits() { return waits_; }
 
   /// For the Date field; made anew when the second changes.
   [[nodiscard]] const std::string& date();
@@ -40,7 +41,7 @@ class Door {
   const std::shared_ptr<net::ConnectionHost> host_;
   HttpMetrics metrics_;
   HandlerContext handlers_;
-  std::size_t waiting_requests_ = 0;
+  WaitCounts waits_;
   std::int64_t date_second_ = -1;
   std::string date_;
 };

@@ -1,6 +1,7 @@
 #include "http/guest.h"
 
 #include <cstddef>
+#include <functional>
 #include <string_view>
 #include <utility>
 
@@ -35,6 +36,12 @@ Guest::Guest(const HandlerContext& door, kv::Credentials credentials)
                door.close_connections,
                door.watchers_over_budget,
                [&store = door.backend] { return store.not_ready_reasons().empty(); }} {}
+
+std::uint64_t Guest::identity() const {
+  const std::string_view token = credentials_.token.reveal();
+  const std::string_view shown = token.empty() ? credentials_.certificate_name : token;
+  return shown.empty() ? 0 : std::hash<std::string_view>()(shown) | 1;
+}
 
 std::shared_ptr<Guest> Guest::showing(const kv::Secret& token, std::shared_ptr<Guest> last,
                                       const HandlerContext& door, const net::Stream& stream) {

@@ -2,6 +2,7 @@
 // never acts with the program's rights on behalf of a client (hazard A6).
 #pragma once
 
+#include <cstdint>
 #include <memory>
 
 #include "cairn/kv/auth.h"
@@ -24,6 +25,8 @@ class Guest {
                                                       const net::Stream& stream);
 
   [[nodiscard]] HandlerContext& context() { return context_; }
+  /// Returns a number that is the same for the same credentials, and 0 if none were shown.
+  [[nodiscard]] std::uint64_t identity() const;
 
  private:
   const kv::Credentials credentials_;

@@ -275,7 +275,9 @@ void handle_admin(HandlerContext& context, Call&& call, Responder respond) {
 std::optional<std::stop_token> begin_wait(const Call& call, const Responder& respond) {
   auto stop = respond.begin_wait();
   if (!stop) {
-    answer_error({kv::Errc::kOverloaded, "there are too many watches and waiting requests"},
+    answer_error({kv::Errc::kOverloaded,
+                  "there are too many watches and waiting requests, or the last places are kept "
+                  "for other users: end some, or raise --watchers-max"},
                  call.is_write(), false, respond);
   }
   return stop;

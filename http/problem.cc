@@ -63,13 +63,14 @@ constexpr ProblemRow kTable[] = {
     {kOutcomeUnknown, "outcome_unknown", 504, "Whether the write took effect is not known",
      Retry::kSameIdempotencyKey, false},
     {kDiskFull, "disk_full", 507, "The disk is full", Retry::kYes, false},
+    {kReadTimeout, "timeout", 503, "The read took too long", Retry::kYes, true},
 };
 
 constexpr bool in_order() {
   for (std::size_t i = 0; i < std::size(kTable); ++i) {
     if (static_cast<std::size_t>(kTable[i].code) != i) return false;
   }
-  return std::size(kTable) == static_cast<std::size_t>(kDiskFull) + 1;
+  return std::size(kTable) == static_cast<std::size_t>(kReadTimeout) + 1;
 }
 static_assert(in_order(), "the table is indexed by Code");
 
@@ -128,6 +129,8 @@ Code code_of(kv::Errc e) noexcept {
 Problem problem_of(const kv::Error& error, bool is_write, bool has_idempotency_key) {
   Problem p;
   p.code = code_of(error.code);
+  // A timeout that says when to try again is that of a read which a healthy node was too slow for.
+  if (error.code == kv::Errc::kTimeout && error.retry_after_ms != 0) p.code = kReadTimeout;
   p.detail = error.detail;
   if (is_write) p.committed = error.committed;
   if (error.code == kv::Errc::kRevisionMismatch) p.revision = error.revision;

@@ -54,6 +54,7 @@ enum class Code : std::uint8_t {
   kQuotaExceeded,
   kOutcomeUnknown,
   kDiskFull,
+  kReadTimeout,
 };
 
 enum class Retry : std::uint8_t {

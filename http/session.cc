@@ -4,6 +4,8 @@
 #include <exception>
 #include <utility>
 
+#include "kv/command/fair_share.h"
+
 namespace cairn::http {
 namespace {
 
@@ -38,7 +40,7 @@ Session::Session(std::shared_ptr<Door> door, net::AsioLoop& loop)
       in_(unread_max(door_->options())),
       reader_(door_->options(), door_->policy()),
       exchanges_(door_->options().pipeline_max),
-      waits_(door_->waiting_requests()) {}
+      waits_(door_->waits()) {}
 
 void Session::start(net::Socket socket, bool over_limit, std::shared_ptr<net::TlsContext> tls) {
   over_limit_ = over_limit;
@@ -254,11 +256,17 @@ void Session::answer(std::uint64_t id, Response&& response) {
 }
 
 std::optional<std::stop_token> Session::begin_wait(std::uint64_t id) {
-  if (door_->waiting_requests() >= door_->options().watchers_max) {
+  // A watcher that reads slowly keeps its place here without one in the store, so the store's own
+  // shares do not cover these places.
+  const WaitCounts& all = door_->waits();
+  const std::size_t most = door_->options().watchers_max;
+  const std::uint64_t caller = guest_->identity();
+  if (all.requests >= most ||
+      (caller != 0 && kv::exceeds_fair_share(all.of_caller(caller), 1, most - all.requests))) {
     door_->metrics().refused(HttpMetrics::Refused::kWatcher);
     return std::nullopt;
   }
-  std::stop_token stop = waits_.begin(id);
+  std::stop_token stop = waits_.begin(id, caller);
   set_long_lived(true);
   if (hung_up() || winding_down_) waits_.stop_all();
   return stop;

@@ -2,50 +2,69 @@
 // connection with one of them counts against the limit of watchers instead of that of connections.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <stop_token>
-#include <utility>
 #include <vector>
 
 namespace cairn::http {
 
+/// The sums over all connections of a server.
+struct WaitCounts {
+  std::size_t requests = 0;
+  std::map<std::uint64_t, std::size_t> by_caller{};  // by Guest::identity()
+
+  [[nodiscard]] std::size_t of_caller(std::uint64_t caller) const {
+    const auto found = by_caller.find(caller);
+    return found == by_caller.end() ? 0 : found->second;
+  }
+};
+
 class Waits {
  public:
-  /// `total` counts those of all connections of a server.
-  explicit Waits(std::size_t& total) : total_(total) {}
+  explicit Waits(WaitCounts& total) : total_(total) {}
   ~Waits() { clear(); }
   Waits(const Waits&) = delete;
   Waits& operator=(const Waits&) = delete;
 
   [[nodiscard]] bool empty() const { return waits_.empty(); }
 
-  std::stop_token begin(std::uint64_t id) {
-    waits_.emplace_back(id, std::stop_source());
-    ++total_;
-    return waits_.back().second.get_token();
+  std::stop_token begin(std::uint64_t id, std::uint64_t caller) {
+    waits_.push_back({id, caller, std::stop_source()});
+    ++total_.requests;
+    ++total_.by_caller[caller];
+    return waits_.back().stop.get_token();
   }
 
   /// Returns false if that request did not wait.
   bool end(std::uint64_t id) {
-    if (std::erase_if(waits_, [id](const auto& wait) { return wait.first == id; }) == 0)
-      return false;
-    --total_;
+    const auto wait = std::ranges::find(waits_, id, &Wait::id);
+    if (wait == waits_.end()) return false;
+    --total_.requests;
+    if (--total_.by_caller[wait->caller] == 0) total_.by_caller.erase(wait->caller);
+    waits_.erase(wait);
     return true;
   }
 
   void stop_all() {
     // A stop may be answered at once, which calls end(), so this walks a copy.
-    for (auto& [id, source] : std::vector(waits_)) source.request_stop();
+    for (Wait& wait : std::vector(waits_)) wait.stop.request_stop();
   }
 
   void clear() {
-    while (!waits_.empty()) end(waits_.back().first);
+    while (!waits_.empty()) end(waits_.back().id);
   }
 
  private:
-  std::size_t& total_;
-  std::vector<std::pair<std::uint64_t, std::stop_source>> waits_;
+  struct Wait {
+    std::uint64_t id = 0, caller = 0;
+    std::stop_source stop;
+  };
+
+  WaitCounts& total_;
+  std::vector<Wait> waits_;
 };
 
 }  // namespace cairn::http

@@ -1,4 +1,7 @@
 // The rows of Options: field's name, field, range, kvd's flag, its help, and details.
+#include <algorithm>
+
+#include "kv/command/holdings.h"
 #include "kv/option_table.h"
 
 namespace cairn::kv {
@@ -181,6 +184,25 @@ OptionRows allowance_rows(const std::string& caller, Allowance& a) {
   return rows;
 }
 
+OptionRows holding_rows(LimitOptions& l) {
+  using namespace option_ranges;
+  OptionRows rows{
+    {"limits.answer_bytes_max", &l.answer_bytes_max, kSharedBytesMax, "answer-bytes-max",
+     "answers kept for idempotency keys in a partition"},
+    {"limits.lock_bytes_max", &l.lock_bytes_max, kSharedBytesMax, "lock-bytes-max",
+     "names and values of locks in a partition"},
+  };
+  for (const HoldingInfo& kind : kHoldingKinds) {
+    const std::string name = kind.name, words = kind.words;
+    std::string flag = "user-" + name + "-max";
+    std::replace(flag.begin(), flag.end(), '_', '-');
+    rows.push_back({"limits.held_per_user." + name, &(l.held_per_user.*kind.field),
+                    kind.counts_bytes ? kAllowedBytes : kAllowedCount, flag,
+                    words + " of one user in a partition; 0: a fair share"});
+  }
+  return rows;
+}
+
 OptionRows limit_rows(LimitOptions& l) {
   using namespace option_ranges;
   return {
@@ -229,6 +251,7 @@ OptionTable option_table(Options& options) {
   table.add(OptionTopic::kLimits, allowance_rows("user", options.limits.per_user));
   table.add(OptionTopic::kLimits, allowance_rows("address", options.limits.per_address));
   table.add(OptionTopic::kLimits, limit_rows(options.limits));
+  table.add(OptionTopic::kLimits, holding_rows(options.limits));
   table.add(OptionTopic::kAudit, audit_rows(options.audit));
   return table;
 }

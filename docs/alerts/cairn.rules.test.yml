@@ -52,6 +52,18 @@ tests:
           - exp_labels: {severity: page, job: cairn, partition: "0"}
             exp_annotations: {summary: "One more failure stops writes in partition 0"}
 
+  - name: a room that users share
+    interval: 30s
+    input_series:
+      - {series: 'cairn_holdings_used_ratio{job="cairn",instance="n1",kind="leases"}', values: '0.85x20'}
+      - {series: 'cairn_holdings_used_ratio{job="cairn",instance="n1",kind="locks"}', values: '0.5x20'}
+    alert_rule_test:
+      - alertname: CairnRoomNearlyFull
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: cairn, kind: leases}
+            exp_annotations: {summary: "The room for leases is nearly full: kvctl status shows who holds it"}
+
   - name: disks
     interval: 30s
     input_series:

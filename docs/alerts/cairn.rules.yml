@@ -101,6 +101,12 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "The disk of {{ $labels.instance }} is nearly full, or will be within four days"
+      - alert: CairnRoomNearlyFull
+        expr: max by (job, kind) (cairn_holdings_used_ratio) >= 0.8
+        for: 1m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The room for {{ $labels.kind }} is nearly full: kvctl status shows who holds it"
       - alert: CairnClockOff
         expr: abs(cairn_clock_offset_seconds) > 1
         for: 5m

@@ -90,7 +90,7 @@ void AuthDesk::begin_change() {
 void AuthDesk::propose() {
   const Job& job = changes_.front();
   if (needs_.runtime.now() >= job.deadline)
-    return finish(try_again(Errc::kTimeout, "rights were not changed in time", 100));
+    return finish(Error(Errc::kTimeout, "rights were not changed in time"));
   const Result<const Principal*> user = user_of(job);
   if (!user) return finish(user.error());
   Editor editor{*user, needs_.rights.wall_ms()};

@@ -20,6 +20,7 @@ cairn_library(kv_command
   entry.cc
   extended.cc
   history_command.cc
+  holdings.cc
   lease_command.cc
   message.cc
   range.cc

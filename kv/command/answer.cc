@@ -5,9 +5,11 @@
 #include <algorithm>
 #include <iterator>
 #include <stdexcept>
+#include <utility>
 
 #include "kv/command/command.capnp.h"
 #include "kv/command/command.h"
+#include "kv/command/holdings.h"
 #include "kv/command/lifetime_word.h"
 #include "kv/command/limits.h"
 #include "kv/command/message.h"
@@ -173,6 +175,7 @@ Error refusal_of(const Answer& answer) {
         "granter (a lease from before access control has none): ask an administrator";
   if (e.code == Errc::kQuotaExceeded && !answer.record.empty()) e.detail = answer.record;
   if (!answer.member.empty()) e.detail = answer.member + ": " + e.detail;
+  if (auto no_room = no_room_text(answer)) e.detail = std::move(*no_room);
   switch (e.code) {
     case Errc::kRevisionMismatch:
     case Errc::kCompacted:

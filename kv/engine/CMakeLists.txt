@@ -4,7 +4,10 @@ cairn_library(kv_engine
   ../storage/cursor.cc
   ../storage/database.cc
   ../storage/database_compaction.cc
+  ../storage/dead_ranges.cc
   ../storage/flusher.cc
+  ../storage/garbage_collector.cc
+  ../storage/garbage_map.cc
   ../storage/hash.cc
   ../storage/leveldb_env.cc
   ../storage/leveldb_files.cc
@@ -12,6 +15,7 @@ cairn_library(kv_engine
   ../storage/memtable.cc
   ../storage/read_ahead.cc
   ../storage/table_check.cc
+  ../storage/table_cursor.cc
   ../storage/types.cc
   ../storage/write_buffer.cc
   applier.cc
@@ -22,6 +26,8 @@ cairn_library(kv_engine
   engine.cc
   groups.cc
   history_records.cc
+  holding_ledger.cc
+  holding_records.cc
   install.cc
   item_store.cc
   keyed_hash.cc
@@ -64,6 +70,7 @@ set(tables
   usage
   quotas
   gaps
+  holdings
 )
 set(table_declarations "")
 set(table_types "")

@@ -130,6 +130,8 @@ class EngineImpl final : public Engine {
   EngineResult<CompactionStep> compact(const std::string& from, std::uint64_t bytes) override {
     return database_->compact(from, bytes);
   }
+  bool has_garbage(bool calm) const override { return database_->garbage().has_work(calm); }
+  bool collect_garbage(bool calm) override { return database_->garbage().step(calm); }
   void reclaim() override {
     const std::string* const place = applier_.vacated().next();
     if (place != nullptr && !database_->failed()) database_->merge_at(*place);
@@ -192,6 +194,14 @@ class EngineImpl final : public Engine {
   GroupChores chores(raft::GroupId group) const override {
     const Group* const known = groups_.find(group);
     return known != nullptr ? known->chores() : GroupChores();
+  }
+
+  HoldingsReport holdings(raft::GroupId group, bool by_principal) const override {
+    const Group* const known = groups_.find(group);
+    if (known == nullptr) return {};
+    HoldingsReport report = known->holdings.report(by_principal);
+    report.total[kHeldIdempotencyKeys] = known->published.idempotency_records;  // at any level
+    return report;
   }
 
   std::uint64_t auth_floor(raft::GroupId group) const override {
@@ -329,6 +339,7 @@ class EngineImpl final : public Engine {
       out.idempotency_records +=
           group.published.idempotency_records.load(std::memory_order_relaxed);
     });
+    out.garbage = database_->garbage().metrics();
     out.level0_files = static_cast<std::uint64_t>(database_->level0_files());
     out.failed = database_->failed() || applier_broken_;
     out.corrupt = database_->is_corrupt();

@@ -24,6 +24,7 @@
 #include "cairn/kv/item.h"
 #include "cairn/kv/usage.h"
 #include "kv/command/command.h"
+#include "kv/engine/holdings_report.h"
 #include "kv/engine/packed_items.h"
 #include "kv/storage/compaction_step.h"
 #include "kv/storage/types.h"
@@ -107,7 +108,9 @@ class EngineView {
     std::size_t bytes_max = 4u << 20;  // stops after the item that passes it; `more` is then set
     bool reverse = false;
     bool keys_only = false;
-    bool count_only = false;  // limit and bytes_max then bound keys visited
+    /// `limit` and `bytes_max` then bound the keys visited. A prefix that has a usage counter is
+    /// counted whole, without visiting any.
+    bool count_only = false;
     /// Reads the past as get_at() does; 0 reads the present. Keys that were absent then count
     /// towards `bytes_max`, so such a page may have `more` and no items.
     Revision revision = 0;
@@ -124,6 +127,17 @@ class EngineView {
   [[nodiscard]] virtual raft::Index applied(raft::GroupId group) const = 0;
   /// Returns the oldest revision that can be read. Without history it is that of the last change.
   [[nodiscard]] virtual Revision oldest_revision(raft::GroupId group) const = 0;
+
+  /// The usage of a prefix as far as it has been read.
+  struct UsageProgress {
+    Usage usage{};
+    std::optional<std::string> next{};  // where the walk goes on, once it has begun
+    std::uint64_t keys_read = 0, bytes_read = 0, listed_bytes = 0;
+  };
+  /// Takes one bounded step, and returns true once `so_far.usage` is the answer.
+  [[nodiscard]] virtual boost::system::result<bool> usage_step(raft::GroupId group,
+                                                               const UsageRequest& asked,
+                                                               UsageProgress& so_far) const = 0;
 
   struct Buffer {
     const void* id = nullptr;
@@ -232,6 +246,7 @@ struct EngineMetrics {
   std::uint64_t deletes = 0;            // items, since it was opened
   std::uint64_t sessions = 0, idempotency_records = 0, level0_files = 0;
   std::uint64_t history_bytes = 0, recent_records_bytes = 0;
+  GarbageMetrics garbage{};
   bool failed = false;
   bool corrupt = false;    // it failed because of what it read, not because of the disk
   bool disk_full = false;  // or for want of room, or of files: opened anew with some, it goes on
@@ -290,6 +305,11 @@ class Engine {
   /// One bounded step towards the room of keys that were deleted, and flushed since: LevelDB merges
   /// tables that it would leave alone as long as nothing is written. Apply.
   virtual void reclaim() = 0;
+  /// Says whether collect_garbage() may have work. `calm`: nobody writes, so less is worth it.
+  [[nodiscard]] virtual bool has_garbage(bool calm) const = 0;
+  /// Compacts one range that holds many deleted records, and returns false if there was none. It
+  /// blocks as compact() does, and must not run beside it.
+  [[nodiscard]] virtual bool collect_garbage(bool calm) = 0;
   /// Runs one step of a full compaction, which begins with an empty `from`. It blocks until the
   /// background executor has merged about `bytes` of tables, and fails if there is no executor.
   [[nodiscard]] virtual boost::system::result<CompactionStep> compact(const std::string& from,
@@ -319,6 +339,7 @@ class Engine {
   [[nodiscard]] virtual boost::system::result<Usage> usage(
       raft::GroupId group, const UsageRequest& asked, const std::atomic<bool>& given_up) const = 0;
   [[nodiscard]] virtual GroupChores chores(raft::GroupId group) const = 0;
+  [[nodiscard]] virtual HoldingsReport holdings(raft::GroupId group, bool by_principal) const = 0;
   /// Returns the lowest auth revision that the group accepts, or 0 if it accepts any. It is at
   /// least as new as whatever was read of the group before this call.
   [[nodiscard]] virtual std::uint64_t auth_floor(raft::GroupId group) const = 0;

@@ -16,6 +16,7 @@ EngineResult<void> Group::adopt(const GroupRecord& head, const StateHash& state,
   needs_replaced = false;
   quota_check = nullptr;
   tables.clear();
+  holdings.reset();
   if (auto done = open_tables(database); !done) return done;
   publish();
   return {};
@@ -59,6 +60,7 @@ void Group::publish() {
                                       std::memory_order_relaxed);
   published.generation.store(record.generation, std::memory_order_release);
   timers.publish(record.lease_elapsed);
+  holdings.publish();
   if (record.applied != 0) marks.publish(record.applied, hash);
 }
 

@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "kv/engine/holding_ledger.h"
 #include "kv/engine/item_observer.h"
 #include "kv/engine/keyspace.h"
 #include "kv/engine/schema.h"
@@ -48,6 +49,7 @@ struct Group {
   StateHash hash;
   StateMarks marks;
   Timers timers;
+  HoldingLedger holdings{hash, options.sessions_max};
   std::string current_prefix;
   /// What was last changed up to here is in tables or on its way: what entries find of it is noted
   /// for a restart (prior_log.h).

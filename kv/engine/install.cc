@@ -121,9 +121,9 @@ EngineResult<bool> Installs::clean_up() {
   leveldb::WriteBatch batch;
   bool all = false;
   {
-    Cursor cursor(database_, prefix, nullptr, false);
+    Cursor cursor(database_, prefix, nullptr, false, Cursor::Begin::kNowhere);
     // Spares a walk over what the last step removed.
-    if (clean_from_.starts_with(prefix)) cursor.seek(clean_from_.substr(prefix.size()));
+    cursor.seek(clean_from_.starts_with(prefix) ? clean_from_.substr(prefix.size()) : "");
     std::size_t bytes = 0;
     std::size_t keys = 0;
     for (; cursor.valid() && keys < kCleanKeysMax && bytes < kCleanBytesMax; cursor.next()) {
@@ -132,6 +132,7 @@ EngineResult<bool> Installs::clean_up() {
       bytes += clean_from_.size() + cursor.value().size();
       ++keys;
       batch.Delete(clean_from_);
+      database_.garbage().note(clean_from_, clean_from_.size() + cursor.value().size());
     }
     if (auto done = cursor.status(); !done) return failed_step(done);
     all = !cursor.valid();

@@ -156,6 +156,7 @@ void ItemStore::remove(Group& group, Revision revision, std::string_view key,
   const std::string_view full_key = item_key(group, key);
   changes_.remove(full_key);
   vacated_.note(full_key);
+  database_.garbage().note(full_key, full_key.size() + entry.value_size + kItemTrailerBytes);
   ++counters_.deletes;
   if (report_ == nullptr) return;
   report_->push_back({ItemChange::Kind::kRemove,

@@ -6,21 +6,26 @@ namespace cairn::kv {
 namespace {
 
 constexpr std::uint8_t kTimedForm = 1;
+constexpr std::uint8_t kOwnedForm = 2;  // The owner follows the life.
 
-std::string begin_timed(const TimedRecord& record) {
+std::string begin_timed(const TimedRecord& record, std::uint64_t owner = 0) {
   std::string out;
   out.reserve(64);
-  append_le(out, kTimedForm);
+  append_le(out, owner == 0 ? kTimedForm : kOwnedForm);
   append_le(out, record.deadline_ms);
   append_le(out, record.timer_ms);
+  if (owner != 0) append_le(out, owner);
   return out;
 }
 
-bool read_timed(ByteReader& in, TimedRecord& record) {
+/// `owner` is null for a record that cannot have one.
+bool read_timed(ByteReader& in, TimedRecord& record, std::uint64_t* owner = nullptr) {
   const auto form = in.le<std::uint8_t>();
   record.deadline_ms = in.le<std::uint64_t>();
   record.timer_ms = in.le<std::uint64_t>();
-  return form == kTimedForm;
+  if (form != kOwnedForm || owner == nullptr) return form == kTimedForm;
+  *owner = in.le<std::uint64_t>();
+  return *owner != 0;
 }
 
 }  // namespace
@@ -79,7 +84,7 @@ bool decode_record(std::string_view bytes, KeyLifeRecord& record) {
 }
 
 std::string encode_record(const LockRecord& record) {
-  std::string out = begin_timed(record);
+  std::string out = begin_timed(record, record.owner);
   append_le(out, record.token);
   if (!record.holder) return out;
   append_claim(out, *record.holder);
@@ -90,7 +95,7 @@ std::string encode_record(const LockRecord& record) {
 
 bool decode_record(std::string_view bytes, LockRecord& record) {
   ByteReader in(bytes);
-  if (!read_timed(in, record)) return false;
+  if (!read_timed(in, record, &record.owner)) return false;
   record.token = in.le<std::uint64_t>();
   if (in.done()) return true;
   if (!read_claim(in, record.holder.emplace())) return false;
@@ -100,14 +105,14 @@ bool decode_record(std::string_view bytes, LockRecord& record) {
 }
 
 std::string encode_record(const WaiterRecord& record) {
-  std::string out = begin_timed(record);
+  std::string out = begin_timed(record, record.owner);
   append_claim(out, record.claim);
   return out;
 }
 
 bool decode_record(std::string_view bytes, WaiterRecord& record) {
   ByteReader in(bytes);
-  return read_timed(in, record) && read_claim(in, record.claim) && in.done();
+  return read_timed(in, record, &record.owner) && read_claim(in, record.claim) && in.done();
 }
 
 std::string numbered_key(std::uint64_t number, std::string_view rest) {

@@ -12,6 +12,7 @@
 
 #include "cairn/kv/item.h"
 #include "kv/command/lease_command.h"
+#include "kv/engine/holding_records.h"
 #include "kv/engine/keyspace.h"
 
 namespace cairn::kv {
@@ -25,7 +26,8 @@ inline constexpr std::uint64_t kLifeGraceMs = 250;
 struct TimedRecord {
   std::uint64_t deadline_ms = 0;
   std::uint64_t timer_ms = 0;
-  std::uint64_t word = 0;  // what the stored bytes add to the state hash; 0 if there are none
+  std::uint64_t word = 0;    // what the stored bytes add to the state hash; 0 if there are none
+  Holding stored_holding{};  // what they add to their user's holdings
 
   [[nodiscard]] bool stored() const { return word != 0; }
   [[nodiscard]] std::uint32_t remaining_ms(std::uint64_t now_ms) const {
@@ -55,6 +57,7 @@ struct LeaseRecord : TimedRecord {
   [[nodiscard]] bool needs_sweep() const {
     return keys > 2 * keys_after_sweep + 1000 || !walk_from.empty();
   }
+  [[nodiscard]] Holding holding(std::string_view /*id*/) const { return lease_holding(granted_by); }
   [[nodiscard]] bool is_branch() const { return branch != 0 && state != LeaseState::kElsewhere; }
   [[nodiscard]] bool alive() const { return stored() && state < LeaseState::kPrepared; }
   [[nodiscard]] LeaseStanding standing(LeaseId id, std::uint64_t now_ms) const;
@@ -65,6 +68,8 @@ struct KeyLifeRecord : TimedRecord {
   static constexpr Space kSpace = Space::kKeyLife;
   Revision mod_revision = 0;
 
+  /// Its key is bounded by quotas instead.
+  [[nodiscard]] static Holding holding(std::string_view /*key*/) { return {}; }
   /// Returns the rest of the ttl of an item that still exists, which is never 0.
   [[nodiscard]] std::chrono::milliseconds left_of(std::chrono::milliseconds ttl,
                                                   std::uint64_t now_ms) const {
@@ -80,13 +85,23 @@ struct LockRecord : TimedRecord {
   Revision token = 0;
   std::optional<Claim> holder;
   std::vector<std::uint64_t> queue;  // tickets; empty unless it is held
+  std::uint64_t owner = 0;           // the user who held it last, from feature level 5 on
 
+  [[nodiscard]] Holding holding(std::string_view name) const {
+    return lock_holding(owner, holder.has_value(),
+                        name.size() + (holder ? holder->value.size() : 0));
+  }
   [[nodiscard]] LockStanding standing(std::uint64_t now_ms) const;
 };
 
 struct WaiterRecord : TimedRecord {
   static constexpr Space kSpace = Space::kLockWaiter;
   Claim claim;
+  std::uint64_t owner = 0;  // the user who waits, from feature level 5 on
+
+  [[nodiscard]] Holding holding(std::string_view key) const {
+    return lock_holding(owner, true, key.size() + claim.value.size());
+  }
 };
 
 [[nodiscard]] std::string encode_record(const LeaseRecord& record);

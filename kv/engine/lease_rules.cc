@@ -36,7 +36,8 @@ EngineResult<Answer> LeaseRules::grant(const LeaseCommand& command) {
   if (records_.full() || lease->stored() || id == 0) return records_.no_room();
   lease->state = command.flag ? LeaseState::kUnbound : LeaseState::kHere;
   lease->ttl_ms = command.ttl_ms;
-  if (entry_.group.record.level >= kFifthLevel) lease->granted_by = entry_.command.principal;
+  lease->granted_by = records_.owner();
+  if (auto refusal = records_.refusal_to_hold(lease->holding(key))) return std::move(*refusal);
   lease->deadline_ms = records_.deadline_after(command.ttl_ms);
   records_.write(key, *lease);
   return answer_with(id, *lease);

@@ -28,6 +28,10 @@ EngineResult<Answer> LockRules::acquire(const LeaseCommand& command) {
   if (!lock) return lock.error();
   if (!lock->holder) {
     if (!lock->stored() && records_.full()) return records_.no_room();
+    lock->owner = records_.owner();
+    lock->holder = command.claim;
+    if (auto refusal = records_.refusal_to_hold(lock->holding(command.name), lock->stored_holding))
+      return std::move(*refusal);
     grant(command.name, *lock, command.claim);
   } else if (lock->holder->ticket == command.claim.ticket) {
     if (!repeats(command.claim, *lock->holder)) return refused_with(Errc::kIdempotencyMismatch);
@@ -46,6 +50,8 @@ EngineResult<Answer> LockRules::enqueue(const LeaseCommand& command, LockRecord&
   if (!waiter->stored()) {
     if (lock.queue.size() >= kLockWaitersMax || records_.full()) return records_.no_room();
     waiter->claim = command.claim;
+    waiter->owner = records_.owner();
+    if (auto refusal = records_.refusal_to_hold(waiter->holding(key))) return std::move(*refusal);
     lock.queue.push_back(command.claim.ticket);
     records_.write(command.name, lock);
   } else if (!repeats(command.claim, waiter->claim)) {
@@ -156,6 +162,7 @@ EngineResult<void> LockRules::hand_over(std::string_view name, LockRecord& lock)
     const bool alive = waiter->deadline_ms > records_.now_ms();
     records_.remove(key, *waiter);
     if (!alive) continue;
+    lock.owner = waiter->owner;
     grant(name, lock, std::move(waiter->claim));
     return {};
   }

@@ -143,7 +143,9 @@ PastCursor::PastCursor(const Database& database, const Moment& moment, raft::Gro
              Cursor::Begin::kNowhere),
       index_(database, space_prefix(group, generation, Space::kOldItemIndex), moment, true,
              Cursor::Begin::kNowhere),
-      old_items_(database, moment, group, generation, range.revision) {}
+      old_items_(database, moment, group, generation, range.revision) {
+  items_.stop_at(range_.reverse ? range_.start : range_.end);
+}
 
 EngineResult<bool> PastCursor::advance() {
   if (auto done = leave_key(); !done) return cannot_advance(done.error());

@@ -7,6 +7,25 @@ Answer TimedRecords::no_room() const {
   return refused_with(Errc::kOverloaded);
 }
 
+std::optional<Answer> TimedRecords::refusal_to_hold(const Holding& wanted,
+                                                    const Holding& replaced) const {
+  for (const HoldingKind kind : {kHeldLeases, kHeldLocks, kHeldLockBytes}) {
+    const std::uint64_t freed = replaced.principal == wanted.principal ? replaced.amounts[kind] : 0;
+    const std::uint64_t more = wanted.amounts[kind] - std::min(wanted.amounts[kind], freed);
+    const auto bound = group_.holdings.obstacle(wanted.principal, kind, more);
+    if (!bound) continue;
+    entry_.may_repeat = true;
+    return group_.holdings.refuse(kind, *bound);
+  }
+  return std::nullopt;
+}
+
+void TimedRecords::count(Space space, std::string_view key, TimedRecord& record,
+                         const Holding& holding) {
+  group_.holdings.change(space, key, record.stored_holding, holding);
+  record.stored_holding = holding;
+}
+
 Answer TimedRecords::answer_with(LeaseReport report) const {
   report.now_ms = now_ms();
   Answer answer = entry_.applied();

@@ -29,6 +29,13 @@ class TimedRecords {
 
   /// Returns the refusal for want of room, which is not kept for repeats.
   [[nodiscard]] Answer no_room() const;
+  /// Does the same if the command's user may not hold `wanted` instead of `replaced`.
+  [[nodiscard]] std::optional<Answer> refusal_to_hold(const Holding& wanted,
+                                                      const Holding& replaced = {}) const;
+  /// Returns the user whom new records name, which is nobody below feature level 5.
+  [[nodiscard]] std::uint64_t owner() const {
+    return group_.record.level >= kFifthLevel ? entry_.command.principal : 0;
+  }
   /// Returns the answer of a command that took effect.
   [[nodiscard]] Answer answer_with(LeaseReport report) const;
 
@@ -46,6 +53,7 @@ class TimedRecords {
     Record record;
     if (!decode_record(bytes, record)) return entry_.database.corrupt();
     record.word = StateHash::record_word(Record::kSpace, key, bytes);
+    record.stored_holding = record.holding(key);
     return record;
   }
 
@@ -66,6 +74,7 @@ class TimedRecords {
     std::string bytes = encode_record(record);
     const std::uint64_t word = StateHash::record_word(Record::kSpace, key, bytes);
     group_.hash.toggle_other(std::exchange(record.word, word) ^ word);
+    count(Record::kSpace, key, record, record.holding(key));
     entry_.changes.put_record(full_key(Record::kSpace, key), std::move(bytes));
   }
 
@@ -74,6 +83,7 @@ class TimedRecords {
     if (!record.stored()) return;
     remove_timer(record.timer_ms, Record::kSpace, key);
     group_.hash.toggle_other(std::exchange(record.word, 0));
+    count(Record::kSpace, key, record, {});
     entry_.changes.remove_record(full_key(Record::kSpace, key));
   }
 
@@ -86,6 +96,7 @@ class TimedRecords {
   static constexpr std::uint32_t kTimersMax = 100'000'000;
 
   [[nodiscard]] std::string full_key(Space space, std::string_view key) const;
+  void count(Space space, std::string_view key, TimedRecord& record, const Holding& holding);
   void add_timer(std::uint64_t at_ms, Space space, std::string_view key);
   void remove_timer(std::uint64_t at_ms, Space space, std::string_view key);
 

@@ -69,6 +69,7 @@ class AppliedItems final : public TxnSource {
   EngineResult<void> walk(const KeyRange& range, const Visitor& visit) override {
     Cursor cursor(entry_.database, entry_.group.current_prefix, nullptr, true,
                   Cursor::Begin::kNowhere);
+    cursor.stop_at(range.end);
     for (cursor.seek(range.start); cursor.valid() && range.contains(cursor.key()); cursor.next()) {
       std::optional<Item> found = to_item(cursor.key(), std::string(cursor.value()));
       if (!found) return entry_.database.corrupt();

@@ -3,8 +3,13 @@
 #pragma once
 
 #include <atomic>
+#include <cstdint>
+#include <optional>
+#include <string>
 
 #include "cairn/kv/usage.h"
+#include "kv/engine/engine.h"
+#include "kv/engine/keyspace.h"
 #include "kv/storage/database.h"
 #include "raft/types.h"
 
@@ -18,5 +23,16 @@ namespace cairn::kv {
 [[nodiscard]] EngineResult<Usage> read_usage(const Database& database, raft::GroupId group,
                                              const UsageRequest& asked,
                                              const std::atomic<bool>& given_up);
+/// Takes one bounded step of the same, and returns true after the last.
+[[nodiscard]] EngineResult<bool> read_usage_step(const Database& database, const Moment& moment,
+                                                 raft::GroupId group, const GroupRecord& record,
+                                                 const UsageRequest& asked,
+                                                 EngineView::UsageProgress& so_far);
+/// Returns the number of keys with a prefix if a counter knows it.
+[[nodiscard]] EngineResult<std::optional<std::uint64_t>> counted_keys(const Database& database,
+                                                                      const Moment& moment,
+                                                                      raft::GroupId group,
+                                                                      const GroupRecord& record,
+                                                                      const std::string& prefix);
 
 }  // namespace cairn::kv

@@ -3,9 +3,11 @@
 #include <algorithm>
 #include <utility>
 
+#include "kv/command/range.h"
 #include "kv/engine/digest.h"
 #include "kv/engine/lease_records.h"
 #include "kv/engine/past_view.h"
+#include "kv/engine/usage_view.h"
 #include "kv/storage/hash.h"
 
 namespace cairn::kv {
@@ -19,6 +21,7 @@ bool within(const Range& range, std::string_view key) {
 }
 
 void go_to_first(Cursor& cursor, const Range& range) {
+  cursor.stop_at(range.reverse ? range.start : range.end);
   if (range.reverse) {
     cursor.seek_below(range.end);
   } else {
@@ -200,6 +203,12 @@ boost::system::result<Page> SnapshotView::scan(raft::GroupId group, const Range&
   if (range.revision != 0 && range.revision < record->last_change)
     return scan_past(group, *record, range);
   Page page;
+  if (range.count_only && range.end == prefix_end(range.start)) {
+    const auto counted = counted_keys(database_, moment_, group, *record, range.start);
+    if (!counted) return counted.error();
+    page.count = counted->value_or(0);
+    if (*counted) return page;
+  }
   std::size_t bytes = 0;
   // One step over a cold cache should not push everybody else's blocks out.
   const bool fill_cache = !range.count_only && database_.next_scan_fills_cache();
@@ -221,6 +230,13 @@ boost::system::result<Page> SnapshotView::scan(raft::GroupId group, const Range&
   const TtlCountdown ttls{database_, moment_, group, record->generation, record->lease_elapsed};
   if (auto done = ttls.apply_to(page.items); !done) return done.error();
   return page;
+}
+
+boost::system::result<bool> SnapshotView::usage_step(raft::GroupId group, const UsageRequest& asked,
+                                                     UsageProgress& so_far) const {
+  const EngineResult<GroupRecord> record = head(group);
+  if (!record) return {boost::system::in_place_error, record.error()};
+  return read_usage_step(database_, moment_, group, *record, asked, so_far);
 }
 
 Revision SnapshotView::revision(raft::GroupId group) const {

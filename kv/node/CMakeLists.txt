@@ -20,6 +20,7 @@ cairn_library(kv_node
   ../replica/lifecycle.cc
   ../replica/list_cursor.cc
   ../replica/pins.cc
+  ../replica/read_turns.cc
   ../replica/reads.cc
   ../replica/remote_reads.cc
   ../replica/replica.cc
@@ -109,12 +110,15 @@ cairn_library(kv_node
   turn.cc
   txn_checks.cc
   upkeep.cc
+  garbage_keeper.cc
   writes.cc
   ../access/sizes.cc
   ../limits/accounts.cc
   ../limits/limiter.cc
   ../limits/quota_desk.cc
   ../limits/quota_keeper.cc
+  holdings_watch.cc
+  ../limits/wait_shares.cc
   ../limits/quota_partitions.cc
   ../limits/quota_round.cc
   ../limits/shares.cc

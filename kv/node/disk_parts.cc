@@ -27,6 +27,14 @@ void add_engine_metrics(const EngineMetrics& engine, Samples& out) {
   out.counter("cairn_engine_flushes_total", "flushes of the engine", engine.flushes);
   out.gauge("cairn_engine_failed", "1 once the engine has failed", engine.failed);
   out.gauge("cairn_engine_level0_files", "tables in level 0", double(engine.level0_files));
+  out.gauge("cairn_engine_garbage_bytes", "deleted records that wait to be compacted",
+            double(engine.garbage.bytes));
+  out.counter("cairn_engine_garbage_compactions_total",
+              "ranges compacted for their deleted records", engine.garbage.compactions);
+  out.counter("cairn_engine_scan_blocks_total", "blocks of tables read by scans",
+              engine.garbage.blocks_read);
+  out.counter("cairn_engine_scan_deleted_keys_total", "deleted keys in memory that scans passed",
+              engine.garbage.marks_passed);
   out.gauge("cairn_sessions", "sessions open in the partitions here", double(engine.sessions));
   out.gauge("cairn_idempotency_records", "answers kept for idempotency keys",
             double(engine.idempotency_records));

@@ -3,9 +3,11 @@
 #include <algorithm>
 #include <chrono>
 #include <functional>
+#include <optional>
 #include <utility>
 
 #include "kv/command/history_command.h"
+#include "kv/command/holdings.h"
 #include "kv/command/limits.h"
 #include "kv/replica/revision_clock.h"
 
@@ -15,6 +17,19 @@ namespace {
 constexpr Micros kChoreTimeout = std::chrono::seconds{5};
 /// Keeps a trickle of writes from being followed by as many entries that expire them.
 constexpr Micros kChoreRest = std::chrono::seconds{1};
+/// While clients write, their entries remove expired idempotency records well within this time.
+constexpr std::uint64_t kSweepAfterMs = 5000;
+
+std::optional<Command> holdings_chore(const Engine& engine, raft::GroupId group,
+                                      const NodeRuntime& runtime) {
+  if (group == kMetadataGroup || engine.level(group) < kFifthLevel) return std::nullopt;
+  const HoldingsReport held = engine.holdings(group, false);
+  const HoldingLimits wanted = holding_limits_of(runtime.options().limits);
+  const std::uint64_t now_ms = revision_at(runtime.wall_ms()) >> kRevisionCounterBits;
+  const bool expired = held.first_expiry_ms != 0 && now_ms > held.first_expiry_ms + kSweepAfterMs;
+  if (!expired && !held.counting && held.limits == wanted) return std::nullopt;
+  return holdings_command(wanted);
+}
 
 }  // namespace
 
@@ -79,6 +94,10 @@ void HistoryKeeper::tick() {
     const Duty& duty = duties_[group];
     if (duty.busy || runtime_.now() < duty.rests_until) continue;
     if (auto chore = storage_.engine().gap_chore(group)) {
+      propose_chore(group, std::move(*chore));
+      continue;
+    }
+    if (auto chore = holdings_chore(storage_.engine(), group, runtime_)) {
       propose_chore(group, std::move(*chore));
       continue;
     }

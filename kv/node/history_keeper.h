@@ -1,7 +1,7 @@
 // What the leader of a partition does by itself for history and usage. It proposes the settings of
 // Options::history, has old items removed while nobody writes, has items counted that are older
 // than the counters, ends the gap after a restore or a recovery, and stamps above the revisions
-// that are to be closed.
+// that are to be closed. It tends the table of holdings likewise.
 #pragma once
 
 #include <map>

@@ -45,7 +45,7 @@ void LeaseCalls::send(raft::GroupId group, const LeaseCommand& command, Micros d
     if (report && report->leases.size() != leases)
       report = Error(Errc::kOutcomeUnknown, "the leader's answer is not about this request",
                      Committed::kUnknown);
-    if (answer && answer->error == Errc::kOverloaded)
+    if (answer && answer->error == Errc::kOverloaded && answer->member.empty())
       report = overloaded("the lock's queue, or one of the partition's tables, is full");
     done(std::move(report));
   };

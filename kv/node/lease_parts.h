@@ -2,6 +2,7 @@
 #pragma once
 
 #include "kv/node/fenced_queries.h"
+#include "kv/node/holdings_watch.h"
 #include "kv/node/keep_alives.h"
 #include "kv/node/lease_calls.h"
 #include "kv/node/lease_desk.h"
@@ -24,6 +25,10 @@ struct LeaseParts : MemberParts {
   LockDesk locks{runtime, ticker, routes, relay, lease_calls, lock_watch};
   Prerequisites prerequisites{runtime, routes, writes, lease_calls, leases};
   FencedQueries fenced_queries{ticker, prerequisites, queries};
+  HoldingsWatch holdings{runtime, routes, storage, replicas, access.copy, waiting_places()};
+
+ private:
+  HoldingsWatch::PlacesOf waiting_places();
 };
 
 }  // namespace cairn::kv

@@ -12,7 +12,6 @@
 namespace cairn::kv {
 namespace {
 
-constexpr std::size_t kLockCallsMax = 65'536;
 /// A replica that is cut off sees no change, so an observer asks a quorum again this often.
 constexpr std::chrono::seconds kInspectAgainAfter{2};
 constexpr Micros kAcquireAgainAfter = std::chrono::milliseconds{100};
@@ -52,7 +51,7 @@ void LockDesk::answer(LockRequest&& request, Callback<LockState>&& done, bool re
   if (relayed && (request.wait.count() < 0 || request.wait > kInspectAgainAfter))
     request.wait = kInspectAgainAfter;
   if (request.stop.stop_requested()) return done(wait_cancelled(Committed::kNo));
-  if (open_.size() >= kLockCallsMax) {
+  if (open_.size() >= kCallsMax) {
     ++refused_;
     return done(overloaded("too many requests wait for locks on this node"));
   }

@@ -25,6 +25,8 @@ namespace cairn::kv {
 
 class LockDesk {
  public:
+  static constexpr std::size_t kCallsMax = 65'536;
+
   LockDesk(NodeRuntime& runtime, Ticker& ticker, const Routes& routes, RequestRelay& relay,
            LeaseCalls& calls, LockWatch& watch)
       : runtime_(runtime),

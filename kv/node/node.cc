@@ -320,7 +320,11 @@ std::vector<Sample> Node::metrics(Caller who) const {
 }
 
 NodeStatus Node::status(Caller who) const {
-  return may_inspect(who) ? report_status(*parts_, started_at_) : NodeStatus();
+  if (!may_inspect(who)) return {};
+  NodeStatus status = report_status(*parts_, started_at_);
+  const auto viewer = who.is_outsider() ? parts_->access.rights.principal_of(who) : nullptr;
+  parts_->holdings.add_status(viewer.get(), status);
+  return status;
 }
 
 ClusterMap Node::cluster_map() const {

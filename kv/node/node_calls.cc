@@ -241,6 +241,9 @@ void RequestCall::prepare(NodeParts& parts) {
 }
 
 void RequestCall::run(NodeParts& parts, const Pass& pass, Callback<Reply>&& done) {
+  if (pass.user)
+    if (auto refused = parts.holdings.admit(*pass.user, request, done))
+      return done(std::move(*refused));
   if (auto* const events = std::get_if<EventsRequest>(&request)) {
     if (awaits_initial_items(events->watch))
       return read_initial_items({parts.runtime, parts.ticker, parts.membership, parts.routes,

@@ -41,6 +41,8 @@ void add_replica_metrics(const PeerParts& parts, Samples& out) {
               parts.gossip.leader_changes());
   out.gauge("cairn_forwarded_writes_waiting", "writes under way to other nodes",
             double(parts.forwarder.waiting()));
+  out.counter("cairn_long_read_turns_total", "further steps of counts and of reads of usage",
+              parts.reads.turns().turns());
   const Pins& pins = parts.reads.pins();
   out.gauge("cairn_list_pins", "moments of partitions that are kept for the next pages of lists",
             double(pins.size()));

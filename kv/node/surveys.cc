@@ -14,6 +14,7 @@
 #include "kv/node/lease_lists.h"
 #include "kv/replica/errors.h"
 #include "kv/replica/fan_out.h"
+#include "kv/replica/read_errors.h"
 
 namespace cairn::kv {
 namespace {
@@ -209,12 +210,7 @@ void Surveys::read_here(raft::GroupId group, const HistoryRequest& /*asked*/, Mi
 void Surveys::read_here(raft::GroupId group, const UsageRequest& asked, Micros deadline,
                         Callback<Usage> done) {
   if (auto bad = check_usage(asked)) return done(std::move(*bad));
-  read_fresh<Usage>(
-      group, deadline,
-      [group, asked](const Engine& engine, const std::atomic<bool>& given_up) {
-        return engine.usage(group, asked, given_up);
-      },
-      std::move(done));
+  reads_.usage(group, asked, deadline, std::move(done));
 }
 
 template <class Asked>
@@ -261,10 +257,7 @@ void Surveys::tick() {
   for (const auto& [id, reading] : readings_)
     if (reading->deadline <= runtime_.now()) overdue.push_back(reading);
   for (const auto& reading : overdue)
-    if (!reading->ended.exchange(true))
-      reading->fail(Error(Errc::kTimeout,
-                          "the partition was not read in time: allow more, or ask for a prefix "
-                          "that ends with '/'"));
+    if (!reading->ended.exchange(true)) reading->fail(read_too_slow());
 }
 
 void Surveys::end_all(const Error& error) {

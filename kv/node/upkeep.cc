@@ -64,6 +64,7 @@ void Upkeep::trim_and_flush() {
   const EngineMetrics metrics = storage_.engine().metrics();
   for (const auto& [group, replica] : replicas_) trim(*replica);
   if (!storage_.flush_under_way() && flush_is_due(metrics)) storage_.start_flush();
+  garbage_.tend(metrics);
   const bool has_room = disk_watch_.space() && DiskGuard::ample(*disk_watch_.space());
   const bool busy = !flush_turns_.is_calm(runtime_.now());
   storage_.wal().keep_extra_spares(has_room && busy ? kExtraSpares : 0);

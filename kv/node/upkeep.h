@@ -7,6 +7,7 @@
 #include "kv/node/disk_guard.h"
 #include "kv/node/disk_watch.h"
 #include "kv/node/flush_turns.h"
+#include "kv/node/garbage_keeper.h"
 #include "kv/node/node_runtime.h"
 #include "kv/node/node_storage.h"
 #include "kv/node/replica_set.h"
@@ -47,6 +48,7 @@ class Upkeep {
   SnapshotOutbox& outbox_;
 
   FlushTurns flush_turns_;
+  GarbageKeeper garbage_{life_, runtime_, disk_, storage_};
   bool maintenance_under_way_ = false;
 };
 

@@ -2,6 +2,7 @@
 
 #include <cstddef>
 
+#include "kv/engine/holding_records.h"
 #include "kv/engine/lease_records.h"
 
 namespace cairn::kv {
@@ -38,6 +39,14 @@ void LockCensus::uncount_waiters(std::uint32_t partition, TableCounts& counts) c
 std::optional<std::string_view> without_locks(std::string_view key, std::string_view value,
                                               Revision token, std::string& scratch) {
   if (lies_in(Space::kLockWaiter, key) || is_waiter_timer(key)) return std::nullopt;
+  if (lies_in(kHoldingsSpace, key)) {  // The restored partition counts its holdings again.
+    if (key.substr(1) != kHoldingsHeadKey) return std::nullopt;
+    std::optional<HoldingsHead> head = decode_holdings_head(value);
+    if (!head) return value;
+    head->count_from_the_start();
+    scratch = encode_holdings_head(*head);
+    return scratch;
+  }
   if (!lies_in(Space::kLock, key)) return value;
   LockRecord lock;
   if (!decode_record(value, lock)) return value;  // the engine refuses it

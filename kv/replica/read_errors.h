@@ -20,6 +20,15 @@ namespace cairn::kv {
   return Error(Errc::kInternal);
 }
 
+/// The cluster is well, and the read itself took too long. Error::retry_after_ms tells this timeout
+/// from one for want of a quorum.
+[[nodiscard]] inline Error read_too_slow() {
+  return try_again(Errc::kTimeout,
+                   "the partition was not read in time: allow more, ask for less, or count by a "
+                   "prefix that ends with '/'",
+                   100);
+}
+
 /// No client sees it, because the list goes on at a new moment.
 [[nodiscard]] inline Error pin_is_gone() {
   return Error(Errc::kTimeout, "the moment of the list is no longer kept");

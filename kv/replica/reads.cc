@@ -167,8 +167,8 @@ Laps Reads::laps_so_far(raft::GroupId group, Micros now) const {
 }
 
 template <class T>
-void Reads::read_aside(raft::GroupId group, Micros deadline, View view,
-                       std::function<Result<T>(const std::atomic<bool>&)> read, Callback<T> done) {
+void Reads::read_aside(raft::GroupId group, Micros deadline, View view, Step<T> step,
+                       Callback<T> done) {
   if (locals_.size() >= kLocalsMax) return done(overloaded("too many reads wait for the disk"));
   struct Errand {
     std::atomic<bool> ended{false};
@@ -180,10 +180,12 @@ void Reads::read_aside(raft::GroupId group, Micros deadline, View view,
   errand->laps = laps_so_far(group, begun);
   const std::uint64_t id = ++last_local_;
   locals_.emplace(id, Local{deadline, {errand, &errand->ended}, done, std::move(view)});
-  runtime_.run(
-      Worker::kRead,
-      [errand, read = std::move(read)] {
-        if (!errand->ended) errand->result = read(errand->ended);
+  turns_.run(
+      [errand, step = std::move(step)] {
+        if (errand->ended) return true;
+        std::optional<Result<T>> result = step();
+        if (result) errand->result = std::move(*result);
+        return result.has_value();
       },
       [this, id, errand, begun, done = std::move(done)] {
         const auto local = locals_.extract(id);  // keeps the view while the answer is given
@@ -198,7 +200,7 @@ void Reads::read_item(raft::GroupId group, std::string key, const Served& served
   const std::shared_ptr<Engine> engine = data_.shared_engine();
   if (get_cost_ > kLoopGetMax) {
     get_cost_ -= get_cost_ / 64;  // the loop gets another chance
-    const auto read = [engine, group, key = std::move(key), served](const std::atomic<bool>&) {
+    const auto read = [engine, group, key = std::move(key), served] {
       return read_present(*engine, group, key, served);
     };
     return read_aside<ReadResult>(group, deadline, nullptr, read, std::move(done));
@@ -213,8 +215,7 @@ void Reads::read_item(raft::GroupId group, std::string key, const Served& served
 
 void Reads::read_past_item(raft::GroupId group, std::string key, Revision revision, Micros deadline,
                            Callback<ReadResult> done) {
-  auto read = [view = freeze(), group, key = std::move(key),
-               revision](const std::atomic<bool>&) -> Result<ReadResult> {
+  auto read = [view = freeze(), group, key = std::move(key), revision]() -> Result<ReadResult> {
     auto item = view->get_at(group, key, revision);
     if (!item) return view_error(item.error(), *view, group);
     return ReadResult{std::move(*item), view->revision(group), kFromHistory};
@@ -224,14 +225,17 @@ void Reads::read_past_item(raft::GroupId group, std::string key, Revision revisi
 
 void Reads::read_page(const View& view, const ScanRequest& request, const Served& served,
                       Micros deadline, Callback<PageReply> done) {
-  EngineView::Range range = request.range;
-  range.revision = request.fresh.revision;
-  auto read = [view, group = request.group, range = std::move(range),
-               served](const std::atomic<bool>& ended) -> Result<PageReply> {
-    auto page = scan_fully(*view, group, range, &ended);
-    if (!page) return view_error(page.error(), *view, group);
+  const auto progress = std::make_shared<std::pair<EngineView::Range, EngineView::Page>>();
+  progress->first = request.range;
+  progress->first.revision = request.fresh.revision;
+  auto read = [view, group = request.group, progress,
+               served]() -> std::optional<Result<PageReply>> {
+    auto& [range, page] = *progress;
+    const auto finished = scan_step(*view, group, range, page);
+    if (!finished) return view_error(finished.error(), *view, group);
+    if (!*finished) return std::nullopt;
     const bool past = range.revision != 0;
-    return PageReply{.page = std::move(*page),
+    return PageReply{.page = std::move(page),
                      .revision = past ? range.revision : view->revision(group),
                      .served = past ? kFromHistory : served,
                      .view = view};
@@ -303,11 +307,26 @@ void Reads::with_view(raft::GroupId group, Micros deadline,
   auto on_view = [this, group, deadline, read = std::move(read)](const Served&,
                                                                  Callback<TxnResult> answer) {
     read_aside<TxnResult>(
-        group, deadline, nullptr,
-        [view = freeze(), read](const std::atomic<bool>&) { return read(*view); },
+        group, deadline, nullptr, [view = freeze(), read] { return read(*view); },
         std::move(answer));
   };
   read_fresh<TxnResult>(group, {}, deadline, std::move(on_view), std::move(done));
+}
+
+void Reads::usage(raft::GroupId group, UsageRequest asked, Micros deadline, Callback<Usage> done) {
+  auto on_view = [this, group, deadline, asked = std::move(asked)](const Served&,
+                                                                   Callback<Usage> answer) {
+    auto step =
+        [view = freeze(), group, asked,
+         so_far = std::make_shared<EngineView::UsageProgress>()]() -> std::optional<Result<Usage>> {
+      const auto finished = view->usage_step(group, asked, *so_far);
+      if (!finished) return engine_error(finished.error());
+      if (!*finished) return std::nullopt;
+      return std::move(so_far->usage);
+    };
+    read_aside<Usage>(group, deadline, nullptr, std::move(step), std::move(answer));
+  };
+  read_fresh<Usage>(group, {}, deadline, std::move(on_view), std::move(done));
 }
 
 void Reads::get(raft::GroupId group, std::string key, Freshness fresh, Micros deadline,
@@ -345,13 +364,14 @@ void Reads::tick() {
   for (auto& [id, local] : locals_)
     if (local.deadline <= now && !local.ended->exchange(true))
       overdue.push_back(std::move(local.fail));
-  for (const auto& fail : overdue) fail(error_of(ReadIndexResult::kTimeout));
+  for (const auto& fail : overdue) fail(read_too_slow());
 }
 
 void Reads::end_all(const Error& error) {
   remotes_.end_all(error);
   for (const auto& [id, local] : std::exchange(locals_, {}))
     if (!local.ended->exchange(true)) local.fail(error);
+  turns_.clear();
   pins_.clear();
 }
 

@@ -15,6 +15,7 @@
 #include "cairn/kv/txn.h"
 #include "kv/replica/lifecycle.h"
 #include "kv/replica/pins.h"
+#include "kv/replica/read_turns.h"
 #include "kv/replica/remote_reads.h"
 #include "kv/replica/replica.h"
 #include "kv/replica/roles.h"
@@ -34,6 +35,7 @@ class Reads {
         data_(data),
         life_(life),
         remotes_(runtime, peers, leaders),
+        turns_(runtime),
         pins_(runtime, replicas, data, pinned_bytes_max) {}
 
   /// A revision that the partition has not reached is kBadRequest; closing it is the caller's job.
@@ -58,6 +60,8 @@ class Reads {
   void with_view(raft::GroupId group, Micros deadline,
                  std::function<Result<TxnResult>(const EngineView&)> read,
                  Callback<TxnResult> done);
+  /// Reads the usage of a prefix linearizably. Needs a replica here.
+  void usage(raft::GroupId group, UsageRequest asked, Micros deadline, Callback<Usage> done);
   /// done(ok) when a state at least that fresh is applied here. Needs a replica here.
   void await(raft::GroupId group, Freshness fresh, Micros deadline,
              std::function<void(std::optional<Error>)> done);
@@ -66,6 +70,7 @@ class Reads {
   void tick();
   void end_all(const Error& error);
   [[nodiscard]] bool waited_for() const { return remotes_.size() > 0 || !locals_.empty(); }
+  [[nodiscard]] const ReadTurns& turns() const { return turns_; }
   [[nodiscard]] Pins& pins() { return pins_; }
   [[nodiscard]] const Pins& pins() const { return pins_; }
 
@@ -95,10 +100,12 @@ class Reads {
   void read_page(const View& view, const ScanRequest& request, const Served& served,
                  Micros deadline, Callback<PageReply> done);
   void resume_page(const ScanRequest& request, Micros deadline, Callback<PageReply> done);
-  /// Runs `read` on the read executor. It is told when nobody waits for it any more.
+  /// One bounded step of a read. It returns nothing while there are more to take.
   template <class T>
-  void read_aside(raft::GroupId group, Micros deadline, View view,
-                  std::function<Result<T>(const std::atomic<bool>&)> read, Callback<T> done);
+  using Step = std::function<std::optional<Result<T>>()>;
+  /// Takes the steps on the read executor, for as long as somebody waits for the answer.
+  template <class T>
+  void read_aside(raft::GroupId group, Micros deadline, View view, Step<T> step, Callback<T> done);
 
   /// A read on the read executor. Once ended it is not begun there any more.
   struct Local {
@@ -114,6 +121,7 @@ class Reads {
   LocalData& data_;
   const Lifecycle& life_;
   RemoteReads remotes_;
+  ReadTurns turns_;
   Pins pins_;
   std::map<std::uint64_t, Local> locals_;  // by id
   std::uint64_t last_local_ = 0;

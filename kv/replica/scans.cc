@@ -103,21 +103,31 @@ std::vector<raft::GroupId> groups_of_scan(const ScanOptions& options, const Part
   return map.groups();
 }
 
+boost::system::result<bool> scan_step(const EngineView& view, raft::GroupId group,
+                                      EngineView::Range& range, EngineView::Page& page) {
+  if (range.count_only) range.limit = kListMax;
+  auto part = view.scan(group, range);
+  if (!part) return {boost::system::in_place_error, part.error()};
+  if (!range.count_only) {
+    page = std::move(*part);
+    return true;
+  }
+  page.count += part->count;
+  if (!part->more) return true;
+  if (range.reverse)
+    range.end = part->last_key;
+  else
+    range.start = key_after(part->last_key);
+  return false;
+}
+
 boost::system::result<EngineView::Page> scan_fully(const EngineView& view, raft::GroupId group,
                                                    EngineView::Range range,
                                                    const std::atomic<bool>* given_up) {
-  if (!range.count_only) return view.scan(group, range);
-  EngineView::Page total;
-  range.limit = kListMax;
-  for (;;) {
-    auto page = view.scan(group, range);
-    if (!page) return page;
-    total.count += page->count;
-    if (!page->more || (given_up != nullptr && *given_up)) return total;
-    if (range.reverse)
-      range.end = page->last_key;
-    else
-      range.start = page->last_key + '\0';
+  for (EngineView::Page page;;) {
+    const auto done = scan_step(view, group, range, page);
+    if (!done) return done.error();
+    if (*done || (given_up != nullptr && *given_up)) return page;
   }
 }
 

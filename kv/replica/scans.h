@@ -34,6 +34,12 @@ struct ScanCursor {
 [[nodiscard]] std::vector<raft::GroupId> groups_of_scan(const ScanOptions& options,
                                                         const PartitionMap& map);
 
+/// Takes one bounded step of reading a page into `page`, and returns true after the last. Only a
+/// count has several; `range` is what remains of it.
+[[nodiscard]] boost::system::result<bool> scan_step(const EngineView& view, raft::GroupId group,
+                                                    EngineView::Range& range,
+                                                    EngineView::Page& page);
+
 /// One page of a view; a count goes over the whole range, in steps that hold little memory, until
 /// nobody waits for it any more.
 [[nodiscard]] boost::system::result<EngineView::Page> scan_fully(

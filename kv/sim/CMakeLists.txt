@@ -10,6 +10,7 @@ cairn_library(sim
   fault_kinds.cc
   ghosts.cc
   history.cc
+  holdings_check.cc
   ledger.cc
   ledger_log.cc
   ledger_promises.cc

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "kv/command/holdings.h"
+#include "kv/command/lease_command.h"
 #include "kv/sim/txn_model.h"
 
 namespace cairn::kv::sim {
@@ -68,6 +70,9 @@ void Model::apply(raft::Index index, const CommittedEntry& committed) {
   const bool early = command->level > level_;
   if (committed.answer && early != (committed.answer->error == Errc::kUpgradePending))
     fail(index, "the answer does not fit the group's feature level");
+  if (committed.answer && level_ >= kFifthLevel && is_lease_upkeep(*command) &&
+      no_room_text(*committed.answer))
+    fail(index, "a release or a renewal was refused for want of room");
   if (!committed.answer && (command->level >= kCoordinationLevel || command->auth_revision != 0))
     whole_ = false;
   if (command->kind == CommandKind::kTable && committed.changes)

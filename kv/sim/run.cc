@@ -7,6 +7,7 @@
 #include "kv/sim/clients.h"
 #include "kv/sim/crowds/crowds.h"
 #include "kv/sim/ghosts.h"
+#include "kv/sim/holdings_check.h"
 #include "kv/sim/ledger.h"
 #include "kv/sim/liveness.h"
 #include "kv/sim/mishaps.h"
@@ -172,6 +173,7 @@ class Run {
     if (const auto model = models.find(1); plan_.visitors && model != models.end())
       for (const std::string& failure : visitors_.judge(model->second)) world_.fail(failure);
     crowds_.judge(models);
+    judge_holdings();
     if (plan_.calm) judge_calm();
     const WitnessVerdict witness = judge_calls(clients_.seen(), models, plan_.partitions);
     for (const std::string& failure : witness.failures) world_.fail(failure);
@@ -185,6 +187,19 @@ class Run {
       }
     }
     if (go_on()) vacuity(witness);
+  }
+
+  void judge_holdings() {
+    for (const NodeId id : world_.running()) {
+      const Engine* const engine = world_.node(id).engine();
+      if (engine == nullptr) continue;
+      for (const Node::GroupStatus& replica : world_.node(id).groups()) {
+        const std::string wrong = replica.diverged ? "" : check_holdings(*engine, replica.group);
+        if (!wrong.empty())
+          world_.fail("HOLDINGS: group " + std::to_string(replica.group) + " on node " +
+                      std::to_string(id) + ": " + wrong);
+      }
+    }
   }
 
   /// Where nothing fails, no call does. (Keys for repeats may be all in use.)

@@ -6,6 +6,14 @@
 #include "kv/storage/read_ahead.h"
 
 namespace cairn::kv {
+namespace {
+
+/// A run of deleted keys is reported if passing it took so many steps. A jump counts as several.
+constexpr std::uint64_t kStepsPerReportedRun = 64;
+constexpr std::uint64_t kStepsPerJump = 24;
+
+}  // namespace
+
 Cursor::Cursor(const Database& database, std::string prefix, const Moment& moment, bool fill_cache,
                Begin begin)
     : database_(database),
@@ -18,11 +26,13 @@ Cursor::Cursor(const Database& database, std::string prefix, const Moment& momen
   options.verify_checksums = true;
   options.fill_cache = fill_cache;
   options.snapshot = moment_->tables;
-  tables_.reset(database_.db_->NewIterator(options));
+  tables_.emplace(std::unique_ptr<leveldb::Iterator>(database_.db_->NewIterator(options)),
+                  moment_->dead->gaps);
   if (begin == Begin::kAtFirst) seek({});
 }
 
 Cursor::~Cursor() {
+  if (moment_->reports) database_.garbage_.count(tables_->blocks_read(), marks_passed_);
   tables_.reset();
   database_.settle();
 }
@@ -31,9 +41,7 @@ void Cursor::seek(std::string_view suffix) {
   const ReadAhead ahead;
   std::string key = prefix_;
   key.append(suffix);
-  for (auto& one : buffer_)
-    if (one) one->seek(key);
-  tables_->Seek(key);
+  place(Way::kUp, key);
   settle(Way::kUp);
 }
 
@@ -41,14 +49,7 @@ void Cursor::seek_below(std::string_view suffix) {
   std::string bound = prefix_;
   bound.append(suffix);
   if (suffix.empty()) bound = prefix_end(prefix_);
-  for (auto& one : buffer_)
-    if (one) one->seek_below(bound);
-  if (!bound.empty()) tables_->Seek(bound);
-  if (bound.empty() || (!tables_->Valid() && tables_->status().ok())) {
-    tables_->SeekToLast();
-  } else if (tables_->Valid()) {
-    tables_->Prev();
-  }
+  place(Way::kDown, bound);
   settle(Way::kDown);
 }
 
@@ -63,42 +64,75 @@ void Cursor::prev() {
   settle(Way::kDown);
 }
 
-/// Everybody who stands at the present key leaves it.
-void Cursor::step(Way way) {
-  const bool at_tables = tables_->Valid() && view_of(tables_->key()) == key_;
+void Cursor::place(Way way, std::string_view key) {
   for (auto& one : buffer_)
-    if (one && one->valid() && one->key() == key_) way == Way::kUp ? one->next() : one->prev();
-  if (at_tables) way == Way::kUp ? tables_->Next() : tables_->Prev();
+    if (one) way == Way::kUp ? one->seek(key) : one->seek_below(key);
+  way == Way::kUp ? tables_->seek(key) : tables_->seek_below(key);
 }
 
-/// The nearest key of all is the present one, if it was not removed.
+/// Everybody who stands at the present key leaves it.
+void Cursor::step(Way way) {
+  const bool at_tables = tables_->valid() && tables_->key() == key_;
+  for (auto& one : buffer_)
+    if (one && one->valid() && one->key() == key_) way == Way::kUp ? one->next() : one->prev();
+  if (at_tables) way == Way::kUp ? tables_->next() : tables_->prev();
+}
+
 void Cursor::settle(Way way) {
+  if (pick_nearest(way)) pass_deleted(way);
+  if (const auto& key = tables_->unknown_gap()) {
+    if (moment_->reports) database_.garbage_.saw_gap(*key);
+    tables_->forget_unknown_gap();
+  }
+}
+
+bool Cursor::pick_nearest(Way way) {
   const auto nearer = [&](std::string_view key) {
     return !valid_ || (way == Way::kUp ? key < key_ : key > key_);
   };
-  for (;; step(way)) {
-    valid_ = false;
-    bool removed = false;
-    for (const auto& one : buffer_) {
-      if (!one || !one->valid() || !nearer(one->key())) continue;
-      valid_ = true;
-      key_ = one->key();
-      value_ = one->value().bytes();
-      removed = one->value().removed;
-    }
-    if (tables_->Valid()) {
-      if (const std::string_view key = view_of(tables_->key()); nearer(key)) {
-        valid_ = true;
-        removed = false;
-        key_ = key;
-        value_ = view_of(tables_->value());
-      }
-    } else if (!tables_->status().ok()) {
-      valid_ = false;
-    }
-    valid_ = valid_ && key_.starts_with(prefix_);
-    if (!valid_ || !removed) return;
+  valid_ = false;
+  bool removed = false;
+  for (const auto& one : buffer_) {
+    if (!one || !one->valid() || !nearer(one->key())) continue;
+    valid_ = true;
+    key_ = one->key();
+    value_ = one->value().bytes();
+    removed = one->value().removed;
   }
+  if (tables_->valid()) {
+    if (const std::string_view key = tables_->key(); nearer(key)) {
+      valid_ = true;
+      removed = false;
+      key_ = key;
+      value_ = tables_->value();
+    }
+  } else if (!tables_->status().ok()) {
+    valid_ = false;
+  }
+  valid_ = valid_ && key_.starts_with(prefix_);
+  if (valid_ && removed && !stop_.empty()) valid_ = (key() < stop_) == (way == Way::kUp);
+  return valid_ && removed;
+}
+
+/// Deleted keys lie in the write buffer, which keeps them in place while the moment lives.
+void Cursor::pass_deleted(Way way) {
+  const std::string_view first = key_;
+  std::string_view last;
+  std::uint64_t steps = 0;
+  do {
+    last = key_;
+    ++marks_passed_;
+    if (const DeletedRun* const run = moment_->dead->run_around(key_)) {
+      place(way, way == Way::kUp ? run->keys.end : run->keys.start);
+      steps += kStepsPerJump;
+    } else {
+      step(way);
+      ++steps;
+    }
+  } while (pick_nearest(way));
+  if (steps < kStepsPerReportedRun || !moment_->reports) return;
+  database_.garbage_.saw_run(
+      {std::string(std::min(first, last)), key_after(std::max(first, last))});
 }
 
 EngineResult<void> Cursor::status() const {

@@ -54,11 +54,14 @@ Database::Database(wal::FileSystem& files, const std::string& directory,
           files, directory, background, [this] { flusher_.item_ended(); },
           [this] { return flusher_.ease(); })),
       flusher_(*env_, buffer_, options.write_buffer_bytes),
-      cache_(leveldb::NewLRUCache(options.block_cache_bytes)),
+      cache_(counting_blocks(
+          std::unique_ptr<leveldb::Cache>(leveldb::NewLRUCache(options.block_cache_bytes)))),
       filter_(leveldb::NewBloomFilterPolicy(kBloomBitsPerKey)) {
   leveldb::Logger* silence = nullptr;
   (void)env_->NewLogger({}, &silence);
   silence_.reset(silence);
+  flusher_.around_move({std::bind_front(&GarbageCollector::before_move, &garbage_),
+                        std::bind_front(&GarbageCollector::after_move, &garbage_)});
 }
 
 EngineResult<std::unique_ptr<Database>> Database::open(wal::FileSystem& files,
@@ -121,7 +124,11 @@ EngineError Database::corrupt() const noexcept {
 
 EngineResult<void> Database::write(const leveldb::WriteBatch& batch,
                                    std::span<const AppliedIndex> applied) {
-  const leveldb::Status status = flusher_.write(batch, applied);
+  const leveldb::Status status = [&] {
+    const DeadRangeIndex::Writing writing(garbage_.dead_ranges(), batch);
+    return flusher_.write(batch, applied);
+  }();
+  garbage_.batch_written();
   settle();
   if (status.ok()) return {};
   failed_.store(true, std::memory_order_relaxed);
@@ -165,7 +172,10 @@ Moment Database::moment() const {
   auto moment = std::make_unique<FrozenDatabase>();
   const auto release = [this](const leveldb::Snapshot* tables) { db_->ReleaseSnapshot(tables); };
   std::unique_ptr<const leveldb::Snapshot, decltype(release)> tables(nullptr, release);
-  moment->buffer = buffer_.freeze([&] { tables.reset(db_->GetSnapshot()); });
+  moment->buffer = buffer_.freeze([&] {
+    moment->dead = garbage_.dead_ranges().current();  // first, so that its era is never too new
+    tables.reset(db_->GetSnapshot());
+  });
   moment->tables = tables.release();
   return Moment(moment.release(), [this](const FrozenDatabase* m) {
     db_->ReleaseSnapshot(m->tables);
@@ -175,8 +185,11 @@ Moment Database::moment() const {
 }
 
 std::uint64_t Database::table_bytes(const std::string& prefix) const {
-  const std::string end = prefix_end(prefix);
-  const leveldb::Range range(prefix, end);
+  return table_bytes(range_of_prefix(prefix));
+}
+
+std::uint64_t Database::table_bytes(const KeyRange& keys) const {
+  const leveldb::Range range(keys.start, keys.end);
   std::uint64_t bytes = 0;
   db_->GetApproximateSizes(&range, 1, &bytes);
   return bytes;

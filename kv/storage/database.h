@@ -12,6 +12,7 @@
 #include <array>
 #include <atomic>
 #include <boost/system/result.hpp>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <span>
@@ -20,7 +21,9 @@
 
 #include "kv/storage/compaction_step.h"
 #include "kv/storage/flusher.h"
+#include "kv/storage/garbage_collector.h"
 #include "kv/storage/leveldb_env.h"
+#include "kv/storage/table_cursor.h"
 #include "kv/storage/types.h"
 #include "kv/storage/write_buffer.h"
 
@@ -34,6 +37,8 @@ class Database;
 struct FrozenDatabase {
   WriteBuffer::Frozen buffer;
   const leveldb::Snapshot* tables = nullptr;
+  std::shared_ptr<const DeadRanges> dead;
+  bool reports = true;  // Its cursors tell the GarbageCollector of the deleted keys that they pass.
 };
 /// A frozen moment of the database; released with its last owner, before the database goes.
 using Moment = std::shared_ptr<const FrozenDatabase>;
@@ -50,6 +55,9 @@ class Cursor {
   Cursor(const Cursor&) = delete;
   Cursor& operator=(const Cursor&) = delete;
 
+  /// Ends the walk at a deleted key that is >= `suffix`, or below it on the way down, instead of
+  /// passing all that follow. `suffix` must outlive the cursor; an empty one sets no end.
+  void stop_at(std::string_view suffix) { stop_ = suffix; }
   /// To the first key >= `suffix`; from there with next().
   void seek(std::string_view suffix);
   /// To the last key < `suffix`, empty: to the last of all; from there with prev().
@@ -63,18 +71,26 @@ class Cursor {
   EngineResult<void> status() const;
   /// The same for who only looks on: an error does not fail the database.
   EngineResult<void> passed() const;
+  /// Counts the deleted keys of the write buffer that it has stepped over.
+  std::uint64_t marks_passed() const { return marks_passed_; }
 
  private:
   enum class Way { kUp, kDown };
   void step(Way way);
   void settle(Way way);
+  void place(Way way, std::string_view key);
+  /// Makes the nearest key of all the present one, and returns true if that is a deleted one.
+  bool pick_nearest(Way way);
+  void pass_deleted(Way way);
 
   const Database& database_;
   const std::string prefix_;
   const Moment moment_;
   // The newest first: what an earlier one says of a key holds.
   std::array<std::optional<WriteBuffer::Cursor>, 2> buffer_;
-  std::unique_ptr<leveldb::Iterator> tables_;
+  std::optional<TableCursor> tables_;
+  std::string_view stop_;
+  std::uint64_t marks_passed_ = 0;
   bool valid_ = false;
   std::string_view key_, value_;
 };
@@ -102,6 +118,13 @@ class Database {
   /// Compacts about `bytes` of tables from the key `from` on, and waits until that is done. It
   /// needs a background executor and must not run on it. One call at a time.
   EngineResult<CompactionStep> compact(const std::string& from, std::uint64_t bytes);
+  /// Does the same for one range.
+  EngineResult<void> compact(const KeyRange& keys);
+  bool can_compact() const { return env_->has_executor(); }
+  /// Runs `work` while no flush changes LevelDB, and returns false if the database has failed. It
+  /// must not run on the background executor, nor beside compact().
+  bool between_flushes(const std::function<void()>& work);
+  GarbageCollector& garbage() const { return garbage_; }
   /// False: no such key. `*value` is replaced.
   EngineResult<bool> get(std::string_view key, std::string* value,
                          const Moment& moment = nullptr) const;
@@ -116,6 +139,9 @@ class Database {
   }
   /// About how many bytes of table files hold keys with this prefix.
   std::uint64_t table_bytes(const std::string& prefix) const;
+  std::uint64_t table_bytes(const KeyRange& keys) const;
+  /// Returns the key that lies about `bytes` of tables after `from`, or none if less is left.
+  std::optional<std::string> end_of_tables(const std::string& from, std::uint64_t bytes) const;
   /// Once true, for good: close and reopen.
   bool failed() const noexcept {
     return failed_.load(std::memory_order_relaxed) || env_->health().broken();
@@ -137,6 +163,7 @@ class Database {
 
   std::unique_ptr<LevelDbEnv> env_;
   mutable WriteBuffer buffer_;
+  mutable GarbageCollector garbage_{*this};
   Flusher flusher_;
   std::unique_ptr<leveldb::Cache> cache_;
   std::unique_ptr<const leveldb::FilterPolicy> filter_;

@@ -7,14 +7,14 @@
 #include <sstream>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "kv/storage/database.h"
+#include "kv/storage/leveldb_slice.h"
 
 namespace cairn::kv {
 namespace {
 
-/// Sorts after every key of the database.
-constexpr char kPastAllKeys[] = "\xff\xff";
 /// Longer than any key of the database.
 constexpr std::size_t kRangeEndBytesMax = 8u << 10;
 
@@ -29,7 +29,7 @@ std::uint64_t table_bytes_between(leveldb::DB& db, leveldb::Slice from, leveldb:
 /// over the tables' indexes, because an iterator would skip the deleted keys that take the room.
 std::optional<std::string> end_of_range(leveldb::DB& db, const std::string& from,
                                         std::uint64_t bytes) {
-  if (table_bytes_between(db, from, kPastAllKeys) <= bytes) return std::nullopt;
+  if (table_bytes_between(db, from, slice(kPastAllKeys)) <= bytes) return std::nullopt;
   for (std::string end; end.size() < kRangeEndBytesMax;) {
     end.push_back('\0');
     for (unsigned bit = 0x80; bit != 0; bit >>= 1) {
@@ -76,13 +76,15 @@ std::set<std::string> first_keys_of_tables(leveldb::DB& db) {
 
 /// LevelDB rewrites a table of the bottom level only if a newer one overlaps it, so the values that
 /// it once kept for a snapshot would stay. This writes the first key of each table in the range
-/// again, unchanged. Nobody else may write meanwhile.
-leveldb::Status touch_tables(leveldb::DB& db, leveldb::Slice begin, leveldb::Slice end) {
+/// again, unchanged, and so it does `keys`. Nobody else may write meanwhile.
+leveldb::Status touch_tables(leveldb::DB& db, leveldb::Slice begin, leveldb::Slice end,
+                             std::set<std::string> keys) {
   leveldb::ReadOptions options;
   options.verify_checksums = true;
   options.fill_cache = false;
   leveldb::WriteBatch batch;
-  for (const std::string& key : first_keys_of_tables(db)) {
+  keys.merge(first_keys_of_tables(db));
+  for (const std::string& key : keys) {
     if (begin.compare(key) > 0 || end.compare(key) < 0) continue;
     std::string value;
     leveldb::Status found = db.Get(options, key, &value);
@@ -92,23 +94,52 @@ leveldb::Status touch_tables(leveldb::DB& db, leveldb::Slice begin, leveldb::Sli
   return db.Write(leveldb::WriteOptions(), &batch);
 }
 
+leveldb::Status compact_range(leveldb::DB& db, leveldb::Slice begin, leveldb::Slice end,
+                              std::set<std::string> touched_keys) {
+  if (auto touched = touch_tables(db, begin, end, std::move(touched_keys)); !touched.ok())
+    return touched;
+  db.CompactRange(&begin, &end);
+  leveldb::WriteBatch nothing;  // LevelDB reports a failed compaction to the next writer.
+  return db.Write(leveldb::WriteOptions(), &nothing);
+}
+
 }  // namespace
+
+std::optional<std::string> Database::end_of_tables(const std::string& from,
+                                                   std::uint64_t bytes) const {
+  return end_of_range(*db_, from, bytes);
+}
+
+bool Database::between_flushes(const std::function<void()>& work) {
+  if (failed()) return false;
+  const auto run = [&work] {
+    work();
+    return leveldb::Status::OK();
+  };
+  // Without an executor, every flush has ended by the time that the call which began it returns.
+  return (env_->has_executor() ? flusher_.between_rounds(run) : run()).ok();
+}
+
+/// The range may begin within a table of the bottom level, so its first key is touched as well.
+EngineResult<void> Database::compact(const KeyRange& keys) {
+  if (failed() || !env_->has_executor()) return EngineError::kFailed;
+  const leveldb::Status status = flusher_.between_rounds(
+      [&] { return compact_range(*db_, keys.start, keys.end, {keys.start}); });
+  if (!status.ok()) return failure(status);
+  return {};
+}
 
 EngineResult<CompactionStep> Database::compact(const std::string& from, std::uint64_t bytes) {
   if (failed() || !env_->has_executor()) return EngineError::kFailed;
   CompactionStep step;
-  step.bytes_before = table_bytes_between(*db_, "", kPastAllKeys);
+  step.bytes_before = table_bytes_between(*db_, "", slice(kPastAllKeys));
   step.next = end_of_range(*db_, from, bytes);
   const leveldb::Slice begin(from);
-  const leveldb::Slice end = step.next ? leveldb::Slice(*step.next) : kPastAllKeys;
-  const leveldb::Status status = flusher_.between_rounds([&] {
-    if (leveldb::Status touched = touch_tables(*db_, begin, end); !touched.ok()) return touched;
-    db_->CompactRange(&begin, &end);
-    leveldb::WriteBatch nothing;  // LevelDB reports a failed compaction to the next writer.
-    return db_->Write(leveldb::WriteOptions(), &nothing);
-  });
+  const leveldb::Slice end = step.next ? leveldb::Slice(*step.next) : slice(kPastAllKeys);
+  const leveldb::Status status =
+      flusher_.between_rounds([&] { return compact_range(*db_, begin, end, {}); });
   if (!status.ok()) return failure(status);
-  step.bytes_after = table_bytes_between(*db_, "", kPastAllKeys);
+  step.bytes_after = table_bytes_between(*db_, "", slice(kPastAllKeys));
   return step;
 }
 

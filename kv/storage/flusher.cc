@@ -193,8 +193,9 @@ void Flusher::advance(Lock& lock, Calls& calls) {
 
 void Flusher::move(Lock& lock, Calls& calls) {
   moving_ = true;
+  const std::uint64_t batches = running_->changes;
   lock.unlock();
-  const leveldb::Status status = move_records();
+  const leveldb::Status status = move_records(batches);
   lock.lock();
   moving_ = false;
   if (!status.ok()) return fail(status, calls);
@@ -203,9 +204,10 @@ void Flusher::move(Lock& lock, Calls& calls) {
   running_->step = Round::Step::kRotate;
 }
 
-leveldb::Status Flusher::move_records() noexcept {
+leveldb::Status Flusher::move_records(std::uint64_t batches) noexcept {
   try {
     if (before_round_) before_round_();
+    if (move_hooks_.before) move_hooks_.before(batches);
     leveldb::WriteBatch batch;
     while (!closing_ && buffer_.next(kMovedAtOnce, batch)) {
       const leveldb::Status status = db_->Write(leveldb::WriteOptions(), &batch);
@@ -213,6 +215,7 @@ leveldb::Status Flusher::move_records() noexcept {
       batch.Clear();
       env_.rest();
     }
+    if (move_hooks_.after) move_hooks_.after(batches);
     return leveldb::Status::OK();
   } catch (...) {
     return leveldb::Status::IOError("out of memory");

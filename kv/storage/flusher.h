@@ -46,6 +46,12 @@ class Flusher {
   /// Runs `task` in the background before each round reaches the disk. Set it before the first
   /// write.
   void before_round(std::function<void()> task) { before_round_ = std::move(task); }
+  /// These run in the background around the move of each round's records, and are told how many
+  /// batches have been written up to that round. Set them before the first write.
+  struct MoveHooks {
+    std::function<void(std::uint64_t)> before, after;
+  };
+  void around_move(MoveHooks hooks) { move_hooks_ = std::move(hooks); }
   /// What is on disk already, right after opening.
   void seed(std::vector<AppliedIndex> applied);
 
@@ -97,7 +103,7 @@ class Flusher {
   void turn();
   void advance(Lock& lock, Calls& calls);
   void move(Lock& lock, Calls& calls);
-  [[nodiscard]] leveldb::Status move_records() noexcept;  // without the lock
+  [[nodiscard]] leveldb::Status move_records(std::uint64_t batches) noexcept;  // without the lock
   void rotate(Calls& calls);
   void look_for_table(Calls& calls);
 
@@ -105,6 +111,7 @@ class Flusher {
   WriteBuffer& buffer_;
   const std::size_t buffer_bytes_;
   std::function<void()> before_round_;
+  MoveHooks move_hooks_;
   std::atomic<std::uint64_t> written_bytes_{0}, flushed_bytes_{0}, flushes_{0}, begun_{0};
   std::atomic<std::uint64_t> awaited_bytes_{0};  // somebody waits until so many are flushed
   std::atomic<std::size_t> filling_bytes_{0};    // of the buffer's table that fills

@@ -45,6 +45,14 @@ boost::system::error_code make_error_code(EngineError e) noexcept;
 /// written meanwhile.
 enum class FlushPace { kAtOnce, kSteady };
 
+struct GarbageMetrics {
+  std::uint64_t bytes = 0;            // of deleted records that no compaction has been asked for
+  std::uint64_t unflushed_bytes = 0;  // of those, whose deletion is still in the write buffer
+  std::uint64_t compactions = 0;
+  std::uint64_t blocks_read = 0;   // by cursors
+  std::uint64_t marks_passed = 0;  // deleted keys of the write buffer that cursors stepped over
+};
+
 /// What the engine reports when a flush has reached the disk: applied index of each group in it.
 struct FlushPoint {
   std::vector<std::pair<raft::GroupId, raft::Index>> applied;  // sorted by group

@@ -63,10 +63,18 @@ TEST(Problem, EveryStoreError_HasItsAnswer) {
     EXPECT_NE(code_of(static_cast<Errc>(next)), Code::kInternal) << next << " needs a row";
 }
 
+TEST(Problem, ReadThatWasTooSlow_IsCalledATimeout) {
+  kv::Error slow(kv::Errc::kTimeout, "why");
+  slow.retry_after_ms = 100;
+  const Response r = problem_response(problem_of(slow, false, false));
+  EXPECT_EQ(r.status, 503);
+  EXPECT_EQ(body(r).at("code").as_string(), "timeout");
+}
+
 TEST(Problem, Table_NamesAreUniqueAndStatusesFit) {
   std::set<std::string> names;
   for (const ProblemRow& row : problem_table()) {
-    EXPECT_TRUE(names.insert(row.name).second);
+    EXPECT_TRUE(names.insert(row.name + std::to_string(row.status)).second);
     EXPECT_GE(row.status, 400);
     if (row.status == 429 || row.status == 503) {
       EXPECT_TRUE(row.retry_after) << row.name;

@@ -247,6 +247,27 @@ std::vector<std::string> row_of(const AskedNode& node, const std::vector<AskedNo
   return row;
 }
 
+/// Lists what users hold, each by the node that holds most of it. It is empty without users.
+std::string holdings_text(const std::vector<AskedNode>& nodes) {
+  constexpr std::string_view kOfUser = " of user ";
+  std::map<std::pair<std::string, std::string>, std::uint64_t> most;
+  for (const AskedNode& node : nodes) {
+    const json::object counts = part(node.status, "counts");
+    for (const auto& count : counts) {
+      const std::string name(count.key());
+      const std::size_t at = name.find(kOfUser);
+      if (at == std::string::npos) continue;
+      std::uint64_t& held = most[{name.substr(at + kOfUser.size()), name.substr(0, at)}];
+      held = std::max(held, json_number(counts, name));
+    }
+  }
+  TextTable table({"USER", "HOLDS", "MOST ON A NODE"});
+  for (const auto& [who, held] : most)
+    table.add({printable(who.first), printable(who.second),
+               who.second.starts_with("bytes") ? size_text(held) : std::to_string(held)});
+  return most.empty() ? std::string() : "\n" + table.text();
+}
+
 }  // namespace
 
 std::string size_text(std::uint64_t bytes) {
@@ -289,7 +310,7 @@ std::string page_text(const ClusterPage& page) {
   TextTable table({"NODE", "STATE", "LEADS", "BEHIND", "DISK FREE", "DATABASE", "CLOCK", "RUNS FOR",
                    "VERSION", "LEVEL"});
   for (const AskedNode& node : page.nodes) table.add(row_of(node, page.nodes));
-  return out + "\n" + table.text();
+  return out + "\n" + table.text() + holdings_text(page.nodes);
 }
 
 json::object page_json(const ClusterPage& page) {

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "kv/command/bytes.h"
+#include "kv/command/lease_command.h"
 #include "kv/command/txn_codec.h"
 #include "kv/engine/groups.h"
 #include "kv/engine/table.h"
@@ -21,7 +22,11 @@ constexpr std::uint8_t kIdempotencyForm = 1;
 /// An entry adds at most one record, so expiry keeps up.
 constexpr std::size_t kExpiredPerEntryMax = 4;
 constexpr std::size_t kInMemoryMax = 256;
-constexpr std::size_t kRefillMax = 128;
+/// A command to the table of holdings removes so many records, and goes on beyond the first
+/// kExpiredPerEntryMax only below so many bytes. Replicas must agree on both. A refill reads as
+/// much.
+constexpr std::size_t kSweptMax = 128;
+constexpr std::size_t kSweptBytesMax = 4u << 20;
 constexpr std::size_t kExpiryBytes = 8;
 
 struct IdempotencyRecord {
@@ -125,55 +130,98 @@ EngineResult<Answer> first_answer(const IdempotencyRecord& known, const Hash128&
   return std::move(*first);
 }
 
+/// Says whether an entry that has removed so much may remove another expired record.
+bool may_expire_more(bool sweeps, std::size_t records, std::size_t bytes) {
+  return records < kExpiredPerEntryMax || (sweeps && records < kSweptMax && bytes < kSweptBytesMax);
+}
+
 class IdempotencyTable final : public Table {
  public:
   explicit IdempotencyTable(Group& group)
       : hash_(group.hash),
+        holdings_(group.holdings),
         record_prefix_(group.prefix(Space::kIdempotency)),
         index_prefix_(group.prefix(Space::kIdempotencyExpiry)) {}
 
-  EngineResult<void> load(const Database& /*database*/, std::uint32_t count) override {
-    count_ = count;
-    whole_index_ = count == 0;
-    return {};
-  }
-  EngineResult<Answer> apply(Applying& entry) override {
-    return entry.command.idempotency_key.empty() ? entry.pass_on() : apply_keyed(entry);
-  }
+  EngineResult<void> load(const Database& database, std::uint32_t count) override;
+  EngineResult<Answer> apply(Applying& entry) override;
   void expire(Applying& entry) override;
   std::uint32_t count() const override { return count_; }
+  void save(Changes& changes) override;
 
   /// How many records expire must not depend on what is in memory, so prepare() refills in time.
-  bool reads_database(const Command* /*next*/, ItemStore& /*items*/) const override {
-    return !whole_index_ && next_to_expire_.size() < kExpiredPerEntryMax;
-  }
+  bool reads_database(const Command* next, ItemStore& items) const override;
   EngineResult<void> prepare(const Database& database) override;
 
  private:
+  /// What an entry of the index and its record add to the hash together, and the record's size.
+  struct Indexed {
+    std::uint64_t words = 0;
+    std::size_t bytes = 0;
+  };
+
+  [[nodiscard]] bool is_sweep(const Command* command) const {
+    return command != nullptr && command->kind == CommandKind::kTable &&
+           command->table == kHoldingsTable && holdings_.active();
+  }
   EngineResult<Answer> apply_keyed(Applying& entry);
+  /// Returns the bound that leaves no room for a further record of the command's user.
+  [[nodiscard]] std::optional<std::pair<HoldingKind, HoldingBound>> obstacle(
+      const Command& command) const;
   void add(const std::string& suffix, const IdempotencyRecord& record, Changes& changes);
-  void remove(const std::string& indexed, std::uint64_t words, Changes& changes);
+  void remove(const std::string& indexed, Indexed record, Applying& entry);
 
   StateHash& hash_;
+  HoldingLedger& holdings_;
   const std::string record_prefix_;
   const std::string index_prefix_;
   std::uint32_t count_ = 0;
-  /// Maps the lowest entries of the index to what they and their records add to the hash.
-  std::map<std::string, std::uint64_t> next_to_expire_;
-  bool whole_index_ = true;  // all entries are in `next_to_expire_`
+  std::map<std::string, Indexed> next_to_expire_;  // the lowest entries of the index
+  bool expiry_cut_short_ = false;                  // in the entry that is being applied
+  bool whole_index_ = true;                        // all entries are in `next_to_expire_`
   std::string refill_from_;  // no entry is below it, which spares a walk over removed ones
 };
 
+EngineResult<void> IdempotencyTable::load(const Database& database, std::uint32_t count) {
+  count_ = count;
+  whole_index_ = count == 0;
+  if (whole_index_) return {};
+  const Cursor index(database, index_prefix_, nullptr, false);
+  if (index.valid()) refill_from_ = index.key();
+  holdings_.set_first_expiry(ByteReader(refill_from_).be<std::uint64_t>());
+  return index.status();
+}
+
+void IdempotencyTable::save(Changes& /*changes*/) {
+  const std::string& first =
+      next_to_expire_.empty() ? refill_from_ : next_to_expire_.begin()->first;
+  holdings_.set_first_expiry(count_ == 0 ? 0 : ByteReader(first).be<std::uint64_t>());
+}
+
+bool IdempotencyTable::reads_database(const Command* next, ItemStore& /*items*/) const {
+  if (whole_index_) return false;
+  if (!is_sweep(next)) return next_to_expire_.size() < kExpiredPerEntryMax;
+  std::size_t bytes = 0;
+  for (const auto& [indexed, record] : next_to_expire_) bytes += record.bytes;
+  return may_expire_more(true, next_to_expire_.size(), bytes);
+}
+
 EngineResult<void> IdempotencyTable::prepare(const Database& database) {
-  Cursor index(database, index_prefix_, nullptr, false);
+  Cursor index(database, index_prefix_, nullptr, false, Cursor::Begin::kNowhere);
   index.seek(refill_from_);
   std::string record;
-  for (; index.valid() && next_to_expire_.size() < kRefillMax; index.next()) {
+  for (std::size_t n = 0, bytes = 0; index.valid() && may_expire_more(true, n, bytes);
+       index.next(), ++n) {
     const std::string_view entry = index.key();
-    const std::string_view suffix = entry.substr(std::min(kExpiryBytes, entry.size()));
-    const EngineResult<bool> there = database.get(record_prefix_ + std::string(suffix), &record);
-    if (!there) return there.error();
-    next_to_expire_.emplace(entry, word_of_index(entry) ^ (*there ? word_of(suffix, record) : 0));
+    const auto [known, is_new] = next_to_expire_.try_emplace(std::string(entry));
+    if (is_new) {
+      const std::string_view suffix = entry.substr(std::min(kExpiryBytes, entry.size()));
+      const EngineResult<bool> there = database.get(record_prefix_ + std::string(suffix), &record);
+      if (!there) return there.error();
+      known->second = {word_of_index(entry) ^ (*there ? word_of(suffix, record) : 0),
+                       *there ? record.size() : 0};
+    }
+    bytes += known->second.bytes;
   }
   if (auto done = index.status(); !done) return done;
   whole_index_ = !index.valid();
@@ -182,20 +230,51 @@ EngineResult<void> IdempotencyTable::prepare(const Database& database) {
 }
 
 void IdempotencyTable::expire(Applying& entry) {
-  for (std::size_t n = 0; n < kExpiredPerEntryMax && !next_to_expire_.empty(); ++n) {
-    const auto& [indexed, words] = *next_to_expire_.begin();
+  const bool sweeps = is_sweep(&entry.command);
+  expiry_cut_short_ = false;
+  for (std::size_t n = 0, bytes = 0; may_expire_more(sweeps, n, bytes); ++n) {
+    if (next_to_expire_.empty()) return;
+    const auto& [indexed, record] = *next_to_expire_.begin();
     if (ByteReader(indexed).be<std::uint64_t>() > entry.now_ms) return;
-    remove(std::string(indexed), words, entry.changes);
+    bytes += record.bytes;
+    refill_from_ = indexed;
+    remove(refill_from_, record, entry);
   }
+  expiry_cut_short_ = true;
 }
 
-/// Removes an entry of the index and its record, which add `words` to the hash together.
-void IdempotencyTable::remove(const std::string& indexed, std::uint64_t words, Changes& changes) {
-  changes.remove_record(record_prefix_ + indexed.substr(std::min(kExpiryBytes, indexed.size())));
-  changes.remove(index_prefix_ + indexed);
+/// Removes an entry of the index and its record.
+void IdempotencyTable::remove(const std::string& indexed, Indexed record, Applying& entry) {
+  const std::string suffix = indexed.substr(std::min(kExpiryBytes, indexed.size()));
+  std::string key = record_prefix_ + suffix;
+  entry.database.garbage().note(key, key.size() + record.bytes);
+  entry.changes.remove_record(std::move(key));
+  entry.changes.remove(index_prefix_ + indexed);
   next_to_expire_.erase(indexed);
-  hash_.toggle_other(words);
+  hash_.toggle_other(record.words);
+  holdings_.change(Space::kIdempotency, suffix, idempotency_holding(suffix, record.bytes), {});
   --count_;
+}
+
+EngineResult<Answer> IdempotencyTable::apply(Applying& entry) {
+  if (!entry.command.idempotency_key.empty()) return apply_keyed(entry);
+  if (!is_sweep(&entry.command)) return entry.pass_on();
+  EngineResult<Answer> answer = entry.pass_on();
+  if (answer && !answer->error && expiry_cut_short_) answer->more = true;
+  return answer;
+}
+
+std::optional<std::pair<HoldingKind, HoldingBound>> IdempotencyTable::obstacle(
+    const Command& command) const {
+  const std::uint32_t keys_max = command.idempotency_keys_max;
+  if (count_ >= keys_max) return std::pair(kHeldIdempotencyKeys, HoldingBound::kPartition);
+  if (const auto bound =
+          holdings_.obstacle(command.principal, kHeldIdempotencyKeys, 1, count_, keys_max))
+    return std::pair(kHeldIdempotencyKeys, *bound);
+  // The answer's size is not known yet, so the last one may pass the bound.
+  if (const auto bound = holdings_.obstacle(command.principal, kHeldAnswerBytes, 1))
+    return std::pair(kHeldAnswerBytes, *bound);
+  return std::nullopt;
 }
 
 EngineResult<Answer> IdempotencyTable::apply_keyed(Applying& entry) {
@@ -210,10 +289,12 @@ EngineResult<Answer> IdempotencyTable::apply_keyed(Applying& entry) {
     if (known->expiry_ms > entry.now_ms) return first_answer(*known, request, entry.database);
     // It has expired, but expire() has not come to it yet. The new record takes its place.
     const std::string indexed = expiry_suffix(known->expiry_ms, suffix);
-    remove(indexed, word_of(suffix, **stored) ^ word_of_index(indexed), entry.changes);
-  } else if (count_ >= command.idempotency_keys_max) {
+    remove(indexed, {word_of(suffix, **stored) ^ word_of_index(indexed), (*stored)->size()}, entry);
+  } else if (const auto full = obstacle(command)) {
+    // What ends a lease or a lock must go. A repeat then finds it gone, and is told so.
+    if (holdings_.active() && is_lease_upkeep(command)) return entry.pass_on();
     entry.may_repeat = true;
-    return refused_with(Errc::kOverloaded);
+    return holdings_.refuse(full->first, full->second);
   }
   EngineResult<Answer> answer = entry.pass_on();
   if (!answer || entry.may_repeat) return answer;
@@ -227,14 +308,15 @@ void IdempotencyTable::add(const std::string& suffix, const IdempotencyRecord& r
                            Changes& changes) {
   std::string bytes = encode_idempotency(record);
   std::string entry = expiry_suffix(record.expiry_ms, suffix);
-  const std::uint64_t word = word_of(suffix, bytes) ^ word_of_index(entry);
-  hash_.toggle_other(word);
+  const Indexed indexed{word_of(suffix, bytes) ^ word_of_index(entry), bytes.size()};
+  hash_.toggle_other(indexed.words);
+  holdings_.change(Space::kIdempotency, suffix, {}, idempotency_holding(suffix, indexed.bytes));
   changes.put_record(record_prefix_ + suffix, std::move(bytes));
   changes.put(index_prefix_ + entry, {});
   ++count_;
   if (entry < refill_from_) refill_from_ = entry;
   if (!whole_index_ && (next_to_expire_.empty() || entry > next_to_expire_.rbegin()->first)) return;
-  next_to_expire_.emplace(std::move(entry), word);
+  next_to_expire_.emplace(std::move(entry), indexed);
   if (next_to_expire_.size() > kInMemoryMax) {
     next_to_expire_.erase(std::prev(next_to_expire_.end()));
     whole_index_ = false;

@@ -162,13 +162,14 @@ EngineResult<Answer> Items::remove_prefix(Applying& entry) {
   const Command& command = entry.command;
   Answer answer = entry.applied();
   const std::uint32_t limit = std::clamp(command.limit, 1u, kCommandRemoveLimitMax);
-  Cursor cursor(entry.database, group_.current_prefix + command.prefix, nullptr, false);
-  if (command.start_after.starts_with(command.prefix)) {
-    if (!command.start_after.empty()) {
-      cursor.seek(command.start_after.substr(command.prefix.size()) + '\0');
-    }
+  Cursor cursor(entry.database, group_.current_prefix + command.prefix, nullptr, false,
+                Cursor::Begin::kNowhere);
+  if (!command.start_after.empty() && command.start_after.starts_with(command.prefix)) {
+    cursor.seek(command.start_after.substr(command.prefix.size()) + '\0');
   } else if (command.start_after > command.prefix) {
     return answer;  // past the last key with this prefix
+  } else {
+    cursor.seek({});
   }
   std::size_t bytes = 0;
   std::string key;

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "kv/command/bytes.h"
+#include "kv/command/lease_command.h"
 #include "kv/engine/groups.h"
 #include "kv/engine/table.h"
 
@@ -74,6 +75,7 @@ class Sessions final : public Table {
   explicit Sessions(Group& group)
       : options_(group.options),
         hash_(group.hash),
+        holdings_(group.holdings),
         head_prefix_(group.prefix(Space::kSession)),
         answer_prefix_(group.prefix(Space::kSessionAnswer)) {}
 
@@ -95,6 +97,7 @@ class Sessions final : public Table {
   struct Stored {
     std::uint64_t sequence = 0;
     std::uint64_t word = 0;
+    std::int64_t bytes = 0;
   };
   struct Session {
     SessionRecord head;
@@ -105,8 +108,11 @@ class Sessions final : public Table {
 
   EngineResult<Answer> apply_numbered(Applying& entry);
   /// Opens or refreshes a session, or returns why it cannot.
-  std::optional<Errc> open(std::uint64_t client, std::uint64_t principal, std::uint64_t now_ms,
-                           Changes& changes);
+  std::optional<Answer> open(std::uint64_t client, std::uint64_t principal, std::uint64_t now_ms,
+                             Changes& changes);
+  /// Makes room for one more session, or returns the bound that is in the way.
+  std::optional<HoldingBound> make_room(std::uint64_t principal, std::uint64_t now_ms,
+                                        Changes& changes);
   /// Judges a stamped command and notes the client as active and what it acknowledged.
   Verdict check(const SessionStamp& stamp, std::uint64_t principal, std::uint64_t now_ms,
                 Changes& changes);
@@ -124,6 +130,7 @@ class Sessions final : public Table {
 
   const EngineOptions& options_;
   StateHash& hash_;
+  HoldingLedger& holdings_;
   const std::string head_prefix_;
   const std::string answer_prefix_;
   Map sessions_;
@@ -162,6 +169,7 @@ EngineResult<void> Sessions::load(const Database& database, std::uint32_t count)
     at->second.head = *head;
     at->second.word = session_word(client, *head);
     by_activity_.emplace(head->active_ms, client);
+    holdings_.add_in_memory(head->principal, kHeldSessions, 1);
   }
   if (auto done = heads.status(); !done) return done;
   if (sessions_.size() != count) return database.corrupt();
@@ -175,7 +183,9 @@ EngineResult<void> Sessions::load(const Database& database, std::uint32_t count)
     if (!key.done() || session == sessions_.end()) return database.corrupt();
     const std::uint64_t word =
         StateHash::record_word(Space::kSessionAnswer, answers.key(), answers.value());
-    session->second.answers.push_back({sequence, word});
+    const std::int64_t bytes = std::ssize(answers.value());
+    session->second.answers.push_back({sequence, word, bytes});
+    holdings_.add_in_memory(session->second.head.principal, kHeldSessionBytes, bytes);
   }
   return answers.status();
 }
@@ -184,8 +194,8 @@ EngineResult<Answer> Sessions::apply(Applying& entry) {
   const Command& command = entry.command;
   if (command.session.client == 0) return in_epoch(entry);
   if (command.kind != CommandKind::kOpenSession) return apply_numbered(entry);
-  const auto error = open(command.session.client, command.principal, entry.now_ms, entry.changes);
-  return error ? refused_with(*error) : entry.applied();
+  const auto refusal = open(command.session.client, command.principal, entry.now_ms, entry.changes);
+  return refusal ? *refusal : entry.applied();
 }
 
 EngineResult<Answer> Sessions::apply_numbered(Applying& entry) {
@@ -207,6 +217,10 @@ EngineResult<Answer> Sessions::apply_numbered(Applying& entry) {
     case Verdict::kBeyondWindow:
       return refused_with(Errc::kOverloaded);
   }
+  // A node's session carries the writes of all users, and is acknowledged promptly.
+  if (owner != 0 && !is_lease_upkeep(entry.command))
+    if (const auto bound = holdings_.obstacle(owner, kHeldSessionBytes, 1))
+      return holdings_.refuse(kHeldSessionBytes, *bound);
   EngineResult<Answer> answer = in_epoch(entry);
   if (answer && !entry.may_repeat) record(stamp, encode_answer(*answer), entry.changes);
   return answer;
@@ -230,23 +244,43 @@ bool Sessions::remove_oldest(std::uint64_t now_ms, std::uint64_t idle_ms, Change
   return true;
 }
 
-std::optional<Errc> Sessions::open(std::uint64_t client, std::uint64_t principal,
-                                   std::uint64_t now_ms, Changes& changes) {
+/// Programs that crash leave their sessions behind, so idle ones yield. A user who is at a bound of
+/// its own can only replace its own.
+std::optional<HoldingBound> Sessions::make_room(std::uint64_t principal, std::uint64_t now_ms,
+                                                Changes& changes) {
+  const std::optional<HoldingBound> bound = holdings_.obstacle(principal, kHeldSessions, 1);
+  if (!bound || *bound == HoldingBound::kPartition) {
+    if (sessions_.size() < options_.sessions_max ||
+        remove_oldest(now_ms, options_.session_yields_ms, changes))
+      return std::nullopt;
+    return HoldingBound::kPartition;
+  }
+  for (const auto& [active_ms, client] : by_activity_) {
+    if (now_ms <= active_ms + options_.session_yields_ms) break;
+    const auto session = sessions_.find(client);
+    if (session->second.head.principal != principal) continue;
+    remove(session, changes);
+    return std::nullopt;
+  }
+  return bound;
+}
+
+std::optional<Answer> Sessions::open(std::uint64_t client, std::uint64_t principal,
+                                     std::uint64_t now_ms, Changes& changes) {
   auto at = sessions_.find(client);
   if (at != sessions_.end() && idle(at->second, now_ms)) {
     remove(at, changes);  // what it knew is void, as if expire() had come to it
     at = sessions_.end();
   }
   if (at != sessions_.end()) {
-    if (at->second.head.principal != principal) return Errc::kBadRequest;
+    if (at->second.head.principal != principal) return refused_with(Errc::kBadRequest);
     touch(at, now_ms);
     head_changed(at);
     return std::nullopt;
   }
-  // Programs that crash leave their sessions behind.
-  if (sessions_.size() >= options_.sessions_max &&
-      !remove_oldest(now_ms, options_.session_yields_ms, changes))
-    return Errc::kOverloaded;
+  if (const auto bound = make_room(principal, now_ms, changes))
+    return holdings_.refuse(kHeldSessions, *bound);
+  holdings_.add_in_memory(principal, kHeldSessions, 1);
   at = sessions_.try_emplace(client).first;
   at->second.head.principal = principal;
   at->second.head.active_ms = now_ms;
@@ -281,8 +315,10 @@ void Sessions::record(const SessionStamp& stamp, std::string answer, Changes& ch
   std::string key = answer_key(stamp.client, stamp.sequence);
   const std::string_view suffix = std::string_view(key).substr(answer_prefix_.size());
   const std::uint64_t word = StateHash::record_word(Space::kSessionAnswer, suffix, answer);
-  std::vector<Stored>& answers = sessions_.at(stamp.client).answers;
-  answers.insert(after(answers, stamp.sequence), {stamp.sequence, word});
+  Session& session = sessions_.at(stamp.client);
+  const std::int64_t bytes = std::ssize(answer);
+  session.answers.insert(after(session.answers, stamp.sequence), {stamp.sequence, word, bytes});
+  holdings_.add_in_memory(session.head.principal, kHeldSessionBytes, bytes);
   hash_.toggle_other(word);
   changes.put_record(std::move(key), std::move(answer));
 }
@@ -314,6 +350,7 @@ void Sessions::acknowledge(Map::iterator at, std::uint64_t sequence, Changes& ch
   for (auto one = session.answers.begin(); one != end; ++one) {
     changes.remove_record(answer_key(at->first, one->sequence));
     hash_.toggle_other(one->word);
+    holdings_.add_in_memory(session.head.principal, kHeldSessionBytes, -one->bytes);
   }
   session.answers.erase(session.answers.begin(), end);
 }
@@ -322,7 +359,9 @@ void Sessions::remove(Map::iterator at, Changes& changes) {
   for (const Stored& answer : at->second.answers) {
     changes.remove_record(answer_key(at->first, answer.sequence));
     hash_.toggle_other(answer.word);
+    holdings_.add_in_memory(at->second.head.principal, kHeldSessionBytes, -answer.bytes);
   }
+  holdings_.add_in_memory(at->second.head.principal, kHeldSessions, -1);
   hash_.toggle_other(at->second.word);
   changes.remove_record(head_key(at->first));
   by_activity_.erase({at->second.head.active_ms, at->first});

@@ -4,6 +4,7 @@ cairn_test(kv_engine_test
   SOURCES
     ../storage/database_test.cc
     ../storage/env_test.cc
+    ../storage/garbage_test.cc
     ../storage/manifest_test.cc
     ../storage/read_ahead_test.cc
     apply_test.cc
@@ -13,6 +14,7 @@ cairn_test(kv_engine_test
     fixture.cc
     flush_test.cc
     forged_snapshot_test.cc
+    holdings_test.cc
     idempotency_test.cc
     item_changes_test.cc
     level_test.cc

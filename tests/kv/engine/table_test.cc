@@ -169,8 +169,8 @@ TEST_F(ToyTableTest, Split_SendsEveryRecordToItsHalf_OrToBoth) {
         reader.key().substr(1));
   EXPECT_THAT(keys[Half::kLower], testing::ElementsAre("a", "ada"));
   EXPECT_THAT(keys[Half::kUpper], testing::ElementsAre("z", "zoe"));
-  EXPECT_EQ(keys[Half::kBoth].size(), 5u)
-      << "a session, its answer, a key, its index entry and a usage counter";
+  EXPECT_EQ(keys[Half::kBoth].size(), 7u)
+      << "a session, its answer, a key, its index entry, a usage counter and two of holdings";
 }
 
 TEST(SchemaTest, RecordsBelowTheirLevel_OrMalformed_AreRefused) {

@@ -8,6 +8,7 @@ cairn_test(kv_node_test
     ../replica/forwarder_test.cc
     ../replica/lifecycle_test.cc
     ../replica/proposal_batcher_test.cc
+    ../replica/read_turns_test.cc
     ../replica/reads_test.cc
     ../replica/replica_test.cc
     ../replica/revision_clock_test.cc

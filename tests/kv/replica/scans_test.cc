@@ -44,6 +44,10 @@ class FakeView final : public EngineView {
                                                     Revision) const override {
     return std::optional<Item>();
   }
+  boost::system::result<bool> usage_step(raft::GroupId, const UsageRequest&,
+                                         UsageProgress&) const override {
+    return true;
+  }
   Revision oldest_revision(raft::GroupId) const override { return 1; }
   Revision revision(raft::GroupId) const override { return 1; }
   raft::Index applied(raft::GroupId) const override { return 1; }

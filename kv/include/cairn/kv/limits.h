@@ -21,6 +21,17 @@ struct Allowance {
   std::uint64_t waits_under_way = 0;
 };
 
+/// What a user makes a partition keep besides items.
+struct Holdings {
+  std::uint64_t idempotency_keys = 0;
+  std::uint64_t answer_bytes = 0;  // of the answers that are kept for those keys
+  std::uint64_t sessions = 0;
+  std::uint64_t session_bytes = 0;  // of the answers that those keep until they are acknowledged
+  std::uint64_t leases = 0;
+  std::uint64_t locks = 0;       // that it holds or waits for
+  std::uint64_t lock_bytes = 0;  // of their names and values
+};
+
 /// Each node counts for itself. The program that embeds the node and its peers are not counted.
 struct LimitOptions {
   Allowance per_user{};
@@ -34,6 +45,16 @@ struct LimitOptions {
   /// Addresses and networks, such as "10.0.0.0/8", to which `per_address` does not apply. Name
   /// proxies here, since all their clients have their address.
   std::vector<std::string> exempt_addresses{};
+
+  /// The rest bounds each partition, by the options of its leader. Give all nodes the same.
+  ///
+  /// The most that one user may hold. A field of 0 leaves only the default: when the room that all
+  /// share is nine tenths full, its rest is kept for those who hold little.
+  Holdings held_per_user{};
+  /// The room for the answers to idempotency keys, and as much again for those in users' sessions.
+  std::uint64_t answer_bytes_max = 1ull << 30;
+  /// The room for the names and values of locks.
+  std::uint64_t lock_bytes_max = 256ull << 20;
 };
 
 }  // namespace cairn::kv

@@ -66,6 +66,7 @@ inline constexpr OptionRange kSlowRequest{kMilliseconds, 0, 10 * kMinute};
 // These are the fields of LimitOptions. kAllowedCount and kAllowedBytes cover those of Allowance.
 inline constexpr OptionRange kAllowedCount{kCount, 0, 1'000'000'000};
 inline constexpr OptionRange kAllowedBytes{kBytes, 0, kTiB};
+inline constexpr OptionRange kSharedBytesMax{kBytes, kKiB, kTiB};
 inline constexpr OptionRange kCallersMax{kCount, 1, 10'000'000};
 inline constexpr OptionRange kIpv6PrefixBits{kCount, 1, 128};
 

@@ -127,9 +127,10 @@ struct Options {
   /// How long a call waits for its answer unless it says otherwise.
   std::chrono::milliseconds timeout{5000};
   /// How long an answer is kept for a retry with the same idempotency key, by log time, and how
-  /// many such answers a partition holds at most.
+  /// many such answers a partition holds at most. They are on disk; the default takes 5,000 a
+  /// second.
   std::chrono::milliseconds idempotency_window{600'000};
-  std::uint32_t idempotency_keys_max = 65'536;
+  std::uint32_t idempotency_keys_max = 4'000'000;
   /// Bounds of the native door.
   ClientDoorLimits client_limits{};
   /// Peer or client port beyond loopback without TLS: refused unless set.

@@ -1,0 +1,89 @@
+// What users make a partition keep besides items, the bounds on it, and the command that tends the
+// table which counts it (kv/FORMAT.md, docs/limits.md).
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "cairn/kv/limits.h"
+#include "kv/command/command.h"
+#include "kv/command/fair_share.h"
+
+namespace cairn::kv {
+
+class ByteReader;
+
+/// The table's address in a command of kind kTable.
+inline constexpr std::uint8_t kHoldingsTable = 24;
+
+/// The fields of Holdings, in their order.
+enum HoldingKind : std::uint8_t {
+  kHeldIdempotencyKeys,
+  kHeldAnswerBytes,
+  kHeldSessions,
+  kHeldSessionBytes,
+  kHeldLeases,
+  kHeldLocks,
+  kHeldLockBytes,
+};
+
+struct HoldingInfo {
+  const char* name;   // of the field, and in metrics and refusals
+  const char* words;  // in sentences and in a node's status
+  std::uint64_t Holdings::*field;
+  bool counts_bytes;
+  const char* advice;  // what makes room
+};
+inline constexpr std::array kHoldingKinds{
+    HoldingInfo{"idempotency_keys", "idempotency keys", &Holdings::idempotency_keys, false,
+                "wait until some expire, or raise --idempotency-keys-max"},
+    HoldingInfo{"answer_bytes", "bytes of kept answers", &Holdings::answer_bytes, true,
+                "wait until idempotency keys expire, or raise --answer-bytes-max"},
+    HoldingInfo{"sessions", "sessions", &Holdings::sessions, false,
+                "open fewer clients, or wait until idle sessions expire"},
+    HoldingInfo{"session_bytes", "bytes of answers in sessions", &Holdings::session_bytes, true,
+                "wait until idle sessions expire, or raise --answer-bytes-max"},
+    HoldingInfo{"leases", "leases", &Holdings::leases, false, "revoke leases, or let them expire"},
+    HoldingInfo{"locks", "locks and waiters", &Holdings::locks, false,
+                "release locks, or let them expire"},
+    HoldingInfo{"lock_bytes", "bytes of locks", &Holdings::lock_bytes, true,
+                "release locks, give them smaller values, or raise --lock-bytes-max"},
+};
+using HoldingAmounts = std::array<std::uint64_t, kHoldingKinds.size()>;
+
+/// The leases, and the locks, of a partition. Replicas must agree on it.
+inline constexpr std::uint64_t kHeldRecordsMax = 10'000'000;
+
+/// What stands in the way of a request.
+enum class HoldingBound : std::uint8_t {
+  kPartition,  // the room that all share
+  kShare,      // the rest of that room is kept for other users
+  kUser,       // LimitOptions::held_per_user
+};
+inline constexpr std::array kHoldingBoundNames{"partition", "share", "user"};
+
+/// The bounds that a partition's replicas have agreed on. The defaults are part of the format.
+struct HoldingLimits {
+  HoldingAmounts per_user{};  // 0 sets no bound
+  std::uint64_t answer_bytes = 1ull << 30;
+  std::uint64_t lock_bytes = 256ull << 20;
+  friend bool operator==(const HoldingLimits&, const HoldingLimits&) = default;
+};
+[[nodiscard]] HoldingLimits holding_limits_of(const LimitOptions& options);
+void append_holding_limits(std::string& out, const HoldingLimits& limits);
+[[nodiscard]] HoldingLimits read_holding_limits(ByteReader& in);
+
+/// Sets the limits, removes expired idempotency records, and counts records that are older than the
+/// table. Each takes one step, and Answer::more asks for the next.
+[[nodiscard]] Command holdings_command(const HoldingLimits& limits);
+
+/// Returns kOverloaded with the names of the kind and the bound as its member.
+[[nodiscard]] Answer no_room_answer(HoldingKind kind, HoldingBound bound);
+/// Returns the sentence for an answer of no_room_answer(), and nothing for any other.
+[[nodiscard]] std::optional<std::string> no_room_text(const Answer& answer);
+
+}  // namespace cairn::kv

@@ -1,0 +1,45 @@
+// Lets long reads take turns with short ones on the read executor. A long read runs in bounded
+// steps, and only one further step of all long reads is queued there at a time. So a short read
+// waits for one step, however many long ones are under way. Only the home executor uses it.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+
+#include "kv/replica/roles.h"
+
+namespace cairn::kv {
+
+class ReadTurns {
+ public:
+  explicit ReadTurns(Runtime& runtime) : runtime_(runtime) {}
+
+  /// Calls `step` on the read executor until it returns true, and then `done` on the home executor.
+  /// The first step does not wait for a turn.
+  void run(std::function<bool()> step, std::function<void()> done);
+  /// Drops all reads without calling them any more.
+  void clear() { reads_.clear(); }
+
+  /// Counts the steps after the first of each read.
+  [[nodiscard]] std::uint64_t turns() const { return turns_; }
+
+ private:
+  /// What is queued on the home executor may outlive the node, so it names a read by its id.
+  struct Read {
+    std::function<bool()> step;
+    std::function<void()> done;
+    bool waits = false;
+  };
+
+  void run_step(std::uint64_t id, bool in_turn);
+  void next_turn();
+
+  Runtime& runtime_;
+  std::map<std::uint64_t, Read> reads_;
+  std::uint64_t last_id_ = 0, turns_ = 0;
+  std::uint64_t rotated_to_ = 0;  // the id of the read that had the last turn in the rotation
+  bool turn_taken_ = false;
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,90 @@
+// Ranges that are known to hold only deleted keys, so that a cursor can jump over them. Without
+// them, a queue's first item would be found only after a walk over all the items before it.
+//
+// They are a cache: they change what a read costs, and never what it finds.
+#pragma once
+
+#include <leveldb/write_batch.h>
+
+#include <cstdint>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "kv/command/range.h"
+
+namespace cairn::kv {
+
+/// LevelDB has no live key strictly between `below` and `above`, apart from those that the table
+/// on its way from the write buffer overrides. An empty key leaves that side open.
+struct TableGap {
+  std::string below, above;
+
+  [[nodiscard]] bool ends_after(std::string_view key) const { return above.empty() || key < above; }
+};
+using TableGaps = std::vector<TableGap>;  // sorted and disjoint
+
+/// Returns gaps that cover the keys of both lists.
+[[nodiscard]] TableGaps union_of_gaps(TableGaps gaps, const TableGaps& more);
+
+/// Neither the write buffer nor LevelDB has a live key in `keys`, whose end is never open.
+struct DeletedRun {
+  KeyRange keys;
+  std::uint64_t flushes = 0;  // that had ended when it was found
+  unsigned splits = 0;        // how often a put has cut it since
+};
+
+/// What is known of one moment of the database. It never changes.
+struct DeadRanges {
+  TableGaps gaps;
+  std::vector<DeletedRun> runs;  // sorted and disjoint
+  /// All moments between the same two flushes share it. It holds the number of batches that LevelDB
+  /// had then, and LevelDB keeps what was deleted later for as long as it has an owner.
+  std::shared_ptr<const std::uint64_t> era = std::make_shared<const std::uint64_t>(0);
+
+  /// Returns null if no run contains the key.
+  [[nodiscard]] const DeletedRun* run_around(std::string_view key) const;
+};
+
+/// Keeps the newest DeadRanges true while the database changes. Any thread may call it. Its mutex
+/// may be taken under the write buffer's.
+class DeadRangeIndex {
+ public:
+  [[nodiscard]] std::shared_ptr<const DeadRanges> current() const;
+
+  /// Lives while a batch is written. It cuts the runs at the batch's puts before those are visible.
+  class Writing {
+   public:
+    Writing(DeadRangeIndex& index, const leveldb::WriteBatch& batch);
+    ~Writing();
+    Writing(const Writing&) = delete;
+    Writing& operator=(const Writing&) = delete;
+
+   private:
+    DeadRangeIndex& index_;
+  };
+
+  /// A run is added in three steps, so that no put slips through: claim its keys, check at a new
+  /// moment that they are absent, and end the claim. Returns false if there is a claim already.
+  [[nodiscard]] bool claim(const KeyRange& keys);
+  /// `absent` is the part of the claim that has passed the check, if any has.
+  void end_claim(std::optional<KeyRange> absent);
+
+  void set_gaps(TableGaps gaps);
+  /// Notes that LevelDB has the first `batches` batches now, and returns the era that has ended.
+  std::weak_ptr<const std::uint64_t> begin_era(std::uint64_t batches);
+
+ private:
+  void see_puts(const leveldb::WriteBatch& batch);
+
+  mutable std::mutex mutex_;
+  std::shared_ptr<const DeadRanges> current_ = std::make_shared<const DeadRanges>();
+  const leveldb::WriteBatch* writing_ = nullptr;
+  std::optional<KeyRange> claim_;  // a put into it moves its end down
+  std::uint64_t flushes_ = 0;
+};
+
+}  // namespace cairn::kv
