@@ -93,13 +93,31 @@ file(READ bench/page/page.js bench_page_script)
 configure_file(bench/page/page.cc.in bench_page.cc @ONLY)
 target_sources(cairn_bench_load PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/bench_page.cc)
 
+cairn_library(transfer
+  transfer/env_format.cc
+  transfer/export.cc
+  transfer/formats.cc
+  transfer/json_formats.cc
+  transfer/json_input.cc
+  transfer/plan.cc
+  transfer/record.cc
+  transfer/session.cc
+  transfer/sorter.cc
+  transfer/spool.cc
+  transfer/staging.cc
+  transfer/synced_folder.cc
+  transfer/text_input.cc
+  transfer/tree_format.cc
+  transfer/writer.cc)
+target_link_libraries(cairn_transfer PUBLIC cairn::tools PRIVATE cairn::kv_placement)
+
 cairn_program(kvctl
-  LIBS cairn::tools cairn::certificates cairn::kv_offline
+  LIBS cairn::tools cairn::certificates cairn::transfer cairn::kv_offline
   SOURCES kvctl.cc kvctl_backup.cc kvctl_cert.cc kvctl_cluster.cc kvctl_completion.cc kvctl_data.cc
     kvctl_flags.cc kvctl_history.cc kvctl_lease.cc kvctl_lock.cc kvctl_member.cc kvctl_nodes.cc
     kvctl_offline.cc kvctl_operate.cc kvctl_recover.cc kvctl_states.cc kvctl_status.cc kvctl_txn.cc
     kvctl_undo.cc kvctl_usage.cc kvctl_watch.cc kvctl_auth.cc kvctl_quota.cc
-    kvctl_health.cc)
+    kvctl_health.cc kvctl_transfer.cc)
 # All of kvd but its main(), which a test replaces to give it a faulty disk.
 cairn_library(server kvd.cc kvd_log.cc kvd_options.cc kvd_admin_token.cc kvd_flags.cc)
 target_link_libraries(cairn_server PUBLIC cairn::tools cairn::http cairn::kv)

@@ -65,6 +65,8 @@ struct Verb {
 [[nodiscard]] Verb txn_verb();
 [[nodiscard]] Verb history_verb();
 [[nodiscard]] Verb undo_verb();
+[[nodiscard]] Verb export_verb();
+[[nodiscard]] Verb import_verb();
 [[nodiscard]] Verb watch_verb();
 [[nodiscard]] Verb lease_verb();
 [[nodiscard]] Verb lock_verb();

@@ -31,6 +31,7 @@ cairn_fuzz(backup LIBS cairn::kv_backup)
 cairn_fuzz(frame LIBS cairn::net)
 cairn_fuzz(command LIBS cairn::kv_command)
 cairn_fuzz(door LIBS cairn::kv_door)
+cairn_fuzz(import LIBS cairn::transfer)
 
 add_executable(make_corpus EXCLUDE_FROM_ALL make_corpus.cc)
 cairn_compile_settings(make_corpus)

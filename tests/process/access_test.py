@@ -79,6 +79,8 @@ VERBS = [
     ("admin", "history 10m"),
     ("read", "undo app/ --to 0s --dry-run"),
     ("read", "du app/"),
+    ("read", "export app/"),
+    ("write", "import SOURCE --prefix app/"),
     ("", "quota list"),
     ("admin", "quota set app/ --keys 1000"),
     ("admin", "quota remove app/"),
@@ -115,6 +117,11 @@ class Access(unittest.TestCase):
                 if "FOLLOWER" in line:
                     view = json.loads(tools.must(admin, "cluster", "--output", "json"))
                     line = line.replace("FOLLOWER", str(3 - view["partitions"][0]["leader"]))
+                if "SOURCE" in line:
+                    source = os.path.join(cluster.dir, "source.jsonl")
+                    with open(source, "w") as file:
+                        file.write('{"key":"imported","value":"v"}')
+                    line = line.replace("SOURCE", source)
                 words = [word.replace("%", " ") for word in line.split()]
                 for right, token in (*people.items(), (None, None)):
                     with self.subTest(line=line, right=right):

@@ -141,6 +141,7 @@ same_hash() { python3 -B tests/sim/same_hash.py build/{release,asan}/bin/kvsim; 
 long() { run_tests release -L full; }
 upgrade() { run_tests release -L upgrade; }
 growth() { CAIRN_BIN=build/release/bin python3 -B tests/process/growth.py; }
+transfer() { python3 -B benchmarks/transfer.py | show; }
 fresh_seeds() {
   local first=$((RANDOM * 32768 + RANDOM + 1000000)) count=${CAIRN_FRESH_SEEDS:-10000}
   echo "seeds $first..$((first + count - 1))"

@@ -1,0 +1,109 @@
+"""kvctl watch --to-dir, on real nodes."""
+import contextlib
+import signal
+import unittest
+
+from cluster import free_ports, wait_until
+from transfer_test import ALL_BYTES, Transfer, lines
+
+
+def files_in(folder):
+    with contextlib.suppress(OSError):  # A file may go while this looks.
+        return {str(path.relative_to(folder)): path.read_bytes() for path in folder.rglob("*")
+                if path.is_file() and path.name != ".cairn-files"}
+
+
+class SyncedFolder(Transfer):
+    flags = ("--watch-bytes-max", "0")
+
+    def await_files(self, expected):
+        wait_until(lambda: files_in(self.folder / "copy") == expected, 10, f"the files {expected}")
+
+    def test_files_follow_their_keys_and_are_replaced_whole(self):
+        self.put("w/app/conf", ALL_BYTES)
+        self.start("watch", "w/", "--to-dir", "copy")
+        self.await_files({"app/conf": ALL_BYTES})
+        self.kvctl("watch", "w/", "--to-dir", "copy", status=1)
+        self.assertIn("another kvctl", self.said)
+        file = self.folder / "copy/app/conf"
+        file.chmod(0o600)
+        with open(file, "rb") as opened_before:
+            self.put("w/app/conf", b"new")
+            self.await_files({"app/conf": b"new"})
+            self.assertEqual(opened_before.read(), ALL_BYTES)
+        self.assertEqual(file.stat().st_mode & 0o777, 0o600)
+        self.kvctl("del", "w/app/conf")
+        wait_until(lambda: not file.parent.exists(), 10, "the empty folder goes")
+
+    def test_a_key_can_be_a_folder_too(self):
+        self.start("watch", "both/", "--to-dir", "copy")
+        self.put("both/a", b"1")
+        self.await_files({"a": b"1"})
+        self.put("both/a/b/c", b"2")
+        self.await_files({"a/.cairn-value": b"1", "a/b/c": b"2"})
+        self.put("both/a", b"3")
+        self.await_files({"a/.cairn-value": b"3", "a/b/c": b"2"})
+        self.assertEqual(self.load("", "copy", "--prefix", "both/", "--prune")["unchanged"], 2)
+        self.kvctl("del", "both/a/b/c")
+        self.await_files({"a": b"3"})
+
+    def test_no_key_leads_outside(self):
+        (self.folder / "outside").mkdir()
+        (self.folder / "outside/file").write_text("mine")
+        (self.folder / "copy").mkdir()
+        (self.folder / "copy/to-folder").symlink_to("../outside")
+        (self.folder / "copy/to-file").symlink_to("../outside/file")
+        unsafe = ["../outside/x", f"{self.folder}/outside/y", "a//b", "a/./b", "a/", "", "a\0b",
+                  "x" * 256, ".cairn-files", "to-folder/file"]
+        self.load(lines((f"u/{key}", "v") for key in [*unsafe, "to-file", "..."]))
+        self.kvctl("watch", "u/", "--to-dir", "copy", "--once")
+        self.assertEqual(self.said.count("no file"), len(unsafe), self.said)
+        self.assertEqual(files_in(self.folder),
+                         {"outside/file": b"mine", "copy/to-file": b"v", "copy/...": b"v"})
+
+    def test_a_restart_removes_only_its_own_stale_files_and_rewrites_nothing(self):
+        self.load("kept=1\ngone=2\nsub/gone=3", "--prefix", "again/")
+        self.kvctl("watch", "again/", "--to-dir", "copy", "--once")
+        (self.folder / "copy/sub/notes").write_text("mine")
+        inode = (self.folder / "copy/kept").stat().st_ino
+        self.load("kept=1", "--prefix", "again/", "--prune")
+        self.kvctl("watch", "again/", "--to-dir", "copy", "--once")
+        self.assertEqual((self.folder / "copy/kept").stat().st_ino, inode)
+        (self.folder / "copy/gone").write_text("mine")
+        self.kvctl("watch", "again/", "--to-dir", "copy", "--once")
+        self.assertEqual(files_in(self.folder / "copy"),
+                         {"kept": b"1", "sub/notes": b"mine", "gone": b"mine"})
+
+    def test_it_reads_all_again_after_events_were_lost(self):
+        self.put("lost/old", b"1")
+        [nobody] = free_ports(1)  # A node that is down must not end the watch at that moment.
+        watch = self.start("watch", "lost/", "--to-dir", "copy",
+                           "--endpoints", f"{self.endpoints},127.0.0.1:{nobody}")
+        while b"in step" not in watch.stderr.readline():
+            self.assertIsNone(watch.poll())
+        watch.send_signal(signal.SIGSTOP)
+        self.node.stop()
+        self.cluster.start()
+        self.load("new=2", "--prefix", "lost/", "--prune")
+        self.node.stop()
+        self.cluster.start()
+        watch.send_signal(signal.SIGCONT)
+        self.await_files({"new": b"2"})
+        watch.kill()
+        self.assertIn(b"reading all keys again", watch.stderr.read())
+
+
+class Failover(Transfer):
+    size = 3
+
+    def test_a_folder_follows_at_another_node(self):
+        self.start("watch", "f/", "--to-dir", "copy")
+        for value in ("1", "2"):
+            self.kvctl("put", "f/a", value)
+            wait_until(lambda: files_in(self.folder / "copy") == {"a": value.encode()}, 20, value)
+            if self.node.process:
+                self.node.kill()
+
+
+if __name__ == "__main__":
+    unittest.main()

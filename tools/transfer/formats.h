@@ -1,0 +1,50 @@
+// The formats that an import reads. A reader gives its records to a sink, and throws BadInput at
+// the first mistake.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "tools/transfer/record.h"
+#include "tools/transfer/text_input.h"
+
+namespace cairn::tools::transfer {
+
+enum class Format { kJsonLines, kNestedJson, kEnv, kConsul, kEtcd, kTree };
+enum class Symlinks { kRefuse, kSkip, kFollow };
+
+/// Reads the names of --format.
+[[nodiscard]] std::optional<Format> format_named(std::string_view name);
+[[nodiscard]] std::string_view name_of(Format format);
+
+/// What a reader has found besides records.
+struct SourceReport {
+  Format format = Format::kJsonLines;
+  std::vector<std::string> warnings;
+  bool incomplete = false;  // The source says that it lacks some keys.
+};
+
+struct SourceOptions {
+  std::optional<Format> format;  // none: as the content says
+  Symlinks symlinks = Symlinks::kRefuse;
+};
+
+/// Reads a file, a folder, or stdin for "-". Every kind of source is chosen here.
+[[nodiscard]] SourceReport read_source(const std::string& name, const SourceOptions& options,
+                                       const RecordSink& sink);
+/// `name` is that of the file, whose extension helps to tell the format if none is given.
+[[nodiscard]] SourceReport read_text(TextInput& text, std::optional<Format> format,
+                                     std::string_view name, const RecordSink& sink);
+
+void read_json_lines(TextInput& text, const RecordSink& sink);
+void read_nested_json(TextInput& text, const RecordSink& sink);
+void read_env(TextInput& text, const RecordSink& sink, SourceReport& report);
+void read_consul(TextInput& text, const RecordSink& sink, SourceReport& report);
+/// With `may_lack_values` it also takes a dump in which no key has a value.
+void read_etcd(TextInput& text, bool may_lack_values, const RecordSink& sink, SourceReport& report);
+void read_tree(const std::string& root, Symlinks symlinks, const RecordSink& sink,
+               SourceReport& report);
+
+}  // namespace cairn::tools::transfer

@@ -1,0 +1,225 @@
+// The formats that are JSON: an export, a nested document, and the dumps of Consul and etcd.
+#include <algorithm>
+#include <cmath>
+#include <cstdlib>
+#include <initializer_list>
+#include <utility>
+
+#include "tools/lib/base64.h"
+#include "tools/lib/units.h"
+#include "tools/transfer/failure.h"
+#include "tools/transfer/formats.h"
+#include "tools/transfer/json_input.h"
+
+namespace cairn::tools::transfer {
+namespace {
+
+bool is_one_of(std::string_view name, std::initializer_list<std::string_view> names) {
+  return std::find(names.begin(), names.end(), name) != names.end();
+}
+
+/// Reads a null if one comes next.
+bool takes_null(JsonInput& json) {
+  return json.peek() == 'n' && json.any_value() == "null";
+}
+
+std::string base64_member(JsonInput& json, const std::string& name) {
+  auto bytes = base64_decode(json.string());
+  if (!bytes) json.fail(in_quotes(name) + " is not base64");
+  return std::move(*bytes);
+}
+
+/// Reads seconds, or a string such as "10m".
+std::uint64_t ttl_member(JsonInput& json) {
+  const std::string text = json.any_value();
+  char* end = nullptr;
+  double milliseconds = std::strtod(text.c_str(), &end) * 1000;
+  if (end != text.c_str() + text.size())
+    milliseconds =
+        static_cast<double>(parse_duration(text).value_or(std::chrono::seconds()).count());
+  if (!(milliseconds > 0 && milliseconds <= static_cast<double>(kTtlMillisecondsMax)))
+    json.fail("\"ttl\" must be seconds above 0 and up to 30 days; a permanent key has none");
+  return static_cast<std::uint64_t>(std::max(std::llround(milliseconds), 1LL));
+}
+
+std::uint64_t lease_member(JsonInput& json) {
+  const std::string text = json.any_value();
+  // The ids of etcd are signed.
+  const auto id = parse_number(std::string_view(text).substr(text.starts_with('-') ? 1 : 0));
+  if (!id) json.fail("\"lease\" must be a whole number");
+  return *id;
+}
+
+/// The members of one record, each of which may come once.
+class RecordMembers {
+ public:
+  explicit RecordMembers(JsonInput& json) : record{.line = json.line()}, json_(json) {}
+
+  void set_key(std::string key) {
+    once(has_key_, "key");
+    record.key = std::move(key);
+  }
+  void set_value(std::string value) {
+    once(has_value_, "value");
+    record.value = std::move(value);
+  }
+  void read_ttl() {
+    once(has_ttl_, "ttl");
+    record.ttl_ms = ttl_member(json_);
+  }
+  void skip_one_of(const std::string& name, std::initializer_list<std::string_view> names,
+                   const char* otherwise) {
+    if (!is_one_of(name, names)) json_.fail("unknown member " + in_quotes(name) + "; " + otherwise);
+    json_.any_value();
+  }
+  [[nodiscard]] bool has_value() const { return has_value_; }
+  void give_to(const RecordSink& sink) {
+    if (!has_key_) throw BadInput(record.line, "the member \"key\" is missing");
+    sink(std::move(record));
+  }
+
+  Record record;
+
+ private:
+  void once(bool& seen, const std::string& what) {
+    if (std::exchange(seen, true)) json_.fail("the " + what + " is given twice");
+  }
+
+  JsonInput& json_;
+  bool has_key_ = false, has_value_ = false, has_ttl_ = false;
+};
+
+void read_export_members(JsonInput& json, RecordMembers& members) {
+  json.object([&](const std::string& name) {
+    if (takes_null(json)) return;
+    if (name == "key")
+      members.set_key(json.string());
+    else if (name == "value")
+      members.set_value(json.any_value());
+    else if (name == "key_base64")
+      members.set_key(base64_member(json, name));
+    else if (name == "value_base64")
+      members.set_value(base64_member(json, name));
+    else if (name == "ttl")
+      members.read_ttl();
+    else if (name == "lease")
+      members.record.lease = lease_member(json);
+    else
+      members.skip_one_of(
+          name, {"create_revision", "mod_revision", "version"},
+          "a line has key, value, ttl and lease. For nested JSON give --format json");
+  });
+}
+
+void read_nested_members(JsonInput& json, const std::string& path, std::uint64_t line,
+                         const RecordSink& sink) {
+  bool empty = true;
+  json.object([&](const std::string& name) {
+    empty = false;
+    const std::uint64_t member_line = json.line();
+    if (path.size() + name.size() > kKeyBytesMax) json.fail("the key is longer than 4096 bytes");
+    if (json.peek() == '{') return read_nested_members(json, path + name + '/', member_line, sink);
+    sink({.key = path + name, .value = json.any_value(), .line = member_line});
+  });
+  if (empty && !path.empty())
+    sink({.key = path.substr(0, path.size() - 1), .value = "{}", .line = line});
+}
+
+/// Returns whether it has a value.
+bool read_etcd_pair(JsonInput& json, const RecordSink& sink) {
+  RecordMembers members(json);
+  json.object([&](const std::string& name) {
+    if (takes_null(json)) return;
+    if (name == "key")
+      members.set_key(base64_member(json, name));
+    else if (name == "value")
+      members.set_value(base64_member(json, name));
+    else if (name == "lease")
+      members.record.lease = lease_member(json);
+    else
+      members.skip_one_of(name, {"create_revision", "mod_revision", "version"},
+                          "etcdctl get -w json does not write it");
+  });
+  members.give_to(sink);
+  return members.has_value();
+}
+
+}  // namespace
+
+void read_json_lines(TextInput& text, const RecordSink& sink) {
+  JsonInput json(text);
+  while (json.peek() != JsonInput::kEnd) {
+    RecordMembers members(json);
+    const std::uint64_t line = members.record.line;
+    try {
+      read_export_members(json, members);
+    } catch (const BadInput& mistake) {
+      // A line that lacks its end is noticed only in the next one.
+      if (text.line() == line) throw;
+      throw BadInput(line, std::string("the record that begins here fails in ") + mistake.what());
+    }
+    if (!members.has_value())
+      throw BadInput(line, "the member \"value\" is missing. For nested JSON give --format json");
+    members.give_to(sink);
+  }
+}
+
+void read_nested_json(TextInput& text, const RecordSink& sink) {
+  JsonInput json(text);
+  read_nested_members(json, "", 1, sink);
+  json.expect_end();
+}
+
+void read_consul(TextInput& text, const RecordSink& sink, SourceReport& report) {
+  JsonInput json(text);
+  std::uint64_t with_flags = 0;
+  json.array([&] {
+    RecordMembers members(json);
+    json.object([&](const std::string& name) {
+      if (takes_null(json)) return;
+      if (name == "key")
+        members.set_key(json.string());
+      else if (name == "value")
+        members.set_value(base64_member(json, name));
+      else if (name == "flags")
+        with_flags += json.any_value() == "0" ? 0 : 1;
+      else
+        members.skip_one_of(name, {"namespace", "partition"}, "consul kv export does not write it");
+    });
+    members.give_to(sink);
+  });
+  json.expect_end();
+  if (with_flags > 0)
+    report.warnings.push_back("keys whose Consul flags are dropped, since Cairn has none: " +
+                              std::to_string(with_flags));
+}
+
+void read_etcd(TextInput& text, bool may_lack_values, const RecordSink& sink,
+               SourceReport& report) {
+  JsonInput json(text);
+  std::uint64_t pairs = 0, values = 0, count = 0;
+  json.object([&](const std::string& name) {
+    if (takes_null(json)) return;
+    if (name == "kvs") {
+      return json.array([&] {
+        ++pairs;
+        values += read_etcd_pair(json, sink) ? 1 : 0;
+      });
+    }
+    if (!is_one_of(name, {"header", "more", "count"}))
+      json.fail("unknown member " + in_quotes(name) + "; etcdctl get -w json does not write it");
+    const std::string value = json.any_value();
+    if (name == "more" && value == "true") report.incomplete = true;
+    if (name == "count") count = parse_number(value).value_or(0);
+  });
+  json.expect_end();
+  if (pairs > 0 && values == 0 && !may_lack_values)
+    throw BadInput(
+        "no key has a value, as after `etcdctl get --keys-only`; if all values really are empty, "
+        "give --format etcd");
+  report.incomplete = report.incomplete || count > pairs;
+  if (report.incomplete)
+    report.warnings.emplace_back("etcd has more keys than this dump; run etcdctl without --limit");
+}
+
+}  // namespace cairn::tools::transfer

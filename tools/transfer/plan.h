@@ -1,0 +1,59 @@
+// The differences between a source and the cluster, in key order.
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <string>
+
+#include "tools/transfer/record.h"
+#include "tools/transfer/session.h"
+#include "tools/transfer/spool.h"
+#include "tools/transfer/staging.h"
+
+namespace cairn::tools::transfer {
+
+enum class Action { kCreate, kUpdate, kDelete, kSkip };
+
+struct Change {
+  Action action = Action::kCreate;
+  bool grows = false;  // It adds keys or bytes, which a quota may refuse.
+  Record record;       // without a value if the key is only in the cluster
+  std::string before;  // the present value, if PlanOptions::keep_old_values asks for it
+};
+
+struct PlanOptions {
+  bool prune = false;  // delete the keys below StagingOptions::within that the source lacks
+  bool keep_old_values = false;
+};
+
+class Plan {
+ public:
+  void add(const Change& change);
+  void add_unchanged() { ++unchanged_; }
+
+  [[nodiscard]] std::uint64_t count(Action action) const {
+    return counts_.at(static_cast<std::size_t>(action));
+  }
+  [[nodiscard]] std::uint64_t unchanged() const { return unchanged_; }
+  [[nodiscard]] std::uint64_t writes() const { return writes_; }
+  [[nodiscard]] std::uint64_t bytes_to_write() const { return bytes_; }
+
+  /// Calls `visit` with each Change&&.
+  template <class Visit>
+  void for_each(Visit visit) const {
+    for (SpoolReader reader(changes_); reader.left() > 0;) visit(read_change(reader));
+  }
+
+ private:
+  static Change read_change(SpoolReader& reader);
+
+  Spool changes_;
+  std::array<std::uint64_t, 4> counts_{};
+  std::uint64_t unchanged_ = 0, writes_ = 0, bytes_ = 0;
+};
+
+/// Writes nothing. It fails if a prune cannot see all keys, or if the result would pass a quota.
+[[nodiscard]] Plan make_plan(Session& session, Staging& source, const PlanOptions& options);
+
+}  // namespace cairn::tools::transfer

@@ -1,0 +1,73 @@
+#include "tools/transfer/record.h"
+
+#include "tools/lib/base64.h"
+#include "tools/lib/text_table.h"
+
+namespace cairn::tools::transfer {
+
+std::string in_quotes(std::string_view name) {
+  constexpr std::size_t kShownMax = 120;
+  return '"' + printable(name.substr(0, kShownMax)) + (name.size() > kShownMax ? "...\"" : "\"");
+}
+
+std::string place_of(const Record& record) {
+  const std::string key = "key " + in_quotes(record.key);
+  return record.line == 0 ? key : "line " + std::to_string(record.line) + ", " + key;
+}
+
+bool is_utf8(std::string_view bytes) {
+  const char* const end = bytes.data() + bytes.size();
+  for (const char* at = bytes.data(); at != end;) {
+    const bool ascii = static_cast<unsigned char>(*at) < 0x80;
+    const std::size_t length = ascii ? 1 : utf8_length({at, end});
+    if (length == 0) return false;
+    at += length;
+  }
+  return true;
+}
+
+void append_json_string(std::string& out, std::string_view text) {
+  constexpr std::string_view kHex = "0123456789abcdef";
+  out += '"';
+  const char* plain = text.data();
+  const char* const end = plain + text.size();
+  for (const char* at = plain; at != end; ++at) {
+    const auto byte = static_cast<unsigned char>(*at);
+    if (byte >= 0x20 && byte != '"' && byte != '\\') continue;
+    out.append(plain, at);
+    plain = at + 1;
+    if (byte >= 0x20)
+      out += {'\\', *at};
+    else if (byte == '\n' || byte == '\t')
+      out += byte == '\n' ? "\\n" : "\\t";
+    else
+      out += {'\\', 'u', '0', '0', kHex[byte >> 4], kHex[byte & 15]};
+  }
+  out.append(plain, end);
+  out += '"';
+}
+
+void append_json_member(std::string& out, std::string_view name, std::string_view bytes) {
+  out.append(1, '"').append(name);
+  if (is_utf8(bytes))
+    append_json_string(out.append("\":"), bytes);
+  else
+    out.append("_base64\":\"").append(base64_encode(bytes)).append(1, '"');
+}
+
+void append_seconds(std::string& out, std::uint64_t milliseconds) {
+  out += std::to_string(milliseconds / 1000);
+  if (milliseconds % 1000 == 0) return;
+  out.append(1, '.').append(std::to_string(1000 + milliseconds % 1000), 1);
+  while (out.back() == '0') out.pop_back();
+}
+
+void append_export_line(std::string& out, const Record& record) {
+  append_json_member(out += '{', "key", record.key);
+  append_json_member(out += ',', "value", record.value);
+  if (record.ttl_ms != 0) append_seconds(out += ",\"ttl\":", record.ttl_ms);
+  if (record.lease != 0) out += ",\"lease\":\"" + std::to_string(record.lease) + '"';
+  out += "}\n";
+}
+
+}  // namespace cairn::tools::transfer

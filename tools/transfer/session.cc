@@ -1,0 +1,118 @@
+#include "tools/transfer/session.h"
+
+#include <algorithm>
+#include <cmath>
+#include <cstdlib>
+
+#include "tools/lib/json_view.h"
+
+namespace cairn::tools::transfer {
+namespace {
+
+constexpr std::size_t kPageItemsMax = 10'000;
+/// Two encoded bounds of this length fit into a target of 16 KiB beside a cursor of 11 KiB.
+constexpr std::size_t kListBoundBytesMax = 512;
+
+StoredItem stored_item(const boost::json::value& value) {
+  const auto* const members = value.if_object();
+  auto key = members != nullptr ? json_bytes(*members, "key") : std::nullopt;
+  if (!key) throw Failure("a node has sent an item without a key");
+  StoredItem item;
+  item.key = std::move(*key);
+  item.value = json_bytes(*members, "value").value_or("");
+  item.ttl_ms = milliseconds_of(*members, "ttl");
+  if (members->contains("lease")) item.lease = json_number(*members, "lease");
+  const auto* const revision = members->if_contains("mod_revision");
+  if (revision != nullptr && revision->is_int64())
+    item.revision = static_cast<std::uint64_t>(revision->get_int64());
+  return item;
+}
+
+}  // namespace
+
+std::string RequestFailure::code() const {
+  return answer.kind == Answer::Kind::kResponse ? parse_problem(answer.response).code : "";
+}
+
+std::string Session::send(HttpRequest request) {
+  if (options_.explain)
+    request.target += request.target.find('?') == std::string::npos ? "?explain" : "&explain";
+  Answer answer = client_.send(request);
+  const bool answered = answer.kind == Answer::Kind::kResponse;
+  if (answered && options_.explain) options_.explain(answer.response);
+  if (!answered || answer.response.status >= 400) throw RequestFailure(std::move(answer), "");
+  return std::move(answer.response.body);
+}
+
+boost::json::object Session::get(const std::string& target) {
+  return json_object(send({"GET", target, {}, ""}));
+}
+
+std::uint32_t Session::partitions() {
+  if (partitions_ == 0)
+    partitions_ = static_cast<std::uint32_t>(json_array(get("/v1/cluster"), "partitions").size());
+  return std::max(partitions_, 1u);
+}
+
+std::uint64_t Session::ttls_unknown_until() {
+  if (json_number(get("/v1/node"), "feature_level") < 5) return UINT64_MAX;
+  return json_number(get("/v1/history"), "ttls_unknown_until");
+}
+
+std::uint64_t milliseconds_of(const boost::json::object& object, const char* name) {
+  if (!object.contains(name)) return 0;
+  const double seconds = std::strtod(json_text(object, name).c_str(), nullptr);
+  return static_cast<std::uint64_t>(std::max(std::llround(seconds * 1000), 1LL));
+}
+
+std::string end_of_prefix(std::string prefix) {
+  while (prefix.ends_with('\xff')) prefix.pop_back();
+  if (!prefix.empty()) prefix.back() = static_cast<char>(prefix.back() + 1);
+  return prefix;
+}
+
+StoredItem* Listing::peek() {
+  while (needs_page()) fetch();
+  return at_ < page_.size() ? &page_[at_] : nullptr;
+}
+
+void Listing::fetch() {
+  page_.clear();
+  at_ = 0;
+  const auto answer = session_.get("/v1/kv?" + query_ + "&limit=" + std::to_string(limit_) +
+                                   (cursor_.empty() ? "" : "&cursor=" + percent_encode(cursor_)));
+  // An answer that cannot be read must not pass for the end of the list.
+  if (!answer.contains("items") || !answer.contains("next"))
+    throw Failure("a node has sent something else than a page of the list");
+  for (const auto& item : json_array(answer, "items")) page_.push_back(stored_item(item));
+  const std::uint64_t revision = json_number(answer, "revision");
+  if (!revision_) revision_ = revision;
+  moved_ = moved_ || revision != *revision_;
+  filtered_ = filtered_ || json_text(answer, "filtered") == "true";
+  cursor_ = json_text(answer, "next");
+  ended_ = cursor_.empty();
+  limit_ = std::min(limit_ * 4, kPageItemsMax);
+}
+
+Lookup::Lookup(Session& session, const std::string& end, bool keys_only) : session_(session) {
+  const std::string bound =
+      end.size() <= kListBoundBytesMax ? end : end_of_prefix(end.substr(0, kListBoundBytesMax));
+  if (!bound.empty()) rest_of_query_ = "&end=" + percent_encode(bound);
+  if (keys_only) rest_of_query_ += "&keys_only";
+}
+
+const StoredItem* Lookup::find(const std::string& key) {
+  for (std::size_t passed = 0;; ++passed) {
+    // The first item that is passed may be the one that the call before has found.
+    if (!listing_ || (passed > 1 && listing_->needs_page() && key.size() <= kListBoundBytesMax))
+      listing_.emplace(
+          session_, "start=" + percent_encode(key.substr(0, kListBoundBytesMax)) + rest_of_query_);
+    const StoredItem* const item = listing_->peek();
+    filtered_ = filtered_ || listing_->is_filtered();
+    if (item == nullptr || item->key > key) return nullptr;
+    if (item->key == key) return item;
+    listing_->pop();
+  }
+}
+
+}  // namespace cairn::tools::transfer

@@ -1,0 +1,91 @@
+#include "tools/transfer/text_input.h"
+
+#include "tools/lib/file_text.h"
+#include "tools/transfer/failure.h"
+
+namespace cairn::tools::transfer {
+
+TextInput TextInput::of(std::string_view bytes) {
+  return TextInput([bytes](char* buffer, std::size_t size) mutable {
+    const std::size_t copied = bytes.copy(buffer, size);
+    bytes.remove_prefix(copied);
+    return copied;
+  });
+}
+
+void TextInput::fill() {
+  constexpr std::size_t kPieceBytes = 16u << 10;
+  text_.erase(0, std::exchange(at_, 0));
+  const std::size_t kept = undecoded_.size();
+  undecoded_.resize(kept + kPieceBytes);
+  undecoded_.resize(kept + read_(undecoded_.data() + kept, kPieceBytes));
+  ended_ = undecoded_.size() == kept;
+  if (encoding_ == Encoding::kUnknown) {
+    if (undecoded_.size() < 4 && !ended_) return;
+    detect_encoding();
+  }
+  if (encoding_ != Encoding::kUtf8) return append_with_plain_line_ends(take_utf16());
+  append_with_plain_line_ends(undecoded_);
+  undecoded_.clear();
+}
+
+void TextInput::detect_encoding() {
+  using namespace std::string_view_literals;
+  const std::string_view start = undecoded_;
+  if (start.starts_with("\xff\xfe\0\0"sv) || start.starts_with("\0\0\xfe\xff"sv))
+    throw BadInput("the text is UTF-32; save it as UTF-8");
+  if (start.starts_with("\x1f\x8b") || start.starts_with("\x28\xb5\x2f\xfd"))
+    throw BadInput("it is compressed; unpack it into a pipe to kvctl import");
+  std::size_t mark = 0;
+  if (start.starts_with("\xff\xfe") || start.starts_with("\xfe\xff")) {
+    encoding_ = start[0] == '\xff' ? Encoding::kUtf16Little : Encoding::kUtf16Big;
+    mark = 2;
+  } else if (start.size() >= 2 && (start[0] == 0) != (start[1] == 0)) {
+    encoding_ = start[1] == 0 ? Encoding::kUtf16Little : Encoding::kUtf16Big;
+  } else {
+    encoding_ = Encoding::kUtf8;
+    if (start.starts_with(kByteOrderMark)) mark = kByteOrderMark.size();
+  }
+  undecoded_.erase(0, mark);
+}
+
+std::string TextInput::take_utf16() {
+  constexpr char kNotUtf8 = '\xff';
+  const std::size_t high = encoding_ == Encoding::kUtf16Big ? 0 : 1;
+  const auto unit_at = [&](std::size_t at) {
+    return unsigned{static_cast<unsigned char>(undecoded_[at + high])} << 8 |
+           static_cast<unsigned char>(undecoded_[at + 1 - high]);
+  };
+  std::string text;
+  std::size_t at = 0;
+  // A character can take four bytes, so the last three wait for the next piece.
+  while (undecoded_.size() - at >= (ended_ ? 2u : 4u)) {
+    const unsigned unit = unit_at(at);
+    at += 2;
+    if ((unit & 0xf800) != 0xd800) {
+      file_text_detail::append_utf8(text, unit);
+    } else if (unit < 0xdc00 && undecoded_.size() - at >= 2 && (unit_at(at) & 0xfc00) == 0xdc00) {
+      file_text_detail::append_utf8(text, 0x10000 + ((unit & 0x3ff) << 10 | (unit_at(at) & 0x3ff)));
+      at += 2;
+    } else {
+      text += kNotUtf8;
+    }
+  }
+  undecoded_.erase(0, at);
+  if (ended_ && !undecoded_.empty()) text += kNotUtf8;
+  return text;
+}
+
+void TextInput::append_with_plain_line_ends(std::string_view text) {
+  while (!text.empty()) {
+    if (std::exchange(after_carriage_return_, false) && text[0] == '\n') text.remove_prefix(1);
+    const std::size_t carriage_return = text.find('\r');
+    text_ += text.substr(0, carriage_return);
+    if (carriage_return == std::string_view::npos) return;
+    text_ += '\n';
+    after_carriage_return_ = true;
+    text.remove_prefix(carriage_return + 1);
+  }
+}
+
+}  // namespace cairn::tools::transfer

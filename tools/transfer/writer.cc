@@ -1,0 +1,315 @@
+#include "tools/transfer/writer.h"
+
+#include <algorithm>
+#include <condition_variable>
+#include <deque>
+#include <exception>
+#include <map>
+#include <mutex>
+#include <optional>
+#include <set>
+#include <span>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "kv/cluster/placement/partition_map.h"
+#include "tools/lib/base64.h"
+#include "tools/lib/console.h"
+#include "tools/lib/json_view.h"
+#include "tools/lib/progress_line.h"
+#include "tools/lib/units.h"
+
+namespace cairn::tools::transfer {
+namespace {
+
+// The limits of a transaction, unless a node has been given lower ones.
+constexpr std::size_t kTxnOperationsMax = 1024;
+constexpr std::size_t kTxnBytesMax = 8u << 20;
+constexpr std::size_t kDefaultValueBytesMax = 1u << 20;
+// One of many transactions is smaller, so that other clients' writes get their turn.
+constexpr std::size_t kBatchBytesMax = 1u << 20;
+constexpr std::size_t kOpenBatchesBytesMax = 16u << 20;
+constexpr std::size_t kLanes = 4;
+
+using Batch = std::vector<Change>;
+
+/// Base64 keeps a request within the body's limit where escapes would not.
+void append_operand(std::string& body, std::string_view name, std::string_view bytes) {
+  const std::size_t start = body.size();
+  append_json_member(body, name, bytes);
+  if (body.size() - start <= bytes.size() / 3 * 4 + 64) return;
+  body.resize(start);
+  body.append(1, '"').append(name).append("_base64\":\"").append(base64_encode(bytes)) += '"';
+}
+
+/// A refusal's detail begins with the operation at fault, as in "then[7]".
+std::string place_of_refusal(const Answer& answer, std::span<const Change> changes) {
+  if (answer.kind != Answer::Kind::kResponse) return "";
+  if (changes.size() == 1) return place_of(changes[0].record);
+  const std::string detail = parse_problem(answer.response).detail;
+  if (!detail.starts_with("then[")) return "";
+  const auto index = parse_number(detail.substr(5, detail.find(']') - 5));
+  return index && *index < changes.size() ? place_of(changes[*index].record) : "";
+}
+
+/// Sends one transaction and returns its revision. Its branch "else" is checked, but never runs.
+std::uint64_t send_transaction(Session& session, std::span<const Change> changes,
+                               const std::string& branch = "then") {
+  std::string body = "{\"" + branch + "\":[";
+  for (const Change& change : changes) {
+    const bool deletes = change.action == Action::kDelete;
+    append_operand(body += '{', deletes ? "delete" : "put", change.record.key);
+    if (!deletes) append_operand(body += ',', "value", change.record.value);
+    if (change.record.ttl_ms != 0) append_seconds(body += ",\"ttl\":", change.record.ttl_ms);
+    body += "},";
+  }
+  body.back() = ']';
+  body += '}';
+  try {
+    const std::string answer = session.send(
+        {"POST",
+         "/v1/txn",
+         {{"Idempotency-Key", random_idempotency_key()}, {"Content-Type", "application/json"}},
+         std::move(body)});
+    return json_number(json_object(answer), "revision");
+  } catch (const RequestFailure& failure) {
+    throw RequestFailure(failure.answer, place_of_refusal(failure.answer, changes));
+  }
+}
+
+bool needs_smaller_transactions(const RequestFailure& failure) {
+  return failure.code() == "cross_partition" || failure.code() == "too_large";
+}
+
+/// The changes that a node's limits or the user's rights are most likely to refuse.
+struct Extremes {
+  std::optional<Change> first, last, longest_key, longest_value, with_ttl;
+
+  explicit Extremes(const Plan& plan) {
+    plan.for_each([this](Change&& change) {
+      if (change.action == Action::kSkip) return;
+      const Record& record = change.record;
+      if (!first) first = change;
+      if (!longest_key || record.key.size() > longest_key->record.key.size()) longest_key = change;
+      if (!longest_value || record.value.size() > longest_value->record.value.size())
+        longest_value = change;
+      if (!with_ttl && record.ttl_ms != 0) with_ttl = change;
+      last = std::move(change);
+    });
+  }
+
+  void try_without_writing(Session& session) const {
+    for (const auto* change : {&longest_value, &longest_key, &first, &last, &with_ttl})
+      if (*change) send_transaction(session, {&**change, 1}, "else");
+  }
+};
+
+/// Threads that each send one batch at a time. No two batches share a key, so their order does not
+/// matter. After the first failure no further batch is begun.
+class Lanes {
+ public:
+  Lanes(const SessionOptions& options, std::uint64_t bytes_in_all) : bytes_in_all_(bytes_in_all) {
+    for (std::size_t i = 0; i < kLanes; ++i)
+      threads_.emplace_back([this, &options](const std::stop_token& stop) { work(options, stop); });
+  }
+
+  void submit(Batch&& batch) {
+    wait_until([this] { return queue_.empty(); });
+    const std::lock_guard lock(mutex_);
+    queue_.push_back(std::move(batch));
+    ++unfinished_;
+    changed_.notify_all();
+  }
+
+  void wait_for_all() {
+    wait_until([this] { return unfinished_ == 0; });
+  }
+
+  /// Waits for the batches that are under way, and returns all that was written.
+  Written stop() {
+    threads_.clear();
+    return written_;
+  }
+
+ private:
+  template <class Condition>
+  void wait_until(Condition condition) {
+    std::unique_lock lock(mutex_);
+    changed_.wait(lock, [&] { return failure_ || condition(); });
+    if (failure_) std::rethrow_exception(failure_);
+    progress_.show(bytes_written_, bytes_in_all_);
+  }
+
+  void work(const SessionOptions& options, const std::stop_token& stop) {
+    Session session(options);
+    std::unique_lock lock(mutex_);
+    while (changed_.wait(lock, stop, [this] { return !queue_.empty() && !failure_; })) {
+      const Batch batch = std::move(queue_.front());
+      queue_.pop_front();
+      changed_.notify_all();
+      lock.unlock();
+      std::exception_ptr failure;
+      try {
+        write(session, batch);
+      } catch (...) {
+        failure = std::current_exception();
+      }
+      lock.lock();
+      if (!failure_) failure_ = failure;
+      --unfinished_;
+      changed_.notify_all();
+    }
+  }
+
+  /// Halves a batch until the cluster takes it, since its limits and placement are only assumed.
+  void write(Session& session, std::span<const Change> changes) {
+    std::uint64_t revision = 0;
+    try {
+      revision = send_transaction(session, changes);
+    } catch (const RequestFailure& failure) {
+      if (changes.size() == 1 || !needs_smaller_transactions(failure)) throw;
+      write(session, changes.first(changes.size() / 2));
+      return write(session, changes.subspan(changes.size() / 2));
+    }
+    const std::lock_guard lock(mutex_);
+    written_.changes += changes.size();
+    ++written_.transactions;
+    written_.revision = std::max(written_.revision, revision);
+    for (const Change& change : changes) bytes_written_ += change.record.bytes();
+  }
+
+  std::uint64_t bytes_in_all_;
+  ProgressLine progress_{"written"};
+  std::mutex mutex_;
+  std::condition_variable_any changed_;
+  std::deque<Batch> queue_;
+  std::size_t unfinished_ = 0;
+  std::exception_ptr failure_;
+  Written written_;
+  std::uint64_t bytes_written_ = 0;
+  std::vector<std::jthread> threads_;  // They end before all that they use.
+};
+
+/// The HTTP API tells only the number of partitions, so this takes them to be as at the founding.
+kv::PartitionMap assumed_partitions(Session& session) {
+  return kv::PartitionMap::founding(session.partitions(), {});
+}
+
+/// Collects changes into one open batch for each partition.
+class Batcher {
+ public:
+  Batcher(Lanes& lanes, const kv::PartitionMap& partitions)
+      : lanes_(lanes), partitions_(partitions) {}
+
+  void add(Change&& change) {
+    Open& open = open_[partitions_.partition_of(change.record.key)];
+    if (open.bytes + change.record.bytes() > kBatchBytesMax) submit(open);
+    const std::size_t bytes = sizeof(Change) + change.record.bytes();
+    open.bytes += bytes;
+    bytes_ += bytes;
+    open.changes.push_back(std::move(change));
+    if (open.changes.size() == kTxnOperationsMax) submit(open);
+    if (bytes_ > kOpenBatchesBytesMax) submit_all();
+  }
+
+  void submit_all() {
+    for (auto& [partition, open] : open_) submit(open);
+  }
+
+ private:
+  struct Open {
+    Batch changes;
+    std::size_t bytes = 0;
+  };
+
+  void submit(Open& open) {
+    bytes_ -= std::exchange(open.bytes, 0);
+    if (!open.changes.empty()) lanes_.submit(std::exchange(open.changes, {}));
+  }
+
+  Lanes& lanes_;
+  const kv::PartitionMap& partitions_;
+  std::map<std::uint32_t, Open> open_;
+  std::size_t bytes_ = 0;
+};
+
+Written write_in_batches(Session& session, const Plan& plan) {
+  const kv::PartitionMap partitions = assumed_partitions(session);
+  std::optional<Lanes> lanes(std::in_place, session.options(), plan.bytes_to_write());
+  try {
+    Batcher batcher(*lanes, partitions);
+    // What makes room goes first, so that a quota which holds the result is never in the way.
+    for (const bool grows : {false, true}) {
+      if (!grows && plan.writes() == plan.count(Action::kCreate)) continue;
+      plan.for_each([&](Change&& change) {
+        if (change.action != Action::kSkip && change.grows == grows) batcher.add(std::move(change));
+      });
+      batcher.submit_all();
+      lanes->wait_for_all();
+    }
+    return lanes->stop();
+  } catch (const Failure&) {
+    const Written written = lanes->stop();
+    lanes.reset();  // This ends the line of progress.
+    say(std::to_string(written.changes) + " of " + std::to_string(plan.writes()) +
+        " changes are known to be written; the same command writes the rest");
+    throw;
+  }
+}
+
+bool fits_one_transaction(const Plan& plan) {
+  return plan.writes() <= 1 ||
+         (plan.writes() <= kTxnOperationsMax && plan.bytes_to_write() <= kTxnBytesMax);
+}
+
+std::string too_much_for_one(const Plan& plan) {
+  return std::to_string(plan.writes()) + " changes of " + mebibytes(plan.bytes_to_write()) +
+         " are more than one transaction takes";
+}
+
+void announce_several_transactions(const std::string& why, bool atomic) {
+  if (atomic) throw Failure(why + ". Nothing was written; leave out --atomic to write it in parts");
+  say(why +
+      ", so this import is not atomic: readers can see a part of it. If it stops, run it again");
+}
+
+}  // namespace
+
+Written write_plan(Session& session, const Plan& plan, bool atomic) {
+  if (plan.writes() == 0) return {};
+  std::string why = too_much_for_one(plan);
+  if (fits_one_transaction(plan)) {
+    Batch all;
+    plan.for_each([&all](Change&& change) {
+      if (change.action != Action::kSkip) all.push_back(std::move(change));
+    });
+    try {
+      return {all.size(), 1, send_transaction(session, all)};
+    } catch (const RequestFailure& failure) {
+      if (all.size() == 1 || !needs_smaller_transactions(failure)) throw;
+      if (failure.code() == "cross_partition") why = "the keys lie in several partitions";
+    }
+  }
+  Extremes(plan).try_without_writing(session);
+  announce_several_transactions(why, atomic);
+  return write_in_batches(session, plan);
+}
+
+void announce_plan(Session& session, const Plan& plan, bool atomic) {
+  // Asking needs the right to write, so a dry run asks only where a refusal is likely.
+  const std::optional<Change> longest = Extremes(plan).longest_value;
+  if (longest && longest->record.value.size() > kDefaultValueBytesMax)
+    send_transaction(session, {&*longest, 1}, "else");
+  if (!fits_one_transaction(plan))
+    return announce_several_transactions(too_much_for_one(plan), atomic);
+  const kv::PartitionMap map = assumed_partitions(session);
+  std::set<std::uint32_t> partitions;
+  plan.for_each([&](const Change& change) {
+    if (change.action != Action::kSkip) partitions.insert(map.partition_of(change.record.key));
+  });
+  if (partitions.size() > 1)
+    say("the keys lie in several partitions, so the import may not be atomic");
+}
+
+}  // namespace cairn::tools::transfer
