@@ -16,6 +16,7 @@ import network
 import raft
 import replication
 import saga
+import stack
 from nodes import BIN, DemoFailed
 
 
@@ -45,6 +46,8 @@ DEMOS = {
                                     ["kvd"], None, discovery.run),
     "e2e_governance_min": Demo("a node's limits, retries with a budget, and a circuit breaker",
                                ["kvd"], None, governance.run),
+    "e2e_stack": Demo("SQL over Arrow Flight, and a change feed through NATS into ClickHouse",
+                      ["kvd"], None, stack.run),
 }
 
 

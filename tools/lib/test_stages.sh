@@ -3,7 +3,7 @@
 
 jobs=$(nproc)
 # Tests that are not unit tests have their own stages; whatever has no such label is a unit test.
-other_labels='^(process|embed|package|foreign|style|report|upgrade|full)$'
+other_labels='^(process|embed|package|foreign|style|report|upgrade|full|pipelines)$'
 
 # packages_of STAGE: what it needs beyond the packages of the build and of the default tier.
 packages_of() {
@@ -142,6 +142,10 @@ long() { run_tests release -L full; }
 upgrade() { run_tests release -L upgrade; }
 growth() { CAIRN_BIN=build/release/bin python3 -B tests/process/growth.py; }
 transfer() { python3 -B benchmarks/transfer.py | show; }
+pipelines() {
+  conda_program >/dev/null || { skip "neither micromamba, mamba nor conda is on the PATH"; return; }
+  tools/pipelines/install && run_tests release -L pipelines
+}
 fresh_seeds() {
   local first=$((RANDOM * 32768 + RANDOM + 1000000)) count=${CAIRN_FRESH_SEEDS:-10000}
   echo "seeds $first..$((first + count - 1))"

@@ -272,6 +272,7 @@ class Client:
     add = _blocking(AsyncClient.add)
     list = _wrapping(AsyncClient.list, Listing)
     count = _blocking(AsyncClient.count)
+    to_arrow = _blocking(AsyncClient.to_arrow)
     txn = _blocking(AsyncClient.txn)
     watch = _wrapping(AsyncClient.watch, Watch)
     mirror = _wrapping(AsyncClient.mirror, Mirror)

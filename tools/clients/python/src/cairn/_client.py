@@ -2,9 +2,10 @@
 
 import asyncio
 import ssl
-from collections.abc import AsyncGenerator, Awaitable, Callable, Iterable
+from collections.abc import AsyncGenerator, Awaitable, Callable, Iterable, Sequence
 from typing import Any, Self, TypeVar
 
+from ._arrow import to_arrow
 from ._cluster import Cluster, Request, write_key
 from ._errors import CairnError
 from ._leases import WAIT_MAX, AsyncLease, AsyncLock
@@ -138,6 +139,12 @@ class AsyncClient:
         count = Count(answer["count"])
         count.filtered = answer.get("filtered", False)
         return count
+
+    async def to_arrow(self, prefix: Data = "", *, columns: Sequence[str] | None = None,
+                       revision: int | None = None, allow_partial: bool = False) -> Any:
+        """Returns the items of one moment as a pyarrow.Table with the columns key, value and
+        revision, and one for each member of the values that are JSON objects, or for `columns`."""
+        return await to_arrow(self._cluster, prefix, columns, revision, allow_partial)
 
     async def txn(self, *, when: Iterable[Condition] = (), then: Iterable[Operation] = (),
                   otherwise: Iterable[Operation] = (), fence: Fence | None = None,
