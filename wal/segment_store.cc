@@ -82,6 +82,25 @@ void SegmentStore::goes_on_from(std::uint64_t file_bytes) {
   segment_bytes_ = spare_bytes_ = bytes;
 }
 
+std::uint64_t SegmentStore::segment_bytes_for(std::uint64_t live_bytes) const {
+  std::uint64_t bytes = first_bytes_;
+  while (bytes < largest_bytes_ && live_bytes >= bytes / 2)
+    bytes = std::min(2 * bytes, largest_bytes_);
+  return bytes;
+}
+
+bool SegmentStore::shrink_to(std::uint64_t bytes) {
+  std::unique_lock lock(spares_mutex_);
+  segment_bytes_ = spare_bytes_ = bytes;
+  std::deque<Spare> unwanted = std::exchange(spares_, {});
+  if (filling_) unwanted.push_back(std::move(*std::exchange(filling_, nullptr)));
+  lock.unlock();  // Removing them may take long.
+  for (Spare& spare : unwanted) discard(std::move(spare));
+  for (bool more = true; more && !abandoned_;) more = prepare_spare_step();
+  lock.lock();
+  return !wants_spare();
+}
+
 bool SegmentStore::wants_spare() const {
   const auto fits = [wanted = spare_bytes_.load()](const Spare& s) { return s.bytes == wanted; };
   return std::count_if(spares_.begin(), spares_.end(), fits) <

@@ -50,6 +50,12 @@ class SegmentStore {
   /// Before tidy(): the newest segment has this size.
   void goes_on_from(std::uint64_t file_bytes);
 
+  /// Returns the smallest size at which holds() would not ask for larger segments.
+  [[nodiscard]] std::uint64_t segment_bytes_for(std::uint64_t live_bytes) const;
+  /// A chore: replaces all spares by one of that size, which the next segments have too. Returns
+  /// false if that spare could not be made.
+  [[nodiscard]] bool shrink_to(std::uint64_t bytes);
+
   /// Makes the directory and makes it durable.
   [[nodiscard]] Result<void> prepare_directory();
   /// Finds the spares that are whole, and removes half-filled ones and those beyond the wanted

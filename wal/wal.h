@@ -162,6 +162,10 @@ class Wal {
   /// A lower number removes what is beyond it.
   virtual void keep_extra_spares(unsigned count) = 0;
 
+  /// For a log that is idle: if its segments are far larger than what it holds, it moves that to
+  /// smaller ones in the background. They grow again with the log, as those of a new log do.
+  virtual void shrink() = 0;
+
   /// Writes the clean-stop mark after all that is pending, syncs, then `done`.
   virtual void close(Done done) = 0;
 

@@ -45,6 +45,7 @@ class WalImpl final : public Wal {
                                          std::size_t max_bytes) override;
   std::optional<std::uint64_t> term_at(GroupId group, std::uint64_t index) const override;
   void keep_extra_spares(unsigned count) override;
+  void shrink() override;
   void close(Done done) override;
   bool fenced() const override { return fenced_; }
   bool overloaded() const override { return pending_bytes_ > options_.pending_bytes_max; }
@@ -117,6 +118,8 @@ class WalImpl final : public Wal {
   std::vector<ReadItem> next_to_copy();
   void on_copy_read(const std::vector<ReadItem>& items,
                     const Result<std::vector<LogEntry>>& entries);
+  std::uint64_t all_live_bytes() const;
+  void begin_smaller_segment();
   void want_spare();
   void spare_grew(bool more);
 
@@ -149,6 +152,7 @@ class WalImpl final : public Wal {
 
   std::uint64_t trim_batch_ = 0;  // that carries the last kTrim records
   CopyJob copy_;
+  std::uint32_t shrunk_segment_ = 0;  // Older ones are emptied whatever that costs.
   bool preparing_spare_ = false;
   WalMetrics counters_;
   std::string damage_;  // the last place where a read found what it must not

@@ -9,6 +9,9 @@ namespace cairn::wal {
 namespace {
 
 constexpr std::uint64_t kCopyStepBytes = 1ull << 20;  // of one read and one batch
+/// A log shrinks only to a quarter or less, so that it does not shrink and grow by turns.
+constexpr std::uint64_t kShrinkFactorMin = 4;
+constexpr std::uint64_t kFirstRecordRoom = 1024;
 
 }  // namespace
 
@@ -77,6 +80,7 @@ void WalImpl::write_trims() {
 /// when at least half of the allowance is.
 bool WalImpl::worth_copying(const SegmentInfo& oldest) const {
   if (oldest.live_bytes == 0 || oldest.copy_failed) return false;
+  if (segments_.begin()->first < shrunk_segment_) return true;
   std::uint64_t total = 0;
   std::uint64_t live = 0;
   for (const auto& [sequence, info] : segments_) {
@@ -177,11 +181,43 @@ void WalImpl::keep_extra_spares(unsigned count) {
   });
 }
 
-void WalImpl::want_spare() {
-  if (preparing_spare_ || fenced_ || closed_ || options_.spare_segments == 0) return;
+std::uint64_t WalImpl::all_live_bytes() const {
   std::uint64_t live = 0;
   for (const auto& [sequence, info] : segments_) live += info.live_bytes;
-  store_->holds(live);
+  return live;
+}
+
+void WalImpl::shrink() {
+  if (preparing_spare_ || fenced_ || closed_ || !queue_.empty() || groups_.empty()) return;
+  const std::uint64_t bytes = store_->segment_bytes_for(all_live_bytes());
+  if (bytes > tail_.file_bytes / kShrinkFactorMin) return;
+  preparing_spare_ = true;
+  chores_.post([store = store_, bytes, home = &home_, alive = Weak(alive_)] {
+    if (store->abandoned()) return;
+    const bool has_spare = store->shrink_to(bytes);
+    home->post([alive, has_spare] {
+      WalImpl* const self = living(alive);
+      if (self == nullptr) return;
+      self->preparing_spare_ = false;
+      if (has_spare) self->begin_smaller_segment();
+    });
+  });
+}
+
+void WalImpl::begin_smaller_segment() {
+  if (fenced_ || closed_ || !queue_.empty()) return;
+  begin_segment(kFirstRecordRoom);
+  shrunk_segment_ = tail_.segment;
+  // As in every other segment a batch follows the birth. This record changes nothing.
+  const auto& [group, log] = *groups_.begin();
+  set_hard_state(group, LogHardState(log.hard_state));
+  queue_.back()->wanted = true;
+  kick();
+}
+
+void WalImpl::want_spare() {
+  if (preparing_spare_ || fenced_ || closed_ || options_.spare_segments == 0) return;
+  store_->holds(all_live_bytes());
   preparing_spare_ = true;
   chores_.post([store = store_, home = &home_, alive = Weak(alive_)] {
     if (store->abandoned()) return;

@@ -163,6 +163,39 @@ TEST_F(LogThatGrows, Segments_FollowWhatTheLogHolds) {
   EXPECT_EQ(found(1)->last_index, 400u);
 }
 
+TEST_F(LogThatGrows, Shrink_OfALogThatHoldsLittle_GivesItsRoomBackAndKeepsItsEntries) {
+  append(2, "of a quiet group");
+  for (int i = 0; i < 200; ++i) add(10'000);
+  wal->shrink();
+  run();
+  EXPECT_EQ(newest_bytes(), kLargest) << "it still holds much";
+  trim(1, 199);
+  run();
+  wal->shrink();
+  run();
+  std::uint64_t bytes = 0;
+  for (const auto& [path, content] : files.image().files) bytes += *files.file_size(path);
+  EXPECT_LT(bytes, 4 * kFirst) << "one segment, and two spares at most";
+  survive_power_cut();
+  EXPECT_EQ(entries(2), "1:of a quiet group");
+  for (int i = 0; i < 300; ++i) add(10'000);
+  EXPECT_EQ(newest_bytes(), kLargest) << "it grows again";
+}
+
+TEST_F(LogThatGrows, Shrink_PowerCutAtEachOfItsSteps_LosesNothing) {
+  for (std::uint64_t steps = 1; steps < 30; ++steps) {
+    while (newest_bytes() < 4 * kFirst) add(30'000);
+    add(100);
+    trim(1, model.group(1).last() - 1);
+    run();
+    files.fail_changes(steps, EIO);
+    wal->shrink();
+    run();
+    files.clear_faults();
+    ASSERT_NO_FATAL_FAILURE(survive_power_cut()) << steps;
+  }
+}
+
 TEST_F(LogThatGrows, FullDisk_AtAnySize_HasTheNextSegment) {
   for (int life = 0; life < 8; ++life) {
     for (int i = 0; i < 10; ++i) add(10'000);
