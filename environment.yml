@@ -13,6 +13,7 @@ dependencies:
   - pkg-config
   - libboost-devel >=1.81
   - leveldb
+  - snappy
   - capnproto
   - xxhash
   - openssl >=3

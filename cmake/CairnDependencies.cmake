@@ -25,10 +25,16 @@ mark_as_advanced(CAIRN_XXHASH_INCLUDE_DIR)
 find_package(leveldb REQUIRED)
 get_target_property(cairn_leveldb_kind leveldb::leveldb TYPE)
 if(cairn_leveldb_kind STREQUAL "SHARED_LIBRARY")
-  # Its CMake file repeats what the shared library brings along by itself, and -lsnappy would ask
-  # for one more development package.
+  # Its CMake file repeats what the shared library brings along by itself.
   set_target_properties(leveldb::leveldb PROPERTIES INTERFACE_LINK_LIBRARIES Threads::Threads)
 endif()
+# Not every distribution ships Snappy's CMake file.
+find_path(CAIRN_SNAPPY_INCLUDE_DIR snappy-c.h REQUIRED)
+find_library(CAIRN_SNAPPY_LIBRARY snappy REQUIRED)
+mark_as_advanced(CAIRN_SNAPPY_INCLUDE_DIR CAIRN_SNAPPY_LIBRARY)
+add_library(CairnSnappy::snappy UNKNOWN IMPORTED GLOBAL)
+set_target_properties(CairnSnappy::snappy PROPERTIES IMPORTED_LOCATION ${CAIRN_SNAPPY_LIBRARY}
+                      INTERFACE_INCLUDE_DIRECTORIES ${CAIRN_SNAPPY_INCLUDE_DIR})
 find_package(CapnProto REQUIRED)
 find_package(OpenSSL 3 REQUIRED)
 if(CAIRN_TOOLS)

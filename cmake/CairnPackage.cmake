@@ -60,7 +60,7 @@ server kvd as a systemd service, and kvctl, kvbench and kvsim.")
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_NAME libcairn-dev)
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_SECTION libdevel)
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_DEPENDS
-    "libboost${cairn_boost_version}-dev, libleveldb-dev, libcapnp-dev, libssl-dev")
+    "libboost${cairn_boost_version}-dev, libleveldb-dev, libsnappy-dev, libcapnp-dev, libssl-dev")
 set(CPACK_DEBIAN_DEVELOPMENT_DESCRIPTION
     "Key-value store with Raft replication, to be embedded
 Headers and static libraries of Cairn for C++ programs, found by CMake's

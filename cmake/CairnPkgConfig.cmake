@@ -6,7 +6,8 @@ list(TRANSFORM cairn_pc_libraries PREPEND -l)
 list(JOIN cairn_installed ".a:lib" cairn_archives)
 list(PREPEND cairn_pc_libraries -Wl,--exclude-libs=lib${cairn_archives}.a)
 
-foreach(target leveldb::leveldb CapnProto::capnp CapnProto::kj OpenSSL::SSL OpenSSL::Crypto)
+foreach(target leveldb::leveldb CairnSnappy::snappy CapnProto::capnp CapnProto::kj OpenSSL::SSL
+               OpenSSL::Crypto)
   get_target_property(file ${target} LOCATION)
   cmake_path(GET file PARENT_PATH folder)
   file(REAL_PATH ${folder} folder)
@@ -14,7 +15,7 @@ foreach(target leveldb::leveldb CapnProto::capnp CapnProto::kj OpenSSL::SSL Open
     list(APPEND cairn_pc_libraries -L${folder} -Wl,-rpath,${folder})
   endif()
 endforeach()
-list(APPEND cairn_pc_libraries -lleveldb -lcapnp -lkj -lssl -lcrypto -pthread)
+list(APPEND cairn_pc_libraries -lleveldb -lsnappy -lcapnp -lkj -lssl -lcrypto -pthread)
 list(REMOVE_DUPLICATES cairn_pc_libraries)
 list(JOIN cairn_pc_libraries " " cairn_pc_libraries)
 

@@ -18,6 +18,8 @@ inline constexpr FeatureLevel kCoordinationLevel = 3;
 inline constexpr FeatureLevel kAccessLevel = 4;
 /// kv/FORMAT.md lists what it adds.
 inline constexpr FeatureLevel kFifthLevel = 5;
+/// From here on a node may compress its tables and its event log.
+inline constexpr FeatureLevel kCompressionLevel = kFifthLevel;
 
 /// The highest level that this build can apply.
 inline constexpr FeatureLevel kNewestLevel = kFifthLevel;

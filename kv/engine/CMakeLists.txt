@@ -1,6 +1,7 @@
 # The state machine of all groups of a node, on LevelDB. Neither LevelDB nor xxHash is seen outside.
 # The library holds kv/storage too.
 cairn_library(kv_engine
+  ../storage/compression.cc
   ../storage/cursor.cc
   ../storage/database.cc
   ../storage/database_compaction.cc
@@ -14,6 +15,7 @@ cairn_library(kv_engine
   ../storage/manifest.cc
   ../storage/memtable.cc
   ../storage/read_ahead.cc
+  ../storage/reopenable_db.cc
   ../storage/table_check.cc
   ../storage/table_cursor.cc
   ../storage/types.cc
@@ -85,4 +87,4 @@ target_sources(cairn_kv_engine PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/standard_sche
 cairn_includes_xxhash(../storage/hash.cc)
 target_link_libraries(cairn_kv_engine
   PUBLIC cairn::kv_command cairn::raft cairn::wal Boost::headers
-  PRIVATE cairn::kv_placement leveldb::leveldb)
+  PRIVATE cairn::kv_placement leveldb::leveldb CairnSnappy::snappy)

@@ -33,6 +33,7 @@ EngineResult<void> DatabaseLabel::check(const EngineOptions& options, std::strin
     return EngineError::kNewerFormat;
   }
   level_ = identity->format;
+  if (level_ >= kCompressionLevel) database_.allow_compression();
   if (identity->cluster == cluster_ && identity->node == node_) return {};
   if (options.takes_over && identity->node == node_) return write(identity->format);
   *detail = "the database belongs to node " + std::to_string(identity->node) +
@@ -50,6 +51,7 @@ EngineResult<void> DatabaseLabel::write(FeatureLevel level) {
   batch.Put(identity_key(), encode_identity({level, cluster_, node_}));
   if (auto done = database_.write(batch, {}); !done) return done;
   level_ = level;
+  if (level >= kCompressionLevel) database_.allow_compression();
   return {};
 }
 

@@ -11,6 +11,7 @@
 #include "kv/engine/groups.h"
 #include "kv/engine/install.h"
 #include "kv/engine/lease_reader.h"
+#include "kv/engine/look.h"
 #include "kv/engine/metadata_table.h"
 #include "kv/engine/open.h"
 #include "kv/engine/past_view.h"
@@ -443,8 +444,12 @@ boost::system::result<std::unique_ptr<Engine>> open_engine(
     std::shared_ptr<ChangeSink> sink) {
   std::string ignored;
   if (detail == nullptr) detail = &ignored;
+  EngineOptions opening = options;
+  if (options.compression == TableCompression::kOnceAllowed &&
+      look_at_level(files, directory).value_or(kFirstLevel) >= kCompressionLevel)
+    opening.compression = TableCompression::kOn;
   EngineResult<std::unique_ptr<Database>> database =
-      Database::open(files, directory, options, background, detail);
+      Database::open(files, directory, opening, background, detail);
   if (!database) return database.error();
   EngineIdentity identity;
   identity.cluster = cluster_id;

@@ -2,6 +2,7 @@
 // and the few numbers that readers on other threads need.
 #pragma once
 
+#include <array>
 #include <atomic>
 #include <map>
 #include <memory>
@@ -94,6 +95,7 @@ struct Group {
 class Groups {
  public:
   Group* find(raft::GroupId id) const {
+    if (id < by_id_.size()) return by_id_[id].load(std::memory_order_acquire);
     const std::shared_lock lock(mutex_);
     const auto found = groups_.find(id);
     return found == groups_.end() ? nullptr : found->second.get();
@@ -101,7 +103,9 @@ class Groups {
 
   Group& add(std::unique_ptr<Group> group) {
     const std::unique_lock lock(mutex_);
-    return *groups_.try_emplace(group->id, std::move(group)).first->second;
+    Group& added = *groups_.try_emplace(group->id, std::move(group)).first->second;
+    if (added.id < by_id_.size()) by_id_[added.id].store(&added, std::memory_order_release);
+    return added;
   }
 
   void drop(raft::GroupId id) {
@@ -110,6 +114,7 @@ class Groups {
     if (found == groups_.end()) return;
     dropped_.push_back(std::move(found->second));
     groups_.erase(found);
+    if (id < by_id_.size()) by_id_[id].store(nullptr, std::memory_order_release);
   }
 
   /// In order of their ids.
@@ -120,6 +125,8 @@ class Groups {
   }
 
  private:
+  /// Every get looks its group up, and even a shared lock would have all readers write one word.
+  std::array<std::atomic<Group*>, 1025> by_id_{};
   mutable std::shared_mutex mutex_;
   std::map<raft::GroupId, std::unique_ptr<Group>> groups_;
   std::vector<std::unique_ptr<Group>> dropped_;  // a few: only changes of placement drop groups

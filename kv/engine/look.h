@@ -7,6 +7,7 @@
 #include <optional>
 #include <string>
 
+#include "kv/command/feature_level.h"
 #include "raft/types.h"
 #include "wal/file_system.h"
 
@@ -20,5 +21,8 @@ namespace cairn::kv {
 /// directory. nullopt: they cannot be read.
 [[nodiscard]] std::optional<std::map<raft::GroupId, raft::Index>> look_at_groups(
     wal::FileSystem& files, const std::string& directory);
+/// Returns the feature level that the database is labelled with, if there is one that can be read.
+[[nodiscard]] std::optional<FeatureLevel> look_at_level(wal::FileSystem& files,
+                                                        const std::string& directory);
 
 }  // namespace cairn::kv

@@ -27,6 +27,16 @@ class PackedItems {
       return {std::string(key), std::string(value),   create_revision,   mod_revision,
               version,          lease_in_word(lease), ttl_in_word(lease)};
     }
+    /// Like item(), but into the memory that `out` has already.
+    void copy_to(Item& out) const {
+      out.key.assign(key);
+      out.value.assign(value);
+      out.create_revision = create_revision;
+      out.mod_revision = mod_revision;
+      out.version = version;
+      out.lease = lease_in_word(lease);
+      out.ttl = ttl_in_word(lease);
+    }
   };
 
   /// `count` more, of about `bytes` together: spares the growing.

@@ -31,7 +31,7 @@ void go_to_first(Cursor& cursor, const Range& range) {
 
 /// Makes room for a usual page, if all its items are like the first one.
 void expect_more_like(std::size_t item_bytes, const Range& range, Page& page) {
-  constexpr std::size_t kItems = 64, kBytes = 32u << 10;
+  constexpr std::size_t kItems = 1024, kBytes = 288u << 10;
   const std::size_t items = range.limit == 0 ? kItems : std::min<std::size_t>(range.limit, kItems);
   page.items.reserve(items, std::min(items * item_bytes, kBytes));
 }

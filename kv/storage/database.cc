@@ -6,6 +6,7 @@
 #include "kv/command/range.h"
 #include "kv/storage/leveldb_slice.h"
 #include "kv/storage/manifest.h"
+#include "kv/storage/reopenable_db.h"
 
 namespace cairn::kv {
 namespace {
@@ -56,7 +57,8 @@ Database::Database(wal::FileSystem& files, const std::string& directory,
       flusher_(*env_, buffer_, options.write_buffer_bytes),
       cache_(counting_blocks(
           std::unique_ptr<leveldb::Cache>(leveldb::NewLRUCache(options.block_cache_bytes)))),
-      filter_(leveldb::NewBloomFilterPolicy(kBloomBitsPerKey)) {
+      filter_(leveldb::NewBloomFilterPolicy(kBloomBitsPerKey)),
+      cache_bytes_max_(options.block_cache_bytes) {
   leveldb::Logger* silence = nullptr;
   (void)env_->NewLogger({}, &silence);
   silence_.reset(silence);
@@ -88,7 +90,9 @@ EngineResult<std::unique_ptr<Database>> Database::open(wal::FileSystem& files,
   leveldb_options.filter_policy = out->filter_.get();
   leveldb_options.max_file_size =
       std::clamp<std::size_t>(options.write_buffer_bytes / 4, 1u << 20, kTableBytesMax);
-  leveldb_options.compression = leveldb::kNoCompression;
+  leveldb_options.compression = options.compression == TableCompression::kOn
+                                    ? leveldb::kSnappyCompression
+                                    : leveldb::kNoCompression;
   leveldb::DB* db = nullptr;
   const leveldb::Status status = leveldb::DB::Open(leveldb_options, directory, &db);
   out->db_.reset(db);
@@ -97,9 +101,25 @@ EngineResult<std::unique_ptr<Database>> Database::open(wal::FileSystem& files,
     if (out->starved()) return make_error_code(boost::system::errc::no_space_on_device);
     return out->failure(status);
   }
-  out->flusher_.attach(db);
+  if (options.compression == TableCompression::kOnceAllowed)
+    out->reopen_once_compression_is_allowed(leveldb_options, directory);
+  out->flusher_.attach(out->db_.get());
   out->settle();
   return out;
+}
+
+void Database::reopen_once_compression_is_allowed(leveldb::Options options,
+                                                  const std::string& directory) {
+  options.compression = leveldb::kSnappyCompression;
+  auto reopenable =
+      std::make_unique<ReopenableDb>(std::move(db_), [options, directory](leveldb::DB** db) {
+        options.block_cache->Prune();  // The tables will have other names there.
+        return leveldb::DB::Open(options, directory, db);
+      });
+  flusher_.before_move([this, db = reopenable.get()] {
+    if (compression_allowed_) db->try_reopen([this] { return env_->idle(); });
+  });
+  db_ = std::move(reopenable);
 }
 
 Database::~Database() {
@@ -182,6 +202,13 @@ Moment Database::moment() const {
     buffer_.release(m->buffer);
     delete m;
   });
+}
+
+bool Database::next_scan_fills_cache() const noexcept {
+  constexpr auto kRelaxed = std::memory_order_relaxed;
+  if ((scans_.fetch_add(1, kRelaxed) + 1) % 16 != 0) return cache_has_room_.load(kRelaxed);
+  cache_has_room_.store(cached_bytes() < cache_bytes_max_ - cache_bytes_max_ / 32, kRelaxed);
+  return true;
 }
 
 std::uint64_t Database::table_bytes(const std::string& prefix) const {

@@ -115,6 +115,9 @@ class Database {
   void merge_at(std::string_view key);
 
   // --- any thread ---
+  /// With TableCompression::kOnceAllowed: tables are compressed from the first flush on that finds
+  /// LevelDB idle and no moment held.
+  void allow_compression() { compression_allowed_ = true; }
   /// Compacts about `bytes` of tables from the key `from` on, and waits until that is done. It
   /// needs a background executor and must not run on it. One call at a time.
   EngineResult<CompactionStep> compact(const std::string& from, std::uint64_t bytes);
@@ -132,11 +135,9 @@ class Database {
   std::size_t buffer_bytes(const Memtable& table) const { return buffer_.bytes_of(table); }
   int level0_files() const;
   std::uint64_t cached_bytes() const { return cache_->TotalCharge(); }
-  /// True for one scan in sixteen. What is read often gets into the cache all the same; what is not
-  /// costs more to put in, and to push out, than to read again.
-  bool next_scan_fills_cache() const noexcept {
-    return (scans_.fetch_add(1, std::memory_order_relaxed) + 1) % 16 == 0;
-  }
+  /// True while the cache has room, and then for one scan in sixteen. What is read often gets into
+  /// the cache all the same; what is not costs more to put in, and to push out, than to read again.
+  bool next_scan_fills_cache() const noexcept;
   /// About how many bytes of table files hold keys with this prefix.
   std::uint64_t table_bytes(const std::string& prefix) const;
   std::uint64_t table_bytes(const KeyRange& keys) const;
@@ -158,6 +159,7 @@ class Database {
   Database(wal::FileSystem& files, const std::string& directory, const EngineOptions& options,
            wal::Executor* background);
   EngineError failure(const leveldb::Status& status) const noexcept;
+  void reopen_once_compression_is_allowed(leveldb::Options options, const std::string& directory);
   /// Without an executor: LevelDB's work is done now, that no later call waits for it.
   void settle() const { env_->drain(); }
 
@@ -172,6 +174,9 @@ class Database {
   mutable std::atomic<bool> failed_{false};
   mutable std::atomic<bool> corrupt_{false};
   mutable std::atomic<std::uint64_t> scans_{0};
+  const std::size_t cache_bytes_max_;
+  mutable std::atomic<bool> cache_has_room_{true};
+  std::atomic<bool> compression_allowed_{false};
 };
 
 }  // namespace cairn::kv

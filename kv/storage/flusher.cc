@@ -207,6 +207,7 @@ void Flusher::move(Lock& lock, Calls& calls) {
 leveldb::Status Flusher::move_records(std::uint64_t batches) noexcept {
   try {
     if (before_round_) before_round_();
+    if (before_move_) before_move_();
     if (move_hooks_.before) move_hooks_.before(batches);
     leveldb::WriteBatch batch;
     while (!closing_ && buffer_.next(kMovedAtOnce, batch)) {

@@ -46,6 +46,9 @@ class Flusher {
   /// Runs `task` in the background before each round reaches the disk. Set it before the first
   /// write.
   void before_round(std::function<void()> task) { before_round_ = std::move(task); }
+  /// Like before_round(), for a task that needs LevelDB's memtable empty. It precedes the hooks
+  /// below.
+  void before_move(std::function<void()> task) { before_move_ = std::move(task); }
   /// These run in the background around the move of each round's records, and are told how many
   /// batches have been written up to that round. Set them before the first write.
   struct MoveHooks {
@@ -110,7 +113,7 @@ class Flusher {
   LevelDbEnv& env_;
   WriteBuffer& buffer_;
   const std::size_t buffer_bytes_;
-  std::function<void()> before_round_;
+  std::function<void()> before_round_, before_move_;
   MoveHooks move_hooks_;
   std::atomic<std::uint64_t> written_bytes_{0}, flushed_bytes_{0}, flushes_{0}, begun_{0};
   std::atomic<std::uint64_t> awaited_bytes_{0};  // somebody waits until so many are flushed

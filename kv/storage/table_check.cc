@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "kv/command/bytes.h"
+#include "kv/storage/compression.h"
 #include "kv/storage/leveldb_bytes.h"
 #include "kv/storage/manifest.h"
 
@@ -15,6 +16,7 @@ constexpr std::size_t kFooterBytes = 48;
 constexpr std::uint64_t kTableMagic = 0xdb4775248b80fb57;
 constexpr std::size_t kBlockTrailerBytes = 5;                // type, check
 constexpr std::uint64_t kTableBlockBytesMax = 256ull << 20;  // an index block of a huge table
+constexpr char kPlainBlock = 0, kSnappyBlock = 1;
 
 struct Handle {
   std::uint64_t offset = 0;
@@ -80,6 +82,7 @@ class TableCheck {
     return true;
   }
 
+  /// Leaves the block as it is stored, followed by its type. Its checksum covers both.
   bool read_block(const Handle& handle, std::string* content) {
     if (handle.offset > size_ || handle.size > size_ - handle.offset || handle.end() > size_ ||
         handle.size > kTableBlockBytesMax) {
@@ -91,16 +94,27 @@ class TableCheck {
     if (check.le<std::uint32_t>() != masked_crc(all.substr(0, handle.size + 1))) {
       return wrong(handle.offset, "a block's checksum does not hold");
     }
-    // Written uncompressed: any other type is none of ours.
-    if (all[handle.size] != 0) return wrong(handle.offset, "a block is compressed");
-    content->resize(handle.size);
+    if (all[handle.size] != kPlainBlock && all[handle.size] != kSnappyBlock)
+      return wrong(handle.offset, "a block has an unknown kind of compression");
+    content->resize(handle.size + 1);
+    return true;
+  }
+
+  bool read_uncompressed(const Handle& handle, std::string* content) {
+    if (!read_block(handle, content)) return false;
+    const char type = content->back();
+    content->pop_back();
+    if (type == kPlainBlock) return true;
+    std::optional<std::string> plain = uncompress_block(*content, kTableBlockBytesMax);
+    if (!plain) return wrong(handle.offset, "a block cannot be uncompressed");
+    *content = std::move(*plain);
     return true;
   }
 
   /// The handles that the entries of an index block hold.
   bool read_handles(const Handle& handle, std::vector<Handle>* blocks) {
     std::string content;
-    if (!read_block(handle, &content)) return false;
+    if (!read_uncompressed(handle, &content)) return false;
     if (content.size() < 4) return wrong(handle.offset, "an index block is malformed");
     const auto restarts =
         ByteReader(std::string_view(content).substr(content.size() - 4)).le<std::uint32_t>();

@@ -12,6 +12,12 @@
 
 namespace cairn::kv {
 
+enum class TableCompression {
+  kOff,
+  kOnceAllowed,  // from when the database is labelled with kCompressionLevel
+  kOn,
+};
+
 struct EngineOptions {
   std::size_t write_buffer_bytes = 32u << 20;
   std::size_t block_cache_bytes = 32u << 20;
@@ -25,6 +31,8 @@ struct EngineOptions {
   bool takes_over = false;
   /// Databases, entries and snapshots above this level are refused, as an older build does.
   FeatureLevel feature_level = kNewestLevel;
+  /// It applies to the tables that are written. Tables of both kinds are always read.
+  TableCompression compression = TableCompression::kOff;
 };
 
 enum class EngineError {

@@ -39,6 +39,8 @@ void WriteBuffer::write(const leveldb::WriteBatch& batch) {
     const std::span some = rest.first(std::min(rest.size(), Memtable::kLocatedAtOnce));
     rest = rest.subspan(some.size());
     filling_->locate(some);
+    for (const Memtable::Place& place : some)
+      if (place.entry == nullptr) filters_[filling_filter_].add(place.hash);
     const std::lock_guard lock(mutex_);
     for (Memtable::Place& place : some)
       if (place.entry == nullptr) place.entry = &filling_->make_entry(place);
@@ -60,6 +62,7 @@ void WriteBuffer::seal() {
   auto fresh = std::make_shared<Memtable>();
   const std::lock_guard lock(mutex_);
   moving_ = std::exchange(filling_, std::move(fresh));
+  filling_filter_ = 1 - filling_filter_;
   next_ = moving_->end();
 }
 
@@ -89,6 +92,7 @@ void WriteBuffer::moved() {
   std::shared_ptr<Memtable> gone;  // freed without the lock
   const std::lock_guard lock(mutex_);
   gone.swap(moving_);
+  filters_[1 - filling_filter_].clear();
 }
 
 // --- reading
@@ -97,6 +101,8 @@ void WriteBuffer::moved() {
 WriteBuffer::Found WriteBuffer::get(std::string_view key, std::string* value,
                                     const Frozen* moment) const {
   const std::uint64_t hash = Memtable::hash_of(key);
+  if (moment == nullptr && !filters_[0].may_contain(hash) && !filters_[1].may_contain(hash))
+    return Found::kUnknown;
   const std::lock_guard lock(mutex_);
   const Memtable::Sequence at = moment != nullptr ? moment->at : newest_;
   for (const Memtable* table : {moment != nullptr ? moment->filling.get() : filling_.get(),

@@ -7,6 +7,7 @@
 
 #include <leveldb/write_batch.h>
 
+#include <array>
 #include <memory>
 #include <mutex>
 #include <set>
@@ -14,6 +15,7 @@
 #include <string_view>
 #include <vector>
 
+#include "kv/storage/key_filter.h"
 #include "kv/storage/memtable.h"
 
 namespace cairn::kv {
@@ -97,6 +99,9 @@ class WriteBuffer {
   mutable std::mutex mutex_;
   std::shared_ptr<Memtable> filling_;  // changed by the apply thread alone, under the lock
   std::shared_ptr<Memtable> moving_;
+  /// A key enters its table's filter before it is seen, and leaves it only when LevelDB has it.
+  std::array<KeyFilter, 2> filters_;
+  std::size_t filling_filter_ = 0;  // changes with filling_
   Memtable::Sequence newest_ = 0;
   std::multiset<Memtable::Sequence> readers_;
   Memtable::Position next_;  // of what moves; background

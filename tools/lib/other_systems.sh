@@ -42,7 +42,7 @@ newest_clang() {
   enter_newest || return
   local prefix=$PWD/build/clang-toolchain
   conda_packages "$prefix" clangxx lld cmake ninja pkg-config libboost-devel leveldb capnproto \
-    xxhash openssl tomlplusplus || return
+    snappy xxhash openssl tomlplusplus || return
   export PATH=$prefix/bin:$PATH CMAKE_PREFIX_PATH=$prefix LDFLAGS=-fuse-ld=lld
   clang++ --version && cmake --preset clang -DCAIRN_TESTS=OFF -DCMAKE_CXX_FLAGS_DEBUG=-O0 &&
     cmake --build build/clang -j "$(nproc)" -- -k 0 &&

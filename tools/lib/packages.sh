@@ -4,7 +4,7 @@
 build_packages=(
   g++ cmake ninja-build make pkg-config libboost-dev libboost-json-dev
   libleveldb-dev libcapnp-dev capnproto libxxhash-dev libssl-dev openssl libtomlplusplus-dev
-  curl dpkg-dev file
+  libsnappy-dev curl dpkg-dev file
 )
 # These make the build or kvd faster. A system that lacks one does without it.
 optional_packages=(ccache mold libjemalloc-dev)
@@ -22,6 +22,7 @@ pkg-config           pkgconf-pkg-config   pkgconf
 libboost-dev         boost-devel          boost
 libboost-json-dev    -                    -
 libleveldb-dev       leveldb-devel        leveldb
+libsnappy-dev        snappy-devel         snappy
 libcapnp-dev         capnproto-devel      -
 capnproto            capnproto            capnproto
 libxxhash-dev        xxhash-devel         xxhash
