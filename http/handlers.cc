@@ -119,16 +119,17 @@ Response metrics_response(HandlerContext& context) {
   return r;
 }
 
-void handle_backup(HandlerContext& context, const Call& call, const Responder& respond) {
-  context.backend.backup(
-      [respond, old = call.http_1_0](kv::Result<std::shared_ptr<kv::BackupStream>> stream) {
-        if (!stream) return answer_error(stream.error(), false, false, respond);
-        Response r;
-        r.type = ContentType::kBytes;
-        r.stream = std::make_shared<BackupBody>(std::move(*stream));
-        r.until_close = old;
-        respond(std::move(r));
-      });
+void handle_backup(HandlerContext& context, const Call& call, bool compress,
+                   const Responder& respond) {
+  context.backend.backup([respond, compress, old = call.http_1_0](
+                             kv::Result<std::shared_ptr<kv::BackupStream>> stream) {
+    if (!stream) return answer_error(stream.error(), false, false, respond);
+    Response r;
+    r.type = ContentType::kBytes;
+    r.stream = std::make_shared<BackupBody>(compress ? kv::compressed(*stream) : *stream);
+    r.until_close = old;
+    respond(std::move(r));
+  });
 }
 
 kv::Result<void> pass_guard(const Backend& backend, const Call& call) {
@@ -248,12 +249,13 @@ void handle(HandlerContext& context, Call&& call, Responder respond) {
 void handle_admin(HandlerContext& context, Call&& call, Responder respond) {
   Params params(call.query, call.fields);
   params.no_tags();
+  const bool compress = call.endpoint == Endpoint::kBackup && params.flag("compress");
   if (auto complaint = params.complaint()) {
     return answer_bad_request(call, std::move(*complaint), respond);
   }
   switch (call.endpoint) {
     case Endpoint::kBackup:
-      return handle_backup(context, call, respond);
+      return handle_backup(context, call, compress, respond);
     case Endpoint::kCluster:
       return context.backend.survey([respond](const kv::Result<kv::ClusterView>& view) {
         if (!view) return answer_error(view.error(), false, false, respond);

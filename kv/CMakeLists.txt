@@ -12,15 +12,19 @@ add_subdirectory(offline)
 
 cairn_library(kv
   async.cc
+  host/callback_executor.cc
   host/certificates.cc
+  host/change_notifier.cc
   host/host.cc
   host/host_metrics.cc
+  host/loop_watchdog.cc
   host/process.cc
   host/store_loop.cc
   saga/record.cc
   saga/saga.cc
   store.cc
   store_backup.cc
+  store_direct_reads.cc
   test_cluster.cc
   audit/audit_acts.cc
   audit/audit_log.cc

@@ -65,6 +65,8 @@ OptionRows storage_rows(Options& o) {
      "entries that a restart may have to apply again; fewer cost writing"},
     {"segment_bytes", &o.segment_bytes, kSegmentBytes, "segment-bytes",
      "size of a file of the write-ahead log"},
+    {"compress", NegatedField{&o.compress}, {}, "no-compress",
+     "write tables and the event log without Snappy; both kinds are always read"},
     {"scrub_bytes_per_second", &o.scrub_bytes_per_second, kScrubBytesPerSecond, "scrub-rate",
      "bytes a second that are read again to find rot; 0: none"},
     {"snapshot_bytes_per_second", &o.snapshot_bytes_per_second, kSnapshotBytesPerSecond,

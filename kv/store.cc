@@ -210,8 +210,8 @@ void Store::Impl::scan(ScanOptions&& options, Callback<ScanResult>&& done) {
 }
 
 void Store::Impl::keep_alive(LeaseId lease, Callback<Reply>&& done) const {
-  auto answer =
-      std::make_shared<OneAnswer<Reply>>(std::move(done), Committed::kUnknown, host.get());
+  auto answer = std::make_shared<OneAnswer<Reply>>(for_caller(std::move(done)), Committed::kUnknown,
+                                                   host.get());
   if (host->left_behind()) return answer->give(forked_away());
   host->run_keep_alive(
       task_of(std::move(answer), [who = who, lease](Node& node, Callback<Reply> kept) mutable {
@@ -248,7 +248,10 @@ void Store::Impl::after(microseconds delay, Callback<void>&& done) {
 Result<void> Store::Impl::wait(const std::function<void(Wake)>& begin) {
   if (auto refused = refuse_waiting()) return std::move(*refused);
   Latch<bool> latch;
-  begin([&latch] { latch.set(true); });
+  {
+    const PlainCallScope plain;
+    begin([&latch] { latch.set(true); });
+  }
   (void)latch.wait();
   return {};
 }

@@ -2,6 +2,7 @@
 #include <utility>
 
 #include "cairn/kv/store.h"
+#include "kv/backup/backup_compression.h"
 #include "kv/host/store_impl.h"
 
 namespace cairn::kv {
@@ -26,7 +27,7 @@ class HandleStream final : public BackupStream {
     if (!host) return done(Error(Errc::kShuttingDown, "the store has stopped"));
     if (host->left_behind()) return done(forked_away());
     // What the caller's callback throws is its own matter.
-    auto told = [h = host.get(), done = std::move(done)](Result<Piece> piece) {
+    auto told = [h = host.get(), done = host->for_program(std::move(done))](Result<Piece> piece) {
       h->call_out([&] { done(std::move(piece)); });
     };
     auto answer = std::make_shared<OneAnswer<Piece>>(std::move(told), Committed::kNo);
@@ -43,7 +44,36 @@ class HandleStream final : public BackupStream {
   const Caller who_;
 };
 
+class CompressedStream final : public BackupStream {
+ public:
+  explicit CompressedStream(std::shared_ptr<BackupStream> plain) : plain_(std::move(plain)) {}
+
+  void async_next(Callback<std::optional<std::string>> done) override {
+    plain_->async_next([compressor = compressor_,
+                        done = std::move(done)](Result<std::optional<std::string>> piece) {
+      if (piece)
+        if (std::optional<std::string>& bytes = *piece) bytes = compressor->compress(*bytes);
+      done(std::move(piece));
+    });
+  }
+
+ private:
+  const std::shared_ptr<BackupStream> plain_;
+  const std::shared_ptr<BackupCompressor> compressor_ = std::make_shared<BackupCompressor>();
+};
+
 }  // namespace
+
+std::shared_ptr<BackupStream> compressed(std::shared_ptr<BackupStream> backup) {
+  return std::make_shared<CompressedStream>(std::move(backup));
+}
+
+Result<void> Store::backup(const std::function<bool(std::string_view)>& take,
+                           const BackupOptions& options) {
+  if (!options.compress) return backup(take);
+  BackupCompressor compressor;
+  return backup([&](std::string_view piece) { return take(compressor.compress(piece)); });
+}
 
 void Store::async_backup(Callback<std::shared_ptr<BackupStream>> done) {
   impl_->async<std::shared_ptr<BackupStream>>(
@@ -70,12 +100,18 @@ Result<void> Store::backup(const std::function<bool(std::string_view)>& take) {
     return Error(Errc::kBadRequest,
                  "a plain call on the store's loop thread would wait for itself: use async_backup");
   Latch<Result<Stream>> begun;
-  async_backup([&begun](Result<Stream> stream) { begun.set(std::move(stream)); });
+  {
+    const PlainCallScope plain;
+    async_backup([&begun](Result<Stream> stream) { begun.set(std::move(stream)); });
+  }
   const Result<Stream> stream = begun.wait();
   if (!stream) return stream.error();
   for (;;) {
     Latch<Result<Piece>> latch;
-    (*stream)->async_next([&latch](Result<Piece> piece) { latch.set(std::move(piece)); });
+    {
+      const PlainCallScope plain;
+      (*stream)->async_next([&latch](Result<Piece> piece) { latch.set(std::move(piece)); });
+    }
     const Result<Piece> piece = latch.wait();
     if (!piece) return piece.error();
     if (!piece->has_value()) return {};

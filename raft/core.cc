@@ -160,6 +160,10 @@ void Core::clock(std::uint64_t now_us) {
 std::optional<Index> Core::lease_read(std::uint64_t now_us) const {
   return impl_->lease_read(now_us);
 }
+std::optional<std::uint64_t> Core::lease_end_us() const {
+  if (!impl_->lease_read(0)) return std::nullopt;
+  return impl_->lease_from_.value_or(0) + impl_->lease_us();
+}
 void Core::step(Message message) {
   impl_->step(std::move(message));
 }

@@ -183,6 +183,8 @@ class Core {
   /// The index to read at while a quorum's promises keep any other leader away; none when that is
   /// not sure: ask read_index. `now_us` is read after the question arrived.
   [[nodiscard]] std::optional<Index> lease_read(std::uint64_t now_us) const;
+  /// The time from which lease_read() gives nothing, unless the core is told something meanwhile.
+  [[nodiscard]] std::optional<std::uint64_t> lease_end_us() const;
 
   /// Everything up to and with `token` is durable.
   void persisted(PersistToken token);

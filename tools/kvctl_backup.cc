@@ -123,6 +123,10 @@ int print_summary(const Context& context, const std::string& name, const kv::Bac
   return kDone;
 }
 
+const char* backup_target(const Context& context) {
+  return context.settings.on("compress") ? "/v1/backup?compress" : "/v1/backup";
+}
+
 int download_failed(const std::string& error) {
   return fail(error.starts_with("no node can be reached") ? kUnreachable : kRefused, error);
 }
@@ -141,10 +145,11 @@ int backup_to_stream(const Context& context, int file, const std::string& name) 
     checked = kv::BackupFile::of(name, std::make_shared<PipeFile>(from), 0).check(nullptr);
   });
   std::string trouble;
-  const std::string error = context.client.download("/v1/backup", [&](std::string_view piece) {
-    if (!write_whole(file, piece)) trouble = name + " takes no more: " + reason(errno);
-    return trouble.empty() && write_whole(to_check.number(), piece);
-  });
+  const std::string error =
+      context.client.download(backup_target(context), [&](std::string_view piece) {
+        if (!write_whole(file, piece)) trouble = name + " takes no more: " + reason(errno);
+        return trouble.empty() && write_whole(to_check.number(), piece);
+      });
   to_check.close();
   checker.join();
   if (!trouble.empty()) return fail(kRefused, trouble);
@@ -161,7 +166,7 @@ std::string download(const Context& context, const std::string& part) {
   ProgressLine progress("backup:");
   std::uint64_t written = 0;
   std::string trouble;
-  std::string error = context.client.download("/v1/backup", [&](std::string_view piece) {
+  std::string error = context.client.download(backup_target(context), [&](std::string_view piece) {
     if (!write_whole(file.number(), piece)) trouble = "cannot write " + part + ": " + reason(errno);
     written += piece.size();
     progress.show(written, 0);
@@ -379,6 +384,10 @@ Verb backup_verb() {
           {{.name = "force",
             .kind = Kind::kSwitch,
             .help = "replace FILE if it exists",
+            .flag_only = true},
+           {.name = "compress",
+            .kind = Kind::kSwitch,
+            .help = "have the node compress it with Snappy; restore and verify read both kinds",
             .flag_only = true}},
           backup};
 }

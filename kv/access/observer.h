@@ -58,6 +58,9 @@ class RequestObserver {
   [[nodiscard]] virtual Verdict before(const Arrival& request) = 0;
   /// Says why it refuses all requests now, or nothing. The node is not ready meanwhile.
   [[nodiscard]] virtual std::string obstacle() const { return {}; }
+  /// False promises that it neither refuses nor records a read of such a caller that succeeds. Only
+  /// then may that read run on the caller's thread, where no observer sees it.
+  [[nodiscard]] virtual bool must_see_reads(Caller::Kind /*caller*/) const { return true; }
 };
 
 using RequestObservers = std::vector<RequestObserver*>;

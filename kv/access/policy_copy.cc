@@ -45,6 +45,7 @@ void PolicyCopy::adopt(std::shared_ptr<const Policy> policy) {
     needs_.runtime.log(LogLine::Level::kInfo,
                        policy->enabled ? "access control is on" : "access control is off");
   policy_ = std::move(policy);
+  if (known_) known_(policy_->revision);
   if (changed_) changed_();
 }
 
@@ -65,6 +66,7 @@ void PolicyCopy::hear(NodeNumber from, std::uint64_t revision) {
   if (revision <= policy_->revision || revision < heard_) return;
   heard_ = revision;
   heard_from_ = from;
+  if (known_) known_(revision);
 }
 
 std::uint64_t PolicyCopy::newest_known(raft::GroupId group) const {

@@ -50,6 +50,9 @@ class PolicyCopy {
   /// Has `changed` run whenever the copy has moved forward.
   void on_change(std::function<void()> changed) { changed_ = std::move(changed); }
 
+  /// Has `known` run at once for each newer revision that this node hears of or adopts.
+  void on_revision(std::function<void(std::uint64_t)> known) { known_ = std::move(known); }
+
   [[nodiscard]] const Policy& policy() {
     if (!has_looked_) look();
     return *policy_;
@@ -95,6 +98,7 @@ class PolicyCopy {
 
   const Needs needs_;
   std::function<void()> changed_;
+  std::function<void(std::uint64_t)> known_;
   std::shared_ptr<const Policy> policy_ = std::make_shared<const Policy>();
   bool has_looked_ = false;
 

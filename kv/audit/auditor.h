@@ -18,6 +18,9 @@ class Auditor final : public RequestObserver {
 
   [[nodiscard]] Verdict before(const Arrival& request) override;
   [[nodiscard]] std::string obstacle() const override;
+  [[nodiscard]] bool must_see_reads(Caller::Kind /*caller*/) const override {
+    return log_.options().reads || log_.options().on_failure == AuditFailure::kRefuse;
+  }
 
  private:
   void finish(AuditRecord& record, bool only_if_refused, const Departure& end);

@@ -4,6 +4,7 @@
 #include <span>
 #include <utility>
 
+#include "kv/backup/backup_compression.h"
 #include "kv/backup/backup_format.h"
 #include "kv/command/bytes.h"
 #include "kv/engine/digest.h"
@@ -34,7 +35,7 @@ std::string what_else_it_is(std::string_view first_bytes) {
 class Walk {
  public:
   Walk(const BackupBytes& source, BackupVisitor& visitor, BackupFault* fault)
-      : source_(source), visitor_(visitor), fault_(fault) {}
+      : input_(source), visitor_(visitor), fault_(fault) {}
 
   std::optional<BackupSummary> run() {
     if (!read_header()) return std::nullopt;
@@ -58,7 +59,12 @@ class Walk {
   };
 
   bool wrong(std::uint64_t at, std::string what, bool newer = false) {
+    if (input_.is_compressed()) what += " (the offset is that in the uncompressed backup)";
     if (fault_ != nullptr) *fault_ = {at, std::move(what), newer};
+    return false;
+  }
+  bool unreadable() {
+    if (fault_ != nullptr) *fault_ = input_.fault();
     return false;
   }
   bool read(std::size_t size, std::string* out);
@@ -68,7 +74,7 @@ class Walk {
   bool read_entries(const Block& block);
   bool read_end(const Block& block);
 
-  const BackupBytes& source_;
+  BackupInput input_;
   BackupVisitor& visitor_;
   BackupFault* fault_;
   BackupSummary summary_;
@@ -86,8 +92,8 @@ class Walk {
 
 bool Walk::read(std::size_t size, std::string* out) {
   out->resize(size);
-  const auto got = source_(at_, {out->data(), size});
-  if (!got) return wrong(at_, "cannot be read: " + got.error().message());
+  const auto got = input_.read({out->data(), size});
+  if (!got) return unreadable();
   if (*got < size) return wrong(at_ + *got, "the backup ends too early");
   at_ += size;
   return true;
@@ -159,7 +165,7 @@ bool Walk::read_block(Block* block) {
     return wrong(block->at, "a block of an unknown kind");
   }
   ++blocks_;
-  visitor_.progress(at_);
+  visitor_.progress(input_.consumed());
   return true;
 }
 
@@ -228,10 +234,10 @@ bool Walk::read_end(const Block& block) {
   }
   if (partition_ != partitions) return wrong(block.at, "a partition is missing or not complete");
   char more = 0;
-  const auto got = source_(at_, {&more, 1});
-  if (!got) return wrong(at_, "cannot be read: " + got.error().message());
+  const auto got = input_.read({&more, 1});
+  if (!got) return unreadable();
   if (*got != 0) return wrong(at_, "there are bytes after the end");
-  summary_.bytes = at_;
+  summary_.bytes = input_.consumed();
   return true;
 }
 

@@ -82,6 +82,8 @@ Result<std::uint64_t> walk_pages(KeyValue& kv, ScanOptions options,
   PageWalk<Visited> walk{std::move(options), nullptr};
   if (visit) walk.visit = std::cref(visit);  // a copy would lose what the function keeps in itself
   if (auto refused = walk.refusal()) return std::move(*refused);
+  if constexpr (std::is_same_v<Visited, Item>)
+    if (kv.driver()->try_for_each(walk.options, visit, walk.visited)) return walk.visited;
   for (;;) {
     Result<ScanResult> page = kv.scan(walk.options);
     if (!page) return page.error();
@@ -151,12 +153,14 @@ Result<std::optional<Item>> KeyValue::get(std::string_view key, ReadOptions opti
 }
 
 Result<ReadResult> KeyValue::read(std::string_view key, ReadOptions options) {
+  if (auto found = driver_->try_get(key, options)) return std::move(*found);
   return wait_for<ReadResult>(*driver_, [&](Callback<ReadResult>&& done) {
     driver_->get(std::string(key), std::move(options), std::move(done));
   });
 }
 
 Result<ScanResult> KeyValue::scan(ScanOptions options) {
+  if (auto page = driver_->try_scan(options)) return std::move(*page);
   return wait_for<ScanResult>(*driver_, [&](Callback<ScanResult>&& done) {
     driver_->scan(std::move(options), std::move(done));
   });

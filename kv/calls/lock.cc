@@ -36,7 +36,7 @@ constexpr calls::Micros kDeadlineTimerMax = std::chrono::seconds{1};
 class Lock::State : public std::enable_shared_from_this<State> {
  public:
   State(const KeyValue& kv, std::string name, LockOptions options)
-      : kv_(kv),
+      : kv_(calls::inner_of(kv)),
         name_(std::move(name)),
         options_(std::move(options)),
         timeout_(options_.timeout.or_else(driver().timeout())),
@@ -58,6 +58,7 @@ class Lock::State : public std::enable_shared_from_this<State> {
   }
 
   Driver& driver() const { return *kv_.driver(); }
+  const std::shared_ptr<Driver>& shared_driver() const { return kv_.driver(); }
   Fence fence() const { return {name_, token_}; }
 
   bool held() const {
@@ -359,26 +360,28 @@ bool Lock::held() const {
 
 Result<void> Lock::release() {
   if (!state_) return {};
-  return calls::wait_for<void>(state_->driver(),
-                               [this](Callback<void>&& done) { async_release(std::move(done)); });
+  const std::shared_ptr<State> state = state_;
+  return calls::wait_for<void>(
+      state->driver(), [&state](Callback<void>&& done) { state->release(std::move(done)); });
 }
 
 void Lock::async_release(Callback<void> done) {
-  done = calls::or_dropped(std::move(done));
   // The copy keeps the state alive, should a callback that runs at once destroy the lock.
   const std::shared_ptr<State> state = state_;
-  state ? state->release(std::move(done)) : done({});
+  if (!state) return calls::or_dropped(std::move(done))({});
+  state->release(calls::handed_over(state->shared_driver(), std::move(done)));
 }
 
 Result<Lock> KeyValue::lock(std::string_view name, LockOptions options) {
   return calls::wait_for<Lock>(*driver_, [&](Callback<Lock>&& done) {
-    async_lock(std::string(name), std::move(options), std::move(done));
+    std::make_shared<Lock::State>(*this, std::string(name), std::move(options))
+        ->begin(std::move(done));
   });
 }
 
 void KeyValue::async_lock(std::string name, LockOptions options, Callback<Lock> done) {
   std::make_shared<Lock::State>(*this, std::move(name), std::move(options))
-      ->begin(calls::or_dropped(std::move(done)));
+      ->begin(calls::handed_over(driver_, std::move(done)));
 }
 
 }  // namespace cairn::kv

@@ -432,7 +432,8 @@ Result<TransactResult> transact_result(const Result<Concluded>& concluded) {
 Result<TransactResult> KeyValue::transact(const TransactFunction& function,
                                           TransactOptions options) {
   return transact_result(
-      std::make_shared<Transaction::Run>(*this, std::move(options))->run(function));
+      std::make_shared<Transaction::Run>(calls::inner_of(*this), std::move(options))
+          ->run(function));
 }
 
 void KeyValue::async_transact(TransactFunction function, TransactOptions options,
@@ -447,7 +448,8 @@ void KeyValue::async_transact(TransactFunction function, TransactOptions options
 Result<UpdateResult> KeyValue::update(std::string_view key, const UpdateFunction& function,
                                       TransactOptions options) {
   const auto updater = std::make_shared<Updater>(Updater{std::string(key), function});
-  const auto run = std::make_shared<Transaction::Run>(*this, std::move(options), updater->key);
+  const auto run =
+      std::make_shared<Transaction::Run>(calls::inner_of(*this), std::move(options), updater->key);
   return updater->result_of(run->run(Updater::function_of(updater)));
 }
 

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "cairn/kv/driver.h"
+#include "cairn/kv/key_value.h"
 
 namespace cairn::kv::calls {
 
@@ -36,6 +37,23 @@ template <class T>
 [[nodiscard]] Callback<T> or_dropped(Callback<T> done) {
   if (done) return done;
   return [](const Result<T>&) {};
+}
+
+/// Returns the handle on which a call of several steps takes them (see Driver::inner()).
+[[nodiscard]] inline KeyValue inner_of(const KeyValue& kv) {
+  std::shared_ptr<Driver> inner = kv.driver()->inner();
+  return inner ? KeyValue(std::move(inner)) : kv;
+}
+
+/// Wraps the program's callback of such a call, so that it runs where the program wants it to.
+template <class T>
+[[nodiscard]] Callback<T> handed_over(const std::shared_ptr<Driver>& driver, Callback<T> done) {
+  if (!done) return or_dropped(std::move(done));
+  if (!driver->inner()) return done;
+  return [driver, done = std::move(done)](Result<T> result) {
+    driver->hand_over(
+        [done, kept = std::make_shared<Result<T>>(std::move(result))] { done(std::move(*kept)); });
+  };
 }
 
 /// Returns a random pause below a bound that starts at `first` and doubles with each failure.

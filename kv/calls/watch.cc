@@ -32,20 +32,28 @@ bool has_news(const EventBatch& batch) {
 class Watch::State : public std::enable_shared_from_this<State> {
  public:
   State(const KeyValue& kv, WatchOptions options, Callback<EventBatch> on_batch)
-      : kv_(kv), options_(std::move(options)), on_batch_(std::move(on_batch)) {}
+      : kv_(calls::inner_of(kv)), options_(std::move(options)), on_batch_(std::move(on_batch)) {}
 
   /// The first request does not wait. It checks the options and fixes what "from now on" means.
-  void begin(Callback<Watch> done) {
+  /// `plain`: `done` only wakes the caller, so it does not go to the program's executor.
+  void begin(Callback<Watch> done, bool plain) {
+    Callback<EventBatch> begun = [self = shared_from_this(),
+                                  done = std::move(done)](Result<EventBatch> batch) {
+      if (!batch) return done(batch.error());
+      if (!has_news(*batch))
+        self->options_.cursor = std::move(batch->cursor);
+      else
+        self->ready_ = std::make_shared<EventBatch>(std::move(*batch));
+      done(Watch(self));
+      if (self->on_batch_) self->follow();
+    };
     kv_.async_ask(EventsRequest{.watch = options_},
-                  [self = shared_from_this(), done = std::move(done)](Result<EventBatch> batch) {
-                    if (!batch) return done(batch.error());
-                    if (!has_news(*batch))
-                      self->options_.cursor = std::move(batch->cursor);
-                    else
-                      self->ready_ = std::make_shared<EventBatch>(std::move(*batch));
-                    done(Watch(self));
-                    if (self->on_batch_) self->follow();
-                  });
+                  plain ? std::move(begun) : for_program(std::move(begun)));
+  }
+
+  template <class T>
+  [[nodiscard]] Callback<T> for_program(Callback<T> done) const {
+    return calls::handed_over(kv_.driver(), std::move(done));
   }
 
   void next(const NextOptions& options, Callback<Offer> done) {
@@ -102,13 +110,14 @@ class Watch::State : public std::enable_shared_from_this<State> {
 
   void follow() {
     const std::lock_guard lock(mutex_);
-    wait({}, [self = shared_from_this()](const Result<Offer>& offer) {
+    Callback<Offer> deliver = [self = shared_from_this()](const Result<Offer>& offer) {
       const std::lock_guard in_callback(self->mutex_);
       if (self->cancel_.stop_requested()) return;
       if (!offer) return self->on_batch_(offer.error());
       const Result<void> ran = calls::guarded([&] { (*offer)(self->on_batch_); });
       ran ? self->follow() : self->on_batch_(ran.error());
-    });
+    };
+    wait({}, for_program(std::move(deliver)));
   }
 
   void wait(const NextOptions& options, Callback<Offer> done) {
@@ -257,10 +266,14 @@ Watch& Watch::operator=(Watch&& other) noexcept {
   return *this;
 }
 
+// NOLINTNEXTLINE(performance-unnecessary-value-param): the signature is public.
 Result<EventBatch> Watch::next(NextOptions options) {
   if (!state_) return calls::cancelled();
-  return calls::wait_for<EventBatch>(state_->driver(), [&](Callback<EventBatch>&& done) {
-    async_next(std::move(options), std::move(done));
+  const std::shared_ptr<State> state = state_;
+  return calls::wait_for<EventBatch>(state->driver(), [&](Callback<EventBatch>&& done) {
+    state->next(options, [done = std::move(done)](const Result<Offer>& offer) {
+      offer ? (*offer)(done) : done(offer.error());
+    });
   });
 }
 
@@ -275,7 +288,7 @@ void Watch::async_offer(const NextOptions& options, Callback<Offer> done) {
   done = calls::or_dropped(std::move(done));
   // The copy keeps the state alive, should a callback that runs at once destroy the watch.
   const std::shared_ptr<State> state = state_;
-  state ? state->next(options, std::move(done)) : done(calls::cancelled());
+  state ? state->next(options, state->for_program(std::move(done))) : done(calls::cancelled());
 }
 
 std::string Watch::cursor() const {
@@ -292,14 +305,15 @@ Result<Watch> KeyValue::watch(WatchOptions options) {
 
 Result<Watch> KeyValue::watch(WatchOptions options, Callback<EventBatch> on_batch) {
   return calls::wait_for<Watch>(*driver_, [&](Callback<Watch>&& done) {
-    async_watch(std::move(options), std::move(on_batch), std::move(done));
+    std::make_shared<Watch::State>(*this, std::move(options), std::move(on_batch))
+        ->begin(std::move(done), true);
   });
 }
 
 void KeyValue::async_watch(WatchOptions options, Callback<EventBatch> on_batch,
                            Callback<Watch> done) {
   std::make_shared<Watch::State>(*this, std::move(options), std::move(on_batch))
-      ->begin(calls::or_dropped(std::move(done)));
+      ->begin(calls::or_dropped(std::move(done)), false);
 }
 
 }  // namespace cairn::kv

@@ -107,6 +107,7 @@ Host::Host(Options options, std::unique_ptr<wal::FileSystem> files)
           wal::ThreadExecutor::Priority::kBackground) {
   options_.log = from_level(harmless(std::move(options_.log)), log_level_);
   options_.on_failure = once(std::move(options_.on_failure));
+  if (options_.callback_executor) executor_ = std::make_shared<CallbackExecutor>(options_);
 }
 
 Host::~Host() = default;
@@ -144,7 +145,10 @@ Result<void> Host::start() {
     node_ = std::move(*node);
     if (auto listening = open_door(); !listening) return listening.error();
     const wal::BlockedSignals for_resolvers;  // a peer's name is looked up on a thread of Asio's
-    return node_->start();
+    watchdog_.start(thread_name("watch"));
+    Result<void> started = node_->start();
+    if (started) changes_.start();
+    return started;
   } catch (const std::exception& e) {  // this thread is the executor for now
     return Error(Errc::kInternal, e.what());
   }
@@ -179,6 +183,9 @@ std::vector<Sample> Host::metrics() const {
   add_thread_metrics(samples);
   certificates_.add_metrics(samples);
   audit_.add_metrics(samples);
+  watchdog_.add_metrics(samples);
+  samples.push_back({"cairn_direct_reads_total", "", static_cast<double>(direct_reads_.answered()),
+                     Sample::Type::kCounter, "gets and pages that ran on their caller's thread"});
   if (door_) door_->add_metrics(samples);
   return samples;
 }
@@ -206,6 +213,8 @@ NodeSeams Host::seams() {
   seams.disk_space = [directory = options_.data_dir] { return disk_space(directory); };
   seams.random = system_random;
   seams.keeps_last_policy = true;
+  seams.direct_reads = &direct_reads_;
+  seams.may_compress = true;
   seams.reopen = [this] { reopen(); };
   seams.hold_keep_alives = [this](std::chrono::microseconds time) { keep_alives_.hold_for(time); };
   return seams;
@@ -214,6 +223,7 @@ NodeSeams Host::seams() {
 // An executor's edge, on its thread: an invariant of ours is broken. Serve nothing any more. While
 // there is no memory to say so this thread, which is the one that broke, does nothing else.
 void Host::broken(std::exception_ptr what) noexcept {
+  direct_reads_.disable();
   for (bool told = false; !told && !stopped_;) {
     try {
       const std::string words = words_of(what);
@@ -303,6 +313,7 @@ void Host::stop_node() {
       done->is_set = true;
       done->set.notify_one();
     });
+    changes_.look();
   });
   std::unique_lock lock(done->mutex);
   done->set.wait_for(lock, kNodeStop, [&] { return done->is_set; });
@@ -316,6 +327,7 @@ void Host::reopen() {
       // Whatever the node had under way elsewhere has ended when this comes back.
       compact_.post([this] {
         read_.post([this] {
+          direct_reads_.drain();
           apply_.post([this] {
             log_.post([this] { scrub_.post([this] { loop_.post([this] { open_anew(); }); }); });
           });
@@ -370,8 +382,11 @@ void Host::wait_for_space(const Error& full) {
 // The loop ends first, so that nothing asks for more; LevelDB's thread after the engine, which
 // waits for it. What is dropped on the way is answered by its OneAnswer.
 void Host::tear_down() {
+  watchdog_.stop();
   loop_.stop();
   audit_.close();
+  direct_reads_.publish(nullptr);
+  direct_reads_.drain();
   revoke_views(true);
   read_.stop(wal::ThreadExecutor::Queued::kDrop);
   scrub_.stop(wal::ThreadExecutor::Queued::kDrop);
@@ -384,6 +399,7 @@ void Host::tear_down() {
   transport_.reset();
   // Completion handlers of the last answers were dispatched to a loop that had no thread any more.
   call_out([this] { loop_.run_leftovers(); });
+  if (executor_) executor_->close();
   const std::lock_guard lock(mutex_);
   closed_ = true;
   closed_cv_.notify_all();

@@ -15,9 +15,13 @@
 #include "cairn/kv/options.h"
 #include "kv/door/door_server.h"
 #include "kv/host/audit_writer.h"
+#include "kv/host/callback_executor.h"
 #include "kv/host/certificates.h"
+#include "kv/host/change_notifier.h"
 #include "kv/host/held_calls.h"
+#include "kv/host/loop_watchdog.h"
 #include "kv/host/revocable_view.h"
+#include "kv/node/direct_reads.h"
 #include "kv/node/node.h"
 #include "net/asio_loop.h"
 #include "net/asio_transport.h"
@@ -76,7 +80,7 @@ class Host : public std::enable_shared_from_this<Host> {
   template <class F>
   void call_out(F&& callback) noexcept {
     const bool here = loop_.on_loop_thread();
-    if (here) ++callbacks_on_stack_;
+    if (here && callbacks_on_stack_++ == 0) watchdog_.callback_begins();
     try {
       callback();
     } catch (const std::exception& e) {
@@ -84,8 +88,33 @@ class Host : public std::enable_shared_from_this<Host> {
     } catch (...) {
       log_error("not a std::exception");
     }
-    if (here) --callbacks_on_stack_;
+    if (here && --callbacks_on_stack_ == 0) watchdog_.callback_ends();
   }
+  /// Returns `done`, or what hands it to the program's executor (callback_executor.h says when).
+  template <class T>
+  [[nodiscard]] Callback<T> for_program(Callback<T>&& done) const {
+    if (!executor_ || PlainCallScope::active() || left_behind() || loop_.on_loop_thread())
+      return std::move(done);
+    return executor_->wrap(std::move(done));
+  }
+  /// Runs a task on the program's executor, or here if there is none.
+  void hand_over(std::function<void()>&& task) const {
+    executor_ && !left_behind() ? executor_->post(std::move(task)) : task();
+  }
+
+  /// Makes one step of a read on the caller's thread. Returns nothing if the loop has to make it.
+  /// The loop's own thread gets nothing, so that a plain call there always fails in the same way.
+  template <class Read>
+  [[nodiscard]] auto read_directly(Read&& read) -> decltype(read()) {
+    if (stopped_ || loop_.on_loop_thread()) return {};
+    try {
+      return read();
+    } catch (const std::exception&) {  // an executor's edge, as in run()
+      broken(std::current_exception());
+      return {};
+    }
+  }
+  [[nodiscard]] DirectReads& direct_reads() { return direct_reads_; }
 
   /// What the node's threads have spent. Loop thread.
   void add_thread_metrics(std::vector<Sample>& out) const;
@@ -129,6 +158,10 @@ class Host : public std::enable_shared_from_this<Host> {
   Certificates certificates_;
   net::AsioLoop loop_;
   HeldCalls keep_alives_{loop_};
+  DirectReads direct_reads_;
+  std::shared_ptr<CallbackExecutor> executor_;  // null without Options::callback_executor
+  LoopWatchdog watchdog_{loop_, options_};
+  ChangeNotifier changes_{*this};
   wal::ThreadExecutor log_;
   wal::ThreadExecutor background_;
   wal::ThreadExecutor apply_;

@@ -22,8 +22,11 @@ namespace cairn::kv {
 struct Store::Impl final : Driver {
   explicit Impl(std::shared_ptr<Host> h)
       : host(std::move(h)), stop_tasks(std::make_shared<StopTasks>()) {}
-  Impl(const Impl& store, Caller guest)
-      : host(store.host), stop_tasks(store.stop_tasks), who(std::move(guest)) {}
+  Impl(const Impl& store, Caller guest, bool inner_driver = false)
+      : host(store.host),
+        stop_tasks(store.stop_tasks),
+        who(std::move(guest)),
+        is_inner(inner_driver) {}
 
   /// Says whether this is the store itself, and not a handle from Store::as().
   [[nodiscard]] bool owns_host() const { return who.kind == Caller::Kind::kProgram; }
@@ -56,6 +59,21 @@ struct Store::Impl final : Driver {
     return host->left_behind() ? nullptr : stop_tasks->add(task);
   }
 
+  std::optional<ReadResult> try_get(std::string_view key, const ReadOptions& options) override;
+  std::optional<ScanResult> try_scan(const ScanOptions& options) override;
+  bool try_for_each(ScanOptions& options, const std::function<bool(const Item&)>& visit,
+                    std::uint64_t& visited) override;
+  std::shared_ptr<Driver> inner() override {
+    if (!host->options().callback_executor) return nullptr;
+    return std::make_shared<Impl>(*this, who, true);
+  }
+  void hand_over(std::function<void()>&& task) override { host->hand_over(std::move(task)); }
+
+  template <class T>
+  [[nodiscard]] Callback<T> for_caller(Callback<T>&& done) const {
+    return is_inner ? std::move(done) : host->for_program(std::move(done));
+  }
+
   /// `begin` is called with the node and a callback, on the loop; `done` runs there too, once.
   /// After stop() there is no loop left and `done` runs inside this call.
   template <class T, class Begin>
@@ -80,7 +98,7 @@ struct Store::Impl final : Driver {
   template <class T, class Begin>
   void async(Committed if_dropped, Callback<T> done, Begin&& begin) const {
     if (!done) done = [](Result<T>) {};
-    submit<T>(if_dropped, std::move(done), std::forward<Begin>(begin), host.get());
+    submit<T>(if_dropped, for_caller(std::move(done)), std::forward<Begin>(begin), host.get());
   }
 
   [[nodiscard]] std::optional<Error> refuse_waiting() const {
@@ -115,6 +133,7 @@ struct Store::Impl final : Driver {
   std::shared_ptr<Host> host;
   const std::shared_ptr<StopTasks> stop_tasks;
   const Caller who{};
+  const bool is_inner = false;  // Its callbacks stay on the loop; see Driver::inner().
 };
 
 /// For the doors that serve on a store's loop, and for tests that give it a disk of theirs.

@@ -38,6 +38,10 @@ class Limiter final : public RequestObserver {
     return users_.accounts.limits() || addresses_.accounts.limits();
   }
   [[nodiscard]] Verdict before(const Arrival& request) override;
+  /// The program has neither a user nor an address, so it has no limit.
+  [[nodiscard]] bool must_see_reads(Caller::Kind caller) const override {
+    return caller != Caller::Kind::kProgram;
+  }
   [[nodiscard]] std::array<const Scope*, 4> scopes() const {
     return {&users_, &addresses_, &anonymous_, &failed_logins_};
   }

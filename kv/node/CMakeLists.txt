@@ -105,6 +105,9 @@ cairn_library(kv_node
   surveys.cc
   tick_schedule.cc
   ticker.cc
+  direct_reads.cc
+  read_publisher.cc
+  ../replica/read_permit.cc
   timings.cc
   transactions.cc
   turn.cc

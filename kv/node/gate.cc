@@ -106,6 +106,13 @@ RequestObserver::Verdict Gate::announce(const Intent& what, const Caller& who) {
   return all;
 }
 
+bool Gate::must_see_reads(Caller::Kind caller) const {
+  const auto must_see = [caller](const RequestObserver* one) {
+    return one->must_see_reads(caller);
+  };
+  return rule_ || std::any_of(observers_.begin(), observers_.end(), must_see);
+}
+
 std::optional<Error> Gate::check_forwarded(const Intent& what) {
   if (what.kind == Intent::Kind::kCompareStates) return refuse_changes(life_, membership_);
   if (what.command == nullptr) return std::nullopt;

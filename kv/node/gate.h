@@ -49,6 +49,8 @@ class Gate {
   [[nodiscard]] bool is_observed(const Caller& who) {
     return !observers_.empty() || (doorkeeper_ != nullptr && rights_.shows_wrong_credentials(who));
   }
+  /// Says whether the reads of such a caller must pass here even if they succeed.
+  [[nodiscard]] bool must_see_reads(Caller::Kind caller) const;
   [[nodiscard]] const RequestObservers& observers() const { return observers_; }
   void set_rule(GateRule rule) { rule_ = std::move(rule); }
 

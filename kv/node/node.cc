@@ -99,7 +99,9 @@ Result<std::shared_ptr<Node>> Node::open(const NodeSeams& seams, Options options
 
 Result<void> Node::start() {
   started_at_ = parts_->runtime.now();
-  return start_parts(*parts_, *dispatch_);
+  Result<void> started = start_parts(*parts_, *dispatch_);
+  if (started) parts_->direct_reads.start();
+  return started;
 }
 
 void Node::stop(std::function<void()> done) {
@@ -343,10 +345,12 @@ std::uint64_t Node::id() const {
 
 void Node::set_gate_rule(GateRule rule) {
   parts_->gate.set_rule(std::move(rule));
+  parts_->direct_reads.refresh();
 }
 
 void Node::observe(RequestObserver& observer) {
   parts_->gate.observe(observer);
+  parts_->direct_reads.refresh();
 }
 
 Engine* Node::engine() {

@@ -73,6 +73,7 @@ Result<void> NodeStorage::open_engine(std::uint64_t cluster_id, FeatureLevel off
   engine_options.block_cache_bytes = std::min(options.memory_bytes / 4, kBlockCacheMax);
   engine_options.metadata_table_bytes = options.memory_bytes / 8;
   engine_options.feature_level = offered;
+  if (may_compress()) engine_options.compression = TableCompression::kOnceAllowed;
   open_event_log(cluster_id);
   const HashKey secret{runtime_.random(), runtime_.random()};
   auto engine =
@@ -106,6 +107,8 @@ void NodeStorage::open_event_log(std::uint64_t cluster_id) {
 
 void NodeStorage::tend_events() {
   if (event_log_ == nullptr) return;
+  if (may_compress() && has_engine() && engine_->highest_level() >= kCompressionLevel)
+    event_log_->start_compressing();
   const EventLog::Metrics metrics = event_log_->metrics();
   if (std::exchange(event_failures_, metrics.failures) != metrics.failures)
     runtime_.log(LogLine::Level::kWarning,

@@ -104,6 +104,9 @@ class NodeStorage final : public LocalData {
   bool has_room(raft::GroupId group, std::uint64_t bytes) override;
 
  private:
+  [[nodiscard]] bool may_compress() const {
+    return runtime_.seams().may_compress && runtime_.options().compress;
+  }
   void open_event_log(std::uint64_t cluster_id);
   [[nodiscard]] EventLog::Time event_time() const { return {runtime_.now(), runtime_.wall_ms()}; }
   void trim_events();

@@ -191,11 +191,15 @@ void ReplicaKeeper::adopt_replica(raft::GroupId group, raft::Restored restored,
   replicas_.add(
       std::make_unique<Replica>(turn_, group, core_options(group), std::move(restored), state));
   storage_.set_flushed(group, state.applied);
+  if (const NodeSeams& seams = runtime_.seams(); seams.direct_reads != nullptr)
+    replicas_.find(group)->read_permit()->enable(*seams.clock, runtime_.options().lease_drift_ppm,
+                                                 seams.transport == nullptr);
 }
 
 void ReplicaKeeper::retire(raft::GroupId group) {
   Replica* const leaving = replicas_.find(group);
   if (leaving == nullptr || life_.withdrawn()) return;
+  leaving->read_permit()->block();
   states_.release(group);  // what it holds back is applied before the group leaves
   leaving->end_all(ReadIndexResult::kNoLeader);
   const raft::Status status = leaving->core().status();

@@ -66,7 +66,7 @@ ServeParts::ServeParts(const NodeSeams& seams, Options options)
       .add<TickPhase::kDeadlines, StopPhase::kReads>(surveys)
       .add<TickPhase::kProposals>(history)
       .add<TickPhase::kProposals, StopPhase::kProposals>(short_writes, quota_keeper)
-      .add(gate, writes, closing, queries, limiter, quota_partitions, quotas)
+      .add(gate, writes, closing, queries, direct_reads, limiter, quota_partitions, quotas)
       .metrics(add_watch_metrics)
       .metrics(add_limit_metrics)
       .complete();

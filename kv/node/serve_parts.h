@@ -11,6 +11,7 @@
 #include "kv/node/gate.h"
 #include "kv/node/history_keeper.h"
 #include "kv/node/queries.h"
+#include "kv/node/read_publisher.h"
 #include "kv/node/replication_parts.h"
 #include "kv/node/surveys.h"
 #include "kv/node/writes.h"
@@ -30,6 +31,8 @@ struct ServeParts : ReplicationParts {
   Closing closing{storage, history, surveys};
   Queries queries{runtime, ticker, routes, storage, replicas, levels, reads, closing};
   Watches watches{watches_needs()};
+  ReadPublisher direct_reads{{life, runtime, routes, disk, storage, replicas, levels, gate,
+                              access.copy, reads.pins(), timings}};
 
   Limiter limiter{runtime.options().limits, *runtime.seams().clock};
   QuotaPartitions quota_partitions{quota_needs()};

@@ -32,6 +32,7 @@ void Shutdown::stop(std::function<void()> done) {
   }
   const bool founded = parts_.life.running();
   parts_.life.begin_stopping();
+  parts_.direct_reads.refresh();
   parts_.ticker.wake_after(0);
   stopped_ = std::move(done);
   step_ = Step::kDraining;
@@ -98,6 +99,7 @@ void Shutdown::release() {
 }
 
 void Shutdown::on_withdrawn(const Error& error) {
+  parts_.direct_reads.refresh();
   parts_.storage.stop_commits();
   for (const auto& [group, replica] : parts_.replicas) replica->resign();
   parts_.turn.pump();  // sends the hand-over; nothing is written any more
@@ -112,6 +114,7 @@ void Shutdown::on_awaiting_room(const std::string& why) {
 }
 
 void Shutdown::on_failed(const Error& error) {
+  parts_.direct_reads.refresh();
   parts_.storage.stop();
   parts_.duties.end_all(error);
   parts_.links.stop();

@@ -61,6 +61,7 @@ void TickSchedule::tick() {
     duties.tick(TickPhase::kGossip);
   if (comes(kTicksPerGossip)) duties.tick(TickPhase::kFounding);
   if (parts_.life.stopping()) shutdown_.advance();
+  parts_.direct_reads.refresh();
   parts_.links.flush();
   parts_.ticker.wake_after(idle_ticks());
 }

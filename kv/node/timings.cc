@@ -72,13 +72,22 @@ Callback<Answer> Timings::explained(const Timed& what,
 TimingPtr Timings::conclude(const Timed& what, Micros begun, Micros took,
                             std::optional<Errc> failure) {
   const Laps laps = runtime_.trail().since(begun);
-  if (slow_after_.count() > 0 && (what.waits ? working_time(laps) : took) > slow_after_) {
-    ++slow_total_;
-    if (slow_.size() == kSlowKept) slow_.pop_front();
-    slow_.push_back({what, runtime_.wall_ms(), failure, laps, took});
-  }
+  if (slow_after_.count() > 0 && (what.waits ? working_time(laps) : took) > slow_after_)
+    keep({what, runtime_.wall_ms(), failure, laps, took});
   if (!what.explain) return nullptr;
   return std::make_shared<const Timing>(timing_of(laps, took, what.waits));
+}
+
+void Timings::note_slow_read(const Timed& what, ReadPath path, Micros took) {
+  Laps laps;
+  laps.add({.kind = Lap::Kind::kRead, .path = path, .took = took});
+  keep({what, runtime_.wall_ms(), std::nullopt, laps, took});
+}
+
+void Timings::keep(const Slow& request) {
+  ++slow_total_;
+  if (slow_.size() == kSlowKept) slow_.pop_front();
+  slow_.push_back(request);
 }
 
 std::vector<SlowRequest> Timings::slow() const {

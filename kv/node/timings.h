@@ -60,6 +60,9 @@ class Timings {
   [[nodiscard]] Callback<Answer> explained(const Timed& what,
                                            std::function<void(Result<Answer>, TimingPtr)> done);
 
+  /// Keeps a slow read that another thread has made just now.
+  void note_slow_read(const Timed& what, ReadPath path, Micros took);
+
   /// Returns the slow requests, oldest first.
   [[nodiscard]] std::vector<SlowRequest> slow() const;
   [[nodiscard]] std::uint64_t slow_total() const { return slow_total_; }
@@ -73,6 +76,7 @@ class Timings {
     Micros took{0};
   };
 
+  void keep(const Slow& request);
   /// Keeps the request if it was slow. Returns null unless it asked for an explanation.
   [[nodiscard]] TimingPtr conclude(const Timed& what, Micros begun, Micros took,
                                    std::optional<Errc> failure);

@@ -23,6 +23,9 @@ constexpr unsigned kExtraSpares = 2;
 constexpr std::uint64_t kPinnedLogFactor = 4;
 /// At most so much of the log is applied again after a crash.
 constexpr std::uint64_t kUnflushedBytesMax = 128ull << 20;
+/// A node without a network has no follower to keep a log for. It keeps a short one all the same,
+/// since a damaged database is rebuilt from a log that is whole.
+constexpr std::uint64_t kIdleLogBytesMax = 16ull << 20;
 
 FlushTurns::Amount most_unflushed(const Options& options) {
   return {write_buffer_bytes(options) * 3 / 4, kUnflushedBytesMax, options.unflushed_entries_max};
@@ -68,6 +71,7 @@ void Upkeep::trim_and_flush() {
   const bool has_room = disk_watch_.space() && DiskGuard::ample(*disk_watch_.space());
   const bool busy = !flush_turns_.is_calm(runtime_.now());
   storage_.wal().keep_extra_spares(has_room && busy ? kExtraSpares : 0);
+  if (has_room && !busy && !disk_.low()) storage_.wal().shrink();
   // Deleted keys free their room only in a merge, which LevelDB would put off until the next write.
   if (disk_.low() && disk_.lets_merge())
     storage_.apply().post([engine = storage_.shared_engine()] { engine->reclaim(); });
@@ -122,6 +126,9 @@ void Upkeep::trim(Replica& replica) {
   const std::uint64_t bytes = storage_.wal().live_bytes(replica.group());
   if (bytes > options.log_bytes_kept && entries > 0)
     keep = std::min(keep, options.log_bytes_kept / (bytes / entries + 1));
+  const bool alone = runtime_.seams().transport == nullptr;
+  if (alone && bytes > kIdleLogBytesMax && flush_turns_.is_calm(runtime_.now()))
+    keep = std::min<std::uint64_t>(keep, 1);
   if (applied <= keep) return;
   raft::Index to = applied - keep;
   // The entries that a snapshot receiver or an active follower still needs are kept, or a slow one

@@ -108,12 +108,14 @@ void Replica::resign() {
       members.voters.size() == 1 && members.voters_outgoing.empty() && members.learners.empty();
   last_word_ = last_word_ || (serves() && alone);
   resigned_ = true;
+  update_read_permit();
   awake().resign(true);
   host_.mark_dirty(*this);
 }
 
 void Replica::set_diverged(raft::Index at) {
   if (std::exchange(diverged_at_, at) == at) return;
+  update_read_permit();
   // What it would answer to those who wait comes of a state that is wrong.
   if (at != 0) end_all(ReadIndexResult::kNoLeader);
   awake().stand_aside(at != 0);
@@ -162,6 +164,21 @@ void Replica::await_applied(raft::Index index, Micros deadline, ReadIndexDone do
     reads_waiting_.emplace(index, Round{0, {{deadline, std::move(done)}}, std::nullopt, now, now});
     host_.mark_dirty(*this);  // what it waits for may be gathering
   }
+}
+
+/// Another node may serve a read as soon as it hears that an entry is committed. So a linearizable
+/// read may skip the loop only while nothing that is committed waits to be applied here.
+void Replica::update_read_permit() {
+  if (!read_permit_->enabled()) return;
+  ReadPermit::Facts facts{.readable = may_show() && !frozen_ && !resigned_,
+                          .confirmed_at = confirmed_at_};
+  if (facts.readable && serves() && (read_permit_->alone() || core_.commit() <= applied_)) {
+    const raft::Configuration& members = core_.config();
+    facts.sole_voter = members.voters.size() == 1 && members.voters_outgoing.empty() &&
+                       members.voters.front() == core_.leader() && core_.config_index() <= applied_;
+    if (const auto end = core_.lease_end_us()) facts.lease_end = Micros(*end);
+  }
+  read_permit_->update(facts, [this] { return clock(); });
 }
 
 /// Readiness means that a read index was once reached: one is asked for though no reader waits.
@@ -222,6 +239,7 @@ void Replica::finish_round(const Round& round) {
   reads_ -= round.waiters.size();
   caught_up_ = true;
   confirmed_at_ = std::max(confirmed_at_, round.confirms);
+  update_read_permit();
   Laps laps;
   laps.begun = round.asked;
   laps.group = group_;
@@ -249,10 +267,12 @@ void Replica::pump(std::vector<PersistUnderWay>& persists) {
   ask_read_index();
   while (core_.has_ready()) carry_out(core_.take_ready(), persists);
   finish_reads();
+  update_read_permit();
   if (leads() || !reads_waiting_.empty() || !caught_up_) host_.hurry_apply();
 }
 
 void Replica::carry_out(raft::Ready ready, std::vector<PersistUnderWay>& persists) {
+  update_read_permit();  // before a commit index or a hand-over leaves this node
   for (raft::Message& message : ready.messages) host_.send_raft(group_, std::move(message));
   if (ready.persist) {
     host_.write_log(group_, *ready.persist);

@@ -21,6 +21,7 @@
 #include "kv/engine/engine.h"
 #include "kv/replica/flights.h"
 #include "kv/replica/proposal_batcher.h"
+#include "kv/replica/read_permit.h"
 #include "kv/replica/revision_clock.h"
 #include "kv/replica/trail.h"
 #include "raft/core.h"
@@ -186,6 +187,9 @@ class Replica {
   /// `done` runs when this node has applied up to `index`; at once if it has.
   void await_applied(raft::Index index, Micros deadline, ReadIndexDone done);
 
+  /// Says which reads other threads may answer. Its block() sends all of them back to the loop.
+  [[nodiscard]] const std::shared_ptr<ReadPermit>& read_permit() const { return read_permit_; }
+
   /// One turn: proposes what was gathered, takes the core's Readys, and adds its Persists.
   void pump(std::vector<PersistUnderWay>& persists);
   void persisted(raft::PersistToken token, std::vector<raft::Message> messages_after);
@@ -199,7 +203,10 @@ class Replica {
   [[nodiscard]] bool wants_snapshot(raft::NodeId from, raft::Term term,
                                     const raft::SnapshotMeta& meta);
   /// Between the flip of the engine and the reset of the log nothing else may happen here.
-  void freeze() { frozen_ = true; }
+  void freeze() {
+    frozen_ = true;
+    update_read_permit();
+  }
   void thaw();
   void snapshot_installed(raft::NodeId from, const raft::SnapshotMeta& meta,
                           const EngineGroup& state);
@@ -246,6 +253,7 @@ class Replica {
   void resolve(Pending pending, const ApplyResult& result);
   void resolve_orphans(const ApplyResult& result);
   void seek_readiness();
+  void update_read_permit();
   void tell_clock();
   void ask_read_index();
   void read_state(std::uint64_t request, raft::Index index);
@@ -301,6 +309,7 @@ class Replica {
   std::multimap<raft::Index, Round> reads_waiting_;  // for apply
   std::uint64_t last_request_ = 0;
   std::optional<Micros> confirmed_at_;
+  const std::shared_ptr<ReadPermit> read_permit_ = std::make_shared<ReadPermit>();
 };
 
 using Replicas = std::map<raft::GroupId, std::unique_ptr<Replica>>;

@@ -18,6 +18,8 @@
 
 namespace cairn::kv {
 
+class DirectReads;
+
 struct DiskSpace {
   std::uint64_t free = 0;   // for this process
   std::uint64_t total = 0;  // of the file system
@@ -78,6 +80,10 @@ struct NodeSeams {
   std::function<void(std::chrono::microseconds)> hold_keep_alives;
   /// Keep a spare copy of users, roles and tokens beside the database (kv/node/policy_stand_in.h).
   bool keeps_last_policy = false;
+  /// Where the node offers reads to other threads. It is null in the simulator, which has none.
+  DirectReads* direct_reads = nullptr;
+  /// Options::compress applies. Not in the simulator, whose traces must not depend on Snappy.
+  bool may_compress = false;
 };
 
 }  // namespace cairn::kv

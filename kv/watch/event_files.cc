@@ -7,6 +7,7 @@
 #include <system_error>
 
 #include "kv/command/bytes.h"
+#include "kv/storage/compression.h"
 #include "kv/storage/hash.h"
 
 namespace cairn::kv {
@@ -15,12 +16,15 @@ namespace {
 constexpr std::string_view kEventFilePrefix = "events-";
 constexpr std::size_t kEventFileDigits = 16;
 constexpr std::uint32_t kRunMagic = 0x31564543;  // "CEV1"
+/// Each entry of such a run ends with the size at which its block is stored.
+constexpr std::uint32_t kCompressedRunMagic = 0x32564543;  // "CEV2"
 constexpr std::size_t kRunHeadBytes = 16;
 constexpr std::size_t kRunEntryBytes = 40;
 constexpr std::size_t kRunCheckBytes = 8;
 
-std::uint64_t list_bytes(std::uint64_t blocks) {
-  return kRunHeadBytes + blocks * kRunEntryBytes + kRunCheckBytes;
+std::uint64_t list_bytes(std::uint64_t blocks, bool compressed) {
+  const std::size_t entry_bytes = kRunEntryBytes + (compressed ? sizeof(std::uint32_t) : 0);
+  return kRunHeadBytes + blocks * entry_bytes + kRunCheckBytes;
 }
 
 std::optional<std::uint64_t> event_file_number(std::string_view name) {
@@ -44,10 +48,13 @@ wal::Result<std::string> read_exactly(const wal::File& file, std::uint64_t offse
 
 wal::Result<std::string> read_checked_block(const wal::File& file, const BlockPlace& place,
                                             std::uint32_t size) {
-  auto bytes = read_exactly(file, place.offset, size);
-  if (bytes && hash64(*bytes) != place.hash)
-    return make_error_code(boost::system::errc::bad_message);
-  return bytes;
+  auto bytes = read_exactly(file, place.offset, place.stored_size);
+  if (!bytes) return bytes;
+  if (hash64(*bytes) != place.hash) return make_error_code(boost::system::errc::bad_message);
+  if (place.stored_size == size) return bytes;
+  std::optional<std::string> plain = uncompress_block(*bytes, size);
+  if (!plain || plain->size() != size) return make_error_code(boost::system::errc::bad_message);
+  return std::move(*plain);
 }
 
 }  // namespace
@@ -88,7 +95,8 @@ void EventFiles::load_file(std::uint64_t number, bool is_newest, std::vector<Fou
     if (run.empty()) break;
     found.insert(found.end(), last_run.begin(), last_run.end());
     last_run = std::move(run);
-    last_begin = std::exchange(offset, last_run.back().place.offset + last_run.back().head.size);
+    const BlockPlace& last = last_run.back().place;
+    last_begin = std::exchange(offset, last.offset + last.stored_size);
   }
   if (is_newest) {
     // The last run may be torn, or in the page cache alone. Unless it is whole and durable now, it
@@ -112,8 +120,10 @@ std::vector<EventFiles::Found> EventFiles::read_list(const wal::File& file, std:
   const auto magic = in.le<std::uint32_t>();
   const auto count = in.le<std::uint32_t>();
   const auto written_ms = in.le<std::uint64_t>();
-  if (magic != kRunMagic || list_bytes(count) > file_bytes - offset) return {};
-  const auto list = read_exactly(file, offset, list_bytes(count));
+  const bool compressed = magic == kCompressedRunMagic;
+  if (magic != kRunMagic && !compressed) return {};
+  if (list_bytes(count, compressed) > file_bytes - offset) return {};
+  const auto list = read_exactly(file, offset, list_bytes(count, compressed));
   if (!list) return {};
   in = ByteReader(*list);
   const std::string_view checked = in.take(list->size() - kRunCheckBytes);
@@ -129,8 +139,9 @@ std::vector<EventFiles::Found> EventFiles::read_list(const wal::File& file, std:
     block.head.upto = in.le<std::uint64_t>();
     block.head.floor = in.le<std::uint64_t>();
     block.place = {number, offset, in.le<std::uint64_t>()};
+    block.place.stored_size = compressed ? in.le<std::uint32_t>() : block.head.size;
     block.written_ms = written_ms;
-    offset += block.head.size;
+    offset += block.place.stored_size;
     if (offset > file_bytes || block.head.after > block.head.upto) return {};
   }
   return run;
@@ -150,7 +161,7 @@ wal::Result<void> EventFiles::begin_file() {
 }
 
 wal::Result<std::vector<BlockPlace>> EventFiles::append(std::span<const Outgoing> blocks,
-                                                        std::uint64_t wall_ms) {
+                                                        std::uint64_t wall_ms, bool compress) {
   if (newest_ == nullptr) {
     if (const auto begun = begin_file(); !begun) {
       close_newest();
@@ -158,32 +169,38 @@ wal::Result<std::vector<BlockPlace>> EventFiles::append(std::span<const Outgoing
     }
   }
   std::vector<BlockPlace> places;
-  std::uint64_t offset = list_.back().bytes + list_bytes(blocks.size());
+  std::uint64_t offset = list_.back().bytes + list_bytes(blocks.size(), compress);
   std::string list;
-  append_le(list, kRunMagic);
+  std::deque<std::string> packed;
+  std::vector<std::string_view> pieces(1);  // The list comes first.
+  append_le(list, compress ? kCompressedRunMagic : kRunMagic);
   append_le(list, static_cast<std::uint32_t>(blocks.size()));
   append_le(list, wall_ms);
   for (const auto& [head, bytes] : blocks) {
-    places.push_back({last_number_, offset, hash64(*bytes)});
-    offset += head.size;
+    std::optional<std::string> smaller = compress ? compress_block(*bytes) : std::nullopt;
+    const std::string_view stored = smaller ? packed.emplace_back(std::move(*smaller)) : *bytes;
+    pieces.push_back(stored);
+    places.push_back(
+        {last_number_, offset, hash64(stored), static_cast<std::uint32_t>(stored.size())});
+    offset += stored.size();
     append_le<std::uint32_t>(list, head.group);
     append_le(list, head.size);
     append_le(list, head.after);
     append_le(list, head.upto);
     append_le(list, head.floor);
     append_le(list, places.back().hash);
+    if (compress) append_le(list, places.back().stored_size);
   }
   append_le(list, hash64(list, cluster_id_));
-  const auto written = write_run(list, blocks);
+  pieces.front() = list;
+  const auto written = write_run(pieces);
   bytes_ += offset - std::exchange(list_.back().bytes, offset);
   if (written) return places;
   close_newest();  // a file is not written again after a failure (hazard W1)
   return written.error();
 }
 
-wal::Result<void> EventFiles::write_run(std::string_view list, std::span<const Outgoing> blocks) {
-  std::vector<std::string_view> pieces{list};
-  for (const Outgoing& block : blocks) pieces.emplace_back(*block.bytes);
+wal::Result<void> EventFiles::write_run(std::span<const std::string_view> pieces) {
   // Few events are ever read from a file, and all of them would push the tables out of the cache.
   if (auto written = newest_->write_uncached(list_.back().bytes, pieces); !written) return written;
   return newest_->sync();

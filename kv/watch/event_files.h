@@ -32,7 +32,8 @@ struct BlockHead {
 struct BlockPlace {
   std::uint64_t file = 0;  // 0: it is in no file
   std::uint64_t offset = 0;
-  std::uint64_t hash = 0;
+  std::uint64_t hash = 0;         // of the bytes as they are stored
+  std::uint32_t stored_size = 0;  // less than the block's size if it is compressed
 };
 
 class EventFiles {
@@ -55,7 +56,8 @@ class EventFiles {
   [[nodiscard]] std::vector<Found> load();
   /// Writes and syncs one run, and returns the places of its blocks.
   [[nodiscard]] wal::Result<std::vector<BlockPlace>> append(std::span<const Outgoing> blocks,
-                                                            std::uint64_t wall_ms);
+                                                            std::uint64_t wall_ms,
+                                                            bool compress = false);
   /// The next run begins a new file.
   void close_newest() { newest_.reset(); }
   void remove_oldest();
@@ -80,8 +82,7 @@ class EventFiles {
   [[nodiscard]] std::vector<Found> read_list(const wal::File& file, std::uint64_t number,
                                              std::uint64_t offset, std::uint64_t file_bytes) const;
   [[nodiscard]] wal::Result<void> begin_file();
-  [[nodiscard]] wal::Result<void> write_run(std::string_view list,
-                                            std::span<const Outgoing> blocks);
+  [[nodiscard]] wal::Result<void> write_run(std::span<const std::string_view> pieces);
 
   wal::FileSystem& files_;
   const std::string directory_;

@@ -305,7 +305,7 @@ bool EventLog::write_run(std::uint64_t before) {
 
   if (expiring || files_.newest_bytes() >= file_bytes_max) files_.close_newest();
   wal::Result<std::vector<BlockPlace>> places = std::vector<BlockPlace>();
-  if (has_room) places = files_.append(run, wall_ms);
+  if (has_room) places = files_.append(run, wall_ms, compresses_);
 
   lock.lock();
   // A file descriptor may be free a moment later, so the blocks wait while memory allows it.

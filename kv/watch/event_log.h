@@ -75,6 +75,8 @@ class EventLog final : public ChangeSink {
   void note_previous_of(raft::GroupId group, std::vector<KeyRange> ranges);
   /// What the group has told so far may be wrong, and is never used again.
   void distrust(raft::GroupId group);
+  /// Blocks that are written from now on may be compressed.
+  void start_compressing() { compresses_ = true; }
   /// Drops what is too old, and allows the files `room` bytes at most from now on.
   void tend(const Time& now, std::uint64_t room);
   /// Frees memory beyond its limit, and says whether write_files() has work.
@@ -126,6 +128,7 @@ class EventLog final : public ChangeSink {
   std::vector<std::string> unsettled_;  // by group; only the engine's writer uses it
   std::atomic<bool> any_previous_wanted_{false};
   std::atomic<bool> grown_{false};
+  std::atomic<bool> compresses_{false};
 
   std::mutex writing_;  // guards files_, and is taken before mutex_
   EventFiles files_;

@@ -151,6 +151,22 @@ class Backup(unittest.TestCase):
         self.assertEqual(done.returncode, 0, done.stderr)
         return done.stdout, done.stderr.decode()
 
+    def test_Compressed_IsSmallerAndIsVerifiedAndRestored(self):
+        with Cluster(1) as cluster:
+            node = cluster.nodes[0]
+            for i in range(20):
+                node.write(f"key/{i}", b"some text, " * 1000)
+            url, place = self.url(node), os.path.join(cluster.dir, "backup")
+            self.assertEqual(kvctl("backup", "--compress", place, endpoint=url)[0], 0)
+            plain = node.ask("GET", "/v1/backup").body
+            self.assertLess(os.path.getsize(place), len(plain) / 4)
+            self.assertLess(len(node.ask("GET", "/v1/backup?compress").body), len(plain) / 4)
+            self.assertEqual(node.ask("GET", "/v1/backup?compress=zip").status, 400)
+            out, _ = self.shell('kvctl --endpoints "$1" backup --compress - | kvctl verify -', url)
+            self.assertIn(b" 20 keys", out)
+            self.assertEqual(kvctl("restore", place, "--data-dir", place + ".dir")[0], 0)
+            self.assertEqual(kvctl("verify", place + ".dir")[0], 0)
+
     def test_ThroughPipes(self):
         """What people do with gzip, ssh and fresh disks."""
         with Cluster(1) as cluster:

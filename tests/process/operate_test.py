@@ -100,7 +100,7 @@ class Operate(unittest.TestCase):
         with Cluster() as cluster:
             one = cluster.nodes[0]
             for i in range(20):
-                one.write(f"gone/{i}", b"v" * 100_000)
+                one.write(f"gone/{i}", os.urandom(100_000))
             for node in cluster.nodes:  # A read waits until the node has applied everything.
                 self.assertEqual(node.get("gone/19").status, 200)
             status, said = manual.run(cluster, manual.commands("operating.md", "Compaction")[0])

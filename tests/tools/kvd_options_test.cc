@@ -35,6 +35,7 @@ TEST_F(KvdOptionsTest, Nothing_OneNodeWithTheContractsDefaults) {
   EXPECT_EQ(store.heartbeat, defaults.heartbeat);
   EXPECT_EQ(store.election_timeout, defaults.election_timeout);
   EXPECT_EQ(store.lease_drift_ppm, defaults.lease_drift_ppm);
+  EXPECT_EQ(store.compress, defaults.compress);
   EXPECT_EQ(store.scrub_bytes_per_second, defaults.scrub_bytes_per_second);
   EXPECT_EQ(store.snapshot_bytes_per_second, defaults.snapshot_bytes_per_second);
   EXPECT_EQ(store.log_entries_kept, defaults.log_entries_kept);

@@ -1,6 +1,8 @@
 cairn_test(kv_store_test LIBS cairn::kv
   SOURCES async_test.cc batch_test.cc open_test.cc operate_test.cc scan_test.cc
     store_test.cc)
+cairn_test(kv_store_threads_test LIBS cairn::kv cairn::kv_backup cairn::wal
+  SOURCES callbacks_test.cc compression_test.cc direct_reads_test.cc)
 cairn_test(kv_store_stop_test LIBS cairn::kv SOURCES stop_test.cc)
 cairn_test(kv_held_calls_test LIBS cairn::kv cairn::net SOURCES held_calls_test.cc)
 cairn_test(kv_test_cluster_test LIBS cairn::kv SOURCES test_cluster_test.cc)

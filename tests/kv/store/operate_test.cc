@@ -70,7 +70,9 @@ TEST_F(StoreOperate, Status_OfAStoreAlone) {
 }
 
 TEST_F(StoreOperate, Compact_GivesTheSpaceOfDeletedValuesBack) {
-  open();
+  Options uncompressed = options();
+  uncompressed.compress = false;
+  open(uncompressed);
   put("kept", "v");
   for (int i = 0; i < 20; ++i) put("gone/" + std::to_string(i), std::string(100'000, 'v'));
   ASSERT_GT(store().compact().value().bytes_after, 2'000'000u);

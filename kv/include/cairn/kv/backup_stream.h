@@ -1,6 +1,7 @@
 // A backup that is read piece by piece.
 #pragma once
 
+#include <memory>
 #include <optional>
 #include <string>
 
@@ -17,5 +18,13 @@ class BackupStream {
   /// whole.
   virtual void async_next(Callback<std::optional<std::string>> done) = 0;
 };
+
+struct BackupOptions {
+  /// Compress it with Snappy. Restoring and verifying take both kinds, in this and later versions.
+  bool compress = false;
+};
+
+/// Returns the compressed form of a backup of which no piece has been read yet.
+[[nodiscard]] std::shared_ptr<BackupStream> compressed(std::shared_ptr<BackupStream> backup);
 
 }  // namespace cairn::kv

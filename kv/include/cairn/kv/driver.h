@@ -7,7 +7,9 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
+#include <string_view>
 
 #include "cairn/kv/item.h"
 #include "cairn/kv/request.h"
@@ -54,6 +56,29 @@ class Driver {
   [[nodiscard]] virtual std::shared_ptr<void> before_stop(const std::function<void()>& /*task*/) {
     return nullptr;
   }
+
+  /// A plain read asks these first. They answer on the caller's thread, or return nothing to have
+  /// get() or scan() called.
+  [[nodiscard]] virtual std::optional<ReadResult> try_get(std::string_view /*key*/,
+                                                          const ReadOptions& /*options*/) {
+    return std::nullopt;
+  }
+  [[nodiscard]] virtual std::optional<ScanResult> try_scan(const ScanOptions& /*options*/) {
+    return std::nullopt;
+  }
+  /// Visits items on the caller's thread and counts them. Returns false if scan() has to go on from
+  /// `options.cursor`, which it has moved past the visited ones.
+  [[nodiscard]] virtual bool try_for_each(ScanOptions& /*options*/,
+                                          const std::function<bool(const Item&)>& /*visit*/,
+                                          std::uint64_t& /*visited*/) {
+    return false;
+  }
+
+  /// These two are for a driver that gives callbacks to an executor of the program. inner() is the
+  /// same driver without that, on which locks, watches and plain calls take their steps so that
+  /// they never wait for the program. Null means this one. hand_over() runs a task on the executor.
+  [[nodiscard]] virtual std::shared_ptr<Driver> inner() { return nullptr; }
+  virtual void hand_over(std::function<void()>&& task) { task(); }
 };
 
 }  // namespace cairn::kv

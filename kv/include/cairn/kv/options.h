@@ -13,6 +13,7 @@
 #include "cairn/kv/audit.h"
 #include "cairn/kv/error.h"
 #include "cairn/kv/limits.h"
+#include "cairn/kv/node_change.h"
 #include "cairn/kv/tls.h"
 
 namespace cairn::kv {
@@ -181,6 +182,19 @@ struct Options {
   /// The program is going to turn access control on. Until the cluster has its first user, this
   /// node refuses all clients instead of letting them do everything.
   bool awaits_access_control = false;
+
+  /// Compress the database's tables and the event log with Snappy, from feature level 5 on. It may
+  /// differ between nodes and between starts: what was written either way is always read.
+  bool compress = true;
+  /// Runs the callbacks of async_ calls, of watches and `on_change`. It is called on any thread,
+  /// must only queue the task and run it once later, and must live until Store::stop() returns.
+  /// Callbacks may then block and make plain calls. If it is empty they run on the store's loop.
+  /// `log`, `on_failure` and a lock's `on_lost` never wait in its queue, and must not block.
+  std::function<void(std::function<void()>)> callback_executor{};
+  /// Is told the node's readiness, leaders and members: first while or soon after the store opens,
+  /// and then within some 50 ms of each change. It runs like a callback, one call at a time. A
+  /// state that lasts only briefly may be skipped.
+  std::function<void(const NodeChange&)> on_change{};
 };
 
 /// Checks ranges and consistency; the error's detail names the field.

@@ -11,7 +11,9 @@
 // destruction, which need the object to oneself. Plain calls wait for their answer; the async_
 // forms return at once and run their callback on the store's loop thread (inside the call only if
 // that is made there, or after stop()): it must not block, and a plain call made there fails with
-// kBadRequest. <cairn/kv/async.h> has them with Asio completion tokens.
+// kBadRequest. With Options::callback_executor they run there instead, and may do both.
+// <cairn/kv/async.h> has them with Asio completion tokens. A plain read that needs no peer runs on
+// the caller's thread.
 //
 // Signals: the store's threads block them, so they reach the program's own threads, by handler,
 // sigwait() or signalfd().
@@ -92,6 +94,9 @@ class Store : public KeyValue {
   /// `kvctl restore` makes a cluster of it. `take` answers false to end it (kBadRequest).
   /// Otherwise the errors of reads.
   [[nodiscard]] Result<void> backup(const std::function<bool(std::string_view)>& take);
+  [[nodiscard]] Result<void> backup(const std::function<bool(std::string_view)>& take,
+                                    const BackupOptions& options);
+  /// compressed() of <cairn/kv/backup_stream.h> compresses its stream.
   void async_backup(Callback<std::shared_ptr<BackupStream>> done);
 
   // Membership. Any node may be asked; the metadata group's leader decides (the partition's leader

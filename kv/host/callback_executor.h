@@ -1,0 +1,61 @@
+// Hands the embedding program's callbacks to Options::callback_executor.
+//
+// A callback is handed over if the program asked for it from one of its own threads. What a plain
+// call waits for is not, because the executor may be that very caller. Nor are the callbacks of
+// calls that are made on the loop, such as the HTTP server's and the renewals of a lock.
+#pragma once
+
+#include <atomic>
+#include <functional>
+#include <memory>
+#include <utility>
+
+#include "cairn/kv/item.h"
+#include "cairn/kv/options.h"
+
+namespace cairn::kv {
+
+/// While one lives, the calls that this thread begins keep their callbacks on the loop.
+class PlainCallScope {
+ public:
+  explicit PlainCallScope(bool active = true) noexcept : before_(std::exchange(active_, active)) {}
+  ~PlainCallScope() { active_ = before_; }
+  PlainCallScope(const PlainCallScope&) = delete;
+  PlainCallScope& operator=(const PlainCallScope&) = delete;
+
+  [[nodiscard]] static bool active() noexcept { return active_; }
+
+ private:
+  static inline thread_local bool active_ = false;
+  const bool before_;
+};
+
+/// Any thread may use it. Its tasks own it, since they may outlive the store.
+class CallbackExecutor : public std::enable_shared_from_this<CallbackExecutor> {
+ public:
+  explicit CallbackExecutor(const Options& options)
+      : post_(options.callback_executor), log_(options.log) {}
+
+  /// Runs the task here if the executor throws, and after close(). What the task throws is logged.
+  void post(std::function<void()> task);
+  /// The store has ended, so the program's executor and log may be gone from now on.
+  void close() { closed_ = true; }
+
+  template <class T>
+  [[nodiscard]] Callback<T> wrap(Callback<T> done) {
+    return [self = shared_from_this(), done = std::move(done)](Result<T> result) mutable {
+      self->post([done = std::move(done), kept = std::make_shared<Result<T>>(std::move(result))] {
+        done(std::move(*kept));
+      });
+    };
+  }
+
+ private:
+  void run(std::function<void()>& task) const noexcept;
+
+  const std::function<void(std::function<void()>)> post_;
+  const std::function<void(const LogLine&)> log_;
+  std::atomic<bool> closed_{false};
+};
+
+}  // namespace cairn::kv

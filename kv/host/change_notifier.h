@@ -1,0 +1,33 @@
+// Tells Options::on_change of changes of readiness, leaders and members. It compares the node's
+// state at short intervals, so it also sees a node that has failed or was opened anew.
+#pragma once
+
+#include <atomic>
+#include <memory>
+#include <optional>
+
+#include "cairn/kv/node_change.h"
+
+namespace cairn::kv {
+
+class Host;
+
+/// Only the loop's thread uses it, or the opening thread before the loop runs.
+class ChangeNotifier {
+ public:
+  explicit ChangeNotifier(Host& host) : host_(host) {}
+
+  void start();
+  /// Makes one call if anything has changed, unless the call before has not returned yet.
+  void look();
+
+ private:
+  void look_regularly();
+  [[nodiscard]] NodeChange present_state() const;
+
+  Host& host_;
+  std::optional<NodeChange> told_;
+  const std::shared_ptr<std::atomic<bool>> calling_ = std::make_shared<std::atomic<bool>>(false);
+};
+
+}  // namespace cairn::kv

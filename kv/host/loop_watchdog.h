@@ -1,0 +1,66 @@
+// Logs and counts a loop that is held, while it is still held.
+//
+// Its thread sleeps until the loop runs a callback of the program. For as long as callbacks keep
+// coming it posts a probe to the loop every 50 ms, and notices a probe that waits. It counts its
+// own turns and not the time, so a process that was paused as a whole raises no alarm.
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <condition_variable>
+#include <cstdint>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <thread>
+#include <vector>
+
+#include "cairn/kv/members.h"
+#include "cairn/kv/options.h"
+#include "net/asio_loop.h"
+
+namespace cairn::kv {
+
+class LoopWatchdog {
+ public:
+  /// Both outlive it, and the loop must have stopped before it is destroyed.
+  LoopWatchdog(net::AsioLoop& loop, const Options& options) : loop_(loop), options_(options) {}
+  ~LoopWatchdog() { stop(); }
+  LoopWatchdog(const LoopWatchdog&) = delete;
+  LoopWatchdog& operator=(const LoopWatchdog&) = delete;
+
+  void start(const std::string& thread_name);
+  void stop();
+
+  /// The loop calls these around its outermost callback of the program.
+  void callback_begins() noexcept {
+    in_callback_.store(true, std::memory_order_relaxed);
+    if (!called_) wake();
+  }
+  void callback_ends() noexcept { in_callback_.store(false, std::memory_order_relaxed); }
+
+  void add_metrics(std::vector<Sample>& out) const;
+
+ private:
+  void wake() noexcept;
+  void run();
+  /// Waits for one probe. Returns false once the watchdog is stopped.
+  [[nodiscard]] bool probe();
+  [[nodiscard]] bool pause();
+  void say(LogLine::Level level, const char* event, const std::string& text) const;
+
+  net::AsioLoop& loop_;
+  const Options& options_;
+  std::atomic<bool> in_callback_{false};
+  std::atomic<bool> called_{false};  // A callback has begun since the last probe was posted.
+  std::atomic<bool> probe_waits_{false};
+  std::atomic<std::uint64_t> holds_{0}, held_ms_{0};
+  std::optional<std::chrono::microseconds> logged_at_;  // its own thread only
+
+  std::mutex mutex_;  // guards the two below
+  std::condition_variable changed_;
+  bool sleeps_ = false, stopping_ = false;
+  std::thread thread_;
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,162 @@
+// Direct reads: those that need no peer run on their caller's thread, without the node's loop.
+//
+// A direct read either succeeds or returns nothing. Whatever is unusual, including every refusal
+// and every error, is left to the loop, so there is one place that decides and reports it. The node
+// publishes an immutable ReadSource, and each group's ReadPermit says what may be read right now.
+//
+// A reader works in a slot of its own, which holds its reference to the source. So readers write to
+// no memory that they share, and drain() can wait for all of them.
+#pragma once
+
+#include <array>
+#include <atomic>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <list>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "cairn/kv/item.h"
+#include "kv/access/caller.h"
+#include "kv/access/principal.h"
+#include "kv/cluster/placement/member.h"
+#include "kv/cluster/placement/partition_map.h"
+#include "kv/command/range.h"
+#include "kv/engine/engine.h"
+#include "kv/replica/read_permit.h"
+#include "net/clock.h"
+#include "wal/process.h"
+
+namespace cairn::kv {
+
+/// Why one group may be read.
+struct GroupGrant {
+  raft::GroupId group = 0;
+  std::shared_ptr<const ReadPermit> permit;
+  ReadPermit::Grant grant;
+};
+
+/// All that a direct read needs of a node.
+struct ReadSource {
+  struct Terms {
+    bool serves_program = false;  // No observer at the gate must see these callers' reads.
+    bool serves_guests = false;
+    bool serves_lists = false;  // Views may be kept between pages.
+    friend bool operator==(const Terms&, const Terms&) = default;
+  };
+  /// The first page of a list, whose view the loop is to keep for the next pages.
+  struct FirstPage {
+    std::uint64_t list = 0;
+    std::shared_ptr<const EngineView> view;
+    std::vector<GroupGrant> grants;
+    std::chrono::microseconds begun{0};
+  };
+
+  Terms terms;
+  std::shared_ptr<const Engine> engine;
+  PartitionMap map;
+  std::vector<std::shared_ptr<const ReadPermit>> permits;  // by group; null without a replica
+  std::shared_ptr<const Policy> policy;
+  const net::Clock* clock = nullptr;
+  NodeNumber self = 0;
+  std::size_t key_bytes_max = 0;
+  std::chrono::microseconds slow_after{0};
+  /// These two post to the loop, unless it is far behind. The first returns false then.
+  std::function<bool(FirstPage)> pin;
+  std::function<void(const char* kind, raft::GroupId, ReadPath, std::chrono::microseconds)> on_slow;
+};
+
+/// It outlives the nodes of its host. Any thread may call any function.
+class DirectReads {
+ public:
+  /// Reads that begin from now on use this source. Null sends them all to the loop.
+  void publish(std::shared_ptr<const ReadSource> source);
+  /// After publish(nullptr): waits for the reads under way, and lets go of the engine.
+  void drain();
+  /// Sends all reads to the loop for good.
+  void disable() noexcept { disabled_ = true; }
+  /// Guests that were judged by older rights go to the loop from now on. Home executor only.
+  void note_auth_revision(std::uint64_t revision);
+
+  [[nodiscard]] std::optional<ReadResult> get(std::string_view key, const ReadOptions& options,
+                                              const Caller& who);
+  /// Reads the first page of a list. `random` is asked for a name if the list needs pins.
+  [[nodiscard]] std::optional<ScanResult> scan(const ScanOptions& options, const Caller& who,
+                                               std::uint64_t (*random)());
+
+  /// Reads a range at one moment. Between two calls it holds nothing that drain() must wait for.
+  class Walk {
+   public:
+    Walk(DirectReads& reads, const ScanOptions& options, const Caller& who);
+    ~Walk();
+    Walk(const Walk&) = delete;
+    Walk& operator=(const Walk&) = delete;
+
+    /// Returns null at the end of the range, and where the loop has to go on. The item is valid
+    /// until the next call.
+    [[nodiscard]] const Item* next();
+    /// Says whether the whole range has been returned.
+    [[nodiscard]] bool ended() const { return begun_ && !broken_off_ && heap_.empty(); }
+    /// Returns the cursor with which the loop goes on.
+    [[nodiscard]] std::string cursor() const;
+
+   private:
+    struct Partition {
+      raft::GroupId group = 0;
+      EngineView::Range rest;
+      EngineView::Page page;
+      std::size_t position = 0;
+      unsigned pages = 0;
+    };
+    [[nodiscard]] bool begin();
+    [[nodiscard]] bool advance(Partition& partition);
+    [[nodiscard]] bool read_page(Partition& partition, const EngineView& view);
+    [[nodiscard]] bool comes_later(const Partition* a, const Partition* b) const;
+
+    DirectReads& reads_;
+    const ScanOptions& options_;
+    const Caller& who_;
+    KeyRange range_;
+    std::vector<GroupGrant> grants_;
+    std::optional<std::list<std::unique_ptr<EngineView>>::iterator> view_;
+    std::vector<Partition> partitions_;
+    std::vector<Partition*> heap_;  // those with items left; the last one has the current item
+    Item item_;
+    bool begun_ = false, broken_off_ = false;
+  };
+
+  /// Counts the gets and pages that were answered.
+  [[nodiscard]] std::uint64_t answered() const;
+
+ private:
+  class Reader;
+  static constexpr std::size_t kSlots = 64;
+  /// Two cache lines, because processors fetch them in pairs.
+  struct alignas(128) Slot {
+    std::mutex mutex;  // guards the fields below
+    std::uint64_t version = 0;
+    std::shared_ptr<const ReadSource> source;
+    std::weak_ptr<const Login> login;  // the last guest, and who that was found to be
+    std::unique_ptr<const Principal> principal;
+    std::atomic<std::uint64_t> answered{0};  // may be read without the mutex
+  };
+
+  const wal::MadeHere made_here_;
+  std::atomic<bool> disabled_{false};
+  std::atomic<std::uint64_t> version_{0};  // of source_
+  std::atomic<std::uint64_t> auth_revision_{0};
+  std::array<Slot, kSlots> slots_;
+
+  std::mutex mutex_;  // guards the two below; it is taken after a slot's
+  std::shared_ptr<const ReadSource> source_;
+  /// Those of the walks. drain() empties each, and its walk removes it.
+  std::list<std::unique_ptr<EngineView>> views_;
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,87 @@
+// Tells other threads which reads of a group they may answer from the engine themselves
+// (kv/node/direct_reads.h). The group's Replica writes it on the home executor, always before a
+// message that depends on the change leaves the node.
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <limits>
+#include <optional>
+
+#include "cairn/kv/item.h"
+#include "kv/replica/freshness.h"
+#include "net/clock.h"
+
+namespace cairn::kv {
+
+class ReadPermit {
+ public:
+  using Micros = std::chrono::microseconds;
+
+  /// The switch that sends the group's reads back to the loop. Blocks are counted, and any thread
+  /// may set one. A read that overlaps block() is discarded and made again on the loop, so it never
+  /// returns anything that was written after block() returned.
+  void block() noexcept { state_.fetch_add(kOneBlock + kOneChange); }
+  void unblock() noexcept { state_.fetch_sub(kOneBlock); }
+
+  // --- the home executor
+
+  /// What the replica knows. Its times are those of Replica::clock().
+  struct Facts {
+    bool readable = false;    // The applied state is sound, and stays in the engine.
+    bool sole_voter = false;  // No other node can commit, or has seen more than is applied here.
+    std::optional<Micros> lease_end{};  // set only while all that is committed is applied
+    std::optional<Micros> confirmed_at{};
+  };
+  /// Until this is called the permit grants nothing. `alone`: the node has no network.
+  void enable(const net::Clock& clock, std::uint32_t drift_ppm, bool alone);
+  [[nodiscard]] bool enabled() const { return clock_ != nullptr; }
+  [[nodiscard]] bool alone() const { return alone_; }
+  void update(const Facts& facts, const std::function<Micros()>& replica_clock);
+
+  // --- any thread, after enable()
+
+  struct Grant {
+    std::uint64_t state = 0;
+    Served served{};
+  };
+  /// Says how a read that begins now is served, or nothing if it needs the loop. The caller checks
+  /// Freshness::min_revision itself, and asks holds() once it has read.
+  [[nodiscard]] std::optional<Grant> grant(const Freshness& fresh) const;
+  /// Says whether the group has not been blocked since the grant.
+  [[nodiscard]] bool unblocked_since(const Grant& grant) const { return state_ == grant.state; }
+  /// Like unblocked_since(), but a read under a lease needs the lease still (hazard Q5).
+  [[nodiscard]] bool holds(const Grant& grant) const {
+    return unblocked_since(grant) && (grant.served.path != ReadPath::kLease || lease_holds());
+  }
+
+ private:
+  /// A time on both clocks, since a paused virtual machine may show the pause on either one.
+  struct Instant {
+    static constexpr std::int64_t kNone = std::numeric_limits<std::int64_t>::min();
+    std::atomic<std::int64_t> monotonic_us{kNone};
+    std::atomic<std::int64_t> wall_ms{kNone};
+  };
+  static constexpr std::uint64_t kOneBlock = 1;
+  static constexpr std::uint64_t kOneChange = std::uint64_t{1} << 24;
+
+  void set(Instant& instant, std::optional<Micros> time,
+           const std::function<Micros()>& replica_clock) const;
+  [[nodiscard]] bool lease_holds() const;
+  [[nodiscard]] std::optional<std::chrono::milliseconds> age() const;
+
+  const net::Clock* clock_ = nullptr;
+  std::uint32_t drift_ppm_ = 0;
+  bool alone_ = false;
+  Facts facts_;  // home executor only
+
+  /// The low bits count the blocks that stand, and the high bits all that were ever set. A replica
+  /// that is not readable holds one block.
+  std::atomic<std::uint64_t> state_{kOneBlock};
+  std::atomic<bool> sole_voter_{false};
+  Instant lease_end_, confirmed_at_;
+};
+
+}  // namespace cairn::kv
