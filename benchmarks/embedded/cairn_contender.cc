@@ -1,0 +1,64 @@
+// One Cairn node with its default options, through the public API.
+#include <cairn/kv/store.h>
+
+#include <stdexcept>
+#include <utility>
+
+#include "benchmarks/embedded/contender.h"
+
+namespace cairn::embedded {
+namespace {
+
+class CairnContender final : public Contender {
+ public:
+  explicit CairnContender(kv::Options options)
+      : store_(kv::Store::open(std::move(options)).value()) {}
+
+  void put(std::string_view key, std::string_view value) override {
+    (void)store_.put(key, value).value();
+  }
+  std::string get(std::string_view key) override {
+    std::optional<kv::Item> item = store_.get(key).value();
+    if (!item) throw std::runtime_error("Cairn has lost a key");
+    return std::move(item->value);
+  }
+  void write_batch(std::span<const Record* const> records) override {
+    kv::WriteBatch batch;
+    for (const Record* record : records) batch.put(record->key, record->value);
+    (void)store_.write(batch).value();
+  }
+  std::uint64_t scan() override {
+    std::uint64_t sum = 0;
+    const auto visit = [&sum](const kv::Item& item) {
+      sum += checksum_of(item.value);
+      return true;
+    };
+    (void)store_.for_each({}, visit).value();
+    return sum;
+  }
+  std::uint64_t scan_in_pages() override {
+    std::uint64_t sum = 0;
+    for (kv::ScanOptions options{.limit = 1000};;) {
+      kv::ScanResult page = store_.scan(options).value();
+      for (const kv::Item& item : page.items) sum += checksum_of(item.value);
+      if (!page.next) return sum;
+      options.cursor = std::move(*page.next);
+    }
+  }
+  void compact() override { (void)store_.compact().value(); }
+
+ private:
+  kv::Store store_;
+};
+
+}  // namespace
+
+ContenderPtr open_cairn(const std::string& directory) {
+  return std::make_unique<CairnContender>(kv::Options{.data_dir = directory});
+}
+
+ContenderPtr open_cairn_uncompressed(const std::string& directory) {
+  return std::make_unique<CairnContender>(kv::Options{.data_dir = directory, .compress = false});
+}
+
+}  // namespace cairn::embedded

@@ -1,0 +1,43 @@
+// A store under measurement. Every write is synced before it returns, a get copies its value out,
+// and a failure throws.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "benchmarks/embedded/dataset.h"
+
+namespace cairn::embedded {
+
+/// Of LevelDB and RocksDB. It is what Cairn takes by default.
+inline constexpr std::size_t kCacheBytes = 64u << 20;
+
+class Contender {
+ public:
+  virtual ~Contender() = default;
+
+  /// Several threads may call these two at once. The key of a get must exist.
+  virtual void put(std::string_view key, std::string_view value) = 0;
+  [[nodiscard]] virtual std::string get(std::string_view key) = 0;
+  virtual void write_batch(std::span<const Record* const> records) = 0;
+  /// Visits all values in key order, and returns the sum of their checksum_of().
+  [[nodiscard]] virtual std::uint64_t scan() = 0;
+  /// The same by pages of 1,000, for a store that has such a call.
+  [[nodiscard]] virtual std::uint64_t scan_in_pages() { return scan(); }
+  /// Returns when all data are compacted.
+  virtual void compact() = 0;
+};
+
+using ContenderPtr = std::unique_ptr<Contender>;
+
+[[nodiscard]] ContenderPtr open_cairn(const std::string& directory);
+[[nodiscard]] ContenderPtr open_cairn_uncompressed(const std::string& directory);
+[[nodiscard]] ContenderPtr open_leveldb(const std::string& directory);
+[[nodiscard]] ContenderPtr open_rocksdb(const std::string& directory);
+[[nodiscard]] ContenderPtr open_lmdb(const std::string& directory);
+
+}  // namespace cairn::embedded

@@ -1,0 +1,49 @@
+#include "benchmarks/embedded/dataset.h"
+
+#include <array>
+#include <random>
+#include <utility>
+
+namespace cairn::embedded {
+namespace {
+
+constexpr std::array kWords{"amber",  "birch",  "copper", "delta",  "ember",  "fjord",
+                            "garnet", "harbor", "indigo", "jasper", "kelp",   "lagoon",
+                            "meadow", "nickel", "onyx",   "pebble", "quartz", "river",
+                            "summit", "tundra", "umber",  "valley", "willow", "zephyr"};
+
+/// A user's record as JSON, which Snappy shrinks to about a half.
+std::string json_value(std::size_t id, std::mt19937_64& random) {
+  const auto word = [&random] { return std::string(kWords[random() % kWords.size()]); };
+  std::string json = R"({"id":)" + std::to_string(id);
+  json += R"(,"name":")" + word();
+  json += " " + word();
+  json += R"(","email":")" + word();
+  json += std::to_string(random() % 10'000) + R"(@example.com","created":)";
+  json += std::to_string(1'700'000'000 + random() % 100'000'000);
+  json += R"(,"balance":)" + std::to_string(random() % 1'000'000);
+  json += R"(,"active":true,"note":")";
+  while (json.size() < kValueBytes - 2) json += word() + " ";
+  json.resize(kValueBytes - 2);
+  return json + R"("})";
+}
+
+}  // namespace
+
+Dataset::Dataset(std::size_t count) {
+  std::mt19937_64 random(count);
+  records.reserve(count);
+  for (std::size_t id = 0; id < count; ++id) {
+    const std::string digits = std::to_string(id);
+    records.push_back(
+        {"user/" + std::string(10 - digits.size(), '0') + digits, json_value(id, random)});
+    in_order.push_back(&records.back());
+    bytes += records.back().key.size() + records.back().value.size();
+    checksum += checksum_of(records.back().value);
+  }
+  shuffled = in_order;
+  for (std::size_t left = count; left > 1; --left)
+    std::swap(shuffled[left - 1], shuffled[random() % left]);
+}
+
+}  // namespace cairn::embedded

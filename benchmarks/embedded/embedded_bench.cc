@@ -1,0 +1,119 @@
+// One embedded Cairn node beside LevelDB, RocksDB and LMDB. benchmarks/README.md describes the
+// rows.
+#include <algorithm>
+#include <charconv>
+#include <fstream>
+#include <iostream>
+#include <sstream>
+#include <stdexcept>
+
+#include "benchmarks/embedded/report.h"
+
+namespace cairn::embedded {
+namespace {
+
+constexpr const char* kUsage = R"(usage: embedded_bench [OPTION VALUE]...
+Measures below TMPDIR, which should be on a real disk, and prints a table. It takes about a minute.
+  --json FILE      also write the results there, with each round and the processor time
+  --stores LIST    of cairn,cairn-uncompressed,rocksdb,lmdb; LevelDB always takes part
+  --sections LIST  of batches,gets,scans,sizes,puts (all)
+  --keys N         how many values of 250 bytes (200000)
+  --rounds N       how often each rate is measured (3)
+  --slice-ms N     how long one store gets or puts in a round (600)
+)";
+
+/// Cairn without compression is last, since it is measured only on request.
+std::vector<Entrant> known_stores() {
+  std::vector<Entrant> all{{"leveldb", open_leveldb}, {"cairn", open_cairn}};
+#ifdef CAIRN_WITH_ROCKSDB
+  all.push_back({"rocksdb", open_rocksdb});
+#endif
+#ifdef CAIRN_WITH_LMDB
+  all.push_back({"lmdb", open_lmdb});
+#endif
+  all.push_back({"cairn-uncompressed", open_cairn_uncompressed});
+  return all;
+}
+
+std::set<std::string> names_in(const std::string& list, const std::set<std::string>& known) {
+  std::set<std::string> names;
+  std::istringstream in(list);
+  for (std::string name; std::getline(in, name, ',');) {
+    if (!known.contains(name))
+      throw std::invalid_argument("'" + name + "' is unknown, or was not found by this build");
+    names.insert(name);
+  }
+  if (names.empty()) throw std::invalid_argument("a list is empty");
+  return names;
+}
+
+std::vector<Entrant> stores_in(const std::string& list) {
+  std::vector<Entrant> stores = known_stores();
+  std::set<std::string> known;
+  for (const Entrant& store : stores) known.insert(store.name);
+  std::set<std::string> wanted = names_in(list, known);
+  wanted.insert(stores.front().name);
+  std::erase_if(stores, [&wanted](const Entrant& store) { return !wanted.contains(store.name); });
+  return stores;
+}
+
+std::uint32_t positive_number(const std::string& text) {
+  std::uint32_t number = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
+  if (error != std::errc() || end != text.data() + text.size() || number == 0)
+    throw std::invalid_argument("'" + text + "' is not a positive number");
+  return number;
+}
+
+void run(const std::vector<std::string>& arguments) {
+  Plan plan{.stores = known_stores()};
+  plan.stores.pop_back();
+  std::ofstream json;
+  for (std::size_t i = 0; i < arguments.size(); i += 2) {
+    const std::string& option = arguments[i];
+    if (i + 1 == arguments.size()) throw std::invalid_argument(option + " needs a value");
+    const std::string& value = arguments[i + 1];
+    if (option == "--json") {
+      json.open(value);
+      if (!json) throw std::runtime_error("cannot create " + value);
+    } else if (option == "--stores") {
+      plan.stores = stores_in(value);
+    } else if (option == "--sections") {
+      plan.sections = names_in(value, Plan().sections);
+    } else if (option == "--keys") {
+      plan.keys = positive_number(value);
+    } else if (option == "--rounds") {
+      plan.rounds = positive_number(value);
+    } else if (option == "--slice-ms") {
+      plan.slice = std::chrono::milliseconds(positive_number(value));
+    } else {
+      throw std::invalid_argument("there is no option " + option);
+    }
+  }
+  const Dataset data(plan.keys);
+  const std::vector<Row> rows = measure(plan, data);
+  write_table(std::cout, plan, rows);
+  if (!json.is_open()) return;
+  write_json(json, plan, data, rows);
+  if (!json.flush()) throw std::runtime_error("the JSON could not be written");
+}
+
+}  // namespace
+}  // namespace cairn::embedded
+
+int main(int argc, char** argv) {
+  try {
+    const std::vector<std::string> arguments(argv + 1, argv + argc);
+    if (std::ranges::count(arguments, "--help") != 0)
+      std::cout << cairn::embedded::kUsage;
+    else
+      cairn::embedded::run(arguments);
+    return 0;
+  } catch (const std::invalid_argument& wrong) {
+    std::cerr << "error: " << wrong.what() << '\n' << cairn::embedded::kUsage;
+    return 2;
+  } catch (const std::exception& failure) {
+    std::cerr << "error: " << failure.what() << '\n';
+    return 1;
+  }
+}

@@ -1,0 +1,116 @@
+// LevelDB and RocksDB, whose calls have the same form: Snappy, 64 MiB of cache, else the defaults.
+#include <leveldb/cache.h>
+#include <leveldb/db.h>
+#include <leveldb/write_batch.h>
+#ifdef CAIRN_WITH_ROCKSDB
+#include <rocksdb/cache.h>
+#include <rocksdb/db.h>
+#include <rocksdb/table.h>
+#endif
+
+#include <stdexcept>
+#include <type_traits>
+
+#include "benchmarks/embedded/contender.h"
+
+namespace cairn::embedded {
+namespace {
+
+template <class Status>
+void require_ok(const Status& status) {
+  if (!status.ok()) throw std::runtime_error(status.ToString());
+}
+
+template <class Db, class WriteOptions, class ReadOptions, class WriteBatch>
+class LevelContender : public Contender {
+ public:
+  void put(std::string_view key, std::string_view value) override {
+    require_ok(db_->Put(synced(), {key.data(), key.size()}, {value.data(), value.size()}));
+  }
+  std::string get(std::string_view key) override {
+    std::string value;
+    require_ok(db_->Get(reading_, {key.data(), key.size()}, &value));
+    return value;
+  }
+  void write_batch(std::span<const Record* const> records) override {
+    WriteBatch batch;
+    for (const Record* record : records) batch.Put(record->key, record->value);
+    require_ok(db_->Write(synced(), &batch));
+  }
+  std::uint64_t scan() override {
+    std::uint64_t sum = 0;
+    using Iterator = std::remove_pointer_t<decltype(db_->NewIterator(reading_))>;
+    const std::unique_ptr<Iterator> at(db_->NewIterator(reading_));
+    for (at->SeekToFirst(); at->Valid(); at->Next()) {
+      const auto value = at->value();
+      sum += checksum_of({value.data(), value.size()});
+    }
+    require_ok(at->status());
+    return sum;
+  }
+
+ protected:
+  std::shared_ptr<void> cache_;  // It must outlive the database.
+  std::unique_ptr<Db> db_;
+
+ private:
+  static WriteOptions synced() {
+    WriteOptions options;
+    options.sync = true;
+    return options;
+  }
+
+  const ReadOptions reading_{};
+};
+
+class LevelDbContender final : public LevelContender<leveldb::DB, leveldb::WriteOptions,
+                                                     leveldb::ReadOptions, leveldb::WriteBatch> {
+ public:
+  explicit LevelDbContender(const std::string& directory) {
+    const std::shared_ptr<leveldb::Cache> cache(leveldb::NewLRUCache(kCacheBytes));
+    cache_ = cache;
+    leveldb::Options options;
+    options.create_if_missing = true;
+    options.compression = leveldb::kSnappyCompression;
+    options.block_cache = cache.get();
+    leveldb::DB* db = nullptr;
+    require_ok(leveldb::DB::Open(options, directory, &db));
+    db_.reset(db);
+  }
+  void compact() override { db_->CompactRange(nullptr, nullptr); }
+};
+
+#ifdef CAIRN_WITH_ROCKSDB
+class RocksDbContender final : public LevelContender<rocksdb::DB, rocksdb::WriteOptions,
+                                                     rocksdb::ReadOptions, rocksdb::WriteBatch> {
+ public:
+  explicit RocksDbContender(const std::string& directory) {
+    rocksdb::BlockBasedTableOptions table;
+    table.block_cache = rocksdb::NewLRUCache(kCacheBytes);
+    rocksdb::Options options;
+    options.create_if_missing = true;
+    options.compression = rocksdb::kSnappyCompression;
+    options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
+    rocksdb::DB* db = nullptr;
+    require_ok(rocksdb::DB::Open(options, directory, &db));
+    db_.reset(db);
+  }
+  void compact() override {
+    require_ok(db_->CompactRange(rocksdb::CompactRangeOptions(), nullptr, nullptr));
+  }
+};
+#endif
+
+}  // namespace
+
+ContenderPtr open_leveldb(const std::string& directory) {
+  return std::make_unique<LevelDbContender>(directory);
+}
+
+#ifdef CAIRN_WITH_ROCKSDB
+ContenderPtr open_rocksdb(const std::string& directory) {
+  return std::make_unique<RocksDbContender>(directory);
+}
+#endif
+
+}  // namespace cairn::embedded

@@ -1,0 +1,191 @@
+#include "benchmarks/embedded/measure.h"
+
+#include <ctime>
+#include <filesystem>
+#include <functional>
+#include <future>
+#include <iostream>
+#include <random>
+#include <stdexcept>
+#include <thread>
+
+#include "benchmarks/scratch.h"
+
+namespace cairn::embedded {
+namespace {
+
+using Clock = std::chrono::steady_clock;
+constexpr std::size_t kBatchItems = 1000;
+
+/// `work` returns how many items it has handled.
+Measurement timed(const std::function<std::size_t()>& work) {
+  const std::clock_t cpu = std::clock();
+  const Clock::time_point begun = Clock::now();
+  const auto items = static_cast<double>(work());
+  const std::chrono::duration<double> took = Clock::now() - begun;
+  const double cpu_seconds = static_cast<double>(std::clock() - cpu) / CLOCKS_PER_SEC;
+  return {items / took.count(), cpu_seconds * 1e6 / items};
+}
+
+/// Each thread repeats `step` until the time is over, and looks at the clock after so many steps.
+Measurement in_threads(unsigned threads, std::chrono::milliseconds time, unsigned steps_per_look,
+                       const std::function<void(std::mt19937_64&)>& step) {
+  static std::uint64_t seeds = 0;
+  return timed([&] {
+    const Clock::time_point end = Clock::now() + time;
+    std::vector<std::future<std::size_t>> workers;
+    workers.reserve(threads);
+    for (unsigned thread = 0; thread < threads; ++thread) {
+      workers.push_back(std::async(std::launch::async, [&, seed = ++seeds] {
+        std::mt19937_64 random(seed);
+        std::size_t steps = 0;
+        do {
+          for (unsigned i = 0; i < steps_per_look; ++i, ++steps) step(random);
+        } while (Clock::now() < end);
+        return steps;
+      }));
+    }
+    std::size_t all = 0;
+    for (auto& worker : workers) all += worker.get();
+    return all;
+  });
+}
+
+std::size_t load(Contender& store, std::span<const Record* const> records) {
+  for (std::size_t at = 0; at < records.size(); at += kBatchItems)
+    store.write_batch(records.subspan(at, std::min(kBatchItems, records.size() - at)));
+  return records.size();
+}
+
+double bytes_in(const std::string& directory, bool tables_only) {
+  std::uintmax_t bytes = 0;
+  for (const auto& file : std::filesystem::recursive_directory_iterator(directory)) {
+    const std::string name = file.path().filename();
+    const bool is_table = name.ends_with(".ldb") || name.ends_with(".sst") || name == "data.mdb";
+    if (file.is_regular_file() && (is_table || !tables_only)) bytes += file.file_size();
+  }
+  return static_cast<double>(bytes);
+}
+
+class Run {
+ public:
+  Run(const Plan& plan, const Dataset& data) : plan_(plan), data_(data) {}
+
+  std::vector<Row> all() {
+    if (plan_.sections.contains("batches")) {
+      batches("batches_in_order", "batches of 1,000, keys in order", data_.in_order);
+      batches("batches_shuffled", "batches of 1,000, keys shuffled", data_.shuffled);
+      if (plan_.sections.size() == 1) return std::move(rows_);
+    }
+    fill_and_compact();
+    const Clock::time_point written = Clock::now();
+    if (plan_.sections.contains("gets")) gets();
+    if (plan_.sections.contains("scans")) {
+      scans("scan", "scan of all keys", &Contender::scan);
+      scans("scan_pages", "scan of all keys, in pages of 1,000", &Contender::scan_in_pages);
+    }
+    if (plan_.sections.contains("sizes")) {
+      std::this_thread::sleep_until(written + plan_.idle);
+      size("table_bytes", "bytes of tables", true);
+      size("directory_bytes", "the whole directory, once idle", false);
+    }
+    if (plan_.sections.contains("puts")) {
+      puts("put_1", "durable put, 1 thread", 1);
+      puts("put_8", "durable put, 8 threads", 8);
+    }
+    return std::move(rows_);
+  }
+
+ private:
+  /// Another store goes first in each round.
+  void add(Row row, const std::function<Measurement(std::size_t store)>& once) {
+    std::cerr << row.title << " ...\n";
+    const std::size_t count = plan_.stores.size();
+    row.stores.resize(count);
+    for (std::size_t round = 0; round < (row.is_size ? 1 : plan_.rounds); ++round)
+      for (std::size_t turn = 0; turn < count; ++turn)
+        row.stores[(round + turn) % count].push_back(once((round + turn) % count));
+    rows_.push_back(std::move(row));
+  }
+
+  /// Each store is closed after its turn, so that its background work does not slow the next.
+  void batches(const char* id, const char* title, const std::vector<const Record*>& records) {
+    add({id, title}, [&](std::size_t store) {
+      const Scratch directory;
+      const ContenderPtr empty = plan_.stores[store].open(directory / "store");
+      return timed([&] { return load(*empty, records); });
+    });
+  }
+
+  void fill_and_compact() {
+    std::cerr << "loading ...\n";
+    for (const Entrant& entrant : plan_.stores) {
+      stores_.push_back(entrant.open(scratch_ / entrant.name));
+      load(*stores_.back(), data_.in_order);
+      stores_.back()->compact();
+    }
+  }
+
+  /// A first pass checks every value, and warms the caches.
+  void gets() {
+    for (const ContenderPtr& store : stores_)
+      for (const Record* record : data_.shuffled)
+        if (store->get(record->key) != record->value) throw std::runtime_error("a wrong value");
+    for (const unsigned threads : {1U, 2U}) {
+      const std::string count = std::to_string(threads);
+      add({"get_" + count, "get, " + count + (threads == 1 ? " thread" : " threads")},
+          [&](std::size_t store) {
+            return in_threads(threads, plan_.slice, 64, [&](std::mt19937_64& random) {
+              if (stores_[store]->get(any_record(random).key).size() != kValueBytes)
+                throw std::runtime_error("a wrong value");
+            });
+          });
+    }
+  }
+
+  void scans(const char* id, const char* title, std::uint64_t (Contender::*scan)()) {
+    constexpr std::size_t kPasses = 3;
+    for (const ContenderPtr& store : stores_) (void)std::invoke(scan, *store);
+    add({id, title}, [&](std::size_t store) {
+      return timed([&] {
+        for (std::size_t pass = 0; pass < kPasses; ++pass)
+          if (std::invoke(scan, *stores_[store]) != data_.checksum)
+            throw std::runtime_error("a scan has found other values");
+        return kPasses * data_.records.size();
+      });
+    });
+  }
+
+  void size(const char* id, const char* title, bool tables_only) {
+    add({id, title, true}, [&](std::size_t store) {
+      return Measurement{bytes_in(scratch_ / plan_.stores[store].name, tables_only)};
+    });
+  }
+
+  void puts(const char* id, const char* title, unsigned threads) {
+    add({id, title}, [&](std::size_t store) {
+      return in_threads(threads, plan_.slice, 1, [&](std::mt19937_64& random) {
+        const Record& target = any_record(random);
+        stores_[store]->put(target.key, any_record(random).value);
+      });
+    });
+  }
+
+  const Record& any_record(std::mt19937_64& random) const {
+    return data_.records[random() % data_.records.size()];
+  }
+
+  const Plan& plan_;
+  const Dataset& data_;
+  const Scratch scratch_;
+  std::vector<ContenderPtr> stores_;
+  std::vector<Row> rows_;
+};
+
+}  // namespace
+
+std::vector<Row> measure(const Plan& plan, const Dataset& data) {
+  return Run(plan, data).all();
+}
+
+}  // namespace cairn::embedded

@@ -1,0 +1,42 @@
+// The measurements. The stores take turns within each round, so a ratio compares neighbours in
+// time.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "benchmarks/embedded/contender.h"
+
+namespace cairn::embedded {
+
+struct Entrant {
+  std::string name;
+  ContenderPtr (*open)(const std::string& directory) = nullptr;
+};
+
+struct Plan {
+  std::vector<Entrant> stores;  // The first is LevelDB, which the ratios refer to.
+  std::set<std::string> sections{"batches", "gets", "scans", "sizes", "puts"};
+  std::size_t keys = 200'000;
+  std::size_t rounds = 3;
+  std::chrono::milliseconds slice{600};  // of one store in one round of gets or puts
+  std::chrono::seconds idle{15};         // without a write, before directories are measured
+};
+
+struct Measurement {
+  double value = 0;   // items a second, or bytes
+  double cpu_us = 0;  // of the whole process, for each item
+};
+
+struct Row {
+  std::string id, title;
+  bool is_size = false;
+  std::vector<std::vector<Measurement>> stores{};  // by store, then by round
+};
+
+[[nodiscard]] std::vector<Row> measure(const Plan& plan, const Dataset& data);
+
+}  // namespace cairn::embedded

@@ -1,0 +1,82 @@
+#include "benchmarks/embedded/report.h"
+
+#include <algorithm>
+#include <iomanip>
+#include <sstream>
+#include <string>
+#include <utility>
+
+namespace cairn::embedded {
+namespace {
+
+double median(std::vector<double> values) {
+  std::sort(values.begin(), values.end());
+  return (values[(values.size() - 1) / 2] + values[values.size() / 2]) / 2;
+}
+
+struct Summary {
+  double value = 0, cpu_us = 0, ratio = 0;
+};
+
+Summary summary_of(const Row& row, std::size_t store) {
+  std::vector<double> values, cpu_us, ratios;
+  for (std::size_t round = 0; round < row.stores[store].size(); ++round) {
+    const Measurement& one = row.stores[store][round];
+    values.push_back(one.value);
+    cpu_us.push_back(one.cpu_us);
+    ratios.push_back(one.value / row.stores.front()[round].value);
+  }
+  return {median(std::move(values)), median(std::move(cpu_us)), median(std::move(ratios))};
+}
+
+std::string cell_of(const Row& row, std::size_t store) {
+  const Summary summary = summary_of(row, store);
+  std::ostringstream cell;
+  cell << std::fixed << std::setprecision(1);
+  if (row.is_size)
+    cell << summary.value / 1e6 << " MB";
+  else
+    cell << summary.value / 1e3 << " k/s";
+  if (store != 0) cell << " (" << std::setprecision(2) << summary.ratio << ')';
+  return cell.str();
+}
+
+}  // namespace
+
+void write_table(std::ostream& out, const Plan& plan, const std::vector<Row>& rows) {
+  constexpr int kTitleWidth = 35, kCellWidth = 19;
+  const auto line = [&](const std::string& title, const auto& cell) {
+    out << "| " << std::left << std::setw(kTitleWidth) << title << std::right;
+    for (std::size_t store = 0; store < plan.stores.size(); ++store)
+      out << " | " << std::setw(kCellWidth) << cell(store);
+    out << " |\n";
+  };
+  line("(ratio to LevelDB)", [&](std::size_t store) { return plan.stores[store].name; });
+  line("---", [](std::size_t) { return "---:"; });
+  for (const Row& row : rows)
+    line(row.title, [&](std::size_t store) { return cell_of(row, store); });
+}
+
+void write_json(std::ostream& out, const Plan& plan, const Dataset& data,
+                const std::vector<Row>& rows) {
+  out << std::setprecision(10) << R"({"keys":)" << plan.keys << R"(,"data_bytes":)" << data.bytes
+      << R"(,"rows":[)";
+  for (const Row& row : rows) {
+    out << (&row == rows.data() ? "\n" : ",\n") << R"({"id":")" << row.id << R"(","unit":")"
+        << (row.is_size ? "bytes" : "items/s") << R"(","stores":{)";
+    for (std::size_t store = 0; store < plan.stores.size(); ++store) {
+      const Summary summary = summary_of(row, store);
+      out << (store == 0 ? "\n \"" : ",\n \"") << plan.stores[store].name << R"(":{"value":)"
+          << summary.value << R"(,"ratio":)" << summary.ratio;
+      if (!row.is_size) out << R"(,"cpu_us":)" << summary.cpu_us;
+      const char* separator = R"(,"rounds":[)";
+      for (const Measurement& one : row.stores[store])
+        out << std::exchange(separator, ",") << one.value;
+      out << "]}";
+    }
+    out << "}}";
+  }
+  out << "]}\n";
+}
+
+}  // namespace cairn::embedded
