@@ -52,9 +52,16 @@ class ViewedItems final : public TxnSource {
 }  // namespace
 
 Result<TxnResult> read_txn_at(const EngineView& view, raft::GroupId group, const TxnBody& txn) {
+  const auto unread = [](const boost::system::error_code& error) {
+    return Error(Errc::kIo, "the engine could not read: " + error.message());
+  };
+  // A view names revision 0 also if it cannot read its revision. A get fails then, and once one has
+  // succeeded the revision is known.
+  if (view.revision(group) == 0)
+    if (const auto probed = view.get(group, {}); !probed) return unread(probed.error());
   ViewedItems items(view, group);
   const auto plan = plan_txn(txn, view.revision(group), items);
-  if (!plan) return Error(Errc::kIo, "the engine could not read: " + plan.error().message());
+  if (!plan) return unread(plan.error());
   return txn_result_of(plan->answer);
 }
 

@@ -1,6 +1,7 @@
 // What the engine does with transactions and with the requirements of a batch.
 #include <gtest/gtest.h>
 
+#include <cerrno>
 #include <cstdint>
 #include <string>
 #include <utility>
@@ -103,6 +104,25 @@ TEST_F(TxnApply, TooManyBytesReadOrAnswered_AreRefusedWithAndWithoutAnEntry) {
     EXPECT_EQ(describe(txn(asked)), refusal);
     EXPECT_EQ(describe(read_txn_at(*engine_->view(), kGroup, command_of(asked).txn)), refusal);
   }
+}
+
+TEST_F(TxnApply, ReadWhileTheDiskFailsOnce_FailsOrNamesTheRightRevision) {
+  run(put("k", "v"));
+  ASSERT_TRUE(flush());
+  EngineOptions uncached = small_options();
+  uncached.block_cache_bytes = 0;
+  int failed = 0;
+  for (std::uint64_t nth = 1; nth <= 3; ++nth) {
+    close();
+    disk_.clear_faults();
+    open(uncached);
+    disk_.fail(wal::MemoryFileSystem::Call::kRead, nth, EIO);
+    const auto read =
+        read_txn_at(*engine_->view(), kGroup, command_of({.then = {TxnOp::get("k")}}).txn);
+    failed += read ? 0 : 1;
+    EXPECT_TRUE(!read || read->revision == last_revision()) << "read " << nth;
+  }
+  EXPECT_GT(failed, 0);
 }
 
 TEST_F(TxnApply, ConditionsOnRevisionsOfKeysJustWritten_NeedNoBatchOfTheirOwn) {
