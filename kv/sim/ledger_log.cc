@@ -182,7 +182,9 @@ void Ledger::compare_digests() {
       // The engine may be further than the home executor knows: only what stands still counts.
       if (status.applied == 0 || status.applied != status.commit) continue;
       const auto state = world_.state_of(node, status.group);
-      if (!state) continue;
+      // The node has applied more than 0, so a view that says 0 could not read its index, and the
+      // digest belongs to another one. A later round compares this state.
+      if (!state || state->applied == 0) continue;
       compared = state->applied;
       kept_hash(node, status);
       const auto [at, first] =
