@@ -20,7 +20,7 @@ cairn_library(http
   problem.cc
   prometheus.cc
   render.cc
-  render_node.cc
+  json_shape.cc
   request_reader.cc
   response.cc
   router.cc
@@ -41,7 +41,8 @@ cairn_library(http
   watch_handlers.cc
   auth_handlers.cc
   guest.cc
-  quota_handlers.cc)
+  quota_handlers.cc
+  openapi.cc)
 
 target_include_directories(cairn_http PUBLIC
   $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include>

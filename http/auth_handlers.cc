@@ -2,9 +2,7 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
-#include <chrono>
 #include <cstdint>
-#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -13,10 +11,9 @@
 #include "cairn/kv/auth.h"
 #include "http/handlers.h"
 #include "http/json_reader.h"
-#include "http/json_text.h"
 #include "http/params.h"
 #include "http/serve.h"
-#include "http/times.h"
+#include "kv/api/auth_requests.h"
 
 namespace cairn::http {
 namespace {
@@ -34,70 +31,38 @@ constexpr std::array<NamedRight, 4> kNamedRights{{{"read", &kv::Grant::read},
 
 // --- answers -----------------------------------------------------------------------------------
 
-void append_grant(std::string& out, const kv::Grant& grant) {
-  std::vector<std::string_view> rights;
-  for (const NamedRight& right : kNamedRights)
-    if (grant.*right.flag) rights.push_back(right.name);
-  out += '{';
-  append_json_bytes(out, "prefix", grant.prefix);
-  out += ",\"rights\":";
-  append_array(out, rights, append_json_string);
-  out += '}';
-}
+/// The list that a route is about is there even if it is empty.
+enum class AuthTopic : std::uint8_t { kStatus, kNoList, kUsers, kRoles, kTokens };
 
-void append_role(std::string& out, const kv::Role& role) {
-  out += "{\"name\":";
-  append_json_string(out, role.name);
-  out += ",\"grants\":";
-  append_array(out, role.grants, append_grant);
-  out += '}';
-}
+struct AuthAnswer {
+  kv::AuthState state;
+  AuthTopic topic = AuthTopic::kNoList;
+  bool is_change = false;
+};
 
-void append_user(std::string& out, const kv::User& user) {
-  out += "{\"name\":";
-  append_json_string(out, user.name);
-  out += ",\"roles\":";
-  append_array(out, user.roles, append_json_string);
-  out += '}';
-}
-
-void append_token(std::string& out, const kv::TokenInfo& token) {
-  const auto append_moment = [&out](std::uint64_t ms) {
-    append_time(out,
-                std::chrono::sys_time<std::chrono::milliseconds>(std::chrono::milliseconds(ms)));
-  };
-  out += "{\"id\":";
-  append_number_string(out, token.id);
-  out += ",\"user\":";
-  append_json_string(out, token.user);
-  out += ",\"note\":";
-  append_json_string(out, token.note);
-  out += ",\"created\":\"";
-  append_moment(token.created_ms);
-  out += "\",\"expires\":\"";
-  append_moment(token.expires_ms);
-  out += token.revoked ? "\",\"revoked\":true}" : "\",\"revoked\":false}";
-}
-
-/// All routes answer in this one form. The list that a route is about is there even if it is empty.
-std::string render_auth(const kv::AuthState& state, Endpoint endpoint, bool is_change) {
-  std::string out = "{";
-  if (!state.secret.empty()) {
-    out += "\"token\":";
-    append_json_string(out, state.secret.reveal());
-    out += ',';
+/// All routes answer in this one form.
+struct AuthShape : kv::FieldListOf<AuthAnswer> {
+  static constexpr std::string_view kName = "Auth";
+  static void list(auto& f, auto& x) {
+    const auto listed = [&x](const auto& all, AuthTopic topic) {
+      return style::only_if(!all.empty() || x.topic == topic);
+    };
+    f.json("token", x.state.secret.reveal(), style::kIfSet);
+    f.json("enabled", x.state.enabled);
+    f.json("changed", x.state.changed, style::only_if(x.is_change));
+    f.json("users", x.state.users, listed(x.state.users, AuthTopic::kUsers));
+    f.json("roles", x.state.roles, listed(x.state.roles, AuthTopic::kRoles));
+    f.json("tokens", x.state.tokens, listed(x.state.tokens, AuthTopic::kTokens));
+    f.json("auth_revision", x.state.auth_revision, style::only_if(x.topic != AuthTopic::kStatus));
   }
-  out += state.enabled ? "\"enabled\":true" : "\"enabled\":false";
-  if (is_change) out += state.changed ? ",\"changed\":true" : ",\"changed\":false";
-  if (!state.users.empty() || endpoint == Endpoint::kUsers || endpoint == Endpoint::kUser)
-    append_array(out += ",\"users\":", state.users, append_user);
-  if (!state.roles.empty() || endpoint == Endpoint::kRoles || endpoint == Endpoint::kRole)
-    append_array(out += ",\"roles\":", state.roles, append_role);
-  if (!state.tokens.empty() || endpoint == Endpoint::kTokens || endpoint == Endpoint::kToken)
-    append_array(out += ",\"tokens\":", state.tokens, append_token);
-  if (endpoint != Endpoint::kAuthStatus)
-    append_number(out += ",\"auth_revision\":", state.auth_revision);
-  return out + "}\n";
+};
+
+void serve_auth(Backend& backend, const Call& call, kv::AuthRequest request, AuthTopic topic,
+                Responder&& respond) {
+  serve(backend, call, std::move(request), std::move(respond),
+        [topic, is_change = call.is_write()](const kv::AuthState& state) {
+          return json_as<AuthShape>({state, topic, is_change});
+        });
 }
 
 // --- requests ----------------------------------------------------------------------------------
@@ -142,8 +107,7 @@ constexpr AuthActions kRoleActions{
     AuthAction::kGrant, AuthAction::kRevoke,    AuthAction::kRemoveRole};
 
 /// PUT sets a user's roles or a role's grants, and POST adds or removes some.
-void read_user_or_role(const Call& call, JsonReader& json, kv::AuthRequest& request) {
-  const bool is_user = call.endpoint == Endpoint::kUser;
+void read_user_or_role(const Call& call, bool is_user, JsonReader& json, kv::AuthRequest& request) {
   const AuthActions& actions = is_user ? kUserActions : kRoleActions;
   const bool is_put = call.method == Method::kPut;
   const bool is_post = call.method == Method::kPost;
@@ -167,79 +131,139 @@ void read_user_or_role(const Call& call, JsonReader& json, kv::AuthRequest& requ
   if (is_post && lists != 1) json.complain("the body needs either \"add\" or \"remove\"");
 }
 
-void read_new_token(JsonReader& json, kv::AuthRequest& request) {
-  const bool is_first = request.action == AuthAction::kInit;
-  json.object([&](std::string_view name) {
-    if (name == "ttl") {
-      request.ttl = json.duration();
-      if (request.ttl.count() <= 0) json.complain("a token must last for some time");
-    } else if (name == "user" && !is_first) {
-      request.name = json.string();
-    } else if (name == "note" && !is_first) {
-      request.note = json.string();
-    } else {
-      json.unknown(name, is_first ? "known is ttl" : "known are user, ttl and note");
-    }
-  });
-  if (!is_first && request.name.empty()) json.complain("the field \"user\" is missing");
-}
-
-AuthAction plain_action(const Call& call) {
-  switch (call.endpoint) {
-    case Endpoint::kAuthInit:
-      return AuthAction::kInit;
-    case Endpoint::kAuthDisable:
-      return AuthAction::kDisable;
-    case Endpoint::kWhoAmI:
-      return AuthAction::kWhoAmI;
-    case Endpoint::kUsers:
-      return AuthAction::kListUsers;
-    case Endpoint::kRoles:
-      return AuthAction::kListRoles;
-    case Endpoint::kTokens:
-      return call.is_write() ? AuthAction::kCreateToken : AuthAction::kListTokens;
-    case Endpoint::kToken:
-      return AuthAction::kRevokeToken;
-    default:
-      return AuthAction::kStatus;
-  }
-}
-
-/// Returns what is wrong with the call, if anything.
-std::optional<std::string> read_auth_request(const Call& call, kv::AuthRequest& request) {
-  Params params(call.query, call.fields);
+template <AuthTopic Topic>
+void serve_named(HandlerContext& context, Call&& call, Responder&& respond) {
+  kv::AuthRequest request{.name = call.key};
   JsonReader json(call.body.empty() ? std::string_view("{}") : std::string_view(call.body));
-  request.action = plain_action(call);
-  if (!call.is_write()) params.no_tags();
-  if (request.action == AuthAction::kListTokens) request.name = params.text("user").value_or("");
-  if (request.action == AuthAction::kRevokeToken) {
+  read_user_or_role(call, Topic == AuthTopic::kUsers, json, request);
+  if (auto complaint = json.finish())
+    return answer_bad_request(call, std::move(*complaint), respond);
+  serve_auth(context.backend, call, std::move(request), Topic, std::move(respond));
+}
+
+/// The schema of what read_user_or_role() reads.
+template <AuthTopic Topic, Method How>
+std::string named_schema(Schemas& named) {
+  const bool is_user = Topic == AuthTopic::kUsers;
+  const std::string list =
+      array_schema(is_user ? R"({"type":"string"})" : schema_of<kv::Grant>(named));
+  const std::string members = How == Method::kPost
+                                  ? R"("add":)" + list + R"(,"remove":)" + list
+                                  : (is_user ? R"("roles":)" : R"("grants":)") + list;
+  return R"({"type":"object","properties":{)" + members + R"(},"additionalProperties":false})";
+}
+
+struct NoTermsShape : kv::FieldListOf<kv::AuthRequest> {
+  static void list(auto& /*f*/, auto& /*x*/) {}
+};
+
+struct InitShape : kv::FieldListOf<kv::AuthRequest> {
+  static constexpr std::string_view kName = "Init";
+  static void list(auto& f, auto& x) {
+    if (f.json("ttl", x.ttl) && x.ttl.count() <= 0) f.complain("a token must last for some time");
+  }
+};
+
+struct NewTokenShape : kv::FieldListOf<kv::AuthRequest> {
+  static constexpr std::string_view kName = "NewToken";
+  static constexpr std::string_view kHint = "known are user, ttl and note";
+  static void check(JsonReader& json, const Value& x) {
+    if (x.name.empty()) json.complain("the field \"user\" is missing");
+  }
+  static void list(auto& f, auto& x) {
+    f.json("user", x.name, style::kRequired);
+    if (f.json("ttl", x.ttl) && x.ttl.count() <= 0) f.complain("a token must last for some time");
+    f.json("note", x.note);
+  }
+};
+
+template <AuthAction Action, AuthTopic Topic, class Shape = NoTermsShape>
+void serve_action(HandlerContext& context, Call&& call, Responder&& respond) {
+  kv::AuthRequest request{.action = Action};
+  request.name = Params(call.query, call.fields).text("user").value_or("");
+  if (Action == AuthAction::kRevokeToken) {
     const char* const end = call.key.data() + call.key.size();
     const auto [stop, error] = std::from_chars(call.key.data(), end, request.token_id);
     if (error != std::errc() || stop != end)
-      params.complain("the path needs the id of a token, which is a number, and not the token");
+      return answer_bad_request(
+          call, "the path needs the id of a token, which is a number, and not the token", respond);
   }
-  if (call.endpoint == Endpoint::kUser || call.endpoint == Endpoint::kRole) {
-    request.name = call.key;
-    read_user_or_role(call, json, request);
-  } else if (request.action == AuthAction::kInit || request.action == AuthAction::kCreateToken) {
-    read_new_token(json, request);
-  } else {
-    json.object([&](std::string_view name) { json.unknown(name, "this route takes none"); });
-  }
-  if (auto complaint = params.complaint()) return complaint;
-  return json.finish();
+  if (read_body_as<Shape>(call, request, respond))
+    serve_auth(context.backend, call, std::move(request), Topic, std::move(respond));
+}
+
+Route auth_route(Method method, const char* path, std::string_view id, std::string_view summary,
+                 decltype(Route::handler) handler, std::vector<Parameter> parameters = {},
+                 RouteBody body = {}) {
+  const bool reads = method == Method::kGet;
+  if (reads) parameters.push_back(parameter::kAnyTag);
+  return {method,
+          path,
+          id,
+          summary,
+          Guard::kStore,
+          reads ? Access::kRead : Access::kWriteMany,
+          handler,
+          std::move(parameters),
+          body,
+          {{"What was read or changed.", schema_as<AuthShape>}},
+          reads ? std::vector<Code>() : std::vector{Code::kUnchanged}};
 }
 
 }  // namespace
 
-void handle_auth(HandlerContext& context, Call&& call, Responder respond) {
-  kv::AuthRequest request;
-  if (auto complaint = read_auth_request(call, request))
-    return answer_bad_request(call, std::move(*complaint), respond);
-  serve(context.backend, call, std::move(request), std::move(respond),
-        [endpoint = call.endpoint, is_change = call.is_write()](const kv::AuthState& state) {
-          return render_auth(state, endpoint, is_change);
-        });
+std::vector<Route> auth_routes() {
+  using namespace parameter;
+  using enum RouteBody::Kind;
+  constexpr Parameter kNamed{
+      .name = "name", .type = Type::kName, .help = "The name of a user or a role."};
+  constexpr Parameter kOwner{
+      .name = "user", .type = Type::kText, .help = "Only those of this user."};
+  constexpr Parameter kTokenId{.name = "id", .type = Type::kName, .help = "The id of a token."};
+  return {
+      auth_route(Method::kGet, "/v1/auth/status", "authStatus", "Tell whether access control is on",
+                 serve_action<AuthAction::kStatus, AuthTopic::kStatus>),
+      auth_route(Method::kPost, "/v1/auth/init", "authInit",
+                 "Turn access control on, and get the first token",
+                 serve_action<AuthAction::kInit, AuthTopic::kNoList, InitShape>, {},
+                 body_as<InitShape>(kOptionalJson)),
+      auth_route(Method::kPost, "/v1/auth/disable", "authDisable", "Turn access control off",
+                 serve_action<AuthAction::kDisable, AuthTopic::kNoList>),
+      auth_route(Method::kGet, "/v1/auth/whoami", "whoami",
+                 "Show the caller's user, roles and token",
+                 serve_action<AuthAction::kWhoAmI, AuthTopic::kNoList>),
+      auth_route(Method::kGet, "/v1/auth/users", "listUsers", "List the users",
+                 serve_action<AuthAction::kListUsers, AuthTopic::kUsers>),
+      auth_route(Method::kGet, "/v1/auth/users/{name}", "getUser", "Show a user",
+                 serve_named<AuthTopic::kUsers>, {kNamed}),
+      auth_route(Method::kPut, "/v1/auth/users/{name}", "putUser", "Add a user, or set its roles",
+                 serve_named<AuthTopic::kUsers>, {kNamed},
+                 {kOptionalJson, named_schema<AuthTopic::kUsers, Method::kPut>}),
+      auth_route(Method::kPost, "/v1/auth/users/{name}", "changeUser",
+                 "Add or remove roles of a user", serve_named<AuthTopic::kUsers>, {kNamed},
+                 {kJson, named_schema<AuthTopic::kUsers, Method::kPost>}),
+      auth_route(Method::kDelete, "/v1/auth/users/{name}", "removeUser",
+                 "Remove a user and revoke its tokens", serve_named<AuthTopic::kUsers>, {kNamed}),
+      auth_route(Method::kGet, "/v1/auth/roles", "listRoles", "List the roles",
+                 serve_action<AuthAction::kListRoles, AuthTopic::kRoles>),
+      auth_route(Method::kGet, "/v1/auth/roles/{name}", "getRole", "Show a role",
+                 serve_named<AuthTopic::kRoles>, {kNamed}),
+      auth_route(Method::kPut, "/v1/auth/roles/{name}", "putRole", "Add a role, or set its grants",
+                 serve_named<AuthTopic::kRoles>, {kNamed},
+                 {kOptionalJson, named_schema<AuthTopic::kRoles, Method::kPut>}),
+      auth_route(Method::kPost, "/v1/auth/roles/{name}", "changeRole",
+                 "Add or remove rights of a role", serve_named<AuthTopic::kRoles>, {kNamed},
+                 {kJson, named_schema<AuthTopic::kRoles, Method::kPost>}),
+      auth_route(Method::kDelete, "/v1/auth/roles/{name}", "removeRole", "Remove a role",
+                 serve_named<AuthTopic::kRoles>, {kNamed}),
+      auth_route(Method::kGet, "/v1/auth/tokens", "listTokens", "List the tokens",
+                 serve_action<AuthAction::kListTokens, AuthTopic::kTokens>, {kOwner}),
+      auth_route(Method::kPost, "/v1/auth/tokens", "createToken", "Make a token",
+                 serve_action<AuthAction::kCreateToken, AuthTopic::kTokens, NewTokenShape>, {},
+                 body_as<NewTokenShape>(kOptionalJson)),
+      auth_route(Method::kDelete, "/v1/auth/tokens/{id}", "revokeToken", "Revoke a token",
+                 serve_action<AuthAction::kRevokeToken, AuthTopic::kTokens>, {kTokenId}),
+  };
 }
 
 }  // namespace cairn::http

@@ -46,23 +46,13 @@ class Backend {
   [[nodiscard]] virtual std::size_t operations_max() const = 0;
 
   virtual void backup(kv::Callback<std::shared_ptr<kv::BackupStream>> done) = 0;
-  virtual void change_members(kv::MemberChange change, kv::Callback<kv::MemberPlan> done) = 0;
-  virtual void move_leader(std::uint32_t partition, std::uint64_t to,
-                           kv::Callback<std::uint64_t> done) = 0;
-
-  virtual void compare_states(const kv::StateComparison& wish,
-                              kv::Callback<kv::StateReport> done) = 0;
-
   [[nodiscard]] virtual std::vector<std::string> not_ready_reasons() const = 0;
   [[nodiscard]] virtual kv::ClusterView cluster() const = 0;
-  /// With what the partitions' leaders know.
-  virtual void survey(kv::Callback<kv::ClusterView> done) { done(cluster()); }
   [[nodiscard]] virtual kv::RingView ring(std::string_view key) const = 0;
   [[nodiscard]] virtual std::vector<kv::Sample> metrics() const = 0;
   [[nodiscard]] virtual kv::NodeStatus status() const = 0;
   [[nodiscard]] virtual std::vector<kv::SlowRequest> slow_requests() const = 0;
   virtual void drain(bool on) = 0;
-  virtual void compact(kv::Callback<kv::CompactResult> done) = 0;
   virtual void set_log_level(kv::LogLine::Level least) = 0;
   [[nodiscard]] virtual kv::LogLine::Level log_level() const = 0;
 };

@@ -18,12 +18,10 @@
 
 namespace cairn::http {
 
-/// How a call may run beside others of its connection (see conflict()).
-enum class Access : std::uint8_t { kNothing, kRead, kWriteKey, kWriteMany };
-
 /// A request whose route, method and target are in order.
 struct Call {
   Endpoint endpoint = Endpoint::kNone;
+  const Route* route = nullptr;  // null if the path does not take the method
   Method method = Method::kOther;
   Access access = Access::kNothing;
   std::size_t key_hash = 0;
@@ -38,6 +36,10 @@ struct Call {
   bool http_1_0 = false;
   bool explain = false;  // Every route takes this parameter, so it is not left in `query`.
 
+  [[nodiscard]] bool is_watch() const {
+    return route != nullptr && route->streams &&
+           route->answers.front().type == ContentType::kEvents;
+  }
   /// As a browser does before it lets a page send something.
   [[nodiscard]] bool asks_what_is_allowed() const { return method == Method::kOptions; }
   [[nodiscard]] bool is_write() const {
@@ -72,22 +74,8 @@ struct HandlerContext {
 /// Carries the call out. Answers exactly once, now or later.
 void handle(HandlerContext& context, Call&& call, Responder respond);
 
-// One a family of routes; each expects its endpoint and a call without a problem.
-void handle_item(HandlerContext& context, Call&& call, Responder respond);
-void handle_range(HandlerContext& context, Call&& call, Responder respond);
-void handle_admin(HandlerContext& context, Call&& call, Responder respond);
-void handle_members(HandlerContext& context, Call&& call, Responder respond);
-void handle_node(HandlerContext& context, Call&& call, Responder respond);
-void handle_txn(HandlerContext& context, Call&& call, Responder respond);
-void handle_watch(HandlerContext& context, Call&& call, Responder respond);
-void handle_lease(HandlerContext& context, Call&& call, Responder respond);
-void handle_lock(HandlerContext& context, Call&& call, Responder respond);
-void handle_history(HandlerContext& context, Call&& call, Responder respond);
-void handle_usage(HandlerContext& context, Call&& call, Responder respond);
-void handle_auth(HandlerContext& context, Call&& call, Responder respond);
-void handle_quotas(HandlerContext& context, Call&& call, Responder respond);
-[[nodiscard]] Response slow_requests_response(const Backend& backend);
-
+/// Answers 200 with this JSON.
+void answer_json(std::string body, const Responder& respond);
 /// Calls Responder::begin_wait(), and answers `overloaded` if that returns none.
 [[nodiscard]] std::optional<std::stop_token> begin_wait(const Call& call, const Responder& respond);
 

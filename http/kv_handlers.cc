@@ -2,6 +2,7 @@
 #include <chrono>
 #include <memory>
 #include <utility>
+#include <vector>
 
 #include "http/checked_write.h"
 #include "http/handlers.h"
@@ -9,6 +10,7 @@
 #include "http/params.h"
 #include "http/render.h"
 #include "http/serve.h"
+#include "kv/api/description.h"
 
 namespace cairn::http {
 namespace {
@@ -76,7 +78,7 @@ kv::Callback<kv::ReadResult> answer_read(Conditions conditions, bool raw, bool w
   };
 }
 
-void get_item(HandlerContext& context, Call&& call, Responder respond) {
+void get_item(HandlerContext& context, Call&& call, Responder&& respond) {
   Params params(call.query, call.fields);
   const bool raw = params.flag("raw");
   kv::ReadOptions options = params.read_options();
@@ -113,7 +115,7 @@ kv::Callback<Outcome> answer_with(std::string (*render)(const Outcome&, bool), c
   };
 }
 
-void put_item(HandlerContext& context, Call&& call, Responder respond) {
+void put_item(HandlerContext& context, Call&& call, Responder&& respond) {
   Params params(call.query, call.fields);
   auto [options, beyond] = params.write_terms(true);
   const bool prev = options.return_previous = params.flag("prev");
@@ -137,10 +139,9 @@ void put_item(HandlerContext& context, Call&& call, Responder respond) {
       ->start();
 }
 
-void delete_item(HandlerContext& context, Call&& call, Responder respond) {
+void delete_item(HandlerContext& context, Call&& call, Responder&& respond) {
   Params params(call.query, call.fields);
   auto [options, beyond] = params.write_terms(false);
-  params.no_body(call.body);
   const bool prev = options.return_previous = params.flag("prev");
   options.explain = call.explain;
   if (auto complaint = params.complaint()) {
@@ -160,7 +161,7 @@ void delete_item(HandlerContext& context, Call&& call, Responder respond) {
       ->start();
 }
 
-void list(HandlerContext& context, Call&& call, Responder respond) {
+void list(HandlerContext& context, Call&& call, Responder&& respond) {
   Params params(call.query, call.fields);
   kv::ScanOptions options;
   const auto prefix = params.text("prefix");
@@ -169,15 +170,12 @@ void list(HandlerContext& context, Call&& call, Responder respond) {
   options.prefix = prefix.value_or("");
   options.start = start.value_or("");
   options.end = end.value_or("");
-  options.limit =
-      params.number("limit", context.options.list_limit_default, 1, context.options.list_limit_max);
+  options.limit = params.number("limit", context.options.list_limit_default);
   options.reverse = params.flag("reverse");
   options.keys_only = params.flag("keys_only");
   options.count_only = params.flag("count_only");
   options.read = params.read_options();
   options.read.explain = call.explain;
-  params.no_tags();
-  params.no_body(call.body);
   options.cursor = params.cursor();
   if (auto complaint = params.complaint()) {
     return answer_bad_request(call, std::move(*complaint), respond);
@@ -199,48 +197,165 @@ void list(HandlerContext& context, Call&& call, Responder respond) {
       });
 }
 
-void delete_prefix(HandlerContext& context, Call&& call, Responder respond) {
+void delete_prefix(HandlerContext& context, Call&& call, Responder&& respond) {
   Params params(call.query, call.fields);
   kv::RemovePrefixOptions options;
-  const auto prefix = params.text("prefix");
-  options.limit = params.number("limit", context.options.remove_limit_default, 1,
-                                context.options.list_limit_max);
+  options.limit = params.number("limit", context.options.remove_limit_default);
   options.idempotency_key = params.idempotency_key();
   options.fence = params.fence();
   options.explain = call.explain;
-  params.no_body(call.body);
   options.cursor = params.cursor();
-  if (auto complaint = params.complaint()) {
-    return answer_bad_request(call, std::move(*complaint), respond);
-  }
-  // To delete everything one says so: ?prefix= with nothing behind it.
-  if (!prefix) return answer_bad_request(call, "the parameter prefix is missing", respond);
   context.backend.remove_prefix(
-      std::string(*prefix), std::move(options),
+      std::string(params.text("prefix").value_or("")), std::move(options),
       [respond, keyed = call.has_idempotency_key](kv::Result<kv::RemovePrefixResult> result) {
         if (!result) return answer_error(result.error(), true, keyed, respond);
         respond(reply_response(*result, render_remove_prefix(*result)));
       });
 }
 
+// These shapes give the schemas of what render.h writes.
+
+struct PutShape : kv::FieldListOf<kv::PutResult> {
+  static constexpr std::string_view kName = "Put";
+  static void list(auto& f, auto& x) {
+    f.json("revision", x.revision);
+    f.json("version", x.version, style::kQuoted);
+    f.json("created", x.created);
+    f.json("prev", x.previous, style::kOptional);
+  }
+};
+
+struct DeleteShape : kv::FieldListOf<kv::RemoveResult> {
+  static constexpr std::string_view kName = "Delete";
+  static void list(auto& f, auto& x) {
+    f.json("deleted", 1U, style::range(0, 1));
+    f.json("revision", x.revision);
+    f.json("prev", x.previous, style::kOptional);
+  }
+};
+
+struct PageShape : kv::FieldListOf<kv::ScanResult> {
+  static constexpr std::string_view kName = "Page";
+  static void list(auto& f, auto& x) {
+    f.json("items", x.items, style::kOptional);
+    f.json("next", x.next, style::kCursor | style::kOptional);
+    f.json("count", x.count, style::kQuoted | style::kOptional);
+    f.json("revision", x.revision);
+    f.json("filtered", x.filtered, style::kIfSet);
+  }
+};
+
+struct PrefixDeleteShape : kv::FieldListOf<kv::RemovePrefixResult> {
+  static constexpr std::string_view kName = "PrefixDelete";
+  static void list(auto& f, auto& x) {
+    f.json("deleted", x.deleted);
+    f.json("revision", x.revision);
+    f.json("next", x.next, style::kCursor);
+  }
+};
+
+namespace of_keys {
+using namespace parameter;
+constexpr Parameter kKey{
+    .name = "key", .type = Type::kKey, .help = "Any bytes, percent-encoded. It may have slashes."};
+constexpr Parameter kConsistency{.name = "consistency",
+                                 .type = Type::kConsistency,
+                                 .help = "How fresh the answer must be.",
+                                 .choices = "linearizable lease causal bounded eventual"};
+constexpr Parameter kMaxAge{
+    .name = "max_age", .type = Type::kDuration, .help = "How old a bounded read may be."};
+constexpr Parameter kRevision{
+    .name = "revision", .type = Type::kRevision, .help = "Read the state at this revision."};
+constexpr Parameter kAt{.name = "at",
+                        .type = Type::kTime,
+                        .help = "Read the state at a time of RFC 3339, or at one such as -10m."};
+constexpr Parameter kMinRevision{.name = "Cairn-Min-Revision",
+                                 .type = Type::kMinRevision,
+                                 .help = "See at least this revision."};
+constexpr Parameter kRaw{
+    .name = "raw", .type = Type::kFlag, .help = "Answer with the bytes of the value."};
+constexpr Parameter kLease{
+    .name = "lease", .type = Type::kLeaseId, .help = "The key ends with this lease."};
+constexpr Parameter kTtl{.name = "ttl",
+                         .type = Type::kTtl,
+                         .help = "The key ends after this time, from 1 second to 30 days."};
+constexpr Parameter kReverse{
+    .name = "reverse", .type = Type::kFlag, .help = "Begin with the last key."};
+constexpr Parameter kKeysOnly{
+    .name = "keys_only", .type = Type::kFlag, .help = "Leave out the values."};
+constexpr Parameter kCountOnly{
+    .name = "count_only", .type = Type::kFlag, .help = "Count the whole range."};
+constexpr Parameter kDeletedPrefix{.name = "prefix",
+                                   .type = Type::kText,
+                                   .help = "An empty one means all keys.",
+                                   .missing = "the parameter prefix is missing"};
+}  // namespace of_keys
+
 }  // namespace
 
-void handle_item(HandlerContext& context, Call&& call, Responder respond) {
-  switch (call.method) {
-    case Method::kPut:
-      return put_item(context, std::move(call), std::move(respond));
-    case Method::kDelete:
-      return delete_item(context, std::move(call), std::move(respond));
-    default:
-      return get_item(context, std::move(call), std::move(respond));
-  }
-}
-
-void handle_range(HandlerContext& context, Call&& call, Responder respond) {
-  if (call.method == Method::kDelete) {
-    return delete_prefix(context, std::move(call), std::move(respond));
-  }
-  list(context, std::move(call), std::move(respond));
+std::vector<Route> kv_routes() {
+  using namespace of_keys;
+  return {
+      {.method = Method::kGet,
+       .path = "/v1/kv/{key}",
+       .id = "get",
+       .summary = "Read a key",
+       .guard = Guard::kStore,
+       .access = Access::kRead,
+       .handler = get_item,
+       .parameters = {kKey, kRaw, kConsistency, kMaxAge, kRevision, kAt, kMinRevision, kFence,
+                      kWaitForChange, kIfNoneMatch, kIfMatch},
+       .answers = {{"The item, or with `raw` its value.", schema_of<kv::Item>},
+                   {"", nullptr, 200, ContentType::kBytes},
+                   {"The item is unchanged.", nullptr, 304}},
+       .errors = {Code::kKeyNotFound, Code::kRevisionMismatch, Code::kCompacted}},
+      {.method = Method::kPut,
+       .path = "/v1/kv/{key}",
+       .id = "put",
+       .summary = "Store the body as the value of a key",
+       .guard = Guard::kStore,
+       .access = Access::kWriteKey,
+       .handler = put_item,
+       .parameters = {kKey, kPrevious, kLease, kTtl, kIfNoneMatch, kIfMatch, kIdempotencyKey,
+                      kFence},
+       .body = {RouteBody::Kind::kBytes},
+       .answers = {{"The value is stored.", schema_as<PutShape>}},
+       .errors = {Code::kRevisionMismatch, Code::kLeaseNotFound, Code::kCrossPartition,
+                  Code::kQuotaExceeded}},
+      {.method = Method::kDelete,
+       .path = "/v1/kv/{key}",
+       .id = "delete",
+       .summary = "Delete a key",
+       .guard = Guard::kStore,
+       .access = Access::kWriteKey,
+       .handler = delete_item,
+       .parameters = {kKey, kPrevious, kIfNoneMatch, kIfMatch, kIdempotencyKey, kFence},
+       .body = {RouteBody::Kind::kRefused},
+       .answers = {{"The key is gone.", schema_as<DeleteShape>}},
+       .errors = {Code::kRevisionMismatch}},
+      {.method = Method::kGet,
+       .path = "/v1/kv",
+       .id = "list",
+       .summary = "List or count the keys of a prefix or a range",
+       .guard = Guard::kStore,
+       .access = Access::kRead,
+       .handler = list,
+       .parameters = {kPrefix, kStart, kEnd, kLimit, kCursor, kReverse, kKeysOnly, kCountOnly,
+                      kConsistency, kMaxAge, kRevision, kAt, kMinRevision, kFence, kAnyTag},
+       .body = {RouteBody::Kind::kRefused},
+       .answers = {{"One page, or the count.", schema_as<PageShape>}},
+       .errors = {Code::kCompacted}},
+      {.method = Method::kDelete,
+       .path = "/v1/kv",
+       .id = "deletePrefix",
+       .summary = "Delete the keys of a prefix",
+       .guard = Guard::kStore,
+       .access = Access::kWriteMany,
+       .handler = delete_prefix,
+       .parameters = {kDeletedPrefix, kLimit, kCursor, kIdempotencyKey, kFence},
+       .body = {RouteBody::Kind::kRefused},
+       .answers = {{"More may remain while `next` is not null.", schema_as<PrefixDeleteShape>}}},
+  };
 }
 
 }  // namespace cairn::http

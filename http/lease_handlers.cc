@@ -1,144 +1,137 @@
 // /v1/leases and /v1/leases/{id}.
-#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
 #include "http/handlers.h"
-#include "http/json_reader.h"
-#include "http/json_text.h"
 #include "http/params.h"
-#include "http/render.h"
 #include "http/serve.h"
-#include "http/times.h"
+#include "kv/api/lease_requests.h"
 
 namespace cairn::http {
 namespace {
 
 using LeaseAction = kv::LeaseRequest::Action;
 
-std::string open_lease_object(const kv::Lease& lease) {
-  std::string out = "{\"id\":";
-  append_number_string(out, lease.id);
-  return out;
-}
-
-std::string render_living_lease(const kv::Lease& lease) {
-  std::string out = open_lease_object(lease) + ",\"ttl\":";
-  append_seconds(out, lease.ttl);
-  return out + "}\n";
-}
-
-std::string render_revoked_lease(const kv::Lease& lease) {
-  std::string out = open_lease_object(lease) + ",\"revoked\":true,\"revision\":";
-  append_number(out, lease.revision);
-  return out + "}\n";
-}
-
-std::string render_inspected_lease(const kv::Lease& lease) {
-  std::vector<std::string_view> texts;
-  std::vector<std::string_view> others;
-  for (const std::string& key : lease.keys) (is_utf8(key) ? texts : others).push_back(key);
-  std::string out = open_lease_object(lease) + ",\"ttl\":";
-  append_seconds(out, lease.ttl);
-  out += ",\"remaining\":";
-  append_seconds(out, lease.remaining);
-  out += ",\"keys\":";
-  append_array(out, texts, append_json_string);
-  if (!others.empty()) {
-    out += ",\"keys_base64\":";
-    append_array(out, others, [](std::string& to, std::string_view key) {
-      to += '"';
-      append_base64(to, key);
-      to += '"';
-    });
+struct LivingLease : kv::FieldListOf<kv::Lease> {
+  static constexpr std::string_view kName = "LivingLease";
+  static void list(auto& f, auto& x) {
+    f.json("id", x.id, style::kQuoted);
+    f.json("ttl", x.ttl);
   }
-  append_filtered(out, lease.filtered);
-  out += lease.more ? ",\"more\":true}\n" : "}\n";
-  return out;
-}
+};
 
-std::string render_lease_list(const kv::LeaseList& list) {
-  std::string out = "{\"leases\":";
-  append_array(out, list.leases, [](std::string& to, const kv::ListedLease& lease) {
-    append_number_string(to += "{\"id\":", lease.id);
-    append_seconds(to += ",\"ttl\":", lease.ttl);
-    append_seconds(to += ",\"remaining\":", lease.remaining);
-    to += '}';
-  });
-  append_next(out, list.next);
-  append_number(out += ",\"revision\":", list.revision);
-  append_filtered(out, list.filtered);
-  return out + "}\n";
-}
+struct RevokedLease : kv::FieldListOf<kv::Lease> {
+  static constexpr std::string_view kName = "RevokedLease";
+  static void list(auto& f, auto& x) {
+    f.json("id", x.id, style::kQuoted);
+    f.json("revoked", true);
+    f.json("revision", x.revision);
+  }
+};
 
-void list_leases(HandlerContext& context, const Call& call, Responder respond) {
+struct InspectedLease : kv::FieldListOf<kv::Lease> {
+  static constexpr std::string_view kName = "InspectedLease";
+  static void list(auto& f, auto& x) {
+    std::vector<std::string_view> texts;
+    std::vector<std::string> others;
+    for (const std::string& key : x.keys)
+      is_utf8(key) ? texts.push_back(key) : append_base64(others.emplace_back(), key);
+    f.json("id", x.id, style::kQuoted);
+    f.json("ttl", x.ttl);
+    f.json("remaining", x.remaining);
+    f.json("keys", texts);
+    f.json("keys_base64", others, style::kIfSet);
+    f.json("filtered", x.filtered, style::kIfSet);
+    f.json("more", x.more, style::kIfSet);
+  }
+};
+
+void list_leases(HandlerContext& context, Call&& call, Responder&& respond) {
   Params params(call.query, call.fields);
-  kv::LeaseListRequest request;
-  request.limit =
-      params.number("limit", context.options.list_limit_default, 1, context.options.list_limit_max);
-  request.cursor = params.cursor();
-  params.no_tags();
-  params.no_body(call.body);
-  if (auto complaint = params.complaint())
-    return answer_bad_request(call, std::move(*complaint), respond);
-  serve(context.backend, call, std::move(request), std::move(respond), render_lease_list);
+  kv::LeaseListRequest request{.limit = params.number("limit", context.options.list_limit_default),
+                               .cursor = params.cursor()};
+  serve(context.backend, call, std::move(request), std::move(respond), json_of<kv::LeaseList>);
 }
 
 /// A keep-alive may repeat the body of its grant. The store refuses it if the ttl is another.
-std::optional<std::string> read_lease_terms(std::string_view body, bool grants,
-                                            kv::LeaseRequest& request) {
-  JsonReader json(body.empty() ? "{}" : body);
-  json.object([&](std::string_view name) {
-    if (name == "ttl")
-      request.ttl = read_ttl(json);
-    else if (name == "near" && request.near.empty())
-      request.near = json.string();
-    else if (name == "near_base64" && request.near.empty())
-      request.near = json.base64();
-    else
-      json.unknown(name, "a lease has a ttl and may have one near");
-  });
-  if (grants && request.ttl.count() == 0) json.complain("the field \"ttl\" is missing");
-  return json.finish();
+template <LeaseAction Action, class Shape>
+void serve_lease(HandlerContext& context, Call&& call, Responder&& respond) {
+  kv::LeaseRequest request{.action = Action,
+                           .idempotency_key = call.fields.idempotency_key.value_or("")};
+  if (call.route->body.schema != nullptr && !read_body(call, request, respond)) return;
+  if (Action == LeaseAction::kGrant) {
+    if (request.ttl.count() == 0)
+      return answer_bad_request(call, "the field \"ttl\" is missing", respond);
+  } else if (request.id = parse_lease_id(call.key).value_or(0); request.id == 0) {
+    const kv::Error error(kv::Errc::kLeaseNotFound, "the path does not end in the id of a lease");
+    return answer_error(error, call.is_write(), false, respond);
+  }
+  serve(context.backend, call, std::move(request), std::move(respond), json_as<Shape>);
 }
 
 }  // namespace
 
-void handle_lease(HandlerContext& context, Call&& call, Responder respond) {
-  const bool of_all = call.endpoint == Endpoint::kLeases;
-  if (of_all && !call.is_write()) return list_leases(context, call, std::move(respond));
-  Params params(call.query, call.fields);
-  kv::LeaseRequest request;
-  if (call.is_write())
-    request.idempotency_key = params.idempotency_key();
-  else
-    params.no_tags();
-  if (call.method == Method::kDelete) params.no_body(call.body);
-  auto complaint = params.complaint();
-  if (!complaint && (of_all || call.method == Method::kPut))
-    complaint = read_lease_terms(call.body, of_all, request);
-  if (complaint) return answer_bad_request(call, std::move(*complaint), respond);
-
-  auto* render = render_living_lease;
-  if (of_all) {
-    request.action = LeaseAction::kGrant;
-  } else if (const auto id = parse_lease_id(call.key); !id) {
-    const kv::Error error(kv::Errc::kLeaseNotFound, "the path does not end in the id of a lease");
-    return answer_error(error, call.is_write(), false, respond);
-  } else {
-    request.id = *id;
-    if (call.method == Method::kPut) {
-      request.action = LeaseAction::kKeepAlive;
-    } else if (call.method == Method::kDelete) {
-      request.action = LeaseAction::kRevoke;
-      render = render_revoked_lease;
-    } else {
-      render = render_inspected_lease;
-    }
-  }
-  serve(context.backend, call, std::move(request), std::move(respond), render);
+std::vector<Route> lease_routes() {
+  using namespace parameter;
+  constexpr Parameter kId{.name = "id", .type = Type::kSegment, .help = "The id of a lease."};
+  const RouteBody terms = body_of<kv::LeaseRequest>(RouteBody::Kind::kOptionalJson);
+  return {
+      {.method = Method::kGet,
+       .path = "/v1/leases",
+       .id = "listLeases",
+       .summary = "List the living leases",
+       .guard = Guard::kStore,
+       .access = Access::kRead,
+       .handler = list_leases,
+       .parameters = {kLimit, kCursor, kAnyTag},
+       .body = {RouteBody::Kind::kRefused},
+       .answers = {{"One page.", schema_of<kv::LeaseList>}}},
+      {.method = Method::kPost,
+       .path = "/v1/leases",
+       .id = "grantLease",
+       .summary = "Grant a lease; the body needs a ttl",
+       .guard = Guard::kStore,
+       .access = Access::kWriteMany,
+       .handler = serve_lease<LeaseAction::kGrant, LivingLease>,
+       .parameters = {kIdempotencyKey},
+       .body = terms,
+       .answers = {{"The new lease.", schema_as<LivingLease>}},
+       .errors = {Code::kLeaseNotFound}},
+      {.method = Method::kGet,
+       .path = "/v1/leases/{id}",
+       .id = "inspectLease",
+       .summary = "Read a lease's remaining time and its keys",
+       .guard = Guard::kStore,
+       .access = Access::kRead,
+       .handler = serve_lease<LeaseAction::kInspect, InspectedLease>,
+       .parameters = {kId, kAnyTag},
+       .answers = {{"The lease.", schema_as<InspectedLease>}},
+       .errors = {Code::kLeaseNotFound}},
+      {.method = Method::kPut,
+       .path = "/v1/leases/{id}",
+       .id = "keepAlive",
+       .summary = "Begin a lease's ttl again",
+       .guard = Guard::kStore,
+       .access = Access::kWriteMany,
+       .handler = serve_lease<LeaseAction::kKeepAlive, LivingLease>,
+       .parameters = {kId, kIdempotencyKey},
+       .body = terms,
+       .answers = {{"The lease lives on.", schema_as<LivingLease>}},
+       .errors = {Code::kLeaseNotFound}},
+      {.method = Method::kDelete,
+       .path = "/v1/leases/{id}",
+       .id = "revokeLease",
+       .summary = "End a lease and delete its keys",
+       .guard = Guard::kStore,
+       .access = Access::kWriteMany,
+       .handler = serve_lease<LeaseAction::kRevoke, RevokedLease>,
+       .parameters = {kId, kIdempotencyKey},
+       .body = {RouteBody::Kind::kRefused},
+       .answers = {{"The lease has ended.", schema_as<RevokedLease>}},
+       .errors = {Code::kLeaseNotFound}},
+  };
 }
 
 }  // namespace cairn::http

@@ -2,68 +2,35 @@
 #include <chrono>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "http/handlers.h"
-#include "http/json_text.h"
 #include "http/params.h"
-#include "http/render.h"
 #include "http/serve.h"
-#include "http/times.h"
+#include "kv/api/lease_requests.h"
 
 namespace cairn::http {
 namespace {
 
 using LockAction = kv::LockRequest::Action;
 
-std::string open_lock_object(const kv::LockState& lock) {
-  std::string out = "{";
-  append_json_bytes(out, "name", lock.name);
-  return out;
-}
+struct GrantedLock : kv::FieldListOf<kv::LockState> {
+  static constexpr std::string_view kName = "GrantedLock";
+  static void list(auto& f, auto& x) {
+    f.json("name", x.name, style::kBytes);
+    f.json("token", x.token);
+    f.json("ttl", x.ttl);
+  }
+};
 
-void append_holder(std::string& out, const kv::LockState& lock) {
-  out += ",\"token\":";
-  append_number_or_null(out, lock.token);
-  out += ',';
-  if (lock.held)
-    append_json_bytes(out, "value", lock.value);
-  else
-    out += "\"value\":null";
-}
-
-std::string render_grant(const kv::LockState& lock) {
-  std::string out = open_lock_object(lock) + ",\"token\":";
-  append_number(out, lock.token);
-  out += ",\"ttl\":";
-  append_seconds(out, lock.ttl);
-  return out + "}\n";
-}
-
-std::string render_release(const kv::LockState& lock) {
-  std::string out = open_lock_object(lock) + ",\"released\":true,\"revision\":";
-  append_number(out, lock.revision);
-  return out + "}\n";
-}
-
-std::string lock_object(const kv::LockState& lock) {
-  std::string out = open_lock_object(lock) + (lock.held ? ",\"held\":true" : ",\"held\":false");
-  append_holder(out, lock);
-  out += ",\"remaining\":";
-  append_seconds(out, lock.remaining);
-  out += ",\"waiting\":";
-  append_number(out, lock.waiting);
-  return out + "}";
-}
-
-std::string render_lock_list(const kv::LockList& list) {
-  std::string out = "{\"locks\":";
-  append_array(out, list.locks,
-               [](std::string& to, const kv::LockState& lock) { to += lock_object(lock); });
-  append_next(out, list.next);
-  append_filtered(out, list.filtered);
-  append_number(out += ",\"revision\":", list.revision);
-  return out + "}\n";
-}
+struct ReleasedLock : kv::FieldListOf<kv::LockState> {
+  static constexpr std::string_view kName = "ReleasedLock";
+  static void list(auto& f, auto& x) {
+    f.json("name", x.name, style::kBytes);
+    f.json("released", true);
+    f.json("revision", x.revision);
+  }
+};
 
 Response held_response(const kv::LockState& lock) {
   Problem p;
@@ -71,7 +38,9 @@ Response held_response(const kv::LockState& lock) {
   p.committed = kv::Committed::kNo;
   p.applied = lock.revision;
   p.timing = lock.timing;
-  append_holder(p.members, lock);
+  JsonWriter holder(p.members);
+  holder.json("token", lock.token, style::kOrNull);
+  holder.json("value", lock.held ? std::optional(lock.value) : std::nullopt, style::kBytes);
   return problem_response(p);
 }
 
@@ -95,7 +64,7 @@ void acquire(Backend& backend, const Call& call, kv::LockRequest request, Respon
         if (!lock) return answer_error(lock.error(), true, keyed, respond);
         if (!lock->granted) return respond(held_response(*lock));
         if (!give_back || !respond.hung_up())
-          return respond(reply_response(*lock, render_grant(*lock)));
+          return respond(reply_response(*lock, json_as<GrantedLock>(*lock)));
         ask(backend,
             kv::LockRequest{
                 .action = LockAction::kRelease, .name = lock->name, .token = lock->token},
@@ -117,20 +86,21 @@ void renew_with_ttl(Backend& backend, Call&& call, const kv::LockRequest& reques
         if (lock && lock->token == request.token && lock->ttl != request.ttl)
           return answer_bad_request(
               call, "the parameter ttl is not that of the grant, which a renewal keeps", respond);
-        serve(backend, call, request, respond, render_grant);
+        serve(backend, call, request, respond, json_as<GrantedLock>);
       });
 }
 
-void put_lock(Backend& backend, Call&& call, Responder respond) {
+void put_lock(HandlerContext& context, Call&& call, Responder&& respond) {
+  Backend& backend = context.backend;
   Params params(call.query, call.fields);
   kv::LockRequest request{.name = call.key, .explain = call.explain};
   request.token = params.revision("token");
   const std::chrono::milliseconds ttl = params.ttl();
   if (ttl.count() > 0) request.ttl = ttl;
-  if (request.token == 0) request.wait = params.wait();
+  if (request.token != 0 && params.text("wait"))
+    return answer_bad_request(call, "the parameter \"wait\" is not known here", respond);
+  request.wait = params.wait();
   request.idempotency_key = params.idempotency_key();
-  if (auto complaint = params.complaint())
-    return answer_bad_request(call, std::move(*complaint), respond);
   request.value = std::move(call.body);
   if (request.token == 0) {
     request.action = LockAction::kAcquire;
@@ -138,39 +108,36 @@ void put_lock(Backend& backend, Call&& call, Responder respond) {
   }
   request.action = LockAction::kRenew;
   if (ttl.count() > 0) return renew_with_ttl(backend, std::move(call), request, respond);
-  serve(backend, call, std::move(request), std::move(respond), render_grant);
+  serve(backend, call, std::move(request), std::move(respond), json_as<GrantedLock>);
 }
 
-void delete_lock(Backend& backend, const Call& call, Responder respond) {
+void delete_lock(HandlerContext& context, Call&& call, Responder&& respond) {
   Params params(call.query, call.fields);
   kv::LockRequest request{.action = LockAction::kRelease, .name = call.key};
   request.token = params.revision("token");
   request.idempotency_key = params.idempotency_key();
-  auto complaint = params.complaint();
-  if (!complaint && request.token == 0) complaint = "the parameter token is missing";
-  if (complaint) return answer_bad_request(call, std::move(*complaint), respond);
-  serve(backend, call, std::move(request), std::move(respond), render_release);
+  serve(context.backend, call, std::move(request), std::move(respond), json_as<ReleasedLock>);
 }
 
 void answer_lock(const kv::Result<kv::LockState>& lock, const TagList& known,
                  const Responder& respond) {
   if (!lock) return answer_error(lock.error(), false, false, respond);
   const bool unchanged = known.names(lock->token);
-  Response r = reply_response(*lock, unchanged ? "" : lock_object(*lock) + "\n");
+  Response r = reply_response(*lock, unchanged ? "" : json_of(*lock));
   r.etag = lock->token;
   if (unchanged) r.status = 304;
   respond(std::move(r));
 }
 
 // The first look finds the token to wait on, since If-None-Match may be a list or "*".
-void get_lock(Backend& backend, const Call& call, Responder respond) {
+void get_lock(HandlerContext& context, Call&& call, Responder&& respond) {
+  Backend& backend = context.backend;
   Params params(call.query, call.fields);
   kv::LockRequest waiting{.name = call.key, .explain = call.explain};
   const Conditions conditions = params.conditions();
   waiting.wait = params.wait_for_change();
-  auto complaint = params.complaint();
-  if (!complaint && conditions.match) complaint = "If-Match is not known here";
-  if (complaint) return answer_bad_request(call, std::move(*complaint), respond);
+  if (auto complaint = params.complaint())
+    return answer_bad_request(call, std::move(*complaint), respond);
   if (!may_wait(waiting, call, respond)) return;
   ask(backend, kv::LockRequest{.name = call.key, .explain = call.explain},
       [&backend, waiting, known = conditions.none_match.value_or(TagList{}),
@@ -185,32 +152,76 @@ void get_lock(Backend& backend, const Call& call, Responder respond) {
       });
 }
 
-void list_locks(HandlerContext& context, const Call& call, Responder respond) {
+void list_locks(HandlerContext& context, Call&& call, Responder&& respond) {
   Params params(call.query, call.fields);
   kv::LockListRequest request;
   request.prefix = params.text("prefix").value_or("");
-  request.limit =
-      params.number("limit", context.options.list_limit_default, 1, context.options.list_limit_max);
+  request.limit = params.number("limit", context.options.list_limit_default);
   request.cursor = params.cursor();
-  params.no_tags();
-  params.no_body(call.body);
-  if (auto complaint = params.complaint())
-    return answer_bad_request(call, std::move(*complaint), respond);
-  serve(context.backend, call, std::move(request), std::move(respond), render_lock_list);
+  serve(context.backend, call, std::move(request), std::move(respond), json_of<kv::LockList>);
 }
 
 }  // namespace
 
-void handle_lock(HandlerContext& context, Call&& call, Responder respond) {
-  if (call.endpoint == Endpoint::kLocks) return list_locks(context, call, std::move(respond));
-  switch (call.method) {
-    case Method::kPut:
-      return put_lock(context.backend, std::move(call), std::move(respond));
-    case Method::kDelete:
-      return delete_lock(context.backend, call, std::move(respond));
-    default:
-      return get_lock(context.backend, call, std::move(respond));
-  }
+std::vector<Route> lock_routes() {
+  using namespace parameter;
+  constexpr Parameter kLockName{.name = "name",
+                                .type = Type::kKey,
+                                .help = "Any bytes, percent-encoded. It may have slashes."};
+  constexpr Parameter kLockTtl{.name = "ttl",
+                               .type = Type::kTtl,
+                               .help = "How long a grant lasts, from 1 second to 30 days."};
+  constexpr Parameter kWaitForTurn{
+      .name = "wait", .type = Type::kWait, .help = "Wait so long for the lock, up to 24 hours."};
+  constexpr Parameter kRenewed{
+      .name = "token", .type = Type::kRevision, .help = "Renew the grant with this token."};
+  constexpr Parameter kReleased{.name = "token",
+                                .type = Type::kRevision,
+                                .help = "The token of the grant.",
+                                .missing = "the parameter token is missing"};
+  return {
+      {.method = Method::kGet,
+       .path = "/v1/locks",
+       .id = "listLocks",
+       .summary = "List the locks that are held",
+       .guard = Guard::kStore,
+       .access = Access::kRead,
+       .handler = list_locks,
+       .parameters = {kPrefix, kLimit, kCursor, kAnyTag},
+       .body = {RouteBody::Kind::kRefused},
+       .answers = {{"One page.", schema_of<kv::LockList>}}},
+      {.method = Method::kGet,
+       .path = "/v1/locks/{name}",
+       .id = "inspectLock",
+       .summary = "Read who holds a lock",
+       .guard = Guard::kStore,
+       .access = Access::kRead,
+       .handler = get_lock,
+       .parameters = {kLockName, kWaitForChange, kIfNoneMatch},
+       .answers = {{"The lock.", schema_of<kv::LockState>},
+                   {"The holder is the same.", nullptr, 304}}},
+      {.method = Method::kPut,
+       .path = "/v1/locks/{name}",
+       .id = "lock",
+       .summary = "Acquire or renew a lock; the body says who asks",
+       .guard = Guard::kStore,
+       .access = Access::kWriteMany,
+       .handler = put_lock,
+       .parameters = {kLockName, kLockTtl, kWaitForTurn, kRenewed, kIdempotencyKey},
+       .body = {RouteBody::Kind::kBytes},
+       .answers = {{"The caller holds the lock.", schema_as<GrantedLock>}},
+       .errors = {Code::kLockHeld, Code::kLockLost}},
+      {.method = Method::kDelete,
+       .path = "/v1/locks/{name}",
+       .id = "releaseLock",
+       .summary = "Give a lock back",
+       .guard = Guard::kStore,
+       .access = Access::kWriteMany,
+       .handler = delete_lock,
+       .parameters = {kLockName, kReleased, kIdempotencyKey},
+       .answers = {{"The lock is released.", schema_as<ReleasedLock>}},
+       .errors = {Code::kLockLost}},
+  };
 }
 
 }  // namespace cairn::http

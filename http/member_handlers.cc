@@ -1,13 +1,16 @@
-// Who the members are, and who leads: /v1/cluster/nodes, …/{id}/promote,
-// /v1/cluster/partitions/{p}/leader; and what their replicas hold: …/{p}/diff, …/{p}/heal.
-#include <algorithm>
+// The cluster: its members, who leads, what the replicas hold, where a key lives, and backups.
 #include <charconv>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
 #include <utility>
+#include <vector>
 
 #include "http/handlers.h"
-#include "http/json_reader.h"
 #include "http/params.h"
-#include "http/render.h"
+#include "http/serve.h"
+#include "kv/api/admin_requests.h"
 
 namespace cairn::http {
 namespace {
@@ -24,172 +27,223 @@ std::optional<std::uint64_t> path_number(std::string_view text) {
   return value;
 }
 
-std::string read_peer(JsonReader& json) {
-  std::string peer = json.string();
-  if (std::any_of(peer.begin(), peer.end(), [](char c) { return c < 0x20 || c >= 0x7F; }))
-    json.complain("an address has printable ASCII characters only");
-  return peer;
-}
+struct PromotionShape : kv::FieldListOf<kv::MemberChange> {
+  static constexpr std::string_view kName = "Promotion";
+  static void list(auto& f, auto& x) { f.json("dry_run", x.dry_run); }
+};
 
-kv::NewMember read_member(JsonReader& json) {
-  kv::NewMember member;
-  json.object([&](std::string_view name) {
-    if (name == "id")
-      member.id = json.number();
-    else if (name == "peer")
-      member.peer = read_peer(json);
-    else if (name == "learner")
-      member.learner = json.boolean();
-    else
-      json.unknown(name, "a node to add has id, peer, learner");
-  });
-  return member;
-}
+struct NewLeaderShape : kv::FieldListOf<std::optional<std::uint64_t>> {
+  static constexpr std::string_view kName = "NewLeader";
+  static void list(auto& f, auto& x) { f.json("to", x, style::kRequired); }
+};
 
-kv::Member read_address(JsonReader& json) {
-  kv::Member member;
-  json.object([&](std::string_view name) {
-    if (name == "id")
-      member.id = json.number();
-    else if (name == "peer")
-      member.peer = read_peer(json);
-    else
-      json.unknown(name, "a node's new address has id, peer");
-  });
-  return member;
-}
+struct HealShape : kv::FieldListOf<kv::StateComparison> {
+  static constexpr std::string_view kName = "Heal";
+  static void list(auto& f, auto& x) { f.json("node", x.node, style::kRequired); }
+};
 
-std::uint32_t read_replicas(JsonReader& json) {
-  const std::uint64_t replicas = json.number();
-  if (replicas < 1 || replicas > 255) json.complain("expected 1 to 255");
-  return static_cast<std::uint32_t>(replicas);
-}
+struct RingShape : kv::FieldListOf<std::pair<std::string, kv::RingView>> {
+  static constexpr std::string_view kName = "Ring";
+  static void list(auto& f, auto& x) {
+    f.json("key", x.first, style::kBytes);
+    f.json("partition", x.second.partition);
+    f.json("leader", x.second.leader, style::kOrNull);
+    f.json("nodes", x.second.nodes);
+  }
+};
 
-std::optional<std::string> read_change(std::string_view body, kv::MemberChange& change) {
-  JsonReader json(body);
-  json.object([&](std::string_view name) {
-    if (name == "add")
-      json.array([&] { change.add.push_back(read_member(json)); });
-    else if (name == "remove")
-      json.array([&] { change.remove.push_back(json.number()); });
-    else if (name == "update")
-      json.array([&] { change.update.push_back(read_address(json)); });
-    else if (name == "replicas")
-      change.replicas = read_replicas(json);
-    else if (name == "dry_run")
-      change.dry_run = json.boolean();
-    else
-      json.unknown(name, "known are add, remove, update, replicas, dry_run");
-  });
-  return json.finish();
-}
-
-kv::Callback<kv::MemberPlan> answer_plan(Responder respond) {
-  return [respond](kv::Result<kv::MemberPlan> plan) {
+void change_members(Backend& backend, const Call& call, kv::MemberChange change,
+                    const Responder& respond) {
+  change.explain = call.explain;
+  ask(backend, std::move(change), [respond](const kv::Result<kv::MemberPlan>& plan) {
     if (!plan) return answer_error(plan.error(), true, false, respond);
-    Response r;
+    Response r = reply_response(*plan, json_of(*plan));
     if (plan->change != 0) r.status = 202;
-    r.body = render_plan(*plan);
     respond(std::move(r));
-  };
+  });
 }
 
-void change_nodes(HandlerContext& context, const Call& call, Responder respond) {
+void change_nodes(HandlerContext& context, Call&& call, Responder&& respond) {
   kv::MemberChange change;
-  if (auto complaint = read_change(call.body, change))
-    return answer_bad_request(call, std::move(*complaint), respond);
-  context.backend.change_members(std::move(change), answer_plan(respond));
+  if (read_body(call, change, respond))
+    change_members(context.backend, call, std::move(change), respond);
 }
 
-void promote(HandlerContext& context, const Call& call, Responder respond) {
+void promote(HandlerContext& context, Call&& call, Responder&& respond) {
   const auto node = path_number(call.key);
   if (!node) return answer_bad_request(call, "the node's id must be a number", respond);
-  kv::MemberChange change;
-  change.promote = *node;
-  JsonReader json(call.body.empty() ? std::string_view("{}") : std::string_view(call.body));
-  json.object([&](std::string_view name) {
-    if (name == "dry_run")
-      change.dry_run = json.boolean();
-    else
-      json.unknown(name, "known is dry_run");
-  });
-  if (auto complaint = json.finish())
-    return answer_bad_request(call, std::move(*complaint), respond);
-  context.backend.change_members(std::move(change), answer_plan(respond));
+  kv::MemberChange change{.promote = *node};
+  if (read_body_as<PromotionShape>(call, change, respond))
+    change_members(context.backend, call, std::move(change), respond);
 }
 
-void move_leader(HandlerContext& context, const Call& call, Responder respond) {
+void move_leader(HandlerContext& context, Call&& call, Responder&& respond) {
   const auto partition = path_number(call.key);
   if (!partition || *partition >= kPartitionsEnd)
     return answer_bad_request(call, "the partition must be a number from 0 to 4095", respond);
   std::optional<std::uint64_t> to;
-  JsonReader json(call.body);
-  json.object([&](std::string_view name) {
-    if (name == "to")
-      to = json.number();
-    else
-      json.unknown(name, "known is to");
-  });
-  auto complaint = json.finish();
-  if (!complaint && !to) complaint = "the field \"to\" is missing: which node shall lead?";
-  if (complaint) return answer_bad_request(call, std::move(*complaint), respond);
-  const auto number = static_cast<std::uint32_t>(*partition);
-  context.backend.move_leader(number, *to, [respond, number](kv::Result<std::uint64_t> leader) {
-    if (!leader) return answer_error(leader.error(), true, false, respond);
-    Response r;
-    r.body = render_leader(number, *leader);
-    respond(std::move(r));
-  });
+  if (!read_body_as<NewLeaderShape>(call, to, respond)) return;
+  if (!to)
+    return answer_bad_request(call, "the field \"to\" is missing: which node shall lead?", respond);
+  serve(context.backend, call, kv::MoveLeaderRequest{static_cast<std::uint32_t>(*partition), *to},
+        std::move(respond), json_of<kv::PartitionLeader>);
 }
 
 /// The metadata group has replicas as partitions have.
-void compare(HandlerContext& context, const Call& call, Responder respond) {
-  kv::StateComparison wish;
-  wish.heal = call.endpoint == Endpoint::kHeal;
-  wish.metadata = call.key == "metadata";
+template <class Shape>
+void compare_replica(HandlerContext& context, Call&& call, Responder&& respond) {
+  kv::StateComparison wish{.metadata = call.key == "metadata",
+                           .heal = std::same_as<Shape, HealShape>};
   const auto partition = wish.metadata ? std::optional<std::uint64_t>(0) : path_number(call.key);
   if (!partition || *partition >= kPartitionsEnd)
     return answer_bad_request(
         call, "the partition must be a number from 0 to 4095, or \"metadata\"", respond);
   wish.partition = static_cast<std::uint32_t>(*partition);
-  JsonReader json(call.body);
-  json.object([&](std::string_view name) {
-    if (name == "node")
-      wish.node = json.number();
-    else if (name == "deep" && !wish.heal)
-      wish.deep = json.boolean();
-    else
-      json.unknown(name, wish.heal ? "known is node" : "known are node, deep");
-  });
-  auto complaint = json.finish();
-  if (!complaint && wish.node == 0)
-    complaint = "the field \"node\" is missing: whose replica shall be compared?";
-  if (complaint) return answer_bad_request(call, std::move(*complaint), respond);
-  context.backend.compare_states(wish, [respond](kv::Result<kv::StateReport> report) {
-    if (!report) return answer_error(report.error(), true, false, respond);
+  if (!read_body_as<Shape>(call, wish, respond)) return;
+  if (wish.node == 0)
+    return answer_bad_request(
+        call, "the field \"node\" is missing: whose replica shall be compared?", respond);
+  serve(context.backend, call, wish, std::move(respond), json_of<kv::StateReport>);
+}
+
+void get_ring(HandlerContext& context, Call&& call, Responder&& respond) {
+  answer_json(json_as<RingShape>({call.key, context.backend.ring(call.key)}), respond);
+}
+
+class BackupBody final : public BodyStream {
+ public:
+  explicit BackupBody(std::shared_ptr<kv::BackupStream> backup) : backup_(std::move(backup)) {}
+  void next(kv::Callback<std::optional<std::string>> done) override {
+    backup_->async_next(std::move(done));
+  }
+
+ private:
+  const std::shared_ptr<kv::BackupStream> backup_;
+};
+
+void get_backup(HandlerContext& context, Call&& call, Responder&& respond) {
+  const bool compress = Params(call.query, call.fields).flag("compress");
+  context.backend.backup([respond, compress, old = call.http_1_0](
+                             kv::Result<std::shared_ptr<kv::BackupStream>> stream) {
+    if (!stream) return answer_error(stream.error(), false, false, respond);
     Response r;
-    r.body = render_report(*report);
+    r.type = ContentType::kBytes;
+    r.stream = std::make_shared<BackupBody>(compress ? kv::compressed(*stream) : *stream);
+    r.until_close = old;
     respond(std::move(r));
   });
 }
 
+void add_partition_routes(std::vector<Route>& routes, const std::vector<Code>& errors) {
+  using namespace parameter;
+  constexpr Parameter kPartition{
+      .name = "p", .type = Type::kSegment, .help = "The number of a partition."};
+  constexpr Parameter kGroup{
+      .name = "p", .type = Type::kSegment, .help = "A partition, or `metadata`."};
+  constexpr Parameter kRingKey{
+      .name = "key", .type = Type::kKey, .help = "Any bytes, percent-encoded."};
+  constexpr Parameter kCompress{
+      .name = "compress", .type = Type::kFlag, .help = "Compress the backup."};
+  const std::vector<Route> rows{
+      {.method = Method::kPost,
+       .path = "/v1/cluster/partitions/{p}/leader",
+       .id = "moveLeader",
+       .summary = "Hand a partition's leadership to a voter",
+       .guard = Guard::kStore,
+       .access = Access::kNothing,
+       .handler = move_leader,
+       .parameters = {kPartition},
+       .body = body_as<NewLeaderShape>(),
+       .answers = {{"The node leads.", schema_of<kv::PartitionLeader>}},
+       .errors = errors},
+      {.method = Method::kPost,
+       .path = "/v1/cluster/partitions/{p}/diff",
+       .id = "diff",
+       .summary = "Compare a replica with its leader's",
+       .guard = Guard::kStore,
+       .access = Access::kNothing,
+       .handler = compare_replica<kv::FieldList<kv::StateComparison>>,
+       .parameters = {kGroup},
+       .body = body_of<kv::StateComparison>(),
+       .answers = {{"What differs.", schema_of<kv::StateReport>}},
+       .errors = errors},
+      {.method = Method::kPost,
+       .path = "/v1/cluster/partitions/{p}/heal",
+       .id = "heal",
+       .summary = "Make a replica like its leader's",
+       .guard = Guard::kStore,
+       .access = Access::kNothing,
+       .handler = compare_replica<HealShape>,
+       .parameters = {kGroup},
+       .body = body_as<HealShape>(),
+       .answers = {{"What differed.", schema_of<kv::StateReport>}},
+       .errors = errors},
+      {.method = Method::kGet,
+       .path = "/v1/ring/{key}",
+       .id = "ring",
+       .summary = "Show where a key lives",
+       .guard = Guard::kInspect,
+       .access = Access::kNothing,
+       .handler = get_ring,
+       .parameters = {kRingKey, kAnyTag},
+       .answers = {{"Its partition and nodes.", schema_as<RingShape>}}},
+      {.method = Method::kGet,
+       .path = "/v1/backup",
+       .id = "backup",
+       .summary = "Download a backup of all partitions",
+       .guard = Guard::kStore,
+       .access = Access::kNothing,
+       .handler = get_backup,
+       .parameters = {kCompress, kAnyTag},
+       .answers = {{"The backup.", nullptr, 200, ContentType::kBytes}},
+       .streams = true},
+  };
+  routes.insert(routes.end(), rows.begin(), rows.end());
+}
+
 }  // namespace
 
-void handle_members(HandlerContext& context, Call&& call, Responder respond) {
-  Params params(call.query, call.fields);
-  if (auto complaint = params.complaint())
-    return answer_bad_request(call, std::move(*complaint), respond);
-  switch (call.endpoint) {
-    case Endpoint::kNodes:
-      return change_nodes(context, call, std::move(respond));
-    case Endpoint::kPromote:
-      return promote(context, call, std::move(respond));
-    case Endpoint::kDiff:
-    case Endpoint::kHeal:
-      return compare(context, call, std::move(respond));
-    default:
-      return move_leader(context, call, std::move(respond));
-  }
+std::vector<Route> member_routes() {
+  using namespace parameter;
+  constexpr Parameter kNode{.name = "id", .type = Type::kSegment, .help = "The id of a node."};
+  const std::vector<RouteAnswer> plan{{"The plan of a dry run.", schema_of<kv::MemberPlan>},
+                                      {"The change is under way.", schema_of<kv::MemberPlan>, 202}};
+  const std::vector<Code> refusals{Code::kChangeUnderWay, Code::kQuorumLost,  Code::kUnknownNode,
+                                   Code::kMemberExists,   Code::kNotCaughtUp, Code::kUnchanged};
+  std::vector<Route> routes{
+      {.method = Method::kGet,
+       .path = "/v1/cluster",
+       .id = "cluster",
+       .summary = "Show the nodes and the partitions",
+       .guard = Guard::kStore,
+       .access = Access::kNothing,
+       .handler = serve_as_described<kv::ClusterRequest>,
+       .parameters = {kAnyTag},
+       .answers = {{"The cluster.", schema_of<kv::ClusterView>}}},
+      {.method = Method::kPost,
+       .path = "/v1/cluster/nodes",
+       .id = "changeMembers",
+       .summary = "Add, remove or readdress nodes",
+       .guard = Guard::kStore,
+       .access = Access::kNothing,
+       .handler = change_nodes,
+       .body = body_of<kv::MemberChange>(),
+       .answers = plan,
+       .errors = refusals},
+      {.method = Method::kPost,
+       .path = "/v1/cluster/nodes/{id}/promote",
+       .id = "promote",
+       .summary = "Give a learner its votes",
+       .guard = Guard::kStore,
+       .access = Access::kNothing,
+       .handler = promote,
+       .parameters = {kNode},
+       .body = body_as<PromotionShape>(RouteBody::Kind::kOptionalJson),
+       .answers = plan,
+       .errors = refusals},
+  };
+  add_partition_routes(routes, refusals);
+  return routes;
 }
 
 }  // namespace cairn::http

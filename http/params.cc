@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <charconv>
-#include <iterator>
 #include <utility>
 
 #include "cairn/kv/lease.h"
@@ -63,12 +62,9 @@ void Params::complain(std::string text) {
   if (!complaint_) complaint_ = std::move(text);
 }
 
-std::optional<std::string_view> Params::text(std::string_view name) {
-  for (std::size_t i = 0; i < query_.size(); ++i) {
-    if (query_[i].first != name) continue;
-    used_ |= 1u << i;
-    return query_[i].second;
-  }
+std::optional<std::string_view> Params::text(std::string_view name) const {
+  for (const auto& [given, value] : query_)
+    if (given == name) return value;
   return std::nullopt;
 }
 
@@ -135,7 +131,6 @@ std::string Params::cursor() {
 }
 
 std::optional<kv::Fence> Params::fence() {
-  fence_used_ = true;
   if (!fields_.if_fence) return std::nullopt;
   const std::string_view field = *fields_.if_fence;
   const std::size_t equals = field.rfind('=');
@@ -149,31 +144,33 @@ std::optional<kv::Fence> Params::fence() {
   return kv::Fence{percent_decode(name).value_or(std::string(name)), *token};
 }
 
-std::string_view Params::last_event_id() {
-  last_event_id_used_ = true;
-  return fields_.last_event_id ? std::string_view(*fields_.last_event_id) : std::string_view();
-}
-
-void Params::read_consistency(kv::ReadOptions& options) {
+kv::Consistency Params::consistency() {
   static constexpr std::pair<std::string_view, kv::Consistency> kLevels[] = {
       {"linearizable", kv::Consistency::kLinearizable},
       {"lease", kv::Consistency::kLease},
       {"causal", kv::Consistency::kCausal},
       {"bounded", kv::Consistency::kBounded},
       {"eventual", kv::Consistency::kEventual}};
-  if (const auto name = text("consistency")) {
-    const auto* level = std::find_if(std::begin(kLevels), std::end(kLevels),
-                                     [&name](const auto& known) { return known.first == *name; });
-    if (level == std::end(kLevels)) {
-      return complain("the consistency \"" + printable(*name) +
-                      "\" is not known: use linearizable, lease, causal, bounded or eventual");
-    }
-    options.consistency = level->second;
-  }
-  const auto max_age = duration("max_age");
-  if (max_age.has_value() != (options.consistency == kv::Consistency::kBounded))
-    complain("the parameter max_age and consistency=bounded need each other");
-  if (max_age) options.max_age = *max_age;
+  const std::string_view name = text("consistency").value_or(kLevels[0].first);
+  for (const auto& [known, level] : kLevels)
+    if (known == name) return level;
+  complain("the consistency \"" + printable(name) +
+           "\" is not known: use linearizable, lease, causal, bounded or eventual");
+  return kv::Consistency::kLinearizable;
+}
+
+kv::Revision Params::min_revision() {
+  if (!fields_.min_revision) return 0;
+  const auto revision = parse_revision(*fields_.min_revision);
+  if (!revision) complain("Cairn-Min-Revision is not a revision");
+  return revision.value_or(0);
+}
+
+kv::LeaseId Params::lease() {
+  const auto given = text("lease");
+  const kv::LeaseId id = given ? parse_lease_id(*given).value_or(0) : 0;
+  if (given && id == 0) complain("the parameter lease is not the id of a lease");
+  return id;
 }
 
 // Returns the revision that ?revision= or ?at= names, or 0 for the present.
@@ -196,22 +193,20 @@ kv::Revision Params::moment() {
 
 kv::ReadOptions Params::read_options() {
   kv::ReadOptions options;
-  read_fields_used_ = true;
   if (!query_.empty()) {
-    read_consistency(options);
+    options.consistency = consistency();
+    const auto max_age = duration("max_age");
+    if (max_age.has_value() != (options.consistency == kv::Consistency::kBounded))
+      complain("the parameter max_age and consistency=bounded need each other");
+    if (max_age) options.max_age = *max_age;
     options.revision = moment();
   }
   options.fence = fence();
-  if (fields_.min_revision) {
-    const auto revision = parse_revision(*fields_.min_revision);
-    if (!revision) complain("Cairn-Min-Revision is not a revision");
-    options.min_revision = revision.value_or(0);
-  }
+  options.min_revision = min_revision();
   return options;
 }
 
 Conditions Params::conditions() {
-  conditions_used_ = true;
   Conditions conditions;
   if (fields_.if_match) {
     conditions.match = parse_tags(*fields_.if_match);
@@ -232,12 +227,9 @@ Params::WriteTerms Params::write_terms(bool create) {
   terms.options.fence = fence();
   if (create && !query_.empty()) {
     terms.options.ttl = ttl();
-    if (const auto id = text("lease")) {
-      terms.options.lease = parse_lease_id(*id).value_or(0);
-      if (terms.options.lease == 0) complain("the parameter lease is not the id of a lease");
-      if (terms.options.ttl.count() > 0)
-        complain("the parameters lease and ttl exclude each other");
-    }
+    terms.options.lease = lease();
+    if (terms.options.lease != 0 && terms.options.ttl.count() > 0)
+      complain("the parameters lease and ttl exclude each other");
   }
   Conditions asked = conditions();
   if (asked.none_match && asked.none_match->any) {
@@ -255,11 +247,6 @@ Params::WriteTerms Params::write_terms(bool create) {
   return terms;
 }
 
-void Params::no_tags() {
-  if (fields_.if_match || fields_.if_none_match == "*") return;
-  conditions_used_ = true;
-}
-
 void Params::no_body(std::string_view body) {
   // Some clients send an empty object or null with every request.
   if (body != "null" && body.find_first_not_of("{} \t\r\n") != std::string_view::npos)
@@ -267,7 +254,6 @@ void Params::no_body(std::string_view body) {
 }
 
 std::string Params::idempotency_key() {
-  idempotency_key_used_ = true;
   if (!fields_.idempotency_key) return {};
   const std::string& key = *fields_.idempotency_key;
   if (key.empty() || key.size() > kv::kIdempotencyKeyBytesMax ||
@@ -277,25 +263,66 @@ std::string Params::idempotency_key() {
   return key;
 }
 
-std::optional<std::string> Params::complaint() {
-  for (std::size_t i = 0; i < query_.size(); ++i) {
-    if ((used_ & (1u << i)) == 0) {
-      complain("the parameter \"" + printable(query_[i].first) + "\" is not known here");
-    }
+void Params::check(std::span<const Parameter> known, std::uint32_t page_size_max) {
+  const std::string* unknown = nullptr;
+  for (const auto& given : query_) {
+    const auto found = std::ranges::find(known, given.first, &Parameter::name);
+    if (found != known.end() && !found->in_path() && !found->in_header())
+      check_value(*found, page_size_max);
+    else if (unknown == nullptr)
+      unknown = &given.first;
   }
-  if (!read_fields_used_ && fields_.min_revision) {
+  if (unknown != nullptr)
+    complain("the parameter \"" + printable(*unknown) + "\" is not known here");
+  if (!fields_.empty()) check_fields(known);
+  for (const Parameter& parameter : known)
+    if (!parameter.missing.empty() && !text(parameter.name))
+      complain(std::string(parameter.missing));
+}
+
+void Params::check_value(const Parameter& parameter, std::uint32_t page_size_max) {
+  using Type = Parameter::Type;
+  const std::string_view name = parameter.name;
+  const Type type = parameter.type;
+  if (type == Type::kFlag) flag(name);
+  if (type == Type::kNumber) number(name, 0, parameter.min, parameter.max);
+  if (type == Type::kPageSize) number(name, 0, 1, page_size_max);
+  if (type == Type::kRevision || (type == Type::kRevisionOrZero && text(name) != "0"))
+    revision(name);
+  if (type == Type::kLeaseId) lease();
+  if (type == Type::kDuration) duration(name);
+  if (type == Type::kTtl) ttl();
+  if (type == Type::kWait) wait();
+  if (type == Type::kTime) moment();
+  if (type == Type::kCursor) cursor();
+  if (type == Type::kConsistency) consistency();
+  if (type != Type::kChoice) return;
+  const std::string_view one = parameter.choices.substr(0, parameter.choices.find(' '));
+  const std::string_view other = parameter.choices.substr(one.size() + 1);
+  if (text(name) != one && text(name) != other)
+    complain("the parameter " + std::string(name) + " is neither " + std::string(one) + " nor " +
+             std::string(other));
+}
+
+void Params::check_fields(std::span<const Parameter> known) {
+  using Type = Parameter::Type;
+  const auto lacks = [known](Type type) {
+    return std::ranges::find(known, type, &Parameter::type) == known.end();
+  };
+  if (fields_.min_revision && lacks(Type::kMinRevision))
     complain("Cairn-Min-Revision is not known here: it belongs to reads");
-  }
-  if (!conditions_used_) {
-    if (fields_.if_none_match) complain("If-None-Match is not known here");
-    if (fields_.if_match) complain("If-Match is not known here");
-  }
-  if (!idempotency_key_used_ && fields_.idempotency_key)
+  if (fields_.if_none_match && lacks(Type::kIfNoneMatch) &&
+      (lacks(Type::kAnyTag) || fields_.if_match || fields_.if_none_match == "*"))
+    complain("If-None-Match is not known here");
+  if (fields_.if_match && lacks(Type::kIfMatch)) complain("If-Match is not known here");
+  if (fields_.idempotency_key && lacks(Type::kIdempotencyKey))
     complain("Idempotency-Key is not known here");
-  if (!fence_used_ && fields_.if_fence) complain("If-Fence is not known here");
-  if (!last_event_id_used_ && fields_.last_event_id)
+  if (fields_.if_fence && lacks(Type::kFence)) complain("If-Fence is not known here");
+  if (fields_.last_event_id && lacks(Type::kLastEventId))
     complain("Last-Event-ID is not known here: it belongs to a watch");
-  return std::exchange(complaint_, std::nullopt);
+  // Conditions and Cairn-Min-Revision are checked when they are read, which is done only once.
+  idempotency_key();
+  fence();
 }
 
 }  // namespace cairn::http

@@ -1,78 +1,68 @@
 // Quotas of keys and bytes by prefix: /v1/quotas.
-#include <cstdint>
-#include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
-#include "cairn/kv/quota.h"
 #include "http/handlers.h"
-#include "http/json_reader.h"
-#include "http/json_text.h"
 #include "http/params.h"
-#include "http/render.h"
 #include "http/serve.h"
+#include "kv/api/data_requests.h"
 
 namespace cairn::http {
 namespace {
 
-void append_quota_bound(std::string& out, const std::optional<std::uint64_t>& bound) {
-  if (bound) return append_number_string(out, *bound);
-  out += "null";
-}
+using QuotaAction = kv::QuotaRequest::Action;
 
-void append_quota(std::string& out, const kv::Quota& quota) {
-  out += '{';
-  append_json_bytes(out, "prefix", quota.prefix);
-  out += ",\"keys_max\":";
-  append_quota_bound(out, quota.keys_max);
-  out += ",\"bytes_max\":";
-  append_quota_bound(out, quota.bytes_max);
-  out += ",\"keys\":";
-  append_number_string(out, quota.keys);
-  out += ",\"bytes\":";
-  append_number_string(out, quota.bytes);
-  out += quota.settled ? ",\"settled\":true}" : ",\"settled\":false}";
-}
-
-std::string render_quotas(const kv::Quotas& all) {
-  std::string out = "{\"quotas\":";
-  append_array(out, all.quotas, append_quota);
-  append_filtered(out, all.filtered);
-  out += "}\n";
-  return out;
-}
-
-std::optional<std::string> read_quota_bounds(const std::string& body, kv::QuotaRequest& request) {
-  JsonReader json(body);
-  json.object([&](std::string_view name) {
-    if (name == "keys_max")
-      request.keys_max = json.number();
-    else if (name == "bytes_max")
-      request.bytes_max = json.byte_size();
-    else
-      json.unknown(name, "known are keys_max and bytes_max; the prefix stands in the query");
-  });
-  return json.finish();
+template <QuotaAction Action>
+void serve_quotas(HandlerContext& context, Call&& call, Responder&& respond) {
+  const Params params(call.query, call.fields);
+  kv::QuotaRequest request{.action = Action,
+                           .prefix = std::string(params.text("prefix").value_or(""))};
+  if (Action == QuotaAction::kSet && !read_body(call, request, respond)) return;
+  serve(context.backend, call, std::move(request), std::move(respond), json_of<kv::Quotas>);
 }
 
 }  // namespace
 
-void handle_quotas(HandlerContext& context, Call&& call, Responder respond) {
-  using Action = kv::QuotaRequest::Action;
-  Params params(call.query, call.fields);
-  const auto prefix = params.text("prefix");
-  kv::QuotaRequest request{.prefix = std::string(prefix.value_or(""))};
-  if (call.method == Method::kPut) request.action = Action::kSet;
-  if (call.method == Method::kDelete) request.action = Action::kRemove;
-  if (request.action == Action::kList)
-    params.no_tags();
-  else if (!prefix)
-    params.complain("the parameter \"prefix\" is missing; an empty one means all keys");
-  std::optional<std::string> complaint = params.complaint();
-  if (!complaint && request.action == Action::kSet)
-    complaint = read_quota_bounds(call.body, request);
-  if (complaint) return answer_bad_request(call, std::move(*complaint), respond);
-  serve(context.backend, call, std::move(request), std::move(respond), render_quotas);
+std::vector<Route> quota_routes() {
+  using namespace parameter;
+  constexpr Parameter kBounded{
+      .name = "prefix",
+      .type = Type::kText,
+      .help = "An empty one means all keys.",
+      .missing = "the parameter \"prefix\" is missing; an empty one means all keys"};
+  return {
+      {.method = Method::kGet,
+       .path = "/v1/quotas",
+       .id = "listQuotas",
+       .summary = "List quotas and what is in use",
+       .guard = Guard::kStore,
+       .access = Access::kRead,
+       .handler = serve_quotas<QuotaAction::kList>,
+       .parameters = {kPrefix, kAnyTag},
+       .answers = {{"The quotas.", schema_of<kv::Quotas>}}},
+      {.method = Method::kPut,
+       .path = "/v1/quotas",
+       .id = "setQuota",
+       .summary = "Bound the keys and bytes of a prefix",
+       .guard = Guard::kStore,
+       .access = Access::kWriteMany,
+       .handler = serve_quotas<QuotaAction::kSet>,
+       .parameters = {kBounded},
+       .body = body_of<kv::QuotaRequest>(),
+       .answers = {{"The quota is in force.", schema_of<kv::Quotas>}},
+       .errors = {Code::kTxnConflict}},
+      {.method = Method::kDelete,
+       .path = "/v1/quotas",
+       .id = "removeQuota",
+       .summary = "Remove the quota of a prefix",
+       .guard = Guard::kStore,
+       .access = Access::kWriteMany,
+       .handler = serve_quotas<QuotaAction::kRemove>,
+       .parameters = {kBounded},
+       .answers = {{"The bounds that it had, if any.", schema_of<kv::Quotas>}},
+       .errors = {Code::kTxnConflict}},
+  };
 }
 
 }  // namespace cairn::http

@@ -1,15 +1,11 @@
-// What the store answered, as JSON. README.md has the table of which numbers are strings.
+// The JSON of items and of plain reads and writes, which is written by hand because it is on the
+// hot path. All other JSON comes from lists of fields (json_shape.h).
 #pragma once
 
-#include <cstdint>
 #include <optional>
 #include <string>
-#include <string_view>
-#include <vector>
 
 #include "cairn/kv/item.h"
-#include "cairn/kv/members.h"
-#include "cairn/kv/status.h"
 
 namespace cairn::http {
 
@@ -27,13 +23,5 @@ void append_item_or_null(std::string& out, const std::optional<kv::Item>& item);
 [[nodiscard]] std::string render_scan(const kv::ScanResult& result, bool keys_only,
                                       bool count_only);
 [[nodiscard]] std::string render_remove_prefix(const kv::RemovePrefixResult& result);
-[[nodiscard]] std::string render_cluster(const kv::ClusterView& view);
-[[nodiscard]] std::string render_plan(const kv::MemberPlan& plan);
-[[nodiscard]] std::string render_leader(std::uint32_t partition, std::uint64_t leader);
-[[nodiscard]] std::string render_report(const kv::StateReport& report);
-[[nodiscard]] std::string render_ring(std::string_view key, const kv::RingView& view);
-[[nodiscard]] std::string render_status(const kv::NodeStatus& status);
-[[nodiscard]] std::string render_compaction(const kv::CompactResult& result);
-[[nodiscard]] std::string render_not_ready(const std::vector<std::string>& reasons);
 
 }  // namespace cairn::http

@@ -1,145 +1,95 @@
-// What the store keeps and how it fares: /v1/history, /v1/usage and /v1/debug/slow.
+// What the store keeps: /v1/history and /v1/usage.
 #include <chrono>
 #include <cstdint>
 #include <optional>
-#include <string>
 #include <utility>
+#include <vector>
 
 #include "http/handlers.h"
-#include "http/json_reader.h"
-#include "http/json_text.h"
 #include "http/params.h"
-#include "http/render.h"
 #include "http/serve.h"
-#include "http/times.h"
+#include "kv/api/data_requests.h"
 
 namespace cairn::http {
 namespace {
 
-constexpr std::uint32_t kUsageChildrenMax = 10'000;
-
-std::string render_history(const kv::HistoryState& state) {
-  std::string out = "{\"window\":";
-  append_seconds(out, state.settings.window);
-  out += ",\"bytes_max\":";
-  append_number_string(out, state.settings.bytes_max);
-  out += ",\"oldest_revision\":";
-  append_number_or_null(out, state.oldest);
-  out += ",\"bytes\":";
-  append_number_string(out, state.bytes);
-  out += ",\"revision\":";
-  append_number(out, state.revision);
-  if (state.ttls_unknown_until != 0)
-    append_number(out += ",\"ttls_unknown_until\":", state.ttls_unknown_until);
-  out += "}\n";
-  return out;
-}
-
-// A setting that the body leaves out stays as it is.
-void change_history(Backend& backend, Call&& call, const Responder& respond) {
+/// A setting that the body leaves out stays as it is.
+struct HistoryChange {
   std::optional<std::chrono::milliseconds> window;
   std::optional<std::uint64_t> bytes_max;
-  JsonReader json(call.body);
-  json.object([&](std::string_view name) {
-    if (name == "window")
-      window = json.duration();
-    else if (name == "bytes_max")
-      bytes_max = json.byte_size();
-    else
-      json.unknown(name, "known are window and bytes_max");
-  });
-  if (!window && !bytes_max) json.complain("the field \"window\" is missing");
-  if (auto complaint = json.finish())
-    return answer_bad_request(call, std::move(*complaint), respond);
-  ask(backend, kv::HistoryRequest{},
-      [&backend, call = std::move(call), respond, window,
-       bytes_max](const kv::Result<kv::HistoryState>& now) {
+};
+
+struct HistoryChangeShape : kv::FieldListOf<HistoryChange> {
+  static constexpr std::string_view kName = "History";
+  static constexpr std::string_view kHint = "known are window and bytes_max";
+  static void check(JsonReader& json, const Value& x) {
+    if (!x.window && !x.bytes_max) json.complain("the field \"window\" is missing");
+  }
+  static void list(auto& f, auto& x) {
+    f.json("window", x.window);
+    f.json("bytes_max", x.bytes_max, style::kSize);
+  }
+};
+
+void change_history(HandlerContext& context, Call&& call, Responder&& respond) {
+  HistoryChange change;
+  if (!read_body_as<HistoryChangeShape>(call, change, respond)) return;
+  ask(context.backend, kv::HistoryRequest{},
+      [&backend = context.backend, call = std::move(call), respond,
+       change](const kv::Result<kv::HistoryState>& now) {
         if (!now) return answer_error(now.error(), true, false, respond);
-        const kv::HistorySettings wanted{window.value_or(now->settings.window),
-                                         bytes_max.value_or(now->settings.bytes_max)};
-        serve(backend, call, kv::HistoryRequest{.change = wanted}, respond, render_history);
+        const kv::HistorySettings wanted{change.window.value_or(now->settings.window),
+                                         change.bytes_max.value_or(now->settings.bytes_max)};
+        serve(backend, call, kv::HistoryRequest{.change = wanted}, respond,
+              json_of<kv::HistoryState>);
       });
 }
 
-void append_usage_members(std::string& out, const kv::PrefixUsage& usage) {
-  append_json_bytes(out, "prefix", usage.prefix);
-  out += ",\"keys\":";
-  append_number_string(out, usage.keys);
-  out += ",\"bytes\":";
-  append_number_string(out, usage.bytes);
-}
-
-std::string render_usage(const kv::Usage& usage) {
-  std::string out = "{";
-  append_usage_members(out, usage.total);
-  out += ",\"children\":";
-  append_array(out, usage.children, [](std::string& to, const kv::PrefixUsage& child) {
-    to += '{';
-    append_usage_members(to, child);
-    to += '}';
-  });
-  out += usage.more ? ",\"more\":true,\"revision\":" : ",\"more\":false,\"revision\":";
-  append_number(out, usage.revision);
-  out += "}\n";
-  return out;
-}
-
-void append_timed_phase(std::string& out, const kv::Phase& phase) {
-  out += "{\"name\":";
-  append_json_string(out, phase.name);
-  out += ",\"ms\":";
-  append_milliseconds(out, phase.duration);
-  if (!phase.detail.empty()) {
-    out += ",\"detail\":";
-    append_json_string(out, phase.detail);
-  }
-  out += '}';
-}
-
-void append_slow_request(std::string& out, const kv::SlowRequest& request) {
-  out += "{\"ended\":\"";
-  append_time(out, std::chrono::floor<std::chrono::milliseconds>(request.ended));
-  out += "\",\"kind\":";
-  append_json_string(out, request.kind);
-  out += ",\"partition\":";
-  append_number(out, request.partition);
-  out += ",\"outcome\":";
-  append_json_string(out, request.outcome);
-  out += ",\"ms\":";
-  append_milliseconds(out, request.timing.total);
-  out += ",\"phases\":";
-  append_array(out, request.timing.phases, append_timed_phase);
-  out += '}';
+void get_usage(HandlerContext& context, Call&& call, Responder&& respond) {
+  Params params(call.query, call.fields);
+  kv::UsageRequest request;
+  request.prefix = params.text("prefix").value_or("");
+  request.limit = params.number("limit", request.limit);
+  serve(context.backend, call, std::move(request), std::move(respond), json_of<kv::Usage>);
 }
 
 }  // namespace
 
-void handle_history(HandlerContext& context, Call&& call, Responder respond) {
-  Params params(call.query, call.fields);
-  if (!call.is_write()) params.no_tags();
-  if (auto complaint = params.complaint())
-    return answer_bad_request(call, std::move(*complaint), respond);
-  if (call.is_write()) return change_history(context.backend, std::move(call), respond);
-  serve(context.backend, call, kv::HistoryRequest{}, std::move(respond), render_history);
-}
-
-void handle_usage(HandlerContext& context, Call&& call, Responder respond) {
-  Params params(call.query, call.fields);
-  kv::UsageRequest request;
-  request.prefix = params.text("prefix").value_or("");
-  request.limit = params.number("limit", request.limit, 0, kUsageChildrenMax);
-  params.no_tags();
-  if (auto complaint = params.complaint())
-    return answer_bad_request(call, std::move(*complaint), respond);
-  serve(context.backend, call, std::move(request), std::move(respond), render_usage);
-}
-
-Response slow_requests_response(const Backend& backend) {
-  Response r;
-  r.body = "{\"requests\":";
-  append_array(r.body, backend.slow_requests(), append_slow_request);
-  r.body += "}\n";
-  return r;
+std::vector<Route> report_routes() {
+  using namespace parameter;
+  constexpr Parameter kChildren{.name = "limit",
+                                .type = Type::kNumber,
+                                .help = "The most children that are listed.",
+                                .max = 10'000};
+  return {
+      {.method = Method::kGet,
+       .path = "/v1/history",
+       .id = "getHistory",
+       .summary = "Read how much of the past is kept",
+       .guard = Guard::kStore,
+       .access = Access::kRead,
+       .handler = serve_as_described<kv::HistoryRequest>,
+       .parameters = {kAnyTag},
+       .answers = {{"The settings and what is kept.", schema_of<kv::HistoryState>}}},
+      {.method = Method::kPut,
+       .path = "/v1/history",
+       .id = "setHistory",
+       .summary = "Change how much of the past is kept",
+       .guard = Guard::kStore,
+       .access = Access::kWriteMany,
+       .handler = change_history,
+       .body = body_as<HistoryChangeShape>(),
+       .answers = {{"The new settings.", schema_of<kv::HistoryState>}}},
+      {.method = Method::kGet,
+       .path = "/v1/usage",
+       .id = "usage",
+       .summary = "Count the keys and bytes below a prefix",
+       .guard = Guard::kStore,
+       .access = Access::kRead,
+       .handler = get_usage,
+       .parameters = {kPrefix, kChildren, kAnyTag},
+       .answers = {{"The counts.", schema_of<kv::Usage>}}},
+  };
 }
 
 }  // namespace cairn::http

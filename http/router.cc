@@ -1,128 +1,121 @@
 #include "http/router.h"
 
+#include <array>
 #include <optional>
+#include <stdexcept>
+#include <utility>
 
 namespace cairn::http {
 namespace {
 
-constexpr unsigned bit(Method m) {
-  return 1u << static_cast<unsigned>(m);
-}
-constexpr unsigned kRead = bit(Method::kGet) | bit(Method::kHead);
+/// The routes of one path.
+struct PathRow {
+  const char* label = "";
+  std::string_view head{}, tail{};  // before and behind the parameter
+  const Parameter* parameter = nullptr;
+  std::array<const Route*, static_cast<std::size_t>(Method::kOther) + 1> by_method{};
+  std::string allow{};
 
-struct Row {
-  std::string_view path;  // ends with "/": the rest is a key; holds "{}": one segment
-  const char* label;
-  const char* allow;
-  unsigned methods;
-  Guard guard = Guard::kUnlisted;
+  [[nodiscard]] const Route*& of(Method method) {
+    return by_method[static_cast<std::size_t>(method)];
+  }
+
+  /// Returns what stands for the parameter, or nullopt if the path is another one.
+  [[nodiscard]] std::optional<std::string_view> match(std::string_view path) const {
+    if (!path.starts_with(head)) return std::nullopt;
+    path.remove_prefix(head.size());
+    if (parameter == nullptr) return path.empty() ? std::optional(path) : std::nullopt;
+    if (parameter->type == Parameter::Type::kKey) return path;
+    if (path.size() <= tail.size() || !path.ends_with(tail)) return std::nullopt;
+    path.remove_suffix(tail.size());
+    return path.find('/') == std::string_view::npos ? std::optional(path) : std::nullopt;
+  }
 };
 
-// In the order of Endpoint.
-constexpr Row kRoutes[kEndpoints] = {
-    {"/v1/kv/", "/v1/kv/{key}", "GET, HEAD, PUT, DELETE",
-     kRead | bit(Method::kPut) | bit(Method::kDelete), Guard::kStore},
-    {"/v1/kv", "/v1/kv", "GET, HEAD, DELETE", kRead | bit(Method::kDelete), Guard::kStore},
-    {"/v1/txn", "/v1/txn", "POST", bit(Method::kPost), Guard::kStore},
-    {"/v1/watch", "/v1/watch", "GET", bit(Method::kGet), Guard::kStore},
-    {"/v1/leases", "/v1/leases", "GET, HEAD, POST", kRead | bit(Method::kPost), Guard::kStore},
-    {"/v1/leases/{}", "/v1/leases/{id}", "GET, HEAD, PUT, DELETE",
-     kRead | bit(Method::kPut) | bit(Method::kDelete), Guard::kStore},
-    {"/v1/locks", "/v1/locks", "GET, HEAD", kRead, Guard::kStore},
-    {"/v1/locks/", "/v1/locks/{name}", "GET, HEAD, PUT, DELETE",
-     kRead | bit(Method::kPut) | bit(Method::kDelete), Guard::kStore},
-    {"/v1/history", "/v1/history", "GET, HEAD, PUT", kRead | bit(Method::kPut), Guard::kStore},
-    {"/v1/usage", "/v1/usage", "GET, HEAD", kRead, Guard::kStore},
-    {"/v1/quotas", "/v1/quotas", "GET, HEAD, PUT, DELETE",
-     kRead | bit(Method::kPut) | bit(Method::kDelete), Guard::kStore},
-    {"/v1/debug/slow", "/v1/debug/slow", "GET, HEAD", kRead, Guard::kAdminister},
-    {"/v1/cluster", "/v1/cluster", "GET, HEAD", kRead, Guard::kStore},
-    {"/v1/cluster/nodes", "/v1/cluster/nodes", "POST", bit(Method::kPost), Guard::kStore},
-    {"/v1/cluster/nodes/{}/promote", "/v1/cluster/nodes/{id}/promote", "POST", bit(Method::kPost),
-     Guard::kStore},
-    {"/v1/cluster/partitions/{}/leader", "/v1/cluster/partitions/{p}/leader", "POST",
-     bit(Method::kPost), Guard::kStore},
-    {"/v1/cluster/partitions/{}/diff", "/v1/cluster/partitions/{p}/diff", "POST",
-     bit(Method::kPost), Guard::kStore},
-    {"/v1/cluster/partitions/{}/heal", "/v1/cluster/partitions/{p}/heal", "POST",
-     bit(Method::kPost), Guard::kStore},
-    {"/v1/node", "/v1/node", "GET, HEAD", kRead, Guard::kInspect},
-    {"/v1/node/drain", "/v1/node/drain", "POST, DELETE", bit(Method::kPost) | bit(Method::kDelete),
-     Guard::kAdminister},
-    {"/v1/node/log-level", "/v1/node/log-level", "GET, HEAD, PUT", kRead | bit(Method::kPut),
-     Guard::kAdminister},
-    {"/v1/node/compact", "/v1/node/compact", "POST", bit(Method::kPost), Guard::kStore},
-    {"/v1/ring/", "/v1/ring/{key}", "GET, HEAD", kRead, Guard::kInspect},
-    {"/v1/backup", "/v1/backup", "GET", bit(Method::kGet), Guard::kStore},
-    {"/health", "/health", "GET, HEAD", kRead, Guard::kNobody},
-    {"/livez", "/livez", "GET, HEAD", kRead, Guard::kNobody},
-    {"/readyz", "/readyz", "GET, HEAD", kRead, Guard::kNobody},
-    {"/metrics", "/metrics", "GET, HEAD", kRead, Guard::kInspect},
-    {"/v1/auth/status", "/v1/auth/status", "GET, HEAD", kRead, Guard::kStore},
-    {"/v1/auth/init", "/v1/auth/init", "POST", bit(Method::kPost), Guard::kStore},
-    {"/v1/auth/disable", "/v1/auth/disable", "POST", bit(Method::kPost), Guard::kStore},
-    {"/v1/auth/whoami", "/v1/auth/whoami", "GET, HEAD", kRead, Guard::kStore},
-    {"/v1/auth/users", "/v1/auth/users", "GET, HEAD", kRead, Guard::kStore},
-    {"/v1/auth/users/{}", "/v1/auth/users/{name}", "GET, HEAD, PUT, POST, DELETE",
-     kRead | bit(Method::kPut) | bit(Method::kPost) | bit(Method::kDelete), Guard::kStore},
-    {"/v1/auth/roles", "/v1/auth/roles", "GET, HEAD", kRead, Guard::kStore},
-    {"/v1/auth/roles/{}", "/v1/auth/roles/{name}", "GET, HEAD, PUT, POST, DELETE",
-     kRead | bit(Method::kPut) | bit(Method::kPost) | bit(Method::kDelete), Guard::kStore},
-    {"/v1/auth/tokens", "/v1/auth/tokens", "GET, HEAD, POST", kRead | bit(Method::kPost),
-     Guard::kStore},
-    {"/v1/auth/tokens/{}", "/v1/auth/tokens/{id}", "DELETE", bit(Method::kDelete), Guard::kStore},
-    {"*", "*", "GET, HEAD, PUT, POST, DELETE", 0, Guard::kNobody},
-    {"", "none", "", 0},
-};
-
-const Row& row(Endpoint e) {
-  return kRoutes[static_cast<std::size_t>(e)];
+PathRow path_row_of(const Route& route) {
+  const std::string_view path = route.path;
+  PathRow row{.label = route.path, .head = path.substr(0, path.find('{'))};
+  if (row.head == path) return row;
+  if (route.parameters.empty() || !route.parameters.front().in_path())
+    throw std::logic_error("a route's first parameter must be the one in its path");
+  row.tail = path.substr(path.find('}') + 1);
+  row.parameter = &route.parameters.front();
+  return row;
 }
 
-/// The segment that stands for "{}"; none if the path is another one.
-std::optional<std::string_view> segment(std::string_view path, std::string_view pattern) {
-  const std::size_t at = pattern.find("{}");
-  const std::string_view tail = pattern.substr(at + 2);
-  if (path.size() <= pattern.size() - 2 || path.substr(0, at) != pattern.substr(0, at) ||
-      path.substr(path.size() - tail.size()) != tail)
-    return std::nullopt;
-  const std::string_view middle = path.substr(at, path.size() - at - tail.size());
-  if (middle.find('/') != std::string_view::npos) return std::nullopt;
-  return middle;
+/// It is indexed by Endpoint.
+std::vector<PathRow> make_path_rows() {
+  std::vector<PathRow> rows{{.label = "none"},
+                            {.label = "*", .head = "*", .allow = "GET, HEAD, PUT, POST, DELETE"}};
+  for (const Route& route : route_table()) {
+    if (std::string_view(route.path) != rows.back().label) rows.push_back(path_row_of(route));
+    rows.back().of(route.method) = &route;
+    if (route.method == Method::kGet && !route.streams) rows.back().of(Method::kHead) = &route;
+  }
+  if (rows.size() > kEndpoints) throw std::logic_error("raise kEndpoints");
+  for (PathRow& row : rows)
+    for (const Method method :
+         {Method::kGet, Method::kHead, Method::kPut, Method::kPost, Method::kDelete})
+      if (row.of(method) != nullptr)
+        row.allow.append(row.allow.empty() ? "" : ", ").append(label(method));
+  return rows;
+}
+
+/// Both tables are never destroyed, because a server may outlive the program's static objects.
+const std::vector<PathRow>& path_rows() {
+  static const auto* const kRows = new std::vector<PathRow>(make_path_rows());
+  return *kRows;
+}
+
+const PathRow& path_row(Endpoint endpoint) {
+  const std::vector<PathRow>& rows = path_rows();
+  const auto index = static_cast<std::size_t>(endpoint);
+  return rows[index < rows.size() ? index : 0];
+}
+
+std::vector<Route> make_route_table() {
+  // Paths are tried in this order, so the keys come first.
+  constexpr std::array<std::pair<RouteTopic, std::vector<Route> (*)()>, 10> kTopics{
+      {{{"keys", "Reads and writes of keys and ranges."}, kv_routes},
+       {{"transactions", "Conditions and operations at one moment."}, txn_routes},
+       {{"watches", "Changes as Server-Sent Events."}, watch_routes},
+       {{"leases", "Lifetimes that several keys can share."}, lease_routes},
+       {{"locks", "Locks and elections with fencing tokens."}, lock_routes},
+       {{"storage", "How much of the past is kept, and what a prefix takes."}, report_routes},
+       {{"quotas", "Bounds on the keys and bytes of a prefix."}, quota_routes},
+       {{"cluster", "Members, leaders, replicas and backups."}, member_routes},
+       {{"node", "The node that is asked."}, node_routes},
+       {{"auth", "Users, roles and tokens."}, auth_routes}}};
+  std::vector<Route> all;
+  for (const auto& [topic, routes] : kTopics)
+    for (Route& route : routes()) all.emplace_back(std::move(route)).topic = topic;
+  return all;
 }
 
 }  // namespace
 
-Route route(std::string_view path) noexcept {
-  for (std::size_t i = 0; i + 1 < kEndpoints; ++i) {
-    const std::string_view known = kRoutes[i].path;
-    if (known.find("{}") != std::string_view::npos) {
-      if (const auto found = segment(path, known)) return {static_cast<Endpoint>(i), *found};
-    } else if (known.back() == '/') {
-      if (path.substr(0, known.size()) == known) {
-        return {static_cast<Endpoint>(i), path.substr(known.size())};
-      }
-    } else if (path == known) {
-      return {static_cast<Endpoint>(i), {}};
-    }
-  }
+std::span<const Route> route_table() {
+  static const auto* const kRoutes = new std::vector<Route>(make_route_table());
+  return *kRoutes;
+}
+
+PathMatch route(std::string_view path) {
+  const std::vector<PathRow>& rows = path_rows();
+  for (auto i = static_cast<std::size_t>(Endpoint::kServer); i < rows.size(); ++i)
+    if (const auto key = rows[i].match(path)) return {static_cast<Endpoint>(i), *key};
   return {};
 }
 
-const char* allowed_methods(Endpoint endpoint) noexcept {
-  return row(endpoint).allow;
+const Route* route_of(Endpoint endpoint, Method method) {
+  return path_row(endpoint).by_method[static_cast<std::size_t>(method)];
 }
 
-bool allows(Endpoint endpoint, Method method) noexcept {
-  return (row(endpoint).methods & bit(method)) != 0;
+const char* allowed_methods(Endpoint endpoint) {
+  return path_row(endpoint).allow.c_str();
 }
 
-Guard guard_of(Endpoint endpoint) noexcept {
-  return row(endpoint).guard;
-}
-
-const char* label(Endpoint endpoint) noexcept {
-  return row(endpoint).label;
+const char* label(Endpoint endpoint) {
+  return path_row(endpoint).label;
 }
 
 const char* label(Method method) noexcept {

@@ -1,84 +1,154 @@
-// The fixed table of routes.
+// The table of routes. Dispatch, the checks of parameters and the OpenAPI document follow from it.
+// Each *_handlers.cc has the rows of its topic, beside their handlers.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
+#include <span>
+#include <string>
 #include <string_view>
+#include <vector>
 
+#include "http/problem.h"
 #include "http/request.h"
 
 namespace cairn::http {
 
-enum class Endpoint : std::uint8_t {
-  kItem,         // /v1/kv/{key}
-  kRange,        // /v1/kv
-  kTxn,          // /v1/txn
-  kWatch,        // /v1/watch
-  kLeases,       // /v1/leases
-  kLease,        // /v1/leases/{id}
-  kLocks,        // /v1/locks
-  kLock,         // /v1/locks/{name}
-  kHistory,      // /v1/history
-  kUsage,        // /v1/usage
-  kQuotas,       // /v1/quotas
-  kSlow,         // /v1/debug/slow
-  kCluster,      // /v1/cluster
-  kNodes,        // /v1/cluster/nodes
-  kPromote,      // /v1/cluster/nodes/{id}/promote
-  kLeader,       // /v1/cluster/partitions/{p}/leader
-  kDiff,         // /v1/cluster/partitions/{p}/diff
-  kHeal,         // /v1/cluster/partitions/{p}/heal
-  kNode,         // /v1/node
-  kDrain,        // /v1/node/drain
-  kLogLevel,     // /v1/node/log-level
-  kCompact,      // /v1/node/compact
-  kRing,         // /v1/ring/{key}
-  kBackup,       // /v1/backup
-  kHealth,       // /health
-  kLive,         // /livez
-  kReady,        // /readyz
-  kMetrics,      // /metrics
-  kAuthStatus,   // /v1/auth/status
-  kAuthInit,     // /v1/auth/init
-  kAuthDisable,  // /v1/auth/disable
-  kWhoAmI,       // /v1/auth/whoami
-  kUsers,        // /v1/auth/users
-  kUser,         // /v1/auth/users/{name}
-  kRoles,        // /v1/auth/roles
-  kRole,         // /v1/auth/roles/{name}
-  kTokens,       // /v1/auth/tokens
-  kToken,        // /v1/auth/tokens/{id}
-  kServer,       // "*", the server as a whole: OPTIONS alone
-  kNone,         // no such route
-};
-inline constexpr std::size_t kEndpoints = static_cast<std::size_t>(Endpoint::kNone) + 1;
+struct Call;
+struct HandlerContext;
 
-[[nodiscard]] constexpr bool is_auth(Endpoint endpoint) {
-  return endpoint >= Endpoint::kAuthStatus && endpoint <= Endpoint::kToken;
-}
+/// Numbers a path of the table. kServer is "*", the server as a whole, which takes only OPTIONS.
+enum class Endpoint : std::uint8_t { kNone, kServer };
+/// No Endpoint reaches this number.
+inline constexpr std::size_t kEndpoints = 56;
 
 /// Who decides whether a client may use a route.
 enum class Guard : std::uint8_t {
   kUnlisted,    // The route's row does not say, so everybody is refused.
-  kNobody,      // It tells nothing but whether the node is alive or ready.
+  kNobody,      // It tells nothing of the cluster but whether the node is alive or ready.
   kStore,       // The handler only makes calls that pass the store's gate and return its refusal.
   kInspect,     // The server asks for this kv::Permission before the handler runs.
   kAdminister,  // The same.
 };
 
+/// How a call may run beside others of its connection (see conflict()).
+enum class Access : std::uint8_t { kNothing, kRead, kWriteKey, kWriteMany };
+
+struct Parameter {
+  enum class Type : std::uint8_t {
+    // In the path.
+    kKey,      // the rest of the path, percent-decoded
+    kName,     // one segment, percent-decoded
+    kSegment,  // one segment, which the handler reads
+    // In the query.
+    kText,
+    kFlag,
+    kNumber,    // from `min` to `max`
+    kPageSize,  // from 1 to ServerOptions::list_limit_max
+    kRevision,
+    kRevisionOrZero,
+    kLeaseId,
+    kDuration,
+    kTtl,
+    kWait,
+    kTime,
+    kCursor,
+    kChoice,  // one of the two words in `choices`
+    kConsistency,
+    // Header fields.
+    kIfMatch,
+    kIfNoneMatch,
+    kAnyTag,  // If-None-Match where answers have no ETag, so that it holds unless it is "*"
+    kIdempotencyKey,
+    kMinRevision,
+    kFence,
+    kLastEventId,
+  };
+  std::string_view name;
+  Type type;
+  std::string_view help;
+  std::uint32_t min = 0, max = 0;
+  std::string_view choices{};  // with a space between them
+  std::string_view missing{};  // The complaint if it is absent. Without one it is optional.
+
+  [[nodiscard]] bool in_path() const { return type < Type::kText; }
+  [[nodiscard]] bool in_header() const { return type >= Type::kIfMatch; }
+};
+
+/// JSON Schemas as text, by name.
+using Schemas = std::map<std::string, std::string>;
+/// Returns a JSON Schema, and adds those that it refers to (json_shape.h).
+using SchemaOf = std::string (*)(Schemas& named);
+
+struct RouteBody {
+  enum class Kind : std::uint8_t {
+    kUnused,
+    kRefused,  // a body that says anything is a bad request
+    kBytes,
+    kJson,
+    kOptionalJson,  // an empty body stands for {}
+  };
+  Kind kind = Kind::kUnused;
+  SchemaOf schema = nullptr;
+};
+
+struct RouteAnswer {
+  std::string_view help;
+  SchemaOf schema = nullptr;  // of JSON; without one there is no body
+  int status = 200;
+  ContentType type = ContentType::kJson;
+};
+
+struct RouteTopic {
+  std::string_view name, help;
+};
+
+/// One method of one path.
 struct Route {
+  Method method = Method::kOther;
+  const char* path = "";  // with the name of its parameter in braces, if it has one
+  std::string_view id;    // the name of the operation in OpenAPI
+  std::string_view summary;
+  Guard guard = Guard::kUnlisted;
+  Access access = Access::kNothing;
+  /// It runs once the guard and the parameters have passed, and answers exactly once.
+  void (*handler)(HandlerContext& context, Call&& call, Responder&& respond) = nullptr;
+  std::vector<Parameter> parameters{};  // whatever else a request has is refused by name
+  RouteBody body{};
+  std::vector<RouteAnswer> answers{};
+  std::vector<Code> errors{};  // beyond those that its guard and its parameters bring
+  bool streams = false;        // Such a GET takes no HEAD.
+  RouteTopic topic{};          // the table sets it
+};
+
+[[nodiscard]] std::vector<Route> kv_routes();
+[[nodiscard]] std::vector<Route> txn_routes();
+[[nodiscard]] std::vector<Route> watch_routes();
+[[nodiscard]] std::vector<Route> lease_routes();
+[[nodiscard]] std::vector<Route> lock_routes();
+[[nodiscard]] std::vector<Route> report_routes();
+[[nodiscard]] std::vector<Route> quota_routes();
+[[nodiscard]] std::vector<Route> auth_routes();
+[[nodiscard]] std::vector<Route> member_routes();
+[[nodiscard]] std::vector<Route> node_routes();
+
+/// Returns all of them. The rows of a path are neighbours.
+[[nodiscard]] std::span<const Route> route_table();
+
+struct PathMatch {
   Endpoint endpoint = Endpoint::kNone;
   std::string_view key;  // the key, name or id in the path, still percent-encoded
 };
 
 /// `path` is raw: an escaped slash is part of a key, never of a route.
-[[nodiscard]] Route route(std::string_view path) noexcept;
+[[nodiscard]] PathMatch route(std::string_view path);
+/// Returns null if the path does not take the method.
+[[nodiscard]] const Route* route_of(Endpoint endpoint, Method method);
 /// The value of Allow.
-[[nodiscard]] const char* allowed_methods(Endpoint endpoint) noexcept;
-[[nodiscard]] bool allows(Endpoint endpoint, Method method) noexcept;
-[[nodiscard]] Guard guard_of(Endpoint endpoint) noexcept;
+[[nodiscard]] const char* allowed_methods(Endpoint endpoint);
 /// For metrics: a fixed text, never a key.
-[[nodiscard]] const char* label(Endpoint endpoint) noexcept;
+[[nodiscard]] const char* label(Endpoint endpoint);
 [[nodiscard]] const char* label(Method method) noexcept;
 
 }  // namespace cairn::http

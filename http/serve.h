@@ -7,6 +7,7 @@
 
 #include "cairn/kv/request.h"
 #include "http/handlers.h"
+#include "http/json_shape.h"
 
 namespace cairn::http {
 
@@ -42,6 +43,33 @@ void serve(Backend& backend, const Call& call, Question question, Responder resp
         if (!reply) return answer_error(reply.error(), is_write, keyed, respond);
         respond(reply_response(*reply, render(*reply)));
       });
+}
+
+/// Reads the call's JSON body. Returns false if it has answered with a complaint.
+template <class Shape>
+[[nodiscard]] bool read_body_as(const Call& call, typename Shape::Value& value,
+                                const Responder& respond) {
+  const bool as_empty = call.body.empty() && call.route->body.kind != RouteBody::Kind::kJson;
+  JsonReader json(as_empty ? std::string_view("{}") : std::string_view(call.body));
+  BodyReader::object<Shape>(json, value);
+  auto complaint = json.finish();
+  if (complaint) answer_bad_request(call, std::move(*complaint), respond);
+  return !complaint;
+}
+
+template <class T>
+[[nodiscard]] bool read_body(const Call& call, T& value, const Responder& respond) {
+  return read_body_as<kv::FieldList<T>>(call, value, respond);
+}
+
+/// The whole handler of a route whose body, if it has one, is a request, and whose answer is the
+/// reply.
+template <class Question>
+void serve_as_described(HandlerContext& context, Call&& call, Responder&& respond) {
+  Question question;
+  if (call.route->body.schema != nullptr && !read_body(call, question, respond)) return;
+  serve(context.backend, call, std::move(question), std::move(respond),
+        json_of<typename Question::Reply>);
 }
 
 }  // namespace cairn::http

@@ -28,7 +28,7 @@ std::chrono::milliseconds time_to_send(std::size_t bytes, const ServerOptions& o
 }
 
 bool resumes_watch(const Call& call) {
-  return call.endpoint == Endpoint::kWatch && call.fields.last_event_id;
+  return call.is_watch() && call.fields.last_event_id;
 }
 
 }  // namespace
@@ -174,7 +174,7 @@ void Session::admit() {
   continue_due_ = false;  // its body came without being asked for
   if (!request.keep_alive) no_more_ = true;
   Call call = make_call(std::move(request));
-  if (call.endpoint == Endpoint::kWatch && call.method == Method::kGet) no_more_ = true;
+  if (call.is_watch()) no_more_ = true;
   if (host().over_budget() && call.access != Access::kNothing) {
     door_->metrics().refused(HttpMetrics::Refused::kMemory);
     call.problem.emplace().code = Code::kOverloaded;

@@ -48,32 +48,13 @@ class StoreBackend final : public Backend {
     store_.async_backup(std::move(done));
   }
 
-  void change_members(kv::MemberChange change, kv::Callback<kv::MemberPlan> done) override {
-    store_.async_change_members(std::move(change), std::move(done));
-  }
-  void move_leader(std::uint32_t partition, std::uint64_t to,
-                   kv::Callback<std::uint64_t> done) override {
-    store_.async_move_leader(partition, to, {}, std::move(done));
-  }
-
-  void compare_states(const kv::StateComparison& wish,
-                      kv::Callback<kv::StateReport> done) override {
-    store_.async_compare_states(wish, std::move(done));
-  }
-
   std::vector<std::string> not_ready_reasons() const override { return store_.not_ready_reasons(); }
   kv::ClusterView cluster() const override { return store_.cluster(); }
-  void survey(kv::Callback<kv::ClusterView> done) override {
-    store_.async_cluster({}, std::move(done));
-  }
   kv::RingView ring(std::string_view key) const override { return store_.ring(key); }
   std::vector<kv::Sample> metrics() const override { return store_.metrics(); }
   kv::NodeStatus status() const override { return store_.status(); }
   std::vector<kv::SlowRequest> slow_requests() const override { return store_.slow_requests(); }
   void drain(bool on) override { store_.drain(on); }
-  void compact(kv::Callback<kv::CompactResult> done) override {
-    store_.async_compact(std::move(done));
-  }
   void set_log_level(kv::LogLine::Level least) override { store_.set_log_level(least); }
   kv::LogLine::Level log_level() const override { return store_.log_level(); }
 

@@ -4,6 +4,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "http/event_stream.h"
 #include "http/handlers.h"
@@ -31,36 +32,29 @@ void read_watched_keys(Params& params, kv::WatchOptions& watch) {
   watch.end = end.value_or("");
 }
 
-void read_watch_position(Params& params, kv::WatchOptions& watch) {
+void read_watch_position(Params& params, std::string_view header, kv::WatchOptions& watch) {
   if (const auto after = params.text("after"))
     watch.after = *after == "0" ? 0 : params.revision("after");
   // A browser that reconnects repeats the first URL, so the header outweighs the parameters.
-  const std::string_view parameter = params.text("cursor").value_or("");
-  const std::string_view header = params.last_event_id();
-  if (auto cursor = decode_base64url(header.empty() ? parameter : header))
+  const std::string_view in_query = params.text("cursor").value_or("");
+  if (auto cursor = decode_base64url(header.empty() ? in_query : header))
     watch.cursor = std::move(*cursor);
   else
     params.complain(std::string(header.empty() ? "the parameter cursor" : "Last-Event-ID") +
                     " is not the id of an event");
 }
 
-kv::WatchOptions read_watch(Params& params) {
+kv::WatchOptions read_watch(Params& params, std::string_view last_event_id) {
   kv::WatchOptions watch{.bytes_max = kWatchBatchBytes};
   read_watched_keys(params, watch);
-  read_watch_position(params, watch);
+  read_watch_position(params, last_event_id, watch);
   watch.previous = params.flag("prev");
   watch.initial = params.flag("initial");
   if (watch.initial && watch.after)
     params.complain("the parameters initial and after exclude each other");
-  if (const auto filter = params.text("filter")) {
+  if (const auto filter = params.text("filter"))
     watch.only = *filter == "put" ? kv::Event::Kind::kPut : kv::Event::Kind::kRemove;
-    if (*filter != "put" && *filter != "delete")
-      params.complain("the parameter filter is neither put nor delete");
-  }
-  const std::string_view mode = params.text("mode").value_or("all");
-  watch.latest = mode == "latest";
-  if (!watch.latest && mode != "all")
-    params.complain("the parameter mode is neither all nor latest");
+  watch.latest = params.text("mode") == "latest";
   return watch;
 }
 
@@ -71,15 +65,11 @@ bool is_told_in_stream(kv::Errc error, bool resumes) {
          (resumes && (is_passing(error) || error == kv::Errc::kShuttingDown));
 }
 
-}  // namespace
-
-void handle_watch(HandlerContext& context, Call&& call, Responder respond) {
+void handle_watch(HandlerContext& context, Call&& call, Responder&& respond) {
   Params params(call.query, call.fields);
-  kv::WatchOptions watch = read_watch(params);
+  kv::WatchOptions watch = read_watch(params, call.fields.last_event_id.value_or(""));
   // An EventSource hands out each event as it comes, so it must be able to resume behind any.
   watch.cursor_per_event = call.fields.accepts_events;
-  params.no_tags();
-  params.no_body(call.body);
   if (auto complaint = params.complaint())
     return answer_bad_request(call, std::move(*complaint), respond);
   const auto stop = begin_wait(call, respond);
@@ -97,6 +87,47 @@ void handle_watch(HandlerContext& context, Call&& call, Responder respond) {
         r.until_close = old;
         respond(std::move(r));
       });
+}
+
+}  // namespace
+
+std::vector<Route> watch_routes() {
+  using namespace parameter;
+  constexpr Parameter kWatchedKey{.name = "key", .type = Type::kText, .help = "Only this key."};
+  constexpr Parameter kAfter{.name = "after",
+                             .type = Type::kRevisionOrZero,
+                             .help = "Begin behind this revision; 0 is the oldest event kept."};
+  constexpr Parameter kInitial{
+      .name = "initial", .type = Type::kFlag, .help = "Begin with the present items."};
+  constexpr Parameter kEventId{
+      .name = "cursor", .type = Type::kText, .help = "Resume behind the event with this id."};
+  constexpr Parameter kFilter{.name = "filter",
+                              .type = Type::kChoice,
+                              .help = "Only this kind of event.",
+                              .choices = "put delete"};
+  constexpr Parameter kMode{.name = "mode",
+                            .type = Type::kChoice,
+                            .help = "`latest` may leave out replaced values.",
+                            .choices = "all latest"};
+  constexpr Parameter kLastEventId{.name = "Last-Event-ID",
+                                   .type = Type::kLastEventId,
+                                   .help = "Like `cursor`, which it outweighs."};
+  return {
+      {.method = Method::kGet,
+       .path = "/v1/watch",
+       .id = "watch",
+       .summary = "Follow the changes of a key, a prefix or a range",
+       .guard = Guard::kStore,
+       .access = Access::kRead,
+       .handler = handle_watch,
+       .parameters = {kWatchedKey, kPrefix, kStart, kEnd, kAfter, kInitial, kEventId, kPrevious,
+                      kFilter, kMode, kLastEventId, kAnyTag},
+       .body = {RouteBody::Kind::kRefused},
+       .answers = {{"The events put, delete, progress and compacted.", nullptr, 200,
+                    ContentType::kEvents}},
+       .errors = {Code::kCrossPartition},
+       .streams = true},
+  };
 }
 
 }  // namespace cairn::http

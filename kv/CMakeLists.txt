@@ -28,7 +28,6 @@ cairn_library(kv
   test_cluster.cc
   audit/audit_acts.cc
   audit/audit_log.cc
-  audit/audit_record.cc
   audit/auditor.cc
   host/audit_sinks.cc
   host/audit_writer.cc)

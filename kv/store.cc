@@ -5,7 +5,7 @@
 #include <utility>
 #include <variant>
 
-#include "kv/command/request_codec.h"
+#include "kv/api/traits.h"
 #include "kv/host/store_impl.h"
 #include "wal/posix_file_system.h"
 
@@ -256,59 +256,6 @@ Result<void> Store::Impl::wait(const std::function<void(Wake)>& begin) {
   return {};
 }
 
-// --- membership --------------------------------------------------------------------------------
-
-Result<MemberPlan> Store::change_members(MemberChange change) {
-  return impl_->wait<MemberPlan>(Committed::kUnknown, [&](Node& node, Callback<MemberPlan> done) {
-    node.change_members(std::move(change), std::move(done), impl_->who);
-  });
-}
-
-Result<MemberPlan> Store::promote(std::uint64_t member, Timeout timeout) {
-  MemberChange change;
-  change.promote = member;
-  change.timeout = timeout;
-  return change_members(std::move(change));
-}
-
-Result<void> Store::move_leader(std::uint32_t partition, std::uint64_t to, Timeout timeout) {
-  const auto moved = impl_->wait<std::uint64_t>(
-      Committed::kUnknown, [&](Node& node, Callback<std::uint64_t> done) {
-        node.move_leader(partition, to, timeout, std::move(done), impl_->who);
-      });
-  if (!moved) return moved.error();
-  return {};
-}
-
-Result<StateReport> Store::compare_states(const StateComparison& wish) {
-  return impl_->wait<StateReport>(Committed::kNo, [&](Node& node, Callback<StateReport> done) {
-    node.compare_states(wish, std::move(done), impl_->who);
-  });
-}
-
-void Store::async_compare_states(const StateComparison& wish, Callback<StateReport> done) {
-  impl_->async<StateReport>(Committed::kNo, std::move(done),
-                            [wish, who = impl_->who](Node& node, Callback<StateReport> answer) {
-                              node.compare_states(wish, std::move(answer), who);
-                            });
-}
-
-void Store::async_change_members(MemberChange change, Callback<MemberPlan> done) {
-  impl_->async<MemberPlan>(Committed::kUnknown, std::move(done),
-                           [change = std::move(change), who = impl_->who](
-                               Node& node, Callback<MemberPlan> answer) mutable {
-                             node.change_members(std::move(change), std::move(answer), who);
-                           });
-}
-
-void Store::async_move_leader(std::uint32_t partition, std::uint64_t to, Timeout timeout,
-                              Callback<std::uint64_t> done) {
-  impl_->async<std::uint64_t>(Committed::kUnknown, std::move(done),
-                              [=, who = impl_->who](Node& node, Callback<std::uint64_t> answer) {
-                                node.move_leader(partition, to, timeout, std::move(answer), who);
-                              });
-}
-
 // --- what is to be seen ------------------------------------------------------------------------
 
 std::vector<std::string> Store::not_ready_reasons() const {
@@ -325,10 +272,7 @@ ClusterView Store::cluster() const {
 }
 
 void Store::async_cluster(milliseconds timeout, Callback<ClusterView> done) const {
-  impl_->async<ClusterView>(Committed::kNo, std::move(done),
-                            [timeout, who = impl_->who](Node& node, Callback<ClusterView> answer) {
-                              node.survey(timeout, std::move(answer), who);
-                            });
+  KeyValue(*this).async_ask(ClusterRequest{std::max(timeout, milliseconds{0})}, std::move(done));
 }
 
 RingView Store::ring(std::string_view key) const {
@@ -360,20 +304,6 @@ std::vector<SlowRequest> Store::slow_requests() const {
 void Store::drain(bool on) {
   impl_->host->run(
       [host = impl_->host.get(), on, who = impl_->who] { host->node().drain(on, who); });
-}
-
-Result<CompactResult> Store::compact() {
-  return impl_->wait<CompactResult>(Committed::kNo,
-                                    [this](Node& node, Callback<CompactResult> done) {
-                                      node.compact(std::move(done), impl_->who);
-                                    });
-}
-
-void Store::async_compact(Callback<CompactResult> done) {
-  impl_->async<CompactResult>(Committed::kNo, std::move(done),
-                              [who = impl_->who](Node& node, Callback<CompactResult> answer) {
-                                node.compact(std::move(answer), who);
-                              });
 }
 
 void Store::set_log_level(LogLine::Level least) {

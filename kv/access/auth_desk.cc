@@ -6,7 +6,7 @@
 #include <string>
 
 #include "kv/access/tokens.h"
-#include "kv/command/request_codec.h"
+#include "kv/api/traits.h"
 #include "kv/command/warrant.h"
 #include "kv/replica/errors.h"
 #include "kv/replica/fan_out.h"

@@ -1,6 +1,8 @@
 // A request as the gate sees it: what is asked, and by whom.
 #pragma once
 
+#include <array>
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <optional>
@@ -9,11 +11,10 @@
 #include "cairn/kv/item.h"
 #include "cairn/kv/request.h"
 #include "kv/access/caller.h"
+#include "kv/api/traits.h"
 #include "kv/command/command.h"
 
 namespace cairn::kv {
-
-struct MemberChange;
 
 /// It points into the request, and is valid only during the gate's call.
 struct Intent {
@@ -27,28 +28,23 @@ struct Intent {
     kView,
     kBackup,
     kBackupPiece,
-    kChangeMembers,
-    kMoveLeader,
-    kCompareStates,
+    kRequest,  // these four carry a Request, by its Subject (kv/api/traits.h), and so may kInspect
+    kAdmin,    // a peer sends this one in a form of its own
     kCompact,
     kDrain,
-    kRequest,     // one of <cairn/kv/request.h>
     kInspect,     // readiness, status, metrics, the cluster and the ring
     kCoordinate,  // what nodes ask each other on their own behalf
     kDebug,       // slow requests and the log level
   };
   Kind kind = Kind::kInspect;
   Timeout timeout{};
-  const Command* command = nullptr;      // kWrite, kRemovePrefix, kOpenSession, kTable
-  std::string_view key{};                // kGet
-  const ScanOptions* scan = nullptr;     // kScan, unless a peer forwards it
-  Revision min_revision = 0;             // kGet, kScan, kView
-  std::uint32_t partition = 0;           // where the caller names one
-  std::uint64_t node = 0;                // kCompareStates, kMoveLeader
-  const Request* request = nullptr;      // kRequest
-  const Fence* fence = nullptr;          // kGet, kScan, kView
-  const MemberChange* change = nullptr;  // kChangeMembers
-  bool on = false;                       // kDrain
+  const Command* command = nullptr;   // kWrite, kRemovePrefix, kOpenSession, kTable
+  std::string_view key{};             // kGet
+  const ScanOptions* scan = nullptr;  // kScan, unless a peer forwards it
+  Revision min_revision = 0;          // kGet, kScan, kView
+  std::uint32_t partition = 0;        // where the caller names one
+  const Request* request = nullptr;
+  const Fence* fence = nullptr;  // kGet, kScan, kView
 };
 
 /// Returns how a command is described to the gate.
@@ -56,6 +52,14 @@ struct Intent {
   if (kind == CommandKind::kRemovePrefix) return Intent::Kind::kRemovePrefix;
   if (kind == CommandKind::kTable) return Intent::Kind::kTable;
   return kind == CommandKind::kOpenSession ? Intent::Kind::kOpenSession : Intent::Kind::kWrite;
+}
+
+[[nodiscard]] inline Intent intent_of(const Request& request) {
+  using enum Intent::Kind;
+  constexpr std::array kBySubject{kRequest, kAdmin, kCompact, kDrain, kInspect};
+  return {.kind = kBySubject[static_cast<std::size_t>(subject_of(request))],
+          .timeout = timeout_of(request),
+          .request = &request};
 }
 
 /// A further check, which the gate makes before its own. It returns the refusal, if any.

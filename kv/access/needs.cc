@@ -6,218 +6,56 @@
 #include <variant>
 #include <vector>
 
+#include "kv/api/txn_requests.h"
+#include "kv/command/range.h"
 #include "kv/command/txn_codec.h"
 
 namespace cairn::kv {
 namespace {
 
-/// Every switch here is without a default and ends in `return false`, so a new kind of request is
-/// refused until somebody has said what it needs, and the compiler points that out.
-class NeedLister {
- public:
-  explicit NeedLister(const std::function<void(const Need&)>& visit) : visit_(visit) {}
+bool list_operation_needs(const Operation& op, NeedList& list) {
+  if (op.lease != 0 || op.ttl_ms != 0) list.add(NeedList::kLease, NeedList::kKey, op.key);
+  return list.add(NeedList::kWrite, NeedList::kKey, op.key);
+}
 
-  bool list(const Intent& what) {
-    using Kind = Intent::Kind;
-    if (what.fence != nullptr) fence(*what.fence);
-    switch (what.kind) {
-      case Kind::kWrite:
-      case Kind::kRemovePrefix:
-      case Kind::kOpenSession:
-        return what.command != nullptr && list(*what.command);
-      case Kind::kGet:
-        return need(Right::kRead, Extent::kKey, what.key);
-      case Kind::kScan:  // it is given only the ranges that the user may read
-      case Kind::kView:  // each of its reads is judged when it is made
-      case Kind::kInspect:
-        return true;
-      case Kind::kRequest:
-        return what.request != nullptr &&
-               std::visit([this](const auto& asked) { return this->list(asked); }, *what.request);
-      case Kind::kBackup:
-      case Kind::kBackupPiece:
-      case Kind::kChangeMembers:
-      case Kind::kMoveLeader:
-      case Kind::kCompareStates:
-      case Kind::kCompact:
-      case Kind::kDrain:
-      case Kind::kDebug:
-        return administrator();
-      case Kind::kTable:
-      case Kind::kCoordinate:
-        break;
-    }
-    return false;
+bool list_requirement_needs(const WriteBatch::Requirement& requirement, NeedList& list) {
+  return list.add(NeedList::kRead, NeedList::kKey, requirement.key);
+}
+
+/// A condition reads its key: its refusal tells the key's revision.
+bool list_write_needs(const Command& command, NeedList& list) {
+  const Condition& condition = command.condition;
+  const bool looks = command.return_previous || condition.if_absent || condition.if_revision != 0 ||
+                     condition.revision_in;
+  if (looks && !command.operations.empty())
+    list.add(NeedList::kRead, NeedList::kKey, command.operations.front().key);
+  return list.each(command.operations.size() > 1 ? "operations" : "", command.operations,
+                   list_operation_needs);
+}
+
+/// The switches in this file have no default and end in `return false`, so a new kind is refused
+/// until somebody has said what it needs, and the compiler points that out.
+bool list_command_needs(const Command& command, NeedList& list) {
+  if (command.fence) list.fence(*command.fence);
+  list.each("require", command.requirements, list_requirement_needs);
+  switch (command.kind) {
+    case CommandKind::kWrite:
+      return list_write_needs(command, list);
+    case CommandKind::kRemovePrefix:
+      return list.add(NeedList::kWrite, NeedList::kPrefix, command.prefix);
+    case CommandKind::kTxn:
+      return list_txn_needs(command.txn, list);
+    case CommandKind::kOpenSession:
+      return true;
+    case CommandKind::kEmpty:
+    case CommandKind::kFound:
+    case CommandKind::kSetCluster:
+    case CommandKind::kRaiseLevel:
+    case CommandKind::kTable:
+      break;
   }
-
- private:
-  using Right = Need::Right;
-  using Extent = Need::Extent;
-
-  bool need(Right right, Extent extent, std::string_view key = {}, std::string_view end = {}) {
-    visit_({right, extent, key, end, part_, index_});
-    return true;
-  }
-  bool administrator() { return need(Right::kAdmin, Extent::kAbovePrefix); }
-  /// A fence tells who holds a lock, and makes a partition remember its token.
-  void fence(const Fence& fence) {
-    visit_({.right = Right::kLease, .extent = Extent::kKey, .key = fence.name});
-  }
-
-  template <class Member>
-  bool list_all(std::string_view part, const std::vector<Member>& members) {
-    part_ = part;
-    for (index_ = 0; index_ < members.size(); ++index_)
-      if (!list(members[index_])) return false;
-    part_ = {};
-    return true;
-  }
-
-  bool list(const Command& command) {
-    if (command.fence) fence(*command.fence);
-    if (!list_all("require", command.requirements)) return false;
-    switch (command.kind) {
-      case CommandKind::kWrite:
-        return list_write(command);
-      case CommandKind::kRemovePrefix:
-        return need(Right::kWrite, Extent::kPrefix, command.prefix);
-      case CommandKind::kTxn:
-        return list_txn(command.txn);
-      case CommandKind::kOpenSession:
-        return true;
-      case CommandKind::kEmpty:
-      case CommandKind::kFound:
-      case CommandKind::kSetCluster:
-      case CommandKind::kRaiseLevel:
-      case CommandKind::kTable:
-        break;
-    }
-    return false;
-  }
-
-  /// A condition reads its key: its refusal tells the key's revision.
-  bool list_write(const Command& command) {
-    const Condition& condition = command.condition;
-    const bool looks = command.return_previous || condition.if_absent ||
-                       condition.if_revision != 0 || condition.revision_in;
-    if (looks && !command.operations.empty())
-      need(Right::kRead, Extent::kKey, command.operations.front().key);
-    return list_all(command.operations.size() > 1 ? "operations" : "", command.operations);
-  }
-
-  bool list(const Operation& op) {
-    if (op.lease != 0 || op.ttl_ms != 0) need(Right::kLease, Extent::kKey, op.key);
-    return need(Right::kWrite, Extent::kKey, op.key);
-  }
-
-  bool list(const WriteBatch::Requirement& requirement) {
-    return need(Right::kRead, Extent::kKey, requirement.key);
-  }
-
-  /// Both branches count, so that a refusal does not tell whether the conditions held.
-  template <class Body>
-  bool list_txn(const Body& txn) {
-    return list_all("if", txn.conditions) && list_all("then", txn.then) &&
-           list_all("else", txn.otherwise);
-  }
-
-  bool list(const Txn& txn) {
-    if (txn.fence) fence(*txn.fence);
-    return list_txn(txn);
-  }
-
-  bool list(const Compare& compare) {
-    switch (compare.scope) {
-      case Compare::Scope::kKey:
-        return need(Right::kRead, Extent::kKey, compare.key);
-      case Compare::Scope::kPrefix:
-        return need(Right::kRead, Extent::kPrefix, compare.key);
-      case Compare::Scope::kRange:
-        return need(Right::kRead, Extent::kRange, compare.key, compare.end);
-    }
-    return false;
-  }
-
-  bool list(const TxnOp& op) {
-    if (op.lease != 0 || op.ttl.count() != 0) need(Right::kLease, Extent::kKey, op.key);
-    if (op.return_previous) need(Right::kRead, Extent::kKey, op.key);
-    switch (op.kind) {
-      case TxnOp::Kind::kGet:
-        return need(Right::kRead, Extent::kKey, op.key);
-      case TxnOp::Kind::kList:
-        return need(Right::kRead, Extent::kPrefix, op.key);
-      case TxnOp::Kind::kAdd:
-        need(Right::kRead, Extent::kKey, op.key);
-        [[fallthrough]];
-      case TxnOp::Kind::kPut:
-      case TxnOp::Kind::kRemove:
-        return need(Right::kWrite, Extent::kKey, op.key);
-      case TxnOp::Kind::kRemovePrefix:
-        return need(Right::kWrite, Extent::kPrefix, op.key);
-    }
-    return false;
-  }
-
-  bool list(const HistoryRequest& asked) { return !asked.change || administrator(); }
-
-  bool list(const UsageRequest& asked) { return need(Right::kRead, Extent::kPrefix, asked.prefix); }
-
-  /// Only the lease's partition knows its keys; kv/access/README.md says where they are judged.
-  bool list(const LeaseRequest& /*asked*/) { return need(Right::kLease, Extent::kAnywhere); }
-
-  bool list(const LockRequest& asked) {
-    const bool inspects = asked.action == LockRequest::Action::kInspect;
-    return need(inspects ? Right::kRead : Right::kLease, Extent::kKey, asked.name);
-  }
-
-  /// The answer is narrowed to the leases that the user may see.
-  bool list(const LeaseListRequest& /*asked*/) { return need(Right::kLease, Extent::kAnywhere); }
-
-  /// The answer has only the locks that the user may read.
-  static bool list(const LockListRequest& /*asked*/) { return true; }
-
-  bool list(const EventsRequest& asked) {
-    const KeyRange range = range_of_watch(asked.watch);
-    return need(Right::kRead, Extent::kPartOfRange, range.start, range.end);
-  }
-
-  bool list(const QuotaRequest& asked) {
-    return asked.action == QuotaRequest::Action::kList ||
-           need(Right::kAdmin, Extent::kAbovePrefix, asked.prefix);
-  }
-
-  bool list(const AuthRequest& asked) {
-    using Action = AuthRequest::Action;
-    switch (asked.action) {
-      case Action::kStatus:
-      case Action::kWhoAmI:
-      case Action::kListTokens:  // these two reach only the tokens of one who is no administrator
-      case Action::kRevokeToken:
-        return true;
-      case Action::kInit:
-      case Action::kDisable:
-      case Action::kListUsers:
-      case Action::kPutUser:
-      case Action::kAssignRoles:
-      case Action::kUnassignRoles:
-      case Action::kRemoveUser:
-      case Action::kListRoles:
-      case Action::kPutRole:
-      case Action::kGrant:
-      case Action::kRevoke:
-      case Action::kRemoveRole:
-      case Action::kCreateToken:
-        return administrator();
-      case Action::kRestoreAdmin:
-        break;
-    }
-    return false;
-  }
-
-  const std::function<void(const Need&)>& visit_;
-  std::string_view part_;
-  std::size_t index_ = 0;
-};
+  return false;
+}
 
 bool administers_above(const Principal& user, std::string_view prefix) {
   return user.administrator ||
@@ -266,7 +104,34 @@ Error need_not_met(const Principal& user, const Need& need) {
 }  // namespace
 
 bool for_each_need(const Intent& what, const std::function<void(const Need&)>& visit) {
-  return NeedLister(visit).list(what);
+  using Kind = Intent::Kind;
+  NeedList list(visit);
+  if (what.request != nullptr) return list_needs(*what.request, list);
+  if (what.fence != nullptr) list.fence(*what.fence);
+  switch (what.kind) {
+    case Kind::kWrite:
+    case Kind::kRemovePrefix:
+    case Kind::kOpenSession:
+      return what.command != nullptr && list_command_needs(*what.command, list);
+    case Kind::kGet:
+      return list.add(NeedList::kRead, NeedList::kKey, what.key);
+    case Kind::kScan:  // it is given only the ranges that the user may read
+    case Kind::kView:  // each of its reads is judged when it is made
+    case Kind::kInspect:
+      return true;
+    case Kind::kBackup:
+    case Kind::kBackupPiece:
+    case Kind::kDebug:
+      return list.administrator();
+    case Kind::kRequest:
+    case Kind::kAdmin:
+    case Kind::kCompact:
+    case Kind::kDrain:
+    case Kind::kTable:
+    case Kind::kCoordinate:
+      break;
+  }
+  return false;
 }
 
 std::optional<Error> refuse_needs(const Principal& user, const Intent& what) {
@@ -282,12 +147,6 @@ bool is_public(const Intent& what) {
   const auto* const auth =
       what.request != nullptr ? std::get_if<AuthRequest>(what.request) : nullptr;
   return auth != nullptr && auth->action == AuthRequest::Action::kStatus;
-}
-
-KeyRange range_of_watch(const WatchOptions& watch) {
-  if (!watch.key.empty()) return range_of_key(watch.key);
-  if (watch.start.empty() && watch.end.empty()) return range_of_prefix(watch.prefix);
-  return {watch.start, watch.end};
 }
 
 }  // namespace cairn::kv

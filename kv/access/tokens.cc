@@ -8,11 +8,6 @@
 #include <cstddef>
 
 namespace cairn::kv {
-namespace {
-
-constexpr std::size_t kTokenTextBytes = kTokenPrefix.size() + 64;
-
-}  // namespace
 
 Secret make_token(const std::function<std::uint64_t()>& random) {
   std::array<char, kTokenTextBytes> text{};
@@ -39,17 +34,6 @@ TokenDigest digest_of_token(std::string_view text) {
   OPENSSL_cleanse(&state, sizeof state);
   return digest;
 #pragma GCC diagnostic pop
-}
-
-std::string without_tokens(std::string text) {
-  constexpr std::size_t kDigitsMin = 16;
-  for (std::size_t at = 0; (at = text.find(kTokenPrefix, at)) != std::string::npos; ++at) {
-    const std::size_t digits = at + kTokenPrefix.size();
-    const std::size_t end = std::min(
-        {text.find_first_not_of("0123456789abcdef", digits), text.size(), at + kTokenTextBytes});
-    if (end >= digits + kDigitsMin) text.replace(at, end - at, "[secret]");
-  }
-  return text;
 }
 
 const StoredToken* find_token(const Policy& policy, std::string_view text) {

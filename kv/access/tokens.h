@@ -15,8 +15,6 @@ namespace cairn::kv {
 /// Returns kTokenPrefix and 64 hexadecimal digits from `random`.
 [[nodiscard]] Secret make_token(const std::function<std::uint64_t()>& random);
 [[nodiscard]] TokenDigest digest_of_token(std::string_view text);
-/// Returns the text with "[secret]" in the place of each token or beginning of one.
-[[nodiscard]] std::string without_tokens(std::string text);
 /// Returns null unless the policy has this token. Any text may be given. The time that it takes
 /// tells nothing about a secret (hazard A8).
 [[nodiscard]] const StoredToken* find_token(const Policy& policy, std::string_view text);

@@ -6,7 +6,7 @@
 
 #include "kv/access/intent.h"
 #include "kv/access/observer.h"
-#include "kv/audit/audit_record.h"
+#include "kv/api/audit_record.h"
 
 namespace cairn::kv {
 

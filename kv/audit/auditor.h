@@ -7,8 +7,8 @@
 
 #include "cairn/kv/options.h"
 #include "kv/access/observer.h"
+#include "kv/api/audit_record.h"
 #include "kv/audit/audit_log.h"
-#include "kv/audit/audit_record.h"
 
 namespace cairn::kv {
 

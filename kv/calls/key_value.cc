@@ -230,6 +230,27 @@ Result<Quotas> KeyValue::quotas(QuotaRequest request) {
   return ask(std::move(request));
 }
 
+Result<MemberPlan> KeyValue::change_members(MemberChange change) {
+  return ask(std::move(change));
+}
+
+Result<MemberPlan> KeyValue::promote(std::uint64_t node, Timeout timeout) {
+  return ask(MemberChange{.promote = node, .timeout = timeout});
+}
+
+Result<void> KeyValue::move_leader(std::uint32_t partition, std::uint64_t to, Timeout timeout) {
+  const Result<PartitionLeader> moved = ask(MoveLeaderRequest{partition, to, timeout});
+  return moved ? Result<void>() : moved.error();
+}
+
+Result<StateReport> KeyValue::compare_states(const StateComparison& wish) {
+  return ask(wish);
+}
+
+Result<CompactResult> KeyValue::compact() {
+  return ask(CompactRequest{});
+}
+
 // --- calls with callbacks ----------------------------------------------------------------------
 
 void KeyValue::async_put(std::string key, std::string value, WriteOptions options,
@@ -323,6 +344,26 @@ void KeyValue::async_auth(AuthRequest request, Callback<AuthState> done) {
 
 void KeyValue::async_quotas(QuotaRequest request, Callback<Quotas> done) {
   async_ask(std::move(request), std::move(done));
+}
+
+void KeyValue::async_change_members(MemberChange change, Callback<MemberPlan> done) {
+  async_ask(std::move(change), std::move(done));
+}
+
+void KeyValue::async_move_leader(std::uint32_t partition, std::uint64_t to, Timeout timeout,
+                                 Callback<std::uint64_t> done) {
+  async_ask(MoveLeaderRequest{partition, to, timeout},
+            [done = or_dropped(std::move(done))](const Result<PartitionLeader>& moved) {
+              moved ? done(moved->leader) : done(moved.error());
+            });
+}
+
+void KeyValue::async_compare_states(const StateComparison& wish, Callback<StateReport> done) {
+  async_ask(wish, std::move(done));
+}
+
+void KeyValue::async_compact(Callback<CompactResult> done) {
+  async_ask(CompactRequest{}, std::move(done));
 }
 
 // --- time --------------------------------------------------------------------------------------

@@ -14,6 +14,7 @@
 
 #include "cairn/kv/item.h"
 #include "cairn/kv/request.h"
+#include "kv/api/traits.h"
 #include "kv/door/messages.h"
 
 namespace cairn::kv::client {
@@ -27,15 +28,13 @@ using Done = std::variant<Callback<PutResult>, Callback<RemoveResult>, Callback<
                           Callback<RemovePrefixResult>, Callback<ReadResult>, Callback<ScanResult>,
                           Callback<Reply>, Callback<door::Opened>>;
 
-/// What a request does to the cluster when it arrives several times.
-enum class Effect : std::uint8_t { kNone, kOnce, kEachTime };
-
 /// What a call keeps of a kv::Request beside its bytes.
 struct GeneralRequest {
   Request request;  // A transaction may have lost all members but its first.
   std::stop_token stop;
   std::optional<std::stop_callback<std::function<void()>>> on_stop;
-  std::uint16_t protocol = 0;  // the lowest version of a node that understands it
+  std::uint64_t node = 0;  // the only one that can answer it; 0 if any can
+  bool is_job = false;     // see job_timeout_of()
 };
 
 struct Call;
@@ -81,7 +80,7 @@ struct Call
 
   [[nodiscard]] bool is_write() const { return effect != Effect::kNone; }
   /// The node may keep it for long, without being slow.
-  [[nodiscard]] bool waits() const { return wait.count() > 0; }
+  [[nodiscard]] bool waits() const { return wait.count() > 0 || (general && general->is_job); }
   /// Breakers neither hold nor count it. A lease that missed its renewal would be lost, and a wait
   /// would keep the one place of a breaker's trial for long.
   [[nodiscard]] bool passes_breakers() const {

@@ -16,10 +16,6 @@ constexpr Micros kTickIdle = milliseconds{200};
 // What the node is told to take less than the caller gives, so that its word comes in time.
 constexpr Micros kOnTheWayMax = milliseconds{100};
 
-std::uint16_t protocol_needed(const Call& call) {
-  return call.general ? call.general->protocol : door::protocol_needed(call.request);
-}
-
 }  // namespace
 
 Core::Core(std::vector<std::string> endpoints, const ClientOptions& options,
@@ -136,6 +132,12 @@ void Core::route(const CallPtr& call) {
 
 bool Core::try_route(const CallPtr& call) {
   const Micros moment = now();
+  // A job may run for long, but it gets no longer than any other call to find a node that takes it.
+  if (call->general && call->general->is_job &&
+      moment > call->deadline - call->timeout + options_.timeout) {
+    final_failure(call, call->last_error);
+    return true;
+  }
   if (!routes_.mapped()) {
     for (const auto& door : routes_.doors()) routes_.want(*door, moment);
     return false;
@@ -170,14 +172,17 @@ bool Core::try_route(const CallPtr& call) {
   return true;
 }
 
-std::optional<Error> Core::refuse(const Call& call, const Link& link, std::size_t bytes) const {
+std::optional<Error> Core::refuse(Call& call, const Link& link, std::size_t bytes) {
+  if (link.protocol() < door::kProtocolMax) {
+    if (!fit_to_protocol(call, link.protocol()))
+      return Error(Errc::kUpgradePending, "node " + std::to_string(link.node()) +
+                                              " is too old for this request: upgrade it");
+    bytes = door::frame_bytes(call.request);
+  }
   if (bytes > link.frame_bytes_max())
     return Error(Errc::kTooLarge, "the request is over the " +
                                       std::to_string(link.frame_bytes_max()) +
                                       " bytes that the node takes");
-  if (link.protocol() < door::kProtocolMax && link.protocol() < protocol_needed(call))
-    return Error(Errc::kUpgradePending, "node " + std::to_string(link.node()) +
-                                            " is too old for this request: upgrade it");
   if (call.waits() && !link.has_room_for_wait())
     return Error(Errc::kOverloaded,
                  "too many calls wait on one connection: raise connections_per_node");

@@ -66,8 +66,7 @@ class Core final : private LinkHost, private NumberingHost {
   void route(const CallPtr& call);
   /// False: no connection has room for it now.
   [[nodiscard]] bool try_route(const CallPtr& call);
-  [[nodiscard]] std::optional<Error> refuse(const Call& call, const Link& link,
-                                            std::size_t bytes) const;
+  [[nodiscard]] static std::optional<Error> refuse(Call& call, const Link& link, std::size_t bytes);
   void route_parked();
   void again(const CallPtr& call, Micros pause);
   void end(const CallPtr& call, Error error);

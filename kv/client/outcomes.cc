@@ -6,8 +6,8 @@
 #include <utility>
 #include <variant>
 
+#include "kv/api/codec.h"
 #include "kv/client/core.h"
-#include "kv/command/request_codec.h"
 #include "net/tls_failures.h"
 
 namespace cairn::kv::client {
@@ -23,15 +23,18 @@ constexpr Micros kForeignFor = std::chrono::seconds{10};
 constexpr Micros kNewTokenSpreads = milliseconds{500};
 constexpr Micros kDialPauseMax = std::chrono::seconds{1};
 
-/// Makes the caller's result of an answer; nothing if the answer is of another kind.
+/// Makes the caller's result of an answer; nothing if the answer is of another kind, or if it
+/// says something that this client must not ignore and cannot read.
 template <class T>
-std::optional<T> result_of(const Call& call, door::Reply& reply) {
+std::optional<T> result_of(const Call& call, door::Reply& reply, std::optional<Error>& too_new) {
   if constexpr (std::is_same_v<T, Reply>) {
     const auto* coded = std::get_if<door::Coded>(&reply.body);
-    std::optional<Reply> result = coded ? reply_from(coded->bytes) : std::nullopt;
+    if (coded == nullptr) return std::nullopt;
+    Result<Reply> result = reply_from(coded->bytes);
+    if (!result && result.error().code == Errc::kUpgradePending) too_new = result.error();
     if (!result || result->index() != call.general->request.index()) return std::nullopt;
     if (reply.timing) std::visit([&](auto& typed) { typed.timing = reply.timing; }, *result);
-    return result;
+    return std::move(*result);
   } else if constexpr (std::is_constructible_v<decltype(reply.body), T>) {
     T* result = std::get_if<T>(&reply.body);
     if (result == nullptr) return std::nullopt;
@@ -97,7 +100,12 @@ void Core::answered(Link& link, CallPtr call, door::Reply reply) {
 
 void Core::succeeded(const CallPtr& call, door::Reply& reply) {
   const auto deliver = [&]<class T>(Callback<T>& done) {
-    std::optional<T> result = result_of<T>(*call, reply);
+    std::optional<Error> too_new;
+    std::optional<T> result = result_of<T>(*call, reply, too_new);
+    if (too_new) {
+      if (call->is_write()) too_new->committed = Committed::kUnknown;
+      return end(call, std::move(*too_new));
+    }
     // Neither yes nor no: the node speaks of something else.
     if (!result) return fate_unknown(call, "the node gave an answer of another kind");
     newest_ = std::max(newest_, revision_told(*result));

@@ -4,11 +4,13 @@
 #include <chrono>
 #include <cstddef>
 #include <memory>
+#include <optional>
+#include <string>
 #include <utility>
 #include <variant>
 #include <vector>
 
-#include "kv/command/request_codec.h"
+#include "kv/api/codec.h"
 #include "kv/host/system_random.h"
 
 namespace cairn::kv::client {
@@ -19,17 +21,6 @@ constexpr std::chrono::milliseconds kLongestWait = std::chrono::hours{24};
 
 Effect effect_under(const std::string& idempotency_key) {
   return idempotency_key.empty() ? Effect::kEachTime : Effect::kOnce;
-}
-
-Effect effect_of(const Request& request) {
-  if (!may_write(request)) return Effect::kNone;
-  if (const auto* txn = std::get_if<Txn>(&request)) return effect_under(txn->idempotency_key);
-  if (!std::holds_alternative<LeaseRequest>(request) &&
-      !std::holds_alternative<LockRequest>(request))
-    return Effect::kEachTime;
-  // A repeat renews or ends the same lease or lock again. A second grant of a lease is one that
-  // nobody knows, so it has no keys and expires.
-  return Effect::kOnce;
 }
 
 /// Once a transaction is encoded, only its first key is needed, to find its partition. The rest is
@@ -86,35 +77,48 @@ CallPtr scan_call(ScanOptions options) {
 CallPtr request_call(Request request) {
   auto call = std::make_shared<Call>();
   call->general = std::make_unique<GeneralRequest>();
-  if (auto* lock = std::get_if<LockRequest>(&request)) {
-    call->general->stop = lock->stop;
-    // Under a key, a repeat keeps its place in the queue or learns of its grant.
-    if (lock->action == LockRequest::Action::kAcquire && lock->idempotency_key.empty())
-      lock->idempotency_key = std::to_string(system_random()) + std::to_string(system_random());
-  } else if (const auto* events = std::get_if<EventsRequest>(&request)) {
-    call->general->stop = events->stop;
-  }
-  call->general->protocol = first_protocol_of(request);
+  if (const std::stop_token* stop = stop_token_of(request)) call->general->stop = *stop;
+  // Under a key, a repeat keeps its place in the queue or learns of its grant.
+  if (auto* lock = std::get_if<LockRequest>(&request);
+      lock && lock->action == LockRequest::Action::kAcquire && lock->idempotency_key.empty())
+    lock->idempotency_key = std::to_string(system_random()) + std::to_string(system_random());
+  if (const RoutingKey to = routing_key_of(request); to.kind == RoutingKey::Kind::kNode)
+    call->general->node = to.id;
   call->asked = timeout_of(request);
+  call->general->is_job = job_timeout_of(request).count() > 0;
   call->effect = effect_of(request);
   call->wait = std::clamp(wait_of(request), {}, kLongestWait);
   if (std::holds_alternative<LockRequest>(request) && wait_of(request) > kLongestWait)
     call->wait = {};
+  if (call->general->is_job && call->asked.or_else({}).count() == 0)
+    call->wait = job_timeout_of(request);
   call->bytes =
-      call->request.body.emplace<door::Coded>(door::Coded{request_bytes(request)}).bytes.size();
+      call->request.body.emplace<door::Coded>(door::Coded{encode_tagged(request)}).bytes.size();
   if (auto* txn = std::get_if<Txn>(&request)) keep_first_member(*txn);
   call->general->request = std::move(request);
   return call;
+}
+
+bool fit_to_protocol(Call& call, std::uint16_t protocol) {
+  if (!call.general) return protocol >= door::protocol_needed(call.request);
+  if (protocol >= kTaggedProtocol) return true;
+  // GeneralRequest::request may no longer be whole.
+  std::string& bytes = std::get<door::Coded>(call.request.body).bytes;
+  const Result<Request> whole = request_from(bytes);
+  if (!whole || protocol < first_protocol_of(*whole)) return false;
+  std::optional<std::string> positional = encode_positional(*whole);
+  if (positional) bytes = std::move(*positional);
+  return positional.has_value();
 }
 
 Micros shorten_wait(Call& call, Micros passed) {
   const auto left = std::chrono::ceil<std::chrono::milliseconds>(call.wait - passed);
   if (call.wait.count() == 0 || left == call.wait) return call.wait;
   const auto wait = std::max(left, std::chrono::milliseconds{0});
-  Request& request = call.general->request;
-  if (auto* lock = std::get_if<LockRequest>(&request)) lock->wait = wait;
-  if (auto* events = std::get_if<EventsRequest>(&request)) events->wait = wait;
-  std::get<door::Coded>(call.request.body).bytes = request_bytes(request);
+  set_wait(call.general->request, wait);
+  std::string& bytes = std::get<door::Coded>(call.request.body).bytes;
+  const bool tagged = wire_form_of(bytes) == WireForm::kTagged;
+  bytes = tagged ? encode_tagged(call.general->request) : encode_for_peer(call.general->request);
   return wait;
 }
 

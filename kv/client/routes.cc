@@ -192,6 +192,14 @@ ClientRoutes::Choice ClientRoutes::pick(const Call& call, std::size_t bytes, Mic
   Search search{bytes, now, call.passes_breakers()};
   if (!search.passes_breakers && !lanes_[lane(call)].admits(now)) return {nullptr, true};
   Link* link = nullptr;
+  // A call for one node waits for a connection that is being made. If there can be none, another
+  // node refuses it in words.
+  if (Door* const door =
+          call.general && call.general->node != 0 ? door_of_node(call.general->node) : nullptr) {
+    link = link_of(*door, search);
+    if (link != nullptr || (!door->links.empty() && now >= door->avoid_until))
+      return {link, link == nullptr && search.turned_away};
+  }
   const ClusterMap::Partition& partition = map_.partitions[call.partition];
   if (needs_no_leader(call) && options_.read_from != ReadFrom::kLeader)
     link = replica(partition, search);

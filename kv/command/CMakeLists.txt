@@ -1,5 +1,5 @@
 # Values that every part of kv shares: errors, options and batches of the public headers, commands
-# and answers in their byte form. Cap'n Proto stays inside.
+# and answers in their byte form. Cap'n Proto stays inside. The library holds kv/api too.
 set(CAPNPC_SRC_PREFIX ${PROJECT_SOURCE_DIR})
 set(CAPNPC_OUTPUT_DIR ${PROJECT_BINARY_DIR})
 capnp_generate_cpp(command_schema_sources command_schema_headers command.capnp)
@@ -24,11 +24,14 @@ cairn_library(kv_command
   lease_command.cc
   message.cc
   range.cc
-  request_codec.cc
   txn_codec.cc
   key_set.cc
   policy.cc
   quota_command.cc
+  ../api/audit_record.cc
+  ../api/requests.cc
+  ../api/traits.cc
+  ../api/codec.cc
   ${command_schema_sources}
 )
 set_source_files_properties(${command_schema_sources} PROPERTIES COMPILE_OPTIONS -w)

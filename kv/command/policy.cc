@@ -104,6 +104,17 @@ bool read_stored_token(ByteReader& in, std::uint64_t selector, StoredToken& toke
 
 }  // namespace
 
+std::string without_tokens(std::string text) {
+  constexpr std::size_t kDigitsMin = 16;
+  for (std::size_t at = 0; (at = text.find(kTokenPrefix, at)) != std::string::npos; ++at) {
+    const std::size_t digits = at + kTokenPrefix.size();
+    const std::size_t end = std::min(
+        {text.find_first_not_of("0123456789abcdef", digits), text.size(), at + kTokenTextBytes});
+    if (end >= digits + kDigitsMin) text.replace(at, end - at, "[secret]");
+  }
+  return text;
+}
+
 std::uint64_t selector_of(const TokenDigest& digest) {
   std::uint64_t selector = 0;
   for (std::size_t i = 0; i < sizeof selector; ++i) selector = selector << 8 | digest[i];

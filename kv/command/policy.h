@@ -24,6 +24,11 @@ inline constexpr std::size_t kPolicyBytesMax = 2u << 20;
 inline constexpr std::size_t kAuthNameBytesMax = 64;
 inline constexpr std::size_t kTokenNoteBytesMax = 256;
 
+inline constexpr std::size_t kTokenTextBytes = kTokenPrefix.size() + 64;
+
+/// Returns the text with "[secret]" in the place of each token or beginning of one.
+[[nodiscard]] std::string without_tokens(std::string text);
+
 using TokenDigest = std::array<unsigned char, 32>;
 
 struct StoredToken {

@@ -79,7 +79,7 @@ struct Request {
 }
 
 struct Coded {
-  bytes @0 :Data;       # as kv/command/request_codec.h writes them
+  bytes @0 :Data;       # as kv/api/codec.h writes them
   session @1 :Session;  # of a transaction; null: none
 }
 

@@ -5,8 +5,9 @@
 #include <utility>
 #include <variant>
 
+#include "kv/api/codec.h"
+#include "kv/api/traits.h"
 #include "kv/command/builders.h"
-#include "kv/command/request_codec.h"
 #include "kv/command/txn_codec.h"
 #include "kv/door/routing.h"
 
@@ -129,10 +130,14 @@ void DoorServer::begin_on_node(const Ticket& ticket, Request& request) {
 }
 
 void DoorServer::begin_coded(const Ticket& ticket, const Coded& coded, Timeout timeout) {
-  std::optional<kv::Request> request = request_from(coded.bytes);
-  if (!request) return failed(ticket, Error(Errc::kBadRequest, "the request cannot be read"));
+  Result<kv::Request> request = request_from(coded.bytes);
+  if (!request) return failed(ticket, request.error());
   Pending& pending = pending_[ticket.place];
   pending.partition = partition_for(*request, map_);
+  // Its reply would have no form that this client reads.
+  if (const std::uint16_t spoken = pending.connection->protocol();
+      spoken < kTaggedProtocol && wire_form_of(coded.bytes) == WireForm::kTagged)
+    return failed(ticket, Error(Errc::kBadRequest, "tagged requests need protocol version 4"));
   auto* const txn = std::get_if<Txn>(&*request);
   const bool numbered = coded.session.client != 0;
   if (numbered && txn == nullptr)
@@ -142,14 +147,11 @@ void DoorServer::begin_coded(const Ticket& ticket, const Coded& coded, Timeout t
     command.session = coded.session;
     return submit(ticket, std::move(command), timeout, txn->explain);
   }
-  std::visit(
-      [&](auto& asked) {
-        asked.timeout = timeout;
-        if constexpr (requires { asked.stop; }) {
-          if (asked.wait.count() > 0) asked.stop = pending.connection->begin_wait(pending.id);
-        }
-      },
-      *request);
+  // For a job without a timeout the client waits as long as the node allows such a job.
+  if (job_timeout_of(*request).count() == 0 || timeout_of(*request).or_else({}).count() > 0)
+    set_timeout(*request, timeout);
+  if (std::stop_token* const stop = stop_token_of(*request); stop && wait_of(*request).count() > 0)
+    *stop = pending.connection->begin_wait(pending.id);
   const auto answer = [ticket](Result<kv::Reply> reply) {
     if (!reply) return ticket.server->failed(ticket, reply.error());
     ticket.server->answered(ticket, Reply{0, ticket.server->coded_for(ticket, *reply)});
@@ -181,7 +183,8 @@ Failure DoorServer::failure_of(const Error& error, std::uint32_t partition) {
 
 Coded DoorServer::coded_for(const Ticket& ticket, const kv::Reply& reply) const {
   const std::shared_ptr<DoorConnection>& connection = pending_[ticket.place].connection;
-  return {reply_bytes(reply, connection ? connection->protocol() : kProtocolMax)};
+  const bool older = connection && connection->protocol() < kTaggedProtocol;
+  return {older ? encode_positional(reply) : encode_tagged(reply)};
 }
 
 void DoorServer::answered(const Ticket& ticket, Reply reply) {

@@ -79,7 +79,7 @@ struct RemovePrefix {
   RemovePrefixOptions options{};
 };
 
-/// A kv::Request or a kv::Reply in the bytes of kv/command/request_codec.h.
+/// A kv::Request or a kv::Reply in the bytes of kv/api/codec.h.
 struct Coded {
   std::string bytes;
   SessionStamp session{};  // of a request that is a transaction

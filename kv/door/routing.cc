@@ -3,6 +3,7 @@
 #include <string_view>
 #include <variant>
 
+#include "kv/api/traits.h"
 #include "kv/command/lease_id.h"
 
 namespace cairn::kv::door {
@@ -10,17 +11,6 @@ namespace {
 
 std::uint32_t partition_of_key(std::string_view key, const ClusterMap& map) {
   return map.partition_map.partition_of(key);
-}
-
-std::string_view first_key(const Txn& txn) {
-  if (!txn.conditions.empty()) return txn.conditions.front().key;
-  if (!txn.then.empty()) return txn.then.front().key;
-  return txn.otherwise.empty() ? std::string_view() : txn.otherwise.front().key;
-}
-
-std::string_view first_key(const WatchOptions& watch) {
-  if (!watch.key.empty()) return watch.key;
-  return watch.prefix.empty() ? watch.start : watch.prefix;
 }
 
 }  // namespace
@@ -37,15 +27,12 @@ std::uint32_t partition_for(const Request& request, const ClusterMap& map) {
 }
 
 std::uint32_t partition_for(const kv::Request& request, const ClusterMap& map) {
-  if (const auto* txn = std::get_if<Txn>(&request)) return partition_of_key(first_key(*txn), map);
-  if (const auto* lock = std::get_if<LockRequest>(&request))
-    return partition_of_key(lock->name, map);
-  if (const auto* events = std::get_if<EventsRequest>(&request))
-    return partition_of_key(first_key(events->watch), map);
-  const auto* lease = std::get_if<LeaseRequest>(&request);
-  if (lease == nullptr) return 0;
-  if (lease->action == LeaseRequest::Action::kGrant) return partition_of_key(lease->near, map);
-  return home_of(lease->id) < map.partitions.size() ? home_of(lease->id) : 0;
+  const RoutingKey to = routing_key_of(request);
+  if (to.kind == RoutingKey::Kind::kKey) return partition_of_key(to.key, map);
+  const std::uint64_t named = to.kind == RoutingKey::Kind::kLease       ? home_of(to.id)
+                              : to.kind == RoutingKey::Kind::kPartition ? to.id
+                                                                        : 0;
+  return named < map.partitions.size() ? static_cast<std::uint32_t>(named) : 0;
 }
 
 }  // namespace cairn::kv::door

@@ -11,13 +11,11 @@
 #include <utility>
 
 #include "cairn/kv/limits.h"
+#include "kv/api/traits.h"
 #include "kv/limits/meter.h"
 
 namespace cairn::kv {
 
-/// Each lane has the whole allowance to itself. So a caller whose reads and writes are refused can
-/// still keep its leases and watches, and administer the cluster (hazard O7).
-enum class Lane : std::uint8_t { kData, kWait, kControl };
 inline constexpr std::size_t kLanes = 3;
 
 /// The fields of Allowance.

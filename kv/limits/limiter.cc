@@ -7,29 +7,11 @@
 #include <memory>
 #include <string>
 #include <utility>
-#include <variant>
 
 #include "kv/replica/errors.h"
 
 namespace cairn::kv {
 namespace {
-
-Lane lane_of_request(const Request& request) {
-  if (const auto* lease = std::get_if<LeaseRequest>(&request)) {
-    using Action = LeaseRequest::Action;
-    const bool upkeep = lease->action == Action::kKeepAlive || lease->action == Action::kRevoke;
-    return upkeep ? Lane::kControl : Lane::kData;
-  }
-  if (const auto* lock = std::get_if<LockRequest>(&request)) {
-    using Action = LockRequest::Action;
-    if (lock->action == Action::kRenew || lock->action == Action::kRelease) return Lane::kControl;
-    return lock->wait.count() > 0 ? Lane::kWait : Lane::kData;
-  }
-  if (std::holds_alternative<EventsRequest>(request)) return Lane::kWait;
-  const bool data =
-      std::holds_alternative<Txn>(request) || std::holds_alternative<UsageRequest>(request);
-  return data ? Lane::kData : Lane::kControl;
-}
 
 Accounts::Key key_of_user(std::uint64_t principal) {
   Accounts::Key key{};
@@ -52,6 +34,7 @@ Error too_much(const char* subject, const Excess& excess) {
 
 std::optional<Lane> lane_of(const Intent& what) {
   using Kind = Intent::Kind;
+  if (what.request != nullptr) return lane_of(*what.request);
   switch (what.kind) {
     case Kind::kWrite:
     case Kind::kRemovePrefix:
@@ -59,8 +42,6 @@ std::optional<Lane> lane_of(const Intent& what) {
     case Kind::kScan:
     case Kind::kView:
       return Lane::kData;
-    case Kind::kRequest:
-      return lane_of_request(*what.request);
     case Kind::kBackupPiece:
       return std::nullopt;  // A refusal would break off a backup that has been let in.
     default:

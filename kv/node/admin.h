@@ -18,10 +18,6 @@ struct RejoinRequest {
   std::uint64_t node = 0;
   std::uint64_t incarnation = 0;
 };
-struct MoveLeaderRequest {
-  std::uint32_t partition = 0;
-  std::uint64_t to = 0;
-};
 
 [[nodiscard]] std::string encode_change(const MemberChange& change);  // without its timeout
 [[nodiscard]] std::optional<MemberChange> decode_change(std::string_view bytes);

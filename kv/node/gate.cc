@@ -66,9 +66,7 @@ std::optional<Error> Gate::admit(const Intent& what, const Caller& who) {
     case Kind::kRequest:
       if (const auto* txn = std::get_if<Txn>(what.request)) return check_txn_request(what, *txn);
       return check_read(what);
-    case Kind::kChangeMembers:
-    case Kind::kMoveLeader:
-    case Kind::kCompareStates:
+    case Kind::kAdmin:
       return check_admin(what);
     case Kind::kBackup:
     case Kind::kCompact:
@@ -114,7 +112,6 @@ bool Gate::must_see_reads(Caller::Kind caller) const {
 }
 
 std::optional<Error> Gate::check_forwarded(const Intent& what) {
-  if (what.kind == Intent::Kind::kCompareStates) return refuse_changes(life_, membership_);
   if (what.command == nullptr) return std::nullopt;
   if (auto refused = refuse_changes(life_, membership_)) return refused;
   return take_space(is_lease_upkeep(*what.command) ? 0 : data_bytes_of(*what.command));
@@ -240,10 +237,9 @@ bool Gate::is_far_ahead(Revision revision) const {
 std::optional<Error> Gate::check_admin(const Intent& what) const {
   if (auto refused = refuse_changes(life_, membership_)) return refused;
   if (what.timeout.over()) return no_time_left();
-  if (what.partition >= routes_.partitions())
-    return Error(Errc::kBadRequest, "there is no partition " + std::to_string(what.partition));
-  if (what.kind == Intent::Kind::kCompareStates && membership_.record().node(what.node) == nullptr)
-    return Error(Errc::kUnknownNode, "node " + std::to_string(what.node) + " is not a member");
+  const RoutingKey to = routing_key_of(*what.request);
+  if (to.kind == RoutingKey::Kind::kPartition && to.id >= routes_.partitions())
+    return Error(Errc::kBadRequest, "there is no partition " + std::to_string(to.id));
   return std::nullopt;
 }
 

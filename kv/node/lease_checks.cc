@@ -6,8 +6,8 @@
 #include <variant>
 
 #include "cairn/kv/request.h"
+#include "kv/api/traits.h"
 #include "kv/command/lease_command.h"
-#include "kv/command/request_codec.h"
 #include "kv/replica/errors.h"
 
 namespace cairn::kv {

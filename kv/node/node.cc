@@ -17,10 +17,10 @@
 #include "cairn/kv/options.h"
 #include "cairn/kv/status.h"
 #include "kv/access/intent.h"
+#include "kv/api/traits.h"
 #include "kv/cluster/placement/cluster_map.h"
 #include "kv/command/builders.h"
 #include "kv/command/command.h"
-#include "kv/command/request_codec.h"
 #include "kv/engine/engine.h"
 #include "kv/node/cluster_report.h"
 #include "kv/node/joining.h"
@@ -66,9 +66,9 @@ std::optional<Error> pass_at_once(NodeParts& parts, const Intent& what, const Ca
 }
 
 template <class T, class Act>
-void administer(NodeParts& parts, const Intent& what, Caller&& who, Callback<T>&& done, Act act,
-                Proof proof = Proof::kBefore) {
-  pass_gate(parts, AdminCall<T>{{}, what, std::move(act), proof}, std::move(who), std::move(done));
+void pass_backup_step(NodeParts& parts, const Intent& what, Caller&& who, Callback<T>&& done,
+                      Act act, PolicyCheck check = PolicyCheck::kBefore) {
+  pass_gate(parts, BackupCall<T>{{}, what, std::move(act), check}, std::move(who), std::move(done));
 }
 
 }  // namespace
@@ -183,6 +183,8 @@ void Node::remove_prefix(std::string prefix, RemovePrefixOptions options,
 
 void Node::request(Request request, Callback<Reply> done, Caller who) {
   parts_->timings.watch(timed_request(request), done);
+  // No partition is asked about the rights of such a request, since it must work without one.
+  if (who.is_outsider() && subject_of(request) == Subject::kOperation) parts_->access.copy.look();
   // The gate refuses a longer wait for a lock, and one for events is cut to a day.
   const auto wait =
       std::clamp<std::chrono::milliseconds>(wait_of(request), {}, std::chrono::hours{24});
@@ -218,7 +220,7 @@ void Node::backup(Callback<std::uint64_t> done, Caller who) {
     begun(
         parts_->backups.begin(parts_->directory.identity().founding(), parts_->runtime.wall_ms()));
   };
-  administer(*parts_, {Intent::Kind::kBackup}, std::move(who), std::move(done), act);
+  pass_backup_step(*parts_, {Intent::Kind::kBackup}, std::move(who), std::move(done), act);
 }
 
 void Node::backup_next(std::uint64_t handle, Callback<std::optional<std::string>> done,
@@ -226,8 +228,8 @@ void Node::backup_next(std::uint64_t handle, Callback<std::optional<std::string>
   const auto act = [this, handle](Callback<std::optional<std::string>> piece) {
     parts_->backups.next(handle, std::move(piece));
   };
-  administer(*parts_, {Intent::Kind::kBackupPiece}, std::move(who), std::move(done), act,
-             Proof::kRead);
+  pass_backup_step(*parts_, {Intent::Kind::kBackupPiece}, std::move(who), std::move(done), act,
+                   PolicyCheck::kRead);
 }
 
 void Node::backup_end(std::uint64_t handle) {
@@ -237,48 +239,20 @@ void Node::backup_end(std::uint64_t handle) {
 // --- admin calls -------------------------------------------------------------------------------
 
 void Node::change_members(MemberChange change, Callback<MemberPlan> done, Caller who) {
-  const auto kept = std::make_shared<const MemberChange>(std::move(change));
-  const Intent what{
-      .kind = Intent::Kind::kChangeMembers, .timeout = kept->timeout, .change = kept.get()};
-  const auto act = [this, kept](Callback<MemberPlan> planned) {
-    parts_->admin.change_members(*kept, parts_->ticker.deadline_of(kept->timeout),
-                                 std::move(planned));
-  };
-  administer(*parts_, what, std::move(who), std::move(done), act);
+  ask(std::move(change), std::move(done), std::move(who));
 }
 
 void Node::move_leader(std::uint32_t partition, std::uint64_t to, Timeout timeout,
                        Callback<std::uint64_t> done, Caller who) {
-  const Intent what{
-      .kind = Intent::Kind::kMoveLeader, .timeout = timeout, .partition = partition, .node = to};
-  const auto act = [=, this](Callback<std::uint64_t> moved) {
-    parts_->admin.move_leader({partition, to}, parts_->ticker.deadline_of(timeout),
-                              std::move(moved));
+  auto told = [done = std::move(done)](const Result<PartitionLeader>& moved) {
+    moved ? done(moved->leader) : done(moved.error());
   };
-  administer(*parts_, what, std::move(who), std::move(done), act);
-}
-
-void Node::compare_states(const StateComparison& wish, Callback<StateReport> done, Caller who) {
-  const Intent what{.kind = Intent::Kind::kCompareStates,
-                    .timeout = wish.timeout,
-                    .partition = wish.metadata ? 0 : wish.partition,
-                    .node = wish.node};
-  const auto act = [this, wish](Callback<StateReport> compared) {
-    parts_->states.compare(wish, std::move(compared));
-  };
-  administer(*parts_, what, std::move(who), std::move(done), act);
-}
-
-void Node::compact(Callback<CompactResult> done, Caller who) {
-  const auto act = [this](Callback<CompactResult> compacted) {
-    parts_->compaction.request(std::move(compacted));
-  };
-  administer(*parts_, {Intent::Kind::kCompact}, std::move(who), std::move(done), act);
+  ask(MoveLeaderRequest{partition, to, timeout}, std::move(told), std::move(who));
 }
 
 void Node::drain(bool on, Caller who) {
-  if (pass_at_once(*parts_, {.kind = Intent::Kind::kDrain, .on = on}, who)) return;
-  parts_->balance.drain(on);
+  const Request asked = DrainRequest{.on = on};
+  if (!pass_at_once(*parts_, intent_of(asked), who)) parts_->balance.drain(on);
 }
 
 // --- reports -----------------------------------------------------------------------------------
@@ -300,13 +274,6 @@ bool Node::may_inspect(Caller who) const {
 std::vector<std::string> Node::not_ready_reasons(Caller who) const {
   if (const auto refused = refuse_inspection(who)) return {refused->detail};
   return report_not_ready(*parts_);
-}
-
-void Node::survey(std::chrono::milliseconds timeout, Callback<ClusterView> done, Caller who) {
-  const auto act = [this, timeout](Callback<ClusterView> seen) {
-    survey_cluster(*parts_, timeout, std::move(seen));
-  };
-  administer(*parts_, {Intent::Kind::kInspect}, std::move(who), std::move(done), act, Proof::kRead);
 }
 
 ClusterView Node::cluster(Caller who) const {

@@ -11,6 +11,8 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
+#include <variant>
 #include <vector>
 
 #include "cairn/kv/item.h"
@@ -64,8 +66,15 @@ class Node {
                      Callback<RemovePrefixResult> done, Caller who = {});
   void get(std::string key, ReadOptions options, Callback<ReadResult> done, Caller who = {});
   void scan(ScanOptions options, Callback<ScanResult> done, Caller who = {});
-  /// Carries out a transaction, or a request about history, usage, a lease, a lock or events.
   void request(Request request, Callback<Reply> done, Caller who = {});
+  /// Like request(), with the type of the reply.
+  template <class Asked>
+  void ask(Asked asked, Callback<typename Asked::Reply> done, Caller who = {}) {
+    auto typed = [done = std::move(done)](Result<Reply> reply) {
+      reply ? done(std::get<typename Asked::Reply>(std::move(*reply))) : done(reply.error());
+    };
+    request(std::move(asked), std::move(typed), std::move(who));
+  }
   /// For the native door: a write, or an opened session, under the session that its client has (or
   /// none), with what applying it answered. `partition` is ignored for a write. A command
   /// with a session is sent on to the leader at most once and never numbered anew: after
@@ -81,8 +90,6 @@ class Node {
   void move_leader(std::uint32_t partition, std::uint64_t to, Timeout timeout,
                    Callback<std::uint64_t> done, Caller who = {});
 
-  void compare_states(const StateComparison& wish, Callback<StateReport> done, Caller who = {});
-
   /// A backup of all partitions, by a handle: begun, read piece by piece (nullopt after the last;
   /// one call at a time), ended. After an error, or a minute without a call, it is over.
   void backup(Callback<std::uint64_t> done, Caller who = {});
@@ -92,8 +99,6 @@ class Node {
 
   [[nodiscard]] std::vector<std::string> not_ready_reasons(Caller who = {}) const;
   [[nodiscard]] ClusterView cluster(Caller who = {}) const;
-  /// With what the partitions' leaders say; see Store::async_cluster.
-  void survey(std::chrono::milliseconds timeout, Callback<ClusterView> done, Caller who = {});
   /// Returns the gate's refusal of a report or a switch, if any. Observers see the question.
   [[nodiscard]] std::optional<Error> permits(Permission permission, const Caller& who) const;
   /// Like permits() for Permission::kInspect, but no observer sees it.
@@ -110,8 +115,6 @@ class Node {
   [[nodiscard]] std::vector<SlowRequest> slow_requests(Caller who = {}) const;
   /// Others lead from now on, as long as there are any; or no longer.
   void drain(bool on, Caller who = {});
-  /// See Store::compact. It fails without NodeSeams::background.
-  void compact(Callback<CompactResult> done, Caller who = {});
   [[nodiscard]] std::uint64_t id() const;
 
   /// Finishes what is in flight (bounded), hands leadership over, flushes, writes the clean-stop

@@ -8,7 +8,7 @@
 
 #include "kv/access/filters.h"
 #include "kv/access/needs.h"
-#include "kv/command/request_codec.h"
+#include "kv/api/data_requests.h"
 #include "kv/command/txn_codec.h"
 #include "kv/command/warrant.h"
 #include "kv/node/guarded_view.h"
@@ -108,14 +108,6 @@ ScanFunction scan_as(NodeParts& parts, const Pass& pass) {
 bool needs_look_at_keys(const LeaseRequest& asked, const Principal& user) {
   return asked.action == LeaseRequest::Action::kKeepAlive && !user.leasable.covers({}) &&
          !user.renewable.contains(asked.id);
-}
-
-/// Returns null unless the request is a read that may wait for long.
-std::stop_token* stop_of_waiting_read(Request& request) {
-  if (wait_of(request).count() <= 0 || may_write(request)) return nullptr;
-  if (auto* const events = std::get_if<EventsRequest>(&request)) return &events->stop;
-  auto* const lock = std::get_if<LockRequest>(&request);
-  return lock != nullptr ? &lock->stop : nullptr;
 }
 
 }  // namespace
@@ -218,20 +210,6 @@ void ViewCall::run(NodeParts& parts, const Pass& pass, Callback<Value>&& done) c
 
 // --- all other requests ------------------------------------------------------------------------
 
-Proof RequestCall::proof() const {
-  if (std::holds_alternative<AuthRequest>(request)) return Proof::kNone;
-  if (const auto* const txn = std::get_if<Txn>(&request))
-    return needs_log_entry(*txn) ? Proof::kEntry : Proof::kRead;
-  if (!may_write(request)) return Proof::kRead;
-  if (const auto* const lease = std::get_if<LeaseRequest>(&request))
-    return lease->action == LeaseRequest::Action::kKeepAlive ? Proof::kRead : Proof::kEntry;
-  return std::holds_alternative<LockRequest>(request) ? Proof::kEntry : Proof::kBefore;
-}
-
-Intent RequestCall::intent() const {
-  return {.kind = Intent::Kind::kRequest, .timeout = timeout_of(request), .request = &request};
-}
-
 /// Under a key, a waiter that is judged again keeps its place in the lock's queue.
 void RequestCall::prepare(NodeParts& parts) {
   auto* const lock = std::get_if<LockRequest>(&request);
@@ -259,23 +237,18 @@ void RequestCall::run(NodeParts& parts, const Pass& pass, Callback<Reply>&& done
     auto* const lease = std::get_if<LeaseRequest>(&request);
     if (lease != nullptr && needs_look_at_keys(*lease, *pass.user))
       return renew_if_allowed(parts, std::move(*lease), pass.user, std::move(done));
-    if (std::stop_token* const stop = stop_of_waiting_read(request))
+    std::stop_token* const stop = stop_token_of(request);
+    if (stop != nullptr && wait_of(request).count() > 0 && !may_write(request))
       parts.access.waiting.guard(request, pass.who, *stop, done);
   }
   dispatch_request(parts, std::move(request), pass, std::move(done));
 }
 
 void RequestCall::allow(Micros wait, Timeout left) {
-  std::visit(
-      [&](auto& asked) {
-        asked.timeout = left;
-        if constexpr (requires { asked.wait; }) {
-          // A waiter whose time is over must still leave the queue, which one without a wait skips.
-          const std::chrono::milliseconds least{first_wait.count() > 0 ? 1 : 0};
-          asked.wait = std::max(std::chrono::ceil<std::chrono::milliseconds>(wait), least);
-        }
-      },
-      request);
+  set_timeout(request, left);
+  // A waiter whose time is over must still leave the queue, which one without a wait skips.
+  const std::chrono::milliseconds least{first_wait.count() > 0 ? 1 : 0};
+  set_wait(request, std::max(std::chrono::ceil<std::chrono::milliseconds>(wait), least));
 }
 
 /// A poll whose events were all hidden waits on, so that it does not tell when they happened.

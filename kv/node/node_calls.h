@@ -14,6 +14,7 @@
 #include "kv/access/intent.h"
 #include "kv/access/policy_copy.h"
 #include "kv/access/principal.h"
+#include "kv/api/traits.h"
 #include "kv/command/command.h"
 #include "kv/node/partitions_view.h"
 
@@ -27,14 +28,6 @@ struct Pass {
   Warrant warrant{};
   /// It is null if the caller may do everything.
   std::shared_ptr<const Principal> user{};
-};
-
-/// What shows that an outsider was not judged by rights that are out of date.
-enum class Proof : std::uint8_t {
-  kEntry,   // the partition refuses the entry otherwise
-  kRead,    // the partition that was read had no newer rights afterwards
-  kBefore,  // a partition is asked first
-  kNone,    // the call sees to it itself, or shows nothing but this node's state
 };
 
 /// What a call need not say for itself.
@@ -66,7 +59,7 @@ struct CommandCall : CallDefaults {
   std::uint32_t partition = 0;
   Timeout timeout{};
 
-  [[nodiscard]] static Proof proof() { return Proof::kEntry; }
+  [[nodiscard]] static PolicyCheck policy_check() { return PolicyCheck::kEntry; }
   [[nodiscard]] Intent intent() const;
   void run(NodeParts& parts, const Pass& pass, Callback<Answer>&& done);
   void allow(Micros /*wait*/, Timeout left) { timeout = left; }
@@ -87,7 +80,7 @@ struct GetCall : CallDefaults {
   ReadOptions options;
   raft::GroupId group = 0;
 
-  [[nodiscard]] static Proof proof() { return Proof::kRead; }
+  [[nodiscard]] static PolicyCheck policy_check() { return PolicyCheck::kRead; }
   [[nodiscard]] raft::GroupId group_read() const { return group; }
   [[nodiscard]] Intent intent() const;
   void run(NodeParts& parts, const Pass& pass, Callback<Value>&& done);
@@ -99,7 +92,7 @@ struct ScanCall : CallDefaults {
   static constexpr bool kReadsAgain = true;
   ScanOptions options;
 
-  [[nodiscard]] static Proof proof() { return Proof::kRead; }
+  [[nodiscard]] static PolicyCheck policy_check() { return PolicyCheck::kRead; }
   [[nodiscard]] Intent intent() const;
   void run(NodeParts& parts, const Pass& pass, Callback<Value>&& done);
   void allow(Micros /*wait*/, Timeout left) { options.read.timeout = left; }
@@ -109,7 +102,7 @@ struct ViewCall : CallDefaults {
   using Value = std::shared_ptr<const PartitionsView>;
   ReadOptions options;
 
-  [[nodiscard]] static Proof proof() { return Proof::kRead; }
+  [[nodiscard]] static PolicyCheck policy_check() { return PolicyCheck::kRead; }
   [[nodiscard]] Intent intent() const;
   void run(NodeParts& parts, const Pass& pass, Callback<Value>&& done) const;
   void allow(Micros /*wait*/, Timeout left) { options.timeout = left; }
@@ -120,24 +113,24 @@ struct RequestCall : CallDefaults {
   Request request;
   Micros first_wait{0};  // wait_of() the request as it came
 
-  [[nodiscard]] Proof proof() const;
+  [[nodiscard]] PolicyCheck policy_check() const { return policy_check_of(request); }
   [[nodiscard]] Micros wait() const { return first_wait; }
-  [[nodiscard]] Intent intent() const;
+  [[nodiscard]] Intent intent() const { return intent_of(request); }
   void prepare(NodeParts& parts);
   void run(NodeParts& parts, const Pass& pass, Callback<Reply>&& done);
   void allow(Micros wait, Timeout left);
   [[nodiscard]] bool conclude(const Principal& user, Reply& reply, Micros waited);
 };
 
-/// A call about the cluster or the node, which no partition can refuse for its rights.
+/// A step of a backup, which no partition can refuse for its rights.
 template <class T>
-struct AdminCall : CallDefaults {
+struct BackupCall : CallDefaults {
   using Value = T;
-  Intent what;  // what it points to is owned by `act`
+  Intent what;
   std::function<void(Callback<T>)> act;
-  Proof how = Proof::kBefore;
+  PolicyCheck how = PolicyCheck::kBefore;
 
-  [[nodiscard]] Proof proof() const { return how; }
+  [[nodiscard]] PolicyCheck policy_check() const { return how; }
   [[nodiscard]] const Intent& intent() const { return what; }
   void run(NodeParts& /*parts*/, const Pass& /*pass*/, Callback<T>&& done) const {
     act(std::move(done));

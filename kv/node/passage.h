@@ -1,8 +1,8 @@
 // The way of one request through the gate to its part and back.
 //
 // The gate judges an outsider by this node's copy of the rights, which may be behind. So a refusal
-// stands only after a partition has confirmed the copy, and a success only with its Proof
-// (node_calls.h). Where that fails, the copy catches up and the request is judged again.
+// stands only after a partition has confirmed the copy, and a success only with its PolicyCheck
+// (kv/api/traits.h). Where that fails, the copy catches up and the request is judged again.
 #pragma once
 
 #include <algorithm>
@@ -50,12 +50,12 @@ class Passage {
         call_(std::move(call)),
         who_(std::move(who)),
         done_(std::move(done)),
-        proof_(call_.proof()),
+        policy_check_(call_.policy_check()),
         begun_(parts.runtime.now()),
         timeout_(call_.intent().timeout.or_else(parts.runtime.options().timeout)) {}
 
   void arrive() {
-    if (proof_ != Proof::kBefore && !is_identity_in_doubt()) return announce();
+    if (policy_check_ != PolicyCheck::kBefore && !is_identity_in_doubt()) return announce();
     confirm_then(&Passage::announce);
   }
 
@@ -123,7 +123,7 @@ class Passage {
       return catch_up(std::nullopt);
     }
     if (!result) return refuse(result.error());
-    if (proof_ != Proof::kRead) return conclude(std::move(result));
+    if (policy_check_ != PolicyCheck::kRead) return conclude(std::move(result));
     if (copy().newest_known(call_.group_read()) > judged_->auth_revision)
       return catch_up(std::move(*result));
     if (call_.wait().count() == 0) return conclude(std::move(result));
@@ -172,7 +172,7 @@ class Passage {
   Call call_;
   Caller who_;
   Callback<Value> done_;
-  const Proof proof_;
+  const PolicyCheck policy_check_;
   const Micros begun_;
   const Micros timeout_;  // of the call as it came
   bool confirmed_ = false;

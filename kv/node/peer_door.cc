@@ -8,9 +8,9 @@
 #include <utility>
 
 #include "kv/access/intent.h"
+#include "kv/api/codec.h"
 #include "kv/cluster/placement/cluster_record.h"
 #include "kv/command/command.h"
-#include "kv/command/request_codec.h"
 #include "kv/node/admin.h"
 #include "kv/node/cluster_report.h"
 #include "kv/node/peer_links.h"
@@ -123,15 +123,25 @@ bool serve_finish_list(NodeParts& parts, const PeerRequest& asked) {
   return true;
 }
 
+/// From level 5 on every peer reads the tagged form, which a reply needs for its newer fields.
+std::string encode_relayed_reply(const NodeParts& parts, const Reply& reply, WireForm asked_in) {
+  if (asked_in == WireForm::kTagged) return encode_tagged(reply);
+  bool complete = false;
+  std::string bytes = encode_positional(reply, &complete);
+  if (!complete && parts.levels.reached() >= kFifthLevel) return encode_tagged(reply);
+  return bytes;
+}
+
 bool serve_relayed(NodeParts& parts, const PeerRequest& asked) {
   auto relayed = decode_relayed(asked.body);
   if (!relayed || !can_read(parts, relayed->group)) return false;
   if (turned_away(parts, asked, {.kind = Intent::Kind::kRequest, .request = &relayed->request}))
     return true;
+  const WireForm form = relayed->form;
   dispatch_relayed(parts, std::move(*relayed), asked.deadline,
-                   [reply = asked.reply](const Result<Reply>& answer) {
+                   [&parts, form, reply = asked.reply](const Result<Reply>& answer) {
                      if (!answer) return reply(Refusal{answer.error()});
-                     reply(AdminReply{reply_bytes(*answer)});
+                     reply(AdminReply{encode_relayed_reply(parts, *answer, form)});
                    });
   return true;
 }
@@ -167,7 +177,11 @@ bool serve_partitions(NodeParts& parts, const PeerRequest& asked) {
 bool serve_states(NodeParts& parts, const PeerRequest& asked, Intent::Kind intent) {
   if (!parts.life.works()) return false;
   if (turned_away(parts, asked, {intent})) return true;
-  return parts.states.serve(asked.reply.peer, asked.kind, asked.body, asked.deadline, asked.reply);
+  const auto refused =
+      intent == Intent::Kind::kAdmin ? refuse_changes(parts.life, parts.membership) : std::nullopt;
+  if (refused) asked.reply(Refusal{*refused});
+  return refused ||
+         parts.states.serve(asked.reply.peer, asked.kind, asked.body, asked.deadline, asked.reply);
 }
 
 bool serve_admin(NodeParts& parts, const PeerRequest& asked, Intent::Kind intent) {
@@ -204,13 +218,12 @@ bool serve_by_kind(NodeParts& parts, const PeerRequest& asked) {
     case RequestKind::kStateView:
       return serve_states(parts, asked, Intent::Kind::kCoordinate);
     case RequestKind::kCompare:
-      return serve_states(parts, asked, Intent::Kind::kCompareStates);
-    case RequestKind::kChange:
-      return serve_admin(parts, asked, Intent::Kind::kChangeMembers);
+      return serve_states(parts, asked, Intent::Kind::kAdmin);
     case RequestKind::kRejoin:
       return serve_admin(parts, asked, Intent::Kind::kCoordinate);
+    case RequestKind::kChange:
     case RequestKind::kMoveLeader:
-      return serve_admin(parts, asked, Intent::Kind::kMoveLeader);
+      return serve_admin(parts, asked, Intent::Kind::kAdmin);
   }
   return false;
 }

@@ -9,8 +9,9 @@
 #include <utility>
 #include <variant>
 
+#include "kv/api/codec.h"
+#include "kv/api/traits.h"
 #include "kv/command/bytes.h"
-#include "kv/command/request_codec.h"
 #include "kv/replica/errors.h"
 
 namespace cairn::kv {
@@ -30,9 +31,9 @@ bool concerns_the_node(Errc code) {
 std::optional<RelayedRequest> decode_relayed(std::string_view body) {
   ByteReader in(body);
   const auto group = in.le<std::uint32_t>();
-  std::optional<Request> request = request_from(in.rest());
+  Result<Request> request = request_from(in.rest());
   if (!request || may_write(*request)) return std::nullopt;
-  return RelayedRequest{group, std::move(*request)};
+  return RelayedRequest{group, std::move(*request), wire_form_of(in.rest())};
 }
 
 RequestRelay::RequestRelay(const Runtime& runtime, PeerCalls& peers, Leaders& leaders,
@@ -43,11 +44,11 @@ void RequestRelay::ask(raft::GroupId group, const Request& request, Micros deadl
                        Callback<Reply> done) {
   std::string body;
   append_le<std::uint32_t>(body, group);
-  body += request_bytes(request);
+  body += encode_for_peer(request);
   ask(group, RequestKind::kRelayed, std::move(body), deadline,
       [kind = request.index(), done = std::move(done)](const Result<std::string>& bytes) {
         if (!bytes) return done(bytes.error());
-        std::optional<Reply> answer = reply_from(*bytes);
+        Result<Reply> answer = reply_from(*bytes);
         if (!answer || answer->index() != kind)
           return done(no_leader("a peer gave an answer of another kind"));
         done(std::move(*answer));

@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "cairn/kv/request.h"
+#include "kv/api/codec.h"
 #include "kv/replica/leader_calls.h"
 #include "kv/replica/roles.h"
 
@@ -15,6 +16,7 @@ namespace cairn::kv {
 struct RelayedRequest {
   raft::GroupId group = 0;
   Request request;
+  WireForm form = WireForm::kPositional;
 };
 
 /// Reads the body of a peer's RequestKind::kRelayed.

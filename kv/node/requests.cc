@@ -1,9 +1,12 @@
 #include "kv/node/requests.h"
 
 #include <concepts>
+#include <optional>
+#include <string>
 #include <utility>
 #include <variant>
 
+#include "kv/node/cluster_report.h"
 #include "kv/node/transactions.h"
 
 namespace cairn::kv {
@@ -18,10 +21,8 @@ Callback<T> as_reply(Callback<Reply>&& done) {
   };
 }
 
-/// Most kinds are answered in the same way whoever asks.
-template <class Asked>
-concept TakesPass = std::same_as<Asked, LeaseRequest> || std::same_as<Asked, LockRequest> ||
-    std::same_as<Asked, AuthRequest>;
+// Each kind has an answer(), which takes the Pass if it depends on who asks. A kind that a node
+// without a replica passes to RequestRelay has an answer_peer() too.
 
 // Transactions.
 Transactions transactions_of(NodeParts& parts) {
@@ -111,21 +112,66 @@ void answer(NodeParts& parts, AuthRequest&& asked, const Pass& pass, Callback<Au
   parts.access.desk.answer(std::move(asked), pass.who, deadline, std::move(done));
 }
 
-void answer_peer(NodeParts& /*parts*/, raft::GroupId /*group*/, AuthRequest&& /*asked*/,
-                 Micros /*deadline*/, Callback<AuthState> done) {
-  done(Error(Errc::kBadRequest, "requests about users are not relayed"));
-}
-
 // Quotas.
 void answer(NodeParts& parts, QuotaRequest&& asked, Callback<Quotas> done) {
   if (auto refused = parts.levels.admit(quota_command({}), nullptr)) return done(*refused);
   parts.quotas.answer(asked, parts.ticker.deadline_of(asked.timeout), std::move(done));
 }
 
-void answer_peer(NodeParts& /*parts*/, raft::GroupId /*group*/, QuotaRequest&& /*asked*/,
-                 Micros /*deadline*/, Callback<Quotas> done) {
-  done(Error(Errc::kBadRequest, "requests about quotas are not relayed"));
+// The cluster.
+
+void answer(NodeParts& parts, MemberChange&& asked, Callback<MemberPlan> done) {
+  parts.admin.change_members(asked, parts.ticker.deadline_of(asked.timeout), std::move(done));
 }
+
+void answer(NodeParts& parts, MoveLeaderRequest&& asked, Callback<PartitionLeader> done) {
+  auto moved = [partition = asked.partition,
+                done = std::move(done)](const Result<std::uint64_t>& leader) {
+    leader ? done(PartitionLeader{partition, *leader}) : done(leader.error());
+  };
+  parts.admin.move_leader(asked, parts.ticker.deadline_of(asked.timeout), std::move(moved));
+}
+
+void answer(NodeParts& parts, StateComparison&& asked, Callback<StateReport> done) {
+  if (parts.membership.record().node(asked.node) == nullptr)
+    return done(
+        Error(Errc::kUnknownNode, "node " + std::to_string(asked.node) + " is not a member"));
+  parts.states.compare(asked, std::move(done));
+}
+
+void answer(NodeParts& parts, ClusterRequest&& asked, Callback<ClusterView> done) {
+  survey_cluster(parts, asked.timeout, std::move(done));
+}
+
+// This node.
+
+std::optional<Error> refuse_other_node(const NodeParts& parts, std::uint64_t node) {
+  if (node == 0 || node == parts.runtime.self()) return std::nullopt;
+  return Error(Errc::kUnknownNode, "node " + std::to_string(parts.runtime.self()) +
+                                       " got a request for node " + std::to_string(node) +
+                                       ": check that it is a member and can be reached");
+}
+
+void answer(NodeParts& parts, CompactRequest&& asked, Callback<CompactResult> done) {
+  if (auto refused = refuse_other_node(parts, asked.node)) return done(std::move(*refused));
+  parts.compaction.request(std::move(done));
+}
+
+void answer(NodeParts& parts, DrainRequest&& asked, const Callback<DrainResult>& done) {
+  if (auto refused = refuse_other_node(parts, asked.node)) return done(std::move(*refused));
+  parts.balance.drain(asked.on);
+  done(DrainResult{parts.runtime.self()});
+}
+
+template <class Asked>
+concept TakesPass = requires(NodeParts& parts, const Pass& pass) {
+  answer(parts, Asked(), pass, Callback<typename Asked::Reply>());
+};
+
+template <class Asked>
+concept IsRelayed = requires(NodeParts& parts) {
+  answer_peer(parts, raft::GroupId(), Asked(), Micros(), Callback<typename Asked::Reply>());
+};
 
 }  // namespace
 
@@ -147,8 +193,11 @@ void dispatch_relayed(NodeParts& parts, RelayedRequest&& relayed, Micros deadlin
                       Callback<Reply>&& done) {
   std::visit(
       [&]<class T>(T& asked) {
-        answer_peer(parts, relayed.group, std::move(asked), deadline,
-                    as_reply<typename T::Reply>(std::move(done)));
+        if constexpr (IsRelayed<T>)
+          answer_peer(parts, relayed.group, std::move(asked), deadline,
+                      as_reply<typename T::Reply>(std::move(done)));
+        else
+          done(Error(Errc::kBadRequest, "such a request is not relayed"));
       },
       relayed.request);
 }

@@ -4,16 +4,13 @@
 #include <memory>
 #include <string>
 
-#include "kv/command/request_codec.h"
+#include "kv/api/traits.h"
 
 namespace cairn::kv {
 namespace {
 
 constexpr std::array<const char*, 9> kPhaseNames{"queue",  "forward", "propose", "log", "ack",
                                                  "commit", "apply",   "confirm", "read"};
-constexpr std::array kRequestNames{"txn",    "history", "usage", "lease",  "lock",
-                                   "events", "auth",    "quota", "leases", "locks"};
-static_assert(kRequestNames.size() == std::variant_size_v<Request>);
 
 std::string detail_of(const Lap& lap) {
   std::string detail;
@@ -55,9 +52,10 @@ const char* kind_of(const Command& command) {
 }
 
 Timed timed_request(const Request& request) {
-  return {.kind = kRequestNames[request.index()],
-          .explain = std::visit([](const auto& asked) { return asked.explain; }, request),
-          .waits = wait_of(request).count() > 0};
+  // An admin call takes as long as its job does, which says nothing about the node's speed.
+  return {.kind = name_of(request),
+          .explain = asks_to_explain(request),
+          .waits = wait_of(request).count() > 0 || subject_of(request) != Subject::kData};
 }
 
 Callback<Answer> Timings::explained(const Timed& what,

@@ -5,8 +5,8 @@
 #include <utility>
 #include <variant>
 
+#include "kv/api/codec.h"
 #include "kv/command/bytes.h"
-#include "kv/command/request_codec.h"
 
 namespace cairn::kv {
 namespace {
@@ -15,12 +15,13 @@ namespace {
 std::string relayed_events_request(raft::GroupId group, const EventsRequest& request) {
   std::string body;
   append_le<std::uint32_t>(body, group);
-  return body + request_bytes(request);
+  return body + encode_for_peer(request);
 }
 
 std::optional<EventBatch> batch_in(const RpcReply& reply) {
   const auto* bytes = std::get_if<AdminReply>(&reply);
-  std::optional<Reply> answer = bytes != nullptr ? reply_from(bytes->body) : std::nullopt;
+  if (bytes == nullptr) return std::nullopt;
+  Result<Reply> answer = reply_from(bytes->body);
   if (!answer || !std::holds_alternative<EventBatch>(*answer)) return std::nullopt;
   return std::get<EventBatch>(std::move(*answer));
 }

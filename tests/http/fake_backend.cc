@@ -132,7 +132,32 @@ void FakeBackend::scan(kv::ScanOptions options, kv::Callback<kv::ScanResult> don
   });
 }
 
+bool FakeBackend::administer(const kv::Request& request, kv::Callback<kv::Reply>& done) {
+  if (const auto* change = std::get_if<kv::MemberChange>(&request)) {
+    last_change = *change;
+    note(change->promote == 0 ? "change" : "promote " + std::to_string(change->promote));
+    finish(std::move(done), [this] { return kv::Reply(plan); });
+  } else if (const auto* move = std::get_if<kv::MoveLeaderRequest>(&request)) {
+    note("lead " + std::to_string(move->partition) + " " + std::to_string(move->to));
+    finish(std::move(done), [move] {
+      return kv::Reply(kv::PartitionLeader{move->partition, move->to});
+    });
+  } else if (const auto* wish = std::get_if<kv::StateComparison>(&request)) {
+    last_comparison = *wish;
+    note(wish->heal ? "heal" : "diff");
+    finish(std::move(done), [this] { return kv::Reply(report); });
+  } else if (std::holds_alternative<kv::ClusterRequest>(request)) {
+    done(kv::Reply(cluster_view));
+  } else if (std::holds_alternative<kv::CompactRequest>(request)) {
+    done(kv::Reply(kv::CompactResult{900, 40}));
+  } else {
+    return false;
+  }
+  return true;
+}
+
 void FakeBackend::request(kv::Request request, kv::Callback<kv::Reply> done) {
+  if (administer(request, done)) return;
   note("request");
   std::stop_token stop;
   if (const auto* lock = std::get_if<kv::LockRequest>(&request)) stop = lock->stop;

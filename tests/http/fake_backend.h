@@ -86,37 +86,19 @@ class FakeBackend final : public Backend {
   void get(std::string key, kv::ReadOptions options, kv::Callback<kv::ReadResult> done) override;
   void scan(kv::ScanOptions options, kv::Callback<kv::ScanResult> done) override;
 
-  /// Keeps the request until the test calls reply(), or until it is stopped.
+  /// Keeps the request until the test calls reply(), or until it is stopped. Admin calls are
+  /// answered like plain ones.
   void request(kv::Request request, kv::Callback<kv::Reply> done) override;
   std::size_t operations_max() const override { return 1024; }
   std::vector<kv::SlowRequest> slow_requests() const override { return slow; }
 
   void backup(kv::Callback<std::shared_ptr<kv::BackupStream>> done) override;
-  void change_members(kv::MemberChange change, kv::Callback<kv::MemberPlan> done) override {
-    last_change = change;
-    note(change.promote == 0 ? "change" : "promote " + std::to_string(change.promote));
-    finish<kv::MemberPlan>(std::move(done), [this] { return plan; });
-  }
-  void move_leader(std::uint32_t partition, std::uint64_t to,
-                   kv::Callback<std::uint64_t> done) override {
-    note("lead " + std::to_string(partition) + " " + std::to_string(to));
-    finish<std::uint64_t>(std::move(done), [to] { return to; });
-  }
-
-  void compare_states(const kv::StateComparison& wish,
-                      kv::Callback<kv::StateReport> done) override {
-    last_comparison = wish;
-    note(wish.heal ? "heal" : "diff");
-    finish<kv::StateReport>(std::move(done), [this] { return report; });
-  }
-
   std::vector<std::string> not_ready_reasons() const override { return reasons; }
   kv::ClusterView cluster() const override { return cluster_view; }
   kv::RingView ring(std::string_view) const override { return ring_view; }
   std::vector<kv::Sample> metrics() const override { return samples; }
   kv::NodeStatus status() const override { return node_status; }
   void drain(bool on) override { node_status.draining = on; }
-  void compact(kv::Callback<kv::CompactResult> done) override { done(kv::CompactResult{900, 40}); }
   void set_log_level(kv::LogLine::Level least) override { level = least; }
   kv::LogLine::Level log_level() const override { return level; }
 
@@ -139,6 +121,7 @@ class FakeBackend final : public Backend {
   [[nodiscard]] std::optional<kv::Error> refusal(const std::string& key,
                                                  const kv::WriteOptions& options) const;
   [[nodiscard]] std::optional<kv::Error> key_error(const std::string& key) const;
+  bool administer(const kv::Request& request, kv::Callback<kv::Reply>& done);
   void note(std::string call) {
     if (calls.size() < 10'000) calls.push_back(std::move(call));
   }

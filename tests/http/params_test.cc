@@ -40,12 +40,19 @@ class ParamsTest : public testing::Test {
 };
 
 TEST_F(ParamsTest, Unknown_IsNamedNeverIgnored) {
-  EXPECT_EQ(params("").complaint(), std::nullopt);
-  EXPECT_EQ(params("lease=7").complaint(), "the parameter \"lease\" is not known here");
-  EXPECT_EQ(params("%0d%0aX").complaint(), "the parameter \"??X\" is not known here");
-  EXPECT_LT(params(std::string(9000, 'x')).complaint()->size(), 100u);
+  const auto complaint = [this](std::string_view query) {
+    Params p = params(query);
+    p.check(std::vector{parameter::kLimit, parameter::kFence}, 50);
+    return p.complaint();
+  };
+  EXPECT_EQ(complaint("limit=50"), std::nullopt);
+  EXPECT_EQ(complaint("limit=51"), "the parameter limit is not a number from 1 to 50");
+  EXPECT_EQ(complaint("lease=7"), "the parameter \"lease\" is not known here");
+  EXPECT_EQ(complaint("If-Fence=a"), "the parameter \"If-Fence\" is not known here");
+  EXPECT_EQ(complaint("%0d%0aX"), "the parameter \"??X\" is not known here");
+  EXPECT_LT(complaint(std::string(9000, 'x'))->size(), 100u);
   fields_.if_match = "\"1\"";
-  EXPECT_EQ(params("").complaint(), "If-Match is not known here");
+  EXPECT_EQ(complaint(""), "If-Match is not known here");
 }
 
 TEST_F(ParamsTest, Flags_HaveTwoValues) {

@@ -63,10 +63,11 @@ TEST(Prometheus, Labels_AsData_AreEscaped_AndTextGoesFirst) {
 
 TEST(HttpMetrics, Answers_AreCountedByRoute) {
   HttpMetrics metrics;
-  metrics.answered(Method::kGet, Endpoint::kItem, 200, std::chrono::microseconds(50));
-  metrics.answered(Method::kGet, Endpoint::kItem, 200, std::chrono::seconds(60));
-  metrics.answered(Method::kPut, Endpoint::kItem, 412, std::chrono::milliseconds(3));
-  metrics.answered(Method::kPost, Endpoint::kNodes, 202, std::chrono::milliseconds(3));
+  metrics.answered(Method::kGet, route("/v1/kv/k").endpoint, 200, std::chrono::microseconds(50));
+  metrics.answered(Method::kGet, route("/v1/kv/k").endpoint, 200, std::chrono::seconds(60));
+  metrics.answered(Method::kPut, route("/v1/kv/k").endpoint, 412, std::chrono::milliseconds(3));
+  metrics.answered(Method::kPost, route("/v1/cluster/nodes").endpoint, 202,
+                   std::chrono::milliseconds(3));
   metrics.answered_unread(400);
   const std::string page = render_prometheus(metrics.samples(3, 17, 0));
   for (const char* line :

@@ -5,7 +5,9 @@
 
 #include <boost/json.hpp>
 
+#include "http/json_shape.h"
 #include "http/response.h"
+#include "kv/api/admin_requests.h"
 
 namespace cairn::http {
 namespace {
@@ -88,7 +90,7 @@ TEST(Render, Cluster_HasTheContractsMembers) {
   kv::PartitionView led{0, 2, 3, 4, 5, {{2, 6, "leader", "voter"}}, true, {2, 1}};
   kv::PartitionView alone{1, 0, 1, 0, 0, {}};
   view.partitions = {led, alone};
-  EXPECT_EQ(parse(render_cluster(view)), parse(R"({"cluster_id":"00ff00ff00ff00ff","node":2,
+  EXPECT_EQ(parse(json_of(view)), parse(R"({"cluster_id":"00ff00ff00ff00ff","node":2,
     "nodes":[{"id":1,"http":"127.0.0.1:8001","peer":"127.0.0.1:9001","client":"127.0.0.1:7001",
               "state":"up","membership":"active","learner":false},
              {"id":2,"http":"","peer":"","client":"","state":"self","membership":"joining",
@@ -100,10 +102,6 @@ TEST(Render, Cluster_HasTheContractsMembers) {
                    "joint":true,"wanted":[2,1]},
                   {"id":1,"leader":null,"term":"1","commit":"0","applied":"0","replicas":[],
                    "joint":false,"wanted":[]}]})"));
-  EXPECT_EQ(parse(render_ring("a", {7, 0, {1, 3}})),
-            parse(R"({"key":"a","partition":7,"leader":null,"nodes":[1,3]})"));
-  EXPECT_EQ(parse(render_not_ready({"no \"leader\""})),
-            parse(R"({"status":"unavailable","reasons":["no \"leader\""]})"));
 }
 
 TEST(Response, Head_HasExactlyTheFieldsThatApply) {

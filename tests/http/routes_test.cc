@@ -7,17 +7,19 @@ namespace cairn::http {
 namespace {
 
 TEST(Router, Paths_FindTheirRoute) {
-  EXPECT_EQ(route("/v1/kv").endpoint, Endpoint::kRange);
-  EXPECT_EQ(route("/v1/kv/a//../b%2F").endpoint, Endpoint::kItem);
+  EXPECT_STREQ(label(route("/v1/kv").endpoint), "/v1/kv");
+  EXPECT_STREQ(label(route("/v1/kv/a//../b%2F").endpoint), "/v1/kv/{key}");
   EXPECT_EQ(route("/v1/kv/a//../b%2F").key, "a//../b%2F");
   EXPECT_EQ(route("/v1/kv/").key, "");
-  EXPECT_EQ(route("/v1/ring/x/y").endpoint, Endpoint::kRing);
-  EXPECT_EQ(route("/v1/cluster").endpoint, Endpoint::kCluster);
-  EXPECT_EQ(route("/metrics").endpoint, Endpoint::kMetrics);
-  EXPECT_EQ(route("/v1/cluster/nodes").endpoint, Endpoint::kNodes);
-  EXPECT_EQ(route("/v1/cluster/nodes/7/promote").endpoint, Endpoint::kPromote);
+  EXPECT_STREQ(label(route("/v1/ring/x/y").endpoint), "/v1/ring/{key}");
+  EXPECT_STREQ(label(route("/v1/cluster").endpoint), "/v1/cluster");
+  EXPECT_STREQ(label(route("/metrics").endpoint), "/metrics");
+  EXPECT_STREQ(label(route("/v1/cluster/nodes").endpoint), "/v1/cluster/nodes");
+  EXPECT_STREQ(label(route("/v1/cluster/nodes/7/promote").endpoint),
+               "/v1/cluster/nodes/{id}/promote");
   EXPECT_EQ(route("/v1/cluster/nodes/7/promote").key, "7");
-  EXPECT_EQ(route("/v1/cluster/partitions/3/leader").endpoint, Endpoint::kLeader);
+  EXPECT_STREQ(label(route("/v1/cluster/partitions/3/leader").endpoint),
+               "/v1/cluster/partitions/{p}/leader");
   for (const char* none :
        {"/", "", "/v1", "/v1/kvx", "/v1/kv%2Fa", "/V1/kv/a", "//v1/kv/a", "/health/", "/v1/txn/",
         "/v1/lock", "/v1/leases/", "/v1/leases/1/2", "/v1/ring", "/v1/cluster/nodes/",

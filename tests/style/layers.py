@@ -12,7 +12,7 @@ MAY_INCLUDE = {
     "kv": ("raft/", "wal/", "net/", "cairn/kv/"),
     "http": ("cairn/kv/", "cairn/http/", "kv/host/store_loop.h", "net/address.h", "net/asio_loop.h",
              "net/connection_host.h", "net/stream.h", "net/tls_context.h", "net/tls_session.h",
-             "kv/option_table.h", "kv/command/fair_share.h", "wal/process.h"),
+             "kv/option_table.h", "kv/command/fair_share.h", "kv/api/", "wal/process.h"),
     "tools": ("raft/", "wal/", "net/", "kv/", "http/", "cairn/"),
     "tests": ("raft/", "wal/", "net/", "kv/", "http/", "tools/", "cairn/"),
     "benchmarks": ("raft/", "wal/", "net/", "kv/", "http/", "tools/", "cairn/"),
@@ -22,6 +22,7 @@ MAY_INCLUDE = {
 # sources directly in kv/ implement the public API and stand above them all.
 KV_FLOORS = (
     ("command", "include"),
+    ("api",),
     ("calls", "cluster"),
     ("storage",),
     ("engine",),

@@ -205,10 +205,14 @@ TEST_F(Matrix, Administration_A1_A14) {
   });
   call<std::uint64_t>("leader", "a",
                       [](Node& n, auto done, auto who) { n.move_leader(0, 1, {}, done, who); });
-  call<StateReport>("compare", "a",
-                    [](Node& n, auto done, auto who) { n.compare_states({.node = 1}, done, who); });
-  call<CompactResult>("compact", "a", [](Node& n, auto done, auto who) { n.compact(done, who); });
-  call<ClusterView>("survey", "", [](Node& n, auto done, auto who) { n.survey({}, done, who); });
+  call<StateReport>("compare", "a", [](Node& n, auto done, auto who) {
+    n.ask(StateComparison{.node = 1}, done, who);
+  });
+  call<CompactResult>("compact", "a",
+                      [](Node& n, auto done, auto who) { n.ask(CompactRequest{}, done, who); });
+  request("end of a drain", "a", DrainRequest{.on = false}, true);
+  call<ClusterView>("survey", "",
+                    [](Node& n, auto done, auto who) { n.ask(ClusterRequest{}, done, who); });
   for (const Permission permission : {Permission::kInspect, Permission::kAdminister}) {
     call<bool>("permits", permission == Permission::kInspect ? "" : "a",
                [=](Node& n, const auto& done, const auto& who) {

@@ -11,6 +11,25 @@ namespace {
 
 using ClientTest = ClientFixture;
 
+TEST_F(ClientTest, AdminCalls_ReachTheCluster_AndTheNodeThatTheyName) {
+  start(3, [](Options& options) { options.partitions = 1; });
+  Client client = connect();
+  const ClusterView view = client.ask(ClusterRequest{}).value();
+  ASSERT_EQ(view.nodes.size(), 3u);
+  const std::uint64_t follower = view.partitions.at(0).leader % 3 + 1;
+  EXPECT_EQ(client.compare_states({.node = follower}).value().node, follower);
+  EXPECT_EQ(client.compare_states({.node = 9}).error().code, Errc::kUnknownNode);
+  EXPECT_EQ(client.move_leader(7, 1).error().detail, "there is no partition 7");
+  EXPECT_FALSE(client.change_members({.remove = {3}, .dry_run = true}).value().groups.empty());
+  for (const std::uint64_t node : {1, 2, 3}) {
+    EXPECT_TRUE(client.ask(CompactRequest{.node = node}));
+    EXPECT_EQ(client.ask(DrainRequest{.node = node}).value().node, node);
+    EXPECT_TRUE(cluster().node(node).status().draining);
+    EXPECT_TRUE(client.ask(DrainRequest{.node = node, .on = false}));
+  }
+  EXPECT_EQ(client.ask(DrainRequest{.node = 9}).error().code, Errc::kUnknownNode);
+}
+
 TEST_F(ClientTest, Calls_OneNode_GiveWhatStoreGives) {
   start(1);
   Client client = connect();

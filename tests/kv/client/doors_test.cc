@@ -114,11 +114,9 @@ TEST_F(Doors, TheMapInTheHello) {
 }
 
 TEST_F(Doors, AdminCalls) {
-  forbid(What::kChangeMembers);
+  forbid(What::kAdmin);
   EXPECT_EQ(refusal(store().change_members({})), "forbidden");
-  forbid(What::kMoveLeader);
   EXPECT_EQ(refusal(store().move_leader(0, 1)), "forbidden");
-  forbid(What::kCompareStates);
   EXPECT_EQ(refusal(store().compare_states({})), "forbidden");
   forbid(What::kCompact);
   EXPECT_EQ(refusal(store().compact()), "forbidden");

@@ -4,7 +4,7 @@
 #include <mutex>
 #include <vector>
 
-#include "kv/command/request_codec.h"
+#include "kv/api/codec.h"
 #include "tests/kv/client/client_fixture.h"
 #include "tests/kv/client/fake_node.h"
 
@@ -43,6 +43,33 @@ TEST(ClientRequests, OldNode_IsNeverSentWhatItWouldIgnore) {
   EXPECT_EQ(client.read("k", {Consistency::kEventual}).value().served.path, ReadPath::kLocal);
 }
 
+TEST(ClientRequests, NodeOfVersion3_GetsThePositionalForm_AndNothingThatItLacks) {
+  FakeNode node(1, [](const door::Request& request) {
+    const std::string& bytes = std::get<door::Coded>(request.body).bytes;
+    EXPECT_EQ(wire_form_of(bytes), WireForm::kPositional);
+    const Revision operations = std::get<Txn>(request_from(bytes).value()).then.size();
+    return answer_with(request, door::Coded{encode_positional(TxnResult{true, operations})});
+  });
+  node.speak(3);
+  Client client = client_of(node, {.sessions = false});
+  EXPECT_EQ(client.txn({.then = {TxnOp::get("k"), TxnOp::get("l")}}).value().revision, 2u);
+  for (const Error& error : {client.txn({.then = {TxnOp::add("n", 1, seconds{5})}}).error(),
+                             client.ask(EventsRequest{.watch = {.initial = true}}).error(),
+                             client.list_locks().error(), client.compact().error()})
+    EXPECT_EQ(error.code, Errc::kUpgradePending);
+  EXPECT_EQ(node.requests(), 1);
+}
+
+TEST(ClientRequests, Answer_WithAFieldThatMustNotBeIgnored_AsksForAnUpgrade) {
+  FakeNode node(1, [](const door::Request& request) {
+    return answer_with(request, door::Coded{std::string("\x7f\0\x78\1\0", 5)});
+  });
+  const Error error =
+      client_of(node, {.sessions = false}).txn({.then = {TxnOp::add("n", 1)}}).error();
+  EXPECT_EQ(error.detail, "the answer has the unknown field 15: upgrade the client");
+  EXPECT_EQ(error.committed, Committed::kUnknown);
+}
+
 TEST(ClientRequests, Transaction_WhoseAnswerIsLost_IsSentAgainUnderItsNumber) {
   std::mutex mutex;
   std::vector<SessionStamp> stamps;
@@ -52,7 +79,7 @@ TEST(ClientRequests, Transaction_WhoseAnswerIsLost_IsSentAgainUnderItsNumber) {
     const std::lock_guard lock(mutex);
     stamps.push_back(coded->session);
     if (stamps.size() == 1) return {.say = {}, .hang_up = true};
-    return answer_with(request, door::Coded{reply_bytes(TxnResult{.succeeded = true})});
+    return answer_with(request, door::Coded{encode_tagged(TxnResult{.succeeded = true})});
   });
   Client client = client_of(node);
   EXPECT_TRUE(client.txn({.then = {TxnOp::add("n", 1)}}).value().succeeded);
@@ -92,7 +119,7 @@ TEST(ClientRequests, LongWait_StaysWithANodeThatAnswersPings_AndLeavesOneThatDoe
       return {};
     }
     if (++waits == 1) return {};
-    return answer_with(request, door::Coded{reply_bytes(EventBatch{.revision = 9})});
+    return answer_with(request, door::Coded{encode_tagged(EventBatch{.revision = 9})});
   });
   Client client = client_of(node, {.stall_timeout = milliseconds{200}});
   EXPECT_EQ(client.ask(EventsRequest{.wait = std::chrono::minutes{1}}).value().revision, 9u);

@@ -1,60 +1,238 @@
-#include "kv/command/request_codec.h"
-
+// The descriptions of requests, and the two wire forms that come from them.
 #include <gtest/gtest.h>
 
+#include <boost/pfr/tuple_size.hpp>
 #include <chrono>
 #include <cstddef>
 #include <string>
+#include <typeinfo>
 #include <variant>
 
+#include "kv/api/codec.h"
+#include "kv/api/requests.h"
+#include "kv/api/wire.h"
+
 namespace cairn::kv {
+
+/// A struct as two builds know it.
+struct EarlierTerms {
+  std::string name{};
+  std::uint32_t limit = 100;
+};
+struct LaterTerms {
+  std::string name{};
+  std::vector<Fence> fences{};
+  std::uint32_t limit = 100;
+  std::int64_t trace = 0;
+  std::optional<Fence> holder{};
+};
+template <>
+struct FieldList<EarlierTerms> : FieldListOf<EarlierTerms> {
+  static void list(auto& f, auto& x) {
+    f(1, x.name);
+    f(3, x.limit);
+  }
+};
+template <>
+struct FieldList<LaterTerms> : FieldListOf<LaterTerms> {
+  static void list(auto& f, auto& x) {
+    f(1, x.name);
+    f(2, x.fences);
+    f(3, x.limit);
+    f(40, "trace", x.trace, style::kHint);
+    f(41, "holder", x.holder, style::kCritical);
+  }
+};
+
 namespace {
 
-Request full_transaction() {
-  return Txn{.conditions = {Compare::value_is("a", "x")},
-             .then = {TxnOp::add("n", -7)},
-             .otherwise = {TxnOp::list("p/", 3)},
-             .idempotency_key = "once",
-             .timeout = std::chrono::seconds{-1},
-             .fence = Fence{"lock", 9}};
+using namespace std::string_literals;
+
+// --- a description that lacks anything does not compile ----------------------------------------
+
+// A private name hides the trait, as if it had been forgotten.
+// NOLINTBEGIN(bugprone-macro-parentheses)
+#define CAIRN_EXPECT_NEEDED(trait)                    \
+  class Without_##trait : public RequestTraits<Txn> { \
+    struct trait;                                     \
+  };                                                  \
+  static_assert(!DescribesRequest<Without_##trait, Txn>)
+
+struct WithEveryTrait : RequestTraits<Txn> {};
+static_assert(DescribesRequest<WithEveryTrait, Txn> && Described<Txn>);
+CAIRN_EXPECT_NEEDED(kName);
+CAIRN_EXPECT_NEEDED(kSubject);
+CAIRN_EXPECT_NEEDED(kJobTimeout);
+CAIRN_EXPECT_NEEDED(first_protocol);
+CAIRN_EXPECT_NEEDED(effect);
+CAIRN_EXPECT_NEEDED(routing_key);
+CAIRN_EXPECT_NEEDED(lane);
+CAIRN_EXPECT_NEEDED(wait);
+CAIRN_EXPECT_NEEDED(policy_check);
+CAIRN_EXPECT_NEEDED(needs);
+CAIRN_EXPECT_NEEDED(bytes);
+CAIRN_EXPECT_NEEDED(reply_bytes);
+CAIRN_EXPECT_NEEDED(audit);
+#undef CAIRN_EXPECT_NEEDED
+// NOLINTEND(bugprone-macro-parentheses)
+
+struct Undescribed {
+  using Reply = Usage;
+};
+static_assert(!Described<Undescribed>);
+
+/// Sets every field that travels, and checks the lists on its way.
+struct Filler {
+  unsigned listed = 0, last = 0;
+
+  template <class T>
+  void operator()(unsigned number, T& field) {
+    EXPECT_GT(number, std::exchange(last, number));
+    ++listed;
+    fill(field);
+  }
+  template <class T>
+  void operator()(unsigned number, std::string_view /*name*/, T& field, FieldStyle /*how*/ = {}) {
+    (*this)(number, field);
+  }
+  void json(std::string_view /*name*/, const auto& /*value*/, FieldStyle /*how*/ = {}) {}
+
+  template <class T>
+  static void fill(T& value) {
+    if constexpr (std::same_as<T, Timeout>) {
+      value = std::chrono::seconds{-1};
+    } else if constexpr (std::is_enum_v<T>) {
+      value = kLastEnumerator<T>;
+    } else if constexpr (wire_form::Number<T>) {
+      value = static_cast<T>(-7);
+    } else if constexpr (wire_form::Text<T>) {
+      value = "text";
+    } else if constexpr (std::same_as<T, TimingPtr>) {
+      Timing timing;
+      fill(timing);
+      value = std::make_shared<const Timing>(timing);
+    } else if constexpr (wire_form::Optional<T>) {
+      fill(value.emplace());
+    } else if constexpr (wire_form::List<T>) {
+      fill(value.emplace_back());
+      value.emplace_back();
+    } else {
+      Filler inner;
+      FieldList<T>::list(inner, value);
+      EXPECT_EQ(inner.listed + FieldList<T>::kLocalMembers, boost::pfr::tuple_size_v<T>)
+          << "the FieldList of " << typeid(T).name() << " lacks a member";
+    }
+  }
+};
+
+template <class... Kinds>
+std::vector<std::variant<Kinds...>> filled(const std::variant<Kinds...>& /*any*/) {
+  std::vector<std::variant<Kinds...>> all;
+  (Filler::fill(std::get<Kinds>(all.emplace_back(std::in_place_type<Kinds>))), ...);
+  return all;
 }
 
-TEST(RequestCodec, Transaction_ArrivesAsItLeft) {
-  const Txn txn = std::get<Txn>(request_from(request_bytes(full_transaction())).value());
-  EXPECT_EQ(txn.conditions.at(0).field, Compare::Field::kValue);
-  EXPECT_EQ(txn.then.at(0).by, -7);
-  EXPECT_EQ(txn.otherwise.at(0).limit, 3u);
-  EXPECT_TRUE(txn.timeout.over());
-  EXPECT_EQ(txn.fence.value().token, 9u);
+TEST(RequestCodec, EveryMemberOfEveryKind_IsListed_AndArrives) {
+  for (const Request& request : filled(Request())) {
+    const std::string bytes = encode_tagged(request);
+    EXPECT_EQ(encode_tagged(request_from(bytes).value()), bytes) << name_of(request);
+  }
+  for (const Reply& reply : filled(Reply())) {
+    const std::string bytes = encode_tagged(reply), older = encode_positional(reply);
+    EXPECT_EQ(encode_tagged(reply_from(bytes).value()), bytes) << reply.index();
+    if (reply.index() >= 8) continue;
+    EXPECT_EQ(encode_positional(reply_from(older).value()), older) << reply.index();
+  }
 }
 
-TEST(RequestCodec, TtlsAndFlags_ReachANewClient_AndAnOlderOneGetsTheBytesItKnows) {
+TEST(RequestCodec, Transaction_ArrivesAsItLeft_InBothForms) {
+  const Request sent = Txn{.conditions = {Compare::value_is("a", "x")},
+                           .then = {TxnOp::add("n", INT64_MIN)},
+                           .otherwise = {TxnOp::list("p/", 0)},
+                           .timeout = std::chrono::seconds{-1},
+                           .fence = Fence{}};
+  for (const std::string& bytes : {encode_tagged(sent), encode_positional(sent).value()}) {
+    const Txn txn = std::get<Txn>(request_from(bytes).value());
+    EXPECT_EQ(txn.conditions.at(0).field, Compare::Field::kValue);
+    EXPECT_EQ(txn.then.at(0).by, INT64_MIN);
+    EXPECT_EQ(txn.otherwise.at(0).limit, 0u);  // and not the default of its struct
+    EXPECT_TRUE(txn.timeout.over());
+    EXPECT_TRUE(txn.fence);
+  }
+}
+
+TEST(RequestCodec, Bytes_OfBothForms_NeverChange) {
+  const Request usage = UsageRequest{.prefix = "p", .limit = 300, .explain = true};
+  EXPECT_EQ(encode_positional(usage), "\2\1\0\0\0p\x2c\1\0\0\0\0\0\0\0\0\0\0\1"s);
+  EXPECT_EQ(encode_tagged(usage), "\x7f\2\x09\1p\x10\xac\2\x20\1\0"s);
+  EXPECT_EQ(encode_tagged(Reply(Lease{.id = 5, .keys = {"k"}})), "\x7f\3\x0c\5\x27\5\1k\0"s);
+}
+
+TEST(RequestCodec, PositionalForm_RefusesANewerRequest_AndShortensANewerReply) {
+  EXPECT_FALSE(encode_positional(Request(EventsRequest{.watch = {.initial = true}})));
+  EXPECT_FALSE(encode_positional(Request(LockListRequest{})));
+  EXPECT_EQ(wire_form_of(encode_for_peer(EventsRequest{})), WireForm::kPositional);
+  EXPECT_EQ(wire_form_of(encode_for_peer(LockListRequest{})), WireForm::kTagged);
+
   const EventBatch plain{.events = {{.item = {"k", "v"}}}};
   EventBatch rich = plain;
   rich.events[0].item.ttl = std::chrono::seconds{5};
-  rich.filtered = true;
-  const auto back = std::get<EventBatch>(reply_from(reply_bytes(rich)).value());
-  EXPECT_EQ(back.events.at(0).item.ttl, std::chrono::seconds{5});
-  EXPECT_EQ(back.events.at(0).item.lease, 0u);
-  EXPECT_TRUE(back.filtered && !back.initial);
-  EXPECT_EQ(reply_bytes(rich, 3), reply_bytes(plain));
-  EXPECT_EQ(first_protocol_of(EventsRequest{}), 2);
-  EXPECT_EQ(first_protocol_of(EventsRequest{.watch = {.initial = true}}), kListsProtocol);
+  bool plain_is_complete = false, rich_is_complete = true;
+  EXPECT_EQ(encode_positional(rich, &rich_is_complete),
+            encode_positional(plain, &plain_is_complete));
+  EXPECT_TRUE(plain_is_complete && !rich_is_complete);
 }
 
-TEST(RequestCodec, Bytes_CutOrChanged_AreRefusedOrReadAsWhatTheySay) {
-  const std::string request = request_bytes(full_transaction());
-  const std::string reply = reply_bytes(
-      EventBatch{.events = {{.item = {"k", "v"}, .previous = Item{"k", "u"}}}, .cursor = "c"});
-  for (std::size_t size = 0; size < request.size(); ++size)
-    EXPECT_FALSE(request_from(request.substr(0, size))) << size;
-  EXPECT_FALSE(request_from(request + '\0'));
-  for (std::size_t at = 0; at < reply.size(); ++at) {
-    for (const char byte : {'\0', '\1', '\2', '\7', '\xff'}) {
-      std::string changed = reply;
-      changed[at] = byte;
-      const auto read = reply_from(changed);
-      EXPECT_EQ(read ? reply_bytes(*read) : changed, changed) << at;
+/// Returns what the earlier build reads, or what it refuses.
+std::string as_read_earlier(const LaterTerms& terms, bool is_reply) {
+  wire_form::Writer<WireForm::kTagged> writer(is_reply);
+  writer.write(terms);
+  const std::string bytes = writer.finish();
+  wire_form::Reader<WireForm::kTagged> reader(bytes, 1024);
+  EarlierTerms read;
+  reader.read(read);
+  return reader.done() ? read.name + std::to_string(read.limit) : reader.unknown();
+}
+
+TEST(RequestCodec, NewField_IsRefusedByAnEarlierReader_UnlessItIsUnsetOrHarmless) {
+  const std::vector<Fence> fences{{"a", 1}, {}};
+  EXPECT_EQ(as_read_earlier({.name = "n", .limit = 7}, false), "n7");
+  EXPECT_EQ(as_read_earlier({.name = "n", .limit = 7, .trace = -5}, false), "n7");
+  EXPECT_EQ(as_read_earlier({.name = "n", .fences = fences}, false), "field 2");
+  EXPECT_EQ(as_read_earlier({.name = "n", .fences = fences, .limit = 7}, true), "n7");
+  EXPECT_EQ(as_read_earlier({.name = "n", .holder = Fence{}}, true), "field 41");
+}
+
+TEST(RequestCodec, WhatANewerBuildSends_IsNamed) {
+  const auto refusal = [](const std::string& bytes) {
+    const Error error = request_from(bytes).error();
+    return error.code == Errc::kUpgradePending ? error.detail : name(error.code);
+  };
+  EXPECT_EQ(refusal("\x7f\2\x48\1\0"s), "the request has the unknown field 9: upgrade the node");
+  EXPECT_EQ(refusal("\x7f\x63\0"s), "the request has the unknown kind 99: upgrade the node");
+  EXPECT_EQ(refusal("\x7f\3\x08\x09\0"s),
+            "the request has the unknown enumerator 9: upgrade the node");
+  EXPECT_EQ(refusal("\x7f\2\x10\1\x10\1\0"s), "bad_request");              // a field twice
+  EXPECT_EQ(refusal("\x7f\2\x11\0\0"s), "bad_request");                    // a text for a number
+  EXPECT_EQ(refusal("\x7f\2\x10\x80\x80\x80\x80\x10\0"s), "bad_request");  // beyond 32 bits
+  EXPECT_EQ(refusal("\x7f\2"s + std::string(100'000, '\x4e')), "bad_request");  // deep nesting
+}
+
+TEST(RequestCodec, EmptyElements_TakeNoMemoryOutOfProportion) {
+  const auto txn_of = [](std::size_t operations) {
+    const TxnOp empty{.kind = TxnOp::Kind::kPut, .limit = 0};
+    return encode_tagged(Request(Txn{.then = std::vector(operations, empty)}));
+  };
+  EXPECT_TRUE(request_from(txn_of(65'536)));
+  EXPECT_FALSE(request_from(txn_of(200'000)));
+}
+
+TEST(RequestCodec, Bytes_Cut_AreRefused) {
+  for (const Request& request : filled(Request())) {
+    for (const std::string& bytes : {encode_tagged(request), encode_for_peer(request)}) {
+      for (std::size_t size = 0; size < bytes.size(); ++size)
+        EXPECT_FALSE(request_from(bytes.substr(0, size))) << name_of(request) << size;
+      EXPECT_FALSE(request_from(bytes + '\0'));
     }
   }
 }

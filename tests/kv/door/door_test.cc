@@ -5,7 +5,7 @@
 #include <set>
 
 #include "cairn/kv/test_cluster.h"
-#include "kv/command/request_codec.h"
+#include "kv/api/codec.h"
 #include "tests/kv/calls/support.h"
 #include "tests/kv/door/raw_client.h"
 #include "tests/kv/store/support.h"
@@ -64,7 +64,7 @@ TEST_F(DoorTest, CodedRequest_ThatMakesNoSense_IsRefusedInWords) {
   ASSERT_TRUE(client.hello());
   client.ask({1, 0, door::Cancel{99}});
   client.ask({2, 0, door::Coded{"nonsense"}});
-  client.ask({3, 0, door::Coded{request_bytes(UsageRequest{}), {5, 1, 0}}});
+  client.ask({3, 0, door::Coded{encode_tagged(kv::Request(UsageRequest{})), {5, 1, 0}}});
   for (const std::uint64_t id : {2, 3}) {
     const door::Reply reply = client.answer().value();
     EXPECT_EQ(reply.id, id);
@@ -78,7 +78,9 @@ TEST_F(DoorTest, Wait_EndsWhenItsClientHangsUp) {
   {
     RawClient client = dial();
     ASSERT_TRUE(client.hello());
-    client.ask({1, 0, door::Coded{request_bytes(EventsRequest{.wait = std::chrono::hours{1}})}});
+    client.ask(
+        {1, 0,
+         door::Coded{encode_tagged(kv::Request(EventsRequest{.wait = std::chrono::hours{1}}))}});
     client.ask({2, 0, door::Ping{}});
     EXPECT_EQ(client.answer().value().id, 2u);
     EXPECT_EQ(in_flight(), 1);

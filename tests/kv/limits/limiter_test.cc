@@ -140,7 +140,7 @@ TEST_F(Limits, AFloodOfDataStopsNeitherLeasesNorAdministration) {
   int admitted = 0;
   for (int i = 0; i < 100; ++i) admitted += begin_request(kAnn, AuthRequest{}).refusal ? 0 : 1;
   EXPECT_EQ(admitted, 3);
-  EXPECT_FALSE(begin(kBob, {Intent::Kind::kChangeMembers}, 0).refusal);
+  EXPECT_FALSE(begin_request(kBob, MemberChange{}).refusal);
   const Visitor root{.user = 3, .administrator = true};
   for (int i = 0; i < 100; ++i) ASSERT_FALSE(begin_request(root, QuotaRequest{}).refusal);
   EXPECT_EQ(admitted_of(100, root), 0);  // Its reads and writes count like anybody's.

@@ -66,7 +66,7 @@ TEST_F(GateTest, AnExhaustedDiskRefusesEveryCommandOfEveryCaller) {
 
 TEST_F(GateTest, AFencedNodeStillReadsAndAFailedOneStillReports) {
   life.fence("disk");
-  for (const Intent& what : {write, prefix, session, {What::kBackup}, {What::kChangeMembers}})
+  for (const Intent& what : {write, prefix, session, {What::kBackup}, {What::kAdmin}})
     EXPECT_EQ(refusal(what), Errc::kFenced);
   EXPECT_EQ(refusal(get), std::nullopt);
   life.fail("bug");
@@ -75,7 +75,7 @@ TEST_F(GateTest, AFencedNodeStillReadsAndAFailedOneStillReports) {
 }
 
 TEST_F(GateTest, NothingBeginsAfterItsDeadline) {
-  for (Intent what : {write, prefix, session, get, {What::kScan}, {What::kMoveLeader}}) {
+  for (Intent what : {write, prefix, session, get, {What::kScan}, {What::kAdmin}}) {
     what.timeout = std::chrono::seconds(-1);
     EXPECT_EQ(refusal(what), Errc::kTimeout);
   }
@@ -107,7 +107,8 @@ TEST_F(GateTest, ForgedRequestsAreRefused) {
   opening.kind = CommandKind::kSetCluster;
   put.operations.clear();
   get.min_revision = ~Revision{0};
-  const Intent nowhere{.kind = What::kMoveLeader, .partition = 2};
+  const Request move = MoveLeaderRequest{.partition = 2};
+  const Intent nowhere = intent_of(move);
   for (const Intent& what : {prefix, session, write, get, nowhere})
     EXPECT_EQ(refusal(what), Errc::kBadRequest);
 }

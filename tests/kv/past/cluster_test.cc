@@ -203,7 +203,7 @@ TEST(UsageStory, ReplicaThatLostAnItem_IsRight_AfterItsRepair) {
         StateComparison wish;
         wish.node = wrong;
         wish.heal = true;
-        node.compare_states(wish, std::move(done));
+        node.ask(wish, std::move(done));
       })));
   story.converge();
   EXPECT_EQ(story.ask(wrong, UsageRequest()).value().total.bytes, 8u);

@@ -17,7 +17,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-static_assert(std::variant_size_v<Request> == 10, "a new kind of request needs its cases below");
+static_assert(std::variant_size_v<Request> == 16, "a new kind of request needs its cases below");
 
 template <class T>
 Result<void> outcome(const Result<T>& result) {
@@ -69,6 +69,9 @@ std::vector<CallCase> call_cases() {
       CAIRN_CALL(kUser, auth({.action = Auth::kWhoAmI})),
       CAIRN_CALL(kAdmin, auth({.action = Auth::kCreateToken, .name = "admin"})),
       CAIRN_CALL(kAdmin, quotas({.action = QuotaRequest::Action::kRemove, .prefix = "app/"})),
+      CAIRN_CALL(kUser, ask(ClusterRequest{})),
+      CAIRN_CALL(kAdmin, ask(DrainRequest{.node = 1, .on = false})),
+      CAIRN_CALL(kAdmin, compact()),
   };
 }
 
@@ -91,6 +94,18 @@ TEST_F(ClientRights, EveryCall_WithEveryRight) {
       EXPECT_EQ(result ? std::nullopt : std::optional(result.error().code), who.due(one.needs))
           << who.name << ": " << one.name << ": " << (result ? "done" : result.error().message());
     }
+  }
+}
+
+TEST_F(ClientRights, ChangesOfTheCluster_AreForAdministrators) {
+  for (const Person& who : people()) {
+    if (who.rights == kNothing) continue;
+    Client client = connect(who).value();
+    for (const Error& error :
+         {client.change_members({.remove = {9}}).error(), client.move_leader(0, 9).error(),
+          client.compare_states({.node = 9}).error()})
+      EXPECT_EQ(error.code, who.due(kAdmin).value_or(Errc::kUnknownNode))
+          << who.name << error.message();
   }
 }
 

@@ -79,6 +79,7 @@ const std::vector<RouteCase>& route_cases() {
       {kNothing, "GET", "/health"},
       {kNothing, "GET", "/livez"},
       {kNothing, "GET", "/readyz"},
+      {kNothing, "GET", "/v1/openapi.json"},
       {kUser, "GET", "/metrics"},
       {kNothing, "GET", "/v1/auth/status"},
       {kAdmin, "POST", "/v1/auth/init"},
@@ -101,18 +102,15 @@ const std::vector<RouteCase>& route_cases() {
   return kCases;
 }
 
-TEST(RouteTable, EveryMethodOfEveryRoute_HasAGuardAndACase) {
-  using http::Method;
-  for (std::size_t i = 0; i + 1 < http::kEndpoints; ++i) {
-    const auto endpoint = static_cast<http::Endpoint>(i);
-    EXPECT_NE(http::guard_of(endpoint), http::Guard::kUnlisted) << label(endpoint);
-    for (const Method method : {Method::kGet, Method::kPut, Method::kPost, Method::kDelete}) {
-      const bool listed = std::ranges::any_of(route_cases(), [&](const RouteCase& known) {
-        const std::string path = known.target.substr(0, known.target.find('?'));
-        return known.method == label(method) && http::route(path).endpoint == endpoint;
-      });
-      EXPECT_EQ(listed, allows(endpoint, method)) << label(method) << ' ' << label(endpoint);
-    }
+TEST(RouteTable, EveryRoute_HasAGuardAndACase) {
+  for (const http::Route& route : http::route_table()) {
+    EXPECT_NE(route.guard, http::Guard::kUnlisted) << route.id;
+    const auto is_its_case = [&](const RouteCase& known) {
+      const std::string path = known.target.substr(0, known.target.find('?'));
+      return known.method == label(route.method) &&
+             http::route_of(http::route(path).endpoint, route.method) == &route;
+    };
+    EXPECT_TRUE(std::ranges::any_of(route_cases(), is_its_case)) << route.id;
   }
 }
 
@@ -179,7 +177,7 @@ TEST_F(RouteRights, EveryRoute_WithEveryRight) {
       expect_as_due(who, route, request);
       request.method = "HEAD";
       const auto endpoint = http::route(route.target.substr(0, route.target.find('?'))).endpoint;
-      if (route.method == "GET" && allows(endpoint, http::Method::kHead))
+      if (route.method == "GET" && route_of(endpoint, http::Method::kHead) != nullptr)
         expect_as_due(who, route, request);
       if (!store().auth().value().enabled) return;
     }

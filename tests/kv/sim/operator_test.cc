@@ -94,8 +94,10 @@ TEST(SimOperator, MoreReplicas_AreWantedAndCome) {
     ASSERT_TRUE(story.settled(fewer->change + 1));
     for (std::uint32_t p = 0; p < 3; ++p) {
       ClusterView view;
-      const auto asked = story.finish(story.world.call<ClusterView>(
-          1, [](Node& node, Callback<ClusterView> done) { node.survey({}, std::move(done)); }));
+      const auto asked =
+          story.finish(story.world.call<ClusterView>(1, [](Node& node, Callback<ClusterView> done) {
+            node.ask(ClusterRequest{}, std::move(done));
+          }));
       ASSERT_TRUE(asked);
       EXPECT_EQ(asked->partitions.at(p).replicas.size(), 3u);
     }
@@ -110,8 +112,10 @@ TEST(SimOperator, NodeWithoutAReplica_TellsWhatTheLeaderKnows) {
   story.world.run_for(seconds{2});
   const NodeId leader = story.leader_up();
   for (NodeId id = 1; id <= 5; ++id) {
-    const auto view = story.finish(story.world.call<ClusterView>(
-        id, [](Node& node, Callback<ClusterView> done) { node.survey({}, std::move(done)); }));
+    const auto view =
+        story.finish(story.world.call<ClusterView>(id, [](Node& node, Callback<ClusterView> done) {
+          node.ask(ClusterRequest{}, std::move(done));
+        }));
     ASSERT_TRUE(view);
     const PartitionView& partition = view->partitions.at(0);
     EXPECT_EQ(partition.leader, leader) << "node " << id;
@@ -129,8 +133,10 @@ TEST(SimOperator, NodeWithoutAReplica_TellsWhatTheLeaderKnows) {
   story.world.run_for(seconds{3});
   const NodeId left = story.world.running().front();
   const Time before = story.world.now();
-  const auto view = story.finish(story.world.call<ClusterView>(
-      left, [](Node& node, Callback<ClusterView> done) { node.survey({}, std::move(done)); }));
+  const auto view =
+      story.finish(story.world.call<ClusterView>(left, [](Node& node, Callback<ClusterView> done) {
+        node.ask(ClusterRequest{}, std::move(done));
+      }));
   ASSERT_TRUE(view);
   EXPECT_EQ(view->partitions.at(0).leader, 0u);
   EXPECT_LT(story.world.now() - before, seconds{2});

@@ -65,7 +65,7 @@ class StatesStory : public Story {
       wish.node = node;
       wish.heal = heal;
       wish.deep = deep;
-      at.compare_states(wish, std::move(done));
+      at.ask(wish, std::move(done));
     }));
   }
   double metric(NodeId id, const std::string& name) {
@@ -343,7 +343,7 @@ TEST(SimStates, ComparisonThatIsBrokenOff_LetsItsReplicaGoOn) {
           StateComparison wish;
           wish.node = wrong;
           wish.heal = true;
-          at.compare_states(wish, std::move(done));
+          at.ask(wish, std::move(done));
         });
     story.world.run_for(milliseconds{static_cast<int>(seed % 3)});
     story.world.crash(leader, CrashKind::kProcess);

@@ -117,6 +117,31 @@ class KeyValue {
   /// Returns one page of the locks that are held.
   [[nodiscard]] Result<LockList> list_locks(LockListRequest request = {});
 
+  // The cluster. Any node may be asked; the metadata group's leader decides (the partition's leader
+  // for move_leader). What is accepted is carried out in the background, by whoever leads then:
+  // new members catch up without a vote first, then voters change through a joint configuration.
+  // The errors are those of writes, and kChangeUnderWay, kQuorumLost, kUnknownNode, kMemberExists,
+  // kNotCaughtUp and kUnchanged. ask() also takes a ClusterRequest and a DrainRequest.
+
+  /// Adds, removes, replaces or promotes nodes. A new node is started with the present members as
+  /// its Options::cluster; it waits until it is added.
+  [[nodiscard]] Result<MemberPlan> change_members(MemberChange change);
+  /// Gives a learner its votes. It fails with kNotCaughtUp while the learner is behind.
+  [[nodiscard]] Result<MemberPlan> promote(std::uint64_t node, Timeout timeout = {});
+  /// Hands the leadership of a partition to a voter that holds all of its log; done when it leads.
+  [[nodiscard]] Result<void> move_leader(std::uint32_t partition, std::uint64_t to,
+                                         Timeout timeout = {});
+  /// Lists the keys in which a replica differs from its leader, and can repair them. It also fails
+  /// with kUnchanged (the node leads the partition), kTimeout (ask again) and kCorrupt (the
+  /// leader's own items are not what its hash says).
+  [[nodiscard]] Result<StateReport> compare_states(const StateComparison& wish);
+  /// Compacts a node's database, so that deleted and overwritten values give their disk space back
+  /// now. That takes as long as rewriting the database; reads and writes go on meanwhile. What an
+  /// open Snapshot or backup still sees is kept. Errors: kDiskFull (no room to merge tables),
+  /// kOverloaded, kNoLeader (no cluster yet), kFenced, kShuttingDown, kIo. A Client chooses the
+  /// node with ask(CompactRequest{.node = id}).
+  [[nodiscard]] Result<CompactResult> compact();
+
   // Everything else.
 
   /// Returns how much of the past is kept, after changing that if the request says so.
@@ -172,6 +197,12 @@ class KeyValue {
   void async_usage(UsageRequest request, Callback<Usage> done);
   void async_auth(AuthRequest request, Callback<AuthState> done);
   void async_quotas(QuotaRequest request, Callback<Quotas> done);
+  void async_change_members(MemberChange change, Callback<MemberPlan> done);
+  /// `done` gets the new leader's id.
+  void async_move_leader(std::uint32_t partition, std::uint64_t to, Timeout timeout,
+                         Callback<std::uint64_t> done);
+  void async_compare_states(const StateComparison& wish, Callback<StateReport> done);
+  void async_compact(Callback<CompactResult> done);
   void async_request(Request request, Callback<Reply> done);
   template <class Asked>
   void async_ask(Asked asked, Callback<typename Asked::Reply> done) {

@@ -46,6 +46,16 @@ struct ClusterView {
   std::uint64_t epoch = 0;        // of the cluster record that this node knows
   bool change_under_way = false;  // nodes join or leave, as far as this node knows
   std::uint32_t replicas = 0;     // wanted of each partition; 0: the cluster is not founded yet
+  Revision revision = 0;          // always 0; every reply has this member
+  TimingPtr timing{};
+};
+
+/// Asks for the cluster with what the partitions' leaders say of them. If a leader does not answer
+/// within `timeout` (not given: one second), the view of the node that was asked is used.
+struct ClusterRequest {
+  using Reply = ClusterView;
+  Timeout timeout{};
+  bool explain = false;
 };
 
 struct NewMember {
@@ -54,9 +64,12 @@ struct NewMember {
   bool learner = false;  // no vote until Store::promote
 };
 
+struct MemberPlan;
+
 /// Nodes that join and leave, as one change: both together replace. Or, alone, a promotion, new
 /// addresses, or another number of replicas.
 struct MemberChange {
+  using Reply = MemberPlan;
   std::vector<NewMember> add{};
   std::vector<std::uint64_t> remove{};
   std::uint64_t promote = 0;  // a learner that gets its votes; 0: none
@@ -67,6 +80,7 @@ struct MemberChange {
   std::vector<Member> update{};
   /// Of each partition from now on, 1 .. 7; all nodes if there are fewer. 0: as it is.
   std::uint32_t replicas = 0;
+  bool explain = false;
 };
 
 /// One step of a group on its way from old voters to new ones.
@@ -92,16 +106,38 @@ struct MemberPlan {
   std::vector<GroupPlan> groups{};
   std::uint64_t bytes_to_ship = 0;
   std::int64_t failures_tolerated = 0;  // the least of all groups and phases
+  Revision revision = 0;                // always 0; every reply has this member
+  TimingPtr timing{};
 };
+
+struct PartitionLeader {
+  std::uint32_t partition = 0;
+  std::uint64_t leader = 0;
+  Revision revision = 0;  // always 0; every reply has this member
+  TimingPtr timing{};
+};
+
+/// Hands the leadership of a partition to a voter that holds all of its log.
+struct MoveLeaderRequest {
+  using Reply = PartitionLeader;
+  std::uint32_t partition = 0;
+  std::uint64_t to = 0;
+  Timeout timeout{};
+  bool explain = false;
+};
+
+struct StateReport;
 
 /// Compares a replica's state with its leader's, key by key, at one applied index.
 struct StateComparison {
+  using Reply = StateReport;
   std::uint32_t partition = 0;
   bool metadata = false;   // the metadata group, not a partition
   std::uint64_t node = 0;  // whose replica; not the leader's
   bool deep = false;       // every key, even if the hashes that are kept agree
   bool heal = false;       // and the replica takes over what differs
   Timeout timeout{};       // not given: ten minutes; the repair itself goes on after it
+  bool explain = false;
 };
 struct StateDifference {
   std::string key{};
@@ -120,6 +156,8 @@ struct StateReport {
   bool quarantined = false;              // the replica still is
   /// Sessions, or answers kept for repeats, differ; a heal then fetches the whole partition.
   bool sessions = false;
+  Revision revision = 0;  // always 0; every reply has this member
+  TimingPtr timing{};
 };
 
 struct RingView {

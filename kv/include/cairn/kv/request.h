@@ -8,16 +8,26 @@
 #include "cairn/kv/events.h"
 #include "cairn/kv/history.h"
 #include "cairn/kv/lease.h"
+#include "cairn/kv/members.h"
 #include "cairn/kv/quota.h"
+#include "cairn/kv/status.h"
 #include "cairn/kv/txn.h"
 #include "cairn/kv/usage.h"
 
 namespace cairn::kv {
 
+/// The place of a kind is its number on the wire, so new kinds go last.
 using Request =
     std::variant<Txn, HistoryRequest, UsageRequest, LeaseRequest, LockRequest, EventsRequest,
-                 AuthRequest, QuotaRequest, LeaseListRequest, LockListRequest>;
-using Reply = std::variant<TxnResult, HistoryState, Usage, Lease, LockState, EventBatch, AuthState,
-                           Quotas, LeaseList, LockList>;
+                 AuthRequest, QuotaRequest, LeaseListRequest, LockListRequest, MemberChange,
+                 MoveLeaderRequest, StateComparison, ClusterRequest, CompactRequest, DrainRequest>;
+
+namespace detail {
+template <class... Asked>
+std::variant<typename Asked::Reply...> replies_to(const std::variant<Asked...>* request);
+}  // namespace detail
+
+/// A variant of the replies, each in the place of its request.
+using Reply = decltype(detail::replies_to(static_cast<const Request*>(nullptr)));
 
 }  // namespace cairn::kv

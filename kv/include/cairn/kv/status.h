@@ -7,6 +7,8 @@
 #include <utility>
 #include <vector>
 
+#include "cairn/kv/item.h"
+
 namespace cairn::kv {
 
 /// Another node of the cluster, as this one sees it.
@@ -45,6 +47,34 @@ struct DiskStatus {
 /// The size of the database's tables on one node, before and after Store::compact().
 struct CompactResult {
   std::uint64_t bytes_before = 0, bytes_after = 0;
+  Revision revision = 0;  // always 0; every reply has this member
+  TimingPtr timing{};
+};
+
+/// Compacts one node's database, as KeyValue::compact() describes.
+struct CompactRequest {
+  using Reply = CompactResult;
+  /// A Client sends the request to this node, and any other node refuses it with kUnknownNode. 0
+  /// is the node that is asked, which for a Client is any.
+  std::uint64_t node = 0;
+  Timeout timeout{};  // how long a Client waits, if not for a day; the compaction goes on after it
+  bool explain = false;
+};
+
+struct DrainResult {
+  std::uint64_t node = 0;
+  Revision revision = 0;  // always 0; every reply has this member
+  TimingPtr timing{};
+};
+
+/// Drains a node or ends that, as Store::drain() describes. The answer does not wait for new
+/// leaders.
+struct DrainRequest {
+  using Reply = DrainResult;
+  std::uint64_t node = 0;  // as in CompactRequest
+  bool on = true;
+  Timeout timeout{};
+  bool explain = false;
 };
 
 /// Something that will shut users or peers out unless an operator acts.

@@ -65,7 +65,7 @@ class Snapshot {
   std::unique_ptr<Impl> impl_;
 };
 
-/// Its reads, writes, transactions, watches, leases and locks are those of KeyValue
+/// Its reads, writes, transactions, watches, leases, locks and admin calls are those of KeyValue
 /// (<cairn/kv/key_value.h>).
 class Store : public KeyValue {
  public:
@@ -99,33 +99,6 @@ class Store : public KeyValue {
   /// compressed() of <cairn/kv/backup_stream.h> compresses its stream.
   void async_backup(Callback<std::shared_ptr<BackupStream>> done);
 
-  // Membership. Any node may be asked; the metadata group's leader decides (the partition's leader
-  // for move_leader). What is accepted is carried out in the background, by whoever leads then:
-  // new members catch up without a vote first, then voters change through a joint configuration.
-  // Errors besides those of writes: kChangeUnderWay, kQuorumLost, kUnknownNode, kMemberExists,
-  // kNotCaughtUp, kUnchanged.
-
-  /// Adds, removes, replaces or promotes nodes. A new node is started with the present members as
-  /// its Options::cluster; it waits until it is added.
-  [[nodiscard]] Result<MemberPlan> change_members(MemberChange change);
-  /// MemberChange::promote: a node that was added as a learner gets its votes. kNotCaughtUp while
-  /// it is behind.
-  [[nodiscard]] Result<MemberPlan> promote(std::uint64_t node, Timeout timeout = {});
-  /// Hands the leadership of a partition to a voter that holds all of its log; done when it leads.
-  [[nodiscard]] Result<void> move_leader(std::uint32_t partition, std::uint64_t to,
-                                         Timeout timeout = {});
-  /// Whose keys differ, and, if asked to, makes the replica like its leader. Besides the errors of
-  /// writes: kUnknownNode, kUnchanged (the node leads the partition: there is nothing to compare
-  /// with), kTimeout (broken off: ask again), kCorrupt (the leader's own items are not what its
-  /// hash says).
-  [[nodiscard]] Result<StateReport> compare_states(const StateComparison& wish);
-  void async_compare_states(const StateComparison& wish, Callback<StateReport> done);
-
-  void async_change_members(MemberChange change, Callback<MemberPlan> done);
-  /// Its argument is the new leader's id.
-  void async_move_leader(std::uint32_t partition, std::uint64_t to, Timeout timeout,
-                         Callback<std::uint64_t> done);
-
   /// Waits until every partition with a replica here has a leader and this node has caught up with
   /// what was committed when it asked. kTimeout says in its detail what is missing.
   [[nodiscard]] Result<void> wait_ready(std::chrono::milliseconds timeout);
@@ -152,14 +125,6 @@ class Store : public KeyValue {
   /// Reads the TLS files again and reopens the audit log, as kvd does on SIGHUP. It returns at
   /// once, and the log tells the outcome.
   void reload_files();
-  /// Compacts this node's database, so that deleted and overwritten values give their disk space
-  /// back now. Returns when that is done, which takes as long as rewriting the database; reads and
-  /// writes go on meanwhile. What an open Snapshot or backup still sees is kept. Errors: kDiskFull
-  /// (no room to merge tables), kOverloaded, kNoLeader (no cluster yet), kFenced, kShuttingDown,
-  /// kIo.
-  [[nodiscard]] Result<CompactResult> compact();
-  /// Like compact(), with the result given to `done`.
-  void async_compact(Callback<CompactResult> done);
   /// From which level on Options::log gets lines. At first kInfo. Any thread.
   void set_log_level(LogLine::Level least);
   [[nodiscard]] LogLine::Level log_level() const;

@@ -1,10 +1,10 @@
-#include "kv/audit/audit_record.h"
+#include "kv/api/audit_record.h"
 
 #include <array>
 #include <charconv>
 #include <chrono>
 
-#include "kv/access/tokens.h"
+#include "kv/command/policy.h"
 
 namespace cairn::kv {
 namespace {
@@ -73,6 +73,12 @@ AuditFields& AuditFields::text_if_any(std::string_view name, std::string_view by
   return bytes.empty() ? *this : text(name, bytes);
 }
 
+AuditFields& AuditFields::range(std::string_view prefix, std::string_view start,
+                                std::string_view end) {
+  if (!prefix.empty() || (start.empty() && end.empty())) text("prefix", prefix);
+  return text_if_any("start", start).text_if_any("end", end);
+}
+
 AuditFields& AuditFields::number(std::string_view name, std::uint64_t value) {
   begin(name);
   append_audit_number(json_, value);
@@ -89,7 +95,14 @@ AuditFields& AuditFields::flag(std::string_view name, bool value) {
   return *this;
 }
 
+bool AuditRecord::has_room() {
+  if (acts.size() < acts_max) return true;
+  ++acts_omitted;
+  return false;
+}
+
 AuditFields& AuditRecord::act(std::string_view action, AuditAct::Branch branch) {
+  if (!has_room()) return unused = {};
   acts.push_back({.branch = branch});
   return acts.back().fields.text("action", action);
 }

@@ -2,6 +2,7 @@
 // that could hold a value or a token.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -19,6 +20,8 @@ class AuditFields {
   AuditFields& text(std::string_view name, std::string_view bytes);
   /// Leaves an empty text out.
   AuditFields& text_if_any(std::string_view name, std::string_view bytes);
+  /// Writes the prefix, or the ends of a range.
+  AuditFields& range(std::string_view prefix, std::string_view start, std::string_view end);
   AuditFields& number(std::string_view name, std::uint64_t value);
   /// Writes the number as a text, since it may not fit a double (hazard H8).
   AuditFields& id(std::string_view name, std::uint64_t value);
@@ -40,8 +43,17 @@ struct AuditAct {
 };
 
 struct AuditRecord {
-  /// Adds an act, and returns its fields so that the caller can say what it is done to.
+  /// Adds an act, and returns its fields so that the caller can say what it is done to. Beyond
+  /// `acts_max` it is only counted.
   AuditFields& act(std::string_view action, AuditAct::Branch branch = AuditAct::Branch::kAlways);
+  /// These add an act, and say whether the request only reads.
+  AuditFields& read(std::string_view action) { return act_or_read(action, true); }
+  AuditFields& act_or_read(std::string_view action, bool reads) {
+    reads_only = reads;
+    return act(action);
+  }
+  /// Counts an act as omitted if the record is full.
+  [[nodiscard]] bool has_room();
 
   AuditFields who{};
   std::vector<AuditAct> acts{};
@@ -52,6 +64,8 @@ struct AuditRecord {
   bool reads_only = false;
   bool is_txn = false;
   bool grants_lease = false;
+  std::size_t acts_max = SIZE_MAX;
+  AuditFields unused{};  // takes the fields of acts that are omitted
 };
 
 /// When and where a record is written, and its number among those of this process.

@@ -1,0 +1,35 @@
+// The bytes in which a Request and its Reply travel between clients and nodes. They are never
+// stored. README.md has both forms. A request's stop token does not travel.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "cairn/kv/request.h"
+
+namespace cairn::kv {
+
+enum class WireForm : std::uint8_t {
+  kTagged,      // numbered fields; from version 4 of the native protocol and feature level 5 on
+  kPositional,  // what earlier clients and nodes read; it cannot grow
+};
+
+[[nodiscard]] WireForm wire_form_of(std::string_view bytes);
+
+[[nodiscard]] std::string encode_tagged(const Request& request);
+[[nodiscard]] std::string encode_tagged(const Reply& reply);
+/// Returns nullopt if the request is of a kind, or sets a field, that the form lacks.
+[[nodiscard]] std::optional<std::string> encode_positional(const Request& request);
+/// Leaves out the fields that the form lacks, and tells in `complete` whether none of them was set.
+[[nodiscard]] std::string encode_positional(const Reply& reply, bool* complete = nullptr);
+/// Uses the form that every peer reads, unless the request needs the other.
+[[nodiscard]] std::string encode_for_peer(const Request& request);
+
+/// These read either form. The error is kUpgradePending if the bytes have a kind, a field or a
+/// value that this build does not know and must not ignore, and kBadRequest if they are malformed.
+[[nodiscard]] Result<Request> request_from(std::string_view bytes);
+[[nodiscard]] Result<Reply> reply_from(std::string_view bytes);
+
+}  // namespace cairn::kv

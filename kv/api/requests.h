@@ -1,0 +1,8 @@
+// All descriptions. Include it only where every kind of request is visited; traits.h is cheaper.
+#pragma once
+
+#include "kv/api/admin_requests.h"
+#include "kv/api/auth_requests.h"
+#include "kv/api/data_requests.h"
+#include "kv/api/lease_requests.h"
+#include "kv/api/txn_requests.h"

@@ -1,0 +1,95 @@
+// What the layers between a caller and a node's parts ask about a request. Every answer comes from
+// the request's description (description.h).
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <stop_token>
+#include <string_view>
+
+#include "cairn/kv/request.h"
+
+namespace cairn::kv {
+
+class NeedList;
+struct AuditRecord;
+
+/// What a request does to the cluster when it arrives several times. A client sends it again after
+/// an unknown outcome unless this is kEachTime.
+enum class Effect : std::uint8_t { kNone, kOnce, kEachTime };
+
+/// What a request is about, which decides in what states a node takes it.
+enum class Subject : std::uint8_t {
+  kData,       // needs a node that serves reads
+  kCluster,    // needs a member that takes changes
+  kDatabase,   // needs a node whose disk works
+  kOperation,  // switches something on this node, in any state
+  kReport,     // tells what this node knows, in any state
+};
+
+/// Each lane has the whole allowance to itself. So a caller whose reads and writes are refused can
+/// still keep its leases and watches, and administer the cluster (hazard O7).
+enum class Lane : std::uint8_t { kData, kWait, kControl };
+
+/// What shows that an outsider was not judged by rights that are out of date.
+enum class PolicyCheck : std::uint8_t {
+  kEntry,   // the partition refuses the entry otherwise
+  kRead,    // the partition that was read had no newer rights afterwards
+  kBefore,  // a partition is asked first
+  kNone,    // the call sees to it itself, or shows nothing but this node's state
+};
+
+/// Where a client sends a request. `key` points into the request.
+struct RoutingKey {
+  enum class Kind : std::uint8_t { kAny, kKey, kLease, kPartition, kNode };
+  Kind kind = Kind::kAny;
+  std::string_view key{};
+  std::uint64_t id = 0;  // of the lease, the partition or the node
+
+  [[nodiscard]] static RoutingKey of_key(std::string_view key) { return {Kind::kKey, key}; }
+  /// Node 0 is whichever node is asked.
+  [[nodiscard]] static RoutingKey of_node(std::uint64_t node) {
+    return {node == 0 ? Kind::kAny : Kind::kNode, {}, node};
+  }
+};
+
+/// Versions of the native protocol. The last has the tagged wire form, so new requests and fields
+/// need no further one.
+inline constexpr std::uint16_t kRequestsProtocol = 2, kAccessProtocol = 3, kTaggedProtocol = 4;
+
+/// Returns the name in lists of slow requests, such as "txn".
+[[nodiscard]] const char* name_of(const Request& request);
+[[nodiscard]] Subject subject_of(const Request& request);
+[[nodiscard]] Effect effect_of(const Request& request);
+/// Says whether the request may change something, so that its outcome can be unknown.
+[[nodiscard]] bool may_write(const Request& request);
+[[nodiscard]] RoutingKey routing_key_of(const Request& request);
+[[nodiscard]] Lane lane_of(const Request& request);
+[[nodiscard]] PolicyCheck policy_check_of(const Request& request);
+/// Returns the lowest version of the native protocol whose nodes know what the request means.
+[[nodiscard]] std::uint16_t first_protocol_of(const Request& request);
+/// Returns false if no right allows the request.
+[[nodiscard]] bool list_needs(const Request& request, NeedList& needs);
+void add_audit_acts(const Request& request, AuditRecord& record);
+/// These count the bytes of keys and values, for limits.
+[[nodiscard]] std::uint64_t payload_bytes(const Request& request);
+[[nodiscard]] std::uint64_t payload_bytes(const Reply& reply);
+
+/// Returns how long the request asks to wait for a lock or for events.
+[[nodiscard]] std::chrono::milliseconds wait_of(const Request& request);
+/// Returns how long the request may take beyond wait_of().
+[[nodiscard]] Timeout timeout_of(const Request& request);
+/// Returns what stands for an empty timeout if the request is a job that may keep its node silent
+/// for long, and otherwise 0.
+[[nodiscard]] std::chrono::milliseconds job_timeout_of(const Request& request);
+[[nodiscard]] bool asks_to_explain(const Request& request);
+/// Returns null if the request cannot wait.
+[[nodiscard]] std::stop_token* stop_token_of(Request& request);
+/// Does nothing to a request that cannot wait.
+void set_wait(Request& request, std::chrono::milliseconds wait);
+void set_timeout(Request& request, Timeout timeout);
+
+/// Says whether the action changes users, roles or tokens.
+[[nodiscard]] bool is_change(AuthRequest::Action action);
+
+}  // namespace cairn::kv
