@@ -30,6 +30,7 @@ cairn_fuzz(snapshot_stream LIBS cairn::kv_engine)
 cairn_fuzz(backup LIBS cairn::kv_backup)
 cairn_fuzz(frame LIBS cairn::net)
 cairn_fuzz(command LIBS cairn::kv_command)
+cairn_fuzz(request LIBS cairn::kv_command)
 cairn_fuzz(door LIBS cairn::kv_door)
 cairn_fuzz(import LIBS cairn::transfer)
 

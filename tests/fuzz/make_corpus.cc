@@ -7,6 +7,7 @@
 #include <filesystem>
 #include <fstream>
 
+#include "kv/api/codec.h"
 #include "kv/backup/backup_format.h"
 #include "kv/command/bytes.h"
 #include "kv/command/command.h"
@@ -166,6 +167,33 @@ void door_seeds(const fs::path& corpus) {
   door_seed(corpus, "goodbye", 5, Goodbye{Reason::kBusy, 1000});
 }
 
+void request_seeds(const fs::path& corpus) {
+  using namespace kv;
+  const Item item{"k", "v", 1, 2, 3, 4};
+  const std::vector<Request> requests{
+      Txn{{Compare::value_is("a", "x")}, {TxnOp::add("n", -7)}, {}, "once", {}, Fence{"l", 9}},
+      EventsRequest{{.prefix = "p", .after = 300, .only = Event::Kind::kRemove}},
+      AuthRequest{.roles = {"r"}, .grants = {{"p", true}}},
+      MemberChange{.add = {{4, "db4:9001"}}, .remove = {1}}};
+  const std::vector<Reply> replies{
+      TxnResult{true, 5, {{.item = item}, {.items = {item}}}, false, std::make_shared<Timing>()},
+      EventBatch{.events = {{.item = item, .previous = item}}},
+      ClusterView{.nodes = {{1, "db1"}}, .partitions = {{.replicas = {{1}}, .wanted = {1}}}}};
+  for (const Request& request : requests) {
+    const std::string name = "request/request-" + std::to_string(request.index());
+    write(corpus / name, '\0' + encode_tagged(request));
+    if (const auto bytes = encode_positional(request))
+      write(corpus / (name + "-positional"), '\0' + *bytes);
+  }
+  for (const Reply& reply : replies) {
+    const std::string name = "request/reply-" + std::to_string(reply.index());
+    write(corpus / name, '\1' + encode_tagged(reply));
+    bool complete = false;
+    const std::string bytes = encode_positional(reply, &complete);
+    if (complete) write(corpus / (name + "-positional"), '\1' + bytes);
+  }
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -188,5 +216,6 @@ int main(int argc, char** argv) {
   command_seeds(corpus);
   frame_seeds(corpus);
   door_seeds(corpus);
+  request_seeds(corpus);
   return 0;
 }
