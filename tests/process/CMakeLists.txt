@@ -1,4 +1,4 @@
-# Real processes, killed and stopped. Python's standard library alone.
+# Real processes, killed and stopped. They need Python's standard library and jsonschema.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 
 add_executable(client_writer client_writer.cc)
@@ -34,6 +34,15 @@ foreach(name alerts backup bench catch_up client_door clients corruption crash d
                  ENVIRONMENT "CAIRN_PATIENCE=4" "CAIRN_SANITIZE=${CAIRN_SANITIZE}")
   endif()
 endforeach()
+
+set(openapi_test ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/openapi_test.py)
+add_test(NAME process_openapi COMMAND ${openapi_test} Served)
+set_tests_properties(process_openapi PROPERTIES LABELS process TIMEOUT 600
+  ENVIRONMENT "CAIRN_BIN=$<TARGET_FILE_DIR:kvd>;CAIRN_PATIENCE=4")
+if(NOT CAIRN_SANITIZE)
+  add_test(NAME openapi_linted COMMAND ${openapi_test} Linted)
+  set_tests_properties(openapi_linted PROPERTIES LABELS foreign TIMEOUT 600)
+endif()
 
 # These need programs that neither the build nor Python brings.
 set_tests_properties(process_alerts process_clients process_filesystems process_hosts process_proxy

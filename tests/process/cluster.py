@@ -19,6 +19,7 @@ import time
 from urllib.parse import quote
 
 import canaries
+import openapi
 
 canaries.search_before_removal()
 
@@ -85,6 +86,7 @@ class Answer:
 
 class Node:
     host = "127.0.0.1"
+    follows_openapi = True  # Its answers must fit docs/openapi.json.
 
     def __init__(self, cluster, number, http_port, peer_port):
         self.cluster, self.id = cluster, number
@@ -136,8 +138,11 @@ class Node:
                 self._local.connection = connection
             try:
                 connection.request(method, path, body=body, headers=headers or {})
-                answer = connection.getresponse()
-                return Answer(answer.status, dict(answer.getheaders()), answer.read())
+                response = connection.getresponse()
+                answer = Answer(response.status, dict(response.getheaders()), response.read())
+                if self.follows_openapi:
+                    openapi.check(method, path, answer)
+                return answer
             except (http.client.HTTPException, OSError) as error:
                 connection.close()
                 self._local.connection = None
@@ -247,7 +252,7 @@ class Cluster:
         return self
 
     def __exit__(self, kind, error, trace):
-        found = []
+        found, openapi.faults = openapi.faults, []
         for node in self.nodes:
             if node.process is not None:
                 node.process.kill()

@@ -44,6 +44,8 @@ class MixedNode(Node):
     old = True
     own_flags = ()
 
+    follows_openapi = False
+
     def command(self):
         program, *flags = super().command()
         return [old_kvd(self.cluster.release) if self.old else program, *flags, *self.own_flags]

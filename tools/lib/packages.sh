@@ -8,7 +8,7 @@ build_packages=(
 )
 # These make the build or kvd faster. A system that lacks one does without it.
 optional_packages=(ccache mold libjemalloc-dev)
-test_packages=(libgtest-dev libgmock-dev python3)
+test_packages=(libgtest-dev libgmock-dev python3 python3-jsonschema)
 # PACKAGE:PROGRAM. Installing these packages would start servers, so they are only unpacked.
 test_servers=(nginx:usr/sbin/nginx haproxy:usr/sbin/haproxy caddy:usr/bin/caddy prometheus:usr/bin/promtool)
 
@@ -38,6 +38,7 @@ libjemalloc-dev      jemalloc-devel       jemalloc
 libgtest-dev         gtest-devel          gtest
 libgmock-dev         gmock-devel          -
 python3              python3              python
+python3-jsonschema   python3-jsonschema   python-jsonschema
 '
 
 have() { command -v "$1" >/dev/null 2>&1; }
