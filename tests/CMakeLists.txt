@@ -10,6 +10,6 @@ cairn_test(removed_files_test SOURCES removed_files_test.cc)
 # labels: unit (the default), process, embed, package, style, foreign (needs programs of other
 # makers), report (needs a browser), upgrade and full (take minutes).
 foreach(folder raft wal net kv http tools lab fuzz sim report process demos docs released embed
-               package style clients pipelines)
+               package style clients pipelines hacking)
   add_subdirectory(${folder})
 endforeach()

@@ -22,7 +22,7 @@ packages_of() {
     long | alone) echo git clang ;;
     upgrade | newest-*) echo git ;;
     debian-13) echo git debootstrap ;;
-    planted-bugs | stretched-bugs | tsan-build) echo ninja-build ;;
+    planted-bugs | stretched-bugs | toy-request | tsan-build) echo ninja-build ;;
     coverage) echo ninja-build gcovr ;;
   esac
 }
@@ -158,6 +158,7 @@ sweeps() {
     $bin/alloc_sweep --stride 7 && $bin/alloc_sweep --nodes 3 --stride 31
 }
 stretched_bugs() { catch_planted_bugs 300; }
+toy_request() { python3 -B tests/hacking/toy_request.py --jobs "$jobs"; }
 # The build compiles several sources at once, which hides a missing include.
 alone() {
   compile release all_verify_interface_header_sets &&
