@@ -72,12 +72,17 @@ def _git(*arguments: str) -> list[str]:
 def new_files() -> list[str]:
     """Files of the work tree that the first release did not have; none without the history.
 
-    A file that has only moved is as old as it was.
+    A file keeps its age when it moves, however much it changes before and after that commit.
     """
     try:
         old = set(_git("ls-tree", "-r", "--name-only", FIRST_RELEASE))
     except (OSError, subprocess.CalledProcessError):
         return []
-    old.update(_git("diff", "--name-only", "--diff-filter=R", "-M80%", "-l0", FIRST_RELEASE))
+    renames = ("--name-status", "--diff-filter=R", "-M70%", "-l0")
+    committed = _git("log", "--reverse", "--format=", *renames, f"{FIRST_RELEASE}..HEAD")
+    for line in filter(None, committed + _git("diff", *renames, "HEAD")):
+        _, before, after = line.split("\t")
+        if before in old:
+            old.add(after)
     here = _git("ls-files", "--cached", "--others", "--exclude-standard")
     return [name for name in here if name not in old and pathlib.Path(name).is_file()]
