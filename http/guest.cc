@@ -27,15 +27,15 @@ kv::Credentials credentials_of(const net::Stream& stream) {
 
 }  // namespace
 
-Guest::Guest(const HandlerContext& door, kv::Credentials credentials)
+Guest::Guest(const HandlerContext& server, kv::Credentials credentials)
     : credentials_(std::move(credentials)),
-      backend_(door.backend.as(credentials_)),
+      backend_(server.backend.as(credentials_)),
       context_{*backend_,
-               door.options,
-               door.own_metrics,
-               door.close_connections,
-               door.watchers_over_budget,
-               [&store = door.backend] { return store.not_ready_reasons().empty(); }} {}
+               server.options,
+               server.own_metrics,
+               server.close_connections,
+               server.watchers_over_budget,
+               [&store = server.backend] { return store.not_ready_reasons().empty(); }} {}
 
 std::uint64_t Guest::identity() const {
   const std::string_view token = credentials_.token.reveal();
@@ -44,11 +44,11 @@ std::uint64_t Guest::identity() const {
 }
 
 std::shared_ptr<Guest> Guest::showing(const kv::Secret& token, std::shared_ptr<Guest> last,
-                                      const HandlerContext& door, const net::Stream& stream) {
+                                      const HandlerContext& server, const net::Stream& stream) {
   if (last && is_same_token(last->credentials_.token.reveal(), token.reveal())) return last;
   kv::Credentials shown = last ? last->credentials_ : credentials_of(stream);
   shown.token = token;
-  return std::make_shared<Guest>(door, std::move(shown));
+  return std::make_shared<Guest>(server, std::move(shown));
 }
 
 }  // namespace cairn::http

@@ -13,15 +13,15 @@ namespace cairn::http {
 
 class Guest {
  public:
-  /// `door` is the server's own context.
-  Guest(const HandlerContext& door, kv::Credentials credentials);
+  /// `server` is the server's own context.
+  Guest(const HandlerContext& server, kv::Credentials credentials);
 
   /// Returns the guest who shows `token` on this connection. That is `last` if the token is the
   /// same, so a kept connection has its token looked up once. A proxy may send each request of a
   /// connection for somebody else.
   [[nodiscard]] static std::shared_ptr<Guest> showing(const kv::Secret& token,
                                                       std::shared_ptr<Guest> last,
-                                                      const HandlerContext& door,
+                                                      const HandlerContext& server,
                                                       const net::Stream& stream);
 
   [[nodiscard]] HandlerContext& context() { return context_; }

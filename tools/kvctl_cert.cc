@@ -32,7 +32,7 @@ constexpr std::size_t kAuthorityBytesMax = 1u << 20;
 
 struct WantedCertificate {
   std::string stem;  // of its two files
-  CertificateWish wish;
+  CertificateRequest wish;
 };
 
 /// Replaces the file in one step, so that a node which follows it never reads half of it.
@@ -50,7 +50,7 @@ bool replace_file(const std::string& path, const std::string& text, mode_t mode)
   return false;
 }
 
-void add_host(CertificateWish& wish, const std::string& address) {
+void add_host(CertificateRequest& wish, const std::string& address) {
   const auto with_port = net::parse_host_port(address);
   std::string host = with_port ? with_port->host : address;
   if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
@@ -68,7 +68,7 @@ std::optional<std::vector<WantedCertificate>> wanted_for_nodes(const Context& co
       const std::size_t equals = part.find('=');
       if (const auto id = parse_number(part.substr(0, equals))) {
         const std::string name = "node" + std::to_string(*id);
-        nodes.push_back({name, {CertificateWish::Use::kNode, name, {}, {net::node_uri(*id)}}});
+        nodes.push_back({name, {CertificateRequest::Use::kNode, name, {}, {net::node_uri(*id)}}});
         if (equals != std::string::npos) add_host(nodes.back().wish, part.substr(equals + 1));
       } else if (nodes.empty() || equals != std::string::npos) {
         return std::nullopt;
@@ -96,7 +96,7 @@ std::optional<std::vector<WantedCertificate>> wanted_certificates(const Context&
   std::vector<WantedCertificate> wanted;
   if (words[0] == "ca" && words.size() == 1)
     wanted.push_back({"ca",
-                      {CertificateWish::Use::kAuthority,
+                      {CertificateRequest::Use::kAuthority,
                        new_authority_name(),
                        {},
                        {},

@@ -130,8 +130,8 @@ int look_at_cluster(const Context& context, ClusterPage& page) {
   return kDone;
 }
 
-int find_doors(const Context& context, const std::vector<std::uint64_t>& ids,
-               std::vector<NodeDoor>& doors) {
+int find_endpoints(const Context& context, const std::vector<std::uint64_t>& ids,
+                   std::vector<NodeEndpoint>& targets) {
   HttpResponse response;
   if (int status = exchange(context, {"GET", "/v1/cluster", {}, ""}, response)) return status;
   for (AskedNode& node : members_of(context, json_object(response.body))) {
@@ -141,21 +141,22 @@ int find_doors(const Context& context, const std::vector<std::uint64_t>& ids,
         ask_status(context, node, std::min(kStatusTimeout, context.settings.duration("timeout")));
     if (!node.status.empty() && !node.error.empty())
       return fail(kRefused, "node " + std::to_string(node.id) + ": " + node.error);
-    doors.push_back({node.id, endpoint});
+    targets.push_back({node.id, endpoint});
   }
   for (const std::uint64_t id : ids)
-    if (std::none_of(doors.begin(), doors.end(), [id](const NodeDoor& d) { return d.id == id; }))
+    if (std::none_of(targets.begin(), targets.end(),
+                     [id](const NodeEndpoint& d) { return d.id == id; }))
       return fail(kRefused, "node " + std::to_string(id) + " is not a member: kvctl member list");
   return kDone;
 }
 
-int ask_node(const Context& context, const NodeDoor& door, const HttpRequest& request,
+int ask_node(const Context& context, const NodeEndpoint& target, const HttpRequest& request,
              HttpResponse& response, const char* timeout_setting) {
-  if (!door.endpoint)
-    return fail(kUnreachable,
-                "the HTTP address of node " + std::to_string(door.id) + " is not known: is it up?");
-  HttpClient client(*door.endpoint);
-  const std::string who = "node " + std::to_string(door.id) + " at " + door.endpoint->url();
+  if (!target.endpoint)
+    return fail(kUnreachable, "the HTTP address of node " + std::to_string(target.id) +
+                                  " is not known: is it up?");
+  HttpClient client(*target.endpoint);
+  const std::string who = "node " + std::to_string(target.id) + " at " + target.endpoint->url();
   const auto deadline = steady_clock::now() + context.settings.duration(timeout_setting);
   Exchange got = client.send(request, deadline);
   // A node that is drained closes connections, maybe this one just when it was made.

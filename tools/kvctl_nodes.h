@@ -15,18 +15,19 @@ namespace cairn::tools::ctl {
 /// error said, if no node can be reached.
 [[nodiscard]] int look_at_cluster(const Context& context, ClusterPage& page);
 
-/// A node's HTTP door, as the cluster knows it.
-struct NodeDoor {
+/// A node's HTTP address, as the cluster knows it.
+struct NodeEndpoint {
   std::uint64_t id = 0;
   std::optional<Endpoint> endpoint;  // none if the node that was asked has never met it
 };
 /// Those with these ids; all members if there are none. Otherwise says what is wrong.
-[[nodiscard]] int find_doors(const Context& context, const std::vector<std::uint64_t>& ids,
-                             std::vector<NodeDoor>& doors);
+[[nodiscard]] int find_endpoints(const Context& context, const std::vector<std::uint64_t>& ids,
+                                 std::vector<NodeEndpoint>& targets);
 /// One request to one node; an answer below 400 is put into `response`. Otherwise says what went
 /// wrong and gives the exit status.
-[[nodiscard]] int ask_node(const Context& context, const NodeDoor& door, const HttpRequest& request,
-                           HttpResponse& response, const char* timeout_setting = "timeout");
+[[nodiscard]] int ask_node(const Context& context, const NodeEndpoint& target,
+                           const HttpRequest& request, HttpResponse& response,
+                           const char* timeout_setting = "timeout");
 /// --node ID,...
 [[nodiscard]] std::optional<std::vector<std::uint64_t>> node_ids(const std::string& list);
 

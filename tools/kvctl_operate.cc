@@ -26,12 +26,12 @@ std::string leads_text(const boost::json::object& status) {
 }
 
 /// Until others lead everything, and its connections are closed.
-int await_drained(const Context& context, const NodeDoor& door) {
+int await_drained(const Context& context, const NodeEndpoint& target) {
   const auto begun = steady_clock::now();
   const auto closed = begun + context.settings.duration("time");
   for (;;) {
     HttpResponse response;
-    if (int status = ask_node(context, door, kStatusRequest, response)) return status;
+    if (int status = ask_node(context, target, kStatusRequest, response)) return status;
     const std::string leads = leads_text(json_object(response.body));
     if (leads.empty() && steady_clock::now() >= closed) return kDone;
     if (!leads.empty() && steady_clock::now() > begun + kHandOverMax)
@@ -45,8 +45,8 @@ int drain(const Context& context) {
   const auto ids = node_ids(context.arguments[0]);
   if (!ids || ids->size() != 1)
     return fail(kUsage, "\"" + context.arguments[0] + "\" is not a node's id");
-  std::vector<NodeDoor> doors;
-  if (int status = find_doors(context, *ids, doors)) return status;
+  std::vector<NodeEndpoint> targets;
+  if (int status = find_endpoints(context, *ids, targets)) return status;
   const bool undo = context.settings.on("undo");
   HttpRequest request{undo ? "DELETE" : "POST", "/v1/node/drain", {}, ""};
   if (!undo) {
@@ -55,10 +55,10 @@ int drain(const Context& context) {
     request.body = boost::json::serialize(boost::json::object{{"seconds", time.count()}});
   }
   HttpResponse response;
-  if (int status = ask_node(context, doors[0], request, response)) return status;
+  if (int status = ask_node(context, targets[0], request, response)) return status;
   if (!undo)
-    if (int status = await_drained(context, doors[0])) return status;
-  const std::string who = "node " + std::to_string(doors[0].id);
+    if (int status = await_drained(context, targets[0])) return status;
+  const std::string who = "node " + std::to_string(targets[0].id);
   return print(undo ? who + " takes part again; it gets its partitions back within some seconds\n"
                     : who + " is drained: it leads nothing, and may be stopped\n")
              ? kDone
@@ -74,15 +74,15 @@ int log_level(const Context& context) {
     request.fields = {{"Content-Type", "application/json"}};
     request.body = boost::json::serialize(boost::json::object{{"level", context.arguments[0]}});
   }
-  std::vector<NodeDoor> doors;
-  if (int status = find_doors(context, *ids, doors)) return status;
+  std::vector<NodeEndpoint> targets;
+  if (int status = find_endpoints(context, *ids, targets)) return status;
   int worst = kDone;
-  for (const NodeDoor& door : doors) {
+  for (const NodeEndpoint& target : targets) {
     HttpResponse response;
-    const int status = ask_node(context, door, request, response);
+    const int status = ask_node(context, target, request, response);
     worst = std::max(worst, status);
     if (status == kDone &&
-        !print("node " + std::to_string(door.id) + " logs from " +
+        !print("node " + std::to_string(target.id) + " logs from " +
                printable(json_text(json_object(response.body), "level")) + " on\n"))
       return kRefused;
   }
@@ -93,22 +93,22 @@ int log_level(const Context& context) {
 int compact(const Context& context) {
   const auto ids = node_ids(context.settings.text("node"));
   if (!ids) return fail(kUsage, "--node: ids with commas between them");
-  std::vector<NodeDoor> doors;
-  if (int status = find_doors(context, *ids, doors)) return status;
+  std::vector<NodeEndpoint> targets;
+  if (int status = find_endpoints(context, *ids, targets)) return status;
   int worst = kDone;
   boost::json::array nodes;
-  for (const NodeDoor& door : doors) {
+  for (const NodeEndpoint& target : targets) {
     HttpResponse response;
     const int status =
-        ask_node(context, door, {"POST", "/v1/node/compact", {}, ""}, response, "wait-timeout");
+        ask_node(context, target, {"POST", "/v1/node/compact", {}, ""}, response, "wait-timeout");
     worst = std::max(worst, status);
     if (status != kDone) continue;
     boost::json::object result = json_object(response.body);
-    const std::string line = "node " + std::to_string(door.id) + ": compacted from " +
+    const std::string line = "node " + std::to_string(target.id) + ": compacted from " +
                              size_text(json_number(result, "bytes_before")) + " to " +
                              size_text(json_number(result, "bytes_after")) + "\n";
     if (context.output == Output::kTable && !print(line)) return kRefused;
-    result["node"] = door.id;
+    result["node"] = target.id;
     nodes.emplace_back(std::move(result));
   }
   if (context.output == Output::kTable) return worst;

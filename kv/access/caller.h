@@ -11,20 +11,20 @@ namespace cairn::kv {
 
 struct Principal;
 
-/// Credentials, and who the gate last found them to be. A door keeps one for as long as a
+/// Credentials, and who the gate last found them to be. A protocol keeps one for as long as a
 /// connection shows the same credentials, so that a token is hashed once and not for each request.
 struct Login {
   explicit Login(Credentials shown) : credentials(std::move(shown)) {}
 
   const Credentials credentials;
-  /// Only the gate uses it, on the node's home executor.
+  /// Only the gate uses it, on the event loop.
   std::shared_ptr<const Principal> principal;
 };
 
 struct Caller {
   enum class Kind : std::uint8_t {
     kProgram,  // the program that embeds the node; it is trusted and may do everything
-    kClient,   // through the native door; `id` numbers the connection
+    kClient,   // through the native protocol; `id` numbers the connection
     kPeer,     // another node; `id` is its number
     kGuest,    // through Store::as(), which is how the HTTP server calls
   };

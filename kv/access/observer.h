@@ -19,7 +19,7 @@ namespace cairn::kv {
 
 /// A request after its credentials were looked up and before its rights are checked. It points into
 /// the request, and is valid only during the call.
-struct Arrival {
+struct RequestInfo {
   const Intent& what;
   const Caller& who;
   std::string_view address{};  // empty for the program
@@ -34,7 +34,7 @@ struct Arrival {
 };
 
 /// How a request ended. It is valid only during the call.
-struct Departure {
+struct ResponseInfo {
   const Error* error = nullptr;  // null if it succeeded
   Revision revision = 0;
   std::uint64_t bytes = 0;          // of keys and values in the answer
@@ -44,7 +44,7 @@ struct Departure {
 
 class RequestObserver {
  public:
-  using After = std::function<void(const Departure&)>;
+  using After = std::function<void(const ResponseInfo&)>;
   struct Verdict {
     /// The first observer's refusal is the request's answer, whatever its rights are.
     std::optional<Error> refusal{};
@@ -54,8 +54,8 @@ class RequestObserver {
   };
 
   virtual ~RequestObserver() = default;
-  /// Every observer sees every request once, on the home executor, even if another has refused it.
-  [[nodiscard]] virtual Verdict before(const Arrival& request) = 0;
+  /// Every observer sees every request once, on the event loop, even if another has refused it.
+  [[nodiscard]] virtual Verdict before(const RequestInfo& request) = 0;
   /// Says why it refuses all requests now, or nothing. The node is not ready meanwhile.
   [[nodiscard]] virtual std::string obstacle() const { return {}; }
   /// False promises that it neither refuses nor records a read of such a caller that succeeds. Only

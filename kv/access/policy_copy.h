@@ -28,7 +28,7 @@ namespace cairn::kv {
 /// Returns null unless the bytes are a change that holds a whole policy.
 [[nodiscard]] std::shared_ptr<const Policy> decode_whole_policy(std::string_view bytes);
 
-/// Only the home executor uses it.
+/// Only the event loop uses it.
 class PolicyCopy {
  public:
   struct Needs {

@@ -36,7 +36,7 @@ struct Principal {
   KeySet readable{}, writable{}, leasable{};
   std::vector<std::string> administered{};  // prefixes
   bool administrator = false;               // the empty prefix is among them
-  /// The leases whose keys were found to be within `leasable`. Only the home executor uses it.
+  /// The leases whose keys were found to be within `leasable`. Only the event loop uses it.
   mutable std::set<LeaseId> renewable{};
 
   [[nodiscard]] bool unrestricted() const { return standing == Standing::kUnrestricted; }

@@ -19,7 +19,7 @@
 
 namespace cairn::kv {
 
-/// Only the home executor uses it.
+/// Only the event loop uses it.
 class Rights {
  public:
   /// Counts the refusals that callers were given.

@@ -16,33 +16,33 @@ std::uint64_t bytes_asked(const Intent& what) {
   return what.key.size();
 }
 
-Departure departure_of(const Answer& answer) {
-  Departure end{.revision = answer.revision,
-                .bytes = carried_by(answer.previous) + answer.record.size()};
+ResponseInfo departure_of(const Answer& answer) {
+  ResponseInfo end{.revision = answer.revision,
+                   .bytes = carried_by(answer.previous) + answer.record.size()};
   if (!answer.record.empty()) end.succeeded = txn_succeeded(answer);
   return end;
 }
 
-Departure departure_of(const ReadResult& result) {
+ResponseInfo departure_of(const ReadResult& result) {
   return {.revision = result.revision, .bytes = carried_by(result.item)};
 }
 
-Departure departure_of(const ScanResult& result) {
+ResponseInfo departure_of(const ScanResult& result) {
   return {.revision = result.revision, .bytes = carried_by(result.items)};
 }
 
-Departure departure_of(const RemovePrefixResult& result) {
+ResponseInfo departure_of(const RemovePrefixResult& result) {
   return {.revision = result.revision};
 }
 
-Departure departure_of(const std::optional<std::string>& piece) {
+ResponseInfo departure_of(const std::optional<std::string>& piece) {
   return {.bytes = piece ? piece->size() : 0};
 }
 
-Departure departure_of(const Reply& reply) {
-  Departure end{.revision = std::visit([](const auto& typed) { return typed.revision; }, reply),
-                .bytes = payload_bytes(reply),
-                .reply = &reply};
+ResponseInfo departure_of(const Reply& reply) {
+  ResponseInfo end{.revision = std::visit([](const auto& typed) { return typed.revision; }, reply),
+                   .bytes = payload_bytes(reply),
+                   .reply = &reply};
   if (const auto* txn = std::get_if<TxnResult>(&reply)) end.succeeded = txn->succeeded;
   return end;
 }

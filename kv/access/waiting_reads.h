@@ -15,7 +15,7 @@
 
 namespace cairn::kv {
 
-/// Only the home executor uses it.
+/// Only the event loop uses it.
 class WaitingReads {
  public:
   explicit WaitingReads(Rights& rights) : rights_(rights) {}

@@ -60,7 +60,7 @@ void describe_acts(const Intent& what, std::size_t acts_max, AuditRecord& record
     record.act("debug");
 }
 
-void describe_outcome(const Departure& end, AuditRecord& record) {
+void describe_outcome(const ResponseInfo& end, AuditRecord& record) {
   if (end.error != nullptr) {
     record.outcome.text("result", name(end.error->code));
     if (end.error->committed != Committed::kNo) record.outcome.flag("may_have_effect", true);

@@ -12,6 +12,6 @@ namespace cairn::kv {
 
 /// Adds an act for each key that the request names, but no more than `acts_max`.
 void describe_acts(const Intent& what, std::size_t acts_max, AuditRecord& record);
-void describe_outcome(const Departure& end, AuditRecord& record);
+void describe_outcome(const ResponseInfo& end, AuditRecord& record);
 
 }  // namespace cairn::kv

@@ -28,7 +28,7 @@ struct AuditSeams {
   std::function<void(const LogLine&)> log{};
 };
 
-/// It belongs to the home executor, and both executors must stop before it is destroyed.
+/// It belongs to the event loop, and both executors must stop before it is destroyed.
 class AuditLog {
  public:
   AuditLog(AuditSeams seams, AuditOptions options, std::uint64_t node);
@@ -46,12 +46,12 @@ class AuditLog {
   /// Adds the lines of a request that was refused, if there is room for them.
   void add_refused(const AuditRecord& record);
 
-  /// Writes what is left. It is the writer's last task, after the home executor has stopped.
+  /// Writes what is left. It is the writer's last task, after the event loop has stopped.
   void close();
   void add_metrics(std::vector<Sample>& out) const;
 
  private:
-  /// What the writer works on. The home executor leaves it alone until that is done.
+  /// What the writer works on. The event loop leaves it alone until that is done.
   struct Batch {
     std::string lines;
     bool syncs = false;

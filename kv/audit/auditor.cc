@@ -12,15 +12,15 @@ namespace {
 /// stranger's few large requests could rotate the whole log away.
 constexpr std::size_t kActsOfARefusal = 16;
 
-const char* door_of(const Arrival& request) {
+const char* protocol_of(const RequestInfo& request) {
   if (request.who.kind == Caller::Kind::kClient) return "native";
   if (request.who.kind != Caller::Kind::kGuest) return "program";
   return request.address.empty() ? "guest" : "http";
 }
 
-AuditFields who_asks(const Arrival& request) {
+AuditFields who_asks(const RequestInfo& request) {
   AuditFields who;
-  who.text("door", door_of(request))
+  who.text("door", protocol_of(request))
       .text_if_any("address", request.address)
       .text_if_any("user", request.user);
   if (request.token_id != 0) who.id("token", request.token_id);
@@ -41,7 +41,7 @@ bool is_routine(Intent::Kind kind) {
          kind == Intent::Kind::kBackupPiece;
 }
 
-bool is_empty_poll(const Departure& end) {
+bool is_empty_poll(const ResponseInfo& end) {
   const auto* batch = end.reply != nullptr ? std::get_if<EventBatch>(end.reply) : nullptr;
   return batch != nullptr && batch->events.empty();
 }
@@ -52,7 +52,7 @@ bool is_empty_poll(const Departure& end) {
 Auditor::Auditor(AuditLog& log, const Options& options)
     : log_(log), acts_max_(3 * options.batch_operations_max + 4096) {}
 
-RequestObserver::Verdict Auditor::before(const Arrival& request) {
+RequestObserver::Verdict Auditor::before(const RequestInfo& request) {
   const Intent::Kind kind = request.what.kind;
   // Health probes have no credentials, and would fill the log with refusals of details.
   if (kind == Intent::Kind::kInspect && !request.wrong_credentials) return {};
@@ -62,10 +62,10 @@ RequestObserver::Verdict Auditor::before(const Arrival& request) {
   describe_acts(request.what, acts_max_, record);
   const bool only_if_refused = is_routine(kind) || (record.reads_only && !log_.options().reads);
   return {.after = [this, only_if_refused, record = std::move(record)](
-                       const Departure& end) mutable { finish(record, only_if_refused, end); }};
+                       const ResponseInfo& end) mutable { finish(record, only_if_refused, end); }};
 }
 
-void Auditor::finish(AuditRecord& record, bool only_if_refused, const Departure& end) {
+void Auditor::finish(AuditRecord& record, bool only_if_refused, const ResponseInfo& end) {
   const Error* const error = end.error;
   if (error == nullptr && (only_if_refused || is_empty_poll(end))) return;
   describe_outcome(end, record);

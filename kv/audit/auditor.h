@@ -16,14 +16,14 @@ class Auditor final : public RequestObserver {
  public:
   Auditor(AuditLog& log, const Options& options);
 
-  [[nodiscard]] Verdict before(const Arrival& request) override;
+  [[nodiscard]] Verdict before(const RequestInfo& request) override;
   [[nodiscard]] std::string obstacle() const override;
   [[nodiscard]] bool must_see_reads(Caller::Kind /*caller*/) const override {
     return log_.options().reads || log_.options().on_failure == AuditFailure::kRefuse;
   }
 
  private:
-  void finish(AuditRecord& record, bool only_if_refused, const Departure& end);
+  void finish(AuditRecord& record, bool only_if_refused, const ResponseInfo& end);
 
   AuditLog& log_;
   const std::size_t acts_max_;

@@ -19,7 +19,7 @@
 namespace cairn::kv {
 namespace {
 
-/// The level is in every chunk and under the digest, so each chunk is written anew. It lacks
+/// The level is in every chunk and under the digest, so each chunk is written again. It lacks
 /// the records of the tables above that level.
 class LoweredSnapshot final : public SnapshotSource {
  public:

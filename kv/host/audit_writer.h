@@ -1,4 +1,4 @@
-// The audit log of a host, with its sink and its thread. It outlives a node that is opened anew.
+// The audit log of a host, with its sink and its thread. It outlives a node that is opened again.
 #pragma once
 
 #include <memory>

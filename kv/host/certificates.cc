@@ -111,8 +111,8 @@ Result<void> Certificates::open(const Options& options, net::AsioLoop& loop) {
                                    .signed_by_ca = shared && peer_files.ca == options.client_tls.ca,
                                    .accepts_plain = options.client_tls_mode != TlsMode::kRequire});
   if (!for_clients) return for_clients.error();
-  doors_[0].context = std::move(*for_peers);
-  doors_[1].context = std::move(*for_clients);
+  sides_[0].context = std::move(*for_peers);
+  sides_[1].context = std::move(*for_clients);
   if (peers() || clients()) schedule_look({});
   return {};
 }
@@ -120,8 +120,8 @@ Result<void> Certificates::open(const Options& options, net::AsioLoop& loop) {
 void Certificates::schedule_look(std::chrono::microseconds delay) {
   loop_->call_after(delay, [this] {
     loop_->run_aside(net::AsioLoop::Lane::kClients, [this] {
-      for (Door& door : doors_)
-        if (door.context) look(door, false);
+      for (Side& side : sides_)
+        if (side.context) look(side, false);
       loop_->post([this] { schedule_look(kCertificateLook); });
     });
   });
@@ -130,69 +130,69 @@ void Certificates::schedule_look(std::chrono::microseconds delay) {
 void Certificates::reload() {
   if (!peers() && !clients()) return;
   loop_->run_aside(net::AsioLoop::Lane::kClients, [this] {
-    for (Door& door : doors_)
-      if (door.context) look(door, true);
+    for (Side& side : sides_)
+      if (side.context) look(side, true);
   });
 }
 
-void Certificates::look(Door& door, bool asked) const {
+void Certificates::look(Side& side, bool asked) const {
   using Level = LogLine::Level;
-  const bool has_news = door.context->reload() || asked;
-  const net::TlsStatus status = door.context->status();
+  const bool has_news = side.context->reload() || asked;
+  const net::TlsStatus status = side.context->status();
   const std::chrono::microseconds now = loop_->monotonic();
   if (has_news && !status.reload_error.empty()) {
-    say(Level::kWarning, door, status.reload_error + "; the earlier files stay in force",
+    say(Level::kWarning, side, status.reload_error + "; the earlier files stay in force",
         "tls_reload_failed");
   } else if (has_news) {
-    say(Level::kInfo, door, "the certificates were read again", "tls_reloaded");
-    door.next_warning = now;
+    say(Level::kInfo, side, "the certificates were read again", "tls_reloaded");
+    side.next_warning = now;
   }
-  if (std::exchange(door.told.flaw, status.flaw) != status.flaw && !status.flaw.empty())
-    say(Level::kWarning, door, status.flaw, "tls_unfit");
-  if (now >= door.next_warning) {
+  if (std::exchange(side.told.flaw, status.flaw) != status.flaw && !status.flaw.empty())
+    say(Level::kWarning, side, status.flaw, "tls_unfit");
+  if (now >= side.next_warning) {
     for (const NodeWarning& warning :
-         missing_list_warnings(door.context->settings().files, status)) {
-      say(Level::kWarning, door, warning.text, "tls_unfit");
-      door.next_warning = now + kExpiryWarningEvery;
+         missing_list_warnings(side.context->settings().files, status)) {
+      say(Level::kWarning, side, warning.text, "tls_unfit");
+      side.next_warning = now + kExpiryWarningEvery;
     }
-    for (const NodeWarning& warning : expiry_warnings(door.context->settings().files, status)) {
-      say(Level::kWarning, door, warning.text, "tls_expiring");
-      door.next_warning = now + kExpiryWarningEvery;
+    for (const NodeWarning& warning : expiry_warnings(side.context->settings().files, status)) {
+      say(Level::kWarning, side, warning.text, "tls_expiring");
+      side.next_warning = now + kExpiryWarningEvery;
     }
   }
-  tell_failures(door, status);
+  tell_failures(side, status);
 }
 
-void Certificates::tell_failures(Door& door, const net::TlsStatus& status) const {
+void Certificates::tell_failures(Side& side, const net::TlsStatus& status) const {
   using Level = LogLine::Level;
   const std::chrono::microseconds now = loop_->monotonic();
   for (const auto& [reason, count] : status.failures) {
-    const bool is_new = !door.told.failures.contains(reason);
-    if (!is_new && (count == door.told.failures[reason] || now < door.next_failures)) continue;
-    const auto more = count - std::exchange(door.told.failures[reason], count);
-    say(Level::kWarning, door,
+    const bool is_new = !side.told.failures.contains(reason);
+    if (!is_new && (count == side.told.failures[reason] || now < side.next_failures)) continue;
+    const auto more = count - std::exchange(side.told.failures[reason], count);
+    say(Level::kWarning, side,
         std::to_string(more) + (more == 1 ? " connection" : " connections") +
             " failed: " + std::string(net::tls_explanation(reason).value_or(reason)),
         "tls_failed");
-    door.next_failures = now + kFailureLineEvery;
+    side.next_failures = now + kFailureLineEvery;
   }
 }
 
-void Certificates::say(LogLine::Level level, const Door& door, const std::string& text,
+void Certificates::say(LogLine::Level level, const Side& side, const std::string& text,
                        const char* event) const {
   if (options_->log)
-    options_->log({level, door.name + (" TLS: " + text), event, options_->node_id});
+    options_->log({level, side.name + (" TLS: " + text), event, options_->node_id});
 }
 
 void Certificates::add_warnings(std::vector<NodeWarning>& out) const {
-  const auto add = [&out](NodeWarning warning) {  // Both doors may have the same files.
+  const auto add = [&out](NodeWarning warning) {  // Both ports may have the same files.
     if (std::ranges::find(out, warning.text, &NodeWarning::text) == out.end())
       out.push_back(std::move(warning));
   };
-  for (const Door& door : doors_) {
-    if (!door.context) continue;
-    const net::TlsStatus status = door.context->status();
-    const net::TlsFiles& files = door.context->settings().files;
+  for (const Side& side : sides_) {
+    if (!side.context) continue;
+    const net::TlsStatus status = side.context->status();
+    const net::TlsFiles& files = side.context->settings().files;
     for (NodeWarning& warning : expiry_warnings(files, status)) add(std::move(warning));
     for (NodeWarning& warning : missing_list_warnings(files, status)) add(std::move(warning));
     if (status.authorities_without_list.empty() && has_refused_for_want_of_list(status))
@@ -201,20 +201,20 @@ void Certificates::add_warnings(std::vector<NodeWarning>& out) const {
     if (!status.reload_error.empty())
       add({status.reload_error + "; the earlier files stay in force until the next start"});
     if (!status.flaw.empty()) add({status.flaw});
-    if (door.context->settings().accepts_plain)
-      add({door.name + std::string("s may still connect without TLS")});
+    if (side.context->settings().accepts_plain)
+      add({side.name + std::string("s may still connect without TLS")});
   }
 }
 
 void Certificates::add_metrics(std::vector<Sample>& out) const {
   using Type = Sample::Type;
-  for (const Door& door : doors_) {
-    if (!door.context) continue;
-    const net::TlsStatus status = door.context->status();
+  for (const Side& side : sides_) {
+    if (!side.context) continue;
+    const net::TlsStatus status = side.context->status();
     const auto add = [&](const char* name, const Labels& more, auto value, Type type,
                          const char* help) {
       Samples(out).add(name, help, type, static_cast<double>(value),
-                       label("door", door.name) + more);
+                       label("door", side.name) + more);
     };
     const auto seconds_until = [](std::chrono::system_clock::time_point end) {
       return std::chrono::floor<std::chrono::seconds>(time_until(end)).count();
@@ -226,7 +226,7 @@ void Certificates::add_metrics(std::vector<Sample>& out) const {
       add("cairn_tls_revocation_list_expiry_seconds", {},
           seconds_until(*status.revocation_list_expires), Type::kGauge,
           "time until the first revocation list runs out");
-    if (door.context->settings().accepts_plain) {
+    if (side.context->settings().accepts_plain) {
       add("cairn_tls_plain_connections", {}, status.open_plain_connections, Type::kGauge,
           "open connections that were accepted without TLS");
       add("cairn_tls_plain_connections_total", {}, status.plain_connections, Type::kCounter,

@@ -1,4 +1,4 @@
-// The TLS contexts of a node: one for its peers, one for the doors of its clients. It follows
+// The TLS contexts of a node: one for its peers, one for its clients. It follows
 // their files, and tells the operator of certificates that end soon and of handshakes that fail.
 #pragma once
 
@@ -24,9 +24,9 @@ class Certificates {
   [[nodiscard]] Result<void> open(const Options& options, net::AsioLoop& loop);
 
   /// These are null where there is no TLS.
-  [[nodiscard]] const std::shared_ptr<net::TlsContext>& peers() const { return doors_[0].context; }
+  [[nodiscard]] const std::shared_ptr<net::TlsContext>& peers() const { return sides_[0].context; }
   [[nodiscard]] const std::shared_ptr<net::TlsContext>& clients() const {
-    return doors_[1].context;
+    return sides_[1].context;
   }
   void add_metrics(std::vector<Sample>& out) const;
   void add_warnings(std::vector<NodeWarning>& out) const;
@@ -34,7 +34,7 @@ class Certificates {
   void reload();
 
  private:
-  struct Door {
+  struct Side {
     const char* name = "";
     std::shared_ptr<net::TlsContext> context{};
     net::TlsStatus told{};  // as the log knows it
@@ -44,12 +44,12 @@ class Certificates {
 
   void schedule_look(std::chrono::microseconds delay);
   /// Runs aside from the loop, since it reads files.
-  void look(Door& door, bool asked) const;
-  void tell_failures(Door& door, const net::TlsStatus& status) const;
-  void say(LogLine::Level level, const Door& door, const std::string& text,
+  void look(Side& side, bool asked) const;
+  void tell_failures(Side& side, const net::TlsStatus& status) const;
+  void say(LogLine::Level level, const Side& side, const std::string& text,
            const char* event) const;
 
-  std::array<Door, 2> doors_{Door{"peer"}, Door{"client"}};
+  std::array<Side, 2> sides_{Side{"peer"}, Side{"client"}};
   const Options* options_ = nullptr;
   net::AsioLoop* loop_ = nullptr;
 };

@@ -1,5 +1,5 @@
 // Tells Options::on_change of changes of readiness, leaders and members. It compares the node's
-// state at short intervals, so it also sees a node that has failed or was opened anew.
+// state at short intervals, so it also sees a node that has failed or was opened again.
 #pragma once
 
 #include <atomic>

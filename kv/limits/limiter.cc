@@ -70,7 +70,7 @@ std::optional<Accounts::Key> Limiter::key_of(std::string_view address, bool exem
   return net::is_ipv4(*ip) ? *ip : net::leading_bits(*ip, ipv6_prefix_bits_);
 }
 
-RequestObserver::Verdict Limiter::before(const Arrival& request) {
+RequestObserver::Verdict Limiter::before(const RequestInfo& request) {
   const bool failed = request.wrong_credentials && failed_logins_.accounts.limits();
   if (!failed && !limits_requests()) return {};
   const std::optional<Lane> lane = failed ? Lane::kData : lane_of(request.what);
@@ -108,7 +108,7 @@ RequestObserver::Verdict Limiter::before(const Arrival& request) {
     if (account && !account->follows_requests()) account.reset();
   }
   if (!accounts[0] && !accounts[1]) return {};
-  return {.after = [this, accounts = std::move(accounts), charge](const Departure& end) {
+  return {.after = [this, accounts = std::move(accounts), charge](const ResponseInfo& end) {
     for (const std::shared_ptr<Account>& account : accounts)
       if (account) account->end(charge, end.bytes, clock_.monotonic());
   }};

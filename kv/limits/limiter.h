@@ -1,5 +1,5 @@
 // Holds each user and each address to its allowance (docs/limits.md). It sees requests at the gate,
-// so it covers every door. A request that it refuses is charged to nobody.
+// so it covers every protocol. A request that it refuses is charged to nobody.
 #pragma once
 
 #include <array>
@@ -19,7 +19,7 @@ namespace cairn::kv {
 /// Returns the lane of a request, or nothing if it is never limited.
 [[nodiscard]] std::optional<Lane> lane_of(const Intent& what);
 
-/// Only the home executor uses it.
+/// Only the event loop uses it.
 class Limiter final : public RequestObserver {
  public:
   /// The accounts of one kind of caller.
@@ -37,7 +37,7 @@ class Limiter final : public RequestObserver {
   [[nodiscard]] bool limits_requests() const {
     return users_.accounts.limits() || addresses_.accounts.limits();
   }
-  [[nodiscard]] Verdict before(const Arrival& request) override;
+  [[nodiscard]] Verdict before(const RequestInfo& request) override;
   /// The program has neither a user nor an address, so it has no limit.
   [[nodiscard]] bool must_see_reads(Caller::Kind caller) const override {
     return caller != Caller::Kind::kProgram;

@@ -37,7 +37,7 @@ struct QuotaAsk {
 [[nodiscard]] std::string encode_quota_records(const QuotaRecords& records);
 [[nodiscard]] std::optional<QuotaRecords> decode_quota_records(std::string_view bytes);
 
-/// Only the home executor uses it.
+/// Only the event loop uses it.
 class QuotaPartitions {
  public:
   struct Needs {

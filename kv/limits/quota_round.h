@@ -1,5 +1,5 @@
 // One round for one quota: it takes the home's limit, or its removal, to all partitions of the
-// prefix and divides the free room anew. README.md says why rounds that overlap or break off never
+// prefix and divides the free room again. README.md says why rounds that overlap or break off never
 // give out more than the limit.
 #pragma once
 

@@ -1,5 +1,5 @@
 // Counts each user's watches and lock requests at this node, and keeps the last places for others.
-// Only the home executor uses it.
+// Only the event loop uses it.
 #pragma once
 
 #include <array>

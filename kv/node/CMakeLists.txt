@@ -14,7 +14,7 @@ cairn_library(kv_node
   ../repair/states.cc
   ../replica/apply_stage.cc
   ../replica/fan_out.cc
-  ../replica/flights.cc
+  ../replica/batch_timings.cc
   ../replica/forwarder.cc
   ../replica/leader_calls.cc
   ../replica/lifecycle.cc
@@ -31,7 +31,7 @@ cairn_library(kv_node
   ../replica/scans.cc
   ../replica/snapshot_inbox.cc
   ../replica/snapshot_outbox.cc
-  ../replica/trail.cc
+  ../replica/trace_context.cc
   ../watch/change_record.cc
   ../watch/event_files.cc
   ../watch/event_log.cc
@@ -43,19 +43,19 @@ cairn_library(kv_node
   ../watch/watches_parked.cc
   admin.cc
   admin_calls.cc
-  admin_desk.cc
-  admission.cc
+  admin_service.cc
+  peer_admission.cc
   backups.cc
-  closing.cc
+  closed_revisions.cc
   cluster_report.cc
   compaction.cc
   disk_parts.cc
-  disk_watch.cc
+  disk_monitor.cc
   feature_levels.cc
   fenced_queries.cc
   gate.cc
   health_log.cc
-  history_keeper.cc
+  history_manager.cc
   initial_items.cc
   joining.cc
   keep_alives.cc
@@ -64,13 +64,13 @@ cairn_library(kv_node
   leader_transfers.cc
   lease_calls.cc
   lease_checks.cc
-  lease_desk.cc
+  lease_service.cc
   lease_expiry.cc
   lease_lists.cc
   lease_parts.cc
   lists.cc
-  lock_desk.cc
-  lock_watch.cc
+  lock_service.cc
+  lock_waiters.cc
   log_commits.cc
   member_parts.cc
   metrics_report.cc
@@ -81,7 +81,7 @@ cairn_library(kv_node
   node_runtime.cc
   node_storage.cc
   peer_dispatch.cc
-  peer_door.cc
+  peer_server.cc
   peer_links.cc
   peer_parts.cc
   peer_requests.cc
@@ -89,10 +89,10 @@ cairn_library(kv_node
   prerequisites.cc
   queries.cc
   reconciler.cc
-  record_keeper.cc
+  record_manager.cc
   recovery.cc
   refusals.cc
-  replica_keeper.cc
+  replica_manager.cc
   replication_parts.cc
   request_relay.cc
   requests.cc
@@ -102,7 +102,7 @@ cairn_library(kv_node
   shutdown.cc
   startup.cc
   status_report.cc
-  surveys.cc
+  all_partition_reads.cc
   tick_schedule.cc
   ticker.cc
   direct_reads.cc
@@ -110,23 +110,23 @@ cairn_library(kv_node
   ../replica/read_permit.cc
   timings.cc
   transactions.cc
-  turn.cc
+  raft_driver.cc
   txn_checks.cc
   upkeep.cc
-  garbage_keeper.cc
+  garbage_manager.cc
   writes.cc
   ../access/sizes.cc
   ../limits/accounts.cc
   ../limits/limiter.cc
-  ../limits/quota_desk.cc
-  ../limits/quota_keeper.cc
-  holdings_watch.cc
+  ../limits/quota_service.cc
+  ../limits/quota_manager.cc
+  holdings_monitor.cc
   ../limits/wait_shares.cc
   ../limits/quota_partitions.cc
   ../limits/quota_round.cc
   ../limits/shares.cc
-  ../limits/short_writes.cc
-  ../access/auth_desk.cc
+  ../limits/quota_blocked_writes.cc
+  ../access/auth_service.cc
   ../access/edits.cc
   ../access/filters.cc
   ../access/needs.cc

@@ -17,7 +17,7 @@ AccessControl::AccessControl(NodeRuntime& runtime, const PolicyCopy::Needs& need
     : copy(needs),
       stand_in(runtime, needs),
       rights(copy, std::bind_front(&NodeRuntime::wall_ms, &runtime)),
-      desk({runtime, needs.routes, needs.replicas, needs.data, rights, std::move(submit)}),
+      service({runtime, needs.routes, needs.replicas, needs.data, rights, std::move(submit)}),
       runtime_(runtime),
       life_(needs.life) {
   rights.judge_without_policy(std::bind_front(&PolicyStandIn::refuse, &stand_in));
@@ -34,7 +34,7 @@ void AccessControl::publish() {
 
 void AccessControl::tick() {
   copy.tick();
-  if (life_.works()) desk.tick();
+  if (life_.works()) service.tick();
   if (life_.works()) stand_in.remember(copy.shared());
   if (!copy.shared()->enabled) return;
   publish();

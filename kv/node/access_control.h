@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "cairn/kv/status.h"
-#include "kv/access/auth_desk.h"
+#include "kv/access/auth_service.h"
 #include "kv/access/policy_copy.h"
 #include "kv/access/rights.h"
 #include "kv/access/waiting_reads.h"
@@ -34,7 +34,7 @@ class AccessControl {
   PolicyCopy copy;
   PolicyStandIn stand_in;
   Rights rights;
-  AuthDesk desk;
+  AuthService service;
   WaitingReads waiting{rights};
   const std::shared_ptr<PublishedPolicy> published = std::make_shared<PublishedPolicy>();
 

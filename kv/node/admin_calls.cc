@@ -40,7 +40,7 @@ Callback<RpcReply> decoded(Callback<T> done, Decode decode) {
 
 AdminCalls::AdminCalls(const Runtime& runtime, const Lifecycle& life, const Membership& membership,
                        const PartitionMap& map, const ReplicaSet& replicas, PeerRequests& requests,
-                       Router& router, AdminDesk& desk)
+                       Router& router, AdminService& service)
     : LeaderCalls(runtime, kAdminRetryAfter),
       life_(life),
       membership_(membership),
@@ -48,7 +48,7 @@ AdminCalls::AdminCalls(const Runtime& runtime, const Lifecycle& life, const Memb
       replicas_(replicas),
       requests_(requests),
       router_(router),
-      desk_(desk) {}
+      service_(service) {}
 
 void AdminCalls::change_members(const MemberChange& change, Micros deadline,
                                 Callback<MemberPlan> done) {
@@ -103,7 +103,7 @@ void AdminCalls::send(const CallPtr& call, NodeNumber to) {
     if (to != membership_.self()) router_.redirected(call->group, to, refusal->leader);
   };
   if (to == membership_.self()) {
-    if (!desk_.serve(call->kind, call->body, call->deadline, answered))
+    if (!service_.serve(call->kind, call->body, call->deadline, answered))
       call->end(Error(Errc::kBadRequest, "the request does not decode"));
   } else if (!requests_.try_request(to, net::Channel::kControl, call->kind, call->body,
                                     call->deadline, answered)) {

@@ -10,7 +10,7 @@
 #include "kv/cluster/membership.h"
 #include "kv/cluster/placement/partition_map.h"
 #include "kv/node/admin.h"
-#include "kv/node/admin_desk.h"
+#include "kv/node/admin_service.h"
 #include "kv/node/peer_requests.h"
 #include "kv/node/replica_set.h"
 #include "kv/node/router.h"
@@ -25,7 +25,7 @@ class AdminCalls final : public LeaderCalls {
  public:
   AdminCalls(const Runtime& runtime, const Lifecycle& life, const Membership& membership,
              const PartitionMap& map, const ReplicaSet& replicas, PeerRequests& requests,
-             Router& router, AdminDesk& desk);
+             Router& router, AdminService& service);
 
   void change_members(const MemberChange& change, Micros deadline, Callback<MemberPlan> done);
   void move_leader(const MoveLeaderRequest& request, Micros deadline, Callback<std::uint64_t> done);
@@ -47,7 +47,7 @@ class AdminCalls final : public LeaderCalls {
   const ReplicaSet& replicas_;
   PeerRequests& requests_;
   Router& router_;
-  AdminDesk& desk_;
+  AdminService& service_;
   unsigned rejoins_ = 0;  // so that they go to different nodes while no leader is known
 };
 

@@ -17,7 +17,7 @@ namespace cairn::kv {
 
 class Compaction {
  public:
-  /// What a pass needs from its node. All calls and callbacks run on the home executor.
+  /// What a pass needs from its node. All calls and callbacks run on the event loop.
   struct Needs {
     /// Says why no table may be written now, if that is so.
     std::function<std::optional<Error>()> refusal;

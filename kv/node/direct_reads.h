@@ -81,7 +81,7 @@ class DirectReads {
   void drain();
   /// Sends all reads to the loop for good.
   void disable() noexcept { disabled_ = true; }
-  /// Guests that were judged by older rights go to the loop from now on. Home executor only.
+  /// Guests that were judged by older rights go to the loop from now on. Event loop only.
   void note_auth_revision(std::uint64_t revision);
 
   [[nodiscard]] std::optional<ReadResult> get(std::string_view key, const ReadOptions& options,

@@ -58,13 +58,13 @@ void add_disk_metrics(const DiskParts& parts, Samples& out) {
   if (parts.disk.line() != 0)
     out.gauge("cairn_disk_full_below_bytes", "with less free than this, writes are refused",
               double(parts.disk.line()));
-  if (parts.disk_watch.space()) {
+  if (parts.disk_monitor.space()) {
     out.gauge("cairn_disk_free_bytes", "free for this node on the data directory's file system",
-              static_cast<double>(parts.disk_watch.space()->free));
+              static_cast<double>(parts.disk_monitor.space()->free));
     out.gauge("cairn_disk_total_bytes", "size of the data directory's file system",
-              static_cast<double>(parts.disk_watch.space()->total));
+              static_cast<double>(parts.disk_monitor.space()->total));
     out.gauge("cairn_database_bytes", "size of the database's files",
-              static_cast<double>(parts.disk_watch.database_bytes()));
+              static_cast<double>(parts.disk_monitor.database_bytes()));
   }
   add_histogram("cairn_wal_sync_duration_seconds", "time of a sync of the write-ahead log",
                 parts.storage.syncs(), {}, out);
@@ -87,9 +87,9 @@ void record_log(NodeDirectory& directory) {
 DiskParts::DiskParts(const NodeSeams& seams, Options options)
     : RuntimeParts(seams, std::move(options)) {
   PartList<DiskParts, RuntimeParts>(*this)
-      .add(disk, directory, storage, disk_watch)
+      .add(disk, directory, storage, disk_monitor)
       .on_start([this] { record_log(directory); })
-      .on(TickPhase::kDiskSpace, [this] { disk_watch.look(); })
+      .on(TickPhase::kDiskSpace, [this] { disk_monitor.look(); })
       .on(TickPhase::kDirectory, [this] { directory.check_in_place(); })
       .metrics(add_disk_metrics)
       .complete();

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "kv/node/disk_guard.h"
-#include "kv/node/disk_watch.h"
+#include "kv/node/disk_monitor.h"
 #include "kv/node/node_directory.h"
 #include "kv/node/node_storage.h"
 #include "kv/node/runtime_parts.h"
@@ -15,7 +15,7 @@ struct DiskParts : RuntimeParts {
   DiskGuard disk{runtime.options().segment_bytes};
   NodeDirectory directory{life, runtime};
   NodeStorage storage{life, runtime, routes.map(), disk};
-  DiskWatch disk_watch{life, runtime, disk, storage};
+  DiskMonitor disk_monitor{life, runtime, disk, storage};
 };
 
 }  // namespace cairn::kv

@@ -25,7 +25,7 @@
 
 namespace cairn::kv {
 
-/// Only the home executor uses it.
+/// Only the event loop uses it.
 class FeatureLevels {
  public:
   /// Says whether the very directory that the record names for a peer is connected.

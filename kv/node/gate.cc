@@ -37,7 +37,8 @@ void join_verdicts(RequestObserver::Verdict& all, RequestObserver::Verdict&& one
   if (!all.after) {
     all.after = std::move(one.after);
   } else if (one.after) {
-    all.after = [first = std::move(all.after), next = std::move(one.after)](const Departure& end) {
+    all.after = [first = std::move(all.after),
+                 next = std::move(one.after)](const ResponseInfo& end) {
       first(end);
       next(end);
     };
@@ -85,7 +86,7 @@ std::optional<Error> Gate::admit(const Intent& what, const Caller& who) {
 }
 
 RequestObserver::Verdict Gate::announce(const Intent& what, const Caller& who) {
-  Arrival arrival{.what = what, .who = who, .bytes = bytes_asked(what)};
+  RequestInfo arrival{.what = what, .who = who, .bytes = bytes_asked(what)};
   if (who.login) arrival.address = who.login->credentials.address;
   std::shared_ptr<const Principal> principal;
   if (who.is_outsider()) {
@@ -99,8 +100,8 @@ RequestObserver::Verdict Gate::announce(const Intent& what, const Caller& who) {
   }
   RequestObserver::Verdict all;
   for (RequestObserver* const observer : observers_) join_verdicts(all, observer->before(arrival));
-  if (doorkeeper_ != nullptr && arrival.wrong_credentials)
-    join_verdicts(all, doorkeeper_->before(arrival));
+  if (credentials_observer_ != nullptr && arrival.wrong_credentials)
+    join_verdicts(all, credentials_observer_->before(arrival));
   return all;
 }
 

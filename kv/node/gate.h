@@ -1,5 +1,6 @@
-// The one gate that every request passes before a node acts on it, whichever door it came through.
-// The checks of rights, of the node's state, of time, of limits and of disk space stand here, once.
+// The one gate that every request passes before a node acts on it, whichever protocol it came
+// through. The checks of rights, of the node's state, of time, of limits and of disk space stand
+// here, once.
 #pragma once
 
 #include <cstdint>
@@ -44,10 +45,11 @@ class Gate {
   /// Observers are asked in the order in which they were added, and must outlive all requests.
   void observe(RequestObserver& observer) { observers_.push_back(&observer); }
   /// Adds the one observer that is shown only requests with wrong credentials, after the others.
-  void observe_wrong_credentials(RequestObserver& observer) { doorkeeper_ = &observer; }
+  void observe_wrong_credentials(RequestObserver& observer) { credentials_observer_ = &observer; }
   /// Says whether announce() would show this caller's request to anybody.
   [[nodiscard]] bool is_observed(const Caller& who) {
-    return !observers_.empty() || (doorkeeper_ != nullptr && rights_.shows_wrong_credentials(who));
+    return !observers_.empty() ||
+           (credentials_observer_ != nullptr && rights_.shows_wrong_credentials(who));
   }
   /// Says whether the reads of such a caller must pass here even if they succeed.
   [[nodiscard]] bool must_see_reads(Caller::Kind caller) const;
@@ -84,7 +86,7 @@ class Gate {
 
   GateRule rule_;
   RequestObservers observers_;
-  RequestObserver* doorkeeper_ = nullptr;
+  RequestObserver* credentials_observer_ = nullptr;
 };
 
 }  // namespace cairn::kv

@@ -206,7 +206,7 @@ void Joining::founded(const Result<void>& recorded) {
         "the founded cluster's data could not be opened: " + opened.error().message();
     if (opened.error().code == Errc::kDiskFull && runtime_.seams().reopen)
       return life_.await_room(what);
-    opened.error().code == Errc::kInternal ? life_.fail(what) : life_.fence(what);
+    opened.error().code == Errc::kInternal ? life_.fail(what) : life_.mark_faulted(what);
     return;
   }
   runtime_.log(LogLine::Level::kInfo,
@@ -220,7 +220,7 @@ void Joining::founded(const Result<void>& recorded) {
   refusals_.clear();
   links_.set_cluster_id(directory_.identity().founding().cluster_id);
   links_.follow_record();
-  // Hellos are said anew, with the record in them.
+  // Hellos are said again, with the record in them.
   links_.reset_all();
   events_.begin_serving();
 }

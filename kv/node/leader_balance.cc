@@ -83,7 +83,7 @@ void LeaderBalance::hand_leaders_over() {
     last = runtime_.now();
     (void)r->transfer(ready[group % ready.size()]);
   }
-  turn_.schedule_pump();
+  driver_.schedule_ready();
 }
 
 void LeaderBalance::ask_anew() {

@@ -13,9 +13,9 @@
 #include "kv/node/admin_calls.h"
 #include "kv/node/node_runtime.h"
 #include "kv/node/peer_links.h"
+#include "kv/node/raft_driver.h"
 #include "kv/node/replica_set.h"
 #include "kv/node/ticker.h"
-#include "kv/node/turn.h"
 #include "kv/replica/replica.h"
 
 namespace cairn::kv {
@@ -29,14 +29,14 @@ class LeaderBalance {
  public:
   LeaderBalance(NodeRuntime& runtime, Ticker& ticker, const Membership& membership,
                 const PartitionMap& map, const ReplicaSet& replicas, const PeerLinks& links,
-                Turn& turn, AdminCalls& admin)
+                RaftDriver& driver, AdminCalls& admin)
       : runtime_(runtime),
         ticker_(ticker),
         membership_(membership),
         map_(map),
         replicas_(replicas),
         links_(links),
-        turn_(turn),
+        driver_(driver),
         admin_(admin) {}
 
   /// Asks for this node's partitions once it has caught up and the record has stood for a while. It
@@ -62,7 +62,7 @@ class LeaderBalance {
   const PartitionMap& map_;
   const ReplicaSet& replicas_;
   const PeerLinks& links_;
-  Turn& turn_;
+  RaftDriver& driver_;
   AdminCalls& admin_;
 
   bool draining_ = false;

@@ -34,7 +34,7 @@ void LeaseExpiry::look_at(Replica& leader) {
   const Timers::Shown timers = storage_.engine().leases().timers(group);
   if (timers.count == 0) return;
   busy_ = true;
-  const std::uint64_t now_ms = turn_.lease_time_ms(leader);
+  const std::uint64_t now_ms = driver_.lease_time_ms(leader);
   const bool due = timers.earliest_ms <= now_ms;
   const std::uint64_t lag_ms = due && timers.earliest_ms != 0 ? now_ms - timers.earliest_ms : 0;
   lag_ms_ = std::max(lag_ms_, lag_ms);

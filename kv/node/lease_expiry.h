@@ -7,8 +7,8 @@
 
 #include "kv/node/node_runtime.h"
 #include "kv/node/node_storage.h"
+#include "kv/node/raft_driver.h"
 #include "kv/node/replica_set.h"
-#include "kv/node/turn.h"
 #include "kv/replica/lifecycle.h"
 
 namespace cairn::kv {
@@ -16,8 +16,8 @@ namespace cairn::kv {
 class LeaseExpiry {
  public:
   LeaseExpiry(const Lifecycle& life, NodeRuntime& runtime, NodeStorage& storage,
-              const ReplicaSet& replicas, Turn& turn)
-      : life_(life), runtime_(runtime), storage_(storage), replicas_(replicas), turn_(turn) {}
+              const ReplicaSet& replicas, RaftDriver& driver)
+      : life_(life), runtime_(runtime), storage_(storage), replicas_(replicas), driver_(driver) {}
 
   /// Runs about ten times a second while busy(), and at least once a second.
   void tick();
@@ -42,7 +42,7 @@ class LeaseExpiry {
   NodeRuntime& runtime_;
   NodeStorage& storage_;
   const ReplicaSet& replicas_;
-  Turn& turn_;
+  RaftDriver& driver_;
 
   std::map<raft::GroupId, Round> rounds_;
   bool busy_ = false;

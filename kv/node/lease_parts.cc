@@ -37,15 +37,15 @@ LeaseParts::LeaseParts(const NodeSeams& seams, Options options)
       .add<TickPhase::kLeases, StopPhase::kWrites>(keep_alives)
       .add<StopPhase::kWrites>(locks)
       .add<TickPhase::kUpkeep>(holdings)
-      .add(lease_calls, leases, lock_watch, prerequisites, fenced_queries)
+      .add(lease_calls, leases, lock_waiters, prerequisites, fenced_queries)
       .metrics(add_lease_metrics)
       .complete();
 }
 
-HoldingsWatch::PlacesOf LeaseParts::waiting_places() {
+HoldingsMonitor::PlacesOf LeaseParts::waiting_places() {
   return [this](WaitShares::Kind kind) -> WaitShares::Places {
     if (kind == WaitShares::kWatcher) return {watches.size(), runtime.options().watchers_max};
-    return {locks.waiting(), LockDesk::kCallsMax};
+    return {locks.waiting(), LockService::kCallsMax};
   };
 }
 

@@ -57,8 +57,8 @@ void Lists::begin_moment(const JobPtr& job) {
   };
   const auto source = [this, job](std::size_t index, raft::GroupId group, EngineView::Range range,
                                   Callback<PageReply> page) {
-    const PinWish pin{job->moment.list,
-                      job->groups.size() == 1 ? PinWish::Use::kKeepIfMore : PinWish::Use::kKeep};
+    const PinRequest pin{job->moment.list, job->groups.size() == 1 ? PinRequest::Use::kKeepIfMore
+                                                                   : PinRequest::Use::kKeep};
     read_page_({group, std::move(range), freshness_of(job->options.read), pin}, job->deadline,
                [this, job, index, page = std::move(page)](Result<PageReply> reply) {
                  if (reply && reply->pinned)

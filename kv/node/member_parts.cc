@@ -18,7 +18,7 @@ void start_replicas(MemberParts& parts) {
                           parts.runtime.options().peer +
                           ": if they cannot reach it there, kvctl member update tells them");
   parts.records.refresh();
-  parts.keeper.start();
+  parts.manager.start();
 }
 
 void check_health(MemberParts& parts) {
@@ -49,11 +49,11 @@ void reconcile_groups(MemberParts& parts) {
 }
 
 void follow_cluster_record(MemberParts& parts) {
-  parts.keeper.campaign_first();
+  parts.manager.campaign_first();
   reconcile_groups(parts);
   parts.admission.watch_refusal();
   for (const NodeNumber node : parts.links.drop_departed()) parts.states.forget_node(node);
-  parts.keeper.create_wanted();
+  parts.manager.create_wanted();
 }
 
 }  // namespace
@@ -62,7 +62,7 @@ MemberParts::MemberParts(const NodeSeams& seams, Options options)
     : ServeParts(seams, std::move(options)) {
   PartList<MemberParts, ServeParts>(*this)
       .add<TickPhase::kDeadlines, StopPhase::kAdminCalls>(transfers, admin)
-      .add(keeper, records, desk, balance, reconciler, joining, admission, health)
+      .add(manager, records, service, balance, reconciler, joining, admission, health)
       .on_start([this] { start_replicas(*this); })
       .on(TickPhase::kHealth, [this] { check_health(*this); })
       .on(TickPhase::kLogs, [this] { propose_founding(*this); })

@@ -22,13 +22,13 @@
 #include "kv/command/builders.h"
 #include "kv/command/command.h"
 #include "kv/engine/engine.h"
+#include "kv/node/authorized_call.h"
 #include "kv/node/cluster_report.h"
 #include "kv/node/joining.h"
 #include "kv/node/metrics_report.h"
 #include "kv/node/node_calls.h"
 #include "kv/node/node_parts.h"
 #include "kv/node/partitions_view.h"
-#include "kv/node/passage.h"
 #include "kv/node/peer_dispatch.h"
 #include "kv/node/shutdown.h"
 #include "kv/node/startup.h"
@@ -80,7 +80,7 @@ Node::Node(const NodeSeams& seams, Options options)
                                          Joining::Events{[this] { return open_data(*parts_); },
                                                          [this] {
                                                            parts_->duties.start();
-                                                           parts_->turn.schedule_pump();
+                                                           parts_->driver.schedule_ready();
                                                          }})),
       shutdown_(std::make_unique<Shutdown>(*parts_)),
       schedule_(std::make_unique<TickSchedule>(*parts_, *shutdown_)),

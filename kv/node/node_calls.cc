@@ -32,7 +32,7 @@ Intent read_intent(Intent::Kind kind, const ReadOptions& options) {
 
 /// Batches that are taken do not end their request, so they miss the check of its answer. They are
 /// offered only while that check would change nothing, and no observer needs to see them.
-void guard_take(NodeParts& parts, EventsRequest& asked, const Pass& pass) {
+void guard_take(NodeParts& parts, EventsRequest& asked, const AuthContext& pass) {
   const Options& options = parts.runtime.options();
   const bool recorded = !options.audit.log.empty() ||
                         options.limits.per_user.bytes_per_second != 0 ||
@@ -98,7 +98,7 @@ void renew_if_allowed(NodeParts& parts, LeaseRequest&& asked,
 }
 
 /// Returns what lists with the rights of a pass, also after the call that the pass was given to.
-ScanFunction scan_as(NodeParts& parts, const Pass& pass) {
+ScanFunction scan_as(NodeParts& parts, const AuthContext& pass) {
   return [&parts, user = pass.user](ScanOptions&& options, Callback<ScanResult>&& done) {
     const Caller judged;
     ScanCall{{}, std::move(options)}.run(parts, {judged, {}, user}, std::move(done));
@@ -128,7 +128,7 @@ Intent CommandCall::intent() const {
           .partition = partition};
 }
 
-void CommandCall::run(NodeParts& parts, const Pass& pass, Callback<Answer>&& done) {
+void CommandCall::run(NodeParts& parts, const AuthContext& pass, Callback<Answer>&& done) {
   attach_warrant(command, pass.warrant);
   const raft::GroupId group = group_for(command, partition, parts.routes);
   parts.prerequisites.submit(group, std::move(command), parts.ticker.deadline_of(timeout),
@@ -140,7 +140,7 @@ bool CommandCall::conclude(const Principal& user, Answer& answer, Micros /*waite
   return true;
 }
 
-void PrefixCall::run(NodeParts& parts, const Pass& pass, Callback<Value>&& done) {
+void PrefixCall::run(NodeParts& parts, const AuthContext& pass, Callback<Value>&& done) {
   attach_warrant(command, pass.warrant);
   const Micros deadline = parts.ticker.deadline_of(timeout);
   const auto submit_step = [&parts, deadline](raft::GroupId group, Command step,
@@ -164,7 +164,7 @@ Intent GetCall::intent() const {
   return what;
 }
 
-void GetCall::run(NodeParts& parts, const Pass& /*pass*/, Callback<Value>&& done) {
+void GetCall::run(NodeParts& parts, const AuthContext& /*pass*/, Callback<Value>&& done) {
   if (options.fence) return parts.fenced_queries.get(std::move(key), options, std::move(done));
   parts.queries.get(std::move(key), options, std::move(done));
 }
@@ -175,7 +175,7 @@ Intent ScanCall::intent() const {
   return what;
 }
 
-void ScanCall::run(NodeParts& parts, const Pass& pass, Callback<Value>&& done) {
+void ScanCall::run(NodeParts& parts, const AuthContext& pass, Callback<Value>&& done) {
   const auto scan = [&parts](ScanOptions&& part, Callback<Value>&& was_read) {
     if (part.read.fence) return parts.fenced_queries.scan(std::move(part), std::move(was_read));
     parts.queries.scan(std::move(part), std::move(was_read));
@@ -198,7 +198,7 @@ Intent ViewCall::intent() const {
   return read_intent(Intent::Kind::kView, options);
 }
 
-void ViewCall::run(NodeParts& parts, const Pass& pass, Callback<Value>&& done) const {
+void ViewCall::run(NodeParts& parts, const AuthContext& pass, Callback<Value>&& done) const {
   if (!pass.who.is_outsider()) return parts.queries.view(options, std::move(done));
   Credentials shown = pass.who.login ? pass.who.login->credentials : Credentials();
   parts.queries.view(options, [published = parts.access.published, shown = std::move(shown),
@@ -218,7 +218,7 @@ void RequestCall::prepare(NodeParts& parts) {
     lock->idempotency_key = std::to_string(parts.runtime.random());
 }
 
-void RequestCall::run(NodeParts& parts, const Pass& pass, Callback<Reply>&& done) {
+void RequestCall::run(NodeParts& parts, const AuthContext& pass, Callback<Reply>&& done) {
   if (pass.user)
     if (auto refused = parts.holdings.admit(*pass.user, request, done))
       return done(std::move(*refused));

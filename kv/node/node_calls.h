@@ -1,5 +1,5 @@
-// Each kind of call as a value that a Passage (passage.h) can describe to the gate, hand to a part,
-// and hand to it again if rights have changed meanwhile.
+// Each kind of call as a value that a AuthorizedCall (passage.h) can describe to the gate, hand to
+// a part, and hand to it again if rights have changed meanwhile.
 #pragma once
 
 #include <cstdint>
@@ -23,7 +23,7 @@ namespace cairn::kv {
 struct NodeParts;
 
 /// What the gate has found of a caller. It is valid only during the call that it is given to.
-struct Pass {
+struct AuthContext {
   const Caller& who;
   Warrant warrant{};
   /// It is null if the caller may do everything.
@@ -61,7 +61,7 @@ struct CommandCall : CallDefaults {
 
   [[nodiscard]] static PolicyCheck policy_check() { return PolicyCheck::kEntry; }
   [[nodiscard]] Intent intent() const;
-  void run(NodeParts& parts, const Pass& pass, Callback<Answer>&& done);
+  void run(NodeParts& parts, const AuthContext& pass, Callback<Answer>&& done);
   void allow(Micros /*wait*/, Timeout left) { timeout = left; }
   [[nodiscard]] static bool conclude(const Principal& user, Answer& answer, Micros waited);
 };
@@ -70,7 +70,7 @@ struct CommandCall : CallDefaults {
 struct PrefixCall : CommandCall {
   using Value = RemovePrefixResult;
 
-  void run(NodeParts& parts, const Pass& pass, Callback<Value>&& done);
+  void run(NodeParts& parts, const AuthContext& pass, Callback<Value>&& done);
   [[nodiscard]] bool conclude(const Principal& user, Value& result, Micros waited) const;
 };
 
@@ -83,7 +83,7 @@ struct GetCall : CallDefaults {
   [[nodiscard]] static PolicyCheck policy_check() { return PolicyCheck::kRead; }
   [[nodiscard]] raft::GroupId group_read() const { return group; }
   [[nodiscard]] Intent intent() const;
-  void run(NodeParts& parts, const Pass& pass, Callback<Value>&& done);
+  void run(NodeParts& parts, const AuthContext& pass, Callback<Value>&& done);
   void allow(Micros /*wait*/, Timeout left) { options.timeout = left; }
 };
 
@@ -94,7 +94,7 @@ struct ScanCall : CallDefaults {
 
   [[nodiscard]] static PolicyCheck policy_check() { return PolicyCheck::kRead; }
   [[nodiscard]] Intent intent() const;
-  void run(NodeParts& parts, const Pass& pass, Callback<Value>&& done);
+  void run(NodeParts& parts, const AuthContext& pass, Callback<Value>&& done);
   void allow(Micros /*wait*/, Timeout left) { options.read.timeout = left; }
 };
 
@@ -104,7 +104,7 @@ struct ViewCall : CallDefaults {
 
   [[nodiscard]] static PolicyCheck policy_check() { return PolicyCheck::kRead; }
   [[nodiscard]] Intent intent() const;
-  void run(NodeParts& parts, const Pass& pass, Callback<Value>&& done) const;
+  void run(NodeParts& parts, const AuthContext& pass, Callback<Value>&& done) const;
   void allow(Micros /*wait*/, Timeout left) { options.timeout = left; }
 };
 
@@ -117,7 +117,7 @@ struct RequestCall : CallDefaults {
   [[nodiscard]] Micros wait() const { return first_wait; }
   [[nodiscard]] Intent intent() const { return intent_of(request); }
   void prepare(NodeParts& parts);
-  void run(NodeParts& parts, const Pass& pass, Callback<Reply>&& done);
+  void run(NodeParts& parts, const AuthContext& pass, Callback<Reply>&& done);
   void allow(Micros wait, Timeout left);
   [[nodiscard]] bool conclude(const Principal& user, Reply& reply, Micros waited);
 };
@@ -132,7 +132,7 @@ struct BackupCall : CallDefaults {
 
   [[nodiscard]] PolicyCheck policy_check() const { return how; }
   [[nodiscard]] const Intent& intent() const { return what; }
-  void run(NodeParts& /*parts*/, const Pass& /*pass*/, Callback<T>&& done) const {
+  void run(NodeParts& /*parts*/, const AuthContext& /*pass*/, Callback<T>&& done) const {
     act(std::move(done));
   }
   static void allow(Micros /*wait*/, Timeout /*left*/) {}

@@ -40,7 +40,7 @@ void NodeDirectory::check_in_place() {
       Worker::kLog, [lock = lock_, in_place] { *in_place = lock->in_place(); },
       [this, in_place] {
         if (!*in_place)
-          life_.fence(
+          life_.mark_faulted(
               runtime_.options().data_dir +
                   ": the directory was removed, moved or replaced while this node ran on it",
               Errc::kIo);
@@ -92,7 +92,7 @@ void NodeDirectory::finish_change(std::shared_ptr<Identity> changed, const Resul
   done(result);
   // No further change would be written, so a peer that restarts would be refused for ever.
   if (!result && result.error().code == Errc::kIo)
-    life_.fence("this node's identity could not be written: " + result.error().detail);
+    life_.mark_faulted("this node's identity could not be written: " + result.error().detail);
 }
 
 }  // namespace cairn::kv

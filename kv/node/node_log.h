@@ -13,7 +13,7 @@
 
 namespace cairn::kv {
 
-/// Home executor, or before it runs.
+/// Event loop, or before it runs.
 class NodeLog {
  public:
   NodeLog(std::function<void(const LogLine&)> take, std::uint64_t node, const net::Clock& clock);

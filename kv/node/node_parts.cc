@@ -13,11 +13,11 @@ NodeParts::NodeParts(const NodeSeams& seams, Options options, Joining::Events jo
   storage.connect({
       .applied =
           [this](const std::vector<ApplyResult>& results) {
-            turn.entries_applied(results);
-            lock_watch.look(results);
+            driver.entries_applied(results);
+            lock_waiters.look(results);
             watches.applied(results);
           },
-      .before_commit = [this] { turn.commit_written(); },
+      .before_commit = [this] { driver.commit_written(); },
       .database_damaged = [this] { damage.database_failed(); },
       .log_damaged = [this](const std::string& where) { damage.found(where, true); },
   });

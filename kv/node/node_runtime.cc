@@ -29,7 +29,7 @@ void NodeRuntime::run(Worker worker, std::function<void()> work, std::function<v
   executor(worker).post(
       [home = seams_.home, work = std::move(work), finish = std::move(finish)]() mutable {
         work();
-        // The worker keeps no copy, so what `done` owns is destroyed on the home executor.
+        // The worker keeps no copy, so what `done` owns is destroyed on the event loop.
         home->post(std::move(finish));
       });
 }

@@ -36,7 +36,7 @@ class NodeRuntime final : public Runtime {
   void after(Micros delay, std::function<void()> done) override;
   void run(Worker worker, std::function<void()> work, std::function<void()> done) override;
 
-  /// Wraps a callback for the home executor so that it does nothing once the node is destroyed.
+  /// Wraps a callback for the event loop so that it does nothing once the node is destroyed.
   template <class F>
   [[nodiscard]] auto guard(F callback) const {
     return [owner = owner_, callback = std::move(callback)](auto&&... arguments) {
@@ -44,7 +44,7 @@ class NodeRuntime final : public Runtime {
         callback(std::forward<decltype(arguments)>(arguments)...);
     };
   }
-  /// Wraps a callback so that any thread may call it. It then runs on home, guarded.
+  /// Wraps a callback so that any thread may call it. It then runs on the event loop, guarded.
   template <class F>
   [[nodiscard]] auto back_home(F callback) const {
     return [home = seams_.home, guarded = guard(std::move(callback))](auto... arguments) {

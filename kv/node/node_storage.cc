@@ -163,7 +163,7 @@ void NodeStorage::log_read_failed(const boost::system::error_code& code) {
   // The read waits behind a write that has no room yet; the core will ask again.
   if (code == boost::system::errc::no_space_on_device) return;
   if (code == wal::WalError::kCorrupt) return events_.log_damaged(wal_->damage());
-  life_.fence("the log could not be read: " + code.message());
+  life_.mark_faulted("the log could not be read: " + code.message());
 }
 
 bool NodeStorage::engine_damaged() {
@@ -177,7 +177,7 @@ void NodeStorage::engine_failed(const std::string& what) {
   if (engine_->metrics().disk_full && runtime_.seams().reopen)
     life_.await_room(std::string(kShortage) + ", and the engine " + what);
   else
-    life_.fence("the engine " + what);
+    life_.mark_faulted("the engine " + what);
 }
 
 void NodeStorage::mark_diverged(raft::GroupId group, raft::Index index) {
@@ -254,7 +254,8 @@ void NodeStorage::start_apply_stage() {
 void NodeStorage::log_failed(boost::system::error_code code) {
   const std::string why = "the log could not be written: " + code.message() + " (" +
                           runtime_.options().data_dir + "/wal)";
-  wal::is_disk_full(code) && runtime_.seams().reopen ? life_.await_room(why) : life_.fence(why);
+  wal::is_disk_full(code) && runtime_.seams().reopen ? life_.await_room(why)
+                                                     : life_.mark_faulted(why);
 }
 
 void NodeStorage::log_is_full(bool full) {

@@ -73,7 +73,7 @@ class NodeStorage final : public LocalData {
   [[nodiscard]] ApplyStage& apply() const { return *apply_; }
   /// Whether the database is corrupt. If so, the event has been raised.
   bool engine_damaged();
-  /// Deals with an engine that takes nothing more until it is opened anew.
+  /// Deals with an engine that takes nothing more until it is opened again.
   void engine_failed(const std::string& what);
   /// Records durably that the group's state has diverged at `index`.
   void mark_diverged(raft::GroupId group, raft::Index index);

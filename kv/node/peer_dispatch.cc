@@ -7,7 +7,7 @@
 #include <variant>
 
 #include "kv/cluster/placement/cluster_record.h"
-#include "kv/node/peer_door.h"
+#include "kv/node/peer_server.h"
 #include "kv/replica/replica.h"
 #include "kv/replica/rpc.h"
 
@@ -97,7 +97,7 @@ void PeerDispatch::on_raft(NodeNumber from, net::RaftBatch& batch) {
         member == raft::kNobody)
       continue;
     const auto* append = std::get_if<raft::AppendRequest>(&m.message.body);
-    if (append != nullptr && !append->entries.empty()) parts_.turn.peer_appends(from);
+    if (append != nullptr && !append->entries.empty()) parts_.driver.peer_appends(from);
     m.message.from = member;
     m.message.to = parts_.membership.member();
     r->step(std::move(m.message));
@@ -109,7 +109,7 @@ void PeerDispatch::on_gossip(NodeNumber from, const net::Gossip& word) {
   parts_.gossip.heard(from, word);
   fetch_record(from, word.record_epoch);
   if (parts_.life.running()) {
-    parts_.keeper.retire_unwanted(word);
+    parts_.manager.retire_unwanted(word);
     parts_.records.forget_if_retired();
   }
   parts_.joining.heard(from, word.founding);

@@ -42,7 +42,7 @@ class PeerLinks {
 
   void set_cluster_id(std::uint64_t cluster_id) { set_->set_cluster_id(cluster_id); }
   void add(NodeNumber node, const std::string& address);
-  /// Closes all connections, so that hellos are exchanged anew.
+  /// Closes all connections, so that hellos are exchanged again.
   void reset_all();
   /// Connects to the nodes of the cluster record, and marks all others as departed.
   void follow_record();

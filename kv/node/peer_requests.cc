@@ -31,16 +31,16 @@ void PeerRequests::on_reply(NodeNumber from, const net::Reply& message) {
   if (it == open_.end() || it->second.to != from) return;
   const Open open = std::move(it->second);
   open_.erase(it);
-  Laps there;
+  PhaseSpans there;
   std::uint64_t auth_revision = 0;
   std::optional<RpcReply> reply = decode_reply(message.body, &there, &auth_revision);
   if (auth_revision != 0 && heard_) heard_(from, auth_revision);
   end(open, std::move(reply), &there);
 }
 
-void PeerRequests::end(const Open& open, std::optional<RpcReply> reply, const Laps* there) {
-  const Laps laps = forwarded_laps(open.to, open.sent, runtime_.now(), there);
-  const Trail::Scope shown(&runtime_.trail(), &laps);
+void PeerRequests::end(const Open& open, std::optional<RpcReply> reply, const PhaseSpans* there) {
+  const PhaseSpans spans = forwarded_laps(open.to, open.sent, runtime_.now(), there);
+  const TraceContext::Scope shown(&runtime_.trace(), &spans);
   open.done(std::move(reply));
 }
 

@@ -54,8 +54,9 @@ class PeerRequests final : public PeerCalls {
     Replied done;
     Micros sent{0};
   };
-  /// Calls back with the laps on the trail. `there` has the peer's own, or is null without a reply.
-  void end(const Open& open, std::optional<RpcReply> reply, const Laps* there);
+  /// Calls back with the spans on the trace. `there` has the peer's own, or is null without a
+  /// reply.
+  void end(const Open& open, std::optional<RpcReply> reply, const PhaseSpans* there);
   /// Callbacks run only after the walk, because they may send new requests.
   void end_if(const std::function<bool(const Open&)>& is_over);
 

@@ -17,7 +17,7 @@
 
 namespace cairn::kv {
 
-/// Only the home executor uses it.
+/// Only the event loop uses it.
 class PolicyStandIn {
  public:
   PolicyStandIn(NodeRuntime& runtime, const PolicyCopy::Needs& needs)

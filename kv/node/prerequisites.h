@@ -16,7 +16,7 @@
 #include "cairn/kv/item.h"
 #include "kv/command/command.h"
 #include "kv/node/lease_calls.h"
-#include "kv/node/lease_desk.h"
+#include "kv/node/lease_service.h"
 #include "kv/node/writes.h"
 #include "kv/replica/fan_out.h"
 #include "kv/replica/roles.h"
@@ -27,7 +27,7 @@ namespace cairn::kv {
 class Prerequisites {
  public:
   Prerequisites(Runtime& runtime, const Routes& routes, Writes& writes, LeaseCalls& calls,
-                LeaseDesk& leases)
+                LeaseService& leases)
       : runtime_(runtime), routes_(routes), writes_(writes), calls_(calls), leases_(leases) {}
 
   /// Does what Writes::submit() does, after the steps that the command needs.
@@ -75,7 +75,7 @@ class Prerequisites {
   const Routes& routes_;
   Writes& writes_;
   LeaseCalls& calls_;
-  LeaseDesk& leases_;
+  LeaseService& leases_;
   std::map<Fact, Micros> known_;  // until when a step need not be taken again
 };
 

@@ -66,13 +66,13 @@ class LocalView final : public PartitionsView {
 
 Queries::Queries(NodeRuntime& runtime, Ticker& ticker, const Routes& routes, NodeStorage& storage,
                  const ReplicaSet& replicas, const FeatureLevels& levels, Reads& reads,
-                 Closing& closing)
+                 ClosedRevisions& closed_revisions)
     : ticker_(ticker),
       routes_(routes),
       storage_(storage),
       replicas_(replicas),
       reads_(reads),
-      closing_(closing),
+      closed_revisions_(closed_revisions),
       lists_(runtime, routes, levels, reads, std::bind_front(&Queries::page, this)) {}
 
 template <class T>
@@ -80,10 +80,11 @@ void Queries::read_past(raft::GroupId group, Revision revision, Micros deadline,
                         std::function<void(Callback<T>)> read, Callback<T> done) {
   read([this, group, revision, deadline, read, done = std::move(done)](Result<T> result) {
     if (result || result.error().code != Errc::kBadRequest) return done(std::move(result));
-    closing_.close(group, revision, deadline, [read, done](const Result<Revision>& closed) {
-      if (!closed) return done(closed.error());
-      read(done);
-    });
+    closed_revisions_.close(group, revision, deadline,
+                            [read, done](const Result<Revision>& closed) {
+                              if (!closed) return done(closed.error());
+                              read(done);
+                            });
   });
 }
 

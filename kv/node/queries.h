@@ -6,7 +6,7 @@
 #include <string>
 
 #include "cairn/kv/item.h"
-#include "kv/node/closing.h"
+#include "kv/node/closed_revisions.h"
 #include "kv/node/feature_levels.h"
 #include "kv/node/lists.h"
 #include "kv/node/node_runtime.h"
@@ -22,7 +22,8 @@ namespace cairn::kv {
 class Queries {
  public:
   Queries(NodeRuntime& runtime, Ticker& ticker, const Routes& routes, NodeStorage& storage,
-          const ReplicaSet& replicas, const FeatureLevels& levels, Reads& reads, Closing& closing);
+          const ReplicaSet& replicas, const FeatureLevels& levels, Reads& reads,
+          ClosedRevisions& closed_revisions);
 
   void get(std::string&& key, const ReadOptions& options, Callback<ReadResult>&& done);
   void scan(ScanOptions&& options, Callback<ScanResult>&& done);
@@ -41,7 +42,7 @@ class Queries {
   NodeStorage& storage_;
   const ReplicaSet& replicas_;
   Reads& reads_;
-  Closing& closing_;
+  ClosedRevisions& closed_revisions_;
   Lists lists_;
 };
 

@@ -19,7 +19,7 @@
 
 namespace cairn::kv {
 
-/// Only the home executor uses it. It does nothing without NodeSeams::direct_reads.
+/// Only the event loop uses it. It does nothing without NodeSeams::direct_reads.
 class ReadPublisher {
  public:
   struct Needs {

@@ -48,7 +48,7 @@ void Reconciler::step(Replica& replica) {
   const bool whole = caught_up(group, status, wanted);
   if (config == goal) {
     if (!whole) return;
-    gossip_.announce(group, {record.epoch, status.term, keeper_.bytes_of(group)});
+    gossip_.announce(group, {record.epoch, status.term, manager_.bytes_of(group)});
     catching_.erase(group);
     stalled_.erase(group);
     return;

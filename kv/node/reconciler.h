@@ -10,19 +10,19 @@
 #include "kv/cluster/placement/cluster_record.h"
 #include "kv/node/leader_balance.h"
 #include "kv/node/leader_gossip.h"
-#include "kv/node/record_keeper.h"
-#include "kv/node/replica_keeper.h"
+#include "kv/node/record_manager.h"
+#include "kv/node/replica_manager.h"
 #include "kv/replica/replica.h"
 
 namespace cairn::kv {
 
 class Reconciler {
  public:
-  Reconciler(const Membership& membership, LeaderGossip& gossip, ReplicaKeeper& keeper,
-             RecordKeeper& records, LeaderBalance& balance)
+  Reconciler(const Membership& membership, LeaderGossip& gossip, ReplicaManager& manager,
+             RecordManager& records, LeaderBalance& balance)
       : membership_(membership),
         gossip_(gossip),
-        keeper_(keeper),
+        manager_(manager),
         records_(records),
         balance_(balance) {}
 
@@ -43,8 +43,8 @@ class Reconciler {
 
   const Membership& membership_;
   LeaderGossip& gossip_;
-  ReplicaKeeper& keeper_;
-  RecordKeeper& records_;
+  ReplicaManager& manager_;
+  RecordManager& records_;
   LeaderBalance& balance_;
 
   std::map<raft::GroupId, Catching> catching_;

@@ -7,8 +7,8 @@ namespace cairn::kv {
 namespace {
 
 void add_replication_metrics(const ReplicationParts& parts, Samples& out) {
-  add_histogram("consensus_round_duration_seconds", "from proposal to applied", parts.turn.rounds(),
-                label("node_id", parts.runtime.self()), out);
+  add_histogram("consensus_round_duration_seconds", "from proposal to applied",
+                parts.driver.rounds(), label("node_id", parts.runtime.self()), out);
   out.counter("cairn_state_comparisons_total", "hashes of replicas' states compared with the own",
               parts.states.watch().compared());
   out.gauge("cairn_state_divergence", "replicas whose state differs from their leader's, this node",
@@ -70,7 +70,7 @@ ReplicationParts::ReplicationParts(const NodeSeams& seams, Options options)
       .on(StopPhase::kStreams, [this](const Error&) { states.stop_serving(); })
       .add<TickPhase::kMaintenance, StopPhase::kStreams>(damage)
       .add<StopPhase::kAdminCalls>(compaction)
-      .add(turn, upkeep)
+      .add(driver, upkeep)
       .on_start([this] { check_not_replaced(*this); })
       .on(TickPhase::kHeartbeat, [this] { send_heartbeats(*this); })
       .on(TickPhase::kLogs, [this] { upkeep.trim_and_flush(); })

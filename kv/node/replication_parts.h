@@ -6,7 +6,7 @@
 #include "kv/node/backups.h"
 #include "kv/node/compaction.h"
 #include "kv/node/peer_parts.h"
-#include "kv/node/turn.h"
+#include "kv/node/raft_driver.h"
 #include "kv/node/upkeep.h"
 #include "kv/repair/damage.h"
 #include "kv/repair/states.h"
@@ -26,8 +26,8 @@ struct ReplicationParts : PeerParts {
   Damage damage =
       Damage(runtime, requests, replicas, storage, life, membership, states, runtime.seams(),
              runtime.options(), std::bind_front(&NodeDirectory::change_identity, &directory));
-  Turn turn{life, runtime, ticker, clocks, storage, replicas, links, outbox, gossip};
-  Upkeep upkeep{life, runtime, membership, disk, storage, disk_watch, replicas, outbox};
+  RaftDriver driver{life, runtime, ticker, clocks, storage, replicas, links, outbox, gossip};
+  Upkeep upkeep{life, runtime, membership, disk, storage, disk_monitor, replicas, outbox};
   Compaction compaction{upkeep.compaction_needs()};
 
  private:

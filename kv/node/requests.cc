@@ -21,15 +21,15 @@ Callback<T> as_reply(Callback<Reply>&& done) {
   };
 }
 
-// Each kind has an answer(), which takes the Pass if it depends on who asks. A kind that a node
-// without a replica passes to RequestRelay has an answer_peer() too.
+// Each kind has an answer(), which takes the AuthContext if it depends on who asks. A kind that a
+// node without a replica passes to RequestRelay has an answer_peer() too.
 
 // Transactions.
 Transactions transactions_of(NodeParts& parts) {
   return {parts.routes, parts.levels, parts.reads, parts.relay, parts.prerequisites};
 }
 
-void answer(NodeParts& parts, Txn&& txn, const Pass& pass, Callback<Reply> done) {
+void answer(NodeParts& parts, Txn&& txn, const AuthContext& pass, Callback<Reply> done) {
   const Micros deadline = parts.ticker.deadline_of(txn.timeout);
   transactions_of(parts).answer(std::move(txn), deadline, std::move(done), pass.warrant);
 }
@@ -41,24 +41,24 @@ void answer_peer(NodeParts& parts, raft::GroupId group, Txn&& txn, Micros deadli
 
 // History.
 void answer(NodeParts& parts, HistoryRequest&& asked, Callback<HistoryState> done) {
-  parts.surveys.history(asked, std::move(done));
+  parts.all_partition_reads.history(asked, std::move(done));
 }
 void answer_peer(NodeParts& parts, raft::GroupId group, HistoryRequest&& asked, Micros deadline,
                  Callback<HistoryState> done) {
-  parts.surveys.read_here(group, asked, deadline, std::move(done));
+  parts.all_partition_reads.read_here(group, asked, deadline, std::move(done));
 }
 
 // Usage.
 void answer(NodeParts& parts, UsageRequest&& asked, Callback<Usage> done) {
-  parts.surveys.usage(asked, std::move(done));
+  parts.all_partition_reads.usage(asked, std::move(done));
 }
 void answer_peer(NodeParts& parts, raft::GroupId group, UsageRequest&& asked, Micros deadline,
                  Callback<Usage> done) {
-  parts.surveys.read_here(group, asked, deadline, std::move(done));
+  parts.all_partition_reads.read_here(group, asked, deadline, std::move(done));
 }
 
 // Leases.
-void answer(NodeParts& parts, LeaseRequest&& asked, const Pass& pass, Callback<Lease> done) {
+void answer(NodeParts& parts, LeaseRequest&& asked, const AuthContext& pass, Callback<Lease> done) {
   parts.leases.answer(std::move(asked), std::move(done), pass.warrant);
 }
 
@@ -68,7 +68,8 @@ void answer_peer(NodeParts& parts, raft::GroupId group, LeaseRequest&& asked, Mi
 }
 
 // Locks.
-void answer(NodeParts& parts, LockRequest&& asked, const Pass& pass, Callback<LockState> done) {
+void answer(NodeParts& parts, LockRequest&& asked, const AuthContext& pass,
+            Callback<LockState> done) {
   parts.locks.answer(std::move(asked), std::move(done), false, pass.warrant);
 }
 
@@ -87,13 +88,13 @@ void answer(NodeParts& parts, Asked&& asked, Callback<typename Asked::Reply> don
   Command of_this_level;  // A peer below that level could not read the request.
   of_this_level.level = kFifthLevel;
   if (auto refused = parts.levels.admit(of_this_level, nullptr)) return done(*refused);
-  parts.surveys.list(asked, std::move(done));
+  parts.all_partition_reads.list(asked, std::move(done));
 }
 
 template <ListsHolders Asked>
 void answer_peer(NodeParts& parts, raft::GroupId group, Asked&& asked, Micros deadline,
                  Callback<typename Asked::Reply> done) {
-  parts.surveys.read_here(group, asked, deadline, std::move(done));
+  parts.all_partition_reads.read_here(group, asked, deadline, std::move(done));
 }
 
 // Events.
@@ -107,9 +108,10 @@ void answer_peer(NodeParts& parts, raft::GroupId group, EventsRequest&& asked, M
 }
 
 // Users, roles and tokens.
-void answer(NodeParts& parts, AuthRequest&& asked, const Pass& pass, Callback<AuthState> done) {
+void answer(NodeParts& parts, AuthRequest&& asked, const AuthContext& pass,
+            Callback<AuthState> done) {
   const Micros deadline = parts.ticker.deadline_of(asked.timeout);
-  parts.access.desk.answer(std::move(asked), pass.who, deadline, std::move(done));
+  parts.access.service.answer(std::move(asked), pass.who, deadline, std::move(done));
 }
 
 // Quotas.
@@ -164,7 +166,7 @@ void answer(NodeParts& parts, DrainRequest&& asked, const Callback<DrainResult>&
 }
 
 template <class Asked>
-concept TakesPass = requires(NodeParts& parts, const Pass& pass) {
+concept TakesPass = requires(NodeParts& parts, const AuthContext& pass) {
   answer(parts, Asked(), pass, Callback<typename Asked::Reply>());
 };
 
@@ -175,7 +177,7 @@ concept IsRelayed = requires(NodeParts& parts) {
 
 }  // namespace
 
-void dispatch_request(NodeParts& parts, Request&& request, const Pass& pass,
+void dispatch_request(NodeParts& parts, Request&& request, const AuthContext& pass,
                       Callback<Reply>&& done) {
   std::visit(
       [&]<class T>(T& asked) {

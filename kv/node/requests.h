@@ -9,7 +9,7 @@
 namespace cairn::kv {
 
 /// Answers a request of this node's own client.
-void dispatch_request(NodeParts& parts, Request&& request, const Pass& pass,
+void dispatch_request(NodeParts& parts, Request&& request, const AuthContext& pass,
                       Callback<Reply>&& done);
 
 /// Answers for `group` alone, from the replica here, what a peer's RequestRelay asks. It is never

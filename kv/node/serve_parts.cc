@@ -44,9 +44,9 @@ void add_limit_metrics(const ServeParts& parts, Samples& out) {
                 "callers forgotten because too many are counted", scope->accounts.forgotten(), by);
   }
   out.counter("cairn_quota_rounds_total", "times that this node divided a quota among partitions",
-              parts.quota_keeper.rounds());
+              parts.quota_manager.rounds());
   out.gauge("cairn_quota_writes_waiting", "writes that wait for a larger share of a quota",
-            double(parts.short_writes.size()));
+            double(parts.quota_blocked_writes.size()));
   add_queue_refusals("log", parts.writes.refused().log, out);
   add_queue_refusals("proposals", parts.writes.refused().proposals, out);
 }
@@ -57,16 +57,16 @@ ServeParts::ServeParts(const NodeSeams& seams, Options options)
     : ReplicationParts(seams, std::move(options)) {
   requests.on_auth_revision(std::bind_front(&PolicyCopy::hear, &access.copy));
   limiter.limits_requests() ? gate.observe(limiter) : gate.observe_wrong_credentials(limiter);
-  turn.on_short_write(std::bind_front(&ShortWrites::hold, &short_writes));
-  turn.on_log_write(std::bind_front(&Watches::lull, &watches));
+  driver.on_short_write(std::bind_front(&QuotaBlockedWrites::hold, &quota_blocked_writes));
+  driver.on_log_write(std::bind_front(&Watches::lull, &watches));
   PartList<ServeParts, ReplicationParts>(*this)
       .add<TickPhase::kAccess, StopPhase::kPeerRequests>(access)
       .add<TickPhase::kUpkeep, StopPhase::kReads>(watches)
       .on(TickPhase::kUpkeep, [this] { storage.tend_events(); })
-      .add<TickPhase::kDeadlines, StopPhase::kReads>(surveys)
+      .add<TickPhase::kDeadlines, StopPhase::kReads>(all_partition_reads)
       .add<TickPhase::kProposals>(history)
-      .add<TickPhase::kProposals, StopPhase::kProposals>(short_writes, quota_keeper)
-      .add(gate, writes, closing, queries, direct_reads, limiter, quota_partitions, quotas)
+      .add<TickPhase::kProposals, StopPhase::kProposals>(quota_blocked_writes, quota_manager)
+      .add(gate, writes, closed_revisions, queries, direct_reads, limiter, quota_partitions, quotas)
       .metrics(add_watch_metrics)
       .metrics(add_limit_metrics)
       .complete();

@@ -4,16 +4,16 @@
 #include <cstdint>
 
 #include "kv/limits/limiter.h"
-#include "kv/limits/quota_desk.h"
-#include "kv/limits/short_writes.h"
+#include "kv/limits/quota_blocked_writes.h"
+#include "kv/limits/quota_service.h"
 #include "kv/node/access_control.h"
-#include "kv/node/closing.h"
+#include "kv/node/all_partition_reads.h"
+#include "kv/node/closed_revisions.h"
 #include "kv/node/gate.h"
-#include "kv/node/history_keeper.h"
+#include "kv/node/history_manager.h"
 #include "kv/node/queries.h"
 #include "kv/node/read_publisher.h"
 #include "kv/node/replication_parts.h"
-#include "kv/node/surveys.h"
 #include "kv/node/writes.h"
 #include "kv/watch/watches.h"
 
@@ -26,19 +26,20 @@ struct ServeParts : ReplicationParts {
   Gate gate{life, runtime, membership, routes, disk, storage, replicas, access.rights};
   Writes writes{life,     runtime, membership, routes, storage,
                 replicas, links,   levels,     router, forwarder};
-  HistoryKeeper history{life, runtime, routes, storage, replicas, levels};
-  Surveys surveys{runtime, ticker, routes, storage, replicas, router, reads, relay, gate, writes};
-  Closing closing{storage, history, surveys};
-  Queries queries{runtime, ticker, routes, storage, replicas, levels, reads, closing};
+  HistoryManager history{life, runtime, routes, storage, replicas, levels};
+  AllPartitionReads all_partition_reads{runtime, ticker, routes, storage, replicas,
+                                        router,  reads,  relay,  gate,    writes};
+  ClosedRevisions closed_revisions{storage, history, all_partition_reads};
+  Queries queries{runtime, ticker, routes, storage, replicas, levels, reads, closed_revisions};
   Watches watches{watches_needs()};
   ReadPublisher direct_reads{{life, runtime, routes, disk, storage, replicas, levels, gate,
                               access.copy, reads.pins(), timings}};
 
   Limiter limiter{runtime.options().limits, *runtime.seams().clock};
   QuotaPartitions quota_partitions{quota_needs()};
-  QuotaKeeper quota_keeper{quota_partitions, runtime, replicas, router, storage};
-  ShortWrites short_writes{quota_keeper, runtime, replicas};
-  QuotaDesk quotas{quota_partitions, quota_keeper};
+  QuotaManager quota_manager{quota_partitions, runtime, replicas, router, storage};
+  QuotaBlockedWrites quota_blocked_writes{quota_manager, runtime, replicas};
+  QuotaService quotas{quota_partitions, quota_manager};
 
  private:
   QuotaPartitions::Needs quota_needs();

@@ -53,13 +53,13 @@ void Shutdown::advance() {
   const bool late = parts_.runtime.now() >= deadline_;
   switch (step_) {
     case Step::kDraining: {
-      std::size_t waiting = parts_.forwarder.waiting() + parts_.short_writes.size();
+      std::size_t waiting = parts_.forwarder.waiting() + parts_.quota_blocked_writes.size();
       for (const auto& [group, r] : parts_.replicas) waiting += r->waiting();
       if (waiting > 0 && !late && !parts_.life.withdrawn()) return;
       step_ = Step::kHandingOver;
       deadline_ = parts_.runtime.now() + kHandOverMax;
       for (auto& [group, r] : parts_.replicas) r->resign();
-      parts_.turn.pump();
+      parts_.driver.process_ready();
       return;
     }
     case Step::kHandingOver: {
@@ -93,7 +93,7 @@ void Shutdown::advance() {
 
 void Shutdown::release() {
   parts_.links.release();
-  parts_.keeper.release();
+  parts_.manager.release();
   parts_.storage.release();
   parts_.directory.unlock();
 }
@@ -102,7 +102,7 @@ void Shutdown::on_withdrawn(const Error& error) {
   parts_.direct_reads.refresh();
   parts_.storage.stop_commits();
   for (const auto& [group, replica] : parts_.replicas) replica->resign();
-  parts_.turn.pump();  // sends the hand-over; nothing is written any more
+  parts_.driver.process_ready();  // sends the hand-over; nothing is written any more
   parts_.duties.end_all(error);
   // The connections close only after those messages have left.
   parts_.runtime.set_timer(kFarewell, [this] { parts_.links.stop(); });

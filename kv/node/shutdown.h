@@ -1,4 +1,4 @@
-// The order in which a node's parts end: at a stop, when it is fenced, and when it fails.
+// The order in which a node's parts end: at a stop, when it is faulted, and when it fails.
 #pragma once
 
 #include <functional>

@@ -112,7 +112,7 @@ Result<void> open_data(NodeParts& parts) {
     if (!can_rebuild) return opened;
     if (auto rebuilt = rebuild_engine(parts, opened.error().detail); !rebuilt) return rebuilt;
   }
-  if (auto recovered = parts.keeper.recover(); !recovered) return recovered;
+  if (auto recovered = parts.manager.recover(); !recovered) return recovered;
   parts.life.begin_running();
   return {};
 }
@@ -131,7 +131,7 @@ Result<void> start_parts(NodeParts& parts, net::PeerEvents& events) {
   if (parts.life.joining()) parts.joining.start();
   if (parts.life.running()) parts.duties.start();
   parts.ticker.wake_after(0);
-  parts.turn.schedule_pump();
+  parts.driver.schedule_ready();
   parts.joining.try_founding();
   return {};
 }

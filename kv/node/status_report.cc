@@ -40,7 +40,7 @@ std::vector<std::string> work_under_way(const NodeParts& parts) {
 std::vector<std::string> report_not_ready(const NodeParts& parts) {
   std::vector<std::string> reasons;
   if (parts.life.failed()) reasons.push_back("this node has stopped serving");
-  if (!parts.life.fenced_why().empty()) reasons.push_back("fenced: " + parts.life.fenced_why());
+  if (!parts.life.fault_reason().empty()) reasons.push_back("fenced: " + parts.life.fault_reason());
   if (parts.damage.has_no_database()) reasons.push_back("its database is damaged");
   if (parts.disk.low())
     reasons.push_back("the disk is full");
@@ -81,12 +81,12 @@ NodeStatus report_status(const NodeParts& parts, Micros started_at) {
   status.running_for =
       std::chrono::duration_cast<std::chrono::milliseconds>(parts.runtime.now() - started_at);
   status.clock_offset = parts.clocks.offset();
-  if (parts.disk_watch.space()) {
-    status.disk.free_bytes = parts.disk_watch.space()->free;
-    status.disk.total_bytes = parts.disk_watch.space()->total;
+  if (parts.disk_monitor.space()) {
+    status.disk.free_bytes = parts.disk_monitor.space()->free;
+    status.disk.total_bytes = parts.disk_monitor.space()->total;
   }
   status.disk.full = parts.disk.low() || parts.life.lacks_room();
-  status.disk.database_bytes = parts.disk_watch.database_bytes();
+  status.disk.database_bytes = parts.disk_monitor.database_bytes();
   if (parts.storage.has_log())
     status.disk.log_bytes =
         parts.storage.wal().metrics().segments * parts.runtime.options().segment_bytes;

@@ -1,5 +1,5 @@
 // Says where the time of a request went: to its caller if it asked, and to a ring of the latest
-// slow requests. Neither holds a key or a value. Only the home executor uses it.
+// slow requests. Neither holds a key or a value. Only the event loop uses it.
 #pragma once
 
 #include <chrono>
@@ -20,7 +20,7 @@
 #include "kv/cluster/placement/partition_map.h"
 #include "kv/command/command.h"
 #include "kv/node/node_runtime.h"
-#include "kv/replica/trail.h"
+#include "kv/replica/trace_context.h"
 
 namespace cairn::kv {
 
@@ -32,7 +32,7 @@ struct Timed {
   bool waits = false;       // for a lock or for events, which does not make it slow
 };
 
-/// Returns what the slow requests call a command of the native door.
+/// Returns what the slow requests call a command of the native protocol.
 [[nodiscard]] const char* kind_of(const Command& command);
 [[nodiscard]] Timed timed_request(const Request& request);
 
@@ -52,7 +52,8 @@ class Timings {
       if (what.explain || took > slow_after_)
         if (TimingPtr timing = conclude(what, begun, took, failure_of(result)))
           attach(std::move(timing), result);
-      const Trail::Scope hidden(&runtime_.trail(), nullptr);  // from requests that begin in there
+      const TraceContext::Scope hidden(&runtime_.trace(),
+                                       nullptr);  // from requests that begin in there
       inner(std::move(result));
     };
   }
@@ -72,7 +73,7 @@ class Timings {
     Timed what;
     std::uint64_t ended_ms = 0;
     std::optional<Errc> failure;
-    Laps laps;
+    PhaseSpans spans;
     Micros took{0};
   };
 

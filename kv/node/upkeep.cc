@@ -43,14 +43,14 @@ raft::Index needed_by_heard(const raft::Status& leader) {
 }  // namespace
 
 Upkeep::Upkeep(const Lifecycle& life, NodeRuntime& runtime, const Membership& membership,
-               DiskGuard& disk, NodeStorage& storage, DiskWatch& disk_watch,
+               DiskGuard& disk, NodeStorage& storage, DiskMonitor& disk_monitor,
                const ReplicaSet& replicas, SnapshotOutbox& outbox)
     : life_(life),
       runtime_(runtime),
       membership_(membership),
       disk_(disk),
       storage_(storage),
-      disk_watch_(disk_watch),
+      disk_monitor_(disk_monitor),
       replicas_(replicas),
       outbox_(outbox),
       flush_turns_(most_unflushed(runtime.options()), runtime.self()) {}
@@ -68,7 +68,7 @@ void Upkeep::trim_and_flush() {
   for (const auto& [group, replica] : replicas_) trim(*replica);
   if (!storage_.flush_under_way() && flush_is_due(metrics)) storage_.start_flush();
   garbage_.tend(metrics);
-  const bool has_room = disk_watch_.space() && DiskGuard::ample(*disk_watch_.space());
+  const bool has_room = disk_monitor_.space() && DiskGuard::ample(*disk_monitor_.space());
   const bool busy = !flush_turns_.is_calm(runtime_.now());
   storage_.wal().keep_extra_spares(has_room && busy ? kExtraSpares : 0);
   if (has_room && !busy && !disk_.low()) storage_.wal().shrink();
@@ -93,7 +93,7 @@ Compaction::Needs Upkeep::compaction_needs() {
           *step = engine->compact(from, kCompactionStepBytes);
         },
         [this, step, done = std::move(done)] {
-          disk_watch_.forget_size();
+          disk_monitor_.forget_size();
           if (*step) return done(**step);
           done(Error(Errc::kIo, "the compaction failed: " + step->error().message()));
         });

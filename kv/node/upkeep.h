@@ -5,9 +5,9 @@
 #include "kv/engine/engine.h"
 #include "kv/node/compaction.h"
 #include "kv/node/disk_guard.h"
-#include "kv/node/disk_watch.h"
+#include "kv/node/disk_monitor.h"
 #include "kv/node/flush_turns.h"
-#include "kv/node/garbage_keeper.h"
+#include "kv/node/garbage_manager.h"
 #include "kv/node/node_runtime.h"
 #include "kv/node/node_storage.h"
 #include "kv/node/replica_set.h"
@@ -20,7 +20,7 @@ namespace cairn::kv {
 class Upkeep {
  public:
   Upkeep(const Lifecycle& life, NodeRuntime& runtime, const Membership& membership, DiskGuard& disk,
-         NodeStorage& storage, DiskWatch& disk_watch, const ReplicaSet& replicas,
+         NodeStorage& storage, DiskMonitor& disk_monitor, const ReplicaSet& replicas,
          SnapshotOutbox& outbox);
 
   /// Whether the storage can be worked on. A failure that it finds is dealt with.
@@ -43,12 +43,12 @@ class Upkeep {
   const Membership& membership_;
   DiskGuard& disk_;
   NodeStorage& storage_;
-  DiskWatch& disk_watch_;
+  DiskMonitor& disk_monitor_;
   const ReplicaSet& replicas_;
   SnapshotOutbox& outbox_;
 
   FlushTurns flush_turns_;
-  GarbageKeeper garbage_{life_, runtime_, disk_, storage_};
+  GarbageManager garbage_{life_, runtime_, disk_, storage_};
   bool maintenance_under_way_ = false;
 };
 

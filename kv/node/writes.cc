@@ -75,8 +75,8 @@ void Writes::serve_peer(NodeNumber from, std::uint64_t id, const WriteRequest& w
             answer = Refusal{Error(Errc::kOutcomeUnknown, {}, Committed::kUnknown), 0};
             break;
         }
-        const Laps laps = runtime_.trail().since(arrived);
-        reply(from, id, answer, &laps);
+        const PhaseSpans spans = runtime_.trace().since(arrived);
+        reply(from, id, answer, &spans);
       });
 }
 
@@ -99,7 +99,7 @@ void Writes::not_proposed(raft::GroupId group, Micros deadline, const ProposeRes
                Committed::kUnknown));
     return;
   }
-  // It never takes effect as proposed, so it may be sent anew, to whoever leads now.
+  // It never takes effect as proposed, so it may be sent again, to whoever leads now.
   auto again = decode_command(result.command);
   if (auto refused = refuse_changes(life_, membership_))
     done(std::move(*refused));
@@ -123,9 +123,10 @@ void Writes::relay(raft::GroupId group, const Command& command, Micros deadline,
   done(std::move(nobody));
 }
 
-void Writes::reply(NodeNumber to, std::uint64_t id, const RpcReply& answer, const Laps* laps) {
+void Writes::reply(NodeNumber to, std::uint64_t id, const RpcReply& answer,
+                   const PhaseSpans* spans) {
   links_.send(to, net::Channel::kControl,
-              net::PeerMessage(net::Reply{id, encode_reply(answer, laps)}));
+              net::PeerMessage(net::Reply{id, encode_reply(answer, spans)}));
 }
 
 }  // namespace cairn::kv

@@ -58,7 +58,8 @@ class Writes {
   /// is unknown, the client repeats it under the same number.
   void relay(raft::GroupId group, const Command& command, Micros deadline,
              const Callback<Answer>& done);
-  void reply(NodeNumber to, std::uint64_t id, const RpcReply& answer, const Laps* laps = nullptr);
+  void reply(NodeNumber to, std::uint64_t id, const RpcReply& answer,
+             const PhaseSpans* spans = nullptr);
 
   const Lifecycle& life_;
   NodeRuntime& runtime_;

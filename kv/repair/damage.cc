@@ -149,7 +149,7 @@ void Damage::found(const std::string& what, bool names_file) {
 /// database again if the log has everything, and else names the place and refuses. If it finds
 /// nothing, once is enough.
 void Damage::doubt(const std::string& why) {
-  if (!seams_.reopen || looked_) return life_.fence(why + kRemedy, Errc::kCorrupt);
+  if (!seams_.reopen || looked_) return life_.mark_faulted(why + kRemedy, Errc::kCorrupt);
   runtime_.log(LogLine::Level::kError, why + "; all of them are looked through");
   life_.withdraw(why);
   leaving_ = true;

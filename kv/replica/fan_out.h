@@ -1,5 +1,5 @@
 // Takes one asynchronous step in each of several partitions, and answers once for all of them.
-// Only the home executor uses it.
+// Only the event loop uses it.
 #pragma once
 
 #include <cstddef>

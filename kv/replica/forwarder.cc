@@ -5,7 +5,7 @@
 
 #include "kv/command/builders.h"
 #include "kv/replica/errors.h"
-#include "kv/replica/trail.h"
+#include "kv/replica/trace_context.h"
 
 namespace cairn::kv {
 namespace {
@@ -240,8 +240,8 @@ void Forwarder::finish(Session& session, const std::shared_ptr<Call>& call, Resu
 }
 
 void Forwarder::give_up(Session& session, const std::shared_ptr<Call>& call, Micros now) {
-  const Laps laps = forwarded_laps(call->sent_to, call->sent_at, now, nullptr);
-  const Trail::Scope shown(&runtime_.trail(), call->under_way ? &laps : nullptr);
+  const PhaseSpans spans = forwarded_laps(call->sent_to, call->sent_at, now, nullptr);
+  const TraceContext::Scope shown(&runtime_.trace(), call->under_way ? &spans : nullptr);
   finish(session, call, deadline_error(*call));
 }
 

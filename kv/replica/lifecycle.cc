@@ -12,8 +12,8 @@ void Lifecycle::set_log_full(bool full) {
 
 bool Lifecycle::withdraw(const std::string& why) {
   if (withdrawn() || stopped()) return false;
-  fault_ = Fault::kFenced;
-  fenced_why_ = why;
+  fault_ = Fault::kFaulted;
+  fault_reason_ = why;
   if (observer_ != nullptr) observer_->on_withdrawn(Error(Errc::kFenced, why));
   return true;
 }
@@ -38,7 +38,7 @@ void Lifecycle::report(const Error& error) {
 
 std::optional<Error> refuse_changes(const Lifecycle& life, const Membership& membership) {
   if (life.failed()) return Error(Errc::kInternal, "this node has stopped serving");
-  if (life.withdrawn() && !life.lacks_room()) return Error(Errc::kFenced, life.fenced_why());
+  if (life.withdrawn() && !life.lacks_room()) return Error(Errc::kFenced, life.fault_reason());
   if (life.stop_requested()) return Error(Errc::kShuttingDown, "this node is stopping");
   if (life.lacks_room())
     return no_disk_space(std::string(kShortage) + "; writes are taken again when that is over");
@@ -47,7 +47,7 @@ std::optional<Error> refuse_changes(const Lifecycle& life, const Membership& mem
   return std::nullopt;
 }
 
-void Lifecycle::fence(const std::string& why, Errc code) {
+void Lifecycle::mark_faulted(const std::string& why, Errc code) {
   if (!withdraw(why)) return;
   const char* const still = "; until it starts anew it serves only reads that need no quorum";
   report(Error(code, code == Errc::kFenced ? why + still : why));

@@ -27,8 +27,8 @@ class Lifecycle {
   enum class Fault {
     kNone,
     kLogFull,       // Writes are refused until the log can grow again.
-    kFenced,        // It writes, votes and acknowledges nothing; local reads go on.
-    kAwaitingRoom,  // It is fenced, and will be opened anew once the disk has room.
+    kFaulted,       // It writes, votes and acknowledges nothing; local reads go on.
+    kAwaitingRoom,  // It is faulted, and will be opened again once the disk has room.
     kFailed,        // An invariant is broken; it does nothing at all.
   };
 
@@ -51,7 +51,7 @@ class Lifecycle {
   /// Fences the node without telling the program. Returns false if it is too late for that.
   bool withdraw(const std::string& why);
   /// Fences the node and tells the program.
-  void fence(const std::string& why, Errc code = Errc::kFenced);
+  void mark_faulted(const std::string& why, Errc code = Errc::kFenced);
   /// Fences a node whose data are sound but whose engine has run out of room.
   void await_room(const std::string& why);
   void fail(const std::string& what);
@@ -64,7 +64,7 @@ class Lifecycle {
   [[nodiscard]] bool stop_requested() const { return phase_ >= Phase::kStopping; }
   [[nodiscard]] bool failed() const { return fault_ == Fault::kFailed; }
   /// The node promises nothing any more.
-  [[nodiscard]] bool withdrawn() const { return fault_ >= Fault::kFenced; }
+  [[nodiscard]] bool withdrawn() const { return fault_ >= Fault::kFaulted; }
   [[nodiscard]] bool lacks_room() const {
     return fault_ == Fault::kLogFull || fault_ == Fault::kAwaitingRoom;
   }
@@ -73,15 +73,15 @@ class Lifecycle {
   [[nodiscard]] bool serves_reads() const { return running() && !failed(); }
   /// No callback may touch the replicas any more.
   [[nodiscard]] bool ended() const { return failed() || stopped(); }
-  /// It is empty unless the node has been fenced.
-  [[nodiscard]] const std::string& fenced_why() const { return fenced_why_; }
+  /// It is empty unless the node has been faulted.
+  [[nodiscard]] const std::string& fault_reason() const { return fault_reason_; }
 
  private:
   void advance(Phase to) { phase_ = std::max(phase_, to); }
 
   Phase phase_ = Phase::kJoining;
   Fault fault_ = Fault::kNone;
-  std::string fenced_why_;
+  std::string fault_reason_;
   bool reported_ = false;
   Observer* observer_ = nullptr;
 };

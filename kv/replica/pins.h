@@ -1,6 +1,6 @@
 // The moments that lists are read at, page after page (hazard Q7). A pin is the view that the first
 // page of a list read one partition from. Nobody is owed one: a list whose pin is gone goes on at a
-// new moment. Only the home executor uses it.
+// new moment. Only the event loop uses it.
 #pragma once
 
 #include <chrono>

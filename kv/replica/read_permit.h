@@ -1,5 +1,5 @@
 // Tells other threads which reads of a group they may answer from the engine themselves
-// (kv/node/direct_reads.h). The group's Replica writes it on the home executor, always before a
+// (kv/node/direct_reads.h). The group's Replica writes it on the event loop, always before a
 // message that depends on the change leaves the node.
 #pragma once
 
@@ -26,7 +26,7 @@ class ReadPermit {
   void block() noexcept { state_.fetch_add(kOneBlock + kOneChange); }
   void unblock() noexcept { state_.fetch_sub(kOneBlock); }
 
-  // --- the home executor
+  // --- the event loop
 
   /// What the replica knows. Its times are those of Replica::clock().
   struct Facts {
@@ -75,7 +75,7 @@ class ReadPermit {
   const net::Clock* clock_ = nullptr;
   std::uint32_t drift_ppm_ = 0;
   bool alone_ = false;
-  Facts facts_;  // home executor only
+  Facts facts_;  // event loop only
 
   /// The low bits count the blocks that stand, and the high bits all that were ever set. A replica
   /// that is not readable holds one block.

@@ -1,6 +1,6 @@
 // Lets long reads take turns with short ones on the read executor. A long read runs in bounded
 // steps, and only one further step of all long reads is queued there at a time. So a short read
-// waits for one step, however many long ones are under way. Only the home executor uses it.
+// waits for one step, however many long ones are under way. Only the event loop uses it.
 #pragma once
 
 #include <cstdint>
@@ -15,7 +15,7 @@ class ReadTurns {
  public:
   explicit ReadTurns(Runtime& runtime) : runtime_(runtime) {}
 
-  /// Calls `step` on the read executor until it returns true, and then `done` on the home executor.
+  /// Calls `step` on the read executor until it returns true, and then `done` on the event loop.
   /// The first step does not wait for a turn.
   void run(std::function<bool()> step, std::function<void()> done);
   /// Drops all reads without calling them any more.
@@ -25,7 +25,7 @@ class ReadTurns {
   [[nodiscard]] std::uint64_t turns() const { return turns_; }
 
  private:
-  /// What is queued on the home executor may outlive the node, so it names a read by its id.
+  /// What is queued on the event loop may outlive the node, so it names a read by its id.
   struct Read {
     std::function<bool()> step;
     std::function<void()> done;

@@ -8,7 +8,7 @@
 #include "kv/replica/errors.h"
 #include "kv/replica/read_errors.h"
 #include "kv/replica/scans.h"
-#include "kv/replica/trail.h"
+#include "kv/replica/trace_context.h"
 
 namespace cairn::kv {
 namespace {
@@ -47,14 +47,16 @@ Result<ReadResult> read_present(const Engine& engine, raft::GroupId group, const
 }
 
 template <class T>
-void answer_with_lap(Trail& trail, Laps& laps, Micros took, Result<T>&& result,
+void answer_with_lap(TraceContext& trace, PhaseSpans& spans, Micros took, Result<T>&& result,
                      const Callback<T>& done) {
-  Lap lap{
-      .kind = Lap::Kind::kRead, .unfinished = !result, .path = ReadPath::kReadIndex, .took = took};
+  PhaseSpan span{.kind = PhaseSpan::Kind::kRead,
+                 .unfinished = !result,
+                 .path = ReadPath::kReadIndex,
+                 .took = took};
   if constexpr (requires { result->served; })
-    if (result) lap.path = result->served.path;
-  laps.add(lap);
-  const Trail::Scope shown(&trail, &laps);
+    if (result) span.path = result->served.path;
+  spans.add(span);
+  const TraceContext::Scope shown(&trace, &spans);
   done(std::move(result));
 }
 
@@ -158,12 +160,12 @@ Reads::View Reads::freeze() const {
   return {frozen, frozen->view.get()};
 }
 
-Laps Reads::laps_so_far(raft::GroupId group, Micros now) const {
-  if (const Laps* waited = runtime_.trail().laps()) return *waited;
-  Laps laps;
-  laps.begun = now;
-  laps.group = group;
-  return laps;
+PhaseSpans Reads::laps_so_far(raft::GroupId group, Micros now) const {
+  if (const PhaseSpans* waited = runtime_.trace().spans()) return *waited;
+  PhaseSpans spans;
+  spans.begun = now;
+  spans.group = group;
+  return spans;
 }
 
 template <class T>
@@ -173,11 +175,11 @@ void Reads::read_aside(raft::GroupId group, Micros deadline, View view, Step<T> 
   struct Errand {
     std::atomic<bool> ended{false};
     Result<T> result{T{}};
-    Laps laps;
+    PhaseSpans spans;
   };
   const Micros begun = runtime_.now();
   const auto errand = std::make_shared<Errand>();
-  errand->laps = laps_so_far(group, begun);
+  errand->spans = laps_so_far(group, begun);
   const std::uint64_t id = ++last_local_;
   locals_.emplace(id, Local{deadline, {errand, &errand->ended}, done, std::move(view)});
   turns_.run(
@@ -190,7 +192,7 @@ void Reads::read_aside(raft::GroupId group, Micros deadline, View view, Step<T> 
       [this, id, errand, begun, done = std::move(done)] {
         const auto local = locals_.extract(id);  // keeps the view while the answer is given
         if (errand->ended.exchange(true)) return;
-        answer_with_lap(runtime_.trail(), errand->laps, runtime_.now() - begun,
+        answer_with_lap(runtime_.trace(), errand->spans, runtime_.now() - begun,
                         std::move(errand->result), done);
       });
 }
@@ -209,8 +211,8 @@ void Reads::read_item(raft::GroupId group, std::string key, const Served& served
   Result<ReadResult> result = read_present(*engine, group, key, served);
   const Micros took = runtime_.now() - begun;
   get_cost_ += (std::min(took, kGetCostMax) - get_cost_) / 8;
-  Laps laps = laps_so_far(group, begun);
-  answer_with_lap(runtime_.trail(), laps, took, std::move(result), done);
+  PhaseSpans spans = laps_so_far(group, begun);
+  answer_with_lap(runtime_.trace(), spans, took, std::move(result), done);
 }
 
 void Reads::read_past_item(raft::GroupId group, std::string key, Revision revision, Micros deadline,
@@ -268,14 +270,14 @@ void Reads::get_here(raft::GroupId group, std::string key, Freshness fresh, Micr
 }
 
 void Reads::page_here(ScanRequest request, Micros deadline, Callback<PageReply> done) {
-  if (request.pin.use == PinWish::Use::kResume)
+  if (request.pin.use == PinRequest::Use::kResume)
     return resume_page(request, deadline, std::move(done));
   const raft::GroupId group = request.group;
   const Freshness fresh = request.fresh;
   if (const Replica* here = replicas_.find(group); here != nullptr && request.pin.list != 0) {
     done = [this, group, pin = request.pin, asked = here->clock(),
             done = std::move(done)](Result<PageReply> reply) {
-      if (reply && (pin.use == PinWish::Use::kKeep || reply->page.more)) {
+      if (reply && (pin.use == PinRequest::Use::kKeep || reply->page.more)) {
         const auto age = reply->served.age;
         const auto as_of = age ? std::optional<Micros>(asked - *age) : std::nullopt;
         reply->pinned = pins_.keep(pin.list, group, {reply->view.lock(), as_of});
@@ -344,7 +346,7 @@ void Reads::page(ScanRequest request, Micros deadline, Callback<PageReply> done)
 
 void Reads::pinned_page(NodeNumber holder, ScanRequest request, Micros deadline,
                         Callback<PageReply> done) {
-  request.pin.use = PinWish::Use::kResume;
+  request.pin.use = PinRequest::Use::kResume;
   if (holder == raft::kNobody) return resume_page(request, deadline, std::move(done));
   remotes_.pinned_page(holder, request, deadline, std::move(done));
 }

@@ -1,5 +1,5 @@
 // Reads that another node answers. They change nothing, so they are repeated after any loss. Only
-// the home executor uses it.
+// the event loop uses it.
 #pragma once
 
 #include <cstdint>

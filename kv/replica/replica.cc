@@ -73,8 +73,8 @@ std::uint64_t Replica::idle_ticks() const {
 void Replica::step(raft::Message message) {
   if (frozen_) return;  // as if lost: Raft sends it again
   if (const auto* ack = std::get_if<raft::AppendReply>(&message.body);
-      ack != nullptr && !ack->rejected && message.term == core_.term() && !flights_.empty())
-    flights_.acknowledged(node_of(message.from), ack->index, host_.now());
+      ack != nullptr && !ack->rejected && message.term == core_.term() && !batch_timings_.empty())
+    batch_timings_.acknowledged(node_of(message.from), ack->index, host_.now());
   awake().step(std::move(message));
   host_.mark_dirty(*this);
 }
@@ -145,12 +145,12 @@ void Replica::confirm_again() {
 
 /// A lease begins at what was told last before its round went out.
 void Replica::tell_clock() {
-  if (leases_) core_.clock(static_cast<std::uint64_t>(host_.lease_now().count()));
+  if (leases_) core_.clock(static_cast<std::uint64_t>(host_.leader_lease_now().count()));
 }
 
 std::optional<raft::Index> Replica::lease_index() const {
   if (!leases_ || frozen_ || resigned_) return std::nullopt;
-  return core_.lease_read(static_cast<std::uint64_t>(host_.lease_now().count()));
+  return core_.lease_read(static_cast<std::uint64_t>(host_.leader_lease_now().count()));
 }
 
 void Replica::await_applied(raft::Index index, Micros deadline, ReadIndexDone done) {
@@ -190,7 +190,7 @@ void Replica::seek_readiness() {
 }
 
 void Replica::batch_applied() {
-  flights_.applied(applied_);
+  batch_timings_.applied(applied_);
   tell_batcher();
   if (told_core_ == applied_) return;
   told_core_ = applied_;
@@ -240,12 +240,13 @@ void Replica::finish_round(const Round& round) {
   caught_up_ = true;
   confirmed_at_ = std::max(confirmed_at_, round.confirms);
   update_read_permit();
-  Laps laps;
-  laps.begun = round.asked;
-  laps.group = group_;
-  if (round.confirms) laps.add({.kind = Lap::Kind::kConfirm, .took = round.answered - round.asked});
-  laps.add({.kind = Lap::Kind::kApply, .took = host_.now() - round.answered});
-  const Trail::Scope shown(host_.trail(), &laps);
+  PhaseSpans spans;
+  spans.begun = round.asked;
+  spans.group = group_;
+  if (round.confirms)
+    spans.add({.kind = PhaseSpan::Kind::kConfirm, .took = round.answered - round.asked});
+  spans.add({.kind = PhaseSpan::Kind::kApply, .took = host_.now() - round.answered});
+  const TraceContext::Scope shown(host_.trace(), &spans);
   for (const Waiter& w : round.waiters) w.done(ReadIndexResult::kOk);
 }
 
@@ -276,12 +277,13 @@ void Replica::carry_out(raft::Ready ready, std::vector<PersistUnderWay>& persist
   for (raft::Message& message : ready.messages) host_.send_raft(group_, std::move(message));
   if (ready.persist) {
     host_.write_log(group_, *ready.persist);
-    flights_.persisting(*ready.persist);
+    batch_timings_.persisting(*ready.persist);
     persists.push_back({this, ready.persist->token, std::move(ready.persist->messages_after)});
   }
   if (!ready.committed.empty()) {
     note_stamps(ready.committed);
-    if (!flights_.empty()) flights_.committed(ready.committed.back().index, host_.now());
+    if (!batch_timings_.empty())
+      batch_timings_.committed(ready.committed.back().index, host_.now());
     host_.apply(group_, std::move(ready.committed));
   }
   for (const raft::ReadState& read : ready.reads) read_state(read.request, read.index);
@@ -297,7 +299,7 @@ void Replica::carry_out(raft::Ready ready, std::vector<PersistUnderWay>& persist
 
 void Replica::persisted(raft::PersistToken token, std::vector<raft::Message> messages_after) {
   for (raft::Message& message : messages_after) host_.send_raft(group_, std::move(message));
-  if (!flights_.empty()) flights_.persisted(token, host_.now());
+  if (!batch_timings_.empty()) batch_timings_.persisted(token, host_.now());
   awake().persisted(token);
   host_.mark_dirty(*this);
 }

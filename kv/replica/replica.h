@@ -19,11 +19,11 @@
 
 #include "kv/command/command.h"
 #include "kv/engine/engine.h"
-#include "kv/replica/flights.h"
+#include "kv/replica/batch_timings.h"
 #include "kv/replica/proposal_batcher.h"
 #include "kv/replica/read_permit.h"
 #include "kv/replica/revision_clock.h"
-#include "kv/replica/trail.h"
+#include "kv/replica/trace_context.h"
 #include "raft/core.h"
 
 namespace cairn::kv {
@@ -53,8 +53,8 @@ struct ProposeResult {
 };
 
 /// A proposal that was applied without effect, because its partition's share of a quota was too
-/// small. kv/limits/short_writes.h takes care of it.
-struct ShortWrite {
+/// small. kv/limits/quota_blocked_writes.h takes care of it.
+struct QuotaBlockedWrite {
   raft::GroupId group = 0;
   Answer answer;
   std::string command;
@@ -62,7 +62,7 @@ struct ShortWrite {
   std::function<void(ProposeResult)> done;
 };
 
-/// Carries out what a replica's Raft core asks for. kv/node/turn.h implements it.
+/// Carries out what a replica's Raft core asks for. kv/node/raft_driver.h implements it.
 class ReplicaHost {
  public:
   virtual ~ReplicaHost() = default;
@@ -81,17 +81,17 @@ class ReplicaHost {
   virtual void send_snapshot(raft::GroupId group, raft::NodeId peer, raft::Term term) = 0;
   virtual void on_raft_event(Replica& replica, const raft::Event& event) = 0;
   [[nodiscard]] virtual Micros now() const = 0;
-  /// The time by which leases run out (lease_clock.h).
-  [[nodiscard]] virtual Micros lease_now() { return now(); }
+  /// The time by which leases run out (leader_lease_clock.h).
+  [[nodiscard]] virtual Micros leader_lease_now() { return now(); }
   /// Where proposals and reads show their laps while they are answered; null shows none.
-  [[nodiscard]] virtual Trail* trail() { return nullptr; }
+  [[nodiscard]] virtual TraceContext* trace() { return nullptr; }
   /// The lease time that a replica which serves stamps into its entries (kv/node/lease_time.h).
   [[nodiscard]] virtual std::uint64_t lease_time_ms(const Replica& /*leader*/) { return 0; }
   /// Ticks this node has counted since it started.
   [[nodiscard]] virtual std::uint64_t ticks() = 0;
   /// A proposal was applied this long after it was proposed.
   virtual void round_took(Micros duration) = 0;
-  virtual void hold_for_share(ShortWrite&& write) {
+  virtual void hold_for_share(QuotaBlockedWrite&& write) {
     write.done({ProposeResult::Kind::kOverloaded, {}, raft::kNobody, {}});
   }
   /// min(own clock, median + 10 s) of these voters, in wall milliseconds.
@@ -167,7 +167,7 @@ class Replica {
   void await_read_index(Micros deadline, ReadIndexDone done);
 
   /// Returns the time by which the age of a state is measured.
-  [[nodiscard]] Micros clock() const { return host_.lease_now(); }
+  [[nodiscard]] Micros clock() const { return host_.leader_lease_now(); }
   /// What is applied here has every write that was answered before this time of clock(): a read
   /// index that was asked for then has been reached. Nothing else is proof, not even a heartbeat,
   /// which may have been on its way for any time.
@@ -295,7 +295,7 @@ class Replica {
   bool late_ = false;             // answers take so long that nobody waits for them
   std::deque<Pending> pending_;   // indexes rise
   std::vector<Pending> orphans_;  // pending ones whose index was proposed anew
-  Flights flights_;
+  BatchTimings batch_timings_;
 
   struct Grown {
     raft::Index last = 0;

@@ -115,15 +115,15 @@ void Replica::remember(std::vector<std::shared_ptr<const std::string>> payloads,
         {index, term, std::move(payloads[index - first]), now, g.deadline, std::move(g.done)});
     ++index;
   }
-  flights_.proposed(first, index - 1, term, taken, now);
+  batch_timings_.proposed(first, index - 1, term, taken, now);
   gathered_.clear();
   tell_batcher();
 }
 
 void Replica::tell(const Pending& pending, ProposeResult&& result, Micros now) {
-  Laps laps = flights_.laps_of(pending.index, pending.term, now);
-  laps.group = group_;
-  const Trail::Scope shown(host_.trail(), &laps);
+  PhaseSpans spans = batch_timings_.laps_of(pending.index, pending.term, now);
+  spans.group = group_;
+  const TraceContext::Scope shown(host_.trace(), &spans);
   pending.done(std::move(result));
 }
 

@@ -1,7 +1,7 @@
 // The roles that a node plays for the parts in kv/replica and kv/repair. One class in kv/node
 // implements each, and tests/kv/replica/fake_roles.h has a double for all of them. Every call and
-// every `done` runs on the home executor.
-/// Where work runs that would hold up the home executor.
+// every `done` runs on the event loop.
+/// Where work runs that would hold up the event loop.
 #pragma once
 
 #include <cstdint>
@@ -17,7 +17,7 @@
 #include "kv/engine/engine.h"
 #include "kv/replica/replica.h"
 #include "kv/replica/rpc.h"
-#include "kv/replica/trail.h"
+#include "kv/replica/trace_context.h"
 #include "net/wire.h"
 #include "wal/wal.h"
 
@@ -40,10 +40,10 @@ class Runtime {
   virtual void log(LogLine::Level level, std::string text) = 0;
   virtual void after(Micros delay, std::function<void()> done) = 0;
   virtual void run(Worker worker, std::function<void()> work, std::function<void()> done) = 0;
-  [[nodiscard]] Trail& trail() { return trail_; }
+  [[nodiscard]] TraceContext& trace() { return trace_; }
 
  private:
-  Trail trail_;
+  TraceContext trace_;
 };
 
 /// Requests and streams to other nodes.

@@ -121,30 +121,31 @@ Served read_served(wire::Reply::Reader from) {
   return to;
 }
 
-void write_laps(const Laps& from, wire::Reply::Builder to) {
+void write_laps(const PhaseSpans& from, wire::Reply::Builder to) {
   to.setLapsGroup(from.group);
-  auto laps = to.initLaps(static_cast<unsigned>(from.all().size()));
-  for (unsigned i = 0; i < laps.size(); ++i) {
-    const Lap& lap = from.all()[i];
-    laps[i].setKind(static_cast<std::uint8_t>(lap.kind));
-    laps[i].setUnfinished(lap.unfinished);
-    laps[i].setPath(static_cast<std::uint8_t>(lap.path));
-    laps[i].setNode(lap.node);
-    laps[i].setMicros(static_cast<std::uint64_t>(lap.took.count()));
+  auto spans = to.initLaps(static_cast<unsigned>(from.all().size()));
+  for (unsigned i = 0; i < spans.size(); ++i) {
+    const PhaseSpan& span = from.all()[i];
+    spans[i].setKind(static_cast<std::uint8_t>(span.kind));
+    spans[i].setUnfinished(span.unfinished);
+    spans[i].setPath(static_cast<std::uint8_t>(span.path));
+    spans[i].setNode(span.node);
+    spans[i].setMicros(static_cast<std::uint64_t>(span.took.count()));
   }
 }
 
 /// Leaves out the laps that only a later release knows, and those of impossible length.
-void read_laps(wire::Reply::Reader from, Laps& to) {
+void read_laps(wire::Reply::Reader from, PhaseSpans& to) {
   constexpr std::chrono::microseconds kLongest = std::chrono::hours{48};
   to.group = from.getLapsGroup();
-  for (const auto lap : from.getLaps()) {
-    if (lap.getKind() > static_cast<int>(Lap::Kind::kRead) || !is_read_path(lap.getPath()) ||
-        lap.getMicros() > static_cast<std::uint64_t>(kLongest.count()))
+  for (const auto span : from.getLaps()) {
+    if (span.getKind() > static_cast<int>(PhaseSpan::Kind::kRead) ||
+        !is_read_path(span.getPath()) ||
+        span.getMicros() > static_cast<std::uint64_t>(kLongest.count()))
       continue;
-    to.add({static_cast<Lap::Kind>(lap.getKind()), lap.getUnfinished(),
-            static_cast<ReadPath>(lap.getPath()), lap.getNode(),
-            std::chrono::microseconds(static_cast<std::int64_t>(lap.getMicros()))});
+    to.add({static_cast<PhaseSpan::Kind>(span.getKind()), span.getUnfinished(),
+            static_cast<ReadPath>(span.getPath()), span.getNode(),
+            std::chrono::microseconds(static_cast<std::int64_t>(span.getMicros()))});
   }
 }
 
@@ -329,8 +330,8 @@ std::optional<ScanRequest> decode_scan_request(std::string_view bytes) {
     to.range.keys_only = from.getKeysOnly();
     to.range.count_only = from.getCountOnly();
     to.fresh = read_freshness(from);
-    if (from.getPinUse() > static_cast<int>(PinWish::Use::kResume)) return std::nullopt;
-    to.pin = {from.getList(), static_cast<PinWish::Use>(from.getPinUse())};
+    if (from.getPinUse() > static_cast<int>(PinRequest::Use::kResume)) return std::nullopt;
+    to.pin = {from.getList(), static_cast<PinRequest::Use>(from.getPinUse())};
     return to;
   });
 }
@@ -342,20 +343,21 @@ std::optional<BackupRequest> decode_backup_request(std::string_view bytes) {
   });
 }
 
-std::string encode_reply(const RpcReply& reply, const Laps* laps, std::uint64_t auth_revision) {
+std::string encode_reply(const RpcReply& reply, const PhaseSpans* spans,
+                         std::uint64_t auth_revision) {
   capnp::MallocMessageBuilder message(kFirstWords);
   auto to = message.initRoot<wire::Reply>();
   std::visit(ReplyWriter{to}, reply);
   to.setAuthRevision(auth_revision);
-  if (laps != nullptr && !laps->all().empty()) write_laps(*laps, to);
+  if (spans != nullptr && !spans->all().empty()) write_laps(*spans, to);
   return flatten(message);
 }
 
-std::optional<RpcReply> decode_reply(std::string_view bytes, Laps* laps,
+std::optional<RpcReply> decode_reply(std::string_view bytes, PhaseSpans* spans,
                                      std::uint64_t* auth_revision) {
   return with_message(bytes, [=](capnp::MessageReader& message) -> std::optional<RpcReply> {
     const auto from = message.getRoot<wire::Reply>();
-    if (laps != nullptr) read_laps(from, *laps);
+    if (spans != nullptr) read_laps(from, *spans);
     if (auth_revision != nullptr) *auth_revision = from.getAuthRevision();
     return read_reply(from);
   });

@@ -13,7 +13,7 @@
 #include "cairn/kv/item.h"
 #include "kv/engine/engine.h"
 #include "kv/replica/freshness.h"
-#include "kv/replica/trail.h"
+#include "kv/replica/trace_context.h"
 #include "raft/types.h"
 
 namespace cairn::kv {
@@ -50,7 +50,7 @@ struct ReadRequest {
 };
 
 /// What becomes of the moment that a page is read at (pins.h).
-struct PinWish {
+struct PinRequest {
   enum class Use : std::uint8_t {
     kKeep,        // it is pinned
     kKeepIfMore,  // it is pinned unless the page is the last one
@@ -64,7 +64,7 @@ struct ScanRequest {
   raft::GroupId group = 0;
   EngineView::Range range{};
   Freshness fresh{};
-  PinWish pin{};
+  PinRequest pin{};
 };
 
 /// The next chunk of a partition's state as of the moment when chunk 0 was asked for.
@@ -114,9 +114,10 @@ using RpcReply = std::variant<Refusal, Answer, ReadResult, PageReply, BackupChun
 
 /// A reply may carry the laps that its request took on the answering node. A read whose peer does
 /// not say how it was served counts as local and of unknown age.
-[[nodiscard]] std::string encode_reply(const RpcReply& reply, const Laps* laps = nullptr,
+[[nodiscard]] std::string encode_reply(const RpcReply& reply, const PhaseSpans* spans = nullptr,
                                        std::uint64_t auth_revision = 0);
-[[nodiscard]] std::optional<RpcReply> decode_reply(std::string_view bytes, Laps* laps = nullptr,
+[[nodiscard]] std::optional<RpcReply> decode_reply(std::string_view bytes,
+                                                   PhaseSpans* spans = nullptr,
                                                    std::uint64_t* auth_revision = nullptr);
 
 }  // namespace cairn::kv

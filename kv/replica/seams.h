@@ -35,7 +35,7 @@ enum class Distrust {
   kSuperseded,  // its cluster was recovered without it, as another one: as kSetsAside
 };
 
-/// What the simulator's oracles see of a node's inner life. Called on the home executor; changes
+/// What the simulator's oracles see of a node's inner life. Called on the event loop; changes
 /// nothing and calls nobody back.
 class NodeWitness {
  public:
@@ -67,16 +67,16 @@ struct NodeSeams {
   /// write says so.
   std::function<std::optional<DiskSpace>()> disk_space;
   std::function<std::uint64_t()>
-      random;  // for ids, nonces and election jitter; open() and home only
-  /// Asks the host, on home, to stop this node in order and to open it again over the same
-  /// directory: its data are to be moved aside (open() does that), and it comes back as a new
+      random;  // for ids, nonces and election jitter; open() and the event loop only
+  /// Asks the host, on the event loop, to stop this node in order and to open it again over the
+  /// same directory: its data are to be moved aside (open() does that), and it comes back as a new
   /// member. Null: it stays as it is, refused by its peers.
   std::function<void()> reopen;
   NodeWitness* witness = nullptr;  // null but in the simulator
   /// Waits for the steps of a compaction on demand. If it is null, `scrub` does that.
   wal::Executor* compact = nullptr;
-  /// Tells the host, on home, that keep-alives will only be gathered for this long, so it need not
-  /// wake home for them. It may be empty.
+  /// Tells the host, on the event loop, that keep-alives will only be gathered for this long, so it
+  /// need not wake the event loop for them. It may be empty.
   std::function<void(std::chrono::microseconds)> hold_keep_alives;
   /// Keep a spare copy of users, roles and tokens beside the database (kv/node/policy_stand_in.h).
   bool keeps_last_policy = false;

@@ -8,7 +8,7 @@
 // work.
 //
 // An answer without events is given only after a quorum has confirmed the replica, so a watcher is
-// never told that nothing happened by a node that is cut off. Home executor only.
+// never told that nothing happened by a node that is cut off. Event loop only.
 #pragma once
 
 #include <chrono>
@@ -54,7 +54,8 @@ class Watches {
     Reads& reads;
     /// It is null until the node has its data.
     const std::shared_ptr<EventLog>& log;
-    /// Wraps a task so that any thread may call it. It then runs on home, if the node still exists.
+    /// Wraps a task so that any thread may call it. It then runs on the event loop, if the node
+    /// still exists.
     std::function<std::function<void()>(std::function<void()>)> from_any_thread;
   };
   struct Counters {
@@ -73,7 +74,7 @@ class Watches {
   /// Wakes the polls that the changes of these entries match. After a large batch its writers come
   /// first: the polls are woken at the next lull(), or after a few milliseconds.
   void applied(std::span<const ApplyResult> results);
-  /// Says that the node has begun to write its log, so that home has time to spare.
+  /// Says that the node has begun to write its log, so that the event loop has time to spare.
   void lull();
   /// Looks after the polls of replicas that got a snapshot, lost their leader or went away.
   void tick();
@@ -149,7 +150,7 @@ class Watches {
   Counters counters_;
 };
 
-/// The changes that a read on the home executor may look at, in bytes.
+/// The changes that a read on the event loop may look at, in bytes.
 inline constexpr std::size_t kQuickReadBytes = 256u << 10;
 /// A poll for replaced items renews its wish this often, here and at the other replicas.
 inline constexpr Micros kRenewPreviousEvery = std::chrono::seconds{10};

@@ -10,12 +10,13 @@
 namespace cairn::kv {
 namespace {
 
-/// Home makes so many events, of so many bytes, for one batch of entries. Beyond that the polls get
-/// theirs from the read executor, so that many watchers of the same keys do not hold up writes.
+/// The event loop makes so many events, of so many bytes, for one batch of entries. Beyond that the
+/// polls get theirs from the read executor, so that many watchers of the same keys do not hold up
+/// writes.
 constexpr std::size_t kOfferedChangesMax = 4096;
 constexpr std::size_t kOfferedBytesMax = 1u << 20;
 /// After a batch of so many entries the next one is likely to be on its way. Sending events now
-/// would hold that up, whereas home has little to do while it is being synced.
+/// would hold that up, whereas the event loop has little to do while it is being synced.
 constexpr std::size_t kBusyBatchEntries = 8;
 constexpr Micros kLullWaitMax = std::chrono::milliseconds{4};
 /// Polls whose waits end within this time of a read index share it.

@@ -22,9 +22,9 @@ namespace cairn::net::test {
 namespace {
 
 using testing::HasSubstr;
-using tools::CertificateWish;
+using tools::CertificateRequest;
 using tools::CertifiedKey;
-using Use = CertificateWish::Use;
+using Use = CertificateRequest::Use;
 
 /// A client sends its pieces and ends its output; a server then sends back all that it has read.
 struct SecureEnd final : Stream::Owner {
@@ -78,7 +78,7 @@ class Tls : public testing::Test {
     std::filesystem::remove_all(directory);
   }
 
-  CertifiedKey issue(const std::string& stem, const CertificateWish& wish,
+  CertifiedKey issue(const std::string& stem, const CertificateRequest& wish,
                      const CertifiedKey* signer) const {
     std::string why;
     CertifiedKey made = tools::make_certificate(wish, signer, why).value();

@@ -39,7 +39,7 @@ _KV_FLOOR = {folder: floor for floor, folders in enumerate(KV_FLOORS) for folder
 # Only these files of kv/node, which put the parts to work in some order or report on them, may see
 # all parts. A part is given the few others that it needs.
 SEE_ALL_PARTS = (
-    "node", "node_parts", "startup", "shutdown", "tick_schedule", "peer_dispatch", "peer_door",
+    "node", "node_parts", "startup", "shutdown", "tick_schedule", "peer_dispatch", "peer_server",
     "requests", "node_calls", "passage", "cluster_report", "status_report", "metrics_report",
 )  # fmt: skip
 

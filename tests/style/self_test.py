@@ -63,7 +63,7 @@ class Planted(unittest.TestCase):
 
     def test_layers_part_that_sees_all_parts_refused(self):
         wiring = '#include "kv/node/node_parts.h"\n'
-        self.refused(layers.check_layers, "kv/node/turn.cc", wiring, "all parts")
+        self.refused(layers.check_layers, "kv/node/raft_driver.cc", wiring, "all parts")
         self.allowed(layers.check_layers, "kv/node/shutdown.h", wiring)
 
     def test_layers_group_of_parts_seen_from_below_refused(self):
@@ -71,7 +71,7 @@ class Planted(unittest.TestCase):
         self.allowed(check, "kv/node/peer_parts.cc", group)
         self.allowed(check, "kv/node/replication_parts.h", group)
         self.refused(check, "kv/node/disk_parts.cc", group, "not below")
-        self.refused(check, "kv/node/turn.cc", group, "all parts")
+        self.refused(check, "kv/node/raft_driver.cc", group, "all parts")
         self.refused(check, "kv/node/lease_parts.h", '#include "kv/node/x_parts.h"\n', "a place")
 
     def test_layers_impure_core_refused(self):

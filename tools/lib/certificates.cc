@@ -56,7 +56,7 @@ bool is_host_name(const std::string& host) {
 }
 
 /// Names are added one by one as values, so none can pass for a list of others.
-bool add_alternative_names(X509* certificate, const CertificateWish& wish) {
+bool add_alternative_names(X509* certificate, const CertificateRequest& wish) {
   const Owned<GENERAL_NAMES> names(GENERAL_NAMES_new(), GENERAL_NAMES_free);
   const auto add = [&names](int type, const std::string& text) {
     GENERAL_NAME* const name = a2i_GENERAL_NAME(nullptr, nullptr, nullptr, type, text.c_str(), 0);
@@ -70,7 +70,7 @@ bool add_alternative_names(X509* certificate, const CertificateWish& wish) {
          X509_add1_ext_i2d(certificate, NID_subject_alt_name, names.get(), 0, 0) == 1;
 }
 
-bool add_uses(X509* certificate, X509* issuer, CertificateWish::Use use) {
+bool add_uses(X509* certificate, X509* issuer, CertificateRequest::Use use) {
   X509V3_CTX context{};
   X509V3_set_ctx(&context, issuer, certificate, nullptr, nullptr, 0);
   const auto add = [&](int id, const char* value) {
@@ -80,13 +80,13 @@ bool add_uses(X509* certificate, X509* issuer, CertificateWish::Use use) {
   };
   if (!add(NID_subject_key_identifier, "hash")) return false;
   if (issuer != certificate && !add(NID_authority_key_identifier, "keyid,issuer")) return false;
-  if (use == CertificateWish::Use::kAuthority)
+  if (use == CertificateRequest::Use::kAuthority)
     return add(NID_basic_constraints, "critical,CA:TRUE,pathlen:0") &&
            add(NID_key_usage, "critical,keyCertSign,cRLSign");
   return add(NID_basic_constraints, "critical,CA:FALSE") &&
          add(NID_key_usage, "critical,digitalSignature") &&
          add(NID_ext_key_usage,
-             use == CertificateWish::Use::kNode ? "serverAuth,clientAuth" : "clientAuth");
+             use == CertificateRequest::Use::kNode ? "serverAuth,clientAuth" : "clientAuth");
 }
 
 bool set_serial_and_times(X509* certificate, std::chrono::seconds valid_for) {
@@ -100,7 +100,7 @@ bool set_serial_and_times(X509* certificate, std::chrono::seconds valid_for) {
 
 }  // namespace
 
-std::optional<CertifiedKey> make_certificate(const CertificateWish& wish,
+std::optional<CertifiedKey> make_certificate(const CertificateRequest& wish,
                                              const CertifiedKey* authority, std::string& why) {
   const auto refuse = [&why](const char* reason) {
     why = reason;

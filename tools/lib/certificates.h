@@ -15,7 +15,7 @@ struct CertifiedKey {
   std::string key;
 };
 
-struct CertificateWish {
+struct CertificateRequest {
   enum class Use {
     kAuthority,  // signs the others
     kNode,       // accepts and dials
@@ -31,7 +31,7 @@ struct CertificateWish {
 
 /// The certificate is self-signed if `authority` is null. On failure `why` says what is wrong, and
 /// quotes no key.
-[[nodiscard]] std::optional<CertifiedKey> make_certificate(const CertificateWish& wish,
+[[nodiscard]] std::optional<CertifiedKey> make_certificate(const CertificateRequest& wish,
                                                            const CertifiedKey* authority,
                                                            std::string& why);
 

@@ -136,7 +136,7 @@ class Planner {
 
   [[nodiscard]] bool is_unchanged(const Record& record, const StoredItem& now) const {
     if (record.value != now.value || record.lease != now.lease) return false;
-    // A key that is still on its lease stays with its owner. A ttl begins anew, and one that the
+    // A key that is still on its lease stays with its owner. A ttl begins again, and one that the
     // cluster does not show must go.
     return record.lease != 0 ||
            (record.ttl_ms == 0 && now.ttl_ms == 0 && now.revision > ttls_unknown_until_);

@@ -35,7 +35,7 @@ constexpr std::uint64_t kExpiryStepBytes = 32u << 20;
 /// when it is overdue by this much, and it frees up to this many bytes more than it must.
 constexpr Revision kExpirySlack = Revision{1000} << kRevisionCounterBits;
 constexpr std::uint64_t kSpareBytesMax = 256u << 10;
-/// An entry is one batch in memory. If it replaces more than this, history begins anew after it.
+/// An entry is one batch in memory. If it replaces more than this, history begins again after it.
 constexpr std::uint64_t kKeptPerEntryBytesMax = 64u << 20;
 /// A block is full with the old item that takes it to this size, like a block of LevelDB's tables.
 constexpr std::size_t kHistoryBlockBytes = 4096;

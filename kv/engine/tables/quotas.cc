@@ -335,7 +335,7 @@ TableType quotas_table() {
           .make = make_table<QuotaTable>,
           .accepts = accepts_quota,
           .hash = hash_whole_record,
-          // Both halves must count their items anew, and get new shares.
+          // Both halves must count their items again, and get new shares.
           .half = [](const TableRecord&, const HalfOfKey&) { return Half::kBoth; }};
 }
 

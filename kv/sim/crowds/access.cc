@@ -41,14 +41,14 @@ class AccessCrowd final : public Crowd {
 
   void act(Actor& actor) override {
     if (actor.number == 0) return administer(actor);
-    Home& home = pick_home(actor);
-    if (actor.number == 1) return scribble(actor, home);
+    KeyArea& area = pick_area(actor);
+    if (actor.number == 1) return scribble(actor, area);
     // Half of the calls show the token that is the next to end, or the one that has just ended.
     const std::size_t back = chance(actor.random, 500) ? actor.random.between(1, 2) : 0;
     const std::size_t oldest = chance(actor.random, 100) ? 0 : next_to_end_ + 1;
     const Badge& badge = badges_[std::min(oldest - std::min(back, oldest), badges_.size() - 1)];
     if (!badge.usable) return rest(actor);
-    chance(actor.random, 500) ? write(actor, home, badge) : read(actor, home, badge);
+    chance(actor.random, 500) ? write(actor, area, badge) : read(actor, area, badge);
   }
 
   // --- the administrator. Each step is repeated until it is answered.
@@ -94,7 +94,7 @@ class AccessCrowd final : public Crowd {
 
   void change(Actor& actor, AuthRequest asked, std::function<void(const AuthState&)> then) {
     asked.timeout = plan().timeout;
-    await(actor, "change of rights", homes().front(), world().request(actor.at, std::move(asked)),
+    await(actor, "change of rights", areas().front(), world().request(actor.at, std::move(asked)),
           [this, &actor, then = std::move(then)](const Span&, const Result<AuthState>& state) {
             state ? then(*state) : rest(actor);
           });
@@ -112,14 +112,14 @@ class AccessCrowd final : public Crowd {
     if (plan().calm && !badge.ending) fail(span, "a valid token was refused");
   }
 
-  void write(Actor& actor, Home& home, const Badge& badge) {
-    const std::string key = pick_key(actor, home), value = new_value();
-    const auto then = [this, &actor, &home, &badge, value](const Span& span,
+  void write(Actor& actor, KeyArea& area, const Badge& badge) {
+    const std::string key = pick_key(actor, area), value = new_value();
+    const auto then = [this, &actor, &area, &badge, value](const Span& span,
                                                            const Result<PutResult>& result) {
       rest(actor);
       judge_refusal(span, badge, result);
       if (result) reached("access-writes");
-      if (result && badge.token_id != 0) worked(home);
+      if (result && badge.token_id != 0) worked(area);
       expect(span, [this, span, &badge, value, result](const Model& model) -> std::string {
         const std::vector<raft::Index> entries = model.writes_of(value);
         if (entries.size() > 1) return "took effect twice";
@@ -128,12 +128,12 @@ class AccessCrowd final : public Crowd {
         return check_before_end(badge, span.group, entries.front(), "took effect");
       });
     };
-    await(actor, "put with a token", home,
+    await(actor, "put with a token", area,
           world().put(actor.at, key, value, {.timeout = plan().timeout}, badge.who), then,
           {Errc::kUnauthenticated, Errc::kForbidden});
   }
 
-  void read(Actor& actor, Home& home, const Badge& badge) {
+  void read(Actor& actor, KeyArea& area, const Badge& badge) {
     const bool strong = chance(actor.random, 500);
     const ReadOptions options{
         .consistency = strong ? Consistency::kLinearizable : Consistency::kEventual,
@@ -153,8 +153,8 @@ class AccessCrowd final : public Crowd {
         return check_before_end(badge, span.group, model.index_of(newest), "saw an entry");
       });
     };
-    await(actor, "list with a token", home,
-          world().scan(actor.at, {.prefix = home.prefix, .read = options}, badge.who), then,
+    await(actor, "list with a token", area,
+          world().scan(actor.at, {.prefix = area.prefix, .read = options}, badge.who), then,
           {Errc::kUnauthenticated, Errc::kForbidden});
   }
 

@@ -15,32 +15,32 @@ class ConsistencyCrowd final : public Crowd {
 
  private:
   void act(Actor& actor) override {
-    Home& home = pick_home(actor);
-    if (actor.number == 0 || chance(actor.random, 100)) return scribble(actor, home);
-    const ReadOptions options = any_level(actor, home);
-    const std::string key = pick_key(actor, home);
-    if (chance(actor.random, 200)) return list(actor, home, options);
-    const auto then = [=, this, &actor, &home](const Span& span, const Result<ReadResult>& result) {
+    KeyArea& area = pick_area(actor);
+    if (actor.number == 0 || chance(actor.random, 100)) return scribble(actor, area);
+    const ReadOptions options = any_level(actor, area);
+    const std::string key = pick_key(actor, area);
+    if (chance(actor.random, 200)) return list(actor, area, options);
+    const auto then = [=, this, &actor, &area](const Span& span, const Result<ReadResult>& result) {
       rest(actor);
       if (!result) return;
-      expect_level(home, span, options, result->served, result->revision);
+      expect_level(area, span, options, result->served, result->revision);
       expect(span, [key, seen = *result](const Model& model) {
         return check_item(seen.item, model.at(key, model.index_at(seen.revision)));
       });
     };
-    await(actor, "get", home, world().get(actor.at, key, options), then, refusals());
+    await(actor, "get", area, world().get(actor.at, key, options), then, refusals());
   }
 
-  void list(Actor& actor, Home& home, const ReadOptions& options) {
-    const auto then = [=, this, &actor, &home](const Span& span, const Result<ScanResult>& result) {
+  void list(Actor& actor, KeyArea& area, const ReadOptions& options) {
+    const auto then = [=, this, &actor, &area](const Span& span, const Result<ScanResult>& result) {
       rest(actor);
       if (!result) return;
-      expect_level(home, span, options, result->served, result->revision);
-      expect(span, [&home, seen = *result](const Model& model) {
-        return check_items(seen.items, model.at_prefix(home.prefix, model.index_at(seen.revision)));
+      expect_level(area, span, options, result->served, result->revision);
+      expect(span, [&area, seen = *result](const Model& model) {
+        return check_items(seen.items, model.at_prefix(area.prefix, model.index_at(seen.revision)));
       });
     };
-    await(actor, "list", home, world().scan(actor.at, {.prefix = home.prefix, .read = options}),
+    await(actor, "list", area, world().scan(actor.at, {.prefix = area.prefix, .read = options}),
           then, refusals());
   }
 
@@ -50,7 +50,7 @@ class ConsistencyCrowd final : public Crowd {
     return {};
   }
 
-  [[nodiscard]] ReadOptions any_level(Actor& actor, const Home& home) const {
+  [[nodiscard]] ReadOptions any_level(Actor& actor, const KeyArea& area) const {
     ReadOptions options{.timeout = plan().timeout};
     const std::uint64_t what = actor.random.between(1, 10);
     if (what <= 4) {
@@ -58,21 +58,21 @@ class ConsistencyCrowd final : public Crowd {
       options.max_age = std::chrono::milliseconds{1 << actor.random.between(0, 10)};
     } else if (what <= 7) {
       options.consistency = Consistency::kCausal;
-      options.min_revision = home.newest();
+      options.min_revision = area.newest();
     } else if (what <= 9) {
       options.consistency = what == 8 ? Consistency::kEventual : Consistency::kLease;
     }
     return options;
   }
 
-  void expect_level(const Home& home, const Span& span, const ReadOptions& options,
+  void expect_level(const KeyArea& area, const Span& span, const ReadOptions& options,
                     const Served& served, Revision revision) {
     const auto misses_older_than = [&](Time age) {
-      return revision < home.newest_before(span.begin - age);
+      return revision < area.newest_before(span.begin - age);
     };
     const bool local = served.path == ReadPath::kLocal;
     const bool bounded = options.consistency == Consistency::kBounded;
-    if (bounded) worked(home);
+    if (bounded) worked(area);
     if (bounded) reached(local ? "level-bounded-local" : "level-bounded-asked");
     if (options.consistency == Consistency::kCausal) reached("level-causal");
     if (local && served.age) reached("level-age-told");

@@ -21,7 +21,7 @@ std::string item_text(const std::optional<Item>& item) {
 
 }  // namespace
 
-Revision Home::newest_before(Time time) const {
+Revision KeyArea::newest_before(Time time) const {
   Revision newest = 0;
   for (const auto& [when, revision] : answered)
     if (when < time) newest = std::max(newest, revision);
@@ -40,9 +40,9 @@ Span Span::since(const Span& first) const {
 Crowd::Crowd(Scene& scene, const char* oracle, const std::string& folder, std::size_t actors,
              std::initializer_list<const char*> probes)
     : scene_(scene), oracle_(oracle) {
-  homes_.push_back({folder + "/{a}/"});
-  if (scene.plan.partitions > 1) homes_.push_back({folder + "/{b}/"});
-  worked_.resize(homes_.size());
+  areas_.push_back({folder + "/{a}/"});
+  if (scene.plan.partitions > 1) areas_.push_back({folder + "/{b}/"});
+  worked_.resize(areas_.size());
   for (std::size_t i = 0; i < actors; ++i)
     actors_.push_back({i, 1 + i % scene.plan.nodes, world().random(folder + std::to_string(i))});
   for (const char* probe : probes) scene.probes.emplace(probe, 0);
@@ -50,11 +50,12 @@ Crowd::Crowd(Scene& scene, const char* oracle, const std::string& folder, std::s
 
 void Crowd::begin() {
   const Node& node = world().node(world().running().front());
-  const auto group_of = [&](const Home& home) { return node.ring(home.prefix).partition + 1; };
-  // The second home takes the first tag that leads to another partition.
-  for (Home& second = homes_.back(); homes_.size() > 1 && group_of(second) == group_of(homes_[0]);)
+  const auto group_of = [&](const KeyArea& area) { return node.ring(area.prefix).partition + 1; };
+  // The second area takes the first tag that leads to another partition.
+  for (KeyArea& second = areas_.back();
+       areas_.size() > 1 && group_of(second) == group_of(areas_[0]);)
     ++second.prefix[second.prefix.find('{') + 1];
-  for (Home& home : homes_) home.group = group_of(home);
+  for (KeyArea& area : areas_) area.group = group_of(area);
   at_work_ = actors_.size();
   for (Actor& actor : actors_) rest(actor);
 }
@@ -77,45 +78,45 @@ void Crowd::after(Time pause, std::function<void()> then) {
 }
 
 template <class T>
-void Crowd::await_write(Actor& actor, const char* what, Home& home, const CallPtr<T>& call) {
-  await(actor, what, home, call, [this, &actor, &home](const Span& span, const Result<T>& result) {
-    if (result) home.answered.emplace_back(span.end, result->revision);
+void Crowd::await_write(Actor& actor, const char* what, KeyArea& area, const CallPtr<T>& call) {
+  await(actor, what, area, call, [this, &actor, &area](const Span& span, const Result<T>& result) {
+    if (result) area.answered.emplace_back(span.end, result->revision);
     rest(actor);
   });
 }
 
-void Crowd::scribble(Actor& actor, Home& home) {
+void Crowd::scribble(Actor& actor, KeyArea& area) {
   const std::uint64_t way = actor.random.between(1, 20);
-  const std::string key = pick_key(actor, home);
-  const std::string other = pick_key(actor, home);
+  const std::string key = pick_key(actor, area);
+  const std::string other = pick_key(actor, area);
   const std::string value = new_value() + std::string(actor.random.between(0, 20), '.');
   WriteOptions options{.timeout = plan().timeout};
-  if (way <= 3) return await_write(actor, "remove", home, world().remove(actor.at, key, options));
+  if (way <= 3) return await_write(actor, "remove", area, world().remove(actor.at, key, options));
   if (way <= 6) {
     WriteBatch batch;
     batch.put(key, value);
     way == 4 ? batch.remove(other) : batch.put(other, new_value());
-    return await_write(actor, "batch", home, world().write(actor.at, batch, options));
+    return await_write(actor, "batch", area, world().write(actor.at, batch, options));
   }
   if (way <= 9) {
-    Txn txn{.then = {TxnOp::put(home.prefix + "txn", value)}, .timeout = plan().timeout};
-    txn.then.push_back(way == 7 ? TxnOp::remove_prefix(home.prefix + "x/")
+    Txn txn{.then = {TxnOp::put(area.prefix + "txn", value)}, .timeout = plan().timeout};
+    txn.then.push_back(way == 7 ? TxnOp::remove_prefix(area.prefix + "x/")
                                 : TxnOp::put(key, new_value()));
-    return await_write(actor, "txn", home, world().request(actor.at, txn));
+    return await_write(actor, "txn", area, world().request(actor.at, txn));
   }
   // Keys with a ttl have names of their own, so that they live to see its end.
   const bool mortal = way == 10 && plan().crowds.contains(CrowdKind::kWatches);
   if (mortal) options.ttl = kTtlMin;
-  await_write(actor, "put", home, world().put(actor.at, mortal ? key + "t" : key, value, options));
+  await_write(actor, "put", area, world().put(actor.at, mortal ? key + "t" : key, value, options));
 }
 
-Home& Crowd::pick_home(Actor& actor) {
-  return homes_[actor.random.next() % homes_.size()];
+KeyArea& Crowd::pick_area(Actor& actor) {
+  return areas_[actor.random.next() % areas_.size()];
 }
 
-std::string Crowd::pick_key(Actor& actor, const Home& home) {
+std::string Crowd::pick_key(Actor& actor, const KeyArea& area) {
   static constexpr std::array kNames{"k1", "k2", "k3", "x/1", "x/2", "x/y/1", "z/1"};
-  return home.prefix + kNames[actor.random.next() % kNames.size()];
+  return area.prefix + kNames[actor.random.next() % kNames.size()];
 }
 
 void Crowd::pick_node(Actor& actor) {
@@ -126,9 +127,9 @@ std::string Crowd::new_value() {
   return "<value " + std::to_string(++scene_.values) + ">";
 }
 
-Span Crowd::open(const Actor& actor, const char* what, const Home& home) {
-  Span span{kFirstCrowdCall + ++scene_.calls, what, actor.at, home.group, world().now()};
-  span.commit_at_begin = scene_.ledger.owed(home.group);
+Span Crowd::open(const Actor& actor, const char* what, const KeyArea& area) {
+  Span span{kFirstCrowdCall + ++scene_.calls, what, actor.at, area.group, world().now()};
+  span.commit_at_begin = scene_.ledger.owed(area.group);
   tell(span, ClientEvent::Kind::kBegin, {});
   return span;
 }
@@ -155,8 +156,8 @@ void Crowd::tell(const Span& span, ClientEvent::Kind kind, std::string_view deta
   for (Observer* observer : world().observers()) observer->on_client(event);
 }
 
-void Crowd::worked(const Home& home) {
-  if (scene_.healed_at) worked_[static_cast<std::size_t>(&home - homes_.data())] = true;
+void Crowd::worked(const KeyArea& area) {
+  if (scene_.healed_at) worked_[static_cast<std::size_t>(&area - areas_.data())] = true;
 }
 
 bool Crowd::served() const {
@@ -208,8 +209,8 @@ bool is_trouble(const Error& error) {
          error.code == Errc::kUpgradePending || error.code == Errc::kWiped;
 }
 
-std::vector<Item> items_of(const Home& home, std::vector<Item> items) {
-  std::erase_if(items, [&](const Item& item) { return !item.key.starts_with(home.prefix); });
+std::vector<Item> items_of(const KeyArea& area, std::vector<Item> items) {
+  std::erase_if(items, [&](const Item& item) { return !item.key.starts_with(area.prefix); });
   return items;
 }
 

@@ -35,7 +35,7 @@ struct Scene {
 };
 
 /// A prefix with a {tag}, so that all keys below it are in one partition.
-struct Home {
+struct KeyArea {
   std::string prefix;
   raft::GroupId group = 0;
   /// The revision of each write that was answered, with the time of the answer.
@@ -73,7 +73,7 @@ class Crowd {
   /// Lets each client finish what it is doing.
   void stop() { stopped_ = true; }
   [[nodiscard]] bool idle() const { return at_work_ == 0; }
-  /// Says whether the feature has worked in each of the crowd's homes since the faults ended.
+  /// Says whether the feature has worked in each of the crowd's areas since the faults ended.
   [[nodiscard]] bool served() const;
   /// Returns how long the cluster must run on after the last call before it is judged.
   [[nodiscard]] virtual Time aftermath() const { return Time(0); }
@@ -105,9 +105,9 @@ class Crowd {
   /// `then(const Span&, const Result<T>&)`. After trouble the actor turns to another node. An error
   /// that is no trouble fails the run unless it is one of the `refusals`.
   template <class T, class Then>
-  void await(Actor& actor, const char* what, const Home& home, const CallPtr<T>& call, Then then,
+  void await(Actor& actor, const char* what, const KeyArea& area, const CallPtr<T>& call, Then then,
              std::vector<Errc> refusals = {}) {
-    call->then = [this, &actor, span = open(actor, what, home), then = std::move(then),
+    call->then = [this, &actor, span = open(actor, what, area), then = std::move(then),
                   refusals = std::move(refusals)](const Call<T>& done) mutable {
       close(actor, span, done.ok() ? std::nullopt : std::optional(done.answer->error()), refusals);
       then(std::as_const(span), *done.answer);
@@ -115,18 +115,18 @@ class Crowd {
   }
   void rest(Actor& actor);
   void after(Time pause, std::function<void()> then);
-  /// Writes below the home in one of the ways there are, and rests.
-  void scribble(Actor& actor, Home& home);
+  /// Writes below the area in one of the ways there are, and rests.
+  void scribble(Actor& actor, KeyArea& area);
 
   void expect(const Span& span, Check check) { checks_.emplace_back(span, std::move(check)); }
   void fail(const Span& span, const std::string& what);
   void fail(const std::string& what);
   void reached(const char* probe) { ++scene_.probes.at(probe); }
-  /// Notes that the feature has worked in this home.
-  void worked(const Home& home);
+  /// Notes that the feature has worked in this area.
+  void worked(const KeyArea& area);
 
-  [[nodiscard]] Home& pick_home(Actor& actor);
-  [[nodiscard]] static std::string pick_key(Actor& actor, const Home& home);
+  [[nodiscard]] KeyArea& pick_area(Actor& actor);
+  [[nodiscard]] static std::string pick_key(Actor& actor, const KeyArea& area);
   void pick_node(Actor& actor);
   /// Returns a value that no other write of the run has, and that is no part of another.
   [[nodiscard]] std::string new_value();
@@ -139,21 +139,21 @@ class Crowd {
   [[nodiscard]] World& world() { return scene_.world; }
   [[nodiscard]] const Plan& plan() const { return scene_.plan; }
   [[nodiscard]] const Scene& scene() const { return scene_; }
-  [[nodiscard]] std::span<Home> homes() { return homes_; }
+  [[nodiscard]] std::span<KeyArea> areas() { return areas_; }
   [[nodiscard]] bool stopped() const { return stopped_; }
 
  private:
-  Span open(const Actor& actor, const char* what, const Home& home);
+  Span open(const Actor& actor, const char* what, const KeyArea& area);
   void close(Actor& actor, Span& span, const std::optional<Error>& error,
              const std::vector<Errc>& refusals);
   void tell(const Span& span, ClientEvent::Kind kind, std::string_view detail);
   template <class T>
-  void await_write(Actor& actor, const char* what, Home& home, const CallPtr<T>& call);
+  void await_write(Actor& actor, const char* what, KeyArea& area, const CallPtr<T>& call);
 
   Scene& scene_;
   const char* oracle_;
-  std::vector<Home> homes_;
-  std::vector<bool> worked_;  // by home
+  std::vector<KeyArea> areas_;
+  std::vector<bool> worked_;  // by area
   std::deque<Actor> actors_;
   std::vector<std::pair<Span, Check>> checks_;
   std::size_t at_work_ = 0;
@@ -171,7 +171,7 @@ template <class T>
 [[nodiscard]] bool may_have_happened(const Result<T>& result) {
   return result || result.error().committed != Committed::kNo;
 }
-[[nodiscard]] std::vector<Item> items_of(const Home& home, std::vector<Item> items);
+[[nodiscard]] std::vector<Item> items_of(const KeyArea& area, std::vector<Item> items);
 [[nodiscard]] Time between(raft::Random& random, Time low, Time high);
 /// Formats a time for a failure's text.
 [[nodiscard]] std::string in_ms(Time time);

@@ -30,7 +30,7 @@ class LeaseCrowd final : public Crowd {
 
   /// What clients know of a lease, or of the life of a key with a ttl.
   struct Life {
-    Home* home = nullptr;
+    KeyArea* area = nullptr;
     LeaseId id = 0;  // 0 for a key's own life
     Time ttl{0};
     Time began{0};
@@ -55,19 +55,19 @@ class LeaseCrowd final : public Crowd {
     const LifePtr life = late ? abandoned_[abandoned_.size() - back] : own;
     if (what <= 4) return ask(actor, life, Action::kRevoke);
     if (what <= 20) return ask(actor, life, Action::kInspect);
-    if (what <= 28) return put(actor, *life->home, nullptr);
-    if (what <= 36) return put(actor, *life->home, new_life(actor, *life->home));
-    if (what <= 50) return put(actor, *life->home, life);
+    if (what <= 28) return put(actor, *life->area, nullptr);
+    if (what <= 36) return put(actor, *life->area, new_life(actor, *life->area));
+    if (what <= 50) return put(actor, *life->area, life);
     if (what <= 95) return ask(actor, life, Action::kKeepAlive);
     // It renews at the last moment, or just too late.
     after(between(actor.random, life->ttl * 3 / 4, life->ttl * 3 / 2),
           [this, &actor, life] { ask(actor, life, Action::kKeepAlive); });
   }
 
-  LifePtr new_life(Actor& actor, Home& home) {
+  LifePtr new_life(Actor& actor, KeyArea& area) {
     const Time ttl = std::chrono::floor<std::chrono::milliseconds>(
         chance(actor.random, 500) ? Time(kTtlMin) : between(actor.random, kTtlMin, kLongest));
-    return std::make_shared<Life>(Life{&home, 0, ttl, world().now(), world().now() + ttl});
+    return std::make_shared<Life>(Life{&area, 0, ttl, world().now(), world().now() + ttl});
   }
 
   static std::chrono::milliseconds ttl_of(const Life& life) {
@@ -76,10 +76,10 @@ class LeaseCrowd final : public Crowd {
 
   void grant(Actor& actor, LifePtr& own) {
     own = nullptr;
-    const LifePtr life = new_life(actor, pick_home(actor));
+    const LifePtr life = new_life(actor, pick_area(actor));
     const LeaseRequest request{.action = Action::kGrant,
                                .ttl = ttl_of(*life),
-                               .near = life->home->prefix,
+                               .near = life->area->prefix,
                                .timeout = plan().timeout};
     const auto then = [this, &actor, &own, life](const Span& span, const Result<Lease>& result) {
       rest(actor);
@@ -90,7 +90,7 @@ class LeaseCrowd final : public Crowd {
       life->renewed = span.end;
       own = life;
     };
-    await(actor, "grant", *life->home, world().request(actor.at, request), then);
+    await(actor, "grant", *life->area, world().request(actor.at, request), then);
   }
 
   void ask(Actor& actor, const LifePtr& life, Action action) {
@@ -106,7 +106,7 @@ class LeaseCrowd final : public Crowd {
     const char* const what = action == Action::kKeepAlive ? "keep-alive"
                              : action == Action::kRevoke  ? "revoke"
                                                           : "inspect";
-    await(actor, what, *life->home, world().request(actor.at, request), then,
+    await(actor, what, *life->area, world().request(actor.at, request), then,
           {Errc::kLeaseNotFound});
   }
 
@@ -130,7 +130,7 @@ class LeaseCrowd final : public Crowd {
     if (!result && may_have_happened(result)) life.renewed.reset();
     if (!result) return;
     reached("ttl-lease-kept-alive");
-    worked(*life.home);
+    worked(*life.area);
     life.promised = std::max(life.promised, span.begin + life.ttl);
     if (life.renewed) life.renewed = span.end;
   }
@@ -158,17 +158,17 @@ class LeaseCrowd final : public Crowd {
 
   static std::vector<std::string> keys_of(const Life& life, const Model& model, raft::Index index) {
     std::vector<std::string> keys;
-    for (const Item& item : model.at_prefix(life.home->prefix, index))
+    for (const Item& item : model.at_prefix(life.area->prefix, index))
       if (item.lease == life.id) keys.push_back(item.key);
     return keys;
   }
 
   /// Puts a key that ends with `life`, or that stays if it is null. Half of the keys are put again
   /// and again, and the others are left alone until they end.
-  void put(Actor& actor, Home& home, const LifePtr& life) {
+  void put(Actor& actor, KeyArea& area, const LifePtr& life) {
     const std::string value = new_value();
     const bool alone = life && chance(actor.random, 500);
-    const std::string key = alone ? home.prefix + value : pick_key(actor, home);
+    const std::string key = alone ? area.prefix + value : pick_key(actor, area);
     lives_[value] = life;
     TxnOp op = TxnOp::put(key, value);
     if (life) op.lease = life->id;
@@ -181,26 +181,26 @@ class LeaseCrowd final : public Crowd {
     if (op.lease != 0) refusals = {Errc::kLeaseNotFound};
     if (chance(actor.random, 300)) {
       const Txn txn{.then = {op}, .timeout = plan().timeout};
-      return await(actor, "txn", home, world().request(actor.at, txn), then, refusals);
+      return await(actor, "txn", area, world().request(actor.at, txn), then, refusals);
     }
     const WriteOptions options{.timeout = plan().timeout, .lease = op.lease, .ttl = op.ttl};
-    await(actor, "put", home, world().put(actor.at, key, value, options), then, refusals);
+    await(actor, "put", area, world().put(actor.at, key, value, options), then, refusals);
   }
 
   // --- the ends of keys. No client of this crowd removes one.
 
   void judge_together(const Models& models) override {
-    for (const Home& home : homes()) {
-      const Model& model = models.at(home.group);
+    for (const KeyArea& area : areas()) {
+      const Model& model = models.at(area.group);
       for (raft::Index index = 1; index <= model.last(); ++index)
         for (const Model::Change& change : model.changes_at(index))
-          if (change.key.starts_with(home.prefix)) judge_change(home, model, index, change);
-      for (const Item& item : model.at_prefix(home.prefix, model.last()))
+          if (change.key.starts_with(area.prefix)) judge_change(area, model, index, change);
+      for (const Item& item : model.at_prefix(area.prefix, model.last()))
         if (lives_.at(item.value)) fail(item.key + " has never ended");
     }
   }
 
-  void judge_change(const Home& home, const Model& model, raft::Index index,
+  void judge_change(const KeyArea& area, const Model& model, raft::Index index,
                     const Model::Change& change) {
     if (!change.before) return;
     const Life* const life = lives_.at(change.before->value).get();
@@ -208,11 +208,11 @@ class LeaseCrowd final : public Crowd {
       if (life && lives_.at(change.after->value).get() != life) reached("ttl-keys-moved");
       return;
     }
-    const Time put = committed_at(home.group, model.index_of(change.before->mod_revision));
-    const std::string wrong = life ? check_end(*life, put, committed_at(home.group, index), change)
+    const Time put = committed_at(area.group, model.index_of(change.before->mod_revision));
+    const std::string wrong = life ? check_end(*life, put, committed_at(area.group, index), change)
                                    : "its last put gave it neither a lease nor a ttl";
     if (!wrong.empty())
-      fail(change.key + ", removed in " + where(home.group, index) + ": " + wrong);
+      fail(change.key + ", removed in " + where(area.group, index) + ": " + wrong);
   }
 
   std::string check_end(const Life& life, Time put, Time ended, const Model::Change& change) {
@@ -224,7 +224,7 @@ class LeaseCrowd final : public Crowd {
     const std::optional<Time> renewed = life.id == 0 ? put : life.renewed;
     if (!renewed) return {};
     reached("ttl-lateness-judged");
-    const Time latest = latest_end(life.home->group, *renewed, life.ttl, ended);
+    const Time latest = latest_end(life.area->group, *renewed, life.ttl, ended);
     return ended <= latest ? "" : "it ended at " + in_ms(ended) + ", after " + in_ms(latest);
   }
 

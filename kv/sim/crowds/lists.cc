@@ -22,37 +22,37 @@ class ListCrowd final : public Crowd {
     Revision revision = 0;
     LifeId life = 0;
 
-    /// For each home, the indexes whose state fits all pages since the list took its moment.
+    /// For each area, the indexes whose state fits all pages since the list took its moment.
     std::map<std::string, std::vector<raft::Index>> moments{};
   };
   using ListingPtr = std::shared_ptr<Listing>;
 
   void act(Actor& actor) override {
-    Home& home = pick_home(actor);
-    if (actor.number != 0) return scribble(actor, home);
-    ScanOptions options{.prefix = chance(actor.random, 500) ? home.prefix : "list/",
+    KeyArea& area = pick_area(actor);
+    if (actor.number != 0) return scribble(actor, area);
+    ScanOptions options{.prefix = chance(actor.random, 500) ? area.prefix : "list/",
                         .read = {.timeout = plan().timeout}};
     options.limit = static_cast<std::uint32_t>(actor.random.between(1, 3));
     options.reverse = chance(actor.random, 300);
-    page(actor, home, std::make_shared<Listing>(Listing{options}));
+    page(actor, area, std::make_shared<Listing>(Listing{options}));
   }
 
-  void page(Actor& actor, const Home& home, const ListingPtr& listing) {
+  void page(Actor& actor, const KeyArea& area, const ListingPtr& listing) {
     std::map<raft::GroupId, raft::Index> owed;
-    for (const Home& each : homes()) owed[each.group] = scene().ledger.owed(each.group);
-    const auto then = [this, &actor, &home, listing, owed, life = world().life_of(actor.at)](
+    for (const KeyArea& each : areas()) owed[each.group] = scene().ledger.owed(each.group);
+    const auto then = [this, &actor, &area, listing, owed, life = world().life_of(actor.at)](
                           const Span& span, const Result<ScanResult>& result) {
       if (!result) return rest(actor);
-      worked(home);
+      worked(area);
       judge_moment(*listing, span, *result, life);
-      for (const Home& each : homes()) {
+      for (const KeyArea& each : areas()) {
         if (!each.prefix.starts_with(listing->options.prefix)) continue;
         Span there = span;
         there.group = each.group;
         there.commit_at_begin =
             scene().ledger.still_owed(each.group, span.begin, owed.at(each.group));
         there.commit_at_end = scene().ledger.commit(each.group);
-        if (each.group != home.group) reached("list-over-partitions");
+        if (each.group != area.group) reached("list-over-partitions");
         expect_page(listing, each, there, *result);
       }
       if (!result->next) return rest(actor);
@@ -63,9 +63,9 @@ class ListCrowd final : public Crowd {
 
       if (chance(actor.random, 200)) pick_node(actor);
       after(between(actor.random, Time(10), 2 * plan().think),
-            [this, &actor, &home, listing] { page(actor, home, listing); });
+            [this, &actor, &area, listing] { page(actor, area, listing); });
     };
-    await(actor, "page", home, world().scan(actor.at, listing->options), then);
+    await(actor, "page", area, world().scan(actor.at, listing->options), then);
   }
 
   void judge_moment(const Listing& listing, const Span& span, const ScanResult& seen, LifeId life) {
@@ -81,20 +81,20 @@ class ListCrowd final : public Crowd {
       fail(span, "has given up the list's moment without a reason");
   }
 
-  void expect_page(const ListingPtr& listing, const Home& home, const Span& span,
+  void expect_page(const ListingPtr& listing, const KeyArea& area, const Span& span,
                    const ScanResult& seen) {
-    expect(span, [listing, &home, span, seen, after = listing->last_key](const Model& model) {
-      std::vector<raft::Index>& moments = listing->moments[home.prefix];
+    expect(span, [listing, &area, span, seen, after = listing->last_key](const Model& model) {
+      std::vector<raft::Index>& moments = listing->moments[area.prefix];
       if (seen.served.path != ReadPath::kPinned) {
         // The revision of a list over several partitions is the highest of theirs.
-        const bool alone = listing->options.prefix == home.prefix;
+        const bool alone = listing->options.prefix == area.prefix;
         moments.clear();
         for (raft::Index index = span.commit_at_begin; index <= span.commit_at_end; ++index)
           if (!alone || model.revision_at(index) == seen.revision) moments.push_back(index);
       }
       std::string wrong = "its revision was not the present during the call";
       std::erase_if(moments, [&](raft::Index index) {
-        const std::string there = check_page(listing->options, after, seen, home, model, index);
+        const std::string there = check_page(listing->options, after, seen, area, model, index);
         if (!there.empty()) wrong = there;
         return !there.empty();
       });
@@ -102,22 +102,22 @@ class ListCrowd final : public Crowd {
     });
   }
 
-  /// Compares the home's part of the keys that the page covers.
+  /// Compares the area's part of the keys that the page covers.
   static std::string check_page(const ScanOptions& options, const std::string& after,
-                                const ScanResult& seen, const Home& home, const Model& model,
+                                const ScanResult& seen, const KeyArea& area, const Model& model,
                                 raft::Index index) {
     if (seen.items.size() > options.limit) return "is longer than its limit";
     if (seen.next && seen.items.empty()) return "is empty, and is not the last";
     const auto behind = [&](const std::string& key, const std::string& other) {
       return options.reverse ? key < other : key > other;
     };
-    std::vector<Item> expected = model.at_prefix(home.prefix, index);
+    std::vector<Item> expected = model.at_prefix(area.prefix, index);
     if (options.reverse) std::ranges::reverse(expected);
     std::erase_if(expected, [&](const Item& item) {
       return (!after.empty() && !behind(item.key, after)) ||
              (seen.next && behind(item.key, seen.items.back().key));
     });
-    return check_items(items_of(home, seen.items), expected);
+    return check_items(items_of(area, seen.items), expected);
   }
 };
 

@@ -23,8 +23,8 @@ class LockCrowd final : public Crowd {
 
   /// One request for a lock, and all that is known of what became of it.
   struct Claim {
-    Home& home;
-    Home& guarded;  // where its fence is used
+    KeyArea& area;
+    KeyArea& guarded;  // where its fence is used
     std::string value;
     std::chrono::milliseconds ttl;
     Span asked{};
@@ -42,20 +42,20 @@ class LockCrowd final : public Crowd {
     Revision revision = 0;  // of a read
   };
 
-  static std::string name_in(const Home& home) { return home.prefix + "lock"; }
+  static std::string name_in(const KeyArea& area) { return area.prefix + "lock"; }
 
   void act(Actor& actor) override {
-    Home& home = pick_home(actor);
-    if (chance(actor.random, 300)) return inspect(actor, home);
+    KeyArea& area = pick_area(actor);
+    if (chance(actor.random, 300)) return inspect(actor, area);
     // Every holder of a lock works on the same key, which may be in another partition.
-    Home& guarded = homes().front();
+    KeyArea& guarded = areas().front();
     const std::chrono::milliseconds ttl = chance(actor.random, 700) ? kTtlMin : 2 * kTtlMin;
-    acquire(actor, claims_.emplace_back(Claim{home, guarded, new_value(), ttl}));
+    acquire(actor, claims_.emplace_back(Claim{area, guarded, new_value(), ttl}));
   }
 
   void acquire(Actor& actor, Claim& claim) {
     LockRequest request{.action = Action::kAcquire,
-                        .name = name_in(claim.home),
+                        .name = name_in(claim.area),
                         .value = claim.value,
                         .ttl = claim.ttl,
                         .timeout = plan().timeout};
@@ -69,7 +69,7 @@ class LockCrowd final : public Crowd {
     }
     const auto then = [this, &actor, &claim](const Span& span, const Result<LockState>& result) {
       claim.asked = span;
-      if (result) seen(claim.home, span, *result);
+      if (result) seen(claim.area, span, *result);
       if (result && result->granted) return granted(actor, claim, *result);
       if (result) reached("lock-wait-over");
       if (refused_with(result, Errc::kCancelled)) reached("lock-cancelled");
@@ -78,13 +78,13 @@ class LockCrowd final : public Crowd {
       claim.released = span.begin;
       rest(actor);
     };
-    await(actor, "acquire", claim.home, world().request(actor.at, request), then,
+    await(actor, "acquire", claim.area, world().request(actor.at, request), then,
           {Errc::kCancelled});
   }
 
   void granted(Actor& actor, Claim& claim, const LockState& state) {
     reached("lock-granted");
-    worked(claim.home);
+    worked(claim.area);
     if (state.value != claim.value) fail(claim.asked, "is granted, and names another holder");
     claim.promised = claim.asked.begin + claim.ttl;
     claim.renewed = claim.asked.end;
@@ -96,26 +96,26 @@ class LockCrowd final : public Crowd {
     read_guarded(actor, claim, static_cast<int>(actor.random.between(1, 4)));
   }
 
-  void inspect(Actor& actor, Home& home) {
-    const LockRequest request{.name = name_in(home), .timeout = plan().timeout};
-    const auto then = [this, &actor, &home](const Span& span, const Result<LockState>& result) {
-      if (result) seen(home, span, *result);
+  void inspect(Actor& actor, KeyArea& area) {
+    const LockRequest request{.name = name_in(area), .timeout = plan().timeout};
+    const auto then = [this, &actor, &area](const Span& span, const Result<LockState>& result) {
+      if (result) seen(area, span, *result);
       rest(actor);
     };
-    await(actor, "inspect", home, world().request(actor.at, request), then);
+    await(actor, "inspect", area, world().request(actor.at, request), then);
   }
 
   /// Learns whose a token is. An answer never names a holder who was known to be replaced.
-  void seen(const Home& home, const Span& span, const LockState& state) {
+  void seen(const KeyArea& area, const Span& span, const LockState& state) {
     if (!state.held) return;
     const auto claim = std::ranges::find(claims_, state.value, &Claim::value);
-    if (claim == claims_.end() || &claim->home != &home) return fail(span, "names a stranger");
+    if (claim == claims_.end() || &claim->area != &area) return fail(span, "names a stranger");
     if (claim->token != 0 && claim->token != state.token)
       return fail(span, "shows that one request got the lock twice");
     claim->token = state.token;
-    expect(span, [this, &home, span, token = state.token](const Model& model) {
+    expect(span, [this, &area, span, token = state.token](const Model& model) {
       const bool replaced = std::ranges::any_of(claims_, [&](const Claim& other) {
-        return &other.home == &home && other.token > token &&
+        return &other.area == &area && other.token > token &&
                model.index_of(other.token) <= span.commit_at_begin;
       });
       return replaced ? "names a holder who was replaced before the call" : "";
@@ -140,7 +140,7 @@ class LockCrowd final : public Crowd {
 
   void tend(Actor& actor, Claim& claim, Action action, int steps) {
     const LockRequest request{.action = action,
-                              .name = name_in(claim.home),
+                              .name = name_in(claim.area),
                               .token = claim.token,
                               .timeout = plan().timeout};
     const auto then = [=, this, &actor, &claim](const Span& span, const Result<LockState>& result) {
@@ -160,11 +160,11 @@ class LockCrowd final : public Crowd {
       }
       work(actor, claim, steps);
     };
-    await(actor, action == Action::kRenew ? "renew" : "release", claim.home,
+    await(actor, action == Action::kRenew ? "renew" : "release", claim.area,
           world().request(actor.at, request), then, {Errc::kLockLost});
   }
 
-  static Fence fence_of(const Claim& claim) { return {name_in(claim.home), claim.token}; }
+  static Fence fence_of(const Claim& claim) { return {name_in(claim.area), claim.token}; }
   static std::string key_of(const Claim& claim) { return claim.guarded.prefix + "guarded"; }
 
   void read_guarded(Actor& actor, Claim& claim, int steps) {
@@ -214,7 +214,7 @@ class LockCrowd final : public Crowd {
     if (result) reached("fence-passed");
     if (!refused_with(result, Errc::kStaleToken)) return;
     reached("fence-refused");
-    if (claim.home.group != claim.guarded.group) reached("fence-in-other-partition");
+    if (claim.area.group != claim.guarded.group) reached("fence-in-other-partition");
     if (result.error().revision <= claim.token)
       fail(span, "is refused for a token that is not newer");
     if (span.end < claim.promised) fail(span, "is refused while it holds the lock");
@@ -223,11 +223,11 @@ class LockCrowd final : public Crowd {
   // --- judging
 
   void judge_together(const Models& models) override {
-    for (const Home& home : homes()) {
-      const Model& model = models.at(home.group);
+    for (const KeyArea& area : areas()) {
+      const Model& model = models.at(area.group);
       std::map<Revision, const Claim*> holders;
       for (const Claim& claim : claims_) {
-        if (&claim.home != &home || claim.token == 0) continue;
+        if (&claim.area != &area || claim.token == 0) continue;
         if (model.index_of(claim.token) == 0 || !holders.emplace(claim.token, &claim).second)
           return fail(claim.asked, "its token is another holder's, or the revision of no entry");
       }
@@ -238,17 +238,17 @@ class LockCrowd final : public Crowd {
           fail(claim->asked, "was told that it does not get the lock, and got it later");
         before = claim;
       }
-      judge_fences(home, holders, models);
+      judge_fences(area, holders, models);
     }
   }
 
   [[nodiscard]] Time granted_at(const Claim& claim, const Model& model) const {
-    return committed_at(claim.home.group, model.index_of(claim.token));
+    return committed_at(claim.area.group, model.index_of(claim.token));
   }
 
   /// Returns the first entry that holds the claim's value, which is its place in the queue.
   [[nodiscard]] raft::Index queued_at(const Claim& claim) const {
-    for (const CommittedEntry& committed : scene().ledger.committed().at(claim.home.group)) {
+    for (const CommittedEntry& committed : scene().ledger.committed().at(claim.area.group)) {
       const raft::Entry& entry = committed.entry;
       if (entry.data && entry.data->find(claim.value) != std::string::npos) return entry.index;
     }
@@ -273,9 +273,9 @@ class LockCrowd final : public Crowd {
 
   /// The partition has heard of a token once a call with it has passed there, and from its grant on
   /// if the lock is in that partition. From then on no older token passes.
-  void judge_fences(const Home& home, const std::map<Revision, const Claim*>& holders,
+  void judge_fences(const KeyArea& area, const std::map<Revision, const Claim*>& holders,
                     const Models& models) {
-    const Home& guarded = homes().front();
+    const KeyArea& guarded = areas().front();
     const Model& model = models.at(guarded.group);
     // A read stands behind the entry whose state it saw.
     const auto place_of = [&](const Passage& passage) -> std::optional<raft::Index> {
@@ -285,10 +285,10 @@ class LockCrowd final : public Crowd {
     };
     std::map<raft::Index, Revision> heard;
     std::multimap<raft::Index, const Passage*> passed;
-    if (&home == &guarded)
+    if (&area == &guarded)
       for (const auto& [token, claim] : holders) heard[2 * model.index_of(token)] = token;
     for (const Passage& passage : passages_) {
-      const auto place = &passage.claim.home == &home ? place_of(passage) : std::nullopt;
+      const auto place = &passage.claim.area == &area ? place_of(passage) : std::nullopt;
       if (!place) continue;
       passed.emplace(*place, &passage);
       heard[*place] = std::max(heard[*place], passage.claim.token);

@@ -27,31 +27,31 @@ class PastCrowd final : public Crowd {
   };
 
   void act(Actor& actor) override {
-    Home& home = pick_home(actor);
+    KeyArea& area = pick_area(actor);
     const std::uint64_t what = actor.random.between(1, 20);
-    if (actor.number == 0 && what <= 4) return ask_settings(actor, home, what == 1);
-    if (what <= 11 || home.answered.empty()) return scribble(actor, home);
-    if (what == 20) return list_by_the_clock(actor, home);
-    ReadOptions options{.timeout = plan().timeout, .revision = pick_revision(actor, home)};
+    if (actor.number == 0 && what <= 4) return ask_settings(actor, area, what == 1);
+    if (what <= 11 || area.answered.empty()) return scribble(actor, area);
+    if (what == 20) return list_by_the_clock(actor, area);
+    ReadOptions options{.timeout = plan().timeout, .revision = pick_revision(actor, area)};
     if (chance(actor.random, 300)) options.consistency = Consistency::kEventual;
-    what <= 16 ? get(actor, home, options) : list(actor, home, options);
+    what <= 16 ? get(actor, area, options) : list(actor, area, options);
   }
 
   /// Picks the revision of a write, mostly of a recent one, or one just beside it.
-  static Revision pick_revision(Actor& actor, const Home& home) {
-    const std::size_t reach = chance(actor.random, 600) ? 8 : home.answered.size();
-    const std::size_t back = actor.random.next() % std::min(reach, home.answered.size());
-    const Revision revision = home.answered[home.answered.size() - 1 - back].second;
-    return std::min(revision + actor.random.between(0, 2) - 1, home.newest());
+  static Revision pick_revision(Actor& actor, const KeyArea& area) {
+    const std::size_t reach = chance(actor.random, 600) ? 8 : area.answered.size();
+    const std::size_t back = actor.random.next() % std::min(reach, area.answered.size());
+    const Revision revision = area.answered[area.answered.size() - 1 - back].second;
+    return std::min(revision + actor.random.between(0, 2) - 1, area.newest());
   }
 
-  void get(Actor& actor, Home& home, const ReadOptions& options) {
-    const std::string key = pick_key(actor, home);
-    const auto then = [=, this, &actor, &home, promise = promise_](
+  void get(Actor& actor, KeyArea& area, const ReadOptions& options) {
+    const std::string key = pick_key(actor, area);
+    const auto then = [=, this, &actor, &area, promise = promise_](
                           const Span& span, const Result<ReadResult>& result) {
       if (!result) return refused(actor, span, options.revision, promise, result.error());
       reached("past-gets");
-      worked(home);
+      worked(area);
       expect(span, [=, this, item = result->item](const Model& model) {
         if (!check_item(item, model.at(key, span.commit_at_begin)).empty())
           reached("past-differs-from-present");
@@ -59,12 +59,12 @@ class PastCrowd final : public Crowd {
       });
       rest(actor);
     };
-    await(actor, "get of the past", home, world().get(actor.at, key, options), then,
+    await(actor, "get of the past", area, world().get(actor.at, key, options), then,
           {Errc::kCompacted});
   }
 
-  void list(Actor& actor, Home& home, const ReadOptions& options) {
-    ScanOptions scan{.prefix = home.prefix, .read = options};
+  void list(Actor& actor, KeyArea& area, const ReadOptions& options) {
+    ScanOptions scan{.prefix = area.prefix, .read = options};
     scan.limit = static_cast<std::uint32_t>(actor.random.between(1, 10));
     scan.reverse = chance(actor.random, 300);
     scan.count_only = chance(actor.random, 150);
@@ -82,12 +82,12 @@ class PastCrowd final : public Crowd {
       });
       rest(actor);
     };
-    await(actor, "list of the past", home, world().scan(actor.at, scan), then, {Errc::kCompacted});
+    await(actor, "list of the past", area, world().scan(actor.at, scan), then, {Errc::kCompacted});
   }
 
   /// Lists all partitions at about the present time. No entry may have reached that revision yet,
   /// and none must be stamped with it or a lower one afterwards.
-  void list_by_the_clock(Actor& actor, Home& home) {
+  void list_by_the_clock(Actor& actor, KeyArea& area) {
     const Time when =
         world().now() + between(actor.random, Time(0), Time(2'000'000)) - Time(500'000);
     const std::chrono::system_clock::time_point time(
@@ -98,7 +98,7 @@ class PastCrowd final : public Crowd {
       rest(actor);
       if (!result) return;
       reached("past-by-the-clock");
-      for (const Home& each : homes()) {
+      for (const KeyArea& each : areas()) {
         span.group = each.group;
         expect(span, [&each, scan, items = items_of(each, result->items)](const Model& model) {
           return check_items(items,
@@ -106,7 +106,7 @@ class PastCrowd final : public Crowd {
         });
       }
     };
-    await(actor, "list by the clock", home, world().scan(actor.at, scan), then,
+    await(actor, "list by the clock", area, world().scan(actor.at, scan), then,
           {Errc::kCompacted, Errc::kBadRequest});
   }
 
@@ -125,7 +125,7 @@ class PastCrowd final : public Crowd {
     });
   }
 
-  void ask_settings(Actor& actor, Home& home, bool may_change) {
+  void ask_settings(Actor& actor, KeyArea& area, bool may_change) {
     using std::chrono::milliseconds;
     static constexpr std::array kWindows{milliseconds{0}, milliseconds{1'000}, milliseconds{2'000},
                                          milliseconds{600'000}};
@@ -141,7 +141,7 @@ class PastCrowd final : public Crowd {
       if (result) heard(request, span, *result);
       rest(actor);
     };
-    await(actor, "history", home, world().request(actor.at, request), then);
+    await(actor, "history", area, world().request(actor.at, request), then);
   }
 
   void heard(const HistoryRequest& request, const Span& span, const HistoryState& state) {

@@ -14,10 +14,10 @@ namespace cairn::kv::sim {
 
 namespace {
 
-TxnEffect effect_after(const Txn& txn, const Home& home, const Model& model, raft::Index index,
+TxnEffect effect_after(const Txn& txn, const KeyArea& area, const Model& model, raft::Index index,
                        Revision revision) {
   Items items;
-  for (const Item& item : model.at_prefix(home.prefix, index)) items[item.key] = item;
+  for (const Item& item : model.at_prefix(area.prefix, index)) items[item.key] = item;
   return effect_of(txn, std::move(items), revision);
 }
 
@@ -46,17 +46,17 @@ std::string check_txn_writes(const TxnEffect& effect, const Model& model, raft::
   return std::ranges::equal(effect.writes, changes, same) ? "" : "its entry wrote something else";
 }
 
-std::string check_txn(const Txn& txn, const Home& home, const Span& span, const TxnResult& seen,
+std::string check_txn(const Txn& txn, const KeyArea& area, const Span& span, const TxnResult& seen,
                       const Model& model) {
   const raft::Index index = model.index_of(seen.revision);
   if (index == 0 && seen.revision != 0) return "has a revision that nobody stamped";
   // A transaction that changes nothing needs no entry of its own.
-  const TxnEffect reading = effect_after(txn, home, model, index, seen.revision);
+  const TxnEffect reading = effect_after(txn, area, model, index, seen.revision);
   if (!reading.error && reading.writes.empty() && check_txn_results(seen, reading.result).empty())
     return check_fresh(span, model, index);
   if (index <= span.commit_at_begin || index > span.commit_at_end)
     return "its place in the log, " + std::to_string(index) + ", lies outside of the call";
-  const TxnEffect effect = effect_after(txn, home, model, index - 1, seen.revision);
+  const TxnEffect effect = effect_after(txn, area, model, index - 1, seen.revision);
   if (effect.error) return std::string("should have failed with ") + name(*effect.error);
   return check_txn_results(seen, effect.result) + check_txn_writes(effect, model, index);
 }
@@ -75,7 +75,7 @@ class TransactionCrowd final : public Crowd {
 
   /// One transaction, over all the times that it is sent.
   struct Errand {
-    Home& home;
+    KeyArea& area;
     Txn txn{};
     std::vector<std::string> receipts{};  // values of which the log may hold one at most
     std::optional<Span> first{};
@@ -86,8 +86,8 @@ class TransactionCrowd final : public Crowd {
 
   void act(Actor& actor) override {
     const std::uint64_t what = actor.random.between(1, 10);
-    const auto errand = std::make_shared<Errand>(Errand{pick_home(actor)});
-    if (what <= 2) return batch(actor, errand->home);
+    const auto errand = std::make_shared<Errand>(Errand{pick_area(actor)});
+    if (what <= 2) return batch(actor, errand->area);
     if (what <= 5) return transfer(actor, errand, new_value());
     compose(actor, *errand);
     send(actor, errand);
@@ -96,9 +96,9 @@ class TransactionCrowd final : public Crowd {
   // --- any transaction
 
   /// Compares with what some client saw last, so that equality is common.
-  Compare any_condition(Actor& actor, const Home& home) {
+  Compare any_condition(Actor& actor, const KeyArea& area) {
     raft::Random& random = actor.random;
-    Compare compare{.key = pick_key(actor, home)};
+    Compare compare{.key = pick_key(actor, area)};
     const Item& seen = last_seen_[compare.key];
     compare.field = static_cast<Compare::Field>(random.between(0, 4));
     compare.relation = static_cast<Compare::Relation>(random.between(0, 5));
@@ -107,26 +107,26 @@ class TransactionCrowd final : public Crowd {
     compare.number = numbers.at(static_cast<std::size_t>(compare.field));
     if (compare.field == Compare::Field::kValue) compare.value = seen.value;
     if (compare.field == Compare::Field::kValue && chance(random, 400))
-      compare = Compare::value_as_number(chance(random, 900) ? home.prefix + "n" : compare.key,
+      compare = Compare::value_as_number(chance(random, 900) ? area.prefix + "n" : compare.key,
                                          compare.relation,
                                          static_cast<std::int64_t>(random.between(0, 8)) - 6);
     if (chance(random, 700)) return compare;
     compare.scope = chance(random, 500) ? Compare::Scope::kPrefix : Compare::Scope::kRange;
-    compare.key = home.prefix + (compare.scope == Compare::Scope::kPrefix ? "x/" : "k2");
-    if (compare.scope == Compare::Scope::kRange) compare.end = home.prefix + "x/2";
+    compare.key = area.prefix + (compare.scope == Compare::Scope::kPrefix ? "x/" : "k2");
+    if (compare.scope == Compare::Scope::kRange) compare.end = area.prefix + "x/2";
     return compare;
   }
 
-  TxnOp any_operation(Actor& actor, const Home& home) {
+  TxnOp any_operation(Actor& actor, const KeyArea& area) {
     raft::Random& random = actor.random;
-    const std::string key = pick_key(actor, home);
+    const std::string key = pick_key(actor, area);
     const std::uint64_t what = random.between(1, 40);
     if (what <= 8) return TxnOp::get(key);
-    if (what <= 14) return TxnOp::list(home.prefix + "x/", what % 3 + 1);
-    if (what <= 16) return TxnOp::remove_prefix(home.prefix + "x/");
+    if (what <= 14) return TxnOp::list(area.prefix + "x/", what % 3 + 1);
+    if (what <= 16) return TxnOp::remove_prefix(area.prefix + "x/");
     if (what == 17) return TxnOp::add(key, 1);
-    if (what <= 19) return TxnOp::add(home.prefix + "n", std::numeric_limits<std::int64_t>::max());
-    if (what <= 24) return TxnOp::add(home.prefix + "n", static_cast<std::int64_t>(what) - 23);
+    if (what <= 19) return TxnOp::add(area.prefix + "n", std::numeric_limits<std::int64_t>::max());
+    if (what <= 24) return TxnOp::add(area.prefix + "n", static_cast<std::int64_t>(what) - 23);
     TxnOp write = what <= 29 ? TxnOp::remove(key) : TxnOp::put(key, new_value());
     write.return_previous = chance(random, 500);
     return write;
@@ -138,7 +138,7 @@ class TransactionCrowd final : public Crowd {
     };
     std::vector<TxnOp> branch;
     for (std::uint64_t left = actor.random.between(1, 4); left > 0; --left) {
-      const TxnOp op = any_operation(actor, errand.home);
+      const TxnOp op = any_operation(actor, errand.area);
       const auto clashes = [&](const TxnOp& other) {
         return writes(other) && (op.key.starts_with(other.key) || other.key.starts_with(op.key));
       };
@@ -149,13 +149,13 @@ class TransactionCrowd final : public Crowd {
   }
 
   TxnOp new_receipt(Errand& errand) {
-    return TxnOp::put(errand.home.prefix + "receipt", errand.receipts.emplace_back(new_value()));
+    return TxnOp::put(errand.area.prefix + "receipt", errand.receipts.emplace_back(new_value()));
   }
 
   void compose(Actor& actor, Errand& errand) {
     Txn& txn = errand.txn;
     for (std::uint64_t left = actor.random.between(0, 2); left > 0; --left)
-      txn.conditions.push_back(any_condition(actor, errand.home));
+      txn.conditions.push_back(any_condition(actor, errand.area));
     txn.then = any_branch(actor, errand);
     txn.otherwise = any_branch(actor, errand);
     if (chance(actor.random, 400)) txn.idempotency_key = new_value();
@@ -167,7 +167,7 @@ class TransactionCrowd final : public Crowd {
       const Span whole = note(*errand, span, result);
       const bool keyed = !errand->txn.idempotency_key.empty() && !errand->receipts.empty();
       if (!result && !is_trouble(result.error())) expect_refusal(*errand, whole, result.error());
-      if (result) expect_answer(errand->txn, errand->home, whole, *result);
+      if (result) expect_answer(errand->txn, errand->area, whole, *result);
       // A client whose answer came may send the transaction again all the same.
       const bool again = result ? chance(actor.random, 300) : is_trouble(result.error());
       if (!keyed || !again || errand->tries == kTries) return finish(actor, errand, whole);
@@ -175,7 +175,7 @@ class TransactionCrowd final : public Crowd {
       pick_node(actor);
       after(Time(30'000), [this, &actor, errand] { send(actor, errand); });
     };
-    await(actor, "txn", errand->home, world().request(actor.at, errand->txn), then,
+    await(actor, "txn", errand->area, world().request(actor.at, errand->txn), then,
           {Errc::kNotANumber, Errc::kOutOfRange});
   }
 
@@ -188,23 +188,23 @@ class TransactionCrowd final : public Crowd {
     return span.since(*errand.first);
   }
 
-  void expect_answer(const Txn& txn, const Home& home, const Span& span, const TxnResult& seen) {
+  void expect_answer(const Txn& txn, const KeyArea& area, const Span& span, const TxnResult& seen) {
     reached(seen.succeeded ? "txn-then" : "txn-otherwise");
-    worked(home);
+    worked(area);
     for (const TxnOpResult& result : seen.results) {
       if (result.item) last_seen_[result.item->key] = *result.item;
       for (const Item& item : result.items) last_seen_[item.key] = item;
     }
-    expect(span, [txn, &home, span, seen](const Model& model) {
-      return check_txn(txn, home, span, seen, model);
+    expect(span, [txn, &area, span, seen](const Model& model) {
+      return check_txn(txn, area, span, seen, model);
     });
   }
 
   void expect_refusal(const Errand& errand, const Span& span, const Error& error) {
     reached("txn-add-refused");
-    expect(span, [txn = errand.txn, &home = errand.home, span, error](const Model& model) {
+    expect(span, [txn = errand.txn, &area = errand.area, span, error](const Model& model) {
       return check_some_moment(span, [&](raft::Index index) {
-        const bool fits = effect_after(txn, home, model, index, 0).error == error.code;
+        const bool fits = effect_after(txn, area, model, index, 0).error == error.code;
         return fits ? "" : std::string("no reason for ") + name(error.code);
       });
     });
@@ -225,10 +225,10 @@ class TransactionCrowd final : public Crowd {
   /// Reads the accounts and then writes two of them if neither has changed. Every attempt goes
   /// under one idempotency key, so the money moves once even if an attempt's fate is unknown.
   void transfer(Actor& actor, const ErrandPtr& errand, const std::string& name) {
-    const Txn look{.then = {TxnOp::list(errand->home.prefix + "bank/")}, .timeout = plan().timeout};
+    const Txn look{.then = {TxnOp::list(errand->area.prefix + "bank/")}, .timeout = plan().timeout};
     const auto then = [=, this, &actor](const Span& span, const Result<TxnResult>& result) {
       if (!result) return finish(actor, errand, span);
-      expect_answer(look, errand->home, span, *result);
+      expect_answer(look, errand->area, span, *result);
       Items accounts;
       std::int64_t total = 0;
       for (const Item& account : result->results.at(0).items) {
@@ -243,11 +243,11 @@ class TransactionCrowd final : public Crowd {
       errand->txn.then.push_back(new_receipt(*errand));
       attempt(actor, errand);
     };
-    await(actor, "txn that reads", errand->home, world().request(actor.at, look), then);
+    await(actor, "txn that reads", errand->area, world().request(actor.at, look), then);
   }
 
   static void book(Errand& errand, Items& accounts, std::uint64_t number, std::int64_t amount) {
-    const std::string key = errand.home.prefix + "bank/" + std::to_string(number);
+    const std::string key = errand.area.prefix + "bank/" + std::to_string(number);
     const Item& account = accounts[key];
     errand.txn.conditions.push_back(Compare::revision_is(key, account.mod_revision));
     errand.txn.then.push_back(
@@ -257,12 +257,12 @@ class TransactionCrowd final : public Crowd {
   void attempt(Actor& actor, const ErrandPtr& errand) {
     const auto then = [this, &actor, errand](const Span& span, const Result<TxnResult>& result) {
       const Span whole = note(*errand, span, result);
-      if (result && !result->replayed) expect_answer(errand->txn, errand->home, span, *result);
+      if (result && !result->replayed) expect_answer(errand->txn, errand->area, span, *result);
       const bool moved = result && result->succeeded;
       if (result) reached(moved ? "txn-transfers" : "txn-transfer-conflicts");
       if (moved) {
         expect(span, [errand, revision = result->revision](const Model& model) {
-          const auto receipt = model.at(errand->home.prefix + "receipt", model.index_of(revision));
+          const auto receipt = model.at(errand->area.prefix + "receipt", model.index_of(revision));
           const bool own = receipt && std::ranges::count(errand->receipts, receipt->value) == 1;
           return own ? "" : "was told yes, and no attempt took effect there";
         });
@@ -271,26 +271,26 @@ class TransactionCrowd final : public Crowd {
         return finish(actor, errand, whole);
       transfer(actor, errand, errand->txn.idempotency_key);
     };
-    await(actor, "transfer", errand->home, world().request(actor.at, errand->txn), then);
+    await(actor, "transfer", errand->area, world().request(actor.at, errand->txn), then);
   }
 
   // --- batches with requirements
 
-  void batch(Actor& actor, Home& home) {
+  void batch(Actor& actor, KeyArea& area) {
     WriteBatch batch;
     for (std::uint64_t left = actor.random.between(1, 2); left > 0; --left) {
-      const std::string key = pick_key(actor, home);
+      const std::string key = pick_key(actor, area);
       batch.require(key, chance(actor.random, 600) ? last_seen_[key].mod_revision : 0);
     }
     const std::string value = new_value();
-    batch.put(pick_key(actor, home), value);
+    batch.put(pick_key(actor, area), value);
     const auto then = [=, this, &actor](const Span& span, const Result<BatchResult>& result) {
       if (result) reached("txn-batch-required");
       if (refused_with(result, Errc::kRevisionMismatch)) reached("txn-batch-refused");
       expect(span, [=](const Model& model) { return check_batch(batch, span, result, model); });
       rest(actor);
     };
-    await(actor, "batch", home, world().write(actor.at, batch, {.timeout = plan().timeout}), then,
+    await(actor, "batch", area, world().write(actor.at, batch, {.timeout = plan().timeout}), then,
           {Errc::kRevisionMismatch});
   }
 

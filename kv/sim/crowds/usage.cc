@@ -44,15 +44,15 @@ class UsageCrowd final : public Crowd {
  private:
   void act(Actor& actor) override {
     static constexpr std::array kBelow{"", "", "x/", "x/y/", "k", "x"};
-    Home& home = pick_home(actor);
-    if (chance(actor.random, 650)) return scribble(actor, home);
+    KeyArea& area = pick_area(actor);
+    if (chance(actor.random, 650)) return scribble(actor, area);
     UsageRequest request{.timeout = plan().timeout};
-    request.prefix = home.prefix + kBelow[actor.random.next() % kBelow.size()];
+    request.prefix = area.prefix + kBelow[actor.random.next() % kBelow.size()];
     request.limit = static_cast<std::uint32_t>(actor.random.between(1, 3));
-    const auto then = [=, this, &actor, &home](const Span& span, const Result<Usage>& result) {
+    const auto then = [=, this, &actor, &area](const Span& span, const Result<Usage>& result) {
       rest(actor);
       if (!result) return;
-      worked(home);
+      worked(area);
       reached("usage-answers");
       if (!result->children.empty()) reached("usage-with-children");
       expect(span, [span, request, seen = *result](const Model& model) {
@@ -61,7 +61,7 @@ class UsageCrowd final : public Crowd {
         });
       });
     };
-    await(actor, "usage", home, world().request(actor.at, request), then);
+    await(actor, "usage", area, world().request(actor.at, request), then);
   }
 };
 

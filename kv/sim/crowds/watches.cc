@@ -77,7 +77,7 @@ class WatchCrowd final : public Crowd {
   static constexpr std::size_t kWatchers = 3;
 
   struct Watcher {
-    Home* home = nullptr;  // null before its first watch
+    KeyArea* area = nullptr;  // null before its first watch
     WatchOptions options;
     std::optional<Revision> position;  // empty while it watches from now on
     NodeId told_by = 0;
@@ -87,13 +87,13 @@ class WatchCrowd final : public Crowd {
   [[nodiscard]] bool owes(const Actor& actor) const override {
     if (actor.number >= kWatchers) return false;
     const Watcher& watcher = watchers_.at(actor.number);
-    return watcher.home && watcher.position < watcher.home->newest();
+    return watcher.area && watcher.position < watcher.area->newest();
   }
 
   void act(Actor& actor) override {
-    if (actor.number >= kWatchers) return scribble(actor, pick_home(actor));
+    if (actor.number >= kWatchers) return scribble(actor, pick_area(actor));
     Watcher& watcher = watchers_.at(actor.number);
-    if (!watcher.home || (!stopped() && chance(actor.random, 80))) watch_anew(actor, watcher);
+    if (!watcher.area || (!stopped() && chance(actor.random, 80))) watch_anew(actor, watcher);
     // A slow watcher falls behind what nodes hold in memory.
     if (actor.number == 0 && !scene().healed_at && chance(actor.random, 100))
       return after(between(actor.random, Time(0), Time(2'000'000)),
@@ -103,24 +103,24 @@ class WatchCrowd final : public Crowd {
 
   void watch_anew(Actor& actor, Watcher& watcher) {
     raft::Random& random = actor.random;
-    Home& home = pick_home(actor);
-    watcher = {&home, {}, {}, 0};
+    KeyArea& area = pick_area(actor);
+    watcher = {&area, {}, {}, 0};
     WatchOptions& options = watcher.options;
     const std::uint64_t scope = random.between(1, 6);
     if (scope == 1) {
-      options.key = pick_key(actor, home);
+      options.key = pick_key(actor, area);
     } else if (scope == 2) {
-      options.start = home.prefix + "k2";
-      options.end = home.prefix + "x/2";
+      options.start = area.prefix + "k2";
+      options.end = area.prefix + "x/2";
     } else {
-      options.prefix = home.prefix + (scope == 3 ? "x/" : "");
+      options.prefix = area.prefix + (scope == 3 ? "x/" : "");
     }
     options.previous = chance(random, 400);
     if (chance(random, 200)) options.only = static_cast<kv::Event::Kind>(random.between(0, 1));
     options.latest = !options.only && !options.previous && chance(random, 200);
     if (chance(random, 400)) options.bytes_max = random.between(1, 400);
-    if (home.answered.empty() || chance(random, 300)) return;
-    watcher.position = options.after = home.answered[random.next() % home.answered.size()].second;
+    if (area.answered.empty() || chance(random, 300)) return;
+    watcher.position = options.after = area.answered[random.next() % area.answered.size()].second;
   }
 
   void poll(Actor& actor, Watcher& watcher) {
@@ -138,7 +138,7 @@ class WatchCrowd final : public Crowd {
       if (refused_with(result, Errc::kCompacted)) compacted(watcher, span);
       rest(actor);
     };
-    await(actor, "events", *watcher.home, world().request(actor.at, request), then,
+    await(actor, "events", *watcher.area, world().request(actor.at, request), then,
           {Errc::kCompacted, Errc::kCancelled});
   }
 
@@ -147,7 +147,7 @@ class WatchCrowd final : public Crowd {
     // Where a watch from now on begins is the node's choice.
     const Revision after = watcher.position.value_or(
         batch.events.empty() ? batch.revision : batch.events.front().item.mod_revision - 1);
-    if (!watcher.position && after < watcher.home->newest_before(span.begin))
+    if (!watcher.position && after < watcher.area->newest_before(span.begin))
       fail(span, "watches from now on, and begins before a write that was answered earlier");
     expect(span, [this, span, after, batch, watch = watcher.options](const Model& model) {
       if (model.index_at(batch.revision) > span.commit_at_end)
@@ -160,7 +160,7 @@ class WatchCrowd final : public Crowd {
 
   void count(const Watcher& watcher, const Span& span, const EventBatch& batch) {
     reached(batch.events.empty() ? "watch-progress" : "watch-events");
-    if (!batch.events.empty()) worked(*watcher.home);
+    if (!batch.events.empty()) worked(*watcher.area);
     if (batch.more) reached("watch-batches-cut");
     if (watcher.told_by != 0 && watcher.told_by != span.node) reached("watch-resumed-elsewhere");
     if (std::ranges::any_of(batch.events, &kv::Event::expired)) reached("watch-expiries");

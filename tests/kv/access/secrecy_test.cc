@@ -182,7 +182,7 @@ TEST(Secrecy, ALease_IsJudgedByItsKeys_A1_A3) {
     EXPECT_EQ(story.put_as(bob, 2, bobs, {.lease = id}), "ok");
     EXPECT_THAT(told(ask(bob, LeaseAction::kRevoke)), refused("forbidden"));
     EXPECT_TRUE(ask(ann, LeaseAction::kInspect).value().filtered);
-    story.change({.action = AuthAction::kPutUser, .name = "another"});  // so ann is judged anew
+    story.change({.action = AuthAction::kPutUser, .name = "another"});  // so ann is judged again
     EXPECT_EQ(told(ask(ann, LeaseAction::kKeepAlive)), "ok") << "bob cannot make her key expire";
     EXPECT_EQ(story.put_as(ann, 2, anns), "ok") << "it takes the key off the lease";
     story.change({.action = AuthAction::kPutUser, .name = "a-third"});

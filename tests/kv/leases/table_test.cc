@@ -82,7 +82,7 @@ class LeaseTableTest : public EngineTest {
     return lock.holder ? lock.holder->ticket : 0;
   }
   std::uint32_t timers() { return engine_->leases().timers(kGroup).count; }
-  /// Installs the state as a snapshot, which checks each record and counts timers and hash anew.
+  /// Installs the state as a snapshot, which checks each record and counts timers and hash again.
   void count_anew() {
     const std::uint64_t kept = engine_->state_marks(kGroup).front().hash;
     raft::SnapshotMeta meta;

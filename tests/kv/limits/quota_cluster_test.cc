@@ -191,7 +191,7 @@ TEST(Quota, WaitsForTheUpgrade_AndRefusesWhatMakesNoSense) {
   EXPECT_TRUE(story.ask(1, QuotaRequest{QuotaAction::kRemove, "q/"}).value().quotas.empty());
 }
 
-/// Decides by adding everything up anew.
+/// Decides by adding everything up again.
 struct QuotaModel {
   using Items = std::map<std::string, std::string>;
   Items items;

@@ -65,7 +65,7 @@ TEST_F(GateTest, AnExhaustedDiskRefusesEveryCommandOfEveryCaller) {
 }
 
 TEST_F(GateTest, AFencedNodeStillReadsAndAFailedOneStillReports) {
-  life.fence("disk");
+  life.mark_faulted("disk");
   for (const Intent& what : {write, prefix, session, {What::kBackup}, {What::kAdmin}})
     EXPECT_EQ(refusal(what), Errc::kFenced);
   EXPECT_EQ(refusal(get), std::nullopt);

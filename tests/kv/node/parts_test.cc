@@ -137,10 +137,11 @@ TEST_F(Parts, TheRouterFollowsRedirectsUntilGossipKnowsBetter) {
 
 TEST_F(Parts, AdmissionRefusesAnotherDirectoryUnderAKnownId) {
   net::Hello hello = node(2).admission.make_hello(1, net::Channel::kControl);
-  std::vector<Admission::Verdict> verdicts;
+  std::vector<PeerAdmission::Verdict> verdicts;
   for (int i = 0; i < 2; ++i, ++hello.incarnation)
     node(1).admission.on_hello(hello, [&](auto verdict) { verdicts.push_back(verdict); });
-  EXPECT_EQ(verdicts, (std::vector{Admission::Verdict::kAccepted, Admission::Verdict::kWiped}));
+  EXPECT_EQ(verdicts,
+            (std::vector{PeerAdmission::Verdict::kAccepted, PeerAdmission::Verdict::kWiped}));
   EXPECT_TRUE(node(1).links.all().at(2).refused);
 }
 

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "kv/node/disk_watch.h"
+#include "kv/node/disk_monitor.h"
 #include "kv/node/node_directory.h"
 #include "kv/node/recovery.h"
 #include "tests/kv/node/bench.h"
@@ -85,7 +85,7 @@ TEST_F(NodeStorageTest, EachKindOfFailedReadHasItsConsequence) {
 }
 
 TEST_F(NodeStorageTest, AMeasuredFullDiskStopsSnapshots) {
-  DiskWatch watch(life, runtime, disk, storage);
+  DiskMonitor watch(life, runtime, disk, storage);
   machine.space.free = 1000;
   EXPECT_TRUE(storage.has_room(1, 5000));
   watch.look();

@@ -46,17 +46,17 @@ TEST_F(LifecycleTest, AFullLogPassesButAFenceStays) {
   EXPECT_TRUE(life.works());
   life.set_log_full(false);
   EXPECT_EQ(refusal(), std::nullopt);
-  life.fence("first");
-  life.fence("second");
+  life.mark_faulted("first");
+  life.mark_faulted("second");
   life.set_log_full(false);
   EXPECT_EQ(refusal(), Errc::kFenced);
-  EXPECT_EQ(life.fenced_why(), "first");
+  EXPECT_EQ(life.fault_reason(), "first");
   EXPECT_TRUE(life.serves_reads());
 }
 
 TEST_F(LifecycleTest, TheProgramHearsOfTheFirstFaultOnly) {
   life.begin_running();
-  life.fence("disk");
+  life.mark_faulted("disk");
   life.fail("bug");
   life.fail("another bug");
   EXPECT_EQ(told, "withdrawn report failed ");
@@ -74,7 +74,7 @@ TEST_F(LifecycleTest, AwaitingRoomIsNotReported) {
 
 TEST_F(LifecycleTest, NoFaultStrikesAfterTheStop) {
   life.finish_stopping();
-  life.fence("disk");
+  life.mark_faulted("disk");
   life.await_room("no room");
   life.fail("bug");
   EXPECT_EQ(told, "");

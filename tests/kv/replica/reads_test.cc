@@ -194,7 +194,7 @@ TEST_F(ReadsTest, GetAndPage_ReplicaLeftBehindByItsGroup_GoToTheLeader) {
 
 TEST_F(ReadsTest, Get_HereEventual_AtOnce_EvenFenced) {
   with_replica();
-  life_.fence("the disk failed");
+  life_.mark_faulted("the disk failed");
   Outcome<ReadResult> got, strict;
   get(got, {true, 0});
   ASSERT_EQ(got.answers, 1);
@@ -207,7 +207,7 @@ TEST_F(ReadsTest, Get_HereEventual_AtOnce_EvenFenced) {
 TEST_F(ReadsTest, Get_FencedAsTheOnlyMember_StaysLinearizable) {
   with_replica();
   here_->replica->resign();
-  life_.fence("the disk failed");
+  life_.mark_faulted("the disk failed");
   Outcome<ReadResult> got;
   get(got);
   ASSERT_EQ(got.answers, 1);
@@ -219,7 +219,7 @@ TEST_F(ReadsTest, Get_FencedAsOneVoterOfThree_IsRefused) {
   here_ =
       std::make_unique<test::QuietReplica>(std::vector<raft::NodeId>{1, 2, 3}, 1, engine_.state());
   here_->replica->resign();
-  life_.fence("the disk failed");
+  life_.mark_faulted("the disk failed");
   Outcome<ReadResult> got;
   get(got);
   ASSERT_EQ(got.answers, 1);

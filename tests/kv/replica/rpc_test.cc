@@ -44,10 +44,10 @@ TEST(Rpc, Write_RoundTrip) {
 TEST(Rpc, LeaseServedAndLaps_RoundTrip) {
   ReadResult read{item("k"), 1, {ReadPath::kLocal, std::chrono::milliseconds(7)}};
   read.item->lease = 9;
-  Laps laps, back;
-  laps.add({.kind = Lap::Kind::kAck, .node = 3, .took = std::chrono::microseconds(5)});
-  laps.add({.kind = static_cast<Lap::Kind>(200)});  // of a later release
-  const auto got = std::get<ReadResult>(decode_reply(encode_reply(read, &laps), &back).value());
+  PhaseSpans spans, back;
+  spans.add({.kind = PhaseSpan::Kind::kAck, .node = 3, .took = std::chrono::microseconds(5)});
+  spans.add({.kind = static_cast<PhaseSpan::Kind>(200)});  // of a later release
+  const auto got = std::get<ReadResult>(decode_reply(encode_reply(read, &spans), &back).value());
   EXPECT_EQ(got.item->lease, 9u);
   EXPECT_EQ(got.served.age, read.served.age);
   ASSERT_EQ(back.all().size(), 1u);
@@ -150,8 +150,8 @@ void decode_all(std::string_view text) {
   (void)decode_read_request(text);
   (void)decode_scan_request(text);
   (void)decode_list_name(text);
-  Laps laps;
-  (void)decode_reply(text, &laps);
+  PhaseSpans spans;
+  (void)decode_reply(text, &spans);
 }
 
 std::vector<std::string> samples() {
@@ -160,12 +160,12 @@ std::vector<std::string> samples() {
   page.page.last_key = "b";
   Answer answer;
   answer.previous = item("k");
-  Laps laps;
-  laps.add({.kind = Lap::Kind::kRead});
+  PhaseSpans spans;
+  spans.add({.kind = PhaseSpan::Kind::kRead});
   return {encode_write_request(1, "command"),
           encode_request(ReadRequest{1, "key", {false, 1}}),
           encode_request(ScanRequest{}),
-          encode_reply(RpcReply(page), &laps),
+          encode_reply(RpcReply(page), &spans),
           encode_reply(RpcReply(answer)),
           encode_reply(RpcReply(ReadResult{item("k"), 1})),
           encode_reply(RpcReply(Refusal{Error(Errc::kNoLeader, "x"), 2}))};

@@ -58,7 +58,7 @@ struct Role {
 
 struct User {
   std::string name{};
-  /// It is never used again, so a user who is removed and added anew inherits no token.
+  /// It is never used again, so a user who is removed and added again inherits no token.
   std::uint64_t id = 0;
   std::vector<std::string> roles{};  // ordered
   friend bool operator==(const User&, const User&) = default;

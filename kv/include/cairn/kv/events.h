@@ -65,7 +65,7 @@ struct EventBatch {
 };
 
 /// Asks for the next batch. It fails with kCompacted if events behind its position are no longer
-/// kept: read anew then, and watch from the revision of that answer.
+/// kept: read again then, and watch from the revision of that answer.
 struct EventsRequest {
   using Reply = EventBatch;
 

@@ -102,7 +102,7 @@ class KeyValue {
   /// Makes a lease for keys in the partition of the key or {tag} `near`.
   [[nodiscard]] Result<Lease> grant_lease(std::chrono::milliseconds ttl,
                                           std::string_view near = {});
-  /// Begins the lease's ttl anew. It fails with kLeaseNotFound if the lease has ended.
+  /// Begins the lease's ttl again. It fails with kLeaseNotFound if the lease has ended.
   [[nodiscard]] Result<Lease> keep_alive(LeaseId lease);
   /// Returns the lease's remaining time and its keys.
   [[nodiscard]] Result<Lease> inspect_lease(LeaseId lease);

@@ -1,4 +1,4 @@
-// The requests beyond plain reads and writes as one value, so that every door, the gate and the
+// The requests beyond plain reads and writes as one value, so that every protocol, the gate and the
 // simulator carry all of them in the same way. Each alternative names its reply's type as `Reply`.
 #pragma once
 

@@ -89,7 +89,7 @@ class Transaction {
   Transaction& remove(std::string_view key);
   /// Adds to a number without reading it, so that other writers of the key cause no conflict.
   Transaction& add(std::string_view key, std::int64_t by);
-  /// Likewise, and gives the key a lifetime, which begins anew with each such add. It replaces the
+  /// Likewise, and gives the key a lifetime, which begins again with each such add. It replaces the
   /// lifetime that this run gave the key before, and needs feature level 5.
   Transaction& add(std::string_view key, std::int64_t by, Lifetime lifetime);
   /// Likewise for other types. A fraction ends the call with kNotANumber, and a number beyond

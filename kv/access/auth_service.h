@@ -1,0 +1,86 @@
+// Answers the requests about users, roles and tokens that have passed the gate.
+//
+// Partition 0 orders the changes: it takes one only on top of the revision that it was made from.
+// The change then goes to all other partitions, and is answered when each of them has it. If the
+// node dies in between, the leaders of the partitions that lack it finish the work.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <set>
+#include <utility>
+
+#include "cairn/kv/auth.h"
+#include "cairn/kv/item.h"
+#include "kv/access/caller.h"
+#include "kv/access/edits.h"
+#include "kv/access/rights.h"
+#include "kv/command/policy.h"
+#include "kv/replica/roles.h"
+#include "kv/replica/routes.h"
+
+namespace cairn::kv {
+
+/// Only the event loop uses it.
+class AuthService {
+ public:
+  struct Needs {
+    Runtime& runtime;
+    const Routes& routes;
+    const LocalReplicas& replicas;
+    LocalData& data;
+    Rights& rights;
+    /// Takes a command through a group's log, wherever its leader is.
+    std::function<void(raft::GroupId, Command&&, Micros, Callback<Answer>)> submit;
+  };
+
+  explicit AuthService(Needs needs) : needs_(std::move(needs)), copy_(needs_.rights.copy()) {}
+
+  void answer(AuthRequest&& asked, const Caller& who, Micros deadline, Callback<AuthState> done);
+  /// Brings the partitions that this node leads up to its copy. Runs a few times a second.
+  void tick();
+
+ private:
+  struct Job {
+    AuthRequest asked;
+    Caller who;
+    Micros deadline{0};
+    Callback<AuthState> done;
+  };
+  using PolicyPtr = std::shared_ptr<const Policy>;
+
+  [[nodiscard]] raft::GroupId ordering_group() const {
+    return needs_.routes.map().group_of_partition(0);
+  }
+  /// Judges the job by the copy as it is now, and returns its user, or null if it may do all.
+  [[nodiscard]] Result<const Principal*> user_of(const Job& job);
+  void read(const Job& job);
+
+  // These work on the first change in the queue.
+  void begin_change();
+  void propose();
+  void proposed(const PolicyChange& change, const PolicyPtr& policy, const Result<AuthState>& reply,
+                const Result<Answer>& answer);
+  void finish(Result<AuthState> result);
+
+  /// Gives the first failure, or success once every partition from `first` on has the policy.
+  void spread(const PolicyChange& change, const PolicyPtr& policy, std::uint32_t first,
+              Callback<void> done);
+  /// Makes the group hold `policy` or a newer one: by `change` if that fits, else by all of it.
+  void raise(raft::GroupId group, const PolicyChange& change, const PolicyPtr& policy,
+             Micros deadline, Callback<void> done);
+
+  const Needs needs_;
+  PolicyCopy& copy_;
+  std::deque<Job> changes_;  // one at a time, since each is made from the result of the last
+  bool changing_ = false;
+
+  std::uint64_t seen_revision_ = 0;  // of the copy, by tick()
+  Micros lagging_after_{0};          // until then the node that made the change is at work
+  std::set<raft::GroupId> raising_;
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,109 @@
+#include "kv/limits/quota_manager.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <memory>
+#include <utility>
+
+#include "kv/limits/quota_round.h"
+#include "kv/replica/errors.h"
+
+namespace cairn::kv {
+namespace {
+
+constexpr std::size_t kRoundWaitersMax = 16'384;
+
+}  // namespace
+
+void QuotaManager::settle(const std::string& prefix, raft::GroupId group, const Volume& growth,
+                          Micros deadline, Callback<QuotaRecords> done) {
+  const QuotaAsk ask{QuotaAsk::Kind::kSettle, group, prefix, growth};
+  const raft::GroupId home = partitions_.home_of(prefix);
+  const Replica* const here = replicas_.find(home);
+  // A round is right on any node, so none waits for an election.
+  if (leaders_.leader_of(home) == raft::kNobody || (here != nullptr && here->leads()))
+    return settle_here(ask, deadline, std::move(done));
+  partitions_.ask_peer(home, ask, deadline, std::move(done));
+}
+
+void QuotaManager::serve_peer(const QuotaAsk& ask, Micros deadline, Callback<QuotaRecords> done) {
+  if (ask.kind == QuotaAsk::Kind::kSettle) return settle_here(ask, deadline, std::move(done));
+  if (replicas_.find(ask.group) == nullptr) return done(no_leader());
+  partitions_.read_here(ask, deadline, std::move(done));
+}
+
+void QuotaManager::settle_here(const QuotaAsk& ask, Micros deadline, Callback<QuotaRecords> done) {
+  const std::vector<raft::GroupId> groups = partitions_.groups_of(ask.prefix);
+  const auto place = std::find(groups.begin(), groups.end(), ask.group);
+  if (place == groups.end()) return done(Error(Errc::kBadRequest, "no such partition"));
+  const auto [queue, idle] = queues_.try_emplace(ask.prefix);
+  if (queue->second.next.size() >= kRoundWaitersMax)
+    return done(overloaded("too many requests wait for this quota"));
+  const ShareClaim claim{static_cast<std::size_t>(place - groups.begin()), ask.growth};
+  queue->second.next.push_back({claim, deadline, std::move(done)});
+  if (idle) run_round(ask.prefix);
+}
+
+void QuotaManager::run_round(const std::string& prefix) {
+  Queue& queue = queues_.at(prefix);
+  queue.served = std::exchange(queue.next, {});
+  std::vector<ShareClaim> claims;
+  for (const Waiter& waiter : queue.served)
+    if (waiter.claim.growth != Volume()) claims.push_back(waiter.claim);
+  const auto ended = [this, prefix](const Result<QuotaRecords>& total, bool wrote) {
+    if (wrote) ++rounds_;
+    round_ended(prefix, total);
+  };
+  std::make_shared<QuotaRound>(partitions_, runtime_, prefix, std::move(claims), ended)->start();
+}
+
+void QuotaManager::round_ended(const std::string& prefix, const Result<QuotaRecords>& total) {
+  Queue& queue = queues_.at(prefix);
+  // A change of the quota has overtaken the round, so its waiters get the next one.
+  if (!total && total.error().code == Errc::kTxnConflict)
+    queue.next.insert(queue.next.begin(), queue.served.begin(), queue.served.end());
+  else
+    for (const Waiter& waiter : std::exchange(queue.served, {})) waiter.done(total);
+  if (queue.next.empty())
+    queues_.erase(prefix);
+  else
+    run_round(prefix);
+}
+
+void QuotaManager::tick() {
+  std::vector<Waiter> overdue;
+  for (auto& [prefix, queue] : queues_) {
+    for (std::vector<Waiter>* waiters : {&queue.served, &queue.next}) {
+      std::erase_if(*waiters, [&](const Waiter& waiter) {
+        if (waiter.deadline <= runtime_.now()) overdue.push_back(waiter);
+        return waiter.deadline <= runtime_.now();
+      });
+    }
+  }
+  for (const Waiter& waiter : overdue)
+    waiter.done(Error(Errc::kTimeout, "not all partitions have taken the quota over in time"));
+
+  const std::shared_ptr<Engine> engine = data_.shared_engine();
+  for (const auto& [group, replica] : replicas_.all())
+    if (replica->serves() && engine->chores(group).quotas_pending) resume_changes(group);
+}
+
+void QuotaManager::resume_changes(raft::GroupId group) {
+  const auto resume = [this](const Result<QuotaRecords>& records) {
+    if (!records) return;
+    for (const auto& [prefix, record] : *records)
+      if (record.state != QuotaRecord::State::kSettled && queues_.try_emplace(prefix).second)
+        run_round(prefix);
+  };
+  partitions_.read_applied({QuotaAsk::Kind::kList, group}, resume);
+}
+
+void QuotaManager::end_all(const Error& error) {
+  std::vector<Waiter> all;
+  for (auto& [prefix, queue] : queues_)
+    for (std::vector<Waiter>* waiters : {&queue.served, &queue.next})
+      for (Waiter& waiter : std::exchange(*waiters, {})) all.push_back(std::move(waiter));
+  for (const Waiter& waiter : all) waiter.done(error);
+}
+
+}  // namespace cairn::kv

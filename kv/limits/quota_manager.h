@@ -1,0 +1,66 @@
+// Runs the rounds of quotas, one at a time for each prefix. All who want one ask the leader of the
+// quota's home, so that rounds seldom overtake each other.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "kv/limits/quota_partitions.h"
+#include "kv/limits/shares.h"
+
+namespace cairn::kv {
+
+/// Only the event loop uses it.
+class QuotaManager {
+ public:
+  QuotaManager(const QuotaPartitions& partitions, const Runtime& runtime,
+               const LocalReplicas& replicas, const Leaders& leaders, LocalData& data)
+      : partitions_(partitions),
+        runtime_(runtime),
+        replicas_(replicas),
+        leaders_(leaders),
+        data_(data) {}
+
+  /// Has all partitions take the quota over from its home, and gives `group` room for `growth` if
+  /// the quota has it. The answer has the quota, if it exists, with what all partitions used at
+  /// moments after this call.
+  void settle(const std::string& prefix, raft::GroupId group, const Volume& growth, Micros deadline,
+              Callback<QuotaRecords> done);
+  /// Answers a peer, and never asks another node to do so.
+  void serve_peer(const QuotaAsk& ask, Micros deadline, Callback<QuotaRecords> done);
+
+  /// Ends the waits that are overdue, and takes up the changes that others have left unfinished.
+  /// Runs a few times a second.
+  void tick();
+  void end_all(const Error& error);
+  /// Counts the rounds that wrote to the logs.
+  [[nodiscard]] std::uint64_t rounds() const { return rounds_; }
+
+ private:
+  struct Waiter {
+    ShareClaim claim;
+    Micros deadline{0};
+    Callback<QuotaRecords> done;
+  };
+  /// It exists while a round runs.
+  struct Queue {
+    std::vector<Waiter> served, next;
+  };
+
+  void settle_here(const QuotaAsk& ask, Micros deadline, Callback<QuotaRecords> done);
+  void run_round(const std::string& prefix);
+  void round_ended(const std::string& prefix, const Result<QuotaRecords>& total);
+  void resume_changes(raft::GroupId group);
+
+  const QuotaPartitions& partitions_;
+  const Runtime& runtime_;
+  const LocalReplicas& replicas_;
+  const Leaders& leaders_;
+  LocalData& data_;
+  std::map<std::string, Queue> queues_;
+  std::uint64_t rounds_ = 0;
+};
+
+}  // namespace cairn::kv

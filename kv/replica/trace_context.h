@@ -1,0 +1,94 @@
+// How the phases of a request reach the code that answers it, without passing through the parts in
+// between. Whoever ends a step (a proposal, a read, a request to a peer) puts its spans on the
+// trace while it calls back. Answers travel up inside that call, so the outermost callback finds
+// them. Nothing is allocated. Only the event loop uses it.
+#pragma once
+
+#include <array>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <span>
+#include <utility>
+
+#include "cairn/kv/item.h"
+#include "raft/types.h"
+
+namespace cairn::kv {
+
+/// One phase in its compact form. The numbers of the kinds travel between nodes.
+struct PhaseSpan {
+  enum class Kind : std::uint8_t {
+    kQueue,
+    kForward,
+    kPropose,
+    kLog,
+    kAck,
+    kCommit,
+    kApply,
+    kConfirm,
+    kRead,
+  };
+  Kind kind = Kind::kQueue;
+  bool unfinished = false;  // the request ended first
+  ReadPath path{};          // kRead
+  std::uint32_t node = 0;   // where it was spent, or who acknowledged; 0 is this node
+  std::chrono::microseconds took{0};
+
+  /// The log and the acknowledgements lie within the commit; all other spans follow each other.
+  [[nodiscard]] bool overlaps() const { return kind == Kind::kLog || kind == Kind::kAck; }
+};
+
+/// The spans of one step, in the order in which they began.
+class PhaseSpans {
+ public:
+  static constexpr std::size_t kMost = 14;
+
+  std::chrono::microseconds begun{0};  // on this node's monotonic clock
+  raft::GroupId group = 0;             // 0 if no partition is known
+
+  /// Leaves out what does not fit.
+  void add(const PhaseSpan& span) {
+    if (size_ < kMost) spans_[size_++] = span;
+  }
+  [[nodiscard]] std::span<const PhaseSpan> all() const { return {spans_.data(), size_}; }
+
+ private:
+  std::array<PhaseSpan, kMost> spans_{};
+  std::size_t size_ = 0;
+};
+
+class TraceContext {
+ public:
+  /// Shows `spans`, or none, for as long as it lives. `trace` may be null.
+  class Scope {
+   public:
+    Scope(TraceContext* trace, const PhaseSpans* spans)
+        : trace_(trace), outer_(trace != nullptr ? std::exchange(trace->spans_, spans) : nullptr) {}
+    ~Scope() {
+      if (trace_ != nullptr) trace_->spans_ = outer_;
+    }
+    Scope(const Scope&) = delete;
+    Scope& operator=(const Scope&) = delete;
+
+   private:
+    TraceContext* const trace_;
+    const PhaseSpans* const outer_;
+  };
+
+  /// Returns the spans of the step that is being answered, or null.
+  [[nodiscard]] const PhaseSpans* spans() const { return spans_; }
+  /// Returns the spans of a request that arrived at `arrived`, with the time before them as the
+  /// first. There are none if the step is older than the request, and so another one's.
+  [[nodiscard]] PhaseSpans since(std::chrono::microseconds arrived) const;
+
+ private:
+  const PhaseSpans* spans_ = nullptr;
+};
+
+/// Returns the spans of a request to `peer`: those that the peer told, and the rest as forwarding.
+/// `there` is null if no reply came.
+[[nodiscard]] PhaseSpans forwarded_laps(raft::NodeId peer, std::chrono::microseconds sent,
+                                        std::chrono::microseconds now, const PhaseSpans* there);
+
+}  // namespace cairn::kv
