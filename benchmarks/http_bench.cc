@@ -4,10 +4,10 @@
 
 #include <string>
 
-#include "http/beast_head.h"
-#include "http/head_check.h"
-#include "http/render.h"
-#include "http/router.h"
+#include "http/json/render.h"
+#include "http/routing/router.h"
+#include "http/wire/beast_head.h"
+#include "http/wire/head_check.h"
 
 namespace cairn::http {
 namespace {

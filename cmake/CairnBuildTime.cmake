@@ -48,7 +48,7 @@ if(PROJECT_IS_TOP_LEVEL AND CMAKE_EXE_LINKER_FLAGS MATCHES "mold")
 endif()
 
 # Compiles the target's sources in batches. Warnings that would take a batch for one file are left
-# to tools/lib/clang_syntax.py, which reads each source alone and so finds missing includes too.
+# to tools/dev/clang_syntax.py, which reads each source alone and so finds missing includes too.
 function(cairn_batches target)
   set_target_properties(${target} PROPERTIES UNITY_BUILD ${CAIRN_BATCHES}
                                              UNITY_BUILD_BATCH_SIZE ${CAIRN_BATCH_SIZE})

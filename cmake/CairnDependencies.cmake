@@ -64,5 +64,5 @@ endif()
 if(CAIRN_BENCHMARKS)
   find_package(benchmark REQUIRED)
 endif()
-# tools/lib/toolchain.sh looks for this line: a later error is not one that packages can mend.
+# tools/dev/toolchain.sh looks for this line: a later error is not one that packages can mend.
 message(STATUS "Cairn has found all that it depends on")

@@ -1,4 +1,4 @@
-// The reads of a store that run on their caller's thread (kv/node/direct_reads.h).
+// The reads of a store that run on their caller's thread (kv/node/serve/direct_reads.h).
 #include <cstdint>
 #include <functional>
 #include <optional>

@@ -113,18 +113,18 @@ target_link_libraries(cairn_transfer PUBLIC cairn::tools PRIVATE cairn::kv_place
 
 cairn_program(kvctl
   LIBS cairn::tools cairn::certificates cairn::transfer cairn::kv_offline
-  SOURCES kvctl.cc kvctl_backup.cc kvctl_cert.cc kvctl_cluster.cc kvctl_completion.cc kvctl_data.cc
-    kvctl_flags.cc kvctl_history.cc kvctl_lease.cc kvctl_lock.cc kvctl_member.cc kvctl_nodes.cc
-    kvctl_offline.cc kvctl_operate.cc kvctl_recover.cc kvctl_states.cc kvctl_status.cc kvctl_txn.cc
-    kvctl_undo.cc kvctl_usage.cc kvctl_watch.cc kvctl_auth.cc kvctl_quota.cc
-    kvctl_health.cc kvctl_transfer.cc)
+  SOURCES kvctl/kvctl.cc kvctl/backup.cc kvctl/cert.cc kvctl/cluster.cc kvctl/completion.cc kvctl/data.cc
+    kvctl/flags.cc kvctl/history.cc kvctl/lease.cc kvctl/lock.cc kvctl/member.cc kvctl/nodes.cc
+    kvctl/offline.cc kvctl/operate.cc kvctl/recover.cc kvctl/states.cc kvctl/status.cc kvctl/txn.cc
+    kvctl/undo.cc kvctl/usage.cc kvctl/watch.cc kvctl/auth.cc kvctl/quota.cc
+    kvctl/health.cc kvctl/transfer.cc)
 # All of kvd but its main(), which a test replaces to give it a faulty disk.
-cairn_library(server kvd.cc kvd_log.cc kvd_options.cc kvd_admin_token.cc kvd_flags.cc)
+cairn_library(server kvd/kvd.cc kvd/log.cc kvd/options.cc kvd/admin_token.cc kvd/flags.cc)
 target_link_libraries(cairn_server PUBLIC cairn::tools cairn::http cairn::kv)
-cairn_program(kvd LIBS cairn_heap cairn::server SOURCES kvd_start.cc)
+cairn_program(kvd LIBS cairn_heap cairn::server SOURCES kvd/start.cc)
 cairn_program(kvbench
   LIBS cairn_heap cairn::bench_load cairn::kv
-  SOURCES kvbench.cc bench/session.cc bench/session_verdict.cc bench/native_target.cc
+  SOURCES bench/kvbench.cc bench/session.cc bench/session_verdict.cc bench/native_target.cc
     bench/store_target.cc)
 
 cairn_library(sim_tool
@@ -138,7 +138,7 @@ cairn_library(sim_tool
 target_sources(cairn_sim_tool PRIVATE
   sim/bug_run.cc sim/elsewhere.cc sim/mutants.cc sim/planted.cc)
 target_link_libraries(cairn_sim_tool PUBLIC cairn::sim)
-cairn_program(kvsim LIBS cairn::sim_tool SOURCES kvsim.cc)
+cairn_program(kvsim LIBS cairn::sim_tool SOURCES sim/kvsim.cc)
 if(NOT CAIRN_SANITIZE)
   target_sources(kvsim PRIVATE sim/forbidden.cc sim/heap.cc)
 endif()

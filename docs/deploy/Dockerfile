@@ -3,8 +3,8 @@
 
 FROM debian:12 AS build
 WORKDIR /src
-COPY tools/lib/packages.sh tools/lib/packages.sh
-RUN bash -c '. tools/lib/packages.sh && install_packages "${build_packages[@]}" "${optional_packages[@]}"'
+COPY tools/dev/packages.sh tools/dev/packages.sh
+RUN bash -c '. tools/dev/packages.sh && install_packages "${build_packages[@]}" "${optional_packages[@]}"'
 COPY . .
 RUN cmake --preset release -DCAIRN_TESTS=OFF
 RUN cmake --build build/release

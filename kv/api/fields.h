@@ -1,5 +1,5 @@
 // How a struct lists its fields. The wire form (codec.h), its JSON and its schema in the OpenAPI
-// document (http/json_shape.h) all come from that one list:
+// document (http/json/json_shape.h) all come from that one list:
 //
 //   template <>
 //   struct FieldList<Fence> : FieldListOf<Fence> {

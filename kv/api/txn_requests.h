@@ -16,7 +16,7 @@ inline constexpr auto kLastEnumerator<Compare::Relation> = Compare::Relation::kG
 template <>
 inline constexpr auto kLastEnumerator<TxnOp::Kind> = TxnOp::Kind::kRemovePrefix;
 
-// A transaction has no JSON names here, because http/txn_json.h gives it a form of its own.
+// A transaction has no JSON names here, because http/json/txn_json.h gives it a form of its own.
 
 template <>
 struct FieldList<Fence> : FieldListOf<Fence, 2> {

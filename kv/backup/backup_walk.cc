@@ -7,9 +7,9 @@
 #include "kv/backup/backup_compression.h"
 #include "kv/backup/backup_format.h"
 #include "kv/command/bytes.h"
-#include "kv/engine/digest.h"
-#include "kv/engine/keyspace.h"
-#include "kv/engine/snapshot_chunk.h"
+#include "kv/engine/core/digest.h"
+#include "kv/engine/core/keyspace.h"
+#include "kv/engine/snapshot/snapshot_chunk.h"
 #include "kv/storage/hash.h"
 
 namespace cairn::kv {

@@ -1,5 +1,5 @@
 // Feature levels number what a log entry may say and what applying it does. A group begins at level
-// 1 and rises by a log entry once every member offers more (kv/node/feature_levels.h). What a
+// 1 and rises by a log entry once every member offers more (kv/node/peers/feature_levels.h). What a
 // released level means never changes.
 #pragma once
 

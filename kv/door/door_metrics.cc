@@ -1,6 +1,6 @@
 #include "kv/door/door_metrics.h"
 
-#include "kv/node/samples.h"
+#include "kv/node/runtime/samples.h"
 
 namespace cairn::kv::door {
 namespace {

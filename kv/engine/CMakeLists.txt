@@ -21,65 +21,66 @@ cairn_library(kv_engine
   ../storage/types.cc
   ../storage/write_buffer.cc
   applier.cc
-  backup_source.cc
-  changes.cc
-  database_label.cc
-  digest.cc
+  snapshot/backup_source.cc
+  core/changes.cc
+  core/database_label.cc
+  core/digest.cc
   engine.cc
-  groups.cc
-  history_records.cc
-  holding_ledger.cc
-  holding_records.cc
-  install.cc
-  item_store.cc
-  keyed_hash.cc
-  keyspace.cc
-  lease_reader.cc
-  lease_records.cc
-  lease_rules.cc
-  leases.cc
-  lock_rules.cc
-  look.cc
-  metadata_table.cc
-  past_view.cc
-  prior_log.cc
-  recent_records.cc
-  revision_gaps.cc
-  schema.cc
-  snapshot.cc
-  snapshot_chunk.cc
-  state_hash.cc
-  state_view.cc
-  table.cc
-  timed_records.cc
-  txn_apply.cc
-  txn_plan.cc
-  txn_read.cc
-  usage_records.cc
-  usage_view.cc
+  core/groups.cc
+  history/history_records.cc
+  core/holding_ledger.cc
+  core/holding_records.cc
+  snapshot/install.cc
+  core/item_store.cc
+  core/keyed_hash.cc
+  core/keyspace.cc
+  leases/lease_reader.cc
+  core/lease_records.cc
+  leases/lease_rules.cc
+  leases/leases.cc
+  leases/lock_rules.cc
+  core/look.cc
+  core/metadata_table.cc
+  history/past_view.cc
+  core/prior_log.cc
+  core/recent_records.cc
+  history/revision_gaps.cc
+  core/schema.cc
+  snapshot/snapshot.cc
+  snapshot/snapshot_chunk.cc
+  core/state_hash.cc
+  snapshot/state_view.cc
+  core/table.cc
+  leases/timed_records.cc
+  txn/txn_apply.cc
+  txn/txn_plan.cc
+  txn/txn_read.cc
+  usage/usage_records.cc
+  usage/usage_view.cc
   view.cc
 )
 
-# The replicated tables, in the order in which a command passes them. tables/NAME.cc defines
+# The replicated tables, in the order in which a command passes them. NAME_table.cc defines
 # `TableType NAME_table()`.
 set(tables
-  sessions
-  access
-  idempotency
-  history
-  leases
-  items
-  usage
-  quotas
-  gaps
-  holdings
+  retries/sessions_table.cc
+  access/access_table.cc
+  retries/idempotency_table.cc
+  history/history_table.cc
+  leases/leases_table.cc
+  items/items_table.cc
+  usage/usage_table.cc
+  usage/quotas_table.cc
+  history/gaps_table.cc
+  usage/holdings_table.cc
 )
 set(table_declarations "")
 set(table_types "")
-foreach(table IN LISTS tables)
-  target_sources(cairn_kv_engine PRIVATE tables/${table}.cc)
-  string(APPEND table_declarations "TableType ${table}_table();\n")
-  string(APPEND table_types "${table}_table(), ")
+target_sources(cairn_kv_engine PRIVATE ${tables})
+foreach(source IN LISTS tables)
+  cmake_path(GET source STEM table)
+  string(APPEND table_declarations "TableType ${table}();\n")
+  string(APPEND table_types "${table}(), ")
 endforeach()
 configure_file(standard_schema.cc.in standard_schema.cc @ONLY)
 target_sources(cairn_kv_engine PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/standard_schema.cc)

@@ -9,14 +9,14 @@
 #include <string_view>
 #include <vector>
 
-#include "kv/engine/changes.h"
-#include "kv/engine/database_label.h"
+#include "kv/engine/core/changes.h"
+#include "kv/engine/core/database_label.h"
+#include "kv/engine/core/groups.h"
+#include "kv/engine/core/item_store.h"
+#include "kv/engine/core/metadata_table.h"
+#include "kv/engine/core/prior_log.h"
 #include "kv/engine/engine.h"
-#include "kv/engine/groups.h"
-#include "kv/engine/item_store.h"
-#include "kv/engine/metadata_table.h"
-#include "kv/engine/prior_log.h"
-#include "kv/engine/revision_gaps.h"
+#include "kv/engine/history/revision_gaps.h"
 #include "kv/storage/database.h"
 
 namespace cairn::kv {

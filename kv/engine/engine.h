@@ -24,8 +24,8 @@
 #include "cairn/kv/item.h"
 #include "cairn/kv/usage.h"
 #include "kv/command/command.h"
-#include "kv/engine/holdings_report.h"
-#include "kv/engine/packed_items.h"
+#include "kv/engine/core/holdings_report.h"
+#include "kv/engine/core/packed_items.h"
 #include "kv/storage/compaction_step.h"
 #include "kv/storage/types.h"
 #include "raft/types.h"
@@ -177,7 +177,7 @@ class SnapshotSink {
   [[nodiscard]] virtual boost::system::result<void> finish() = 0;
 };
 
-/// What the rolling hash of a group's state was at an applied index (kv/engine/state_hash.h).
+/// What the rolling hash of a group's state was at an applied index (kv/engine/core/state_hash.h).
 struct StateMark {
   raft::Index index = 0;
   std::uint64_t hash = 0;
@@ -318,14 +318,14 @@ class Engine {
   [[nodiscard]] virtual boost::system::result<std::optional<Item>> get(
       raft::GroupId group, std::string_view key) const = 0;
   [[nodiscard]] virtual std::unique_ptr<EngineView> view() const = 0;
-  /// Returns what reads leases, locks and lease time (kv/engine/lease_reader.h).
+  /// Returns what reads leases, locks and lease time (kv/engine/leases/lease_reader.h).
   [[nodiscard]] virtual LeaseReader leases() const = 0;
   /// Newest stamped revision that is applied. What is read after this call is at least of it; an
   /// item read before or meanwhile may be newer, so an answer names the higher of the two.
   [[nodiscard]] virtual Revision revision(raft::GroupId group) const = 0;
 
   /// Notes that the group's past lacks what a former cluster did after `known`, and that it goes on
-  /// from `resumed` (kv/engine/revision_gaps.h). The group need not exist yet. Apply.
+  /// from `resumed` (kv/engine/history/revision_gaps.h). The group need not exist yet. Apply.
   [[nodiscard]] virtual boost::system::result<void> open_gap(raft::GroupId group, Revision known,
                                                              Revision resumed) = 0;
   /// Says whether the revision is in a gap that was noted here. Of a revision that the group has
@@ -334,7 +334,7 @@ class Engine {
   /// Returns what the group's leader should propose to close its gaps or to replicate them.
   [[nodiscard]] virtual std::optional<Command> gap_chore(raft::GroupId group) const = 0;
 
-  /// These two answer for one group (kv/engine/past_view.h, kv/engine/usage_view.h).
+  /// These two answer for one group (kv/engine/history/past_view.h, kv/engine/usage/usage_view.h).
   [[nodiscard]] virtual boost::system::result<HistoryState> history(raft::GroupId group) const = 0;
   [[nodiscard]] virtual boost::system::result<Usage> usage(
       raft::GroupId group, const UsageRequest& asked, const std::atomic<bool>& given_up) const = 0;

@@ -4,8 +4,8 @@
 #include <memory>
 #include <string>
 
+#include "kv/engine/core/keyed_hash.h"
 #include "kv/engine/engine.h"
-#include "kv/engine/keyed_hash.h"
 
 namespace cairn::kv {
 

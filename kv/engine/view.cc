@@ -4,10 +4,10 @@
 #include <utility>
 
 #include "kv/command/range.h"
-#include "kv/engine/digest.h"
-#include "kv/engine/lease_records.h"
-#include "kv/engine/past_view.h"
-#include "kv/engine/usage_view.h"
+#include "kv/engine/core/digest.h"
+#include "kv/engine/core/lease_records.h"
+#include "kv/engine/history/past_view.h"
+#include "kv/engine/usage/usage_view.h"
 #include "kv/storage/hash.h"
 
 namespace cairn::kv {

@@ -7,9 +7,9 @@
 #include <map>
 #include <mutex>
 
+#include "kv/engine/core/keyspace.h"
 #include "kv/engine/engine.h"
-#include "kv/engine/keyspace.h"
-#include "kv/engine/revision_gaps.h"
+#include "kv/engine/history/revision_gaps.h"
 #include "kv/storage/database.h"
 
 namespace cairn::kv {

@@ -4,8 +4,8 @@
 #include <string>
 #include <utility>
 
-#include "kv/node/expiry_text.h"
-#include "kv/node/samples.h"
+#include "kv/node/runtime/expiry_text.h"
+#include "kv/node/runtime/samples.h"
 #include "net/address.h"
 #include "net/tls_failures.h"
 

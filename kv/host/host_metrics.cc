@@ -3,7 +3,7 @@
 
 #include "kv/host/host.h"
 #include "kv/host/process.h"
-#include "kv/node/samples.h"
+#include "kv/node/runtime/samples.h"
 
 namespace cairn::kv {
 namespace {

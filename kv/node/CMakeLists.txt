@@ -41,86 +41,86 @@ cairn_library(kv_node
   ../watch/watch_cursor.cc
   ../watch/watches.cc
   ../watch/watches_parked.cc
-  admin.cc
-  admin_calls.cc
-  admin_service.cc
-  peer_admission.cc
-  backups.cc
-  closed_revisions.cc
+  members/admin.cc
+  members/admin_calls.cc
+  members/admin_service.cc
+  members/peer_admission.cc
+  replication/backups.cc
+  serve/closed_revisions.cc
   cluster_report.cc
-  compaction.cc
-  disk_parts.cc
-  disk_monitor.cc
-  feature_levels.cc
-  fenced_queries.cc
-  gate.cc
-  health_log.cc
-  history_manager.cc
-  initial_items.cc
-  joining.cc
-  keep_alives.cc
-  leader_balance.cc
-  leader_gossip.cc
-  leader_transfers.cc
-  lease_calls.cc
-  lease_checks.cc
-  lease_service.cc
-  lease_expiry.cc
-  lease_lists.cc
-  lease_parts.cc
-  lists.cc
-  lock_service.cc
-  lock_waiters.cc
-  log_commits.cc
-  member_parts.cc
+  replication/compaction.cc
+  disk/disk_parts.cc
+  disk/disk_monitor.cc
+  peers/feature_levels.cc
+  leases/fenced_queries.cc
+  serve/gate.cc
+  runtime/health_log.cc
+  serve/history_manager.cc
+  serve/initial_items.cc
+  members/joining.cc
+  leases/keep_alives.cc
+  members/leader_balance.cc
+  peers/leader_gossip.cc
+  members/leader_transfers.cc
+  leases/lease_calls.cc
+  serve/lease_checks.cc
+  leases/lease_service.cc
+  leases/lease_expiry.cc
+  serve/lease_lists.cc
+  leases/lease_parts.cc
+  serve/lists.cc
+  leases/lock_service.cc
+  leases/lock_waiters.cc
+  disk/log_commits.cc
+  members/member_parts.cc
   metrics_report.cc
   node.cc
-  node_directory.cc
-  node_log.cc
+  disk/node_directory.cc
+  runtime/node_log.cc
   node_parts.cc
-  node_runtime.cc
-  node_storage.cc
+  runtime/node_runtime.cc
+  disk/node_storage.cc
   peer_dispatch.cc
   peer_server.cc
-  peer_links.cc
-  peer_parts.cc
-  peer_requests.cc
-  prefix_delete.cc
-  prerequisites.cc
-  queries.cc
-  reconciler.cc
-  record_manager.cc
-  recovery.cc
-  refusals.cc
-  replica_manager.cc
-  replication_parts.cc
-  request_relay.cc
+  peers/peer_links.cc
+  peers/peer_parts.cc
+  peers/peer_requests.cc
+  serve/prefix_delete.cc
+  leases/prerequisites.cc
+  serve/queries.cc
+  members/reconciler.cc
+  members/record_manager.cc
+  disk/recovery.cc
+  peers/refusals.cc
+  members/replica_manager.cc
+  replication/replication_parts.cc
+  peers/request_relay.cc
   requests.cc
-  router.cc
-  runtime_parts.cc
-  serve_parts.cc
+  peers/router.cc
+  runtime/runtime_parts.cc
+  serve/serve_parts.cc
   shutdown.cc
   startup.cc
   status_report.cc
-  all_partition_reads.cc
+  serve/all_partition_reads.cc
   tick_schedule.cc
-  ticker.cc
-  direct_reads.cc
-  read_publisher.cc
+  runtime/ticker.cc
+  serve/direct_reads.cc
+  serve/read_publisher.cc
   ../replica/read_permit.cc
-  timings.cc
-  transactions.cc
-  raft_driver.cc
-  txn_checks.cc
-  upkeep.cc
-  garbage_manager.cc
-  writes.cc
+  runtime/timings.cc
+  txn/transactions.cc
+  replication/raft_driver.cc
+  serve/txn_checks.cc
+  replication/upkeep.cc
+  replication/garbage_manager.cc
+  serve/writes.cc
   ../access/sizes.cc
   ../limits/accounts.cc
   ../limits/limiter.cc
   ../limits/quota_service.cc
   ../limits/quota_manager.cc
-  holdings_monitor.cc
+  serve/holdings_monitor.cc
   ../limits/wait_shares.cc
   ../limits/quota_partitions.cc
   ../limits/quota_round.cc
@@ -135,9 +135,9 @@ cairn_library(kv_node
   ../access/rights.cc
   ../access/tokens.cc
   ../access/waiting_reads.cc
-  access_control.cc
-  policy_stand_in.cc
-  guarded_view.cc
+  serve/access_control.cc
+  serve/policy_stand_in.cc
+  serve/guarded_view.cc
   node_calls.cc
   ${rpc_schema_sources})
 set_source_files_properties(${rpc_schema_sources} PROPERTIES COMPILE_OPTIONS -w)

@@ -11,7 +11,7 @@
 
 #include "cairn/kv/options.h"
 #include "kv/cluster/placement/cluster_record.h"
-#include "kv/node/admin.h"
+#include "kv/node/members/admin.h"
 #include "kv/replica/replica.h"
 #include "kv/replica/routes.h"
 #include "kv/replica/rpc.h"

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "cairn/kv/status.h"
-#include "kv/node/samples.h"
+#include "kv/node/runtime/samples.h"
 #include "kv/node/status_report.h"
 
 namespace cairn::kv {

@@ -11,12 +11,12 @@
 #include "kv/api/data_requests.h"
 #include "kv/command/txn_codec.h"
 #include "kv/command/warrant.h"
-#include "kv/node/guarded_view.h"
-#include "kv/node/initial_items.h"
-#include "kv/node/lease_lists.h"
 #include "kv/node/node_parts.h"
-#include "kv/node/prefix_delete.h"
 #include "kv/node/requests.h"
+#include "kv/node/serve/guarded_view.h"
+#include "kv/node/serve/initial_items.h"
+#include "kv/node/serve/lease_lists.h"
+#include "kv/node/serve/prefix_delete.h"
 
 namespace cairn::kv {
 namespace {

@@ -16,7 +16,7 @@
 #include "kv/access/principal.h"
 #include "kv/api/traits.h"
 #include "kv/command/command.h"
-#include "kv/node/partitions_view.h"
+#include "kv/node/serve/partitions_view.h"
 
 namespace cairn::kv {
 

@@ -5,7 +5,7 @@
 // Parts are destroyed from the top down, so whatever holds a view of the engine goes before it.
 #pragma once
 
-#include "kv/node/lease_parts.h"
+#include "kv/node/leases/lease_parts.h"
 
 namespace cairn::kv {
 

@@ -11,12 +11,12 @@
 #include "kv/api/codec.h"
 #include "kv/cluster/placement/cluster_record.h"
 #include "kv/command/command.h"
-#include "kv/node/admin.h"
 #include "kv/node/cluster_report.h"
-#include "kv/node/peer_links.h"
-#include "kv/node/request_relay.h"
+#include "kv/node/members/admin.h"
+#include "kv/node/peers/peer_links.h"
+#include "kv/node/peers/request_relay.h"
 #include "kv/node/requests.h"
-#include "kv/node/writes.h"
+#include "kv/node/serve/writes.h"
 #include "kv/replica/rpc.h"
 
 namespace cairn::kv {

@@ -7,7 +7,7 @@
 #include <variant>
 
 #include "kv/node/cluster_report.h"
-#include "kv/node/transactions.h"
+#include "kv/node/txn/transactions.h"
 
 namespace cairn::kv {
 namespace {

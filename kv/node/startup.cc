@@ -8,7 +8,7 @@
 #include "kv/cluster/identity/identity.h"
 #include "kv/cluster/identity/quarantine.h"
 #include "kv/cluster/placement/cluster_record.h"
-#include "kv/node/recovery.h"
+#include "kv/node/disk/recovery.h"
 #include "kv/replica/seams.h"
 #include "kv/storage/table_check.h"
 

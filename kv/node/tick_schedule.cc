@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "cairn/kv/options.h"
-#include "kv/node/ticks.h"
+#include "kv/node/runtime/ticks.h"
 #include "kv/replica/replica.h"
 
 namespace cairn::kv {

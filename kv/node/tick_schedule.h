@@ -4,8 +4,8 @@
 #include <cstdint>
 
 #include "kv/node/node_parts.h"
+#include "kv/node/runtime/ticker.h"
 #include "kv/node/shutdown.h"
-#include "kv/node/ticker.h"
 
 namespace cairn::kv {
 

@@ -7,10 +7,10 @@
 
 #include "kv/cluster/identity/founding_record.h"
 #include "kv/command/limits.h"
-#include "kv/engine/digest.h"
+#include "kv/engine/core/digest.h"
+#include "kv/engine/core/keyspace.h"
 #include "kv/engine/engine.h"
-#include "kv/engine/keyspace.h"
-#include "kv/engine/snapshot_chunk.h"
+#include "kv/engine/snapshot/snapshot_chunk.h"
 #include "kv/offline/restored_locks.h"
 #include "kv/replica/revision_clock.h"
 #include "raft/core.h"

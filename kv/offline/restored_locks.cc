@@ -2,8 +2,8 @@
 
 #include <cstddef>
 
-#include "kv/engine/holding_records.h"
-#include "kv/engine/lease_records.h"
+#include "kv/engine/core/holding_records.h"
+#include "kv/engine/core/lease_records.h"
 
 namespace cairn::kv {
 namespace {

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "kv/backup/backup_format.h"
-#include "kv/engine/keyspace.h"
+#include "kv/engine/core/keyspace.h"
 
 namespace cairn::kv {
 

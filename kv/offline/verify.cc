@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "kv/cluster/identity/identity.h"
-#include "kv/engine/snapshot_chunk.h"
+#include "kv/engine/snapshot/snapshot_chunk.h"
 #include "kv/node/node.h"
 #include "kv/offline/lost_identity.h"
 #include "kv/offline/overlay_file_system.h"

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "kv/engine/state_hash.h"
+#include "kv/engine/core/state_hash.h"
 
 namespace cairn::kv {
 namespace {

@@ -10,7 +10,7 @@ namespace {
 constexpr std::size_t kWordsMax = 3 * 4'097;  // three of each group
 constexpr std::size_t kWordBytes = 21;
 constexpr std::size_t kAnswerBytes = 13;
-/// How hashes are made (kv/engine/state_hash.cc): those of another making can't be compared.
+/// How hashes are made (kv/engine/core/state_hash.cc): those of another making can't be compared.
 constexpr std::uint8_t kHashForm = 2;
 
 /// The hash that more than half of them have.

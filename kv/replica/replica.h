@@ -62,7 +62,8 @@ struct QuotaBlockedWrite {
   std::function<void(ProposeResult)> done;
 };
 
-/// Carries out what a replica's Raft core asks for. kv/node/raft_driver.h implements it.
+/// Carries out what a replica's Raft core asks for. kv/node/replication/raft_driver.h implements
+/// it.
 class ReplicaHost {
  public:
   virtual ~ReplicaHost() = default;
@@ -85,7 +86,8 @@ class ReplicaHost {
   [[nodiscard]] virtual Micros leader_lease_now() { return now(); }
   /// Where proposals and reads show their laps while they are answered; null shows none.
   [[nodiscard]] virtual TraceContext* trace() { return nullptr; }
-  /// The lease time that a replica which serves stamps into its entries (kv/node/lease_time.h).
+  /// The lease time that a replica which serves stamps into its entries
+  /// (kv/node/replication/lease_time.h).
   [[nodiscard]] virtual std::uint64_t lease_time_ms(const Replica& /*leader*/) { return 0; }
   /// Ticks this node has counted since it started.
   [[nodiscard]] virtual std::uint64_t ticks() = 0;

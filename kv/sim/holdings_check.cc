@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <map>
 
-#include "kv/engine/holding_records.h"
+#include "kv/engine/core/holding_records.h"
 
 namespace cairn::kv::sim {
 

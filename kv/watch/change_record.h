@@ -4,7 +4,7 @@
 #include <string>
 #include <string_view>
 
-#include "kv/engine/change_sink.h"
+#include "kv/engine/core/change_sink.h"
 
 namespace cairn::kv {
 

@@ -26,7 +26,7 @@
 #include <vector>
 
 #include "kv/command/range.h"
-#include "kv/engine/change_sink.h"
+#include "kv/engine/core/change_sink.h"
 #include "kv/watch/event_files.h"
 
 namespace cairn::kv {

@@ -1,4 +1,4 @@
-#include "http/chunk_reader.h"
+#include "http/wire/chunk_reader.h"
 
 #include <gtest/gtest.h>
 

@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "http/backend.h"
+#include "http/handlers/backend.h"
 
 namespace cairn::http {
 

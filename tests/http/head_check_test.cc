@@ -1,6 +1,6 @@
 // The strict head check: what desynchronises parsers is refused, what browsers and tools send is
 // not.
-#include "http/head_check.h"
+#include "http/wire/head_check.h"
 
 #include <gtest/gtest.h>
 

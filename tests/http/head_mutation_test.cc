@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "http/beast_head.h"
-#include "http/head_check.h"
+#include "http/wire/beast_head.h"
+#include "http/wire/head_check.h"
 
 namespace cairn::http {
 namespace {

@@ -1,4 +1,4 @@
-#include "http/json_text.h"
+#include "http/text/json_text.h"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // Heads that repeat earlier ones of their connection read as if each stood alone.
-#include "http/known_head.h"
+#include "http/wire/known_head.h"
 
 #include <gtest/gtest.h>
 
@@ -10,8 +10,8 @@
 #include <string>
 #include <vector>
 
-#include "http/request_reader.h"
-#include "http/router.h"
+#include "http/routing/router.h"
+#include "http/wire/request_reader.h"
 
 namespace cairn::http {
 namespace {

@@ -1,5 +1,5 @@
 // Changing members and leaders over the door.
-#include "http/json_reader.h"
+#include "http/text/json_reader.h"
 #include "tests/http/server_fixture.h"
 
 namespace cairn::http {

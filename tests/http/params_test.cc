@@ -1,4 +1,4 @@
-#include "http/params.h"
+#include "http/routing/params.h"
 
 #include <gtest/gtest.h>
 

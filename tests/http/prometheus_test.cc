@@ -1,10 +1,10 @@
-#include "http/prometheus.h"
+#include "http/text/prometheus.h"
 
 #include <gtest/gtest.h>
 
 #include <limits>
 
-#include "http/http_metrics.h"
+#include "http/server/http_metrics.h"
 
 namespace cairn::http {
 namespace {

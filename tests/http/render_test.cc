@@ -1,12 +1,12 @@
 // Every JSON answer, parsed back by Boost.JSON.
-#include "http/render.h"
+#include "http/json/render.h"
 
 #include <gtest/gtest.h>
 
 #include <boost/json.hpp>
 
-#include "http/json_shape.h"
-#include "http/response.h"
+#include "http/json/json_shape.h"
+#include "http/wire/response.h"
 #include "kv/api/admin_requests.h"
 
 namespace cairn::http {

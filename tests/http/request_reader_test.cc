@@ -1,5 +1,5 @@
 // Whole requests out of bytes, however they are cut.
-#include "http/request_reader.h"
+#include "http/wire/request_reader.h"
 
 #include <gtest/gtest.h>
 

@@ -1,7 +1,7 @@
 #include <gtest/gtest.h>
 
-#include "http/handlers.h"
-#include "http/router.h"
+#include "http/handlers/handlers.h"
+#include "http/routing/router.h"
 
 namespace cairn::http {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <future>
 
-#include "http/problem.h"
+#include "http/wire/problem.h"
 
 namespace cairn::http {
 

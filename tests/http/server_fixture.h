@@ -8,7 +8,7 @@
 #include <memory>
 #include <string>
 
-#include "http/server_impl.h"
+#include "http/server/server_impl.h"
 #include "tests/http/fake_backend.h"
 #include "tests/http/test_client.h"
 

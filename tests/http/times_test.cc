@@ -1,4 +1,4 @@
-#include "http/times.h"
+#include "http/text/times.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "http/txn_json.h"
+#include "http/json/txn_json.h"
 
 #include <gtest/gtest.h>
 
@@ -10,7 +10,7 @@
 #include <string>
 #include <utility>
 
-#include "http/json_text.h"
+#include "http/text/json_text.h"
 
 namespace cairn::http {
 namespace {

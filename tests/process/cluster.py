@@ -29,7 +29,7 @@ sys.path.append(os.path.join(HERE, "..", "..", "tools", "peers"))
 from machine import free_ports  # noqa: E402
 
 BIN = os.environ.get("CAIRN_BIN", "build/release/bin")
-# Servers that tools/test has unpacked (tools/lib/packages.sh), and those that are installed.
+# Servers that tools/test has unpacked (tools/dev/packages.sh), and those that are installed.
 os.environ["PATH"] += os.pathsep.join(["", os.path.join(HERE, "../../build/servers"), "/usr/sbin"])
 # Sanitizers slow everything down; deadlines (never what must hold) stretch with them.
 PATIENCE = float(os.environ.get("CAIRN_PATIENCE", "1"))

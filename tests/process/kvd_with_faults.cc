@@ -9,7 +9,7 @@
 
 #include "kv/host/store_impl.h"
 #include "tests/process/faulty_file_system.h"
-#include "tools/kvd.h"
+#include "tools/kvd/kvd.h"
 
 int main(int argc, char** argv) {
   if (argc < 3 || std::string(argv[1]) != "--fail-io") {

@@ -30,7 +30,7 @@ class Batch(unittest.TestCase):
         (self.root / name).write_text(text)
 
     def expect(self, status, words, tool, *options):
-        command = [sys.executable, "-B", ROOT / "tools/lib" / tool, "build", "2", *options]
+        command = [sys.executable, "-B", ROOT / "tools/dev" / tool, "build", "2", *options]
         done = subprocess.run(command, cwd=self.root, capture_output=True, text=True)
         self.assertEqual(done.returncode, status, done.stdout + done.stderr)
         self.assertIn(words, done.stdout)

@@ -36,11 +36,25 @@ KV_FLOORS = (
 )
 _KV_FLOOR = {folder: floor for floor, folders in enumerate(KV_FLOORS) for folder in folders}
 
+# The subfolders of a folder, lowest first. Each includes only itself and the floors below its own.
+# The files directly in the folder put its parts together and stand above them all.
+SUBFOLDERS = {
+    "kv/engine": (("core",), ("history", "leases", "usage", "retries"), ("txn", "access"),
+                  ("items", "snapshot")),
+    "kv/node": (("runtime",), ("disk",), ("peers",), ("replication",), ("serve",), ("members",),
+                ("leases",), ("txn",)),
+    "http": (("text",), ("wire",), ("routing",), ("json",), ("handlers",), ("server",)),
+    "tools": (("lib", "dev"), ("transfer", "sim"), ("kvd", "kvctl", "bench", "lab", "demos")),
+}
+# The engine's parts implement this interface and use its types.
+SEEN_BY_SUBFOLDERS = ("kv/engine/engine.h",)
+
 # Only these files of kv/node, which put the parts to work in some order or report on them, may see
 # all parts. A part is given the few others that it needs.
 SEE_ALL_PARTS = (
     "node", "node_parts", "startup", "shutdown", "tick_schedule", "peer_dispatch", "peer_server",
-    "requests", "node_calls", "passage", "cluster_report", "status_report", "metrics_report",
+    "requests", "node_calls", "authorized_call",
+    "cluster_report", "status_report", "metrics_report",
 )  # fmt: skip
 
 # The groups of a node's parts, lowest first. The file `<group>_parts.h` holds a group, and only the
@@ -93,6 +107,22 @@ def _kv_refusal(path, name):
     return _group_refusal(path, name) if other == "node" else None
 
 
+def _subfolder_refusal(path, name):
+    for folder, floors in SUBFOLDERS.items():
+        if not (_begins(path, (folder,)) and _begins(name, (folder,))):
+            continue
+        floor = {sub: number for number, subs in enumerate(floors) for sub in subs}
+        own, *below = path.removeprefix(folder + "/").split("/")
+        other = name.removeprefix(folder + "/").split("/")[0]
+        if not below or own == other or name in SEEN_BY_SUBFOLDERS:
+            return None
+        if own not in floor:
+            return f"{folder}/{own}/ needs a place in SUBFOLDERS of tests/style/layers.py"
+        if floor.get(other, len(floors)) >= floor[own]:
+            return f'{folder}/{own}/ must not include "{name}", which is not below it'
+    return None
+
+
 def _refusal(source, quote, name):
     folder = source.folder
     if name in NOWHERE:
@@ -109,9 +139,8 @@ def _refusal(source, quote, name):
     if quote == '"' or name.startswith("cairn/"):
         if not name.startswith((folder + "/", *MAY_INCLUDE[folder])):
             return f'{folder}/ must not include "{name}"'
-    if folder == "kv" and name.startswith("kv/"):
-        return _kv_refusal(source.path, name)
-    return None
+    in_kv = folder == "kv" and name.startswith("kv/")
+    return (in_kv and _kv_refusal(source.path, name)) or _subfolder_refusal(source.path, name)
 
 
 def check_layers(source):

@@ -29,9 +29,9 @@ class Planted(unittest.TestCase):
             ("wal/wal.cc", "raft/core.h"),
             ("net/peer_set.cc", "kv/node/node.h"),
             ("net/peer_set.cc", "raft/core.h"),
-            ("kv/store.cc", "http/router.h"),
-            ("http/router.cc", "kv/node/node.h"),
-            ("http/router.cc", "tools/lib/flags.h"),
+            ("kv/store.cc", "http/routing/router.h"),
+            ("http/routing/router.cc", "kv/node/node.h"),
+            ("http/routing/router.cc", "tools/lib/flags.h"),
             ("kv/store.cc", "store.h"),
         ):
             self.refused(check, path, f'#include "{name}"\n', "must not include")
@@ -44,8 +44,8 @@ class Planted(unittest.TestCase):
             ("net/wire.h", "raft/message.h"),
             ("net/peer_set.h", "wal/executor.h"),
             ("kv/node/node.h", "wal/wal.h"),
-            ("http/router.cc", "cairn/kv/store.h"),
-            ("tools/kvd.cc", "cairn/http/server.h"),
+            ("http/routing/router.cc", "cairn/kv/store.h"),
+            ("tools/kvd/kvd.cc", "cairn/http/server.h"),
             ("tests/raft/core_test.cc", "raft/core.h"),
         ):
             self.allowed(check, path, f'#include "{name}"\n')
@@ -61,18 +61,30 @@ class Planted(unittest.TestCase):
         self.allowed(check, "kv/cluster/identity/a.cc", '#include "kv/cluster/placement/b.h"\n')
         self.allowed(check, "kv/store.cc", '#include "kv/host/host.h"\n')
 
+    def test_layers_subfolders_keep_their_order(self):
+        check = layers.check_layers
+        for folder, lower, upper in (("kv/node", "disk", "serve"), ("kv/engine", "core", "txn"),
+                                     ("http", "wire", "server"), ("tools", "lib", "kvd")):
+            self.allowed(check, f"{folder}/{upper}/a.cc", f'#include "{folder}/{lower}/b.h"\n')
+            self.allowed(check, f"{folder}/a.cc", f'#include "{folder}/{upper}/b.h"\n')
+            for name in (f"{folder}/{upper}/b.h", f"{folder}/b.h"):
+                self.refused(check, f"{folder}/{lower}/a.cc", f'#include "{name}"\n', "not below")
+            self.refused(check, f"{folder}/attic/a.cc", f'#include "{folder}/b.h"\n', "a place")
+        self.refused(check, "tools/kvd/a.cc", '#include "tools/kvctl/b.h"\n', "not below")
+
     def test_layers_part_that_sees_all_parts_refused(self):
         wiring = '#include "kv/node/node_parts.h"\n'
-        self.refused(layers.check_layers, "kv/node/raft_driver.cc", wiring, "all parts")
+        self.refused(layers.check_layers, "kv/node/replication/raft_driver.cc", wiring, "all parts")
         self.allowed(layers.check_layers, "kv/node/shutdown.h", wiring)
 
     def test_layers_group_of_parts_seen_from_below_refused(self):
-        check, group = layers.check_layers, '#include "kv/node/peer_parts.h"\n'
-        self.allowed(check, "kv/node/peer_parts.cc", group)
-        self.allowed(check, "kv/node/replication_parts.h", group)
-        self.refused(check, "kv/node/disk_parts.cc", group, "not below")
-        self.refused(check, "kv/node/raft_driver.cc", group, "all parts")
-        self.refused(check, "kv/node/lease_parts.h", '#include "kv/node/x_parts.h"\n', "a place")
+        check, group = layers.check_layers, '#include "kv/node/peers/peer_parts.h"\n'
+        self.allowed(check, "kv/node/peers/peer_parts.cc", group)
+        self.allowed(check, "kv/node/replication/replication_parts.h", group)
+        self.refused(check, "kv/node/disk/disk_parts.cc", group, "not below")
+        self.refused(check, "kv/node/replication/raft_driver.cc", group, "all parts")
+        unknown = '#include "kv/node/x_parts.h"\n'
+        self.refused(check, "kv/node/leases/lease_parts.h", unknown, "a place")
 
     def test_layers_impure_core_refused(self):
         for name in layers.CORE_NEVER:
@@ -113,7 +125,7 @@ class Planted(unittest.TestCase):
             "snprintf(b, n, f);",
         ):
             self.allowed(check, "kv/a.cc", text)
-        self.allowed(check, "tools/kvd.cc", "std::exit(1);")
+        self.allowed(check, "tools/kvd/kvd.cc", "std::exit(1);")
         self.allowed(check, "wal/process.cc", "::pthread_sigmask(SIG_BLOCK, &all, &before);")
 
     def test_determinism(self):

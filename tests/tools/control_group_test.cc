@@ -6,7 +6,7 @@
 #include <filesystem>
 #include <fstream>
 
-#include "tools/kvd.h"
+#include "tools/kvd/kvd.h"
 
 namespace cairn::tools {
 namespace {

@@ -1,4 +1,4 @@
-#include "tools/kvd_log.h"
+#include "tools/kvd/log.h"
 
 #include <gtest/gtest.h>
 

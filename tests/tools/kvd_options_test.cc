@@ -2,8 +2,8 @@
 
 #include <set>
 
-#include "tools/kvd.h"
-#include "tools/kvd_flags.h"
+#include "tools/kvd/flags.h"
+#include "tools/kvd/kvd.h"
 
 namespace cairn::tools {
 namespace {

@@ -47,7 +47,7 @@ class Toolchain(unittest.TestCase):
 
     def provide(self):
         """Returns the exit status, stderr, and the commands that installed something."""
-        script = ". tools/lib/toolchain.sh; provide_toolchain OFF"
+        script = ". tools/dev/toolchain.sh; provide_toolchain OFF"
         done = subprocess.run([self.dir / "bin/bash", "-uo", "pipefail", "-c", script],
                               cwd=self.dir, env={"PATH": str(self.dir / "bin")},
                               capture_output=True, text=True, check=False)

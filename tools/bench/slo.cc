@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "http/quantities.h"
+#include "http/text/quantities.h"
 #include "tools/bench/text.h"
 #include "tools/lib/units.h"
 

@@ -6,7 +6,7 @@
 #include <cinttypes>
 #include <cstdio>
 
-#include "http/quantities.h"
+#include "http/text/quantities.h"
 
 namespace cairn::tools {
 namespace {

@@ -7,7 +7,7 @@
 #include <sstream>
 #include <utility>
 
-#include "http/quantities.h"
+#include "http/text/quantities.h"
 #include "tools/lib/file_text.h"
 
 namespace cairn::sim_tool {

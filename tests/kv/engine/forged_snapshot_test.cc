@@ -2,8 +2,8 @@
 // lies or is broken must not get it in.
 #include <functional>
 
-#include "kv/engine/digest.h"
-#include "kv/engine/snapshot_chunk.h"
+#include "kv/engine/core/digest.h"
+#include "kv/engine/snapshot/snapshot_chunk.h"
 #include "tests/kv/engine/fixture.h"
 
 namespace cairn::kv::test {

@@ -1,4 +1,4 @@
-#include "kv/engine/metadata_table.h"
+#include "kv/engine/core/metadata_table.h"
 
 #include <gtest/gtest.h>
 

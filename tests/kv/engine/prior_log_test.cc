@@ -1,5 +1,5 @@
 // What entries found of their keys, remembered for a restart.
-#include "kv/engine/prior_log.h"
+#include "kv/engine/core/prior_log.h"
 
 #include <gtest/gtest.h>
 

@@ -1,7 +1,7 @@
 // The room of deleted items comes back though nobody writes any more.
 #include <set>
 
-#include "kv/engine/vacated.h"
+#include "kv/engine/core/vacated.h"
 #include "tests/kv/engine/fixture.h"
 
 namespace cairn::kv::test {

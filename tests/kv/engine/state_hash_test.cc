@@ -1,5 +1,5 @@
 // The rolling hash of a group's items: kept at each put and delete, it is what counting would give.
-#include "kv/engine/state_hash.h"
+#include "kv/engine/core/state_hash.h"
 
 #include "raft/random.h"
 #include "tests/kv/engine/fixture.h"

@@ -6,10 +6,10 @@
 #include <stdexcept>
 
 #include "kv/command/bytes.h"
-#include "kv/engine/groups.h"
+#include "kv/engine/core/groups.h"
+#include "kv/engine/core/schema.h"
 #include "kv/engine/open.h"
-#include "kv/engine/schema.h"
-#include "kv/engine/snapshot_chunk.h"
+#include "kv/engine/snapshot/snapshot_chunk.h"
 #include "tests/kv/engine/fixture.h"
 
 namespace cairn::kv::test {

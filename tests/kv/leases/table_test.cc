@@ -7,10 +7,10 @@
 #include <vector>
 
 #include "kv/command/lease_command.h"
-#include "kv/engine/lease_reader.h"
-#include "kv/engine/lease_records.h"
-#include "kv/engine/lease_rules.h"
-#include "kv/engine/schema.h"
+#include "kv/engine/core/lease_records.h"
+#include "kv/engine/core/schema.h"
+#include "kv/engine/leases/lease_reader.h"
+#include "kv/engine/leases/lease_rules.h"
 #include "raft/random.h"
 #include "tests/kv/engine/fixture.h"
 

@@ -1,5 +1,5 @@
 // What nodes ask each other about the cluster, in bytes.
-#include "kv/node/admin.h"
+#include "kv/node/members/admin.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "kv/node/duties.h"
+#include "kv/node/runtime/duties.h"
 
 #include <gtest/gtest.h>
 

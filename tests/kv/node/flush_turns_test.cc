@@ -1,4 +1,4 @@
-#include "kv/node/flush_turns.h"
+#include "kv/node/replication/flush_turns.h"
 
 #include <gtest/gtest.h>
 

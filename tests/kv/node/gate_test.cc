@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "kv/command/builders.h"
-#include "kv/node/gate.h"
+#include "kv/node/serve/gate.h"
 #include "tests/kv/node/bench.h"
 #include "tests/kv/replica/fake_roles.h"
 

@@ -1,4 +1,4 @@
-#include "kv/node/steady.h"
+#include "kv/node/runtime/steady.h"
 
 #include <gtest/gtest.h>
 

@@ -4,9 +4,9 @@
 #include <string>
 #include <vector>
 
-#include "kv/node/disk_monitor.h"
-#include "kv/node/node_directory.h"
-#include "kv/node/recovery.h"
+#include "kv/node/disk/disk_monitor.h"
+#include "kv/node/disk/node_directory.h"
+#include "kv/node/disk/recovery.h"
 #include "tests/kv/node/bench.h"
 
 namespace cairn::kv {

@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "kv/command/bytes.h"
-#include "kv/engine/history_records.h"
-#include "kv/engine/snapshot_chunk.h"
+#include "kv/engine/history/history_records.h"
+#include "kv/engine/snapshot/snapshot_chunk.h"
 #include "tests/kv/past/past_fixture.h"
 
 namespace cairn::kv::test {

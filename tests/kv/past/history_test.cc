@@ -1,6 +1,6 @@
 // What the history table keeps, for how long, and what is read from it.
-#include "kv/engine/history_records.h"
-#include "kv/engine/snapshot_chunk.h"
+#include "kv/engine/history/history_records.h"
+#include "kv/engine/snapshot/snapshot_chunk.h"
 #include "raft/random.h"
 #include "tests/kv/past/past_fixture.h"
 

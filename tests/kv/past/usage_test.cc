@@ -1,5 +1,5 @@
 // Which prefixes have counters, and what is answered for the others.
-#include "kv/engine/usage_records.h"
+#include "kv/engine/usage/usage_records.h"
 #include "tests/kv/past/past_fixture.h"
 
 namespace cairn::kv::test {

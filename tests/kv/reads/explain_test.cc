@@ -3,7 +3,7 @@
 #include <vector>
 
 #include "kv/command/builders.h"
-#include "kv/node/timings.h"
+#include "kv/node/runtime/timings.h"
 #include "tests/kv/reads/read_story.h"
 
 namespace cairn::kv::sim {

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "cairn/http/server.h"
-#include "http/router.h"
+#include "http/routing/router.h"
 #include "tests/kv/rights/people.h"
 #include "tools/lib/http_client.h"
 

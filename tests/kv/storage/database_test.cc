@@ -13,7 +13,7 @@
 #include <utility>
 #include <vector>
 
-#include "kv/engine/changes.h"
+#include "kv/engine/core/changes.h"
 #include "tests/kv/engine/fixture.h"
 #include "tests/kv/engine/stream.h"
 #include "wal/manual_executor.h"

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "kv/command/limits.h"
-#include "kv/engine/txn_read.h"
+#include "kv/engine/txn/txn_read.h"
 #include "tests/kv/engine/fixture.h"
 #include "tests/kv/txn/random_txn.h"
 

@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "kv/engine/txn_read.h"
+#include "kv/engine/txn/txn_read.h"
 #include "tests/kv/engine/fixture.h"
 #include "tests/kv/txn/random_txn.h"
 

@@ -1,0 +1,317 @@
+#include "http/json/txn_json.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <optional>
+#include <utility>
+
+#include "http/json/render.h"
+#include "http/routing/params.h"
+#include "http/text/json_reader.h"
+#include "http/text/json_text.h"
+
+namespace cairn::http {
+namespace {
+
+using Field = kv::Compare::Field;
+using Relation = kv::Compare::Relation;
+using Scope = kv::Compare::Scope;
+using OpKind = kv::TxnOp::Kind;
+
+constexpr std::uint64_t kTxnListLimitMax = 10'000;
+
+template <class T>
+using Named = std::pair<std::string_view, T>;
+
+constexpr Named<Scope> kScopes[] = {
+    {"key", Scope::kKey}, {"prefix", Scope::kPrefix}, {"start", Scope::kRange}};
+constexpr Named<Field> kNumberFields[] = {{"mod_revision", Field::kModRevision},
+                                          {"version", Field::kVersion},
+                                          {"create_revision", Field::kCreateRevision},
+                                          {"count", Field::kCount}};
+constexpr Named<Relation> kRelations[] = {
+    {"eq", Relation::kEqual},       {"ne", Relation::kNotEqual}, {"lt", Relation::kLess},
+    {"le", Relation::kLessOrEqual}, {"gt", Relation::kGreater},  {"ge", Relation::kGreaterOrEqual}};
+constexpr Named<OpKind> kOpKinds[] = {
+    {"put", OpKind::kPut},   {"delete", OpKind::kRemove}, {"get", OpKind::kGet},
+    {"list", OpKind::kList}, {"add", OpKind::kAdd},       {"delete_prefix", OpKind::kRemovePrefix}};
+
+template <class T, std::size_t N>
+std::optional<T> look_up(const Named<T> (&table)[N], std::string_view name) {
+  for (const auto& [known, meaning] : table)
+    if (known == name) return meaning;
+  return std::nullopt;
+}
+
+/// The name of a member that holds bytes, which has the ending "_base64" if they are encoded.
+struct BytesName {
+  explicit BytesName(std::string_view name)
+      : encoded(name.ends_with("_base64")), stem(name.substr(0, name.size() - (encoded ? 7 : 0))) {}
+  [[nodiscard]] std::string read(JsonReader& json) const {
+    return encoded ? json.base64() : json.string();
+  }
+
+  bool encoded;
+  std::string_view stem;
+};
+
+/// Which of the members that go with only some operations were given.
+struct OperationExtras {
+  bool value = false, by = false, limit = false, prev = false, lease = false, ttl = false;
+};
+
+const char* misplaced(const OperationExtras& has, OpKind kind) {
+  const bool put = kind == OpKind::kPut;
+  if (has.value != put) return put ? "put needs \"value\"" : "\"value\" belongs to put";
+  if (has.by != (kind == OpKind::kAdd))
+    return has.by ? "\"by\" belongs to add" : "add needs \"by\"";
+  if (has.limit && kind != OpKind::kList) return "\"limit\" belongs to list";
+  if (has.prev && !put && kind != OpKind::kRemove) return "\"prev\" belongs to put and delete";
+  if (has.lease && !put && kind != OpKind::kAdd) return "\"lease\" belongs to put and add";
+  if (has.ttl && !put && kind != OpKind::kAdd) return "\"ttl\" belongs to put and add";
+  if (has.lease && has.ttl) return "\"lease\" and \"ttl\" exclude each other";
+  return nullptr;
+}
+
+class TxnReader {
+ public:
+  explicit TxnReader(std::string_view body) : json_(body) {}
+
+  kv::Result<kv::Txn> read(std::size_t operations_max) {
+    json_.object([&](std::string_view name) {
+      if (name == "if") {
+        txn_.conditions.reserve(4);
+        json_.array([this] { condition(); }, operations_max);
+      } else if (name == "then" || name == "else") {
+        auto& branch = name == "then" ? txn_.then : txn_.otherwise;
+        branch.reserve(4);
+        json_.array([&] { operation(branch.emplace_back()); }, operations_max);
+      } else if (name == "fence") {
+        fence(txn_.fence.emplace());
+      } else {
+        json_.unknown(name, "a transaction has if, then, else and fence");
+      }
+    });
+    auto complaint = json_.finish();
+    if (!complaint) return std::move(txn_);
+    return kv::Error(json_.too_large() ? kv::Errc::kTooLarge : code_, std::move(*complaint));
+  }
+
+ private:
+  std::string key(const BytesName& name, bool may_be_empty) {
+    std::string bytes = name.read(json_);
+    if (bytes.empty() && !may_be_empty && !json_.failed()) {
+      code_ = kv::Errc::kKeyEmpty;
+      json_.complain("the key is empty");
+    }
+    return bytes;
+  }
+
+  // One condition of the JSON becomes one Compare for each thing that it asks.
+  void condition() {
+    const std::size_t first = txn_.conditions.size();
+    std::optional<Scope> scope;
+    std::string subject;
+    std::optional<std::string> end;
+    json_.object([&](std::string_view name) {
+      const BytesName bytes(name);
+      if (const auto named = look_up(kScopes, bytes.stem)) {
+        if (scope) return json_.complain("a condition has only one of key, prefix and start");
+        scope = named;
+        subject = key(bytes, *named != Scope::kKey);
+      } else if (bytes.stem == "end" && !end) {
+        end = bytes.read(json_);
+      } else {
+        question(name);
+      }
+    });
+    if (!scope) return json_.complain("the condition has neither \"key\" nor \"prefix\"");
+    if (end && scope != Scope::kRange) return json_.complain("\"end\" belongs to \"start\"");
+    if (txn_.conditions.size() == first)
+      return json_.complain(
+          "the condition is empty: add exists, value, version, mod_revision or create_revision");
+    for (std::size_t i = first; i < txn_.conditions.size(); ++i) {
+      kv::Compare& compare = txn_.conditions[i];
+      compare.scope = *scope;
+      if (i + 1 < txn_.conditions.size()) compare.key = subject;
+      if (end) compare.end = *end;
+    }
+    txn_.conditions.back().key = std::move(subject);
+  }
+
+  void question(std::string_view name) {
+    const BytesName bytes(name);
+    if (name == "exists") {
+      const Relation relation = json_.boolean() ? Relation::kGreater : Relation::kEqual;
+      txn_.conditions.push_back({.field = Field::kCount, .relation = relation});
+    } else if (bytes.stem == "value") {
+      comparisons(Field::kValue, [&](kv::Compare& compare) { value_operand(bytes, compare); });
+    } else if (const auto field = look_up(kNumberFields, name)) {
+      comparisons(*field, [this](kv::Compare& compare) { compare.number = json_.number(); });
+    } else {
+      json_.unknown(name,
+                    "a condition has key or prefix, and exists, value, version, mod_revision or "
+                    "create_revision");
+    }
+  }
+
+  // A JSON number compares numbers, and a string compares bytes.
+  void value_operand(const BytesName& name, kv::Compare& compare) {
+    if (name.encoded || !json_.at_number()) {
+      compare.value = name.read(json_);
+      return;
+    }
+    compare.field = Field::kValueAsNumber;
+    compare.number = static_cast<std::uint64_t>(json_.signed_number());
+  }
+
+  // Reads an operand, which asks for equality, or an object such as {"ge":1,"lt":5}.
+  template <class ReadOperand>
+  void comparisons(Field field, ReadOperand read_operand) {
+    const auto add = [&](Relation relation) {
+      txn_.conditions.push_back({.field = field, .relation = relation});
+      read_operand(txn_.conditions.back());
+    };
+    if (!json_.at('{')) return add(Relation::kEqual);
+    const std::size_t before = txn_.conditions.size();
+    json_.object([&](std::string_view name) {
+      if (const auto relation = look_up(kRelations, name)) return add(*relation);
+      json_.unknown(name, "a comparison has eq, ne, lt, le, gt or ge");
+    });
+    if (txn_.conditions.size() == before)
+      json_.complain("the comparison is empty: add eq, ne, lt, le, gt or ge");
+  }
+
+  void operation(kv::TxnOp& op) {
+    bool named = false;
+    OperationExtras has;
+    json_.object([&](std::string_view name) {
+      const BytesName bytes(name);
+      const auto kind = look_up(kOpKinds, bytes.stem);
+      if (!kind) return extra(name, op, has);
+      if (std::exchange(named, true))
+        return json_.complain("this is a second operation: give each an object of its own");
+      op.kind = *kind;
+      op.key = key(bytes, op.kind == OpKind::kList || op.kind == OpKind::kRemovePrefix);
+    });
+    if (!named)
+      return json_.complain("expected one of put, delete, get, list, add and delete_prefix");
+    if (const char* fault = misplaced(has, op.kind)) json_.complain(fault);
+  }
+
+  void extra(std::string_view name, kv::TxnOp& op, OperationExtras& has) {
+    if (const BytesName bytes(name); bytes.stem == "value") {
+      if (std::exchange(has.value, true)) return json_.complain("the value comes twice");
+      op.value = bytes.read(json_);
+    } else if (name == "by") {
+      has.by = true;
+      op.by = json_.signed_number();
+    } else if (name == "limit") {
+      has.limit = true;
+      const std::uint64_t limit = json_.number();
+      if (limit == 0 || limit > kTxnListLimitMax) json_.complain("expected 1 to 10000");
+      op.limit = static_cast<std::uint32_t>(limit);
+    } else if (name == "prev") {
+      has.prev = true;
+      op.return_previous = json_.boolean();
+    } else if (name == "lease") {
+      has.lease = true;
+      op.lease = json_.number();
+      if (op.lease == 0) json_.complain("expected the id of a lease");
+    } else if (name == "ttl") {
+      has.ttl = true;
+      op.ttl = read_ttl(json_);
+    } else {
+      json_.unknown(name,
+                    "an operation is put (with value, lease, ttl, prev), delete (with prev), get, "
+                    "list (with limit), add (with by, lease, ttl) or delete_prefix");
+    }
+  }
+
+  void fence(kv::Fence& out) {
+    json_.object([&](std::string_view name) {
+      if (const BytesName bytes(name); bytes.stem == "name" && out.name.empty())
+        out.name = bytes.read(json_);
+      else if (name == "token")
+        out.token = json_.number();
+      else
+        json_.unknown(name, "a fence has one name and a token");
+    });
+    if (out.name.empty() || !is_revision(out.token))
+      json_.complain("expected the \"name\" of a lock and the \"token\" of its grant");
+  }
+
+  JsonReader json_;
+  kv::Txn txn_;
+  kv::Errc code_ = kv::Errc::kBadRequest;  // of the complaint
+};
+
+std::vector<std::size_t> asking_for_previous(const std::vector<kv::TxnOp>& branch) {
+  std::vector<std::size_t> positions;
+  for (std::size_t i = 0; i < branch.size(); ++i)
+    if (branch[i].return_previous) positions.push_back(i);
+  return positions;
+}
+
+void append_op_members(std::string& out, const kv::TxnOpResult& result, kv::Revision revision) {
+  switch (result.kind) {
+    case OpKind::kPut:
+      out += "\"revision\":";
+      append_number(out, revision);
+      out += ",\"version\":";
+      append_number_string(out, result.version);
+      out += result.created ? ",\"created\":true" : ",\"created\":false";
+      return;
+    case OpKind::kRemove:
+    case OpKind::kRemovePrefix:
+      out += "\"deleted\":";
+      return append_number(out, result.deleted);
+    case OpKind::kGet:
+      out += "\"item\":";
+      return append_item_or_null(out, result.item);
+    case OpKind::kList:
+      out += "\"items\":";
+      append_array(out, result.items,
+                   [](std::string& to, const kv::Item& item) { append_item(to, item, true); });
+      out += result.more ? ",\"more\":true" : ",\"more\":false";
+      return;
+    case OpKind::kAdd:
+      out += "\"value\":\"";
+      append_signed(out, result.number);
+      out += "\",\"version\":";
+      return append_number_string(out, result.version);
+  }
+}
+
+}  // namespace
+
+kv::Result<kv::Txn> read_txn(std::string_view body, std::size_t operations_max) {
+  return TxnReader(body).read(operations_max);
+}
+
+PreviousAsked::PreviousAsked(const kv::Txn& txn)
+    : then(asking_for_previous(txn.then)), otherwise(asking_for_previous(txn.otherwise)) {}
+
+std::string render_txn(const kv::TxnResult& result, const PreviousAsked& asked) {
+  const std::vector<std::size_t>& with_previous = result.succeeded ? asked.then : asked.otherwise;
+  std::string out;
+  out.reserve(80 + 80 * result.results.size());
+  out += result.succeeded ? "{\"succeeded\":true" : "{\"succeeded\":false";
+  out += ",\"revision\":";
+  append_number(out, result.revision);
+  out += ",\"results\":";
+  std::size_t position = 0;
+  append_array(out, result.results, [&](std::string& to, const kv::TxnOpResult& one) {
+    to += '{';
+    append_op_members(to, one, result.revision);
+    if (std::binary_search(with_previous.begin(), with_previous.end(), position++)) {
+      to += ",\"prev\":";
+      append_item_or_null(to, one.item);
+    }
+    to += '}';
+  });
+  out += "}\n";
+  return out;
+}
+
+}  // namespace cairn::http

@@ -1,0 +1,254 @@
+#include "http/routing/openapi.h"
+
+#include <algorithm>
+#include <cctype>
+#include <cstddef>
+#include <map>
+#include <set>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "cairn/http/server.h"
+#include "http/routing/params.h"
+#include "http/routing/router.h"
+#include "http/text/json_text.h"
+
+namespace cairn::http {
+namespace {
+
+constexpr std::string_view kOpenApiHead =
+    R"("openapi":"3.1.0","info":{"title":"Cairn",)"
+    R"("version":"1","description":"Any node answers any request. A GET that does not stream is )"
+    R"(also a HEAD, and OPTIONS lists the methods of a path. A parameter, a header field of this )"
+    R"(API or a member of a body that an operation does not take is a 400. Answers may gain )"
+    R"(members. Bytes that are not UTF-8 stand in a member whose name ends in _base64.",)"
+    R"("license":{"name":"MIT","identifier":"MIT"}},)"
+    R"("servers":[{"url":"/"}],"security":[{"token":[]},{}])";
+
+constexpr std::string_view kOpenApiSecurity =
+    R"("securitySchemes":{"token":{"type":"http","scheme":"bearer","description":"It is needed )"
+    R"(once access control is on, unless a client certificate names the user."}})";
+
+constexpr std::string_view kOpenApiHeaders =
+    R"("headers":{"Cairn-Revision":{"description":"The revision of the answer, if it has one.",)"
+    R"("schema":{"type":"integer"}},"ETag":{"description":"The item's revision or the lock's )"
+    R"(token in quotes; 0 if there is none.","schema":{"type":"string"}}})";
+
+constexpr std::string_view kProblemSchema =
+    R"({"type":"object","properties":{"type":{"type":"string"},"title":{"type":"string"},)"
+    R"("status":{"type":"integer"},"detail":{"type":"string"},"code":{"type":"string"},)"
+    R"("retryable":{"type":"boolean"},"committed":{"enum":["no","yes","unknown","partial"],)"
+    R"("description":"Whether a failed write took effect."},)"
+    R"("revision":{"type":["integer","null"]},"oldest_revision":{"type":["integer","null"]},)"
+    R"("token":{"type":["integer","null"]},"value":{"type":["string","null"]},)"
+    R"("value_base64":{"type":"string","contentEncoding":"base64"}},)"
+    R"("required":["type","title","status","detail","code","retryable"]})";
+
+constexpr std::string_view kProblemContent =
+    R"("application/problem+json":{"schema":{"allOf":[{"$ref":"#/components/schemas/Problem"},)";
+
+std::string json_quoted(std::string_view text) {
+  std::string out;
+  append_json_string(out, text);
+  return out;
+}
+
+std::string object_text(const std::map<std::string, std::string>& members) {
+  std::string out = "{";
+  for (const auto& [name, text] : members)
+    out += (out.size() > 1 ? "," : "") + json_quoted(name) + ':' + text;
+  return out + '}';
+}
+
+std::string parameter_schema(const Parameter& parameter) {
+  using Type = Parameter::Type;
+  const auto range = [](std::uint64_t min, std::uint64_t max) {
+    return R"({"type":"integer","minimum":)" + std::to_string(min) + R"(,"maximum":)" +
+           std::to_string(max) + '}';
+  };
+  switch (parameter.type) {
+    case Type::kFlag:
+      return R"({"type":"boolean"})";
+    case Type::kNumber:
+      return range(parameter.min, parameter.max);
+    case Type::kPageSize:
+      return range(1, ServerOptions().list_limit_max);
+    case Type::kRevision:
+    case Type::kMinRevision:
+    case Type::kRevisionOrZero:
+      return range(parameter.type == Type::kRevisionOrZero ? 0 : 1, (std::uint64_t{1} << 53) - 1);
+    case Type::kLeaseId:
+      return R"({"type":"string","pattern":"^[0-9]+$"})";
+    case Type::kDuration:
+    case Type::kTtl:
+    case Type::kWait:
+      return R"({"type":"string","examples":["30","500ms","1h30m"]})";
+    default:
+      break;
+  }
+  if (parameter.choices.empty()) return R"({"type":"string"})";
+  std::string words;
+  for (const char c : parameter.choices)
+    words += c == ' ' ? std::string("\",\"") : std::string(1, c);
+  return R"({"type":"string","enum":[")" + words + "\"]}";
+}
+
+std::string parameter_text(const Parameter& parameter) {
+  const char* const place = parameter.in_path()     ? "path"
+                            : parameter.in_header() ? "header"
+                                                    : "query";
+  const bool required = parameter.in_path() || !parameter.missing.empty();
+  return R"({"name":)" + json_quoted(parameter.name) + R"(,"in":)" + json_quoted(place) +
+         (required ? R"(,"required":true)" : "") + R"(,"description":)" +
+         json_quoted(parameter.help) + R"(,"schema":)" + parameter_schema(parameter) + '}';
+}
+
+bool takes_parameter(const Route& route, Parameter::Type type) {
+  return std::ranges::find(route.parameters, type, &Parameter::type) != route.parameters.end();
+}
+
+std::set<Code> errors_of(const Route& route) {
+  using enum Code;
+  std::set<Code> codes{kBadRequest,  kOriginRefused, kTimeout,        kTooLarge, kUriTooLong,
+                       kMisdirected, kOverloaded,    kHeaderTooLarge, kInternal, kShuttingDown};
+  codes.insert(route.errors.begin(), route.errors.end());
+  if (route.guard != Guard::kNobody)
+    codes.insert({kUnauthenticated, kForbidden, kNoLeader, kFenced});
+  if (route.guard == Guard::kStore)
+    codes.insert(
+        {kKeyEmpty, kKeyTooLarge, kUpgradePending, kOutcomeUnknown, kDiskFull, kReadTimeout});
+  if (takes_parameter(route, Parameter::Type::kKey)) codes.insert({kKeyEmpty, kKeyTooLarge});
+  if (takes_parameter(route, Parameter::Type::kIdempotencyKey)) codes.insert(kIdempotencyMismatch);
+  if (takes_parameter(route, Parameter::Type::kFence)) codes.insert(kStaleToken);
+  return codes;
+}
+
+class OpenApiWriter {
+ public:
+  std::string document() {
+    std::string paths, tags;
+    std::string_view path, topic;
+    for (const Route& route : route_table()) {
+      const bool opens = std::exchange(path, route.path) != route.path;
+      paths += !opens ? "," : (paths.empty() ? "" : "},") + json_quoted(path) + ":{";
+      paths += operation(route);
+      if (std::exchange(topic, route.topic.name) != route.topic.name)
+        tags += R"(,{"name":)" + json_quoted(topic) + R"(,"description":)" +
+                json_quoted(route.topic.help) + '}';
+    }
+    schemas_["Problem"] = kProblemSchema;
+    return '{' + std::string(kOpenApiHead) + R"(,"tags":[)" + tags.substr(1) + R"(],"paths":{)" +
+           paths + R"(}},"components":{)" + std::string(kOpenApiSecurity) + ',' +
+           std::string(kOpenApiHeaders) + R"(,"parameters":{"explain":)" +
+           parameter_text(parameter::kExplain) + R"(},"responses":)" + object_text(problems_) +
+           R"(,"schemas":)" + object_text(schemas_) + "}}";
+  }
+
+ private:
+  std::string operation(const Route& route) {
+    std::string out = json_quoted(label(route.method));
+    for (char& c : out) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+    out += R"(:{"operationId":)" + json_quoted(route.id) + R"(,"summary":)" +
+           json_quoted(route.summary) + R"(,"tags":[)" + json_quoted(route.topic.name) + ']';
+    if (route.guard == Guard::kNobody) out += R"(,"security":[])";
+    out += R"(,"parameters":[)";
+    for (const Parameter& parameter : route.parameters)
+      if (parameter.type != Parameter::Type::kAnyTag) out += parameter_text(parameter) + ',';
+    out += R"({"$ref":"#/components/parameters/explain"}])";
+    if (route.body.schema != nullptr || route.body.kind == RouteBody::Kind::kBytes) {
+      const ContentType type =
+          route.body.schema != nullptr ? ContentType::kJson : ContentType::kBytes;
+      out += R"(,"requestBody":{"required":)";
+      out += route.body.kind == RouteBody::Kind::kJson ? "true" : "false";
+      out += R"(,"content":{)" + content(type, route.body.schema) + "}}";
+    }
+    return out + R"(,"responses":)" + object_text(responses(route)) + '}';
+  }
+
+  std::string content(ContentType type, SchemaOf schema) {
+    if (schema != nullptr) return R"("application/json":{"schema":)" + schema(schemas_) + '}';
+    if (type == ContentType::kBytes) return R"("application/octet-stream":{})";
+    if (type == ContentType::kEvents) return R"("text/event-stream":{"schema":{"type":"string"}})";
+    return type == ContentType::kMetrics ? R"("text/plain":{"schema":{"type":"string"}})" : "";
+  }
+
+  static std::string problem_content(const std::vector<Code>& codes) {
+    std::string names;
+    for (const Code code : codes) names += ',' + json_quoted(problem_row(code).name);
+    return std::string(kProblemContent) + R"({"properties":{"code":{"enum":[)" + names.substr(1) +
+           "]}}}]}}";
+  }
+
+  std::map<std::string, std::string> responses(const Route& route) {
+    std::map<int, std::vector<Code>> errors;
+    for (const Code code : errors_of(route)) errors[problem_row(code).status].push_back(code);
+    std::map<std::string, std::string> by_status;
+    for (const auto& [status, codes] : errors) {
+      std::string name, titles;
+      for (const Code code : codes) {
+        name.append(name.empty() ? "" : ".").append(problem_row(code).name);
+        titles.append(titles.empty() ? "" : " ").append(problem_row(code).title).append(".");
+      }
+      problems_[name] = R"({"description":)" + json_quoted(titles) + R"(,"content":{)" +
+                        problem_content(codes) + "}}";
+      by_status[std::to_string(status)] = R"({"$ref":"#/components/responses/)" + name + "\"}";
+    }
+    // The first answer of a status describes it, and the others add their types of content.
+    std::map<int, std::string> contents;
+    for (const RouteAnswer& answer : route.answers)
+      if (const std::string one = content(answer.type, answer.schema); !one.empty())
+        contents[answer.status] += ',' + one;
+    for (const RouteAnswer& answer : route.answers) {
+      if (answer.help.empty()) continue;
+      std::string text = R"({"description":)" + json_quoted(answer.help) + headers(route);
+      std::string& all = contents[answer.status];
+      if (errors.contains(answer.status)) all += ',' + problem_content(errors[answer.status]);
+      if (!all.empty()) text += R"(,"content":{)" + all.substr(1) + '}';
+      by_status[std::to_string(answer.status)] = text + '}';
+    }
+    return by_status;
+  }
+
+  static std::string headers(const Route& route) {
+    if (route.access == Access::kNothing) return "";
+    std::string text =
+        R"(,"headers":{"Cairn-Revision":{"$ref":"#/components/headers/Cairn-Revision"})";
+    if (route.method == Method::kGet && takes_parameter(route, Parameter::Type::kIfNoneMatch))
+      text += R"(,"ETag":{"$ref":"#/components/headers/ETag"})";
+    return text + '}';
+  }
+
+  Schemas schemas_;
+  std::map<std::string, std::string> problems_;
+};
+
+/// Puts each member of the outer five levels on a line of its own, so that changes make short
+/// diffs.
+std::string indented_json(std::string_view compact) {
+  constexpr std::size_t kLevels = 5;
+  std::string out;
+  std::size_t depth = 0;
+  bool in_string = false, escaped = false;
+  const auto new_line = [&] { out.append(1, '\n').append(depth, ' '); };
+  for (const char c : compact) {
+    if (!in_string && (c == '}' || c == ']') && --depth < kLevels) new_line();
+    out += c;
+    if (c == '"' && !escaped) in_string = !in_string;
+    escaped = c == '\\' && !escaped;
+    if (in_string) continue;
+    if (c == '{' || c == '[') ++depth;
+    if ((c == '{' || c == '[' || c == ',') && depth <= kLevels) new_line();
+  }
+  return out + '\n';
+}
+
+}  // namespace
+
+const std::string& openapi_document() {
+  // It is never destroyed, because a server may outlive the program's static objects.
+  static const auto* const kDocument = new std::string(indented_json(OpenApiWriter().document()));
+  return *kDocument;
+}
+
+}  // namespace cairn::http

@@ -1,0 +1,62 @@
+#include "http/server/door.h"
+
+#include <time.h>
+
+#include <algorithm>
+#include <utility>
+
+namespace cairn::http {
+
+namespace {
+
+/// Where this node and the other members are reached, as it knows them now.
+std::vector<std::string> member_addresses(const Backend& backend, const ServerOptions& options) {
+  std::vector<std::string> addresses{options.listen};
+  for (kv::NodeView& node : backend.cluster().nodes) {
+    for (std::string* address : {&node.http, &node.peer, &node.client}) {
+      addresses.push_back(std::move(*address));
+    }
+  }
+  return addresses;
+}
+
+net::ConnectionLimits connection_limits(const ServerOptions& o) {
+  using std::chrono::milliseconds;
+  return {.connections_max = o.connections_max,
+          .bytes_max = o.buffer_bytes_max,
+          .handshake_timeout = std::min(o.head_timeout, o.idle_timeout),
+          .over_limit_timeout = std::min(o.head_timeout, milliseconds{1000}),
+          .idle_timeout = o.idle_timeout,
+          .request_head_timeout = o.head_timeout,
+          .request_body_timeout = o.request_timeout,
+          .closing_timeout = o.linger_timeout,
+          .shutdown_timeout = o.stop_timeout,
+          .round_max = std::min(o.write_timeout / 4, milliseconds{250})};
+}
+
+}  // namespace
+
+Door::Door(std::shared_ptr<Backend> backend, ServerOptions options)
+    : backend_(std::move(backend)),
+      options_(std::move(options)),
+      policy_(options_.allowed_hosts, options_.allowed_origins,
+              [this] { return member_addresses(*backend_, options_); }),
+      host_(std::make_shared<net::ConnectionHost>(backend_->loop(), connection_limits(options_))),
+      handlers_{*backend_, options_,
+                [this] {
+                  return metrics_.samples(host_->connections(), host_->bytes(), waits_.requests);
+                },
+                [this](auto after) { host_->drain_after(after); },
+                [this] { return host_->over_budget(net::ConnectionHost::Budget::kStreams); }} {}
+
+const std::string& Door::date() {
+  timespec now{};
+  clock_gettime(CLOCK_REALTIME_COARSE, &now);
+  if (now.tv_sec != date_second_) {
+    date_second_ = now.tv_sec;
+    date_ = imf_date(now.tv_sec);
+  }
+  return date_;
+}
+
+}  // namespace cairn::http

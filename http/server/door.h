@@ -1,0 +1,49 @@
+// What all connections of a server share. Lives on the loop thread.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <memory>
+#include <string>
+
+#include "cairn/http/server.h"
+#include "http/handlers/backend.h"
+#include "http/handlers/handlers.h"
+#include "http/server/http_metrics.h"
+#include "http/server/waits.h"
+#include "http/wire/host_policy.h"
+#include "net/connection_host.h"
+
+namespace cairn::http {
+
+using Clock = std::chrono::steady_clock;
+
+class Door {
+ public:
+  Door(std::shared_ptr<Backend> backend, ServerOptions options);
+
+  [[nodiscard]] const ServerOptions& options() const { return options_; }
+  [[nodiscard]] const HostPolicy& policy() const { return policy_; }
+  [[nodiscard]] HttpMetrics& metrics() { return metrics_; }
+  [[nodiscard]] HandlerContext& handlers() { return handlers_; }
+
+  [[nodiscard]] const std::shared_ptr<net::ConnectionHost>& host() const { return host_; }
+  /// Counts the requests that may last long, over all connections (see Waits).
+  [[nodiscard]] WaitCounts& waits() { return waits_; }
+
+  /// For the Date field; made anew when the second changes.
+  [[nodiscard]] const std::string& date();
+
+ private:
+  const std::shared_ptr<Backend> backend_;
+  const ServerOptions options_;
+  const HostPolicy policy_;
+  const std::shared_ptr<net::ConnectionHost> host_;
+  HttpMetrics metrics_;
+  HandlerContext handlers_;
+  WaitCounts waits_;
+  std::int64_t date_second_ = -1;
+  std::string date_;
+};
+
+}  // namespace cairn::http

@@ -1,0 +1,54 @@
+#include "http/server/guest.h"
+
+#include <cstddef>
+#include <functional>
+#include <string_view>
+#include <utility>
+
+#include "net/tls_session.h"
+
+namespace cairn::http {
+namespace {
+
+/// The time that it takes does not depend on where two tokens differ.
+bool is_same_token(std::string_view a, std::string_view b) {
+  if (a.size() != b.size()) return false;
+  if (a.data() == b.data()) return true;
+  unsigned difference = 0;
+  for (std::size_t i = 0; i < a.size(); ++i) difference |= static_cast<unsigned char>(a[i] ^ b[i]);
+  return difference == 0;
+}
+
+kv::Credentials credentials_of(const net::Stream& stream) {
+  kv::Credentials shown{.address = stream.socket().remote_address().host()};
+  if (stream.tls() != nullptr) shown.certificate_name = stream.tls()->peer_common_name();
+  return shown;
+}
+
+}  // namespace
+
+Guest::Guest(const HandlerContext& server, kv::Credentials credentials)
+    : credentials_(std::move(credentials)),
+      backend_(server.backend.as(credentials_)),
+      context_{*backend_,
+               server.options,
+               server.own_metrics,
+               server.close_connections,
+               server.watchers_over_budget,
+               [&store = server.backend] { return store.not_ready_reasons().empty(); }} {}
+
+std::uint64_t Guest::identity() const {
+  const std::string_view token = credentials_.token.reveal();
+  const std::string_view shown = token.empty() ? credentials_.certificate_name : token;
+  return shown.empty() ? 0 : std::hash<std::string_view>()(shown) | 1;
+}
+
+std::shared_ptr<Guest> Guest::showing(const kv::Secret& token, std::shared_ptr<Guest> last,
+                                      const HandlerContext& server, const net::Stream& stream) {
+  if (last && is_same_token(last->credentials_.token.reveal(), token.reveal())) return last;
+  kv::Credentials shown = last ? last->credentials_ : credentials_of(stream);
+  shown.token = token;
+  return std::make_shared<Guest>(server, std::move(shown));
+}
+
+}  // namespace cairn::http

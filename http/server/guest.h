@@ -1,0 +1,37 @@
+// The store as one client may use it. Handlers get no other backend than a guest's, so the server
+// never acts with the program's rights on behalf of a client (hazard A6).
+#pragma once
+
+#include <cstdint>
+#include <memory>
+
+#include "cairn/kv/auth.h"
+#include "http/handlers/handlers.h"
+#include "net/stream.h"
+
+namespace cairn::http {
+
+class Guest {
+ public:
+  /// `server` is the server's own context.
+  Guest(const HandlerContext& server, kv::Credentials credentials);
+
+  /// Returns the guest who shows `token` on this connection. That is `last` if the token is the
+  /// same, so a kept connection has its token looked up once. A proxy may send each request of a
+  /// connection for somebody else.
+  [[nodiscard]] static std::shared_ptr<Guest> showing(const kv::Secret& token,
+                                                      std::shared_ptr<Guest> last,
+                                                      const HandlerContext& server,
+                                                      const net::Stream& stream);
+
+  [[nodiscard]] HandlerContext& context() { return context_; }
+  /// Returns a number that is the same for the same credentials, and 0 if none were shown.
+  [[nodiscard]] std::uint64_t identity() const;
+
+ private:
+  const kv::Credentials credentials_;
+  const std::shared_ptr<Backend> backend_;
+  HandlerContext context_;
+};
+
+}  // namespace cairn::http

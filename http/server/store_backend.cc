@@ -1,0 +1,72 @@
+#include "http/server/store_backend.h"
+
+#include <optional>
+#include <utility>
+
+#include "kv/host/store_loop.h"
+
+namespace cairn::http {
+namespace {
+
+class StoreBackend final : public Backend {
+ public:
+  explicit StoreBackend(kv::Store& store) : store_(store) {}
+  explicit StoreBackend(kv::Store&& handle) : handle_(std::move(handle)), store_(*handle_) {}
+
+  net::AsioLoop& loop() const override { return kv::loop_of(store_); }
+  std::shared_ptr<net::TlsContext> tls() const override { return kv::client_tls_of(store_); }
+  std::shared_ptr<Backend> as(const kv::Credentials& credentials) override {
+    return std::make_shared<StoreBackend>(store_.as(credentials));
+  }
+  kv::Result<void> permits(kv::Permission permission) const override {
+    return store_.permits(permission);
+  }
+
+  void put(std::string key, std::string value, kv::WriteOptions options,
+           kv::Callback<kv::PutResult> done) override {
+    store_.async_put(std::move(key), std::move(value), std::move(options), std::move(done));
+  }
+  void remove(std::string key, kv::WriteOptions options,
+              kv::Callback<kv::RemoveResult> done) override {
+    store_.async_remove(std::move(key), std::move(options), std::move(done));
+  }
+  void remove_prefix(std::string prefix, kv::RemovePrefixOptions options,
+                     kv::Callback<kv::RemovePrefixResult> done) override {
+    store_.async_remove_prefix(std::move(prefix), std::move(options), std::move(done));
+  }
+  void get(std::string key, kv::ReadOptions options, kv::Callback<kv::ReadResult> done) override {
+    store_.async_get(std::move(key), std::move(options), std::move(done));
+  }
+  void scan(kv::ScanOptions options, kv::Callback<kv::ScanResult> done) override {
+    store_.async_scan(std::move(options), std::move(done));
+  }
+  void request(kv::Request request, kv::Callback<kv::Reply> done) override {
+    store_.async_request(std::move(request), std::move(done));
+  }
+  std::size_t operations_max() const override { return store_.options().batch_operations_max; }
+  void backup(kv::Callback<std::shared_ptr<kv::BackupStream>> done) override {
+    store_.async_backup(std::move(done));
+  }
+
+  std::vector<std::string> not_ready_reasons() const override { return store_.not_ready_reasons(); }
+  kv::ClusterView cluster() const override { return store_.cluster(); }
+  kv::RingView ring(std::string_view key) const override { return store_.ring(key); }
+  std::vector<kv::Sample> metrics() const override { return store_.metrics(); }
+  kv::NodeStatus status() const override { return store_.status(); }
+  std::vector<kv::SlowRequest> slow_requests() const override { return store_.slow_requests(); }
+  void drain(bool on) override { store_.drain(on); }
+  void set_log_level(kv::LogLine::Level least) override { store_.set_log_level(least); }
+  kv::LogLine::Level log_level() const override { return store_.log_level(); }
+
+ private:
+  std::optional<kv::Store> handle_;  // of a guest
+  kv::Store& store_;
+};
+
+}  // namespace
+
+std::shared_ptr<Backend> make_store_backend(kv::Store& store) {
+  return std::make_shared<StoreBackend>(store);
+}
+
+}  // namespace cairn::http

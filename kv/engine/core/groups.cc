@@ -1,0 +1,67 @@
+#include "kv/engine/core/groups.h"
+
+#include <chrono>
+#include <utility>
+
+namespace cairn::kv {
+
+EngineResult<void> Group::adopt(const GroupRecord& head, const StateHash& state,
+                                const Database& database) {
+  record = head;
+  hash = state;
+  marks.reset();
+  noted_upto = head.last_revision;
+  current_prefix = prefix(Space::kCurrent);
+  observers.clear();
+  needs_replaced = false;
+  quota_check = nullptr;
+  tables.clear();
+  holdings.reset();
+  if (auto done = open_tables(database); !done) return done;
+  publish();
+  return {};
+}
+
+EngineResult<void> Group::open_tables(const Database& database) {
+  auto place = tables.begin();
+  for (const TableType& type : schema.tables()) {
+    if (type.since > record.level) continue;
+    if (place == tables.end() || place->type != &type) {
+      std::unique_ptr<Table> table = type.make(*this);
+      if (auto done = table->load(database, record.counts.of(type.first_space)); !done) return done;
+      place = tables.insert(place, {&type, std::move(table)});
+    }
+    ++place;
+  }
+  return {};
+}
+
+void Group::save_tables(Changes& changes) {
+  for (const auto& [type, table] : tables) {
+    table->save(changes);
+    if (type->counted) record.counts.set(type->first_space, table->count());
+  }
+}
+
+GroupChores Group::chores() const {
+  return {.history = {std::chrono::milliseconds(published.history_window_ms),
+                      published.history_bytes_max},
+          .history_chosen = published.history_chosen,
+          .history_due = published.history_due,
+          .usage_incomplete = published.usage_incomplete,
+          .quotas_pending = published.quotas_pending};
+}
+
+void Group::publish() {
+  published.revision.store(record.last_revision, std::memory_order_release);
+  published.level.store(record.level, std::memory_order_relaxed);
+  published.sessions.store(record.counts.of(Space::kSession), std::memory_order_relaxed);
+  published.idempotency_records.store(record.counts.of(Space::kIdempotency),
+                                      std::memory_order_relaxed);
+  published.generation.store(record.generation, std::memory_order_release);
+  timers.publish(record.lease_elapsed);
+  holdings.publish();
+  if (record.applied != 0) marks.publish(record.applied, hash);
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,135 @@
+// The groups of a node as the engine has them: their replicated heads, which the apply thread owns,
+// and the few numbers that readers on other threads need.
+#pragma once
+
+#include <array>
+#include <atomic>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <shared_mutex>
+#include <stdexcept>
+#include <string>
+#include <vector>
+
+#include "kv/engine/core/holding_ledger.h"
+#include "kv/engine/core/item_observer.h"
+#include "kv/engine/core/keyspace.h"
+#include "kv/engine/core/schema.h"
+#include "kv/engine/core/state_hash.h"
+#include "kv/engine/core/timers.h"
+
+namespace cairn::kv {
+
+/// Our own mistake, or the host's; never what came from outside. Fails the engine.
+class BrokenInvariant : public std::logic_error {
+ public:
+  using std::logic_error::logic_error;
+};
+
+class QuotaCheck;
+
+struct Group {
+  Group(raft::GroupId id_, const Schema& schema_, const EngineOptions& options_)
+      : id(id_), schema(schema_), options(options_) {}
+
+  struct OpenTable {
+    const TableType* type = nullptr;
+    std::unique_ptr<Table> table;
+  };
+
+  const raft::GroupId id;
+  const Schema& schema;
+  const EngineOptions& options;
+  // Apply thread.
+  GroupRecord record;
+  std::vector<OpenTable> tables;         // those of its level, in the order of the schema
+  std::vector<ItemObserver*> observers;  // among them
+  bool needs_replaced = false;           // one of these wants ItemUpdate::replaced
+  QuotaCheck* quota_check = nullptr;     // among them too; null while there are no quotas
+  StateHash hash;
+  StateMarks marks;
+  Timers timers;
+  HoldingLedger holdings{hash, options.sessions_max};
+  std::string current_prefix;
+  /// What was last changed up to here is in tables or on its way: what entries find of it is noted
+  /// for a restart (prior_log.h).
+  Revision noted_upto = 0;
+  bool touched = false;  // its record is to be written with the batch that is being built
+
+  // Any thread: as of the last write.
+  struct Published {
+    std::atomic<std::uint64_t> generation{0};
+    std::atomic<Revision> revision{0};
+    std::atomic<FeatureLevel> level{kFirstLevel};
+    std::atomic<std::uint32_t> sessions{0};
+    std::atomic<std::uint32_t> idempotency_records{0};
+    // The tables of history and usage set these.
+    std::atomic<std::int64_t> history_window_ms{0};
+    std::atomic<std::uint64_t> history_bytes_max{0}, history_bytes{0};
+    std::atomic<Revision> history_due{0};
+    std::atomic<bool> history_chosen{false}, usage_incomplete{false};
+    // The tables of access and quotas set these.
+    std::atomic<std::uint64_t> auth_floor{0};
+    std::atomic<bool> quotas_pending{false};
+    std::atomic<bool> has_gaps{false};  // the table of gaps sets it
+  } published;
+  [[nodiscard]] GroupChores chores() const;
+
+  /// Takes a head over as the group's own, with what belongs to its generation.
+  EngineResult<void> adopt(const GroupRecord& head, const StateHash& state,
+                           const Database& database);
+  /// Makes and loads the tables of the group's level that it does not have yet.
+  EngineResult<void> open_tables(const Database& database);
+  /// Ends a batch: the tables write what is left, and the head takes their counts.
+  void save_tables(Changes& changes);
+  void publish();
+  /// Returns what the keys of a space begin with in the database.
+  [[nodiscard]] std::string prefix(Space space) const {
+    return space_prefix(id, record.generation, space);
+  }
+};
+
+/// Groups are added and dropped by the apply thread; any thread may look, and may go on looking at
+/// one that was dropped: it is kept aside.
+class Groups {
+ public:
+  Group* find(raft::GroupId id) const {
+    if (id < by_id_.size()) return by_id_[id].load(std::memory_order_acquire);
+    const std::shared_lock lock(mutex_);
+    const auto found = groups_.find(id);
+    return found == groups_.end() ? nullptr : found->second.get();
+  }
+
+  Group& add(std::unique_ptr<Group> group) {
+    const std::unique_lock lock(mutex_);
+    Group& added = *groups_.try_emplace(group->id, std::move(group)).first->second;
+    if (added.id < by_id_.size()) by_id_[added.id].store(&added, std::memory_order_release);
+    return added;
+  }
+
+  void drop(raft::GroupId id) {
+    const std::unique_lock lock(mutex_);
+    const auto found = groups_.find(id);
+    if (found == groups_.end()) return;
+    dropped_.push_back(std::move(found->second));
+    groups_.erase(found);
+    if (id < by_id_.size()) by_id_[id].store(nullptr, std::memory_order_release);
+  }
+
+  /// In order of their ids.
+  template <class F>
+  void for_each(F f) const {
+    const std::shared_lock lock(mutex_);
+    for (const auto& [id, group] : groups_) f(*group);
+  }
+
+ private:
+  /// Every get looks its group up, and even a shared lock would have all readers write one word.
+  std::array<std::atomic<Group*>, 1025> by_id_{};
+  mutable std::shared_mutex mutex_;
+  std::map<raft::GroupId, std::unique_ptr<Group>> groups_;
+  std::vector<std::unique_ptr<Group>> dropped_;  // a few: only changes of placement drop groups
+};
+
+}  // namespace cairn::kv

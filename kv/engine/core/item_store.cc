@@ -1,0 +1,194 @@
+#include "kv/engine/core/item_store.h"
+#include "kv/command/lifetime_word.h"
+
+#include <optional>
+#include <utility>
+
+namespace cairn::kv {
+namespace {
+
+/// A record that was read for its metadata is kept for history up to this size.
+constexpr std::size_t kReadRecordKeptMax = 4096;
+
+}  // namespace
+
+MetadataTable::Name ItemStore::name_of(const Group& group, std::string_view key) const {
+  for (std::size_t i = 0; i < expected_keys_.size(); ++i)
+    if (expected_keys_[i] == key) return expected_names_[i];
+  return table_.name_of(group.id, group.record.generation, key);
+}
+
+std::string_view ItemStore::item_key(const Group& group, std::string_view key) {
+  key_.assign(group.current_prefix);
+  key_.append(key);
+  return key_;
+}
+
+EngineResult<MetadataTable::Entry*> ItemStore::look_up(Group& group, std::string_view key) {
+  const PriorLog::Finder finder = finder_;
+  ++finder_.number;
+  const MetadataTable::Name name = name_of(group, key);
+  MetadataTable::Entry* entry = table_.find(name);
+  if (entry == nullptr) {
+    std::optional<MetadataTable::Entry> prior = priors_.recall(finder);
+    if (!prior) {
+      EngineResult<MetadataTable::Entry> read = read_metadata(group, key);
+      if (!read) return read.error();
+      prior = *read;
+      if (group.needs_replaced && read->present() && value_.size() <= kReadRecordKeptMax)
+        recent_.keep(name, read->word, value_);
+    }
+    entry = &table_.add(name);
+    *entry = *prior;
+  }
+  if (!entry->present() || entry->mod_revision <= group.noted_upto) priors_.note(finder, *entry);
+  return entry;
+}
+
+EngineResult<MetadataTable::Entry*> ItemStore::look_up(Group& group, std::string_view key,
+                                                       std::string_view record) {
+  const MetadataTable::Name name = name_of(group, key);
+  if (MetadataTable::Entry* const known = table_.find(name)) return known;
+  const EngineResult<MetadataTable::Entry> read = metadata_of(key, record);
+  if (!read) return read.error();
+  if (group.needs_replaced) recent_.keep(name, read->word, record);
+  return &(table_.add(name) = *read);
+}
+
+bool ItemStore::maybe_unwritten(const Group& group, std::string_view key) {
+  const MetadataTable::Entry* const entry = peek(group, key);
+  return entry != nullptr && table_.maybe_unwritten(*entry);
+}
+
+EngineResult<MetadataTable::Entry> ItemStore::read_metadata(Group& group, std::string_view key) {
+  ++counters_.table_misses;
+  const EngineResult<bool> there = database_.get(item_key(group, key), &value_);
+  if (!there) return there.error();
+  if (!*there) return MetadataTable::Entry();
+  return metadata_of(key, value_);
+}
+
+EngineResult<MetadataTable::Entry> ItemStore::metadata_of(std::string_view key,
+                                                          std::string_view record) const {
+  const std::optional<ItemMeta> meta = parse_item_trailer(record);
+  if (!meta) return database_.corrupt();
+  MetadataTable::Entry entry;
+  entry.create_revision = meta->create_revision;
+  entry.mod_revision = meta->mod_revision;
+  entry.version = meta->version;
+  entry.word = StateHash::word_of(key, *meta);
+  entry.value_size = meta->value_size;
+  return entry;
+}
+
+EngineResult<Item> ItemStore::read_item(Group& group, std::string_view key) {
+  std::string record;
+  const EngineResult<bool> there = database_.get(item_key(group, key), &record);
+  if (!there) return there.error();
+  if (!*there) throw BrokenInvariant("apply: the metadata table knows a key that is not there");
+  std::optional<Item> item = to_item(key, std::move(record));
+  if (!item) return database_.corrupt();
+  return std::move(*item);
+}
+
+void ItemStore::tell_sink(Group& group, ChangeView change, const MetadataTable::Entry& before) {
+  const bool present = before.present();
+  change.replaced = present ? before.mod_revision : 0;
+  change.create_revision = present ? before.create_revision : change.revision;
+  change.version = (present ? before.version : 0) + (change.removed ? 0 : 1);
+  // The database lacks what this batch has written, but the sink was just told of that.
+  const bool stored =
+      present && before.mod_revision <= group.published.revision.load(std::memory_order_relaxed);
+  if (!stored || !sink_->wants_previous(group.id, change.key))
+    return sink_->changed(group.id, change);
+  const EngineResult<Item> previous = read_item(group, change.key);
+  if (previous) {
+    change.has_previous = true;
+    change.previous_value = previous->value;
+    change.previous_lease = lifetime_word(*previous);
+  }
+  sink_->changed(group.id, change);
+}
+
+void ItemStore::put(Group& group, Revision revision, std::string_view key, std::string_view value,
+                    MetadataTable::Entry& entry, std::uint64_t lifetime) {
+  if (sink_ != nullptr)
+    tell_sink(group, {.key = key, .value = value, .revision = revision, .lease = lifetime}, entry);
+  const MetadataTable::Entry was = entry;
+  const Revision replaced = entry.present() ? entry.mod_revision : 0;
+  if (!entry.present()) {
+    entry.create_revision = revision;
+    entry.version = 0;
+  }
+  entry.mod_revision = revision;
+  ++entry.version;
+  table_.set_unwritten(entry);
+  ItemMeta meta;
+  meta.create_revision = entry.create_revision;
+  meta.mod_revision = entry.mod_revision;
+  meta.version = entry.version;
+  meta.lease = lifetime;
+  meta.value_size = static_cast<std::uint32_t>(value.size());
+  entry.value_size = meta.value_size;
+  meta.value_hash = hash128(value);
+  const std::uint64_t key_hash = StateHash::key_hash(key);
+  const std::uint64_t before = std::exchange(entry.word, StateHash::word_of(key_hash, meta));
+  group.hash.toggle(key_hash, before ^ entry.word);
+  value_.assign(value);
+  append_item_trailer(value_, meta);
+  changes_.put(item_key(group, key), value_);
+  tell(group, {key, revision, was, entry}, value_);
+  if (report_ == nullptr) return;
+  report_->push_back({ItemChange::Kind::kPut, std::string(key), std::string(value),
+                      entry.mod_revision, replaced, entry.create_revision, entry.version});
+  report_->back().lease = lease_in_word(lifetime);
+}
+
+void ItemStore::remove(Group& group, Revision revision, std::string_view key,
+                       MetadataTable::Entry& entry, bool expired) {
+  if (sink_ != nullptr)
+    tell_sink(group, {.key = key, .revision = revision, .removed = true, .expired = expired},
+              entry);
+  group.hash.toggle(StateHash::key_hash(key), entry.word);
+  tell(group, {key, revision, entry, {}}, {});
+  entry.word = 0;
+  table_.set_unwritten(entry);
+  const std::string_view full_key = item_key(group, key);
+  changes_.remove(full_key);
+  vacated_.note(full_key);
+  database_.garbage().note(full_key, full_key.size() + entry.value_size + kItemTrailerBytes);
+  ++counters_.deletes;
+  if (report_ == nullptr) return;
+  report_->push_back({ItemChange::Kind::kRemove,
+                      std::string(key),
+                      {},
+                      revision,
+                      entry.mod_revision,
+                      entry.create_revision,
+                      entry.version});
+  report_->back().expired = expired;
+}
+
+void ItemStore::tell(Group& group, ItemUpdate update, std::string_view record) {
+  group.record.last_change = group.record.last_revision;
+  MetadataTable::Name name;
+  if (group.needs_replaced) {
+    name = name_of(group, update.key);
+    if (update.before.present()) update.replaced = replaced_record(group, update, name);
+  }
+  for (ItemObserver* const observer : group.observers) observer->item_changed(update, changes_);
+  if (!group.needs_replaced) return;
+  record.empty() ? recent_.forget(name) : recent_.keep(name, update.after.word, record);
+}
+
+/// What this batch has put is among the recent records, so the database has whatever is not.
+std::string_view ItemStore::replaced_record(Group& group, const ItemUpdate& update,
+                                            const MetadataTable::Name& name) {
+  if (const std::string* const recent = recent_.find(name, update.before.word)) return *recent;
+  const EngineResult<bool> there = database_.get(item_key(group, update.key), &replaced_);
+  if (there && *there) return replaced_;
+  failure_ = there ? make_error_code(database_.corrupt()) : there.error();
+  return {};
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,119 @@
+// Reads and changes items while entries are applied. Every change of an item passes here, whichever
+// table makes it, so the state hash and the list of changes miss none. Only the apply thread uses
+// it.
+#pragma once
+
+#include <algorithm>
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "kv/engine/core/change_sink.h"
+#include "kv/engine/core/changes.h"
+#include "kv/engine/core/groups.h"
+#include "kv/engine/core/metadata_table.h"
+#include "kv/engine/core/prior_log.h"
+#include "kv/engine/core/recent_records.h"
+#include "kv/engine/core/vacated.h"
+#include "kv/engine/engine.h"
+
+namespace cairn::kv {
+
+struct ApplyCounters {
+  std::atomic<std::uint64_t> entries{0}, batches{0}, table_misses{0}, deletes{0};
+};
+
+class ItemStore {
+ public:
+  ItemStore(Database& database, MetadataTable& table, PriorLog& priors, Changes& changes,
+            ApplyCounters& counters, std::size_t recent_bytes_max)
+      : database_(database),
+        table_(table),
+        priors_(priors),
+        changes_(changes),
+        counters_(counters),
+        recent_(recent_bytes_max) {}
+
+  /// Begins a log entry. Its changes are added to `report` unless that is null.
+  void begin(raft::GroupId group, const raft::Entry& entry, std::vector<ItemChange>* report) {
+    finder_ = {group, 0, entry.index, entry.term};
+    report_ = report;
+  }
+
+  /// Tells the names of keys that the next entry is likely to use, so that none is hashed twice.
+  /// Both must stay valid until the next call.
+  void expect(std::span<const std::string_view> keys, std::span<const MetadataTable::Name> names) {
+    expected_keys_ = keys.first(std::min(keys.size(), kExpectedMax));
+    expected_names_ = names;
+  }
+
+  /// Returns a key's metadata if it is in memory, or else null.
+  [[nodiscard]] const MetadataTable::Entry* peek(const Group& group, std::string_view key) {
+    return table_.find(name_of(group, key));
+  }
+  /// Returns a key's metadata with the effects of this batch. Reads the database on a miss.
+  EngineResult<MetadataTable::Entry*> look_up(Group& group, std::string_view key);
+  /// Does the same for a key whose record a cursor has just read.
+  EngineResult<MetadataTable::Entry*> look_up(Group& group, std::string_view key,
+                                              std::string_view record);
+  /// Says whether this batch may have changed the key.
+  [[nodiscard]] bool maybe_unwritten(const Group& group, std::string_view key);
+  /// Reads an item that is present and that this batch has not changed.
+  EngineResult<Item> read_item(Group& group, std::string_view key);
+
+  /// `entry` is what look_up() returned for the key. `lifetime` is a lifetime word.
+  void put(Group& group, Revision revision, std::string_view key, std::string_view value,
+           MetadataTable::Entry& entry, std::uint64_t lifetime = 0);
+  /// Removes an item that is present.
+  void remove(Group& group, Revision revision, std::string_view key, MetadataTable::Entry& entry,
+              bool expired = false);
+
+  /// Every change is told to `sink` from now on.
+  void set_sink(ChangeSink* sink) { sink_ = sink; }
+  [[nodiscard]] ChangeSink* sink() const { return sink_; }
+  [[nodiscard]] Vacated& vacated() { return vacated_; }
+  /// Returns the error of a put() or remove() that could not read what it replaced.
+  [[nodiscard]] const boost::system::error_code& failure() const { return failure_; }
+  /// Runs when a batch has been written.
+  void trim() { recent_.trim(); }
+  [[nodiscard]] const RecentRecords& recent_records() const { return recent_; }
+  [[nodiscard]] std::size_t recent_records_bytes() const { return recent_.bytes(); }
+
+ private:
+  /// Comparing more keys would take longer than hashing one.
+  static constexpr std::size_t kExpectedMax = 4;
+
+  MetadataTable::Name name_of(const Group& group, std::string_view key) const;
+  /// Completes the change from the key's metadata before it, and tells the sink.
+  void tell_sink(Group& group, ChangeView change, const MetadataTable::Entry& before);
+  EngineResult<MetadataTable::Entry> read_metadata(Group& group, std::string_view key);
+  EngineResult<MetadataTable::Entry> metadata_of(std::string_view key,
+                                                 std::string_view record) const;
+  /// Tells the group's observers of a change. `record` is the new one, or empty for a removal.
+  void tell(Group& group, ItemUpdate update, std::string_view record);
+  std::string_view replaced_record(Group& group, const ItemUpdate& update,
+                                   const MetadataTable::Name& name);
+  /// Returns the key in the database, valid until the next call.
+  std::string_view item_key(const Group& group, std::string_view key);
+
+  Database& database_;
+  MetadataTable& table_;
+  PriorLog& priors_;
+  Changes& changes_;
+  ApplyCounters& counters_;
+  RecentRecords recent_;
+  boost::system::error_code failure_;
+  Vacated vacated_;
+  PriorLog::Finder finder_;  // names the next look-up of the entry that is being applied
+  std::vector<ItemChange>* report_ = nullptr;
+  ChangeSink* sink_ = nullptr;
+  std::span<const std::string_view> expected_keys_;
+  std::span<const MetadataTable::Name> expected_names_;
+  std::string key_, value_, replaced_;  // scratch
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,81 @@
+#include "kv/engine/core/look.h"
+
+#include <leveldb/db.h>
+
+#include <algorithm>
+#include <memory>
+
+#include "kv/engine/core/keyspace.h"
+#include "kv/storage/leveldb_env.h"
+#include "kv/storage/manifest.h"
+
+namespace cairn::kv {
+namespace {
+
+std::optional<std::map<raft::GroupId, raft::Index>> applied_indexes(leveldb::DB& database) {
+  std::map<raft::GroupId, raft::Index> applied;
+  leveldb::ReadOptions options;
+  options.verify_checksums = true;
+  const std::unique_ptr<leveldb::Iterator> at(database.NewIterator(options));
+  const std::string prefix = groups_prefix();
+  for (at->Seek(prefix); at->Valid() && at->key().starts_with(prefix); at->Next()) {
+    const auto group = parse_group_key({at->key().data(), at->key().size()});
+    const auto record = decode_group({at->value().data(), at->value().size()});
+    if (!group || !record) return std::nullopt;
+    applied[*group] = record->applied;
+  }
+  if (!at->status().ok()) return std::nullopt;
+  return applied;
+}
+
+/// Opens LevelDB so that it changes nothing, and returns what `look` finds there.
+template <class Look>
+auto look_into(wal::FileSystem& files, const std::string& directory, Look look) {
+  LevelDbEnv env(
+      files, directory, nullptr, [] {}, [] { return 0.0; });
+  env.only_look();
+  leveldb::Logger* silence = nullptr;
+  (void)env.NewLogger({}, &silence);
+  const std::unique_ptr<leveldb::Logger> logger(silence);
+  leveldb::Options options;
+  options.paranoid_checks = true;
+  options.env = &env;
+  options.info_log = silence;
+  leveldb::DB* opened = nullptr;
+  const leveldb::Status status = leveldb::DB::Open(options, directory, &opened);
+  const std::unique_ptr<leveldb::DB> database(opened);
+  auto found = status.ok() ? look(*database) : std::nullopt;
+  env.drain();  // a compaction that it would begin fails at once, but it waits for that
+  return found;
+}
+
+std::optional<FeatureLevel> labelled_level(leveldb::DB& database) {
+  leveldb::ReadOptions options;
+  options.verify_checksums = true;
+  std::string bytes;
+  if (!database.Get(options, identity_key(), &bytes).ok()) return std::nullopt;
+  const std::optional<EngineIdentity> identity = decode_identity(bytes);
+  return identity ? std::optional(identity->format) : std::nullopt;
+}
+
+}  // namespace
+
+bool has_unnamed_tables(wal::FileSystem& files, const std::string& directory) {
+  const auto names = files.list(directory);
+  const auto in_use = files_in_use(files, directory);
+  return names && in_use && std::any_of(names->begin(), names->end(), [&](const std::string& name) {
+           return is_table(name) && !in_use->contains(name);
+         });
+}
+
+std::optional<std::map<raft::GroupId, raft::Index>> look_at_groups(wal::FileSystem& files,
+                                                                   const std::string& directory) {
+  return look_into(files, directory, applied_indexes);
+}
+
+std::optional<FeatureLevel> look_at_level(wal::FileSystem& files, const std::string& directory) {
+  if (!files_in_use(files, directory)) return std::nullopt;
+  return look_into(files, directory, labelled_level);
+}
+
+}  // namespace cairn::kv

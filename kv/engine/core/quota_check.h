@@ -1,0 +1,33 @@
+// How the table of items asks the table of quotas before it writes.
+#pragma once
+
+#include <cstddef>
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "kv/command/command.h"
+#include "kv/engine/core/table.h"
+
+namespace cairn::kv {
+
+/// A put or a removal that a command is about to make.
+struct IntendedWrite {
+  std::string_view key;
+  std::size_t value_bytes = 0;
+  bool removes = false;
+};
+
+/// Group::quota_check points to one while the group has quotas.
+class QuotaCheck {
+ public:
+  /// Returns the refusal of a command whose writes, taken together, would grow a prefix beyond its
+  /// quota or this partition's share of it. Of several writes of a key the last one counts.
+  virtual EngineResult<std::optional<Answer>> refusal(Applying& entry,
+                                                      const std::vector<IntendedWrite>& writes) = 0;
+
+ protected:
+  ~QuotaCheck() = default;
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,69 @@
+#include "kv/engine/core/schema.h"
+
+#include <stdexcept>
+#include <utility>
+
+namespace cairn::kv {
+namespace {
+
+TableRecord table_record(std::string_view key, std::string_view value) {
+  if (key.empty()) return {};
+  return {static_cast<Space>(static_cast<unsigned char>(key.front())), key.substr(1), value};
+}
+
+}  // namespace
+
+Schema::Schema(std::vector<TableType> tables) : tables_(std::move(tables)) {
+  for (const TableType& type : tables_) {
+    if (!type.make || !type.accepts || !type.hash || !type.half)
+      throw std::logic_error("a table's type lacks a function");
+    if (type.first_space == Space{} || type.last_space < type.first_space)
+      throw std::logic_error("a table has no key space");
+    for (const TableType& other : tables_)
+      if (&other != &type && type.first_space <= other.last_space &&
+          other.first_space <= type.last_space)
+        throw std::logic_error("two tables claim one key space");
+  }
+}
+
+const TableType* Schema::owner(Space space) const {
+  for (const TableType& type : tables_)
+    if (type.first_space <= space && space <= type.last_space) return &type;
+  return nullptr;
+}
+
+bool Schema::accepts(FeatureLevel level, std::string_view key, std::string_view value) const {
+  const TableRecord record = table_record(key, value);
+  const TableType* const type = owner(record.space);
+  if (type == nullptr || type->since > level) return false;
+  const bool later = record.space == type->first_space && record.key.starts_with(type->later_keys);
+  return (!later || type->later_since <= level) && type->accepts(record);
+}
+
+bool Schema::has_table_for(FeatureLevel level, std::string_view key) const {
+  const TableType* const type = owner(table_record(key, {}).space);
+  return type != nullptr && type->since <= level;
+}
+
+void Schema::hash(std::string_view key, std::string_view value, StateHash& hash) const {
+  if (key.empty()) return;
+  const TableRecord record = table_record(key, value);
+  const TableType* const type = owner(record.space);
+  (type != nullptr ? type->hash : hash_whole_record)(record, hash);
+}
+
+void Schema::count(std::string_view key, TableCounts& counts) const {
+  const Space space = table_record(key, {}).space;
+  const TableType* const type = owner(space);
+  if (type != nullptr && type->counted && space == type->first_space)
+    counts.set(space, counts.of(space) + 1);
+}
+
+Half Schema::half(std::string_view key, std::string_view value,
+                  const HalfOfKey& half_of_key) const {
+  const TableRecord record = table_record(key, value);
+  const TableType* const type = owner(record.space);
+  return type != nullptr ? type->half(record, half_of_key) : Half::kBoth;
+}
+
+}  // namespace cairn::kv

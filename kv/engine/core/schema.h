@@ -1,0 +1,40 @@
+// The list of replicated tables. It takes each question about a record to the table that owns it.
+#pragma once
+
+#include <string_view>
+#include <vector>
+
+#include "kv/engine/core/table.h"
+
+namespace cairn::kv {
+
+/// Keys begin with their space here, as in a snapshot.
+class Schema {
+ public:
+  /// Commands pass the tables in this order. Throws std::logic_error if two tables claim one space
+  /// or a type lacks a function.
+  explicit Schema(std::vector<TableType> tables);
+  /// Returns the tables that kv/engine/CMakeLists.txt lists.
+  [[nodiscard]] static const Schema& standard();
+
+  [[nodiscard]] const std::vector<TableType>& tables() const { return tables_; }
+  /// Says whether a group at `level` may hold this record.
+  [[nodiscard]] bool accepts(FeatureLevel level, std::string_view key,
+                             std::string_view value) const;
+  /// Says whether a group at `level` has the table that this key belongs to.
+  [[nodiscard]] bool has_table_for(FeatureLevel level, std::string_view key) const;
+  /// Adds the record to a hash. One that no table owns changes the hash too.
+  void hash(std::string_view key, std::string_view value, StateHash& hash) const;
+  /// Adds the record to the count of its table, if it is one that the table counts.
+  void count(std::string_view key, TableCounts& counts) const;
+  /// Says where the record goes when its partition is split.
+  [[nodiscard]] Half half(std::string_view key, std::string_view value,
+                          const HalfOfKey& half_of_key) const;
+
+ private:
+  [[nodiscard]] const TableType* owner(Space space) const;
+
+  std::vector<TableType> tables_;
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,140 @@
+// A replicated table: one kind of state that a group's log builds, such as items or sessions.
+// docs/hacking.md shows how to add one.
+//
+// A table owns a range of key spaces in its group. Snapshots, backups, digests and the removal of
+// old generations carry all records of all spaces, so no table can be forgotten there.
+//
+// Whatever a table decides is a function of the entries applied so far. It must not depend on a
+// clock, on what is cached, or on how entries are cut into batches (hazard Z2).
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "kv/command/command.h"
+#include "kv/engine/core/changes.h"
+#include "kv/engine/core/keyspace.h"
+#include "kv/engine/core/state_hash.h"
+#include "kv/storage/database.h"
+
+namespace cairn::kv {
+
+struct Group;
+class ItemStore;
+
+/// A command on its way through the tables of its group, and what they may use to apply it.
+struct Applying {
+  Group& group;
+  const Command& command;
+  const Revision revision;
+  const std::uint64_t now_ms;  // log time
+  const Database& database;    // lacks what is in `changes`
+  Changes& changes;
+  ItemStore& items;
+  /// A table sets this when it refuses for now: the answer is not kept for repeats of the command.
+  bool may_repeat = false;
+  std::size_t next_table = 0;
+
+  /// Says whether the command is of kind kTable and addressed to the table that begins at `space`.
+  [[nodiscard]] bool is_for(Space space) const {
+    return command.kind == CommandKind::kTable && Space{command.table} == space;
+  }
+  /// Returns what the following tables answer, or kBadRequest if none of them knows the command.
+  EngineResult<Answer> pass_on();
+  /// Reads a record that was stored with Changes::put_record(), in this batch or earlier.
+  [[nodiscard]] EngineResult<std::optional<std::string>> read_record(std::string_view key) const;
+  /// Returns the answer of a command that took effect.
+  [[nodiscard]] Answer applied() const {
+    Answer answer;
+    answer.revision = revision;
+    return answer;
+  }
+};
+
+/// Returns the answer of a command that took no effect.
+[[nodiscard]] inline Answer refused_with(Errc code) {
+  Answer answer;
+  answer.error = code;
+  return answer;
+}
+
+/// One table of one generation of a group. It toggles the word of every record that it adds or
+/// removes in the group's StateHash. Only the apply thread uses it.
+class Table {
+ public:
+  virtual ~Table() = default;
+
+  /// Reads what it keeps in memory, at a start or after a snapshot. `count` is the last count().
+  virtual EngineResult<void> load(const Database& database, std::uint32_t count) = 0;
+  /// Runs once, after load(), in the entry that raises the group to the table's level. The database
+  /// holds all earlier entries.
+  virtual EngineResult<void> introduce(const Database& /*database*/) { return {}; }
+  /// Answers the command, or returns entry.pass_on(). It may act before and after that call.
+  virtual EngineResult<Answer> apply(Applying& entry) = 0;
+  /// Removes a bounded number of records whose time is over. Runs before every command.
+  virtual void expire(Applying& /*entry*/) {}
+  /// Returns the number of records in its first space, if its type is `counted`.
+  [[nodiscard]] virtual std::uint32_t count() const { return 0; }
+  /// Writes what has changed in memory only. Runs at the end of every batch, and snapshots are
+  /// taken between batches: this is all that a table does to be written into a snapshot.
+  virtual void save(Changes& /*changes*/) {}
+
+  /// Says whether the next entry needs the database to hold all earlier ones, for a cursor perhaps.
+  /// If so the batch is written first, and prepare() runs. `next` is null if it is no command.
+  [[nodiscard]] virtual bool reads_database(const Command* /*next*/, ItemStore& /*items*/) const {
+    return false;
+  }
+  virtual EngineResult<void> prepare(const Database& /*database*/) { return {}; }
+};
+
+/// A record as it stands in the database or in a snapshot. The key begins after the space.
+struct TableRecord {
+  Space space{};
+  std::string_view key;
+  std::string_view value;
+};
+
+/// Where a record goes when its partition is split.
+enum class Half { kLower, kUpper, kBoth };
+/// Says which half an item's key belongs to.
+using HalfOfKey = std::function<Half(std::string_view key)>;
+
+/// What is known of a table without a group. Its functions may be called on any thread.
+struct TableType {
+  Space first_space{};  // also the table's address in a command of kind kTable
+  Space last_space{};
+  /// A group below this level does not have the table.
+  FeatureLevel since = kFirstLevel;
+  /// The group's head keeps Table::count(), and a snapshot must have so many records.
+  bool counted = true;
+  std::unique_ptr<Table> (*make)(Group& group) = nullptr;
+  /// Says whether a record from a snapshot or a backup is well formed. The bytes are hostile.
+  bool (*accepts)(const TableRecord& record) = nullptr;
+  /// Toggles a record's word in a hash, exactly as apply did. The record may be damaged.
+  void (*hash)(const TableRecord& record, StateHash& hash) = nullptr;
+  Half (*half)(const TableRecord& record, const HalfOfKey& half_of_key) = nullptr;
+  /// Says whether a backup may leave the record out, in order to be of a level below `since`. If it
+  /// is null, no record may be left out.
+  bool (*dispensable)(const TableRecord& record) = nullptr;
+  /// Records of the first space whose keys begin with `later_keys` need the level `later_since`.
+  std::string_view later_keys{};
+  FeatureLevel later_since = kFirstLevel;
+};
+
+/// The usual TableType::make.
+template <class T>
+std::unique_ptr<Table> make_table(Group& group) {
+  return std::make_unique<T>(group);
+}
+
+/// The usual TableType::hash: it covers all bytes of the record.
+inline void hash_whole_record(const TableRecord& record, StateHash& hash) {
+  hash.toggle_other(StateHash::record_word(record.space, record.key, record.value));
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,414 @@
+// The table of history: it keeps the items that entries replace, and removes them when they are
+// older than the window or beyond the bound in bytes. kv/engine/history/history_records.h describes
+// the records. While history is off and nothing is left of it, the table reads and writes nothing.
+#include <algorithm>
+#include <array>
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "kv/command/bytes.h"
+#include "kv/command/history_command.h"
+#include "kv/command/limits.h"
+#include "kv/engine/core/groups.h"
+#include "kv/engine/core/item_observer.h"
+#include "kv/engine/core/table.h"
+#include "kv/engine/history/history_records.h"
+#include "kv/engine/history/past_view.h"
+
+namespace cairn::kv {
+namespace {
+
+static_assert(Space{kHistoryTable} == Space::kOldItem);
+
+// Replicas must agree on these constants, so they change only with a feature level.
+
+/// Bounds what one entry removes: the longer step is for a history that is over its bytes.
+constexpr std::size_t kExpiryStep = 1024;
+constexpr std::size_t kLongExpiryStep = 16 * kExpiryStep;
+constexpr std::uint64_t kExpiryStepBytes = 32u << 20;
+/// A step reads the database and so ends a batch. To make that rare, clients' entries take one only
+/// when it is overdue by this much, and it frees up to this many bytes more than it must.
+constexpr Revision kExpirySlack = Revision{1000} << kRevisionCounterBits;
+constexpr std::uint64_t kSpareBytesMax = 256u << 10;
+/// An entry is one batch in memory. If it replaces more than this, history begins again after it.
+constexpr std::uint64_t kKeptPerEntryBytesMax = 64u << 20;
+/// A block is full with the old item that takes it to this size, like a block of LevelDB's tables.
+constexpr std::size_t kHistoryBlockBytes = 4096;
+/// Every so many versions of a key have an index entry, which bounds the steps of a reader.
+constexpr std::uint64_t kIndexedVersions = 16;
+
+/// Returns what an old item in a block adds to the state hash. `item_word` is what it added while
+/// it was present, which spares hashing its value again.
+std::uint64_t word_in_block(std::uint64_t sequence, Revision replaced, bool indexed,
+                            std::uint64_t item_word) {
+  std::array<char, 3 * sizeof(std::uint64_t)> bytes;
+  store_le(sequence, bytes.data());
+  store_le(replaced, bytes.data() + sizeof sequence);
+  store_le(std::uint64_t{indexed}, bytes.data() + sizeof sequence + sizeof replaced);
+  return hash64({bytes.data(), bytes.size()}, item_word);
+}
+
+std::uint64_t word_in_block(const OldItemReader& reader) {
+  const OldItem& item = reader.item();
+  return word_in_block(reader.sequence(), item.replaced, reader.indexed(),
+                       StateHash::word_of_record(StateHash::key_hash(item.key), item.record));
+}
+
+class HistoryTable final : public Table, public ItemObserver {
+ public:
+  explicit HistoryTable(Group& group)
+      : group_(group),
+        items_prefix_(group.prefix(Space::kOldItem)),
+        index_prefix_(group.prefix(Space::kOldItemIndex)) {
+    group.observers.push_back(this);
+  }
+
+  EngineResult<void> load(const Database& database, std::uint32_t count) override;
+  EngineResult<Answer> apply(Applying& entry) override;
+  void item_changed(const ItemUpdate& update, Changes& changes) override;
+  void save(Changes& changes) override;
+
+  bool reads_database(const Command* next, ItemStore& /*items*/) const override {
+    if (next == nullptr) return false;
+    if (next->kind == CommandKind::kTable && next->table == kHistoryTable) return true;
+    return !head_.empty() && (over_bytes() || due() + kExpirySlack <= group_.record.last_revision);
+  }
+  EngineResult<void> prepare(const Database& /*database*/) override {
+    settled_at_ = group_.record.applied;
+    return {};
+  }
+
+ private:
+  bool over_bytes() const { return head_.bytes > head_.settings.bytes_max; }
+  Revision due() const;
+  EngineResult<Answer> obey(Applying& entry);
+  void configure(const HistorySettings& settings);
+  EngineResult<void> expire_some(Applying& entry);
+  void keep_alone(const OldItem& item, std::uint64_t sequence, Changes& changes);
+  void keep_in_block(const OldItem& item, std::uint64_t sequence, bool indexed,
+                     std::uint64_t item_word, Changes& changes);
+  void remove_first(const OldItemReader& reader, Changes& changes);
+  void cut_record(const Cursor& record, bool whole, Changes& changes);
+  std::string_view item_key(std::uint64_t sequence);
+  std::string_view index_key(const OldItem& item, std::uint64_t sequence);
+  void toggle(Space space, std::string_view full_key, std::string_view value);
+  std::uint64_t head_word();
+  void head_changed();
+  void publish();
+
+  Group& group_;
+  const std::string items_prefix_;
+  const std::string index_prefix_;
+  HistoryHead head_;
+  std::uint64_t word_ = 0;  // of the head; 0 while the group has no such record
+  bool unsaved_ = false;
+  /// The block that still grows. It is written once a batch, so no block depends on the batches.
+  std::string open_;
+  bool open_unsaved_ = false;
+  /// The database holds everything up to this applied index, because reads_database() asked.
+  std::optional<raft::Index> settled_at_;
+  /// What was kept of the entry that follows the applied index `kept_after_`.
+  raft::Index kept_after_ = 0;
+  std::uint64_t kept_bytes_ = 0;
+  std::string key_, value_;  // scratch
+};
+
+EngineResult<void> HistoryTable::load(const Database& database, std::uint32_t /*count*/) {
+  const auto stored = read_history_head(database, nullptr, items_prefix_);
+  if (!stored) return stored.error();
+  if (*stored) {
+    head_ = **stored;
+    word_ = head_word();
+    const auto found = database.get(items_prefix_ + std::string(kOpenBlockKey), &open_);
+    if (!found) return found.error();
+  }
+  group_.needs_replaced = head_.on();
+  publish();
+  return {};
+}
+
+/// Returns the revision from which on the first old item is no longer needed, if there is one.
+Revision HistoryTable::due() const {
+  if (!head_.on() || over_bytes() || head_.first_replaced <= head_.floor) return 1;
+  const auto window_ms = static_cast<Revision>(head_.settings.window.count());
+  return head_.first_replaced + (window_ms << kRevisionCounterBits);
+}
+
+EngineResult<Answer> HistoryTable::apply(Applying& entry) {
+  if (entry.is_for(Space::kOldItem)) return obey(entry);
+  if (settled_at_ == group_.record.applied)
+    if (auto done = expire_some(entry); !done) return done.error();
+  return entry.pass_on();
+}
+
+EngineResult<Answer> HistoryTable::obey(Applying& entry) {
+  using Kind = HistoryCommand::Kind;
+  const std::optional<HistoryCommand> command = history_command_of(entry.command);
+  if (!command) return refused_with(Errc::kBadRequest);
+  if (command->kind == Kind::kChange || (command->kind == Kind::kSuggest && !head_.chosen)) {
+    head_.chosen = command->kind == Kind::kChange;
+    configure(command->settings);
+  }
+  if (auto done = expire_some(entry); !done) return done.error();
+  Answer answer = entry.applied();
+  answer.more = !head_.empty() && due() <= group_.record.last_revision;
+  return answer;
+}
+
+/// What could not be read under the old settings does not come back under the new ones.
+void HistoryTable::configure(const HistorySettings& settings) {
+  const Revision readable = head_.oldest(group_.record);
+  head_.settings = settings;
+  head_.floor = std::max({head_.floor, readable, head_.window_start(group_.record.last_revision)});
+  group_.needs_replaced = head_.on();
+  head_changed();
+}
+
+void HistoryTable::item_changed(const ItemUpdate& update, Changes& changes) {
+  if (!head_.on() || !update.before.present()) return;
+  const bool in_block = group_.record.level >= kHistoryBlocksLevel;
+  // A reader needs an index entry to find a key that is gone, and to skip most of a long history.
+  const bool landmark = !update.after.present() || update.before.version % kIndexedVersions == 0;
+  // Nobody can see an item that its own entry replaces. It is kept only to lead to its predecessor.
+  if (update.before.mod_revision >= update.revision && !(in_block && landmark)) return;
+  if (kept_after_ != group_.record.applied) {
+    kept_after_ = group_.record.applied;
+    kept_bytes_ = 0;
+  }
+  kept_bytes_ += update.key.size() + update.replaced.size();
+  if (kept_bytes_ > kKeptPerEntryBytesMax) {
+    head_.floor = std::max(head_.floor, update.revision);
+    return head_changed();
+  }
+  const OldItem item{update.revision, update.key, update.replaced};
+  if (head_.empty()) head_.first_replaced = item.replaced;
+  const std::uint64_t sequence = head_.next++;
+  // Without an index entry a reader searches what the entry replaced, so that must be little.
+  const bool indexed = !in_block || landmark || kept_bytes_ > kHistoryBlockBytes;
+  if (in_block) {
+    keep_in_block(item, sequence, indexed, update.before.word, changes);
+  } else {
+    keep_alone(item, sequence, changes);
+  }
+  if (indexed) {
+    value_.clear();
+    append_le(value_, update.before.mod_revision);
+    changes.put(index_key(item, sequence), value_);
+    toggle(Space::kOldItemIndex, key_, value_);
+  }
+  head_changed();
+}
+
+void HistoryTable::keep_alone(const OldItem& item, std::uint64_t sequence, Changes& changes) {
+  value_.clear();
+  append_old_item(value_, item);
+  head_.bytes += value_.size();
+  changes.put(item_key(sequence), value_);
+  toggle(Space::kOldItem, key_, value_);
+}
+
+void HistoryTable::keep_in_block(const OldItem& item, std::uint64_t sequence, bool indexed,
+                                 std::uint64_t item_word, Changes& changes) {
+  head_.bytes += append_to_block(open_, sequence, item, indexed);
+  group_.hash.toggle_other(word_in_block(sequence, item.replaced, indexed, item_word));
+  open_unsaved_ = true;
+  if (open_.size() < kHistoryBlockBytes) return;
+  key_.assign(items_prefix_);
+  append_block_key(key_, item.replaced, sequence);
+  changes.put(key_, open_);
+  open_.clear();
+  if (open_.capacity() > 4 * kHistoryBlockBytes) open_.shrink_to_fit();
+}
+
+EngineResult<void> HistoryTable::expire_some(Applying& entry) {
+  if (head_.empty() || due() > group_.record.last_revision) return {};
+  const std::uint64_t bytes_max = head_.settings.bytes_max;
+  const bool hurry = over_bytes();
+  const std::uint64_t bytes_left =
+      bytes_max - (hurry ? std::min(bytes_max / 16, kSpareBytesMax) : 0);
+  const std::uint64_t end = head_.first + (hurry ? kLongExpiryStep : kExpiryStep);
+  const std::uint64_t bytes_before = head_.bytes;
+  Cursor cursor(entry.database, items_prefix_, nullptr, false, Cursor::Begin::kNowhere);
+  seek_old_item(cursor, head_.first_replaced, head_.first);
+  // The cursor lacks only what other tables have replaced in this very entry.
+  bool stopped = false;
+  while (!stopped && cursor.valid() && !head_.empty()) {
+    // If that has filled the open block, the next step finds the block under its new key.
+    const bool moved = cursor.key() == kOpenBlockKey && first_in_block(open_) != head_.first;
+    const std::uint64_t first = head_.first;
+    OldItemReader reader(cursor.key(), cursor.value());
+    while (!stopped && reader.next()) {
+      head_.first_replaced = reader.item().replaced;
+      const bool needed = due() > group_.record.last_revision && head_.bytes <= bytes_left;
+      stopped =
+          needed || moved || head_.first == end || bytes_before - head_.bytes >= kExpiryStepBytes;
+      if (!stopped) remove_first(reader, entry.changes);
+    }
+    if (reader.damaged()) return entry.database.corrupt();
+    if (head_.first != first) cut_record(cursor, !stopped, entry.changes);
+    if (!stopped) cursor.next();
+  }
+  if (!stopped) head_.first_replaced = head_.empty() ? 0 : entry.revision;
+  head_changed();
+  return cursor.status();
+}
+
+/// The record that holds the old item is left to cut_record().
+void HistoryTable::remove_first(const OldItemReader& reader, Changes& changes) {
+  const OldItem& item = reader.item();
+  const std::uint64_t sequence = head_.first++;
+  head_.bytes -= std::min<std::uint64_t>(head_.bytes, reader.stored().size());
+  head_.floor = std::max(head_.floor, item.replaced);
+  if (reader.in_block()) {
+    group_.hash.toggle_other(word_in_block(reader));
+  } else {
+    toggle(Space::kOldItem, item_key(sequence), reader.stored());
+  }
+  if (!reader.indexed()) return;
+  value_.clear();
+  append_le(value_, parse_item_trailer(item.record).value_or(ItemMeta()).mod_revision);
+  changes.remove(index_key(item, sequence));
+  toggle(Space::kOldItemIndex, key_, value_);
+}
+
+/// Takes the old items that were removed out of their record. A block keeps its key meanwhile.
+void HistoryTable::cut_record(const Cursor& record, bool whole, Changes& changes) {
+  if (record.key() == kOpenBlockKey) {
+    open_unsaved_ = true;
+    return cut_block(open_, head_.first);
+  }
+  key_.assign(items_prefix_).append(record.key());
+  if (whole) return changes.remove(key_);
+  value_.assign(record.value());
+  cut_block(value_, head_.first);
+  changes.put(key_, value_);
+}
+
+/// These two build a key of the database in `key_`.
+std::string_view HistoryTable::item_key(std::uint64_t sequence) {
+  key_.assign(items_prefix_);
+  append_be(key_, sequence);
+  return key_;
+}
+
+std::string_view HistoryTable::index_key(const OldItem& item, std::uint64_t sequence) {
+  key_.assign(index_prefix_);
+  append_index_key(key_, item.key, item.replaced, sequence);
+  return key_;
+}
+
+void HistoryTable::toggle(Space space, std::string_view full_key, std::string_view value) {
+  const std::string_view key = full_key.substr(items_prefix_.size());  // both are equally long
+  group_.hash.toggle_other(StateHash::record_word(space, key, value));
+}
+
+std::uint64_t HistoryTable::head_word() {
+  value_.clear();
+  append_history_head(value_, head_);
+  const std::string_view key = item_key(kHistoryHeadSequence).substr(items_prefix_.size());
+  return StateHash::record_word(Space::kOldItem, key, value_);
+}
+
+/// The hash follows every entry, whereas the record is written once a batch.
+void HistoryTable::head_changed() {
+  const std::uint64_t word = head_word();
+  group_.hash.toggle_other(word_ ^ word);
+  word_ = word;
+  unsaved_ = true;
+}
+
+void HistoryTable::save(Changes& changes) {
+  if (!unsaved_) return;
+  unsaved_ = false;
+  value_.clear();
+  append_history_head(value_, head_);
+  changes.put(item_key(kHistoryHeadSequence), value_);
+  if (std::exchange(open_unsaved_, false)) {
+    key_.assign(items_prefix_).append(kOpenBlockKey);
+    open_.empty() ? changes.remove(key_) : changes.put(key_, open_);
+  }
+  publish();
+}
+
+void HistoryTable::publish() {
+  constexpr auto kRelaxed = std::memory_order_relaxed;
+  Group::Published& published = group_.published;
+  published.history_window_ms.store(head_.settings.window.count(), kRelaxed);
+  published.history_bytes_max.store(head_.settings.bytes_max, kRelaxed);
+  published.history_chosen.store(head_.chosen, kRelaxed);
+  published.history_bytes.store(head_.bytes, kRelaxed);
+  published.history_due.store(head_.empty() ? 0 : due(), kRelaxed);
+}
+
+bool is_history_head(const TableRecord& record) {
+  return record.space == Space::kOldItem && record.key.size() == sizeof(std::uint64_t) &&
+         ByteReader(record.key).be<std::uint64_t>() == kHistoryHeadSequence;
+}
+
+bool accepts_history(const TableRecord& record) {
+  if (record.space == Space::kOldItemIndex)
+    return decode_index_key(record.key) && record.value.size() == sizeof(Revision);
+  if (is_history_head(record)) return decode_history_head(record.value).has_value();
+  OldItemReader reader(record.key, record.value);
+  for (Revision earlier = 0; reader.next(); earlier = reader.item().replaced) {
+    const OldItem& item = reader.item();
+    const std::optional<ItemMeta> meta = parse_item_trailer(item.record);
+    if (item.replaced < earlier || !meta ||
+        hash128(item.record.substr(0, meta->value_size)) != meta->value_hash)
+      return false;
+  }
+  if (reader.damaged()) return false;
+  if (!reader.in_block() || record.key == kOpenBlockKey) return true;
+  std::string key;
+  append_block_key(key, reader.item().replaced, reader.sequence());
+  return record.key == key;
+}
+
+bool is_history_block(const TableRecord& record) {
+  return record.space == Space::kOldItem && record.key.starts_with(kBlockKeyPrefix);
+}
+
+void hash_history(const TableRecord& record, StateHash& hash) {
+  if (!is_history_block(record)) return hash_whole_record(record, hash);
+  OldItemReader reader(record.key, record.value);
+  while (reader.next()) hash.toggle_other(word_in_block(reader));
+  if (reader.damaged()) hash_whole_record(record, hash);
+}
+
+bool says_history_is_off(const TableRecord& record) {
+  const auto head = is_history_head(record) ? decode_history_head(record.value) : std::nullopt;
+  return head && !head->on();
+}
+
+Half half_of_history(const TableRecord& record, const HalfOfKey& half_of) {
+  if (record.space == Space::kOldItemIndex) {
+    const std::optional<OldItemPlace> place = decode_index_key(record.key);
+    return place ? half_of(place->key) : Half::kBoth;
+  }
+  if (is_history_head(record) || is_history_block(record)) return Half::kBoth;
+  const std::optional<OldItem> item = decode_old_item(record.value);
+  return item ? half_of(item->key) : Half::kBoth;
+}
+
+}  // namespace
+
+TableType history_table() {
+  return {.first_space = Space::kOldItem,
+          .last_space = Space::kOldItemIndex,
+          .since = kCoordinationLevel,
+          .counted = false,  // its own head says how many there are, which may be over 2^32
+          .make = make_table<HistoryTable>,
+          .accepts = accepts_history,
+          .hash = hash_history,
+          .half = half_of_history,
+          .dispensable = says_history_is_off,
+          .later_keys = kBlockKeyPrefix,
+          .later_since = kHistoryBlocksLevel};
+}
+
+}  // namespace cairn::kv

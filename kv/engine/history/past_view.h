@@ -1,0 +1,99 @@
+// Reads a group as it was at an earlier revision, from its items and its history at one moment of
+// the database. Any thread may use these.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "kv/engine/core/keyspace.h"
+#include "kv/engine/engine.h"
+#include "kv/engine/history/history_records.h"
+#include "kv/storage/database.h"
+
+namespace cairn::kv {
+
+/// Returns nullopt if the group never had history. `prefix` is that of its Space::kOldItem.
+[[nodiscard]] EngineResult<std::optional<HistoryHead>> read_history_head(const Database& database,
+                                                                         const Moment& moment,
+                                                                         const std::string& prefix);
+
+/// Returns the settings and the extent of one group's history as they are now.
+[[nodiscard]] EngineResult<HistoryState> read_history_state(const Database& database,
+                                                            raft::GroupId group);
+
+/// Moves a cursor over Space::kOldItem to the record that holds the old item with this revision and
+/// number.
+void seek_old_item(Cursor& cursor, Revision replaced, std::uint64_t sequence);
+
+/// Finds the records that keys had at one revision, which must not be below HistoryHead::oldest().
+class OldItems {
+ public:
+  /// Names an old item of a key. Without a number it is the first that this revision replaced.
+  struct Link {
+    Revision replaced = 0;
+    std::optional<std::uint64_t> sequence{};
+  };
+  /// The revisions of an item that was written after the revision that is read.
+  struct Later {
+    Revision create_revision = 0;
+    Revision mod_revision = 0;
+  };
+
+  OldItems(const Database& database, const Moment& moment, raft::GroupId group,
+           std::uint64_t generation, Revision revision);
+
+  /// Returns where read() begins, or nullopt if the key had no item then. `present` is the item
+  /// that the key has now, if it has one.
+  [[nodiscard]] EngineResult<std::optional<Link>> find(std::string_view key,
+                                                       const std::optional<Later>& present);
+  /// Does the same if the index has nothing of the key between the revision and this item. The key
+  /// was not removed in that time, so it had an item then unless it was created later.
+  [[nodiscard]] std::optional<Link> before(const Later& item) const;
+  /// Follows the key back from what find() returned, and returns the record that it had then.
+  [[nodiscard]] EngineResult<std::string> read(std::string_view key, Link link);
+
+ private:
+  /// Returns the record of that old item, valid until the next call.
+  EngineResult<std::string_view> record_at(std::string_view key, const Link& link);
+
+  const Database& database_;
+  const Revision revision_;
+  Cursor index_;
+  Cursor items_;
+};
+
+/// Walks the keys of a range that are present or in the index, in the direction of the range. Every
+/// removal has an index entry, so these are all that can have had an item.
+class PastCursor {
+ public:
+  PastCursor(const Database& database, const Moment& moment, raft::GroupId group,
+             std::uint64_t generation, const EngineView::Range& range);
+
+  /// Goes to the first key, and then to each next one. Returns false at the end of the range.
+  [[nodiscard]] EngineResult<bool> advance();
+  [[nodiscard]] const std::string& key() const { return key_; }
+  /// Says whether the key had an item at the range's revision.
+  [[nodiscard]] bool existed() const { return unchanged_ || link_.has_value(); }
+  /// Returns the record of that item, valid until the next call.
+  [[nodiscard]] EngineResult<std::string_view> record();
+
+ private:
+  EngineResult<void> seek_index(std::string_view bound);
+  EngineResult<void> leave_key();
+  EngineResult<void> look_at_key();
+
+  const Database& database_;
+  const EngineView::Range& range_;
+  Cursor items_;
+  Cursor index_;
+  OldItems old_items_;
+  std::optional<std::string> indexed_;  // the next key in the index
+  std::string key_;                     // empty before the first
+  bool unchanged_ = false;              // the item under `items_` is the one of then
+  std::optional<OldItems::Link> link_;
+  std::string old_record_;
+};
+
+}  // namespace cairn::kv

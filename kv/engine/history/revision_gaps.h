@@ -1,0 +1,90 @@
+// Revisions that a restore or a recovery has cut out of a partition's past. The former cluster may
+// have given them to writes that this one never had, so a watch or a read must not take them for
+// its own.
+//
+// Restore and recovery note a gap in each directory that they make, outside the replicated state,
+// so it needs no feature level. The first command that follows closes it, alike on every replica.
+// From level 5 on, a partition also keeps its gaps in a table (gaps_table.cc), which snapshots and
+// backups carry. Without history it does so only until its first change after a gap.
+#pragma once
+
+#include <atomic>
+#include <compare>
+#include <map>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "kv/command/command.h"
+#include "kv/engine/core/changes.h"
+#include "kv/engine/core/keyspace.h"
+#include "kv/storage/database.h"
+
+namespace cairn::kv {
+
+struct RevisionGap {
+  /// The partition has every write of the former cluster up to here.
+  Revision known = 0;
+  /// The partition's revision before its first command in the new cluster. Answers name it, so it
+  /// is not part of the gap.
+  Revision resumed = 0;
+  /// The revision of that command, or 0 while the gap is open.
+  Revision until = 0;
+
+  /// `last` is the partition's present revision. If a snapshot has moved that past an open gap, its
+  /// end was not seen here.
+  [[nodiscard]] bool contains(Revision revision, Revision last) const {
+    if (revision <= known || revision == resumed) return false;
+    if (until != 0) return revision < until;
+    return last <= resumed || revision < resumed;
+  }
+  friend auto operator<=>(const RevisionGap&, const RevisionGap&) = default;
+};
+using RevisionGaps = std::vector<RevisionGap>;
+
+[[nodiscard]] std::string encode_gaps(const RevisionGaps& gaps);
+[[nodiscard]] std::optional<RevisionGaps> decode_gaps(std::string_view bytes);
+/// Returns the newest gaps of both lists, in order and each once.
+[[nodiscard]] RevisionGaps merge_gaps(RevisionGaps gaps, const RevisionGaps& more);
+
+/// The table has one record, and none while it has no gaps.
+inline constexpr Space kGapSpace{31};
+inline constexpr std::string_view kGapKey = "g";
+[[nodiscard]] EngineResult<RevisionGaps> read_shared_gaps(const Database& database,
+                                                          const Moment& moment, raft::GroupId group,
+                                                          std::uint64_t generation);
+
+struct Group;
+/// Implements Engine::gap_chore() for a group with these local gaps. Any thread may call it.
+[[nodiscard]] std::optional<Command> gap_chore_of(const Database& database, const Group& group,
+                                                  const RevisionGaps& local);
+
+/// The gaps that were noted in this node's database. The apply thread changes them, and any thread
+/// may read them.
+class LocalGaps {
+ public:
+  [[nodiscard]] EngineResult<void> load(const Database& database);
+  [[nodiscard]] EngineResult<void> open(Database& database, raft::GroupId group,
+                                        const RevisionGap& gap);
+  /// Runs before each command, which moves the group's revision from `last` to `next`.
+  void pass(raft::GroupId group, Revision last, Revision next, Changes& changes) {
+    if (any_open_) close(group, last, next, changes);
+  }
+
+  [[nodiscard]] bool any() const { return any_; }
+  [[nodiscard]] RevisionGaps of(raft::GroupId group) const;
+  [[nodiscard]] bool contain(raft::GroupId group, Revision revision, Revision last) const;
+
+ private:
+  void close(raft::GroupId group, Revision last, Revision next, Changes& changes);
+  void keep(raft::GroupId group, RevisionGaps gaps);
+
+  bool any_open_ = false;         // only the apply thread uses it
+  std::atomic<bool> any_{false};  // most nodes have no gaps, and their readers take no lock
+  mutable std::mutex mutex_;      // guards gaps_
+  std::map<raft::GroupId, RevisionGaps> gaps_;
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,257 @@
+// The table of items: the keys and values that clients see, and the metadata group's records.
+#include <algorithm>
+#include <cstddef>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "kv/cluster/placement/cluster_record.h"
+#include "kv/command/limits.h"
+#include "kv/command/txn_codec.h"
+#include "kv/engine/core/groups.h"
+#include "kv/engine/core/item_store.h"
+#include "kv/engine/core/quota_check.h"
+#include "kv/engine/core/table.h"
+#include "kv/engine/leases/leases.h"
+#include "kv/engine/txn/txn_apply.h"
+
+namespace cairn::kv {
+namespace {
+
+/// Bytes of keys and values that one step of a prefix removal may visit. Replicas must agree on it,
+/// so it changes only with a feature level.
+constexpr std::size_t kRemovePrefixBytesMax = 16u << 20;
+
+class Items final : public Table {
+ public:
+  explicit Items(Group& group) : group_(group) {}
+
+  /// Items are read when a command asks for them.
+  EngineResult<void> load(const Database& /*database*/, std::uint32_t /*count*/) override {
+    return {};
+  }
+
+  EngineResult<Answer> apply(Applying& entry) override {
+    switch (entry.command.kind) {
+      case CommandKind::kWrite:
+        return write(entry);
+      case CommandKind::kRemovePrefix:
+        return remove_prefix(entry);
+      case CommandKind::kTxn:
+        return apply_txn(entry);
+      case CommandKind::kFound:
+        return found(entry);
+      case CommandKind::kSetCluster:
+        return set_cluster(entry);
+      default:
+        return entry.pass_on();
+    }
+  }
+
+  bool reads_database(const Command* next, ItemStore& items) const override {
+    if (next == nullptr) return false;
+    if (next->kind == CommandKind::kRemovePrefix || next->kind == CommandKind::kSetCluster)
+      return true;
+    if (next->kind == CommandKind::kTxn) return txn_reads_batch(next->txn, group_, items);
+    if (!next->return_previous || next->operations.empty()) return false;
+    return items.maybe_unwritten(group_, next->operations.front().key);
+  }
+
+ private:
+  EngineResult<Answer> write(Applying& entry);
+  EngineResult<Answer> remove_prefix(Applying& entry);
+  EngineResult<Answer> found(Applying& entry);
+  EngineResult<Answer> set_cluster(Applying& entry);
+
+  Group& group_;
+};
+
+bool has_valid_keys(const Command& command) {
+  if (command.operations.empty()) return false;
+  return std::all_of(command.operations.begin(), command.operations.end(), [](const Operation& o) {
+    return !o.key.empty() && o.key.size() <= kCommandKeyBytesMax;
+  });
+}
+
+Answer mismatch_with(Revision current) {
+  Answer mismatch = refused_with(Errc::kRevisionMismatch);
+  mismatch.revision = current;
+  return mismatch;
+}
+
+/// Returns the refusal of a write whose requirements do not hold or whose lease is gone.
+EngineResult<std::optional<Answer>> extensions_refusal(Applying& entry) {
+  const Command& command = entry.command;
+  for (std::size_t i = 0; i < command.requirements.size(); ++i) {
+    const auto known = entry.items.look_up(entry.group, command.requirements[i].key);
+    if (!known) return known.error();
+    const Revision current = (*known)->present() ? (*known)->mod_revision : 0;
+    if (current == command.requirements[i].revision) continue;
+    Answer mismatch = mismatch_with(current);
+    mismatch.member = member_name("require", i);
+    return std::optional(std::move(mismatch));
+  }
+  LeaseId checked = 0;
+  for (const Operation& operation : command.operations) {
+    if (operation.lease == 0 || operation.lease == checked) continue;
+    const auto refusal = check_lease(entry, operation.lease);
+    if (!refusal) return refusal.error();
+    if (*refusal) return std::optional(refused_with(**refusal));
+    checked = operation.lease;
+  }
+  return std::optional<Answer>();
+}
+
+EngineResult<std::optional<Answer>> quota_refusal(Applying& entry) {
+  std::vector<IntendedWrite> writes;
+  for (const Operation& operation : entry.command.operations)
+    writes.push_back(
+        {operation.key, operation.value.size(), operation.kind != Operation::Kind::kPut});
+  return entry.group.quota_check->refusal(entry, writes);
+}
+
+EngineResult<Answer> Items::write(Applying& entry) {
+  const Command& command = entry.command;
+  if (!has_valid_keys(command)) return refused_with(Errc::kBadRequest);
+  const Operation& first = command.operations.front();
+  EngineResult<MetadataTable::Entry*> known = entry.items.look_up(group_, first.key);
+  if (!known) return known.error();
+  const bool was_present = (*known)->present();
+  const Revision was_revision = was_present ? (*known)->mod_revision : 0;
+  if (!command.condition.holds(was_revision)) return mismatch_with(was_revision);
+  if (command.level >= kCoordinationLevel) {
+    auto refusal = extensions_refusal(entry);
+    if (!refusal) return refusal.error();
+    if (*refusal) return std::move(**refusal);
+  }
+  if (group_.quota_check != nullptr) {
+    auto refusal = quota_refusal(entry);
+    if (!refusal) return refusal.error();
+    if (*refusal) return std::move(**refusal);
+  }
+  Answer answer = entry.applied();
+  if (command.return_previous && was_present) {
+    EngineResult<Item> previous = entry.items.read_item(group_, first.key);
+    if (!previous) return previous.error();
+    if (auto done = count_down_ttl(entry, *previous); !done) return done.error();
+    answer.previous = std::move(*previous);
+  }
+  for (const Operation& operation : command.operations) {
+    if (&operation != &first) {
+      known = entry.items.look_up(group_, operation.key);
+      if (!known) return known.error();
+    }
+    if (operation.kind == Operation::Kind::kPut) {
+      const auto put = put_item(entry, operation.key, operation.value,
+                                {operation.lease, operation.ttl_ms}, **known);
+      if (!put) return put.error();
+      if (&operation == &first) {
+        answer.created = !was_present;
+        answer.version = (*known)->version;
+      }
+    } else if ((*known)->present()) {
+      entry.items.remove(group_, entry.revision, operation.key, **known);
+      ++answer.deleted;
+    }
+  }
+  return answer;
+}
+
+EngineResult<Answer> Items::remove_prefix(Applying& entry) {
+  const Command& command = entry.command;
+  Answer answer = entry.applied();
+  const std::uint32_t limit = std::clamp(command.limit, 1u, kCommandRemoveLimitMax);
+  Cursor cursor(entry.database, group_.current_prefix + command.prefix, nullptr, false,
+                Cursor::Begin::kNowhere);
+  if (!command.start_after.empty() && command.start_after.starts_with(command.prefix)) {
+    cursor.seek(command.start_after.substr(command.prefix.size()) + '\0');
+  } else if (command.start_after > command.prefix) {
+    return answer;  // past the last key with this prefix
+  } else {
+    cursor.seek({});
+  }
+  std::size_t bytes = 0;
+  std::string key;
+  for (; cursor.valid(); cursor.next()) {
+    if (answer.deleted == limit || bytes > kRemovePrefixBytesMax) {
+      answer.more = true;
+      answer.last_key = std::move(key);
+      break;
+    }
+    key = command.prefix;
+    key.append(cursor.key());
+    bytes += key.size() + cursor.value().size();
+    const auto known = entry.items.look_up(group_, key, cursor.value());
+    if (!known) return known.error();
+    entry.items.remove(group_, entry.revision, key, **known);
+    ++answer.deleted;
+  }
+  if (auto done = cursor.status(); !done) return done.error();
+  return answer;
+}
+
+EngineResult<Answer> Items::found(Applying& entry) {
+  const Command& command = entry.command;
+  EngineResult<MetadataTable::Entry*> known = entry.items.look_up(group_, kFoundingKey);
+  if (!known) return known.error();
+  if ((*known)->present()) return mismatch_with((*known)->mod_revision);
+  entry.items.put(group_, entry.revision, kFoundingKey, command.record, **known);
+  Answer answer = entry.applied();
+  answer.created = true;
+  answer.version = 1;
+  return answer;
+}
+
+EngineResult<Answer> Items::set_cluster(Applying& entry) {
+  const Command& command = entry.command;
+  const auto next = decode_cluster_record(command.record);
+  if (!next) return refused_with(Errc::kBadRequest);
+  EngineResult<MetadataTable::Entry*> known = entry.items.look_up(group_, kClusterKey);
+  if (!known) return known.error();
+  std::uint64_t epoch = 1;  // as founded
+  if ((*known)->present()) {
+    const EngineResult<Item> item = entry.items.read_item(group_, kClusterKey);
+    if (!item) return item.error();
+    const auto present = decode_cluster_record(item->value);
+    if (!present) return entry.database.corrupt();
+    if (present->cluster_id != next->cluster_id) return refused_with(Errc::kBadRequest);
+    epoch = present->epoch;
+  }
+  if (next->epoch != epoch + 1) {
+    Answer mismatch = mismatch_with((*known)->present() ? (*known)->mod_revision : 0);
+    mismatch.version = epoch;
+    return mismatch;
+  }
+  entry.items.put(group_, entry.revision, kClusterKey, command.record, **known);
+  Answer answer = entry.applied();
+  answer.version = next->epoch;
+  return answer;
+}
+
+bool accepts_item(const TableRecord& record) {
+  const std::optional<ItemMeta> meta = parse_item_trailer(record.value);
+  return meta && !record.key.empty() && record.key.size() <= kCommandKeyBytesMax &&
+         hash128(record.value.substr(0, meta->value_size)) == meta->value_hash;
+}
+
+void hash_item(const TableRecord& record, StateHash& hash) {
+  const std::uint64_t key_hash = StateHash::key_hash(record.key);
+  hash.toggle(key_hash, StateHash::word_of_record(key_hash, record.value));
+}
+
+}  // namespace
+
+TableType items_table() {
+  return {.first_space = Space::kCurrent,
+          .last_space = Space::kCurrent,
+          .counted = false,  // the head has never held their number
+          .make = make_table<Items>,
+          .accepts = accepts_item,
+          .hash = hash_item,
+          .half = [](const TableRecord& record, const HalfOfKey& half_of) {
+            return half_of(record.key);
+          }};
+}
+
+}  // namespace cairn::kv

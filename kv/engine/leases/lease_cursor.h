@@ -1,0 +1,61 @@
+// Finds the records of leases in a space whose keys begin with a lease's id. Leases that end
+// together were often granted together, and a step to the next record costs a fraction of a search.
+#pragma once
+
+#include <optional>
+#include <string_view>
+
+#include "kv/command/bytes.h"
+#include "kv/command/lease_id.h"
+#include "kv/engine/core/groups.h"
+#include "kv/engine/core/table.h"
+
+namespace cairn::kv {
+
+/// It sees the database as it was at its first use, and serves one log entry.
+class LeaseCursor {
+ public:
+  LeaseCursor(Applying& entry, Space space) : entry_(entry), space_(space) {}
+
+  /// Says whether the lease of `key` was granted just after the one that was asked for last.
+  [[nodiscard]] bool is_near(std::string_view key) const {
+    const LeaseId id = id_in(key);
+    return id > last_ && id - last_ <= kNear;
+  }
+  /// Notes a lease that was found without the cursor.
+  void skip(std::string_view key) {
+    last_ = id_in(key);
+    placed_ = false;
+  }
+  /// Moves to the first record from `key` on. The caller may step on up to the next lease's.
+  Cursor& seek(std::string_view key) {
+    if (!cursor_)
+      cursor_.emplace(entry_.database, entry_.group.prefix(space_), nullptr, false,
+                      Cursor::Begin::kNowhere);
+    if (!placed_ || !is_near(key) || !steps_to(key)) cursor_->seek(key);
+    last_ = id_in(key);
+    placed_ = true;
+    return *cursor_;
+  }
+
+ private:
+  /// A step passes the tombstones of the leases in between, so there must be few of those.
+  static constexpr LeaseId kNear = LeaseId{64} << kLeaseHomeBits;
+  static constexpr int kStepsMax = 4;
+
+  static LeaseId id_in(std::string_view key) { return ByteReader(key).be<LeaseId>(); }
+
+  bool steps_to(std::string_view key) {
+    for (int steps = 0; cursor_->valid() && cursor_->key() < key; cursor_->next())
+      if (steps++ == kStepsMax) return false;
+    return true;
+  }
+
+  Applying& entry_;
+  const Space space_;
+  std::optional<Cursor> cursor_;
+  LeaseId last_ = 0;
+  bool placed_ = false;  // the cursor has passed no record of a lease after `last_`
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,181 @@
+#include "kv/engine/leases/lease_reader.h"
+
+#include <chrono>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "kv/command/lease_command.h"
+#include "kv/command/range.h"
+#include "kv/engine/core/digest.h"
+#include "kv/engine/core/groups.h"
+#include "kv/engine/core/lease_records.h"
+#include "kv/storage/database.h"
+
+namespace cairn::kv {
+namespace {
+
+/// A group as of one moment.
+struct FrozenGroup {
+  const Database& database;
+  Moment moment;
+  raft::GroupId id = 0;
+  GroupRecord head;
+
+  [[nodiscard]] std::string prefix(Space space) const {
+    return space_prefix(id, head.generation, space);
+  }
+  [[nodiscard]] LeaseReport blank_report() const {
+    return {.now_ms = head.lease_elapsed, .revision = head.last_revision};
+  }
+
+  template <class Record>
+  [[nodiscard]] EngineResult<Record> read(std::string_view key) const {
+    std::string bytes;
+    const EngineResult<bool> found =
+        database.get(prefix(Record::kSpace).append(key), &bytes, moment);
+    if (!found) return found.error();
+    Record record;
+    if (!*found) return record;
+    if (!decode_record(bytes, record)) return database.corrupt();
+    record.word = StateHash::record_word(Record::kSpace, key, bytes);
+    return record;
+  }
+};
+
+EngineResult<FrozenGroup> freeze_group(const Database& database, raft::GroupId group) {
+  const Moment moment = database.moment();
+  const EngineResult<GroupRecord> head = read_group(database, moment, group);
+  if (!head) return head.error();
+  return FrozenGroup{database, moment, group, *head};
+}
+
+/// Lists the keys whose items still have the revision that attached them.
+EngineResult<void> list_attached(const FrozenGroup& group, LeaseId id, std::size_t keys_max,
+                                 LeaseReport& report) {
+  constexpr std::size_t kBytesMax = 4u << 20;
+  const std::string items = group.prefix(Space::kCurrent);
+  Cursor cursor(group.database, group.prefix(Space::kLeaseKey) + numbered_key(id), group.moment,
+                false);
+  std::string item;
+  for (std::size_t bytes = 0; cursor.valid() && !report.more; cursor.next()) {
+    const auto found = group.database.get(items + std::string(cursor.key()), &item, group.moment);
+    if (!found) return found.error();
+    if (!*found) continue;
+    const std::optional<ItemMeta> meta = parse_item_trailer(item);
+    if (!meta) return group.database.corrupt();
+    if (meta->mod_revision != decode_revision(cursor.value())) continue;
+    bytes += cursor.key().size();
+    report.more = report.keys.size() == keys_max || bytes > kBytesMax;
+    if (!report.more) report.keys.emplace_back(cursor.key());
+  }
+  return cursor.status();
+}
+
+/// Walks the records of a space that begin with `prefix` and follow `after`, and gives `take` those
+/// that `wants`. Returns the last key that it looked at if it has stopped at one of its bounds.
+template <class Record, class Wants, class Take>
+EngineResult<std::optional<std::string>> walk_records(const FrozenGroup& group,
+                                                      const std::string& prefix,
+                                                      const std::string& after, std::uint32_t limit,
+                                                      Wants wants, Take take) {
+  constexpr std::size_t kLookedAtBytesMax = 1u << 20;
+  Cursor cursor(group.database, group.prefix(Record::kSpace), group.moment, false,
+                Cursor::Begin::kNowhere);
+  std::optional<std::string> last, last_taken;
+  std::size_t bytes = 0;
+  for (cursor.seek(after.empty() ? prefix : key_after(after));
+       cursor.valid() && cursor.key().starts_with(prefix); cursor.next()) {
+    if (bytes > kLookedAtBytesMax) return last;
+    Record record;
+    if (!decode_record(cursor.value(), record)) return group.database.corrupt();
+    record.word = StateHash::record_word(Record::kSpace, cursor.key(), cursor.value());
+    if (wants(record)) {
+      // The cursor of a full page must not give away a record that the caller may not see.
+      if (limit-- == 0) return last_taken ? last_taken : last;
+      take(cursor.key(), record);
+      last_taken = cursor.key();
+    }
+    bytes += cursor.key().size() + cursor.value().size();
+    last = cursor.key();
+  }
+  if (auto done = cursor.status(); !done) return done.error();
+  return std::optional<std::string>();
+}
+
+}  // namespace
+
+Timers::Shown LeaseReader::timers(raft::GroupId group) const {
+  const Group* const known = groups_.find(group);
+  return known != nullptr ? known->timers.shown() : Timers::Shown();
+}
+
+std::uint32_t LeaseReader::changes_of(raft::GroupId group, std::string_view lock) const {
+  const Group* const known = groups_.find(group);
+  return known != nullptr ? known->timers.changes_of(lock) : 0;
+}
+
+boost::system::result<LeaseReport> LeaseReader::lease(raft::GroupId group, LeaseId id,
+                                                      std::size_t keys_max) const {
+  const auto frozen = freeze_group(database_, group);
+  if (!frozen) return frozen.error();
+  const auto record = frozen->read<LeaseRecord>(numbered_key(id));
+  if (!record) return record.error();
+  LeaseReport report = frozen->blank_report();
+  report.leases.push_back(record->standing(id, report.now_ms));
+  if (record->alive() && record->keys != 0)
+    if (auto done = list_attached(*frozen, id, keys_max, report); !done) return done.error();
+  return report;
+}
+
+boost::system::result<LeaseReport> LeaseReader::lock(raft::GroupId group,
+                                                     std::string_view name) const {
+  const auto frozen = freeze_group(database_, group);
+  if (!frozen) return frozen.error();
+  const auto record = frozen->read<LockRecord>(name);
+  if (!record) return record.error();
+  LeaseReport report = frozen->blank_report();
+  report.lock = record->standing(report.now_ms);
+  return report;
+}
+
+boost::system::result<LeaseList> LeaseReader::list(raft::GroupId group,
+                                                   const LeaseListRequest& asked) const {
+  const auto frozen = freeze_group(database_, group);
+  if (!frozen) return frozen.error();
+  LeaseList list{.revision = frozen->head.last_revision};
+  const auto wants = [&asked](const LeaseRecord& lease) {
+    return lease.alive() && !lease.is_branch() &&
+           (asked.granted_by == 0 || lease.granted_by == asked.granted_by);
+  };
+  const auto take = [&](std::string_view key, const LeaseRecord& lease) {
+    list.leases.push_back(
+        {.id = ByteReader(key).be<LeaseId>(),
+         .ttl = std::chrono::milliseconds(lease.ttl_ms),
+         .remaining = std::chrono::milliseconds(lease.remaining_ms(frozen->head.lease_elapsed)),
+         .granted_by = lease.granted_by});
+  };
+  auto next = walk_records<LeaseRecord>(*frozen, {}, asked.cursor, asked.limit, wants, take);
+  if (!next) return next.error();
+  list.next = std::move(*next);
+  return list;
+}
+
+boost::system::result<LockList> LeaseReader::list(raft::GroupId group,
+                                                  const LockListRequest& asked) const {
+  const auto frozen = freeze_group(database_, group);
+  if (!frozen) return frozen.error();
+  LockList list{.revision = frozen->head.last_revision};
+  const auto is_held = [](const LockRecord& lock) { return lock.holder.has_value(); };
+  const auto take = [&](std::string_view name, const LockRecord& lock) {
+    list.locks.push_back(lock_state_of(name, lock.standing(frozen->head.lease_elapsed)));
+    list.locks.back().revision = list.revision;
+  };
+  auto next =
+      walk_records<LockRecord>(*frozen, asked.prefix, asked.cursor, asked.limit, is_held, take);
+  if (!next) return next.error();
+  list.next = std::move(*next);
+  return list;
+}
+
+}  // namespace cairn::kv

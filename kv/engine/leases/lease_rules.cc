@@ -1,0 +1,196 @@
+#include "kv/engine/leases/lease_rules.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <string>
+#include <utility>
+
+#include "kv/command/lease_id.h"
+#include "kv/engine/core/item_store.h"
+
+namespace cairn::kv {
+namespace {
+
+/// A branch that is not confirmed outlives its home's ttl by this much, so that it is still there
+/// for the next keep-alive if the node that made it dies.
+constexpr std::uint64_t kPreparedLongerMs = 60'000;
+/// Removing a large value counts as more work, since history and watches copy it.
+constexpr std::size_t kValueBytesPerWork = 16u << 10;
+
+void end_lease(LeaseRecord& lease, LeaseState how) {
+  lease.state = how;
+  lease.walk_from.clear();
+}
+
+}  // namespace
+
+Answer LeaseRules::answer_with(LeaseId id, const LeaseRecord& lease) const {
+  return records_.answer_with({.leases = {lease.standing(id, records_.now_ms())}});
+}
+
+EngineResult<Answer> LeaseRules::grant(const LeaseCommand& command) {
+  const LeaseId id = lease_id(entry_.revision, command.partition);
+  const std::string key = numbered_key(id);
+  auto lease = records_.read<LeaseRecord>(key);
+  if (!lease) return lease.error();
+  if (records_.full() || lease->stored() || id == 0) return records_.no_room();
+  lease->state = command.flag ? LeaseState::kUnbound : LeaseState::kHere;
+  lease->ttl_ms = command.ttl_ms;
+  lease->granted_by = records_.owner();
+  if (auto refusal = records_.refusal_to_hold(lease->holding(key))) return std::move(*refusal);
+  lease->deadline_ms = records_.deadline_after(command.ttl_ms);
+  records_.write(key, *lease);
+  return answer_with(id, *lease);
+}
+
+/// Only the order of the log decides between a keep-alive and the lease's end (hazards K3, K4).
+EngineResult<Answer> LeaseRules::keep_alive(const LeaseCommand& command) {
+  LeaseReport report;
+  report.leases.reserve(command.renewals.size());
+  for (const Renewal& renewal : command.renewals) {
+    const std::string key = numbered_key(renewal.id);
+    auto lease = records_.read<LeaseRecord>(key);
+    if (!lease) return lease.error();
+    const bool of_branch = renewal.branch != 0;
+    if (!lease->stored() || lease->ended() || (of_branch && renewal.branch != lease->branch)) {
+      report.leases.push_back({.id = renewal.id});
+      continue;
+    }
+    const std::uint64_t deadline =
+        records_.deadline_after(of_branch ? renewal.life_ms : lease->ttl_ms);
+    if (of_branch && lease->state == LeaseState::kPrepared) {
+      lease->state = LeaseState::kHere;
+      lease->deadline_ms = deadline;
+    }
+    lease->deadline_ms = std::max(lease->deadline_ms, deadline);
+    records_.write(key, *lease);
+    report.leases.push_back(lease->standing(renewal.id, records_.now_ms()));
+  }
+  return records_.answer_with(std::move(report));
+}
+
+EngineResult<Answer> LeaseRules::revoke(const LeaseCommand& command) {
+  const std::string key = numbered_key(command.id);
+  auto lease = records_.read<LeaseRecord>(key);
+  if (!lease) return lease.error();
+  const bool goes_on = command.flag;
+  if (!goes_on && (!lease->stored() || lease->ended())) return refused_with(Errc::kLeaseNotFound);
+  // The branch ends first, so that a revocation that is cut short can be repeated.
+  if (!lease->stored() || (!goes_on && lease->state == LeaseState::kElsewhere)) {
+    Answer answer = answer_with(command.id, *lease);
+    answer.created = lease->granted_by != 0 && lease->granted_by == entry_.command.principal;
+    return answer;
+  }
+  if (!lease->ended()) end_lease(*lease, LeaseState::kRevoked);
+  if (auto done = step(key, *lease); !done) return done.error();
+  Answer answer = answer_with(command.id, *lease);
+  answer.more = lease->stored();
+  return answer;
+}
+
+EngineResult<Answer> LeaseRules::prepare(const LeaseCommand& command) {
+  const std::string key = numbered_key(command.id);
+  auto lease = records_.read<LeaseRecord>(key);
+  if (!lease) return lease.error();
+  if (!lease->stored()) {
+    if (records_.full()) return records_.no_room();
+    lease->state = LeaseState::kPrepared;
+    lease->ttl_ms = command.ttl_ms;
+    lease->branch = entry_.revision;
+  }
+  if (lease->state == LeaseState::kPrepared) {
+    lease->deadline_ms = records_.deadline_after(command.ttl_ms + kPreparedLongerMs);
+    records_.write(key, *lease);
+  }
+  return answer_with(command.id, *lease);
+}
+
+EngineResult<Answer> LeaseRules::bind(const LeaseCommand& command) {
+  const std::string key = numbered_key(command.id);
+  auto lease = records_.read<LeaseRecord>(key);
+  if (!lease) return lease.error();
+  if (lease->alive() && lease->state == LeaseState::kUnbound && command.revision != 0) {
+    lease->state = LeaseState::kElsewhere;
+    lease->partition = command.partition;
+    lease->branch = command.revision;
+    records_.write(key, *lease);
+  }
+  return answer_with(command.id, *lease);
+}
+
+EngineResult<LeaseRecord> LeaseRules::read_due(std::string_view key) {
+  if (!leases_.is_near(key)) {
+    leases_.skip(key);
+    return records_.read<LeaseRecord>(key);
+  }
+  const Cursor& cursor = leases_.seek(key);
+  if (auto done = cursor.status(); !done) return done.error();
+  if (!cursor.valid() || cursor.key() != key) return LeaseRecord();
+  return records_.decode<LeaseRecord>(key, cursor.value());
+}
+
+EngineResult<void> LeaseRules::ring(std::string_view key, LeaseRecord& lease) {
+  if (!lease.ended() && lease.deadline_ms <= records_.now_ms())
+    end_lease(lease, LeaseState::kExpired);
+  if (lease.ended() || lease.needs_sweep()) return step(key, lease);
+  records_.write(key, lease, lease.deadline_ms);
+  return {};
+}
+
+EngineResult<void> LeaseRules::ring(std::string_view key, KeyLifeRecord& life) {
+  if (life.deadline_ms > records_.now_ms()) {
+    records_.write(key, life, life.deadline_ms);
+    return {};
+  }
+  const auto known = entry_.items.look_up(entry_.group, key);
+  if (!known) return known.error();
+  if ((*known)->present() && (*known)->mod_revision == life.mod_revision) {
+    work_ += (*known)->value_size / kValueBytesPerWork;
+    entry_.items.remove(entry_.group, entry_.revision, key, **known, true);
+  }
+  records_.remove(key, life);
+  return {};
+}
+
+EngineResult<void> LeaseRules::step(std::string_view id, LeaseRecord& lease) {
+  if (lease.keys != 0)
+    if (auto done = walk_keys(id, lease); !done) return done;
+  if (!lease.walk_from.empty()) {
+    records_.write(id, lease, records_.now_ms());  // behind the timers that are due already
+  } else if (lease.ended()) {
+    records_.remove(id, lease);
+  } else {
+    lease.keys_after_sweep = lease.keys;
+    records_.write(id, lease, lease.deadline_ms);
+  }
+  return {};
+}
+
+EngineResult<void> LeaseRules::walk_keys(std::string_view id, LeaseRecord& lease) {
+  Cursor& cursor = keys_.seek(std::string(id) + lease.walk_from);
+  lease.walk_from.clear();
+  const std::size_t enough = work_ + kLeaseStepWork;
+  for (; cursor.valid() && cursor.key().starts_with(id); cursor.next()) {
+    const std::string_view key = cursor.key().substr(id.size());
+    if (work_++ >= enough) {
+      lease.walk_from = key;
+      break;
+    }
+    const std::optional<Revision> attached = decode_revision(cursor.value());
+    if (!attached) return entry_.database.corrupt();
+    const auto known = entry_.items.look_up(entry_.group, key);
+    if (!known) return known.error();
+    if ((*known)->present() && (*known)->mod_revision == *attached) {
+      if (!lease.ended()) continue;
+      work_ += (*known)->value_size / kValueBytesPerWork;
+      entry_.items.remove(entry_.group, entry_.revision, key, **known,
+                          lease.state == LeaseState::kExpired);
+    }
+    records_.replace_revision(Space::kLeaseKey, cursor.key(), *attached, 0);
+    // One step more could lead the cursor over the tombstones of many other leases.
+    if (--lease.keys == 0) break;
+  }
+  return cursor.status();
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,191 @@
+// The table of leases, of keys with a ttl, and of locks with their fences. All its records live in
+// the database, so a start reads none of them.
+//
+// Nothing ends but by a tick, and a tick names nothing: it ends what is due by the lease time of
+// its own place in the log. So a deposed leader's tick either never commits, or sees every renewal
+// that was answered before it (hazard K3).
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "kv/command/lease_command.h"
+#include "kv/command/limits.h"
+#include "kv/engine/core/groups.h"
+#include "kv/engine/core/lease_records.h"
+#include "kv/engine/core/table.h"
+#include "kv/engine/leases/lease_rules.h"
+#include "kv/engine/leases/lock_rules.h"
+#include "kv/engine/leases/timed_records.h"
+
+namespace cairn::kv {
+namespace {
+
+static_assert(Space{kLeaseTable} == Space::kTimer);
+
+class LeaseTable final : public Table {
+ public:
+  explicit LeaseTable(Group& group) : timers_(group.timers) {}
+
+  EngineResult<void> load(const Database& /*database*/, std::uint32_t count) override {
+    timers_.count = count;
+    timers_.earliest_ms = 0;
+    timers_.all_locks_changed();
+    return {};
+  }
+  std::uint32_t count() const override { return timers_.count; }
+  EngineResult<Answer> apply(Applying& entry) override;
+
+  bool reads_database(const Command* next, ItemStore& /*items*/) const override {
+    if (next == nullptr || next->kind != CommandKind::kTable) return false;
+    const auto kind = lease_kind_of(*next);
+    return kind == LeaseCommand::Kind::kTick || kind == LeaseCommand::Kind::kRevoke;
+  }
+
+ private:
+  EngineResult<Answer> carry_out(Applying& entry, const LeaseCommand& command);
+  EngineResult<Answer> tick(Applying& entry);
+
+  Timers& timers_;
+  /// The key of an overdue timer below which all have rung. No timer is ever set for the past.
+  std::string rung_below_;
+};
+
+EngineResult<Answer> LeaseTable::apply(Applying& entry) {
+  if (const std::optional<Fence>& fence = entry.command.fence) {
+    auto refusal = LockRules(entry).check(*fence);
+    if (!refusal) return refusal.error();
+    if (*refusal) return std::move(**refusal);
+  }
+  if (!entry.is_for(Space::kTimer)) return entry.pass_on();
+  const std::optional<LeaseCommand> command = decode_lease_command(entry.command.record);
+  if (!command) return refused_with(Errc::kBadRequest);
+  return carry_out(entry, *command);
+}
+
+EngineResult<Answer> LeaseTable::carry_out(Applying& entry, const LeaseCommand& command) {
+  using Kind = LeaseCommand::Kind;
+  switch (command.kind) {
+    case Kind::kTick:
+      return tick(entry);
+    case Kind::kGrant:
+      return LeaseRules(entry).grant(command);
+    case Kind::kKeepAlive:
+      return LeaseRules(entry).keep_alive(command);
+    case Kind::kRevoke:
+      return LeaseRules(entry).revoke(command);
+    case Kind::kPrepare:
+      return LeaseRules(entry).prepare(command);
+    case Kind::kBind:
+      return LeaseRules(entry).bind(command);
+    case Kind::kAcquire:
+      return LockRules(entry).acquire(command);
+    case Kind::kLeave:
+      return LockRules(entry).leave(command);
+    case Kind::kRenewLock:
+    case Kind::kRelease:
+      return LockRules(entry).as_holder(command);
+    case Kind::kHearOfToken:
+      return LockRules(entry).hear_of_token(command);
+  }
+  return refused_with(Errc::kBadRequest);
+}
+
+/// A timer whose record is gone was removed by an earlier part of the same tick.
+template <class Record, class Rules>
+EngineResult<void> ring_record(const Timer& timer, EngineResult<Record> record, Rules& rules) {
+  if (!record) return record.error();
+  if (!record->stored() || record->timer_ms != timer.at_ms) return {};
+  return rules.ring(timer.key, *record);
+}
+
+EngineResult<void> ring_timer(const Timer& timer, TimedRecords& records, LeaseRules& leases,
+                              LockRules& locks) {
+  if (timer.space == Space::kLease) return ring_record(timer, leases.read_due(timer.key), leases);
+  if (timer.space == Space::kKeyLife)
+    return ring_record(timer, records.read<KeyLifeRecord>(timer.key), leases);
+  if (timer.space == Space::kLock)
+    return ring_record(timer, records.read<LockRecord>(timer.key), locks);
+  return ring_record(timer, records.read<WaiterRecord>(timer.key), locks);
+}
+
+EngineResult<Answer> LeaseTable::tick(Applying& entry) {
+  TimedRecords records(entry);
+  const std::uint64_t now_ms = records.now_ms();
+  if (timers_.count == 0 || timers_.earliest_ms > now_ms) return records.answer_with({});
+  // Seeking past the timers that have rung spares a walk over their tombstones.
+  Cursor cursor(entry.database, entry.group.prefix(Space::kTimer), nullptr, false,
+                Cursor::Begin::kNowhere);
+  cursor.seek(std::max(numbered_key(timers_.earliest_ms), rung_below_));
+  timers_.earliest_ms = UINT64_MAX;  // each timer that is set from here on lowers it
+  LeaseRules leases(entry);
+  LockRules locks(entry);
+  for (std::size_t rung = 0; cursor.valid(); cursor.next(), ++rung) {
+    const std::optional<Timer> timer = parse_timer_key(cursor.key());
+    if (!timer) return entry.database.corrupt();
+    if (timer->at_ms > now_ms || rung + leases.work() >= kLeaseStepWork) {
+      timers_.earliest_ms = std::min(timers_.earliest_ms, timer->at_ms);
+      if (timer->at_ms < now_ms) rung_below_ = cursor.key();
+      break;
+    }
+    if (auto done = ring_timer(*timer, records, leases, locks); !done) return done.error();
+  }
+  if (auto done = cursor.status(); !done) return done.error();
+  return records.answer_with({});
+}
+
+template <class Record>
+bool is_record(std::string_view bytes) {
+  Record record;
+  return decode_record(bytes, record);
+}
+
+bool is_name(std::string_view key) {
+  return !key.empty() && key.size() <= kCommandKeyBytesMax;
+}
+
+bool is_numbered_name(std::string_view key) {
+  return key.size() > sizeof(std::uint64_t) && is_name(key.substr(sizeof(std::uint64_t)));
+}
+
+bool accepts_timed(const TableRecord& record) {
+  switch (record.space) {
+    case Space::kTimer:
+      return record.value.empty() && parse_timer_key(record.key).has_value();
+    case Space::kLease:
+      return record.key.size() == sizeof(LeaseId) && is_record<LeaseRecord>(record.value);
+    case Space::kLeaseKey:
+      return is_numbered_name(record.key) && decode_revision(record.value).value_or(0) != 0;
+    case Space::kKeyLife:
+      return is_name(record.key) && is_record<KeyLifeRecord>(record.value);
+    case Space::kLock:
+      return is_name(record.key) && is_record<LockRecord>(record.value);
+    default:
+      return is_numbered_name(record.key) && is_record<WaiterRecord>(record.value);
+  }
+}
+
+/// A lease and a fence may concern keys of both halves.
+Half half_of_timed(const TableRecord& record, const HalfOfKey& half_of) {
+  if (record.space == Space::kKeyLife) return half_of(record.key);
+  if (record.space != Space::kTimer) return Half::kBoth;
+  const std::optional<Timer> timer = parse_timer_key(record.key);
+  return timer && timer->space == Space::kKeyLife ? half_of(timer->key) : Half::kBoth;
+}
+
+}  // namespace
+
+TableType leases_table() {
+  return {.first_space = Space::kTimer,
+          .last_space = Space::kLockWaiter,
+          .since = kCoordinationLevel,
+          .make = make_table<LeaseTable>,
+          .accepts = accepts_timed,
+          .hash = hash_whole_record,
+          .half = half_of_timed};
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,107 @@
+// Reads and writes the records of lease_records.h while an entry is applied. It keeps each record's
+// timer and the state hash in step with it.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "kv/engine/core/groups.h"
+#include "kv/engine/core/lease_records.h"
+#include "kv/engine/core/table.h"
+
+namespace cairn::kv {
+
+class TimedRecords {
+ public:
+  explicit TimedRecords(Applying& entry) : entry_(entry), group_(entry.group) {}
+
+  [[nodiscard]] std::uint64_t now_ms() const { return group_.record.lease_elapsed; }
+  /// Returns the deadline of a life that begins with this entry.
+  [[nodiscard]] std::uint64_t deadline_after(std::uint64_t ttl_ms) const {
+    return now_ms() + ttl_ms + kLifeGraceMs;
+  }
+  /// Says whether the partition has so many timers that no lease or lock may be added.
+  [[nodiscard]] bool full() const { return group_.timers.count >= kTimersMax; }
+
+  /// Returns the refusal for want of room, which is not kept for repeats.
+  [[nodiscard]] Answer no_room() const;
+  /// Does the same if the command's user may not hold `wanted` instead of `replaced`.
+  [[nodiscard]] std::optional<Answer> refusal_to_hold(const Holding& wanted,
+                                                      const Holding& replaced = {}) const;
+  /// Returns the user whom new records name, which is nobody below feature level 5.
+  [[nodiscard]] std::uint64_t owner() const {
+    return group_.record.level >= kFifthLevel ? entry_.command.principal : 0;
+  }
+  /// Returns the answer of a command that took effect.
+  [[nodiscard]] Answer answer_with(LeaseReport report) const;
+
+  /// Returns a blank record that is not stored() if there is none.
+  template <class Record>
+  [[nodiscard]] EngineResult<Record> read(std::string_view key) const {
+    const auto bytes = entry_.read_record(full_key(Record::kSpace, key));
+    if (!bytes) return bytes.error();
+    if (!*bytes) return Record();
+    return decode<Record>(key, **bytes);
+  }
+  /// Does the rest of read() for a caller that has found the stored bytes itself.
+  template <class Record>
+  [[nodiscard]] EngineResult<Record> decode(std::string_view key, std::string_view bytes) const {
+    Record record;
+    if (!decode_record(bytes, record)) return entry_.database.corrupt();
+    record.word = StateHash::record_word(Record::kSpace, key, bytes);
+    record.stored_holding = record.holding(key);
+    return record;
+  }
+
+  /// Stores a record that read() returned. Its timer rings at its deadline, or earlier.
+  template <class Record>
+  void write(std::string_view key, Record& record) {
+    const bool in_time = record.stored() && record.timer_ms <= record.deadline_ms;
+    write(key, record, in_time ? record.timer_ms : record.deadline_ms);
+  }
+  template <class Record>
+  void write(std::string_view key, Record& record, std::uint64_t timer_ms) {
+    if (!record.stored() || record.timer_ms != timer_ms) {
+      if (record.stored()) remove_timer(record.timer_ms, Record::kSpace, key);
+      add_timer(timer_ms, Record::kSpace, key);
+      record.timer_ms = timer_ms;
+    }
+    group_.timers.earliest_ms = std::min(group_.timers.earliest_ms, timer_ms);
+    std::string bytes = encode_record(record);
+    const std::uint64_t word = StateHash::record_word(Record::kSpace, key, bytes);
+    group_.hash.toggle_other(std::exchange(record.word, word) ^ word);
+    count(Record::kSpace, key, record, record.holding(key));
+    entry_.changes.put_record(full_key(Record::kSpace, key), std::move(bytes));
+  }
+
+  template <class Record>
+  void remove(std::string_view key, Record& record) {
+    if (!record.stored()) return;
+    remove_timer(record.timer_ms, Record::kSpace, key);
+    group_.hash.toggle_other(std::exchange(record.word, 0));
+    count(Record::kSpace, key, record, {});
+    entry_.changes.remove_record(full_key(Record::kSpace, key));
+  }
+
+  /// These are for records that hold one revision and have no timer. 0 stands for no record.
+  [[nodiscard]] EngineResult<Revision> read_revision(Space space, std::string_view key) const;
+  void replace_revision(Space space, std::string_view key, Revision before, Revision after);
+
+ private:
+  /// Replicas must agree on it, so it changes only with a feature level.
+  static constexpr std::uint32_t kTimersMax = 100'000'000;
+
+  [[nodiscard]] std::string full_key(Space space, std::string_view key) const;
+  void count(Space space, std::string_view key, TimedRecord& record, const Holding& holding);
+  void add_timer(std::uint64_t at_ms, Space space, std::string_view key);
+  void remove_timer(std::uint64_t at_ms, Space space, std::string_view key);
+
+  Applying& entry_;
+  Group& group_;
+};
+
+}  // namespace cairn::kv

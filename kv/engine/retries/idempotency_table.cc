@@ -1,0 +1,350 @@
+// The table of idempotency keys: which request came with a key and what it was answered, until the
+// record expires by log time. The records and an index in order of expiry live in the database.
+// Only the beginning of the index is in memory, whatever the table's size.
+#include "kv/engine/retries/idempotency_table.h"
+
+#include <algorithm>
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "kv/command/bytes.h"
+#include "kv/command/lease_command.h"
+#include "kv/command/txn_codec.h"
+#include "kv/engine/core/groups.h"
+#include "kv/engine/core/table.h"
+
+namespace cairn::kv {
+namespace {
+
+constexpr std::uint8_t kIdempotencyForm = 1;
+/// An entry adds at most one record, so expiry keeps up.
+constexpr std::size_t kExpiredPerEntryMax = 4;
+constexpr std::size_t kInMemoryMax = 256;
+/// A command to the table of holdings removes so many records, and goes on beyond the first
+/// kExpiredPerEntryMax only below so many bytes. Replicas must agree on both. A refill reads as
+/// much.
+constexpr std::size_t kSweptMax = 128;
+constexpr std::size_t kSweptBytesMax = 4u << 20;
+constexpr std::size_t kExpiryBytes = 8;
+
+struct IdempotencyRecord {
+  Hash128 request;
+  std::uint64_t expiry_ms = 0;
+  std::string answer;
+};
+
+std::string encode_idempotency(const IdempotencyRecord& record) {
+  std::string out;
+  append_le(out, kIdempotencyForm);
+  append_le(out, record.request.low);
+  append_le(out, record.request.high);
+  append_le(out, record.expiry_ms);
+  append_sized(out, record.answer);
+  return out;
+}
+
+std::optional<IdempotencyRecord> decode_idempotency(std::string_view bytes) {
+  ByteReader in(bytes);
+  IdempotencyRecord record;
+  if (in.le<std::uint8_t>() != kIdempotencyForm) return std::nullopt;
+  record.request.low = in.le<std::uint64_t>();
+  record.request.high = in.le<std::uint64_t>();
+  record.expiry_ms = in.le<std::uint64_t>();
+  record.answer = std::string(in.sized());
+  if (!in.done()) return std::nullopt;
+  return record;
+}
+
+std::string idempotency_suffix(std::uint64_t principal, std::string_view key) {
+  std::string out;
+  append_be(out, principal);
+  out.append(key);
+  return out;
+}
+
+std::string expiry_suffix(std::uint64_t expiry_ms, std::string_view record_suffix) {
+  std::string out;
+  append_be(out, expiry_ms);
+  out.append(record_suffix);
+  return out;
+}
+
+std::uint64_t word_of_index(std::string_view entry) {
+  return StateHash::record_word(Space::kIdempotencyExpiry, entry, {});
+}
+std::uint64_t word_of(std::string_view suffix, std::string_view record) {
+  return StateHash::record_word(Space::kIdempotency, suffix, record);
+}
+
+void append_extensions(std::string& form, const Command& command) {
+  for (const Operation& operation : command.operations) {
+    append_le(form, operation.lease);
+    append_le(form, operation.ttl_ms);
+  }
+  append_le(form, static_cast<std::uint32_t>(command.requirements.size()));
+  for (const auto& [key, revision] : command.requirements) {
+    append_sized(form, key);
+    append_le(form, revision);
+  }
+  if (!command.fence) return;
+  append_sized(form, command.fence->name);
+  append_le(form, command.fence->token);
+}
+
+/// Hashes what makes two requests the same. All attempts of a transaction are the same request.
+Hash128 request_hash(const Command& command) {
+  if (command.txn.attempt) return hash128("attempt");
+  std::string form;
+  append_le(form, static_cast<std::uint8_t>(command.kind));
+  append_le(form, static_cast<std::uint8_t>(command.condition.if_absent));
+  append_le(form, command.condition.if_revision);
+  append_le(form, static_cast<std::uint8_t>(command.return_previous));
+  append_sized(form, command.prefix);
+  append_sized(form, command.start_after);
+  append_le(form, command.limit);
+  append_sized(form, command.record);
+  append_le(form, static_cast<std::uint32_t>(command.operations.size()));
+  for (const Operation& operation : command.operations) {
+    append_le(form, static_cast<std::uint8_t>(operation.kind));
+    append_sized(form, operation.key);
+    append_sized(form, operation.value);
+  }
+  if (command.kind == CommandKind::kTable) append_le(form, command.table);
+  if (const auto& set = command.condition.revision_in) {
+    append_le(form, static_cast<std::uint8_t>(set->all_but));
+    for (const Revision revision : set->revisions) append_le(form, revision);
+  }
+  if (command.kind == CommandKind::kTxn) append_sized(form, encode_txn(command.txn));
+  if (is_extended(command)) append_extensions(form, command);
+  return hash128(form);
+}
+
+EngineResult<Answer> first_answer(const IdempotencyRecord& known, const Hash128& request,
+                                  const Database& database) {
+  if (known.request != request) return refused_with(Errc::kIdempotencyMismatch);
+  auto first = decode_answer(known.answer);
+  if (!first) return database.corrupt();
+  first->replayed = true;
+  return std::move(*first);
+}
+
+/// Says whether an entry that has removed so much may remove another expired record.
+bool may_expire_more(bool sweeps, std::size_t records, std::size_t bytes) {
+  return records < kExpiredPerEntryMax || (sweeps && records < kSweptMax && bytes < kSweptBytesMax);
+}
+
+class IdempotencyTable final : public Table {
+ public:
+  explicit IdempotencyTable(Group& group)
+      : hash_(group.hash),
+        holdings_(group.holdings),
+        record_prefix_(group.prefix(Space::kIdempotency)),
+        index_prefix_(group.prefix(Space::kIdempotencyExpiry)) {}
+
+  EngineResult<void> load(const Database& database, std::uint32_t count) override;
+  EngineResult<Answer> apply(Applying& entry) override;
+  void expire(Applying& entry) override;
+  std::uint32_t count() const override { return count_; }
+  void save(Changes& changes) override;
+
+  /// How many records expire must not depend on what is in memory, so prepare() refills in time.
+  bool reads_database(const Command* next, ItemStore& items) const override;
+  EngineResult<void> prepare(const Database& database) override;
+
+ private:
+  /// What an entry of the index and its record add to the hash together, and the record's size.
+  struct Indexed {
+    std::uint64_t words = 0;
+    std::size_t bytes = 0;
+  };
+
+  [[nodiscard]] bool is_sweep(const Command* command) const {
+    return command != nullptr && command->kind == CommandKind::kTable &&
+           command->table == kHoldingsTable && holdings_.active();
+  }
+  EngineResult<Answer> apply_keyed(Applying& entry);
+  /// Returns the bound that leaves no room for a further record of the command's user.
+  [[nodiscard]] std::optional<std::pair<HoldingKind, HoldingBound>> obstacle(
+      const Command& command) const;
+  void add(const std::string& suffix, const IdempotencyRecord& record, Changes& changes);
+  void remove(const std::string& indexed, Indexed record, Applying& entry);
+
+  StateHash& hash_;
+  HoldingLedger& holdings_;
+  const std::string record_prefix_;
+  const std::string index_prefix_;
+  std::uint32_t count_ = 0;
+  std::map<std::string, Indexed> next_to_expire_;  // the lowest entries of the index
+  bool expiry_cut_short_ = false;                  // in the entry that is being applied
+  bool whole_index_ = true;                        // all entries are in `next_to_expire_`
+  std::string refill_from_;  // no entry is below it, which spares a walk over removed ones
+};
+
+EngineResult<void> IdempotencyTable::load(const Database& database, std::uint32_t count) {
+  count_ = count;
+  whole_index_ = count == 0;
+  if (whole_index_) return {};
+  const Cursor index(database, index_prefix_, nullptr, false);
+  if (index.valid()) refill_from_ = index.key();
+  holdings_.set_first_expiry(ByteReader(refill_from_).be<std::uint64_t>());
+  return index.status();
+}
+
+void IdempotencyTable::save(Changes& /*changes*/) {
+  const std::string& first =
+      next_to_expire_.empty() ? refill_from_ : next_to_expire_.begin()->first;
+  holdings_.set_first_expiry(count_ == 0 ? 0 : ByteReader(first).be<std::uint64_t>());
+}
+
+bool IdempotencyTable::reads_database(const Command* next, ItemStore& /*items*/) const {
+  if (whole_index_) return false;
+  if (!is_sweep(next)) return next_to_expire_.size() < kExpiredPerEntryMax;
+  std::size_t bytes = 0;
+  for (const auto& [indexed, record] : next_to_expire_) bytes += record.bytes;
+  return may_expire_more(true, next_to_expire_.size(), bytes);
+}
+
+EngineResult<void> IdempotencyTable::prepare(const Database& database) {
+  Cursor index(database, index_prefix_, nullptr, false, Cursor::Begin::kNowhere);
+  index.seek(refill_from_);
+  std::string record;
+  for (std::size_t n = 0, bytes = 0; index.valid() && may_expire_more(true, n, bytes);
+       index.next(), ++n) {
+    const std::string_view entry = index.key();
+    const auto [known, is_new] = next_to_expire_.try_emplace(std::string(entry));
+    if (is_new) {
+      const std::string_view suffix = entry.substr(std::min(kExpiryBytes, entry.size()));
+      const EngineResult<bool> there = database.get(record_prefix_ + std::string(suffix), &record);
+      if (!there) return there.error();
+      known->second = {word_of_index(entry) ^ (*there ? word_of(suffix, record) : 0),
+                       *there ? record.size() : 0};
+    }
+    bytes += known->second.bytes;
+  }
+  if (auto done = index.status(); !done) return done;
+  whole_index_ = !index.valid();
+  if (!next_to_expire_.empty()) refill_from_ = next_to_expire_.begin()->first;
+  return {};
+}
+
+void IdempotencyTable::expire(Applying& entry) {
+  const bool sweeps = is_sweep(&entry.command);
+  expiry_cut_short_ = false;
+  for (std::size_t n = 0, bytes = 0; may_expire_more(sweeps, n, bytes); ++n) {
+    if (next_to_expire_.empty()) return;
+    const auto& [indexed, record] = *next_to_expire_.begin();
+    if (ByteReader(indexed).be<std::uint64_t>() > entry.now_ms) return;
+    bytes += record.bytes;
+    refill_from_ = indexed;
+    remove(refill_from_, record, entry);
+  }
+  expiry_cut_short_ = true;
+}
+
+/// Removes an entry of the index and its record.
+void IdempotencyTable::remove(const std::string& indexed, Indexed record, Applying& entry) {
+  const std::string suffix = indexed.substr(std::min(kExpiryBytes, indexed.size()));
+  std::string key = record_prefix_ + suffix;
+  entry.database.garbage().note(key, key.size() + record.bytes);
+  entry.changes.remove_record(std::move(key));
+  entry.changes.remove(index_prefix_ + indexed);
+  next_to_expire_.erase(indexed);
+  hash_.toggle_other(record.words);
+  holdings_.change(Space::kIdempotency, suffix, idempotency_holding(suffix, record.bytes), {});
+  --count_;
+}
+
+EngineResult<Answer> IdempotencyTable::apply(Applying& entry) {
+  if (!entry.command.idempotency_key.empty()) return apply_keyed(entry);
+  if (!is_sweep(&entry.command)) return entry.pass_on();
+  EngineResult<Answer> answer = entry.pass_on();
+  if (answer && !answer->error && expiry_cut_short_) answer->more = true;
+  return answer;
+}
+
+std::optional<std::pair<HoldingKind, HoldingBound>> IdempotencyTable::obstacle(
+    const Command& command) const {
+  const std::uint32_t keys_max = command.idempotency_keys_max;
+  if (count_ >= keys_max) return std::pair(kHeldIdempotencyKeys, HoldingBound::kPartition);
+  if (const auto bound =
+          holdings_.obstacle(command.principal, kHeldIdempotencyKeys, 1, count_, keys_max))
+    return std::pair(kHeldIdempotencyKeys, *bound);
+  // The answer's size is not known yet, so the last one may pass the bound.
+  if (const auto bound = holdings_.obstacle(command.principal, kHeldAnswerBytes, 1))
+    return std::pair(kHeldAnswerBytes, *bound);
+  return std::nullopt;
+}
+
+EngineResult<Answer> IdempotencyTable::apply_keyed(Applying& entry) {
+  const Command& command = entry.command;
+  const Hash128 request = request_hash(command);
+  const std::string suffix = idempotency_suffix(command.principal, command.idempotency_key);
+  const auto stored = entry.read_record(record_prefix_ + suffix);
+  if (!stored) return stored.error();
+  if (*stored) {
+    const std::optional<IdempotencyRecord> known = decode_idempotency(**stored);
+    if (!known) return entry.database.corrupt();
+    if (known->expiry_ms > entry.now_ms) return first_answer(*known, request, entry.database);
+    // It has expired, but expire() has not come to it yet. The new record takes its place.
+    const std::string indexed = expiry_suffix(known->expiry_ms, suffix);
+    remove(indexed, {word_of(suffix, **stored) ^ word_of_index(indexed), (*stored)->size()}, entry);
+  } else if (const auto full = obstacle(command)) {
+    // What ends a lease or a lock must go. A repeat then finds it gone, and is told so.
+    if (holdings_.active() && is_lease_upkeep(command)) return entry.pass_on();
+    entry.may_repeat = true;
+    return holdings_.refuse(full->first, full->second);
+  }
+  EngineResult<Answer> answer = entry.pass_on();
+  if (!answer || entry.may_repeat) return answer;
+  if (command.txn.attempt && !txn_succeeded(*answer)) return answer;  // the next one may differ
+  add(suffix, {request, entry.now_ms + command.idempotency_window_ms, encode_answer(*answer)},
+      entry.changes);
+  return answer;
+}
+
+void IdempotencyTable::add(const std::string& suffix, const IdempotencyRecord& record,
+                           Changes& changes) {
+  std::string bytes = encode_idempotency(record);
+  std::string entry = expiry_suffix(record.expiry_ms, suffix);
+  const Indexed indexed{word_of(suffix, bytes) ^ word_of_index(entry), bytes.size()};
+  hash_.toggle_other(indexed.words);
+  holdings_.change(Space::kIdempotency, suffix, {}, idempotency_holding(suffix, indexed.bytes));
+  changes.put_record(record_prefix_ + suffix, std::move(bytes));
+  changes.put(index_prefix_ + entry, {});
+  ++count_;
+  if (entry < refill_from_) refill_from_ = entry;
+  if (!whole_index_ && (next_to_expire_.empty() || entry > next_to_expire_.rbegin()->first)) return;
+  next_to_expire_.emplace(std::move(entry), indexed);
+  if (next_to_expire_.size() > kInMemoryMax) {
+    next_to_expire_.erase(std::prev(next_to_expire_.end()));
+    whole_index_ = false;
+  }
+}
+
+bool accepts_idempotency(const TableRecord& record) {
+  if (record.space == Space::kIdempotency)
+    return record.key.size() > 8 && decode_idempotency(record.value).has_value();
+  return record.key.size() > 16 && record.value.empty();
+}
+
+}  // namespace
+
+std::optional<std::string> answer_in_idempotency_record(std::string_view record) {
+  std::optional<IdempotencyRecord> decoded = decode_idempotency(record);
+  if (!decoded) return std::nullopt;
+  return std::move(decoded->answer);
+}
+
+TableType idempotency_table() {
+  return {.first_space = Space::kIdempotency,
+          .last_space = Space::kIdempotencyExpiry,
+          .make = make_table<IdempotencyTable>,
+          .accepts = accepts_idempotency,
+          .hash = hash_whole_record,
+          // A record does not name the keys that its request wrote.
+          .half = [](const TableRecord&, const HalfOfKey&) { return Half::kBoth; }};
+}
+
+}  // namespace cairn::kv

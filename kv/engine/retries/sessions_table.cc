@@ -1,0 +1,418 @@
+// The table of sessions. A client numbers its commands; each number is executed at most once, and a
+// repeat gets the stored answer. Heads and the numbers of stored answers are kept in memory, the
+// answers themselves in the database.
+#include <algorithm>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "kv/command/bytes.h"
+#include "kv/command/lease_command.h"
+#include "kv/engine/core/groups.h"
+#include "kv/engine/core/table.h"
+
+namespace cairn::kv {
+namespace {
+
+constexpr std::uint8_t kSessionForm = 1;
+/// An entry opens at most one session, so expiry keeps up.
+constexpr int kExpiredSessionsPerEntryMax = 2;
+
+struct SessionRecord {
+  std::uint64_t principal = 0;
+  std::uint64_t active_ms = 0;
+  std::uint64_t acknowledged = 0;
+};
+
+std::string encode_session(const SessionRecord& record) {
+  std::string out;
+  append_le(out, kSessionForm);
+  append_le(out, record.principal);
+  append_le(out, record.active_ms);
+  append_le(out, record.acknowledged);
+  return out;
+}
+
+std::optional<SessionRecord> decode_session(std::string_view bytes) {
+  ByteReader in(bytes);
+  SessionRecord record;
+  if (in.le<std::uint8_t>() != kSessionForm) return std::nullopt;
+  record.principal = in.le<std::uint64_t>();
+  record.active_ms = in.le<std::uint64_t>();
+  record.acknowledged = in.le<std::uint64_t>();
+  if (!in.done()) return std::nullopt;
+  return record;
+}
+
+std::string session_suffix(std::uint64_t client) {
+  std::string key;
+  append_be(key, client);
+  return key;
+}
+
+std::string answer_suffix(std::uint64_t client, std::uint64_t sequence) {
+  std::string key;
+  append_be(key, client);
+  append_be(key, sequence);
+  return key;
+}
+
+std::uint64_t session_word(std::uint64_t client, const SessionRecord& head) noexcept {
+  char bytes[8 * 4];
+  char* at = bytes;
+  for (const std::uint64_t field : {client, head.principal, head.active_ms, head.acknowledged}) {
+    store_le(field, at);
+    at += sizeof field;
+  }
+  return hash64({bytes, sizeof bytes}, StateHash::kKeySeed);
+}
+
+class Sessions final : public Table {
+ public:
+  explicit Sessions(Group& group)
+      : options_(group.options),
+        hash_(group.hash),
+        holdings_(group.holdings),
+        head_prefix_(group.prefix(Space::kSession)),
+        answer_prefix_(group.prefix(Space::kSessionAnswer)) {}
+
+  EngineResult<void> load(const Database& database, std::uint32_t count) override;
+  EngineResult<Answer> apply(Applying& entry) override;
+  void expire(Applying& entry) override;
+  std::uint32_t count() const override { return static_cast<std::uint32_t>(sessions_.size()); }
+  void save(Changes& changes) override;
+
+ private:
+  enum class Verdict {
+    kNew,           // not seen yet: execute it, then record() what came out
+    kReplay,        // executed before: stored_answer() has the answer
+    kUnknown,       // no such session, or it expired: never execute
+    kStale,         // at or below what the client acknowledged: never execute, nobody waits for it
+    kMalformed,     // numbers that contradict each other
+    kBeyondWindow,  // too many unacknowledged: not now
+  };
+  struct Stored {
+    std::uint64_t sequence = 0;
+    std::uint64_t word = 0;
+    std::int64_t bytes = 0;
+  };
+  struct Session {
+    SessionRecord head;
+    std::uint64_t word = 0;       // that the head has added
+    std::vector<Stored> answers;  // sequences rise, all above head.acknowledged
+  };
+  using Map = std::map<std::uint64_t, Session>;
+
+  EngineResult<Answer> apply_numbered(Applying& entry);
+  /// Opens or refreshes a session, or returns why it cannot.
+  std::optional<Answer> open(std::uint64_t client, std::uint64_t principal, std::uint64_t now_ms,
+                             Changes& changes);
+  /// Makes room for one more session, or returns the bound that is in the way.
+  std::optional<HoldingBound> make_room(std::uint64_t principal, std::uint64_t now_ms,
+                                        Changes& changes);
+  /// Judges a stamped command and notes the client as active and what it acknowledged.
+  Verdict check(const SessionStamp& stamp, std::uint64_t principal, std::uint64_t now_ms,
+                Changes& changes);
+  /// Stores the answer of a command that check() called new.
+  void record(const SessionStamp& stamp, std::string answer, Changes& changes);
+  EngineResult<Answer> stored_answer(const Applying& entry) const;
+  bool idle(const Session& session, std::uint64_t now_ms) const;
+  bool remove_oldest(std::uint64_t now_ms, std::uint64_t idle_ms, Changes& changes);
+  void touch(Map::iterator at, std::uint64_t now_ms);
+  void acknowledge(Map::iterator at, std::uint64_t sequence, Changes& changes);
+  void remove(Map::iterator at, Changes& changes);
+  void head_changed(Map::iterator at);
+  std::string head_key(std::uint64_t client) const;
+  std::string answer_key(std::uint64_t client, std::uint64_t sequence) const;
+
+  const EngineOptions& options_;
+  StateHash& hash_;
+  HoldingLedger& holdings_;
+  const std::string head_prefix_;
+  const std::string answer_prefix_;
+  Map sessions_;
+  std::set<std::pair<std::uint64_t, std::uint64_t>> by_activity_;  // (active_ms, client)
+  std::set<std::uint64_t> unwritten_heads_;
+};
+
+/// Returns the first answer with a later sequence.
+template <class Answers>
+auto after(Answers& answers, std::uint64_t sequence) {
+  return std::upper_bound(answers.begin(), answers.end(), sequence,
+                          [](std::uint64_t s, const auto& stored) { return s < stored.sequence; });
+}
+
+/// Passes a command on unless an outdated placement routed it. The check stands behind the
+/// session's because a repeat must get its stored answer in any epoch.
+EngineResult<Answer> in_epoch(Applying& entry) {
+  const std::uint32_t epoch = entry.command.epoch;
+  if (epoch == 0 || epoch == entry.group.record.epoch) return entry.pass_on();
+  entry.may_repeat = true;
+  Answer elsewhere = refused_with(Errc::kNoLeader);
+  elsewhere.wrong_epoch = true;
+  return elsewhere;
+}
+
+EngineResult<void> Sessions::load(const Database& database, std::uint32_t count) {
+  if (count == 0) return {};
+
+  Cursor heads(database, head_prefix_, nullptr, false);
+  for (; heads.valid(); heads.next()) {
+    ByteReader key(heads.key());
+    const auto client = key.be<std::uint64_t>();
+    const std::optional<SessionRecord> head = decode_session(heads.value());
+    if (!key.done() || !head) return database.corrupt();
+    const auto at = sessions_.try_emplace(client).first;
+    at->second.head = *head;
+    at->second.word = session_word(client, *head);
+    by_activity_.emplace(head->active_ms, client);
+    holdings_.add_in_memory(head->principal, kHeldSessions, 1);
+  }
+  if (auto done = heads.status(); !done) return done;
+  if (sessions_.size() != count) return database.corrupt();
+
+  Cursor answers(database, answer_prefix_, nullptr, false);
+  for (; answers.valid(); answers.next()) {
+    ByteReader key(answers.key());
+    const auto client = key.be<std::uint64_t>();
+    const auto sequence = key.be<std::uint64_t>();
+    const auto session = sessions_.find(client);
+    if (!key.done() || session == sessions_.end()) return database.corrupt();
+    const std::uint64_t word =
+        StateHash::record_word(Space::kSessionAnswer, answers.key(), answers.value());
+    const std::int64_t bytes = std::ssize(answers.value());
+    session->second.answers.push_back({sequence, word, bytes});
+    holdings_.add_in_memory(session->second.head.principal, kHeldSessionBytes, bytes);
+  }
+  return answers.status();
+}
+
+EngineResult<Answer> Sessions::apply(Applying& entry) {
+  const Command& command = entry.command;
+  if (command.session.client == 0) return in_epoch(entry);
+  if (command.kind != CommandKind::kOpenSession) return apply_numbered(entry);
+  const auto refusal = open(command.session.client, command.principal, entry.now_ms, entry.changes);
+  return refusal ? *refusal : entry.applied();
+}
+
+EngineResult<Answer> Sessions::apply_numbered(Applying& entry) {
+  const SessionStamp& stamp = entry.command.session;
+  const std::uint64_t owner = entry.command.node_session ? 0 : entry.command.principal;
+  switch (check(stamp, owner, entry.now_ms, entry.changes)) {
+    case Verdict::kNew:
+      break;
+    case Verdict::kReplay:
+      return stored_answer(entry);
+    case Verdict::kUnknown: {
+      Answer unknown = refused_with(Errc::kBadRequest);
+      unknown.session_unknown = true;
+      return unknown;
+    }
+    case Verdict::kStale:
+    case Verdict::kMalformed:
+      return refused_with(Errc::kBadRequest);
+    case Verdict::kBeyondWindow:
+      return refused_with(Errc::kOverloaded);
+  }
+  // A node's session carries the writes of all users, and is acknowledged promptly.
+  if (owner != 0 && !is_lease_upkeep(entry.command))
+    if (const auto bound = holdings_.obstacle(owner, kHeldSessionBytes, 1))
+      return holdings_.refuse(kHeldSessionBytes, *bound);
+  EngineResult<Answer> answer = in_epoch(entry);
+  if (answer && !entry.may_repeat) record(stamp, encode_answer(*answer), entry.changes);
+  return answer;
+}
+
+bool Sessions::idle(const Session& session, std::uint64_t now_ms) const {
+  return now_ms > session.head.active_ms + options_.session_idle_ms;
+}
+
+void Sessions::expire(Applying& entry) {
+  for (int n = 0; n < kExpiredSessionsPerEntryMax; ++n)
+    if (!remove_oldest(entry.now_ms, options_.session_idle_ms, entry.changes)) return;
+}
+
+/// Removes the session that has been idle longest, if that is longer than `idle_ms`.
+bool Sessions::remove_oldest(std::uint64_t now_ms, std::uint64_t idle_ms, Changes& changes) {
+  if (by_activity_.empty()) return false;
+  const auto& [active_ms, client] = *by_activity_.begin();
+  if (now_ms <= active_ms + idle_ms) return false;
+  remove(sessions_.find(client), changes);
+  return true;
+}
+
+/// Programs that crash leave their sessions behind, so idle ones yield. A user who is at a bound of
+/// its own can only replace its own.
+std::optional<HoldingBound> Sessions::make_room(std::uint64_t principal, std::uint64_t now_ms,
+                                                Changes& changes) {
+  const std::optional<HoldingBound> bound = holdings_.obstacle(principal, kHeldSessions, 1);
+  if (!bound || *bound == HoldingBound::kPartition) {
+    if (sessions_.size() < options_.sessions_max ||
+        remove_oldest(now_ms, options_.session_yields_ms, changes))
+      return std::nullopt;
+    return HoldingBound::kPartition;
+  }
+  for (const auto& [active_ms, client] : by_activity_) {
+    if (now_ms <= active_ms + options_.session_yields_ms) break;
+    const auto session = sessions_.find(client);
+    if (session->second.head.principal != principal) continue;
+    remove(session, changes);
+    return std::nullopt;
+  }
+  return bound;
+}
+
+std::optional<Answer> Sessions::open(std::uint64_t client, std::uint64_t principal,
+                                     std::uint64_t now_ms, Changes& changes) {
+  auto at = sessions_.find(client);
+  if (at != sessions_.end() && idle(at->second, now_ms)) {
+    remove(at, changes);  // what it knew is void, as if expire() had come to it
+    at = sessions_.end();
+  }
+  if (at != sessions_.end()) {
+    if (at->second.head.principal != principal) return refused_with(Errc::kBadRequest);
+    touch(at, now_ms);
+    head_changed(at);
+    return std::nullopt;
+  }
+  if (const auto bound = make_room(principal, now_ms, changes))
+    return holdings_.refuse(kHeldSessions, *bound);
+  holdings_.add_in_memory(principal, kHeldSessions, 1);
+  at = sessions_.try_emplace(client).first;
+  at->second.head.principal = principal;
+  at->second.head.active_ms = now_ms;
+  head_changed(at);
+  by_activity_.emplace(now_ms, client);
+  unwritten_heads_.insert(client);
+  return std::nullopt;
+}
+
+Sessions::Verdict Sessions::check(const SessionStamp& stamp, std::uint64_t principal,
+                                  std::uint64_t now_ms, Changes& changes) {
+  const auto at = sessions_.find(stamp.client);
+  if (at == sessions_.end() || idle(at->second, now_ms)) return Verdict::kUnknown;
+  if (at->second.head.principal != principal) return Verdict::kUnknown;
+  if (stamp.sequence == 0 || stamp.acknowledged >= stamp.sequence) return Verdict::kMalformed;
+  touch(at, now_ms);
+  acknowledge(at, stamp.acknowledged, changes);
+  head_changed(at);
+  const Session& session = at->second;
+  if (stamp.sequence <= session.head.acknowledged) return Verdict::kStale;
+  const auto later = after(session.answers, stamp.sequence);
+  if (later != session.answers.begin() && std::prev(later)->sequence == stamp.sequence) {
+    return Verdict::kReplay;
+  }
+  if (stamp.sequence - session.head.acknowledged > options_.session_answers_max) {
+    return Verdict::kBeyondWindow;
+  }
+  return Verdict::kNew;
+}
+
+void Sessions::record(const SessionStamp& stamp, std::string answer, Changes& changes) {
+  std::string key = answer_key(stamp.client, stamp.sequence);
+  const std::string_view suffix = std::string_view(key).substr(answer_prefix_.size());
+  const std::uint64_t word = StateHash::record_word(Space::kSessionAnswer, suffix, answer);
+  Session& session = sessions_.at(stamp.client);
+  const std::int64_t bytes = std::ssize(answer);
+  session.answers.insert(after(session.answers, stamp.sequence), {stamp.sequence, word, bytes});
+  holdings_.add_in_memory(session.head.principal, kHeldSessionBytes, bytes);
+  hash_.toggle_other(word);
+  changes.put_record(std::move(key), std::move(answer));
+}
+
+EngineResult<Answer> Sessions::stored_answer(const Applying& entry) const {
+  const SessionStamp& stamp = entry.command.session;
+  const auto stored = entry.read_record(answer_key(stamp.client, stamp.sequence));
+  if (!stored) return stored.error();
+  if (!*stored) return entry.database.corrupt();
+  auto answer = decode_answer(**stored);
+  if (!answer) return entry.database.corrupt();
+  return std::move(*answer);
+}
+
+void Sessions::touch(Map::iterator at, std::uint64_t now_ms) {
+  SessionRecord& head = at->second.head;
+  unwritten_heads_.insert(at->first);
+  if (now_ms <= head.active_ms) return;
+  by_activity_.erase({head.active_ms, at->first});
+  head.active_ms = now_ms;
+  by_activity_.emplace(now_ms, at->first);
+}
+
+void Sessions::acknowledge(Map::iterator at, std::uint64_t sequence, Changes& changes) {
+  Session& session = at->second;
+  if (sequence <= session.head.acknowledged) return;
+  session.head.acknowledged = sequence;
+  const auto end = after(session.answers, sequence);
+  for (auto one = session.answers.begin(); one != end; ++one) {
+    changes.remove_record(answer_key(at->first, one->sequence));
+    hash_.toggle_other(one->word);
+    holdings_.add_in_memory(session.head.principal, kHeldSessionBytes, -one->bytes);
+  }
+  session.answers.erase(session.answers.begin(), end);
+}
+
+void Sessions::remove(Map::iterator at, Changes& changes) {
+  for (const Stored& answer : at->second.answers) {
+    changes.remove_record(answer_key(at->first, answer.sequence));
+    hash_.toggle_other(answer.word);
+    holdings_.add_in_memory(at->second.head.principal, kHeldSessionBytes, -answer.bytes);
+  }
+  holdings_.add_in_memory(at->second.head.principal, kHeldSessions, -1);
+  hash_.toggle_other(at->second.word);
+  changes.remove_record(head_key(at->first));
+  by_activity_.erase({at->second.head.active_ms, at->first});
+  unwritten_heads_.erase(at->first);
+  sessions_.erase(at);
+}
+
+void Sessions::head_changed(Map::iterator at) {
+  Session& session = at->second;
+  const std::uint64_t word = session_word(at->first, session.head);
+  hash_.toggle_other(session.word ^ word);
+  session.word = word;
+}
+
+void Sessions::save(Changes& changes) {
+  for (const std::uint64_t client : unwritten_heads_) {
+    changes.put_record(head_key(client), encode_session(sessions_.at(client).head));
+  }
+  unwritten_heads_.clear();
+}
+
+std::string Sessions::head_key(std::uint64_t client) const {
+  return head_prefix_ + session_suffix(client);
+}
+
+std::string Sessions::answer_key(std::uint64_t client, std::uint64_t sequence) const {
+  return answer_prefix_ + answer_suffix(client, sequence);
+}
+
+bool accepts_session(const TableRecord& record) {
+  if (record.space == Space::kSession)
+    return record.key.size() == 8 && decode_session(record.value).has_value();
+  return record.key.size() == 16 && decode_answer(record.value).has_value();
+}
+
+void hash_session(const TableRecord& record, StateHash& hash) {
+  const auto head = record.space == Space::kSession ? decode_session(record.value) : std::nullopt;
+  if (!head) return hash_whole_record(record, hash);
+  hash.toggle_other(session_word(ByteReader(record.key).be<std::uint64_t>(), *head));
+}
+
+}  // namespace
+
+TableType sessions_table() {
+  return {.first_space = Space::kSession,
+          .last_space = Space::kSessionAnswer,
+          .make = make_table<Sessions>,
+          .accepts = accepts_session,
+          .hash = hash_session,
+          // A session writes keys of both halves, so a repeat may reach either.
+          .half = [](const TableRecord&, const HalfOfKey&) { return Half::kBoth; }};
+}
+
+}  // namespace cairn::kv

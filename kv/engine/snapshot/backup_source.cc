@@ -1,0 +1,175 @@
+#include "kv/engine/snapshot/backup_source.h"
+
+#include <algorithm>
+#include <array>
+#include <cstddef>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "kv/command/txn_codec.h"
+#include "kv/engine/core/digest.h"
+#include "kv/engine/core/keyspace.h"
+#include "kv/engine/history/history_records.h"
+#include "kv/engine/retries/idempotency_table.h"
+#include "kv/engine/snapshot/snapshot.h"
+#include "kv/engine/snapshot/snapshot_chunk.h"
+
+namespace cairn::kv {
+namespace {
+
+/// The level is in every chunk and under the digest, so each chunk is written again. It lacks
+/// the records of the tables above that level.
+class LoweredSnapshot final : public SnapshotSource {
+ public:
+  LoweredSnapshot(std::unique_ptr<SnapshotSource> snapshot, const Schema& schema,
+                  FeatureLevel level)
+      : snapshot_(std::move(snapshot)), schema_(schema), level_(level) {}
+
+  const raft::SnapshotMeta& meta() const override { return snapshot_->meta(); }
+
+  boost::system::result<std::optional<std::string>> next(std::size_t bytes_max) override {
+    auto chunk = snapshot_->next(bytes_max);
+    if (!chunk || !chunk->has_value()) return chunk;
+    if (auto read = reader_.read(**chunk); !read) return read.error();
+    if (!digest_)
+      if (auto begun = begin(*reader_.head()); !begun) return begun.error();
+    for (;;) {
+      const EngineResult<bool> more = reader_.next();
+      if (!more) return more.error();
+      if (!*more) break;
+      if (!schema_.has_table_for(level_, reader_.key())) continue;
+      ++entries_;
+      digest_->add(reader_.key(), reader_.value());
+      writer_.add(reader_.key(), reader_.value());
+    }
+    std::optional<StreamTail> tail = reader_.tail();
+    if (tail) tail = StreamTail{entries_, digest_->value()};
+    return std::optional<std::string>(writer_.take(tail));
+  }
+
+ private:
+  EngineResult<void> begin(StreamHead head) {
+    auto record = decode_replicated(head.replicated);
+    if (!record) return EngineError::kCorrupt;
+    head.level = record->level = level_;
+    head.replicated = encode_replicated(*record);
+    writer_.begin(head);
+    digest_.emplace(head.replicated);
+    return {};
+  }
+
+  const std::unique_ptr<SnapshotSource> snapshot_;
+  const Schema& schema_;
+  const FeatureLevel level_;
+  std::uint64_t entries_ = 0;
+  ChunkReader reader_;
+  ChunkWriter writer_;
+  std::optional<StateDigest> digest_;  // empty before the first chunk
+};
+
+/// An older version would take the ttl of an item for the id of a lease.
+bool has_item_with_ttl(const Answer& answer) {
+  const auto has_ttl = [](const Item& item) { return item.ttl.count() != 0; };
+  if (answer.previous && has_ttl(*answer.previous)) return true;
+  if (answer.error || answer.record.empty()) return false;
+  // An answer does not name its command, so the record may be another table's and not decode.
+  const Result<TxnResult> txn = txn_result_of(answer);
+  return txn && std::any_of(txn->results.begin(), txn->results.end(), [&](const TxnOpResult& one) {
+           return (one.item && has_ttl(*one.item)) ||
+                  std::any_of(one.items.begin(), one.items.end(), has_ttl);
+         });
+}
+
+/// Returns a level that can read an answer which a session or an idempotency key keeps.
+FeatureLevel level_of_stored_answer(std::string_view stored) {
+  const auto answer = decode_answer(stored);
+  if (!answer) return kFirstLevel;
+  if (has_item_with_ttl(*answer)) return kFifthLevel;
+  constexpr std::array kFirstRefusals{Errc::kRevisionMismatch, Errc::kIdempotencyMismatch,
+                                      Errc::kOverloaded, Errc::kBadRequest, Errc::kNoLeader};
+  const bool newer = answer->error && std::find(kFirstRefusals.begin(), kFirstRefusals.end(),
+                                                *answer->error) == kFirstRefusals.end();
+  return newer ? kAccessLevel : kFirstLevel;
+}
+
+EngineResult<FeatureLevel> level_needed(const Database& database, const Moment& moment,
+                                        const Schema& schema, raft::GroupId group,
+                                        const GroupRecord& record) {
+  FeatureLevel needed = kFirstLevel;
+  if (record.level == kFirstLevel) return needed;
+  Cursor cursor(database, generation_prefix(group, record.generation), moment, false,
+                Cursor::Begin::kNowhere);
+  const auto seek = [&cursor](Space space) {
+    cursor.seek(std::string(1, static_cast<char>(space)));
+  };
+  const auto space = [&cursor] { return static_cast<Space>(cursor.key().front()); };
+  for (const TableType& type : schema.tables()) {
+    if (type.later_since > needed) {
+      const std::string later = static_cast<char>(type.first_space) + std::string(type.later_keys);
+      cursor.seek(later);
+      if (auto done = cursor.status(); !done) return done.error();
+      if (cursor.valid() && cursor.key().starts_with(later)) needed = type.later_since;
+    }
+    if (type.since <= needed) continue;
+    for (seek(type.first_space); cursor.valid() && space() <= type.last_space; cursor.next()) {
+      if (type.dispensable && type.dispensable({space(), cursor.key().substr(1), cursor.value()}))
+        continue;
+      needed = type.since;
+      break;
+    }
+    if (auto done = cursor.status(); !done) return done.error();
+  }
+  // From level 5 on a lease may name its granter, and an item with a ttl records that.
+  for (const Space timed : {Space::kLease, Space::kKeyLife}) {
+    if (record.level < kFifthLevel) break;
+    seek(timed);
+    if (auto done = cursor.status(); !done) return done.error();
+    if (cursor.valid() && space() == timed) needed = std::max(needed, kFifthLevel);
+  }
+  // An old item in a block of the history may record a ttl, also after its key has ended.
+  if (record.level >= kFifthLevel) {
+    const std::string blocks = static_cast<char>(Space::kOldItem) + std::string(kBlockKeyPrefix);
+    cursor.seek(blocks);
+    if (auto done = cursor.status(); !done) return done.error();
+    if (cursor.valid() && cursor.key().starts_with(blocks)) needed = std::max(needed, kFifthLevel);
+  }
+  for (const Space kept : {Space::kSessionAnswer, Space::kIdempotency}) {
+    for (seek(kept); needed < record.level && cursor.valid() && space() == kept; cursor.next()) {
+      const std::string answer = kept == Space::kSessionAnswer
+                                     ? std::string(cursor.value())
+                                     : answer_in_idempotency_record(cursor.value()).value_or("");
+      needed = std::max(needed, level_of_stored_answer(answer));
+    }
+    if (auto done = cursor.status(); !done) return done.error();
+  }
+  return std::min(needed, record.level);
+}
+
+}  // namespace
+
+EngineResult<FeatureLevel> backup_level_of(const Database& database, const Schema& schema,
+                                           raft::GroupId group) {
+  const Moment moment = database.moment();
+  const EngineResult<GroupRecord> record = read_group(database, moment, group);
+  if (!record) return record.error();
+  return level_needed(database, moment, schema, group, *record);
+}
+
+EngineResult<std::unique_ptr<SnapshotSource>> take_backup_source(const Database& database,
+                                                                 const Schema& schema,
+                                                                 std::uint64_t cluster,
+                                                                 raft::GroupId group) {
+  const Moment moment = database.moment();
+  const EngineResult<GroupRecord> record = read_group(database, moment, group);
+  if (!record) return record.error();
+  const EngineResult<FeatureLevel> level = level_needed(database, moment, schema, group, *record);
+  if (!level) return level.error();
+  auto snapshot = GroupSnapshot::at(database, moment, cluster, group, *record);
+  if (*level == record->level) return snapshot;
+  return std::unique_ptr<SnapshotSource>(
+      std::make_unique<LoweredSnapshot>(std::move(snapshot), schema, *level));
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,146 @@
+#include "kv/engine/txn/txn_apply.h"
+
+#include <algorithm>
+#include <array>
+#include <cstddef>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "kv/command/txn_codec.h"
+#include "kv/engine/core/groups.h"
+#include "kv/engine/core/item_store.h"
+#include "kv/engine/core/quota_check.h"
+#include "kv/engine/leases/leases.h"
+#include "kv/engine/txn/txn_plan.h"
+
+namespace cairn::kv {
+namespace {
+
+KeyStamps stamps_in(const MetadataTable::Entry& entry) {
+  if (!entry.present()) return {};
+  return {entry.create_revision, entry.mod_revision, entry.version};
+}
+
+/// Says whether the conditions will hold, if the metadata in memory tells. No table changes an item
+/// in a transaction's entry before the transaction is planned.
+std::optional<bool> foresee(const TxnBody& txn, const Group& group, ItemStore& items) {
+  for (const Compare& compare : txn.conditions) {
+    if (compare.scope != Compare::Scope::kKey || reads_value(compare)) return std::nullopt;
+    const MetadataTable::Entry* const known = items.peek(group, compare.key);
+    if (known == nullptr) return std::nullopt;
+    if (!holds_of(compare, stamps_in(*known))) return false;
+  }
+  return true;
+}
+
+class AppliedItems final : public TxnSource {
+ public:
+  explicit AppliedItems(Applying& entry) : entry_(entry) {}
+
+  /// A transaction usually names a key in a condition and again in a write, so the first few keys
+  /// are remembered.
+  EngineResult<MetadataTable::Entry*> look_up(std::string_view key) {
+    for (std::size_t i = 0; i < remembered_; ++i)
+      if (first_keys_[i].first == key) return first_keys_[i].second;
+    const auto known = entry_.items.look_up(entry_.group, key);
+    if (known && remembered_ < first_keys_.size()) first_keys_[remembered_++] = {key, *known};
+    return known;
+  }
+
+  EngineResult<KeyStamps> stamps(std::string_view key) override {
+    const auto known = look_up(key);
+    if (!known) return known.error();
+    return stamps_in(**known);
+  }
+
+  EngineResult<std::optional<Item>> item(std::string_view key) override {
+    const auto known = look_up(key);
+    if (!known) return known.error();
+    if (!(*known)->present()) return std::optional<Item>();
+    auto read = entry_.items.read_item(entry_.group, key);
+    if (!read) return read.error();
+    if (auto done = count_down_ttl(entry_, *read); !done) return done.error();
+    return std::optional<Item>(std::move(*read));
+  }
+
+  EngineResult<void> walk(const KeyRange& range, const Visitor& visit) override {
+    Cursor cursor(entry_.database, entry_.group.current_prefix, nullptr, true,
+                  Cursor::Begin::kNowhere);
+    cursor.stop_at(range.end);
+    for (cursor.seek(range.start); cursor.valid() && range.contains(cursor.key()); cursor.next()) {
+      std::optional<Item> found = to_item(cursor.key(), std::string(cursor.value()));
+      if (!found) return entry_.database.corrupt();
+      if (auto done = count_down_ttl(entry_, *found); !done) return done;
+      if (!visit(std::move(*found))) break;
+    }
+    return cursor.status();
+  }
+
+  bool keeps_ttls() const override { return items_keep_ttls(entry_); }
+
+ private:
+  Applying& entry_;
+  std::array<std::pair<std::string_view, MetadataTable::Entry*>, 8> first_keys_{};
+  std::size_t remembered_ = 0;
+};
+
+}  // namespace
+
+bool txn_reads_batch(const TxnBody& txn, const Group& group, ItemStore& items) {
+  const auto condition_reads = [&](const Compare& compare) {
+    if (compare.scope != Compare::Scope::kKey) return true;
+    return reads_value(compare) && items.maybe_unwritten(group, compare.key);
+  };
+  const auto operation_reads = [&](const TxnOp& op) {
+    if (has_prefix(op)) return true;
+    const bool needs_value =
+        op.kind == TxnOp::Kind::kGet || op.kind == TxnOp::Kind::kAdd || op.return_previous;
+    return needs_value && items.maybe_unwritten(group, op.key);
+  };
+  if (std::ranges::any_of(txn.conditions, condition_reads)) return true;
+  const bool then_reads = std::ranges::any_of(txn.then, operation_reads);
+  const bool else_reads = std::ranges::any_of(txn.otherwise, operation_reads);
+  if (then_reads == else_reads) return then_reads;
+  // The usual `else` reads the keys of the conditions. It must not end a batch unless it is taken.
+  return foresee(txn, group, items).value_or(then_reads) == then_reads;
+}
+
+EngineResult<Answer> apply_txn(Applying& entry) {
+  AppliedItems items(entry);
+  EngineResult<TxnPlan> plan = plan_txn(entry.command.txn, entry.revision, items);
+  if (!plan) return plan.error();
+  for (const PlannedWrite& write : plan->writes) {
+    if (write.lease == 0) continue;
+    const auto refusal = check_lease(entry, write.lease);
+    if (!refusal) return refusal.error();
+    if (!*refusal) continue;
+    Answer refused = refused_with(**refusal);
+    refused.member = member_name(txn_succeeded(plan->answer) ? "then" : "else", write.operation);
+    return refused;
+  }
+  if (QuotaCheck* const quotas = entry.group.quota_check) {
+    std::vector<IntendedWrite> writes;
+    for (const PlannedWrite& write : plan->writes)
+      writes.push_back({write.key, write.value.size(), write.after.version == 0});
+    auto refusal = quotas->refusal(entry, writes);
+    if (!refusal) return refusal.error();
+    if (*refusal) return std::move(**refusal);
+  }
+  for (const PlannedWrite& write : plan->writes) {
+    const auto known = items.look_up(write.key);
+    if (!known) return known.error();
+    if (write.after.version != 0) {
+      const auto put =
+          put_item(entry, write.key, write.value, {write.lease, write.ttl_ms}, **known);
+      if (!put) return put.error();
+    } else if ((*known)->present()) {
+      entry.items.remove(entry.group, entry.revision, write.key, **known);
+    }
+  }
+  return std::move(plan->answer);
+}
+
+}  // namespace cairn::kv

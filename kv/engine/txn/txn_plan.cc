@@ -1,0 +1,309 @@
+#include "kv/engine/txn/txn_plan.h"
+
+#include <charconv>
+#include <chrono>
+#include <compare>
+#include <map>
+#include <system_error>
+#include <utility>
+
+#include "kv/command/limits.h"
+#include "kv/command/txn_codec.h"
+
+namespace cairn::kv {
+namespace {
+
+bool satisfies(std::strong_ordering order, Compare::Relation relation) {
+  switch (relation) {
+    case Compare::Relation::kEqual:
+      return std::is_eq(order);
+    case Compare::Relation::kNotEqual:
+      return std::is_neq(order);
+    case Compare::Relation::kLess:
+      return std::is_lt(order);
+    case Compare::Relation::kLessOrEqual:
+      return std::is_lteq(order);
+    case Compare::Relation::kGreater:
+      return std::is_gt(order);
+    case Compare::Relation::kGreaterOrEqual:
+      return std::is_gteq(order);
+  }
+  return false;
+}
+
+KeyStamps stamps_of(const Item& item) {
+  return {item.create_revision, item.mod_revision, item.version};
+}
+
+bool holds_of_number(const Compare& compare, std::int64_t number) {
+  return satisfies(number <=> static_cast<std::int64_t>(compare.number), compare.relation);
+}
+
+/// After a refusal or an error of the source, every step here returns at once with some value, and
+/// plan() reports what stopped it.
+class TxnPlanner {
+ public:
+  TxnPlanner(Revision revision, TxnSource& source) : revision_(revision), source_(source) {}
+
+  boost::system::result<TxnPlan> plan(const TxnBody& txn);
+
+ private:
+  bool holds(const Compare& compare);
+  bool holds_in(const KeyRange& range, const Compare& compare);
+  bool holds_of_item(const Compare& compare, const Item& item);
+  /// Refuses the transaction if the value is no decimal 64-bit number.
+  std::int64_t number_in(const Item& item);
+  /// Returns nothing for a removal.
+  [[nodiscard]] std::optional<Item> item_after(const PlannedWrite& write) const;
+  TxnOpResult carry_out(const TxnOp& op);
+  void put(PlannedWrite write, const KeyStamps& before, TxnOpResult& result);
+  void add(const TxnOp& op, TxnOpResult& result);
+  void list(const TxnOp& op, TxnOpResult& result);
+  void remove_prefix(const TxnOp& op, TxnOpResult& result);
+
+  KeyStamps stamps(std::string_view key);
+  std::optional<Item> stored_item(std::string_view key);
+  void walk(const KeyRange& range, const TxnSource::Visitor& visit);
+  /// These two count against the limits, and return false beyond them.
+  bool count_read(const Item& item);
+  bool count_visit();
+  /// Maps the keys that the branch has written so far to their places in the plan.
+  const std::map<std::string_view, std::size_t>& written();
+
+  void refuse(Errc code) { refusal_ = code; }
+  [[nodiscard]] bool stopped() const { return refusal_ || failure_; }
+  boost::system::result<TxnPlan> stop_at(std::string_view part) const;
+
+  const Revision revision_;
+  TxnSource& source_;
+  TxnPlan plan_;
+  std::size_t member_ = 0;  // the index of the condition or operation at hand
+  std::optional<Errc> refusal_;
+  boost::system::error_code failure_;
+  std::size_t visits_ = 0;
+  std::size_t read_bytes_ = 0;
+  std::map<std::string_view, std::size_t> written_;
+  std::size_t indexed_ = 0;  // so many writes are in `written_`, which only reads need
+};
+
+boost::system::result<TxnPlan> TxnPlanner::plan(const TxnBody& txn) {
+  bool succeeded = true;
+  for (member_ = 0; succeeded && member_ < txn.conditions.size(); ++member_) {
+    succeeded = holds(txn.conditions[member_]);
+    if (stopped()) return stop_at("if");
+  }
+  const std::vector<TxnOp>& branch = succeeded ? txn.then : txn.otherwise;
+  plan_.writes.reserve(branch.size());
+  plan_.answer.revision = revision_;
+  plan_.answer.record = begin_results(succeeded);
+  for (member_ = 0; member_ < branch.size(); ++member_) {
+    append_result(plan_.answer.record, carry_out(branch[member_]));
+    if (plan_.answer.record.size() > kAnswerRecordBytesMax) refuse(Errc::kTooLarge);
+    if (stopped()) return stop_at(succeeded ? "then" : "else");
+  }
+  return std::move(plan_);
+}
+
+boost::system::result<TxnPlan> TxnPlanner::stop_at(std::string_view part) const {
+  if (failure_) return failure_;
+  TxnPlan refused;
+  refused.answer.error = refusal_;
+  refused.answer.member = member_name(part, member_);
+  return refused;
+}
+
+bool TxnPlanner::holds(const Compare& compare) {
+  if (compare.scope == Compare::Scope::kPrefix)
+    return holds_in(range_of_prefix(compare.key), compare);
+  if (compare.scope == Compare::Scope::kRange) return holds_in({compare.key, compare.end}, compare);
+  if (!reads_value(compare)) return holds_of(compare, stamps(compare.key));
+  if (const std::optional<Item> item = stored_item(compare.key))
+    return holds_of_item(compare, *item);
+  if (compare.field == Compare::Field::kValueAsNumber) return holds_of_number(compare, 0);
+  return compare.relation == Compare::Relation::kNotEqual;
+}
+
+bool TxnPlanner::holds_of_item(const Compare& compare, const Item& item) {
+  if (compare.field == Compare::Field::kValueAsNumber)
+    return holds_of_number(compare, number_in(item));
+  if (compare.field != Compare::Field::kValue) return holds_of(compare, stamps_of(item));
+  return satisfies(item.value <=> compare.value, compare.relation);
+}
+
+std::int64_t TxnPlanner::number_in(const Item& item) {
+  std::int64_t number = 0;
+  const char* const end = item.value.data() + item.value.size();
+  const auto parsed = std::from_chars(item.value.data(), end, number);
+  if (parsed.ec != std::errc() || parsed.ptr != end) refuse(Errc::kNotANumber);
+  return number;
+}
+
+std::optional<Item> TxnPlanner::item_after(const PlannedWrite& write) const {
+  if (write.after.version == 0) return std::nullopt;
+  return Item{.key = std::string(write.key),
+              .value = std::string(write.value),
+              .create_revision = write.after.create_revision,
+              .mod_revision = write.after.mod_revision,
+              .version = write.after.version,
+              .lease = write.lease,
+              .ttl = std::chrono::milliseconds(source_.keeps_ttls() ? write.ttl_ms : 0)};
+}
+
+/// The walk ends as soon as the outcome is certain.
+bool TxnPlanner::holds_in(const KeyRange& range, const Compare& compare) {
+  if (compare.field == Compare::Field::kCount) {
+    std::uint64_t count = 0;
+    walk(range, [&](Item&& /*item*/) { return ++count <= compare.number && count_visit(); });
+    return satisfies(count <=> compare.number, compare.relation);
+  }
+  bool all = true;
+  walk(range, [&](Item&& item) {
+    all = holds_of_item(compare, item);
+    return count_visit() && all;
+  });
+  return all;
+}
+
+/// A branch writes each key at most once, so a write finds its key as the source has it.
+TxnOpResult TxnPlanner::carry_out(const TxnOp& op) {
+  TxnOpResult result{.kind = op.kind};
+  switch (op.kind) {
+    case TxnOp::Kind::kPut:
+      if (op.return_previous) result.item = stored_item(op.key);
+      put({.key = op.key, .value = op.value, .lease = op.lease, .ttl_ms = ttl_ms_of(op.ttl)},
+          stamps(op.key), result);
+      break;
+    case TxnOp::Kind::kRemove:
+      if (op.return_previous) result.item = stored_item(op.key);
+      result.deleted = stamps(op.key).version != 0 ? 1 : 0;
+      if (result.deleted != 0) plan_.writes.push_back({op.key});
+      break;
+    case TxnOp::Kind::kGet: {
+      const auto own = written().find(op.key);
+      result.item =
+          own != written_.end() ? item_after(plan_.writes[own->second]) : stored_item(op.key);
+      break;
+    }
+    case TxnOp::Kind::kList:
+      list(op, result);
+      break;
+    case TxnOp::Kind::kAdd:
+      add(op, result);
+      break;
+    case TxnOp::Kind::kRemovePrefix:
+      remove_prefix(op, result);
+      break;
+  }
+  return result;
+}
+
+void TxnPlanner::put(PlannedWrite write, const KeyStamps& before, TxnOpResult& result) {
+  write.after = {before.version != 0 ? before.create_revision : revision_, revision_,
+                 before.version + 1};
+  write.operation = member_;
+  result.version = write.after.version;
+  plan_.writes.push_back(write);
+}
+
+void TxnPlanner::add(const TxnOp& op, TxnOpResult& result) {
+  const std::optional<Item> item = stored_item(op.key);
+  const std::int64_t number = item ? number_in(*item) : 0;
+  if (stopped()) return;
+  if (__builtin_add_overflow(number, op.by, &result.number)) return refuse(Errc::kOutOfRange);
+  put({.key = op.key,
+       .value = plan_.texts.emplace_front(std::to_string(result.number)),
+       .lease = op.lease,
+       .ttl_ms = ttl_ms_of(op.ttl)},
+      item ? stamps_of(*item) : KeyStamps(), result);
+}
+
+/// Merges the stored items with the writes of the branch so far.
+void TxnPlanner::list(const TxnOp& op, TxnOpResult& result) {
+  const KeyRange range = range_of_prefix(op.key);
+  std::size_t bytes = plan_.answer.record.size();
+  const auto take = [&](Item&& item) {
+    result.more = result.items.size() == op.limit;
+    if (result.more || !count_visit()) return false;
+    bytes += item.key.size() + item.value.size();
+    if (bytes > kAnswerRecordBytesMax) refuse(Errc::kTooLarge);
+    result.items.push_back(std::move(item));
+    return !stopped();
+  };
+  auto own = written().lower_bound(range.start);
+  const auto take_own_up_to = [&](const std::string* last) {
+    for (; own != written_.end() && range.contains(own->first); ++own) {
+      if (last != nullptr && own->first > *last) break;
+      std::optional<Item> item = item_after(plan_.writes[own->second]);
+      if (item && !take(std::move(*item))) return false;
+    }
+    return true;
+  };
+  walk(range, [&](Item&& stored) {
+    if (!take_own_up_to(&stored.key)) return false;
+    return written_.contains(stored.key) ? count_visit() : take(std::move(stored));
+  });
+  if (!result.more && !stopped()) take_own_up_to(nullptr);
+}
+
+void TxnPlanner::remove_prefix(const TxnOp& op, TxnOpResult& result) {
+  walk(range_of_prefix(op.key), [&](Item&& item) {
+    if (!count_visit()) return false;
+    plan_.writes.push_back({plan_.texts.emplace_front(std::move(item.key))});
+    ++result.deleted;
+    return true;
+  });
+}
+
+KeyStamps TxnPlanner::stamps(std::string_view key) {
+  if (stopped()) return {};
+  const auto found = source_.stamps(key);
+  if (!found) failure_ = found.error();
+  return found ? *found : KeyStamps();
+}
+
+std::optional<Item> TxnPlanner::stored_item(std::string_view key) {
+  auto found = source_.item(key);
+  if (!found) failure_ = found.error();
+  if (!found || !*found || !count_read(**found)) return std::nullopt;
+  return std::move(*found);
+}
+
+void TxnPlanner::walk(const KeyRange& range, const TxnSource::Visitor& visit) {
+  if (range.empty()) return;
+  const auto walked =
+      source_.walk(range, [&](Item&& item) { return count_read(item) && visit(std::move(item)); });
+  if (!walked) failure_ = walked.error();
+}
+
+bool TxnPlanner::count_read(const Item& item) {
+  read_bytes_ += item.key.size() + item.value.size();
+  if (read_bytes_ > kTxnReadBytesMax) refuse(Errc::kTooLarge);
+  return !stopped();
+}
+
+bool TxnPlanner::count_visit() {
+  if (++visits_ > kTxnVisitsMax) refuse(Errc::kTooLarge);
+  return !stopped();
+}
+
+const std::map<std::string_view, std::size_t>& TxnPlanner::written() {
+  for (; indexed_ < plan_.writes.size(); ++indexed_)
+    written_[plan_.writes[indexed_].key] = indexed_;
+  return written_;
+}
+
+}  // namespace
+
+bool holds_of(const Compare& compare, const KeyStamps& stamps) {
+  std::uint64_t number = stamps.version != 0 ? 1 : 0;
+  if (compare.field == Compare::Field::kVersion) number = stamps.version;
+  if (compare.field == Compare::Field::kModRevision) number = stamps.mod_revision;
+  if (compare.field == Compare::Field::kCreateRevision) number = stamps.create_revision;
+  return satisfies(number <=> compare.number, compare.relation);
+}
+
+boost::system::result<TxnPlan> plan_txn(const TxnBody& txn, Revision revision, TxnSource& source) {
+  return TxnPlanner(revision, source).plan(txn);
+}
+
+}  // namespace cairn::kv

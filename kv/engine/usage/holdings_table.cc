@@ -1,0 +1,130 @@
+// The table of holdings: the stored form of the group's HoldingLedger.
+//
+// Records that are older than the table are counted in key order, a step an entry, as the table of
+// usage does. Meanwhile the accounts cover the records below the point reached.
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "kv/command/bytes.h"
+#include "kv/engine/core/groups.h"
+#include "kv/engine/core/holding_records.h"
+#include "kv/engine/core/table.h"
+
+namespace cairn::kv {
+namespace {
+
+/// Bounds one step of counting. Replicas must agree on it.
+constexpr std::size_t kHoldingStepRecords = 4096;
+constexpr std::size_t kHoldingStepBytes = 4u << 20;
+
+class HoldingsTable final : public Table {
+ public:
+  explicit HoldingsTable(Group& group)
+      : group_(group), ledger_(group.holdings), prefix_(group.prefix(kHoldingsSpace)) {}
+
+  EngineResult<void> load(const Database& database, std::uint32_t /*count*/) override {
+    Cursor cursor(database, prefix_, nullptr, false);
+    for (; cursor.valid(); cursor.next())
+      if (!ledger_.load(cursor.key(), cursor.value())) return database.corrupt();
+    ledger_.activate();
+    return cursor.status();
+  }
+
+  EngineResult<void> introduce(const Database& database) override {
+    HoldingsHead head;
+    head.count_from_the_start();
+    return count_step(database, Changes(), std::move(head));
+  }
+
+  EngineResult<Answer> apply(Applying& entry) override {
+    if (!entry.is_for(kHoldingsSpace)) return entry.pass_on();
+    ByteReader in(entry.command.record);
+    HoldingsHead head{read_holding_limits(in), ledger_.head().uncounted};
+    if (!in.done()) return refused_with(Errc::kBadRequest);
+    if (auto done = count_step(entry.database, entry.changes, std::move(head)); !done)
+      return done.error();
+    Answer answer = entry.applied();
+    answer.more = !ledger_.head().uncounted.empty();
+    return answer;
+  }
+
+  void save(Changes& changes) override { ledger_.save(prefix_, changes); }
+
+  bool reads_database(const Command* next, ItemStore& /*items*/) const override {
+    return next != nullptr && next->kind == CommandKind::kTable && next->table == kHoldingsTable;
+  }
+
+ private:
+  /// Counts from `head.uncounted` on, and makes `head` the ledger's. The database holds all earlier
+  /// entries, and `expired` the idempotency records that this one has removed.
+  EngineResult<void> count_step(const Database& database, const Changes& expired,
+                                HoldingsHead head);
+
+  Group& group_;
+  HoldingLedger& ledger_;
+  const std::string prefix_;
+};
+
+EngineResult<void> HoldingsTable::count_step(const Database& database, const Changes& expired,
+                                             HoldingsHead head) {
+  const std::string from = std::exchange(head.uncounted, {});
+  const std::string generation = generation_prefix(group_.id, group_.record.generation);
+  std::size_t records = 0, bytes = 0;
+  for (const Space space : kHeldSpaces) {
+    const std::string first(1, static_cast<char>(space));
+    if (from.empty() || !head.uncounted.empty() || first < from.substr(0, 1)) continue;
+    Cursor cursor(database, generation + first, nullptr, false, Cursor::Begin::kNowhere);
+    for (cursor.seek(std::max(first, from).substr(1)); cursor.valid(); cursor.next()) {
+      const std::string key = first + std::string(cursor.key());
+      if (records == kHoldingStepRecords || bytes >= kHoldingStepBytes) {
+        head.uncounted = key;
+        break;
+      }
+      ++records;
+      bytes += cursor.value().size();
+      if (expired.find_record(generation + key) != nullptr) continue;
+      const std::optional<Holding> holding = holding_of_record(space, cursor.key(), cursor.value());
+      if (!holding) return database.corrupt();
+      ledger_.add(*holding);
+    }
+    if (auto done = cursor.status(); !done) return done;
+  }
+  ledger_.set_head(std::move(head));
+  return {};
+}
+
+bool accepts_holdings(const TableRecord& record) {
+  return record.key == kHoldingsHeadKey
+             ? decode_holdings_head(record.value).has_value()
+             : decode_holding_account(record.key, record.value).has_value();
+}
+
+/// A restored group counts its records when it rises. But a lock that names its user needs level 5,
+/// and the accounts tell of such locks only once they cover all records.
+bool is_dispensable_holding(const TableRecord& record) {
+  if (record.key == kHoldingsHeadKey)
+    return decode_holdings_head(record.value).value_or(HoldingsHead()).uncounted.empty();
+  const Holding account = decode_holding_account(record.key, record.value).value_or(Holding());
+  return account.principal == 0 || account.amounts[kHeldLockBytes] == 0;
+}
+
+}  // namespace
+
+TableType holdings_table() {
+  return {.first_space = kHoldingsSpace,
+          .last_space = kHoldingsSpace,
+          .since = kFifthLevel,
+          .counted = false,
+          .make = make_table<HoldingsTable>,
+          .accepts = accepts_holdings,
+          .hash = hash_whole_record,
+          // Both halves of a split get all the records that are counted here, so the sums hold.
+          .half = [](const TableRecord&, const HalfOfKey&) { return Half::kBoth; },
+          .dispensable = is_dispensable_holding};
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,203 @@
+#include "kv/engine/usage/usage_view.h"
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "kv/command/range.h"
+#include "kv/engine/core/digest.h"
+#include "kv/engine/core/keyspace.h"
+#include "kv/engine/usage/usage_records.h"
+
+namespace cairn::kv {
+namespace {
+
+/// Bounds the items that are read for the children alone, when the total is known.
+constexpr std::uint64_t kListingKeysMax = 250'000;
+constexpr std::uint64_t kListingBytesMax = 128u << 20;
+/// Bounds the prefixes in one group's answer, which may travel in one frame.
+constexpr std::size_t kListedBytesMax = 1u << 20;
+/// Bounds one step of a walk over the items. A leap over a child counts as several keys.
+constexpr std::uint64_t kUsageStepKeys = 10'000;
+constexpr std::uint64_t kUsageStepBytes = 4u << 20;
+constexpr std::uint64_t kKeysPerLeap = 16;
+
+/// Takes one step.
+class UsageWalk {
+ public:
+  UsageWalk(const Database& database, Moment moment, raft::GroupId group, const GroupRecord& record,
+            const UsageRequest& asked, EngineView::UsageProgress& so_far)
+      : database_(database),
+        moment_(std::move(moment)),
+        asked_(asked),
+        items_prefix_(space_prefix(group, record.generation, Space::kCurrent)),
+        counters_prefix_(space_prefix(group, record.generation, Space::kUsage)),
+        has_counters_(record.level >= kCoordinationLevel),
+        so_far_(so_far),
+        usage_(so_far.usage) {
+    usage_.total.prefix = asked.prefix;
+    usage_.revision = record.last_revision;
+  }
+
+  /// Leaves `so_far.next` set if there is more to read.
+  EngineResult<void> step();
+  EngineResult<std::optional<UsageCounter>> own_counter();
+
+ private:
+  EngineResult<void> list_counters(Cursor& counters);
+  EngineResult<void> walk_items(Cursor* counters);
+  void add(std::string_view child, std::uint64_t keys, std::uint64_t bytes);
+
+  const Database& database_;
+  const Moment moment_;
+  const UsageRequest& asked_;
+  const std::string items_prefix_;
+  const std::string counters_prefix_;
+  bool has_counters_;  // and they cover all items
+  bool total_known_ = false;
+  EngineView::UsageProgress& so_far_;
+  Usage& usage_;
+};
+
+EngineResult<void> UsageWalk::step() {
+  const auto own = own_counter();
+  if (!own) return own.error();
+  const UsageCounter total = own->value_or(UsageCounter());
+  total_known_ = own->has_value();
+  if (total_known_) usage_.total = {asked_.prefix, total.keys, total.bytes};
+  // Both cursors give their keys without the prefix that was asked for.
+  std::optional<Cursor> counters;
+  if (const std::size_t depth = depth_of_prefix(asked_.prefix) + 1;
+      has_counters_ && depth <= kUsageDepthMax)
+    counters.emplace(database_, counters_prefix_ + static_cast<char>(depth) + asked_.prefix,
+                     moment_, true);
+  const bool all_counted = total_known_ && total.crowded_out == 0 && total.out_of_reach == 0;
+  if (all_counted && !counters) return {};
+  return all_counted ? list_counters(*counters) : walk_items(counters ? &*counters : nullptr);
+}
+
+EngineResult<std::optional<UsageCounter>> UsageWalk::own_counter() {
+  using Found = std::optional<UsageCounter>;
+  if (!has_counters_) return Found();
+  std::string bytes;
+  const auto counting =
+      database_.get(counters_prefix_ + std::string(kUsageProgressKey), &bytes, moment_);
+  if (!counting) return counting.error();
+  has_counters_ = !*counting;
+  if (!has_counters_ || !is_countable(asked_.prefix)) return Found();
+  const auto found = database_.get(counters_prefix_ + usage_key(asked_.prefix), &bytes, moment_);
+  if (!found) return found.error();
+  if (!*found) return Found();
+  const Found counter = decode_usage_counter(bytes);
+  if (!counter) return database_.corrupt();
+  return counter;
+}
+
+EngineResult<void> UsageWalk::list_counters(Cursor& counters) {
+  for (; counters.valid() && !usage_.more; counters.next()) {
+    const std::optional<UsageCounter> counter = decode_usage_counter(counters.value());
+    if (!counter) return database_.corrupt();
+    add(counters.key(), counter->keys, counter->bytes);
+  }
+  return counters.status();
+}
+
+/// Reads the items in order, but leaps over each child that has a counter.
+EngineResult<void> UsageWalk::walk_items(Cursor* counters) {
+  Cursor items(database_, items_prefix_ + asked_.prefix, moment_, false, Cursor::Begin::kNowhere);
+  const std::string from = std::exchange(so_far_.next, std::nullopt).value_or("");
+  items.seek(from);
+  if (counters != nullptr && !from.empty()) counters->seek(from.substr(0, from.find('/')));
+  std::uint64_t& keys_read = so_far_.keys_read;
+  std::uint64_t& bytes_read = so_far_.bytes_read;
+  const std::uint64_t bytes_before = bytes_read;
+  for (std::uint64_t work = 0; items.valid() && !(total_known_ && usage_.more); ++work) {
+    const std::string_view child = items.key().substr(0, items.key().find('/') + 1);
+    if (work >= kUsageStepKeys || bytes_read - bytes_before >= kUsageStepBytes) {
+      so_far_.next = items.key();
+      break;
+    }
+    while (counters != nullptr && counters->valid() && counters->key() < child) counters->next();
+    if (counters != nullptr && counters->valid() && counters->key() == child) {
+      const std::optional<UsageCounter> counter = decode_usage_counter(counters->value());
+      if (!counter) return database_.corrupt();
+      add(child, counter->keys, counter->bytes);
+      items.seek(prefix_end(child));
+      work += kKeysPerLeap;
+      continue;
+    }
+    if (total_known_ && (++keys_read > kListingKeysMax || bytes_read > kListingBytesMax)) {
+      const std::string unfinished = asked_.prefix + std::string(child);
+      if (!usage_.children.empty() && usage_.children.back().prefix == unfinished)
+        usage_.children.pop_back();
+      usage_.more = true;
+      break;
+    }
+    if (items.value().size() < kItemTrailerBytes) return database_.corrupt();
+    const std::size_t key_bytes = asked_.prefix.size() + items.key().size();
+    add(child, 1, key_bytes + items.value().size() - kItemTrailerBytes);
+    bytes_read += items.value().size();
+    items.next();
+  }
+  if (counters != nullptr)
+    if (auto done = counters->status(); !done) return done;
+  return items.status();
+}
+
+/// `child` is what follows the prefix up to the next '/', or empty for keys that have none.
+void UsageWalk::add(std::string_view child, std::uint64_t keys, std::uint64_t bytes) {
+  if (!total_known_) {
+    usage_.total.keys += keys;
+    usage_.total.bytes += bytes;
+  }
+  if (child.empty() || usage_.more) return;
+  auto& children = usage_.children;
+  if (children.empty() ||
+      std::string_view(children.back().prefix).substr(asked_.prefix.size()) != child) {
+    usage_.more = children.size() == asked_.limit || so_far_.listed_bytes > kListedBytesMax;
+    if (usage_.more) return;
+    children.push_back({.prefix = asked_.prefix + std::string(child)});
+    so_far_.listed_bytes += children.back().prefix.size();
+  }
+  children.back().keys += keys;
+  children.back().bytes += bytes;
+}
+
+}  // namespace
+
+EngineResult<Usage> read_usage(const Database& database, raft::GroupId group,
+                               const UsageRequest& asked, const std::atomic<bool>& given_up) {
+  const Moment moment = database.moment();
+  const EngineResult<GroupRecord> record = read_group(database, moment, group);
+  if (!record) return record.error();
+  for (EngineView::UsageProgress so_far;;) {
+    const EngineResult<bool> done =
+        read_usage_step(database, moment, group, *record, asked, so_far);
+    if (!done) return done.error();
+    if (*done || given_up) return std::move(so_far.usage);
+  }
+}
+
+EngineResult<bool> read_usage_step(const Database& database, const Moment& moment,
+                                   raft::GroupId group, const GroupRecord& record,
+                                   const UsageRequest& asked, EngineView::UsageProgress& so_far) {
+  if (auto done = UsageWalk(database, moment, group, record, asked, so_far).step(); !done)
+    return {boost::system::in_place_error, done.error()};
+  return !so_far.next.has_value();
+}
+
+EngineResult<std::optional<std::uint64_t>> counted_keys(const Database& database,
+                                                        const Moment& moment, raft::GroupId group,
+                                                        const GroupRecord& record,
+                                                        const std::string& prefix) {
+  const UsageRequest asked{.prefix = prefix};
+  EngineView::UsageProgress unused;
+  const auto counter = UsageWalk(database, moment, group, record, asked, unused).own_counter();
+  if (!counter) return counter.error();
+  return *counter ? std::optional((*counter)->keys) : std::nullopt;
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,63 @@
+#include "kv/node/disk/disk_monitor.h"
+
+#include <chrono>
+#include <string>
+#include <utility>
+
+namespace cairn::kv {
+namespace {
+
+constexpr std::uint64_t kLowFlushBytes = 256u << 10;
+/// The database's files are added up this often while the disk has ample room.
+constexpr Micros kMeasureEvery = std::chrono::seconds{10};
+
+std::uint64_t bytes_in(wal::FileSystem& files, const std::string& directory) {
+  std::uint64_t bytes = 0;
+  if (const auto names = files.list(directory)) {
+    for (const std::string& name : *names) {
+      if (const auto size = files.file_size(directory + '/' + name)) bytes += *size;
+    }
+  }
+  return bytes;
+}
+
+}  // namespace
+
+void DiskMonitor::look() {
+  const NodeSeams& seams = runtime_.seams();
+  if (!seams.disk_space || !storage_.has_engine() || std::exchange(looking_, true)) return;
+  const bool measure = measured_at_ == Micros{0} || runtime_.now() - measured_at_ >= kMeasureEvery;
+  if (measure) measured_at_ = runtime_.now();
+  auto finish = runtime_.back_home(
+      [this](std::optional<DiskSpace> space, std::optional<std::uint64_t> tables) {
+        looking_ = false;
+        space_ = space;
+        if (tables) database_bytes_ = *tables;
+        if (space && life_.serves_reads()) seen(*space, tables.value_or(0));
+      });
+  seams.log->post([files = seams.files, disk_space = seams.disk_space,
+                   engine = runtime_.options().data_dir + "/engine", measure, finish] {
+    const auto space = disk_space();
+    std::optional<std::uint64_t> tables;
+    if (measure || (space && !DiskGuard::ample(*space))) tables = bytes_in(*files, engine);
+    finish(space, tables);
+  });
+}
+
+void DiskMonitor::seen(const DiskSpace& space, std::uint64_t table_bytes) {
+  disk_.seen(space, storage_.engine().metrics().unflushed_bytes, table_bytes);
+  // Each flush lets the log be cut further.
+  if (disk_.low() && !life_.withdrawn() &&
+      storage_.engine().metrics().unflushed_bytes > kLowFlushBytes)
+    storage_.start_flush();
+  if (disk_.low() == was_low_) return;
+  was_low_ = disk_.low();
+  storage_.engine().hurry(disk_.low());
+  if (disk_.low())
+    runtime_.log(LogLine::Level::kError,
+                 "the disk is nearly full: writes are refused, deletes are not");
+  else
+    runtime_.log(LogLine::Level::kInfo, "the disk has space again");
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,42 @@
+// Measures the free space and the database's size on the log executor, and feeds the DiskGuard.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+
+#include "kv/node/disk/disk_guard.h"
+#include "kv/node/disk/node_storage.h"
+#include "kv/node/runtime/node_runtime.h"
+#include "kv/replica/lifecycle.h"
+#include "kv/replica/seams.h"
+
+namespace cairn::kv {
+
+class DiskMonitor {
+ public:
+  DiskMonitor(const Lifecycle& life, NodeRuntime& runtime, DiskGuard& disk, NodeStorage& storage)
+      : life_(life), runtime_(runtime), disk_(disk), storage_(storage) {}
+
+  /// Begins a measurement, unless one is under way.
+  void look();
+  /// Makes the next look add up the database's files again.
+  void forget_size() { measured_at_ = {}; }
+  [[nodiscard]] const std::optional<DiskSpace>& space() const { return space_; }
+  [[nodiscard]] std::uint64_t database_bytes() const { return database_bytes_; }
+
+ private:
+  void seen(const DiskSpace& space, std::uint64_t table_bytes);
+
+  const Lifecycle& life_;
+  NodeRuntime& runtime_;
+  DiskGuard& disk_;
+  NodeStorage& storage_;
+
+  std::optional<DiskSpace> space_;
+  std::uint64_t database_bytes_ = 0;
+  Micros measured_at_{0};
+  bool looking_ = false;
+  bool was_low_ = false;
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,98 @@
+#include "kv/node/disk/node_directory.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <string>
+#include <utility>
+
+#include "cairn/kv/options.h"
+#include "kv/cluster/identity/founding_record.h"
+#include "kv/cluster/identity/quarantine.h"
+#include "kv/cluster/placement/hash.h"
+#include "kv/replica/roles.h"
+#include "kv/replica/seams.h"
+
+namespace cairn::kv {
+
+Result<void> NodeDirectory::lock() {
+  const NodeSeams& seams = runtime_.seams();
+  const std::string& dir = runtime_.options().data_dir;
+  if (const auto made = seams.files->create_directories(dir); !made)
+    return Error(Errc::kIo, dir + ": " + made.error().message());
+  auto lock = seams.files->lock(dir + "/LOCK");
+  if (!lock) {
+    if (lock.error() == boost::system::errc::resource_unavailable_try_again)
+      return Error(Errc::kLocked, dir + " is open in another process or store");
+    return Error(Errc::kIo, dir + "/LOCK: " + lock.error().message());
+  }
+  lock_ = std::move(*lock);
+  const auto aside = set_aside_if_marked(*seams.files, dir);
+  if (!aside) return aside.error();
+  if (!aside->empty())
+    runtime_.log(LogLine::Level::kWarning, "its data of an earlier life were moved to " + *aside);
+  count_quarantines();
+  return {};
+}
+
+void NodeDirectory::check_in_place() {
+  auto in_place = std::make_shared<bool>(true);
+  runtime_.run(
+      Worker::kLog, [lock = lock_, in_place] { *in_place = lock->in_place(); },
+      [this, in_place] {
+        if (!*in_place)
+          life_.mark_faulted(
+              runtime_.options().data_dir +
+                  ": the directory was removed, moved or replaced while this node ran on it",
+              Errc::kIo);
+      });
+}
+
+Result<void> NodeDirectory::open_identity() {
+  const NodeSeams& seams = runtime_.seams();
+  auto opened =
+      Identity::open(*seams.files, runtime_.options().data_dir, runtime_.self(), seams.random);
+  if (!opened) return opened.error();
+  identity_ = std::make_shared<Identity>(std::move(*opened));
+  return {};
+}
+
+Result<void> NodeDirectory::found_alone() {
+  const Options& options = runtime_.options();
+  net::FoundingRecord record;
+  record.partitions = std::max<std::uint32_t>(options.partitions, 1);
+  record.replicas = options.replicas;  // as soon as there are so many nodes
+  record.hash_id = kHashXxh3;
+  record.founders = {{runtime_.self(), options.peer, identity().incarnation()}};
+  record.cluster_id = compute_cluster_id(record);
+  return identity_->record_founding(record);
+}
+
+void NodeDirectory::change_identity(Change work, Callback<void> done) {
+  changes_.push_back({std::move(work), std::move(done)});
+  if (changes_.size() == 1) begin_change();
+}
+
+void NodeDirectory::count_quarantines() {
+  quarantined_ = quarantines(*runtime_.seams().files, runtime_.options().data_dir);
+}
+
+void NodeDirectory::begin_change() {
+  auto copy = std::make_shared<Identity>(*identity_);
+  auto finish = runtime_.back_home([this, copy](const Result<void>& result) {
+    if (!life_.stopped()) finish_change(copy, result);
+  });
+  runtime_.seams().log->post([copy, finish, work = changes_.front().work] { finish(work(*copy)); });
+}
+
+void NodeDirectory::finish_change(std::shared_ptr<Identity> changed, const Result<void>& result) {
+  identity_ = std::move(changed);
+  const auto done = std::move(changes_.front().done);
+  changes_.pop_front();
+  if (!changes_.empty()) begin_change();
+  done(result);
+  // No further change would be written, so a peer that restarts would be refused for ever.
+  if (!result && result.error().code == Errc::kIo)
+    life_.mark_faulted("this node's identity could not be written: " + result.error().detail);
+}
+
+}  // namespace cairn::kv

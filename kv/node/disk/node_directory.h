@@ -1,0 +1,58 @@
+// The data directory itself: its lock, and the identity files that say whose it is.
+#pragma once
+
+#include <cstddef>
+#include <deque>
+#include <functional>
+#include <memory>
+
+#include "kv/cluster/identity/identity.h"
+#include "kv/node/runtime/node_runtime.h"
+#include "kv/replica/lifecycle.h"
+
+namespace cairn::kv {
+
+class NodeDirectory {
+ public:
+  using Change = std::function<Result<void>(Identity&)>;
+
+  NodeDirectory(Lifecycle& life, NodeRuntime& runtime) : life_(life), runtime_(runtime) {}
+
+  /// Creates and locks the directory, and moves aside the data that an earlier life has marked.
+  [[nodiscard]] Result<void> lock();
+  void unlock() { lock_.reset(); }
+  /// Fences the node if the directory is gone. Its open files would still take writes, which would
+  /// be lost with the process.
+  void check_in_place();
+
+  /// Reads the identity and makes this boot durable in it.
+  [[nodiscard]] Result<void> open_identity();
+  [[nodiscard]] const Identity& identity() const { return *identity_; }
+  /// Founds a cluster of this node alone. It blocks, so it is called before the node runs.
+  [[nodiscard]] Result<void> found_alone();
+  /// Changes run one at a time, on the log executor and on a copy, which then replaces the
+  /// original.
+  void change_identity(Change work, Callback<void> done);
+
+  void count_quarantines();
+  /// The number of folders with data that were set aside.
+  [[nodiscard]] std::size_t quarantined() const { return quarantined_; }
+
+ private:
+  struct QueuedChange {
+    Change work;
+    Callback<void> done;
+  };
+  void begin_change();
+  void finish_change(std::shared_ptr<Identity> changed, const Result<void>& result);
+
+  Lifecycle& life_;
+  NodeRuntime& runtime_;
+
+  std::shared_ptr<const wal::FileLock> lock_;
+  std::shared_ptr<Identity> identity_;
+  std::deque<QueuedChange> changes_;  // the first one is under way
+  std::size_t quarantined_ = 0;
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,286 @@
+#include "kv/node/disk/node_storage.h"
+
+#include <algorithm>
+#include <chrono>
+#include <limits>
+#include <optional>
+
+#include "kv/node/disk/recovery.h"
+#include "kv/replica/seams.h"
+#include "kv/storage/table_check.h"
+
+namespace cairn::kv {
+namespace {
+
+/// Table blocks are in the system's page cache as well. A get from there costs up to twice the
+/// processor time, but the system can take that memory back.
+constexpr std::uint64_t kBlockCacheMax = 64u << 20;
+/// The pause after each MiB of a spare segment. It is complete before a log of 60 MB/s needs it.
+constexpr Micros kSpareRest = std::chrono::milliseconds{8};
+/// Beyond this size of the log, the entries of quiet groups are moved on, because a start reads it
+/// all.
+constexpr std::uint64_t kLogFilesBytes = 256ull << 20;
+
+constexpr std::uint64_t kEventMemoryMin = 4u << 10;
+constexpr std::uint64_t kEventMemoryMax = 8u << 20;
+
+std::string newer_command_text(std::uint32_t level_limit) {
+  if (level_limit == 0 || level_limit >= kNewestLevel)
+    return "the log holds a command of a newer version: upgrade this node";
+  return "the log holds a command above feature level " + std::to_string(level_limit) +
+         ": a level cannot be lowered, so raise or remove --feature-level";
+}
+
+}  // namespace
+
+std::size_t write_buffer_bytes(const Options& options) {
+  return std::clamp<std::size_t>(options.memory_bytes / 8, 64u << 10, 64u << 20);
+}
+
+Result<void> NodeStorage::open_log(std::uint64_t cluster_id) {
+  const NodeSeams& seams = runtime_.seams();
+  const Options& options = runtime_.options();
+  std::string detail;
+  wal::WalOptions wal_options;
+  wal_options.cluster_id = cluster_id;
+  wal_options.node_id = runtime_.self();
+  wal_options.segment_bytes = options.segment_bytes;
+  wal_options.first_segment_share = 64;  // a small store gets a small log
+  wal_options.total_bytes_max = std::max(kLogFilesBytes, 4 * options.segment_bytes);
+  wal_options.chores = &runtime_.executor(Worker::kScrub);
+  wal_options.now_us = [clock = seams.clock] { return std::uint64_t(clock->monotonic().count()); };
+  wal_options.synced = [this](Micros took) { syncs_.add(took); };
+  wal_options.after_rest = [clock = seams.clock](wal::Task task) {
+    clock->call_after(kSpareRest, std::move(task));
+  };
+  auto log = wal::Wal::open(*seams.files, options.data_dir + "/wal", wal_options, *seams.home,
+                            *seams.log, &detail);
+  if (!log) return data_error(log.error(), detail);
+  wal_ = std::move(*log);
+  commits_ = std::make_shared<LogCommits>(
+      *wal_, *seams.clock,
+      LogCommits::Events{[this](bool full) { log_is_full(full); },
+                         [this](boost::system::error_code code) { log_failed(code); }});
+  return {};
+}
+
+Result<void> NodeStorage::open_engine(std::uint64_t cluster_id, FeatureLevel offered) {
+  const NodeSeams& seams = runtime_.seams();
+  const Options& options = runtime_.options();
+  std::string detail;
+  EngineOptions engine_options;
+  engine_options.write_buffer_bytes = write_buffer_bytes(options);
+  engine_options.block_cache_bytes = std::min(options.memory_bytes / 4, kBlockCacheMax);
+  engine_options.metadata_table_bytes = options.memory_bytes / 8;
+  engine_options.feature_level = offered;
+  if (may_compress()) engine_options.compression = TableCompression::kOnceAllowed;
+  open_event_log(cluster_id);
+  const HashKey secret{runtime_.random(), runtime_.random()};
+  auto engine =
+      kv::open_engine(*seams.files, options.data_dir + "/engine", cluster_id, runtime_.self(),
+                      engine_options, secret, seams.background, &detail, nullptr, event_log_);
+  if (!engine) {
+    if (engine.error() == EngineError::kCorrupt)
+      if (const std::string at = find_damage(*seams.files, options.data_dir + "/engine");
+          !at.empty())
+        detail = at;
+    return data_error(engine.error(), detail);
+  }
+  engine_ = std::move(*engine);
+  engine_->report_changes(seams.witness != nullptr);
+  start_apply_stage();
+  return {};
+}
+
+void NodeStorage::open_event_log(std::uint64_t cluster_id) {
+  const Options& options = runtime_.options();
+  // A store that keeps no events on disk still has the newest in memory, for watchers that keep up.
+  std::uint64_t memory = options.memory_bytes / 32;
+  if (options.watch_bytes_max != 0) memory = std::min(memory, options.watch_bytes_max);
+  const EventLog::Limits limits{
+      .window = options.watch_window,
+      .file_bytes = options.watch_window.count() > 0 ? options.watch_bytes_max : 0,
+      .memory_bytes = std::clamp(memory, kEventMemoryMin, kEventMemoryMax)};
+  event_log_ = std::make_shared<EventLog>(*runtime_.seams().files, options.data_dir + "/events",
+                                          cluster_id, limits, event_time());
+}
+
+void NodeStorage::tend_events() {
+  if (event_log_ == nullptr) return;
+  if (may_compress() && has_engine() && engine_->highest_level() >= kCompressionLevel)
+    event_log_->start_compressing();
+  const EventLog::Metrics metrics = event_log_->metrics();
+  if (std::exchange(event_failures_, metrics.failures) != metrics.failures)
+    runtime_.log(LogLine::Level::kWarning,
+                 "events could not be written or read (" + runtime_.options().data_dir +
+                     "/events): watchers that need them ask other replicas");
+  // Events take at most half of the room that writes have left, so they never cause a refusal.
+  std::uint64_t room = std::numeric_limits<std::uint64_t>::max();
+  if (disk_.line() != 0) {
+    const std::uint64_t free = disk_.free() + metrics.file_bytes;
+    room = disk_.low() ? 0 : (free - std::min(free, disk_.line())) / 2;
+  }
+  event_log_->tend(event_time(), room);
+  trim_events();
+}
+
+void NodeStorage::trim_events() {
+  if (!event_log_->trim() || std::exchange(writing_events_, true)) return;
+  runtime_.run(
+      Worker::kScrub, [log = event_log_] { log->write_files(); },
+      [this] {
+        writing_events_ = false;
+        if (life_.running()) trim_events();
+      });
+}
+
+void NodeStorage::close_log(std::function<void(bool clean)> done) {
+  log_closed_ = true;
+  events_.before_commit();
+  wal_->close(runtime_.guard(
+      [done = std::move(done)](const wal::Result<void>& closed) { done(closed.has_value()); }));
+}
+
+void NodeStorage::stop() {
+  stop_commits();
+  if (apply_) apply_->stop();
+}
+
+void NodeStorage::release() {
+  apply_.reset();
+  commits_.reset();
+  wal_.reset();
+  engine_.reset();
+  event_log_.reset();
+}
+
+void NodeStorage::commit_log(std::function<void()> durable) {
+  events_.before_commit();
+  commits_->add(std::move(durable));
+}
+
+void NodeStorage::log_read_failed(const boost::system::error_code& code) {
+  // The read waits behind a write that has no room yet; the core will ask again.
+  if (code == boost::system::errc::no_space_on_device) return;
+  if (code == wal::WalError::kCorrupt) return events_.log_damaged(wal_->damage());
+  life_.mark_faulted("the log could not be read: " + code.message());
+}
+
+bool NodeStorage::engine_damaged() {
+  if (!has_engine() || !engine_->metrics().corrupt) return false;
+  events_.database_damaged();
+  return true;
+}
+
+void NodeStorage::engine_failed(const std::string& what) {
+  if (engine_damaged()) return;
+  if (engine_->metrics().disk_full && runtime_.seams().reopen)
+    life_.await_room(std::string(kShortage) + ", and the engine " + what);
+  else
+    life_.mark_faulted("the engine " + what);
+}
+
+void NodeStorage::mark_diverged(raft::GroupId group, raft::Index index) {
+  using Marked = boost::system::result<void>;
+  apply_->run<Marked>([group, index](Engine& engine) { return engine.mark_odd(group, index); },
+                      [this](const Marked& marked) {
+                        if (marked) start_flush();
+                      });
+}
+
+void NodeStorage::start_flush() {
+  // A flush that finds no room ends the database; the log holds what is not flushed.
+  if (flush_under_way_ || disk_.exhausted()) return;
+  flush([](bool) {}, FlushPace::kSteady);
+}
+
+raft::Index NodeStorage::flushed(raft::GroupId group) const {
+  const auto found = flushed_.find(group);
+  return found == flushed_.end() ? 0 : found->second;
+}
+
+void NodeStorage::on_engine(std::function<void(Engine&)> work, std::function<void()> done) {
+  apply_->run<bool>(
+      [work = std::move(work)](Engine& engine) {
+        work(engine);
+        return true;
+      },
+      [done = std::move(done)](bool) { done(); });
+}
+
+void NodeStorage::reset_log(raft::GroupId group, const raft::SnapshotMeta& meta,
+                            std::function<void()> done) {
+  wal_->reset(group, meta.index, meta.term, raft::encode_configuration(meta.config));
+  commit_log([this, group, meta, done = std::move(done)] {
+    if (runtime_.seams().witness != nullptr) runtime_.seams().witness->installed(group, meta);
+    done();
+  });
+}
+
+std::unique_ptr<wal::SegmentCheck> NodeStorage::log_segment(std::uint64_t after) const {
+  return wal_->check_segment(after);
+}
+
+bool NodeStorage::has_room(raft::GroupId group, std::uint64_t bytes) {
+  if (disk_.lets_install(bytes)) {
+    lack_room_.erase(group);
+    return true;
+  }
+  if (lack_room_.insert(group).second)
+    runtime_.log(LogLine::Level::kError, "the disk has no room for a snapshot of " +
+                                             map_.group_name(group) + ": it comes once there is");
+  return false;
+}
+
+void NodeStorage::start_apply_stage() {
+  const NodeSeams& seams = runtime_.seams();
+  std::optional<ApplyStage::Alone> alone;
+  if (seams.transport == nullptr)
+    alone.emplace(ApplyStage::Alone{*seams.clock, write_buffer_bytes(runtime_.options()) * 3 / 4});
+  const auto applied = [this](std::vector<ApplyResult> results) {
+    events_.applied(std::move(results));
+    if (life_.running() && event_log_->has_grown()) trim_events();
+  };
+  apply_ = std::make_shared<ApplyStage>(
+      engine_, *seams.home, *seams.apply, alone,
+      ApplyStage::Events{applied, [this](boost::system::error_code code) {
+                           if (code == EngineError::kUnknownCommand)
+                             life_.fail(newer_command_text(runtime_.options().feature_level));
+                           else
+                             engine_failed("could not be written: " + code.message());
+                         }});
+}
+
+void NodeStorage::log_failed(boost::system::error_code code) {
+  const std::string why = "the log could not be written: " + code.message() + " (" +
+                          runtime_.options().data_dir + "/wal)";
+  wal::is_disk_full(code) && runtime_.seams().reopen ? life_.await_room(why)
+                                                     : life_.mark_faulted(why);
+}
+
+void NodeStorage::log_is_full(bool full) {
+  life_.set_log_full(full);
+  if (full)
+    runtime_.log(LogLine::Level::kError, std::string(kShortage) + ": writes wait");
+  else
+    runtime_.log(LogLine::Level::kInfo, "the log grows again");
+}
+
+void NodeStorage::flush(std::function<void(bool)> done, FlushPace pace) {
+  flush_under_way_ = true;
+  using Point = boost::system::result<FlushPoint>;
+  auto finish = runtime_.back_home([this, done = std::move(done)](const Point& point) {
+    if (life_.stopped()) return;
+    flush_under_way_ = false;
+    if (point) {
+      for (const auto& [group, index] : point->applied)
+        flushed_[group] = std::max(flushed_[group], index);
+    } else {
+      engine_failed("could not be flushed: " + point.error().message());
+    }
+    done(point.has_value());
+  });
+  apply_->post([engine = engine_, finish, pace] { engine->flush(finish, pace); });
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,140 @@
+// The write-ahead log, the engine and the event log of a node. It opens them, knows what is
+// flushed, and turns their errors into steps of the life cycle.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "cairn/kv/options.h"
+#include "kv/cluster/placement/partition_map.h"
+#include "kv/command/feature_level.h"
+#include "kv/engine/engine.h"
+#include "kv/engine/open.h"
+#include "kv/node/disk/disk_guard.h"
+#include "kv/node/disk/log_commits.h"
+#include "kv/node/runtime/node_runtime.h"
+#include "kv/replica/apply_stage.h"
+#include "kv/replica/durations.h"
+#include "kv/replica/lifecycle.h"
+#include "kv/replica/roles.h"
+#include "kv/watch/event_log.h"
+#include "wal/wal.h"
+
+namespace cairn::kv {
+
+[[nodiscard]] std::size_t write_buffer_bytes(const Options& options);
+
+class NodeStorage final : public LocalData {
+ public:
+  struct Events {
+    std::function<void(std::vector<ApplyResult>)> applied;
+    /// Lets those who wrote to the log earlier commit first, so that they are told first.
+    std::function<void()> before_commit;
+    std::function<void()> database_damaged;
+    std::function<void(const std::string& where)> log_damaged;
+  };
+
+  NodeStorage(Lifecycle& life, NodeRuntime& runtime, const PartitionMap& map, const DiskGuard& disk)
+      : life_(life), runtime_(runtime), map_(map), disk_(disk) {}
+  /// Call it before the log is opened.
+  void connect(Events events) { events_ = std::move(events); }
+
+  [[nodiscard]] Result<void> open_log(std::uint64_t cluster_id);
+  [[nodiscard]] Result<void> open_engine(std::uint64_t cluster_id, FeatureLevel offered);
+  /// Writes the mark of a clean stop. The log takes no record afterwards.
+  void close_log(std::function<void(bool clean)> done);
+  /// From now on nobody is told that something is durable.
+  void stop_commits() {
+    if (commits_) commits_->stop();
+  }
+  /// From now on nobody is told that something is durable or applied.
+  void stop();
+  void release();
+
+  [[nodiscard]] bool has_log() const { return wal_ != nullptr; }
+  [[nodiscard]] bool log_is_closed() const { return log_closed_; }
+  [[nodiscard]] wal::Wal& wal() const { return *wal_; }
+  [[nodiscard]] LogCommits& commits() const { return *commits_; }
+  [[nodiscard]] const Durations& syncs() const { return syncs_; }
+  /// Calls `durable` once everything that was added to the log so far is on disk.
+  void commit_log(std::function<void()> durable);
+  /// Deals with a read of the log that failed for another reason than a trimmed range.
+  void log_read_failed(const boost::system::error_code& code);
+
+  [[nodiscard]] bool has_engine() const { return apply_ != nullptr; }
+  [[nodiscard]] Engine& engine() const { return *engine_; }
+  [[nodiscard]] ApplyStage& apply() const { return *apply_; }
+  /// Whether the database is corrupt. If so, the event has been raised.
+  bool engine_damaged();
+  /// Deals with an engine that takes nothing more until it is opened again.
+  void engine_failed(const std::string& what);
+  /// Records durably that the group's state has diverged at `index`.
+  void mark_diverged(raft::GroupId group, raft::Index index);
+
+  /// It is null until the engine is opened.
+  [[nodiscard]] const std::shared_ptr<EventLog>& event_log() const { return event_log_; }
+  /// Drops the events that are too old, and those that the disk has no room for.
+  void tend_events();
+
+  /// Begins a flush that nobody waits for.
+  void start_flush();
+  [[nodiscard]] bool flush_under_way() const { return flush_under_way_; }
+  /// Returns the group's applied index that is on disk.
+  [[nodiscard]] raft::Index flushed(raft::GroupId group) const;
+  void set_flushed(raft::GroupId group, raft::Index index) { flushed_[group] = index; }
+
+  std::shared_ptr<Engine> shared_engine() const override { return engine_; }
+  void on_engine(std::function<void(Engine&)> work, std::function<void()> done) override;
+  void flush_engine(std::function<void(bool)> done) override {
+    flush(std::move(done), FlushPace::kAtOnce);
+  }
+  raft::Index hold_apply(raft::GroupId group) override { return apply_->hold(group); }
+  void raise_apply(raft::GroupId group, raft::Index index) override { apply_->raise(group, index); }
+  void release_apply(raft::GroupId group) override { apply_->release(group); }
+  void reset_log(raft::GroupId group, const raft::SnapshotMeta& meta,
+                 std::function<void()> done) override;
+  std::unique_ptr<wal::SegmentCheck> log_segment(std::uint64_t after) const override;
+  bool has_room(raft::GroupId group, std::uint64_t bytes) override;
+
+ private:
+  [[nodiscard]] bool may_compress() const {
+    return runtime_.seams().may_compress && runtime_.options().compress;
+  }
+  void open_event_log(std::uint64_t cluster_id);
+  [[nodiscard]] EventLog::Time event_time() const { return {runtime_.now(), runtime_.wall_ms()}; }
+  void trim_events();
+  void start_apply_stage();
+  /// A copy-on-write file system needs room even to overwrite the log. The failed write is never
+  /// retried: the log is recovered from its files, as after a crash.
+  void log_failed(boost::system::error_code code);
+  void log_is_full(bool full);
+  void flush(std::function<void(bool)> done, FlushPace pace);
+
+  Lifecycle& life_;
+  NodeRuntime& runtime_;
+  const PartitionMap& map_;
+  const DiskGuard& disk_;
+  Events events_;
+
+  Durations syncs_;
+  std::unique_ptr<wal::Wal> wal_;
+  std::shared_ptr<LogCommits> commits_;
+  std::shared_ptr<EventLog> event_log_;
+  std::shared_ptr<Engine> engine_;
+  std::shared_ptr<ApplyStage> apply_;
+  bool log_closed_ = false;
+  bool flush_under_way_ = false;
+  bool writing_events_ = false;
+  std::uint64_t event_failures_ = 0;  // that were logged
+  std::map<raft::GroupId, raft::Index> flushed_;
+  std::set<raft::GroupId> lack_room_;  // groups whose snapshot did not fit
+};
+
+}  // namespace cairn::kv

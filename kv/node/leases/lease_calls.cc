@@ -1,0 +1,83 @@
+#include "kv/node/leases/lease_calls.h"
+
+#include <cstddef>
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "kv/engine/leases/lease_reader.h"
+#include "kv/replica/errors.h"
+
+namespace cairn::kv {
+namespace {
+
+constexpr std::size_t kLeaseKeysShown = 10'000;
+
+/// Returns how many leases the report of a command must have.
+std::size_t leases_reported(const LeaseCommand& command) {
+  using Kind = LeaseCommand::Kind;
+  if (command.kind == Kind::kKeepAlive) return command.renewals.size();
+  return command.kind >= Kind::kGrant && command.kind <= Kind::kBind ? 1 : 0;
+}
+
+Result<LeaseReport> as_result(boost::system::result<LeaseReport> read) {
+  if (read) return std::move(*read);
+  if (read.error() == EngineError::kNoGroup) return no_leader();
+  return Error(Errc::kIo, read.error().message());
+}
+
+}  // namespace
+
+Error lease_not_found() {
+  Answer answer;
+  answer.error = Errc::kLeaseNotFound;
+  return refusal_of(answer);
+}
+
+void LeaseCalls::send(raft::GroupId group, const LeaseCommand& command, Micros deadline, Done done,
+                      std::string idempotency_key) {
+  if (auto refused = refuse_now()) return done(std::move(*refused));
+  Command carrier = lease_table_command(command);
+  carrier.idempotency_key = std::move(idempotency_key);
+  auto answered = [leases = leases_reported(command),
+                   done = std::move(done)](Result<Answer> answer) {
+    Result<LeaseReport> report = report_of(answer);
+    if (report && report->leases.size() != leases)
+      report = Error(Errc::kOutcomeUnknown, "the leader's answer is not about this request",
+                     Committed::kUnknown);
+    if (answer && answer->error == Errc::kOverloaded && answer->member.empty())
+      report = overloaded("the lock's queue, or one of the partition's tables, is full");
+    done(std::move(report));
+  };
+  writes_.submit(group, std::move(carrier), deadline, std::move(answered));
+}
+
+bool LeaseCalls::readable_here(raft::GroupId group) const {
+  const Replica* const replica = replicas_.find(group);
+  return !life_.ended() && replica != nullptr && replica->may_show() && storage_.has_engine() &&
+         !leaders_.left_behind(group);
+}
+
+void LeaseCalls::read_lease(raft::GroupId group, LeaseId id, Micros deadline, Done done) {
+  reads_.await(group, {}, deadline, [=, this, done = std::move(done)](std::optional<Error> error) {
+    if (error) return done(std::move(*error));
+    auto report = std::make_shared<Result<LeaseReport>>();
+    runtime_.run(
+        Worker::kRead,
+        [report, group, id, engine = storage_.shared_engine()] {
+          *report = as_result(engine->leases().lease(group, id, kLeaseKeysShown));
+        },
+        [report, done] { done(std::move(*report)); });
+  });
+}
+
+void LeaseCalls::read_lock(raft::GroupId group, std::string name, Micros deadline, Done done) {
+  auto fresh = [this, group, name = std::move(name),
+                done = std::move(done)](std::optional<Error> error) {
+    if (error) return done(std::move(*error));
+    done(as_result(storage_.engine().leases().lock(group, name)));
+  };
+  reads_.await(group, {}, deadline, std::move(fresh));
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,65 @@
+// The way from a node's parts to a partition's table of leases and locks.
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "cairn/kv/item.h"
+#include "kv/cluster/membership.h"
+#include "kv/command/lease_command.h"
+#include "kv/node/disk/node_storage.h"
+#include "kv/node/peers/replica_set.h"
+#include "kv/node/runtime/node_runtime.h"
+#include "kv/node/serve/writes.h"
+#include "kv/replica/lifecycle.h"
+#include "kv/replica/reads.h"
+#include "kv/replica/roles.h"
+
+namespace cairn::kv {
+
+class LeaseCalls {
+ public:
+  using Done = Callback<LeaseReport>;
+
+  LeaseCalls(const Lifecycle& life, NodeRuntime& runtime, const Membership& membership,
+             NodeStorage& storage, const ReplicaSet& replicas, const Leaders& leaders, Reads& reads,
+             Writes& writes)
+      : life_(life),
+        runtime_(runtime),
+        membership_(membership),
+        storage_(storage),
+        replicas_(replicas),
+        leaders_(leaders),
+        reads_(reads),
+        writes_(writes) {}
+
+  /// Says why no command may be sent now. The gate has seen only the first step of a request.
+  [[nodiscard]] std::optional<Error> refuse_now() const {
+    return refuse_changes(life_, membership_);
+  }
+  /// Takes the command through the group's log, wherever its leader is. A report about a lease
+  /// that reaches `done` has that lease.
+  void send(raft::GroupId group, const LeaseCommand& command, Micros deadline, Done done,
+            std::string idempotency_key = {});
+
+  /// Says whether the replica here can answer reads; if not, they are for the RequestRelay.
+  [[nodiscard]] bool readable_here(raft::GroupId group) const;
+  /// These two read the replica here, linearizably.
+  void read_lease(raft::GroupId group, LeaseId id, Micros deadline, Done done);
+  void read_lock(raft::GroupId group, std::string name, Micros deadline, Done done);
+
+ private:
+  const Lifecycle& life_;
+  NodeRuntime& runtime_;
+  const Membership& membership_;
+  NodeStorage& storage_;
+  const ReplicaSet& replicas_;
+  const Leaders& leaders_;
+  Reads& reads_;
+  Writes& writes_;
+};
+
+/// The refusal of every request about a lease that has ended.
+[[nodiscard]] Error lease_not_found();
+
+}  // namespace cairn::kv

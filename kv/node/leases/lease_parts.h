@@ -1,0 +1,34 @@
+// The parts for leases, locks and fencing tokens.
+#pragma once
+
+#include "kv/node/leases/fenced_queries.h"
+#include "kv/node/leases/keep_alives.h"
+#include "kv/node/leases/lease_calls.h"
+#include "kv/node/leases/lease_expiry.h"
+#include "kv/node/leases/lease_service.h"
+#include "kv/node/leases/lock_service.h"
+#include "kv/node/leases/lock_waiters.h"
+#include "kv/node/leases/prerequisites.h"
+#include "kv/node/members/member_parts.h"
+#include "kv/node/serve/holdings_monitor.h"
+
+namespace cairn::kv {
+
+struct LeaseParts : MemberParts {
+  LeaseParts(const NodeSeams& seams, Options options);
+
+  LeaseExpiry lease_expiry{life, runtime, storage, replicas, driver};
+  LeaseCalls lease_calls{life, runtime, membership, storage, replicas, router, reads, writes};
+  KeepAlives keep_alives{runtime, lease_calls};
+  LeaseService leases{runtime, ticker, routes, relay, lease_calls, keep_alives};
+  LockWaiters lock_waiters{runtime, storage, relay, lease_calls};
+  LockService locks{runtime, ticker, routes, relay, lease_calls, lock_waiters};
+  Prerequisites prerequisites{runtime, routes, writes, lease_calls, leases};
+  FencedQueries fenced_queries{ticker, prerequisites, queries};
+  HoldingsMonitor holdings{runtime, routes, storage, replicas, access.copy, waiting_places()};
+
+ private:
+  HoldingsMonitor::PlacesOf waiting_places();
+};
+
+}  // namespace cairn::kv

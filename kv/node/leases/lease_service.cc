@@ -1,0 +1,212 @@
+#include "kv/node/leases/lease_service.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+#include <variant>
+
+#include "kv/command/lease_id.h"
+#include "kv/replica/errors.h"
+
+namespace cairn::kv {
+namespace {
+
+Lease lease_of(const LeaseStanding& lease, Revision revision) {
+  return {.id = lease.id,
+          .ttl = std::chrono::milliseconds(lease.ttl_ms),
+          .remaining = std::chrono::milliseconds(lease.ended() ? 0 : lease.remaining_ms),
+          .revision = revision};
+}
+
+Lease lease_of(LeaseReport&& report) {
+  Lease lease = lease_of(report.leases.front(), report.revision);
+  lease.keys = std::move(report.keys);
+  lease.more = report.more;
+  lease.replayed = report.replayed;
+  return lease;
+}
+
+/// A later step has failed after an earlier one took effect, so "nothing was done" is not true.
+Error cut_short(const Error& error) {
+  return {Errc::kOutcomeUnknown, "only a part of the request is known to be done: " + error.detail,
+          Committed::kUnknown};
+}
+
+}  // namespace
+
+raft::GroupId LeaseService::home_group(LeaseId id) const {
+  return routes_.map().group_of_partition(home_of(id));
+}
+
+void LeaseService::answer(LeaseRequest&& request, Callback<Lease>&& done, Warrant warrant) {
+  using Action = LeaseRequest::Action;
+  const Micros deadline = ticker_.deadline_of(request.timeout);
+  if (request.action == Action::kGrant)
+    return grant(std::move(request), warrant, deadline, std::move(done));
+  if (home_of(request.id) >= routes_.partitions()) return done(lease_not_found());
+  if (request.action == Action::kKeepAlive && request.ttl.count() != 0)
+    return keep_alive_for(request.id, request.ttl, deadline, std::move(done));
+  if (request.action == Action::kKeepAlive)
+    return keep_alive(request.id, deadline, std::move(done));
+  if (request.action == Action::kRevoke)
+    return revoke(std::move(request), warrant, deadline, std::move(done));
+  inspect(home_group(request.id), request.id, deadline, std::move(done));
+}
+
+void LeaseService::grant(LeaseRequest&& request, Warrant warrant, Micros deadline,
+                         Callback<Lease>&& done) {
+  // A retry must reach the partition that has the first answer.
+  const std::string& place = request.near.empty() ? request.idempotency_key : request.near;
+  const raft::GroupId group =
+      place.empty() ? routes_.map().group_of_partition(
+                          static_cast<std::uint32_t>(runtime_.random() % routes_.partitions()))
+                    : routes_.group_of(place);
+  const LeaseCommand command{.kind = LeaseCommand::Kind::kGrant,
+                             .flag = request.near.empty(),
+                             .ttl_ms = ttl_ms_of(request.ttl),
+                             .partition = routes_.map().partition_of_group(group),
+                             .warrant = warrant};
+  auto granted = [done = std::move(done)](Result<LeaseReport> report) {
+    if (!report) return done(std::move(report).error());
+    done(lease_of(std::move(*report)));
+  };
+  calls_.send(group, command, deadline, std::move(granted), std::move(request.idempotency_key));
+}
+
+void LeaseService::keep_alive(LeaseId id, Micros deadline, Callback<Lease>&& done) {
+  using Renewed = KeepAlives::Renewed;
+  auto at_home = [this, deadline, done = std::move(done)](const Result<Renewed>& home) {
+    if (!home) return done(home.error());
+    const LeaseStanding& lease = home->lease;
+    if (lease.state != LeaseState::kElsewhere) return done(lease_of(lease, home->revision));
+    keep_alives_.renew(routes_.map().group_of_partition(lease.partition),
+                       {lease.id, lease.branch, lease.ttl_ms}, deadline,
+                       [done](const Result<Renewed>& branch) {
+                         if (branch) return done(lease_of(branch->lease, branch->revision));
+                         const Error& error = branch.error();
+                         done(error.code == Errc::kLeaseNotFound ? error : cut_short(error));
+                       });
+  };
+  keep_alives_.renew(home_group(id), {.id = id}, deadline, std::move(at_home));
+}
+
+void LeaseService::keep_alive_for(LeaseId id, std::chrono::milliseconds ttl, Micros deadline,
+                                  Callback<Lease>&& done) {
+  auto looked = [this, id, ttl, deadline,
+                 done = std::move(done)](const Result<Lease>& lease) mutable {
+    if (!lease) return done(lease.error());
+    if (lease->ttl == ttl) return keep_alive(id, deadline, std::move(done));
+    done(Error(Errc::kBadRequest,
+               "a keep-alive keeps the ttl of the grant: for another ttl, grant a new lease"));
+  };
+  inspect(home_group(id), id, deadline, std::move(looked));
+}
+
+void LeaseService::inspect(raft::GroupId group, LeaseId id, Micros deadline, Callback<Lease> done) {
+  if (calls_.readable_here(group)) return inspect_here(group, id, deadline, std::move(done));
+  relay_.ask(group, LeaseRequest{.id = id}, deadline,
+             [done = std::move(done)](Result<Reply> reply) {
+               if (!reply) return done(std::move(reply).error());
+               done(std::get<Lease>(std::move(*reply)));
+             });
+}
+
+void LeaseService::inspect_here(raft::GroupId group, LeaseId id, Micros deadline,
+                                Callback<Lease> done) {
+  auto was_read = [this, id, deadline, done = std::move(done)](Result<LeaseReport> report) {
+    if (!report) return done(std::move(report).error());
+    const LeaseStanding home = report->leases.front();
+    if (home.ended()) return done(lease_not_found());
+    if (home.state != LeaseState::kElsewhere) return done(lease_of(std::move(*report)));
+    inspect(routes_.map().group_of_partition(home.partition), id, deadline,
+            [home, done](Result<Lease> lease) {
+              if (lease)
+                lease->remaining =
+                    std::min(lease->remaining, std::chrono::milliseconds(home.remaining_ms));
+              done(std::move(lease));
+            });
+  };
+  calls_.read_lease(group, id, deadline, std::move(was_read));
+}
+
+void LeaseService::revoke(LeaseRequest&& request, Warrant warrant, Micros deadline,
+                          Callback<Lease>&& done) {
+  const LeaseId id = request.id;
+  auto begun = [this, id, warrant, deadline, done = std::move(done)](Result<LeaseReport> report) {
+    if (!report) return done(std::move(report).error());
+    const LeaseStanding home = report->leases.front();
+    const auto finish = [id, done, replayed = report->replayed](const Result<LeaseReport>& last) {
+      // Only a branch's first step can be forbidden, and nothing was done before that.
+      if (!last && last.error().code == Errc::kForbidden) return done(last.error());
+      if (!last) return done(cut_short(last.error()));
+      done(Lease{.id = id, .revision = last->revision, .replayed = replayed});
+    };
+    if (report->more) return remove_keys(home_group(id), id, deadline, finish);
+    if (home.state != LeaseState::kElsewhere) return finish(report);
+    // A branch does not know the granter, whose revocation needs no right on the keys.
+    const Warrant for_branch{report->by_granter ? 0 : warrant.principal, warrant.auth_revision};
+    // The keys' partition gives the revision that a reader of those keys can ask for.
+    remove_keys(
+        routes_.map().group_of_partition(home.partition), id, deadline,
+        [this, id, deadline, finish](const Result<LeaseReport>& branch) {
+          if (!branch) return finish(branch);
+          remove_keys(
+              home_group(id), id, deadline,
+              [finish, branch](const Result<LeaseReport>& last) { finish(last ? branch : last); });
+        },
+        for_branch);
+  };
+  calls_.send(home_group(id), {.kind = LeaseCommand::Kind::kRevoke, .id = id, .warrant = warrant},
+              deadline, std::move(begun), std::move(request.idempotency_key));
+}
+
+void LeaseService::remove_keys(raft::GroupId group, LeaseId id, Micros deadline,
+                               LeaseCalls::Done done, Warrant warrant) {
+  if (runtime_.now() >= deadline)
+    return done(no_leader("the lease's keys are still being removed"));
+  calls_.send(group,
+              {.kind = LeaseCommand::Kind::kRevoke, .flag = true, .id = id, .warrant = warrant},
+              deadline, [=, this, done = std::move(done)](Result<LeaseReport> report) {
+                if (report && report->more) return remove_keys(group, id, deadline, done);
+                done(std::move(report));
+              });
+}
+
+void LeaseService::bind(raft::GroupId group, LeaseId id, Micros deadline, Callback<void> done) {
+  if (home_of(id) >= routes_.partitions()) return done(lease_not_found());
+  calls_.send(home_group(id), {.kind = LeaseCommand::Kind::kBind, .id = id}, deadline,
+              [this, group, deadline, done = std::move(done)](const Result<LeaseReport>& report) {
+                if (!report) return done(report.error());
+                follow_home(group, report->leases.front(), deadline, done);
+              });
+}
+
+/// The branch is made first, then named in the home, then confirmed. The home names one branch for
+/// good, so a step that arrives late cannot bring back a lease that has ended.
+void LeaseService::follow_home(raft::GroupId group, const LeaseStanding& lease, Micros deadline,
+                               const Callback<void>& done) {
+  const std::uint32_t partition = routes_.map().partition_of_group(group);
+  if (lease.ended()) return done(lease_not_found());
+  if (lease.state == LeaseState::kElsewhere && lease.partition == partition)
+    return keep_alives_.renew(group, {lease.id, lease.branch, lease.remaining_ms}, deadline,
+                              [done](const Result<KeepAlives::Renewed>& confirmed) {
+                                done(confirmed ? Result<void>() : confirmed.error());
+                              });
+  if (lease.state != LeaseState::kUnbound) return done(Error(Errc::kCrossPartition));
+  const auto bound = [this, group, deadline, done](const Result<LeaseReport>& report) {
+    if (!report) return done(report.error());
+    follow_home(group, report->leases.front(), deadline, done);
+  };
+  const LeaseId id = lease.id;
+  calls_.send(group, {.kind = LeaseCommand::Kind::kPrepare, .id = id, .ttl_ms = lease.ttl_ms},
+              deadline, [=, this](const Result<LeaseReport>& prepared) {
+                if (!prepared) return done(prepared.error());
+                const LeaseCommand command{.kind = LeaseCommand::Kind::kBind,
+                                           .id = id,
+                                           .partition = partition,
+                                           .revision = prepared->leases.front().branch};
+                calls_.send(home_group(id), command, deadline, bound);
+              });
+}
+
+}  // namespace cairn::kv

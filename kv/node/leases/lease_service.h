@@ -1,0 +1,61 @@
+// Answers the requests about leases that have passed the gate.
+//
+// A lease lives in its home, the partition that granted it. If its first key is in another
+// partition it gets a branch there, which ends the keys, and its home points to that branch.
+#pragma once
+
+#include "cairn/kv/lease.h"
+#include "kv/command/lease_command.h"
+#include "kv/node/leases/keep_alives.h"
+#include "kv/node/leases/lease_calls.h"
+#include "kv/node/peers/request_relay.h"
+#include "kv/node/runtime/ticker.h"
+#include "kv/replica/roles.h"
+#include "kv/replica/routes.h"
+
+namespace cairn::kv {
+
+class LeaseService {
+ public:
+  LeaseService(Runtime& runtime, Ticker& ticker, const Routes& routes, RequestRelay& relay,
+               LeaseCalls& calls, KeepAlives& keep_alives)
+      : runtime_(runtime),
+        ticker_(ticker),
+        routes_(routes),
+        relay_(relay),
+        calls_(calls),
+        keep_alives_(keep_alives) {}
+
+  void answer(LeaseRequest&& request, Callback<Lease>&& done, Warrant warrant = {});
+  /// Inspects the lease from the replica here, which is that of its home or of its branch.
+  void inspect_here(raft::GroupId group, LeaseId id, Micros deadline, Callback<Lease> done);
+  /// Lets the keys of `group`, which is not the lease's home, use the lease. It fails with
+  /// kCrossPartition if the lease is for another partition.
+  void bind(raft::GroupId group, LeaseId id, Micros deadline, Callback<void> done);
+
+ private:
+  [[nodiscard]] raft::GroupId home_group(LeaseId id) const;
+  void grant(LeaseRequest&& request, Warrant warrant, Micros deadline, Callback<Lease>&& done);
+  void keep_alive(LeaseId id, Micros deadline, Callback<Lease>&& done);
+  /// Refuses a keep-alive that names another ttl than the lease has.
+  void keep_alive_for(LeaseId id, std::chrono::milliseconds ttl, Micros deadline,
+                      Callback<Lease>&& done);
+  void inspect(raft::GroupId group, LeaseId id, Micros deadline, Callback<Lease> done);
+  void revoke(LeaseRequest&& request, Warrant warrant, Micros deadline, Callback<Lease>&& done);
+  /// Goes on with a revocation in one partition until no key is left there. Only its first step
+  /// carries the warrant, because a lease that has ended must lose all its keys.
+  void remove_keys(raft::GroupId group, LeaseId id, Micros deadline, LeaseCalls::Done done,
+                   Warrant warrant = {});
+  /// Takes the next step of bind(), by what the home has said of the lease.
+  void follow_home(raft::GroupId group, const LeaseStanding& lease, Micros deadline,
+                   const Callback<void>& done);
+
+  Runtime& runtime_;
+  Ticker& ticker_;
+  const Routes& routes_;
+  RequestRelay& relay_;
+  LeaseCalls& calls_;
+  KeepAlives& keep_alives_;
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,84 @@
+#include "kv/node/leases/lock_waiters.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "cairn/kv/lease.h"
+#include "kv/engine/leases/lease_reader.h"
+
+namespace cairn::kv {
+namespace {
+
+/// A relayed wait has this much time for its way and its reads.
+constexpr Micros kRelayedWaitSlack = std::chrono::seconds{1};
+
+bool fulfils(const std::optional<LeaseReport>& report, const LockWaiters::Wish& wish) {
+  if (!report || report->revision < wish.seen) return false;
+  const LockStanding& lock = report->lock;
+  if (wish.ticket) return lock.holder && lock.holder->ticket == *wish.ticket;
+  return lock.held_token() != wish.token;
+}
+
+}  // namespace
+
+void LockWaiters::await(raft::GroupId group, const std::string& name, Wish wish, Micros until) {
+  const std::uint64_t id = ++last_id_;
+  const Micros time = until - runtime_.now();
+  Watched& lock = watched_[name];
+  lock.group = group;
+  const Wish& added = lock.wishes.emplace(id, std::move(wish)).first->second;
+  runtime_.after(time, [this, name, id] { wake(name, id, false); });
+  if (calls_.readable_here(group)) {
+    if (!lock.report) refresh(name, lock);
+    if (fulfils(lock.report, added)) wake(name, id, true);
+    return;
+  }
+  const LockRequest inspect{.name = name,
+                            .wait = std::chrono::ceil<std::chrono::milliseconds>(time),
+                            .token = added.token};
+  relay_.ask(group, inspect, until + kRelayedWaitSlack,
+             [this, name, id](const Result<Reply>& reply) {
+               if (reply) wake(name, id, false);
+             });
+}
+
+void LockWaiters::look(const std::vector<ApplyResult>& applied) {
+  const auto may_change_locks = [](const ApplyResult& result) {
+    return result.answer && !result.answer->record.empty();
+  };
+  if (watched_.empty() || std::none_of(applied.begin(), applied.end(), may_change_locks)) return;
+  std::vector<std::pair<std::string, std::uint64_t>> fulfilled;
+  for (auto& [name, lock] : watched_) {
+    if (!refresh(name, lock)) continue;
+    for (const auto& [id, wish] : lock.wishes)
+      if (fulfils(lock.report, wish)) fulfilled.emplace_back(name, id);
+  }
+  for (const auto& [name, id] : fulfilled) wake(name, id, true);
+}
+
+bool LockWaiters::refresh(const std::string& name, Watched& lock) {
+  if (!calls_.readable_here(lock.group)) {
+    lock.report.reset();
+    return false;
+  }
+  const LeaseReader reader = storage_.engine().leases();
+  const std::uint32_t changes = reader.changes_of(lock.group, name);
+  if (lock.report && changes == lock.changes) return false;
+  lock.changes = changes;
+  auto report = reader.lock(lock.group, name);
+  lock.report = report ? std::optional(std::move(*report)) : std::nullopt;
+  return true;
+}
+
+void LockWaiters::wake(const std::string& name, std::uint64_t id, bool with_report) {
+  const auto lock = watched_.find(name);
+  if (lock == watched_.end()) return;
+  const auto wish = lock->second.wishes.extract(id);
+  if (wish.empty()) return;
+  const std::optional<LeaseReport> report = with_report ? lock->second.report : std::nullopt;
+  if (lock->second.wishes.empty()) watched_.erase(lock);
+  wish.mapped().wake(report ? &*report : nullptr);
+}
+
+}  // namespace cairn::kv

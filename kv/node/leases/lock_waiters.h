@@ -1,0 +1,59 @@
+// Tells those who wait for a lock when to look at it again. With a replica here it sees each change
+// as it is applied, and reads the lock once for all of them; without one it asks another node.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "kv/command/lease_command.h"
+#include "kv/node/disk/node_storage.h"
+#include "kv/node/leases/lease_calls.h"
+#include "kv/node/peers/request_relay.h"
+#include "kv/replica/roles.h"
+
+namespace cairn::kv {
+
+class LockWaiters {
+ public:
+  struct Wish {
+    Revision token = 0;  // the holder's, or 0, as the waiter has seen it ...
+    Revision seen = 0;   // ... at this revision
+    /// If it is set, only a grant to this ticket matters.
+    std::optional<std::uint64_t> ticket{};
+    /// Gets the lock if the replica here shows the change, else null. It runs once.
+    std::function<void(const LeaseReport*)> wake{};
+  };
+
+  LockWaiters(Runtime& runtime, NodeStorage& storage, RequestRelay& relay, const LeaseCalls& calls)
+      : runtime_(runtime), storage_(storage), relay_(relay), calls_(calls) {}
+
+  /// Wakes the waiter when the lock may have changed, and at `until` in any case.
+  void await(raft::GroupId group, const std::string& name, Wish wish, Micros until);
+  /// Wakes those whose locks these entries have changed.
+  void look(const std::vector<ApplyResult>& applied);
+
+ private:
+  struct Watched {
+    raft::GroupId group = 0;
+    std::uint32_t changes = 0;          // LeaseReader::changes_of() before `report` was read
+    std::optional<LeaseReport> report;  // empty if the replica here cannot tell
+    std::map<std::uint64_t, Wish> wishes;
+  };
+
+  /// Reads the lock again if it may have changed, and says whether it did so.
+  bool refresh(const std::string& name, Watched& lock);
+  void wake(const std::string& name, std::uint64_t id, bool with_report);
+
+  Runtime& runtime_;
+  NodeStorage& storage_;
+  RequestRelay& relay_;
+  const LeaseCalls& calls_;
+  std::map<std::string, Watched> watched_;
+  std::uint64_t last_id_ = 0;
+};
+
+}  // namespace cairn::kv

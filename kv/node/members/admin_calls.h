@@ -1,0 +1,54 @@
+// Brings an admin call from any node to the leader that decides it. A call is sent again only if it
+// surely was not taken.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "cairn/kv/item.h"
+#include "cairn/kv/members.h"
+#include "kv/cluster/membership.h"
+#include "kv/cluster/placement/partition_map.h"
+#include "kv/node/members/admin.h"
+#include "kv/node/members/admin_service.h"
+#include "kv/node/peers/peer_requests.h"
+#include "kv/node/peers/replica_set.h"
+#include "kv/node/peers/router.h"
+#include "kv/replica/leader_calls.h"
+#include "kv/replica/lifecycle.h"
+#include "kv/replica/roles.h"
+#include "kv/replica/rpc.h"
+
+namespace cairn::kv {
+
+class AdminCalls final : public LeaderCalls {
+ public:
+  AdminCalls(const Runtime& runtime, const Lifecycle& life, const Membership& membership,
+             const PartitionMap& map, const ReplicaSet& replicas, PeerRequests& requests,
+             Router& router, AdminService& service);
+
+  void change_members(const MemberChange& change, Micros deadline, Callback<MemberPlan> done);
+  void move_leader(const MoveLeaderRequest& request, Micros deadline, Callback<std::uint64_t> done);
+  /// Asks once, and nobody waits for the answer. A directory keeps asking until the record names
+  /// it, so one that has stopped meanwhile takes no member's place.
+  void rejoin(const RejoinRequest& request, Micros deadline);
+
+ private:
+  void ask(RequestKind kind, raft::GroupId group, std::string body, Micros deadline,
+           Callback<RpcReply> done);
+  NodeNumber target(const Call& call) const override;
+  void send(const CallPtr& call, NodeNumber to) override;
+  Error overdue(const Call& /*call*/) const override;
+  Error given_up(const Call& call, const Error& why) const override;
+
+  const Lifecycle& life_;
+  const Membership& membership_;
+  const PartitionMap& map_;
+  const ReplicaSet& replicas_;
+  PeerRequests& requests_;
+  Router& router_;
+  AdminService& service_;
+  unsigned rejoins_ = 0;  // so that they go to different nodes while no leader is known
+};
+
+}  // namespace cairn::kv

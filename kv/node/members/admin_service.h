@@ -1,0 +1,61 @@
+// Decides admin calls on the node that leads the group concerned. admin_calls.h brings them here.
+#pragma once
+
+#include <functional>
+#include <string>
+#include <string_view>
+
+#include "cairn/kv/item.h"
+#include "cairn/kv/members.h"
+#include "kv/cluster/membership.h"
+#include "kv/cluster/placement/cluster_change.h"
+#include "kv/node/members/admin.h"
+#include "kv/node/members/leader_transfers.h"
+#include "kv/node/members/record_manager.h"
+#include "kv/node/members/replica_manager.h"
+#include "kv/node/peers/leader_gossip.h"
+#include "kv/node/peers/peer_links.h"
+#include "kv/node/peers/replica_set.h"
+#include "kv/replica/lifecycle.h"
+#include "kv/replica/routes.h"
+#include "kv/replica/rpc.h"
+
+namespace cairn::kv {
+
+class AdminService {
+ public:
+  AdminService(const Lifecycle& life, const Membership& membership, const Routes& routes,
+               const ReplicaSet& replicas, const PeerLinks& links, LeaderGossip& gossip,
+               ReplicaManager& manager, RecordManager& records, LeaderTransfers& transfers)
+      : life_(life),
+        membership_(membership),
+        routes_(routes),
+        replicas_(replicas),
+        links_(links),
+        gossip_(gossip),
+        manager_(manager),
+        records_(records),
+        transfers_(transfers) {}
+
+  /// Returns false if the body does not decode. Otherwise it answers once; a refusal with kNoLeader
+  /// means that the call was not taken.
+  bool serve(RequestKind kind, std::string_view body, Micros deadline,
+             const std::function<void(RpcReply)>& done);
+
+ private:
+  void change_members(const MemberChange& change, Callback<std::string> done);
+  void readmit(const RejoinRequest& request, Callback<std::string> done);
+  [[nodiscard]] PlanFacts plan_facts() const;
+
+  const Lifecycle& life_;
+  const Membership& membership_;
+  const Routes& routes_;
+  const ReplicaSet& replicas_;
+  const PeerLinks& links_;
+  LeaderGossip& gossip_;
+  ReplicaManager& manager_;
+  RecordManager& records_;
+  LeaderTransfers& transfers_;
+};
+
+}  // namespace cairn::kv

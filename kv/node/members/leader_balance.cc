@@ -1,0 +1,95 @@
+#include "kv/node/members/leader_balance.h"
+
+#include <chrono>
+#include <utility>
+
+namespace cairn::kv {
+namespace {
+
+constexpr Micros kHandOverEvery = std::chrono::seconds{1};
+constexpr Micros kSettlesIn = std::chrono::seconds{10};
+constexpr raft::Index kTakesOverWithin = 64;  // entries
+
+}  // namespace
+
+void LeaderBalance::ask_to_lead() {
+  if (draining_) return;
+  if (lead_epoch_ != membership_.record().epoch) ask_anew();
+  const bool ready = membership_.record().settled() &&
+                     std::all_of(replicas_.begin(), replicas_.end(),
+                                 [](const auto& r) { return r.second->caught_up(); });
+  if (!ready) lead_after_ = runtime_.now() + kSettlesIn;
+  if (asks_to_lead_ || runtime_.now() < lead_after_) return;
+  while (lead_next_ < map_.size()) {
+    const std::uint32_t partition = lead_next_++;
+    const raft::GroupId group = map_.group_of_partition(partition);
+    const Replica* here = replicas_.find(group);
+    if (here == nullptr || here->leads() ||
+        membership_.record().groups[group].voters.front() != membership_.member())
+      continue;
+    asks_to_lead_ = true;
+    return admin_.move_leader({partition, runtime_.self()}, ticker_.deadline_of({}),
+                              [this](const Result<std::uint64_t>&) { asks_to_lead_ = false; });
+  }
+}
+
+bool LeaderBalance::hand_over_first(Replica& replica, const raft::Status& status,
+                                    const WantedGroup& wanted) {
+  if (has_member(wanted.voters, membership_.member())) return false;
+  Micros& last = handed_over_[replica.group()];
+  if (last != Micros{0} && runtime_.now() - last < kHandOverEvery) return true;
+  const raft::PeerStatus* best = nullptr;
+  for (const raft::PeerStatus& peer : status.peers) {
+    if (peer.id == membership_.member() || !peer.recently_active ||
+        !has_member(wanted.voters, peer.id))
+      continue;
+    if (!has_member(status.config.voters, peer.id)) continue;
+    if (best == nullptr || peer.match > best->match) best = &peer;
+  }
+  if (best == nullptr) return false;  // nobody stays: the joint change makes them voters first
+  last = runtime_.now();
+  (void)replica.transfer(best->id);
+  return true;
+}
+
+void LeaderBalance::drain(bool on) {
+  if (std::exchange(draining_, on) == on) return;
+  if (on) {
+    runtime_.log(LogLine::Level::kInfo,
+                 "drains: others lead its partitions until kvctl drain --undo, "
+                 "or until it restarts");
+    handed_over_.clear();
+    hand_leaders_over();
+  } else {
+    runtime_.log(LogLine::Level::kInfo, "drains no more: it asks for its partitions soon");
+    ask_anew();
+  }
+}
+
+void LeaderBalance::hand_leaders_over() {
+  for (const auto& [group, r] : replicas_) {
+    if (!r->leads()) continue;
+    const raft::Status status = r->core().status();
+    Micros& last = handed_over_[group];
+    if (status.transferee != raft::kNobody ||
+        (last != Micros{0} && runtime_.now() - last < kHandOverEvery))
+      continue;
+    std::vector<raft::NodeId> ready;
+    for (const raft::PeerStatus& peer : status.peers)
+      if (peer.id != membership_.member() && !peer.learner && links_.reaches(node_of(peer.id)) &&
+          peer.match + kTakesOverWithin >= status.last)
+        ready.push_back(peer.id);
+    if (ready.empty()) continue;
+    last = runtime_.now();
+    (void)r->transfer(ready[group % ready.size()]);
+  }
+  driver_.schedule_ready();
+}
+
+void LeaderBalance::ask_anew() {
+  lead_epoch_ = membership_.record().epoch;
+  lead_next_ = 0;
+  lead_after_ = {};
+}
+
+}  // namespace cairn::kv

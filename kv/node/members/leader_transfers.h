@@ -1,0 +1,53 @@
+// Hands a partition's leadership to the node that was asked for, and reports how that ended.
+#pragma once
+
+#include <list>
+#include <string>
+
+#include "kv/cluster/membership.h"
+#include "kv/cluster/placement/partition_map.h"
+#include "kv/node/members/admin.h"
+#include "kv/node/peers/peer_links.h"
+#include "kv/node/peers/replica_set.h"
+#include "kv/node/runtime/node_runtime.h"
+#include "kv/repair/states.h"
+
+namespace cairn::kv {
+
+class LeaderTransfers {
+ public:
+  LeaderTransfers(NodeRuntime& runtime, const Membership& membership, const PartitionMap& map,
+                  const ReplicaSet& replicas, const PeerLinks& links, const States& states)
+      : runtime_(runtime),
+        membership_(membership),
+        map_(map),
+        replicas_(replicas),
+        links_(links),
+        states_(states) {}
+
+  /// This node must lead the partition. `done` gets the new leader's encoded number.
+  void begin(const MoveLeaderRequest& request, Micros deadline, Callback<std::string> done);
+  void tick();
+  void end_all(const Error& error);
+  [[nodiscard]] bool waited_for() const { return !under_way_.empty(); }
+
+ private:
+  struct Transfer {
+    raft::GroupId group = 0;
+    raft::NodeId to = 0;
+    raft::Term term = 0;
+    Micros deadline{0};
+    Callback<std::string> done;
+  };
+
+  NodeRuntime& runtime_;
+  const Membership& membership_;
+  const PartitionMap& map_;
+  const ReplicaSet& replicas_;
+  const PeerLinks& links_;
+  const States& states_;
+
+  std::list<Transfer> under_way_;
+};
+
+}  // namespace cairn::kv

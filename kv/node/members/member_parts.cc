@@ -1,0 +1,75 @@
+#include "kv/node/members/member_parts.h"
+
+#include <utility>
+
+namespace cairn::kv {
+namespace {
+
+void add_member_metrics(const MemberParts& parts, Samples& out) {
+  out.gauge("cairn_draining", "1 while this node hands its partitions to others",
+            parts.balance.draining());
+}
+
+void start_replicas(MemberParts& parts) {
+  if (const ClusterNode* me = parts.membership.record().node(parts.runtime.self());
+      me != nullptr && !me->peer.empty() && me->peer != parts.runtime.options().peer)
+    parts.runtime.log(LogLine::Level::kWarning,
+                      "its peers know it at " + me->peer + ", and it listens at " +
+                          parts.runtime.options().peer +
+                          ": if they cannot reach it there, kvctl member update tells them");
+  parts.records.refresh();
+  parts.manager.start();
+}
+
+void check_health(MemberParts& parts) {
+  HealthFacts facts;
+  for (PeerStatus& peer : parts.links.statuses())
+    facts.peers.push_back({peer.node, std::move(peer.address), peer.up, std::move(peer.trouble)});
+  for (const auto& [group, r] : parts.replicas) {
+    if (r->leads()) facts.leads.push_back(group);
+    if (r->has_state() && r->core().leader() == raft::kNobody) facts.leaderless.push_back(group);
+  }
+  facts.clock_offset = parts.clocks.offset();
+  facts.founded = !parts.life.joining() || parts.joining.cluster_id() != 0;
+  parts.health.look(facts, parts.runtime.now());
+  if (parts.balance.draining()) parts.balance.hand_leaders_over();
+}
+
+void propose_founding(MemberParts& parts) {
+  if (Replica* metadata = parts.replicas.find(kMetadataGroup))
+    parts.records.propose_founding(*metadata);
+}
+
+void reconcile_groups(MemberParts& parts) {
+  if (parts.life.withdrawn() || parts.life.lacks_room()) return;
+  parts.records.tend();
+  for (const auto& [group, replica] : parts.replicas)
+    if (replica->serves()) parts.reconciler.step(*replica);
+  parts.balance.ask_to_lead();
+}
+
+void follow_cluster_record(MemberParts& parts) {
+  parts.manager.campaign_first();
+  reconcile_groups(parts);
+  parts.admission.watch_refusal();
+  for (const NodeNumber node : parts.links.drop_departed()) parts.states.forget_node(node);
+  parts.manager.create_wanted();
+}
+
+}  // namespace
+
+MemberParts::MemberParts(const NodeSeams& seams, Options options)
+    : ServeParts(seams, std::move(options)) {
+  PartList<MemberParts, ServeParts>(*this)
+      .add<TickPhase::kDeadlines, StopPhase::kAdminCalls>(transfers, admin)
+      .add(manager, records, service, balance, reconciler, joining, admission, health)
+      .on_start([this] { start_replicas(*this); })
+      .on(TickPhase::kHealth, [this] { check_health(*this); })
+      .on(TickPhase::kLogs, [this] { propose_founding(*this); })
+      .on(TickPhase::kProposals, [this] { follow_cluster_record(*this); })
+      .on(TickPhase::kFounding, [this] { joining.announce(); })
+      .metrics(add_member_metrics)
+      .complete();
+}
+
+}  // namespace cairn::kv

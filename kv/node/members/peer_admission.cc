@@ -1,0 +1,232 @@
+#include "kv/node/members/peer_admission.h"
+
+#include <algorithm>
+#include <array>
+#include <chrono>
+#include <cstddef>
+#include <utility>
+
+#include "cairn/kv/options.h"
+#include "kv/cluster/identity/founding_record.h"
+#include "kv/cluster/identity/identity.h"
+#include "kv/cluster/placement/cluster_record.h"
+#include "kv/engine/engine.h"
+#include "kv/replica/routes.h"
+#include "kv/replica/seams.h"
+
+namespace cairn::kv {
+namespace {
+
+constexpr Micros kAskEvery = std::chrono::milliseconds{500};
+constexpr Micros kRefusalHolds = std::chrono::seconds{1};
+constexpr Micros kRejoinTimeout = std::chrono::seconds{3};
+/// A member of a restored cluster that was never met may just have been started before its restore.
+/// Its empty directory must keep asking for so long before it takes the place of the restored one.
+constexpr Micros kRestoreGrace = std::chrono::seconds{5};
+
+}  // namespace
+
+net::Hello PeerAdmission::make_hello(NodeNumber to, net::Channel channel) const {
+  net::Hello hello;
+  hello.feature_level = levels_.offered();
+  hello.channel = channel;
+  hello.node = runtime_.self();
+  hello.to = to;
+  hello.incarnation = directory_.identity().incarnation();
+  hello.boot = directory_.identity().boot();
+  hello.nonce = directory_.identity().nonce();
+  hello.boots = directory_.identity().boots();
+  hello.http = runtime_.options().http;
+  hello.client = runtime_.options().client;
+  hello.wall_ms = runtime_.wall_ms();
+  hello.record_epoch = membership_.record().epoch;
+  joining_.describe(hello);
+  return hello;
+}
+
+void PeerAdmission::on_hello(const net::Hello& hello, const std::function<void(Verdict)>& verdict) {
+  if (life_.stop_requested() || life_.withdrawn()) {
+    verdict(Verdict::kBusy);
+    return;
+  }
+  const Judgement judgement =
+      judge(hello, directory_.identity(), known_members(), membership_.record().epoch);
+  const bool may_enter = judgement.verdict == Verdict::kAccepted || hello.rejoin;
+  const bool too_old = may_enter && levels_.refuses(hello);
+  links_.set_too_old(hello.node, too_old);
+  if (too_old) return verdict(Verdict::kProtocol);
+  if (judgement.verdict == Verdict::kWiped && hello.rejoin) {
+    consider_rejoin(hello, verdict);
+    return;
+  }
+  if (links_.set_refused(hello.node, judgement.verdict == Verdict::kWiped))
+    runtime_.log(LogLine::Level::kWarning,
+                 "refuses node " + std::to_string(hello.node) +
+                     ": its directory is not the one that this id had; it was lost, copied or "
+                     "rolled back");
+  if (judgement.verdict != Verdict::kAccepted || !judgement.store_first) {
+    verdict(judgement.verdict);
+    return;
+  }
+  // The peer's boot is stored durably before anything that it says counts.
+  directory_.change_identity(
+      [node = hello.node, triple = triple_of(hello)](Identity& identity) -> Result<void> {
+        const auto known = identity.peers().find(node);
+        if (known != identity.peers().end() && known->second == triple) return {};
+        return identity.record_peer(node, triple);
+      },
+      [this, hello, verdict](const Result<void>& stored) {
+        // The cluster record may have changed while it was being stored.
+        const Judgement again =
+            judge(hello, directory_.identity(), known_members(), membership_.record().epoch);
+        verdict(stored ? again.verdict : Verdict::kBusy);
+      });
+}
+
+net::HelloReply PeerAdmission::reply_to_refused(const net::Hello& hello, Verdict verdict) const {
+  if (!storage_.has_engine()) return {verdict};
+  const auto item = storage_.engine().get(kMetadataGroup, kPredecessorsKey);
+  if (!item || !item->has_value()) return {verdict};
+  const std::vector<std::uint64_t> before = decode_predecessors((**item).value);
+  const bool superseded =
+      std::find(before.begin(), before.end(), hello.founding.cluster_id) != before.end();
+  if (!superseded) return {verdict};
+  return {Verdict::kWiped, net::kProtocolMax, directory_.identity().founding().cluster_id};
+}
+
+void PeerAdmission::on_refused(NodeNumber peer, const net::PeerRefusal& refusal) {
+  if (refusal.successor != 0 && life_.works()) return superseded(peer, refusal.successor);
+  net::PeerRefusal why = refusal;
+  const std::uint64_t mine = directory_.identity().founding().cluster_id;
+  if (mine != 0 && why.cluster_id != 0 && why.cluster_id != mine) {
+    why.verdict = Verdict::kForeignCluster;  // whatever else it says
+    why.successor = 0;
+  }
+  if (why.verdict == Verdict::kBusy) {
+    if (!directory_.identity().founded())
+      refusals_.end(peer);  // it asks for this node's place by now
+    return;
+  }
+  // A removed node with an old record refuses all newer nodes, which means nothing for them.
+  const bool listens = !life_.running() || membership_.record().node(peer) != nullptr;
+  if (listens && refusals_.heard(peer, why))
+    runtime_.log(LogLine::Level::kError, text_of({peer, why}, mine, runtime_.options().data_dir));
+  if (why.verdict != Verdict::kWiped) return;
+  if (!directory_.identity().founded())
+    joining_.ask_to_rejoin();
+  else
+    wiped_by_.emplace(peer, runtime_.now());
+}
+
+void PeerAdmission::on_up(NodeNumber peer) {
+  wiped_by_.erase(peer);
+  refusals_.end(peer);
+  applicants_.erase(peer);
+}
+
+void PeerAdmission::watch_refusal() {
+  for (const auto& [peer, since] : wiped_by_) {
+    if (runtime_.now() - since < kRefusalHolds) continue;
+    damage_.disowned(Distrust::kDisowned,
+                     "its peers know a newer life of this node than this directory");
+    return;
+  }
+}
+
+std::vector<std::string> PeerAdmission::obstacles() const {
+  std::vector<std::string> all;
+  if (const auto refused = refusals_.any(); refused && !links_.any_up() && !life_.joining())
+    all.push_back(text_of(*refused, directory_.identity().founding().cluster_id,
+                          runtime_.options().data_dir));
+  for (std::string& reason : std::array{address_reason(), restored_alone()})
+    if (!reason.empty()) all.push_back(std::move(reason));
+  return all;
+}
+
+std::vector<KnownMember> PeerAdmission::known_members() const {
+  std::vector<KnownMember> members;
+  if (directory_.identity().founded()) {
+    for (const ClusterNode& node : membership_.record().nodes)
+      members.push_back({node.id, node.incarnation});
+    return members;
+  }
+  for (const Member& m : runtime_.options().cluster) members.push_back({m.id, 0});
+  for (const ClusterNode& node : joining_.known_record().nodes)
+    if (std::none_of(members.begin(), members.end(),
+                     [&](const KnownMember& known) { return known.id == node.id; }))
+      members.push_back({node.id, 0});
+  return members;
+}
+
+void PeerAdmission::consider_rejoin(const net::Hello& hello,
+                                    const std::function<void(Verdict)>& verdict) {
+  if (links_.up(hello.node)) {
+    if (links_.set_refused(hello.node, true))
+      runtime_.log(LogLine::Level::kWarning, "refuses a second directory of node " +
+                                                 std::to_string(hello.node) +
+                                                 ": the one it knows is connected");
+    verdict(Verdict::kWiped);
+    return;
+  }
+  links_.set_refused(hello.node, false);
+  const Micros now = runtime_.now();
+  const auto [known, first] = applicants_.try_emplace(hello.node);
+  if (first)
+    runtime_.log(LogLine::Level::kInfo, "node " + std::to_string(hello.node) +
+                                            " asks to come back with an empty directory");
+  Applicant& applicant = known->second;
+  if (applicant.nonce != hello.nonce) {
+    const ClusterRecord& record = membership_.record();
+    const ClusterNode* const member = record.node(hello.node);
+    const bool awaited = record.epoch == 1 && member != nullptr && !has_met(*member);
+    applicant = {hello.nonce, awaited ? now + kRestoreGrace : now};
+  }
+  if (now >= applicant.next_request) {
+    applicant.next_request = now + kAskEvery;
+    admin_.rejoin({hello.node, hello.incarnation}, now + kRejoinTimeout);
+  }
+  verdict(Verdict::kBusy);
+}
+
+bool PeerAdmission::has_met(const ClusterNode& node) const {
+  const auto known = directory_.identity().peers().find(node.id);
+  return known != directory_.identity().peers().end() &&
+         known->second.incarnation == node.incarnation;
+}
+
+void PeerAdmission::superseded(NodeNumber by, std::uint64_t successor) {
+  const std::string why = "cluster " + cluster_text(membership_.record().cluster_id) +
+                          " was recovered without this node and goes on as cluster " +
+                          cluster_text(successor) + ", says node " + std::to_string(by);
+  damage_.superseded(successor, why);
+}
+
+std::string PeerAdmission::address_reason() const {
+  const Options& options = runtime_.options();
+  const ClusterNode* const me = membership_.record().node(runtime_.self());
+  if (me == nullptr || me->peer.empty() || me->peer == options.peer || membership_.removed())
+    return {};
+  if (links_.any_up()) return {};
+  return "its peers look for it at " + me->peer + ", and it listens at " + options.peer +
+         ": kvctl member update " + std::to_string(runtime_.self()) + "=" + options.peer +
+         " tells them; if all nodes have moved, stop them and use --data-dir";
+}
+
+std::string PeerAdmission::restored_alone() const {
+  const ClusterRecord& record = membership_.record();
+  if (!life_.running() || record.epoch != 1) return {};
+  std::string strangers;
+  std::size_t met = 1;
+  for (const ClusterNode& node : record.nodes) {
+    const bool is_met = has_met(node);
+    met += node.id != runtime_.self() && is_met ? 1 : 0;
+    if (node.id != runtime_.self() && !is_met && applicants_.count(node.id) != 0)
+      strangers += (strangers.empty() ? "node " : ", node ") + std::to_string(node.id);
+  }
+  if (strangers.empty() || 2 * met > record.nodes.size()) return {};
+  return strangers +
+         " came with an empty directory, and nobody can fill it: restore the same "
+         "backup there too (kvctl restore FILE --data-dir DIR --id N --cluster ...)";
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,104 @@
+#include "kv/node/members/reconciler.h"
+
+#include <algorithm>
+#include <vector>
+
+namespace cairn::kv {
+namespace {
+
+/// A single look could be deceived by a delayed answer from before a member's log was dropped.
+constexpr int kRoundsCaughtUp = 3;
+/// So many entries on their way count as held. Raft itself asks for all of them.
+constexpr raft::Index kLagMax = 64;
+
+std::vector<raft::NodeId> sorted(std::vector<raft::NodeId> members) {
+  std::sort(members.begin(), members.end());
+  return members;
+}
+
+const char* stall_text(raft::ChangeOutcome outcome) {
+  switch (outcome) {
+    case raft::ChangeOutcome::kNotCaughtUp:
+      return "a new member has not caught up";
+    case raft::ChangeOutcome::kNoQuorum:
+      return "no majority of the new voters is heard";
+    case raft::ChangeOutcome::kUnderWay:
+      return "an earlier change is not committed";
+    case raft::ChangeOutcome::kInvalid:
+      return "the wanted members are not a legal configuration";
+    default:
+      return "";
+  }
+}
+
+}  // namespace
+
+void Reconciler::step(Replica& replica) {
+  const ClusterRecord& record = membership_.record();
+  const raft::GroupId group = replica.group();
+  const LeaderGossip::Reached& reached = gossip_.reached(group);
+  if (reached.epoch == record.epoch && reached.term == replica.core().term()) return;
+  const raft::Status status = replica.core().status();
+  const raft::Configuration& config = status.config;
+  if (!status.own_term_committed || status.config_index != status.committed_config_index ||
+      !config.voters_outgoing.empty() || status.transferee != raft::kNobody)
+    return;
+  const WantedGroup& wanted = record.groups[group];
+  const raft::Configuration goal{sorted(wanted.voters), {}, sorted(wanted.learners)};
+  const bool whole = caught_up(group, status, wanted);
+  if (config == goal) {
+    if (!whole) return;
+    gossip_.announce(group, {record.epoch, status.term, manager_.bytes_of(group)});
+    catching_.erase(group);
+    stalled_.erase(group);
+    return;
+  }
+  if (!records_.is_current() || balance_.hand_over_first(replica, status, wanted)) return;
+  raft::Configuration wider = config;
+  for (const auto* list : {&wanted.voters, &wanted.learners})
+    for (const raft::NodeId member : *list)
+      if (membership_.is_member(member) && !has_member(config.voters, member) &&
+          !has_member(config.learners, member))
+        wider.learners.push_back(member);
+  std::sort(wider.learners.begin(), wider.learners.end());
+  if (wider != config)
+    change_group(replica, wider);
+  else if (goal.voters == config.voters || whole)
+    change_group(replica, goal);
+}
+
+bool Reconciler::caught_up(raft::GroupId group, const raft::Status& status,
+                           const WantedGroup& wanted) {
+  const auto holds = [&](raft::NodeId member) {
+    if (member == membership_.member()) return true;
+    const auto peer = std::find_if(status.peers.begin(), status.peers.end(),
+                                   [&](const raft::PeerStatus& p) { return p.id == member; });
+    if (peer == status.peers.end()) return false;
+    // A present voter need not be up: the change itself asks for a majority.
+    if (has_member(status.config.voters, member)) return true;
+    // A group without work is quiet: nobody is heard, and everybody holds everything.
+    return (peer->recently_active || status.quiet) &&
+           peer->state == raft::PeerStatus::State::kReplicate &&
+           peer->match + kLagMax >= status.commit;
+  };
+  const bool all = std::all_of(wanted.voters.begin(), wanted.voters.end(), holds) &&
+                   std::all_of(wanted.learners.begin(), wanted.learners.end(), holds);
+  const bool fresh =
+      std::any_of(status.config.learners.begin(), status.config.learners.end(),
+                  [&](raft::NodeId m) { return membership_.record().wants(group, m); });
+  if (all && !fresh) return true;
+  Catching& catching = catching_[group];
+  if (!all || catching.term != status.term) catching = {status.term, 0};
+  if (all) ++catching.rounds;
+  return catching.rounds >= kRoundsCaughtUp;
+}
+
+void Reconciler::change_group(Replica& replica, const raft::Configuration& to) {
+  const raft::Changed changed = replica.change_membership(to);
+  std::string& stalled = stalled_[replica.group()];
+  stalled = stall_text(changed.outcome);
+  if (changed.outcome == raft::ChangeOutcome::kNotCaughtUp)
+    stalled = "node " + std::to_string(node_of(changed.node)) + " has not caught up";
+}
+
+}  // namespace cairn::kv

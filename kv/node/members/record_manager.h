@@ -1,0 +1,99 @@
+// Keeps the cluster record: learns newer ones, acts on them, and, on the metadata group's leader,
+// proposes the next.
+#pragma once
+
+#include <cstdint>
+
+#include "cairn/kv/item.h"
+#include "kv/cluster/membership.h"
+#include "kv/cluster/placement/cluster_record.h"
+#include "kv/node/disk/node_directory.h"
+#include "kv/node/disk/node_storage.h"
+#include "kv/node/members/replica_manager.h"
+#include "kv/node/peers/leader_gossip.h"
+#include "kv/node/peers/peer_links.h"
+#include "kv/node/peers/refusals.h"
+#include "kv/node/peers/replica_set.h"
+#include "kv/node/runtime/node_runtime.h"
+#include "kv/repair/damage.h"
+#include "kv/replica/lifecycle.h"
+#include "kv/replica/replica.h"
+#include "kv/replica/routes.h"
+
+namespace cairn::kv {
+
+class RecordManager {
+ public:
+  RecordManager(Lifecycle& life, NodeRuntime& runtime, Membership& membership, Routes& routes,
+                Refusals& refusals, NodeDirectory& directory, NodeStorage& storage,
+                const ReplicaSet& replicas, PeerLinks& links, Damage& damage, LeaderGossip& gossip,
+                ReplicaManager& manager)
+      : life_(life),
+        runtime_(runtime),
+        membership_(membership),
+        routes_(routes),
+        refusals_(refusals),
+        directory_(directory),
+        storage_(storage),
+        replicas_(replicas),
+        links_(links),
+        damage_(damage),
+        gossip_(gossip),
+        manager_(manager) {}
+
+  /// Takes the record that the directory holds, and finds this node's place in it.
+  void load();
+  /// Stores a newer record before using it, so that a restarted node never judges peers by an older
+  /// one.
+  void learn(const ClusterRecord& record);
+  /// The newest epoch that is stored or being stored.
+  [[nodiscard]] std::uint64_t learning() const { return learning_; }
+
+  /// Reads the record from the metadata group's replica, if there is one here.
+  void refresh();
+  /// The record as refresh() last read it. Its epoch is 0 without a replica.
+  [[nodiscard]] const ClusterRecord& applied() const { return applied_; }
+  /// Drops that record if the replica has been retired.
+  void forget_if_retired() {
+    if (replicas_.find(kMetadataGroup) == nullptr) applied_ = {};
+  }
+  /// Whether the metadata group goes by the record that this node uses. A leader that was cut off
+  /// must not move its group back to an earlier one.
+  [[nodiscard]] bool is_current() const;
+
+  /// Proposes the successor of applied(). It is refused if another change comes first.
+  void propose(const ClusterRecord& next, Callback<std::uint64_t> done);
+  /// Has the metadata group's first leader store the founding record.
+  void propose_founding(Replica& metadata);
+  /// Makes the changes that nobody asks for: addresses, first meetings, and the end of a change.
+  void tend();
+
+ private:
+  /// It is cached, because placing all replicas costs more than the rest of a small node's start.
+  const ClusterRecord& first_record();
+  void use(const ClusterRecord& record);
+  void record_changed(const ClusterRecord& before);
+  [[nodiscard]] Replica* leading_metadata() const;
+
+  Lifecycle& life_;
+  NodeRuntime& runtime_;
+  Membership& membership_;
+  Routes& routes_;
+  Refusals& refusals_;
+  NodeDirectory& directory_;
+  NodeStorage& storage_;
+  const ReplicaSet& replicas_;
+  PeerLinks& links_;
+  Damage& damage_;
+  LeaderGossip& gossip_;
+  ReplicaManager& manager_;
+
+  std::uint64_t learning_ = 0;
+  ClusterRecord first_record_;
+  ClusterRecord applied_;
+  Revision applied_revision_ = 0;
+  bool proposing_ = false;
+  raft::Term founding_proposed_in_ = 0;
+};
+
+}  // namespace cairn::kv

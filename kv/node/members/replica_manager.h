@@ -1,0 +1,85 @@
+// Brings replicas onto this node and takes them off it. A new replica starts empty, without even a
+// configuration, and waits for its leader's snapshot. An unwanted one goes in three durable steps:
+// the log marks it retired, the engine forgets it, and its log is emptied. Its term and vote stay.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <set>
+
+#include "kv/cluster/membership.h"
+#include "kv/engine/engine.h"
+#include "kv/node/disk/node_storage.h"
+#include "kv/node/peers/peer_links.h"
+#include "kv/node/peers/replica_set.h"
+#include "kv/node/replication/raft_driver.h"
+#include "kv/node/runtime/node_runtime.h"
+#include "kv/repair/states.h"
+#include "kv/replica/lifecycle.h"
+#include "kv/replica/replica.h"
+#include "kv/replica/routes.h"
+#include "kv/replica/snapshot_streams.h"
+
+namespace cairn::kv {
+
+class ReplicaManager {
+ public:
+  ReplicaManager(const Lifecycle& life, NodeRuntime& runtime, const Membership& membership,
+                 const Routes& routes, NodeStorage& storage, ReplicaSet& replicas,
+                 const PeerLinks& links, SnapshotInbox& inbox, States& states, RaftDriver& driver)
+      : life_(life),
+        runtime_(runtime),
+        membership_(membership),
+        routes_(routes),
+        storage_(storage),
+        replicas_(replicas),
+        links_(links),
+        inbox_(inbox),
+        states_(states),
+        driver_(driver) {}
+
+  /// Makes the replicas that log and engine hold. Either may lack a group that the other has,
+  /// because it was not flushed before a crash or was being retired.
+  [[nodiscard]] Result<void> recover();
+  /// Starts the first elections, and continues what the last life left unfinished.
+  void start();
+  /// Lets a new group's preferred leader ask for votes as soon as a majority is within reach.
+  void campaign_first();
+  void create_wanted();
+  /// Retires the replicas whose leaders say that their groups have reached this very record, which
+  /// does not want them here. A leader of an older term may speak of a time before the replica was
+  /// added, and one with a newer record may have added it again.
+  void retire_unwanted(const net::Gossip& word);
+  /// Estimates the size of the group's data here.
+  [[nodiscard]] std::uint64_t bytes_of(raft::GroupId group) const;
+  /// Destroys all replicas, after the node has stopped.
+  void release();
+
+ private:
+  [[nodiscard]] Result<void> create_group(raft::GroupId group, const wal::RecoveredGroup* log);
+  [[nodiscard]] raft::CoreOptions core_options(raft::GroupId group);
+  void create_replica(raft::GroupId group);
+  void replica_created(raft::GroupId group, const EngineGroup& state);
+  void adopt_replica(raft::GroupId group, raft::Restored restored, const EngineGroup& state);
+  void retire(raft::GroupId group);
+  void finish_retirement(raft::GroupId group);
+
+  const Lifecycle& life_;
+  NodeRuntime& runtime_;
+  const Membership& membership_;
+  const Routes& routes_;
+  NodeStorage& storage_;
+  ReplicaSet& replicas_;
+  const PeerLinks& links_;
+  SnapshotInbox& inbox_;
+  States& states_;
+  RaftDriver& driver_;
+
+  std::set<raft::GroupId> creating_;
+  std::map<raft::GroupId, std::unique_ptr<Replica>> retiring_;  // null: found half retired
+  std::map<raft::GroupId, wal::LogHardState> promises_;         // of groups without a replica here
+  std::set<raft::GroupId> first_campaign_due_;
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,89 @@
+// Decides when a group moves to a new feature level, and keeps newer commands out of its log until
+// then (hazard D1).
+//
+// Every hello offers a level. A leader proposes a level once all nodes of the cluster record are
+// connected and offer it. A node that is away does not count as agreeing, since it may come back
+// with an older build. Once one group has risen there is no way back: the other groups follow, and
+// peers that offer less are refused.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <utility>
+
+#include "kv/cluster/placement/cluster_record.h"
+#include "kv/command/command.h"
+#include "kv/engine/engine.h"
+#include "kv/node/runtime/node_log.h"
+#include "kv/replica/replica.h"
+#include "net/clock.h"
+#include "net/wire.h"
+
+namespace cairn::kv {
+
+/// Only the event loop uses it.
+class FeatureLevels {
+ public:
+  /// Says whether the very directory that the record names for a peer is connected.
+  using IsConnected = std::function<bool(const ClusterNode&)>;
+
+  /// `limit` is Options::feature_level. `record` always holds the newest cluster record.
+  FeatureLevels(NodeNumber self, std::uint32_t limit, const ClusterRecord& record,
+                IsConnected is_connected, const net::Clock& clock, NodeLog& log);
+
+  /// Takes the levels that are in force from this engine.
+  void attach(const std::shared_ptr<Engine>& engine);
+
+  [[nodiscard]] FeatureLevel offered() const { return offered_; }
+  /// Returns the highest level that a group has reached on this node.
+  [[nodiscard]] FeatureLevel reached() const;
+  /// Returns the highest level that all members know, which a leader may propose now.
+  [[nodiscard]] FeatureLevel agreed() const;
+
+  /// Says whether a peer is too old for the data here, and logs that.
+  [[nodiscard]] bool refuses(const net::Hello& hello);
+  /// Notes the offer of a peer that has just connected.
+  void connected(const net::Hello& hello) { offers_[hello.node] = hello.feature_level; }
+
+  /// Raises the groups that this node leads, where that is due. Runs a few times a second.
+  void tend(const Replicas& replicas);
+
+  /// Returns why a command must not be proposed or forwarded now. `replica` is its group's replica
+  /// on this node, or null. If a raise is due, it is proposed here, ahead of the command.
+  [[nodiscard]] std::optional<Error> admit(const Command& command, Replica* replica) {
+    if (before_proposal_ && replica != nullptr && replica->leads())
+      before_proposal_(*replica, command);
+    const FeatureLevel needed = level_of(command);
+    if (needed == kFirstLevel) return std::nullopt;
+    return admit_at(needed, replica);
+  }
+  /// Has `hook` run whenever admit() is asked at a leader, which every client's command passes.
+  void before_proposal(std::function<void(Replica&, const Command&)> hook) {
+    before_proposal_ = std::move(hook);
+  }
+
+ private:
+  [[nodiscard]] std::optional<Error> admit_at(FeatureLevel needed, Replica* replica);
+  /// Returns nullopt for a peer that is not connected.
+  [[nodiscard]] std::optional<std::uint32_t> offer_of(const ClusterNode& node) const;
+  [[nodiscard]] bool is_below(const Replica& replica, FeatureLevel level) const;
+  void raise(Replica& leader, FeatureLevel level);
+
+  const NodeNumber self_;
+  const FeatureLevel offered_;
+  const ClusterRecord& record_;
+  const IsConnected is_connected_;
+  const net::Clock& clock_;
+  NodeLog& log_;
+  std::weak_ptr<const Engine> engine_;
+  std::map<NodeNumber, std::uint32_t> offers_;
+  std::set<raft::GroupId> raising_;  // groups with a proposal under way
+  std::function<void(Replica&, const Command&)> before_proposal_;
+  FeatureLevel logged_ = kFirstLevel;
+};
+
+}  // namespace cairn::kv

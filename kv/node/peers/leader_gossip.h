@@ -1,0 +1,70 @@
+// Spreads who leads each group and how far each leader has followed the cluster record. It keeps
+// the routes current, from gossip and from the elections of the replicas here.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <vector>
+
+#include "kv/cluster/membership.h"
+#include "kv/node/peers/peer_links.h"
+#include "kv/node/peers/replica_set.h"
+#include "kv/node/runtime/node_runtime.h"
+#include "kv/replica/forwarder.h"
+#include "kv/replica/replica.h"
+#include "kv/replica/routes.h"
+
+namespace cairn::kv {
+
+class LeaderGossip {
+ public:
+  /// What a group's leader reports.
+  struct Reached {
+    std::uint64_t epoch = 0;  // the group has the members that this record wants
+    raft::Term term = 0;
+    std::uint64_t bytes = 0;  // of the group's data
+  };
+
+  LeaderGossip(NodeRuntime& runtime, const Membership& membership, Routes& routes,
+               const ReplicaSet& replicas, PeerLinks& links, Forwarder& forwarder)
+      : runtime_(runtime),
+        membership_(membership),
+        routes_(routes),
+        replicas_(replicas),
+        links_(links),
+        forwarder_(forwarder) {}
+  void set_groups(std::size_t count) { reached_.resize(count); }
+
+  void send();
+  /// Whether there is news that should not wait for the next round.
+  [[nodiscard]] bool due() const { return due_; }
+  void heard(NodeNumber from, const net::Gossip& word);
+  void on_raft_event(const Replica& replica, const raft::Event& event);
+
+  /// Notes the progress of a group that this node leads.
+  void announce(raft::GroupId group, const Reached& reached) {
+    reached_[group] = reached;
+    due_ = true;
+  }
+  [[nodiscard]] const Reached& reached(raft::GroupId group) const { return reached_[group]; }
+  [[nodiscard]] bool reached_everywhere(std::uint64_t epoch) const;
+  /// Whether the metadata group's leader has lately said that it goes by this epoch.
+  [[nodiscard]] bool confirms(std::uint64_t epoch) const;
+  [[nodiscard]] std::uint64_t leader_changes() const { return leader_changes_; }
+
+ private:
+  NodeRuntime& runtime_;
+  const Membership& membership_;
+  Routes& routes_;
+  const ReplicaSet& replicas_;
+  PeerLinks& links_;
+  Forwarder& forwarder_;
+
+  std::vector<Reached> reached_;  // by group
+  bool due_ = false;
+  std::uint64_t metadata_voice_epoch_ = 0;
+  Micros metadata_voice_at_{0};
+  std::uint64_t leader_changes_ = 0;
+};
+
+}  // namespace cairn::kv

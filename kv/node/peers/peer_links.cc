@@ -1,0 +1,159 @@
+#include "kv/node/peers/peer_links.h"
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstring>
+#include <utility>
+
+#include "kv/replica/seams.h"
+#include "net/tls_failures.h"
+
+namespace cairn::kv {
+namespace {
+
+constexpr std::size_t kBulkRoomBytes = 4u << 20;
+/// A removed node stays connected for so long, to learn of its removal and drop its replicas.
+constexpr Micros kGracePeriod = std::chrono::seconds{5};
+
+/// Explains the transport's reason for the end of a connection to an operator.
+std::string trouble_text(const char* reason) {
+  if (std::strcmp(reason, "refused") == 0) return "connection refused";
+  if (std::strcmp(reason, "timeout") == 0) return "no answer in time";
+  if (std::strcmp(reason, "closed") == 0) return "it closed the connection";
+  if (std::strcmp(reason, "unreachable") == 0) return "no route to host";
+  if (std::strcmp(reason, "unresolved") == 0) return "its name does not resolve";
+  if (std::strcmp(reason, "garbage") == 0 || std::strcmp(reason, "wrong_door") == 0)
+    return "what answers there is not a node's peer port, or it speaks TLS";
+  return std::string(net::tls_explanation(reason).value_or(reason));
+}
+
+}  // namespace
+
+void PeerLinks::open(net::PeerEvents& events) {
+  const NodeSeams& seams = runtime_.seams();
+  net::PeerSetOptions options;
+  options.self = runtime_.self();
+  set_ =
+      std::make_unique<net::PeerSet>(*seams.transport, *seams.clock, *seams.home, events, options);
+}
+
+Result<void> PeerLinks::start() {
+  const auto started = set_->start();
+  if (started) return {};
+  const std::string where = "peer address " + runtime_.options().peer;
+  if (started.error() == boost::system::errc::address_in_use)
+    return Error(Errc::kAddressInUse, where + " is in use");
+  return Error(Errc::kIo, where + ": " + started.error().message());
+}
+
+void PeerLinks::add(NodeNumber node, const std::string& address) {
+  facts_[node].address = address;
+  set_->add_peer(node, address);
+}
+
+void PeerLinks::reset_all() {
+  for (const auto& [node, facts] : facts_) set_->reset(node);
+}
+
+void PeerLinks::follow_record() {
+  if (!set_) return;
+  for (const ClusterNode& node : membership_.record().nodes) {
+    departed_.erase(node.id);
+    if (node.id == runtime_.self()) continue;
+    add(node.id, node.peer);
+    // Another directory than the record names speaks for another member.
+    if (up(node.id) && !is_connected(node)) set_->reset(node.id);
+  }
+  for (const auto& [node, facts] : facts_)
+    if (membership_.record().node(node) == nullptr)
+      departed_.emplace(node, runtime_.now() + kGracePeriod);
+}
+
+std::vector<NodeNumber> PeerLinks::drop_departed() {
+  std::vector<NodeNumber> nodes;
+  for (const auto& [node, until] : departed_) nodes.push_back(node);
+  for (const NodeNumber node : nodes) {
+    if (departed_[node] > runtime_.now()) continue;
+    set_->remove_peer(node);
+    facts_.erase(node);
+    departed_.erase(node);
+  }
+  return nodes;
+}
+
+void PeerLinks::connected(NodeNumber peer, const net::Hello& hello) {
+  PeerFacts& facts = facts_[peer];
+  facts.http = hello.http;
+  facts.client = hello.client;
+  facts.refused = false;
+  facts.incarnation = hello.incarnation;
+  facts.founded = hello.founding.cluster_id != 0;
+}
+
+void PeerLinks::heard(NodeNumber peer, const net::Gossip& word) {
+  PeerFacts& facts = facts_[peer];
+  facts.http = word.http;
+  facts.client = word.client;
+}
+
+bool PeerLinks::set_refused(NodeNumber peer, bool refused) {
+  const auto facts = facts_.find(peer);
+  return facts != facts_.end() && !std::exchange(facts->second.refused, refused) && refused;
+}
+
+void PeerLinks::set_too_old(NodeNumber peer, bool too_old) {
+  if (const auto facts = facts_.find(peer); facts != facts_.end()) facts->second.too_old = too_old;
+}
+
+bool PeerLinks::any_up() const {
+  return std::any_of(facts_.begin(), facts_.end(),
+                     [this](const auto& peer) { return up(peer.first); });
+}
+
+bool PeerLinks::is_connected(const ClusterNode& node) const {
+  const auto facts = facts_.find(node.id);
+  return facts != facts_.end() && facts->second.incarnation == node.incarnation && up(node.id);
+}
+
+std::vector<PeerStatus> PeerLinks::statuses() const {
+  std::vector<PeerStatus> all;
+  for (const auto& [node, facts] : facts_) {
+    if (departed_.count(node) != 0) continue;
+    PeerStatus peer{node, facts.address, reaches(node), {}};
+    if (!peer.up && facts.too_old)
+      peer.trouble =
+          "refused: it does not offer the cluster's feature level; upgrade it, or lift its "
+          "--feature-level";
+    else if (!peer.up && set_)
+      peer.trouble = facts.refused ? "refused: its directory is not the one that this id had"
+                                   : trouble_text(set_->trouble(node));
+    all.push_back(std::move(peer));
+  }
+  return all;
+}
+
+void PeerLinks::send_to_all(const net::PeerMessage& message) {
+  for (const auto& [peer, facts] : facts_)
+    if (up(peer)) send(peer, net::Channel::kControl, message);
+}
+
+void PeerLinks::send_raft(raft::GroupId group, raft::Message&& message) {
+  // The wire carries node ids; each side knows which member a node is.
+  if (!set_ || !membership_.is_member(message.to)) return;
+  const NodeNumber to = node_of(message.to);
+  message.from = runtime_.self();
+  message.to = to;
+  set_->send_raft(to, group, std::move(message));
+}
+
+bool PeerLinks::send_bulk(raft::NodeId member, const net::PeerMessage& message) {
+  return membership_.is_member(member) && send(node_of(member), net::Channel::kBulk, message);
+}
+
+bool PeerLinks::bulk_has_room(raft::NodeId member) const {
+  return set_ && membership_.is_member(member) && set_->up(node_of(member), net::Channel::kBulk) &&
+         set_->queued_bytes(node_of(member), net::Channel::kBulk) < kBulkRoomBytes;
+}
+
+}  // namespace cairn::kv

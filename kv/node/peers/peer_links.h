@@ -1,0 +1,95 @@
+// The connections to other nodes, and what those nodes have said about themselves. On a node
+// without a network every peer is down and nothing is sent.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "cairn/kv/status.h"
+#include "kv/cluster/membership.h"
+#include "kv/cluster/placement/cluster_record.h"
+#include "kv/node/runtime/node_runtime.h"
+#include "net/peer_set.h"
+#include "net/wire.h"
+
+namespace cairn::kv {
+
+struct PeerFacts {
+  std::string address, http, client;
+  bool refused = false;           // this node refuses its directory
+  std::uint64_t incarnation = 0;  // of the directory that connected last
+  bool founded = false;           // that directory belonged to a cluster when it said hello
+  bool too_old = false;           // its last hello offered a lower feature level than is in force
+};
+
+class PeerLinks {
+ public:
+  PeerLinks(NodeRuntime& runtime, const Membership& membership)
+      : runtime_(runtime), membership_(membership) {}
+
+  /// Prepares the connections, so that peers can be added before start().
+  void open(net::PeerEvents& events);
+  /// Begins to listen and to dial.
+  [[nodiscard]] Result<void> start();
+  void stop() {
+    if (set_) set_->stop();
+  }
+  void release() { set_.reset(); }
+  [[nodiscard]] bool networked() const { return set_ != nullptr; }
+
+  void set_cluster_id(std::uint64_t cluster_id) { set_->set_cluster_id(cluster_id); }
+  void add(NodeNumber node, const std::string& address);
+  /// Closes all connections, so that hellos are exchanged again.
+  void reset_all();
+  /// Connects to the nodes of the cluster record, and marks all others as departed.
+  void follow_record();
+  /// Disconnects the departed nodes whose grace period is over. Returns them and the other
+  /// departed.
+  std::vector<NodeNumber> drop_departed();
+
+  void connected(NodeNumber peer, const net::Hello& hello);
+  void heard(NodeNumber peer, const net::Gossip& word);
+  /// Returns true if a known peer is refused now and was not before.
+  bool set_refused(NodeNumber peer, bool refused);
+  /// Notes whether a known peer is refused for its feature level.
+  void set_too_old(NodeNumber peer, bool too_old);
+
+  [[nodiscard]] const std::map<NodeNumber, PeerFacts>& all() const { return facts_; }
+  [[nodiscard]] bool up(NodeNumber peer) const {
+    return set_ && set_->up(peer, net::Channel::kControl);
+  }
+  [[nodiscard]] bool any_up() const;
+  [[nodiscard]] bool reaches(NodeNumber node) const { return node == runtime_.self() || up(node); }
+  /// Whether the very directory that the cluster record names is connected.
+  [[nodiscard]] bool is_connected(const ClusterNode& node) const;
+  [[nodiscard]] std::vector<PeerStatus> statuses() const;
+  [[nodiscard]] net::PeerMetrics metrics() const {
+    return set_ ? set_->metrics() : net::PeerMetrics{};
+  }
+
+  /// Returns false if the message surely was not sent.
+  bool send(NodeNumber to, net::Channel channel, const net::PeerMessage& message) {
+    return set_ && set_->send(to, channel, message);
+  }
+  void send_to_all(const net::PeerMessage& message);
+  /// Queues the message until flush().
+  void send_raft(raft::GroupId group, raft::Message&& message);
+  void flush() {
+    if (set_) set_->flush();
+  }
+  bool send_bulk(raft::NodeId member, const net::PeerMessage& message);
+  [[nodiscard]] bool bulk_has_room(raft::NodeId member) const;
+
+ private:
+  NodeRuntime& runtime_;
+  const Membership& membership_;
+
+  std::map<NodeNumber, PeerFacts> facts_;
+  std::map<NodeNumber, Micros> departed_;  // each stays connected until then
+  std::unique_ptr<net::PeerSet> set_;
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,105 @@
+#include "kv/node/peers/peer_parts.h"
+
+#include <chrono>
+#include <cstdint>
+#include <map>
+#include <string>
+#include <utility>
+
+namespace cairn::kv {
+namespace {
+
+void add_lag_metrics(const PeerParts& parts, const Replica& replica, Samples& out) {
+  const NodeNumber self = parts.runtime.self();
+  if (!replica.leads()) return;
+  const auto add = [&](std::uint64_t node, Micros behind) {
+    out.gauge("replication_lag_seconds", "how long a replica has been behind its leader's log",
+              static_cast<double>(behind.count()) / 1e6,
+              label("shard", parts.routes.map().partition_of_group(replica.group())) +
+                  label("replica", node));
+  };
+  add(self, Micros{0});
+  for (const raft::PeerStatus& peer : replica.core().status().peers)
+    if (node_of(peer.id) != self) add(node_of(peer.id), replica.behind_since(peer.match));
+}
+
+void add_replica_metrics(const PeerParts& parts, Samples& out) {
+  const Replica* const metadata = parts.replicas.find(kMetadataGroup);
+  out.gauge("cairn_is_metadata_leader", "1 where this node leads the metadata group",
+            metadata != nullptr && metadata->leads());
+  for (const auto& [group, r] : parts.replicas) {
+    if (group == kMetadataGroup) continue;
+    const auto partition = label("partition", parts.routes.map().partition_of_group(group));
+    out.gauge("cairn_has_leader", "1 while this node knows a leader of the partition",
+              r->core().leader() != raft::kNobody, partition);
+    out.gauge("cairn_is_leader", "1 where this node leads the partition", r->leads(), partition);
+    out.gauge("cairn_applied_index", "newest applied entry, by partition", double(r->applied()),
+              partition);
+    add_lag_metrics(parts, *r, out);
+  }
+  out.counter("cairn_leader_changes_total", "changes of leader seen in the partitions here",
+              parts.gossip.leader_changes());
+  out.gauge("cairn_forwarded_writes_waiting", "writes under way to other nodes",
+            double(parts.forwarder.waiting()));
+  out.counter("cairn_long_read_turns_total", "further steps of counts and of reads of usage",
+              parts.reads.turns().turns());
+  const Pins& pins = parts.reads.pins();
+  out.gauge("cairn_list_pins", "moments of partitions that are kept for the next pages of lists",
+            double(pins.size()));
+  out.counter("cairn_list_pins_missed_total", "pages of partitions whose moment was no longer kept",
+              pins.missed());
+  out.gauge("cairn_memory_bytes", "memory in use, by part", double(pins.bytes()),
+            label("part", std::string("list_pins")));
+}
+
+void add_peer_metrics(const PeerParts& parts, Samples& out) {
+  out.gauge("cairn_feature_level", "the feature level of this node's data", parts.levels.reached());
+  out.gauge("cairn_feature_level_offered", "the highest feature level that this node offers",
+            parts.levels.offered());
+  out.gauge("cairn_clock_offset_seconds",
+            "own clock minus the median of all nodes'; positive: it is ahead",
+            std::chrono::duration<double>(parts.clocks.offset()).count());
+  for (const PeerStatus& peer : parts.links.statuses())
+    out.gauge("cairn_peer_up", "1 while this node is connected to the peer", peer.up,
+              label("peer", peer.node));
+  const net::PeerMetrics peers = parts.links.metrics();
+  out.counter("cairn_peer_frames_sent_total", "frames sent to peers", peers.frames_sent);
+  out.counter("cairn_peer_frames_received_total", "frames received from peers",
+              peers.frames_received);
+  out.counter("cairn_peer_bytes_sent_total", "bytes sent to peers", peers.bytes_sent);
+  out.counter("cairn_peer_bytes_received_total", "bytes received from peers", peers.bytes_received);
+  out.counter("cairn_peer_messages_dropped_total", "messages dropped: peer down or queue full",
+              peers.messages_dropped);
+  std::map<std::string, std::uint64_t> rejected = peers.frames_rejected;
+  for (const char* reason : {"garbage", "too_large", "checksum"}) rejected[reason];  // shown from 0
+  for (const auto& [reason, count] : rejected)
+    out.counter("cairn_peer_frames_rejected_total", "frames or connections refused, by reason",
+                count, label("reason", reason));
+}
+
+void tick_raft(PeerParts& parts) {
+  for (const auto& [group, replica] : parts.replicas) replica->tick();
+  if (parts.storage.has_engine()) parts.storage.apply().kick(true);
+}
+
+}  // namespace
+
+PeerParts::PeerParts(const NodeSeams& seams, Options options)
+    : DiskParts(seams, std::move(options)) {
+  PartList<PeerParts, DiskParts>(*this)
+      .add<TickPhase::kDeadlines, StopPhase::kProposals>(replicas)
+      .add<TickPhase::kDeadlines, StopPhase::kWrites>(forwarder)
+      .add<TickPhase::kDeadlines, StopPhase::kReads>(reads, relay)
+      .add<TickPhase::kDeadlines, StopPhase::kPeerRequests>(requests)
+      .add(clocks, beats, refusals, links, levels, router, gossip)
+      .on(TickPhase::kRaft, [this] { tick_raft(*this); })
+      .wake_for(TickPhase::kRaft, [this] { return storage.apply().gathers(); })
+      .on(TickPhase::kProposals, [this] { levels.tend(replicas.all()); })
+      .on(TickPhase::kGossip, [this] { gossip.send(); })
+      .wake_for(TickPhase::kGossip, [this] { return gossip.due(); })
+      .metrics(add_replica_metrics)
+      .metrics(add_peer_metrics)
+      .complete();
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,42 @@
+// The parts that lead to a replica, on this node or on a peer: links, routes, reads and forwarding.
+#pragma once
+
+#include <functional>
+
+#include "kv/node/disk/disk_parts.h"
+#include "kv/node/peers/beats.h"
+#include "kv/node/peers/feature_levels.h"
+#include "kv/node/peers/leader_gossip.h"
+#include "kv/node/peers/peer_links.h"
+#include "kv/node/peers/peer_requests.h"
+#include "kv/node/peers/refusals.h"
+#include "kv/node/peers/replica_set.h"
+#include "kv/node/peers/request_relay.h"
+#include "kv/node/peers/router.h"
+#include "kv/replica/forwarder.h"
+#include "kv/replica/reads.h"
+#include "kv/replica/revision_clock.h"
+
+namespace cairn::kv {
+
+struct PeerParts : DiskParts {
+  PeerParts(const NodeSeams& seams, Options options);
+
+  ReplicaSet replicas;
+  PeerClocks clocks{*runtime.seams().clock};
+  Beats beats;
+  Refusals refusals;
+  PeerLinks links{runtime, membership};
+  PeerRequests requests{runtime, ticker, links};
+  FeatureLevels levels = FeatureLevels(
+      runtime.self(), runtime.options().feature_level, membership.record(),
+      std::bind_front(&PeerLinks::is_connected, &links), *runtime.seams().clock, runtime.lines());
+  Router router{membership, routes, replicas, links, requests, levels};
+  Forwarder forwarder{runtime, router};
+  Reads reads{
+      runtime, requests, router, replicas, storage, life, runtime.options().memory_bytes / 4};
+  RequestRelay relay{runtime, requests, router, runtime.self()};
+  LeaderGossip gossip{runtime, membership, routes, replicas, links, forwarder};
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,72 @@
+// Matches replies to this node's requests. Each request ends once: with its reply, with the loss of
+// its connection, or at its deadline.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "kv/cluster/placement/cluster_record.h"
+#include "kv/node/peers/peer_links.h"
+#include "kv/node/runtime/node_runtime.h"
+#include "kv/node/runtime/ticker.h"
+#include "kv/replica/roles.h"
+#include "kv/replica/rpc.h"
+#include "net/wire.h"
+
+namespace cairn::kv {
+
+class PeerRequests final : public PeerCalls {
+ public:
+  PeerRequests(NodeRuntime& runtime, Ticker& ticker, PeerLinks& links)
+      : runtime_(runtime), ticker_(ticker), links_(links) {}
+
+  /// Makes the request ids of this boot differ from those of every other one. A peer replies on
+  /// whichever connection it has by then, so a reply to an earlier boot can arrive in this one.
+  void begin_boot(std::uint64_t nonce) { last_request_ = nonce / 2; }
+
+  bool try_request(NodeNumber to, net::Channel channel, RequestKind kind, std::string body,
+                   Micros deadline, Replied done) override;
+  bool send_bulk(raft::NodeId member, const net::PeerMessage& message) override {
+    return links_.send_bulk(member, message);
+  }
+  bool bulk_has_room(raft::NodeId member) const override { return links_.bulk_has_room(member); }
+  bool is_connected(const ClusterNode& node) const override { return links_.is_connected(node); }
+
+  /// Has `heard` told of the auth revision in a reply, before the reply itself is given.
+  void on_auth_revision(std::function<void(NodeNumber, std::uint64_t)> heard) {
+    heard_ = std::move(heard);
+  }
+  void on_reply(NodeNumber from, const net::Reply& message);
+  void on_down(NodeNumber peer, net::Channel channel);
+  void tick();
+  void end_all(const Error& /*error*/);
+  [[nodiscard]] bool waited_for() const { return !open_.empty(); }
+
+ private:
+  struct Open {
+    NodeNumber to = 0;
+    net::Channel channel = net::Channel::kControl;
+    Micros deadline{0};
+    Replied done;
+    Micros sent{0};
+  };
+  /// Calls back with the spans on the trace. `there` has the peer's own, or is null without a
+  /// reply.
+  void end(const Open& open, std::optional<RpcReply> reply, const PhaseSpans* there);
+  /// Callbacks run only after the walk, because they may send new requests.
+  void end_if(const std::function<bool(const Open&)>& is_over);
+
+  NodeRuntime& runtime_;
+  Ticker& ticker_;
+  PeerLinks& links_;
+
+  std::map<std::uint64_t, Open> open_;  // by id
+  std::uint64_t last_request_ = 0;
+  std::function<void(NodeNumber, std::uint64_t)> heard_;
+};
+
+}  // namespace cairn::kv

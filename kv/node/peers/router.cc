@@ -1,0 +1,89 @@
+#include "kv/node/peers/router.h"
+
+#include <optional>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "cairn/kv/error.h"
+#include "kv/command/command.h"
+#include "kv/replica/replica.h"
+#include "kv/replica/rpc.h"
+#include "net/wire.h"
+
+namespace cairn::kv {
+
+NodeNumber Router::any_member(raft::GroupId group, unsigned attempt) const {
+  if (!routes_.known(group)) return raft::kNobody;
+  std::vector<NodeNumber> up;
+  for (const NodeNumber member : routes_.members(group))
+    if (member != membership_.self() && links_.up(member)) up.push_back(member);
+  // While the group is on its way, nodes that are not wanted there may hold it still.
+  if (up.empty() || attempt >= 2 * up.size())
+    for (const auto& [peer, facts] : links_.all())
+      if (links_.up(peer)) up.push_back(peer);
+  return up.empty() ? raft::kNobody : up[attempt % up.size()];
+}
+
+void Router::redirected(raft::GroupId group, NodeNumber node, NodeNumber leader) {
+  routes_.forget(group, node);
+  if (leader != raft::kNobody && leader != node) routes_.leads(group, 0, leader);
+}
+
+bool Router::left_behind(raft::GroupId group) const {
+  const Replica* here = replicas_.find(group);
+  return here != nullptr && here->core().leader() == raft::kNobody && !membership_.wants(group);
+}
+
+bool Router::send_write(NodeNumber to, raft::GroupId group, const std::string& command,
+                        Micros deadline, Written done) {
+  if (to == membership_.self()) return propose_here(group, command, deadline, std::move(done));
+  return requests_.try_request(
+      to, net::Channel::kControl, RequestKind::kWrite, encode_write_request(group, command),
+      deadline, [this, group, to, done = std::move(done)](std::optional<RpcReply> reply) {
+        if (!reply) {
+          done(Error(Errc::kOutcomeUnknown, "the connection to the leader was lost",
+                     Committed::kUnknown),
+               to);
+        } else if (auto* answer = std::get_if<Answer>(&*reply)) {
+          done(std::move(*answer), to);
+        } else if (auto* refusal = std::get_if<Refusal>(&*reply)) {
+          if (refusal->error.code == Errc::kNoLeader) redirected(group, to, refusal->leader);
+          done(std::move(refusal->error), to);
+        } else {
+          done(Error(Errc::kOutcomeUnknown, "a peer gave an answer of another kind",
+                     Committed::kUnknown),
+               to);
+        }
+      });
+}
+
+bool Router::propose_here(raft::GroupId group, const std::string& command, Micros deadline,
+                          Written done) {
+  Replica* r = replicas_.find(group);
+  if (r == nullptr || !r->leads()) return false;
+  if (auto refused = levels_.admit(decode_command(command).value(), r)) {
+    done(std::move(*refused), membership_.self());
+    return true;
+  }
+  r->propose(command, deadline, [this, done = std::move(done)](ProposeResult result) {
+    switch (result.kind) {
+      case ProposeResult::Kind::kAnswer:
+        done(std::move(result.answer), membership_.self());
+        return;
+      case ProposeResult::Kind::kNotProposed:
+        done(Error(Errc::kNoLeader), membership_.self());
+        return;
+      case ProposeResult::Kind::kOverloaded:
+        done(Error(Errc::kOverloaded, "too many writes are under way in this partition"),
+             membership_.self());
+        return;
+      case ProposeResult::Kind::kUnknown:
+        done(Error(Errc::kOutcomeUnknown, {}, Committed::kUnknown), membership_.self());
+        return;
+    }
+  });
+  return true;
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,45 @@
+// Chooses the node to ask about a group, and carries one attempt of a write to it.
+#pragma once
+
+#include <string>
+
+#include "kv/cluster/membership.h"
+#include "kv/node/peers/feature_levels.h"
+#include "kv/node/peers/peer_links.h"
+#include "kv/node/peers/peer_requests.h"
+#include "kv/node/peers/replica_set.h"
+#include "kv/replica/roles.h"
+#include "kv/replica/routes.h"
+
+namespace cairn::kv {
+
+class Router final : public Leaders {
+ public:
+  Router(const Membership& membership, Routes& routes, const ReplicaSet& replicas,
+         const PeerLinks& links, PeerRequests& requests, FeatureLevels& levels)
+      : membership_(membership),
+        routes_(routes),
+        replicas_(replicas),
+        links_(links),
+        requests_(requests),
+        levels_(levels) {}
+
+  NodeNumber leader_of(raft::GroupId group) const override { return routes_.leader(group); }
+  NodeNumber any_member(raft::GroupId group, unsigned attempt) const override;
+  void redirected(raft::GroupId group, NodeNumber node, NodeNumber leader) override;
+  bool left_behind(raft::GroupId group) const override;
+  bool send_write(NodeNumber to, raft::GroupId group, const std::string& command, Micros deadline,
+                  Written done) override;
+
+ private:
+  bool propose_here(raft::GroupId group, const std::string& command, Micros deadline, Written done);
+
+  const Membership& membership_;
+  Routes& routes_;
+  const ReplicaSet& replicas_;
+  const PeerLinks& links_;
+  PeerRequests& requests_;
+  FeatureLevels& levels_;
+};
+
+}  // namespace cairn::kv

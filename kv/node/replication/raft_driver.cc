@@ -1,0 +1,167 @@
+#include "kv/node/replication/raft_driver.h"
+
+#include <iterator>
+#include <memory>
+#include <string>
+#include <string_view>
+
+namespace cairn::kv {
+namespace {
+
+constexpr int kPassesMax = 8;
+
+std::vector<raft::Entry> raft_entries(std::vector<wal::LogEntry> stored) {
+  std::vector<raft::Entry> entries;
+  entries.reserve(stored.size());
+  for (wal::LogEntry& e : stored)
+    entries.push_back({e.index, e.term, static_cast<raft::EntryKind>(e.kind),
+                       std::make_shared<const std::string>(std::move(e.data))});
+  return entries;
+}
+
+}  // namespace
+
+void RaftDriver::process_ready() {
+  if (life_.ended()) return;
+  pump_scheduled_ = true;  // what becomes dirty meanwhile is a further pass, not a further task
+  for (const raft::GroupId group : proposal_batcher_.begin_turn())
+    if (Replica* const stayed = replicas_.find(group)) mark_dirty(*stayed);
+  std::vector<PersistUnderWay> persists;
+  for (int pass = 0; pass < kPassesMax && !dirty_.empty(); ++pass) {
+    for (Replica* replica : std::exchange(dirty_, {})) {
+      is_dirty_[replica->group()] = 0;
+      replica->process_ready(persists);
+    }
+  }
+  pump_scheduled_ = false;
+  if (!dirty_.empty()) schedule_ready();
+  if (proposal_batcher_.looks_again()) await_writers();
+  std::move(persists.begin(), persists.end(), std::back_inserter(written_));
+  if (log_batcher_.complete(written_.size()))
+    commit_written();
+  else if (log_batcher_.begins_to_wait())
+    await_peers();
+  links_.flush();
+  if (storage_.has_engine()) storage_.apply().kick(std::exchange(apply_hurried_, false));
+  ticker_.reconsider();
+}
+
+void RaftDriver::schedule_ready() {
+  if (std::exchange(pump_scheduled_, true)) return;
+  runtime_.seams().home->post(runtime_.guard([this] { process_ready(); }));
+}
+
+void RaftDriver::commit_written() {
+  if (life_.withdrawn()) written_.clear();  // it promises nothing any more
+  if (written_.empty() || life_.ended()) return;
+  log_batcher_.left();
+  auto persists = std::make_shared<std::vector<PersistUnderWay>>(std::exchange(written_, {}));
+  storage_.commits().add([this, persists] { log_committed(std::move(*persists)); });
+  log_write_begun_();
+}
+
+void RaftDriver::entries_applied(const std::vector<ApplyResult>& results) {
+  if (life_.ended()) return;
+  if (runtime_.seams().witness != nullptr) runtime_.seams().witness->applied(results);
+  std::vector<Replica*> touched;
+  for (const ApplyResult& result : results) {
+    Replica* r = replicas_.find(result.group);
+    if (r == nullptr) continue;
+    r->was_applied(result);
+    if (touched.empty() || touched.back() != r) touched.push_back(r);
+  }
+  for (Replica* r : touched) r->batch_applied();
+  process_ready();
+}
+
+void RaftDriver::forget(const Replica& replica) {
+  std::erase(dirty_, &replica);
+  is_dirty_[replica.group()] = 0;
+}
+
+void RaftDriver::mark_dirty(Replica& replica) {
+  char& flag = is_dirty_[replica.group()];
+  if (flag == 0) {
+    flag = 1;
+    dirty_.push_back(&replica);
+  }
+  schedule_ready();
+}
+
+void RaftDriver::write_log(raft::GroupId group, const raft::Persist& persist) {
+  if (life_.withdrawn()) return;
+  // The term goes first: a power cut may leave only the start of a batch, and a log must never be
+  // newer than its term. (A commit index past the log's end is a hint that the core cuts.)
+  if (persist.hard_state) {
+    const raft::HardState& h = *persist.hard_state;
+    storage_.wal().set_hard_state(group, {h.term, h.vote, h.commit});
+  }
+  for (const raft::Entry& entry : persist.entries)
+    storage_.wal().append(group, entry.index, entry.term, static_cast<std::uint8_t>(entry.kind),
+                          entry.data ? std::string_view(*entry.data) : std::string_view());
+}
+
+void RaftDriver::apply(raft::GroupId group, std::vector<raft::Entry> entries) {
+  if (runtime_.seams().witness != nullptr) runtime_.seams().witness->committed(group, entries);
+  storage_.apply().add(group, std::move(entries));
+}
+
+void RaftDriver::read_log(Replica& replica, const raft::LogRead& read) {
+  const raft::GroupId group = replica.group();
+  auto was_read = [this, group, read](wal::Result<std::vector<wal::LogEntry>> result) {
+    Replica* reader = replicas_.find(group);
+    if (reader == nullptr || life_.failed()) return;
+    if (result)
+      reader->log_was_read(read, raft_entries(std::move(*result)));
+    else if (result.error() == boost::system::errc::result_out_of_range)
+      reader->log_was_read(read, {});
+    else
+      storage_.log_read_failed(result.error());
+  };
+  storage_.wal().read(group, read.from, read.to, read.max_bytes, runtime_.guard(was_read));
+}
+
+void RaftDriver::send_snapshot(raft::GroupId group, raft::NodeId peer, raft::Term term) {
+  outbox_.start(group, peer, term);
+}
+
+void RaftDriver::on_raft_event(Replica& replica, const raft::Event& event) {
+  if (event.kind == raft::Event::Kind::kConfigChanged)
+    outbox_.keep_members(replica.group(), replica.core().config());
+  gossip_.on_raft_event(replica, event);
+}
+
+void RaftDriver::round_took(Micros duration) {
+  rounds_.add(duration);
+  proposal_batcher_.took(duration);
+}
+
+std::uint64_t RaftDriver::bounded_wall_ms(const std::vector<raft::NodeId>& voters) const {
+  std::vector<raft::NodeId> nodes;
+  nodes.reserve(voters.size());
+  for (const raft::NodeId member : voters) nodes.push_back(node_of(member));
+  return clocks_.bounded_now(runtime_.self(), nodes);
+}
+
+void RaftDriver::await_writers() {
+  runtime_.set_timer(proposal_batcher_.moment(), [this] {
+    proposal_batcher_.looked();
+    process_ready();
+  });
+}
+
+void RaftDriver::await_peers() {
+  runtime_.set_timer(4 * proposal_batcher_.moment(), [this, batch = log_batcher_.number()] {
+    process_ready();  // takes along what has just arrived
+    if (log_batcher_.number() == batch) commit_written();
+  });
+}
+
+void RaftDriver::log_committed(std::vector<PersistUnderWay> persists) {
+  for (PersistUnderWay& p : persists)  // a retiring replica promises nothing any more
+    if (replicas_.find(p.replica->group()) == p.replica)
+      p.replica->persisted(p.token, std::move(p.messages_after));
+  process_ready();
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,121 @@
+// A turn carries out what the Raft cores of all replicas ask for, with one commit of the log and
+// one frame per peer for all of them.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <utility>
+#include <vector>
+
+#include "kv/engine/engine.h"
+#include "kv/node/disk/node_storage.h"
+#include "kv/node/peers/leader_gossip.h"
+#include "kv/node/peers/peer_links.h"
+#include "kv/node/peers/replica_set.h"
+#include "kv/node/replication/lease_time.h"
+#include "kv/node/replication/log_write_batcher.h"
+#include "kv/node/runtime/node_runtime.h"
+#include "kv/node/runtime/ticker.h"
+#include "kv/replica/durations.h"
+#include "kv/replica/leader_lease_clock.h"
+#include "kv/replica/lifecycle.h"
+#include "kv/replica/proposal_batcher.h"
+#include "kv/replica/replica.h"
+#include "kv/replica/revision_clock.h"
+#include "kv/replica/snapshot_streams.h"
+
+namespace cairn::kv {
+
+class RaftDriver final : public ReplicaHost {
+ public:
+  RaftDriver(const Lifecycle& life, NodeRuntime& runtime, Ticker& ticker, const PeerClocks& clocks,
+             NodeStorage& storage, const ReplicaSet& replicas, PeerLinks& links,
+             SnapshotOutbox& outbox, LeaderGossip& gossip)
+      : life_(life),
+        runtime_(runtime),
+        ticker_(ticker),
+        clocks_(clocks),
+        storage_(storage),
+        replicas_(replicas),
+        links_(links),
+        outbox_(outbox),
+        gossip_(gossip) {}
+  void set_groups(std::size_t count) { is_dirty_.assign(count, 0); }
+
+  /// Takes a turn now.
+  void process_ready();
+  /// Takes a turn after the tasks that are queued on the event loop.
+  void schedule_ready();
+  /// Makes what the replicas have written durable, and then tells them.
+  void commit_written();
+  /// Notes that a peer's entries will be written in the coming turn, so that others can share the
+  /// sync.
+  void peer_appends(NodeNumber peer) {
+    proposal_batcher_.goes_along();
+    log_batcher_.joins(peer);
+  }
+  void entries_applied(const std::vector<ApplyResult>& results);
+  void on_short_write(std::function<void(QuotaBlockedWrite&&)> hold) { hold_ = std::move(hold); }
+  /// `begun` is called each time that a write of the log has been handed to the disk.
+  void on_log_write(std::function<void()> begun) { log_write_begun_ = std::move(begun); }
+  /// Must be called before a replica leaves the ReplicaSet.
+  void forget(const Replica& replica);
+  /// The times from proposal to apply.
+  [[nodiscard]] const Durations& rounds() const { return rounds_; }
+  std::uint64_t lease_time_ms(const Replica& leader) override {
+    return lease_time_.now_ms(leader, storage_.engine(), runtime_.now());
+  }
+
+ private:
+  void mark_dirty(Replica& replica) override;
+  void send_raft(raft::GroupId group, raft::Message message) override {
+    links_.send_raft(group, std::move(message));
+  }
+  void write_log(raft::GroupId group, const raft::Persist& persist) override;
+  void apply(raft::GroupId group, std::vector<raft::Entry> entries) override;
+  void hurry_apply() override { apply_hurried_ = true; }
+  ProposalBatcher& proposal_batcher() override { return proposal_batcher_; }
+  void read_log(Replica& replica, const raft::LogRead& read) override;
+  void send_snapshot(raft::GroupId group, raft::NodeId peer, raft::Term term) override;
+  void on_raft_event(Replica& replica, const raft::Event& event) override;
+  Micros now() const override { return runtime_.now(); }
+  Micros leader_lease_now() override { return leader_lease_clock_.now(); }
+  TraceContext* trace() override { return &runtime_.trace(); }
+  std::uint64_t ticks() override { return ticker_.ticks(); }
+  void round_took(Micros duration) override;
+  void hold_for_share(QuotaBlockedWrite&& write) override { hold_(std::move(write)); }
+  std::uint64_t bounded_wall_ms(const std::vector<raft::NodeId>& voters) const override;
+
+  /// Waits a moment for the next writes of the clients that were just answered. It uses a timer,
+  /// because a busy loop would take the processor from them.
+  void await_writers();
+  /// Waits about half a round for the entries of other leaders. A later one is out of step.
+  void await_peers();
+  void log_committed(std::vector<PersistUnderWay> persists);
+
+  const Lifecycle& life_;
+  NodeRuntime& runtime_;
+  Ticker& ticker_;
+  const PeerClocks& clocks_;
+  NodeStorage& storage_;
+  const ReplicaSet& replicas_;
+  PeerLinks& links_;
+  SnapshotOutbox& outbox_;
+  LeaderGossip& gossip_;
+
+  LeaderLeaseClock leader_lease_clock_{*runtime_.seams().clock};
+  LeaseTime lease_time_;
+  ProposalBatcher proposal_batcher_;
+  LogWriteBatcher log_batcher_;
+  std::vector<Replica*> dirty_;           // those with work for the next turn
+  std::vector<char> is_dirty_;            // by group
+  std::vector<PersistUnderWay> written_;  // added to the log, not committed yet
+  bool pump_scheduled_ = false;
+  bool apply_hurried_ = false;
+  Durations rounds_;
+  std::function<void(QuotaBlockedWrite&&)> hold_;
+  std::function<void()> log_write_begun_ = [] {};
+};
+
+}  // namespace cairn::kv

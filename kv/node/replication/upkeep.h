@@ -1,0 +1,55 @@
+// Keeps the disk tidy: cuts the log, flushes the engine, and removes replaced data.
+#pragma once
+
+#include "kv/cluster/membership.h"
+#include "kv/engine/engine.h"
+#include "kv/node/disk/disk_guard.h"
+#include "kv/node/disk/disk_monitor.h"
+#include "kv/node/disk/node_storage.h"
+#include "kv/node/peers/replica_set.h"
+#include "kv/node/replication/compaction.h"
+#include "kv/node/replication/flush_turns.h"
+#include "kv/node/replication/garbage_manager.h"
+#include "kv/node/runtime/node_runtime.h"
+#include "kv/replica/lifecycle.h"
+#include "kv/replica/replica.h"
+#include "kv/replica/snapshot_streams.h"
+
+namespace cairn::kv {
+
+class Upkeep {
+ public:
+  Upkeep(const Lifecycle& life, NodeRuntime& runtime, const Membership& membership, DiskGuard& disk,
+         NodeStorage& storage, DiskMonitor& disk_monitor, const ReplicaSet& replicas,
+         SnapshotOutbox& outbox);
+
+  /// Whether the storage can be worked on. A failure that it finds is dealt with.
+  [[nodiscard]] bool storage_is_sound();
+  void trim_and_flush();
+  /// Supplies the steps of a compaction on demand.
+  [[nodiscard]] Compaction::Needs compaction_needs();
+  /// Takes one bounded step of removing the states that snapshots have replaced.
+  void remove_old_states();
+
+ private:
+  [[nodiscard]] bool flush_is_due(const EngineMetrics& metrics);
+  /// Cuts the core's log down to what followers may still ask for.
+  void trim(Replica& replica);
+  /// Cuts the log on disk, which must also keep whatever the engine has not flushed.
+  void trim_on_disk(Replica& replica);
+
+  const Lifecycle& life_;
+  NodeRuntime& runtime_;
+  const Membership& membership_;
+  DiskGuard& disk_;
+  NodeStorage& storage_;
+  DiskMonitor& disk_monitor_;
+  const ReplicaSet& replicas_;
+  SnapshotOutbox& outbox_;
+
+  FlushTurns flush_turns_;
+  GarbageManager garbage_{life_, runtime_, disk_, storage_};
+  bool maintenance_under_way_ = false;
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,162 @@
+#include "kv/node/runtime/health_log.h"
+
+#include <algorithm>
+#include <cstdio>
+#include <cstdlib>
+#include <utility>
+
+namespace cairn::kv {
+namespace {
+
+using std::chrono::microseconds;
+using std::chrono::milliseconds;
+
+constexpr microseconds kLinkHold = milliseconds{500};
+/// Nodes that are started together do not all listen at once.
+constexpr microseconds kFirstContact = std::chrono::seconds{3};
+/// Longer than an election takes: a new leader is no lost majority.
+constexpr microseconds kLeaderlessHold = milliseconds{1500};
+constexpr microseconds kLeadsHold = milliseconds{500};
+constexpr microseconds kClockHold = std::chrono::seconds{3};
+constexpr milliseconds kClockOff{1000};
+constexpr milliseconds kClockFine{800};
+constexpr std::size_t kRangesTold = 8;
+
+/// Those that are down, for a sentence about what they are missed for.
+std::string unreachable(const std::vector<HealthFacts::Peer>& peers) {
+  std::string all;
+  for (const HealthFacts::Peer& peer : peers)
+    if (!peer.up)
+      all += (all.empty() ? "node " : ", node ") + std::to_string(peer.node) + " (" + peer.address +
+             ")";
+  return all;
+}
+
+std::string advice_for_missing(NodeNumber node, bool founded) {
+  if (!founded)
+    return "start it, or correct its address in --cluster: a new cluster needs every founder";
+  return "start it, or if it is lost for good: kvctl member replace " + std::to_string(node) +
+         " NEW-ID=HOST:PORT";
+}
+
+}  // namespace
+
+std::string group_list(const std::vector<raft::GroupId>& groups, const PartitionMap& map) {
+  std::vector<std::uint32_t> numbers;
+  for (const raft::GroupId group : groups)
+    if (group != kMetadataGroup) numbers.push_back(map.partition_of_group(group));
+  std::sort(numbers.begin(), numbers.end());
+  const bool metadata = numbers.size() < groups.size();
+  std::string text;
+  std::size_t named = 0;
+  for (std::size_t ranges = 0; named < numbers.size() && ranges < kRangesTold; ++ranges) {
+    std::size_t last = named;
+    while (last + 1 < numbers.size() && numbers[last + 1] == numbers[last] + 1) ++last;
+    text += (text.empty() ? "" : ", ") + std::to_string(numbers[named]);
+    if (last > named) text += "-" + std::to_string(numbers[last]);
+    named = last + 1;
+  }
+  if (!numbers.empty()) text.insert(0, numbers.size() == 1 ? "partition " : "partitions ");
+  if (named < numbers.size()) text += " and " + std::to_string(numbers.size() - named) + " more";
+  if (metadata) text += text.empty() ? "the metadata group" : " and the metadata group";
+  return text;
+}
+
+std::string unreached_text(const std::vector<PeerStatus>& peers) {
+  std::string all;
+  for (const PeerStatus& peer : peers) {
+    if (peer.up) continue;
+    all += (all.empty() ? "node " : ", node ") + std::to_string(peer.node) + " (" + peer.address +
+           "): " + (peer.trouble.empty() ? "no answer yet" : peer.trouble);
+  }
+  return all;
+}
+
+std::string span_text(microseconds span) {
+  const double seconds = std::chrono::duration<double>(span).count();
+  char text[32];
+  if (seconds < 10)
+    std::snprintf(text, sizeof text, "%.1f s", seconds);
+  else if (seconds < 120)
+    std::snprintf(text, sizeof text, "%.0f s", seconds);
+  else if (seconds < 7200)
+    std::snprintf(text, sizeof text, "%.0f min", seconds / 60);
+  else
+    std::snprintf(text, sizeof text, "%.0f h", seconds / 3600);
+  return text;
+}
+
+HealthLog::HealthLog(const PartitionMap& map, std::function<void(LogLine)> write)
+    : map_(map),
+      write_(std::move(write)),
+      leaderless_({}, kLeaderlessHold),
+      leads_({}, kLeadsHold),
+      clock_off_(false, kClockHold) {}
+
+void HealthLog::say(LogLine::Level level, const char* event, std::string text) const {
+  write_({level, std::move(text), event});
+}
+
+void HealthLog::look(const HealthFacts& facts, Micros now) {
+  look_at_peers(facts, now);
+  look_at_leaders(facts, now);
+  look_at_clock(facts.clock_offset, now);
+}
+
+void HealthLog::look_at_peers(const HealthFacts& facts, Micros now) {
+  std::erase_if(peers_, [&](const auto& known) {
+    return std::none_of(facts.peers.begin(), facts.peers.end(),
+                        [&](const HealthFacts::Peer& peer) { return peer.node == known.first; });
+  });
+  for (const HealthFacts::Peer& peer : facts.peers) {
+    Peer& known =
+        peers_.try_emplace(peer.node, Peer{now, {Link::kUnknown, kLinkHold}}).first->second;
+    const bool is_first = known.link.value() == Link::kUnknown;
+    const bool is_early = is_first && now - known.met < kFirstContact;
+    const Link link = peer.up ? Link::kUp : is_early ? Link::kUnknown : Link::kDown;
+    const auto lasted = known.link.look(link, now);
+    if (!lasted) continue;
+    const std::string who = "node " + std::to_string(peer.node) + " (" + peer.address + ")";
+    if (peer.up)
+      say(LogLine::Level::kInfo, "peer_up",
+          who + (is_first ? " is connected" : " is back after " + span_text(*lasted)));
+    else
+      say(LogLine::Level::kWarning, "peer_down",
+          who + " cannot be reached" + (peer.trouble.empty() ? "" : ": " + peer.trouble) + "; " +
+              advice_for_missing(peer.node, facts.founded));
+  }
+}
+
+void HealthLog::look_at_leaders(const HealthFacts& facts, Micros now) {
+  if (const auto lasted = leaderless_.look(facts.leaderless, now)) {
+    if (facts.leaderless.empty()) {
+      say(LogLine::Level::kInfo, "quorum_found",
+          "every partition here has a leader again, after " + span_text(*lasted));
+    } else {
+      const std::string missing = unreachable(facts.peers);
+      say(LogLine::Level::kError, "quorum_lost",
+          group_list(facts.leaderless, map_) + (facts.leaderless.size() == 1 ? " has" : " have") +
+              " no leader: writes there fail; " +
+              (missing.empty()
+                   ? "all nodes are connected, so one should be elected soon"
+                   : "start " + missing + ", or if a majority is lost for good: kvctl recover"));
+    }
+  }
+  if (leads_.look(facts.leads, now))
+    say(LogLine::Level::kInfo, "leads",
+        facts.leads.empty() ? "leads no partition" : "leads " + group_list(facts.leads, map_));
+}
+
+void HealthLog::look_at_clock(milliseconds offset, Micros now) {
+  const bool off = std::abs(offset.count()) > (clock_off_.value() ? kClockFine : kClockOff).count();
+  if (!clock_off_.look(off, now)) return;
+  if (off)
+    say(LogLine::Level::kWarning, "clock_off",
+        "its clock is " + span_text(microseconds(std::abs(offset.count()) * 1000)) +
+            (offset.count() > 0 ? " ahead of" : " behind") +
+            " the other nodes': set it by NTP (chronyc tracking, timedatectl)");
+  else
+    say(LogLine::Level::kInfo, "clock_fine", "its clock agrees with the other nodes' again");
+}
+
+}  // namespace cairn::kv

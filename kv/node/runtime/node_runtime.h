@@ -1,0 +1,68 @@
+// What every part of a node may use: seams, options and log lines. It also keeps callbacks from
+// reaching a node that no longer exists.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "cairn/kv/options.h"
+#include "kv/node/runtime/node_log.h"
+#include "kv/replica/lifecycle.h"
+#include "kv/replica/roles.h"
+#include "kv/replica/seams.h"
+
+namespace cairn::kv {
+
+class NodeRuntime final : public Runtime {
+ public:
+  NodeRuntime(const NodeSeams& seams, Options options, const Lifecycle& life);
+  /// Guarded callbacks run only while `owner` exists, and keep it alive while they run.
+  void bind(std::weak_ptr<const void> owner) { owner_ = std::move(owner); }
+
+  [[nodiscard]] const NodeSeams& seams() const { return seams_; }
+  [[nodiscard]] const Options& options() const { return options_; }
+  [[nodiscard]] NodeNumber self() const { return options_.node_id == 0 ? 1 : options_.node_id; }
+  [[nodiscard]] std::uint64_t wall_ms() const { return seams_.clock->wall_ms(); }
+  [[nodiscard]] wal::Executor& executor(Worker worker) const;
+  [[nodiscard]] NodeLog& lines() { return log_; }
+  void write(LogLine line) { log_.write(std::move(line)); }
+
+  Micros now() const override { return seams_.clock->monotonic(); }
+  std::uint64_t random() override { return seams_.random(); }
+  void log(LogLine::Level level, std::string text) override { write({level, std::move(text)}); }
+  void after(Micros delay, std::function<void()> done) override;
+  void run(Worker worker, std::function<void()> work, std::function<void()> done) override;
+
+  /// Wraps a callback for the event loop so that it does nothing once the node is destroyed.
+  template <class F>
+  [[nodiscard]] auto guard(F callback) const {
+    return [owner = owner_, callback = std::move(callback)](auto&&... arguments) {
+      if (const auto alive = owner.lock())
+        callback(std::forward<decltype(arguments)>(arguments)...);
+    };
+  }
+  /// Wraps a callback so that any thread may call it. It then runs on the event loop, guarded.
+  template <class F>
+  [[nodiscard]] auto back_home(F callback) const {
+    return [home = seams_.home, guarded = guard(std::move(callback))](auto... arguments) {
+      home->post([guarded, arguments...] { guarded(arguments...); });
+    };
+  }
+  /// Unlike after(), this also fires on a node that has failed or stopped.
+  template <class F>
+  void set_timer(Micros delay, F callback) const {
+    seams_.clock->call_after(delay, guard(std::move(callback)));
+  }
+
+ private:
+  const NodeSeams seams_;
+  const Options options_;
+  const Lifecycle& life_;
+  NodeLog log_;
+  std::weak_ptr<const void> owner_;
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,112 @@
+// Says where the time of a request went: to its caller if it asked, and to a ring of the latest
+// slow requests. Neither holds a key or a value. Only the event loop uses it.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <optional>
+#include <type_traits>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "cairn/kv/error.h"
+#include "cairn/kv/item.h"
+#include "cairn/kv/request.h"
+#include "cairn/kv/timing.h"
+#include "kv/cluster/placement/partition_map.h"
+#include "kv/command/command.h"
+#include "kv/node/runtime/node_runtime.h"
+#include "kv/replica/trace_context.h"
+
+namespace cairn::kv {
+
+/// A request as it is timed.
+struct Timed {
+  const char* kind = "";
+  bool explain = false;
+  raft::GroupId group = 0;  // 0 takes the partition of the request's last step
+  bool waits = false;       // for a lock or for events, which does not make it slow
+};
+
+/// Returns what the slow requests call a command of the native protocol.
+[[nodiscard]] const char* kind_of(const Command& command);
+[[nodiscard]] Timed timed_request(const Request& request);
+
+class Timings {
+ public:
+  static constexpr std::size_t kSlowKept = 256;
+
+  Timings(NodeRuntime& runtime, const PartitionMap& map)
+      : runtime_(runtime), map_(map), slow_after_(runtime.options().slow_request) {}
+
+  /// Times a request from now until `done` is called.
+  template <class T>
+  void watch(const Timed& what, Callback<T>& done) {
+    if (!what.explain && slow_after_.count() == 0) return;
+    done = [this, what, begun = runtime_.now(), inner = std::move(done)](Result<T>&& result) {
+      const Micros took = runtime_.now() - begun;
+      if (what.explain || took > slow_after_)
+        if (TimingPtr timing = conclude(what, begun, took, failure_of(result)))
+          attach(std::move(timing), result);
+      const TraceContext::Scope hidden(&runtime_.trace(),
+                                       nullptr);  // from requests that begin in there
+      inner(std::move(result));
+    };
+  }
+  /// Times a command, whose answer has no place for its timing.
+  [[nodiscard]] Callback<Answer> explained(const Timed& what,
+                                           std::function<void(Result<Answer>, TimingPtr)> done);
+
+  /// Keeps a slow read that another thread has made just now.
+  void note_slow_read(const Timed& what, ReadPath path, Micros took);
+
+  /// Returns the slow requests, oldest first.
+  [[nodiscard]] std::vector<SlowRequest> slow() const;
+  [[nodiscard]] std::uint64_t slow_total() const { return slow_total_; }
+
+ private:
+  struct Slow {
+    Timed what;
+    std::uint64_t ended_ms = 0;
+    std::optional<Errc> failure;
+    PhaseSpans spans;
+    Micros took{0};
+  };
+
+  void keep(const Slow& request);
+  /// Keeps the request if it was slow. Returns null unless it asked for an explanation.
+  [[nodiscard]] TimingPtr conclude(const Timed& what, Micros begun, Micros took,
+                                   std::optional<Errc> failure);
+
+  template <class T>
+  [[nodiscard]] static std::optional<Errc> failure_of(const Result<T>& result) {
+    if (!result) return result.error().code;
+    if constexpr (std::is_same_v<T, Answer>) return result->error;
+    return std::nullopt;
+  }
+  template <class T>
+  static void attach(TimingPtr timing, Result<T>& result) {
+    if (!result) {
+      Error error = result.error();
+      error.timing = std::move(timing);
+      result = std::move(error);
+      return;
+    }
+    if constexpr (std::is_same_v<T, Reply>)
+      std::visit([&timing](auto& reply) { reply.timing = std::move(timing); }, *result);
+    if constexpr (!std::is_same_v<T, Reply> && !std::is_same_v<T, Answer>)
+      result->timing = std::move(timing);
+  }
+
+  NodeRuntime& runtime_;
+  const PartitionMap& map_;
+  const Micros slow_after_;
+  std::deque<Slow> slow_;
+  std::uint64_t slow_total_ = 0;
+};
+
+}  // namespace cairn::kv

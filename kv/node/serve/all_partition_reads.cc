@@ -1,0 +1,277 @@
+#include "kv/node/serve/all_partition_reads.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <variant>
+
+#include "cairn/kv/option_ranges.h"
+#include "kv/command/limits.h"
+#include "kv/engine/leases/lease_reader.h"
+#include "kv/node/serve/lease_lists.h"
+#include "kv/replica/errors.h"
+#include "kv/replica/fan_out.h"
+#include "kv/replica/read_errors.h"
+
+namespace cairn::kv {
+namespace {
+
+constexpr std::uint32_t kUsageLimitMax = 10'000;
+constexpr std::size_t kReadingsMax = 16'384;
+
+std::optional<Error> check_settings(const HistorySettings& settings) {
+  if (settings.window.count() < 0 || settings.window > kHistoryWindowMax)
+    return Error(Errc::kBadRequest, "window must be 0, which turns history off, or up to 365 days");
+  if (const OptionRange& bytes = option_ranges::kHistoryBytesMax;
+      !bytes.contains(settings.bytes_max))
+    return Error(Errc::kBadRequest, "bytes_max must be " + bytes.text());
+  return std::nullopt;
+}
+
+std::optional<Error> check_usage(const UsageRequest& asked) {
+  if (asked.limit > kUsageLimitMax) return Error(Errc::kBadRequest, "limit must be 0 to 10000");
+  if (asked.prefix.size() > kCommandKeyBytesMax)
+    return Error(Errc::kKeyTooLarge, "the prefix is longer than a key can be");
+  return std::nullopt;
+}
+
+/// Where a change has not reached all partitions, the shortest window is the one that holds.
+HistoryState merge_history(const std::vector<HistoryState>& parts) {
+  HistoryState all;
+  for (const HistoryState& part : parts) {
+    if (&part == &parts.front() || part.settings.window < all.settings.window)
+      all.settings = part.settings;
+    all.oldest = std::max(all.oldest, part.oldest);
+    all.revision = std::max(all.revision, part.revision);
+    all.bytes += part.bytes;
+    all.ttls_unknown_until = std::max(all.ttls_unknown_until, part.ttls_unknown_until);
+  }
+  if (all.settings.window.count() == 0) all.oldest = 0;
+  return all;
+}
+
+}  // namespace
+
+Usage merge_usage(const std::vector<Usage>& parts, std::uint32_t limit) {
+  Usage all;
+  std::map<std::string_view, PrefixUsage> children;
+  // A list that was cut short says nothing about the children beyond its last one.
+  std::optional<std::string_view> horizon;
+  for (const Usage& part : parts) {
+    all.total = {part.total.prefix, all.total.keys + part.total.keys,
+                 all.total.bytes + part.total.bytes};
+    all.revision = std::max(all.revision, part.revision);
+    std::string_view last;
+    for (const PrefixUsage& child : part.children) {
+      PrefixUsage& sum = children[child.prefix];
+      sum.keys += child.keys;
+      sum.bytes += child.bytes;
+      last = child.prefix;
+    }
+    if (part.more) horizon = std::min(horizon.value_or(last), last);
+  }
+  for (const auto& [prefix, sum] : children) {
+    if (all.children.size() == limit || (horizon && prefix > *horizon)) break;
+    all.children.push_back({std::string(prefix), sum.keys, sum.bytes});
+  }
+  all.more = horizon || all.children.size() < children.size();
+  return all;
+}
+
+void AllPartitionReads::history(const HistoryRequest& asked, Callback<HistoryState> done) {
+  const Micros deadline = ticker_.deadline_of(asked.timeout);
+  if (asked.change) return change_history(*asked.change, deadline, std::move(done));
+  if (!awaits_suggestion()) return history_state(deadline, std::move(done));
+  // A node that has just started would else say that history is off, against its options.
+  const HistorySettings wanted{runtime_.options().history, runtime_.options().history_bytes_max};
+  submit_to_all({HistoryCommand::Kind::kSuggest, wanted}, deadline,
+                [this, deadline, done = std::move(done)](const Result<void>&) {
+                  history_state(deadline, done);
+                });
+}
+
+bool AllPartitionReads::awaits_suggestion() const {
+  const std::shared_ptr<Engine> engine = data_.shared_engine();
+  if (runtime_.options().history.count() == 0 || !engine) return false;
+  return std::any_of(replicas_.all().begin(), replicas_.all().end(), [&engine](const auto& one) {
+    const GroupChores chores = engine->chores(one.first);
+    return one.first != kMetadataGroup && !chores.history_chosen &&
+           chores.history.window.count() == 0;
+  });
+}
+
+void AllPartitionReads::change_history(const HistorySettings& settings, Micros deadline,
+                                       Callback<HistoryState> done) {
+  if (auto bad = check_settings(settings)) return done(std::move(*bad));
+  auto report = [done](Result<HistoryState> state) {
+    if (state) return done(std::move(state));
+    Error error = state.error();
+    error.committed = Committed::kYes;
+    done(std::move(error));
+  };
+  submit_to_all({HistoryCommand::Kind::kChange, settings}, deadline,
+                [this, deadline, done, report](const Result<void>& changed) {
+                  if (!changed) return done(changed.error());
+                  history_state(deadline, report);
+                });
+}
+
+void AllPartitionReads::history_state(Micros deadline, Callback<HistoryState> done) {
+  ask_all(HistoryRequest(), deadline,
+          [done = std::move(done)](const Result<std::vector<HistoryState>>& parts) {
+            if (!parts) return done(parts.error());
+            done(merge_history(*parts));
+          });
+}
+
+void AllPartitionReads::usage(const UsageRequest& asked, Callback<Usage> done) {
+  if (auto bad = check_usage(asked)) return done(std::move(*bad));
+  ask_all(asked, ticker_.deadline_of(asked.timeout),
+          [limit = asked.limit, done = std::move(done)](const Result<std::vector<Usage>>& parts) {
+            if (!parts) return done(parts.error());
+            done(merge_usage(*parts, limit));
+          });
+}
+
+template <class Asked>
+void AllPartitionReads::list(const Asked& asked, Callback<typename Asked::Reply> done) {
+  using Parts = std::vector<typename Asked::Reply>;
+  if (auto bad = check_list_request(asked)) return done(std::move(*bad));
+  ask_all(asked, ticker_.deadline_of(asked.timeout),
+          [limit = asked.limit, done = std::move(done)](Result<Parts> parts) {
+            if (!parts) return done(parts.error());
+            done(merge_lists(std::move(*parts), limit));
+          });
+}
+
+void AllPartitionReads::submit(raft::GroupId group, const HistoryCommand& command, Micros deadline,
+                               Callback<Answer> done) {
+  Command table_command = history_command(command);
+  const Intent what{.kind = Intent::Kind::kTable,
+                    .command = &table_command,
+                    .partition = routes_.map().partition_of_group(group)};
+  if (auto refused = gate_.admit(what, Caller())) return done(std::move(*refused));
+  writes_.submit(group, std::move(table_command), deadline,
+                 [done = std::move(done)](Result<Answer> answer) {
+                   if (answer && answer->error) return done(refusal_of(*answer));
+                   done(std::move(answer));
+                 });
+}
+
+void AllPartitionReads::submit_to_all(const HistoryCommand& command, Micros deadline,
+                                      Callback<void> done) {
+  const auto effect = std::make_shared<Committed>(Committed::kNo);
+  const auto step = [=, this](std::size_t, raft::GroupId group, Callback<void> ended) {
+    submit(group, command, deadline,
+           [effect, ended = std::move(ended)](const Result<Answer>& answer) {
+             if (answer) *effect = Committed::kPartial;
+             if (*effect == Committed::kNo && answer.error().committed == Committed::kUnknown)
+               *effect = Committed::kUnknown;
+             answer ? ended({}) : ended(answer.error());
+           });
+  };
+  auto conclude = [effect, done = std::move(done)](const Result<void>& outcome) {
+    if (outcome || *effect == Committed::kNo) return done(outcome);
+    Error failure = outcome.error();
+    failure.committed = *effect;
+    failure.detail += "; some partitions may have the new settings, so repeat the request";
+    done(std::move(failure));
+  };
+  visit_partitions(routes_.map(), &PartitionMap::groups, step, std::move(conclude),
+                   {.awaits_all = true});
+}
+
+template <class Asked>
+void AllPartitionReads::ask_all(const Asked& asked, Micros deadline,
+                                Callback<std::vector<typename Asked::Reply>> done) {
+  using Part = typename Asked::Reply;
+  const auto ask = [=, this](std::size_t, raft::GroupId group, Callback<Part> answered) {
+    const Replica* const here = replicas_.find(group);
+    if (here != nullptr && here->may_show() && !leaders_.left_behind(group))
+      return read_here(group, asked, deadline, std::move(answered));
+    relay_.ask(group, asked, deadline, [answered = std::move(answered)](Result<Reply> reply) {
+      if (!reply) return answered(reply.error());
+      answered(std::get<Part>(std::move(*reply)));
+    });
+  };
+  gather_partitions<Part>(routes_.map(), &PartitionMap::groups, ask, std::move(done));
+}
+
+void AllPartitionReads::read_here(raft::GroupId group, const HistoryRequest& /*asked*/,
+                                  Micros deadline, Callback<HistoryState> done) {
+  read_fresh<HistoryState>(
+      group, deadline,
+      [group](const Engine& engine, const std::atomic<bool>&) { return engine.history(group); },
+      std::move(done));
+}
+
+void AllPartitionReads::read_here(raft::GroupId group, const UsageRequest& asked, Micros deadline,
+                                  Callback<Usage> done) {
+  if (auto bad = check_usage(asked)) return done(std::move(*bad));
+  reads_.usage(group, asked, deadline, std::move(done));
+}
+
+template <class Asked>
+void AllPartitionReads::read_here(raft::GroupId group, const Asked& list, Micros deadline,
+                                  Callback<typename Asked::Reply> done) {
+  if (auto bad = check_list_request(list)) return done(std::move(*bad));
+  read_fresh<typename Asked::Reply>(
+      group, deadline,
+      [group, list](const Engine& engine, const std::atomic<bool>&) {
+        return engine.leases().list(group, list);
+      },
+      std::move(done));
+}
+
+template <class T>
+void AllPartitionReads::read_fresh(raft::GroupId group, Micros deadline, Read<T> read,
+                                   Callback<T> done) {
+  auto fresh = [this, deadline, read = std::move(read),
+                done = std::move(done)](std::optional<Error> error) {
+    if (error) return done(std::move(*error));
+    if (readings_.size() >= kReadingsMax)
+      return done(overloaded("too many reads wait for the disk"));
+    const std::uint64_t id = ++last_reading_;
+    const auto reading = readings_[id] = std::make_shared<Reading>();
+    reading->deadline = deadline;
+    reading->fail = done;
+    const auto result = std::make_shared<boost::system::result<T>>(T());
+    runtime_.run(
+        Worker::kRead,
+        [engine = data_.shared_engine(), read, reading, result] {
+          if (!reading->ended) *result = read(*engine, reading->ended);
+        },
+        [this, id, reading, result, done] {
+          readings_.erase(id);
+          if (reading->ended.exchange(true)) return;
+          if (*result) return done(std::move(**result));
+          done(Error(Errc::kIo, "the engine could not read: " + result->error().message()));
+        });
+  };
+  reads_.await(group, Freshness(), deadline, std::move(fresh));
+}
+
+void AllPartitionReads::tick() {
+  std::vector<std::shared_ptr<Reading>> overdue;
+  for (const auto& [id, reading] : readings_)
+    if (reading->deadline <= runtime_.now()) overdue.push_back(reading);
+  for (const auto& reading : overdue)
+    if (!reading->ended.exchange(true)) reading->fail(read_too_slow());
+}
+
+void AllPartitionReads::end_all(const Error& error) {
+  for (const auto& [id, reading] : std::exchange(readings_, {}))
+    if (!reading->ended.exchange(true)) reading->fail(error);
+}
+
+template void AllPartitionReads::list(const LeaseListRequest&, Callback<LeaseList>);
+template void AllPartitionReads::list(const LockListRequest&, Callback<LockList>);
+template void AllPartitionReads::read_here(raft::GroupId, const LeaseListRequest&, Micros,
+                                           Callback<LeaseList>);
+template void AllPartitionReads::read_here(raft::GroupId, const LockListRequest&, Micros,
+                                           Callback<LockList>);
+
+}  // namespace cairn::kv

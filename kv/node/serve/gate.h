@@ -1,0 +1,92 @@
+// The one gate that every request passes before a node acts on it, whichever protocol it came
+// through. The checks of rights, of the node's state, of time, of limits and of disk space stand
+// here, once.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "cairn/kv/item.h"
+#include "kv/access/intent.h"
+#include "kv/access/observer.h"
+#include "kv/access/rights.h"
+#include "kv/cluster/membership.h"
+#include "kv/command/command.h"
+#include "kv/node/disk/disk_guard.h"
+#include "kv/node/disk/node_storage.h"
+#include "kv/node/peers/replica_set.h"
+#include "kv/node/runtime/node_runtime.h"
+#include "kv/replica/lifecycle.h"
+#include "kv/replica/routes.h"
+
+namespace cairn::kv {
+
+class Gate {
+ public:
+  Gate(const Lifecycle& life, NodeRuntime& runtime, const Membership& membership,
+       const Routes& routes, DiskGuard& disk, NodeStorage& storage, const ReplicaSet& replicas,
+       Rights& rights)
+      : life_(life),
+        runtime_(runtime),
+        membership_(membership),
+        routes_(routes),
+        disk_(disk),
+        storage_(storage),
+        replicas_(replicas),
+        rights_(rights) {}
+
+  /// Returns the refusal, or nullopt if the request may go on.
+  [[nodiscard]] std::optional<Error> admit(const Intent& what, const Caller& who);
+  /// Shows a request to the observers. The verdict has the first refusal and all their `after`.
+  [[nodiscard]] RequestObserver::Verdict announce(const Intent& what, const Caller& who);
+  /// Observers are asked in the order in which they were added, and must outlive all requests.
+  void observe(RequestObserver& observer) { observers_.push_back(&observer); }
+  /// Adds the one observer that is shown only requests with wrong credentials, after the others.
+  void observe_wrong_credentials(RequestObserver& observer) { credentials_observer_ = &observer; }
+  /// Says whether announce() would show this caller's request to anybody.
+  [[nodiscard]] bool is_observed(const Caller& who) {
+    return !observers_.empty() ||
+           (credentials_observer_ != nullptr && rights_.shows_wrong_credentials(who));
+  }
+  /// Says whether the reads of such a caller must pass here even if they succeed.
+  [[nodiscard]] bool must_see_reads(Caller::Kind caller) const;
+  [[nodiscard]] const RequestObservers& observers() const { return observers_; }
+  void set_rule(GateRule rule) { rule_ = std::move(rule); }
+
+ private:
+  /// The node that took the request from its client has checked the limits, by its own options.
+  [[nodiscard]] std::optional<Error> check_forwarded(const Intent& what);
+  [[nodiscard]] std::optional<Error> check_command(const Intent& what, const Caller& who);
+  [[nodiscard]] std::optional<Error> check_txn_request(const Intent& what, const Txn& txn);
+  /// Makes the checks of everything that enters a log, where it stores `data` bytes.
+  [[nodiscard]] std::optional<Error> check_entry(const Intent& what, std::uint64_t data,
+                                                 std::string_view idempotency_key);
+  /// Commands that add no data pass as long as there is room for their own records.
+  [[nodiscard]] std::optional<Error> take_space(std::uint64_t data);
+  [[nodiscard]] std::optional<Error> check_operations(
+      const std::vector<Operation>& operations) const;
+  [[nodiscard]] std::optional<Error> check_prefix(const Command& step,
+                                                  std::uint32_t partition) const;
+  [[nodiscard]] std::optional<Error> check_key(std::string_view key) const;
+  [[nodiscard]] std::optional<Error> check_read(const Intent& what) const;
+  [[nodiscard]] bool is_far_ahead(Revision revision) const;
+  [[nodiscard]] std::optional<Error> check_admin(const Intent& what) const;
+
+  const Lifecycle& life_;
+  NodeRuntime& runtime_;
+  const Membership& membership_;
+  const Routes& routes_;
+  DiskGuard& disk_;
+  NodeStorage& storage_;
+  const ReplicaSet& replicas_;
+  Rights& rights_;
+
+  GateRule rule_;
+  RequestObservers observers_;
+  RequestObserver* credentials_observer_ = nullptr;
+};
+
+}  // namespace cairn::kv

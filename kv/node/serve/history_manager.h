@@ -1,0 +1,52 @@
+// What the leader of a partition does by itself for history and usage. It proposes the settings of
+// Options::history, has old items removed while nobody writes, has items counted that are older
+// than the counters, ends the gap after a restore or a recovery, and stamps above the revisions
+// that are to be closed. It tends the table of holdings likewise.
+#pragma once
+
+#include <map>
+
+#include "kv/command/command.h"
+#include "kv/node/disk/node_storage.h"
+#include "kv/node/peers/feature_levels.h"
+#include "kv/node/peers/replica_set.h"
+#include "kv/node/runtime/node_runtime.h"
+#include "kv/replica/lifecycle.h"
+#include "kv/replica/replica.h"
+#include "kv/replica/routes.h"
+
+namespace cairn::kv {
+
+/// Only the event loop uses it.
+class HistoryManager {
+ public:
+  HistoryManager(const Lifecycle& life, NodeRuntime& runtime, const Routes& routes,
+                 NodeStorage& storage, const ReplicaSet& replicas, FeatureLevels& levels);
+
+  /// Runs a few times a second.
+  void tick();
+  /// Returns the highest revision that this node knows not to be of the future: the end of the
+  /// present millisecond, or the newest that any group has applied here.
+  [[nodiscard]] Revision present() const;
+
+ private:
+  struct Duty {
+    raft::Term suggested_in = 0;
+    bool busy = false;  // a chore is under way
+    Micros rests_until{0};
+  };
+
+  void before_proposal(Replica& leader, const Command& command);
+  void suggest_settings(Replica& leader);
+  void propose_chore(raft::GroupId group, Command command);
+
+  const Lifecycle& life_;
+  NodeRuntime& runtime_;
+  const Routes& routes_;
+  NodeStorage& storage_;
+  const ReplicaSet& replicas_;
+  FeatureLevels& levels_;
+  std::map<raft::GroupId, Duty> duties_;
+};
+
+}  // namespace cairn::kv

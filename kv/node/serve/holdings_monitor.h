@@ -1,0 +1,79 @@
+// Tells operators how full the rooms are that users share, and who fills them: in a node's status,
+// its metrics and its log. It decides nothing. Only the event loop uses it.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "cairn/kv/status.h"
+#include "kv/access/policy_copy.h"
+#include "kv/access/principal.h"
+#include "kv/limits/wait_shares.h"
+#include "kv/node/disk/node_storage.h"
+#include "kv/node/peers/replica_set.h"
+#include "kv/node/runtime/node_runtime.h"
+#include "kv/node/runtime/samples.h"
+#include "kv/replica/routes.h"
+
+namespace cairn::kv {
+
+class HoldingsMonitor {
+ public:
+  /// Tells the places for waiting requests of one kind.
+  using PlacesOf = std::function<WaitShares::Places(WaitShares::Kind)>;
+
+  HoldingsMonitor(NodeRuntime& runtime, const Routes& routes, NodeStorage& storage,
+                  const ReplicaSet& replicas, const PolicyCopy& policy, PlacesOf places)
+      : runtime_(runtime),
+        routes_(routes),
+        storage_(storage),
+        replicas_(replicas),
+        policy_(policy),
+        places_(std::move(places)) {}
+
+  /// Returns the refusal of a user's request that would take a waiting place from others.
+  [[nodiscard]] std::optional<Error> admit(const Principal& user, const Request& request,
+                                           Callback<Reply>& done);
+
+  /// Runs a few times a second, and logs the rooms that become nearly full or have space again.
+  void tick();
+  /// `viewer` is null for the program. Only administrators see what other users hold.
+  void add_status(const Principal* viewer, NodeStatus& status) const;
+  void add_metrics(Samples& out) const;
+
+ private:
+  /// One kind of holding, over all partitions here.
+  struct Room {
+    std::string name, words, advice;
+    std::uint64_t held = 0;
+    std::map<std::uint64_t, std::uint64_t> by_user{};
+    std::map<std::string, std::uint64_t> refused{};  // by bound
+    /// These describe the fullest partition, or the node for waiting requests.
+    double fullness = 0;
+    std::string where{};
+    std::uint64_t used = 0, max = 0;
+
+    void consider(std::string place, std::uint64_t used_there, std::uint64_t max_there);
+    [[nodiscard]] std::string warning() const;
+  };
+
+  [[nodiscard]] std::vector<Room> rooms(bool by_user) const;
+  [[nodiscard]] std::string name_of(std::uint64_t user) const;
+
+  NodeRuntime& runtime_;
+  const Routes& routes_;
+  NodeStorage& storage_;
+  const ReplicaSet& replicas_;
+  const PolicyCopy& policy_;
+  const PlacesOf places_;
+  WaitShares waits_;
+  Micros next_look_{0};
+  std::map<std::string, bool> nearly_full_;  // as last logged, by the room's name
+};
+
+}  // namespace cairn::kv

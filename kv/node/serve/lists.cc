@@ -1,0 +1,122 @@
+#include "kv/node/serve/lists.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "kv/replica/freshness.h"
+#include "kv/replica/list_cursor.h"
+#include "kv/replica/scans.h"
+
+namespace cairn::kv {
+
+struct Lists::Job {
+  ScanOptions options;
+  std::vector<raft::GroupId> groups;
+  ListMoment moment;  // with a holder for each group, or nobody
+  Micros deadline{0};
+  Callback<ScanResult> done;
+};
+
+void Lists::scan(ScanOptions&& options, Micros deadline, Callback<ScanResult>&& done) {
+  if (const auto range = range_of(options); !range) return done(range.error());
+  const auto job = std::make_shared<Job>();
+  job->groups = groups_of_scan(options, routes_.map());
+  job->moment = decode_list_cursor(options.cursor).value_or(ListCursor{}).moment;
+  std::vector<NodeNumber>& holders = job->moment.holders;
+  if (holders.size() == 1) holders.resize(job->groups.size(), NodeNumber{holders.front()});
+  if (!holders.empty() && holders.size() != job->groups.size())
+    return done(Error(Errc::kBadRequest, "cursor belongs to another range"));
+  if (job->moment.past) options.read.revision = job->moment.revision;
+  // A caller that has since seen something newer, or now asks for the past, leaves the moment.
+  const bool resumes = job->moment.list != 0 &&
+                       (job->moment.past || (options.read.revision == 0 &&
+                                             options.read.min_revision <= job->moment.revision));
+  job->options = std::move(options);
+  job->deadline = deadline;
+  job->done = std::move(done);
+  if (resumes) return resume_moment(job);
+  begin_moment(job);
+}
+
+void Lists::begin_moment(const JobPtr& job) {
+  const auto renew_moment = [this, job](const PartitionMap& map) {
+    finish(*job);
+    job->groups = groups_of_scan(job->options, map);
+    // A member of an earlier release neither pins nor knows the cursor.
+    const bool pins = !job->options.count_only && levels_.agreed() >= kCoordinationLevel;
+    const Freshness fresh = freshness_of(job->options.read);
+    job->moment = {.list = pins ? std::max<std::uint64_t>(runtime_.random(), 1) : 0,
+                   .revision = fresh.min_revision,
+                   .past = fresh.revision != 0,
+                   .holders = std::vector<NodeNumber>(job->groups.size(), raft::kNobody)};
+    return job->groups;
+  };
+  const auto source = [this, job](std::size_t index, raft::GroupId group, EngineView::Range range,
+                                  Callback<PageReply> page) {
+    const PinRequest pin{job->moment.list, job->groups.size() == 1 ? PinRequest::Use::kKeepIfMore
+                                                                   : PinRequest::Use::kKeep};
+    read_page_({group, std::move(range), freshness_of(job->options.read), pin}, job->deadline,
+               [this, job, index, page = std::move(page)](Result<PageReply> reply) {
+                 if (reply && reply->pinned)
+                   job->moment.holders[index] = reply->from != 0 ? reply->from : runtime_.self();
+                 page(std::move(reply));
+               });
+  };
+  scan_groups(routes_.map(), renew_moment, job->options, source,
+              [this, job](Result<ScanResult> result) {
+                if (result) return answer(*job, std::move(*result));
+                finish(*job);
+                job->done(std::move(result));
+              });
+}
+
+void Lists::resume_moment(const JobPtr& job) {
+  // A holder that is silent leaves half of the time for a new moment.
+  const Micros patience = runtime_.now() + (job->deadline - runtime_.now()) / 2;
+  const Freshness fresh{.revision = job->options.read.revision};
+  // One failure begins a new moment at once, while the other partitions are still being asked.
+  const auto source = [=, this, moment = job->moment](std::size_t index, raft::GroupId group,
+                                                      EngineView::Range range,
+                                                      Callback<PageReply> page) {
+    const NodeNumber holder = elsewhere(moment.holders[index]);
+    reads_.pinned_page(holder, {group, std::move(range), fresh, {moment.list}},
+                       holder == raft::kNobody ? job->deadline : patience, std::move(page));
+  };
+  const auto pinned = [job](const PartitionMap&) { return job->groups; };
+  scan_groups(routes_.map(), pinned, job->options, source, [this, job](Result<ScanResult> result) {
+    if (result) return answer(*job, std::move(*result));
+    const Errc code = result.error().code;
+    if (code == Errc::kOverloaded || code == Errc::kShuttingDown || runtime_.now() >= job->deadline)
+      return job->done(std::move(result));
+    begin_moment(job);
+  });
+}
+
+void Lists::answer(Job& job, ScanResult result) {
+  ListMoment& moment = job.moment;
+  const bool pinned = std::count(moment.holders.begin(), moment.holders.end(), raft::kNobody) == 0;
+  if (!result.next || !pinned) {
+    finish(job);
+    moment.list = 0;
+    moment.holders.clear();
+  }
+  moment.revision = std::max(moment.revision, result.revision);
+  if (result.next && (pinned || moment.past))
+    result.next = encode_list_cursor(moment, *result.next);
+  job.done(std::move(result));
+}
+
+void Lists::finish(const Job& job) {
+  for (const NodeNumber holder : std::set(job.moment.holders.begin(), job.moment.holders.end()))
+    if (holder != raft::kNobody) reads_.finish_list(elsewhere(holder), job.moment.list);
+}
+
+NodeNumber Lists::elsewhere(NodeNumber holder) const {
+  return holder == runtime_.self() ? raft::kNobody : holder;
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,52 @@
+// Reads a list over its partitions, page after page at one moment. The nodes that serve the first
+// page pin what they read it from, and the cursor names them. If any pin is gone, the list goes on
+// at a new moment in all partitions, so that no page mixes two.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <utility>
+
+#include "cairn/kv/item.h"
+#include "kv/node/peers/feature_levels.h"
+#include "kv/node/runtime/node_runtime.h"
+#include "kv/replica/reads.h"
+#include "kv/replica/routes.h"
+#include "kv/replica/rpc.h"
+
+namespace cairn::kv {
+
+class Lists {
+ public:
+  /// Reads a partition's page at the present, or at the revision that the request names.
+  using ReadPage = std::function<void(ScanRequest, Micros, Callback<PageReply>)>;
+
+  Lists(NodeRuntime& runtime, const Routes& routes, const FeatureLevels& levels, Reads& reads,
+        ReadPage read_page)
+      : runtime_(runtime),
+        routes_(routes),
+        levels_(levels),
+        reads_(reads),
+        read_page_(std::move(read_page)) {}
+
+  void scan(ScanOptions&& options, Micros deadline, Callback<ScanResult>&& done);
+
+ private:
+  struct Job;
+  using JobPtr = std::shared_ptr<Job>;
+
+  void begin_moment(const JobPtr& job);
+  void resume_moment(const JobPtr& job);
+  void answer(Job& job, ScanResult result);
+  void finish(const Job& job);
+  /// Reads calls this node nobody.
+  [[nodiscard]] NodeNumber elsewhere(NodeNumber holder) const;
+
+  NodeRuntime& runtime_;
+  const Routes& routes_;
+  const FeatureLevels& levels_;
+  Reads& reads_;
+  const ReadPage read_page_;
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,52 @@
+// Judges outsiders while this node has no policy but knows that its cluster has one: it waits to
+// join, has lost its replicas, or was started to turn access control on. Requests for data prove
+// their rights at a partition. Status, metrics, draining and the log level do not, and would be
+// open to all.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <set>
+
+#include "cairn/kv/error.h"
+#include "kv/access/caller.h"
+#include "kv/access/intent.h"
+#include "kv/access/policy_copy.h"
+#include "kv/node/runtime/node_runtime.h"
+
+namespace cairn::kv {
+
+/// Only the event loop uses it.
+class PolicyStandIn {
+ public:
+  PolicyStandIn(NodeRuntime& runtime, const PolicyCopy::Needs& needs)
+      : runtime_(runtime), needs_(needs) {}
+
+  /// Reads the policy that this directory saw last. It blocks, so it is called before the node
+  /// runs.
+  void recall();
+  /// Keeps the policy on disk for recall(), unless it is there already.
+  void remember(const std::shared_ptr<const Policy>& policy);
+  /// Notes what a peer has said about access control in its cluster.
+  void hear(NodeNumber peer, bool access_control);
+
+  /// Is asked only while the node's copy of the policy is empty.
+  [[nodiscard]] std::optional<Error> refuse(const Intent& what, const Caller& who) const;
+
+ private:
+  [[nodiscard]] bool has_current_partition() const;
+  [[nodiscard]] bool last_policy_applies() const;
+
+  NodeRuntime& runtime_;
+  const PolicyCopy::Needs needs_;
+  std::set<NodeNumber> peers_with_access_control_;
+
+  std::shared_ptr<const Policy> last_;  // as recall() found it
+  bool last_is_damaged_ = false;
+  std::uint64_t stored_cluster_ = 0, stored_revision_ = 0;
+  bool storing_ = false;
+  Micros next_store_{0};
+};
+
+}  // namespace cairn::kv

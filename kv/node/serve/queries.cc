@@ -1,0 +1,152 @@
+#include "kv/node/serve/queries.h"
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "kv/engine/engine.h"
+#include "kv/replica/fan_out.h"
+#include "kv/replica/freshness.h"
+#include "kv/replica/replica.h"
+#include "kv/replica/rpc.h"
+#include "kv/replica/scans.h"
+
+namespace cairn::kv {
+namespace {
+
+std::optional<Error> check_max_age(const ReadOptions& options) {
+  if (options.max_age.count() == 0) return std::nullopt;
+  if (options.max_age.count() < 0) return Error(Errc::kBadRequest, "max_age is negative");
+  // The other levels are fresher than any max_age asks.
+  if (options.consistency != Consistency::kEventual && options.consistency != Consistency::kCausal)
+    return std::nullopt;
+  return Error(Errc::kBadRequest, "an eventual or causal read has no max_age: use kBounded");
+}
+
+Error view_of_the_past() {
+  return Error(Errc::kBadRequest, "a snapshot is of the present: give `revision` to get or scan");
+}
+
+class LocalView final : public PartitionsView {
+ public:
+  LocalView(std::unique_ptr<EngineView> view, PartitionMap map)
+      : view_(std::move(view)), map_(std::move(map)) {}
+
+  Result<std::optional<Item>> get(std::string_view key) const override {
+    auto item = view_->get(map_.group_of(key), key);
+    if (!item) return Error(Errc::kIo, item.error().message());
+    return std::move(*item);
+  }
+
+  Result<ScanResult> scan(const ScanOptions& options) const override {
+    if (options.read.revision != 0) return view_of_the_past();
+    if (options.read.fence)
+      return Error(Errc::kBadRequest, "a snapshot takes no fence: give it to a get or a list");
+    auto range = range_of(options);
+    if (!range) return range.error();
+    std::vector<PageReply> pages;
+    for (const raft::GroupId group : map_.groups()) {
+      auto page = scan_fully(*view_, group, *range);
+      if (!page) return Error(Errc::kIo, page.error().message());
+      pages.push_back({std::move(*page), view_->revision(group), {ReadPath::kPinned}});
+    }
+    return merge_pages(options, pages);
+  }
+
+ private:
+  std::unique_ptr<EngineView> view_;
+  PartitionMap map_;
+};
+
+}  // namespace
+
+Queries::Queries(NodeRuntime& runtime, Ticker& ticker, const Routes& routes, NodeStorage& storage,
+                 const ReplicaSet& replicas, const FeatureLevels& levels, Reads& reads,
+                 ClosedRevisions& closed_revisions)
+    : ticker_(ticker),
+      routes_(routes),
+      storage_(storage),
+      replicas_(replicas),
+      reads_(reads),
+      closed_revisions_(closed_revisions),
+      lists_(runtime, routes, levels, reads, std::bind_front(&Queries::page, this)) {}
+
+template <class T>
+void Queries::read_past(raft::GroupId group, Revision revision, Micros deadline,
+                        std::function<void(Callback<T>)> read, Callback<T> done) {
+  read([this, group, revision, deadline, read, done = std::move(done)](Result<T> result) {
+    if (result || result.error().code != Errc::kBadRequest) return done(std::move(result));
+    closed_revisions_.close(group, revision, deadline,
+                            [read, done](const Result<Revision>& closed) {
+                              if (!closed) return done(closed.error());
+                              read(done);
+                            });
+  });
+}
+
+void Queries::get(std::string&& key, const ReadOptions& options, Callback<ReadResult>&& done) {
+  if (auto bad = check_max_age(options)) return done(std::move(*bad));
+  const raft::GroupId group = routes_.group_of(key);
+  const Freshness fresh = freshness_of(options);
+  const Micros deadline = ticker_.deadline_of(options.timeout);
+  if (fresh.revision == 0)
+    return reads_.get(group, std::move(key), fresh, deadline, std::move(done));
+  auto read = [this, group, key = std::move(key), fresh, deadline](Callback<ReadResult> answer) {
+    reads_.get(group, key, fresh, deadline, std::move(answer));
+  };
+  read_past<ReadResult>(group, fresh.revision, deadline, std::move(read), std::move(done));
+}
+
+void Queries::scan(ScanOptions&& options, Callback<ScanResult>&& done) {
+  if (auto bad = check_max_age(options.read)) return done(std::move(*bad));
+  const Micros deadline = ticker_.deadline_of(options.read.timeout);
+  lists_.scan(std::move(options), deadline, std::move(done));
+}
+
+void Queries::page(ScanRequest request, Micros deadline, Callback<PageReply> done) {
+  if (request.fresh.revision == 0)
+    return reads_.page(std::move(request), deadline, std::move(done));
+  auto read = [this, request, deadline](Callback<PageReply> answer) {
+    reads_.page(request, deadline, std::move(answer));
+  };
+  read_past<PageReply>(request.group, request.fresh.revision, deadline, std::move(read),
+                       std::move(done));
+}
+
+void Queries::view(ReadOptions options, Callback<std::shared_ptr<const PartitionsView>> done) {
+  if (auto bad = check_max_age(options)) return done(std::move(*bad));
+  if (options.revision != 0) return done(view_of_the_past());
+  // A lease would save a long-lived view little, so it asks a quorum.
+  if (options.consistency == Consistency::kLease) options.consistency = Consistency::kLinearizable;
+  const Freshness fresh = freshness_of(options);
+  for (std::uint32_t p = 0; p < routes_.partitions(); ++p) {
+    const Replica* here = replicas_.find(routes_.map().group_of_partition(p));
+    if (here == nullptr || !here->has_state()) {
+      done(Error(Errc::kBadRequest, "partition " + std::to_string(p) + " has no replica here"));
+      return;
+    }
+    if (here->diverged()) {
+      done(Error(Errc::kFenced,
+                 "this node's state of partition " + std::to_string(p) + " is not the others'"));
+      return;
+    }
+  }
+  const Micros deadline = ticker_.deadline_of(options.timeout);
+  const auto catch_up = [=, this](std::size_t, raft::GroupId group, Callback<void> ended) {
+    reads_.await(group, fresh, deadline, [ended = std::move(ended)](std::optional<Error> error) {
+      error ? ended(std::move(*error)) : ended({});
+    });
+  };
+  auto freeze = [this, done = std::move(done)](const Result<void>& caught_up) {
+    if (!caught_up) return done(caught_up.error());
+    done(std::shared_ptr<const PartitionsView>(
+        std::make_shared<LocalView>(storage_.engine().view(), routes_.map())));
+  };
+  visit_partitions(routes_.map(), &PartitionMap::groups, catch_up, std::move(freeze));
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,53 @@
+// The parts that answer requests: the gate with its rights and limits, reads, writes and watches.
+#pragma once
+
+#include <cstdint>
+
+#include "kv/limits/limiter.h"
+#include "kv/limits/quota_blocked_writes.h"
+#include "kv/limits/quota_service.h"
+#include "kv/node/replication/replication_parts.h"
+#include "kv/node/serve/access_control.h"
+#include "kv/node/serve/all_partition_reads.h"
+#include "kv/node/serve/closed_revisions.h"
+#include "kv/node/serve/gate.h"
+#include "kv/node/serve/history_manager.h"
+#include "kv/node/serve/queries.h"
+#include "kv/node/serve/read_publisher.h"
+#include "kv/node/serve/writes.h"
+#include "kv/watch/watches.h"
+
+namespace cairn::kv {
+
+struct ServeParts : ReplicationParts {
+  ServeParts(const NodeSeams& seams, Options options);
+
+  AccessControl access{runtime, policy_needs(), policy_submit()};
+  Gate gate{life, runtime, membership, routes, disk, storage, replicas, access.rights};
+  Writes writes{life,     runtime, membership, routes, storage,
+                replicas, links,   levels,     router, forwarder};
+  HistoryManager history{life, runtime, routes, storage, replicas, levels};
+  AllPartitionReads all_partition_reads{runtime, ticker, routes, storage, replicas,
+                                        router,  reads,  relay,  gate,    writes};
+  ClosedRevisions closed_revisions{storage, history, all_partition_reads};
+  Queries queries{runtime, ticker, routes, storage, replicas, levels, reads, closed_revisions};
+  Watches watches{watches_needs()};
+  ReadPublisher direct_reads{{life, runtime, routes, disk, storage, replicas, levels, gate,
+                              access.copy, reads.pins(), timings}};
+
+  Limiter limiter{runtime.options().limits, *runtime.seams().clock};
+  QuotaPartitions quota_partitions{quota_needs()};
+  QuotaManager quota_manager{quota_partitions, runtime, replicas, router, storage};
+  QuotaBlockedWrites quota_blocked_writes{quota_manager, runtime, replicas};
+  QuotaService quotas{quota_partitions, quota_manager};
+
+ private:
+  QuotaPartitions::Needs quota_needs();
+  Watches::Needs watches_needs();
+  PolicyCopy::Needs policy_needs();
+  AccessControl::Submit policy_submit();
+};
+
+void add_queue_refusals(const char* queue, std::uint64_t count, Samples& out);
+
+}  // namespace cairn::kv

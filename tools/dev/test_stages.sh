@@ -1,0 +1,197 @@
+# shellcheck shell=bash
+# What each stage of tools/test does, and which packages it needs for that.
+
+jobs=$(nproc)
+# Tests that are not unit tests have their own stages; whatever has no such label is a unit test.
+other_labels='^(process|embed|package|foreign|style|report|upgrade|full|pipelines)$'
+
+# packages_of STAGE: what it needs beyond the packages of the build and of the default tier.
+packages_of() {
+  local foreign=(
+    iproute2 btrfs-progs squashfs-tools wget httpie python3-requests python3-yaml nodejs
+    default-jdk-headless golang-go liblua5.3-0 libopentracing-c-wrapper0
+    python3-pip python3-setuptools python3-wheel python3-venv
+  )
+  have npm || foreign+=(npm)  # A Node.js from elsewhere brings its own, which Debian's would replace.
+  case $1 in
+    style) echo clang clang-format ;;
+    package) echo dpkg-dev file iproute2 python3-yaml ;;
+    foreign | asan-process | tsan-process) echo git "${foreign[@]}" ;;
+    lint | lint-all) echo git clang clang-tidy libclang-14-dev llvm-14-dev flake8 mypy shellcheck ;;
+    asan-build | fuzz) echo ninja-build clang libclang-rt-14-dev ;;
+    long | alone) echo git clang ;;
+    upgrade | newest-*) echo git ;;
+    debian-13) echo git debootstrap ;;
+    planted-bugs | stretched-bugs | toy-request | tsan-build) echo ninja-build ;;
+    coverage) echo ninja-build gcovr ;;
+  esac
+}
+
+# provide_packages STAGES...
+provide_packages() {
+  local name more
+  provide_toolchain ON || return
+  read -r -a more <<<"$(for name in "$@"; do packages_of "$name"; done | tr ' ' '\n' | sort -u | tr '\n' ' ')"
+  if [ "${#more[@]}" -eq 0 ]; then return; fi
+  install_packages "${more[@]}" || return
+  if [[ " ${more[*]} " == *" httpie "* ]]; then unpack_servers build/servers; fi
+}
+
+# compile PRESET TARGETS...: goes on after an error, to show more than the first.
+compile() {
+  local tree=build/$1 go_on=(-k)
+  shift
+  if [ -e "$tree/build.ninja" ]; then go_on=(-k 8); fi
+  cmake --build "$tree" -j "$jobs" --target "$@" -- "${go_on[@]}"
+}
+build_preset() { cmake --preset "$1" -DCAIRN_TESTS=ON && compile "$1" "${2-all}"; }
+
+# run_tests PRESET CTEST-ARGUMENTS...: no test at all is a failure, not a success.
+run_tests() {
+  local preset=$1
+  shift
+  local run=()
+  if [ "$preset" = tsan ] && setarch "$(uname -m)" -R true 2>/dev/null; then
+    run=(setarch "$(uname -m)" -R)  # ThreadSanitizer wants its shadow where ASLR may put a library
+  fi
+  # What the tests leave behind is searched for secrets; tests/removed_files.cc has seen the rest.
+  local scratch
+  scratch=$(mktemp -d) && chmod 1777 "$scratch" || return
+  TMPDIR=$scratch "${run[@]}" ctest --test-dir "build/$preset" -j "$jobs" --output-on-failure \
+    --no-tests=error "$@"
+  local status=$?
+  awk '/^\[  PASSED  \]/ { cases += $4 } /^Ran [0-9]+ tests? in/ { cases += $2 }
+       /\.\.\. skipped/ { print "SKIPPED:", $0 } END { print "test cases:", cases + 0 }' \
+    "build/$preset/Testing/Temporary/LastTest.log"
+  python3 -B tests/process/canaries.py "build/$preset/Testing/Temporary/LastTest.log" "$scratch" ||
+    status=1
+  if [ $status -eq 0 ]; then rm -rf "$scratch"; fi
+  return $status
+}
+
+# Huge pages save clang about a tenth of its time. The presets ask for them too; tests run without.
+with_huge_pages() { GLIBC_TUNABLES=glibc.malloc.hugetlb=1 "$@"; }
+
+# --- The tier "default" ---
+
+build() { compile release all; }
+unit() { run_tests release -LE "$other_labels"; }
+process() { run_tests release -L process; }
+embed() { run_tests release -L embed; }
+# A fixed set: what fails here fails on every machine.
+seeds() {
+  local kvsim=build/release/bin/kvsim profile
+  "$kvsim" --seeds 1..400 --jobs "$jobs" --profile small &&
+    "$kvsim" --seeds 1..200 --jobs "$jobs" || return 1
+  for profile in $("$kvsim" --list-profiles); do
+    echo "profile $profile"
+    local seeds=1..20
+    if [ "$profile" = hours ]; then seeds=1..4; fi  # one of these may take as long as all others
+    "$kvsim" --seeds "$seeds" --jobs "$jobs" --profile "$profile" || return 1
+  done
+}
+
+# --- The tier "checks" ---
+
+style() {
+  find kv raft wal net http tests benchmarks tools \( -name '*.h' -o -name '*.cc' \) -print0 |
+    xargs -0 clang-format --dry-run -Werror && run_tests release -L style
+}
+package() { run_tests release -L package; }
+foreign() { run_tests release -L foreign; }
+browser() {
+  have chromium || install_packages chromium
+  run_tests release -L report || return
+  local why
+  why=$(sed -n 's/^SKIPPED: //p' build/release/Testing/Temporary/LastTest.log | head -n 1)
+  if [ -n "$why" ]; then skip "$why"; fi
+}
+# The copy of the sources that has the planted bugs, and each of them until a seed catches it.
+planted_bugs() { catch_planted_bugs 100; }
+catch_planted_bugs() {
+  python3 tests/sim/plant.py --jobs "$jobs" &&
+    build/mutants/bin/kvsim --mutants --jobs "$jobs" --stretch "$1" &&
+    python3 -B tests/sim/shrink_test.py build/mutants/bin/kvsim
+}
+lint() { run_linters "$jobs"; }
+# What is newer than the first release is linted; its history says which files are.
+run_linters() {
+  if ! git rev-parse --quiet --verify 6c6af68 >/dev/null 2>&1; then
+    skip "this is no clone with its history"
+    return
+  fi
+  with_huge_pages python3 -B tools/dev/lint.py build/release "$@"
+}
+# Tests of real processes mostly wait; the sanitizers' build uses that time.
+start_asan_build() {
+  if cmake --preset asan -DCAIRN_TESTS=ON >/dev/null 2>&1; then
+    head_start ninja -C build/asan -j "$jobs"
+  fi
+}
+asan_build() { build_preset asan; }
+# These four take a third of the time, and mostly test the simulator and the lab themselves.
+asan_unit() {
+  CAIRN_SEEDS_PERCENT=20 run_tests asan -LE "$other_labels" \
+    -E '^(kv_sim_run_test|lab_test|kvsim_regressions|kvsim_membership)$'
+}
+same_hash() { python3 -B tests/sim/same_hash.py build/{release,asan}/bin/kvsim; }
+
+# --- The tier "full" ---
+
+long() { run_tests release -L full; }
+upgrade() { run_tests release -L upgrade; }
+growth() { CAIRN_BIN=build/release/bin python3 -B tests/process/growth.py; }
+transfer() { python3 -B benchmarks/transfer.py | show; }
+pipelines() {
+  conda_program >/dev/null || { skip "neither micromamba, mamba nor conda is on the PATH"; return; }
+  tools/pipelines/install && run_tests release -L pipelines
+}
+fresh_seeds() {
+  local first=$((RANDOM * 32768 + RANDOM + 1000000)) count=${CAIRN_FRESH_SEEDS:-10000}
+  echo "seeds $first..$((first + count - 1))"
+  build/release/bin/kvsim --seeds "$first..$((first + count - 1))" --jobs "$jobs"
+}
+# CTest runs these with a longer stride.
+sweeps() {
+  local bin=build/release/bin
+  $bin/errno_sweep --jobs "$jobs" && $bin/errno_sweep --nodes 3 --jobs "$jobs" &&
+    $bin/alloc_sweep --stride 7 && $bin/alloc_sweep --nodes 3 --stride 31
+}
+stretched_bugs() { catch_planted_bugs 300; }
+toy_request() { python3 -B tests/hacking/toy_request.py --jobs "$jobs"; }
+# The build compiles several sources at once, which hides a missing include.
+alone() {
+  compile release all_verify_interface_header_sets &&
+    with_huge_pages python3 -B tools/dev/clang_syntax.py build/release "$jobs" --all
+}
+lint_all() { run_linters "$jobs" --all; }
+asan_all_seeds() { run_tests asan -LE "$other_labels"; }
+asan_process() { run_tests asan -L 'process|foreign'; }
+tsan_build() { build_preset tsan; }
+# A simulated cluster is one thread: nothing there for ThreadSanitizer.
+tsan_unit() { run_tests tsan -LE "$other_labels|simulated"; }
+tsan_process() { run_tests tsan -L 'process|foreign'; }
+
+# What a fuzzer finds stays in build/fuzz/found, where the next run goes on from it.
+fuzz() {
+  local corpus name status=0
+  build_preset fuzz fuzzers || return
+  for corpus in tests/fuzz/corpus/*; do
+    name=${corpus##*/}
+    mkdir -p "build/fuzz/found/$name"
+    echo "fuzzing $name"
+    "build/fuzz/bin/fuzz_$name" -max_total_time="${CAIRN_FUZZ_SECONDS:-60}" -verbosity=0 \
+      -print_final_stats=1 -artifact_prefix="build/fuzz/found/$name-" "build/fuzz/found/$name" \
+      "$corpus" || status=1
+  done
+  return $status
+}
+
+# A process that is killed writes no counts, so the unit tests alone are counted.
+coverage() {
+  build_preset coverage && find build/coverage -name '*.gcda' -delete || return
+  CAIRN_SEEDS_PERCENT=20 run_tests coverage -LE "$other_labels" &&
+    gcovr --root . --object-directory build/coverage --json-summary build/coverage/lines.json \
+      --gcov-ignore-parse-errors -j "$jobs" build/coverage &&
+    python3 -B tools/dev/coverage_table.py build/coverage/lines.json | show
+}

@@ -1,0 +1,448 @@
+// The verbs that make, check and restore backups, in files and through pipes.
+#include <fcntl.h>
+#include <sys/random.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <array>
+#include <boost/json.hpp>
+#include <cstdlib>
+#include <filesystem>
+#include <optional>
+#include <thread>
+
+#include "kv/offline/backup_file.h"
+#include "kv/offline/restore.h"
+#include "tools/kvctl/kvctl.h"
+#include "tools/lib/progress_line.h"
+#include "tools/lib/setting_values.h"
+#include "tools/lib/text_table.h"
+#include "tools/lib/units.h"
+#include "wal/posix_file_system.h"
+
+namespace cairn::tools::ctl {
+namespace {
+
+using Kind = Setting::Kind;
+
+std::string reason(int error) {
+  return std::generic_category().message(error);
+}
+
+std::uint64_t system_random() {
+  std::uint64_t value = 0;
+  while (::getrandom(&value, sizeof value, 0) != sizeof value) {
+  }
+  return value;
+}
+
+/// A file that is closed with its owner.
+class Descriptor {
+ public:
+  explicit Descriptor(int number = -1) : number_(number) {}
+  ~Descriptor() { close(); }
+  Descriptor(Descriptor&& other) noexcept : number_(std::exchange(other.number_, -1)) {}
+  Descriptor& operator=(Descriptor&& other) noexcept {
+    close();
+    number_ = std::exchange(other.number_, -1);
+    return *this;
+  }
+  void close() {
+    if (number_ > STDERR_FILENO) ::close(number_);
+    number_ = -1;
+  }
+  [[nodiscard]] int number() const { return number_; }
+  [[nodiscard]] bool open() const { return number_ >= 0; }
+
+ private:
+  int number_;
+};
+
+/// False: errno says why.
+bool write_whole(int file, std::string_view bytes) {
+  while (!bytes.empty()) {
+    const ssize_t n = ::write(file, bytes.data(), bytes.size());
+    if (n < 0 && errno == EINTR) continue;
+    if (n <= 0) return false;
+    bytes.remove_prefix(static_cast<std::size_t>(n));
+  }
+  return true;
+}
+
+/// What comes out of a pipe, once and in order.
+class PipeFile final : public wal::File {
+ public:
+  explicit PipeFile(int file) : file_(file) {}
+
+  wal::Result<std::size_t> read_at(std::uint64_t offset,
+                                   std::span<char> out) const noexcept override {
+    if (offset != at_) return wal::system_error(ESPIPE);
+    std::size_t got = 0;
+    while (got < out.size()) {
+      const ssize_t n = ::read(file_, out.data() + got, out.size() - got);
+      if (n < 0 && errno == EINTR) continue;
+      if (n < 0) return wal::system_error(errno);
+      if (n == 0) break;
+      got += static_cast<std::size_t>(n);
+    }
+    at_ += got;
+    return got;
+  }
+  wal::Result<void> write_at(std::uint64_t, std::span<const char>) noexcept override {
+    return wal::system_error(EBADF);
+  }
+  wal::Result<void> sync() noexcept override { return wal::system_error(EBADF); }
+  wal::Result<std::uint64_t> size() const noexcept override { return wal::system_error(ESPIPE); }
+  wal::Result<void> truncate(std::uint64_t) noexcept override { return wal::system_error(EBADF); }
+
+ private:
+  const int file_;
+  mutable std::uint64_t at_ = 0;
+};
+
+/// On stdout; on stderr where the backup itself is on stdout.
+int print_summary(const Context& context, const std::string& name, const kv::BackupSummary& summary,
+                  bool on_stderr = false) {
+  std::string text;
+  if (context.output == Output::kTable) {
+    text = name + ": whole; cluster " + format_id(summary.header.cluster) + ", " +
+           std::to_string(summary.header.partitions) + " partitions, " +
+           std::to_string(summary.items) + " keys, " + std::to_string(summary.bytes) + " bytes";
+  } else {
+    text = boost::json::serialize(
+        boost::json::object{{"file", name},
+                            {"whole", true},
+                            {"cluster_id", format_id(summary.header.cluster)},
+                            {"backup_id", format_id(summary.header.id)},
+                            {"partitions", summary.header.partitions},
+                            {"keys", std::to_string(summary.items)},
+                            {"bytes", std::to_string(summary.bytes)}});
+  }
+  if (!on_stderr) return print(text + "\n") ? kDone : kRefused;
+  say(text);
+  return kDone;
+}
+
+const char* backup_target(const Context& context) {
+  return context.settings.on("compress") ? "/v1/backup?compress" : "/v1/backup";
+}
+
+int download_failed(const std::string& error) {
+  return fail(error.starts_with("no node can be reached") ? kUnreachable : kRefused, error);
+}
+
+/// Writes the backup to `file` as it comes; somebody else may have read it before its end is
+/// checked.
+int backup_to_stream(const Context& context, int file, const std::string& name) {
+  if (::isatty(file) == 1)
+    return fail(kUsage, "a backup is nothing to read on a terminal: name a file, or use > or |");
+  std::array<int, 2> ends{};
+  if (::pipe2(ends.data(), O_CLOEXEC) != 0) return fail(kRefused, "no pipe: " + reason(errno));
+  Descriptor to_check(ends[1]);
+  std::optional<kv::Result<kv::BackupSummary>> checked;
+  std::thread checker([&checked, &name, from = ends[0]] {
+    const Descriptor closed_at_end(from);
+    checked = kv::BackupFile::of(name, std::make_shared<PipeFile>(from), 0).check(nullptr);
+  });
+  std::string trouble;
+  const std::string error =
+      context.client.download(backup_target(context), [&](std::string_view piece) {
+        if (!write_whole(file, piece)) trouble = name + " takes no more: " + reason(errno);
+        return trouble.empty() && write_whole(to_check.number(), piece);
+      });
+  to_check.close();
+  checker.join();
+  if (!trouble.empty()) return fail(kRefused, trouble);
+  if (!error.empty()) return download_failed(error);
+  if (!*checked)
+    return fail(kRefused, "the backup is not whole, try again: " + checked->error().message());
+  return print_summary(context, name, **checked, true);
+}
+
+/// Downloads into `part`, durably. An error, or an empty text.
+std::string download(const Context& context, const std::string& part) {
+  const Descriptor file(::open(part.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
+  if (!file.open()) return "cannot create " + part + ": " + reason(errno);
+  ProgressLine progress("backup:");
+  std::uint64_t written = 0;
+  std::string trouble;
+  std::string error = context.client.download(backup_target(context), [&](std::string_view piece) {
+    if (!write_whole(file.number(), piece)) trouble = "cannot write " + part + ": " + reason(errno);
+    written += piece.size();
+    progress.show(written, 0);
+    return trouble.empty();
+  });
+  if (trouble.empty() && error.empty() && ::fsync(file.number()) != 0)
+    trouble = "cannot sync " + part + ": " + reason(errno);
+  return trouble.empty() ? error : trouble;
+}
+
+/// What is kept under the name is a backup that can be restored, or nothing.
+int backup_to_file(const Context& context, const std::string& path) {
+  const std::string part = path + ".part";
+  if (const std::string error = download(context, part); !error.empty()) {
+    ::unlink(part.c_str());
+    return download_failed(error);
+  }
+  wal::PosixFileSystem files;
+  const auto opened = kv::BackupFile::open(files, part);
+  const auto summary = opened ? opened->check(nullptr) : opened.error();
+  if (!summary) {
+    ::unlink(part.c_str());
+    return fail(kRefused, "the backup is not whole, try again: " + summary.error().message());
+  }
+  const auto slash = path.rfind('/');
+  const std::string dir = slash == std::string::npos ? "." : path.substr(0, slash + 1);
+  if (!files.rename(part, path) || !files.sync_directory(dir))
+    return fail(kRefused, "cannot give " + part + " the name " + path);
+  return print_summary(context, path, *summary);
+}
+
+bool is_stdout(const struct stat& file) {
+  struct stat out {};
+  return ::fstat(STDOUT_FILENO, &out) == 0 && out.st_dev == file.st_dev &&
+         out.st_ino == file.st_ino;
+}
+
+int backup(const Context& context) {
+  const std::string& path = context.arguments[0];
+  if (path == "-") return backup_to_stream(context, STDOUT_FILENO, "stdout");
+  struct stat there {};
+  if (::stat(path.c_str(), &there) != 0) {
+    const auto wrong = leads_nowhere(path);
+    return wrong ? fail(kUsage, *wrong) : backup_to_file(context, path);
+  }
+  if (S_ISDIR(there.st_mode)) return fail(kUsage, path + " is a directory: name a file in it");
+  if (is_stdout(there)) return backup_to_stream(context, STDOUT_FILENO, path);  // /dev/stdout
+  if (S_ISFIFO(there.st_mode) || S_ISCHR(there.st_mode)) {
+    const Descriptor file(::open(path.c_str(), O_WRONLY | O_CLOEXEC | O_NOCTTY));
+    if (!file.open()) return fail(kRefused, "cannot write to " + path + ": " + reason(errno));
+    return backup_to_stream(context, file.number(), path);
+  }
+  if (!S_ISREG(there.st_mode))
+    return fail(kUsage, path + " is neither a file nor a pipe: name another one");
+  if (!context.settings.on("force"))
+    return fail(kUsage, path + " exists: name another file, or say --force");
+  // A link goes on leading to the file that has the backup.
+  std::error_code error;
+  const auto file = std::filesystem::canonical(path, error);
+  return error ? fail(kRefused, path + ": " + error.message())
+               : backup_to_file(context, file.string());
+}
+
+/// stdin or a pipe: what can be read once. Nothing: a file or directory, or there is none.
+std::optional<Descriptor> open_stream(const std::string& path) {
+  if (path == "-") return Descriptor(STDIN_FILENO);
+  struct stat there {};
+  if (::stat(path.c_str(), &there) != 0 || S_ISREG(there.st_mode) || S_ISDIR(there.st_mode))
+    return std::nullopt;
+  return Descriptor(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NOCTTY));
+}
+
+std::string stream_name(const std::string& path) {
+  return path == "-" ? "stdin" : path;
+}
+
+/// Copies a pipe into a file without a name on the disk that is restored to: a restore reads twice.
+std::string keep_copy(int from, const std::string& data_dir, Descriptor& copy) {
+  std::filesystem::path dir(data_dir);
+  std::error_code ignored;
+  while (!dir.empty() && !std::filesystem::is_directory(dir, ignored)) dir = dir.parent_path();
+  std::string name = (dir.empty() ? "." : dir.string()) + "/restore-XXXXXX";
+  copy = Descriptor(::mkostemp(name.data(), O_CLOEXEC));
+  if (!copy.open()) return "cannot create " + name + ": " + reason(errno);
+  ::unlink(name.c_str());
+  ProgressLine progress("reading:");
+  std::string piece(256u << 10, '\0');
+  for (std::uint64_t done = 0;;) {
+    const ssize_t n = ::read(from, piece.data(), piece.size());
+    if (n == 0) return "";
+    if (n < 0 && errno == EINTR) continue;
+    if (n < 0) return "cannot read the backup: " + reason(errno);
+    const auto size = static_cast<std::size_t>(n);
+    if (!write_whole(copy.number(), std::string_view(piece).substr(0, size)))
+      return "no room for a copy of the backup beside " + data_dir + ": " + reason(errno);
+    progress.show(done += size, 0);
+  }
+}
+
+/// What the flags ask for. An answer is an error.
+std::optional<std::string> read_restore_options(const Settings& settings,
+                                                kv::RestoreOptions& options) {
+  options.data_dir = settings.text("data-dir");
+  if (options.data_dir.empty()) return "restore needs --data-dir DIR";
+  if (auto wrong = leads_nowhere(options.data_dir)) return wrong;
+  options.node_id = settings.number("id");
+  for (const std::string& text : settings.list("cluster")) {
+    auto member = parse_member(text);
+    if (!member) return "--cluster: \"" + text + "\" is not ID=HOST:PORT";
+    options.cluster.push_back({member->id, std::move(member->peer)});
+  }
+  if (!options.cluster.empty() && options.node_id == 0)
+    return "--cluster needs --id, to say which member this directory is for";
+  options.replicas = static_cast<std::uint32_t>(settings.number("replicas"));
+  options.token = settings.text("token");
+  options.revisions_past = settings.number("revisions-past");
+  options.end_locks = settings.on("end-locks");
+  return std::nullopt;
+}
+
+void tell_of_locks(const kv::Restored& restored, bool ended) {
+  if (restored.locks_held == 0) return;
+  std::string names;
+  for (const std::string& name : restored.lock_names)
+    names += (names.empty() ? "" : ", ") + printable(name);
+  if (restored.locks_held > restored.lock_names.size())
+    names += " and " + std::to_string(restored.locks_held - restored.lock_names.size()) + " more";
+  if (ended) return say("these locks were held in the backup, and are free now: " + names);
+  say("warning: these locks go back to whoever held them when the backup was taken, even if they "
+      "have passed to others since: " +
+      names + ". To free them, restore every member anew with --end-locks");
+}
+
+int print_restored(const Context& context, const std::string& dir, const kv::Restored& restored) {
+  const std::string cluster = format_id(restored.cluster_id);
+  const bool ended = context.settings.on("end-locks");
+  tell_of_locks(restored, ended);
+  if (context.output == Output::kTable) {
+    return print(dir + ": cluster " + cluster + ", " + std::to_string(restored.partitions_here) +
+                 " of " + std::to_string(restored.partitions) + " partitions, " +
+                 std::to_string(restored.items) + " keys; new revisions are above " +
+                 std::to_string(restored.revision) + "\n")
+               ? kDone
+               : kRefused;
+  }
+  const boost::json::object out{{"data_dir", dir},
+                                {"cluster_id", cluster},
+                                {"partitions", restored.partitions},
+                                {"partitions_here", restored.partitions_here},
+                                {"keys", std::to_string(restored.items)},
+                                {"revision", restored.revision},
+                                {"locks_held", ended ? 0 : restored.locks_held},
+                                {"locks_ended", ended ? restored.locks_held : 0}};
+  return print(boost::json::serialize(out) + "\n") ? kDone : kRefused;
+}
+
+kv::Result<kv::BackupFile> open_to_restore(wal::FileSystem& files,
+                                           const kv::RestoreOptions& options, Descriptor& copy) {
+  const auto stream = open_stream(options.backup);
+  if (!stream) return kv::BackupFile::open(files, options.backup);
+  if (!stream->open()) return kv::Error(kv::Errc::kIo, "cannot read " + options.backup);
+  if (auto wrong = keep_copy(stream->number(), options.data_dir, copy); !wrong.empty())
+    return kv::Error(kv::Errc::kIo, wrong);
+  auto file = files.open("/proc/self/fd/" + std::to_string(copy.number()), wal::OpenMode::kRead);
+  if (!file) return kv::Error(kv::Errc::kIo, "cannot read a copy: " + file.error().message());
+  const auto size = (*file)->size();
+  if (!size) return kv::Error(kv::Errc::kIo, "cannot read a copy: " + size.error().message());
+  return kv::BackupFile::of(stream_name(options.backup), std::move(*file), *size);
+}
+
+int restore(const Context& context) {
+  kv::RestoreOptions options;
+  if (auto wrong = read_restore_options(context.settings, options)) return fail(kUsage, *wrong);
+  options.backup = context.arguments[0];
+  wal::PosixFileSystem files;
+  Descriptor copy;
+  const auto opened = open_to_restore(files, options, copy);
+  if (!opened) return fail(kRefused, opened.error().message());
+  ProgressLine line("restore:");
+  const auto restored =
+      kv::restore_backup(files, *opened, options, system_random,
+                         [&](std::uint64_t done, std::uint64_t all) { line.show(done, all); });
+  if (restored) return print_restored(context, options.data_dir, *restored);
+  const bool usage = restored.error().code == kv::Errc::kConfiguration;
+  return fail(usage ? kUsage : kRefused, restored.error().message());
+}
+
+}  // namespace
+
+int verify_backup(const Context& context) {
+  const std::string& path = context.arguments[0];
+  wal::PosixFileSystem files;
+  const auto stream = open_stream(path);
+  if (stream && !stream->open()) return fail(kRefused, "cannot read " + path);
+  const auto opened = stream ? kv::BackupFile::of(stream_name(path),
+                                                  std::make_shared<PipeFile>(stream->number()), 0)
+                             : kv::BackupFile::open(files, path);
+  if (!opened) return fail(kRefused, opened.error().message());
+  ProgressLine line("verify:");
+  const auto summary =
+      opened->check([&](std::uint64_t done, std::uint64_t all) { line.show(done, all); });
+  if (summary) return print_summary(context, stream_name(path), *summary);
+  const bool newer = summary.error().code == kv::Errc::kNewerFormat;
+  return fail(kRefused, summary.error().message() +
+                            (newer ? "" : "; use another backup, this one cannot be restored"));
+}
+
+Verb backup_verb() {
+  return {"backup",
+          "FILE|-",
+          "write a checked backup of all partitions",
+          "kvctl backup monday.cairn\n  kvctl backup - | gzip > monday.cairn.gz",
+          1,
+          1,
+          {{.name = "force",
+            .kind = Kind::kSwitch,
+            .help = "replace FILE if it exists",
+            .flag_only = true},
+           {.name = "compress",
+            .kind = Kind::kSwitch,
+            .help = "have the node compress it with Snappy; restore and verify read both kinds",
+            .flag_only = true}},
+          backup};
+}
+
+Verb restore_verb() {
+  return {
+      "restore",
+      "FILE|-",
+      "make a member of a new cluster from a backup",
+      "kvctl restore monday.cairn --data-dir n1 --id 1 --cluster 1=10.0.0.1:9001,2=10.0.0.2:9001\n"
+      "  zcat monday.cairn.gz | kvctl restore - --data-dir new",
+      1,
+      1,
+      {{.name = "data-dir",
+        .kind = Kind::kPath,
+        .argument = "DIR",
+        .help = "the directory to make; it must not exist, or be empty",
+        .flag_only = true},
+       {.name = "id",
+        .kind = Kind::kNumber,
+        .argument = "N",
+        .fallback = "0",
+        .help = "the member this directory is for",
+        .max = UINT32_MAX,
+        .flag_only = true,
+        .fallback_comment = "a store of one node"},
+       {.name = "cluster",
+        .kind = Kind::kList,
+        .argument = "ID=HOST:PORT,...",
+        .help = "the new cluster's members, the same for each of their restores",
+        .flag_only = true},
+       {.name = "replicas",
+        .kind = Kind::kNumber,
+        .argument = "N",
+        .fallback = "3",
+        .help = "of each partition; all members if there are fewer",
+        .min = 1,
+        .max = 7,
+        .flag_only = true},
+       {.name = "token",
+        .argument = "TEXT",
+        .help = "tells apart two clusters restored from the same file to the same members",
+        .flag_only = true},
+       {.name = "end-locks",
+        .kind = Kind::kSwitch,
+        .help = "free all locks and make their tokens stale; say it for every member or for none",
+        .flag_only = true},
+       {.name = "revisions-past",
+        .kind = Kind::kNumber,
+        .argument = "REV",
+        .fallback = "0",
+        .help = "new revisions are above this one too",
+        .max = (std::uint64_t{1} << 53) - 1,
+        .flag_only = true}},
+      restore};
+}
+
+}  // namespace cairn::tools::ctl

@@ -1,0 +1,129 @@
+#include "tools/kvctl/flags.h"
+
+#include <chrono>
+#include <cmath>
+#include <cstdlib>
+#include <sstream>
+#include <utility>
+
+#include "tools/lib/json_view.h"
+#include "tools/lib/plain_text.h"
+#include "tools/lib/units.h"
+
+namespace cairn::tools::ctl {
+
+Setting switch_flag(const char* name, const char* help) {
+  return {.name = name, .kind = Setting::Kind::kSwitch, .help = help, .flag_only = true};
+}
+
+Setting text_flag(const char* name, const char* argument, const char* help) {
+  return {.name = name, .argument = argument, .help = help, .flag_only = true};
+}
+
+Setting time_flag(const char* name, const char* fallback, const char* help) {
+  return {.name = name,
+          .kind = Setting::Kind::kDuration,
+          .argument = "TIME",
+          .fallback = fallback,
+          .help = help,
+          .flag_only = true};
+}
+
+Setting fence_flag() {
+  return text_flag("fence", "NAME=TOKEN", "refuse if that lock has had a newer holder");
+}
+
+std::vector<Setting> with_read_flags(std::vector<Setting> own) {
+  Setting consistency =
+      text_flag("consistency", "LEVEL", "linearizable, lease, causal, bounded or eventual");
+  consistency.fallback_comment = "linearizable";
+  own.insert(own.end(),
+             {consistency, time_flag("max-age", "", "how old a bounded read may be"),
+              text_flag("min-revision", "REV", "see at least this revision"),
+              text_flag("revision", "REV", "read the past at this revision"),
+              text_flag("at", "TIME", "read the past at 2026-12-20T10:00:00Z, or -10m from now"),
+              fence_flag()});
+  return own;
+}
+
+HttpRequest read_request(const Context& context, Target target) {
+  const Settings& settings = context.settings;
+  for (const char* name : {"consistency", "revision", "at"})
+    if (settings.given(name)) target.with(name, settings.text(name));
+  if (settings.given("max-age")) {
+    if (!settings.given("consistency")) target.with("consistency", "bounded");
+    target.with("max_age", time_parameter(settings.duration("max-age")));
+  }
+  HttpRequest request{"GET", target.text(), {}, ""};
+  if (settings.given("min-revision"))
+    request.fields.emplace_back("Cairn-Min-Revision", printable(settings.text("min-revision")));
+  add_fence(context, request);
+  return request;
+}
+
+HttpRequest write_request(std::string method, std::string target, std::string body) {
+  return {std::move(method),
+          std::move(target),
+          {{"Idempotency-Key", random_idempotency_key()}},
+          std::move(body)};
+}
+
+void add_fence(const Context& context, HttpRequest& request) {
+  if (!context.settings.given("fence")) return;
+  const std::string& fence = context.settings.text("fence");
+  const std::size_t token = fence.rfind('=');
+  request.fields.emplace_back(
+      "If-Fence", percent_encode(fence.substr(0, token)) +
+                      (token == std::string::npos ? "" : printable(fence.substr(token))));
+}
+
+std::string time_parameter(std::chrono::milliseconds time) {
+  return std::to_string(time.count()) + "ms";
+}
+
+namespace {
+
+std::chrono::milliseconds seconds_member(const boost::json::object& answer, const char* name) {
+  const double seconds = std::strtod(json_text(answer, name, "0").c_str(), nullptr);
+  return std::chrono::milliseconds(std::llround(seconds * 1000));
+}
+
+}  // namespace
+
+std::string seconds_text(const boost::json::object& answer, const char* name) {
+  return format_duration(seconds_member(answer, name));
+}
+
+std::string rough_seconds_text(const boost::json::object& answer, const char* name) {
+  return format_rough_duration(seconds_member(answer, name));
+}
+
+void say_timing(const HttpResponse& response) {
+  TextTable table({"PHASE", "MILLISECONDS", "DETAIL"});
+  for (const std::string& phase : split_list(response.field("server-timing"))) {
+    const auto parameter = [&phase](const std::string& name) {
+      const std::size_t at = phase.find(";" + name + "=");
+      if (at == std::string::npos) return std::string();
+      const std::string rest = phase.substr(at + name.size() + 2);
+      return printable(unquoted(rest.substr(0, rest.find(';'))));
+    };
+    table.add({printable(phase.substr(0, phase.find(';'))), parameter("dur"), parameter("desc")});
+  }
+  std::istringstream lines(table.text());
+  for (std::string line; std::getline(lines, line);) say(line);
+  const std::string age = printable(response.field("cairn-max-age"));
+  if (const std::string path = printable(response.field("cairn-read-path")); !path.empty())
+    say("served by: " + path + (age.empty() ? "" : ", at most " + age + " ms old"));
+}
+
+int show(const std::string& text) {
+  return print(text) ? kDone : fail(kRefused, "the output could not be written");
+}
+
+int show(const Context& context, const HttpResponse& response, const std::string& raw,
+         const TextTable& table) {
+  if (context.output == Output::kJson) return show(response.body + "\n");
+  return show(context.output == Output::kRaw ? raw + "\n" : table.text());
+}
+
+}  // namespace cairn::tools::ctl

@@ -1,0 +1,43 @@
+// The flags that several verbs of kvctl share, what they add to a request, and the common ways to
+// print an answer.
+#pragma once
+
+#include <boost/json/object.hpp>
+#include <string>
+#include <vector>
+
+#include "tools/kvctl/kvctl.h"
+#include "tools/lib/text_table.h"
+
+namespace cairn::tools::ctl {
+
+[[nodiscard]] Setting switch_flag(const char* name, const char* help);
+[[nodiscard]] Setting text_flag(const char* name, const char* argument, const char* help);
+[[nodiscard]] Setting time_flag(const char* name, const char* fallback, const char* help);
+[[nodiscard]] Setting fence_flag();
+
+/// Returns `own` followed by the flags that say how fresh a read is, or of which past.
+[[nodiscard]] std::vector<Setting> with_read_flags(std::vector<Setting> own);
+/// Returns a GET of the target with what those flags ask for.
+[[nodiscard]] HttpRequest read_request(const Context& context, Target target);
+/// Returns a write that may safely be sent again.
+[[nodiscard]] HttpRequest write_request(std::string method, std::string target, std::string body);
+/// Adds what fence_flag() asks for.
+void add_fence(const Context& context, HttpRequest& request);
+
+/// Returns a time as the HTTP API reads it.
+[[nodiscard]] std::string time_parameter(std::chrono::milliseconds time);
+/// Returns a member that holds seconds, for people.
+[[nodiscard]] std::string seconds_text(const boost::json::object& answer, const char* name);
+/// Likewise for a table that people read: 59m1s.
+[[nodiscard]] std::string rough_seconds_text(const boost::json::object& answer, const char* name);
+
+/// Says on stderr what the answer's Server-Timing field holds, and what served a read.
+void say_timing(const HttpResponse& response);
+/// Writes the text to stdout and returns the exit status.
+[[nodiscard]] int show(const std::string& text);
+/// Shows the answer's JSON, one line for scripts, or the table, as --output says.
+[[nodiscard]] int show(const Context& context, const HttpResponse& response, const std::string& raw,
+                       const TextTable& table);
+
+}  // namespace cairn::tools::ctl

@@ -1,0 +1,65 @@
+// kvctl history: how much of the past the cluster keeps.
+#include <chrono>
+#include <optional>
+#include <string>
+
+#include "tools/kvctl/flags.h"
+#include "tools/kvctl/kvctl.h"
+#include "tools/lib/cluster_page.h"
+#include "tools/lib/json_view.h"
+#include "tools/lib/text_table.h"
+#include "tools/lib/units.h"
+
+namespace cairn::tools::ctl {
+namespace {
+
+int show_or_change_history(const Context& context) {
+  std::optional<std::chrono::milliseconds> window;
+  if (!context.arguments.empty()) {
+    const std::string& word = context.arguments[0];
+    window = word == "off" ? std::chrono::milliseconds{0} : parse_duration(word);
+    if (!window) return fail(kUsage, "history takes a time such as 10m or 2h, or off");
+  }
+  HttpResponse response;
+  if (int status = exchange(context, {"GET", "/v1/history", {}, ""}, response)) return status;
+  if (window || context.settings.given("bytes-max")) {
+    // What is not named stays as it is.
+    const auto present = json_object(response.body);
+    const boost::json::object change{
+        {"window", window ? time_parameter(*window) : seconds_text(present, "window")},
+        {"bytes_max", context.settings.given("bytes-max") ? context.settings.number("bytes-max")
+                                                          : json_number(present, "bytes_max")}};
+    const HttpRequest request{"PUT",
+                              "/v1/history",
+                              {{"Content-Type", "application/json"}},
+                              boost::json::serialize(change)};
+    if (int status = exchange(context, request, response)) return status;
+  }
+  const auto state = json_object(response.body);
+  const bool on = json_text(state, "window") != "0";
+  const std::string kept = on ? seconds_text(state, "window") : "off";
+  TextTable table({"WINDOW", "OLDEST REVISION", "SIZE", "LIMIT PER PARTITION"});
+  table.add({kept, on ? json_text(state, "oldest_revision") : "-",
+             size_text(json_number(state, "bytes")),
+             format_bytes(json_number(state, "bytes_max"))});
+  return show(context, response, kept, table);
+}
+
+}  // namespace
+
+Verb history_verb() {
+  return {"history",
+          "[TIME|off]",
+          "show or change how far back the past can be read",
+          "kvctl history 10m\n  kvctl get greeting --at -5m",
+          0,
+          1,
+          {{.name = "bytes-max",
+            .kind = Setting::Kind::kBytes,
+            .argument = "SIZE",
+            .help = "old items kept in a partition",
+            .flag_only = true}},
+          show_or_change_history};
+}
+
+}  // namespace cairn::tools::ctl

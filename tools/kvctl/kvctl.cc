@@ -1,0 +1,297 @@
+// kvctl: the command line client. This file finds the verb, reads the flags, and says what went
+// wrong; the verbs are in the other files of this folder.
+#include "tools/kvctl/kvctl.h"
+
+#include <algorithm>
+#include <csignal>
+
+#include "tools/kvctl/flags.h"
+#include "tools/lib/environment.h"
+#include "tools/lib/json_view.h"
+#include "tools/lib/near_name.h"
+#include "tools/lib/tls_flags.h"
+#include "tools/lib/token_flags.h"
+
+namespace cairn::tools::ctl {
+namespace {
+
+using Kind = Setting::Kind;
+
+constexpr const char* kUsageText =
+    "usage: kvctl [flags] VERB [flags] [arguments]\n\n"
+    "Reads and writes a Cairn cluster by its HTTP door.\n\n";
+
+const Verb* find_verb(const std::string& name) {
+  for (const Verb& verb : verbs()) {
+    if (verb.name == name) return &verb;
+  }
+  return nullptr;
+}
+
+/// The others need no token: they work on files, or ask what anybody may know.
+bool asks_nodes(const Verb& verb) {
+  const std::string& name = verb.name;
+  return name != "restore" && name != "verify" && name != "wal" && name != "recover" &&
+         name != "cert" && name != "health";
+}
+
+std::string general_help() {
+  std::string out = kUsageText;
+  for (const Verb& verb : verbs()) {
+    const std::string call = "  " + verb.name + " " + verb.arguments;
+    out += call + std::string(call.size() < 36 ? 36 - call.size() : 1, ' ') + verb.summary + "\n";
+  }
+  out += "  completion bash|zsh               print shell completion\n\nflags:\n";
+  out += Settings(common_settings()).help();
+  out +=
+      "\nkvctl VERB --help shows a verb's own flags and an example.\n"
+      "Exit status: 0 done, 1 refused or absent, 2 usage, 3 no node can be reached;\n"
+      "lock passes its command's on, and its own failures are 125.\n";
+  return out;
+}
+
+std::string verb_help(const Verb& verb) {
+  return "usage: kvctl " + verb.name + " " + verb.arguments + "\n\n" + verb.summary +
+         "\n\nexample:\n  " + verb.example + "\n\nflags:\n" + Settings(settings_of(verb)).help();
+}
+
+bool asks_for_help(const std::string& word) {
+  return word == "--help" || word == "-h";
+}
+
+/// The first word from `at` on that is neither a flag nor a flag's value.
+std::size_t next_argument(const Settings& settings, const std::vector<std::string>& words,
+                          std::size_t at = 0) {
+  while (at < words.size() && (words[at].starts_with("--") || words[at] == "-h"))
+    at += std::max<std::size_t>(settings.words_of_flag(words[at]), 1);
+  return std::min(at, words.size());
+}
+
+constexpr std::size_t kNone = std::string::npos;
+
+/// Where `put KEY VALUE` has its value: behind KEY, whatever it looks like. Flags may stand between
+/// the two as long as a word for the value, or --file, comes with them.
+std::size_t value_at(const Settings& settings, const std::vector<std::string>& words) {
+  const std::size_t behind_key = next_argument(settings, words) + 1;
+  std::size_t at = behind_key;
+  while (at < words.size() && !asks_for_help(words[at]) && settings.words_of_flag(words[at]) > 0) {
+    const bool from_file = words[at].starts_with("--file");
+    at += settings.words_of_flag(words[at]);
+    if (from_file && at <= words.size()) return kNone;
+  }
+  if (at >= words.size()) at = behind_key;
+  return at < words.size() && words[at] != "--" ? at : kNone;
+}
+
+/// Any word behind a value may be a part of it that lacked its quotes, and is not repeated.
+bool only_flags_follow(const Settings& settings, const std::vector<std::string>& words,
+                       std::size_t value) {
+  std::size_t at = value + 1;
+  while (at < words.size()) {
+    const bool flag =
+        words[at] == "--" || words[at] == "-h" || settings.words_of_flag(words[at]) > 0;
+    if (!flag) return false;
+    at += std::max<std::size_t>(settings.words_of_flag(words[at]), 1);
+  }
+  return true;
+}
+
+std::optional<Output> parse_output(const std::string& text) {
+  if (text == "table") return Output::kTable;
+  if (text == "json") return Output::kJson;
+  if (text == "raw") return Output::kRaw;
+  return std::nullopt;
+}
+
+int run_verb(const Verb& verb, const std::vector<std::string>& words) {
+  Settings settings(settings_of(verb));
+  const std::size_t value = verb.takes_value ? value_at(settings, words) : kNone;
+  if (value != kNone && !only_flags_follow(settings, words, value))
+    return fail(verb.usage_status,
+                verb.name + " takes one value: put quotes around it; flags follow it");
+  if (auto error = settings.load(words, Settings::process_environment(), value)) {
+    return fail(verb.usage_status, *error);
+  }
+  for (const std::string& unread :
+       unread_variables(process_variables(), settings.variables(), true))
+    say("warning: " + unread);
+  if (settings.on("help")) return print(verb_help(verb)) ? kDone : kRefused;
+  const auto& arguments = settings.positional();
+  if (arguments.size() < verb.arguments_min || arguments.size() > verb.arguments_max) {
+    return fail(verb.usage_status, "usage: kvctl " + verb.name + " " + verb.arguments + "; kvctl " +
+                                       verb.name + " --help has an example");
+  }
+  auto output = parse_output(settings.text("output"));
+  if (!output) {
+    return fail(verb.usage_status, settings.where("output") + ": \"" + settings.text("output") +
+                                       "\" is not table, json or raw");
+  }
+  std::vector<Endpoint> endpoints;
+  if (auto error = parse_endpoints(settings.text("endpoints"), endpoints)) {
+    return fail(verb.usage_status, settings.where("endpoints") + ": " + *error);
+  }
+  if (auto error = secure_endpoints(settings, endpoints)) return fail(verb.usage_status, *error);
+  std::string token;
+  if (auto error = asks_nodes(verb) ? read_token(settings, token) : std::nullopt)
+    return fail(verb.usage_status, *error);
+  for (Endpoint& endpoint : endpoints) {
+    entrust(endpoint, token);
+    if (!token.empty()) endpoint.reread_token = token_rereader(settings);
+  }
+  ClusterClient client(std::move(endpoints), settings.duration("timeout"));
+  return verb.run({settings, arguments, *output, client});
+}
+
+int kvctl_main(std::vector<std::string> words) {
+  open_missing_streams();
+  std::signal(SIGPIPE, SIG_IGN);
+  const std::size_t at = next_argument(Settings(common_settings()), words);
+  if (at == words.size()) {
+    if (std::any_of(words.begin(), words.end(), asks_for_help))
+      return print(general_help()) ? kDone : kRefused;
+    if (std::find(words.begin(), words.end(), "--version") != words.end()) {
+      return print("kvctl " CAIRN_VERSION "\n") ? kDone : kRefused;
+    }
+    return fail(kUsage, "which verb? See kvctl --help");
+  }
+  const std::string name = words[at];
+  words.erase(words.begin() + static_cast<std::ptrdiff_t>(at));
+  if (name == "help") {
+    const Verb* verb = words.empty() ? nullptr : find_verb(words[0]);
+    return print(verb ? verb_help(*verb) : general_help()) ? kDone : kRefused;
+  }
+  if (name == "completion") {
+    const std::string script = words.size() == 1 ? completion(words[0]) : "";
+    if (script.empty()) return fail(kUsage, "usage: kvctl completion bash|zsh");
+    return print(script) ? kDone : kRefused;
+  }
+  const Verb* verb = find_verb(name);
+  if (!verb) {
+    std::vector<std::string> names;
+    for (const Verb& known : verbs()) names.push_back(known.name);
+    const std::string near = did_you_mean(name, names);
+    return fail(kUsage,
+                "there is no verb \"" + name + '"' + (near.empty() ? "; see kvctl --help" : near));
+  }
+  return run_verb(*verb, words);
+}
+
+}  // namespace
+
+const std::vector<Verb>& verbs() {
+  static const std::vector<Verb> kVerbs{
+      put_verb(),     get_verb(),      del_verb(),    scan_verb(),    txn_verb(),
+      watch_verb(),   lease_verb(),    lock_verb(),   locks_verb(),   history_verb(),
+      undo_verb(),    export_verb(),   import_verb(), du_verb(),      quota_verb(),
+      cluster_verb(), ring_verb(),     member_verb(), leader_verb(),  backup_verb(),
+      restore_verb(), verify_verb(),   wal_verb(),    recover_verb(), diff_verb(),
+      heal_verb(),    replicas_verb(), status_verb(), drain_verb(),   log_level_verb(),
+      compact_verb(), cert_verb(),     auth_verb(),   health_verb()};
+  return kVerbs;
+}
+
+std::vector<Setting> common_settings() {
+  std::vector<Setting> common{
+      {.name = "endpoints",
+       .kind = Kind::kList,
+       .argument = "URL,...",
+       .fallback = "http://127.0.0.1:8001",
+       .help = "nodes to ask, in turn; also CAIRN_ENDPOINTS"},
+      {.name = "output",
+       .argument = "FORMAT",
+       .fallback = "table",
+       .help = "table, json or raw",
+       .flag_only = true},
+      {.name = "timeout",
+       .kind = Kind::kDuration,
+       .argument = "TIME",
+       .fallback = "10s",
+       .help = "for all tries together",
+       .min = 1,
+       .max = 3'600'000,
+       .flag_only = true},
+      switch_flag("explain", "say on stderr where each request's time went"),
+      {.name = "help", .kind = Kind::kSwitch, .help = "show this", .flag_only = true},
+  };
+  const std::vector<Setting> tls = tls_flags();
+  common.insert(common.begin() + 1, tls.begin(), tls.end());
+  const std::vector<Setting> token = token_flags();
+  common.insert(common.begin() + 1, token.begin(), token.end());
+  return common;
+}
+
+std::vector<Setting> settings_of(const Verb& verb) {
+  std::vector<Setting> all = verb.settings;
+  for (Setting& setting : common_settings())  // `restore` has a --token with another meaning.
+    if (std::ranges::count(verb.settings, setting.name, &Setting::name) == 0)
+      all.push_back(std::move(setting));
+  return all;
+}
+
+int exchange(const Context& context, const HttpRequest& request, HttpResponse& response) {
+  if (!context.settings.on("explain")) return accept_answer(context.client.send(request), response);
+  HttpRequest explained = request;
+  explained.target += request.target.find('?') == std::string::npos ? "?explain" : "&explain";
+  Answer answer = context.client.send(explained);
+  if (answer.kind == Answer::Kind::kResponse) say_timing(answer.response);
+  return accept_answer(std::move(answer), response);
+}
+
+std::string refusal_text(const HttpResponse& response) {
+  const Problem problem = parse_problem(response);
+  std::string text = problem.code;
+  if (!problem.detail.empty()) text += ": " + problem.detail;
+  if (problem.committed == "unknown") {
+    text += " (the write may or may not take effect; look before repeating it)";
+  }
+  if (problem.code == "unauthenticated" && problem.detail.starts_with("no credentials"))
+    return text + " (give a token with --token-file or CAIRN_TOKEN)";
+  const auto body = json_object(response.body);
+  if (body.contains("oldest_revision"))
+    return text + " (oldest revision " + json_text(body, "oldest_revision") + ")";
+  if (problem.code == "lock_held")
+    return text + " (held by " + printable(json_bytes(body, "value").value_or("")) + ")";
+  const std::string read_at = printable(response.field("cairn-revision"));
+  if (problem.code == "key_not_found" && !read_at.empty())
+    return text + " (read at revision " + read_at + ")";
+  const std::string revision = json_text(body, "revision");
+  if (!revision.empty()) text += " (current revision " + revision + ")";
+  return text;
+}
+
+int accept_answer(Answer answer, HttpResponse& response) {
+  switch (answer.kind) {
+    case Answer::Kind::kUnreachable:
+      return fail(kUnreachable, "no node can be reached: " + answer.error);
+    case Answer::Kind::kUnknown:
+      return fail(kRefused,
+                  "outcome_unknown: the write may or may not take effect; look before "
+                  "repeating it (" +
+                      answer.error + ")");
+    case Answer::Kind::kResponse:
+      break;
+  }
+  response = std::move(answer.response);
+  if (response.status < 400) return kDone;
+  return fail(kRefused, refusal_text(response));
+}
+
+Target& Target::with(std::string_view name, std::string_view value) {
+  with_flag(name);
+  text_ += '=';
+  text_ += percent_encode(value);
+  return *this;
+}
+
+Target& Target::with_flag(std::string_view name) {
+  text_ += next_;
+  text_ += name;
+  next_ = '&';
+  return *this;
+}
+
+}  // namespace cairn::tools::ctl
+
+int main(int argc, char** argv) {
+  return cairn::tools::ctl::kvctl_main(std::vector<std::string>(argv + 1, argv + argc));
+}

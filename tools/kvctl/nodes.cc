@@ -1,0 +1,182 @@
+#include "tools/kvctl/nodes.h"
+
+#include <algorithm>
+#include <chrono>
+#include <iterator>
+#include <thread>
+
+#include "tools/lib/json_view.h"
+#include "tools/lib/token_flags.h"
+#include "tools/lib/units.h"
+
+namespace cairn::tools::ctl {
+namespace {
+
+using std::chrono::milliseconds;
+using std::chrono::steady_clock;
+
+/// A node that is there answers at once; one that is not must not hold up the page.
+constexpr milliseconds kStatusTimeout{2'000};
+
+bool is_wildcard(const Endpoint& endpoint) {
+  return endpoint.host == "0.0.0.0" || endpoint.host == "::";
+}
+
+/// A node that listens on all interfaces, as in a container, is looked for where its peers find it.
+/// If it has no such address it is the node that answered, and is looked for at --endpoints.
+std::string reachable_http(const Context& context, const AskedNode& node) {
+  auto http = parse_endpoint(node.http);
+  if (!http || !is_wildcard(*http)) return node.http;
+  if (const auto peer = parse_endpoint(node.peer); peer && !is_wildcard(*peer)) {
+    http->host = peer->host;
+    return http->authority();
+  }
+  return node.link == "self" ? context.client.current().authority() : node.http;
+}
+
+std::vector<AskedNode> members_of(const Context& context, const boost::json::object& cluster) {
+  std::vector<AskedNode> nodes;
+  for (const auto& value : json_array(cluster, "nodes")) {
+    if (!value.is_object()) continue;
+    const auto& node = value.get_object();
+    if (json_text(node, "membership") == "removed") continue;
+    AskedNode asked;
+    asked.id = json_number(node, "id");
+    asked.http = json_text(node, "http");
+    asked.peer = json_text(node, "peer");
+    asked.link = json_text(node, "state");
+    asked.membership = json_text(node, "membership");
+    asked.http = reachable_http(context, asked);
+    nodes.push_back(std::move(asked));
+  }
+  return nodes;
+}
+
+Endpoint reached_like(Endpoint model, const Endpoint& address) {
+  model.host = address.host;
+  model.port = address.port;
+  entrust(model, std::string(model.token));
+  return model;
+}
+
+/// Returns the ways to reach a node, best first. Nodes tell their addresses without a scheme, so
+/// one that is not among --endpoints is reached like the one that answered. A plain connection is
+/// never tried after TLS unless the user has listed it, whatever address a node gives.
+std::vector<Endpoint> ways_to(const Context& context, const AskedNode& node) {
+  const std::optional<Endpoint> address = parse_endpoint(node.http);
+  if (!address) return {};
+  std::vector<Endpoint> listed = context.client.endpoints();
+  std::stable_partition(listed.begin(), listed.end(), [](const Endpoint& e) { return e.https; });
+  const bool mixed = listed.front().https && !listed.back().https;
+  const auto has_address = [&](const Endpoint& e) { return e.authority() == address->authority(); };
+  std::vector<Endpoint> ways;
+  std::copy_if(listed.begin(), listed.end(), std::back_inserter(ways), has_address);
+  if (ways.empty()) ways.push_back(reached_like(context.client.current(), *address));
+  if (!mixed) return ways;
+  if (!ways.front().https) ways.push_back(reached_like(listed.front(), *address));
+  // The list may have the node under another name.
+  std::remove_copy_if(listed.begin(), listed.end(), std::back_inserter(ways), has_address);
+  return ways;
+}
+
+void ask_status_at(const Endpoint& endpoint, AskedNode& node, steady_clock::time_point deadline) {
+  HttpClient client(endpoint);
+  const Exchange got = client.send({"GET", "/v1/node", {}, ""}, deadline);
+  if (!got.response)
+    node.error = endpoint.url() + ": " + got.error;
+  else if (got.response->status == 404)
+    node.error = "it runs a version without kvctl status";
+  else if (got.response->status >= 400)
+    node.error = endpoint.url() + ": " + parse_problem(*got.response).code;
+  else
+    node.status = json_object(got.response->body);
+  if (node.error.empty() && json_number(node.status, "node") != node.id)
+    node.error = endpoint.url() + " is not this node's: each node needs an --http of its own";
+}
+
+/// Returns the endpoint at which the node has answered. If there is none, the best way to it is
+/// returned, and `node` has the error of that one.
+std::optional<Endpoint> ask_status(const Context& context, AskedNode& node, milliseconds timeout) {
+  const std::vector<Endpoint> ways = ways_to(context, node);
+  if (ways.empty()) {
+    node.error = "its HTTP address is not known";
+    return std::nullopt;
+  }
+  const auto deadline = steady_clock::now() + timeout;
+  const AskedNode unasked = node;
+  for (const Endpoint& way : ways) {
+    AskedNode asked = unasked;
+    ask_status_at(way, asked, deadline);
+    if (asked.error.empty() || &way == &ways.front()) node = std::move(asked);
+    if (node.error.empty()) return way;
+  }
+  return ways.front();
+}
+
+}  // namespace
+
+int look_at_cluster(const Context& context, ClusterPage& page) {
+  HttpResponse response;
+  if (int status = exchange(context, {"GET", "/v1/cluster", {}, ""}, response)) return status;
+  const auto cluster = json_object(response.body);
+  std::vector<AskedNode> nodes = members_of(context, cluster);
+  const milliseconds timeout = std::min(kStatusTimeout, context.settings.duration("timeout"));
+  std::vector<std::thread> threads;
+  threads.reserve(nodes.size());
+  for (AskedNode& node : nodes)
+    threads.emplace_back([&context, &node, timeout] { ask_status(context, node, timeout); });
+  for (std::thread& thread : threads) thread.join();
+  page = make_cluster_page(cluster, std::move(nodes));
+  return kDone;
+}
+
+int find_endpoints(const Context& context, const std::vector<std::uint64_t>& ids,
+                   std::vector<NodeEndpoint>& targets) {
+  HttpResponse response;
+  if (int status = exchange(context, {"GET", "/v1/cluster", {}, ""}, response)) return status;
+  for (AskedNode& node : members_of(context, json_object(response.body))) {
+    if (!ids.empty() && std::find(ids.begin(), ids.end(), node.id) == ids.end()) continue;
+    // Nodes on different machines may all listen at 127.0.0.1:8001: never act on the wrong one.
+    const auto endpoint =
+        ask_status(context, node, std::min(kStatusTimeout, context.settings.duration("timeout")));
+    if (!node.status.empty() && !node.error.empty())
+      return fail(kRefused, "node " + std::to_string(node.id) + ": " + node.error);
+    targets.push_back({node.id, endpoint});
+  }
+  for (const std::uint64_t id : ids)
+    if (std::none_of(targets.begin(), targets.end(),
+                     [id](const NodeEndpoint& d) { return d.id == id; }))
+      return fail(kRefused, "node " + std::to_string(id) + " is not a member: kvctl member list");
+  return kDone;
+}
+
+int ask_node(const Context& context, const NodeEndpoint& target, const HttpRequest& request,
+             HttpResponse& response, const char* timeout_setting) {
+  if (!target.endpoint)
+    return fail(kUnreachable, "the HTTP address of node " + std::to_string(target.id) +
+                                  " is not known: is it up?");
+  HttpClient client(*target.endpoint);
+  const std::string who = "node " + std::to_string(target.id) + " at " + target.endpoint->url();
+  const auto deadline = steady_clock::now() + context.settings.duration(timeout_setting);
+  Exchange got = client.send(request, deadline);
+  // A node that is drained closes connections, maybe this one just when it was made.
+  if (!got.response && request.method != "POST") got = client.send(request, deadline);
+  if (!got.response) return fail(kUnreachable, who + " cannot be reached: " + got.error);
+  response = std::move(*got.response);
+  if (response.status < 400) return kDone;
+  const Problem problem = parse_problem(response);
+  return fail(kRefused, who + " refuses: " + problem.code +
+                            (problem.detail.empty() ? "" : ": " + problem.detail));
+}
+
+std::optional<std::vector<std::uint64_t>> node_ids(const std::string& list) {
+  std::vector<std::uint64_t> ids;
+  for (const std::string& text : split_list(list)) {
+    const auto id = parse_number(text);
+    if (!id || *id == 0) return std::nullopt;
+    ids.push_back(*id);
+  }
+  return ids;
+}
+
+}  // namespace cairn::tools::ctl

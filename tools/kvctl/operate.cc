@@ -1,0 +1,176 @@
+// The verbs that tend single nodes: drain, log-level, compact.
+#include <chrono>
+#include <thread>
+
+#include "tools/kvctl/nodes.h"
+#include "tools/lib/json_view.h"
+#include "tools/lib/text_table.h"
+
+namespace cairn::tools::ctl {
+namespace {
+
+using Kind = Setting::Kind;
+using std::chrono::steady_clock;
+
+constexpr std::chrono::milliseconds kLookAgain{100};
+/// Others take over within an election or two, if they can at all.
+constexpr std::chrono::seconds kHandOverMax{10};
+const HttpRequest kStatusRequest{"GET", "/v1/node", {}, ""};
+
+std::string leads_text(const boost::json::object& status) {
+  std::string out;
+  for (const auto& led : json_array(status, "leads"))
+    if (led.is_object())
+      out += (out.empty() ? "" : ", ") + printable(json_text(led.get_object(), "id"));
+  return out;
+}
+
+/// Until others lead everything, and its connections are closed.
+int await_drained(const Context& context, const NodeEndpoint& target) {
+  const auto begun = steady_clock::now();
+  const auto closed = begun + context.settings.duration("time");
+  for (;;) {
+    HttpResponse response;
+    if (int status = ask_node(context, target, kStatusRequest, response)) return status;
+    const std::string leads = leads_text(json_object(response.body));
+    if (leads.empty() && steady_clock::now() >= closed) return kDone;
+    if (!leads.empty() && steady_clock::now() > begun + kHandOverMax)
+      return fail(kRefused, "it still leads " + leads +
+                                ": no other node that holds everything is up (kvctl status)");
+    std::this_thread::sleep_for(kLookAgain);
+  }
+}
+
+int drain(const Context& context) {
+  const auto ids = node_ids(context.arguments[0]);
+  if (!ids || ids->size() != 1)
+    return fail(kUsage, "\"" + context.arguments[0] + "\" is not a node's id");
+  std::vector<NodeEndpoint> targets;
+  if (int status = find_endpoints(context, *ids, targets)) return status;
+  const bool undo = context.settings.on("undo");
+  HttpRequest request{undo ? "DELETE" : "POST", "/v1/node/drain", {}, ""};
+  if (!undo) {
+    const auto time = std::chrono::ceil<std::chrono::seconds>(context.settings.duration("time"));
+    request.fields = {{"Content-Type", "application/json"}};
+    request.body = boost::json::serialize(boost::json::object{{"seconds", time.count()}});
+  }
+  HttpResponse response;
+  if (int status = ask_node(context, targets[0], request, response)) return status;
+  if (!undo)
+    if (int status = await_drained(context, targets[0])) return status;
+  const std::string who = "node " + std::to_string(targets[0].id);
+  return print(undo ? who + " takes part again; it gets its partitions back within some seconds\n"
+                    : who + " is drained: it leads nothing, and may be stopped\n")
+             ? kDone
+             : kRefused;
+}
+
+int log_level(const Context& context) {
+  const auto ids = node_ids(context.settings.text("node"));
+  if (!ids) return fail(kUsage, "--node: ids with commas between them");
+  HttpRequest request{"GET", "/v1/node/log-level", {}, ""};
+  if (!context.arguments.empty()) {
+    request.method = "PUT";
+    request.fields = {{"Content-Type", "application/json"}};
+    request.body = boost::json::serialize(boost::json::object{{"level", context.arguments[0]}});
+  }
+  std::vector<NodeEndpoint> targets;
+  if (int status = find_endpoints(context, *ids, targets)) return status;
+  int worst = kDone;
+  for (const NodeEndpoint& target : targets) {
+    HttpResponse response;
+    const int status = ask_node(context, target, request, response);
+    worst = std::max(worst, status);
+    if (status == kDone &&
+        !print("node " + std::to_string(target.id) + " logs from " +
+               printable(json_text(json_object(response.body), "level")) + " on\n"))
+      return kRefused;
+  }
+  return worst;
+}
+
+/// Compacts one node after another, so that a majority always works at full speed.
+int compact(const Context& context) {
+  const auto ids = node_ids(context.settings.text("node"));
+  if (!ids) return fail(kUsage, "--node: ids with commas between them");
+  std::vector<NodeEndpoint> targets;
+  if (int status = find_endpoints(context, *ids, targets)) return status;
+  int worst = kDone;
+  boost::json::array nodes;
+  for (const NodeEndpoint& target : targets) {
+    HttpResponse response;
+    const int status =
+        ask_node(context, target, {"POST", "/v1/node/compact", {}, ""}, response, "wait-timeout");
+    worst = std::max(worst, status);
+    if (status != kDone) continue;
+    boost::json::object result = json_object(response.body);
+    const std::string line = "node " + std::to_string(target.id) + ": compacted from " +
+                             size_text(json_number(result, "bytes_before")) + " to " +
+                             size_text(json_number(result, "bytes_after")) + "\n";
+    if (context.output == Output::kTable && !print(line)) return kRefused;
+    result["node"] = target.id;
+    nodes.emplace_back(std::move(result));
+  }
+  if (context.output == Output::kTable) return worst;
+  return print(boost::json::serialize(boost::json::object{{"nodes", nodes}}) + "\n") ? worst
+                                                                                     : kRefused;
+}
+
+}  // namespace
+
+Verb drain_verb() {
+  return {"drain",
+          "ID",
+          "let others lead a node's partitions, before it is stopped",
+          "kvctl drain 2              # then stop or restart it, which ends the drain\n"
+          "  kvctl drain 2 --time 30s   # a load balancer needs so long to leave it\n"
+          "  kvctl drain 2 --undo",
+          1,
+          1,
+          {{.name = "time",
+            .kind = Kind::kDuration,
+            .argument = "TIME",
+            .fallback = "0s",
+            .help = "how long /readyz says so before the node closes its HTTP connections",
+            .max = 86'400'000,
+            .flag_only = true},
+           {.name = "undo",
+            .kind = Kind::kSwitch,
+            .help = "the node takes part again",
+            .flag_only = true}},
+          drain};
+}
+
+Verb compact_verb() {
+  return {"compact",
+          "",
+          "give the disk space of deleted and overwritten values back now",
+          "kvctl compact            # all nodes, one after another\n"
+          "  kvctl compact --node 2",
+          0,
+          0,
+          {{.name = "node", .argument = "ID,...", .help = "only these nodes", .flag_only = true},
+           {.name = "wait-timeout",
+            .kind = Kind::kDuration,
+            .argument = "TIME",
+            .fallback = "1h",
+            .help = "how long to wait for each node; its compaction goes on afterwards",
+            .min = 1,
+            .max = 86'400'000,
+            .flag_only = true}},
+          compact};
+}
+
+Verb log_level_verb() {
+  return {"log-level",
+          "[debug|info|warning|error]",
+          "show or set from which level on nodes log, until they restart",
+          "kvctl log-level                  # of all nodes\n"
+          "  kvctl log-level debug --node 2",
+          0,
+          1,
+          {{.name = "node", .argument = "ID,...", .help = "only these nodes", .flag_only = true}},
+          log_level};
+}
+
+}  // namespace cairn::tools::ctl

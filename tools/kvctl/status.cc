@@ -1,0 +1,101 @@
+// The verb that shows how a whole cluster is: status.
+#include <unistd.h>
+
+#include <chrono>
+#include <thread>
+
+#include "tools/kvctl/nodes.h"
+
+namespace cairn::tools::ctl {
+namespace {
+
+using Kind = Setting::Kind;
+using std::chrono::steady_clock;
+
+constexpr std::chrono::milliseconds kWaitPoll{200};
+constexpr const char* kClearScreen = "\033[H\033[2J";
+
+bool show_page(const Context& context, const ClusterPage& page) {
+  return print(context.output == Output::kTable ? page_text(page)
+                                                : boost::json::serialize(page_json(page)) + "\n");
+}
+
+/// Until it is ended from outside, or its output goes nowhere any more.
+int watch(const Context& context) {
+  const bool clears = context.output == Output::kTable && ::isatty(STDOUT_FILENO) == 1;
+  for (;;) {
+    ClusterPage page;
+    const int status = look_at_cluster(context, page);
+    if (status == kUsage) return status;
+    if (status == kDone && !((!clears || print(kClearScreen)) && show_page(context, page)))
+      return kRefused;
+    std::this_thread::sleep_for(context.settings.duration("interval"));
+  }
+}
+
+int wait_until_healthy(const Context& context) {
+  const auto end = steady_clock::now() + context.settings.duration("wait-timeout");
+  std::string told;
+  for (;;) {
+    ClusterPage page;
+    if (int status = look_at_cluster(context, page)) return status;
+    if (page.healthy()) return show_page(context, page) ? kDone : kRefused;
+    if (page.problems.front() != told) say(page.problems.front());
+    told = page.problems.front();
+    if (steady_clock::now() > end) {
+      (void)show_page(context, page);
+      return fail(kRefused, "the cluster is not healthy yet");
+    }
+    std::this_thread::sleep_for(kWaitPoll);
+  }
+}
+
+int status(const Context& context) {
+  if (context.settings.on("watch")) return watch(context);
+  if (context.settings.on("wait")) return wait_until_healthy(context);
+  ClusterPage page;
+  if (int unreachable = look_at_cluster(context, page)) return unreachable;
+  if (!show_page(context, page)) return kRefused;
+  return page.healthy() ? kDone : kRefused;
+}
+
+}  // namespace
+
+Verb status_verb() {
+  return {"status",
+          "",
+          "show how all nodes are, and what needs doing; exit status 1 if anything does",
+          "kvctl status\n"
+          "  kvctl status --watch\n"
+          "  kvctl status --wait             # until nothing needs doing\n"
+          "  kvctl status --output json | jq .problems",
+          0,
+          0,
+          {{.name = "watch",
+            .kind = Kind::kSwitch,
+            .help = "show it again and again, until Ctrl-C",
+            .flag_only = true},
+           {.name = "interval",
+            .kind = Kind::kDuration,
+            .argument = "TIME",
+            .fallback = "2s",
+            .help = "between two looks of --watch",
+            .min = 100,
+            .max = 3'600'000,
+            .flag_only = true},
+           {.name = "wait",
+            .kind = Kind::kSwitch,
+            .help = "until the cluster is healthy; what it waits for on stderr",
+            .flag_only = true},
+           {.name = "wait-timeout",
+            .kind = Kind::kDuration,
+            .argument = "TIME",
+            .fallback = "600s",
+            .help = "how long --wait waits",
+            .min = 1,
+            .max = 86'400'000,
+            .flag_only = true}},
+          status};
+}
+
+}  // namespace cairn::tools::ctl

@@ -1,0 +1,313 @@
+// kvctl export and kvctl import: their flags and their output. tools/transfer does the work.
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "tools/kvctl/flags.h"
+#include "tools/kvctl/kvctl.h"
+#include "tools/lib/cluster_page.h"
+#include "tools/lib/progress_line.h"
+#include "tools/lib/text_table.h"
+#include "tools/lib/units.h"
+#include "tools/transfer/export.h"
+#include "tools/transfer/formats.h"
+#include "tools/transfer/writer.h"
+
+namespace cairn::tools::ctl {
+namespace {
+
+using transfer::Action;
+using transfer::Change;
+
+transfer::SessionOptions session_options(const Context& context) {
+  transfer::SessionOptions options{context.client.endpoints(),
+                                   context.settings.duration("timeout")};
+  if (context.settings.on("explain")) options.explain = say_timing;
+  return options;
+}
+
+/// Runs the work, and turns its failure into a message and an exit status.
+template <class Work>
+int status_of_transfer(Work work) {
+  try {
+    return work();
+  } catch (const transfer::RequestFailure& failure) {
+    const std::string place = failure.what();
+    if (!place.empty()) return fail(kRefused, place + ": " + refusal_text(failure.answer.response));
+    HttpResponse unused;
+    return accept_answer(failure.answer, unused);
+  } catch (const transfer::Failure& failure) {
+    return fail(kRefused, failure.what());
+  }
+}
+
+void print_or_throw(std::string_view text) {
+  if (!print(text)) throw transfer::Failure("the output could not be written");
+}
+
+int export_prefix(const Context& context) {
+  const Settings& settings = context.settings;
+  if (settings.given("at") && settings.given("revision"))
+    return fail(kUsage, "give --at or --revision, not both");
+  if (settings.given("output") && context.output != Output::kJson)
+    return fail(kUsage, "an export is always JSON lines; kvctl scan shows a table");
+  transfer::ExportOptions options{.prefix = context.arguments[0],
+                                  .allow_partial = settings.on("allow-partial")};
+  for (const char* name : {"at", "revision"})
+    if (settings.given(name)) options.past = name + ('=' + percent_encode(settings.text(name)));
+  return status_of_transfer([&] {
+    transfer::Session session(session_options(context));
+    const transfer::Export result = transfer::read_export(session, options);
+    for (transfer::SpoolReader lines(result.lines); lines.left() > 0;)
+      print_or_throw(lines.bytes(std::min<std::uint64_t>(lines.left(), 1u << 20)));
+    if (result.unknown_ttls > 0)
+      say("warning: keys that were put below feature level 5, and are exported without a ttl even "
+          "if they have one: " +
+          std::to_string(result.unknown_ttls));
+    say("exported " + std::to_string(result.keys) + (result.keys == 1 ? " key" : " keys") +
+        " at revision " + std::to_string(result.revision));
+    return kDone;
+  });
+}
+
+struct ImportRequest {
+  std::string source = "-";
+  transfer::SourceOptions reading;
+  transfer::StagingOptions staging;
+};
+
+/// These three return what is wrong with the flags, if anything.
+std::optional<std::string> read_source_flags(const Context& context, ImportRequest& request) {
+  const Settings& settings = context.settings;
+  if (settings.given("from") && !context.arguments.empty())
+    return "name the source once: as an argument or with --from";
+  if (settings.given("from")) request.source = settings.text("from");
+  if (!context.arguments.empty()) request.source = context.arguments[0];
+  if (!settings.given("from") && context.arguments.empty() && ::isatty(STDIN_FILENO) == 1)
+    return "import needs a source: a file, a folder, or a pipe";
+  if (settings.given("format")) {
+    request.reading.format = transfer::format_named(settings.text("format"));
+    if (!request.reading.format) return "--format is jsonl, json, env, consul, etcd or dir";
+  }
+  const std::string& symlinks = settings.text("symlinks");
+  if (symlinks == "follow")
+    request.reading.symlinks = transfer::Symlinks::kFollow;
+  else if (symlinks == "skip")
+    request.reading.symlinks = transfer::Symlinks::kSkip;
+  else if (settings.given("symlinks"))
+    return "--symlinks is follow or skip";
+  return std::nullopt;
+}
+
+std::optional<std::string> read_key_flags(const Settings& settings,
+                                          transfer::StagingOptions& options) {
+  options.prefix = settings.text("prefix");
+  if (settings.given("strip-prefix")) options.strip_prefix = settings.text("strip-prefix");
+  options.within = settings.given("within") ? settings.text("within") : options.prefix;
+  options.last_wins = settings.on("last-wins");
+  if (settings.on("prune") && options.within.empty() && !settings.given("within"))
+    return "--prune needs --prefix or --within to say where it may delete; --within '' is every "
+           "key there is";
+  return std::nullopt;
+}
+
+std::optional<std::string> read_lease_flag(const Settings& settings,
+                                           transfer::StagingOptions& options) {
+  if (!settings.given("leased")) return std::nullopt;
+  const std::string& word = settings.text("leased");
+  options.leased = word == "skip" ? transfer::LeasedKeys::kSkip : transfer::LeasedKeys::kGivenTtl;
+  if (word == "skip" || word == "permanent") return std::nullopt;
+  if (const auto ttl = parse_duration(word))
+    options.leased_ttl_ms = static_cast<std::uint64_t>(ttl->count());
+  if (options.leased_ttl_ms < transfer::kTtlMillisecondsMin ||
+      options.leased_ttl_ms > transfer::kTtlMillisecondsMax)
+    return "--leased is skip, permanent, or a ttl from 1s to 30d";
+  return std::nullopt;
+}
+
+void stage_source(const ImportRequest& request, bool prune, transfer::Staging& staging) {
+  transfer::SourceReport report;
+  {
+    ProgressLine progress("read");
+    report = read_source(request.source, request.reading, [&](transfer::Record&& record) {
+      staging.add(std::move(record));
+      progress.show(staging.bytes(), 0);
+    });
+  }
+  staging.finish();
+  for (const std::string& warning : report.warnings) say("warning: " + warning);
+  // An export that has failed leaves an empty file or pipe.
+  if (prune && staging.records() == 0)
+    throw transfer::BadInput(
+        "it has no keys, so --prune would delete all; kvctl del --prefix does that");
+  if (staging.records() == 0) say("warning: the source has no keys");
+  if (prune && report.incomplete)
+    throw transfer::BadInput("it is incomplete, so --prune would delete too much");
+  say("read " + std::to_string(staging.records()) + (staging.records() == 1 ? " key" : " keys") +
+      " as " + std::string(name_of(report.format)));
+}
+
+const char* action_name(Action action) {
+  constexpr std::array kNames{"create", "update", "delete", "skip (leased)"};
+  return kNames.at(static_cast<std::size_t>(action));
+}
+
+std::string value_cell(const std::string& value) {
+  constexpr std::size_t kCellBytesMax = 40;
+  if (value.size() <= kCellBytesMax) return printable(value);
+  return printable(value.substr(0, kCellBytesMax)) + "... (" + size_text(value.size()) + ")";
+}
+
+std::vector<std::string> difference_row(const Change& change) {
+  std::vector<std::string> row{action_name(change.action), printable(change.record.key)};
+  if (change.action == Action::kSkip) return row;
+  row.push_back(change.action == Action::kCreate ? "(absent)" : value_cell(change.before));
+  row.push_back(change.action == Action::kDelete ? "(absent)" : value_cell(change.record.value));
+  if (const std::uint64_t ttl = change.record.ttl_ms; ttl != 0)
+    row.back() += " (ttl " + format_duration(std::chrono::milliseconds(ttl)) + ")";
+  return row;
+}
+
+std::string difference_json(const Change& change) {
+  std::string out = std::string(R"({"action":")") + action_name(change.action) + "\",";
+  transfer::append_json_member(out, "key", change.record.key);
+  if (change.action == Action::kUpdate || change.action == Action::kDelete)
+    transfer::append_json_member(out += ',', "now", change.before);
+  if (change.action == Action::kUpdate || change.action == Action::kCreate)
+    transfer::append_json_member(out += ',', "new", change.record.value);
+  if (change.record.ttl_ms != 0) transfer::append_seconds(out += ",\"ttl\":", change.record.ttl_ms);
+  return out + '}';
+}
+
+using NamedCounts = std::vector<std::pair<std::string, std::uint64_t>>;
+
+NamedCounts counts_of(const transfer::Plan& plan) {
+  return {{"created", plan.count(Action::kCreate)},
+          {"updated", plan.count(Action::kUpdate)},
+          {"deleted", plan.count(Action::kDelete)},
+          {"unchanged", plan.unchanged()},
+          {"skipped", plan.count(Action::kSkip)}};
+}
+
+std::string json_members_of(const NamedCounts& counts) {
+  std::string out;
+  for (const auto& [name, count] : counts)
+    out += (out.empty() ? "\"" : ",\"") + name + "\":" + std::to_string(count);
+  return out;
+}
+
+/// Prints as it goes, with a table for every thousand rows, since there may be millions.
+void print_differences(Output output, const transfer::Plan& plan) {
+  const TextTable no_rows({"ACTION", "KEY", "NOW", "NEW"});
+  TextTable table = no_rows;
+  std::string text = output == Output::kJson ? "{\"changes\":[" : "";
+  std::uint64_t rows = 0;
+  plan.for_each([&](const Change& change) {
+    if (output == Output::kJson) text += (rows == 0 ? "" : ",") + difference_json(change);
+    if (output == Output::kRaw)
+      text += action_name(change.action) + ('\t' + change.record.key) + '\n';
+    if (output == Output::kTable && rows > 0 && rows % 1000 == 0)
+      text += std::exchange(table, no_rows).text();
+    if (output == Output::kTable) table.add(difference_row(change));
+    if (text.size() > 64u << 10) print_or_throw(std::exchange(text, {}));
+    ++rows;
+  });
+  if (output == Output::kJson) text += "]," + json_members_of(counts_of(plan)) + "}\n";
+  print_or_throw(output == Output::kTable ? text + table.text() : text);
+}
+
+int show_import_result(Output output, const transfer::Plan& plan, const transfer::Written& done) {
+  if (output == Output::kRaw) return show(std::to_string(done.changes) + "\n");
+  NamedCounts counts = counts_of(plan);
+  counts.insert(counts.end(), {{"transactions", done.transactions}, {"revision", done.revision}});
+  if (output == Output::kJson) return show('{' + json_members_of(counts) + "}\n");
+  TextTable table(
+      {"CREATED", "UPDATED", "DELETED", "UNCHANGED", "SKIPPED", "TRANSACTIONS", "REVISION"});
+  std::vector<std::string> row;
+  for (const auto& [name, count] : counts) row.push_back(std::to_string(count));
+  table.add(std::move(row));
+  return show(table.text());
+}
+
+transfer::Plan plan_import(const Settings& settings, const ImportRequest& request,
+                           transfer::Session& session) {
+  try {
+    transfer::Staging staging(request.staging);
+    stage_source(request, settings.on("prune"), staging);
+    return make_plan(session, staging,
+                     {.prune = settings.on("prune"), .keep_old_values = settings.on("dry-run")});
+  } catch (const transfer::BadInput& mistake) {
+    const std::string name = request.source == "-" ? "stdin" : printable(request.source);
+    throw transfer::Failure(name + ": " + mistake.what() + " (nothing was written)");
+  }
+}
+
+int import_source(const Context& context) {
+  const Settings& settings = context.settings;
+  ImportRequest request;
+  if (auto error = read_source_flags(context, request)) return fail(kUsage, *error);
+  if (auto error = read_key_flags(settings, request.staging)) return fail(kUsage, *error);
+  if (auto error = read_lease_flag(settings, request.staging)) return fail(kUsage, *error);
+  return status_of_transfer([&]() -> int {
+    transfer::Session session(session_options(context));
+    const transfer::Plan plan = plan_import(settings, request, session);
+    if (const std::uint64_t skipped = plan.count(Action::kSkip); skipped > 0)
+      say("keys that are left alone because they have or had a lease: " + std::to_string(skipped));
+    if (!settings.on("dry-run"))
+      return show_import_result(context.output, plan,
+                                write_plan(session, plan, settings.on("atomic")));
+    print_differences(context.output, plan);
+    announce_plan(session, plan, settings.on("atomic"));
+    say("dry run: " + std::to_string(plan.writes()) + " to change, " +
+        std::to_string(plan.unchanged()) + " unchanged; nothing was written");
+    return kDone;
+  });
+}
+
+}  // namespace
+
+Verb export_verb() {
+  return {
+      "export",
+      "PREFIX",
+      "write the keys with a prefix as JSON lines, at one moment",
+      "kvctl export config/ > config.jsonl\n  kvctl export '' --at -10m | gzip > all.jsonl.gz",
+      1,
+      1,
+      {text_flag("revision", "REV", "export the past at this revision"),
+       text_flag("at", "TIME", "export the past at 2026-12-20T10:00:00Z, or -10m from now"),
+       switch_flag("allow-partial", "leave out keys that you may not read, in place of failing")},
+      export_prefix};
+}
+
+Verb import_verb() {
+  return {
+      "import",
+      "[FILE|DIR|-]",
+      "store an export, a folder, JSON, a .env file, or a dump of Consul or etcd",
+      "kvctl import < config.jsonl\n  kvctl import ./config --prefix config/ --prune --dry-run",
+      0,
+      1,
+      {text_flag("from", "SOURCE", "the source, in place of the argument; without either, stdin"),
+       text_flag("format", "FORMAT",
+                 "jsonl, json, env, consul, etcd or dir; else the content says"),
+       text_flag("prefix", "P", "put this before every key"),
+       text_flag("strip-prefix", "P", "first take this from the beginning of every key"),
+       switch_flag("prune", "delete the keys below --prefix or --within that the source lacks"),
+       text_flag("within", "P", "all keys must begin so, and --prune deletes only there"),
+       switch_flag("dry-run", "show the differences and write nothing"),
+       switch_flag("atomic", "fail if the changes do not fit into one transaction"),
+       switch_flag("last-wins",
+                   "take the last value of a key that has several, in place of failing"),
+       text_flag("leased", "skip|permanent|TTL", "what becomes of keys that had a lease"),
+       text_flag("symlinks", "follow|skip", "what becomes of symbolic links in a folder")},
+      import_source};
+}
+
+}  // namespace cairn::tools::ctl

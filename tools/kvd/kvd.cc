@@ -1,0 +1,335 @@
+// kvd: one Cairn node with its HTTP door. The process's manners live here, and only here: signals,
+// exit status, stderr, limits.
+#include "tools/kvd/kvd.h"
+
+#include <fcntl.h>
+#include <poll.h>
+#include <sys/eventfd.h>
+#include <sys/resource.h>
+#include <sys/signalfd.h>
+#include <unistd.h>
+
+#include <array>
+#include <atomic>
+#include <csignal>
+#include <cstdint>
+#include <cstdio>
+#include <filesystem>
+#include <mutex>
+#include <utility>
+
+#include "cairn/kv/store.h"
+#include "tools/kvd/admin_token.h"
+#include "tools/kvd/heap.h"
+#include "tools/kvd/log.h"
+#include "tools/lib/console.h"
+#include "tools/lib/environment.h"
+#include "tools/lib/secrets.h"
+#include "tools/lib/service_manager.h"
+#include "tools/lib/setting_values.h"
+
+namespace cairn::tools {
+namespace {
+
+// With the store's own bound of about three seconds the whole stop stays below five.
+constexpr std::chrono::milliseconds kHttpStopTimeout{1500};
+constexpr int kReadyPollMs = 10;
+
+enum Exit { kClean = 0, kCannotGoOn = 1, kBadConfiguration = 2 };
+
+int printed(const std::string& text) {
+  return print(text) ? kClean : fail(kCannotGoOn, "the output cannot be written");
+}
+
+/// The log on stderr. Any thread, the store's loop among them.
+class Log {
+ public:
+  Log(LogFormat format, kv::LogLine::Level least) : format_(format), least_(least) {
+    standard_error().set_gap_line([format](std::uint64_t lost) {
+      return text({kv::LogLine::Level::kWarning,
+                   std::to_string(lost) + " log lines were lost here: nobody read them in time"},
+                  format);
+    });
+  }
+  void write(const kv::LogLine& line) const {
+    if (line.level >= least_) standard_error().write(text(line, format_));
+  }
+  /// The store has the level from now on: it may be changed while it runs.
+  void hand_over_level(kv::Store& store) {
+    store.set_log_level(least_.exchange(kv::LogLine::kDebug));
+  }
+  /// Whatever the level: scripts wait for it.
+  void say_ready(std::uint64_t node, const std::string& line) const {
+    if (format_ == LogFormat::kText) return say(line);
+    standard_error().write(text({kv::LogLine::Level::kInfo, line, "ready", node}, format_));
+  }
+
+ private:
+  static std::string text(const kv::LogLine& line, LogFormat format) {
+    return without_secrets(format_line(line, format, std::chrono::system_clock::now()));
+  }
+
+  const LogFormat format_;
+  std::atomic<kv::LogLine::Level> least_;
+};
+
+std::vector<kv::Sample> log_metrics() {
+  return {{.name = "cairn_log_lines_lost_total",
+           .value = static_cast<double>(standard_error().lost()),
+           .type = kv::Sample::Type::kCounter,
+           .help = "Log lines that were dropped because nobody took them from stderr"}};
+}
+
+// How many files may be open then.
+std::size_t raise_file_limit() {
+  rlimit limit{};
+  if (getrlimit(RLIMIT_NOFILE, &limit) != 0) return SIZE_MAX;
+  const rlimit highest{limit.rlim_max, limit.rlim_max};
+  return setrlimit(RLIMIT_NOFILE, &highest) == 0 ? highest.rlim_cur : limit.rlim_cur;
+}
+
+// Once a process has threads, each doubling of the kernel's table of descriptors stops the thread
+// that needs it for a grace period. A burst of connections would do that to the loop several times.
+void grow_descriptor_table(std::size_t file_limit) {
+  constexpr std::size_t kDescriptorsMax = 32768;  // The table then takes 256 KiB.
+  const int highest = static_cast<int>(std::min(file_limit, kDescriptorsMax)) - 1;
+  if (const int copy = fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, highest); copy >= 0) close(copy);
+}
+
+sigset_t ending_signals() {
+  sigset_t set;
+  sigemptyset(&set);
+  sigaddset(&set, SIGINT);
+  sigaddset(&set, SIGTERM);
+  return set;
+}
+
+/// Keeps SIGHUP pending until somebody reads it, and returns the set that holds it.
+sigset_t block_reload_signal() {
+  sigset_t set;
+  sigemptyset(&set);
+  sigaddset(&set, SIGHUP);
+  pthread_sigmask(SIG_BLOCK, &set, nullptr);
+  return set;
+}
+
+// What the main thread waits for: a signal, or the store's word that it cannot go on.
+class Events {
+ public:
+  // Before any thread is made: they all inherit the mask, and only the descriptor tells of signals.
+  Events() {
+    sigset_t set = ending_signals();
+    pthread_sigmask(SIG_BLOCK, &set, nullptr);
+    signals_ = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
+    set = block_reload_signal();
+    reloads_ = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
+    failures_ = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+  }
+  ~Events() {
+    ::close(signals_);
+    ::close(reloads_);
+    ::close(failures_);
+  }
+  Events(const Events&) = delete;
+  Events& operator=(const Events&) = delete;
+
+  // On a thread of the store.
+  void store_failed(const kv::Error& error) {
+    // Its disk failed, as the log says. Others lead from now on; some reads are still answered.
+    if (error.code == kv::Errc::kFenced) return;
+    {
+      std::lock_guard lock(mutex_);
+      failure_ = error.message();
+    }
+    const std::uint64_t one = 1;
+    [[maybe_unused]] auto written = ::write(failures_, &one, sizeof one);
+  }
+
+  enum class Kind { kNothing, kSignal, kFailure, kReload };
+  Kind wait(int timeout_ms) {
+    std::array<pollfd, 3> waits{
+        {{signals_, POLLIN, 0}, {failures_, POLLIN, 0}, {reloads_, POLLIN, 0}}};
+    if (::poll(waits.data(), waits.size(), timeout_ms) <= 0) return Kind::kNothing;
+    if (waits[1].revents != 0) return Kind::kFailure;
+    if (waits[0].revents != 0) return Kind::kSignal;
+    signalfd_siginfo taken{};
+    [[maybe_unused]] auto got = ::read(reloads_, &taken, sizeof taken);
+    return Kind::kReload;
+  }
+  std::string failure() {
+    std::lock_guard lock(mutex_);
+    return failure_;
+  }
+
+  // From here on a further signal ends the process at once.
+  void next_signal_ends_at_once() {
+    ::close(std::exchange(reloads_, -1));  // SIGHUP must not cut the draining short.
+    signalfd_siginfo first{};
+    [[maybe_unused]] auto got = ::read(signals_, &first, sizeof first);
+    struct sigaction action {};
+    action.sa_handler = [](int) { _exit(kCannotGoOn); };
+    sigaction(SIGINT, &action, nullptr);
+    sigaction(SIGTERM, &action, nullptr);
+    sigset_t set = ending_signals();
+    pthread_sigmask(SIG_UNBLOCK, &set, nullptr);
+  }
+
+ private:
+  int signals_ = -1;
+  int reloads_ = -1;
+  int failures_ = -1;
+  std::mutex mutex_;  // guards failure_
+  std::string failure_;
+};
+
+// A flag that was read when the cluster was made is not passed over in silence.
+void look_at_replicas(const kv::Store& store, std::uint32_t asked, const Log& log) {
+  const std::uint32_t wanted = store.cluster().replicas;
+  if (asked == 0 || wanted == 0 || asked == wanted) return;
+  const std::string number = std::to_string(asked);
+  log.write({kv::LogLine::Level::kWarning,
+             "--replicas " + number + " changes nothing: this cluster keeps " +
+                 std::to_string(wanted) + " replicas of each partition; kvctl replicas " + number +
+                 " changes that"});
+}
+
+/// Returns false while --admin-token-to has to wait for the cluster, and if it fails for good.
+bool hand_out_admin_token(Events& events, kv::Store& store, const std::string& file,
+                          const Log& log) {
+  const auto issued = issue_admin_token(store, file);
+  if (issued && *issued) log.write(**issued);
+  if (issued) return true;
+  const kv::Error& error = issued.error();
+  if (!kv::retryable(error.code) && error.code != kv::Errc::kUpgradePending &&
+      error.code != kv::Errc::kOutcomeUnknown)
+    events.store_failed({error.code, "--admin-token-to: " + error.detail});
+  return false;
+}
+
+// Serves until a signal or a failure; prints the ready line when it is due. A service manager holds
+// everything back that is to start after a service which is not ready, other members perhaps: one
+// that may have to wait for them counts as ready when its doors are open.
+Events::Kind serve(Events& events, kv::Store& store, const http::Server& server, bool member,
+                   const KvdOptions& options, const Log& log) {
+  bool ready = false;
+  HeapTrimmer heap;
+  if (member) tell_service_manager("READY=1\nSTATUS=waiting for the other members");
+  for (;;) {
+    const auto event = events.wait(ready ? HeapTrimmer::kLookEveryMs : kReadyPollMs);
+    if (event == Events::Kind::kReload) {
+      log.write({kv::LogLine::Level::kInfo,
+                 "SIGHUP: reading the certificates and opening the audit log again; a change of "
+                 "settings needs a restart",
+                 "reload", store.node_id()});
+      store.reload_files();
+    } else if (event != Events::Kind::kNothing) {
+      return event;
+    }
+    if (ready) heap.look();
+    if (!ready && store.not_ready_reasons().empty() &&
+        hand_out_admin_token(events, store, options.admin_token_to, log)) {
+      ready = true;
+      const std::string what =
+          "ready node=" + std::to_string(store.node_id()) + " http=" + server.address();
+      log.say_ready(store.node_id(), what);
+      tell_service_manager("READY=1\nSTATUS=" + what);
+      look_at_replicas(store, options.replicas_asked, log);
+    }
+  }
+}
+
+/// Messages name files: at night nobody knows where the process was started.
+std::string whole_path(const std::string& path) {
+  std::error_code unknown;
+  const auto whole = std::filesystem::absolute(path, unknown);
+  return unknown ? path : whole.lexically_normal().string();
+}
+
+int run(KvdOptions options, const OpenStore& open, Log& log) {
+  if (auto wrong = leads_nowhere(options.store.data_dir)) return fail(kCannotGoOn, *wrong);
+  Events events;
+  options.store.data_dir = whole_path(options.store.data_dir);
+  options.store.log = [&log](const kv::LogLine& line) { log.write(line); };
+  options.store.on_failure = [&events](const kv::Error& error) { events.store_failed(error); };
+  options.store.awaits_access_control = !options.admin_token_to.empty();
+  options.http.stop_timeout = kHttpStopTimeout;
+  options.http.more_metrics = log_metrics;
+
+  const bool member = !options.store.peer.empty();
+  auto store = open(std::move(options.store));
+  if (store.has_error()) {
+    const bool configuration = store.error().code == kv::Errc::kConfiguration;
+    return fail(configuration ? kBadConfiguration : kCannotGoOn, store.error().message());
+  }
+  log.hand_over_level(*store);
+  auto server = http::Server::start(*store, std::move(options.http));
+  if (server.has_error()) {
+    const bool configuration = server.error().code == kv::Errc::kConfiguration;
+    return fail(configuration ? kBadConfiguration : kCannotGoOn, server.error().message());
+  }
+
+  const auto event = serve(events, *store, *server, member, options, log);
+  const bool failed = event == Events::Kind::kFailure;
+  if (failed) fail(kCannotGoOn, events.failure());
+  tell_service_manager("STOPPING=1\nSTATUS=" + (failed ? events.failure() : "stopping"));
+  events.next_signal_ends_at_once();
+  if (event == Events::Kind::kSignal && options.drain_time.count() > 0) {
+    store->drain(true);  // and /readyz says so, while all is served as before
+    (void)events.wait(static_cast<int>(options.drain_time.count()));
+  }
+  server->stop();
+  store->stop();
+  return failed ? kCannotGoOn : kClean;
+}
+
+constexpr const char* kUsage =
+    "usage: kvd [flags]\n\n"
+    "One Cairn node: durable alone in ./cairn-data, or with --cluster a member.\n\n"
+    "  kvd\n"
+    "  kvd --id 1 --data-dir d1 --http 127.0.0.1:8001 --peer 127.0.0.1:9001 \\\n"
+    "      --cluster 1=127.0.0.1:9001,2=127.0.0.1:9002,3=127.0.0.1:9003\n"
+    "  kvd --client 127.0.0.1:7001    # the native door beside HTTP\n"
+    "  kvd --id 4 --data-dir d4 --http 127.0.0.1:8004 --peer 127.0.0.1:9004 \\\n"
+    "      --cluster 1=127.0.0.1:9001    # joins: kvctl member add 4=127.0.0.1:9004\n\n"
+    "Each flag is also a key of the file of --config and a variable CAIRN_...; a flag beats a\n"
+    "variable, a variable beats the file. Exit status: 0 clean, 1 cannot start or go on,\n"
+    "2 configuration.\n\n";
+
+}  // namespace
+
+int kvd_main(const std::vector<std::string>& arguments, const OpenStore& open) {
+  block_reload_signal();  // first, because reading the settings may take any time
+  open_missing_streams();
+  Settings settings(kvd_settings());
+  if (auto error = settings.load(arguments, Settings::process_environment())) {
+    return fail(kBadConfiguration, *error);
+  }
+  if (settings.on("help")) return printed(kUsage + settings.help());
+  if (settings.on("version")) return printed("kvd " CAIRN_VERSION "\n");
+  if (auto wrong = settings.unexpected()) return fail(kBadConfiguration, *wrong);
+  KvdOptions options;
+  if (auto error = read_kvd_options(settings, options)) return fail(kBadConfiguration, *error);
+  if (auto valid = kv::validate(options.store); valid.has_error()) {
+    return fail(kBadConfiguration, valid.error().detail);
+  }
+  if (settings.on("print-config")) return printed(without_secrets(settings.print_config()));
+  if (!options.core_dumps) forbid_core_dumps();
+  const std::size_t file_limit = raise_file_limit();
+  grow_descriptor_table(file_limit);  // before the log makes the first thread
+  using Level = kv::LogLine::Level;
+  Log log(options.log_format, options.log_level);
+  log.write({Level::kInfo, "kvd " CAIRN_VERSION ", data directory " +
+                               std::filesystem::absolute(options.store.data_dir).string()});
+  auto known = settings.variables();
+  known.insert(known.end(), {"CAIRN_ENDPOINTS", "CAIRN_TOKEN", "CAIRN_TOKEN_FILE", "CAIRN_CA",
+                             "CAIRN_CERT", "CAIRN_CERT_KEY"});  // of the tools
+  for (std::string& unread : unread_variables(process_variables(), known, false))
+    log.write({Level::kWarning, std::move(unread)});
+  if (auto fewer = fit_connections(file_limit, options))
+    log.write({Level::kWarning, std::move(*fewer)});
+  std::signal(SIGPIPE, SIG_IGN);
+  std::signal(SIGXFSZ, SIG_IGN);  // a write past the size limit is an error like any other
+  return run(std::move(options), open, log);
+}
+
+}  // namespace cairn::tools

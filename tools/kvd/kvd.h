@@ -1,0 +1,47 @@
+// kvd in pieces that tests can call: its settings, how they become the store's options, and the
+// program itself over any store.
+#pragma once
+
+#include <chrono>
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "cairn/http/server.h"
+#include "cairn/kv/store.h"
+#include "tools/kvd/log.h"
+#include "tools/lib/settings.h"
+
+namespace cairn::tools {
+
+struct KvdOptions {
+  kv::Options store;
+  http::ServerOptions http;
+  /// Asked for by people; 0: not at all.
+  std::uint32_t replicas_asked = 0;
+  LogFormat log_format = LogFormat::kText;
+  kv::LogLine::Level log_level = kv::LogLine::Level::kInfo;
+  /// After SIGTERM: for a load balancer to see that /readyz says so.
+  std::chrono::milliseconds drain_time{0};
+  std::string admin_token_to;  // see admin_token.h
+  bool core_dumps = false;
+};
+
+[[nodiscard]] std::vector<Setting> kvd_settings();
+/// What the settings ask for, or an error naming where the bad value came from.
+[[nodiscard]] std::optional<std::string> read_kvd_options(const Settings& settings,
+                                                          KvdOptions& options);
+/// With few open files allowed there are fewer connections, so that log, tables and peers have
+/// enough. Says so, for people; nothing: all fit.
+[[nodiscard]] std::optional<std::string> fit_connections(std::size_t files_max,
+                                                         KvdOptions& options);
+/// A quarter of the memory that this process may use: the machine's, or less by a control group, as
+/// found below `root` (control_group.h).
+[[nodiscard]] std::uint64_t default_memory(const std::string& root = "");
+
+using OpenStore = std::function<kv::Result<kv::Store>(kv::Options)>;
+/// The whole program, from its arguments to its exit status. Blocks signals in this thread.
+[[nodiscard]] int kvd_main(const std::vector<std::string>& arguments, const OpenStore& open);
+
+}  // namespace cairn::tools

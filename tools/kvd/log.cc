@@ -1,0 +1,44 @@
+#include "tools/kvd/log.h"
+
+#include <array>
+#include <boost/json.hpp>
+#include <cstdio>
+#include <ctime>
+
+namespace cairn::tools {
+namespace {
+
+std::string utc_text(std::chrono::system_clock::time_point now) {
+  const std::time_t second = std::chrono::system_clock::to_time_t(now);
+  const auto ms =
+      std::chrono::duration_cast<std::chrono::milliseconds>(now.time_since_epoch()).count() % 1000;
+  std::tm utc{};
+  gmtime_r(&second, &utc);
+  std::array<char, 40> text{};
+  const std::size_t length = std::strftime(text.data(), text.size(), "%Y-%m-%dT%H:%M:%S", &utc);
+  std::snprintf(text.data() + length, text.size() - length, ".%03dZ", static_cast<int>(ms));
+  return text.data();
+}
+
+/// Without the "node 1: " that the object says by itself.
+std::string_view message_of(const kv::LogLine& line) {
+  const std::string prefix = "node " + std::to_string(line.node) + ": ";
+  std::string_view text = line.text;
+  if (line.node != 0 && text.starts_with(prefix)) text.remove_prefix(prefix.size());
+  return text;
+}
+
+}  // namespace
+
+std::string format_line(const kv::LogLine& line, LogFormat format,
+                        std::chrono::system_clock::time_point now) {
+  if (format == LogFormat::kText)
+    return utc_text(now) + ' ' + kv::name_of(line.level) + ' ' + line.text + '\n';
+  boost::json::object out{{"time", utc_text(now)}, {"level", kv::name_of(line.level)}};
+  if (line.node != 0) out["node"] = line.node;
+  if (!line.event.empty()) out["event"] = line.event;
+  out["message"] = message_of(line);
+  return boost::json::serialize(out) + '\n';
+}
+
+}  // namespace cairn::tools

@@ -1,0 +1,151 @@
+// kvd's options: those of the store and of the HTTP server, its own, and the flags that set more
+// than one field.
+#include <unistd.h>
+
+#include <algorithm>
+
+#include "http/server/option_rows.h"
+#include "net/ip_network.h"
+#include "tools/kvd/flags.h"
+#include "tools/kvd/kvd.h"
+#include "tools/lib/control_group.h"
+#include "tools/lib/secrets.h"
+
+namespace cairn::tools {
+namespace {
+
+std::vector<kv::OptionRow> operating_rows(KvdOptions& o) {
+  using namespace kv::option_ranges;
+  const auto set_format = [&o](const std::string& word) -> std::optional<std::string> {
+    if (word != "text" && word != "json") return '"' + word + "\" is not text or json";
+    o.log_format = word == "json" ? LogFormat::kJson : LogFormat::kText;
+    return std::nullopt;
+  };
+  const auto set_level = [&o](const std::string& word) -> std::optional<std::string> {
+    const auto level = kv::log_level_named(word);
+    if (!level) return '"' + word + "\" is not debug, info, warning or error";
+    o.log_level = *level;
+    return std::nullopt;
+  };
+  // clang-format off
+  return {
+    {"log_format", kv::WordField{o.log_format == LogFormat::kJson ? "json" : "text", set_format},
+     {}, "log-format", "text, or json: an object a line", {.argument = "FORMAT"}},
+    {"log_level", kv::WordField{kv::name_of(o.log_level), set_level}, {}, "log-level",
+     "debug, info, warning or error; kvctl log-level changes it while kvd runs",
+     {.argument = "LEVEL"}},
+    {"drain_time", &o.drain_time, {kMilliseconds, 0, kHour}, "drain-time",
+     "after SIGTERM, how long others lead and /readyz says 503 before it stops",
+     {.default_text = "0s"}},
+    {"core_dumps", &o.core_dumps, {}, "core-dumps",
+     "allow core dumps, although they hold private keys, tokens and values"},
+    {"admin_token_to", kv::PathField{&o.admin_token_to}, {}, "admin-token-to",
+     "turn access control on and write a token there, unless it is done", {.argument = "FILE"}},
+  };
+  // clang-format on
+}
+
+kv::OptionTable kvd_table(KvdOptions& options) {
+  kv::OptionTable table = kv::option_table(options.store);
+  table.add(kv::OptionTopic::kHttp, http::option_rows(options.http));
+  table.add(kv::OptionTopic::kOperating, operating_rows(options));
+  return table;
+}
+
+/// --tls-* holds for all ports, and --peer-tls-* takes its place for peers.
+std::optional<std::string> share_tls_with_peers(const Settings& settings, kv::Options& store) {
+  for (const std::string prefix : {"tls-", "peer-tls-"})
+    if (settings.given(prefix + "cert") != settings.given(prefix + "key"))
+      return "--" + prefix + "cert and --" + prefix + "key go together";
+  kv::TlsOptions &clients = store.client_tls, &peers = store.peer_tls;
+  for (kv::TlsOptions* files : {&clients, &peers})
+    for (std::string* path : {&files->cert, &files->key, &files->ca})
+      *path = credential_path(*path);
+  if (peers.cert.empty()) peers = {clients.cert, clients.key, peers.ca};
+  if (peers.ca.empty()) peers.ca = clients.ca;
+  if (peers.given() && peers.cert.empty())
+    return "an authority alone turns no TLS on: give --tls-cert and --tls-key as well";
+  for (const char* flag : {"tls-mode", "peer-tls-mode"})
+    if (!settings.text(flag).empty() && !peers.given())
+      return settings.where(flag) + ": turns no TLS on: give --tls-cert and --tls-key as well";
+  if (settings.text("peer-tls-mode").empty()) store.peer_tls_mode = store.client_tls_mode;
+  if (clients.cert.empty()) {
+    clients = {};
+    store.client_tls_mode = kv::TlsMode::kRequire;
+  }
+  return std::nullopt;
+}
+
+}  // namespace
+
+std::optional<std::string> fit_connections(std::size_t files_max, KvdOptions& options) {
+  constexpr std::size_t kOwnFiles = 600;         // log, tables, peers
+  constexpr std::size_t kRefusedFiles = 2 * 64;  // connections that are told there are too many
+  std::size_t& http = options.http.connections_max;
+  std::size_t& native = options.store.client_limits.connections_max;
+  const std::size_t wanted = http + (options.store.client.empty() ? 0 : native);
+  const std::size_t room = files_max - std::min(files_max / 2, kOwnFiles);
+  const std::size_t files = std::max<std::size_t>(room - std::min(room / 2, kRefusedFiles), 1);
+  // Watchers get the files that other connections leave over, but at least a fifth of all.
+  std::size_t& watchers = options.http.watchers_max;
+  watchers =
+      std::min(watchers, std::max({files - std::min(files, wanted), files / 5, std::size_t{1}}));
+  const std::size_t allowed = std::max<std::size_t>(files - watchers, 1);
+  if (wanted <= allowed) return std::nullopt;
+  for (std::size_t* connections : {&http, &native})
+    *connections = std::max<std::size_t>(*connections * allowed / wanted, 1);
+  return "only " + std::to_string(files_max) + " open files are allowed: at most " +
+         std::to_string(allowed) + " connections, not " + std::to_string(wanted) +
+         "; see ulimit -n";
+}
+
+std::uint64_t default_memory(const std::string& root) {
+  const auto pages = static_cast<std::uint64_t>(std::max(0l, sysconf(_SC_PHYS_PAGES)));
+  std::uint64_t memory = pages * static_cast<std::uint64_t>(sysconf(_SC_PAGESIZE));
+  if (auto limit = control_group_memory(root)) memory = std::min(memory, *limit);
+  return std::max(kv::option_ranges::kMemoryBytes.min, memory / 4);
+}
+
+std::vector<Setting> kvd_settings() {
+  KvdOptions defaults;  // These four differ from the library's.
+  defaults.store.data_dir = "cairn-data";
+  defaults.store.http = defaults.http.listen;
+  defaults.store.memory_bytes = default_memory();
+  defaults.store.watch_bytes_max = kv::option_ranges::kGiB;
+  std::vector<Setting> table = settings_of(kvd_table(defaults));
+  table.push_back({.name = "config",
+                   .kind = Setting::Kind::kPath,
+                   .argument = "FILE",
+                   .help = "a TOML file with these settings as keys (data_dir = \"d1\")",
+                   .flag_only = true});
+  for (const auto& [name, help] :
+       {std::pair{"print-config", "show each setting and where it comes from, and end"},
+        std::pair{"help", "show this, and end"}, std::pair{"version", "show the version, and end"}})
+    table.push_back(
+        {.name = name, .kind = Setting::Kind::kSwitch, .help = help, .flag_only = true});
+  return table;
+}
+
+std::optional<std::string> read_kvd_options(const Settings& settings, KvdOptions& options) {
+  if (auto error = write_fields(settings, kvd_table(options))) return error;
+  kv::Options& store = options.store;
+  if (store.node_id == 0 && !(store.cluster.empty() && store.peer.empty())) {
+    return std::string(store.cluster.empty() ? "--peer" : "--cluster") +
+           " needs --id N: a number that no other member has or ever had";
+  }
+  if (auto error = share_tls_with_peers(settings, store)) return error;
+  for (const std::string& network : store.limits.exempt_addresses)
+    if (!net::parse_ip_network(network))
+      return settings.where("exempt-addresses") + ": \"" + network +
+             "\" is not an IP address, or a network such as 10.0.0.0/8";
+  if (settings.given("replicas")) options.replicas_asked = store.replicas;
+  http::ServerOptions& server = options.http;
+  server.listen = store.http;
+  server.body_bytes_max = store.value_bytes_max;
+  // JSON and base64 make a batch up to half as large again.
+  server.txn_body_bytes_max = std::max(store.batch_bytes_max / 2 * 3, server.body_bytes_max);
+  server.watchers_max = std::max<std::size_t>(store.watchers_max, 1);
+  return std::nullopt;
+}
+
+}  // namespace cairn::tools
