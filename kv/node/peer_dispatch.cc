@@ -96,6 +96,9 @@ void PeerDispatch::on_raft(NodeNumber from, net::RaftBatch& batch) {
     if (r == nullptr || m.message.from != from || parts_.life.withdrawn() ||
         member == raft::kNobody)
       continue;
+    // Without room it could not store its vote, and would only unseat the leader.
+    if (parts_.life.lacks_room() && std::holds_alternative<raft::TimeoutNow>(m.message.body))
+      continue;
     const auto* append = std::get_if<raft::AppendRequest>(&m.message.body);
     if (append != nullptr && !append->entries.empty()) parts_.driver.peer_appends(from);
     m.message.from = member;

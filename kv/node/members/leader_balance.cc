@@ -81,7 +81,9 @@ void LeaderBalance::hand_leaders_over() {
         ready.push_back(peer.id);
     if (ready.empty()) continue;
     last = runtime_.now();
-    (void)r->transfer(ready[group % ready.size()]);
+    // A node that hands over for want of room draws, since the chosen one may lack room as well.
+    const std::uint64_t choice = draining_ ? group : runtime_.random();
+    (void)r->transfer(ready[choice % ready.size()]);
   }
   driver_.schedule_ready();
 }

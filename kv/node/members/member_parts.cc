@@ -32,7 +32,8 @@ void check_health(MemberParts& parts) {
   facts.clock_offset = parts.clocks.offset();
   facts.founded = !parts.life.joining() || parts.joining.cluster_id() != 0;
   parts.health.look(facts, parts.runtime.now());
-  if (parts.balance.draining()) parts.balance.hand_leaders_over();
+  // Without room it refuses all writes, so none would stall and make it step down.
+  if (parts.balance.draining() || parts.life.lacks_room()) parts.balance.hand_leaders_over();
 }
 
 void propose_founding(MemberParts& parts) {

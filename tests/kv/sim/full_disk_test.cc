@@ -54,6 +54,26 @@ TEST(SimFullDisk, FollowerWhoseDatabaseFindsNoRoom_GoesOnOnceThereIsSome) {
   }
 }
 
+TEST(SimFullDisk, LeaderWithoutRoom_HandsOverItsIdlePartitionsToo) {
+  Story story(1, 3, [](Options& options) {
+    options.partitions = 6;
+    options.segment_bytes = 64u << 10;
+  });
+  World& world = story.world;
+  ASSERT_TRUE(story.up());
+  world.run_for(seconds{3});
+  const NodeId full = story.leader_up();
+  const NodeId other = story.other_than(full);
+  world.allow_failure(full);
+  world.disk(full).set_capacity(world.disk(full).used_bytes() + 1);
+  for (int i = 0; i < 10; ++i)
+    (void)story.finish(world.put(other, "fills the log", std::string(30'000, 'x')));
+  world.run_for(seconds{5});
+  ASSERT_NE(story.reasons().find("the disk is full"), std::string::npos) << story.reasons();
+  for (raft::GroupId group = 1; group <= 6; ++group) EXPECT_NE(world.leader(group), full) << group;
+  for (int i = 0; i < 20; ++i) ASSERT_TRUE(story.put(other, "k" + std::to_string(i), "v"));
+}
+
 TEST(SimFullDisk, TooManyFilesOpen_AtAnyOpen_NodeGoesOnByItself) {
   for (std::uint64_t kth = 1; kth <= 12; ++kth) {
     SCOPED_TRACE("open " + std::to_string(kth));
