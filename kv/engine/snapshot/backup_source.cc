@@ -135,8 +135,13 @@ EngineResult<FeatureLevel> level_needed(const Database& database, const Moment& 
     if (auto done = cursor.status(); !done) return done.error();
     if (cursor.valid() && cursor.key().starts_with(blocks)) needed = std::max(needed, kFifthLevel);
   }
+  // There may be millions of answers, so the walk ends once none of them could raise the level.
+  const FeatureLevel highest_of_answers =
+      record.level >= kFifthLevel ? kFifthLevel : std::min(record.level, kAccessLevel);
   for (const Space kept : {Space::kSessionAnswer, Space::kIdempotency}) {
-    for (seek(kept); needed < record.level && cursor.valid() && space() == kept; cursor.next()) {
+    if (needed >= highest_of_answers) break;
+    for (seek(kept); needed < highest_of_answers && cursor.valid() && space() == kept;
+         cursor.next()) {
       const std::string answer = kept == Space::kSessionAnswer
                                      ? std::string(cursor.value())
                                      : answer_in_idempotency_record(cursor.value()).value_or("");
