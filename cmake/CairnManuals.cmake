@@ -4,7 +4,7 @@ if(CMAKE_CROSSCOMPILING)
   return()  # they do not run here
 endif()
 
-set(cairn_about_kvd "a Cairn node with its HTTP door")
+set(cairn_about_kvd "a Cairn node with its HTTP API")
 set(cairn_about_kvctl "a Cairn cluster from the command line")
 set(cairn_about_kvbench "load for a Cairn cluster, and what came of it")
 set(cairn_about_kvsim "simulated Cairn clusters, and their faults")

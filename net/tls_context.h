@@ -1,4 +1,4 @@
-// The certificates and rules with which one end makes TLS connections. Every door, the peers and
+// The certificates and rules with which one end makes TLS connections. Each server, the peers and
 // the clients get theirs from here, so that none of them checks less than the others (hazard A7).
 // All functions may be called on any thread.
 #pragma once

@@ -16,30 +16,30 @@ std::uint64_t bytes_asked(const Intent& what) {
   return what.key.size();
 }
 
-ResponseInfo departure_of(const Answer& answer) {
+ResponseInfo response_info_of(const Answer& answer) {
   ResponseInfo end{.revision = answer.revision,
                    .bytes = carried_by(answer.previous) + answer.record.size()};
   if (!answer.record.empty()) end.succeeded = txn_succeeded(answer);
   return end;
 }
 
-ResponseInfo departure_of(const ReadResult& result) {
+ResponseInfo response_info_of(const ReadResult& result) {
   return {.revision = result.revision, .bytes = carried_by(result.item)};
 }
 
-ResponseInfo departure_of(const ScanResult& result) {
+ResponseInfo response_info_of(const ScanResult& result) {
   return {.revision = result.revision, .bytes = carried_by(result.items)};
 }
 
-ResponseInfo departure_of(const RemovePrefixResult& result) {
+ResponseInfo response_info_of(const RemovePrefixResult& result) {
   return {.revision = result.revision};
 }
 
-ResponseInfo departure_of(const std::optional<std::string>& piece) {
+ResponseInfo response_info_of(const std::optional<std::string>& piece) {
   return {.bytes = piece ? piece->size() : 0};
 }
 
-ResponseInfo departure_of(const Reply& reply) {
+ResponseInfo response_info_of(const Reply& reply) {
   ResponseInfo end{.revision = std::visit([](const auto& typed) { return typed.revision; }, reply),
                    .bytes = payload_bytes(reply),
                    .reply = &reply};

@@ -17,16 +17,16 @@ namespace cairn::kv {
 /// Returns the bytes of the keys and values that a request carries.
 [[nodiscard]] std::uint64_t bytes_asked(const Intent& what);
 
-[[nodiscard]] ResponseInfo departure_of(const Answer& answer);
-[[nodiscard]] ResponseInfo departure_of(const ReadResult& result);
-[[nodiscard]] ResponseInfo departure_of(const ScanResult& result);
-[[nodiscard]] ResponseInfo departure_of(const RemovePrefixResult& result);
-[[nodiscard]] ResponseInfo departure_of(const Reply& reply);
+[[nodiscard]] ResponseInfo response_info_of(const Answer& answer);
+[[nodiscard]] ResponseInfo response_info_of(const ReadResult& result);
+[[nodiscard]] ResponseInfo response_info_of(const ScanResult& result);
+[[nodiscard]] ResponseInfo response_info_of(const RemovePrefixResult& result);
+[[nodiscard]] ResponseInfo response_info_of(const Reply& reply);
 /// Describes a piece of a backup.
-[[nodiscard]] ResponseInfo departure_of(const std::optional<std::string>& piece);
+[[nodiscard]] ResponseInfo response_info_of(const std::optional<std::string>& piece);
 /// Other results have neither keys nor a revision.
 template <class T>
-[[nodiscard]] ResponseInfo departure_of(const T& /*result*/) {
+[[nodiscard]] ResponseInfo response_info_of(const T& /*result*/) {
   return {};
 }
 
@@ -37,7 +37,7 @@ void tell_departure(const RequestObserver::After& after, const Result<T>& result
   if (!result) error = result.error();
   if constexpr (std::is_same_v<T, Answer>)
     if (result && result->error) error = refusal_of(*result);
-  after(error ? ResponseInfo{.error = &*error} : departure_of(*result));
+  after(error ? ResponseInfo{.error = &*error} : response_info_of(*result));
 }
 
 }  // namespace cairn::kv

@@ -15,7 +15,7 @@ constexpr std::chrono::seconds kAuditSyncAfter{1};
 
 AuditLog::AuditLog(AuditSeams seams, AuditOptions options, std::uint64_t node)
     : seams_(std::move(seams)), options_(std::move(options)), node_(node) {
-  seams_.home->post([this] { append_own("audit.start"); });
+  seams_.loop->post([this] { append_own("audit.start"); });
 }
 
 std::optional<Error> AuditLog::refusal() {
@@ -68,7 +68,7 @@ void AuditLog::write_after(std::chrono::microseconds delay) {
     fill_batch(std::exchange(sync_due_, false));
     seams_.writer->post([this] {
       write_batch();
-      seams_.home->post([this] {
+      seams_.loop->post([this] {
         settle_batch();
         go_on();
       });

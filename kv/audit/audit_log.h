@@ -22,7 +22,7 @@ namespace cairn::kv {
 
 struct AuditSeams {
   net::Clock* clock = nullptr;
-  wal::Executor* home = nullptr;
+  wal::Executor* loop = nullptr;
   wal::Executor* writer = nullptr;  // where the sink is called
   AuditSink* sink = nullptr;
   std::function<void(const LogLine&)> log{};

@@ -243,8 +243,8 @@ Result<void> KeyValue::move_leader(std::uint32_t partition, std::uint64_t to, Ti
   return moved ? Result<void>() : moved.error();
 }
 
-Result<StateReport> KeyValue::compare_states(const StateComparison& wish) {
-  return ask(wish);
+Result<StateReport> KeyValue::compare_states(const StateComparison& request) {
+  return ask(request);
 }
 
 Result<CompactResult> KeyValue::compact() {
@@ -358,8 +358,8 @@ void KeyValue::async_move_leader(std::uint32_t partition, std::uint64_t to, Time
             });
 }
 
-void KeyValue::async_compare_states(const StateComparison& wish, Callback<StateReport> done) {
-  async_ask(wish, std::move(done));
+void KeyValue::async_compare_states(const StateComparison& request, Callback<StateReport> done) {
+  async_ask(request, std::move(done));
 }
 
 void KeyValue::async_compact(Callback<CompactResult> done) {

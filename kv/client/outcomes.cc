@@ -261,7 +261,7 @@ void Core::caught_up(Link&) {
 
 void Core::link_lost(Link& link, std::vector<CallPtr> calls, const std::string& why) {
   for (const CallPtr& call : calls) judge_attempt(*call, kNodeFails);
-  Door* const door = routes_.protocol_of(link);
+  Door* const door = routes_.door_of(link);
   if (door != nullptr) {
     routes_.avoid(link, Micros{0});
     ++door->failures;
@@ -279,7 +279,7 @@ void Core::link_lost(Link& link, std::vector<CallPtr> calls, const std::string& 
 }
 
 void Core::link_refused(Link& link, const door::Goodbye& word) {
-  Door* const door = routes_.protocol_of(link);
+  Door* const door = routes_.door_of(link);
   if (door == nullptr) return;
   door->last_failure = door::name(word.reason);
   if (word.reason == door::Reason::kIdle) return;

@@ -52,7 +52,7 @@ Door* ClientRoutes::door_of_node(NodeNumber node) {
   return found;
 }
 
-Door* ClientRoutes::protocol_of(const Link& link) {
+Door* ClientRoutes::door_of(const Link& link) {
   for (const auto& door : doors_)
     for (const auto& one : door->links)
       if (one.get() == &link) return door.get();
@@ -99,7 +99,7 @@ bool ClientRoutes::learn(ClusterMap map) {
 }
 
 void ClientRoutes::learn_node(Link& link, NodeNumber node) {
-  Door* const door = protocol_of(link);
+  Door* const door = door_of(link);
   if (door == nullptr) return;
   door->node = node;
   door->failures = 0;
@@ -117,13 +117,13 @@ void ClientRoutes::redirected(std::uint32_t partition, NodeNumber node, NodeNumb
 }
 
 void ClientRoutes::avoid(Link& link, Micros until) {
-  if (Door* const door = protocol_of(link)) door->avoid_until = until;
+  if (Door* const door = door_of(link)) door->avoid_until = until;
   for (ClusterMap::Partition& p : map_.partitions)
     if (p.leader == link.node()) p.leader = 0;
 }
 
 void ClientRoutes::took(Link& link, Micros duration) {
-  Door* const door = protocol_of(link);
+  Door* const door = door_of(link);
   if (door == nullptr) return;
   const double us = std::max(1.0, static_cast<double>(duration.count()));
   door->answer_us = door->answer_us == 0 ? us : door->answer_us + (us - door->answer_us) / 16;
@@ -218,7 +218,7 @@ std::size_t ClientRoutes::lane(const Call& call) const {
 
 void ClientRoutes::count_attempt(Call& call, const Link& link) {
   if (call.passes_breakers()) return;
-  call.node_breaker = &protocol_of(link)->breaker;
+  call.node_breaker = &door_of(link)->breaker;
   call.lane_breaker = &lanes_[lane(call)];
   call.node_breaker->begin();
   call.lane_breaker->begin();

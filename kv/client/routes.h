@@ -66,7 +66,7 @@ class ClientRoutes {
   [[nodiscard]] std::size_t breakers_open() const;
   void took(Link& link, Micros duration);
 
-  [[nodiscard]] Door* protocol_of(const Link& link);
+  [[nodiscard]] Door* door_of(const Link& link);
   [[nodiscard]] std::vector<std::unique_ptr<Door>>& doors() { return doors_; }
   /// Dials a door that has no connection, unless it backs off.
   void want(Door& door, Micros now);

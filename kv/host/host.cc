@@ -203,7 +203,7 @@ NodeSeams Host::seams() {
   seams.files = files_.get();
   seams.clock = &loop_;
   seams.transport = transport_.get();
-  seams.home = &loop_;
+  seams.loop = &loop_;
   seams.log = &log_;
   seams.apply = &apply_;
   seams.read = &read_;

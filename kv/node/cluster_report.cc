@@ -20,9 +20,9 @@
 namespace cairn::kv {
 namespace {
 
-constexpr std::chrono::milliseconds kSurveyTimeout{1'000};
+constexpr std::chrono::milliseconds kPeerViewsTimeout{1'000};
 
-struct Survey {
+struct PeerViews {
   ClusterView view;
   std::size_t waiting = 0;  // the number of replies that are missing
   Callback<ClusterView> done;
@@ -170,23 +170,24 @@ ClusterView report_cluster(const NodeParts& parts) {
 
 void survey_cluster(NodeParts& parts, std::chrono::milliseconds timeout,
                     Callback<ClusterView> done) {
-  auto survey = std::make_shared<Survey>();
-  survey->view = report_cluster(parts);
-  survey->done = std::move(done);
+  auto views = std::make_shared<PeerViews>();
+  views->view = report_cluster(parts);
+  views->done = std::move(done);
   std::map<NodeNumber, std::vector<std::uint32_t>> asked;
-  for (const PartitionView& partition : survey->view.partitions) {
+  for (const PartitionView& partition : views->view.partitions) {
     const raft::GroupId group = parts.routes.map().group_of_partition(partition.id);
     NodeNumber who = partition.leader;
     if (who == 0) who = parts.router.any_member(group, 0);  // it may have heard of one
     if (who != 0 && who != parts.runtime.self()) asked[who].push_back(partition.id);
   }
-  if (asked.empty() || !parts.life.works()) return survey->done(std::move(survey->view));
-  survey->waiting = asked.size();
-  const Micros deadline = parts.ticker.deadline_of(timeout.count() > 0 ? timeout : kSurveyTimeout);
+  if (asked.empty() || !parts.life.works()) return views->done(std::move(views->view));
+  views->waiting = asked.size();
+  const Micros deadline =
+      parts.ticker.deadline_of(timeout.count() > 0 ? timeout : kPeerViewsTimeout);
   for (const auto& [node, partitions] : asked)
-    parts.requests.request(
-        node, net::Channel::kControl, RequestKind::kPartitions, encode_numbers(partitions),
-        deadline, [survey](const std::optional<RpcReply>& reply) { survey->heard(reply); });
+    parts.requests.request(node, net::Channel::kControl, RequestKind::kPartitions,
+                           encode_numbers(partitions), deadline,
+                           [views](const std::optional<RpcReply>& reply) { views->heard(reply); });
 }
 
 std::vector<PartitionView> held_partitions(const NodeParts& parts,

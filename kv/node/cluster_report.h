@@ -17,7 +17,7 @@ namespace cairn::kv {
 /// Adds what the leaders on other nodes say about their partitions within the timeout.
 void survey_cluster(NodeParts& parts, std::chrono::milliseconds timeout,
                     Callback<ClusterView> done);
-/// Answers a peer's survey for those of the partitions that have a replica here.
+/// Answers a peer's query for those of the partitions that have a replica here.
 [[nodiscard]] std::vector<PartitionView> held_partitions(
     const NodeParts& parts, const std::vector<std::uint32_t>& partitions);
 [[nodiscard]] RingView report_ring(const NodeParts& parts, std::string_view key);

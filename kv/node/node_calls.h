@@ -1,4 +1,4 @@
-// Each kind of call as a value that a AuthorizedCall (passage.h) can describe to the gate, hand to
+// Each kind of call as a value that an AuthorizedCall can describe to the gate, hand to
 // a part, and hand to it again if rights have changed meanwhile.
 #pragma once
 

@@ -186,7 +186,7 @@ bool serve_states(NodeParts& parts, const PeerRequest& asked, Intent::Kind inten
 
 bool serve_admin(NodeParts& parts, const PeerRequest& asked, Intent::Kind intent) {
   if (turned_away(parts, asked, {intent})) return true;
-  return parts.service.serve(asked.kind, asked.body, asked.deadline, asked.reply);
+  return parts.admin_service.serve(asked.kind, asked.body, asked.deadline, asked.reply);
 }
 
 bool serve_by_kind(NodeParts& parts, const PeerRequest& asked) {

@@ -93,7 +93,7 @@ void Shutdown::advance() {
 
 void Shutdown::release() {
   parts_.links.release();
-  parts_.manager.release();
+  parts_.replica_manager.release();
   parts_.storage.release();
   parts_.directory.unlock();
 }

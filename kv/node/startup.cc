@@ -112,7 +112,7 @@ Result<void> open_data(NodeParts& parts) {
     if (!can_rebuild) return opened;
     if (auto rebuilt = rebuild_engine(parts, opened.error().detail); !rebuilt) return rebuilt;
   }
-  if (auto recovered = parts.manager.recover(); !recovered) return recovered;
+  if (auto recovered = parts.replica_manager.recover(); !recovered) return recovered;
   parts.life.begin_running();
   return {};
 }

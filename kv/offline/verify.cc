@@ -118,7 +118,7 @@ class DirectoryCheck {
     NodeSeams seams;
     seams.files = &overlay;
     seams.clock = &clock;
-    seams.home = &home;
+    seams.loop = &home;
     seams.log = &log;
     seams.apply = &apply;
     seams.read = &read;

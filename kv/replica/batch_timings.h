@@ -18,7 +18,7 @@ class BatchTimings {
  public:
   using Time = std::chrono::microseconds;
 
-  [[nodiscard]] bool empty() const { return batch_timings_.empty(); }
+  [[nodiscard]] bool empty() const { return batches_.empty(); }
 
   /// The entries from `first` to `last` left the queue at `taken`, and are in the core's log now.
   void proposed(raft::Index first, raft::Index last, raft::Term term, Time taken, Time now);
@@ -30,7 +30,7 @@ class BatchTimings {
   void applied(raft::Index index);
 
   /// Returns the spans so far of the entry that was proposed at this index and term.
-  [[nodiscard]] PhaseSpans laps_of(raft::Index index, raft::Term term, Time now) const;
+  [[nodiscard]] PhaseSpans spans_of(raft::Index index, raft::Term term, Time now) const;
 
  private:
   struct Ack {
@@ -38,7 +38,7 @@ class BatchTimings {
     Time at{0};
   };
   /// A batch that travels in several messages has the times of its first entry.
-  struct Flight {
+  struct TimedBatch {
     raft::Index first = 0, last = 0;
     raft::Term term = 0;
     Time taken{0}, proposed{0};
@@ -47,7 +47,7 @@ class BatchTimings {
     std::array<Ack, 6> acks{};  // the quickest ones
   };
 
-  std::deque<Flight> batch_timings_;  // indexes rise
+  std::deque<TimedBatch> batches_;  // indexes rise
 };
 
 }  // namespace cairn::kv

@@ -240,7 +240,7 @@ void Forwarder::finish(Session& session, const std::shared_ptr<Call>& call, Resu
 }
 
 void Forwarder::give_up(Session& session, const std::shared_ptr<Call>& call, Micros now) {
-  const PhaseSpans spans = forwarded_laps(call->sent_to, call->sent_at, now, nullptr);
+  const PhaseSpans spans = forwarded_spans(call->sent_to, call->sent_at, now, nullptr);
   const TraceContext::Scope shown(&runtime_.trace(), call->under_way ? &spans : nullptr);
   finish(session, call, deadline_error(*call));
 }

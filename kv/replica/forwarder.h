@@ -76,7 +76,7 @@ class Forwarder {
   /// Ends a call that is in no queue any more; once, whatever the callbacks before it did.
   void end(Session& session, const std::shared_ptr<Call>& call, Result<Answer> result);
   void finish(Session& session, const std::shared_ptr<Call>& call, Result<Answer> result);
-  /// Ends a call at its deadline, with the attempt that is still open on the trail.
+  /// Ends a call at its deadline, with the attempt that is still open on the trace.
   void give_up(Session& session, const std::shared_ptr<Call>& call, Micros now);
   raft::NodeId target(raft::GroupId group, unsigned attempt) const;
   void refuse_waiting(Session& session, const Error& why);

@@ -14,7 +14,7 @@ struct Freshness {
   /// Any state will do that has reached `min_revision`.
   bool eventual = false;
   Revision min_revision = 0;
-  /// A leader's lease is enough, where there is one.
+  /// A leader lease is enough, where there is one.
   bool lease = false;
   /// A state will do that has reached `min_revision` and was confirmed no longer ago than this.
   std::chrono::milliseconds max_age{0};

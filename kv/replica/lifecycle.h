@@ -1,7 +1,7 @@
 // The life cycle of a node. Its phase only moves forward, and a fault can strike in any phase:
 //
 //   phase:  joining -> running -> stopping -> stopped
-//   fault:  none <-> log full -> fenced or awaiting room -> failed
+//   fault:  none <-> log full -> faulted or awaiting room -> failed
 //
 // Parts ask it what they may do and tell it what went wrong. Its observer takes the consequences.
 #pragma once

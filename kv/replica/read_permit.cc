@@ -22,7 +22,7 @@ void ReadPermit::update(const Facts& facts, const std::function<Micros()>& repli
 }
 
 // The replica's clock is read last, so the instant comes out early, which is the safe side both for
-// the end of a lease and for an age. Each of its two words is a valid bound by itself.
+// the end of a leader lease and for an age. Each of its two words is a valid bound by itself.
 void ReadPermit::set(Instant& instant, std::optional<Micros> time,
                      const std::function<Micros()>& replica_clock) const {
   if (!time) {

@@ -52,7 +52,7 @@ class ReadPermit {
   [[nodiscard]] std::optional<Grant> grant(const Freshness& fresh) const;
   /// Says whether the group has not been blocked since the grant.
   [[nodiscard]] bool unblocked_since(const Grant& grant) const { return state_ == grant.state; }
-  /// Like unblocked_since(), but a read under a lease needs the lease still (hazard Q5).
+  /// Like unblocked_since(), but the leader lease must still hold (hazard Q5).
   [[nodiscard]] bool holds(const Grant& grant) const {
     return unblocked_since(grant) && (grant.served.path != ReadPath::kLease || lease_holds());
   }

@@ -160,7 +160,7 @@ Reads::View Reads::freeze() const {
   return {frozen, frozen->view.get()};
 }
 
-PhaseSpans Reads::laps_so_far(raft::GroupId group, Micros now) const {
+PhaseSpans Reads::spans_so_far(raft::GroupId group, Micros now) const {
   if (const PhaseSpans* waited = runtime_.trace().spans()) return *waited;
   PhaseSpans spans;
   spans.begun = now;
@@ -179,7 +179,7 @@ void Reads::read_aside(raft::GroupId group, Micros deadline, View view, Step<T> 
   };
   const Micros begun = runtime_.now();
   const auto errand = std::make_shared<Errand>();
-  errand->spans = laps_so_far(group, begun);
+  errand->spans = spans_so_far(group, begun);
   const std::uint64_t id = ++last_local_;
   locals_.emplace(id, Local{deadline, {errand, &errand->ended}, done, std::move(view)});
   turns_.run(
@@ -211,7 +211,7 @@ void Reads::read_item(raft::GroupId group, std::string key, const Served& served
   Result<ReadResult> result = read_present(*engine, group, key, served);
   const Micros took = runtime_.now() - begun;
   get_cost_ += (std::min(took, kGetCostMax) - get_cost_) / 8;
-  PhaseSpans spans = laps_so_far(group, begun);
+  PhaseSpans spans = spans_so_far(group, begun);
   answer_with_lap(runtime_.trace(), spans, took, std::move(result), done);
 }
 

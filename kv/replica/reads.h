@@ -91,8 +91,8 @@ class Reads {
                   Callback<T> done);
 
   [[nodiscard]] View freeze() const;
-  /// Begins the laps of a read with those of the wait that has just ended, if there was one.
-  [[nodiscard]] PhaseSpans laps_so_far(raft::GroupId group, Micros now) const;
+  /// Begins the spans of a read with those of the wait that has just ended, if there was one.
+  [[nodiscard]] PhaseSpans spans_so_far(raft::GroupId group, Micros now) const;
   void read_item(raft::GroupId group, std::string key, const Served& served, Micros deadline,
                  Callback<ReadResult> done);
   void read_past_item(raft::GroupId group, std::string key, Revision revision, Micros deadline,

@@ -82,9 +82,9 @@ class ReplicaHost {
   virtual void send_snapshot(raft::GroupId group, raft::NodeId peer, raft::Term term) = 0;
   virtual void on_raft_event(Replica& replica, const raft::Event& event) = 0;
   [[nodiscard]] virtual Micros now() const = 0;
-  /// The time by which leases run out (leader_lease_clock.h).
+  /// The time by which leader leases run out (leader_lease_clock.h).
   [[nodiscard]] virtual Micros leader_lease_now() { return now(); }
-  /// Where proposals and reads show their laps while they are answered; null shows none.
+  /// Where proposals and reads show their spans while they are answered; null shows none.
   [[nodiscard]] virtual TraceContext* trace() { return nullptr; }
   /// The lease time that a replica which serves stamps into its entries
   /// (kv/node/replication/lease_time.h).
@@ -250,7 +250,7 @@ class Replica {
   void refuse_gathered(ProposeResult::Kind kind);
   void remember(std::vector<std::shared_ptr<const std::string>> payloads, raft::Index first,
                 raft::Term term, Micros taken);
-  /// Calls back whoever proposed the entry, with its laps on the trail.
+  /// Calls back whoever proposed the entry, with its spans on the trace.
   void tell(const Pending& pending, ProposeResult&& result, Micros now);
   void resolve(Pending pending, const ApplyResult& result);
   void resolve_orphans(const ApplyResult& result);

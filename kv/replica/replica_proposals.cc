@@ -121,7 +121,7 @@ void Replica::remember(std::vector<std::shared_ptr<const std::string>> payloads,
 }
 
 void Replica::tell(const Pending& pending, ProposeResult&& result, Micros now) {
-  PhaseSpans spans = batch_timings_.laps_of(pending.index, pending.term, now);
+  PhaseSpans spans = batch_timings_.spans_of(pending.index, pending.term, now);
   spans.group = group_;
   const TraceContext::Scope shown(host_.trace(), &spans);
   pending.done(std::move(result));

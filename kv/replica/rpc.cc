@@ -121,7 +121,7 @@ Served read_served(wire::Reply::Reader from) {
   return to;
 }
 
-void write_laps(const PhaseSpans& from, wire::Reply::Builder to) {
+void write_spans(const PhaseSpans& from, wire::Reply::Builder to) {
   to.setLapsGroup(from.group);
   auto spans = to.initLaps(static_cast<unsigned>(from.all().size()));
   for (unsigned i = 0; i < spans.size(); ++i) {
@@ -134,8 +134,8 @@ void write_laps(const PhaseSpans& from, wire::Reply::Builder to) {
   }
 }
 
-/// Leaves out the laps that only a later release knows, and those of impossible length.
-void read_laps(wire::Reply::Reader from, PhaseSpans& to) {
+/// Leaves out the spans that only a later release knows, and those of impossible length.
+void read_spans(wire::Reply::Reader from, PhaseSpans& to) {
   constexpr std::chrono::microseconds kLongest = std::chrono::hours{48};
   to.group = from.getLapsGroup();
   for (const auto span : from.getLaps()) {
@@ -349,7 +349,7 @@ std::string encode_reply(const RpcReply& reply, const PhaseSpans* spans,
   auto to = message.initRoot<wire::Reply>();
   std::visit(ReplyWriter{to}, reply);
   to.setAuthRevision(auth_revision);
-  if (spans != nullptr && !spans->all().empty()) write_laps(*spans, to);
+  if (spans != nullptr && !spans->all().empty()) write_spans(*spans, to);
   return flatten(message);
 }
 
@@ -357,7 +357,7 @@ std::optional<RpcReply> decode_reply(std::string_view bytes, PhaseSpans* spans,
                                      std::uint64_t* auth_revision) {
   return with_message(bytes, [=](capnp::MessageReader& message) -> std::optional<RpcReply> {
     const auto from = message.getRoot<wire::Reply>();
-    if (spans != nullptr) read_laps(from, *spans);
+    if (spans != nullptr) read_spans(from, *spans);
     if (auth_revision != nullptr) *auth_revision = from.getAuthRevision();
     return read_reply(from);
   });

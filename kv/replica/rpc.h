@@ -112,7 +112,7 @@ using RpcReply = std::variant<Refusal, Answer, ReadResult, PageReply, BackupChun
 [[nodiscard]] std::optional<BackupRequest> decode_backup_request(std::string_view bytes);
 [[nodiscard]] std::optional<std::uint64_t> decode_list_name(std::string_view bytes);
 
-/// A reply may carry the laps that its request took on the answering node. A read whose peer does
+/// A reply may carry the spans that its request took on the answering node. A read whose peer does
 /// not say how it was served counts as local and of unknown age.
 [[nodiscard]] std::string encode_reply(const RpcReply& reply, const PhaseSpans* spans = nullptr,
                                        std::uint64_t auth_revision = 0);

@@ -49,13 +49,13 @@ class NodeWitness {
   virtual void distrusts(Distrust what, const std::string& why) = 0;
 };
 
-/// The world as a node sees it. All outlive the node. In kvd each executor is a thread, `home` the
+/// The world as a node sees it. All outlive the node. In kvd each executor is a thread, `loop` the
 /// event loop; in the simulator each is a queue of events at later virtual times.
 struct NodeSeams {
   wal::FileSystem* files = nullptr;
   net::Clock* clock = nullptr;
   net::Transport* transport = nullptr;  // null: a node alone
-  wal::Executor* home = nullptr;
+  wal::Executor* loop = nullptr;
   wal::Executor* log = nullptr;    // WAL writes and reads, identity files
   wal::Executor* apply = nullptr;  // the engine's writer
   wal::Executor* read = nullptr;   // scans

@@ -14,8 +14,8 @@ PhaseSpans TraceContext::since(std::chrono::microseconds arrived) const {
   return whole;
 }
 
-PhaseSpans forwarded_laps(raft::NodeId peer, std::chrono::microseconds sent,
-                          std::chrono::microseconds now, const PhaseSpans* there) {
+PhaseSpans forwarded_spans(raft::NodeId peer, std::chrono::microseconds sent,
+                           std::chrono::microseconds now, const PhaseSpans* there) {
   const auto node = static_cast<std::uint32_t>(peer);
   const auto told = there != nullptr ? there->all() : std::span<const PhaseSpan>();
   std::chrono::microseconds rest = now - sent;

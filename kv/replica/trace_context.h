@@ -88,7 +88,7 @@ class TraceContext {
 
 /// Returns the spans of a request to `peer`: those that the peer told, and the rest as forwarding.
 /// `there` is null if no reply came.
-[[nodiscard]] PhaseSpans forwarded_laps(raft::NodeId peer, std::chrono::microseconds sent,
-                                        std::chrono::microseconds now, const PhaseSpans* there);
+[[nodiscard]] PhaseSpans forwarded_spans(raft::NodeId peer, std::chrono::microseconds sent,
+                                         std::chrono::microseconds now, const PhaseSpans* there);
 
 }  // namespace cairn::kv

@@ -136,7 +136,7 @@ NodeSeams World::seams_of(Member& member) {
   seams.files = &member.disk;
   seams.clock = &life.clock;
   seams.transport = life.transport.get();
-  seams.home = &life.home;
+  seams.loop = &life.home;
   seams.log = &life.log;
   seams.apply = &life.apply;
   seams.read = &life.read;

@@ -152,7 +152,7 @@ class Watches {
 
 /// The changes that a read on the event loop may look at, in bytes.
 inline constexpr std::size_t kQuickReadBytes = 256u << 10;
-/// A poll for replaced items renews its wish this often, here and at the other replicas.
+/// A poll for replaced items asks for them again this often, here and at the other replicas.
 inline constexpr Micros kRenewPreviousEvery = std::chrono::seconds{10};
 
 }  // namespace cairn::kv

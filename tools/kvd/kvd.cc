@@ -1,4 +1,4 @@
-// kvd: one Cairn node with its HTTP door. The process's manners live here, and only here: signals,
+// kvd: one Cairn node with its HTTP API. The process's manners live here, and only here: signals,
 // exit status, stderr, limits.
 #include "tools/kvd/kvd.h"
 
@@ -208,7 +208,7 @@ bool hand_out_admin_token(Events& events, kv::Store& store, const std::string& f
 
 // Serves until a signal or a failure; prints the ready line when it is due. A service manager holds
 // everything back that is to start after a service which is not ready, other members perhaps: one
-// that may have to wait for them counts as ready when its doors are open.
+// that may have to wait for them counts as ready when its ports are open.
 Events::Kind serve(Events& events, kv::Store& store, const http::Server& server, bool member,
                    const KvdOptions& options, const Log& log) {
   bool ready = false;
@@ -288,7 +288,7 @@ constexpr const char* kUsage =
     "  kvd\n"
     "  kvd --id 1 --data-dir d1 --http 127.0.0.1:8001 --peer 127.0.0.1:9001 \\\n"
     "      --cluster 1=127.0.0.1:9001,2=127.0.0.1:9002,3=127.0.0.1:9003\n"
-    "  kvd --client 127.0.0.1:7001    # the native door beside HTTP\n"
+    "  kvd --client 127.0.0.1:7001    # the native port beside HTTP\n"
     "  kvd --id 4 --data-dir d4 --http 127.0.0.1:8004 --peer 127.0.0.1:9004 \\\n"
     "      --cluster 1=127.0.0.1:9001    # joins: kvctl member add 4=127.0.0.1:9004\n\n"
     "Each flag is also a key of the file of --config and a variable CAIRN_...; a flag beats a\n"

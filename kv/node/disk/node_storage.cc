@@ -53,7 +53,7 @@ Result<void> NodeStorage::open_log(std::uint64_t cluster_id) {
   wal_options.after_rest = [clock = seams.clock](wal::Task task) {
     clock->call_after(kSpareRest, std::move(task));
   };
-  auto log = wal::Wal::open(*seams.files, options.data_dir + "/wal", wal_options, *seams.home,
+  auto log = wal::Wal::open(*seams.files, options.data_dir + "/wal", wal_options, *seams.loop,
                             *seams.log, &detail);
   if (!log) return data_error(log.error(), detail);
   wal_ = std::move(*log);
@@ -242,7 +242,7 @@ void NodeStorage::start_apply_stage() {
     if (life_.running() && event_log_->has_grown()) trim_events();
   };
   apply_ = std::make_shared<ApplyStage>(
-      engine_, *seams.home, *seams.apply, alone,
+      engine_, *seams.loop, *seams.apply, alone,
       ApplyStage::Events{applied, [this](boost::system::error_code code) {
                            if (code == EngineError::kUnknownCommand)
                              life_.fail(newer_command_text(runtime_.options().feature_level));

@@ -13,21 +13,21 @@ namespace {
 /// A relayed wait has this much time for its way and its reads.
 constexpr Micros kRelayedWaitSlack = std::chrono::seconds{1};
 
-bool fulfils(const std::optional<LeaseReport>& report, const LockWaiters::Wish& wish) {
-  if (!report || report->revision < wish.seen) return false;
+bool fulfils(const std::optional<LeaseReport>& report, const LockWaiters::Waiter& waiter) {
+  if (!report || report->revision < waiter.seen) return false;
   const LockStanding& lock = report->lock;
-  if (wish.ticket) return lock.holder && lock.holder->ticket == *wish.ticket;
-  return lock.held_token() != wish.token;
+  if (waiter.ticket) return lock.holder && lock.holder->ticket == *waiter.ticket;
+  return lock.held_token() != waiter.token;
 }
 
 }  // namespace
 
-void LockWaiters::await(raft::GroupId group, const std::string& name, Wish wish, Micros until) {
+void LockWaiters::await(raft::GroupId group, const std::string& name, Waiter waiter, Micros until) {
   const std::uint64_t id = ++last_id_;
   const Micros time = until - runtime_.now();
   Watched& lock = watched_[name];
   lock.group = group;
-  const Wish& added = lock.wishes.emplace(id, std::move(wish)).first->second;
+  const Waiter& added = lock.waiters.emplace(id, std::move(waiter)).first->second;
   runtime_.after(time, [this, name, id] { wake(name, id, false); });
   if (calls_.readable_here(group)) {
     if (!lock.report) refresh(name, lock);
@@ -51,8 +51,8 @@ void LockWaiters::look(const std::vector<ApplyResult>& applied) {
   std::vector<std::pair<std::string, std::uint64_t>> fulfilled;
   for (auto& [name, lock] : watched_) {
     if (!refresh(name, lock)) continue;
-    for (const auto& [id, wish] : lock.wishes)
-      if (fulfils(lock.report, wish)) fulfilled.emplace_back(name, id);
+    for (const auto& [id, waiter] : lock.waiters)
+      if (fulfils(lock.report, waiter)) fulfilled.emplace_back(name, id);
   }
   for (const auto& [name, id] : fulfilled) wake(name, id, true);
 }
@@ -74,11 +74,11 @@ bool LockWaiters::refresh(const std::string& name, Watched& lock) {
 void LockWaiters::wake(const std::string& name, std::uint64_t id, bool with_report) {
   const auto lock = watched_.find(name);
   if (lock == watched_.end()) return;
-  const auto wish = lock->second.wishes.extract(id);
-  if (wish.empty()) return;
+  const auto waiter = lock->second.waiters.extract(id);
+  if (waiter.empty()) return;
   const std::optional<LeaseReport> report = with_report ? lock->second.report : std::nullopt;
-  if (lock->second.wishes.empty()) watched_.erase(lock);
-  wish.mapped().wake(report ? &*report : nullptr);
+  if (lock->second.waiters.empty()) watched_.erase(lock);
+  waiter.mapped().wake(report ? &*report : nullptr);
 }
 
 }  // namespace cairn::kv

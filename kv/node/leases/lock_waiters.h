@@ -19,7 +19,7 @@ namespace cairn::kv {
 
 class LockWaiters {
  public:
-  struct Wish {
+  struct Waiter {
     Revision token = 0;  // the holder's, or 0, as the waiter has seen it ...
     Revision seen = 0;   // ... at this revision
     /// If it is set, only a grant to this ticket matters.
@@ -32,7 +32,7 @@ class LockWaiters {
       : runtime_(runtime), storage_(storage), relay_(relay), calls_(calls) {}
 
   /// Wakes the waiter when the lock may have changed, and at `until` in any case.
-  void await(raft::GroupId group, const std::string& name, Wish wish, Micros until);
+  void await(raft::GroupId group, const std::string& name, Waiter waiter, Micros until);
   /// Wakes those whose locks these entries have changed.
   void look(const std::vector<ApplyResult>& applied);
 
@@ -41,7 +41,7 @@ class LockWaiters {
     raft::GroupId group = 0;
     std::uint32_t changes = 0;          // LeaseReader::changes_of() before `report` was read
     std::optional<LeaseReport> report;  // empty if the replica here cannot tell
-    std::map<std::uint64_t, Wish> wishes;
+    std::map<std::uint64_t, Waiter> waiters;
   };
 
   /// Reads the lock again if it may have changed, and says whether it did so.

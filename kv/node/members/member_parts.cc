@@ -18,7 +18,7 @@ void start_replicas(MemberParts& parts) {
                           parts.runtime.options().peer +
                           ": if they cannot reach it there, kvctl member update tells them");
   parts.records.refresh();
-  parts.manager.start();
+  parts.replica_manager.start();
 }
 
 void check_health(MemberParts& parts) {
@@ -50,11 +50,11 @@ void reconcile_groups(MemberParts& parts) {
 }
 
 void follow_cluster_record(MemberParts& parts) {
-  parts.manager.campaign_first();
+  parts.replica_manager.campaign_first();
   reconcile_groups(parts);
   parts.admission.watch_refusal();
   for (const NodeNumber node : parts.links.drop_departed()) parts.states.forget_node(node);
-  parts.manager.create_wanted();
+  parts.replica_manager.create_wanted();
 }
 
 }  // namespace
@@ -63,7 +63,7 @@ MemberParts::MemberParts(const NodeSeams& seams, Options options)
     : ServeParts(seams, std::move(options)) {
   PartList<MemberParts, ServeParts>(*this)
       .add<TickPhase::kDeadlines, StopPhase::kAdminCalls>(transfers, admin)
-      .add(manager, records, service, balance, reconciler, joining, admission, health)
+      .add(replica_manager, records, admin_service, balance, reconciler, joining, admission, health)
       .on_start([this] { start_replicas(*this); })
       .on(TickPhase::kHealth, [this] { check_health(*this); })
       .on(TickPhase::kLogs, [this] { propose_founding(*this); })

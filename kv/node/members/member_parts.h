@@ -20,16 +20,17 @@ namespace cairn::kv {
 struct MemberParts : ServeParts {
   MemberParts(const NodeSeams& seams, Options options);
 
-  ReplicaManager manager{life,     runtime, membership, routes, storage,
-                         replicas, links,   inbox,      states, driver};
+  ReplicaManager replica_manager{life,     runtime, membership, routes, storage,
+                                 replicas, links,   inbox,      states, driver};
   RecordManager records{life,    runtime,  membership, routes, refusals, directory,
-                        storage, replicas, links,      damage, gossip,   manager};
+                        storage, replicas, links,      damage, gossip,   replica_manager};
   LeaderTransfers transfers{runtime, membership, routes.map(), replicas, links, states};
-  AdminService service{life,   membership, routes,  replicas, links,
-                       gossip, manager,    records, transfers};
-  AdminCalls admin{runtime, life, membership, routes.map(), replicas, requests, router, service};
+  AdminService admin_service{life,   membership,      routes,  replicas, links,
+                             gossip, replica_manager, records, transfers};
+  AdminCalls admin{runtime,  life,     membership, routes.map(),
+                   replicas, requests, router,     admin_service};
   LeaderBalance balance{runtime, ticker, membership, routes.map(), replicas, links, driver, admin};
-  Reconciler reconciler{membership, gossip, manager, records, balance};
+  Reconciler reconciler{membership, gossip, replica_manager, records, balance};
   Joining joining{life, runtime, membership, refusals, directory, links};
   PeerAdmission admission{life,  runtime, membership, refusals, directory, storage,
                           links, levels,  damage,     admin,    joining};

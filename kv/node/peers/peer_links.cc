@@ -35,7 +35,7 @@ void PeerLinks::open(net::PeerEvents& events) {
   net::PeerSetOptions options;
   options.self = runtime_.self();
   set_ =
-      std::make_unique<net::PeerSet>(*seams.transport, *seams.clock, *seams.home, events, options);
+      std::make_unique<net::PeerSet>(*seams.transport, *seams.clock, *seams.loop, events, options);
 }
 
 Result<void> PeerLinks::start() {

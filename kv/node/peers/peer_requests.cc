@@ -39,7 +39,7 @@ void PeerRequests::on_reply(NodeNumber from, const net::Reply& message) {
 }
 
 void PeerRequests::end(const Open& open, std::optional<RpcReply> reply, const PhaseSpans* there) {
-  const PhaseSpans spans = forwarded_laps(open.to, open.sent, runtime_.now(), there);
+  const PhaseSpans spans = forwarded_spans(open.to, open.sent, runtime_.now(), there);
   const TraceContext::Scope shown(&runtime_.trace(), &spans);
   open.done(std::move(reply));
 }

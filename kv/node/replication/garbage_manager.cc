@@ -12,7 +12,7 @@ constexpr std::uint64_t kGarbageFlushedWhileCalm = 256u << 10;
 /// Each flush makes a table that has to be merged later, so under load it must be worth more.
 constexpr std::uint64_t kGarbageFlushedUnderLoad = 4u << 20;
 constexpr Micros kGarbageFlushEvery = std::chrono::seconds{10};
-/// Under load, the keeper rests so many times as long as a step took.
+/// Under load, the manager rests so many times as long as a step took.
 constexpr int kGarbageRestFactor = 2;
 
 }  // namespace

@@ -48,7 +48,7 @@ void RaftDriver::process_ready() {
 
 void RaftDriver::schedule_ready() {
   if (std::exchange(pump_scheduled_, true)) return;
-  runtime_.seams().home->post(runtime_.guard([this] { process_ready(); }));
+  runtime_.seams().loop->post(runtime_.guard([this] { process_ready(); }));
 }
 
 void RaftDriver::commit_written() {

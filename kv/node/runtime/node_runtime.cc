@@ -27,10 +27,10 @@ void NodeRuntime::run(Worker worker, std::function<void()> work, std::function<v
     if (!life_.ended()) done();
   });
   executor(worker).post(
-      [home = seams_.home, work = std::move(work), finish = std::move(finish)]() mutable {
+      [loop = seams_.loop, work = std::move(work), finish = std::move(finish)]() mutable {
         work();
         // The worker keeps no copy, so what `done` owns is destroyed on the event loop.
-        home->post(std::move(finish));
+        loop->post(std::move(finish));
       });
 }
 

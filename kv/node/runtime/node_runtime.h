@@ -47,8 +47,8 @@ class NodeRuntime final : public Runtime {
   /// Wraps a callback so that any thread may call it. It then runs on the event loop, guarded.
   template <class F>
   [[nodiscard]] auto back_home(F callback) const {
-    return [home = seams_.home, guarded = guard(std::move(callback))](auto... arguments) {
-      home->post([guarded, arguments...] { guarded(arguments...); });
+    return [loop = seams_.loop, guarded = guard(std::move(callback))](auto... arguments) {
+      loop->post([guarded, arguments...] { guarded(arguments...); });
     };
   }
   /// Unlike after(), this also fires on a node that has failed or stopped.

@@ -34,7 +34,7 @@ struct Machine {
   explicit Machine(net::test::ManualLoop& loop, NodeNumber id = 1) {
     seams.files = &files;
     seams.clock = &loop;
-    seams.home = seams.log = seams.apply = seams.read = &loop;
+    seams.loop = seams.log = seams.apply = seams.read = &loop;
     seams.random = [drawn = id << 32]() mutable { return ++drawn; };
     seams.disk_space = [this] { return space; };
     options.node_id = id;

@@ -134,7 +134,7 @@ class KeyValue {
   /// Lists the keys in which a replica differs from its leader, and can repair them. It also fails
   /// with kUnchanged (the node leads the partition), kTimeout (ask again) and kCorrupt (the
   /// leader's own items are not what its hash says).
-  [[nodiscard]] Result<StateReport> compare_states(const StateComparison& wish);
+  [[nodiscard]] Result<StateReport> compare_states(const StateComparison& request);
   /// Compacts a node's database, so that deleted and overwritten values give their disk space back
   /// now. That takes as long as rewriting the database; reads and writes go on meanwhile. What an
   /// open Snapshot or backup still sees is kept. Errors: kDiskFull (no room to merge tables),
@@ -201,7 +201,7 @@ class KeyValue {
   /// `done` gets the new leader's id.
   void async_move_leader(std::uint32_t partition, std::uint64_t to, Timeout timeout,
                          Callback<std::uint64_t> done);
-  void async_compare_states(const StateComparison& wish, Callback<StateReport> done);
+  void async_compare_states(const StateComparison& request, Callback<StateReport> done);
   void async_compact(Callback<CompactResult> done);
   void async_request(Request request, Callback<Reply> done);
   template <class Asked>
