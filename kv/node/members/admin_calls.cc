@@ -1,7 +1,9 @@
 #include "kv/node/members/admin_calls.h"
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -22,6 +24,16 @@ Error unknown_outcome() {
   return Error(Errc::kOutcomeUnknown,
                "the connection to the leader was lost: look at the cluster before repeating it",
                Committed::kUnknown);
+}
+
+/// encode_change() writes counts and lengths in 16 bits. The leader would read a larger change as
+/// another one than was asked for and audited.
+bool fits_admin_message(const MemberChange& change) {
+  const auto fits = [](const auto& sized) { return sized.size() <= UINT16_MAX; };
+  const auto peer_fits = [&fits](const auto& member) { return fits(member.peer); };
+  return fits(change.add) && fits(change.remove) && fits(change.update) &&
+         std::all_of(change.add.begin(), change.add.end(), peer_fits) &&
+         std::all_of(change.update.begin(), change.update.end(), peer_fits);
 }
 
 template <class T, class Decode>
@@ -52,6 +64,8 @@ AdminCalls::AdminCalls(const Runtime& runtime, const Lifecycle& life, const Memb
 
 void AdminCalls::change_members(const MemberChange& change, Micros deadline,
                                 Callback<MemberPlan> done) {
+  if (!fits_admin_message(change))
+    return done(Error(Errc::kBadRequest, "the change names too many nodes or too long an address"));
   ask(RequestKind::kChange, kMetadataGroup, encode_change(change), deadline,
       decoded<MemberPlan>(std::move(done), decode_plan));
 }

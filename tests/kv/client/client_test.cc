@@ -21,6 +21,9 @@ TEST_F(ClientTest, AdminCalls_ReachTheCluster_AndTheNodeThatTheyName) {
   EXPECT_EQ(client.compare_states({.node = 9}).error().code, Errc::kUnknownNode);
   EXPECT_EQ(client.move_leader(7, 1).error().detail, "there is no partition 7");
   EXPECT_FALSE(client.change_members({.remove = {3}, .dry_run = true}).value().groups.empty());
+  const MemberChange oversized{.add = {{4, std::string(70'000, 'a') + ":1"}}};
+  EXPECT_EQ(client.change_members(oversized).error().detail,
+            "the change names too many nodes or too long an address");
   for (const std::uint64_t node : {1, 2, 3}) {
     EXPECT_TRUE(client.ask(CompactRequest{.node = node}));
     EXPECT_EQ(client.ask(DrainRequest{.node = node}).value().node, node);
