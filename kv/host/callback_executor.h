@@ -18,15 +18,15 @@ namespace cairn::kv {
 /// While one lives, the calls that this thread begins keep their callbacks on the loop.
 class PlainCallScope {
  public:
-  explicit PlainCallScope(bool active = true) noexcept : before_(std::exchange(active_, active)) {}
-  ~PlainCallScope() { active_ = before_; }
+  explicit PlainCallScope(bool active = true) noexcept : before_(std::exchange(current, active)) {}
+  ~PlainCallScope() { current = before_; }
   PlainCallScope(const PlainCallScope&) = delete;
   PlainCallScope& operator=(const PlainCallScope&) = delete;
 
-  [[nodiscard]] static bool active() noexcept { return active_; }
+  [[nodiscard]] static bool active() noexcept { return current; }
 
  private:
-  static inline thread_local bool active_ = false;
+  static inline thread_local bool current = false;
   const bool before_;
 };
 

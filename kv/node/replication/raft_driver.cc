@@ -30,7 +30,7 @@ void RaftDriver::process_ready() {
   for (int pass = 0; pass < kPassesMax && !dirty_.empty(); ++pass) {
     for (Replica* replica : std::exchange(dirty_, {})) {
       is_dirty_[replica->group()] = 0;
-      replica->process_ready(persists);
+      replica->pump(persists);
     }
   }
   pump_scheduled_ = false;

@@ -19,6 +19,7 @@ sim::Cluster started(std::uint64_t seed) {
   return cluster;
 }
 
+// NOLINTBEGIN(bugprone-use-after-move): that is what this is about.
 TEST(SimulatedCluster, ThatWasMovedFrom_RefusesCallsAndSaysWhy) {
   sim::Cluster first = started(1);
   sim::Cluster second = std::move(first);
@@ -38,6 +39,7 @@ TEST(SimulatedCluster, ThatWasMovedFrom_RefusesCallsAndSaysWhy) {
   EXPECT_TRUE(first.put(1, "k", "v"));
   EXPECT_TRUE(first.failures().empty());
 }
+// NOLINTEND(bugprone-use-after-move)
 
 /// Carries out everything, but loses the answers of the first commits.
 class LosingDriver final : public Driver {

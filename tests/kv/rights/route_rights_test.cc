@@ -29,78 +29,75 @@ struct RouteCase {
 };
 
 /// Changes that would spoil later cases name a node, partition or user that does not exist.
-const std::vector<RouteCase>& route_cases() {
-  static const std::vector<RouteCase> kCases{
-      {kRead, "GET", "/v1/kv/app/key"},
-      {kWrite, "PUT", "/v1/kv/app/new"},
-      {kRead | kWrite, "PUT", "/v1/kv/app/key?prev", kHiddenValue},
-      {kWrite | kLease, "PUT", "/v1/kv/app/new?ttl=60"},
-      {kWrite, "DELETE", "/v1/kv/app/new"},
-      {kRead | kWrite, "DELETE", "/v1/kv/app/key?prev"},
-      {kUser, "GET", "/v1/kv?prefix=app/"},
-      {kUser, "GET", "/v1/kv"},
-      {kWrite, "DELETE", "/v1/kv?prefix=app/new"},
-      {kRead, "POST", "/v1/txn", R"({"else":[{"get":"app/key"}]})"},
-      {kWrite, "POST", "/v1/txn", R"({"then":[{"put":"app/new","value":""}]})"},
-      {kRead | kWrite, "POST", "/v1/txn",
-       R"({"if":[{"key":"app/new","exists":true}],"then":[{"delete":"app/new"}]})"},
-      {kRead, "GET", "/v1/watch?prefix=app/&after=0"},
-      {kLease, "POST", "/v1/leases", R"({"ttl":60,"near":"app/key"})"},
-      {kLease, "GET", "/v1/leases"},
-      {kUser, "GET", "/v1/locks?prefix=app/"},
-      {kRead, "GET", "/v1/watch?prefix=app/&initial"},
-      {kLease, "GET", "/v1/leases/LEASE"},
-      {kLease, "PUT", "/v1/leases/LEASE"},
-      {kLease | kWrite, "DELETE", "/v1/leases/LEASE"},
-      {kRead, "GET", "/v1/locks/app/lock"},
-      {kLease, "PUT", "/v1/locks/app/lock?ttl=60"},
-      {kLease, "DELETE", "/v1/locks/app/lock?token=1"},
-      {kUser, "GET", "/v1/history"},
-      {kAdmin, "PUT", "/v1/history", R"({"window":60})"},
-      {kRead, "GET", "/v1/usage?prefix=app/"},
-      {kUser, "GET", "/v1/quotas"},
-      {kAdmin, "PUT", "/v1/quotas?prefix=app/q", R"({"keys_max":5})"},
-      {kAdmin, "DELETE", "/v1/quotas?prefix=app/q"},
-      {kAdmin, "GET", "/v1/debug/slow"},
-      {kUser, "GET", "/v1/cluster"},
-      {kAdmin, "POST", "/v1/cluster/nodes", R"({"remove":[9]})"},
-      {kAdmin, "POST", "/v1/cluster/nodes/9/promote"},
-      {kAdmin, "POST", "/v1/cluster/partitions/0/leader", R"({"to":9})"},
-      {kAdmin, "POST", "/v1/cluster/partitions/0/diff", R"({"node":9})"},
-      {kAdmin, "POST", "/v1/cluster/partitions/0/heal", R"({"node":9})"},
-      {kUser, "GET", "/v1/node"},
-      {kAdmin, "POST", "/v1/node/drain", R"({"seconds":600})"},
-      {kAdmin, "DELETE", "/v1/node/drain"},
-      {kAdmin, "GET", "/v1/node/log-level"},
-      {kAdmin, "PUT", "/v1/node/log-level", R"({"level":"info"})"},
-      {kAdmin, "POST", "/v1/node/compact"},
-      {kUser, "GET", "/v1/ring/app/key"},
-      {kAdmin, "GET", "/v1/backup"},
-      {kNothing, "GET", "/health"},
-      {kNothing, "GET", "/livez"},
-      {kNothing, "GET", "/readyz"},
-      {kNothing, "GET", "/v1/openapi.json"},
-      {kUser, "GET", "/metrics"},
-      {kNothing, "GET", "/v1/auth/status"},
-      {kAdmin, "POST", "/v1/auth/init"},
-      {kUser, "GET", "/v1/auth/whoami"},
-      {kAdmin, "GET", "/v1/auth/users"},
-      {kAdmin, "GET", "/v1/auth/users/admin"},
-      {kAdmin, "PUT", "/v1/auth/users/new", R"({"roles":["admin"]})"},
-      {kAdmin, "POST", "/v1/auth/users/new", R"({"add":["admin"]})"},
-      {kAdmin, "DELETE", "/v1/auth/users/new"},
-      {kAdmin, "GET", "/v1/auth/roles"},
-      {kAdmin, "GET", "/v1/auth/roles/admin"},
-      {kAdmin, "PUT", "/v1/auth/roles/new"},
-      {kAdmin, "POST", "/v1/auth/roles/new", R"({"add":[{"prefix":"","rights":["read"]}]})"},
-      {kAdmin, "DELETE", "/v1/auth/roles/new"},
-      {kAdmin, "GET", "/v1/auth/tokens?user=admin"},
-      {kAdmin, "POST", "/v1/auth/tokens", R"({"user":"admin"})"},
-      {kAdmin, "DELETE", "/v1/auth/tokens/999"},
-      {kAdmin, "POST", "/v1/auth/disable"},  // It is last, since it works.
-  };
-  return kCases;
-}
+const std::vector<RouteCase> kRouteCases{
+    {kRead, "GET", "/v1/kv/app/key"},
+    {kWrite, "PUT", "/v1/kv/app/new"},
+    {kRead | kWrite, "PUT", "/v1/kv/app/key?prev", kHiddenValue},
+    {kWrite | kLease, "PUT", "/v1/kv/app/new?ttl=60"},
+    {kWrite, "DELETE", "/v1/kv/app/new"},
+    {kRead | kWrite, "DELETE", "/v1/kv/app/key?prev"},
+    {kUser, "GET", "/v1/kv?prefix=app/"},
+    {kUser, "GET", "/v1/kv"},
+    {kWrite, "DELETE", "/v1/kv?prefix=app/new"},
+    {kRead, "POST", "/v1/txn", R"({"else":[{"get":"app/key"}]})"},
+    {kWrite, "POST", "/v1/txn", R"({"then":[{"put":"app/new","value":""}]})"},
+    {kRead | kWrite, "POST", "/v1/txn",
+     R"({"if":[{"key":"app/new","exists":true}],"then":[{"delete":"app/new"}]})"},
+    {kRead, "GET", "/v1/watch?prefix=app/&after=0"},
+    {kLease, "POST", "/v1/leases", R"({"ttl":60,"near":"app/key"})"},
+    {kLease, "GET", "/v1/leases"},
+    {kUser, "GET", "/v1/locks?prefix=app/"},
+    {kRead, "GET", "/v1/watch?prefix=app/&initial"},
+    {kLease, "GET", "/v1/leases/LEASE"},
+    {kLease, "PUT", "/v1/leases/LEASE"},
+    {kLease | kWrite, "DELETE", "/v1/leases/LEASE"},
+    {kRead, "GET", "/v1/locks/app/lock"},
+    {kLease, "PUT", "/v1/locks/app/lock?ttl=60"},
+    {kLease, "DELETE", "/v1/locks/app/lock?token=1"},
+    {kUser, "GET", "/v1/history"},
+    {kAdmin, "PUT", "/v1/history", R"({"window":60})"},
+    {kRead, "GET", "/v1/usage?prefix=app/"},
+    {kUser, "GET", "/v1/quotas"},
+    {kAdmin, "PUT", "/v1/quotas?prefix=app/q", R"({"keys_max":5})"},
+    {kAdmin, "DELETE", "/v1/quotas?prefix=app/q"},
+    {kAdmin, "GET", "/v1/debug/slow"},
+    {kUser, "GET", "/v1/cluster"},
+    {kAdmin, "POST", "/v1/cluster/nodes", R"({"remove":[9]})"},
+    {kAdmin, "POST", "/v1/cluster/nodes/9/promote"},
+    {kAdmin, "POST", "/v1/cluster/partitions/0/leader", R"({"to":9})"},
+    {kAdmin, "POST", "/v1/cluster/partitions/0/diff", R"({"node":9})"},
+    {kAdmin, "POST", "/v1/cluster/partitions/0/heal", R"({"node":9})"},
+    {kUser, "GET", "/v1/node"},
+    {kAdmin, "POST", "/v1/node/drain", R"({"seconds":600})"},
+    {kAdmin, "DELETE", "/v1/node/drain"},
+    {kAdmin, "GET", "/v1/node/log-level"},
+    {kAdmin, "PUT", "/v1/node/log-level", R"({"level":"info"})"},
+    {kAdmin, "POST", "/v1/node/compact"},
+    {kUser, "GET", "/v1/ring/app/key"},
+    {kAdmin, "GET", "/v1/backup"},
+    {kNothing, "GET", "/health"},
+    {kNothing, "GET", "/livez"},
+    {kNothing, "GET", "/readyz"},
+    {kNothing, "GET", "/v1/openapi.json"},
+    {kUser, "GET", "/metrics"},
+    {kNothing, "GET", "/v1/auth/status"},
+    {kAdmin, "POST", "/v1/auth/init"},
+    {kUser, "GET", "/v1/auth/whoami"},
+    {kAdmin, "GET", "/v1/auth/users"},
+    {kAdmin, "GET", "/v1/auth/users/admin"},
+    {kAdmin, "PUT", "/v1/auth/users/new", R"({"roles":["admin"]})"},
+    {kAdmin, "POST", "/v1/auth/users/new", R"({"add":["admin"]})"},
+    {kAdmin, "DELETE", "/v1/auth/users/new"},
+    {kAdmin, "GET", "/v1/auth/roles"},
+    {kAdmin, "GET", "/v1/auth/roles/admin"},
+    {kAdmin, "PUT", "/v1/auth/roles/new"},
+    {kAdmin, "POST", "/v1/auth/roles/new", R"({"add":[{"prefix":"","rights":["read"]}]})"},
+    {kAdmin, "DELETE", "/v1/auth/roles/new"},
+    {kAdmin, "GET", "/v1/auth/tokens?user=admin"},
+    {kAdmin, "POST", "/v1/auth/tokens", R"({"user":"admin"})"},
+    {kAdmin, "DELETE", "/v1/auth/tokens/999"},
+    {kAdmin, "POST", "/v1/auth/disable"},  // It is last, since it works.
+};
 
 TEST(RouteTable, EveryRoute_HasAGuardAndACase) {
   for (const http::Route& route : http::route_table()) {
@@ -110,7 +107,7 @@ TEST(RouteTable, EveryRoute_HasAGuardAndACase) {
       return known.method == label(route.method) &&
              http::route_of(http::route(path).endpoint, route.method) == &route;
     };
-    EXPECT_TRUE(std::ranges::any_of(route_cases(), is_its_case)) << route.id;
+    EXPECT_TRUE(std::ranges::any_of(kRouteCases, is_its_case)) << route.id;
   }
 }
 
@@ -166,7 +163,7 @@ class RouteRights : public People {
 };
 
 TEST_F(RouteRights, EveryRoute_WithEveryRight) {
-  for (const RouteCase& route : route_cases()) {
+  for (const RouteCase& route : kRouteCases) {
     LeaseId lease = furnish();
     for (const Person& who : people()) {
       HttpRequest request{route.method, route.target, {}, route.body};
