@@ -1,4 +1,4 @@
-# The Markdown pages: their marks and links, their C++ examples, and their commands.
+# The Markdown pages: their marks and links, their C++ examples, their commands, and the reference.
 set(python ${Python3_EXECUTABLE} -B)
 set(here ${CMAKE_CURRENT_SOURCE_DIR})
 
@@ -9,8 +9,9 @@ set_tests_properties(docs_pages docs_examples PROPERTIES LABELS style TIMEOUT 12
 if(CAIRN_SANITIZE)
   return()  # The pages' commands have the deadlines of an optimised build.
 endif()
+add_test(NAME docs_reference COMMAND ${python} ${here}/reference_test.py)
 add_test(NAME docs_commands COMMAND ${python} ${here}/commands_test.py)
 add_test(NAME docs_commands_full COMMAND ${python} ${here}/commands_test.py --full)
-set_tests_properties(docs_commands docs_commands_full PROPERTIES
+set_tests_properties(docs_reference docs_commands docs_commands_full PROPERTIES
                      LABELS process TIMEOUT 900 ENVIRONMENT "CAIRN_BIN=$<TARGET_FILE_DIR:kvd>")
 set_tests_properties(docs_commands_full PROPERTIES LABELS full)

@@ -103,7 +103,7 @@ class Operate(unittest.TestCase):
                 one.write(f"gone/{i}", os.urandom(100_000))
             for node in cluster.nodes:  # A read waits until the node has applied everything.
                 self.assertEqual(node.get("gone/19").status, 200)
-            status, said = manual.run(cluster, manual.commands("operating.md", "Compaction")[0])
+            status, said = manual.run(cluster, manual.commands("disks.md", "Compaction")[0])
             self.assertEqual((status, said.count(" to 1.9 MiB")), (0, 4), said)
             self.assertEqual(cluster.kvctl("del", "--prefix", "gone/")[0], 0)
             for node in cluster.nodes:

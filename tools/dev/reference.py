@@ -1,0 +1,289 @@
+#!/usr/bin/env python3
+"""Writes docs/reference from the help of kvd and kvctl, and from the public headers.
+
+usage: reference.py BIN_DIR   the folder with kvd and kvctl, such as build/release/bin
+"""
+
+import os
+import pathlib
+import re
+import subprocess
+import sys
+from collections.abc import Iterator
+from typing import NamedTuple
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+FOLDER = ROOT / "docs/reference"
+NOTICE = "<!-- tools/dev/reference.py writes this page. Edit {}, and run it. -->"
+INCLUDE_FOLDERS = ("kv/include", "http/include", "kv/sim/include")
+FIRST_HEADERS = ("store.h", "key_value.h", "options.h", "client.h", "item.h", "error.h")
+# A flag of kvd belongs to the first topic whose pattern it matches, and otherwise to the node.
+TOPICS = {
+    "[TLS](../tls.md)": r"tls|client-cert",
+    "[HTTP API](../http.md#limits-and-deadlines)":
+        r"^(allow-|(head|request|idle)-timeout|watch-heartbeat|connections-max)",
+    "Native protocol": r"^client-",
+    "[History](../history.md) and [watches](../watches.md#limits)": r"^(history|watch)",
+    "[Limits](../limits.md)":
+        r"^(user|address|failed|exempt|ipv6|callers|answer|lock|idempotency|value|batch)-",
+    "[Audit log](../audit.md)": r"^audit-",
+    "The process":
+        r"^(log-format|log-level|drain-|core-|admin-|config|print-config|help|version)",
+}
+
+KVD_INTRO = """\
+Each setting can be given as a flag, as an environment variable, or as a key in the TOML file that
+`--config` names. A flag overrides a variable, and a variable overrides the file. A flag without an
+argument is `true` or `false` there. `kvd --print-config` shows each value and where it came from.
+`TIME` and `SIZE` take [units](../operating.md#durations-sizes-and-files), as in `500ms` or `64MiB`.
+
+The exit status is 0 after a clean stop, 1 if the node cannot start or go on, and 2 for a mistake in
+the configuration."""
+KVCTL_INTRO = """\
+`kvctl [flags] VERB [flags] [arguments]` reads, writes and administers a cluster through its
+[HTTP API](../http.md). `kvctl VERB --help` prints the section of that verb."""
+CPP_INTRO = """\
+These are the public declarations of each header, with their comments. Names are in `cairn::kv`
+unless a section says otherwise. [Embedding](../embedding.md) shows how to use them."""
+
+
+class Flag(NamedTuple):
+    name: str
+    argument: str
+    default: str
+    meaning: str
+
+
+class Declaration(NamedTuple):
+    comment: list[str]  # the lines above it, with blank ones
+    code: list[str]
+
+
+def prose(text: str) -> str:
+    """Sets flags and headers as code, and escapes what Markdown would take for markup."""
+    parts = re.split(r"(`[^`]*`|<cairn/[\w/.]+>|(?<![\w-])--[a-z][\w*-]*)", text)
+    return "".join(f"`{part.strip('`')}`" if number % 2 else re.sub(r"([<*\[])", r"\\\1", part)
+                   for number, part in enumerate(parts))
+
+
+def sentence(text: str) -> str:
+    return prose(text[0].upper() + text[1:]) + "."
+
+
+def table(heads: list[str], rows: list[list[str]]) -> str:
+    return "\n".join("| " + " | ".join(cell.replace("|", r"\|") for cell in row) + " |"
+                     for row in [heads, ["---"] * len(heads), *rows])
+
+
+def fenced(language: str, lines: list[str]) -> str:
+    return f"```{language}\n" + "\n".join(lines).strip("\n") + "\n```"
+
+
+def link(heading: str) -> str:
+    return "[`{}`](#{})".format(heading, re.sub(r"[^\w-]", "", heading.lower()))
+
+
+def output_of(program: pathlib.Path, *arguments: str) -> str:
+    environment = {name: value for name, value in os.environ.items()
+                   if not name.startswith("CAIRN_")}
+    return subprocess.run([str(program), *arguments], env=environment, check=True, timeout=60,
+                          stdout=subprocess.PIPE, encoding="utf-8").stdout
+
+
+def flags_in(text: str) -> list[Flag]:
+    found = re.findall(r"^  --([\w-]+)(?: (\S+))?\s\s+(.*?)(?: \(default (.*)\))?$", text, re.M)
+    if len(found) != len(re.findall(r"^  --", text, re.M)):
+        raise ValueError("a flag in the help has a form that reference.py cannot read")
+    return [Flag(name, argument, default, meaning) for name, argument, meaning, default in found]
+
+
+def flag_row(flag: Flag) -> list[str]:
+    default = f"`{flag.default}`" if re.fullmatch(r"\S+", flag.default) else prose(flag.default)
+    return [f"`--{flag.name} {flag.argument}".rstrip() + "`", default, prose(flag.meaning)]
+
+
+def flag_table(flags: list[Flag]) -> str:
+    return table(["flag", "default", "meaning"], [flag_row(flag) for flag in flags])
+
+
+def kvd_page(kvd: pathlib.Path) -> Iterator[str]:
+    # The values that --print-config shows depend on the machine, so only its keys are read.
+    keys = re.findall(r"^(?:# )?(\w+) ", output_of(kvd, "--print-config"), re.M)
+    topics: dict[str, list[list[str]]] = {"The node and its cluster": []}
+    topics.update({topic: [] for topic in TOPICS})
+    for flag in flags_in(output_of(kvd, "--help")):
+        key = flag.name.replace("-", "_")
+        names = [key] if key in keys else []
+        if names or key == "config":
+            names.append("CAIRN_" + key.upper())
+        topic = next((topic for topic, pattern in TOPICS.items() if re.search(pattern, flag.name)),
+                     "The node and its cluster")
+        topics[topic].append([*flag_row(flag), "<br>".join(f"`{name}`" for name in names)])
+    yield from ("# The flags of kvd", NOTICE.format("the help of kvd"), KVD_INTRO)
+    for topic, rows in topics.items():
+        yield f"## {topic}\n" + table(["flag", "default", "meaning", "key and variable"], rows)
+
+
+def verb_section(verb: str, text: str, common: list[Flag]) -> Iterator[str]:
+    usage, summary, *paragraphs = text.strip().split("\n\n")
+    yield f"## {verb}\n`{usage.removeprefix('usage: ').strip()}`\n\n{sentence(summary)}"
+    for paragraph in paragraphs:
+        title, *lines = paragraph.split("\n")
+        if title == "flags:":
+            if own := [flag for flag in flags_in(paragraph) if flag not in common]:
+                yield flag_table(own)
+        elif title.endswith(":"):
+            yield (sentence(title[:-1])[:-1] + ":\n<!-- not run: it is quoted from the help -->\n"
+                   + fenced("sh", [line.removeprefix("  ") for line in lines]))
+        else:
+            yield prose(paragraph)
+
+
+def kvctl_page(kvctl: pathlib.Path) -> Iterator[str]:
+    _, _, listed, flags, ending = output_of(kvctl, "--help").strip().split("\n\n")
+    common = flags_in(flags)
+    helps = {verb: output_of(kvctl, verb, "--help")
+             for verb in re.findall(r"^  (\S+)", listed, re.M) if verb != "completion"}
+    yield from ("# The verbs of kvctl", NOTICE.format("the help of kvctl"), KVCTL_INTRO)
+    yield table(["verb", "what it does"],
+                [[link(verb), prose(text.split("\n\n")[1])] for verb, text in helps.items()]
+                + [["`completion bash|zsh`", "print shell completion"]])
+    yield prose(ending[ending.index("Exit status"):])
+    yield "## Flags of every verb\n" + flag_table(common)
+    for verb, text in helps.items():
+        yield from verb_section(verb, text, common)
+
+
+def masked(lines: list[str]) -> str:
+    """Joins the lines, with blanks in place of comments and literals."""
+    return re.sub(r"""//.*|/\*.*?\*/|"(?:\\.|[^"\\\n])*"|(?<!\w)'(?:\\.|[^'\\\n])'""",
+                  lambda found: " " * len(found[0]), "\n".join(lines))
+
+
+def declarations(lines: list[str]) -> Iterator[Declaration]:
+    """Splits the lines of one scope. It relies on the layout that clang-format gives them."""
+    comment: list[str] = []
+    code: list[str] = []
+    depth = 0
+    for line in lines:
+        bare = masked([line]).strip()
+        if not code and not bare:
+            comment.append(line)
+        elif not bare.startswith("#"):
+            code.append(line)
+            depth += sum(map(bare.count, "({")) - sum(map(bare.count, ")}"))
+            if depth == 0 and re.search(r"[;}]$|^(public|protected|private):$", bare):
+                yield Declaration(comment, code)
+                comment, code = [], []
+    if code:
+        raise ValueError(f"reference.py finds no end of: {code[0]}")
+
+
+def type_name(code: list[str]) -> str | None:
+    found = re.match(r"\s*(?:template <.*>\s+)?(?:class|struct|enum class) (?:\[\[\w+\]\] )?(\w+)"
+                     r"(?: final)?(?: : [^{]*)? \{", masked(code))
+    return found[1] if found else None
+
+
+def without_body(code: list[str]) -> list[str]:
+    """Turns the definition of a function into its declaration."""
+    bare, depth = masked(code), 0
+    if bare.rstrip().endswith("}"):
+        for found in re.finditer(r"[()]|\s+(?::\s|\{)", bare):
+            depth += {"(": 1, ")": -1}.get(found[0], 0)
+            if depth == 0 and found[0] not in "()":
+                return ("\n".join(code)[:found.start()] + ";").split("\n")
+    return code
+
+
+def public_part(code: list[str]) -> list[str]:
+    """Leaves out bodies, private members, and what only repeats or announces a declaration."""
+    bare = masked(code)
+    if re.match(r"\s*((class|struct) \w+;|template <>|static_assert|friend (class|struct))", bare):
+        return []
+    if not type_name(code):
+        head = without_body(code)
+        defines_member = head != code and re.search(r" \w+::\w+\(", masked(head).split("=")[0])
+        return [] if defines_member else head
+    opening = bare.count("\n", 0, bare.index("{")) + 1
+    if opening == len(code) or re.match(r"\s*enum", bare):
+        return code
+    shown = code[:opening]
+    public = not re.search(r"^\s*class ", masked(shown), re.M)
+    for comment, member in declarations(code[opening:-1]):
+        if label := re.fullmatch(r"(public|protected|private):", masked(member).strip()):
+            public = label[1] != "private"
+        if public and (part := public_part(member)):
+            shown += comment + part
+    return shown + code[-1:]
+
+
+def public_declarations(lines: list[str]) -> Iterator[Declaration]:
+    for comment, code in declarations(lines):
+        namespace = re.match(r"namespace ([\w:]+) \{", code[0])
+        if not namespace:
+            if part := public_part(code):
+                yield Declaration(comment, part)
+        elif not namespace[1].endswith("detail"):
+            yield from public_declarations(code[1:-1])
+
+
+def comment_text(lines: list[str]) -> Iterator[str]:
+    """Yields the paragraphs of a comment. An indented one is an example."""
+    text = "\n".join(re.sub(r"^/{2,3} ?", "", line) for line in lines).strip("\n")
+    for part in re.split(r"((?:^  .*(?:\n+|\Z))+)", text, flags=re.M):
+        if part.startswith("  "):
+            yield fenced("cpp", [line[2:] for line in part.split("\n")])
+        elif part.strip():
+            yield prose(part.strip())
+
+
+def header_section(name: str, lines: list[str], found: list[Declaration]) -> Iterator[str]:
+    start = lines.index("#pragma once")
+    yield f"## `{name}`"
+    yield from comment_text(lines[:start])
+    namespace = "::".join(re.findall(r"^namespace (?!.*detail)([\w:]+)", "\n".join(lines), re.M))
+    if namespace != "cairn::kv":
+        yield f"These names are in `{namespace}`."
+    if free := [line for comment, code in found if not type_name(code) for line in comment + code]:
+        yield fenced("cpp", free)
+    for comment, code in found:
+        if title := type_name(code):
+            yield f"### {title}"
+            yield from comment_text([line for line in comment if line.startswith("///")])
+            yield fenced("cpp", code)
+
+
+def cpp_page() -> Iterator[str]:
+    headers = {path.relative_to(ROOT / folder).as_posix(): path for folder in INCLUDE_FOLDERS
+               for path in sorted((ROOT / folder).rglob("*.h"))}
+    rows: list[list[str]] = []
+    sections: list[str] = []
+    for name in dict.fromkeys([*(f"cairn/kv/{first}" for first in FIRST_HEADERS), *headers]):
+        lines = headers[name].read_text(encoding="utf-8").splitlines()
+        if found := list(public_declarations(lines)):
+            types = filter(None, (type_name(code) for _, code in found))
+            rows.append([link(name), ", ".join(map(link, types))])
+            sections += header_section(name, lines, found)
+    yield from ("# The C++ API", NOTICE.format("the headers"), CPP_INTRO)
+    yield from (table(["header", "types"], rows), *sections)
+
+
+def pages(programs: pathlib.Path) -> dict[str, str]:
+    parts = {"kvd.md": kvd_page(programs / "kvd"), "kvctl.md": kvctl_page(programs / "kvctl"),
+             "cpp.md": cpp_page()}
+    return {name: "\n\n".join(paragraphs) + "\n" for name, paragraphs in parts.items()}
+
+
+def main() -> int:
+    if len(sys.argv) != 2 or not all(os.path.isfile(os.path.join(sys.argv[1], program))
+                                     for program in ("kvd", "kvctl")):
+        print(__doc__, file=sys.stderr)
+        return 2
+    for name, text in pages(pathlib.Path(sys.argv[1]).resolve()).items():
+        (FOLDER / name).write_text(text, encoding="utf-8")
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
