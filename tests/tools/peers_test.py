@@ -115,6 +115,19 @@ class Pages(unittest.TestCase):
         self.assertIn("| 65/s | 10/s | etcd | 6.50× | 6.00–7.00 | ≥ 6× | met |", text)
         self.assertIn("| 0.90 ms | 1.00 ms | etcd | 0.90× | 0.90–0.90 | ≤ 0.25× | missed |", text)
 
+    def test_the_page_for_users_has_no_aims_and_one_rate_of_puts(self):
+        again = measured(0.9, [20], [40])
+        again.section, again.work, again.peer = "growth", "puts with five nodes", "three nodes"
+        alone = measured(1, [51], [50], unit="MB/s", note="under puts")
+        alone.work, alone.peer = "catch-up", "the aim"
+        found = results([*self.rows, again, alone])
+        text = page.published(found)
+        self.assertIn("| 65/s | 10/s | etcd | 6.50× | 6.00–7.00 |\n", text)
+        self.assertIn("| puts with five nodes |  |  | three nodes | 0.50× |", text)
+        self.assertIn("| catch-up (under puts) | 51.0 MB/s |  |  |  |  |\n", text)
+        picture = page.svg(page.without_aims(found)).partition("</style>")[2]
+        self.assertNotRegex(text + picture, r"\b(aim|met|missed)\b")
+
     def test_a_busy_machine_is_said(self):
         self.assertIn("quiet", page.markdown(results(self.rows)))
         self.assertIn("was 40% busy", page.markdown(results(self.rows, busiest=0.4)))

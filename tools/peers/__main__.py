@@ -138,11 +138,11 @@ def into_readme(out):
     with open(README) as file:
         document = file.read()
     picture = os.path.relpath(PICTURE, os.path.dirname(README))
-    text = page.markdown(results) + f"\n![The same as a picture]({picture})\n"
+    text = page.published(results) + f"\n![The same as a picture]({picture})\n"
     with open(README, "w") as file:
         file.write(page.replaced(document, text))
     with open(PICTURE, "w") as file:
-        file.write(page.svg(results))
+        file.write(page.svg(page.without_aims(results)))
     print(f"written: {README}, {PICTURE}", file=sys.stderr)
     return 0
 

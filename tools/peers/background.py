@@ -4,6 +4,7 @@ import time
 
 import loads
 from machine import Failed
+from result import NO_PEER
 from servers import wait_for
 
 SHARE = 0.4  # of what this machine can do: puts on schedule, so that a pause is seen
@@ -46,7 +47,7 @@ def catch_up(bench):
     """A follower that was down for longer than the log is kept comes back under load and gets
     everything as a snapshot: how fast, and what does the load feel?"""
     keys, size = max(bench.keys(400_000), LOG_KEPT), 1024
-    speed = bench.row("a follower's catch-up by snapshot, under puts", "MB/s", "the aim", 1)
+    speed = bench.row("a follower's catch-up by snapshot, under puts", "MB/s", NO_PEER, 1)
     share = bench.row("puts/s while a follower catches up", "1/s", "three nodes up", 0.7)
     with bench.cairn(3) as cluster:
         bench.load(cluster, keys, "--value-size", size)

@@ -1,9 +1,11 @@
 """The rows as Markdown, and as a picture: one bar a row, its length the ratio to the peer."""
+from dataclasses import replace
 from html import escape
 from math import log2
 from statistics import median
 
 from machine import QUIET
+from result import NO_PEER
 
 
 def figure(value, unit):
@@ -45,7 +47,7 @@ def span(values):
 
 def conditions(results):
     rows = results.measured()
-    commands = "`, `".join(results.commands)
+    commands = "`, `".join(dict.fromkeys(results.commands))
     commits = ", ".join(dict.fromkeys(row.cairn for row in rows))
     rounds = span([len(row.ours) for row in rows])
     return [f"What `{commands}` said in {sum(results.took.values()) / 60:.0f} minutes on "
@@ -55,6 +57,11 @@ def conditions(results):
             "256-byte values, 16-byte keys, uniform over 100,000, durable, unless a row says "
             f"otherwise. Both sides in turn, {rounds} rounds of {results.seconds} s: medians, and "
             "the ratio of each round (median, least, most). " + quiet_or_not(results.busiest)]
+
+
+def troubles(results):
+    listed = [f"- {text}" for text in results.troubles]
+    return ["", "What gave no figure:", "", *listed] if listed else []
 
 
 def markdown(results):
@@ -67,9 +74,32 @@ def markdown(results):
             f"| {row.work} | {figure(median(row.ours), row.unit)} | "
             f"{figure(median(row.theirs), row.unit)} | {row.peer} | {row.ratio:.2f}× | "
             f"{min(ratios):.2f}–{max(ratios):.2f} | {aim(row)} | {verdict(row)} |")
-    if results.troubles:
-        lines += ["", "What gave no figure:", ""] + [f"- {text}" for text in results.troubles]
-    return "\n".join(lines) + "\n"
+    return "\n".join(lines + troubles(results)) + "\n"
+
+
+def published(results):
+    """The table for users, without aims. Only the section "puts" gives rates of puts on three
+    nodes: other sections measure them again, at another time, to get their ratios."""
+    lines = conditions(results) + [
+        "", "| work | Cairn | other side | | ratio | spread |",
+        "| --- | --: | --: | --- | --: | --- |"]
+    for row in results.measured():
+        ratios = row.ratios()
+        cells = [figure(median(row.ours), row.unit), figure(median(row.theirs), row.unit), row.peer,
+                 f"{row.ratio:.2f}×", f"{min(ratios):.2f}–{max(ratios):.2f}"]
+        if row.peer == NO_PEER:
+            cells[1:] = [""] * 4
+        elif row.section != "puts" and row.work.startswith("puts") and row.unit == "1/s":
+            cells[:2] = [""] * 2
+        work = f"{row.work} ({row.note})" if row.note else row.work
+        lines.append("| " + " | ".join([work, *cells]) + " |")
+    return "\n".join(lines + troubles(results)) + "\n"
+
+
+def without_aims(results):
+    """The rows that have another side, with nothing that judges them."""
+    return replace(results, rows=[replace(row, target=None, bounds=[])
+                                  for row in results.rows if row.peer != NO_PEER])
 
 
 def replaced(document, text):
@@ -121,12 +151,13 @@ def svg(results):
     points = [(row.value_size, median(row.ours)) for row in rows if row.value_size]
     below = top + line * len(rows) + 34
     height = below + (160 if points else 0)
+    mark = ", mark: the aim" if any(row.aimed_ratio is not None for row in rows) else ""
     out = [f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {width} {height}">',
            f"<style>{STYLE}</style>", '<rect class="paper" width="100%" height="100%"/>',
            '<text class="title" x="20" y="28">Cairn beside its peers: ratio of each row</text>',
            f'<text class="faint" x="20" y="46">{escape(environment["cpu"])}, '
-           f'{environment["cores"]} cores; bar: median of the rounds, whisker: least and most, '
-           "mark: the aim</text>"]
+           f'{environment["cores"]} cores; bar: median of the rounds, whisker: least and most'
+           f"{mark}</text>"]
     for number, row in enumerate(rows):
         ratios, y = row.ratios(), top + line * number
         longest = max([max(ratios), row.aimed_ratio or 0]) * 1.05

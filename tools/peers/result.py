@@ -4,6 +4,8 @@ import json
 from dataclasses import asdict, dataclass, field
 from statistics import median
 
+NO_PEER = "the aim"  # The other side of a row that is compared with a fixed figure.
+
 
 @dataclass
 class Row:

@@ -12,6 +12,7 @@ import loads
 from bench import Bench
 from coordination import add_rounds
 from machine import Failed, cpu_seconds
+from result import NO_PEER
 from servers import BIN, Cairn, wait_for
 from stalls import decoy, stalled_handshakes
 from turns import Side, add_turns, await_first_scrub
@@ -153,10 +154,10 @@ def measure_handshakes(bench: Bench, group: str, target: float | None) -> None:
     careless.check_hostname, careless.verify_mode = False, ssl.CERT_NONE
     careless.set_ecdh_curve(group)
     node = Guarded(bench, "handshakes", 1, clients=True)
-    seen = bench.row(f"full handshakes, {group}, one core", "1/s", "the aim",
+    seen = bench.row(f"full handshakes, {group}, one core", "1/s", NO_PEER,
                      note="the client takes longer than the node")
     possible = bench.row(f"the same per second of the node's processor time, {group}", "1/s",
-                         "the aim", target)
+                         NO_PEER, target)
 
     def full_handshakes() -> float:
         return node.metric(1, "cairn_tls_handshakes_total")['door="client",kind="full"}']
