@@ -145,8 +145,8 @@ void serve_named(HandlerContext& context, Call&& call, Responder&& respond) {
 template <AuthTopic Topic, Method How>
 std::string named_schema(Schemas& named) {
   const bool is_user = Topic == AuthTopic::kUsers;
-  const std::string list =
-      array_schema(is_user ? R"({"type":"string"})" : schema_of<kv::Grant>(named));
+  const std::string list = R"({"type":["array","null"],"items":)" +
+                           (is_user ? R"({"type":"string"})" : schema_of<kv::Grant>(named)) + '}';
   const std::string members = How == Method::kPost
                                   ? R"("add":)" + list + R"(,"remove":)" + list
                                   : (is_user ? R"("roles":)" : R"("grants":)") + list;

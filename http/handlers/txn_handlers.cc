@@ -68,8 +68,13 @@ struct FenceShape : kv::FieldListOf<kv::Fence> {
   }
 };
 
+/// A member of a body that is null counts as absent.
+std::string nullable_schema(const std::string& schema) {
+  return R"({"anyOf":[)" + schema + R"(,{"type":"null"}]})";
+}
+
 std::string condition_schema(Schemas& named) {
-  const std::string operand = R"({"type":["integer","string"]})";
+  const std::string operand = R"({"type":["integer","string","null"]})";
   std::string relations;
   for (const char* name : {"eq", "ne", "lt", "le", "gt", "ge"})
     relations.append(",\"").append(name).append("\":").append(operand);
@@ -77,10 +82,10 @@ std::string condition_schema(Schemas& named) {
       name_schema(named, "ComparisonBody",
                   R"({"oneOf":[)" + operand + R"(,{"type":"object","properties":{)" +
                       relations.substr(1) + R"(},"additionalProperties":false}]})");
-  std::string members = R"("exists":{"type":"boolean"})";
+  std::string members = R"("exists":{"type":["boolean","null"]})";
   for (const char* name : {"key", "prefix", "start", "end"})
     for (const char* form : {"", "_base64"})
-      members.append(",\"").append(name).append(form).append(R"(":{"type":"string"})");
+      members.append(",\"").append(name).append(form).append(R"(":{"type":["string","null"]})");
   for (const char* name :
        {"value", "value_base64", "count", "version", "mod_revision", "create_revision"})
     members.append(",\"").append(name).append("\":").append(comparison);
@@ -90,12 +95,13 @@ std::string condition_schema(Schemas& named) {
 }
 
 std::string txn_schema(Schemas& named) {
-  const std::string branch = array_schema(body_as<OperationShape>().schema(named));
-  return name_schema(
-      named, "TransactionBody",
-      R"({"type":"object","properties":{"if":)" + array_schema(condition_schema(named)) +
-          R"(,"then":)" + branch + R"(,"else":)" + branch + R"(,"fence":)" +
-          body_as<FenceShape>().schema(named) + R"(},"additionalProperties":false})");
+  const std::string branch = nullable_schema(array_schema(body_as<OperationShape>().schema(named)));
+  return name_schema(named, "TransactionBody",
+                     R"({"type":"object","properties":{"if":)" +
+                         nullable_schema(array_schema(condition_schema(named))) + R"(,"then":)" +
+                         branch + R"(,"else":)" + branch + R"(,"fence":)" +
+                         nullable_schema(body_as<FenceShape>().schema(named)) +
+                         R"(},"additionalProperties":false})");
 }
 
 std::string txn_result_schema(Schemas& named) {

@@ -100,13 +100,16 @@ void SchemaWriter::add(std::string_view name, const std::string& schema, kv::Fie
   const std::string quoted = '"' + std::string(name) + '"';
   const bool required =
       of_body_ ? how.has(style::kRequired) : !how.has(style::kOptional | style::kIfSet);
-  properties_ += ',' + quoted + ':' + schema;
+  // In a body, a member that is null counts as absent.
+  const bool nullable = of_body_ && !required;
+  properties_ +=
+      ',' + quoted + ':' + (nullable ? R"({"anyOf":[)" + schema + R"(,{"type":"null"}]})" : schema);
   if (!how.has(style::kBytes)) {
     if (required) required_ += ',' + quoted;
     return;
   }
   const std::string encoded = '"' + std::string(name) + "_base64\"";
-  properties_ += ',' + encoded + R"(:{"type":"string","contentEncoding":"base64"})";
+  properties_ += ',' + encoded + ':' + typed("string", R"(,"contentEncoding":"base64")", nullable);
   if (required)
     choices_ += R"(,{"oneOf":[{"required":[)" + quoted + R"(]},{"required":[)" + encoded + "]}]}";
 }

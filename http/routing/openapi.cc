@@ -33,7 +33,31 @@ constexpr std::string_view kOpenApiSecurity =
 constexpr std::string_view kOpenApiHeaders =
     R"("headers":{"Cairn-Revision":{"description":"The revision of the answer, if it has one.",)"
     R"("schema":{"type":"integer"}},"ETag":{"description":"The item's revision or the lock's )"
-    R"(token in quotes; 0 if there is none.","schema":{"type":"string"}}})";
+    R"(token in quotes; 0 if there is none.","schema":{"type":"string"}},)"
+    R"("Idempotency-Replayed":{"description":"The answer is the stored one of an earlier request )"
+    R"(with this Idempotency-Key.","schema":{"type":"string","enum":["true"]}},)"
+    R"("Retry-After":{"description":"The seconds to wait before another try.",)"
+    R"("schema":{"type":"integer"}},"Cairn-Read-Path":{"description":"How the read was served.",)"
+    R"("schema":{"type":"string"}},"Cairn-Max-Age":{"description":"The most that the data are )"
+    R"(behind, in milliseconds, if that is known.","schema":{"type":"integer"}}})";
+
+constexpr std::string_view kWatchEventSchema =
+    R"({"type":"object","description":"A server-sent event. Its data is one line of JSON.",)"
+    R"("properties":{"id":{"type":"string","description":"Send it as Last-Event-ID to resume."}},)"
+    R"("required":["event","data"],"oneOf":[)"
+    R"({"properties":{"event":{"enum":["put","delete"]},"data":{"type":"object","properties":{)"
+    R"("key":{"type":"string"},"key_base64":{"type":"string","contentEncoding":"base64"},)"
+    R"("value":{"type":"string"},"value_base64":{"type":"string","contentEncoding":"base64"},)"
+    R"("create_revision":{"type":"integer"},"mod_revision":{"type":"integer"},)"
+    R"("version":{"type":"string"},"lease":{"type":"string"},"ttl":{"type":"number"},)"
+    R"("revision":{"type":"integer"},"reason":{"const":"expired"},)"
+    R"("more":{"const":true,"description":"More events of this revision follow."},)"
+    R"("prev":{"oneOf":[{"$ref":"#/components/schemas/Item"},{"type":"null"}]}},)"
+    R"("required":["revision"]}}},)"
+    R"({"properties":{"event":{"const":"progress"},"data":{"type":"object","properties":{)"
+    R"("revision":{"type":"integer"},"filtered":{"type":"boolean"}},"required":["revision"]}}},)"
+    R"({"properties":{"event":{"const":"compacted"},"data":{"type":"object","properties":{)"
+    R"("oldest_revision":{"type":["integer","null"]}},"required":["oldest_revision"]}}}]})";
 
 constexpr std::string_view kProblemSchema =
     R"({"type":"object","properties":{"type":{"type":"string"},"title":{"type":"string"},)"
@@ -59,6 +83,24 @@ std::string object_text(const std::map<std::string, std::string>& members) {
   for (const auto& [name, text] : members)
     out += (out.size() > 1 ? "," : "") + json_quoted(name) + ':' + text;
   return out + '}';
+}
+
+/// Returns the member "headers" of a response, with a comma before it.
+std::string headers_member(const std::vector<std::string>& names) {
+  std::map<std::string, std::string> members;
+  for (const std::string& name : names)
+    members[name] = R"({"$ref":"#/components/headers/)" + name + "\"}";
+  return names.empty() ? "" : R"(,"headers":)" + object_text(members);
+}
+
+std::string problem_headers(const std::vector<Code>& codes) {
+  std::vector<std::string> names;
+  for (const Code code : codes) {
+    if (problem_row(code).retry_after) names.emplace_back("Retry-After");
+    if (code == Code::kKeyNotFound)
+      names.insert(names.end(), {"ETag", "Cairn-Revision", "Cairn-Read-Path", "Cairn-Max-Age"});
+  }
+  return headers_member(names);
 }
 
 std::string parameter_schema(const Parameter& parameter) {
@@ -133,10 +175,13 @@ class OpenApiWriter {
       const bool opens = std::exchange(path, route.path) != route.path;
       paths += !opens ? "," : (paths.empty() ? "" : "},") + json_quoted(path) + ":{";
       paths += operation(route);
+      if (route.method == Method::kGet && path == "/v1/kv/{key}")
+        paths += ',' + head_operation(route);
       if (std::exchange(topic, route.topic.name) != route.topic.name)
         tags += R"(,{"name":)" + json_quoted(topic) + R"(,"description":)" +
                 json_quoted(route.topic.help) + '}';
     }
+    schemas_["WatchEvent"] = kWatchEventSchema;
     schemas_["Problem"] = kProblemSchema;
     return '{' + std::string(kOpenApiHead) + R"(,"tags":[)" + tags.substr(1) + R"(],"paths":{)" +
            paths + R"(}},"components":{)" + std::string(kOpenApiSecurity) + ',' +
@@ -146,16 +191,37 @@ class OpenApiWriter {
   }
 
  private:
+  static std::string parameters(const Route& route) {
+    std::string out = R"(,"parameters":[)";
+    for (const Parameter& parameter : route.parameters)
+      if (parameter.type != Parameter::Type::kAnyTag) out += parameter_text(parameter) + ',';
+    return out + R"({"$ref":"#/components/parameters/explain"}])";
+  }
+
+  /// Describes the HEAD that goes with a GET. Its answers have no body.
+  static std::string head_operation(const Route& route) {
+    std::map<int, std::vector<Code>> errors;
+    for (const Code code : errors_of(route)) errors[problem_row(code).status].push_back(code);
+    std::map<std::string, std::string> by_status;
+    for (const auto& [status, codes] : errors)
+      by_status[std::to_string(status)] =
+          R"({"description":"As for GET.")" + problem_headers(codes) + '}';
+    for (const RouteAnswer& answer : route.answers)
+      by_status[std::to_string(answer.status)] =
+          R"({"description":"As for GET.")" + headers(route) + '}';
+    return R"("head":{"operationId":)" + json_quoted(std::string(route.id) + "Head") +
+           R"(,"summary":"Read the header fields of the GET, without its body","tags":[)" +
+           json_quoted(route.topic.name) + ']' + parameters(route) + R"(,"responses":)" +
+           object_text(by_status) + '}';
+  }
+
   std::string operation(const Route& route) {
     std::string out = json_quoted(label(route.method));
     for (char& c : out) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
     out += R"(:{"operationId":)" + json_quoted(route.id) + R"(,"summary":)" +
            json_quoted(route.summary) + R"(,"tags":[)" + json_quoted(route.topic.name) + ']';
     if (route.guard == Guard::kNobody) out += R"(,"security":[])";
-    out += R"(,"parameters":[)";
-    for (const Parameter& parameter : route.parameters)
-      if (parameter.type != Parameter::Type::kAnyTag) out += parameter_text(parameter) + ',';
-    out += R"({"$ref":"#/components/parameters/explain"}])";
+    out += parameters(route);
     if (route.body.schema != nullptr || route.body.kind == RouteBody::Kind::kBytes) {
       const ContentType type =
           route.body.schema != nullptr ? ContentType::kJson : ContentType::kBytes;
@@ -169,7 +235,9 @@ class OpenApiWriter {
   std::string content(ContentType type, SchemaOf schema) {
     if (schema != nullptr) return R"("application/json":{"schema":)" + schema(schemas_) + '}';
     if (type == ContentType::kBytes) return R"("application/octet-stream":{})";
-    if (type == ContentType::kEvents) return R"("text/event-stream":{"schema":{"type":"string"}})";
+    if (type == ContentType::kEvents)
+      return R"("text/event-stream":{"schema":{"type":"array","items":)"
+             R"({"$ref":"#/components/schemas/WatchEvent"}}})";
     return type == ContentType::kMetrics ? R"("text/plain":{"schema":{"type":"string"}})" : "";
   }
 
@@ -190,8 +258,8 @@ class OpenApiWriter {
         name.append(name.empty() ? "" : ".").append(problem_row(code).name);
         titles.append(titles.empty() ? "" : " ").append(problem_row(code).title).append(".");
       }
-      problems_[name] = R"({"description":)" + json_quoted(titles) + R"(,"content":{)" +
-                        problem_content(codes) + "}}";
+      problems_[name] = R"({"description":)" + json_quoted(titles) + problem_headers(codes) +
+                        R"(,"content":{)" + problem_content(codes) + "}}";
       by_status[std::to_string(status)] = R"({"$ref":"#/components/responses/)" + name + "\"}";
     }
     // The first answer of a status describes it, and the others add their types of content.
@@ -211,12 +279,15 @@ class OpenApiWriter {
   }
 
   static std::string headers(const Route& route) {
-    if (route.access == Access::kNothing) return "";
-    std::string text =
-        R"(,"headers":{"Cairn-Revision":{"$ref":"#/components/headers/Cairn-Revision"})";
+    std::vector<std::string> names;
+    if (route.access != Access::kNothing) names.emplace_back("Cairn-Revision");
     if (route.method == Method::kGet && takes_parameter(route, Parameter::Type::kIfNoneMatch))
-      text += R"(,"ETag":{"$ref":"#/components/headers/ETag"})";
-    return text + '}';
+      names.emplace_back("ETag");
+    if (route.method == Method::kGet && std::string_view(route.path).starts_with("/v1/kv"))
+      names.insert(names.end(), {"Cairn-Read-Path", "Cairn-Max-Age"});
+    if (takes_parameter(route, Parameter::Type::kIdempotencyKey))
+      names.emplace_back("Idempotency-Replayed");
+    return headers_member(names);
   }
 
   Schemas schemas_;

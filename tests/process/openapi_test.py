@@ -56,6 +56,14 @@ class Served(unittest.TestCase):
         for target in ("/v1/kv/a?prev&ttl=60", "/v1/kv/a?prev", f"/v1/kv/{{t}}%FF?lease={lease}"):
             call("PUT", target, b"\xff")
         call("POST", "/v1/txn", TRANSACTION)
+        call("POST", "/v1/txn", {"if": [{"key": "a", "exists": True, "version": None}],
+                                 "then": [{"get": "a", "ttl": None}], "else": None, "fence": None})
+        call("PUT", "/v1/history", {"window": "10m", "bytes_max": None})
+        head = self.node.ask("HEAD", "/v1/kv/absent")
+        described = openapi.operation("HEAD", "/v1/kv/{key}")["responses"][str(head.status)]
+        for name in ("ETag", "Cairn-Read-Path"):
+            self.assertIn(name, head.headers)
+            self.assertIn(name, described["headers"])
         token = call("PUT", "/v1/locks/job?ttl=60", "me")["token"]
         self.assertEqual(self.node.ask("PUT", "/v1/locks/job", "another").status, 409)
         call("PUT", "/v1/quotas?prefix=q/", {"keys_max": 5})
@@ -106,7 +114,7 @@ class Served(unittest.TestCase):
             self.use_access_control()
         succeeded = {kind[:2] for kind in openapi.seen if kind[2] < 300}
         described = {(method.upper(), path) for path, methods in openapi.document()["paths"].items()
-                     for method in methods}
+                     for method in methods if method != "head"}
         # A watch never ends, and member_test.py promotes a learner.
         self.assertEqual(described - succeeded,
                          {("GET", "/v1/watch"), ("POST", "/v1/cluster/nodes/{id}/promote")})
