@@ -59,6 +59,28 @@ class Holdings(unittest.TestCase):
         self.assertIn("leases/user", refusal.json()["detail"])
         self.assertEqual(self.node.ask("POST", "/v1/leases", body, bearer(self.bob)).status, 200)
 
+    def test_kvctl_lock_tells_of_a_limit_at_once_and_gives_up_after_its_wait(self):
+        self.start("--user-locks-max", "1")
+        self.node.ask("PUT", "/v1/locks/held?ttl=600", b"", bearer(self.ann))
+        for wait, retries in (("0s", False), ("1s", True)):
+            ran = self.tools.run(self.ann, "--timeout", "1h", "lock", "free", "--wait", wait,
+                                 "--", "true")
+            self.assertEqual(ran.returncode, 125)
+            self.assertIn("locks/user", ran.stderr.splitlines()[0])
+            self.assertEqual("trying again" in ran.stderr, retries)
+
+    def test_a_refused_sync_of_a_folder_ends_after_its_timeout(self):
+        self.start("--user-waits-under-way", "1")
+        connection = http.client.HTTPConnection(self.node.host, self.node.http_port, timeout=60)
+        self.addCleanup(connection.close)
+        connection.request("GET", "/v1/watch?key=k", headers=bearer(self.ann))
+        watch = connection.getresponse()
+        self.assertEqual(watch.status, 200)
+        ran = self.tools.run(self.ann, "--timeout", "1s", "watch", "a/", "--once",
+                             "--to-dir", self.node.data_dir + "-copy")
+        self.assertEqual(ran.returncode, 1, ran.stderr)
+        self.assertIn("overloaded", ran.stderr.splitlines()[0])
+
     def test_the_watchers_of_one_user_leave_a_place_for_the_lock_wait_of_another(self):
         self.start("--watchers-max", "20")
 

@@ -93,6 +93,48 @@ class SyncedFolder(Transfer):
         self.assertIn(b"reading all keys again", watch.stderr.read())
 
 
+class Commands(Transfer):
+    def test_exec_runs_for_changed_files_and_its_failure_counts(self):
+        sync = ("watch", "e/", "--to-dir", "copy", "--once", "--exec")
+        tell = 'echo "$CAIRN_EVENT $CAIRN_KEY"'
+        self.load("a=1\nb=2\nc=3", "--prefix", "e/")
+        self.kvctl(*sync, "exit 3", status=1)
+        self.assertEqual(self.kvctl(*sync, tell), "")
+        self.load("a=1\nb=new", "--prefix", "e/", "--prune")
+        self.assertEqual(self.kvctl(*sync, tell), "put e/b\ndelete e/c\n")
+
+    def test_a_prune_keeps_the_keys_that_a_folder_leaves_out(self):
+        kept = dict.fromkeys(("a", ".git/config", "x/.git/y", "d/", "e//f"), "v")
+        self.load(lines({**kept, "gone": "v"}.items()), "--prefix", "g/")
+        self.kvctl("watch", "g/", "--to-dir", "copy", "--once")
+        (self.folder / "copy/gone").unlink()
+        self.load("", "copy", "--prefix", "g/", "--prune")
+        self.assertEqual(self.texts("g/"), kept)
+
+
+class ChangingRights(Transfer):
+    def test_a_folder_is_read_again_when_rights_change(self):
+        self.load("a/k=1\nb/k=2\nc/k=3", "--prefix", "r/")
+        admin = self.environment["CAIRN_TOKEN"] = self.kvctl("auth", "init").strip()
+        self.kvctl("auth", "role", "set", "some", "read,write", "r/a/", "read,write", "r/c/")
+        self.kvctl("auth", "user", "set", "ann", "some")
+        self.environment["CAIRN_TOKEN"] = self.kvctl("auth", "token", "create", "ann").strip()
+        self.load("a/new=1\nc/new=1", "--prefix", "r/", "--dry-run")
+        self.assertNotIn("may not read", self.said)
+        self.load("a/new=1\nb/new=1", "--prefix", "r/", "--dry-run")
+        self.assertIn("may not read", self.said)
+        watch = self.start("watch", "r/", "--to-dir", "copy")
+        while b"in step" not in watch.stderr.readline():
+            self.assertIsNone(watch.poll())
+        self.environment["CAIRN_TOKEN"] = admin
+        self.kvctl("auth", "role", "set", "some", "read", "r/a/", "read", "r/b/")
+        # A change wakes the watch sooner than the node's next sign of life.
+        wait_until(lambda: self.kvctl("put", "r/a/k", "1") and (self.folder / "copy/b/k").exists(),
+                   30, "the file of the granted key")
+        while b"cannot read: r/c/k" not in watch.stderr.readline():
+            self.assertIsNone(watch.poll())
+
+
 class Failover(Transfer):
     size = 3
 

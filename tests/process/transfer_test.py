@@ -138,6 +138,11 @@ class Formats(Transfer):
                            "l": '[1,{"x":"y"}]', "n": "null", "t": "true"})
         self.assert_reads('{"key":"k","value":"v"}', {"key": "k", "value": "v"}, "--format", "json")
 
+    def test_a_null_value_is_stored_as_its_text(self):
+        self.load('{"key":"null/a","value":null}\n'
+                  '{"key":"null/b","value":null,"value_base64":"eA=="}', "--format", "jsonl")
+        self.assertEqual(self.texts("null/"), {"a": "null", "b": "x"})
+
     def test_a_bad_line_is_named_and_nothing_is_written(self):
         good = lines(numbered("k", 1500))
         for given, saying in (
@@ -246,7 +251,7 @@ class OnePartition(Transfer):
         self.assertEqual([" ".join(row.split()) for row in table.splitlines()],
                          ["ACTION KEY NOW NEW", "update p/changed 1 2", "delete p/extra 1 (absent)",
                           "create p/new (absent) 3", "skip (leased) p/service",
-                          "update p/timed 1 1"])
+                          "update p/timed 1 1 (ttl removed)"])
         self.assertEqual(self.load(source, *flags, "--dry-run")["changes"][0],
                          {"action": "update", "key": "p/changed", "now": "1", "new": "2"})
         self.assertEqual(self.texts("p/"), before)
@@ -343,6 +348,9 @@ class Rights(Transfer):
         self.assertEqual(self.load("c=3", "--prefix", "r/open/", "--prune")["deleted"], 1)
         self.kvctl("watch", "r/", "--to-dir", "copy", "--once")
         self.assertTrue((self.folder / "copy/secret/b").exists())
+        self.assertFalse((self.folder / "copy/open/a").exists())
+        self.assertIn("cannot read: r/secret/b", self.said)
+        self.assertNotIn("in step", self.said)
 
 
 class Intercepting(http.server.HTTPServer):
@@ -408,6 +416,20 @@ class SeveralPartitions(Transfer):
         self.put("counted/down", b"v", "?ttl=600")
         wait_until(lambda: json.loads(self.kvctl("export", "counted/"))["ttl"] < 600, 10,
                    "the export has the time that is left")
+
+
+class UndoUnderQuota(Transfer):
+    flags = ("--partitions", "4")
+
+    def test_room_is_made_first(self):
+        self.kvctl("history", "10m")
+        self.kvctl("quota", "set", "q/", "--keys", "20")
+        old = numbered("q/old", 20)
+        self.load(lines(old))
+        then = self.node.ask("GET", "/v1/kv?prefix=q/").json()["revision"]
+        self.load(lines(numbered("q/new", 20)), "--within", "q/", "--prune")
+        self.kvctl("undo", "q/", "--to", str(then))
+        self.assertEqual(self.texts(""), dict(old))
 
 
 class Failures(Transfer):

@@ -369,9 +369,11 @@ int verify_backup(const Context& context) {
   const auto summary =
       opened->check([&](std::uint64_t done, std::uint64_t all) { line.show(done, all); });
   if (summary) return print_summary(context, stream_name(path), *summary);
-  const bool newer = summary.error().code == kv::Errc::kNewerFormat;
-  return fail(kRefused, summary.error().message() +
-                            (newer ? "" : "; use another backup, this one cannot be restored"));
+  const std::string message = summary.error().message();
+  const bool may_be_whole = summary.error().code == kv::Errc::kNewerFormat ||
+                            message.find("uncompress it first") != std::string::npos;
+  return fail(kRefused,
+              message + (may_be_whole ? "" : "; use another backup, this one cannot be restored"));
 }
 
 Verb backup_verb() {

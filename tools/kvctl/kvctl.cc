@@ -19,7 +19,7 @@ using Kind = Setting::Kind;
 
 constexpr const char* kUsageText =
     "usage: kvctl [flags] VERB [flags] [arguments]\n\n"
-    "Reads and writes a Cairn cluster by its HTTP door.\n\n";
+    "Reads and writes a Cairn cluster through its HTTP API.\n\n";
 
 const Verb* find_verb(const std::string& name) {
   for (const Verb& verb : verbs()) {

@@ -4,14 +4,18 @@
 #include <algorithm>
 #include <array>
 #include <chrono>
+#include <cstdint>
 #include <optional>
 #include <string>
+#include <thread>
+#include <utility>
 
 #include "tools/kvctl/flags.h"
 #include "tools/kvctl/kvctl.h"
 #include "tools/lib/child_process.h"
 #include "tools/lib/json_view.h"
 #include "tools/lib/text_table.h"
+#include "tools/lib/units.h"
 
 namespace cairn::tools::ctl {
 namespace {
@@ -46,11 +50,7 @@ class HeldLock {
     const auto wait = settings.given("wait") ? settings.duration("wait") : kLockWaitMax;
     HttpResponse response;
     do {
-      Target target(lock_path(context_));
-      target.with("ttl", time_parameter(ttl_));
-      const std::string who = settings.given("value") ? settings.text("value") : host_and_process();
-      const Answer answer = context_.client.send_within(write_request("PUT", target.text(), who),
-                                                        settings.duration("timeout"), wait);
+      const Answer answer = ask_for_lock(wait);
       const bool held = parse_problem(answer.response).code == "lock_held";
       if (held && !settings.given("wait")) continue;
       if (accept_answer(answer, response) != kDone)
@@ -99,6 +99,28 @@ class HeldLock {
 
  private:
   enum class Renewal { kDone, kLost, kUnknown };
+
+  /// Reports a refusal for a limit at once, and repeats the request until `wait` is over.
+  [[nodiscard]] Answer ask_for_lock(std::chrono::milliseconds wait) const {
+    const Settings& settings = context_.settings;
+    Target target(lock_path(context_));
+    target.with("ttl", time_parameter(ttl_));
+    const std::string who = settings.given("value") ? settings.text("value") : host_and_process();
+    const HttpRequest request = write_request("PUT", target.text(), who);
+    const auto deadline = LockClock::now() + wait;
+    for (bool told = false;;) {
+      Answer answer = context_.client.send_within(request, settings.duration("timeout"), wait);
+      if (answer.kind != Answer::Kind::kResponse || answer.response.status != 429 ||
+          LockClock::now() >= deadline)
+        return answer;
+      if (!std::exchange(told, true)) say(refusal_text(answer.response) + "; trying again");
+      const std::chrono::seconds pause(std::clamp<std::uint64_t>(
+          parse_number(answer.response.field("retry-after")).value_or(1), 1, 3600));
+      std::this_thread::sleep_until(std::min(deadline, LockClock::now() + pause));
+      wait = std::max(std::chrono::ceil<std::chrono::milliseconds>(deadline - LockClock::now()),
+                      std::chrono::milliseconds(0));
+    }
+  }
 
   Renewal renew(LockClock::time_point deadline) {
     const auto began = LockClock::now();

@@ -131,7 +131,8 @@ std::optional<std::string> read_lease_flag(const Settings& settings,
   return std::nullopt;
 }
 
-void stage_source(const ImportRequest& request, bool prune, transfer::Staging& staging) {
+transfer::Format stage_source(const ImportRequest& request, bool prune,
+                              transfer::Staging& staging) {
   transfer::SourceReport report;
   {
     ProgressLine progress("read");
@@ -151,11 +152,17 @@ void stage_source(const ImportRequest& request, bool prune, transfer::Staging& s
     throw transfer::BadInput("it is incomplete, so --prune would delete too much");
   say("read " + std::to_string(staging.records()) + (staging.records() == 1 ? " key" : " keys") +
       " as " + std::string(name_of(report.format)));
+  return report.format;
 }
 
 const char* action_name(Action action) {
   constexpr std::array kNames{"create", "update", "delete", "skip (leased)"};
   return kNames.at(static_cast<std::size_t>(action));
+}
+
+std::string removal_name(transfer::Removal removal) {
+  constexpr std::array kNames{"", "ttl", "lease", "possible ttl"};
+  return kNames.at(static_cast<std::size_t>(removal));
 }
 
 std::string value_cell(const std::string& value) {
@@ -171,6 +178,8 @@ std::vector<std::string> difference_row(const Change& change) {
   row.push_back(change.action == Action::kDelete ? "(absent)" : value_cell(change.record.value));
   if (const std::uint64_t ttl = change.record.ttl_ms; ttl != 0)
     row.back() += " (ttl " + format_duration(std::chrono::milliseconds(ttl)) + ")";
+  if (change.removes != transfer::Removal::kNothing)
+    row.back() += " (" + removal_name(change.removes) + " removed)";
   return row;
 }
 
@@ -182,6 +191,8 @@ std::string difference_json(const Change& change) {
   if (change.action == Action::kUpdate || change.action == Action::kCreate)
     transfer::append_json_member(out += ',', "new", change.record.value);
   if (change.record.ttl_ms != 0) transfer::append_seconds(out += ",\"ttl\":", change.record.ttl_ms);
+  if (change.removes != transfer::Removal::kNothing)
+    transfer::append_json_member(out += ',', "removes", removal_name(change.removes));
   return out + '}';
 }
 
@@ -239,9 +250,11 @@ transfer::Plan plan_import(const Settings& settings, const ImportRequest& reques
                            transfer::Session& session) {
   try {
     transfer::Staging staging(request.staging);
-    stage_source(request, settings.on("prune"), staging);
+    const transfer::Format format = stage_source(request, settings.on("prune"), staging);
     return make_plan(session, staging,
-                     {.prune = settings.on("prune"), .keep_old_values = settings.on("dry-run")});
+                     {.prune = settings.on("prune"),
+                      .keep_old_values = settings.on("dry-run"),
+                      .from_folder = format == transfer::Format::kTree});
   } catch (const transfer::BadInput& mistake) {
     const std::string name = request.source == "-" ? "stdin" : printable(request.source);
     throw transfer::Failure(name + ": " + mistake.what() + " (nothing was written)");

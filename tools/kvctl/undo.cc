@@ -94,6 +94,10 @@ struct Difference {
   [[nodiscard]] bool differs() const {
     return !then || !now || then->value != now->value || (now->has_ttl && !skipped());
   }
+  /// Says whether it adds a key or bytes, which a quota may refuse.
+  [[nodiscard]] bool grows() const {
+    return then && (!now || then->value.size() > now->value.size());
+  }
   [[nodiscard]] const char* action() const {
     if (skipped()) return leased() ? "skip (leased)" : "skip (ttl)";
     return !then ? "delete" : now ? "revert" : "restore";
@@ -127,6 +131,21 @@ int find_differences(const Context& context, std::vector<Difference>& found) {
   return kDone;
 }
 
+/// Appends the differences of one partition as transactions.
+void append_steps(const Step& differences, std::vector<Step>& steps) {
+  std::size_t bytes = 0;
+  for (const Difference* difference : differences) {
+    const std::size_t size =
+        2 * difference->key().size() + (difference->then ? difference->then->value.size() : 0);
+    if (bytes == 0 || bytes + size > kStepBytesMax || steps.back().size() == kStepKeysMax) {
+      steps.emplace_back();
+      bytes = 0;
+    }
+    steps.back().push_back(difference);
+    bytes += size;
+  }
+}
+
 /// Cuts the differences into transactions, each of which stays within one partition.
 int plan_steps(const Context& context, const std::vector<Difference>& differences,
                std::vector<Step>& steps) {
@@ -141,17 +160,15 @@ int plan_steps(const Context& context, const std::vector<Difference>& difference
     by_partition[several ? json_number(json_object(response.body), "partition") : 0].push_back(
         &difference);
   }
-  for (const auto& [partition, all] : by_partition) {
-    std::size_t bytes = 0;
-    for (const Difference* difference : all) {
-      const std::size_t size =
-          2 * difference->key().size() + (difference->then ? difference->then->value.size() : 0);
-      if (bytes == 0 || bytes + size > kStepBytesMax || steps.back().size() == kStepKeysMax) {
-        steps.emplace_back();
-        bytes = 0;
-      }
-      steps.back().push_back(difference);
-      bytes += size;
+  for (const auto& [partition, all] : by_partition) append_steps(all, steps);
+  if (steps.size() <= 1) return kDone;
+  // What makes room goes first, so that a quota which holds the result is never in the way.
+  steps.clear();
+  for (const bool grows : {false, true}) {
+    for (const auto& [partition, all] : by_partition) {
+      Step part = all;
+      std::erase_if(part, [grows](const Difference* one) { return one->grows() != grows; });
+      append_steps(part, steps);
     }
   }
   return kDone;

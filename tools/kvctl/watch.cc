@@ -1,5 +1,6 @@
 // kvctl watch: prints the changes of a key or a prefix, runs a command for each, or keeps a folder
 // in step. It goes on at another node when one is lost.
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -15,6 +16,7 @@
 #include "tools/lib/event_stream.h"
 #include "tools/lib/json_view.h"
 #include "tools/lib/text_table.h"
+#include "tools/transfer/session.h"
 #include "tools/transfer/synced_folder.h"
 
 namespace cairn::tools::ctl {
@@ -23,6 +25,8 @@ namespace {
 /// A node says something every 15 s, so a stream that is silent for longer is dead.
 constexpr std::chrono::seconds kSilenceMax{20};
 constexpr std::chrono::milliseconds kReconnectPause{100};
+constexpr std::chrono::seconds kRightsCheckPause{5};
+constexpr std::size_t kRefusalBytesMax = 2000;
 constexpr std::size_t kVariableBytesMax = 100'000;  // Linux refuses a variable of 128 KiB
 
 std::string as_variable(const std::string& bytes) {
@@ -31,26 +35,82 @@ std::string as_variable(const std::string& bytes) {
   return fits ? bytes : "";
 }
 
+/// Returns the last comment of a stream, which is how a node refuses one for a while.
+std::string last_comment(const std::string& stream) {
+  const std::size_t at = ('\n' + stream).rfind("\n: ");
+  if (at == std::string::npos) return "the stream ended";
+  const std::string code = printable(stream.substr(at + 2, stream.find('\n', at) - at - 2));
+  return code != "overloaded"
+             ? code
+             : code + ": a limit on watches or requests is reached; end some, or raise the limit";
+}
+
+/// What the user may read. It has a connection of its own, since it asks during a stream.
+class ReadRights {
+ public:
+  explicit ReadRights(const Context& context)
+      : client_(context.client.endpoints(),
+                std::min<std::chrono::milliseconds>(context.settings.duration("timeout"),
+                                                    kRightsCheckPause)) {}
+
+  /// Asks a node, and returns whether the rights have changed.
+  bool refresh() {
+    const Answer answer = client_.send({"GET", "/v1/auth/whoami", {}, ""});
+    asked_ = std::chrono::steady_clock::now();
+    if (answer.kind != Answer::Kind::kResponse) return false;
+    // A release without access control does not know the route.
+    if (answer.response.status >= 400 && answer.response.status != 404) return false;
+    const auto caller = json_object(answer.response.body);
+    enforced_ = json_text(caller, "enabled") == "true";
+    auto prefixes = enforced_ ? transfer::readable_prefixes(caller) : std::vector<std::string>{""};
+    return std::exchange(prefixes_, prefixes) != prefixes;
+  }
+
+  [[nodiscard]] bool is_due() const {
+    return enforced_ && std::chrono::steady_clock::now() >= asked_ + kRightsCheckPause;
+  }
+
+  /// Says whether the user may read the key, and a node confirms that it is absent.
+  bool is_surely_absent(const std::string& key) {
+    if (!transfer::has_any_prefix(key, prefixes_)) return false;
+    const Answer answer = client_.send({"GET", "/v1/kv/" + percent_encode(key), {}, ""});
+    return parse_problem(answer.response).code == "key_not_found";
+  }
+
+ private:
+  ClusterClient client_;
+  std::chrono::steady_clock::time_point asked_;
+  bool enforced_ = true;  // until a node says otherwise
+  std::vector<std::string> prefixes_;
+};
+
 class WatchFollower {
  public:
   /// `folder` is that of --to-dir, or null.
   WatchFollower(const Context& context, transfer::SyncedFolder* folder)
       : context_(context),
         folder_(folder),
+        rights_(context),
         left_(context.settings.given("count") ? context.settings.number("count") : UINT64_MAX) {}
 
   /// Follows the stream until it must end, and returns the exit status.
   int follow(const std::string& target) {
+    const auto timeout = context_.settings.duration("timeout");
+    auto give_up = std::chrono::steady_clock::now() + timeout;
+    std::string told_refusal;
     for (std::size_t tries = 1;; ++tries) {
+      if (folder_ != nullptr && cursor_.empty() && (tries == 1 || begun_)) rights_.refresh();
       HttpRequest request{"GET", target, {{"Accept", "text/event-stream"}}, ""};
       if (!cursor_.empty()) request.fields.emplace_back("Last-Event-ID", cursor_);
       stream_ = {};
       unfinished_.clear();
+      opening_.clear();
       const std::string node = context_.client.current().url();
       const Exchange ended = context_.client.stream(
           request, kSilenceMax, [this](std::string_view bytes) { return take_or_fail(bytes); });
       if (status_) return *status_;
-      std::string why = ended.response ? "the stream ended" : ended.error;
+      if (std::exchange(rereading_, false)) continue;
+      std::string why = ended.response ? last_comment(connected_ ? "" : opening_) : ended.error;
       if (ended.response && ended.response->status >= 400) {
         const Problem problem = parse_problem(*ended.response);
         why = problem.code + ": " + problem.detail;
@@ -59,7 +119,19 @@ class WatchFollower {
       }
       if (!begun_ && !ended.connected && tries >= context_.client.size())
         return fail(kUnreachable, "no node can be reached: " + node + ": " + why);
-      if (std::exchange(connected_, false) || tries == 1) say(node + ": " + why + "; trying again");
+      const bool refused = ended.response && !connected_;
+      const bool is_news = refused && told_refusal.empty();
+      if (refused) told_refusal = why;
+      if (connected_) {
+        give_up = std::chrono::steady_clock::now() + timeout;
+        told_refusal.clear();
+      }
+      if (context_.settings.on("once") && std::chrono::steady_clock::now() >= give_up)
+        return fail(told_refusal.empty() ? kUnreachable : kRefused,
+                    "--timeout is over and the folder is not in step: " +
+                        (told_refusal.empty() ? why : told_refusal));
+      if (std::exchange(connected_, false) || tries == 1 || is_news)
+        say(node + ": " + why + "; trying again");
       std::this_thread::sleep_for(kReconnectPause);
     }
   }
@@ -76,20 +148,17 @@ class WatchFollower {
 
   /// An event is told once an id has come that resumes behind it, so a reconnect repeats none.
   bool take(std::string_view bytes) {
+    if (!connected_ && opening_.size() < kRefusalBytesMax) opening_ += bytes;
     stream_.feed(bytes);
     while (std::optional<StreamEvent> event = stream_.next()) {
       // A stream that has only a comment is a refusal.
       if (!event->name.empty() && !std::exchange(connected_, true))
         say("watching at " + context_.client.current().url());
       const bool progress = event->name == "progress";
-      if (progress) note_progress(*event);
-      if (event->name == "compacted" && folder_ != nullptr) {
-        say("the events that were missed are no longer kept; reading all keys again");
-        folder_->begin_listing();
-        listing_ = true;
-        cursor_.clear();
-        return false;
-      }
+      if (progress && note_filter(*event) && folder_ != nullptr && !listing_)
+        return read_again("your rights have changed");
+      if (event->name == "compacted" && folder_ != nullptr)
+        return read_again("the events that were missed are no longer kept");
       if (event->name == "compacted") {
         status_ = fail(kRefused,
                        "compacted: those events are no longer kept; read the keys anew, and watch "
@@ -106,33 +175,71 @@ class WatchFollower {
         if (status != kDone || --left_ == 0) status_ = status;
         if (status_) return false;
       }
-      if (progress && folder_ != nullptr && std::exchange(listing_, false)) finish_listing();
+      if (progress && folder_ != nullptr && std::exchange(listing_, false))
+        finish_listing(json_text(json_object(event->data), "revision"));
       if (status_) return false;
     }
+    if (folder_ != nullptr && !listing_ && rights_.is_due() && rights_.refresh())
+      return read_again("your rights have changed");
     return true;
   }
 
+  /// Returns false, which ends the stream.
+  bool read_again(const std::string& why) {
+    say(why + "; reading all keys again");
+    folder_->begin_listing();
+    listing_ = rereading_ = begun_ = true;
+    connected_ = false;
+    cursor_.clear();
+    return false;
+  }
+
   /// The first progress marks the end of the present items.
-  void finish_listing() {
-    // A key that rights hide may still exist, so its file stays.
-    if (!warned_) folder_->remove_unlisted();
-    say(printable(context_.settings.text("to-dir")) + " is in step");
-    if (context_.settings.on("once")) status_ = kDone;
+  void finish_listing(const std::string& revision) {
+    constexpr std::size_t kNamedKeysMax = 20;
+    std::size_t kept = 0;
+    std::string names;
+    for (const std::string& key : folder_->unlisted_keys()) {
+      // A key that rights hide may still exist, so its file stays.
+      if (filtered_ && !rights_.is_surely_absent(key)) {
+        if (++kept <= kNamedKeysMax) names.append(" ").append(printable(key));
+        continue;
+      }
+      folder_->remove(key);
+      if (!context_.settings.given("exec")) continue;
+      if (const int status = execute("delete", key, "", revision); status != kDone) {
+        status_ = status;
+        return;
+      }
+    }
+    if (kept > kNamedKeysMax) names += " and " + std::to_string(kept - kNamedKeysMax) + " more";
+    const std::string folder = printable(context_.settings.text("to-dir"));
+    if (kept == 0)
+      say(folder + " is in step");
+    else
+      say("warning: " + folder +
+          " keeps files that may be stale, of keys that you cannot read:" + names);
+    if (context_.settings.on("once"))
+      status_ = command_failed_ ? fail(kRefused, "the command of --exec has failed") : kDone;
   }
 
-  void note_progress(const StreamEvent& event) {
-    if (json_text(json_object(event.data), "filtered") == "true" && !std::exchange(warned_, true))
-      say("your rights hide a part of the watched keys, whose changes are left out");
+  /// Returns whether rights have begun or ceased to hide keys.
+  bool note_filter(const StreamEvent& progress) {
+    const bool filtered = json_text(json_object(progress.data), "filtered") == "true";
+    if (std::exchange(filtered_, filtered) == filtered) return false;
+    if (filtered) say("your rights hide a part of the watched keys, whose changes are left out");
+    return true;
   }
 
-  int tell(const StreamEvent& event) const {
+  int tell(const StreamEvent& event) {
     auto data = json_object(event.data);
     const std::string key = json_bytes(data, "key").value_or("");
     const std::string value = json_bytes(data, "value").value_or("");
     const std::string revision = json_text(data, "revision");
-    if (folder_ != nullptr && event.name == "put") folder_->put(key, value);
-    if (folder_ != nullptr && event.name == "delete") folder_->remove(key);
-    if (context_.settings.given("exec")) return execute(event.name, key, value, revision);
+    const bool changed = folder_ == nullptr ||
+                         (event.name == "put" ? folder_->put(key, value) : folder_->remove(key));
+    if (context_.settings.given("exec"))
+      return changed ? execute(event.name, key, value, revision) : kDone;
     // Files often hold secrets, which do not belong into the log of a service.
     if (folder_ != nullptr && !context_.settings.given("output")) return kDone;
     if (context_.output == Output::kRaw) return show(event.name + "\t" + key + "\t" + value + "\n");
@@ -151,7 +258,7 @@ class WatchFollower {
 
   /// Keys and values reach the command as data, never as a part of its text.
   int execute(const std::string& event, const std::string& key, const std::string& value,
-              const std::string& revision) const {
+              const std::string& revision) {
     ChildProcess child({{"/bin/sh", "-c", context_.settings.text("exec")},
                         {{"CAIRN_EVENT", event},
                          {"CAIRN_KEY", as_variable(key)},
@@ -162,6 +269,7 @@ class WatchFollower {
     const int status = child.wait();
     if (const int signal = ChildProcess::signal_passed_on())
       return die_if_interrupted(128 + signal);
+    command_failed_ = command_failed_ || status != 0;
     if (status != 0)
       say("the command ended with status " + std::to_string(status) + " at revision " + revision);
     return kDone;
@@ -169,6 +277,7 @@ class WatchFollower {
 
   const Context& context_;
   transfer::SyncedFolder* folder_;
+  ReadRights rights_;
   bool listing_ = true;  // The folder is still being given the present items.
   std::uint64_t left_;   // events until --count is reached
   EventStream stream_;
@@ -176,7 +285,10 @@ class WatchFollower {
   std::string cursor_;
   bool begun_ = false;  // From then on it outlasts any outage.
   bool connected_ = false;
-  bool warned_ = false;  // of a filter
+  std::string opening_;  // what a stream has sent before its first event
+  bool filtered_ = false;
+  bool rereading_ = false;  // The stream was ended in order to read all keys again.
+  bool command_failed_ = false;
   std::optional<int> status_;
 };
 

@@ -25,6 +25,11 @@ bool has_idempotency_key(const HttpRequest& request) {
                      [](const auto& field) { return field.first == "Idempotency-Key"; });
 }
 
+bool acquires_lock(const HttpRequest& request) {
+  return request.method == "PUT" && request.target.starts_with("/v1/locks/") &&
+         request.target.find("?ttl=") != std::string::npos;
+}
+
 // A proxy before the nodes, or whoever has this port, also speaks for itself: a page, a redirect,
 // an empty 200 for a name that it does not know.
 bool is_of_a_node(const HttpResponse& response) {
@@ -43,6 +48,8 @@ Problem parse_problem(const HttpResponse& response) {
   problem.committed = json_text(object, "committed");
   problem.retryable = json_text(object, "retryable") == "true";
   if (problem.code.empty()) problem.code = "http_" + std::to_string(response.status);
+  if (problem.detail.starts_with("the parameter ") && problem.detail.ends_with("is not known here"))
+    problem.detail += "; if the node runs an older release than this program, upgrade it";
   return problem;
 }
 
@@ -96,6 +103,11 @@ bool ClusterClient::attempt(const HttpRequest& request, bool waits, Clock::time_
     const Problem problem = parse_problem(answer.response);
     maybe_done_ = maybe_done_ || problem.committed == "unknown";
     if (problem.code == "lock_held") return true;  // the request has waited as long as it asked
+    // A wait for a lock may take hours, so its caller reports a refusal and decides on more tries.
+    if (answer.response.status == 429 && acquires_lock(request)) {
+      current_ = (current_ + 1) % clients_.size();
+      return true;
+    }
     return !problem.retryable || !(resendable || problem.committed == "no");
   }
   const std::string error = client.endpoint().url() + ": " + exchange.error;

@@ -90,8 +90,12 @@ class RecordMembers {
 };
 
 void read_export_members(JsonInput& json, RecordMembers& members) {
+  bool value_is_null = false;
   json.object([&](const std::string& name) {
-    if (takes_null(json)) return;
+    if (takes_null(json)) {
+      value_is_null = value_is_null || name == "value";
+      return;
+    }
     if (name == "key")
       members.set_key(json.string());
     else if (name == "value")
@@ -109,6 +113,7 @@ void read_export_members(JsonInput& json, RecordMembers& members) {
           name, {"create_revision", "mod_revision", "version"},
           "a line has key, value, ttl and lease. For nested JSON give --format json");
   });
+  if (value_is_null && !members.has_value()) members.set_value("null");
 }
 
 void read_nested_members(JsonInput& json, const std::string& path, std::uint64_t line,

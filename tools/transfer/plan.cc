@@ -1,15 +1,18 @@
 #include "tools/transfer/plan.h"
 
+#include <algorithm>
 #include <map>
 #include <optional>
 #include <set>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "tools/lib/console.h"
 #include "tools/lib/json_view.h"
 #include "tools/lib/progress_line.h"
 #include "tools/lib/units.h"
+#include "tools/transfer/synced_folder.h"
 
 namespace cairn::tools::transfer {
 namespace {
@@ -95,6 +98,9 @@ class Planner {
     if (turned_into_ttls_ > 0)
       say("keys that had a lease, and get the time that it had left as their ttl: " +
           std::to_string(turned_into_ttls_));
+    if (left_out_ > 0)
+      say("keys that are kept because they are in .git or can have no file: " +
+          std::to_string(left_out_));
     return std::move(plan_);
   }
 
@@ -103,12 +109,19 @@ class Planner {
   bool compare_named_keys() {
     Lookup present(session_, source_.last_key() + '\0', false);
     ProgressLine progress("compared");
+    bool sees_all = true;
     while (std::optional<Record> record = source_.next()) {
       const StoredItem* const now = present.find(record->key);
+      if (now == nullptr && present.is_filtered() && !may_read(record->key)) sees_all = false;
       progress.show(compared_bytes_ += record->bytes(), source_.bytes());
       compare(std::move(*record), now);
     }
-    return !present.is_filtered();
+    return sees_all;
+  }
+
+  bool may_read(const std::string& key) {
+    if (!readable_) readable_ = readable_prefixes(session_.get("/v1/auth/whoami"));
+    return has_any_prefix(key, *readable_);
   }
 
   bool compare_whole_prefix() {
@@ -142,6 +155,23 @@ class Planner {
            (record.ttl_ms == 0 && now.ttl_ms == 0 && now.revision > ttls_unknown_until_);
   }
 
+  [[nodiscard]] Removal removal(const Record& record, const StoredItem& now) const {
+    if (now.lease != 0) return Removal::kLease;
+    if (record.ttl_ms != 0) return Removal::kNothing;
+    if (now.ttl_ms != 0) return Removal::kTtl;
+    const bool only_reason = record.value == now.value && now.revision <= ttls_unknown_until_;
+    return only_reason ? Removal::kPossibleTtl : Removal::kNothing;
+  }
+
+  /// Says whether the source would lack this key even if it were a copy of the cluster's keys.
+  [[nodiscard]] bool is_left_out(const std::string& key) const {
+    const StagingOptions& naming = source_.options();
+    if (!options_.from_folder || !key.starts_with(naming.prefix)) return false;
+    const std::vector<std::string> parts =
+        safe_path_parts(naming.strip_prefix.value_or("") + key.substr(naming.prefix.size()));
+    return parts.empty() || std::ranges::count(parts, ".git") > 0;
+  }
+
   void compare(Record&& record, const StoredItem* now) {
     const bool exists = now != nullptr;
     if (exists && is_unchanged(record, *now)) return plan_.add_unchanged();
@@ -154,6 +184,7 @@ class Planner {
                                   static_cast<std::int64_t>(exists ? now->bytes() : 0);
       quotas_.add(record.key, exists ? 0 : 1, growth);
       change.grows = growth > 0;
+      if (exists) change.removes = removal(record, *now);
       if (record.lease != 0) ++turned_into_ttls_;
     }
     change.record = std::move(record);
@@ -162,6 +193,10 @@ class Planner {
 
   /// A key on a lease belongs to a running program, and goes when that ends.
   void prune(const StoredItem& now) {
+    if (is_left_out(now.key)) {
+      ++left_out_;
+      return;
+    }
     if (now.lease == 0) quotas_.add(now.key, -1, -static_cast<std::int64_t>(now.bytes()));
     plan_.add({.action = now.lease == 0 ? Action::kDelete : Action::kSkip,
                .record = {.key = now.key},
@@ -176,6 +211,8 @@ class Planner {
   Plan plan_;
   std::uint64_t compared_bytes_ = 0;
   std::uint64_t turned_into_ttls_ = 0;
+  std::uint64_t left_out_ = 0;
+  std::optional<std::vector<std::string>> readable_;
 };
 
 }  // namespace
@@ -190,6 +227,7 @@ void Plan::add(const Change& change) {
   changes_.append_number(change.grows ? 1 : 0);
   changes_.append_record(change.record);
   changes_.append_sized(change.before);
+  changes_.append_number(static_cast<std::uint64_t>(change.removes));
 }
 
 Change Plan::read_change(SpoolReader& reader) {
@@ -198,6 +236,7 @@ Change Plan::read_change(SpoolReader& reader) {
                 .record = reader.record_without_value()};
   change.record.value = reader.sized();
   change.before = reader.sized();
+  change.removes = static_cast<Removal>(reader.number());
   return change;
 }
 

@@ -15,16 +15,21 @@ namespace cairn::tools::transfer {
 
 enum class Action { kCreate, kUpdate, kDelete, kSkip };
 
+/// What an update takes from a key. A ttl is possible if the cluster has not recorded it.
+enum class Removal { kNothing, kTtl, kLease, kPossibleTtl };
+
 struct Change {
   Action action = Action::kCreate;
   bool grows = false;  // It adds keys or bytes, which a quota may refuse.
   Record record;       // without a value if the key is only in the cluster
   std::string before;  // the present value, if PlanOptions::keep_old_values asks for it
+  Removal removes = Removal::kNothing;
 };
 
 struct PlanOptions {
   bool prune = false;  // delete the keys below StagingOptions::within that the source lacks
   bool keep_old_values = false;
+  bool from_folder = false;  // A prune then keeps the keys that no folder can give.
 };
 
 class Plan {

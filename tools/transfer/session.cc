@@ -71,6 +71,26 @@ std::string end_of_prefix(std::string prefix) {
   return prefix;
 }
 
+std::vector<std::string> readable_prefixes(const boost::json::object& caller) {
+  std::vector<std::string> prefixes;
+  for (const auto& role : json_array(caller, "roles")) {
+    if (!role.is_object()) continue;
+    for (const auto& value : json_array(role.get_object(), "grants")) {
+      const auto* const grant = value.if_object();
+      if (grant == nullptr) continue;
+      for (const auto& right : json_array(*grant, "rights"))
+        if (right.is_string() && right.get_string() == "read")
+          prefixes.push_back(json_bytes(*grant, "prefix").value_or(""));
+    }
+  }
+  return prefixes;
+}
+
+bool has_any_prefix(const std::string& key, const std::vector<std::string>& prefixes) {
+  return std::ranges::any_of(prefixes,
+                             [&key](const std::string& prefix) { return key.starts_with(prefix); });
+}
+
 StoredItem* Listing::peek() {
   while (needs_page()) fetch();
   return at_ < page_.size() ? &page_[at_] : nullptr;

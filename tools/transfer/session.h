@@ -62,6 +62,10 @@ class Session {
 /// Returns the first key behind all with this prefix, or nothing if there is none.
 [[nodiscard]] std::string end_of_prefix(std::string prefix);
 
+/// Returns the prefixes that a user may read, from the answer to GET /v1/auth/whoami.
+[[nodiscard]] std::vector<std::string> readable_prefixes(const boost::json::object& caller);
+[[nodiscard]] bool has_any_prefix(const std::string& key, const std::vector<std::string>& prefixes);
+
 struct StoredItem : Record {
   std::uint64_t revision = 0;  // of its put
 };

@@ -54,7 +54,7 @@ std::vector<std::string> safe_path_parts(std::string_view path) {
 }
 
 SyncedFolder::SyncedFolder(const std::string& path, const std::string& prefix)
-    : root_path_(path), hidden_key_bytes_(prefix.rfind('/') + 1) {
+    : root_path_(path), hidden_prefix_(prefix.substr(0, prefix.rfind('/') + 1)) {
   std::error_code error;
   std::filesystem::create_directories(path, error);
   if (error) throw Failure("cannot create " + in_quotes(path) + ": " + error.message());
@@ -87,32 +87,37 @@ void SyncedFolder::begin_listing() {
   for (auto& [path, listed] : listed_) listed = false;
 }
 
-void SyncedFolder::remove_unlisted() {
-  std::vector<std::string> unlisted;
+std::vector<std::string> SyncedFolder::unlisted_keys() const {
+  std::vector<std::string> keys;
   for (const auto& [path, listed] : listed_)
-    if (!listed) unlisted.push_back(path);
-  for (const std::string& path : unlisted) remove_file(path);
+    if (!listed) keys.push_back(hidden_prefix_ + path);
+  return keys;
 }
 
-void SyncedFolder::put(const std::string& key, std::string_view value) {
-  const std::string path = key.substr(std::min(key.size(), hidden_key_bytes_));
+bool SyncedFolder::put(const std::string& key, std::string_view value) {
+  const std::string path = key.substr(std::min(key.size(), hidden_prefix_.size()));
   const std::vector<std::string> parts = safe_path_parts(path);
-  if (parts.empty())
-    return say("warning: the key " + in_quotes(key) + " cannot be a path, and gets no file");
+  if (parts.empty()) {
+    say("warning: the key " + in_quotes(key) + " cannot be a path, and gets no file");
+    return false;
+  }
   const std::vector<Descriptor> folders = open_folders(parts, true);
-  if (folders.size() < parts.size())
-    return say("warning: the key " + in_quotes(key) + " gets no file, because " +
-               shown(first_parts(parts, folders.size())) + " is not a folder");
+  if (folders.size() < parts.size()) {
+    say("warning: the key " + in_quotes(key) + " gets no file, because " +
+        shown(first_parts(parts, folders.size())) + " is not a folder");
+    return false;
+  }
   if (listed_.insert_or_assign(path, true).second) add_to_manifest(path);
   const Descriptor own_folder = open_subfolder(folders.back().number(), parts.back());
-  if (own_folder.is_open())
-    replace_file(own_folder.number(), kFolderValueFile, value, path);
-  else
-    replace_file(folders.back().number(), parts.back().c_str(), value, path);
+  if (own_folder.is_open()) return replace_file(own_folder.number(), kFolderValueFile, value, path);
+  return replace_file(folders.back().number(), parts.back().c_str(), value, path);
 }
 
-void SyncedFolder::remove(const std::string& key) {
-  remove_file(key.substr(std::min(key.size(), hidden_key_bytes_)));
+bool SyncedFolder::remove(const std::string& key) {
+  const std::string path = key.substr(std::min(key.size(), hidden_prefix_.size()));
+  const bool had_file = listed_.contains(path);
+  remove_file(path);
+  return had_file;
 }
 
 std::vector<Descriptor> SyncedFolder::open_folders(const std::vector<std::string>& parts,
@@ -182,13 +187,13 @@ void SyncedFolder::remove_file(const std::string& path) {
   add_to_manifest('/' + path);
 }
 
-void SyncedFolder::replace_file(int folder, const char* name, std::string_view content,
+bool SyncedFolder::replace_file(int folder, const char* name, std::string_view content,
                                 const std::string& path) {
   const mode_t mode = mode_of_entry(folder, name);
   if (S_ISREG(mode)) {
     // A file that is right already stays untouched, so that nobody reloads it after a restart.
     const Descriptor old(::openat(folder, name, O_RDONLY | O_NONBLOCK | kNoLinks));
-    if (old.is_open() && old.read_all(content.size(), shown(path)) == content) return;
+    if (old.is_open() && old.read_all(content.size(), shown(path)) == content) return false;
   }
   ::unlinkat(root_.number(), kScratchFile, 0);
   const Descriptor fresh(::openat(root_.number(), kScratchFile,
@@ -200,6 +205,7 @@ void SyncedFolder::replace_file(int folder, const char* name, std::string_view c
       ::fdatasync(fresh.number()) != 0 ||
       ::renameat(root_.number(), kScratchFile, folder, name) != 0)
     throw_system_failure("cannot write " + shown(path));
+  return true;
 }
 
 void SyncedFolder::add_to_manifest(const std::string& entry) {

@@ -32,12 +32,14 @@ class SyncedFolder {
 
   /// Announces a put() for each present key.
   void begin_listing();
-  /// Removes the files of the keys that have not been put since begin_listing().
-  void remove_unlisted();
+  /// Returns the keys that have a file, but have not been put since begin_listing().
+  [[nodiscard]] std::vector<std::string> unlisted_keys() const;
 
   /// Replaces the file atomically. A key that cannot have one is skipped with a warning.
-  void put(const std::string& key, std::string_view value);
-  void remove(const std::string& key);
+  /// Returns whether a file was written, which one that is right already is not.
+  bool put(const std::string& key, std::string_view value);
+  /// Returns whether the key had a file.
+  bool remove(const std::string& key);
 
  private:
   /// Opens the root and each folder on the way. The result is shorter than `parts` if something
@@ -49,14 +51,14 @@ class SyncedFolder {
   /// it is gone.
   bool tidy_folder(int parent, const std::string& name, const std::string& path);
   void remove_file(const std::string& path);
-  void replace_file(int folder, const char* name, std::string_view content,
+  bool replace_file(int folder, const char* name, std::string_view content,
                     const std::string& path);
   void add_to_manifest(const std::string& entry);
   void rewrite_manifest();
   [[nodiscard]] std::string shown(const std::string& path) const;
 
   std::string root_path_;
-  std::size_t hidden_key_bytes_;
+  std::string hidden_prefix_;  // the part of each key that its path lacks
   Descriptor root_;
   Descriptor manifest_;
   std::size_t manifest_entries_ = 0;

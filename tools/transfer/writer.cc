@@ -249,11 +249,16 @@ Written write_in_batches(Session& session, const Plan& plan) {
       lanes->wait_for_all();
     }
     return lanes->stop();
-  } catch (const Failure&) {
+  } catch (const Failure& failure) {
+    const auto* const request = dynamic_cast<const RequestFailure*>(&failure);
+    const bool refused = request != nullptr && request->answer.kind == Answer::Kind::kResponse &&
+                         !parse_problem(request->answer.response).retryable;
     const Written written = lanes->stop();
     lanes.reset();  // This ends the line of progress.
     say(std::to_string(written.changes) + " of " + std::to_string(plan.writes()) +
-        " changes are known to be written; the same command writes the rest");
+        " changes are known to be written; " +
+        (refused ? "the rest cannot be written until the cause of this refusal is removed"
+                 : "the same command writes the rest"));
     throw;
   }
 }
