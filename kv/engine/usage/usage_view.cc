@@ -42,13 +42,13 @@ class UsageWalk {
     usage_.revision = record.last_revision;
   }
 
-  /// Leaves `so_far.next` set if there is more to read.
-  EngineResult<void> step();
+  /// Reads about `keys_max` items at most. Leaves `so_far.next` set if there is more to read.
+  EngineResult<void> step(std::uint64_t keys_max);
   EngineResult<std::optional<UsageCounter>> own_counter();
 
  private:
   EngineResult<void> list_counters(Cursor& counters);
-  EngineResult<void> walk_items(Cursor* counters);
+  EngineResult<void> walk_items(Cursor* counters, std::uint64_t keys_max);
   void add(std::string_view child, std::uint64_t keys, std::uint64_t bytes);
 
   const Database& database_;
@@ -62,7 +62,7 @@ class UsageWalk {
   Usage& usage_;
 };
 
-EngineResult<void> UsageWalk::step() {
+EngineResult<void> UsageWalk::step(std::uint64_t keys_max) {
   const auto own = own_counter();
   if (!own) return own.error();
   const UsageCounter total = own->value_or(UsageCounter());
@@ -76,7 +76,8 @@ EngineResult<void> UsageWalk::step() {
                      moment_, true);
   const bool all_counted = total_known_ && total.crowded_out == 0 && total.out_of_reach == 0;
   if (all_counted && !counters) return {};
-  return all_counted ? list_counters(*counters) : walk_items(counters ? &*counters : nullptr);
+  return all_counted ? list_counters(*counters)
+                     : walk_items(counters ? &*counters : nullptr, keys_max);
 }
 
 EngineResult<std::optional<UsageCounter>> UsageWalk::own_counter() {
@@ -106,7 +107,7 @@ EngineResult<void> UsageWalk::list_counters(Cursor& counters) {
 }
 
 /// Reads the items in order, but leaps over each child that has a counter.
-EngineResult<void> UsageWalk::walk_items(Cursor* counters) {
+EngineResult<void> UsageWalk::walk_items(Cursor* counters, std::uint64_t keys_max) {
   Cursor items(database_, items_prefix_ + asked_.prefix, moment_, false, Cursor::Begin::kNowhere);
   const std::string from = std::exchange(so_far_.next, std::nullopt).value_or("");
   items.seek(from);
@@ -116,7 +117,7 @@ EngineResult<void> UsageWalk::walk_items(Cursor* counters) {
   const std::uint64_t bytes_before = bytes_read;
   for (std::uint64_t work = 0; items.valid() && !(total_known_ && usage_.more); ++work) {
     const std::string_view child = items.key().substr(0, items.key().find('/') + 1);
-    if (work >= kUsageStepKeys || bytes_read - bytes_before >= kUsageStepBytes) {
+    if (work >= keys_max || bytes_read - bytes_before >= kUsageStepBytes) {
       so_far_.next = items.key();
       break;
     }
@@ -174,17 +175,18 @@ EngineResult<Usage> read_usage(const Database& database, raft::GroupId group,
   const EngineResult<GroupRecord> record = read_group(database, moment, group);
   if (!record) return record.error();
   for (EngineView::UsageProgress so_far;;) {
-    const EngineResult<bool> done =
-        read_usage_step(database, moment, group, *record, asked, so_far);
+    const EngineResult<void> done = UsageWalk(database, moment, group, *record, asked, so_far)
+                                        .step(given_up ? 0 : kUsageStepKeys);
     if (!done) return done.error();
-    if (*done || given_up) return std::move(so_far.usage);
+    if (!so_far.next || given_up) return std::move(so_far.usage);
   }
 }
 
 EngineResult<bool> read_usage_step(const Database& database, const Moment& moment,
                                    raft::GroupId group, const GroupRecord& record,
                                    const UsageRequest& asked, EngineView::UsageProgress& so_far) {
-  if (auto done = UsageWalk(database, moment, group, record, asked, so_far).step(); !done)
+  if (auto done = UsageWalk(database, moment, group, record, asked, so_far).step(kUsageStepKeys);
+      !done)
     return {boost::system::in_place_error, done.error()};
   return !so_far.next.has_value();
 }

@@ -76,7 +76,7 @@ TEST_F(ViewTest, Scan_CountOnly_CountsInSteps) {
   EXPECT_EQ(scan({.start = step.last_key + '\0', .count_only = true}).count, 2u);
 }
 
-TEST_F(ViewTest, Scan_LeavesItsBlocksInTheCache_OnlyIfItComesOftenEnough) {
+TEST_F(ViewTest, Scan_LeavesItsBlocksInTheCache_WhileThatHasRoom) {
   constexpr std::size_t kBytes = 100'000;
   EngineOptions options = small_options();
   options.block_cache_bytes = 64 * kBytes;
@@ -85,9 +85,8 @@ TEST_F(ViewTest, Scan_LeavesItsBlocksInTheCache_OnlyIfItComesOftenEnough) {
   for (char key = 'a'; key < 'k'; ++key)
     run(put(std::string(1, key), std::string(kBytes / 10, key)));
   ASSERT_TRUE(flush());
-  EXPECT_EQ(scan({}).items.size(), 10u);
   EXPECT_LT(engine_->metrics().block_cache_bytes, kBytes / 2);
-  for (int again = 0; again < 30; ++again) scan({});
+  EXPECT_EQ(scan({}).items.size(), 10u);
   EXPECT_GT(engine_->metrics().block_cache_bytes, kBytes);
 }
 

@@ -127,15 +127,19 @@ class RouteRights : public People {
   HttpResponse ask(const std::string& token, HttpRequest request) {
     if (!token.empty()) request.fields.emplace_back("Authorization", "Bearer " + token);
     constexpr std::chrono::seconds kPatience{30};
+    const auto answer_of = [](const auto& sent) {
+      EXPECT_TRUE(sent.response) << sent.error;
+      return sent.response.value_or(HttpResponse());
+    };
     if (!request.target.starts_with("/v1/watch"))
-      return client_->send(request, std::chrono::steady_clock::now() + kPatience).response.value();
+      return answer_of(client_->send(request, std::chrono::steady_clock::now() + kPatience));
     HttpResponse first;
     first.status = 200;
     const auto ended = client_->download(request, kPatience, [&first](std::string_view piece) {
       first.body = piece;
       return false;
     });
-    return first.body.empty() ? ended.response.value() : first;
+    return first.body.empty() ? answer_of(ended) : first;
   }
   int status(const std::string& token, HttpRequest request) {
     return ask(token, std::move(request)).status;
