@@ -1,5 +1,4 @@
 cairn_library(http
-  wire/beast.cc
   wire/beast_head.cc
   wire/chunk_reader.cc
   routing/conditions.cc
@@ -47,8 +46,6 @@ cairn_library(http
 target_include_directories(cairn_http PUBLIC
   $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include>
   $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)
-# Beast's functions are compiled once, in wire/beast.cc.
-target_compile_definitions(cairn_http PRIVATE BOOST_BEAST_SEPARATE_COMPILATION)
 target_link_libraries(cairn_http
   PUBLIC cairn::kv
   PRIVATE cairn::net Boost::headers Threads::Threads)
