@@ -25,7 +25,7 @@ BUGS = ROOT / "tests/sim/bugs"
 MUTANTS = ROOT / "build/mutants"
 TREE = MUTANTS / "tree"
 COPIED = ["CMakeLists.txt", "CMakePresets.json", "cmake", "raft", "wal", "net", "kv", "http",
-          "tools", "tests"]
+          "tools", "tests", "benchmarks"]
 # The one source that is replaced as a whole: in the tree it knows no bugs.
 TABLE = "tools/sim/planted.cc"
 HEADER = "cairn_planted.h"
