@@ -128,14 +128,17 @@ TEST_F(CompressionTest, DamageInACompressedTable_IsFoundByTheCheckAndByARead) {
           .seekp(static_cast<std::streamoff>(fs::file_size(table) / 2))
       << "rot";
   EXPECT_THAT(damage(), testing::HasSubstr("checksum"));
-  std::size_t failed = 0;
+  std::string failed;
   for (std::size_t i = 0; i < kItems; ++i) {
     const auto item = store().get("a/" + std::to_string(i));
-    failed += item ? 0 : 1;
+    if (!item && failed.empty()) failed = "a/" + std::to_string(i);
     EXPECT_TRUE(!item || value(item) == text_of(i));
   }
-  EXPECT_GT(failed, 0U);
-  EXPECT_TRUE(eventually(store(), [this] { return !store().not_ready_reasons().empty(); }));
+  ASSERT_FALSE(failed.empty());
+  // The node withdraws, and may already have rebuilt its database from the log.
+  EXPECT_TRUE(eventually(store(), [&] {
+    return !store().not_ready_reasons().empty() || store().get(failed).has_value();
+  }));
 }
 
 TEST_F(CompressionTest, Backup_IsCompressedOnRequestAndReadsTheSame) {
