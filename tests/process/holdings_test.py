@@ -1,5 +1,6 @@
 """What one user makes real nodes keep is bounded, shown, and leaves room for others."""
 import http.client
+import itertools
 import json
 import unittest
 
@@ -61,7 +62,13 @@ class Holdings(unittest.TestCase):
 
     def test_kvctl_lock_tells_of_a_limit_at_once_and_gives_up_after_its_wait(self):
         self.start("--user-locks-max", "1")
-        self.node.ask("PUT", "/v1/locks/held?ttl=600", b"", bearer(self.ann))
+        names = itertools.count()
+
+        def is_refused():
+            path = f"/v1/locks/held{next(names)}?ttl=600"
+            return self.node.ask("PUT", path, b"", bearer(self.ann)).status == 429
+
+        wait_until(is_refused, 10, "the leader has replicated its limits")
         for wait, retries in (("0s", False), ("1s", True)):
             ran = self.tools.run(self.ann, "--timeout", "1h", "lock", "free", "--wait", wait,
                                  "--", "true")
