@@ -34,7 +34,10 @@ void Core::Impl::step(Message message) {
   if (wakes(message)) {
     wake();
     // Whoever woke this one may not reach the leader, which would sleep on and be missed here too.
-    if (role_ != Role::kLeader && leader_ != kNobody && message.from != leader_)
+    // A late message of the leader itself wakes the leader only if it draws an answer.
+    const bool answers_leader =
+        message.from == leader_ && (is<Heartbeat>(message) || is<AppendRequest>(message));
+    if (role_ != Role::kLeader && leader_ != kNobody && !answers_leader)
       send(leader_, HeartbeatReply{});
   }
   if (admit(message)) dispatch(message);

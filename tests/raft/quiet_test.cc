@@ -56,6 +56,15 @@ TEST_F(RaftQuiet, AReadAtAFollower_WakesAndIsAnswered) {
   fall_asleep();
 }
 
+TEST_F(RaftQuiet, LateRepliesOfTheLeader_WakeBothFollowers_AndUnseatNobody) {
+  fall_asleep();
+  const Term term = world.core(1).term();
+  for (NodeId id : {2u, 3u}) world.core(id).step({1, id, term, ReadIndexReply{7, 0}});
+  ASSERT_TRUE(world.run(100));
+  EXPECT_EQ(world.core(1).term(), term);
+  fall_asleep();
+}
+
 TEST_F(RaftQuiet, TheLeaderIsLost_AFollowerThatIsToldTakesOver) {
   fall_asleep();
   world.crash(1);
