@@ -16,17 +16,18 @@ void plain_fields(auto& f, OfType<TxnId> auto& x) {
   f(x.begun, x.nonce);
 }
 void plain_fields(auto& f, OfType<WantedRead> auto& x) {
-  f(x.range, x.limit, x.values);
+  f(x.range, x.limit, x.value_bytes);
 }
 void plain_fields(auto& f, OfType<PossiblePut> auto& x) {
-  f(x.key, x.value_bytes, x.branch);
+  f(x.key, x.value_bytes);
 }
 void plain_fields(auto& f, OfType<Prepare> auto& x) {
-  f(x.id, x.priority, x.decider, x.patience_ms, x.alone, x.reads, x.written, x.puts, x.leases);
+  f(x.id, x.priority, x.decider, x.patience_ms, x.alone, x.reads, x.written, x.puts, x.leases,
+    x.pools_quotas);
 }
 void plain_fields(auto& f, OfType<RemoteItem> auto& x) {
   f(x.group, x.item.key, x.item.value, x.item.create_revision, x.item.mod_revision, x.item.version,
-    x.item.lease, x.item.ttl);
+    x.item.lease, x.item.ttl, x.value_bytes);
 }
 void plain_fields(auto& f, OfType<RemoteRange> auto& x) {
   f(x.range, x.items, x.unknown_from);
@@ -34,8 +35,11 @@ void plain_fields(auto& f, OfType<RemoteRange> auto& x) {
 void plain_fields(auto& f, OfType<EndedLease> auto& x) {
   f(x.group, x.id);
 }
+void plain_fields(auto& f, OfType<ReportedQuota> auto& x) {
+  f(x.prefix, x.record);
+}
 void plain_fields(auto& f, OfType<Gathered> auto& x) {
-  f(x.keys, x.ranges, x.ended_leases);
+  f(x.keys, x.ranges, x.ended_leases, x.quotas);
 }
 void plain_fields(auto& f, OfType<Participant> auto& x) {
   f(x.group, x.prepared);
@@ -43,15 +47,20 @@ void plain_fields(auto& f, OfType<Participant> auto& x) {
 void plain_fields(auto& f, OfType<StampWish> auto& x) {
   f(x.at_least, x.modulus, x.remainder);
 }
+void plain_fields(auto& f, OfType<AttemptTerms> auto& x) {
+  f(x.values_of, x.pools_quotas, x.claim);
+}
 void plain_fields(auto& f, OfType<Decide> auto& x) {
-  f(x.stamp, x.id, x.priority, x.participants, x.gathered, x.refusal, x.branch_refusals[0],
-    x.branch_refusals[1]);
+  f(x.stamp, x.id, x.priority, x.participants, x.gathered, x.refusal, x.terms);
 }
 void plain_fields(auto& f, OfType<Operation> auto& x) {
   f(x.kind, x.key, x.value, x.lease, x.ttl_ms);
 }
+void plain_fields(auto& f, OfType<ForfeitedShare> auto& x) {
+  f(x.prefix, x.ballot);
+}
 void plain_fields(auto& f, OfType<Outcome> auto& x) {
-  f(x.nonce, x.prepared, x.decided, x.writes);
+  f(x.nonce, x.prepared, x.decided, x.writes, x.forfeits);
 }
 void plain_fields(auto& f, OfType<Decision> auto& x) {
   f(x.id, x.revision, x.groups, x.outcomes);
@@ -63,7 +72,7 @@ void plain_fields(auto& f, OfType<Abort> auto& x) {
   f(x.id);
 }
 void plain_fields(auto& f, OfType<Conflict> auto& x) {
-  f(x.kind, x.prepared, x.priority, x.decider);
+  f(x.kind, x.prepared, x.priority, x.decider, x.terms);
 }
 
 namespace {

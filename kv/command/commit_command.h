@@ -7,7 +7,6 @@
 //   Abort     at the deciding partition: makes sure that no Decide will ever succeed
 #pragma once
 
-#include <array>
 #include <compare>
 #include <cstddef>
 #include <cstdint>
@@ -35,18 +34,19 @@ struct TxnId {
   friend auto operator<=>(const TxnId&, const TxnId&) = default;
 };
 
+inline constexpr std::uint32_t kWholeValue = UINT32_MAX;
+
 /// What a participant must tell of a key, or of the first `limit` keys of a range.
 struct WantedRead {
   KeyRange range{};
-  std::uint32_t limit = 0;  // 0 asks for the one key `range.start`
-  bool values = false;
+  std::uint32_t limit = 0;        // 0 asks for the one key `range.start`
+  std::uint32_t value_bytes = 0;  // how much of the beginning of each value
 };
 
-/// A put that the transaction makes if it takes this branch: 0 is `then`, and 1 is `otherwise`.
+/// A put that the transaction makes in one of its branches.
 struct PossiblePut {
   std::string key{};
   std::uint32_t value_bytes = 0;
-  std::uint8_t branch = 0;
 };
 
 struct Prepare {
@@ -62,12 +62,14 @@ struct Prepare {
   std::vector<KeyRange> written{};
   std::vector<PossiblePut> puts{};
   std::vector<LeaseId> leases{};
+  bool pools_quotas = false;  // see AttemptTerms
 };
 
 /// An item of another partition. Its version is 0 if the key is absent.
 struct RemoteItem {
   raft::GroupId group = 0;
   Item item{};
+  std::uint32_t value_bytes = 0;  // of the whole value, of which `item` has what was wanted
 };
 
 struct RemoteRange {
@@ -83,11 +85,18 @@ struct EndedLease {
   friend bool operator==(const EndedLease&, const EndedLease&) = default;
 };
 
+/// A quota on keys that the transaction may write, with one partition's encoded record of it.
+struct ReportedQuota {
+  std::string prefix{};
+  std::string record{};
+};
+
 /// What one Prepare answers in Answer::record, or what all of an attempt have answered together.
 struct Gathered {
   std::vector<RemoteItem> keys{};  // in key order
   std::vector<RemoteRange> ranges{};
   std::vector<EndedLease> ended_leases{};
+  std::vector<ReportedQuota> quotas{};
 };
 
 struct Participant {
@@ -103,6 +112,19 @@ struct StampWish {
   std::uint32_t remainder = 0;
 };
 
+enum class TxnBranches : std::uint8_t { kNeither, kThen, kOtherwise, kBoth };
+
+/// How an attempt departs from the usual way, after an earlier one has met a limit that the
+/// transaction as a whole may keep.
+struct AttemptTerms {
+  /// The branches whose values are gathered.
+  TxnBranches values_of = TxnBranches::kBoth;
+  /// The deciding partition checks the quotas for all, so a removal anywhere makes room.
+  bool pools_quotas = false;
+  /// The answer of a shortfall. The attempt locks nothing and only waits for that much of a share.
+  std::optional<Answer> claim{};
+};
+
 /// What Command::decide holds.
 struct Decide {
   StampWish stamp{};
@@ -113,8 +135,13 @@ struct Decide {
   /// A participant's refusal of the whole. It passes the deciding partition, so that the repeat of
   /// a request that took effect still gets its first answer.
   std::optional<Answer> refusal{};
-  /// Likewise for a branch whose puts a quota does not allow.
-  std::array<std::optional<Answer>, 2> branch_refusals{};
+  AttemptTerms terms{};
+};
+
+/// The partition gives up its share of this quota, and refuses rounds with a lower ballot.
+struct ForfeitedShare {
+  std::string prefix{};
+  Revision ballot = 0;
 };
 
 /// How a prepared transaction ends in one partition.
@@ -123,6 +150,7 @@ struct Outcome {
   Revision prepared = 0;  // 0 stands for any Prepare of the attempt
   Revision decided = 0;   // the revision of its writes; 0 if it was aborted
   std::vector<Operation> writes{};
+  std::vector<ForfeitedShare> forfeits{};
 };
 
 /// The record of a decision. It is kept until every participant has finished.
@@ -187,6 +215,7 @@ struct Conflict {
   Revision prepared = 0;
   TxnId priority{};
   raft::GroupId decider = 0;
+  std::optional<AttemptTerms> terms{};  // with kAborted: those that the next attempt needs
 };
 [[nodiscard]] Answer conflict_answer(const Conflict& conflict);
 [[nodiscard]] std::optional<Conflict> conflict_in(const Answer& answer);

@@ -20,8 +20,15 @@ std::uint32_t keys_needed(std::uint64_t wanted) {
   return static_cast<std::uint32_t>(std::min<std::uint64_t>(wanted, kTxnVisitsMax) + 1);
 }
 
+/// One byte more than the operand has settles any comparison with it.
+std::uint32_t value_bytes_needed(const Compare& compare) {
+  if (compare.field == Compare::Field::kValue)
+    return static_cast<std::uint32_t>(compare.value.size() + 1);
+  return reads_value(compare) ? kWholeValue : 0;
+}
+
 void visit_condition(const Compare& compare, const KeyUseVisitor& visit) {
-  KeyUse use{.key = compare.key, .reads_values = reads_value(compare)};
+  KeyUse use{.key = compare.key, .read_bytes = value_bytes_needed(compare)};
   if (compare.scope == Compare::Scope::kKey) return visit(use);
   const KeyRange range = compare.scope == Compare::Scope::kPrefix
                              ? range_of_prefix(compare.key)
@@ -31,13 +38,14 @@ void visit_condition(const Compare& compare, const KeyUseVisitor& visit) {
   visit(use);
 }
 
-void visit_branch(const std::vector<TxnOp>& operations, std::uint8_t branch,
+void visit_branch(const std::vector<TxnOp>& operations, TxnBranches branch,
                   const KeyUseVisitor& visit) {
   using Kind = TxnOp::Kind;
   std::uint64_t hidden = 0;  // A list passes over the keys that the branch has removed before.
   for (const TxnOp& op : operations) {
+    const bool reads = only_reads(op) || op.kind == Kind::kAdd || op.return_previous;
     KeyUse use{.key = op.key,
-               .reads_values = only_reads(op) || op.kind == Kind::kAdd || op.return_previous,
+               .read_bytes = reads ? kWholeValue : 0,
                .writes = !only_reads(op),
                .puts = op.kind == Kind::kPut || op.kind == Kind::kAdd,
                .value_bytes = op.kind == Kind::kAdd ? kLongestSumBytes : op.value.size(),
@@ -69,8 +77,8 @@ void for_each_key_use(const Command& command, const KeyUseVisitor& visit) {
            .lease = operation.lease});
   for (const auto& required : command.requirements) visit({.key = required.key});
   for (const Compare& compare : command.txn.conditions) visit_condition(compare, visit);
-  visit_branch(command.txn.then, 0, visit);
-  visit_branch(command.txn.otherwise, 1, visit);
+  visit_branch(command.txn.then, TxnBranches::kThen, visit);
+  visit_branch(command.txn.otherwise, TxnBranches::kOtherwise, visit);
 }
 
 Footprint footprint_of(const Command& command) {

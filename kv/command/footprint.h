@@ -18,12 +18,12 @@ struct KeyUse {
   std::string_view key{};
   const KeyRange* range = nullptr;  // if it is set, `key` is not used
   std::uint32_t limit = 0;          // the keys of the range that the outcome can depend on
-  bool reads_values = false;
+  std::uint32_t read_bytes = 0;     // likewise the bytes at the beginning of each value
   bool writes = false;
   bool puts = false;
   std::size_t value_bytes = 0;
   LeaseId lease = 0;
-  std::uint8_t branch = 0;
+  TxnBranches branch = TxnBranches::kBoth;
 };
 
 /// Visits nothing unless the command is a write, a transaction or a step of a prefix delete.

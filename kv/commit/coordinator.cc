@@ -69,10 +69,10 @@ std::vector<raft::GroupId> Coordinator::groups() const {
 Coordinator::Actions Coordinator::begin_attempt(Revision present) {
   const TxnId id{std::max(present, begun_above_ + 1), random_.next()};
   if (attempts_++ == 0) priority_ = id;
-  attempt_ = {.decide = {.stamp = stamps_, .id = id, .priority = priority_},
+  attempt_ = {.decide = {.stamp = stamps_, .id = id, .priority = priority_, .terms = terms_},
               .next = shares_.begin()};
   Actions actions;
-  send_prepares(actions);
+  terms_.claim ? send_decide(actions) : send_prepares(actions);
   return actions;
 }
 
@@ -84,8 +84,8 @@ void Coordinator::send_prepares(Actions& actions) {
     prepare.decider = decider_;
     prepare.patience_ms = patience_ms_;
     prepare.alone = shares_.size() == 1;
-    std::erase_if(prepare.puts,
-                  [this](const PossiblePut& put) { return branch_refusals_.at(put.branch); });
+    prepare.pools_quotas = terms_.pools_quotas;
+    want_values_of(terms_.values_of, command_, prepare);
     std::vector<LeaseId> leases = prepare.leases;
     Send send{attempt_.next->first, commit_table_command(std::move(prepare)), std::move(leases)};
     send.command.fence = command_.fence;
@@ -113,7 +113,7 @@ Coordinator::Actions Coordinator::answered(raft::GroupId group, Result<Answer> a
     actions.emplace_back(End{*attempt_.failure});
   else if (attempt_.conflict)
     try_again(*attempt_.conflict, now, actions);
-  else if (attempt_.branch_refused)
+  else if (attempt_.terms_revised)
     actions.emplace_back(Pause());
   else
     send_decide(actions);
@@ -128,8 +128,8 @@ void Coordinator::prepared(raft::GroupId group, Result<Answer>&& answer) {
     attempt_.failure = never_decided(answer.error());
   } else if (const std::optional<Conflict> conflict = conflict_in(*answer)) {
     attempt_.conflict = conflict;
-  } else if (answer->error == Errc::kQuotaExceeded) {
-    refuse_branches(shares_.at(group), *answer);
+  } else if (revise_terms(answer->error)) {
+    attempt_.terms_revised = true;
   } else if (is_verdict(*answer)) {
     attempt_.decide.refusal = std::move(*answer);
   } else if (answer->error) {
@@ -144,20 +144,32 @@ void Coordinator::prepared(raft::GroupId group, Result<Answer>&& answer) {
   }
 }
 
-/// The transaction may take another branch, so the next attempt goes without these puts.
-void Coordinator::refuse_branches(const Prepare& share, const Answer& refusal) {
-  for (const PossiblePut& put : share.puts) branch_refusals_.at(put.branch) = refusal;
-  attempt_.branch_refused = true;
+/// Another partition may make the room, and the values that are too large may be those of the
+/// branch that is not taken.
+bool Coordinator::revise_terms(std::optional<Errc> refusal) {
+  const AttemptTerms& tried = attempt_.decide.terms;
+  if (refusal == Errc::kQuotaExceeded && !tried.pools_quotas)
+    terms_.pools_quotas = true;
+  else if (refusal == Errc::kTooLarge && tried.values_of == TxnBranches::kBoth)
+    terms_.values_of = TxnBranches::kNeither;
+  else
+    return false;
+  return true;
 }
 
 void Coordinator::send_decide(Actions& actions) {
   Decide& decide = attempt_.decide;
-  decide.branch_refusals = branch_refusals_;
   Send send{decider_, command_, own_leases_};
   if (!decide.refusal) send.command.decide = encode_decide(decide);
   decide.gathered = {};
-  if (send.command.decide.size() + carried_bytes(command_) > kDecideBytesMax)
+  if (send.command.decide.size() + carried_bytes(command_) > kDecideBytesMax) {
+    if (revise_terms(Errc::kTooLarge)) {
+      release_all(actions);
+      actions.emplace_back(Pause());
+      return;
+    }
     decide.refusal.emplace().error = Errc::kTooLarge;
+  }
   if (decide.refusal) send.command.decide = encode_decide(decide);
   actions.emplace_back(std::move(send));
 }
@@ -174,7 +186,11 @@ void Coordinator::decided(Result<Answer>&& answer, Time now, Actions& actions) {
   if (answer->error || is_earlier) release_all(actions);
   if (const std::optional<Conflict> conflict = conflict_in(*answer))
     return try_again(*conflict, now, actions);
-  actions.emplace_back(End{std::move(answer)});
+  // Of the Decide's refusals only this one is not kept for repeats, and so is not final.
+  if (answer->error == Errc::kQuotaExceeded && revise_terms(answer->error))
+    actions.emplace_back(Pause());
+  else
+    actions.emplace_back(End{std::move(answer)});
 }
 
 void Coordinator::release_all(Actions& actions) const {
@@ -183,7 +199,9 @@ void Coordinator::release_all(Actions& actions) const {
 }
 
 void Coordinator::try_again(const Conflict& conflict, Time now, Actions& actions) {
-  if (conflict.kind == Conflict::Kind::kAborted) {
+  if (conflict.terms) {
+    terms_ = *conflict.terms;
+  } else if (conflict.kind == Conflict::Kind::kAborted) {
     begun_above_ = std::max(begun_above_, conflict.prepared);
     patience_ms_ = std::min(2 * patience_ms_, kLongestPatienceMs);
   }

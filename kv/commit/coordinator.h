@@ -5,7 +5,6 @@
 // after a while, and that partition's leader delivers the decision to all.
 #pragma once
 
-#include <array>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -72,7 +71,8 @@ class Coordinator {
  private:
   void send_prepares(Actions& actions);
   void prepared(raft::GroupId group, Result<Answer>&& answer);
-  void refuse_branches(const Prepare& share, const Answer& refusal);
+  /// Returns false if no other terms could avoid this refusal.
+  bool revise_terms(std::optional<Errc> refusal);
   void send_decide(Actions& actions);
   void decided(Result<Answer>&& answer, Time now, Actions& actions);
   void release_all(Actions& actions) const;
@@ -90,7 +90,7 @@ class Coordinator {
   TxnId priority_;
   Revision begun_above_ = 0;
   std::uint32_t patience_ms_;
-  std::array<std::optional<Answer>, 2> branch_refusals_;
+  AttemptTerms terms_;  // of the next attempt
 
   /// The state of the present attempt.
   struct Attempt {
@@ -101,9 +101,9 @@ class Coordinator {
     // Each of these ends it before its Decide.
     std::optional<Error> failure{};
     std::optional<Conflict> conflict{};
-    bool branch_refused = false;
+    bool terms_revised = false;
 
-    [[nodiscard]] bool doomed() const { return failure || conflict || branch_refused; }
+    [[nodiscard]] bool doomed() const { return failure || conflict || terms_revised; }
   } attempt_;
 };
 

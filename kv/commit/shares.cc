@@ -24,29 +24,30 @@ std::optional<raft::GroupId> only_group_of(const KeyUse& use, const PartitionMap
 
 void add_to_share(const KeyUse& use, Prepare& share) {
   const KeyRange range = use.range != nullptr ? *use.range : KeyRange{std::string(use.key), {}};
-  share.reads.push_back({range, use.limit, use.reads_values});
+  share.reads.push_back({range, use.limit, use.read_bytes});
   if (use.writes) share.written.push_back(use.range != nullptr ? range : range_of_key(use.key));
-  if (use.puts)
-    share.puts.push_back({range.start, static_cast<std::uint32_t>(use.value_bytes), use.branch});
+  if (use.puts) share.puts.push_back({range.start, static_cast<std::uint32_t>(use.value_bytes)});
   if (use.lease != 0 && std::ranges::count(share.leases, use.lease) == 0)
     share.leases.push_back(use.lease);
 }
 
+using ReadName = std::tuple<bool, std::string_view, std::string_view>;
+
+ReadName name_of_read(const WantedRead& read) {
+  return {read.limit != 0, read.range.start, read.range.end};
+}
+
 /// Sorts the reads, and makes one of those that ask for the same key or range.
 void join_equal_reads(std::vector<WantedRead>& reads) {
-  const auto name = [](const WantedRead& read) {
-    return std::tuple<bool, std::string_view, std::string_view>(read.limit != 0, read.range.start,
-                                                                read.range.end);
-  };
-  std::ranges::sort(reads, {}, name);
+  std::ranges::sort(reads, {}, name_of_read);
   std::vector<WantedRead> joined;
   for (WantedRead& read : reads) {
-    if (joined.empty() || name(joined.back()) != name(read)) {
+    if (joined.empty() || name_of_read(joined.back()) != name_of_read(read)) {
       joined.push_back(std::move(read));
       continue;
     }
     joined.back().limit = std::max(joined.back().limit, read.limit);
-    joined.back().values = joined.back().values || read.values;
+    joined.back().value_bytes = std::max(joined.back().value_bytes, read.value_bytes);
   }
   reads = std::move(joined);
 }
@@ -101,9 +102,23 @@ std::map<raft::GroupId, Prepare> shares_of(const Command& command, const Partiti
   return shares;
 }
 
+void want_values_of(TxnBranches branches, const Command& command, Prepare& share) {
+  if (branches == TxnBranches::kBoth) return;
+  for (WantedRead& read : share.reads) read.value_bytes = 0;
+  for_each_key_use(command, [&](const KeyUse& use) {
+    if (use.branch != TxnBranches::kBoth && use.branch != branches) return;
+    const ReadName name = use.range != nullptr ? ReadName(true, use.range->start, use.range->end)
+                                               : ReadName(false, use.key, "");
+    const auto read = std::ranges::lower_bound(share.reads, name, {}, name_of_read);
+    if (read != share.reads.end() && name_of_read(*read) == name)
+      read->value_bytes = std::max(read->value_bytes, use.read_bytes);
+  });
+}
+
 void merge_gathered(Gathered&& answer, const Prepare& asked, Gathered& all) {
   merge_by_key(std::move(answer.keys), all.keys);
   std::ranges::copy(answer.ended_leases, std::back_inserter(all.ended_leases));
+  std::ranges::move(answer.quotas, std::back_inserter(all.quotas));
   for (RemoteRange& more : answer.ranges) {
     auto known = std::ranges::find(all.ranges, more.range, &RemoteRange::range);
     if (known == all.ranges.end()) known = all.ranges.insert(known, {more.range});

@@ -21,6 +21,9 @@ namespace cairn::kv {
 [[nodiscard]] std::map<raft::GroupId, Prepare> shares_of(const Command& command,
                                                          const PartitionMap& map);
 
+/// Makes a share ask only for the values of the conditions and of these branches.
+void want_values_of(TxnBranches branches, const Command& command, Prepare& share);
+
 /// Adds a participant's answer to those of the others. Of each range it keeps only as many items as
 /// `asked` wants, so the sum does not grow with the number of partitions.
 void merge_gathered(Gathered&& answer, const Prepare& asked, Gathered& all);

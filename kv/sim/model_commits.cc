@@ -12,10 +12,10 @@ void Model::learn_remote_items(const Command& command) {
   if (command.decide.empty()) return;
   const std::optional<Decide> decide = decode_decide(command.decide);
   if (!decide) return;
-  // A key may come several times, and has its value only where the transaction needs it.
+  // A key may come several times, and each has as much of its value as is needed there.
   const auto learn = [this](const RemoteItem& remote) {
     Item& known = remote_[remote.item.key];
-    if (known.value.empty()) known = remote.item;
+    if (known.value.size() <= remote.item.value.size()) known = remote.item;
   };
   std::ranges::for_each(decide->gathered.keys, learn);
   for (const RemoteRange& range : decide->gathered.ranges)

@@ -146,30 +146,6 @@ void append_steps(const Step& differences, std::vector<Step>& steps) {
   }
 }
 
-/// Says whether every quota has room for all that the differences add. A transaction across
-/// partitions needs that, because it gets no credit for what it deletes.
-bool quotas_have_room(const Context& context, const std::vector<Difference>& differences) {
-  const auto answer = json_object(context.client.send({"GET", "/v1/quotas", {}, ""}).response.body);
-  for (const auto& value : json_array(answer, "quotas")) {
-    const auto* const quota = value.if_object();
-    if (quota == nullptr) continue;
-    const std::string prefix = json_bytes(*quota, "prefix").value_or("");
-    std::uint64_t keys = 0, bytes = 0;
-    for (const Difference& d : differences) {
-      if (d.skipped() || !d.grows() || !d.key().starts_with(prefix)) continue;
-      keys += d.now ? 0 : 1;
-      bytes += d.now ? d.then->value.size() - d.now->value.size()
-                     : d.key().size() + d.then->value.size();
-    }
-    const auto passes = [quota](const std::string& unit, std::uint64_t growth) {
-      const auto most = parse_number(json_text(*quota, unit + "_max"));
-      return most && growth > 0 && json_number(*quota, unit) + growth > *most;
-    };
-    if (passes("keys", keys) || passes("bytes", bytes)) return false;
-  }
-  return true;
-}
-
 /// Cuts the differences into transactions. Unless `may_span`, each stays within one partition.
 int plan_steps(const Context& context, const std::vector<Difference>& differences, bool may_span,
                std::vector<Step>& steps) {
@@ -300,10 +276,7 @@ int undo(const Context& context) {
   const std::uint64_t ttls_unknown_until =
       at_fifth_level ? json_number(history, "ttls_unknown_until") : UINT64_MAX;
   if (int status = find_differences(context, differences)) return status;
-  const bool makes_room = std::ranges::any_of(
-      differences, [](const Difference& d) { return !d.skipped() && !d.grows(); });
-  const bool may_span = at_fifth_level && (!makes_room || quotas_have_room(context, differences));
-  if (int status = plan_steps(context, differences, may_span, steps)) return status;
+  if (int status = plan_steps(context, differences, at_fifth_level, steps)) return status;
   if (int status = show_differences(context, differences, steps.size())) return status;
   warn_of_unknown_ttls(differences, ttls_unknown_until);
   if (const auto skipped = std::ranges::count_if(differences, &Difference::skipped); skipped > 0)

@@ -313,12 +313,7 @@ Written write_plan(Session& session, const Plan& plan, bool atomic) {
     try {
       return {all.size(), 1, send_transaction(session, all)};
     } catch (const RequestFailure& failure) {
-      const bool must_make_room = failure.code() == "quota_exceeded" &&
-                                  !std::ranges::all_of(all, &Change::grows) &&
-                                  lies_in_several_partitions(session, plan);
-      if (all.size() == 1 || !(must_make_room || needs_smaller_transactions(failure))) throw;
-      if (must_make_room)
-        why = "a quota is too full to add and delete in several partitions at once";
+      if (all.size() == 1 || !needs_smaller_transactions(failure)) throw;
       if (failure.code() == "cross_partition") why = kApartBelowFifthLevel;
     }
   }

@@ -7,6 +7,8 @@
 #include <vector>
 
 #include "kv/command/command.h"
+#include "kv/command/commit_command.h"
+#include "kv/command/key_set.h"
 #include "kv/engine/core/table.h"
 
 namespace cairn::kv {
@@ -18,6 +20,15 @@ struct IntendedWrite {
   bool removes = false;
 };
 
+[[nodiscard]] inline std::vector<IntendedWrite> intended_writes(
+    const std::vector<Operation>& operations) {
+  std::vector<IntendedWrite> writes;
+  writes.reserve(operations.size());
+  for (const Operation& op : operations)
+    writes.push_back({op.key, op.value.size(), op.kind != Operation::Kind::kPut});
+  return writes;
+}
+
 /// Group::quota_check points to one while the group has quotas.
 class QuotaCheck {
  public:
@@ -25,6 +36,9 @@ class QuotaCheck {
   /// quota or this partition's share of it. Of several writes of a key the last one counts.
   virtual EngineResult<std::optional<Answer>> refusal(Applying& entry,
                                                       const std::vector<IntendedWrite>& writes) = 0;
+  /// Returns the quotas on any of these keys. What prepared transactions may add counts as used.
+  [[nodiscard]] virtual std::vector<ReportedQuota> quotas_on(const KeySet& keys) = 0;
+  virtual void forfeit(const ForfeitedShare& share) = 0;
 
  protected:
   ~QuotaCheck() = default;

@@ -39,6 +39,8 @@ struct Applying {
   /// A table sets this when it refuses for now: the answer is not kept for repeats of the command.
   bool may_repeat = false;
   std::size_t next_table = 0;
+  /// The quotas have been checked for the whole of a transaction across partitions.
+  bool fits_quotas = false;
 
   /// Says whether the command is of kind kTable and addressed to the table that begins at `space`.
   [[nodiscard]] bool is_for(Space space) const {

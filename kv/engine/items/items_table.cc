@@ -106,14 +106,6 @@ EngineResult<std::optional<Answer>> extensions_refusal(Applying& entry) {
   return std::optional<Answer>();
 }
 
-EngineResult<std::optional<Answer>> quota_refusal(Applying& entry) {
-  std::vector<IntendedWrite> writes;
-  for (const Operation& operation : entry.command.operations)
-    writes.push_back(
-        {operation.key, operation.value.size(), operation.kind != Operation::Kind::kPut});
-  return entry.group.quota_check->refusal(entry, writes);
-}
-
 EngineResult<Answer> Items::write(Applying& entry) {
   const Command& command = entry.command;
   if (!has_valid_keys(command)) return refused_with(Errc::kBadRequest);
@@ -129,7 +121,7 @@ EngineResult<Answer> Items::write(Applying& entry) {
     if (*refusal) return std::move(**refusal);
   }
   if (group_.quota_check != nullptr) {
-    auto refusal = quota_refusal(entry);
+    auto refusal = group_.quota_check->refusal(entry, intended_writes(command.operations));
     if (!refusal) return refusal.error();
     if (*refusal) return std::move(**refusal);
   }

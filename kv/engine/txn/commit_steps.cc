@@ -13,6 +13,7 @@
 #include "kv/engine/core/item_store.h"
 #include "kv/engine/core/quota_check.h"
 #include "kv/engine/leases/leases.h"
+#include "kv/engine/txn/quota_pool.h"
 #include "kv/engine/txn/remote_keys.h"
 #include "kv/engine/txn/txn_apply.h"
 
@@ -20,20 +21,24 @@ namespace cairn::kv {
 namespace {
 
 /// What a gathered item takes beside its key and its value.
-constexpr std::size_t kGatheredItemBytes = 56;
+constexpr std::size_t kGatheredItemBytes = 60;
 
 /// Collects the answer of a Prepare within the size of an answer. Single keys come first.
 class ItemGatherer {
  public:
-  ItemGatherer(raft::GroupId group, TxnSource& source) : group_(group), source_(source) {}
+  ItemGatherer(raft::GroupId group, AppliedItems& source) : group_(group), source_(source) {}
 
   EngineResult<void> read_key(const WantedRead& read) {
     const std::string& key = read.range.start;
     Item item{.key = key};
-    if (read.values) {
+    const auto known = source_.look_up(key);
+    if (!known) return known.error();
+    const std::uint32_t value_bytes = (*known)->present() ? (*known)->value_size : 0;
+    if (read.value_bytes != 0) {
       auto found = source_.item(key);
       if (!found) return found.error();
       if (*found) item = std::move(**found);
+      keep_wanted(read, item);
     } else {
       const auto stamps = source_.stamps(key);
       if (!stamps) return stamps.error();
@@ -42,7 +47,7 @@ class ItemGatherer {
       item.version = stamps->version;
     }
     bytes_ += size_of(item);
-    gathered.keys.push_back({group_, std::move(item)});
+    gathered.keys.push_back({group_, std::move(item), value_bytes});
     return {};
   }
 
@@ -50,13 +55,14 @@ class ItemGatherer {
     RemoteRange& range = gathered.ranges.emplace_back(RemoteRange{read.range});
     if (read.range.empty()) return {};
     return source_.walk(read.range, [&](Item&& item) {
-      if (!read.values) item.value = std::string();
+      const auto value_bytes = static_cast<std::uint32_t>(item.value.size());
+      keep_wanted(read, item);
       if (range.items.size() == read.limit || bytes_ + size_of(item) > kBytesMax) {
         range.unknown_from = std::move(item.key);
         return false;
       }
       bytes_ += size_of(item);
-      range.items.push_back({group_, std::move(item)});
+      range.items.push_back({group_, std::move(item), value_bytes});
       return true;
     });
   }
@@ -69,12 +75,18 @@ class ItemGatherer {
   /// It leaves room for the bounds of the ranges.
   static constexpr std::size_t kBytesMax = kAnswerRecordBytesMax - (64u << 10);
 
+  static void keep_wanted(const WantedRead& read, Item& item) {
+    if (item.value.size() <= read.value_bytes) return;
+    item.value.resize(read.value_bytes);
+    item.value.shrink_to_fit();
+  }
+
   static std::size_t size_of(const Item& item) {
     return item.key.size() + item.value.size() + kGatheredItemBytes;
   }
 
   const raft::GroupId group_;
-  TxnSource& source_;
+  AppliedItems& source_;
   std::size_t bytes_ = 0;
 };
 
@@ -94,7 +106,7 @@ EngineResult<std::optional<Answer>> reserve_growth(Applying& entry, const Prepar
                           present ? bytes - (*known)->value_size : key.size() + bytes});
     growing.push_back({key, bytes});
   }
-  if (entry.group.quota_check == nullptr) return std::optional<Answer>();
+  if (entry.group.quota_check == nullptr || prepare.pools_quotas) return std::optional<Answer>();
   return entry.group.quota_check->refusal(entry, growing);
 }
 
@@ -104,17 +116,32 @@ Answer refused_at(Errc code, std::string member) {
   return refusal;
 }
 
-/// The same command, with the same idempotency key, may succeed once there is room.
-Answer refused_by_quota(Applying& entry, Answer refusal) {
-  entry.may_repeat = true;
-  return refusal;
+/// Returns the branch that the conditions choose, or neither if they refuse the transaction.
+EngineResult<TxnBranches> branch_taken(const Applying& entry, RemoteKeys& remote) {
+  TxnBody question;
+  question.conditions = entry.command.txn.conditions;
+  const EngineResult<TxnPlan> plan = plan_txn(question, entry.revision, remote);
+  if (!plan) return plan.error();
+  if (plan->answer.error || remote.exhausted()) return TxnBranches::kNeither;
+  return txn_succeeded(plan->answer) ? TxnBranches::kThen : TxnBranches::kOtherwise;
 }
 
 EngineResult<Answer> decide_txn(Applying& entry, const Decide& decide, AppliedItems& own,
                                 RemoteKeys& remote) {
+  const auto again_with_values_of = [&](TxnBranches branches) {
+    return again_on({branches, decide.terms.pools_quotas}, entry);
+  };
+  const bool has_both = decide.terms.values_of == TxnBranches::kBoth;
+  if (!has_both) {
+    const EngineResult<TxnBranches> taken = branch_taken(entry, remote);
+    if (!taken) return taken.error();
+    if (*taken != TxnBranches::kNeither && *taken != decide.terms.values_of)
+      return again_with_values_of(*taken);
+  }
   EngineResult<TxnPlan> plan = plan_txn(entry.command.txn, entry.revision, remote);
   if (!plan) return plan.error();
-  if (remote.exhausted()) return refused_with(Errc::kTooLarge);
+  if (remote.exhausted())
+    return has_both ? again_with_values_of(TxnBranches::kNeither) : refused_with(Errc::kTooLarge);
   if (plan->answer.error) return std::move(plan->answer);
   const bool succeeded = txn_succeeded(plan->answer);
   std::vector<PlannedWrite> own_writes;
@@ -132,8 +159,11 @@ EngineResult<Answer> decide_txn(Applying& entry, const Decide& decide, AppliedIt
                      {write.after.version != 0 ? Kind::kPut : Kind::kRemove, std::string(write.key),
                       std::string(write.value), write.lease, write.ttl_ms});
   }
-  if (const auto& refusal = decide.branch_refusals.at(succeeded ? 0 : 1))
-    return refused_by_quota(entry, *refusal);
+  if (decide.terms.pools_quotas) {
+    auto refusal = pool_quotas(entry, decide, intended_writes(*plan), remote);
+    if (!refusal) return refusal.error();
+    if (*refusal) return std::move(**refusal);
+  }
   plan->writes = std::move(own_writes);
   return apply_plan(entry, own, std::move(*plan));
 }
@@ -180,9 +210,14 @@ EngineResult<Answer> decide_batch(Applying& entry, const Decide& decide, RemoteK
     deleted += existed && !puts ? 1 : 0;
     if (existed || puts) remote.add_write(*of, operation);
   }
-  if (decide.branch_refusals[0]) return refused_by_quota(entry, *decide.branch_refusals[0]);
+  if (decide.terms.pools_quotas) {
+    auto refusal = pool_quotas(entry, decide, intended_writes(entry.command.operations), remote);
+    if (!refusal) return refusal.error();
+    if (*refusal) return std::move(**refusal);
+  }
   Applying rest{entry.group,   own,         entry.revision, entry.now_ms,    entry.database,
                 entry.changes, entry.items, false,          entry.next_table};
+  rest.fits_quotas = entry.fits_quotas;
   EngineResult<Answer> answer = rest.pass_on();
   entry.may_repeat = rest.may_repeat;
   if (answer && !answer->error) answer->deleted += deleted;
@@ -193,7 +228,8 @@ EngineResult<Answer> decide_batch(Applying& entry, const Decide& decide, RemoteK
 
 bool prepare_reads_batch(const Prepare& prepare, const Group& group, ItemStore& items) {
   return std::ranges::any_of(prepare.reads, [&](const WantedRead& read) {
-    return read.limit != 0 || (read.values && items.maybe_unwritten(group, read.range.start));
+    return read.limit != 0 ||
+           (read.value_bytes != 0 && items.maybe_unwritten(group, read.range.start));
   });
 }
 
@@ -213,6 +249,8 @@ EngineResult<Answer> gather(Applying& entry, const Prepare& prepare, PreparedTxn
     else
       txn.leases.push_back(lease);
   }
+  if (prepare.pools_quotas && entry.group.quota_check != nullptr)
+    gatherer.gathered.quotas = entry.group.quota_check->quotas_on(txn.locks.written);
   Answer answer = entry.applied();
   answer.record = encode_gathered(gatherer.gathered);
   if (answer.record.size() > kAnswerRecordBytesMax) return refused_with(Errc::kTooLarge);
@@ -222,6 +260,7 @@ EngineResult<Answer> gather(Applying& entry, const Prepare& prepare, PreparedTxn
 }
 
 EngineResult<Answer> apply_decide(Applying& entry, const Decide& decide, Decision& decision) {
+  if (decide.terms.claim) return answer_claim(entry, decide.terms);
   AppliedItems own(entry);
   RemoteKeys remote(decide, entry.revision, own);
   EngineResult<Answer> answer = entry.command.kind == CommandKind::kTxn
@@ -233,6 +272,8 @@ EngineResult<Answer> apply_decide(Applying& entry, const Decide& decide, Decisio
 
 EngineResult<void> write_outcome(Applying& entry, const Outcome& outcome) {
   if (outcome.writes.empty()) return {};
+  if (QuotaCheck* const quotas = entry.group.quota_check)
+    for (const ForfeitedShare& share : outcome.forfeits) quotas->forfeit(share);
   Applying late{entry.group,    entry.command, outcome.decided, entry.now_ms,
                 entry.database, entry.changes, entry.items};
   entry.group.late_in_batch.push_back(outcome.decided);

@@ -4,6 +4,8 @@
 #include <cstddef>
 #include <utility>
 
+#include "kv/command/limits.h"
+
 namespace cairn::kv {
 namespace {
 
@@ -11,6 +13,13 @@ const RemoteItem* find_in(const std::vector<RemoteItem>& items, std::string_view
   const auto at = std::ranges::partition_point(
       items, [key](const RemoteItem& one) { return one.item.key < key; });
   return at != items.end() && at->item.key == key ? &*at : nullptr;
+}
+
+/// No result depends on the bytes that were left out, but they count as read.
+Item at_full_size(const RemoteItem& remote) {
+  Item item = remote.item;
+  item.value.resize(std::min<std::size_t>(remote.value_bytes, kCommandValueBytesMax));
+  return item;
 }
 
 }  // namespace
@@ -39,7 +48,7 @@ boost::system::result<KeyStamps> RemoteKeys::stamps(std::string_view key) {
 boost::system::result<std::optional<Item>> RemoteKeys::item(std::string_view key) {
   const RemoteItem* const remote = find(key);
   if (remote == nullptr) return own_.item(key);
-  return remote->item.version != 0 ? std::optional(remote->item) : std::nullopt;
+  return remote->item.version != 0 ? std::optional(at_full_size(*remote)) : std::nullopt;
 }
 
 boost::system::result<void> RemoteKeys::walk(const KeyRange& range, const Visitor& visit) {
@@ -49,7 +58,7 @@ boost::system::result<void> RemoteKeys::walk(const KeyRange& range, const Visito
   bool goes_on = true;
   const auto visit_remote_below = [&](const std::string* key) {
     for (; goes_on && next != remote->items.end() && (!key || next->item.key < *key); ++next)
-      goes_on = visit(Item(next->item));
+      goes_on = visit(at_full_size(*next));
     if (goes_on && remote->unknown_from && (!key || *key >= *remote->unknown_from)) {
       exhausted_ = true;
       goes_on = false;
@@ -73,6 +82,12 @@ void RemoteKeys::add_write(const RemoteItem& of, Operation write) {
   if (at == decision_.groups.end()) return;
   const auto index = static_cast<std::size_t>(at - decision_.groups.begin());
   decision_.outcomes[index].writes.push_back(std::move(write));
+}
+
+void RemoteKeys::add_forfeit(const ForfeitedShare& share) {
+  const auto is_below = [&](const Operation& write) { return write.key.starts_with(share.prefix); };
+  for (Outcome& outcome : decision_.outcomes)
+    if (std::ranges::any_of(outcome.writes, is_below)) outcome.forfeits.push_back(share);
 }
 
 }  // namespace cairn::kv

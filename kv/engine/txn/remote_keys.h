@@ -29,6 +29,8 @@ class RemoteKeys final : public TxnSource {
   [[nodiscard]] bool has_ended(const RemoteItem& of, LeaseId lease) const;
 
   void add_write(const RemoteItem& of, Operation write);
+  /// Adds it to the outcomes that write below its prefix.
+  void add_forfeit(const ForfeitedShare& share);
   [[nodiscard]] Decision take_decision() { return std::move(decision_); }
 
  private:

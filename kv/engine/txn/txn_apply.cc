@@ -105,6 +105,14 @@ EngineResult<Answer> apply_txn(Applying& entry) {
   return apply_plan(entry, items, std::move(*plan));
 }
 
+std::vector<IntendedWrite> intended_writes(const TxnPlan& plan) {
+  std::vector<IntendedWrite> writes;
+  writes.reserve(plan.writes.size());
+  for (const PlannedWrite& write : plan.writes)
+    writes.push_back({write.key, write.value.size(), write.after.version == 0});
+  return writes;
+}
+
 EngineResult<Answer> apply_plan(Applying& entry, AppliedItems& items, TxnPlan&& plan) {
   for (const PlannedWrite& write : plan.writes) {
     if (write.lease == 0) continue;
@@ -116,10 +124,7 @@ EngineResult<Answer> apply_plan(Applying& entry, AppliedItems& items, TxnPlan&& 
     return refused;
   }
   if (QuotaCheck* const quotas = entry.group.quota_check) {
-    std::vector<IntendedWrite> writes;
-    for (const PlannedWrite& write : plan.writes)
-      writes.push_back({write.key, write.value.size(), write.after.version == 0});
-    auto refusal = quotas->refusal(entry, writes);
+    auto refusal = quotas->refusal(entry, intended_writes(plan));
     if (!refusal) return refusal.error();
     if (*refusal) return std::move(**refusal);
   }

@@ -6,9 +6,11 @@
 #include <optional>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "kv/command/command.h"
 #include "kv/engine/core/metadata_table.h"
+#include "kv/engine/core/quota_check.h"
 #include "kv/engine/core/table.h"
 #include "kv/engine/txn/txn_plan.h"
 
@@ -38,6 +40,8 @@ class AppliedItems final : public TxnSource {
   std::array<std::pair<std::string_view, MetadataTable::Entry*>, 8> first_keys_{};
   std::size_t remembered_ = 0;
 };
+
+[[nodiscard]] std::vector<IntendedWrite> intended_writes(const TxnPlan& plan);
 
 /// Makes the plan's writes, unless a lease or a quota refuses one of them.
 [[nodiscard]] EngineResult<Answer> apply_plan(Applying& entry, AppliedItems& items, TxnPlan&& plan);

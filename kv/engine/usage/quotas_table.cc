@@ -54,6 +54,8 @@ class QuotaTable final : public Table, public ItemObserver, public QuotaCheck {
   void item_changed(const ItemUpdate& update, Changes& changes) override;
   EngineResult<std::optional<Answer>> refusal(Applying& entry,
                                               const std::vector<IntendedWrite>& writes) override;
+  std::vector<ReportedQuota> quotas_on(const KeySet& keys) override;
+  void forfeit(const ForfeitedShare& share) override;
 
  private:
   struct Held {
@@ -189,6 +191,7 @@ EngineResult<std::vector<QuotaTable::Effect>> QuotaTable::effects_of(
 
 EngineResult<std::optional<Answer>> QuotaTable::refusal(Applying& entry,
                                                         const std::vector<IntendedWrite>& writes) {
+  if (entry.fits_quotas) return std::optional<Answer>();
   const auto effects = effects_of(entry, writes);
   if (!effects) return effects.error();
   std::optional<Answer> refused;
@@ -204,6 +207,24 @@ EngineResult<std::optional<Answer>> QuotaTable::refusal(Applying& entry,
   // The same command, with the same idempotency key, may succeed once there is room.
   if (refused) entry.may_repeat = true;
   return refused;
+}
+
+std::vector<ReportedQuota> QuotaTable::quotas_on(const KeySet& keys) {
+  std::vector<ReportedQuota> found;
+  for (const auto& [prefix, quota] : quotas_)
+    if (keys.overlaps(range_of_prefix(prefix)))
+      found.push_back({prefix, std::string(encoded(with_reserved(quota)))});
+  return found;
+}
+
+void QuotaTable::forfeit(const ForfeitedShare& share) {
+  const auto found = quotas_.find(share.prefix);
+  if (found == quotas_.end()) return;
+  QuotaRecord& record = found->second.record;
+  record.ballot = std::max(record.ballot, share.ballot);
+  for (const auto measure : kMeasures)
+    if (record.share.*measure != kUnlimited) record.share.*measure = 0;
+  changed(found->second);
 }
 
 // --- the table's own commands ------------------------------------------------------------------

@@ -1,4 +1,5 @@
 // Quotas on simulated clusters (hazard O9).
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -340,6 +341,59 @@ TEST(Quota, IsNeverPassedInTrouble_AndNoShareIsLost) {
     EXPECT_EQ(cluster.node(3).usage({.prefix = "q/"}).value().total.keys, kKeys);
     for (const std::string& key : refused) EXPECT_FALSE(cluster.get(1, key).value().item) << key;
     EXPECT_EQ(cluster.failures(), std::vector<std::string>());
+  }
+}
+
+TEST(Quota, NearlyFull_TransactionsOverManyPartitionsFareAsInOne) {
+  for (const std::uint64_t seed : seeds(1)) {
+    std::map<std::uint32_t, std::vector<std::string>> outcomes;
+    for (const std::uint32_t partitions : {1u, 5u}) {
+      QuotaStory story(seed, 1, partitions);
+      ASSERT_TRUE(story.begin() && story.set("q/", 6, 100) && story.set("q/in/", 2) &&
+                  story.set("q/{tag}", 1));
+      raft::Random random(seed);
+      for (int i = 0; i < 150; ++i) {
+        Txn txn{.conditions = {Compare::absent("q/0")}, .idempotency_key = std::to_string(i)};
+        WriteBatch batch;
+        for (const char* key : {"q/0", "q/1", "q/2", "q/3", "q/4", "q/in/0", "q/in/1", "q/in/2",
+                                "q/{tag}0", "q/{tag}1"}) {
+          const std::string value(random.between(0, 20), 'v');
+          const bool puts = random.between(0, 9) < 6;
+          (random.between(0, 1) == 0 ? txn.then : txn.otherwise)
+              .push_back(puts ? TxnOp::put(key, value) : TxnOp::remove(key));
+          puts ? batch.put(key, value) : batch.remove(key);
+        }
+        outcomes[partitions].push_back(i % 3 == 0
+                                           ? outcome_of(story.finish(story.world.write(1, batch)))
+                                           : outcome_of(story.ask(1, txn)));
+      }
+    }
+    EXPECT_EQ(outcomes[5], outcomes[1]);
+    EXPECT_GT(std::ranges::count(outcomes[1], "quota_exceeded"), 10);
+  }
+}
+
+TEST(Quota, Full_RenamesAcrossPartitionsPass_AndLeaveNoRoomToRacingPuts) {
+  for (const std::uint64_t seed : seeds(2)) {
+    QuotaStory story(seed, 3, 5);
+    ASSERT_TRUE(story.begin() && story.set("q/", 8));
+    ASSERT_EQ(story.put_many("q/0-", 8).at("ok"), 8);
+    story.world.slow_down(2, World::Part::kAll, 5);
+    const auto key = [](int age, int i) {
+      return "q/" + std::to_string(age) + "-" + std::to_string(i);
+    };
+    for (int age = 0; age < 4; ++age) {
+      std::vector<CallPtr<TxnResult>> renames;
+      for (int i = 0; i < 8; ++i) {
+        const Txn rename{.then = {TxnOp::remove(key(age, i)), TxnOp::put(key(age + 1, i), "v")}};
+        renames.push_back(story.world.request(i % 3 + 1, rename));
+        story.world.request(1, QuotaRequest{QuotaAction::kSet, "q/", 8});  // begins a round
+        EXPECT_EQ(story.put_many("q/extra", 5)["ok"], 0);
+      }
+      for (const auto& call : renames) EXPECT_EQ(outcome_of(story.finish(call)), "ok");
+    }
+    story.world.run_for(seconds{1});
+    EXPECT_EQ(story.quota("q/").keys, 8u);
   }
 }
 

@@ -1,0 +1,28 @@
+// Checks the quotas for all partitions of a transaction at once, in the entry that decides it. What
+// the whole adds must fit the deciding partition's share. kv/limits/README.md says why the sum then
+// stays within the limit.
+#pragma once
+
+#include <optional>
+#include <vector>
+
+#include "kv/command/commit_command.h"
+#include "kv/engine/core/quota_check.h"
+#include "kv/engine/txn/remote_keys.h"
+
+namespace cairn::kv {
+
+/// Answers a Decide without effect, so that its coordinator begins again on these terms.
+[[nodiscard]] Answer again_on(AttemptTerms terms, Applying& entry);
+
+/// Answers a Decide that has a claim: with the shortfall until the share is large enough.
+[[nodiscard]] Answer answer_claim(Applying& entry, AttemptTerms terms);
+
+/// Returns the refusal of the writes of all partitions. If there is none, the partitions forfeit
+/// their shares of the quotas concerned: this one now, and the others with their outcomes, which
+/// must have their writes already.
+[[nodiscard]] EngineResult<std::optional<Answer>> pool_quotas(
+    Applying& entry, const Decide& decide, const std::vector<IntendedWrite>& writes,
+    RemoteKeys& remote);
+
+}  // namespace cairn::kv
