@@ -102,11 +102,13 @@ raft::TransferOutcome Replica::transfer(raft::NodeId to) {
   return outcome;
 }
 
-void Replica::resign() {
+bool Replica::alone() const {
   const raft::Configuration& members = core_.config();
-  const bool alone =
-      members.voters.size() == 1 && members.voters_outgoing.empty() && members.learners.empty();
-  last_word_ = last_word_ || (serves() && alone);
+  return members.voters.size() == 1 && members.voters_outgoing.empty() && members.learners.empty();
+}
+
+void Replica::resign() {
+  last_word_ = last_word_ || (serves() && alone());
   resigned_ = true;
   update_read_permit();
   awake().resign(true);
@@ -192,6 +194,7 @@ void Replica::seek_readiness() {
 
 void Replica::batch_applied() {
   batch_timings_.applied(applied_);
+  while (!unapplied_.empty() && unapplied_.front().last <= applied_) unapplied_.pop_front();
   tell_batcher();
   if (told_core_ == applied_) return;
   told_core_ = applied_;

@@ -102,6 +102,9 @@ class ReplicaHost {
   }
   /// Says whether odd revisions are left to the decisions of transactions across partitions.
   [[nodiscard]] virtual bool has_several_partitions() const { return false; }
+  /// The clock that the groups share of which this node is the only member. Their stamps then rise
+  /// along the node's log, so what a full log holds back is above all that it has taken.
+  [[nodiscard]] virtual RevisionClock* shared_revisions() { return nullptr; }
   /// min(own clock, median + 10 s) of these voters, in wall milliseconds.
   [[nodiscard]] virtual std::uint64_t bounded_wall_ms(
       const std::vector<raft::NodeId>& voters) const = 0;
@@ -171,6 +174,16 @@ class Replica {
   void stamp_from(Revision revision) {
     if (revision != 0) revisions_.start_from(revision - 1, 0);
   }
+  /// Says whether it is its group's only member, so that nobody else stamps.
+  [[nodiscard]] bool alone() const;
+  /// Says whether it is alone, and all that was ever stamped up to `revision` is applied.
+  [[nodiscard]] bool has_applied_all_upto(Revision revision) const;
+  /// Promises to stamp nothing more at or below `revision`, although no entry says so.
+  void promise_closed(Revision revision);
+  /// Says whether that promise is not in the log yet, so that another leader would not know it.
+  [[nodiscard]] bool owes_closing_entry() const { return promised_ > newest_revision_; }
+  /// Needs feature level 5.
+  void propose_closing_entry();
   /// Somebody waits for an entry that is about to come, so a follower applies without gathering.
   void apply_promptly();
   /// `done` runs when this node has applied everything committed before now.
@@ -280,6 +293,12 @@ class Replica {
   const std::uint32_t drift_ppm_;
   raft::Core core_;
   RevisionClock revisions_;
+  Revision promised_ = 0;
+  struct StampedBatch {
+    raft::Index last = 0;
+    Revision lowest = 0;
+  };
+  std::deque<StampedBatch> unapplied_;  // kept even when their proposers have given up
   std::vector<raft::NodeId> voters_;
 
   raft::Index applied_ = 0;

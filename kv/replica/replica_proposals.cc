@@ -66,21 +66,27 @@ void Replica::propose_gathered() {
   if (stamping_term_ != core_.term()) {
     revisions_.start_from(newest_revision_, newest_ceiling_);
     stamping_term_ = core_.term();
+    unapplied_.clear();
   }
   std::vector<std::shared_ptr<const std::string>> payloads;
   payloads.reserve(gathered_.size());
   const std::uint64_t wall_ms = host_.bounded_wall_ms(voters_);
   const std::uint64_t lease_ms = host_.lease_time_ms(*this);
   const bool several = host_.has_several_partitions();
+  RevisionClock* const shared = several && alone() ? host_.shared_revisions() : nullptr;
+  if (shared != nullptr) revisions_.start_from(shared->last(), 0);
+  Revision lowest = 0;
   for (Gathered& g : gathered_) {
     StampWish wish;
     if (several) wish = stamp_wish_of(std::string_view(g.entry).substr(kEntryHeadBytes));
     if (several && wish.modulus == 0) wish.modulus = 2;
     Stamp stamp = revisions_.next(wall_ms, wish);
+    if (lowest == 0) lowest = stamp.revision;
     stamp.lease_elapsed = lease_ms;
     stamp_entry(stamp, g.entry);
     payloads.push_back(std::make_shared<const std::string>(std::move(g.entry)));
   }
+  if (shared != nullptr) shared->start_from(revisions_.last(), 0);
   const raft::Proposed proposed = core_.propose(payloads);
   if (proposed.outcome != raft::ProposeOutcome::kAccepted) {
     std::size_t i = 0;  // they are nobody else's
@@ -89,6 +95,7 @@ void Replica::propose_gathered() {
   switch (proposed.outcome) {
     case raft::ProposeOutcome::kAccepted:
       gathered_bytes_ = 0;
+      if (several) unapplied_.push_back({core_.last_index(), lowest});
       remember(std::move(payloads), proposed.first, proposed.term, taken);
       return;
     case raft::ProposeOutcome::kOverloaded:
@@ -101,6 +108,25 @@ void Replica::propose_gathered() {
       refuse_gathered(ProposeResult::Kind::kNotProposed);
       return;
   }
+}
+
+bool Replica::has_applied_all_upto(Revision revision) const {
+  if (!last_word() && !(serves() && alone())) return false;
+  return core_.config_index() <= applied_ &&
+         (unapplied_.empty() || unapplied_.front().lowest > revision);
+}
+
+void Replica::promise_closed(Revision revision) {
+  promised_ = std::max(promised_, revision);
+  revisions_.start_from(revision, 0);
+}
+
+/// Any entry that is under way will do as well.
+void Replica::propose_closing_entry() {
+  constexpr Micros kCloseWithin = std::chrono::seconds{1};
+  if (waiting() != 0) return;
+  propose(encode_command(commit_table_command(Finish{promised_})), host_.now() + kCloseWithin,
+          [](const ProposeResult&) {});
 }
 
 void Replica::remember(std::vector<std::shared_ptr<const std::string>> payloads, raft::Index first,

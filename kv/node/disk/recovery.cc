@@ -29,7 +29,7 @@ Result<std::vector<std::string>> names_in(wal::FileSystem& files, const std::str
 /// Reads a bounded suffix of the log into memory. All unapplied entries are searched, because a
 /// configuration among them is in force already.
 Result<void> restore_entries(wal::Wal& wal, raft::GroupId group, const std::string& where,
-                             raft::Restored& r) {
+                             raft::Restored& r, Revision& newest) {
   if (r.last_index == r.start_index) return {};
   const std::uint64_t entries = r.last_index - r.start_index;
   const std::uint64_t mean = wal.live_bytes(group) / entries + 1;
@@ -46,6 +46,8 @@ Result<void> restore_entries(wal::Wal& wal, raft::GroupId group, const std::stri
           return Error(Errc::kCorrupt, where + ": its log holds a configuration that is none");
         r.config_entries.push_back({e.index, std::move(*config)});
       }
+      if (const auto entry = split_entry(e.data); entry && kind == raft::EntryKind::kCommand)
+        newest = std::max(newest, entry->stamp.revision);
       next = e.index + 1;
       if (e.index < tail) continue;
       r.tail.push_back(
@@ -84,7 +86,9 @@ bool log_has_all(const wal::Wal& wal, const Membership& membership) {
 }
 
 Result<raft::Restored> restore_group(wal::Wal& wal, const EngineGroup& state,
-                                     const wal::RecoveredGroup* log, const PartitionMap& map) {
+                                     const wal::RecoveredGroup* log, const PartitionMap& map,
+                                     Revision& newest) {
+  newest = std::max(newest, state.last_revision);
   raft::Restored r;
   r.config = state.config;
   r.config_index = state.config_index == 0 ? state.applied : state.config_index;
@@ -132,7 +136,7 @@ Result<raft::Restored> restore_group(wal::Wal& wal, const EngineGroup& state,
     return Error(Errc::kCorrupt, where + ": the log begins at " + std::to_string(r.start_index) +
                                      ", the engine ends at " + std::to_string(state.applied));
   r.hard_state.commit = std::max(r.hard_state.commit, state.applied);
-  if (auto read = restore_entries(wal, state.group, where, r); !read) return read.error();
+  if (auto read = restore_entries(wal, state.group, where, r, newest); !read) return read.error();
   return r;
 }
 

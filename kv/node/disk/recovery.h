@@ -27,9 +27,10 @@ inline constexpr std::string_view kRetiredConfig = "retired";
 /// rebuilt from it.
 [[nodiscard]] bool log_has_all(const wal::Wal& wal, const Membership& membership);
 /// Returns what the group's core starts from, and completes a snapshot's install that a crash has
-/// interrupted. `log` is null if the log does not know the group.
+/// interrupted. `log` is null if the log does not know the group. It raises `newest` to the
+/// highest revision of the group, applied or not.
 [[nodiscard]] Result<raft::Restored> restore_group(wal::Wal& wal, const EngineGroup& state,
                                                    const wal::RecoveredGroup* log,
-                                                   const PartitionMap& map);
+                                                   const PartitionMap& map, Revision& newest);
 
 }  // namespace cairn::kv

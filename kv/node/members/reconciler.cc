@@ -94,6 +94,7 @@ bool Reconciler::caught_up(raft::GroupId group, const raft::Status& status,
 }
 
 void Reconciler::change_group(Replica& replica, const raft::Configuration& to) {
+  if (replica.alone() && !manager_.write_promised_revisions()) return;
   const raft::Changed changed = replica.change_membership(to);
   std::string& stalled = stalled_[replica.group()];
   stalled = stall_text(changed.outcome);

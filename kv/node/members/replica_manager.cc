@@ -32,14 +32,30 @@ Result<void> ReplicaManager::recover() {
   driver_.set_groups(groups);
   for (raft::GroupId group = 0; group < groups; ++group)
     if (auto made = create_group(group, logs[group]); !made) return made;
+  Revision newest = 0;
   for (const EngineGroup& state : storage_.engine().groups()) {
     if (state.group >= groups || retiring_.count(state.group) != 0) continue;
-    auto restored = restore_group(storage_.wal(), state, logs[state.group], routes_.map());
+    auto restored = restore_group(storage_.wal(), state, logs[state.group], routes_.map(), newest);
     if (!restored) return restored.error();
     promises_.erase(state.group);
     adopt_replica(state.group, std::move(*restored), state);
   }
+  // Before this start, a list may have shown any of these revisions without an entry to close it.
+  for (const auto& [group, replica] : replicas_)
+    if (routes_.partitions() > 1 && group != kMetadataGroup && replica->alone())
+      replica->promise_closed(newest);
   return {};
+}
+
+bool ReplicaManager::write_promised_revisions() {
+  bool all_written = true;
+  for (const auto& [group, replica] : replicas_) {
+    if (!replica->alone() || !replica->owes_closing_entry()) continue;
+    if (replica->serves() && storage_.engine().level(group) < kFifthLevel) continue;
+    all_written = false;
+    if (replica->serves()) replica->propose_closing_entry();
+  }
+  return all_written;
 }
 
 void ReplicaManager::start() {

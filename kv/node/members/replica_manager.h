@@ -44,6 +44,9 @@ class ReplicaManager {
   [[nodiscard]] Result<void> recover();
   /// Starts the first elections, and continues what the last life left unfinished.
   void start();
+  /// Closes by entries the revisions that replicas have only promised to be closed, and returns
+  /// true if none is left. Until then no group may leave this node: the promises rest on its disk.
+  [[nodiscard]] bool write_promised_revisions();
   /// Lets a new group's preferred leader ask for votes as soon as a majority is within reach.
   void campaign_first();
   void create_wanted();

@@ -42,8 +42,11 @@ struct CutRequest {
 struct BackupCuts::Taking {
   Callback<CutPtr> done;  // empty once it has ended
   unsigned attempts = 0;
+  /// A partition that can write no entry can only promise a revision that its node has reached.
+  bool without_lead = false;
 
   [[nodiscard]] std::chrono::milliseconds lead() const {
+    if (without_lead) return {};
     return kFirstCutLead * (1 << (attempts - 1));
   }
 };
@@ -91,7 +94,8 @@ void BackupCuts::mark(const TakingPtr& taking, const std::shared_ptr<Cut>& cut) 
         // Closing it before the clocks have come so far would misdate the next writes.
         if (kept)
           return runtime_.after(taking->lead(), [this, taking, cut] { close(taking, cut); });
-        if (taking->attempts == kCutAttemptsMax) return end(taking, kept.error());
+        if (taking->attempts >= kCutAttemptsMax) return end(taking, kept.error());
+        taking->without_lead = false;
         attempt(taking);
       });
 }
@@ -100,13 +104,15 @@ void BackupCuts::close(const TakingPtr& taking, const CutPtr& cut) {
   if (!taking->done) return;
   const auto pass = [this, revision = cut->revision, deadline = runtime_.now() + kCutStepWithin](
                         std::size_t, raft::GroupId group, Callback<void> passed) {
-    cluster_.close(group, revision, deadline, [passed = std::move(passed)](Result<void> closed) {
-      passed(closed || closed.error().code == Errc::kDiskFull ? Result<void>() : closed);
-    });
+    cluster_.close(group, revision, deadline, std::move(passed));
   };
   visit_partitions(map_, &PartitionMap::groups, pass,
                    [this, taking, cut](const Result<void>& closed) {
-                     closed ? end(taking, cut) : end(taking, closed.error());
+                     if (closed) return end(taking, cut);
+                     if (closed.error().code != Errc::kDiskFull || !taking->done ||
+                         std::exchange(taking->without_lead, true))
+                       return end(taking, closed.error());
+                     attempt(taking);
                    });
 }
 

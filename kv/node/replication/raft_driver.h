@@ -89,6 +89,7 @@ class RaftDriver final : public ReplicaHost {
   void hold_for_lock(BlockedWrite&& write) override { hold_for_lock_(std::move(write)); }
   /// One of the groups holds the metadata.
   bool has_several_partitions() const override { return is_dirty_.size() > 2; }
+  RevisionClock* shared_revisions() override { return &shared_revisions_; }
   std::uint64_t bounded_wall_ms(const std::vector<raft::NodeId>& voters) const override;
 
   /// Waits a moment for the next writes of the clients that were just answered. It uses a timer,
@@ -110,6 +111,7 @@ class RaftDriver final : public ReplicaHost {
 
   LeaderLeaseClock leader_lease_clock_{*runtime_.seams().clock};
   LeaseTime lease_time_;
+  RevisionClock shared_revisions_;
   ProposalBatcher proposal_batcher_;
   LogWriteBatcher log_batcher_;
   std::vector<Replica*> dirty_;           // those with work for the next turn

@@ -47,8 +47,8 @@ void ListCuts::changes_upto(Frozen frozen, Revision revision, Micros deadline,
                              read_changes(frozen, revision, deadline, done);
                            });
   };
-  moments_.close(group, revision, deadline, [=, this](const Result<void>& closed) {
-    if (!closed && closed.error().code != Errc::kDiskFull) return done(closed.error());
+  moments_.close_or_promise(group, revision, deadline, [=, this](const Result<void>& closed) {
+    if (!closed) return done(closed.error());
     reads_.await(group, {.eventual = true, .min_revision = revision}, deadline, reached);
   });
 }

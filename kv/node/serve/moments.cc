@@ -111,13 +111,44 @@ void Moments::close(raft::GroupId group, Revision revision, Micros deadline, Cal
   send_close(group);
 }
 
+void Moments::close_or_promise(raft::GroupId group, Revision revision, Micros deadline,
+                               Callback<void> done) {
+  if (promise(group, revision)) return done({});
+  close(group, revision, deadline, [=, this, done = std::move(done)](const Result<void>& closed) {
+    done(!closed && promise(group, revision) ? Result<void>() : closed);
+  });
+}
+
+bool Moments::cannot_write(const Replica* here) const {
+  return here != nullptr && (here->last_word() || (here->leads() && needs_.life.lacks_room()));
+}
+
+/// The promise must outlive a crash. A start renews it for the highest revision on the node's disk,
+/// and what a group's only member has applied is there.
+bool Moments::promise(raft::GroupId group, Revision revision) {
+  if (!needs_.life.serves_reads()) return false;
+  Replica* const here = needs_.replicas.find(group);
+  const std::shared_ptr<Engine> engine = needs_.data.shared_engine();
+  if (!engine || !cannot_write(here) || !here->has_applied_all_upto(revision)) return false;
+  for (const auto& [other, replica] : needs_.replicas.all()) {
+    if (!replica->alone() || engine->revision(other) < revision) continue;
+    here->promise_closed(revision);
+    return true;
+  }
+  return false;
+}
+
 void Moments::send_close(raft::GroupId group) {
   Closing& closing = closing_[group];
   if (closing.waiting.empty() || std::exchange(closing.under_way, true)) return;
   const Revision revision = std::ranges::max(closing.waiting, {}, &Closer::revision).revision;
-  const Replica* const here = needs_.replicas.find(group);
-  if (here != nullptr && (here->last_word() || (here->leads() && needs_.life.lacks_room())))
-    return close_ended(group, revision, no_disk_space("the partition can write no entry now"));
+  if (cannot_write(needs_.replicas.find(group)))
+    return close_ended(
+        group, revision,
+        no_disk_space(
+            needs_.routes.map().group_name(group) +
+            " can write no log entry, so it cannot be read at one moment with the others; "
+            "free or repair its disk, or list with eventual consistency"));
   if (!needs_.life.works())
     return close_ended(group, revision, Error(Errc::kShuttingDown, "this node serves no more"));
   ++closing_entries_;

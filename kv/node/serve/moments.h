@@ -52,8 +52,12 @@ class Moments {
   /// Asks every partition, linearizably.
   void survey(Micros deadline, Callback<Survey> done);
   /// Closes a revision that some partition has reached. It fails with kDiskFull if the group can
-  /// commit nothing, and so cannot change either.
+  /// commit nothing.
   void close(raft::GroupId group, Revision revision, Micros deadline, Callback<void> done);
+  /// Like close(), but a partition that can write no entry may promise the same instead. Its state
+  /// is then final up to the revision without having reached it.
+  void close_or_promise(raft::GroupId group, Revision revision, Micros deadline,
+                        Callback<void> done);
   /// Closes `wanted` in every partition, or without it the present moment, and gives that revision.
   /// One that no partition has reached is kBadRequest.
   void close_everywhere(std::optional<Revision> wanted, Micros deadline, Callback<Revision> done);
@@ -85,6 +89,8 @@ class Moments {
   void begin_survey();
   void ask(raft::GroupId group, Micros deadline, Callback<PartitionProgress> done);
   void read_here(raft::GroupId group, Micros deadline, Callback<PartitionProgress> done);
+  [[nodiscard]] bool cannot_write(const Replica* here) const;
+  [[nodiscard]] bool promise(raft::GroupId group, Revision revision);
   void send_close(raft::GroupId group);
   void close_ended(raft::GroupId group, Revision sent, const Result<Answer>& answer);
 

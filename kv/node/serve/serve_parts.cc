@@ -133,7 +133,7 @@ BackupCuts::Cluster ServeParts::cluster_for_backups() {
     });
   };
   return {[this] { return routes.partitions() > 1 && levels.others_may_span(); }, newest_revision,
-          std::bind_front(&Moments::close, &moments)};
+          std::bind_front(&Moments::close_or_promise, &moments)};
 }
 
 PolicyCopy::Needs ServeParts::policy_needs() {

@@ -84,9 +84,8 @@ void SpanningCrowd::judge_together(const Models& models) {
   judge_cluster(model);
 }
 
-std::string SpanningCrowd::check_state(const ClusterModel& model, const Span& span,
-                                       const KeyRange& range, Revision revision,
-                                       std::span<const Item> seen) const {
+std::string SpanningCrowd::check_state(const ClusterModel& model, const KeyRange& range,
+                                       Revision revision, std::span<const Item> seen) {
   const std::string at = "at revision " + std::to_string(revision) + " ";
   std::map<std::string, std::optional<Item>> shown;
   for (const auto& [key, versions] : model.keys())
@@ -99,7 +98,6 @@ std::string SpanningCrowd::check_state(const ClusterModel& model, const Span& sp
     const ClusterModel::Change* const last = model.last_change(key, revision);
     const std::string wrong = check_item(item, model.at(key, revision));
     if (wrong.empty()) continue;
-    if (last != nullptr && disks_may_fill() && last->decided_at >= span.begin) continue;
     return at + wrong + (last != nullptr ? ", after " + last->text() : "");
   }
   return {};

@@ -37,14 +37,11 @@ class SpanningCrowd : public Crowd {
   /// Says whether the cluster has served a request that needs all partitions at feature level 5.
   [[nodiscard]] bool has_spanned() const { return has_spanned_; }
   void note_spanned() { has_spanned_ = true; }
-  /// A partition without room closes no revision, so it may later write below one that was shown.
-  [[nodiscard]] bool disks_may_fill() const { return plan().faults.contains(Fault::kDiskFull); }
   [[nodiscard]] bool clocks_may_jump() const;
 
   /// `seen` is the state of the range at the revision.
-  [[nodiscard]] std::string check_state(const ClusterModel& model, const Span& span,
-                                        const KeyRange& range, Revision revision,
-                                        std::span<const Item> seen) const;
+  [[nodiscard]] static std::string check_state(const ClusterModel& model, const KeyRange& range,
+                                               Revision revision, std::span<const Item> seen);
   /// The revision holds every change of the range that was answered before the call began.
   [[nodiscard]] static std::string check_present(const ClusterModel& model, const Span& span,
                                                  const KeyRange& range, Revision revision);

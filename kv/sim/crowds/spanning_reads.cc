@@ -117,10 +117,10 @@ class SpanningReadCrowd final : public SpanningCrowd {
       if (!same_moment && model.was_asked_to_close(seen.revision))
         reached("spanning-list-second-rounds");
       const Revision revision = past ? options.read.revision : seen.revision;
-      const std::string wrong = options.count_only
-                                    ? check_count(model, covered, revision, seen.count)
-                                    : check_order(options, seen) +
-                                          check_state(model, moment, covered, revision, seen.items);
+      const std::string wrong =
+          options.count_only
+              ? check_count(model, covered, revision, seen.count)
+              : check_order(options, seen) + check_state(model, covered, revision, seen.items);
       return past || !wrong.empty() ? wrong : check_present(model, moment, covered, revision);
     });
     return listing;
@@ -139,7 +139,7 @@ class SpanningReadCrowd final : public SpanningCrowd {
                           std::uint64_t count) {
     reached("spanning-counts");
     const std::size_t owed = model.at(KeyRanges{range}, revision).size();
-    if (count == owed || disks_may_fill()) return {};
+    if (count == owed) return {};
     return "counts " + std::to_string(count) + " keys at revision " + std::to_string(revision) +
            ", the logs say " + std::to_string(owed);
   }
@@ -174,7 +174,7 @@ class SpanningReadCrowd final : public SpanningCrowd {
           if (!model.has_decided_before(span.begin)) return {};
           if (revision == 0 && !items.empty()) return "names no moment";
           const KeyRange range = keys_below(area().prefix);
-          const std::string wrong = check_state(model, span, range, revision, items);
+          const std::string wrong = check_state(model, range, revision, items);
           return wrong.empty() ? check_present(model, span, range, revision) : wrong;
         });
   }

@@ -124,8 +124,8 @@ class SpanningWatchCrowd final : public SpanningCrowd {
       if (!result) return;
       reached("spanning-watch-after-list");
       watcher.position = watcher.options.after = result->revision;
-      expect_of_cluster(span, [this, span, seen = *result](const ClusterModel& model) {
-        return check_state(model, span, keys_below(area().prefix), seen.revision, seen.items);
+      expect_of_cluster(span, [this, seen = *result](const ClusterModel& model) {
+        return check_state(model, keys_below(area().prefix), seen.revision, seen.items);
       });
     };
     await(actor, "list", area(), world().scan(actor.at, options), then);
@@ -161,11 +161,11 @@ class SpanningWatchCrowd final : public SpanningCrowd {
     reached("spanning-watch-initial");
     std::vector<Item> seen;
     for (const auto& [key, item] : items) seen.push_back(item);
-    expect_of_cluster(span, [this, span, seen, range = watcher.range,
-                             revision = batch.revision](const ClusterModel& model) {
-      const std::string wrong = check_state(model, span, range, revision, seen);
-      return wrong.empty() ? wrong : "the initial items " + wrong;
-    });
+    expect_of_cluster(
+        span, [seen, range = watcher.range, revision = batch.revision](const ClusterModel& model) {
+          const std::string wrong = check_state(model, range, revision, seen);
+          return wrong.empty() ? wrong : "the initial items " + wrong;
+        });
     watcher.position = batch.revision;
     watcher.initial.reset();
   }

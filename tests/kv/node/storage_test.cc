@@ -100,9 +100,10 @@ TEST_F(NodeStorageTest, OnlyASnapshotMayPutTheEngineAheadOfTheLog) {
   state.config.voters = {1};
   state.applied = 50;
   state.applied_term = 4;
-  EXPECT_EQ(restore_group(storage.wal(), state, nullptr, map).error().code, Errc::kCorrupt);
+  Revision newest = 0;
+  EXPECT_EQ(restore_group(storage.wal(), state, nullptr, map, newest).error().code, Errc::kCorrupt);
   state.installed_index = 50;
-  const auto restored = restore_group(storage.wal(), state, nullptr, map);
+  const auto restored = restore_group(storage.wal(), state, nullptr, map, newest);
   ASSERT_TRUE(restored);
   EXPECT_EQ(restored->start_index, 50u);
   EXPECT_EQ(restored->hard_state.term, 4u);

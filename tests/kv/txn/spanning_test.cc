@@ -2,6 +2,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <cerrno>
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -12,6 +13,7 @@
 #include "kv/engine/core/undecided.h"
 #include "kv/sim/backup_items.h"
 #include "tests/kv/offline/disk_tools.h"
+#include "tests/kv/sim/member_story.h"
 #include "tests/kv/watch/watch_story.h"
 
 namespace cairn::kv::sim {
@@ -260,6 +262,94 @@ TEST(Spanning, WhenTheLogCannotGrowAtAll_ACountAndABackupNeedNoEntry) {
   bank.world.allow_failure(1);
   bank.world.disk(1).set_capacity(bank.world.disk(1).used_bytes() + 100'000);
   expect_one_moment_once_full(bank);
+}
+
+/// Returns the revision of a list that Bob's partition could not close, far ahead of the clock.
+Revision list_on_a_failed_disk_and_restart(Bank& bank) {
+  bank.world.allow_failure(1);
+  bank.world.set_wall_offset(1, 600'000);
+  EXPECT_TRUE(bank.put(1, bank.alice, "listed"));
+  bank.world.set_wall_offset(1, 0);
+  bank.world.disk(1).fail_changes(1, EIO);
+  EXPECT_FALSE(bank.finish(bank.world.put(1, bank.bob, "in flight")));
+  const Revision listed = bank.accounts(1).value().revision;
+  bank.world.crash(1, CrashKind::kPower);
+  EXPECT_TRUE(bank.world.start(1) && bank.ready());
+  return listed;
+}
+
+TEST(Spanning, AfterAListOnAFailedDisk_AndARestartWithAnEarlierClock_AWatchMissesNothing) {
+  Bank bank(1, 1, 4);
+  ASSERT_TRUE(bank.open());
+  const Revision listed = list_on_a_failed_disk_and_restart(bank);
+  ASSERT_TRUE(bank.put(1, bank.bob, "later"));
+  EXPECT_THAT(bank.read(1, {.prefix = "bank/", .after = listed}),
+              testing::Contains(bank.bob + "=later"));
+}
+
+TEST(Spanning, AfterAListOnAFailedDisk_ANewMemberLearnsThatItsRevisionIsClosed) {
+  Bank bank(1, 2, 2, 1);
+  ASSERT_TRUE(bank.open());
+  const auto change = [&bank](const MemberChange& wanted) {
+    EXPECT_TRUE(
+        bank.finish(bank.world.call<MemberPlan>(1, [wanted](Node& node, Callback<MemberPlan> done) {
+          node.change_members(wanted, std::move(done));
+        })));
+    bank.world.run_for(seconds{10});
+  };
+  bank.world.allow_failure(2);
+  change(removing(2));
+  bank.world.crash(2, CrashKind::kProcess);
+  const Revision listed = list_on_a_failed_disk_and_restart(bank);
+  ASSERT_LT(bank.world.node(1).engine()->revision(bank.bobs_group), listed);
+  const NodeId added = bank.world.add_node();
+  ASSERT_TRUE(bank.world.start(added));
+  change(adding(added));
+  const NodeId leader = bank.world.leader(bank.bobs_group);
+  EXPECT_EQ(leader, added);
+  EXPECT_GE(bank.world.node(leader).engine()->revision(bank.bobs_group), listed);
+}
+
+TEST(Spanning, AFullLog_RefusesAListAtARevisionThatOnlyAnotherNodeKnows) {
+  Bank bank(1, 3, 3, 1);
+  ASSERT_TRUE(bank.open());
+  const NodeId failing = bank.world.leader(bank.bobs_group);
+  bank.world.allow_failure(failing);
+  bank.world.disk(failing).set_capacity(bank.world.disk(failing).used_bytes());
+  EXPECT_FALSE(bank.finish(bank.world.put(failing, bank.bob, std::string(200'000, 'v'))));
+  ASSERT_TRUE(bank.put(bank.world.leader(1), bank.alice, "1"));
+  const auto listed = bank.accounts(failing);
+  ASSERT_FALSE(listed);
+  EXPECT_EQ(listed.error().code, Errc::kDiskFull) << listed.error().message();
+}
+
+TEST(Spanning, LargeValuesInConditionsAndInTheOtherBranch_CountAsInOnePartition) {
+  Bank bank(1, 1, 4);
+  ASSERT_TRUE(bank.open());
+  const std::string value(1'000'000, 'v');
+  Txn txn{.conditions = {Compare::absent(bank.alice)}};
+  for (int i = 0; i < 10; ++i) {
+    const std::string key = bank.key_in(bank.bobs_group, "big/" + std::to_string(i));
+    ASSERT_TRUE(bank.put(1, key, value));
+    txn.otherwise.push_back(TxnOp::get(key));
+  }
+  txn.then = {TxnOp::put(bank.alice, "1"), txn.otherwise.front()};
+  const Compare all_greater{.key = "big/",
+                            .field = Compare::Field::kValue,
+                            .relation = Compare::Relation::kGreater,
+                            .value = "vvv",
+                            .scope = Compare::Scope::kPrefix};
+  txn.conditions.insert(txn.conditions.end(), 7, all_greater);
+  EXPECT_EQ(bank.ask(1, txn).error().code, Errc::kTooLarge) << "it reads 70 MB";
+  txn.conditions.pop_back();
+  txn.idempotency_key = "once";
+  for (int repeat = 0; repeat < 2; ++repeat)
+    EXPECT_TRUE(bank.ask(1, txn).value().results.at(1).item.value().value == value);
+  txn.idempotency_key.clear();
+  EXPECT_EQ(bank.ask(1, txn).error().code, Errc::kTooLarge) << "it now answers 10 MB";
+  txn.then = {TxnOp::list("big/")};
+  txn.otherwise.resize(1);
+  EXPECT_TRUE(bank.ask(1, txn).value().results.at(0).item.value().value == value);
 }
 
 TEST(Spanning, WithHundredsOfPartitions_OnlyTheLimitsOfTheWholeApply) {
