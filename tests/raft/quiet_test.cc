@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include <optional>
+#include <variant>
 
 #include "tests/raft/cluster.h"
 
@@ -56,12 +57,16 @@ TEST_F(RaftQuiet, AReadAtAFollower_WakesAndIsAnswered) {
   fall_asleep();
 }
 
-TEST_F(RaftQuiet, LateRepliesOfTheLeader_WakeBothFollowers_AndUnseatNobody) {
+TEST_F(RaftQuiet, ALateReplyOfTheLeader_WakesAFollower_WhichDoesNotComeToMissIt) {
   fall_asleep();
-  const Term term = world.core(1).term();
-  for (NodeId id : {2u, 3u}) world.core(id).step({1, id, term, ReadIndexReply{7, 0}});
+  int votes_asked = 0;
+  world.on_send = [&](const Packet& packet) {
+    votes_asked += std::holds_alternative<VoteRequest>(packet.message.body) ? 1 : 0;
+  };
+  world.core(2).step({1, 2, world.core(1).term(), ReadIndexReply{7, 0}});
+  ASSERT_FALSE(world.core(2).quiet());
   ASSERT_TRUE(world.run(100));
-  EXPECT_EQ(world.core(1).term(), term);
+  EXPECT_EQ(votes_asked, 0);
   fall_asleep();
 }
 
