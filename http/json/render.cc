@@ -63,15 +63,16 @@ std::string render_item(const kv::Item& item) {
 }
 
 std::string render_put(const kv::PutResult& result, bool with_previous) {
+  using namespace std::string_view_literals;  // A plain literal is measured at each call.
   std::string out;
   out.reserve(96);
-  out += "{\"revision\":";
+  out += "{\"revision\":"sv;
   append_number(out, result.revision);
-  out += ",\"version\":";
+  out += ",\"version\":"sv;
   append_number_string(out, result.version);
-  out += result.created ? ",\"created\":true" : ",\"created\":false";
+  out += result.created ? ",\"created\":true"sv : ",\"created\":false"sv;
   if (with_previous) append_previous(out, result.previous);
-  out += "}\n";
+  out += "}\n"sv;
   return out;
 }
 

@@ -12,6 +12,11 @@ namespace {
 constexpr char kBase64[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 constexpr char kBase64Url[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 constexpr char kHex[] = "0123456789abcdef";
+constexpr auto kDigitPairs = [] {
+  std::array<std::array<char, 2>, 100> pairs{};
+  for (std::size_t i = 0; i < pairs.size(); ++i) pairs[i] = {kHex[i / 10], kHex[i % 10]};
+  return pairs;
+}();
 
 bool is_tail(unsigned char c) {
   return (c & 0xC0) == 0x80;
@@ -190,10 +195,18 @@ void append_json_bytes(std::string& out, std::string_view name, std::string_view
   }
 }
 
+/// An answer has several long revisions, and std::to_chars would first count the digits of each.
 void append_number(std::string& out, std::uint64_t n) {
   char text[20];
-  const auto end = std::to_chars(text, text + sizeof text, n).ptr;
-  out.append(text, static_cast<std::size_t>(end - text));
+  char* const end = text + sizeof text;
+  char* begin = end;
+  do {
+    begin -= 2;
+    std::memcpy(begin, kDigitPairs[n % 100].data(), 2);
+    n /= 100;
+  } while (n != 0);
+  if (*begin == '0') ++begin;
+  out.append(begin, static_cast<std::size_t>(end - begin));
 }
 
 void append_number_or_null(std::string& out, std::uint64_t n) {

@@ -13,8 +13,8 @@ constexpr std::size_t kMethodBytesMax = 24;
 constexpr std::size_t kRequestLineSlack = kMethodBytesMax + sizeof "  HTTP/1.1\r\n";
 constexpr std::size_t kLengthDigitsMax = 18;  // below 2^63
 
-bool is_target_byte(char c) {
-  return c > 0x20 && c < 0x7F && c != '#';
+bool has_only_target_bytes(std::string_view text) {
+  return std::ranges::all_of(text, [](char c) { return c > 0x20 && c < 0x7F && c != '#'; });
 }
 
 // For who came by a name that this node does not know as its own: a container's, or a proxy's.
@@ -84,7 +84,7 @@ class Checker {
     if (text.size() > limits_.target_bytes_max) {
       return refuse(Code::kUriTooLong, "the request target is too long");
     }
-    if (!std::all_of(text.begin(), text.end(), is_target_byte)) {
+    if (!has_only_target_bytes(text)) {
       return bad("the request target has bytes that must be percent-encoded");
     }
     constexpr std::string_view kScheme = "http://";
@@ -221,8 +221,7 @@ class Checker {
 }  // namespace
 
 bool is_path_target(std::string_view target) noexcept {
-  return !target.empty() && target.front() == '/' &&
-         std::all_of(target.begin(), target.end(), is_target_byte);
+  return !target.empty() && target.front() == '/' && has_only_target_bytes(target);
 }
 
 std::size_t body_limit(std::string_view target, const ServerOptions& limits) noexcept {

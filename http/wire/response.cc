@@ -152,10 +152,11 @@ void append_server_timing(std::string& out, const kv::Timing* timing,
 
 void append_response(std::string& out, const Response& r, std::string_view date, bool head_only,
                      bool close) {
+  using namespace std::string_view_literals;  // A plain literal is measured at each call.
   out += status_line(r.status);
-  out += "Date: ";
+  out += "Date: "sv;
   out += date;
-  out += "\r\n";
+  out += "\r\n"sv;
   out += cache_field(r);
   const bool unchanged = r.status == 304;  // it has no body, and says nothing of one
   if (!r.own_fields.empty()) {
@@ -164,41 +165,41 @@ void append_response(std::string& out, const Response& r, std::string_view date,
     out += type_fields(r.type);
   }
   if (r.etag) {
-    out += "ETag: \"";
+    out += "ETag: \""sv;
     append_number(out, *r.etag);
-    out += "\"\r\n";
+    out += "\"\r\n"sv;
   }
   if (r.revision != 0) {
-    out += "Cairn-Revision: ";
+    out += "Cairn-Revision: "sv;
     append_number(out, r.revision);
-    out += "\r\n";
+    out += "\r\n"sv;
   }
   if (r.served) append_served(out, *r.served);
   if (r.took) append_server_timing(out, r.timing.get(), *r.took);
-  if (r.status == 401) out += "WWW-Authenticate: Bearer realm=\"cairn\"\r\n";
-  if (r.replayed) out += "Idempotency-Replayed: true\r\n";
+  if (r.status == 401) out += "WWW-Authenticate: Bearer realm=\"cairn\"\r\n"sv;
+  if (r.replayed) out += "Idempotency-Replayed: true\r\n"sv;
   if (r.retry_after != 0) {
-    out += "Retry-After: ";
+    out += "Retry-After: "sv;
     append_number(out, r.retry_after);
-    out += "\r\n";
+    out += "\r\n"sv;
   }
   if (r.allow != nullptr) {
-    out += "Allow: ";
+    out += "Allow: "sv;
     out += r.allow;
-    out += "\r\n";
+    out += "\r\n"sv;
   }
   if (!r.origin.empty()) append_page_fields(out, r);
-  if (close) out += "Connection: close\r\n";
+  if (close) out += "Connection: close\r\n"sv;
   if (r.stream) {
-    out += r.until_close ? "\r\n" : "Transfer-Encoding: chunked\r\n\r\n";
+    out += r.until_close ? "\r\n"sv : "Transfer-Encoding: chunked\r\n\r\n"sv;
     return;
   }
   if (!unchanged) {
-    out += "Content-Length: ";
+    out += "Content-Length: "sv;
     append_number(out, r.body.size());
-    out += "\r\n";
+    out += "\r\n"sv;
   }
-  out += "\r\n";
+  out += "\r\n"sv;
   if (!head_only) out += r.body;
 }
 

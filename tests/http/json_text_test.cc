@@ -101,6 +101,17 @@ TEST(JsonText, Base64Url_EveryLength_ComesBack) {
   }
 }
 
+TEST(JsonText, Numbers_OfEveryLength_HaveNoLeadingZero) {
+  std::uint64_t power = 1;
+  for (int digits = 1; digits <= 20; ++digits, power *= 10) {
+    for (const std::uint64_t n : {power - 1, power, power + power / 7}) {
+      std::string out;
+      append_number(out, n);
+      EXPECT_EQ(out, std::to_string(n));
+    }
+  }
+}
+
 TEST(JsonText, Numbers_AtTheirEnds_AreWhole) {
   std::string out;
   append_number(out, 0);
