@@ -1,5 +1,7 @@
 #include "cairn/kv/item.h"
 
+#include <utility>
+
 namespace cairn::kv {
 
 WriteBatch& WriteBatch::put(std::string_view key, std::string_view value) {
@@ -19,6 +21,10 @@ WriteBatch& WriteBatch::require(std::string_view key, Revision revision) {
 
 WriteBatch& WriteBatch::require_absent(std::string_view key) {
   return require(key, 0);
+}
+
+std::vector<WriteBatch::Operation> WriteBatch::take_operations() {
+  return std::exchange(operations_, {});
 }
 
 }  // namespace cairn::kv

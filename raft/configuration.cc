@@ -16,15 +16,15 @@ constexpr char kVersion = 1;
 constexpr std::size_t kListMax = 4096;  // far beyond use, bounds what is decoded
 
 template <typename Int>
-void put(std::string& out, Int value, std::size_t bytes) {
-  for (std::size_t i = 0; i < bytes; ++i) {
-    out.push_back(static_cast<char>((value >> (8 * i)) & 0xff));
-  }
+void put(std::string& out, Int value) {
+  char bytes[sizeof value];
+  for (std::size_t i = 0; i < sizeof value; ++i) bytes[i] = static_cast<char>(value >> (8 * i));
+  out.append(bytes, sizeof bytes);
 }
 
 void put_list(std::string& out, const std::vector<NodeId>& ids) {
-  put(out, static_cast<std::uint32_t>(ids.size()), 4);
-  for (NodeId id : ids) put(out, id, 8);
+  put(out, static_cast<std::uint32_t>(ids.size()));
+  for (NodeId id : ids) put<std::uint64_t>(out, id);
 }
 
 class Reader {

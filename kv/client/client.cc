@@ -146,7 +146,7 @@ struct Client::Impl final : Driver {
     submit(client::write_call(remove_command(std::move(key), options), options), done);
   }
   void write(WriteBatch&& batch, WriteOptions&& options, Callback<BatchResult>&& done) override {
-    submit(client::write_call(batch_command(batch, options), options), done);
+    submit(client::write_call(batch_command(std::move(batch), options), options), done);
   }
   void remove_prefix(std::string&& prefix, RemovePrefixOptions&& options,
                      Callback<RemovePrefixResult>&& done) override {

@@ -34,12 +34,13 @@ Command remove_command(std::string&& key, WriteOptions& options) {
   return command;
 }
 
-Command batch_command(const WriteBatch& batch, WriteOptions& options) {
+Command batch_command(WriteBatch batch, WriteOptions& options) {
   Command command = write_under(options);
   command.operations.reserve(batch.operations().size());
-  for (const WriteBatch::Operation& op : batch.operations())
-    command.operations.push_back(op.remove ? Operation{Operation::Kind::kRemove, op.key, {}}
-                                           : put_under(options, op.key, op.value));
+  for (WriteBatch::Operation& op : batch.take_operations())
+    command.operations.push_back(op.remove
+                                     ? Operation{Operation::Kind::kRemove, std::move(op.key), {}}
+                                     : put_under(options, std::move(op.key), std::move(op.value)));
   command.requirements = batch.requirements();
   return command;
 }

@@ -14,7 +14,7 @@ namespace cairn::kv {
 
 [[nodiscard]] Command put_command(std::string&& key, std::string&& value, WriteOptions& options);
 [[nodiscard]] Command remove_command(std::string&& key, WriteOptions& options);
-[[nodiscard]] Command batch_command(const WriteBatch& batch, WriteOptions& options);
+[[nodiscard]] Command batch_command(WriteBatch batch, WriteOptions& options);
 /// Moves everything out of `txn` but its timeout and `explain`. txn_result_of() reads the answer.
 [[nodiscard]] Command txn_command(Txn& txn);
 

@@ -83,6 +83,8 @@ void for_each_key_use(const Command& command, const KeyUseVisitor& visit) {
 
 Footprint footprint_of(const Command& command) {
   std::vector<KeyRange> all, written;
+  all.reserve(command.operations.size() + command.requirements.size() + command.txn.members());
+  written.reserve(command.operations.size() + command.txn.then.size());
   for_each_key_use(command, [&](const KeyUse& use) {
     all.push_back(use.range != nullptr ? *use.range : range_of_key(use.key));
     if (use.writes) written.push_back(all.back());

@@ -12,8 +12,8 @@ std::string prefix_end(std::string_view prefix) {
 }
 
 std::string key_after(std::string_view key) {
-  std::string after(key);
-  after.push_back('\0');
+  std::string after(key.size() + 1, '\0');
+  key.copy(after.data(), key.size());
   return after;
 }
 

@@ -165,7 +165,7 @@ void DoorServer::begin_coded(const Ticket& ticket, const Coded& coded, Timeout t
 void DoorServer::submit(const Ticket& ticket, Command&& command, Timeout timeout, bool explain) {
   Pending& pending = pending_[ticket.place];
   pending.command = command.kind;
-  const auto answer = [ticket](Result<Answer> result, TimingPtr timing = {}) {
+  const auto answer = [ticket](Result<Answer>&& result, TimingPtr timing = {}) {
     ticket.server->answered_command(ticket, std::move(result), std::move(timing));
   };
   Node& node = seams_.node();
@@ -205,7 +205,7 @@ void DoorServer::failed(const Ticket& ticket, const Error& error) {
   answered(ticket, Reply{0, failure_of(error, pending_[ticket.place].partition), error.timing});
 }
 
-void DoorServer::answered_command(const Ticket& ticket, Result<Answer> answer, TimingPtr timing) {
+void DoorServer::answered_command(const Ticket& ticket, Result<Answer>&& answer, TimingPtr timing) {
   const Pending& pending = pending_[ticket.place];
   Reply reply{0, Opened{}, std::move(timing)};
   if (!answer) {

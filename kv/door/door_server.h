@@ -93,7 +93,7 @@ class DoorServer {
   /// Encodes a reply in the version that the client speaks.
   [[nodiscard]] Coded coded_for(const Ticket& ticket, const kv::Reply& reply) const;
   void answered(const Ticket& ticket, Reply reply);
-  void answered_command(const Ticket& ticket, Result<Answer> answer, TimingPtr timing);
+  void answered_command(const Ticket& ticket, Result<Answer>&& answer, TimingPtr timing);
   template <class T>
   void answered_with(const Ticket& ticket, Result<T> result);
   void failed(const Ticket& ticket, const Error& error);

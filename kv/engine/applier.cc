@@ -15,6 +15,8 @@ namespace {
 
 /// A decoded command that holds more is given back after each call.
 constexpr std::size_t kDecodedBytesKept = 4096;
+/// The first may keep more: a bulk load comes as one large entry after the other.
+constexpr std::size_t kFirstDecodedBytesKept = 1u << 20;
 /// So many entries are decoded and then applied. That is enough for their look-ups to overlap, and
 /// few enough for the decoded commands to stay in the processor's cache from one use to the next.
 constexpr std::size_t kDecodedAtOnce = 16;
@@ -84,7 +86,8 @@ void Applier::release_large(std::size_t used) {
     for (const Operation& o : command.operations) held += o.key.capacity() + o.value.capacity();
     held += command.requirements.capacity() * sizeof(WriteBatch::Requirement);
     if (command.kind == CommandKind::kTxn) held += memory_held_by(command.txn);
-    if (held > kDecodedBytesKept) command = Command();
+    const bool first = &decoded == &decoded_.front();
+    if (held > (first ? kFirstDecodedBytesKept : kDecodedBytesKept)) command = Command();
   }
 }
 

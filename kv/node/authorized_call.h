@@ -181,9 +181,9 @@ class AuthorizedCall : public std::enable_shared_from_this<AuthorizedCall<Call>>
 
 /// Takes a call past the observers and the gate to its part.
 template <class Call>
-void pass_gate(NodeParts& parts, Call call, Caller&& who, Callback<typename Call::Value>&& done) {
+void pass_gate(NodeParts& parts, Call&& call, Caller&& who, Callback<typename Call::Value>&& done) {
   if (who.is_outsider())
-    return std::make_shared<AuthorizedCall<Call>>(parts, std::move(call), std::move(who),
+    return std::make_shared<AuthorizedCall<Call>>(parts, std::forward<Call>(call), std::move(who),
                                                   std::move(done))
         ->arrive();
   const Intent what = call.intent();

@@ -132,7 +132,7 @@ void Node::write_command(Command&& command, const WriteOptions& options, Callbac
                          Caller who) {
   const raft::GroupId group = group_for(command, 0, parts_->routes);
   const auto traced = time_and_trace(*parts_, {"write", options.explain, group}, who, done);
-  auto answered = [done = std::move(done)](Result<Answer> answer) {
+  auto answered = [done = std::move(done)](Result<Answer>&& answer) {
     if (!answer) return done(answer.error());
     if (answer->error) return done(refusal_of(*answer));
     give_result(done, *answer);
@@ -152,11 +152,11 @@ void Node::remove(std::string key, WriteOptions options, Callback<RemoveResult> 
 }
 
 void Node::write(WriteBatch batch, WriteOptions options, Callback<BatchResult> done, Caller who) {
-  write_command<BatchResult>(batch_command(batch, options), options, std::move(done),
+  write_command<BatchResult>(batch_command(std::move(batch), options), options, std::move(done),
                              std::move(who));
 }
 
-void Node::client_command(Command command, std::uint32_t partition, Timeout timeout,
+void Node::client_command(Command&& command, std::uint32_t partition, Timeout timeout,
                           Callback<Answer> done, Caller who) {
   const raft::GroupId group = group_for(command, partition, parts_->routes);
   const auto traced = time_and_trace(*parts_, {kind_of(command), false, group}, who, done);

@@ -81,8 +81,12 @@ class Node {
   /// none), with what applying it answered. `partition` is ignored for a write. A command
   /// with a session is sent on to the leader at most once and never numbered anew: after
   /// kOutcomeUnknown its client may send it again. Only the program may submit a table's command.
-  void client_command(Command command, std::uint32_t partition, Timeout timeout,
+  void client_command(Command&& command, std::uint32_t partition, Timeout timeout,
                       std::function<void(Result<Answer>)> done, Caller who = {});
+  void client_command(const Command& command, std::uint32_t partition, Timeout timeout,
+                      std::function<void(Result<Answer>)> done, Caller who = {}) {
+    client_command(Command(command), partition, timeout, std::move(done), std::move(who));
+  }
   /// Like client_command(), and says where the time went.
   void explained_command(Command command, std::uint32_t partition, Timeout timeout,
                          std::function<void(Result<Answer>, TimingPtr)> done, Caller who = {});

@@ -154,7 +154,7 @@ void Forwarder::attempt(raft::GroupId group, Session& session, const std::shared
   call->under_way = true;
   const bool sent =
       leaders_.send_write(to, group, encode_command(call->command), call->deadline,
-                          [this, group, call, id](Result<Answer> answer, raft::NodeId from) {
+                          [this, group, call, id](Result<Answer>&& answer, raft::NodeId from) {
                             answered(group, call, id, std::move(answer), from);
                           });
   if (!sent) {

@@ -173,7 +173,8 @@ void Replica::resolve(Pending pending, const ApplyResult& result) {
   if (mine) {
     const Micros now = host_.now();
     host_.round_took(now - pending.proposed);
-    Answer answer = *result.answer;
+    ProposeResult outcome{ProposeResult::Kind::kAnswer, *result.answer, core_.leader(), {}};
+    Answer& answer = outcome.answer;
     if (answer.error) answer.version = split_entry(*pending.payload)->stamp.revision;
     if (is_shortfall(answer))
       return host_.hold_for_share({group_, std::move(answer),
@@ -183,7 +184,7 @@ void Replica::resolve(Pending pending, const ApplyResult& result) {
       return host_.hold_for_lock({group_, std::move(answer),
                                   pending.payload->substr(kEntryHeadBytes), pending.deadline,
                                   std::move(pending.done)});
-    tell(pending, {ProposeResult::Kind::kAnswer, std::move(answer), core_.leader(), {}}, now);
+    tell(pending, std::move(outcome), now);
     return;
   }
   if (pending.index != result.index) {

@@ -2,16 +2,17 @@
 
 #include <snappy-c.h>
 
+#include <memory>
+
 namespace cairn::kv {
 
 std::optional<std::string> compress_block(std::string_view bytes) {
   std::size_t size = snappy_max_compressed_length(bytes.size());
-  std::string out(size, '\0');
-  if (snappy_compress(bytes.data(), bytes.size(), out.data(), &size) != SNAPPY_OK ||
+  const auto out = std::make_unique_for_overwrite<char[]>(size);
+  if (snappy_compress(bytes.data(), bytes.size(), out.get(), &size) != SNAPPY_OK ||
       size >= bytes.size() - bytes.size() / 8)
     return std::nullopt;
-  out.resize(size);
-  return out;
+  return std::string(out.get(), size);
 }
 
 std::optional<std::string> uncompress_block(std::string_view bytes, std::size_t size_max) {

@@ -45,14 +45,14 @@ void StateHash::set_buckets(const StateBuckets& buckets) noexcept {
 }
 
 std::string StateHash::encode(const GroupRecord& record) const {
-  std::string out;
-  out.reserve(1 + 8 * (3 + kStateBuckets));
-  append_le(out, kForm);
-  append_le(out, record.applied);
-  append_le(out, record.generation);
-  append_le(out, odd_at);
-  for (const std::uint64_t bucket : buckets_) append_le(out, bucket);
-  return out;
+  std::string bytes(1 + 8 * (3 + kStateBuckets), '\0');
+  ByteStorer out{bytes.data()};
+  out.le(kForm);
+  out.le(record.applied);
+  out.le(record.generation);
+  out.le(odd_at);
+  for (const std::uint64_t bucket : buckets_) out.le(bucket);
+  return bytes;
 }
 
 std::optional<StateHash> StateHash::decode(std::string_view bytes, const GroupRecord& record) {

@@ -53,13 +53,6 @@ std::string session_suffix(std::uint64_t client) {
   return key;
 }
 
-std::string answer_suffix(std::uint64_t client, std::uint64_t sequence) {
-  std::string key;
-  append_be(key, client);
-  append_be(key, sequence);
-  return key;
-}
-
 std::uint64_t session_word(std::uint64_t client, const SessionRecord& head) noexcept {
   char bytes[8 * 4];
   char* at = bytes;
@@ -388,7 +381,12 @@ std::string Sessions::head_key(std::uint64_t client) const {
 }
 
 std::string Sessions::answer_key(std::uint64_t client, std::uint64_t sequence) const {
-  return answer_prefix_ + answer_suffix(client, sequence);
+  std::string key;
+  key.reserve(answer_prefix_.size() + sizeof client + sizeof sequence);
+  key += answer_prefix_;
+  append_be(key, client);
+  append_be(key, sequence);
+  return key;
 }
 
 bool accepts_session(const TableRecord& record) {

@@ -49,7 +49,7 @@ void Writes::submit(raft::GroupId group, Command&& command, Micros deadline,
     return;
   }
   r->propose_entry(encode_entry(command), deadline,
-                   [this, group, deadline, done = std::move(done)](ProposeResult result) {
+                   [this, group, deadline, done = std::move(done)](ProposeResult&& result) {
                      if (result.kind != ProposeResult::Kind::kAnswer)
                        not_proposed(group, deadline, result, done);
                      else if (result.command.empty())
@@ -75,7 +75,7 @@ void Writes::serve_peer(NodeNumber from, std::uint64_t id, const WriteRequest& w
     return reply(from, id, Refusal{Error(Errc::kOverloaded, "the log is behind"), 0});
   }
   r->propose(
-      write.command, deadline, [this, from, id, arrived = runtime_.now()](ProposeResult result) {
+      write.command, deadline, [this, from, id, arrived = runtime_.now()](ProposeResult&& result) {
         RpcReply answer{Refusal{}};
         switch (result.kind) {
           case ProposeResult::Kind::kAnswer:

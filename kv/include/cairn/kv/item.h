@@ -214,6 +214,8 @@ class WriteBatch {
     std::string value;
   };
   [[nodiscard]] const std::vector<Operation>& operations() const { return operations_; }
+  /// Moves the operations out of the batch, which keeps only its conditions.
+  [[nodiscard]] std::vector<Operation> take_operations();
 
  private:
   std::vector<Operation> operations_{};
