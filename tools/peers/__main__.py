@@ -20,6 +20,7 @@ from growth import growth, many_keys, scans
 from machine import environment
 from result import Results
 from security import audit_log, handshakes, https, native_tls, peer_tls, rights, stalls
+from sharding import sharding_follower, sharding_nodes, sharding_partitions
 from size import size_and_start
 from spanning import spanning_baseline, spanning_etcd, spanning_txn, spanning_watch
 from traces import tracing
@@ -33,7 +34,8 @@ FULL = {**QUICK, "embedded": embedded, "mixes": mixes, "growth": growth, "scans"
         "peer-tls": peer_tls, "handshakes": handshakes, "stalls": stalls, "rights": rights,
         "audit-log": audit_log, "spanning-txn": spanning_txn, "spanning-etcd": spanning_etcd,
         "spanning-watch": spanning_watch, "spanning-baseline": spanning_baseline,
-        "tracing": tracing}
+        "sharding-partitions": sharding_partitions, "sharding-follower": sharding_follower,
+        "sharding-nodes": sharding_nodes, "tracing": tracing}
 README, PICTURE = "benchmarks/README.md", "docs/images/peers.svg"
 ETCD_PICTURE = "docs/images/etcd-api.svg"
 

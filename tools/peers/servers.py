@@ -141,6 +141,13 @@ class Cairn(Cluster):
             return self.native_endpoints([leader])
         return f"{'https' if self.trust else 'http'}://127.0.0.1:{self.http[leader]}"
 
+    def followers_door(self, native=False):
+        follower = [self.leader() % self.nodes + 1]
+        return self.native_endpoints(follower) if native else self.endpoints(follower)
+
+    def all_doors(self, native=False):
+        return self.native_endpoints() if native else self.endpoints()
+
     def endpoints(self, nodes=None):
         return ",".join(f"http://127.0.0.1:{self.http[node]}"
                         for node in nodes or self.processes)

@@ -10,7 +10,7 @@ import os
 import signal
 import subprocess
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 
@@ -24,10 +24,11 @@ TURN_SECONDS = 0.1  # far below the election timeout
 
 @dataclass
 class Side:
-    """A cluster, and the arguments of the kvbench that loads its leader."""
+    """A cluster, and the arguments of the kvbench that loads it at `door`."""
     cluster: Cairn
     arguments: Sequence[object]
     native: bool = False
+    door: Callable[[Cairn, bool], str] = Cairn.leaders_door
 
 
 def await_first_scrub(clusters: Sequence[Cairn]) -> None:
@@ -68,7 +69,7 @@ def take_turns(teams: list[list[int]], generators: list[subprocess.Popen[str]]) 
 def rates_in_turns(bench: Bench, sides: list[Side]) -> list[float]:
     """Returns each side's operations for a second of its own turns."""
     bench.wait_quiet()
-    doors = [side.cluster.leaders_door(side.native) for side in sides]
+    doors = [side.door(side.cluster, side.native) for side in sides]
     with ExitStack() as running:
         generators = []
         for side, door in zip(sides, doors):
