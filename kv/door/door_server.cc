@@ -86,7 +86,7 @@ DoorServer::Ticket DoorServer::enter(Pending pending) {
   return {this, place, pending_[place].generation};
 }
 
-void DoorServer::begin(std::shared_ptr<DoorConnection> connection, Request request,
+void DoorServer::begin(std::shared_ptr<DoorConnection> connection, Request&& request,
                        std::size_t bytes) {
   const Ticket ticket =
       enter({std::move(connection), request.id, bytes, partition_for(request, map_), 0});

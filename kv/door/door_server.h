@@ -64,7 +64,7 @@ class DoorServer {
     return seams_.node().permits(Permission::kInspect, who);
   }
   [[nodiscard]] std::uint64_t node_id() { return seams_.node().id(); }
-  void begin(std::shared_ptr<DoorConnection> connection, Request request, std::size_t bytes);
+  void begin(std::shared_ptr<DoorConnection> connection, Request&& request, std::size_t bytes);
 
  private:
   /// A request that the node has. Its callback carries its place here and no more, which fits a
