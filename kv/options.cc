@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "cairn/kv/option_ranges.h"
+#include "kv/cluster/placement/cluster_record.h"
 #include "kv/option_table.h"
 #include "net/address.h"
 #include "net/ip_network.h"
@@ -104,6 +105,7 @@ std::optional<Error> wrong_identity(const Options& o) {
   if (o.require_client_certificate && o.client_tls.ca.empty())
     return wrong("require_client_certificate", "needs TLS, and the authority of the certificates");
   if (!o.http.empty() && !net::parse_dialable(o.http)) return wrong("http", kAddressForm);
+  if (!valid_zone(o.zone)) return wrong("zone", kZoneForm);
   if (!o.etcd.empty() && !net::parse_dialable(o.etcd)) return wrong("etcd", kAddressForm);
   if (!o.client.empty()) {
     const auto address = net::parse_dialable(o.client);

@@ -78,7 +78,7 @@ bool decode(schema::Hello::Reader from, const FrameHeader& header, Hello& to) {
   to.access_control = from.getAccessControl();
   return decode_boots(from, to) && decode(from.getFounding(), to.founding) &&
          decode_address(from.getHttp(), to.http) && decode_address(from.getClient(), to.client) &&
-         decode_address(from.getEtcd(), to.etcd);
+         decode_address(from.getEtcd(), to.etcd) && decode_address(from.getZone(), to.zone);
 }
 
 bool decode(schema::HelloReply::Reader from, const FrameHeader&, HelloReply& to) {
@@ -134,7 +134,8 @@ bool decode(schema::Gossip::Reader from, const FrameHeader&, Gossip& to) {
   }
   to.record_epoch = from.getRecordEpoch();
   return decode_word(from, to.founding) && decode_address(from.getHttp(), to.http) &&
-         decode_address(from.getClient(), to.client) && decode_address(from.getEtcd(), to.etcd);
+         decode_address(from.getClient(), to.client) && decode_address(from.getEtcd(), to.etcd) &&
+         decode_address(from.getZone(), to.zone);
 }
 
 bool decode_members(capnp::List<std::uint64_t>::Reader from, std::vector<raft::NodeId>& to) {

@@ -12,7 +12,7 @@ namespace {
 std::size_t words(const Hello& m) {
   std::size_t n = root_words<schema::Hello>() + capnp::sizeInWords<schema::FoundingRecord>() +
                   list_words<schema::BootNonce>(m.boots.size()) + words_of(m.http.size()) +
-                  words_of(m.client.size()) + words_of(m.etcd.size()) +
+                  words_of(m.client.size()) + words_of(m.etcd.size()) + words_of(m.zone.size()) +
                   list_words<schema::Founder>(m.founding.founders.size());
   for (const Founder& founder : m.founding.founders) n += words_of(founder.address.size());
   return n;
@@ -39,7 +39,7 @@ std::size_t words(const Reply& m) {
 std::size_t words(const Gossip& m) {
   return root_words<schema::Gossip>() + list_words<schema::Lead>(m.leads.size()) +
          list_words<schema::FounderSeen>(m.founding.seen.size()) + words_of(m.http.size()) +
-         words_of(m.client.size()) + words_of(m.etcd.size());
+         words_of(m.client.size()) + words_of(m.etcd.size()) + words_of(m.zone.size());
 }
 
 std::size_t words(const SnapshotChunk& m) {
@@ -113,6 +113,7 @@ void encode(const Hello& m, const Envelope& e, std::string& out) {
     root.setAccessControl(m.access_control);
     set_bytes(m.client, [&](auto data) { root.setClient(data); });
     set_bytes(m.etcd, [&](auto data) { root.setEtcd(data); });
+    set_bytes(m.zone, [&](auto data) { root.setZone(data); });
   });
 }
 
@@ -164,6 +165,7 @@ void encode(const Gossip& m, const Envelope& e, std::string& out) {
     root.setRecordEpoch(m.record_epoch);
     set_bytes(m.client, [&](auto data) { root.setClient(data); });
     set_bytes(m.etcd, [&](auto data) { root.setEtcd(data); });
+    set_bytes(m.zone, [&](auto data) { root.setZone(data); });
     fill(m.founding, root);
     if (m.leads.empty()) return;
     auto leads = root.initLeads(count(m.leads.size(), kLeadsMax));

@@ -27,6 +27,7 @@ struct Hello {
   client @14 :Data;
   accessControl @15 :Bool;
   etcd @16 :Data;
+  zone @17 :Data;
 }
 
 enum Channel {
@@ -157,6 +158,7 @@ struct Gossip {
   foundersSeen @5 :List(FounderSeen);  # rising by node
   client @6 :Data;
   etcd @7 :Data;
+  zone @8 :Data;
 }
 
 struct FounderSeen {

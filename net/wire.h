@@ -86,7 +86,8 @@ struct Hello {
   std::string client;  // advertised native door, may be empty
   /// Access control is on in the sender's cluster. A node that waits to join learns it so.
   bool access_control = false;
-  std::string etcd;  // where it serves etcd's clients; may be empty
+  std::string etcd;    // where it serves etcd's clients; may be empty
+  std::string zone{};  // the one that it was started with; may be empty
 };
 
 /// Says yes or why not; a refused connection is closed after it.
@@ -159,6 +160,7 @@ struct Gossip {
   FoundingWord founding;
   std::string client;  // as in Hello
   std::string etcd;    // as in Hello
+  std::string zone{};  // as in Hello
 };
 
 /// A piece of a snapshot stream, on the bulk channel. `stream` is unique on the sender.

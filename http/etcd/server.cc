@@ -70,7 +70,8 @@ class Opening : public std::enable_shared_from_this<Opening> {
     const kv::Options& options = context_->store.options();
     if (error.code == kv::Errc::kCrossPartition) {
       if (options.on_failure)
-        options.on_failure({kv::Errc::kConfiguration, std::string("--etcd ") + kNeedsOnePartition});
+        options.on_failure({kv::Errc::kConfiguration, std::string("--etcd ") + kNeedsOnePartition +
+                                                          " (" + error.detail + ")"});
       return;
     }
     if (options.log && Clock::now() >= warn_at_) {

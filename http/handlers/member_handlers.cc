@@ -52,10 +52,10 @@ struct RingShape : kv::FieldListOf<std::pair<std::string, kv::RingView>> {
   }
 };
 
-void change_members(Backend& backend, const Call& call, kv::MemberChange change,
-                    const Responder& respond) {
+template <class Change>
+void ask_for_change(Backend& backend, const Call& call, Change change, const Responder& respond) {
   change.explain = call.explain;
-  ask(backend, std::move(change), [respond](const kv::Result<kv::MemberPlan>& plan) {
+  ask(backend, std::move(change), [respond](const kv::Result<typename Change::Reply>& plan) {
     if (!plan) return answer_error(plan.error(), true, false, respond);
     Response r = reply_response(*plan, json_of(*plan));
     if (plan->change != 0) r.status = 202;
@@ -63,10 +63,11 @@ void change_members(Backend& backend, const Call& call, kv::MemberChange change,
   });
 }
 
-void change_nodes(HandlerContext& context, Call&& call, Responder&& respond) {
-  kv::MemberChange change;
+template <class Change>
+void change_cluster(HandlerContext& context, Call&& call, Responder&& respond) {
+  Change change;
   if (read_body(call, change, respond))
-    change_members(context.backend, call, std::move(change), respond);
+    ask_for_change(context.backend, call, std::move(change), respond);
 }
 
 void promote(HandlerContext& context, Call&& call, Responder&& respond) {
@@ -74,7 +75,7 @@ void promote(HandlerContext& context, Call&& call, Responder&& respond) {
   if (!node) return answer_bad_request(call, "the node's id must be a number", respond);
   kv::MemberChange change{.promote = *node};
   if (read_body_as<PromotionShape>(call, change, respond))
-    change_members(context.backend, call, std::move(change), respond);
+    ask_for_change(context.backend, call, std::move(change), respond);
 }
 
 void move_leader(HandlerContext& context, Call&& call, Responder&& respond) {
@@ -235,7 +236,7 @@ std::vector<Route> member_routes() {
        .summary = "Add, remove or readdress nodes",
        .guard = Guard::kStore,
        .access = Access::kNothing,
-       .handler = change_nodes,
+       .handler = change_cluster<kv::MemberChange>,
        .body = body_of<kv::MemberChange>(),
        .answers = plan,
        .errors = refusals},
@@ -250,6 +251,16 @@ std::vector<Route> member_routes() {
        .body = body_as<PromotionShape>(RouteBody::Kind::kOptionalJson),
        .answers = plan,
        .errors = refusals},
+      {.method = Method::kPost,
+       .path = "/v1/cluster/partitions",
+       .id = "reshard",
+       .summary = "Change the number of partitions",
+       .guard = Guard::kStore,
+       .access = Access::kNothing,
+       .handler = change_cluster<kv::ReshardRequest>,
+       .body = body_of<kv::ReshardRequest>(),
+       .answers = {{"The plan of a dry run.", schema_of<kv::ReshardPlan>},
+                   {"The wish is recorded.", schema_of<kv::ReshardPlan>, 202}}},
   };
   add_partition_routes(routes, refusals);
   return routes;

@@ -215,7 +215,7 @@ void skip_hidden_locks(const Principal& user, LockListRequest& asked) {
 
 void hide_last_key(RemovePrefixResult& result) {
   if (const auto cursor = result.next ? decode_cursor(*result.next) : std::nullopt)
-    result.next = encode_cursor({cursor->partition, {}});
+    result.next = encode_cursor({cursor->partition, {}, cursor->pass});
 }
 
 }  // namespace cairn::kv

@@ -6,6 +6,7 @@
 #include <variant>
 
 #include "kv/command/bytes.h"
+#include "kv/command/moved.h"
 #include "kv/replica/errors.h"
 
 namespace cairn::kv {
@@ -219,7 +220,8 @@ void PolicyCopy::begin_confirmation() {
   for (const raft::GroupId group : groups) {
     needs_.reads.get(group, std::string(1, '\0'), {}, deadline,
                      [this, round, end_round](const Result<ReadResult>& read) {
-                       if (round->decided || (!read && --round->open_reads > 0)) return;
+                       const bool answered = read || is_moved(read);
+                       if (round->decided || (!answered && --round->open_reads > 0)) return;
                        round->decided = true;
                        catch_up(needs_.runtime.now() + kPolicyPatience, end_round);
                      });

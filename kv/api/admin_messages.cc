@@ -151,6 +151,7 @@ auto AdminCodec<Asked>::decode_reply(std::string_view bytes) -> Result<Answer> {
 }
 
 template struct AdminCodec<MemberChange>;
+template struct AdminCodec<ReshardRequest>;
 template struct AdminCodec<MoveLeaderRequest>;
 template struct AdminCodec<StateComparison>;
 template struct AdminCodec<RejoinRequest>;

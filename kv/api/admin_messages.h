@@ -27,7 +27,7 @@ struct PartitionsRequest {
   std::vector<std::uint32_t> partitions{};
 };
 
-/// `Asked` is one of the two above, a MemberChange, a MoveLeaderRequest or a StateComparison.
+/// `Asked` is one of the two above, or a request of <cairn/kv/members.h> that a peer decides.
 /// Decoders read either form, and fail as request_from() does.
 template <class Asked>
 struct AdminCodec {

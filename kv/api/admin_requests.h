@@ -27,6 +27,15 @@ struct FieldList<Member> : FieldListOf<Member> {
 };
 
 template <>
+struct FieldList<MemberZone> : FieldListOf<MemberZone> {
+  static constexpr std::string_view kName = "MemberZone";
+  static void list(auto& f, auto& x) {
+    f(1, "id", x.id);
+    f(2, "zone", x.zone);
+  }
+};
+
+template <>
 struct FieldList<MemberChange> : FieldListOf<MemberChange> {
   static constexpr std::string_view kName = "MemberChange";
   static void list(auto& f, auto& x) {
@@ -38,6 +47,7 @@ struct FieldList<MemberChange> : FieldListOf<MemberChange> {
     f(6, x.promote);
     f(7, x.timeout);
     f(8, x.explain);
+    f(9, "zones", x.zones);
   }
 };
 
@@ -93,6 +103,71 @@ struct RequestTraits<MemberChange> : AdminTraits<MemberChange> {
   static PolicyCheck policy_check(const Asked& /*x*/) { return PolicyCheck::kBefore; }
   static bool needs(const Asked& /*x*/, NeedList& list) { return list.administrator(); }
   static void audit(const Asked& x, AuditRecord& record) { audit_member_change(x, record); }
+};
+
+template <>
+struct FieldList<ReshardRequest> : FieldListOf<ReshardRequest> {
+  static constexpr std::string_view kName = "ReshardRequest";
+  static void list(auto& f, auto& x) {
+    f(1, "count", x.count, style::kRequired | style::range(1, 4096));
+    f(2, "dry_run", x.dry_run);
+    f(3, x.timeout);
+    f(4, x.explain);
+  }
+};
+
+template <>
+struct FieldList<IntervalView> : FieldListOf<IntervalView> {
+  static constexpr std::string_view kName = "HashInterval";
+  static void list(auto& f, auto& x) {
+    f(1, "first", x.first, style::kQuoted);
+    f(2, "last", x.last, style::kQuoted);
+  }
+};
+
+template <>
+struct FieldList<KeyMove> : FieldListOf<KeyMove> {
+  static constexpr std::string_view kName = "KeyMove";
+  static void list(auto& f, auto& x) {
+    f(1, "from", x.from);
+    f(2, "to", x.to);
+    f(3, "intervals", x.intervals);
+    f(4, "bytes", x.bytes, style::kQuoted);
+  }
+};
+
+template <>
+struct FieldList<ReshardPlan> : FieldListOf<ReshardPlan> {
+  static constexpr std::string_view kName = "ReshardPlan";
+  static void list(auto& f, auto& x) {
+    f(1, "change", x.change, style::kQuoted | style::kOrNull);
+    f.json("dry_run", x.change == 0);
+    f(2, "from", x.from);
+    f(3, "to", x.to);
+    f(4, "bytes", x.bytes, style::kQuoted);
+    f(5, "seconds", x.duration);
+    f(6, "moves", x.moves);
+    f(7, x.revision);
+    f(8, x.timing);
+  }
+};
+
+template <>
+struct RequestTraits<ReshardRequest> : AdminTraits<ReshardRequest> {
+  static constexpr const char* kName = "partitions";
+  static constexpr Subject kSubject = Subject::kCluster;
+  static constexpr std::chrono::milliseconds kJobTimeout{0};
+  /// A late repeat could replace somebody's newer wish.
+  static Effect effect(const Asked& x) { return x.dry_run ? Effect::kNone : Effect::kEachTime; }
+  static RoutingKey routing_key(const Asked& /*x*/) { return {}; }
+  static PolicyCheck policy_check(const Asked& /*x*/) { return PolicyCheck::kBefore; }
+  static bool needs(const Asked& /*x*/, NeedList& list) { return list.administrator(); }
+  static void audit(const Asked& x, AuditRecord& record) {
+    if (x.dry_run)
+      record.read("partitions.plan");
+    else
+      record.act("partitions.set").number("count", x.count);
+  }
 };
 
 template <>
@@ -213,6 +288,7 @@ struct FieldList<NodeView> : FieldListOf<NodeView> {
     f(6, "membership", x.membership);
     f(7, "learner", x.learner);
     f(8, "etcd", x.etcd, style::kIfSet);
+    f(9, "zone", x.zone, style::kIfSet);
   }
 };
 
@@ -242,6 +318,19 @@ struct FieldList<PartitionView> : FieldListOf<PartitionView> {
     f(8, "wanted", x.wanted);
     f(9, "undecided", x.undecided);
     f(10, "oldest_undecided_ms", x.oldest_undecided_ms);
+    f(11, "intervals", x.intervals, style::kIfSet);
+  }
+};
+
+template <>
+struct FieldList<ReshardingView> : FieldListOf<ReshardingView> {
+  static constexpr std::string_view kName = "Resharding";
+  static void list(auto& f, auto& x) {
+    f(1, "to", x.to);
+    f(2, "percent", x.percent);
+    f(3, "moves_done", x.moves_done);
+    f(4, "move", x.move);
+    f(5, "obstacle", x.obstacle, style::kIfSet);
   }
 };
 
@@ -258,6 +347,9 @@ struct FieldList<ClusterView> : FieldListOf<ClusterView> {
     f(7, "partitions", x.partitions);
     f(8, x.revision);
     f(9, x.timing);
+    f(10, "resharding", x.resharding);
+    f(11, "emptied", x.emptied, style::kIfSet);
+    f(12, "metadata_nodes", x.metadata_nodes, style::kIfSet);
   }
 };
 

@@ -1,6 +1,7 @@
 // Describes the request about the cluster's settings.
 #pragma once
 
+#include "kv/api/data_requests.h"
 #include "kv/api/description.h"
 #include "kv/api/node_requests.h"
 
@@ -49,6 +50,7 @@ struct FieldList<ConfigState> : FieldListOf<ConfigState> {
     f(4, x.backup);
     f(5, x.revision);
     f(6, x.timing);
+    f(7, x.history);
   }
 };
 

@@ -107,6 +107,15 @@ struct FieldList<LockRequest> : FieldListOf<LockRequest, 9> {
 };
 
 template <>
+struct FieldList<ListedWaiter> : FieldListOf<ListedWaiter> {
+  static constexpr std::string_view kName = "ListedWaiter";
+  static void list(auto& f, auto& x) {
+    f(1, "value", x.value, style::kBytes);
+    f(2, "truncated", x.truncated, style::kIfSet);
+  }
+};
+
+template <>
 struct FieldList<LockState> : FieldListOf<LockState, 11> {
   static constexpr std::string_view kName = "Lock";
   static void list(auto& f, auto& x) {
@@ -123,6 +132,7 @@ struct FieldList<LockState> : FieldListOf<LockState, 11> {
     f(9, x.revision);
     f(10, x.timing);
     f(11, x.replayed);
+    f(12, "waiters", x.waiters, style::kIfSet);
   }
 };
 
@@ -255,7 +265,10 @@ struct RequestTraits<LockListRequest> {
   static std::uint64_t bytes(const Asked& /*x*/) { return 0; }
   static std::uint64_t reply_bytes(const Asked::Reply& reply) {
     std::uint64_t sum = 0;
-    for (const LockState& held : reply.locks) sum += held.name.size() + held.value.size();
+    for (const LockState& held : reply.locks) {
+      sum += held.name.size() + held.value.size();
+      for (const ListedWaiter& waiter : held.waiters) sum += waiter.value.size();
+    }
     return sum;
   }
   static void audit(const Asked& x, AuditRecord& record) {

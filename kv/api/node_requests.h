@@ -73,6 +73,7 @@ struct FieldList<BackupStatus> : FieldListOf<BackupStatus> {
     f(4, "bytes", x.bytes, style::kQuoted);
     f(5, x.writer);
     f(6, x.version);
+    f(7, x.first_due_ms);
   }
 };
 

@@ -160,6 +160,8 @@ void audit_member_change(const MemberChange& change, AuditRecord& record) {
       record.act("member.remove").id("member", member);
     for (const Member& member : change.update)
       record.act("member.update").id("member", member.id).text("peer", member.peer);
+    for (const MemberZone& member : change.zones)
+      record.act("member.zone").id("member", member.id).text("zone", member.zone);
     if (change.promote != 0) record.act("member.promote").id("member", change.promote);
     if (change.replicas != 0) record.act("replicas.set").number("replicas", change.replicas);
   }

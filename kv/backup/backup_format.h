@@ -94,6 +94,9 @@ struct BackupSummary {
   std::uint64_t entries = 0;
   std::uint64_t items = 0;         // keys
   std::uint64_t revision_max = 0;  // of last revisions and ceilings
+  std::uint32_t serving = 0;       // the partitions that have keys
+  bool has_copies =
+      false;  // Keys were moving between partitions, and `items` may count them twice.
 };
 
 /// Gives `out.size()` bytes at `offset`, fewer at the end.

@@ -6,6 +6,7 @@
 
 #include "kv/backup/backup_compression.h"
 #include "kv/backup/backup_format.h"
+#include "kv/backup/backup_map.h"
 #include "kv/command/bytes.h"
 #include "kv/engine/core/digest.h"
 #include "kv/engine/core/keyspace.h"
@@ -78,6 +79,7 @@ class Walk {
   BackupVisitor& visitor_;
   BackupFault* fault_;
   BackupSummary summary_;
+  BackupMap map_;
   std::uint64_t at_ = 0;
   std::uint64_t chain_ = 0;
   std::uint64_t blocks_ = 0;
@@ -219,6 +221,7 @@ bool Walk::read_entries(const Block& block) {
     digest_->add(key, reader_.value());
     ++entries_;
     if (key.front() == static_cast<char>(Space::kCurrent)) ++summary_.items;
+    map_.note(partition_, key, reader_.value());
     if (!visitor_.entry(partition_, key, reader_.value())) return wrong(block.at, kStopped);
   }
 }
@@ -233,6 +236,13 @@ bool Walk::read_end(const Block& block) {
     return wrong(block.at, "the end does not fit what came before it");
   }
   if (partition_ != partitions) return wrong(block.at, "a partition is missing or not complete");
+  summary_.serving = partitions;
+  if (!map_.empty()) {
+    const std::optional<PartitionMap> map = map_.at(summary_.header);
+    if (!map) return wrong(block.at, "its partitions do not own each key exactly once");
+    summary_.serving = map->serving();
+    summary_.has_copies = map_.has_foreign_items();
+  }
   // A snapshot for etcdctl is padded with zeros to whole sectors, and ends with a SHA-256. That is
   // not checked, since the blocks' own checks cover all that is used.
   constexpr std::size_t kSectorBytes = 512, kSha256Bytes = 32;

@@ -299,6 +299,7 @@ CAIRN_CALL(Usage, usage, UsageRequest, std::move(x))
 CAIRN_CALL(AuthState, auth, AuthRequest, std::move(x))
 CAIRN_CALL(Quotas, quotas, QuotaRequest, std::move(x))
 CAIRN_CALL(MemberPlan, change_members, MemberChange, std::move(x))
+CAIRN_CALL(ReshardPlan, reshard, const ReshardRequest&, x)
 CAIRN_CALL(StateReport, compare_states, const StateComparison&, x)
 #undef CAIRN_CALL
 

@@ -4,6 +4,7 @@
 
 #include <boost/intrusive/list.hpp>
 #include <chrono>
+#include <compare>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -37,6 +38,13 @@ struct GeneralRequest {
   bool is_job = false;     // see job_timeout_of()
 };
 
+/// The keys that a session is for: those that a partition has had since this epoch of the map.
+struct SessionScope {
+  std::uint32_t partition = 0;
+  std::uint32_t epoch = 0;
+  friend auto operator<=>(const SessionScope&, const SessionScope&) = default;
+};
+
 struct Call;
 using CallPtr = std::shared_ptr<Call>;
 
@@ -56,7 +64,7 @@ struct Call
   Micros deadline{0};
   bool ended = false;
   bool cancelled = false;
-  bool routable = false;  // its partition is known
+  std::uint32_t map_epoch = 0;  // by which its partition was found
   std::uint32_t partition = 0;
   unsigned attempts = 0;
   unsigned redirects = 0;  // followed at once, since the last pause
@@ -67,6 +75,7 @@ struct Call
 
   // Under a session: its number there.
   bool numbered = false;
+  SessionScope scope;         // It keeps this when its key moves.
   std::uint64_t session = 0;  // client id that the number belongs to
   std::uint64_t sequence = 0;
 

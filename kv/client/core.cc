@@ -144,10 +144,10 @@ bool Core::try_route(const CallPtr& call) {
     for (const auto& door : routes_.doors()) routes_.want(*door, moment);
     return false;
   }
-  if (!std::exchange(call->routable, true)) call->partition = routes_.partition(*call);
+  const SessionScope scope = routes_.locate(*call);
   if (options_.sessions && call->stamp() != nullptr) {
     if (!call->numbered) {
-      numbering_.submit(call);
+      numbering_.submit(call, scope);
       return true;
     }
     if (!numbering_.stamp(*call)) {
@@ -207,14 +207,12 @@ void Core::again(const CallPtr& call, Micros pause) {
   pausing_.emplace(now() + pause, call);
 }
 
-void Core::open_session(std::uint32_t partition, std::uint64_t client) {
+void Core::open_session(SessionScope scope, std::uint64_t client) {
   auto call = std::make_shared<Call>();
   call->internal = true;
-  call->routable = true;
-  call->partition = partition;
-  call->request.body = door::OpenSession{partition, client};
-  call->done = [this, partition, client](const Result<door::Opened>& result) {
-    if (!stopping_) numbering_.opened(partition, client, result);
+  call->request.body = door::OpenSession{scope.partition, client};
+  call->done = [this, scope, client](const Result<door::Opened>& result) {
+    if (!stopping_) numbering_.opened(scope, client, result);
   };
   begin(call);
 }

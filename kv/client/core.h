@@ -115,7 +115,7 @@ class Core final : private LinkHost, private NumberingHost {
   void link_lost(Link& link, std::vector<CallPtr> calls, const std::string& why) override;
   void link_refused(Link& link, const door::Goodbye& word) override;
   void numbered(const CallPtr& call) override { route(call); }
-  void open_session(std::uint32_t partition, std::uint64_t client) override;
+  void open_session(SessionScope scope, std::uint64_t client) override;
   void refused(const CallPtr& call, const Error& error) override;
 
   std::shared_ptr<Link> dial(Door& door);

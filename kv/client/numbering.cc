@@ -12,24 +12,20 @@ constexpr std::size_t kWindow = 1000;
 
 }  // namespace
 
-Numbering::Session& Numbering::session_of(std::uint32_t partition) {
-  if (partition >= sessions_.size()) sessions_.resize(partition + 1);
-  return sessions_[partition];
+void Numbering::submit(const CallPtr& call, SessionScope scope) {
+  call->scope = scope;
+  sessions_[scope].waiting.push_back(call);
+  go_on(scope);
 }
 
-void Numbering::submit(const CallPtr& call) {
-  session_of(call->partition).waiting.push_back(call);
-  go_on(call->partition);
-}
-
-void Numbering::go_on(std::uint32_t partition) {
-  Session& session = sessions_[partition];
+void Numbering::go_on(SessionScope scope) {
+  Session& session = sessions_[scope];
   while (!session.waiting.empty() && session.waiting.front()->ended) session.waiting.pop_front();
   if (session.waiting.empty()) return;
   if (!session.open) {
     if (std::exchange(session.opening, true)) return;
     if (session.client == 0) session.client = std::max<std::uint64_t>(host_.random(), 1);
-    host_.open_session(partition, session.client);
+    host_.open_session(scope, session.client);
     return;
   }
   while (!session.waiting.empty() && session.not_ended.size() < kWindow) {
@@ -44,29 +40,40 @@ void Numbering::go_on(std::uint32_t partition) {
   }
 }
 
-void Numbering::opened(std::uint32_t partition, std::uint64_t client,
+void Numbering::opened(SessionScope scope, std::uint64_t client,
                        const Result<door::Opened>& result) {
-  Session& session = session_of(partition);
+  Session& session = sessions_[scope];
   if (session.client != client || !session.opening) return;
   session.opening = false;
   if (result) {
     session.open = true;
-    return go_on(partition);
+    return go_on(scope);
   }
   // Its own call has tried as long as a call may: those that waited for it have their answer.
   for (const CallPtr& call : std::exchange(session.waiting, {}))
     if (!call->ended) host_.refused(call, result.error());
 }
 
+void Numbering::forget_replaced() {
+  for (auto at = sessions_.begin(); at != sessions_.end();) {
+    const auto next = std::next(at);
+    const Session& session = at->second;
+    if (next != sessions_.end() && next->first.partition == at->first.partition &&
+        session.not_ended.empty() && session.waiting.empty())
+      sessions_.erase(at);
+    at = next;
+  }
+}
+
 bool Numbering::stamp(Call& call) {
-  const Session& session = session_of(call.partition);
+  const Session& session = sessions_[call.scope];
   if (call.session != session.client || !session.open) return false;
   *call.stamp() = {call.session, call.sequence, session.base - 1};
   return true;
 }
 
 void Numbering::lost(const Call& call) {
-  Session& session = session_of(call.partition);
+  Session& session = sessions_[call.scope];
   if (call.session != session.client || !session.open) return;  // known already
   session.client = 0;
   session.open = false;
@@ -76,14 +83,14 @@ void Numbering::lost(const Call& call) {
 
 void Numbering::release(Call& call) {
   if (!std::exchange(call.numbered, false)) return;
-  Session& session = session_of(call.partition);
+  Session& session = sessions_[call.scope];
   if (call.session != session.client || !session.open) return;
   session.not_ended[call.sequence - session.base] = false;
   while (!session.not_ended.empty() && !session.not_ended.front()) {
     session.not_ended.pop_front();
     ++session.base;
   }
-  go_on(call.partition);
+  go_on(call.scope);
 }
 
 }  // namespace cairn::kv::client

@@ -3,13 +3,13 @@
 //
 // A call keeps its number from attempt to attempt, so that it takes effect once; it gives it back
 // when it ends. Should a node not know the session any more, the calls that were surely not carried
-// out get numbers of a new one.
+// out get numbers of a new one. A partition that gains keys gets a new session for further calls.
 #pragma once
 
 #include <cstdint>
 #include <deque>
 #include <functional>
-#include <vector>
+#include <map>
 
 #include "kv/client/call.h"
 
@@ -22,7 +22,7 @@ class NumberingHost {
   /// It has its number: off it goes.
   virtual void numbered(const CallPtr& call) = 0;
   /// Asks a node; the answer is told to Numbering::opened().
-  virtual void open_session(std::uint32_t partition, std::uint64_t client) = 0;
+  virtual void open_session(SessionScope scope, std::uint64_t client) = 0;
   virtual void refused(const CallPtr& call, const Error& error) = 0;
 };
 
@@ -30,8 +30,8 @@ class Numbering {
  public:
   explicit Numbering(NumberingHost& host) : host_(host) {}
 
-  void submit(const CallPtr& call);
-  void opened(std::uint32_t partition, std::uint64_t client, const Result<door::Opened>& result);
+  void submit(const CallPtr& call, SessionScope scope);
+  void opened(SessionScope scope, std::uint64_t client, const Result<door::Opened>& result);
   /// Writes the call's number, and what else the session says, into its request. False: its session
   /// is over, and with it the number.
   [[nodiscard]] bool stamp(Call& call);
@@ -39,6 +39,8 @@ class Numbering {
   void lost(const Call& call);
   /// The call has ended, or is to be numbered anew: its number is given back.
   void release(Call& call);
+  /// Drops the sessions that have a successor and no calls.
+  void forget_replaced();
 
  private:
   struct Session {
@@ -49,11 +51,10 @@ class Numbering {
     std::deque<bool> not_ended;   // of base, base + 1, ...
     std::deque<CallPtr> waiting;  // for a number
   };
-  Session& session_of(std::uint32_t partition);
-  void go_on(std::uint32_t partition);
+  void go_on(SessionScope scope);
 
   NumberingHost& host_;
-  std::vector<Session> sessions_;  // by partition
+  std::map<SessionScope, Session> sessions_;
 };
 
 }  // namespace cairn::kv::client

@@ -132,7 +132,7 @@ void Core::session_over(const CallPtr& call) {
     return end(call, Error(Errc::kOutcomeUnknown, "the session expired before its answer came",
                            Committed::kUnknown));
   }
-  numbering_.submit(call);  // surely not carried out: under a new number
+  numbering_.submit(call, routes_.locate(*call));  // surely not carried out: under a new number
 }
 
 /// No other node would lift this refusal.
@@ -147,7 +147,8 @@ void Core::final_failure(const CallPtr& call, Error error) {
 
 void Core::failed(Link& link, const CallPtr& call, door::Failure failure) {
   if (failure.session_unknown && call->numbered) {
-    numbering_.lost(*call);
+    // If the key has moved, the session may still be good for its other calls.
+    if (call->scope == routes_.locate(*call)) numbering_.lost(*call);
     return session_over(call);
   }
   Error& error = failure.error;
@@ -192,6 +193,11 @@ void Core::failed(Link& link, const CallPtr& call, door::Failure failure) {
       return unauthenticated(link, call, std::move(error));
     case Errc::kTimeout:
       return again(call, pause_of(*call));
+    case Errc::kBadRequest:
+      // A node that is behind opens no session in a partition that it has not heard of.
+      if (call->internal && call->map_epoch > PartitionMap::kFoundingEpoch)
+        return no_leader(link, call, failure);
+      [[fallthrough]];
     default:
       return final_failure(call, std::move(error));
   }
@@ -251,6 +257,7 @@ void Core::map_changed(ClusterMap map) {
 }
 
 void Core::learned() {
+  numbering_.forget_replaced();
   for (FirstNode& waiter : std::exchange(first_node_, {})) waiter.done(Result<void>());
 }
 

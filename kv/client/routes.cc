@@ -8,7 +8,7 @@
 namespace cairn::kv::client {
 namespace {
 
-constexpr std::size_t kLanesBesidePartitions = 2;
+constexpr std::size_t kAllPartitionsLane = 0, kLeaderlessLane = 1, kFirstPartitionLane = 2;
 
 bool needs_no_leader(const Call& call) {
   const ReadOptions* read = door::read_options_of(call.request);
@@ -30,9 +30,14 @@ ClientRoutes::ClientRoutes(const ClientOptions& options, std::vector<std::string
   for (const std::string& endpoint : endpoints) door_at(endpoint).configured = true;
 }
 
-std::uint32_t ClientRoutes::partition(const Call& call) const {
-  return call.general ? door::partition_for(call.general->request, map_)
-                      : door::partition_for(call.request, map_);
+SessionScope ClientRoutes::locate(Call& call) const {
+  if (const std::uint32_t epoch = map_.partition_map.epoch(); call.map_epoch != epoch) {
+    call.map_epoch = epoch;
+    call.partition = call.general ? door::partition_for(call.general->request, map_)
+                                  : door::partition_for(call.request, map_);
+    if (call.partition >= partitions()) call.partition = 0;  // It has left the map.
+  }
+  return {call.partition, gained_in_[call.partition]};
 }
 
 Door& ClientRoutes::door_at(const std::string& address) {
@@ -59,31 +64,41 @@ Door* ClientRoutes::door_of(const Link& link) {
   return nullptr;
 }
 
+void ClientRoutes::adopt(const PartitionMap& next) {
+  gained_in_.resize(next.size(), next.epoch());
+  const auto before = map_.partition_map.partitions();
+  for (std::size_t p = 0; p < std::min(partitions(), next.size()); ++p)
+    if (!without(next.partitions()[p].intervals, before[p].intervals).empty())
+      gained_in_[p] = next.epoch();
+  map_.partition_map = next;
+  map_.partitions.resize(next.size());
+  while (lanes_.size() < kFirstPartitionLane + partitions())
+    lanes_.emplace_back(options_.breaker, random_());
+}
+
 bool ClientRoutes::learn(ClusterMap map) {
-  if (map.partitions.empty()) return false;
-  if (map_.partitions.empty()) {
-    map_ = std::move(map);
-    while (lanes_.size() < partitions() + kLanesBesidePartitions)
-      lanes_.emplace_back(options_.breaker, random_());
-  } else {
-    if (map.cluster_id != map_.cluster_id || map.partitions.size() != map_.partitions.size())
-      return false;
-    // Each node tells what it knows: of who leads, the newest term is right; of the members, the
-    // newest record.
-    for (std::size_t p = 0; p < map.partitions.size(); ++p) {
-      ClusterMap::Partition& mine = map_.partitions[p];
-      ClusterMap::Partition& theirs = map.partitions[p];
-      if (theirs.leader != 0 && theirs.term >= mine.term) {
-        if (theirs.term > mine.term) lanes_[p].hasten();
-        mine.leader = theirs.leader;
-        mine.term = theirs.term;
-      }
-      if (map.epoch >= map_.epoch) mine.replicas = std::move(theirs.replicas);
+  if (map.partitions.empty() || (mapped() && map.cluster_id != map_.cluster_id)) return false;
+  map_.cluster_id = map.cluster_id;
+  const auto age = map.partition_map.epoch() <=> map_.partition_map.epoch();
+  if (!mapped() || std::is_gt(age))
+    adopt(map.partition_map);
+  else if (std::is_eq(age) && map.partitions.size() != partitions())
+    return false;
+  // Each node tells what it knows: of who leads, the newest term is right; of the members, the
+  // newest record.
+  for (std::size_t p = 0; p < std::min(map.partitions.size(), map_.partitions.size()); ++p) {
+    ClusterMap::Partition& mine = map_.partitions[p];
+    ClusterMap::Partition& theirs = map.partitions[p];
+    if (theirs.leader != 0 && theirs.term >= mine.term) {
+      if (theirs.term > mine.term) lanes_[kFirstPartitionLane + p].hasten();
+      mine.leader = theirs.leader;
+      mine.term = theirs.term;
     }
-    if (map.epoch >= map_.epoch) {
-      map_.epoch = map.epoch;
-      map_.doors = std::move(map.doors);
-    }
+    if (map.epoch >= map_.epoch) mine.replicas = std::move(theirs.replicas);
+  }
+  if (map.epoch >= map_.epoch) {
+    map_.epoch = map.epoch;
+    map_.doors = std::move(map.doors);
   }
   for (const ClusterMap::Door& told : map_.doors) {
     Door& door = door_at(told.address);
@@ -212,8 +227,8 @@ ClientRoutes::Choice ClientRoutes::pick(const Call& call, std::size_t bytes, Mic
 // --- breakers ----------------------------------------------------------------------------------
 
 std::size_t ClientRoutes::lane(const Call& call) const {
-  if (needs_no_leader(call)) return partitions() + 1;
-  return has_one_partition(call) ? call.partition : partitions();
+  if (needs_no_leader(call)) return kLeaderlessLane;
+  return has_one_partition(call) ? kFirstPartitionLane + call.partition : kAllPartitionsLane;
 }
 
 void ClientRoutes::count_attempt(Call& call, const Link& link) {

@@ -2,6 +2,7 @@
 // what. Client thread only.
 #pragma once
 
+#include <deque>
 #include <memory>
 #include <string>
 #include <utility>
@@ -39,7 +40,8 @@ class ClientRoutes {
 
   [[nodiscard]] bool mapped() const { return !map_.partitions.empty(); }
   [[nodiscard]] std::uint64_t cluster_id() const { return map_.cluster_id; }
-  [[nodiscard]] std::uint32_t partition(const Call& call) const;
+  /// Finds the call's partition in the present map, and returns the scope of new sessions there.
+  SessionScope locate(Call& call) const;
   [[nodiscard]] std::uint32_t partitions() const {
     return static_cast<std::uint32_t>(map_.partitions.size());
   }
@@ -80,6 +82,7 @@ class ClientRoutes {
     bool turned_away = false;
   };
 
+  void adopt(const PartitionMap& next);
   [[nodiscard]] Door* door_of_node(NodeNumber node);
   [[nodiscard]] Door& door_at(const std::string& address);
   [[nodiscard]] Link* link_of(Door& door, Search& search);
@@ -91,7 +94,8 @@ class ClientRoutes {
   const std::function<std::uint64_t()> random_;  // seeds the breakers
   ClusterMap map_;
   std::vector<std::unique_ptr<Door>> doors_;
-  std::vector<Breaker> lanes_;  // Calls point into it, so its size is set once.
+  std::vector<std::uint32_t> gained_in_;  // by partition: the epoch in which it last got keys
+  std::deque<Breaker> lanes_;             // Calls point into it, so it only grows.
   std::size_t turn_ = 0;
 };
 

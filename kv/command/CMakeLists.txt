@@ -27,6 +27,7 @@ cairn_library(kv_command
   holdings.cc
   lease_command.cc
   message.cc
+  moved.cc
   range.cc
   txn_codec.cc
   key_set.cc

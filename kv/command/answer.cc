@@ -14,6 +14,7 @@
 #include "kv/command/lifetime_word.h"
 #include "kv/command/limits.h"
 #include "kv/command/message.h"
+#include "kv/command/moved.h"
 
 namespace cairn::kv {
 namespace {
@@ -171,11 +172,11 @@ Error no_time_left() {
 }
 
 Error refusal_of(const Answer& answer) {
+  if (answer.wrong_epoch) return keys_moved();
   Error e(*answer.error);
   e.applied = answer.version;
   e.replayed = answer.replayed;
   if (const KnownRefusal* const known = find_refusal(e.code)) e.detail = known->detail;
-  if (answer.wrong_epoch) e.detail = "the partition's placement changed: ask again";
   if (e.code == Errc::kForbidden && answer.revision == 0)
     e.detail =
         "the user lacks the right `write` on a key of this lease, and is not recorded as its "

@@ -169,7 +169,7 @@ struct Answer {
   /// Level 5 adds kFutureRevision, kKeyNotFound and kLeaseExists.
   std::optional<Errc> error;
   bool session_unknown = false;
-  bool wrong_epoch = false;
+  bool wrong_epoch = false;  // see moved.h; with `created`, a node's session keeps this answer
   bool replayed = false;
   bool created = false;       // of a revocation: its user is the one who granted the lease
   Revision revision = 0;      // the command's own; of a mismatch: the key's current mod revision

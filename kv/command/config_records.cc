@@ -27,7 +27,8 @@ ConfigVersion read_config_version(ByteReader& in, std::uint64_t version) {
 
 BackupStatus read_backup_status(ByteReader& in, std::uint64_t version) {
   BackupStatus read{.version = version};
-  for (std::uint64_t* field : {&read.taken_ms, &read.node, &read.bytes, &read.writer})
+  for (std::uint64_t* field :
+       {&read.taken_ms, &read.node, &read.bytes, &read.writer, &read.first_due_ms})
     *field = in.le<std::uint64_t>();
   read.file = in.sized();
   return read;
@@ -69,7 +70,8 @@ Command config_command(const ConfigVersion& next) {
 
 Command config_command(const BackupStatus& next) {
   Command command = begin_config_command(kBackupStatusKey, next.version);
-  for (const std::uint64_t field : {next.taken_ms, next.node, next.bytes, next.writer})
+  for (const std::uint64_t field :
+       {next.taken_ms, next.node, next.bytes, next.writer, next.first_due_ms})
     append_le(command.record, field);
   append_sized(command.record, next.file);
   return command;

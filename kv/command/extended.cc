@@ -8,6 +8,7 @@
 #include "kv/command/commit_command.h"
 #include "kv/command/limits.h"
 #include "kv/command/message.h"
+#include "kv/command/moved.h"
 
 namespace cairn::kv::wire {
 namespace {
@@ -106,7 +107,7 @@ StampWish stamp_wish_of(std::string_view encoded_command) {
     if (body.isDecide()) return stamp_wish_in(wire::as_view(body.getDecide().getBytes()));
     if (!body.isTable()) return {};
     const auto table = body.getTable();
-    if (table.getTable() != kCommitTable) return {};
+    if (table.getTable() != kCommitTable && table.getTable() != kHandoverTable) return {};
     return stamp_wish_in(wire::as_view(table.getBytes()));
   } catch (const kj::Exception&) {
     return {};

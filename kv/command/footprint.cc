@@ -64,6 +64,12 @@ void visit_branch(const std::vector<TxnOp>& operations, TxnBranches branch,
 
 }  // namespace
 
+std::optional<std::string_view> deciding_key_of(const Command& command) {
+  if (command.kind == CommandKind::kTxn) return first_key_of(command.txn);
+  if (command.operations.empty()) return std::nullopt;
+  return command.operations.front().key;
+}
+
 void for_each_key_use(const Command& command, const KeyUseVisitor& visit) {
   if (command.kind == CommandKind::kRemovePrefix) {
     const KeyRange range = range_of_prefix(command.prefix);

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string_view>
 
 #include "kv/command/command.h"
@@ -25,6 +26,10 @@ struct KeyUse {
   LeaseId lease = 0;
   TxnBranches branch = TxnBranches::kBoth;
 };
+
+/// Returns the key whose partition answers a write or a transaction, and so keeps the answer for
+/// repeats. Other commands have none.
+[[nodiscard]] std::optional<std::string_view> deciding_key_of(const Command& command);
 
 /// Visits nothing unless the command is a write, a transaction or a step of a prefix delete.
 void for_each_key_use(const Command& command, const std::function<void(const KeyUse&)>& visit);

@@ -24,7 +24,7 @@ struct HistoryCommand {
     kClose = 4,    // the leader stamps it, and so all that follows, with `revision` or more
     // These need feature level 5.
     kCompact = 5,   // gives up the past before `revision`
-    kMarkEtcd = 6,  // the cluster serves etcd clients; history gets the window of `settings` if off
+    kMarkEtcd = 6,  // the cluster serves etcd clients; `settings` replace a window below 10 min
     kUnmarkEtcd = 7,
   };
   Kind kind = Kind::kExpire;

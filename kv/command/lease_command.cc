@@ -191,7 +191,7 @@ std::string encode_lease_details(const LeaseReport& report) {
   const LeaseStanding& lease = report.leases.at(0);
   std::string out;
   PlainWriter{out}(encode_report(report), report.revision, report.more, report.keys, lease.branches,
-                   lease.granted_by);
+                   lease.granted_by, report.epoch);
   return out;
 }
 
@@ -202,7 +202,8 @@ std::optional<LeaseReport> decode_lease_details(std::string_view bytes) {
   std::optional<LeaseReport> report = decode_report(short_form);
   if (!report || report->leases.size() != 1) return std::nullopt;
   LeaseStanding& lease = report->leases.front();
-  read(report->revision, report->more, report->keys, lease.branches, lease.granted_by);
+  read(report->revision, report->more, report->keys, lease.branches, lease.granted_by,
+       report->epoch);
   return read.done() ? report : std::nullopt;
 }
 

@@ -126,9 +126,10 @@ struct LeaseReport {
   Revision revision = 0;
   bool more = false;
   bool replayed = false;
-  bool postponed = false;   // with `more`: what is left waits for an undecided transaction
+  bool postponed = false;   // with `more`: what is left waits for a transaction or a handover
   bool by_granter = false;  // kRevoke: the user who asks is the one who granted the lease
   std::vector<std::string> keys{};
+  std::uint32_t epoch = 0;  // of a read: an older map is wrong about which keys the group has
 };
 
 /// What a read of one lease in one partition tells another node.

@@ -24,4 +24,13 @@ inline constexpr unsigned kLeaseHomeBits = 12;
   return partitions == 1 ? 0 : home_of(id);
 }
 
+/// A home or a branch is named by its partition, whose group is the same in every map. The group of
+/// a branch need not be in the map.
+[[nodiscard]] constexpr std::uint32_t partition_group(std::uint32_t partition) {
+  return partition + 1;
+}
+[[nodiscard]] constexpr std::uint32_t partition_in(std::uint32_t group) {
+  return group - 1;
+}
+
 }  // namespace cairn::kv

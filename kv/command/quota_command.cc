@@ -8,6 +8,7 @@ namespace cairn::kv {
 namespace {
 
 constexpr std::uint8_t kQuotaRecordForm = 1;
+constexpr std::uint8_t kLeavingQuotaForm = 2;
 
 }  // namespace
 
@@ -27,24 +28,56 @@ Volume read_volume(ByteReader& in) {
 }
 
 void append_quota_record(std::string& out, const QuotaRecord& record) {
-  append_le(out, kQuotaRecordForm);
+  append_le(out, record.leaving ? kLeavingQuotaForm : kQuotaRecordForm);
   append_le(out, static_cast<std::uint8_t>(record.state));
   append_le(out, record.ballot);
   for (const Volume& volume : {record.limit, record.share, record.used}) append_volume(out, volume);
+  if (const auto& leaving = record.leaving) {
+    for (const Volume& volume : {leaving->used, leaving->share}) append_volume(out, volume);
+    append_le<std::uint8_t>(out, leaving->uncounted ? 1 : 0);
+    if (leaving->uncounted) append_sized(out, *leaving->uncounted);
+  }
   if (record.uncounted) append_sized(out, *record.uncounted);
 }
 
 std::optional<QuotaRecord> decode_quota_record(std::string_view bytes) {
   ByteReader in(bytes);
-  if (in.le<std::uint8_t>() != kQuotaRecordForm) return std::nullopt;
+  const auto form = in.le<std::uint8_t>();
+  if (form != kQuotaRecordForm && form != kLeavingQuotaForm) return std::nullopt;
   QuotaRecord record;
   record.state = static_cast<QuotaRecord::State>(in.le<std::uint8_t>());
   record.ballot = in.le<std::uint64_t>();
   for (Volume* volume : {&record.limit, &record.share, &record.used}) *volume = read_volume(in);
+  if (form == kLeavingQuotaForm) {
+    record.leaving = QuotaRecord::Leaving{read_volume(in), read_volume(in)};
+    if (in.le<std::uint8_t>() != 0) record.leaving->uncounted = std::string(in.sized());
+  }
   if (!in.rest().empty()) record.uncounted = std::string(in.sized());
   if (!in.done() || record.state > QuotaRecord::State::kRemoving) return std::nullopt;
   if (record.uncounted && record.uncounted->size() > kCommandKeyBytesMax) return std::nullopt;
   return record;
+}
+
+std::string encode_quota_records(const QuotaRecords& records) {
+  std::string out, bytes;
+  for (const auto& [prefix, record] : records) {
+    bytes.clear();
+    append_quota_record(bytes, record);
+    append_sized(out, prefix);
+    append_sized(out, bytes);
+  }
+  return out;
+}
+
+std::optional<QuotaRecords> decode_quota_records(std::string_view bytes) {
+  QuotaRecords records;
+  for (ByteReader in(bytes); !in.rest().empty();) {
+    const std::string_view prefix = in.sized();
+    std::optional<QuotaRecord> record = decode_quota_record(in.sized());
+    if (!record) return std::nullopt;
+    records.emplace(prefix, std::move(*record));
+  }
+  return records;
 }
 
 Command quota_command(const QuotaCommand& command) {
@@ -52,6 +85,7 @@ Command quota_command(const QuotaCommand& command) {
   out.kind = CommandKind::kTable;
   out.level = kAccessLevel;
   out.table = kQuotaTable;
+  out.epoch = command.epoch;
   append_le(out.record, static_cast<std::uint8_t>(command.kind));
   append_le<std::uint8_t>(out.record, command.at_home ? 1 : 0);
   append_le(out.record, command.ballot);

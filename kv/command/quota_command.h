@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -45,11 +46,22 @@ struct QuotaRecord {
   /// While older items are being counted: the first key that `used` does not cover, after the
   /// prefix.
   std::optional<std::string> uncounted{};
+
+  /// What the partition is about to hand over, which is counted likewise.
+  struct Leaving {
+    Volume used{}, share{};
+    std::optional<std::string> uncounted{};
+  };
+  std::optional<Leaving> leaving{};
 };
 /// The key of a record is this byte and the prefix, since no record's key may be empty.
 inline constexpr char kQuotaKeyLead = 1;
 void append_quota_record(std::string& out, const QuotaRecord& record);
 [[nodiscard]] std::optional<QuotaRecord> decode_quota_record(std::string_view bytes);
+
+using QuotaRecords = std::map<std::string, QuotaRecord>;  // by prefix
+[[nodiscard]] std::string encode_quota_records(const QuotaRecords& records);
+[[nodiscard]] std::optional<QuotaRecords> decode_quota_records(std::string_view bytes);
 
 /// Its answer has the record as it is afterwards, or none. A command with a ballot below the
 /// record's is refused with kTxnConflict.
@@ -70,7 +82,8 @@ struct QuotaCommand {
   std::string prefix{};
   Revision ballot = 0;
   Volume volume{};
-  bool at_home = false;  // then kCount and kFreeze make no record, so a late one revives none
+  bool at_home = false;     // then kCount and kFreeze make no record, so a late one revives none
+  std::uint32_t epoch = 0;  // of the map that it is meant for; it travels in the Command
 };
 [[nodiscard]] Command quota_command(const QuotaCommand& command);
 [[nodiscard]] std::optional<QuotaCommand> decode_quota_command(std::string_view bytes);

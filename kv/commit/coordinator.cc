@@ -55,6 +55,7 @@ Coordinator::Coordinator(Command command, const PartitionMap& map, Time deadline
       random_(seed),
       shares_(shares_of(command_, map)),
       patience_ms_(kFirstPatienceMs) {
+  command_.epoch = map.epoch();
   if (auto own = shares_.extract(decider_)) own_leases_ = std::move(own.mapped().leases);
 }
 
@@ -89,6 +90,7 @@ void Coordinator::send_prepares(Actions& actions) {
     std::vector<LeaseId> leases = prepare.leases;
     Send send{attempt_.next->first, commit_table_command(std::move(prepare)), std::move(leases)};
     send.command.fence = command_.fence;
+    send.command.epoch = command_.epoch;
     actions.emplace_back(std::move(send));
     ++attempt_.preparing;
   }

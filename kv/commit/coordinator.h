@@ -78,7 +78,7 @@ class Coordinator {
   void release_all(Actions& actions) const;
   void try_again(const Conflict& conflict, Time now, Actions& actions);
 
-  const Command command_;
+  Command command_;
   const raft::GroupId decider_;
   const StampWish stamps_;
   const Time deadline_;

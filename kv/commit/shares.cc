@@ -18,7 +18,7 @@ namespace {
 /// Returns nullopt if the keys may be in any partition.
 std::optional<raft::GroupId> only_group_of(const KeyUse& use, const PartitionMap& map) {
   if (use.range == nullptr) return map.group_of(use.key);
-  if (!range_in_one_partition(use.range->start, use.range->end, map.size())) return std::nullopt;
+  if (!range_in_one_partition(use.range->start, use.range->end, map.serving())) return std::nullopt;
   return map.group_of(use.range->start);
 }
 
@@ -73,7 +73,7 @@ void merge_range(RemoteRange&& more, std::size_t limit, RemoteRange& all) {
 }  // namespace
 
 bool spans_partitions(const Command& command, const PartitionMap& map) {
-  if (map.size() == 1 || command.kind == CommandKind::kRemovePrefix) return false;
+  if (map.serving() == 1 || command.kind == CommandKind::kRemovePrefix) return false;
   if (command.kind != CommandKind::kTxn &&
       command.operations.size() + command.requirements.size() < 2)
     return false;
@@ -96,7 +96,8 @@ std::map<raft::GroupId, Prepare> shares_of(const Command& command, const Partiti
   std::map<raft::GroupId, Prepare> shares;
   for_each_key_use(command, [&](const KeyUse& use) {
     if (const auto group = only_group_of(use, map)) return add_to_share(use, shares[*group]);
-    for (const raft::GroupId group : map.groups()) add_to_share(use, shares[group]);
+    for (const auto& partition : map.partitions().first(map.serving()))
+      add_to_share(use, shares[partition.group]);
   });
   for (auto& [group, share] : shares) join_equal_reads(share.reads);
   return shares;

@@ -13,6 +13,7 @@
 #include "kv/command/limits.h"
 #include "kv/command/message.h"
 #include "kv/door/door.capnp.h"
+#include "kv/door/map_intervals.h"
 #include "kv/door/messages.h"
 
 namespace cairn::kv::door {
@@ -60,6 +61,7 @@ bool read_map(wire::ClusterMap::Reader from, ClusterMap& to) {
   const HashParams hash{from.getHashId(), from.getHashSeed()};
   if (partitions.size() > 0 && hash.id != kHashXxh3) return false;
   to.partition_map = PartitionMap::founding(partitions.size(), hash);
+  if (from.hasOwnership() && !read_intervals(from.getOwnership(), to.partition_map)) return false;
   NodeNumber last = 0;
   for (const wire::Door::Reader door : doors) {
     const std::string_view address = as_view(door.getAddress());

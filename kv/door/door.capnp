@@ -37,6 +37,18 @@ struct ClusterMap {
   hashSeed @2 :UInt64;
   doors @3 :List(Door);  # rising by node
   partitions @4 :List(Partition);
+  ownership @5 :Ownership;  # since version 4; null: equal intervals, as at the founding
+}
+
+struct Ownership {
+  epoch @0 :UInt32;  # of the partition map
+  intervals @1 :List(Interval);  # by partition, and rising in each
+}
+
+struct Interval {
+  first @0 :UInt64;
+  last @1 :UInt64;
+  partition @2 :UInt32;
 }
 
 struct Door {

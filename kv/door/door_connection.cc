@@ -96,7 +96,7 @@ void DoorConnection::on_hello(const net::FrameHeader& header, std::string_view p
   caller_.login = std::make_shared<Login>(std::move(shown));
   const std::optional<Error> refusal = server_->refuses_hello_of(caller_);
   owes_map_ = map_hidden_ = refusal.has_value();
-  if (!refusal) answer.map = map;
+  if (!refusal) answer.map = server_->map_for(protocol_);
   // Too many wrong tokens from one address are answered kOverloaded.
   if (refusal && (refusal->code == Errc::kUnauthenticated || refusal->code == Errc::kOverloaded))
     answer.refusal = refusal;
@@ -135,11 +135,20 @@ const char* DoorConnection::over(const Request& request, std::size_t bytes) {
     return "bytes in flight";
   if (stream_->unsent() > limits.bytes_unsent_max) return "answers not taken";
   if (in_flight_ > 0 && host().over_budget()) return kAllBytes;
-  if (std::holds_alternative<OpenSession>(request.body) &&
-      ++sessions_opened_ > 2 * server_->map().partitions.size() + kSessionsSpare) {
+  if (std::holds_alternative<OpenSession>(request.body) && !may_open_session())
     return "sessions opened";
-  }
   return nullptr;
+}
+
+/// A client needs new sessions when keys have moved, and when its old ones have expired.
+bool DoorConnection::may_open_session() {
+  constexpr std::chrono::minutes kCountedFor{10};
+  const std::uint32_t epoch = server_->map().partition_map.epoch();
+  const Time now = net::ConnectionHost::now();
+  if (epoch != sessions_opened_.map_epoch || now >= sessions_opened_.until)
+    sessions_opened_ = {epoch, now + kCountedFor};
+  return ++sessions_opened_.count <=
+         2 * server_->map_for(protocol_).partitions.size() + kSessionsSpare;
 }
 
 std::stop_token DoorConnection::begin_wait(std::uint64_t request) {
@@ -209,12 +218,12 @@ void DoorConnection::answer(Reply reply, std::size_t request_bytes) {
   }
 }
 
-void DoorConnection::say_map(const ClusterMap& map) {
+void DoorConnection::say_map() {
   if (state_ != State::kUp) return;
   owes_map_ = stream_->unsent() > server_->limits().bytes_unsent_max;
   if (!owes_map_) owes_map_ = map_hidden_ = server_->hides_map_from(caller_).has_value();
   if (owes_map_) return;
-  encode(map, envelope(), stream_->out());
+  encode(server_->map_for(protocol_), envelope(), stream_->out());
   stream_->flush_soon();
 }
 
@@ -237,7 +246,7 @@ void DoorConnection::recharge() {
 // --- deadlines, and the end ----------------------------------------------------------------------
 
 DoorConnection::Status DoorConnection::poll(Time now) {
-  if (owes_map_) say_map(server_->map());
+  if (owes_map_) say_map();
   recharge();
   if (state_ == State::kClosing) return {Phase::kClosing, since_};
   if (std::exchange(bytes_read_, stream_->bytes_read()) != stream_->bytes_read() || in_flight_ > 0)

@@ -33,7 +33,7 @@ class DoorConnection final : public net::HostedConnection,
   void answer(Reply reply, std::size_t request_bytes);
   /// Returns the token that stops a request's wait when the client cancels it or hangs up.
   [[nodiscard]] std::stop_token begin_wait(std::uint64_t request);
-  void say_map(const ClusterMap& map);
+  void say_map();
   /// Says why, and closes when that is sent.
   void goodbye(Reason reason, std::uint32_t retry_after_ms = 0);
 
@@ -57,6 +57,7 @@ class DoorConnection final : public net::HostedConnection,
   void on_request(std::string_view payload);
   /// Null: it may be begun; else the bound that it meets.
   [[nodiscard]] const char* over(const Request& request, std::size_t bytes);
+  [[nodiscard]] bool may_open_session();
   void send(const Reply& reply);
   void refuse(std::uint64_t request, const char* bound);
   void reject(const char* reason, Reason why = Reason::kGarbage);
@@ -79,7 +80,11 @@ class DoorConnection final : public net::HostedConnection,
   std::map<std::uint64_t, std::stop_source> waits_;  // by the id of their request
   std::size_t in_flight_ = 0;
   std::size_t bytes_in_flight_ = 0;
-  std::size_t sessions_opened_ = 0;
+  struct Openings {
+    std::uint32_t map_epoch = 0;
+    Time until{};
+    std::size_t count = 0;
+  } sessions_opened_;
   Time since_ = net::ConnectionHost::now();  // accepted; later: closing
   Time read_at_ = since_;                    // when it was last seen to have read
   Time sent_at_ = since_;                    // when the client was last seen to take bytes

@@ -68,8 +68,12 @@ void DoorServer::refresh_map() {
   ClusterMap fresh = seams_.node().cluster_map();
   if (fresh == map_) return;
   map_ = std::move(fresh);
-  host_->for_each(
-      [this](net::HostedConnection& c) { static_cast<DoorConnection&>(c).say_map(map_); });
+  map_as_founded_ = as_founded(map_);
+  host_->for_each([](net::HostedConnection& c) { static_cast<DoorConnection&>(c).say_map(); });
+}
+
+const ClusterMap& DoorServer::map_for(std::uint16_t protocol) const {
+  return protocol < kReshardingProtocol ? map_as_founded_ : map_;
 }
 
 // --- requests ----------------------------------------------------------------------------------
@@ -122,7 +126,10 @@ void DoorServer::begin_on_node(const Ticket& ticket, Request& request) {
   } else if (auto* scan = std::get_if<ScanOptions>(&request.body)) {
     node.scan(std::move(*scan), answer, who);
   } else if (const auto* open = std::get_if<OpenSession>(&request.body)) {
-    submit(ticket, open_session_command(open->client), timeout, false);
+    Command opening = open_session_command(open->client);
+    if (pending_[ticket.place].connection->protocol() < kReshardingProtocol)
+      opening.epoch = PartitionMap::kFoundingEpoch;
+    submit(ticket, std::move(opening), timeout, false);
   } else if (auto* step = std::get_if<RemovePrefix>(&request.body)) {
     step->options.timeout = timeout;
     step->options.explain = request.explain;
@@ -213,6 +220,8 @@ void DoorServer::answered_command(const Ticket& ticket, Result<Answer>&& answer,
   } else if (answer->error) {
     Failure failure = failure_of(refusal_of(*answer), pending.partition);
     failure.session_unknown = answer->session_unknown;
+    // The key may have moved, and the client must know that when it chooses the next session.
+    if (answer->session_unknown) refresh_map();
     failure.unrecorded = *answer->error == Errc::kOverloaded || answer->wrong_epoch;
     reply.body = std::move(failure);
   } else if (pending.command == CommandKind::kWrite) {

@@ -55,6 +55,7 @@ class DoorServer {
   [[nodiscard]] DoorMetrics& metrics() { return metrics_; }
   /// At most one of the host's rounds old.
   [[nodiscard]] const ClusterMap& map() const { return map_; }
+  [[nodiscard]] const ClusterMap& map_for(std::uint16_t protocol) const;
   /// Returns the gate's reason why this client may not see the map, if there is one.
   [[nodiscard]] std::optional<Error> hides_map_from(const Caller& who) {
     return seams_.node().refuse_inspection(who);
@@ -105,7 +106,7 @@ class DoorServer {
   std::uint64_t last_connection_ = 0;
   std::vector<Pending> pending_;
   std::vector<std::uint32_t> free_;
-  ClusterMap map_;
+  ClusterMap map_, map_as_founded_;
   DoorMetrics metrics_;
 };
 

@@ -5,6 +5,7 @@
 #include <variant>
 
 #include "kv/door/door.capnp.h"
+#include "kv/door/map_intervals.h"
 #include "kv/door/messages.h"
 #include "net/frame_builder.h"
 
@@ -40,6 +41,8 @@ std::size_t words(const ClusterMap& m) {
                   list_words<wire::Partition>(m.partitions.size());
   for (const ClusterMap::Door& door : m.doors) n += words_of(door.address.size());
   for (const ClusterMap::Partition& p : m.partitions) n += p.replicas.size();
+  if (const std::size_t intervals = intervals_to_tell(m.partition_map))
+    n += capnp::sizeInWords<wire::Ownership>() + list_words<wire::Interval>(intervals);
   return n;
 }
 
@@ -154,6 +157,7 @@ void fill(const ClusterMap& m, wire::ClusterMap::Builder to) {
   to.setEpoch(m.epoch);
   to.setHashId(m.partition_map.hash().id);
   to.setHashSeed(m.partition_map.hash().seed);
+  if (intervals_to_tell(m.partition_map) > 0) fill_intervals(m.partition_map, to.initOwnership());
   if (!m.doors.empty()) {
     auto doors = to.initDoors(static_cast<capnp::uint>(m.doors.size()));
     for (capnp::uint i = 0; i < doors.size(); ++i) {

@@ -15,6 +15,20 @@ std::uint32_t partition_of_key(std::string_view key, const ClusterMap& map) {
 
 }  // namespace
 
+ClusterMap as_founded(const ClusterMap& map) {
+  const std::uint32_t count = map.founding_partitions;
+  if (count == 0) return map;
+  const PartitionMap& now = map.partition_map;
+  ClusterMap founded{
+      map.cluster_id, map.epoch, PartitionMap::founding(count, now.hash()), map.doors, {}};
+  for (std::uint32_t p = 0; p < count; ++p) {
+    founded.partitions.push_back(map.partitions[now.owner_of_position(partition_start(p, count))]);
+    // The client believes the highest term, and that of a new owner may be lower.
+    founded.partitions.back().term += std::uint64_t{now.epoch()} << 32;
+  }
+  return founded;
+}
+
 std::uint32_t partition_for(const Request& request, const ClusterMap& map) {
   if (const auto* command = std::get_if<Command>(&request.body)) {
     if (!command->operations.empty()) return partition_of_key(command->operations.front().key, map);

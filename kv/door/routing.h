@@ -10,6 +10,13 @@
 
 namespace cairn::kv::door {
 
+/// A client of an earlier version routes by the founding map, and discards any other.
+inline constexpr std::uint16_t kReshardingProtocol = 4;
+
+/// Returns the map for such a client. Each founding partition has the leader and the replicas of
+/// the present owner of its first keys, and the node that it asks there forwards the others.
+[[nodiscard]] ClusterMap as_founded(const ClusterMap& map);
+
 /// Both return 0 for a request that has no partition of its own.
 [[nodiscard]] std::uint32_t partition_for(const Request& request, const ClusterMap& map);
 [[nodiscard]] std::uint32_t partition_for(const kv::Request& request, const ClusterMap& map);

@@ -69,6 +69,11 @@ cairn_library(kv_engine
   usage/usage_records.cc
   usage/usage_view.cc
   view.cc
+  usage/quota_records.cc
+  core/handover_source.cc
+  core/ownership.cc
+  newest.cc
+  leases/moving_records.cc
 )
 
 # The replicated tables, in the order in which a command passes them. NAME_table.cc defines
@@ -86,10 +91,12 @@ set(tables
   history/gaps_table.cc
   usage/holdings_table.cc
   access/config_table.cc
+  handover/handover_table.cc
 )
 set(table_declarations "")
 set(table_types "")
-target_sources(cairn_kv_engine PRIVATE ${tables})
+target_sources(cairn_kv_engine PRIVATE ${tables}
+  retries/idempotency_record.cc retries/session_copies.cc retries/session_records.cc)
 foreach(source IN LISTS tables)
   cmake_path(GET source STEM table)
   string(APPEND table_declarations "TableType ${table}();\n")
@@ -100,5 +107,5 @@ target_sources(cairn_kv_engine PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/standard_sche
 
 cairn_includes_xxhash(../storage/hash.cc)
 target_link_libraries(cairn_kv_engine
-  PUBLIC cairn::kv_command cairn::raft cairn::wal Boost::headers
-  PRIVATE cairn::kv_placement leveldb::leveldb CairnSnappy::snappy)
+  PUBLIC cairn::kv_command cairn::kv_placement cairn::raft cairn::wal Boost::headers
+  PRIVATE leveldb::leveldb CairnSnappy::snappy)

@@ -7,6 +7,7 @@
 #include "kv/command/limits.h"
 #include "kv/command/txn_codec.h"
 #include "kv/engine/core/cut_point.h"
+#include "kv/engine/core/handover_source.h"
 #include "kv/storage/prefetch.h"
 #include "raft/core.h"
 
@@ -259,8 +260,10 @@ EngineResult<void> Applier::write_out() {
       sink->settled(group->id, group->published.revision, group->record.last_revision,
                     prepared.empty() ? 0 : prepared.begin()->first);
   }
-  if (auto done = database_.write(changes_.finish(), applied); !done) return done;
+  const leveldb::WriteBatch& batch = changes_.finish();
+  if (auto done = database_.write(batch, applied); !done) return done;
   for (Group* group : touched_) {
+    if (const auto source = group->handover_source.lock()) source->note(batch);
     group->publish();
     group->touched = false;
   }

@@ -9,12 +9,14 @@
 #include "kv/engine/core/database_label.h"
 #include "kv/engine/core/digest.h"
 #include "kv/engine/core/groups.h"
+#include "kv/engine/core/handover_source.h"
 #include "kv/engine/core/look.h"
 #include "kv/engine/core/metadata_table.h"
 #include "kv/engine/core/prior_log.h"
 #include "kv/engine/history/past_view.h"
 #include "kv/engine/history/revision_gaps.h"
 #include "kv/engine/leases/lease_reader.h"
+#include "kv/engine/newest.h"
 #include "kv/engine/open.h"
 #include "kv/engine/snapshot/backup_source.h"
 #include "kv/engine/snapshot/install.h"
@@ -141,23 +143,11 @@ class EngineImpl final : public Engine {
     if (place != nullptr && !database_->failed()) database_->merge_at(*place);
   }
 
-  boost::system::result<std::optional<Item>> get(raft::GroupId group,
-                                                 std::string_view key) const override {
+  boost::system::result<std::optional<Item>> get(raft::GroupId group, std::string_view key,
+                                                 std::uint32_t owned_in) const override {
     const Group* const known = groups_.find(group);
     if (known == nullptr) return EngineError::kNoGroup;
-    for (;;) {
-      const std::uint64_t generation = known->published.generation.load(std::memory_order_acquire);
-      auto item = read_item_at(*database_, nullptr, group, generation, key);
-      if (item && *item && (*item)->ttl.count() != 0) {
-        const Moment newest;
-        const TtlCountdown ttls{*database_, newest, group, generation,
-                                known->timers.shown().now_ms};
-        if (auto done = ttls.apply_to(**item); !done) return done.error();
-      }
-      // A generation is taken apart only after the flip away from it was published, so what was
-      // read is whole if the flip is not seen now.
-      if (known->published.generation.load(std::memory_order_acquire) == generation) return item;
-    }
+    return read_newest_item(*database_, *known, key, owned_in);
   }
 
   std::unique_ptr<EngineView> view() const override {
@@ -179,6 +169,20 @@ class EngineImpl final : public Engine {
   const UndecidedTxns& undecided(raft::GroupId group) const override {
     const Group* const known = groups_.find(group);
     return known != nullptr ? known->undecided : none_undecided_;
+  }
+
+  OwnershipPtr ownership(raft::GroupId group) const override {
+    const Group* const known = groups_.find(group);
+    return known != nullptr ? known->published.ownership.get() : nullptr;
+  }
+
+  std::shared_ptr<HandoverSource> copy_out(raft::GroupId group, const HashedKeys& moving) override {
+    Group* const known = groups_.find(group);
+    if (known == nullptr) return nullptr;
+    auto source = std::make_shared<HandoverSource>(*database_, schema_, group,
+                                                   known->record.generation, moving);
+    known->handover_source = source;
+    return source;
   }
 
   boost::system::result<void> open_gap(raft::GroupId group, Revision known,
@@ -227,16 +231,7 @@ class EngineImpl final : public Engine {
                                          std::string_view prefix) const override {
     const Group* const known = groups_.find(group);
     if (known == nullptr) return EngineError::kNoGroup;
-    for (;;) {  // until no snapshot has replaced the generation meanwhile, as in get()
-      const std::uint64_t generation = known->published.generation.load(std::memory_order_acquire);
-      const std::string from = space_prefix(group, generation, Space{space}) + std::string(prefix);
-      Records found;
-      Cursor cursor(*database_, from, nullptr, false);
-      for (; cursor.valid(); cursor.next())
-        found.emplace_back(std::string(prefix).append(cursor.key()), cursor.value());
-      if (auto done = cursor.status(); !done) return done.error();
-      if (known->published.generation.load(std::memory_order_acquire) == generation) return found;
-    }
+    return read_newest_records(*database_, *known, Space{space}, prefix);
   }
 
   boost::system::result<std::unique_ptr<SnapshotSource>> snapshot(

@@ -91,7 +91,8 @@ struct ApplyResult {
   std::vector<ItemChange> changes{};
 };
 
-/// One moment of the whole engine; holds disk space while it lives.
+/// One moment of the whole engine; holds disk space while it lives. It shows only the keys that a
+/// group owns, or owned at the revision that is read. A get of another one fails with kMoved.
 class EngineView {
  public:
   virtual ~EngineView() = default;
@@ -120,12 +121,17 @@ class EngineView {
     /// Reads the past as get_at() does; 0 reads the present. Keys that were absent then count
     /// towards `bytes_max`, so such a page may have `more` and no items.
     Revision revision = 0;
+    /// No other group is asked. So the scan fails with kMoved unless this one owns all of the
+    /// range, and with kCompacted if it did not at `revision`.
+    bool whole = false;
   };
   struct Page {
     PackedItems items;
     std::uint64_t count = 0;
     bool more = false;
     std::string last_key;  // last one visited, when more
+    /// It has `more` only because it has passed over many items of other groups.
+    bool interrupted = false;
   };
   [[nodiscard]] virtual boost::system::result<Page> scan(raft::GroupId group,
                                                          const Range& range) const = 0;
@@ -134,6 +140,8 @@ class EngineView {
   [[nodiscard]] virtual std::optional<Revision> last_change(raft::GroupId /*group*/) const {
     return std::nullopt;
   }
+  /// Returns Ownership::epoch, which is 1 before the first handover.
+  [[nodiscard]] virtual std::uint32_t epoch(raft::GroupId /*group*/) const { return 1; }
   [[nodiscard]] virtual raft::Index applied(raft::GroupId group) const = 0;
   /// Returns the oldest revision that can be read. Without history it is that of the last change.
   [[nodiscard]] virtual Revision oldest_revision(raft::GroupId group) const = 0;
@@ -264,7 +272,10 @@ struct EngineMetrics {
 };
 
 class CutPoint;
+class HandoverSource;
+struct HashedKeys;
 class LeaseReader;
+struct Ownership;
 class UndecidedTxns;
 
 class Engine {
@@ -328,8 +339,10 @@ class Engine {
   [[nodiscard]] virtual boost::system::result<CompactionStep> compact(const std::string& from,
                                                                       std::uint64_t bytes) = 0;
 
+  /// Fails with kMoved if the group does not own the key. A caller that knows an epoch of the group
+  /// in which it does may give that, which spares a lock.
   [[nodiscard]] virtual boost::system::result<std::optional<Item>> get(
-      raft::GroupId group, std::string_view key) const = 0;
+      raft::GroupId group, std::string_view key, std::uint32_t owned_in = 0) const = 0;
   [[nodiscard]] virtual std::unique_ptr<EngineView> view() const = 0;
   /// Returns what reads leases, locks and lease time (kv/engine/leases/lease_reader.h).
   [[nodiscard]] virtual LeaseReader leases() const = 0;
@@ -342,6 +355,13 @@ class Engine {
   /// long as the engine, and is empty for a group that is not here.
   [[nodiscard]] virtual const UndecidedTxns& undecided(raft::GroupId group) const = 0;
 
+  /// Returns which keys the group serves (kv/engine/core/ownership.h), or null before its first
+  /// handover. It is at least as new as any revision() that was read before.
+  [[nodiscard]] virtual std::shared_ptr<const Ownership> ownership(raft::GroupId group) const = 0;
+  /// Begins to follow the records of these keys, in place of an earlier source. Returns null if the
+  /// group is not here. Apply.
+  [[nodiscard]] virtual std::shared_ptr<HandoverSource> copy_out(raft::GroupId group,
+                                                                 const HashedKeys& moving) = 0;
   /// Notes that the group's past lacks what a former cluster did after `known`, and that it goes on
   /// from `resumed` (kv/engine/history/revision_gaps.h). The group need not exist yet. Apply.
   [[nodiscard]] virtual boost::system::result<void> open_gap(raft::GroupId group, Revision known,

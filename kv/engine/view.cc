@@ -16,6 +16,20 @@ namespace {
 using Page = EngineView::Page;
 using Range = EngineView::Range;
 
+/// Bounds what one page reads of items that the group does not own.
+constexpr std::size_t kPassedBytesMax = 1u << 20;
+
+/// A freeze leaves only the owner of the frozen keys open.
+EngineResult<void> check_owned_at(const Ownership& ownership, std::string_view key,
+                                  Revision revision) {
+  if (ownership.frozen() && !ownership.in_transit(key))
+    revision = std::min(revision, ownership.handover.frozen_at);
+  const EngineResult<HashedKeys> owned = ownership.owned_at(revision);
+  if (!owned) return owned.error();
+  if (!owned->contains(key)) return EngineError::kMoved;
+  return {};
+}
+
 /// A cursor moves away from where go_to_first() has put it, so only the far end is checked.
 bool within(const Range& range, std::string_view key) {
   return range.reverse ? key >= range.start : range.end.empty() || key < range.end;
@@ -101,19 +115,22 @@ EngineResult<void> TtlCountdown::apply_to(PackedItems& items) const {
   return {};
 }
 
-EngineResult<GroupRecord> SnapshotView::head(raft::GroupId group) const {
+EngineResult<SnapshotView::Head> SnapshotView::head(raft::GroupId group) const {
   const std::lock_guard lock(mutex_);
   const auto known = heads_.find(group);
   if (known != heads_.end()) return known->second;
   EngineResult<GroupRecord> record = read_group(database_, moment_, group);
-  if (record) heads_.emplace(group, *record);
-  return record;
+  if (!record) return record.error();
+  EngineResult<OwnershipPtr> ownership = read_ownership(database_, moment_, group, *record);
+  if (!ownership) return ownership.error();
+  return heads_.emplace(group, Head{std::move(*record), std::move(*ownership)}).first->second;
 }
 
 boost::system::result<std::optional<Item>> SnapshotView::get(raft::GroupId group,
                                                              std::string_view key) const {
-  const EngineResult<GroupRecord> record = head(group);
+  const EngineResult<Head> record = head(group);
   if (!record) return record.error();
+  if (record->ownership && !record->ownership->owned.contains(key)) return EngineError::kMoved;
   auto item = read_item_at(database_, moment_, group, record->generation, key);
   if (!item || !*item) return item;
   const TtlCountdown ttls{database_, moment_, group, record->generation, record->lease_elapsed};
@@ -121,11 +138,11 @@ boost::system::result<std::optional<Item>> SnapshotView::get(raft::GroupId group
   return item;
 }
 
-EngineResult<Revision> SnapshotView::oldest(raft::GroupId group, const GroupRecord& record) const {
+EngineResult<Revision> SnapshotView::oldest(raft::GroupId group, const Head& record) const {
   const auto history = read_history_head(database_, moment_,
                                          space_prefix(group, record.generation, Space::kOldItem));
   if (!history) return history.error();
-  return history->value_or(HistoryHead()).oldest(record);
+  return oldest_answerable(history->value_or(HistoryHead()).oldest(record), record.ownership);
 }
 
 EngineResult<void> SnapshotView::check_gaps(raft::GroupId group, const GroupRecord& record,
@@ -139,31 +156,35 @@ EngineResult<void> SnapshotView::check_gaps(raft::GroupId group, const GroupReco
   return {};
 }
 
-EngineResult<GroupRecord> SnapshotView::head_for(raft::GroupId group, Revision revision) const {
-  EngineResult<GroupRecord> record = head(group);
-  if (!record) return record;
-  if (revision > record->last_revision) return EngineError::kNotReached;
-  if (auto own = check_gaps(group, *record, revision); !own) return own.error();
-  if (revision >= record->last_change) return record;
-  const EngineResult<Revision> kept_from = oldest(group, *record);
+EngineResult<void> SnapshotView::check_kept(raft::GroupId group, const Head& record,
+                                            Revision revision) const {
+  if (revision > record.last_revision) return EngineError::kNotReached;
+  if (auto own = check_gaps(group, record, revision); !own) return own;
+  if (revision >= record.last_change) return {};
+  const EngineResult<Revision> kept_from = oldest(group, record);
   if (!kept_from) return kept_from.error();
   if (revision < *kept_from) return EngineError::kCompacted;
-  return record;
+  return {};
 }
 
 boost::system::result<std::optional<Item>> SnapshotView::get_at(raft::GroupId group,
                                                                 std::string_view key,
                                                                 Revision revision) const {
-  const EngineResult<GroupRecord> record = head_for(group, revision);
+  const EngineResult<Head> record = head(group);
   if (!record) return record.error();
+  if (record->ownership && revision <= record->last_revision)
+    if (auto owned = check_owned_at(*record->ownership, key, revision); !owned)
+      return owned.error();
+  if (auto kept = check_kept(group, *record, revision); !kept) return kept.error();
   return get_past(group, *record, key, revision);
 }
 
 boost::system::result<std::optional<Item>> SnapshotView::get_before(raft::GroupId group,
                                                                     std::string_view key,
                                                                     Revision revision) const {
-  const EngineResult<GroupRecord> record = head_for(group, revision);
+  const EngineResult<Head> record = head(group);
   if (!record) return record.error();
+  if (auto kept = check_kept(group, *record, revision); !kept) return kept.error();
   const auto history = read_history_head(database_, moment_,
                                          space_prefix(group, record->generation, Space::kOldItem));
   if (!history) return history.error();
@@ -193,7 +214,7 @@ EngineResult<std::optional<Item>> SnapshotView::get_past(raft::GroupId group,
 }
 
 EngineResult<Page> SnapshotView::scan_past(raft::GroupId group, const GroupRecord& record,
-                                           const Range& range) const {
+                                           const Range& range, const Shown& shown) const {
   Page page;
   std::size_t bytes = 0;
   PastCursor cursor(database_, moment_, group, record.generation, range);
@@ -201,11 +222,12 @@ EngineResult<Page> SnapshotView::scan_past(raft::GroupId group, const GroupRecor
     const EngineResult<bool> found = cursor.advance();
     if (!found) return found.error();
     if (!*found) break;
+    const bool existed = cursor.existed() && (!shown || shown->contains(cursor.key()));
     const bool full = range.limit != 0 && page.count == range.limit;
-    page.more = (full && cursor.existed()) || bytes > range.bytes_max;
+    page.more = (full && existed) || bytes > range.bytes_max;
     if (page.more) return page;
-    if (!cursor.existed() || range.count_only) {
-      page.count += cursor.existed() ? 1 : 0;
+    if (!existed || range.count_only) {
+      page.count += existed ? 1 : 0;
       page.last_key = cursor.key();
       bytes += cursor.key().size() + kItemTrailerBytes;
       continue;
@@ -221,25 +243,60 @@ EngineResult<Page> SnapshotView::scan_past(raft::GroupId group, const GroupRecor
   return page;
 }
 
+EngineResult<SnapshotView::Shown> SnapshotView::shown_by(const Head& record, const Range& range) {
+  if (!record.ownership) return Shown();
+  const Ownership& ownership = *record.ownership;
+  const auto suffice = [&range](const HashedKeys& owned) {
+    const KeyRange keys{range.start, range.end};
+    return !range.whole || keys.empty() || owned.contains_all(keys);
+  };
+  if (!suffice(ownership.owned)) return EngineError::kMoved;
+  if (range.revision == 0)
+    return ownership.stores_foreign_items() ? Shown(ownership.owned) : Shown();
+  EngineResult<HashedKeys> then = ownership.owned_at(range.revision);
+  if (!then) return then.error();
+  if (!suffice(*then)) return EngineError::kCompacted;
+  if (range.revision >= record.last_change && !ownership.stores_foreign_items()) return Shown();
+  return Shown(std::move(*then));
+}
+
 boost::system::result<Page> SnapshotView::scan(raft::GroupId group, const Range& range) const {
-  const EngineResult<GroupRecord> record =
-      range.revision == 0 ? head(group) : head_for(group, range.revision);
+  const EngineResult<Head> record = head(group);
   if (!record) return record.error();
-  if (range.revision != 0 && range.revision < record->last_change)
-    return scan_past(group, *record, range);
+  if (range.revision > record->last_revision) return EngineError::kNotReached;
+  const EngineResult<Shown> shown = shown_by(*record, range);
+  if (!shown) return shown.error();
+  if (const Shown& keys = *shown; keys && keys->ranges.empty()) return Page();
+  if (range.revision != 0) {
+    if (auto kept = check_kept(group, *record, range.revision); !kept) return kept.error();
+    if (range.revision < record->last_change) return scan_past(group, *record, range, *shown);
+  }
+  return scan_present(group, *record, range, *shown);
+}
+
+EngineResult<Page> SnapshotView::scan_present(raft::GroupId group, const GroupRecord& record,
+                                              const Range& range, const Shown& shown) const {
   Page page;
-  if (range.count_only && range.end == prefix_end(range.start)) {
-    const auto counted = counted_keys(database_, moment_, group, *record, range.start);
+  if (range.count_only && !shown && range.end == prefix_end(range.start)) {
+    const auto counted = counted_keys(database_, moment_, group, record, range.start);
     if (!counted) return counted.error();
     page.count = counted->value_or(0);
     if (*counted) return page;
   }
-  std::size_t bytes = 0;
+  std::size_t bytes = 0, passed = 0;
   // One step over a cold cache should not push everybody else's blocks out.
   const bool fill_cache = !range.count_only && database_.next_scan_fills_cache();
-  Cursor cursor(database_, space_prefix(group, record->generation, Space::kCurrent), moment_,
+  Cursor cursor(database_, space_prefix(group, record.generation, Space::kCurrent), moment_,
                 fill_cache, Cursor::Begin::kNowhere);
-  for (go_to_first(cursor, range); cursor.valid() && within(range, cursor.key());) {
+  for (go_to_first(cursor, range); cursor.valid() && within(range, cursor.key());
+       range.reverse ? cursor.prev() : cursor.next()) {
+    if (shown && !shown->contains(cursor.key())) {
+      passed += cursor.key().size() + cursor.value().size();
+      if (passed <= kPassedBytesMax) continue;
+      page.more = page.interrupted = true;
+      page.last_key = cursor.key();
+      break;
+    }
     if ((range.limit != 0 && page.count == range.limit) || bytes > range.bytes_max) {
       page.more = true;
       break;
@@ -247,44 +304,51 @@ boost::system::result<Page> SnapshotView::scan(raft::GroupId group, const Range&
     const std::optional<std::size_t> visited = visit(cursor.key(), cursor.value(), range, page);
     if (!visited) return database_.corrupt();
     bytes += *visited;
-    range.reverse ? cursor.prev() : cursor.next();
   }
   if (auto done = cursor.status(); !done) return done.error();
   if (!page.more)
     page.last_key.clear();
-  else if (!range.count_only)
+  else if (!range.count_only && !page.interrupted)
     page.last_key = page.items[page.items.size() - 1].key;
   if (range.revision != 0) return page;
-  const TtlCountdown ttls{database_, moment_, group, record->generation, record->lease_elapsed};
+  const TtlCountdown ttls{database_, moment_, group, record.generation, record.lease_elapsed};
   if (auto done = ttls.apply_to(page.items); !done) return done.error();
   return page;
 }
 
 boost::system::result<bool> SnapshotView::usage_step(raft::GroupId group, const UsageRequest& asked,
                                                      UsageProgress& so_far) const {
-  const EngineResult<GroupRecord> record = head(group);
+  const EngineResult<Head> record = head(group);
   if (!record) return {boost::system::in_place_error, record.error()};
+  // The epoch is checked afterwards, and would not show a freeze that has been undone by then.
+  if (record->ownership && record->ownership->frozen())
+    return {boost::system::in_place_error, make_error_code(EngineError::kMoved)};
   return read_usage_step(database_, moment_, group, *record, asked, so_far);
 }
 
 Revision SnapshotView::revision(raft::GroupId group) const {
-  const EngineResult<GroupRecord> record = head(group);
+  const EngineResult<Head> record = head(group);
   return record ? record->last_revision : 0;
 }
 
 std::optional<Revision> SnapshotView::last_change(raft::GroupId group) const {
-  const EngineResult<GroupRecord> record = head(group);
+  const EngineResult<Head> record = head(group);
   if (!record || record->level < kFifthLevel) return std::nullopt;
   return record->last_change;
 }
 
+std::uint32_t SnapshotView::epoch(raft::GroupId group) const {
+  const EngineResult<Head> record = head(group);
+  return epoch_of(record ? record->ownership : nullptr);
+}
+
 raft::Index SnapshotView::applied(raft::GroupId group) const {
-  const EngineResult<GroupRecord> record = head(group);
+  const EngineResult<Head> record = head(group);
   return record ? record->applied : 0;
 }
 
 Revision SnapshotView::oldest_revision(raft::GroupId group) const {
-  const EngineResult<GroupRecord> record = head(group);
+  const EngineResult<Head> record = head(group);
   if (!record) return 0;
   const EngineResult<Revision> kept_from = oldest(group, *record);
   return kept_from ? *kept_from : record->last_change;

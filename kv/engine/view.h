@@ -8,6 +8,7 @@
 #include <mutex>
 
 #include "kv/engine/core/keyspace.h"
+#include "kv/engine/core/ownership.h"
 #include "kv/engine/engine.h"
 #include "kv/engine/history/revision_gaps.h"
 #include "kv/storage/database.h"
@@ -30,28 +31,38 @@ class SnapshotView final : public EngineView {
                                          UsageProgress& so_far) const override;
   Revision revision(raft::GroupId group) const override;
   std::optional<Revision> last_change(raft::GroupId group) const override;
+  std::uint32_t epoch(raft::GroupId group) const override;
   raft::Index applied(raft::GroupId group) const override;
   Revision oldest_revision(raft::GroupId group) const override;
   std::array<Buffer, 2> buffers() const override;
 
  private:
-  EngineResult<GroupRecord> head(raft::GroupId group) const;
-  EngineResult<Revision> oldest(raft::GroupId group, const GroupRecord& record) const;
+  struct Head : GroupRecord {
+    OwnershipPtr ownership;
+  };
+  /// The keys that a scan shows. Without a value it shows all that the group stores.
+  using Shown = std::optional<HashedKeys>;
+
+  EngineResult<Head> head(raft::GroupId group) const;
+  static EngineResult<Shown> shown_by(const Head& record, const Range& range);
+  EngineResult<Revision> oldest(raft::GroupId group, const Head& record) const;
   /// Fails with kCompacted if a restore or a recovery has cut the revision out of the past.
   EngineResult<void> check_gaps(raft::GroupId group, const GroupRecord& record,
                                 Revision revision) const;
-  /// Returns the group's head if the group can be read at `revision`.
-  EngineResult<GroupRecord> head_for(raft::GroupId group, Revision revision) const;
+  /// Succeeds if the group can be read at `revision`.
+  EngineResult<void> check_kept(raft::GroupId group, const Head& record, Revision revision) const;
   EngineResult<std::optional<Item>> get_past(raft::GroupId group, const GroupRecord& record,
                                              std::string_view key, Revision revision) const;
-  EngineResult<Page> scan_past(raft::GroupId group, const GroupRecord& record,
-                               const Range& range) const;
+  EngineResult<Page> scan_past(raft::GroupId group, const GroupRecord& record, const Range& range,
+                               const Shown& shown) const;
+  EngineResult<Page> scan_present(raft::GroupId group, const GroupRecord& record,
+                                  const Range& range, const Shown& shown) const;
 
   const Database& database_;
   const LocalGaps& gaps_;
   const Moment moment_;
   mutable std::mutex mutex_;
-  mutable std::map<raft::GroupId, GroupRecord> heads_;  // read so far
+  mutable std::map<raft::GroupId, Head> heads_;  // read so far
 };
 
 /// Tells what is left of the ttls of a group's present items at the lease time `now_ms`.

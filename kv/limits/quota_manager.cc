@@ -5,6 +5,7 @@
 #include <memory>
 #include <utility>
 
+#include "kv/command/moved.h"
 #include "kv/limits/quota_round.h"
 #include "kv/replica/errors.h"
 
@@ -12,6 +13,7 @@ namespace cairn::kv {
 namespace {
 
 constexpr std::size_t kRoundWaitersMax = 16'384;
+constexpr Micros kMovedRoundPause = std::chrono::milliseconds{20};
 
 }  // namespace
 
@@ -33,14 +35,10 @@ void QuotaManager::serve_peer(const QuotaAsk& ask, Micros deadline, Callback<Quo
 }
 
 void QuotaManager::settle_here(const QuotaAsk& ask, Micros deadline, Callback<QuotaRecords> done) {
-  const std::vector<raft::GroupId> groups = partitions_.groups_of(ask.prefix);
-  const auto place = std::find(groups.begin(), groups.end(), ask.group);
-  if (place == groups.end()) return done(Error(Errc::kBadRequest, "no such partition"));
   const auto [queue, idle] = queues_.try_emplace(ask.prefix);
   if (queue->second.next.size() >= kRoundWaitersMax)
     return done(overloaded("too many requests wait for this quota"));
-  const ShareClaim claim{static_cast<std::size_t>(place - groups.begin()), ask.growth};
-  queue->second.next.push_back({claim, deadline, std::move(done)});
+  queue->second.next.push_back({ask.group, ask.growth, deadline, std::move(done)});
   if (idle) run_round(ask.prefix);
 }
 
@@ -48,18 +46,25 @@ void QuotaManager::run_round(const std::string& prefix) {
   Queue& queue = queues_.at(prefix);
   queue.served = std::exchange(queue.next, {});
   std::vector<ShareClaim> claims;
-  for (const Waiter& waiter : queue.served)
-    if (waiter.claim.growth != Volume()) claims.push_back(waiter.claim);
+  const std::vector<raft::GroupId> groups = partitions_.groups_of(prefix);
+  for (const Waiter& waiter : queue.served) {
+    const auto place =
+        static_cast<std::size_t>(std::ranges::find(groups, waiter.group) - groups.begin());
+    if (waiter.growth != Volume() && place < groups.size())
+      claims.push_back({place, waiter.growth});
+  }
   const auto ended = [this, prefix](const Result<QuotaRecords>& total, bool wrote) {
     if (wrote) ++rounds_;
-    round_ended(prefix, total);
+    if (!is_moved(total)) return round_ended(prefix, total);
+    runtime_.after(kMovedRoundPause,
+                   [this, prefix] { round_ended(prefix, Error(Errc::kTxnConflict)); });
   };
   std::make_shared<QuotaRound>(partitions_, runtime_, prefix, std::move(claims), ended)->start();
 }
 
 void QuotaManager::round_ended(const std::string& prefix, const Result<QuotaRecords>& total) {
   Queue& queue = queues_.at(prefix);
-  // A change of the quota has overtaken the round, so its waiters get the next one.
+  // A change of the quota or of the map has overtaken the round, so its waiters get the next one.
   if (!total && total.error().code == Errc::kTxnConflict)
     queue.next.insert(queue.next.begin(), queue.served.begin(), queue.served.end());
   else
@@ -95,7 +100,8 @@ void QuotaManager::resume_changes(raft::GroupId group) {
       if (record.state != QuotaRecord::State::kSettled && queues_.try_emplace(prefix).second)
         run_round(prefix);
   };
-  partitions_.read_applied({QuotaAsk::Kind::kList, group}, resume);
+  partitions_.read_applied(
+      {.kind = QuotaAsk::Kind::kList, .group = group, .epoch = partitions_.epoch()}, resume);
 }
 
 void QuotaManager::end_all(const Error& error) {

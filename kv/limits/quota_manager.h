@@ -15,8 +15,8 @@ namespace cairn::kv {
 /// Only the event loop uses it.
 class QuotaManager {
  public:
-  QuotaManager(const QuotaPartitions& partitions, const Runtime& runtime,
-               const LocalReplicas& replicas, const Leaders& leaders, LocalData& data)
+  QuotaManager(const QuotaPartitions& partitions, Runtime& runtime, const LocalReplicas& replicas,
+               const Leaders& leaders, LocalData& data)
       : partitions_(partitions),
         runtime_(runtime),
         replicas_(replicas),
@@ -40,7 +40,8 @@ class QuotaManager {
 
  private:
   struct Waiter {
-    ShareClaim claim;
+    raft::GroupId group = 0;
+    Volume growth;
     Micros deadline{0};
     Callback<QuotaRecords> done;
   };
@@ -55,7 +56,7 @@ class QuotaManager {
   void resume_changes(raft::GroupId group);
 
   const QuotaPartitions& partitions_;
-  const Runtime& runtime_;
+  Runtime& runtime_;
   const LocalReplicas& replicas_;
   const Leaders& leaders_;
   LocalData& data_;

@@ -9,6 +9,7 @@
 #include "kv/cluster/placement/scope.h"
 #include "kv/command/bytes.h"
 #include "kv/command/limits.h"
+#include "kv/engine/core/ownership.h"
 #include "kv/replica/errors.h"
 #include "kv/replica/fan_out.h"
 
@@ -27,6 +28,9 @@ void for_each_group(const PartitionMap& map, const std::vector<raft::GroupId>& g
 Result<QuotaRecords> stored_quotas(const Engine& engine, const QuotaAsk& ask) {
   const auto stored = engine.records(ask.group, kQuotaTable, kQuotaKeyLead + ask.prefix);
   if (!stored) return Error(Errc::kIo, "the engine could not read: " + stored.error().message());
+  if (const OwnershipPtr ownership = engine.ownership(ask.group);
+      ownership && ownership->epoch > ask.epoch)
+    return keys_moved();
   QuotaRecords records;
   for (const auto& [key, bytes] : *stored) {
     const std::string prefix = key.substr(1);
@@ -46,6 +50,7 @@ std::string encode_quota_ask(const QuotaAsk& ask) {
   append_le<std::uint32_t>(out, ask.group);
   append_volume(out, ask.growth);
   append_sized(out, ask.prefix);
+  if (ask.epoch != PartitionMap::kFoundingEpoch) append_le(out, ask.epoch);
   return out;
 }
 
@@ -56,31 +61,10 @@ std::optional<QuotaAsk> decode_quota_ask(std::string_view bytes) {
   ask.group = in.le<std::uint32_t>();
   ask.growth = read_volume(in);
   ask.prefix = in.sized();
+  if (!in.rest().empty()) ask.epoch = in.le<std::uint32_t>();
   if (!in.done() || ask.kind > QuotaAsk::Kind::kSettle || ask.prefix.size() > kCommandKeyBytesMax)
     return std::nullopt;
   return ask;
-}
-
-std::string encode_quota_records(const QuotaRecords& records) {
-  std::string out, bytes;
-  for (const auto& [prefix, record] : records) {
-    bytes.clear();
-    append_quota_record(bytes, record);
-    append_sized(out, prefix);
-    append_sized(out, bytes);
-  }
-  return out;
-}
-
-std::optional<QuotaRecords> decode_quota_records(std::string_view bytes) {
-  QuotaRecords records;
-  for (ByteReader in(bytes); !in.rest().empty();) {
-    const std::string_view prefix = in.sized();
-    std::optional<QuotaRecord> record = decode_quota_record(in.sized());
-    if (!record) return std::nullopt;
-    records.emplace(prefix, std::move(*record));
-  }
-  return records;
 }
 
 std::vector<raft::GroupId> QuotaPartitions::groups_of(std::string_view prefix) const {
@@ -113,6 +97,7 @@ void QuotaPartitions::send_each(const std::vector<raft::GroupId>& groups,
 
 void QuotaPartitions::read_each(const std::vector<raft::GroupId>& groups, QuotaAsk ask,
                                 Micros deadline, Each<QuotaRecords> done) const {
+  ask.epoch = epoch();
   auto read = [this, ask = std::move(ask), deadline](std::size_t, raft::GroupId group,
                                                      Callback<QuotaRecords> one) mutable {
     ask.group = group;

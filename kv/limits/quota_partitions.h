@@ -18,8 +18,6 @@
 
 namespace cairn::kv {
 
-using QuotaRecords = std::map<std::string, QuotaRecord>;  // by prefix
-
 /// The body of a peer's RequestKind::kQuota. Its answer is QuotaRecords.
 struct QuotaAsk {
   enum class Kind : std::uint8_t {
@@ -31,11 +29,10 @@ struct QuotaAsk {
   raft::GroupId group = 0;
   std::string prefix{};
   Volume growth{};
+  std::uint32_t epoch = PartitionMap::kFoundingEpoch;  // of the asker's map
 };
 [[nodiscard]] std::string encode_quota_ask(const QuotaAsk& ask);
 [[nodiscard]] std::optional<QuotaAsk> decode_quota_ask(std::string_view bytes);
-[[nodiscard]] std::string encode_quota_records(const QuotaRecords& records);
-[[nodiscard]] std::optional<QuotaRecords> decode_quota_records(std::string_view bytes);
 
 /// Only the event loop uses it.
 class QuotaPartitions {
@@ -58,6 +55,7 @@ class QuotaPartitions {
 
   explicit QuotaPartitions(Needs needs) : needs_(std::move(needs)) {}
 
+  [[nodiscard]] std::uint32_t epoch() const { return needs_.routes.epoch(); }
   /// Returns the group whose record of the quota is the authority.
   [[nodiscard]] raft::GroupId home_of(std::string_view prefix) const {
     return needs_.routes.group_of(prefix);

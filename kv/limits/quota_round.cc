@@ -67,7 +67,8 @@ bool QuotaRound::is_needed(const std::vector<QuotaRecords>& parts) const {
   const QuotaRecord& quota = total.begin()->second;
   if (quota.state != QuotaRecord::State::kSettled) return true;
   const auto differs = [&](const QuotaRecords& part) {
-    return lacks_it(part) || part.begin()->second.limit != quota.limit;
+    return lacks_it(part) || part.begin()->second.uncounted ||
+           part.begin()->second.limit != quota.limit;
   };
   if (std::any_of(parts.begin(), parts.end(), differs)) return true;
   return std::any_of(claims_.begin(), claims_.end(), [&](const ShareClaim& claim) {
@@ -84,16 +85,12 @@ void QuotaRound::begin() {
     ballot_ = answer.revision;
     const std::optional<QuotaRecord> home = decode_quota_record(answer.record);
     if (!home || home->state == QuotaRecord::State::kRemoving)
-      return finish(
-          [this](raft::GroupId) {
-            return QuotaCommand{Kind::kDrop, prefix_, ballot_};
-          },
-          {});
+      return finish([this](raft::GroupId) { return step(Kind::kDrop); }, {});
     limit_ = home->limit;
     // Writes go on while the items that are older than a new quota are counted.
     count(home->state == QuotaRecord::State::kChanging ? Kind::kCount : Kind::kFreeze);
   };
-  partitions_.send(groups_.front(), {Kind::kBegin, prefix_}, step_deadline(), then<Answer>(begun));
+  partitions_.send(groups_.front(), step(Kind::kBegin), step_deadline(), then<Answer>(begun));
 }
 
 void QuotaRound::count(QuotaCommand::Kind kind) {
@@ -108,7 +105,7 @@ void QuotaRound::count(QuotaCommand::Kind kind) {
     kind == QuotaCommand::Kind::kFreeze ? grant(used) : count(QuotaCommand::Kind::kFreeze);
   };
   const auto command_for = [this, kind](raft::GroupId group) {
-    return QuotaCommand{kind, prefix_, ballot_, limit_, group == groups_.front()};
+    return step(kind, limit_, group == groups_.front());
   };
   partitions_.send_each(groups_, command_for, step_deadline(), then<std::vector<Answer>>(counted));
 }
@@ -120,7 +117,7 @@ void QuotaRound::grant(const std::vector<Volume>& used) {
   std::map<raft::GroupId, Volume> share_of;
   for (std::size_t i = 0; i < groups_.size(); ++i) share_of[groups_[i]] = shares[i];
   const auto command_for = [&](raft::GroupId group) {
-    return QuotaCommand{QuotaCommand::Kind::kGrant, prefix_, ballot_, share_of.at(group)};
+    return step(QuotaCommand::Kind::kGrant, share_of.at(group));
   };
   finish(command_for, {{prefix_, {.ballot = ballot_, .limit = limit_, .used = sum_of(used)}}});
 }

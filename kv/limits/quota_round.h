@@ -28,6 +28,11 @@ class QuotaRound : public std::enable_shared_from_this<QuotaRound> {
 
  private:
   [[nodiscard]] bool is_needed(const std::vector<QuotaRecords>& parts) const;
+  /// A handover moves keys between the partitions' counts, so all steps of a round go by one map.
+  [[nodiscard]] QuotaCommand step(QuotaCommand::Kind kind, Volume volume = {},
+                                  bool at_home = false) const {
+    return {kind, prefix_, ballot_, volume, at_home, epoch_};
+  }
   void begin();
   void count(QuotaCommand::Kind kind);
   void grant(const std::vector<Volume>& used);
@@ -45,6 +50,7 @@ class QuotaRound : public std::enable_shared_from_this<QuotaRound> {
   const std::vector<raft::GroupId> groups_;
   const std::vector<ShareClaim> claims_;
   const std::function<void(Result<QuotaRecords>, bool)> done_;
+  const std::uint32_t epoch_ = partitions_.epoch();
   bool wrote_ = false;
   Revision ballot_ = 0;
   Volume limit_;

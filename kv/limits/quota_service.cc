@@ -88,7 +88,9 @@ void QuotaService::change(const QuotaCommand& command, Micros deadline, Callback
     };
     manager_.settle(command.prefix, home, {}, deadline, settled);
   };
-  partitions_.send(home, command, deadline, made);
+  QuotaCommand routed = command;
+  routed.epoch = partitions_.epoch();
+  partitions_.send(home, routed, deadline, made);
 }
 
 }  // namespace cairn::kv

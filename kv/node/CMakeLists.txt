@@ -156,7 +156,14 @@ cairn_library(kv_node
   serve/backup_ledger.cc
   serve/config_service.cc
   node_calls.cc
-  ${rpc_schema_sources})
+  resharding/handover.cc
+  resharding/resharder.cc
+  resharding/resharding_parts.cc
+  ${rpc_schema_sources}
+  ../watch/tenure.cc
+  ../watch/watches_moved.cc
+  serve/session_opening.cc
+  reshard_call.cc)
 set_source_files_properties(${rpc_schema_sources} PROPERTIES COMPILE_OPTIONS -w)
 target_compile_definitions(cairn_kv_node PRIVATE CAIRN_VERSION="${PROJECT_VERSION}")
 target_include_directories(cairn_kv_node PUBLIC

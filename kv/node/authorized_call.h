@@ -19,6 +19,7 @@
 #include "kv/command/warrant.h"
 #include "kv/node/node_calls.h"
 #include "kv/node/node_parts.h"
+#include "kv/node/routed_call.h"
 #include "kv/replica/errors.h"
 
 namespace cairn::kv {
@@ -110,9 +111,10 @@ class AuthorizedCall : public std::enable_shared_from_this<AuthorizedCall<Call>>
       alive->answered(std::move(result));
     };
     // One who shows nothing cannot become a user, so that call is never needed again.
-    if (!shows_credentials()) return call_.run(parts_, pass, std::move(answer));
+    if (!shows_credentials()) return run_routed(parts_, call_, pass, std::move(answer));
     call_.prepare(parts_);
-    Call(call_).run(parts_, pass, std::move(answer));
+    Call attempt = call_;
+    run_routed(parts_, attempt, pass, std::move(answer));
   }
 
   void answered(Result<Value>&& result) {
@@ -190,7 +192,7 @@ void pass_gate(NodeParts& parts, Call&& call, Caller&& who, Callback<typename Ca
   std::optional<Error> refused = show_to_observers(parts.gate, what, who, done);
   if (!refused) refused = parts.gate.admit(what, who);
   if (refused) return done(std::move(*refused));
-  call.run(parts, {who}, std::move(done));
+  run_routed(parts, call, {who}, std::move(done));
 }
 
 }  // namespace cairn::kv

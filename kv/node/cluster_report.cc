@@ -1,5 +1,6 @@
 #include "kv/node/cluster_report.h"
 
+#include <algorithm>
 #include <cstddef>
 #include <map>
 #include <memory>
@@ -12,6 +13,7 @@
 #include "cairn/kv/options.h"
 #include "kv/api/admin_messages.h"
 #include "kv/cluster/placement/cluster_record.h"
+#include "kv/cluster/placement/move_planner.h"
 #include "kv/replica/replica.h"
 #include "kv/replica/routes.h"
 #include "kv/replica/rpc.h"
@@ -35,13 +37,15 @@ struct PeerViews {
   }
 
  private:
-  void take(const PartitionView& told) {
-    if (told.id >= view.partitions.size()) return;
-    PartitionView& known = view.partitions[told.id];
+  void take(PartitionView told) {
+    const std::size_t serving = view.partitions.size();
+    if (told.id >= serving + view.emptied.size()) return;
+    PartitionView& known =
+        told.id < serving ? view.partitions[told.id] : view.emptied[told.id - serving];
     if (told.term < known.term) return;
-    std::vector<std::uint64_t> wanted = std::move(known.wanted);  // the reply may leave this out
-    known = told;
-    known.wanted = std::move(wanted);
+    told.wanted = std::move(known.wanted);  // These two are from the record of this node.
+    told.intervals = std::move(known.intervals);
+    known = std::move(told);
   }
 };
 
@@ -100,6 +104,7 @@ NodeView node_view(const NodeParts& parts, NodeNumber id) {
   if (known != nullptr) {
     view.membership = membership_name(known->state);
     view.learner = known->learner;
+    view.zone = known->zone;
   } else if (record.epoch != 0) {
     view.membership = "removed";
   }
@@ -152,7 +157,27 @@ PartitionView partition_view(const NodeParts& parts, std::uint32_t partition) {
   return view;
 }
 
+ReshardingView resharding_view(const ClusterRecord& record) {
+  const Resharding& state = record.resharding;
+  ReshardingView view{.to = state.wanted, .moves_done = state.moves_done};
+  if (const auto left = surplus_of(record.partition_map(), state.wanted); left < state.surplus)
+    view.percent = static_cast<std::uint32_t>(100 * (state.surplus - left) / state.surplus);
+  if (const std::optional<Move>& move = state.move) {
+    view.move = KeyMove{move->from, move->to, interval_views(move->ranges), move->copied_bytes};
+    view.obstacle = move->obstacle;
+  } else if (!record.settled()) {
+    view.obstacle = "a change of members goes first";
+  }
+  return view;
+}
+
 }  // namespace
+
+std::vector<IntervalView> interval_views(const HashRanges& ranges) {
+  std::vector<IntervalView> views;
+  for (const HashInterval& interval : ranges) views.push_back({interval.first, interval.last});
+  return views;
+}
 
 ClusterView report_cluster(const NodeParts& parts) {
   const ClusterRecord& record = parts.membership.record();
@@ -167,8 +192,13 @@ ClusterView report_cluster(const NodeParts& parts) {
   for (const auto& [peer, facts] : parts.links.all()) ids.insert(peer);
   for (const ClusterNode& node : record.nodes) ids.insert(node.id);
   for (const NodeNumber node : ids) view.nodes.push_back(node_view(parts, node));
-  for (std::uint32_t p = 0; p < parts.routes.partitions(); ++p)
-    view.partitions.push_back(partition_view(parts, p));
+  for (std::uint32_t p = 0; p < parts.routes.partitions(); ++p) {
+    PartitionView partition = partition_view(parts, p);
+    partition.intervals = interval_views(parts.routes.map().partitions()[p].intervals);
+    (partition.intervals.empty() ? view.emptied : view.partitions).push_back(std::move(partition));
+  }
+  if (record.resharding.wanted != 0) view.resharding = resharding_view(record);
+  if (record.epoch != 0) view.metadata_nodes = parts.routes.members(kMetadataGroup);
   return view;
 }
 
@@ -196,12 +226,14 @@ void survey_cluster(NodeParts& parts, std::chrono::milliseconds timeout,
   views->view = report_cluster(parts);
   views->done = std::move(done);
   std::map<NodeNumber, std::vector<std::uint32_t>> asked;
-  for (const PartitionView& partition : views->view.partitions) {
+  const auto choose_node = [&](const PartitionView& partition) {
     const raft::GroupId group = parts.routes.map().group_of_partition(partition.id);
     NodeNumber who = partition.leader;
     if (who == 0) who = parts.router.any_member(group, 0);  // it may have heard of one
     if (who != 0 && who != parts.runtime.self()) asked[who].push_back(partition.id);
-  }
+  };
+  std::ranges::for_each(views->view.partitions, choose_node);
+  std::ranges::for_each(views->view.emptied, choose_node);
   if (asked.empty() || !parts.life.works()) return views->done(std::move(views->view));
   views->waiting = asked.size();
   const Micros deadline =
@@ -243,6 +275,8 @@ ClusterMap report_map(const NodeParts& parts) {
   map.cluster_id = record.cluster_id;
   map.epoch = record.epoch;
   map.partition_map = parts.routes.map();
+  if (parts.routes.epoch() != PartitionMap::kFoundingEpoch)
+    map.founding_partitions = record.partitions();
   for (const ClusterNode& node : record.nodes) {
     const auto facts = parts.links.all().find(node.id);
     std::string address;

@@ -26,4 +26,6 @@ void survey_cluster(NodeParts& parts, std::chrono::milliseconds timeout,
 /// Makes the map by which native clients find the leaders.
 [[nodiscard]] ClusterMap report_map(const NodeParts& parts);
 
+[[nodiscard]] std::vector<IntervalView> interval_views(const HashRanges& ranges);
+
 }  // namespace cairn::kv

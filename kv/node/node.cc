@@ -177,13 +177,16 @@ void Node::explained_command(Command command, std::uint32_t partition, Timeout t
 void Node::remove_prefix(std::string prefix, RemovePrefixOptions options,
                          Callback<RemovePrefixResult> done, Caller who) {
   const auto traced = time_and_trace(*parts_, {"remove-prefix", options.explain}, who, done);
-  const std::uint32_t partitions = parts_->routes.partitions();
   // A cursor that does not decode points behind the last partition, which the gate refuses.
   ScanCursor cursor;
   if (!options.cursor.empty())
-    cursor = decode_cursor(options.cursor).value_or(ScanCursor{partitions, {}});
+    cursor = decode_cursor(options.cursor).value_or(ScanCursor{kNoPartition, {}});
+  // One of a newer map may name a group that this node has not heard of.
+  if (cursor.pass.epoch > parts_->routes.epoch() && cursor.partition >= parts_->routes.groups())
+    return done(keys_moved());
   Command first = remove_prefix_command(std::move(prefix), std::move(cursor.key), options);
-  pass_gate(*parts_, PrefixCall{{{}, std::move(first), cursor.partition, options.timeout}},
+  pass_gate(*parts_,
+            PrefixCall{{{}, std::move(first), cursor.partition, options.timeout}, cursor.pass},
             std::move(who), std::move(done));
 }
 
@@ -209,8 +212,12 @@ std::vector<SlowRequest> Node::slow_requests(Caller who) const {
 void Node::get(std::string key, ReadOptions options, Callback<ReadResult> done, Caller who) {
   const raft::GroupId group = parts_->routes.group_of(key);
   const auto traced = time_and_trace(*parts_, {"get", options.explain, group}, who, done);
-  pass_gate(*parts_, GetCall{{}, std::move(key), std::move(options), group}, std::move(who),
-            std::move(done));
+  pass_gate(*parts_,
+            GetCall{{},
+                    std::move(key),
+                    std::move(options),
+                    parts_->routes.resharding() ? PolicyCopy::kAllGroups : group},
+            std::move(who), std::move(done));
 }
 
 void Node::scan(ScanOptions options, Callback<ScanResult> done, Caller who) {
@@ -306,6 +313,10 @@ NodeStatus Node::status(Caller who) const {
 
 ClusterMap Node::cluster_map() const {
   return report_map(*parts_);
+}
+
+const ClusterRecord& Node::record() const {
+  return parts_->membership.record();
 }
 
 NodeNumber Node::leader_of_partition(std::uint32_t partition) const {

@@ -37,6 +37,7 @@
 namespace cairn::kv {
 
 class BackupLedger;
+struct ClusterRecord;
 struct NodeParts;
 class PeerDispatch;
 class RequestObserver;
@@ -141,6 +142,7 @@ class Node {
   void set_gate_rule(GateRule rule);
   void observe(RequestObserver& observer);
   [[nodiscard]] Engine* engine();  // null while unfounded
+  [[nodiscard]] const ClusterRecord& record() const;
   struct GroupStatus {
     raft::GroupId group = 0;
     raft::NodeId leader = 0;

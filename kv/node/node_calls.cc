@@ -18,6 +18,7 @@
 #include "kv/node/serve/initial_items.h"
 #include "kv/node/serve/lease_lists.h"
 #include "kv/node/serve/prefix_delete.h"
+#include "kv/node/serve/session_opening.h"
 
 namespace cairn::kv {
 namespace {
@@ -114,6 +115,24 @@ ScanFunction scan_as(NodeParts& parts, const AuthContext& pass) {
   };
 }
 
+/// A client that goes by the founding map uses one session for all keys of a founding partition.
+void open_session(NodeParts& parts, Command&& command, std::uint32_t partition, Timeout timeout,
+                  Callback<Answer>&& done) {
+  const std::uint32_t founded = parts.membership.record().partitions();
+  std::vector<raft::GroupId> groups{partition + 1};
+  if (command.epoch == PartitionMap::kFoundingEpoch && partition < founded)
+    groups = heirs_of(partition, founded, parts.routes.map());
+  command.epoch = parts.routes.epoch();
+  const auto submit = [&parts, command = std::move(command)](raft::GroupId group, Micros deadline,
+                                                             Callback<Answer> opened) {
+    parts.prerequisites.submit(group, Command(command), deadline, std::move(opened));
+  };
+  if (groups.size() == 1)
+    return submit(groups.front(), parts.ticker.deadline_of(timeout), std::move(done));
+  std::make_shared<SessionOpening>(parts.runtime, parts.map_waits, submit, std::move(done))
+      ->start(std::move(groups), parts.ticker.deadline_of(timeout));
+}
+
 bool needs_look_at_keys(const LeaseRequest& asked, const Principal& user) {
   return asked.action == LeaseRequest::Action::kKeepAlive && !user.leasable.covers({}) &&
          !user.renewable.contains(asked.id);
@@ -139,6 +158,10 @@ Intent CommandCall::intent() const {
 
 void CommandCall::run(NodeParts& parts, const AuthContext& pass, Callback<Answer>&& done) {
   attach_warrant(command, pass.warrant);
+  if (command.kind == CommandKind::kOpenSession &&
+      parts.routes.epoch() != PartitionMap::kFoundingEpoch)
+    return open_session(parts, std::move(command), partition, timeout, std::move(done));
+  command.epoch = 0;  // This node routes it, whichever map its client went by.
   const raft::GroupId group = group_for(command, partition, parts.routes);
   parts.transactions.submit(group, std::move(command), parts.ticker.deadline_of(timeout),
                             std::move(done));
@@ -154,10 +177,12 @@ void PrefixCall::run(NodeParts& parts, const AuthContext& pass, Callback<Value>&
   const Micros deadline = parts.ticker.deadline_of(timeout);
   const auto submit_step = [&parts, deadline](raft::GroupId group, Command step,
                                               Callback<Answer> ended) {
+    if (!parts.routes.known(group)) return ended(keys_moved());
     parts.prerequisites.submit(group, std::move(step), deadline, std::move(ended));
   };
-  std::make_shared<PrefixDelete>(parts.runtime, parts.routes.map(), submit_step, std::move(done))
-      ->start(std::move(command), partition, deadline);
+  std::make_shared<PrefixDelete>(parts.runtime, parts.membership.record().partitions(), submit_step,
+                                 std::move(done))
+      ->start(std::move(command), partition, progress, deadline);
 }
 
 bool PrefixCall::conclude(const Principal& user, Value& result, Micros /*waited*/) const {
@@ -225,6 +250,11 @@ void RequestCall::prepare(NodeParts& parts) {
   if (lock != nullptr && lock->action == LockRequest::Action::kAcquire && lock->wait.count() > 0 &&
       lock->idempotency_key.empty())
     lock->idempotency_key = std::to_string(parts.runtime.random());
+}
+
+bool RequestCall::follows_keys() const {
+  const auto* const events = std::get_if<EventsRequest>(&request);
+  return events != nullptr && !awaits_initial_items(events->watch);
 }
 
 void RequestCall::run(NodeParts& parts, const AuthContext& pass, Callback<Reply>&& done) {

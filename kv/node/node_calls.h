@@ -17,6 +17,7 @@
 #include "kv/api/traits.h"
 #include "kv/command/command.h"
 #include "kv/node/serve/partitions_view.h"
+#include "kv/replica/scans.h"
 
 namespace cairn::kv {
 
@@ -38,6 +39,10 @@ struct CallDefaults {
   [[nodiscard]] static raft::GroupId group_read() { return PolicyCopy::kAllGroups; }
   /// Returns how long the call asks to wait beyond its timeout.
   [[nodiscard]] static Micros wait() { return Micros{0}; }
+  /// Returns what allow() has left of that.
+  [[nodiscard]] static Micros wait_left() { return Micros{0}; }
+  /// Says whether the call itself goes on where its keys have moved, and must not be repeated.
+  [[nodiscard]] static bool follows_keys() { return false; }
   /// Runs once, before a call that may be made several times.
   static void prepare(NodeParts& /*parts*/) {}
   /// Takes out of a result what the user may not see. Returns false if the call is to go on.
@@ -69,6 +74,7 @@ struct CommandCall : CallDefaults {
 /// Its command is the first step.
 struct PrefixCall : CommandCall {
   using Value = RemovePrefixResult;
+  PrefixPass progress{};
 
   void run(NodeParts& parts, const AuthContext& pass, Callback<Value>&& done);
   [[nodiscard]] bool conclude(const Principal& user, Value& result, Micros waited) const;
@@ -115,7 +121,12 @@ struct RequestCall : CallDefaults {
 
   [[nodiscard]] PolicyCheck policy_check() const { return policy_check_of(request); }
   [[nodiscard]] Micros wait() const { return first_wait; }
+  [[nodiscard]] Micros wait_left() const {
+    return std::clamp(wait_of(request), {},
+                      std::chrono::ceil<std::chrono::milliseconds>(first_wait));
+  }
   [[nodiscard]] Intent intent() const { return intent_of(request); }
+  [[nodiscard]] bool follows_keys() const;
   void prepare(NodeParts& parts);
   void run(NodeParts& parts, const AuthContext& pass, Callback<Reply>&& done);
   void allow(Micros wait, Timeout left);

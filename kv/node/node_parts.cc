@@ -7,14 +7,15 @@
 namespace cairn::kv {
 
 NodeParts::NodeParts(const NodeSeams& seams, Options options, Joining::Events joined)
-    : TxnParts(seams, std::move(options)) {
-  static_assert(sizeof(NodeParts) == sizeof(TxnParts), "a new part belongs in one of the groups");
+    : ReshardingParts(seams, std::move(options)) {
+  static_assert(sizeof(NodeParts) == sizeof(ReshardingParts),
+                "a new part belongs in one of the groups");
   joining.connect(std::move(joined));
   storage.connect({
       .applied =
           [this](const std::vector<ApplyResult>& results) {
             driver.entries_applied(results);
-            if (routes.partitions() > 1 && !life.ended()) transactions_moved(results);
+            if (routes.groups() > 1 && !life.ended()) transactions_moved(results);
             lock_waiters.look(results);
             watches.applied(results);
           },

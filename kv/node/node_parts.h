@@ -1,18 +1,18 @@
 // All parts of a node. They come in groups, and each group is a struct that extends the one below:
-// runtime, disk, peers, replication, serve, members, leases, transactions. So a group can give its
-// parts only those of its own or a lower group. The few calls upwards are events that node_parts.cc
-// connects.
+// runtime, disk, peers, replication, serve, members, leases, transactions, resharding. So a group
+// can give its parts only those of its own or a lower group. The few calls upwards are events that
+// node_parts.cc connects.
 //
 // Parts are destroyed from the top down, so whatever holds a view of the engine goes before it.
 #pragma once
 
 #include <vector>
 
-#include "kv/node/txn/txn_parts.h"
+#include "kv/node/resharding/resharding_parts.h"
 
 namespace cairn::kv {
 
-struct NodeParts : TxnParts {
+struct NodeParts : ReshardingParts {
   NodeParts(const NodeSeams& seams, Options options, Joining::Events joined);
 
  private:

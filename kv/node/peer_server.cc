@@ -12,6 +12,7 @@
 #include "kv/api/codec.h"
 #include "kv/cluster/placement/cluster_record.h"
 #include "kv/command/command.h"
+#include "kv/engine/core/ownership.h"
 #include "kv/node/cluster_report.h"
 #include "kv/node/peers/peer_links.h"
 #include "kv/node/peers/request_relay.h"
@@ -136,24 +137,34 @@ std::string encode_relayed_reply(const NodeParts& parts, const Reply& reply, Wir
 }
 
 bool serve_relayed(NodeParts& parts, const PeerRequest& asked) {
-  auto relayed = decode_relayed(asked.body);
+  std::string_view body = asked.body;
+  std::optional<PollTerms> terms;
+  if (asked.kind == RequestKind::kPoll) {
+    terms = from_plain_form<PollTerms>(body.substr(0, PollTerms::kBytes));
+    if (!terms) return false;
+    body.remove_prefix(PollTerms::kBytes);
+  }
+  auto relayed = decode_relayed(body);
   if (!relayed || !can_read(parts, relayed->group)) return false;
   if (turned_away(parts, asked, {.kind = Intent::Kind::kRequest, .request = &relayed->request}))
     return true;
   const WireForm form = relayed->form;
-  const auto answered = [&parts, form, reply = asked.reply](const Result<Reply>& answer) {
+  const auto answered = [&parts, form, group = relayed->group,
+                         reply = asked.reply](const Result<Reply>& answer) {
     if (!answer) return reply(Refusal{answer.error()});
-    reply(AdminReply{encode_relayed_reply(parts, *answer, form)});
+    const auto engine = parts.storage.shared_engine();
+    reply(AdminReply{encode_relayed_reply(parts, *answer, form),
+                     engine ? epoch_of(engine->ownership(group)) : 0});
   };
   const auto* const events = std::get_if<EventsRequest>(&relayed->request);
-  if (asked.kind != RequestKind::kEventsSoon || events == nullptr) {
+  if (!terms || events == nullptr) {
     dispatch_relayed(parts, std::move(*relayed), asked.deadline, answered);
     return true;
   }
   const auto polled = [answered](Result<EventBatch> batch) {
     batch ? answered(Reply(std::move(*batch))) : answered(batch.error());
   };
-  parts.watches.poll(*events, polled, relayed->group, true);
+  parts.watches.poll(*events, polled, relayed->group, *terms);
   return true;
 }
 
@@ -163,6 +174,8 @@ bool serve_across(NodeParts& parts, const PeerRequest& asked) {
   if (turned_away(parts, asked, {Intent::Kind::kCoordinate})) return true;
   if (asked.kind == RequestKind::kProgress)
     parts.moments.serve_peer(asked.body, asked.deadline, asked.reply);
+  else if (asked.kind == RequestKind::kRoom)
+    asked.reply(parts.resharder.serve_room(asked.body));
   else if (asked.kind == RequestKind::kBackupCut)
     parts.backup_cuts.serve_peer(asked.body, asked.reply);
   else
@@ -232,11 +245,12 @@ bool serve_by_kind(NodeParts& parts, const PeerRequest& asked) {
     case RequestKind::kFinishList:
       return serve_finish_list(parts, asked);
     case RequestKind::kRelayed:
-    case RequestKind::kEventsSoon:
+    case RequestKind::kPoll:
       return serve_relayed(parts, asked);
     case RequestKind::kProgress:
     case RequestKind::kBackupCut:
     case RequestKind::kLeaseDetails:
+    case RequestKind::kRoom:
       return serve_across(parts, asked);
     case RequestKind::kQuota:
       return serve_quota(parts, asked);
@@ -252,6 +266,7 @@ bool serve_by_kind(NodeParts& parts, const PeerRequest& asked) {
     case RequestKind::kRejoin:
       return serve_admin(parts, asked, Intent::Kind::kCoordinate);
     case RequestKind::kChange:
+    case RequestKind::kReshard:
     case RequestKind::kMoveLeader:
       return serve_admin(parts, asked, Intent::Kind::kAdmin);
   }

@@ -7,6 +7,7 @@
 #include <variant>
 
 #include "kv/node/cluster_report.h"
+#include "kv/node/reshard_call.h"
 #include "kv/node/status_report.h"
 
 namespace cairn::kv {
@@ -153,6 +154,10 @@ void answer_peer(NodeParts& parts, raft::GroupId /*group*/, ConfigRequest&& aske
 
 void answer(NodeParts& parts, MemberChange&& asked, Callback<MemberPlan> done) {
   parts.admin.change_members(asked, parts.ticker.deadline_of(asked.timeout), std::move(done));
+}
+
+void answer(NodeParts& parts, ReshardRequest&& asked, Callback<ReshardPlan> done) {
+  answer_reshard(parts, asked, std::move(done));
 }
 
 void answer(NodeParts& parts, MoveLeaderRequest&& asked, Callback<PartitionLeader> done) {

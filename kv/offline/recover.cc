@@ -12,6 +12,7 @@
 #include "kv/cluster/placement/partition_map.h"
 #include "kv/engine/engine.h"
 #include "kv/offline/lost_identity.h"
+#include "kv/offline/recovered_handovers.h"
 #include "kv/offline/survivor.h"
 #include "raft/core.h"
 
@@ -37,6 +38,7 @@ struct Tail {
   std::optional<ClusterRecord> record;
   Revision revision = 0, ceiling = 0;
   std::vector<std::string> keys;  // newest last
+  HandoversReached handovers;
 };
 
 /// Adds the keys that a command may have written. Which branch a transaction took is not in the
@@ -139,6 +141,8 @@ class Recoverer {
     Tail tail;
     tail.revision = part.state.last_revision;
     tail.ceiling = part.state.ceiling;
+    if (const auto owned = part.survivor->engine->ownership(part.log.group))
+      tail.handovers.note(*owned);
     if (part.log.group == kMetadataGroup) {
       const auto item = part.survivor->engine->get(kMetadataGroup, kClusterKey);
       if (!item && item.error() != EngineError::kNoGroup)
@@ -174,6 +178,7 @@ class Recoverer {
     if (!metadata) note_keys(*command, tail.keys);
     // The stamp of a rise in level is not applied.
     if (entry.index <= part.state.applied || command->kind == CommandKind::kRaiseLevel) return;
+    if (const auto step = handover_command_of(*command)) tail.handovers.note(*step);
     tail.revision = std::max(tail.revision, split->stamp.revision);
     tail.ceiling = std::max(tail.ceiling, split->stamp.ceiling);
     if (command->kind == CommandKind::kFound && !tail.founding)
@@ -245,11 +250,15 @@ class Recoverer {
       if (tail->record) newer(*tail->record);
       tails_[group] = std::move(*tail);
     }
+    std::map<raft::GroupId, HandoversReached> handovers;
+    for (const auto& [group, tail] : tails_) handovers[group] = tail.handovers;
+    found_unused_groups();
     for (raft::GroupId group = 0; group < next_.groups.size(); ++group)
       if (parts_.count(group) == 0)
         return Error(Errc::kConfiguration,
                      next_.partition_map().group_name(group) +
                          " has no replica in these directories: name another survivor too");
+    if (auto whole = check_handovers(next_, handovers); !whole) return whole;
     std::set<NodeNumber> alive;
     for (const auto& s : survivors_) {
       const ClusterNode* known = next_.node(s->identity->node());
@@ -274,6 +283,16 @@ class Recoverer {
     if (!valid_cluster_record(next_) || !valid_founding_record(founding_))
       return Error(Errc::kInternal, "the survivors make no valid cluster record");
     return {};
+  }
+
+  /// A group outside the map holds nothing, so it may begin again at any survivor.
+  void found_unused_groups() {
+    for (raft::GroupId group = next_.partition_map().size() + 1; group < next_.groups.size();
+         ++group) {
+      if (!tails_.try_emplace(group).second) continue;
+      parts_[group].push_back({survivors_.front().get(), {}, {.group = group}});
+      parts_[group].back().log.group = group;
+    }
   }
 
   /// Those who are given up may have written revisions above the end of the best log.
@@ -316,6 +335,7 @@ class Recoverer {
       if (auto trusted = trust_state(best); !trusted) return trusted;
     wal::Wal& log = *best.survivor->log;
     std::uint64_t index = best.log.last_index;
+    if (index == 0) log.set_config(group, raft::encode_configuration(config));
     log.set_hard_state(
         group, {term, raft::kNobody, std::max(best.log.hard_state.commit, best.state.applied)});
     log.append(group, ++index, term, static_cast<std::uint8_t>(raft::EntryKind::kConfig),
@@ -352,6 +372,7 @@ class Recoverer {
     for (const auto& s : survivors_) out.survivors.push_back(s->identity->node());
     const PartitionMap map = next_.partition_map();
     for (const auto& [group, parts] : parts_) {
+      if (group > map.size()) break;
       const Part& best = parts.front();
       RecoveredPart part;
       part.group = group;

@@ -44,6 +44,7 @@ std::uint64_t incarnation_of(const RestoreOptions& options, const BackupHeader& 
   if (options.end_locks) seed += "\nend locks";
   if (options.at != 0) seed += "\nat " + std::to_string(options.at);
   if (options.without_users) seed += "\nwithout users";
+  if (options.partitions != 0) seed += "\npartitions " + std::to_string(options.partitions);
   return never_zero(hash64(seed));
 }
 
@@ -85,13 +86,13 @@ bool is_left_out(std::string_view key, const RestoreOptions& options) {
 class Installer final : public BackupVisitor {
  public:
   /// `ending` is null unless the locks are to end.
-  Installer(Engine& engine, const net::FoundingRecord& record, std::uint64_t self,
-            Revision revision, const LockCensus* ending, const Progress& progress,
-            std::uint64_t total, const RestoreOptions& options)
+  Installer(Engine& engine, const ClusterRecord& record, std::uint64_t self, Revision revision,
+            const LockCensus* ending, const Progress& progress, std::uint64_t total,
+            const RestoreOptions& options)
       : engine_(engine),
         options_(options),
         cluster_(record.cluster_id),
-        wanted_(first_cluster_record(record)),
+        wanted_(record),
         self_(self),
         revision_(revision),
         ending_(ending),
@@ -114,7 +115,7 @@ class Installer final : public BackupVisitor {
     record->config.voters.assign(members.begin(), members.end());
     std::sort(record->config.voters.begin(), record->config.voters.end());
     record->config_index = record->applied;
-    record->epoch = map_.epoch();
+    record->epoch = PartitionMap::kFoundingEpoch;
     // A group that never applied anything begins as any new one does.
     fresh_ = record->applied == 0;
     // However long a partition had been idle, the backup has all of it up to its own beginning.
@@ -153,9 +154,9 @@ class Installer final : public BackupVisitor {
     return writer_.bytes() < kChunkBytes || flush(std::nullopt);
   }
 
-  bool partition_end(std::uint32_t) override {
+  bool partition_end(std::uint32_t partition) override {
     if (!here_) return true;
-    ++partitions_;
+    if (partition < map_.serving()) ++partitions_;
     if (fresh_) return true;
     if (!flush(StreamTail{entries_, digest_->value()})) return false;
     const auto done = sink_->finish();
@@ -252,25 +253,57 @@ Result<void> begin_log(wal::FileSystem& files, std::uint64_t cluster, std::uint6
 }
 
 Result<void> rewind_engine(Engine& engine, const PartitionMap& map, const HistoryCensus& history,
-                           Revision revision, Restored* out) {
-  out->items = 0;
-  for (const EngineGroup& group : engine.groups()) {
-    const HistorySettings settings = history.settings_of(map.partition_of_group(group.group));
-    const auto done = rewind_group(engine, group.group, revision, settings, out->losses);
-    EngineView::Range all;
-    all.count_only = true;
-    all.bytes_max = SIZE_MAX;
-    const auto counted = done ? engine.view()->scan(group.group, all) : done.error();
-    if (!counted)
+                           Revision revision, RewindLosses& losses) {
+  for (const EngineGroup& group : engine.groups())
+    if (const auto done = rewind_group(engine, map, group.group, revision, history, losses); !done)
       return Error(Errc::kIo,
-                   "the backup could not be taken back to that time: " + counted.error().message());
-    out->items += counted->count;
-  }
+                   "the backup could not be taken back to that time: " + done.error().message());
   return {};
 }
 
+Result<std::uint64_t> count_owned_items(const Engine& engine) {
+  std::uint64_t items = 0;
+  for (const EngineGroup& group : engine.groups()) {
+    EngineView::Range rest;
+    rest.count_only = true;
+    for (bool more = true; more;) {
+      const auto page = engine.view()->scan(group.group, rest);
+      if (!page)
+        return Error(Errc::kIo, "the keys could not be counted: " + page.error().message());
+      items += page->count;
+      more = page->more;
+      rest.start = page->last_key + char{0};
+    }
+  }
+  return items;
+}
+
+/// Its map is that of the moment which is restored. A wish for partitions is always recorded with
+/// it, so that the metadata group stores the map as soon as it has a leader.
+Result<ClusterRecord> restored_record(const net::FoundingRecord& founding,
+                                      const BackupHeader& header, const LockCensus& census,
+                                      const RestoreOptions& options) {
+  ClusterRecord record = first_cluster_record(founding);
+  const BackupMap& maps = census.transactions().map();
+  if (options.partitions > kPartitionsMax)
+    return Error(Errc::kConfiguration, "--partitions must be from 1 to 4096");
+  if (maps.empty() && (options.partitions == 0 || options.partitions == header.partitions))
+    return record;
+  const std::optional<PartitionMap> map =
+      options.at != 0 ? maps.at(header, options.at) : maps.at(header);
+  if (!map)
+    return Error(Errc::kConfiguration,
+                 "--at is before this backup's history: use an earlier backup");
+  if (map != maps.at(header) && census.held() > 0 && !options.end_locks)
+    return Error(Errc::kConfiguration,
+                 "the partitions have changed since --at, and the locks that are held cannot be "
+                 "taken back: add --end-locks");
+  record.resharding = {map, options.partitions != 0 ? options.partitions : map->serving()};
+  return record;
+}
+
 Result<void> fill_engine(wal::FileSystem& files, const BackupFile& backup,
-                         const net::FoundingRecord& record, std::uint64_t self,
+                         const ClusterRecord& record, std::uint64_t self,
                          const RestoreOptions& options, const LockCensus& census,
                          const HistoryCensus& history, const Progress& progress, Restored* out) {
   const std::string& dir = options.data_dir;
@@ -287,9 +320,15 @@ Result<void> fill_engine(wal::FileSystem& files, const BackupFile& backup,
   if (const auto finished = census.transactions().finish_in(**engine); !finished)
     return Error(Errc::kIo, dir + "/engine could not be written: " + finished.error().message());
   out->items = installer.items();
-  if (options.at != 0) {
-    const PartitionMap map = first_cluster_record(record).partition_map();
-    if (auto done = rewind_engine(**engine, map, history, options.at, out); !done) return done;
+  if (options.at != 0)
+    if (auto done =
+            rewind_engine(**engine, record.partition_map(), history, options.at, out->losses);
+        !done)
+      return done;
+  if (options.at != 0 || census.transactions().map().has_foreign_items()) {
+    const Result<std::uint64_t> items = count_owned_items(**engine);
+    if (!items) return items.error();
+    out->items = *items;
   }
   std::optional<boost::system::error_code> flushed;
   (*engine)->flush([&flushed](boost::system::result<FlushPoint> point) {
@@ -322,10 +361,12 @@ Result<Restored> restore_backup(wal::FileSystem& files, const BackupFile& backup
   }
   const auto record = new_cluster(options, summary->header, random);
   if (!record) return record.error();
+  const auto first = restored_record(*record, summary->header, locks, options);
+  if (!first) return first.error();
   const std::uint64_t self = options.node_id == 0 ? 1 : options.node_id;
   Restored out;
   out.cluster_id = record->cluster_id;
-  out.partitions = record->partitions;
+  out.partitions = first->partition_map().serving();
   out.revision =
       std::max({summary->revision_max, options.revisions_past, options.at}) + kRevisionLead;
   out.locks_held = locks.held();
@@ -333,15 +374,13 @@ Result<Restored> restore_backup(wal::FileSystem& files, const BackupFile& backup
 
   const auto lock = claim(files, options.data_dir);
   if (!lock) return lock.error();
-  if (auto done =
-          fill_engine(files, backup, *record, self, options, locks, history, progress, &out);
+  if (auto done = fill_engine(files, backup, *first, self, options, locks, history, progress, &out);
       !done) {
     return done.error();
   }
   // Last, for it is what makes this a data directory.
   const PeerTriple as{find_founder(*record, self)->incarnation, 1, never_zero(random())};
-  const auto identity =
-      Identity::restore(files, options.data_dir, self, as, *record, first_cluster_record(*record));
+  const auto identity = Identity::restore(files, options.data_dir, self, as, *record, *first);
   if (!identity) return identity.error();
   return out;
 }

@@ -30,6 +30,9 @@ struct RestoreOptions {
   Revision at = 0;
   /// Leaves out users and tokens. Roles stay, and so does access control if it was on.
   bool without_users = false;
+  /// The new cluster changes to this number of partitions when it starts; 0 keeps that of the
+  /// backup.
+  std::uint32_t partitions = 0;
 };
 
 struct Restored {

@@ -22,7 +22,7 @@ bool is_waiter_timer(std::string_view key) {
 }  // namespace
 
 bool LockCensus::entry(std::uint32_t partition, std::string_view key, std::string_view value) {
-  transactions_.note(key, value);
+  transactions_.note(partition, key, value);
   if (is_waiter_timer(key)) ++waiter_timers_[partition];
   if (!lies_in(Space::kLock, key)) return true;
   if (LockRecord lock; decode_record(value, lock) && lock.holder) {

@@ -10,7 +10,32 @@
 
 namespace cairn::kv {
 
-void RestoredTxns::note(std::string_view key, std::string_view value) {
+namespace {
+
+boost::system::result<void> apply_next(Engine& engine, EngineGroup& group, const Command& command) {
+  group.last_revision = (group.last_revision | 1) + 1;
+  const ApplyItem item{group.group,
+                       {++group.applied, group.applied_term, raft::EntryKind::kCommand,
+                        make_entry({group.last_revision}, encode_command(command))}};
+  if (const auto applied = engine.apply(std::span(&item, 1)); !applied) return applied.error();
+  return {};
+}
+
+boost::system::result<void> end_handover(Engine& engine, EngineGroup& group, const BackupMap& map) {
+  const OwnershipPtr ownership = engine.ownership(group.group);
+  if (!ownership || ownership->handover.phase >= HandoverPhase::kDone) return {};
+  const Revision accepted = map.accepted(group.group - 1);
+  using Kind = HandoverCommand::Kind;
+  return apply_next(engine, group,
+                    handover_table_command({.kind = accepted != 0 ? Kind::kRelease : Kind::kCancel,
+                                            .epoch = ownership->handover.epoch,
+                                            .accepted = accepted}));
+}
+
+}  // namespace
+
+void RestoredTxns::note(std::uint32_t partition, std::string_view key, std::string_view value) {
+  map_.note(partition, key, value);
   if (!key.starts_with(static_cast<char>(Space::kDecision))) return;
   std::optional<Decision> decision = decode_decision(value);
   for (std::size_t i = 0; decision && i < decision->groups.size(); ++i) {
@@ -32,14 +57,9 @@ boost::system::result<void> RestoredTxns::finish_in(Engine& engine) const {
     for (const auto& [revision, decision] : undecided.copy_decisions(0))
       forget.forget.push_back(revision);
     if (!forget.forget.empty()) entries.push_back(std::move(forget));
-    for (const Finish& finish : entries) {
-      group.last_revision = (group.last_revision | 1) + 1;
-      const ApplyItem item{
-          group.group,
-          {++group.applied, group.applied_term, raft::EntryKind::kCommand,
-           make_entry({group.last_revision}, encode_command(commit_table_command(finish)))}};
-      if (auto applied = engine.apply(std::span(&item, 1)); !applied) return applied.error();
-    }
+    for (const Finish& finish : entries)
+      if (auto done = apply_next(engine, group, commit_table_command(finish)); !done) return done;
+    if (auto done = end_handover(engine, group, map_); !done) return done;
   }
   return {};
 }

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <utility>
 
+#include "kv/backup/backup_map.h"
 #include "kv/command/commit_command.h"
 #include "kv/engine/engine.h"
 
@@ -16,12 +17,15 @@ namespace cairn::kv {
 class RestoredTxns {
  public:
   /// Takes a record of the backup. Its key begins with the space.
-  void note(std::string_view key, std::string_view value);
+  void note(std::uint32_t partition, std::string_view key, std::string_view value);
   /// Leaves no prepared transaction and no decision in the engine. Every member of the new cluster
   /// applies the same entries for that, so their states stay equal.
   [[nodiscard]] boost::system::result<void> finish_in(Engine& engine) const;
+  /// finish_in() ends the handovers that were under way too, as this map has it.
+  [[nodiscard]] const BackupMap& map() const { return map_; }
 
  private:
+  BackupMap map_;
   std::map<std::pair<raft::GroupId, Revision>, Outcome> outcomes_;  // by their Prepare
 };
 

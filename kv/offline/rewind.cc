@@ -12,6 +12,7 @@
 #include "kv/command/quota_command.h"
 #include "kv/engine/core/digest.h"
 #include "kv/engine/core/lease_records.h"
+#include "kv/engine/core/ownership.h"
 #include "kv/engine/snapshot/snapshot_chunk.h"
 #include "kv/engine/usage/usage_records.h"
 #include "kv/offline/restored_locks.h"
@@ -46,8 +47,11 @@ class GroupRewind {
   GroupRewind(Engine& engine, raft::GroupId group, Revision revision, RewindLosses& losses)
       : engine_(engine), group_(group), revision_(revision), losses_(losses) {}
 
-  EngineResult<void> run(const HistorySettings& history) {
-    EngineResult<void> done = read_tables(history);
+  EngineResult<void> run(const HistoryCensus& history, const PartitionMap& map) {
+    const std::uint32_t partition = map.partition_of_group(group_);
+    EngineResult<void> done = read_tables(history.settings_of(partition));
+    if (const OwnershipPtr now = engine_.ownership(group_))
+      own_again(*now, map.partitions()[partition].intervals, history.quotas());
     // The head of a snapshot counts the timers, so they must be known before any item is written.
     if (done) done = for_each_item(&GroupRewind::account_for);
     if (!done) return done;
@@ -91,19 +95,40 @@ class GroupRewind {
           records_[std::string(key)],
           {.settings = history, .chosen = old->chosen, .floor = record_.last_revision});
     } else if (space == Space::kQuota) {
-      QuotaRecord quota = decode_quota_record(value).value_or(QuotaRecord());
-      quota.used = {};
-      quota.uncounted.reset();
-      // The first write that needs a share has the limit divided anew.
-      for (const auto measure : kMeasures)
-        if (quota.share.*measure != kUnlimited) quota.share.*measure = 0;
-      quotas_.emplace(key.substr(2), quota);
+      keep_quota(std::string(key.substr(2)), decode_quota_record(value).value_or(QuotaRecord()));
     } else if (space == kHoldingsSpace) {
       if (const auto kept = with_holdings_uncounted(key, value, scratch))
         records_.emplace(key, *kept);
     } else if (space > Space::kIdempotencyExpiry && space != Space::kUsage) {
       records_.emplace(key, value);
     }
+  }
+
+  void keep_quota(const std::string& prefix, QuotaRecord quota) {
+    quota.used = {};
+    quota.uncounted.reset();
+    quota.leaving.reset();
+    // The first write that needs a share has the limit divided anew.
+    for (const auto measure : kMeasures)
+      if (quota.share.*measure != kUnlimited) quota.share.*measure = 0;
+    quotas_.emplace(prefix, quota);
+  }
+
+  /// The group takes back the keys that it had then, with the quotas on their tags.
+  void own_again(Ownership state, const HashRanges& then, const QuotaRecords& all_quotas) {
+    state.owned.ranges = then;
+    state.changes.clear();
+    state.known_from = record_.last_revision;
+    state.has_leftovers = true;
+    records_[key_in(kHandoverSpace, kOwnershipKey)] = encode_ownership(state);
+    for (const auto& [prefix, quota] : all_quotas) {
+      if (hashed_part(prefix) == prefix) continue;
+      if (state.owned.contains(prefix))
+        keep_quota(prefix, quota);
+      else
+        quotas_.erase(prefix);
+    }
+    record_.counts.set(Space::kQuota, static_cast<std::uint32_t>(quotas_.size()));
   }
 
   EngineResult<void> for_each_item(ItemStep step) {
@@ -151,8 +176,9 @@ class GroupRewind {
       restore_ttl(item);
     } else if (record_.level < kFifthLevel || item.mod_revision <= record_.ttls_unknown_until) {
       const auto present = view_->get(group_, item.key);
-      if (!present) return present.error();
-      if (present->value_or(Item()).mod_revision != item.mod_revision) ++losses_.of_unknown_ttl;
+      if (!present && present.error() != EngineError::kMoved) return present.error();
+      if (!present || present->value_or(Item()).mod_revision != item.mod_revision)
+        ++losses_.of_unknown_ttl;
     }
     return {};
   }
@@ -239,6 +265,8 @@ bool HistoryCensus::entry(std::uint32_t partition, std::string_view key, std::st
   if (const auto head = history_head_in(key, value)) {
     settings_[partition] = head->settings;
     if (head->on()) oldest_[partition] = std::min(oldest_[partition], head->floor);
+  } else if (key.starts_with(static_cast<char>(Space::kQuota))) {
+    quotas_.emplace(key.substr(2), decode_quota_record(value).value_or(QuotaRecord()));
   }
   return true;
 }
@@ -269,11 +297,13 @@ std::string_view with_endless_history(std::string_view key, std::string_view val
   return scratch;
 }
 
-EngineResult<void> rewind_group(Engine& engine, raft::GroupId group, Revision revision,
-                                const HistorySettings& history, RewindLosses& losses) {
+EngineResult<void> rewind_group(Engine& engine, const PartitionMap& map, raft::GroupId group,
+                                Revision revision, const HistoryCensus& history,
+                                RewindLosses& losses) {
   // Such a group has no history, so it is covered only if it has not changed since.
   if (engine.level(group) < kCoordinationLevel) return {};
-  if (auto done = GroupRewind(engine, group, revision, losses).run(history); !done) return done;
+  if (auto done = GroupRewind(engine, group, revision, losses).run(history, map); !done)
+    return done;
   for (;;) {  // The state that was replaced goes.
     const auto more = engine.maintain();
     if (!more) return more.error();

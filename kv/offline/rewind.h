@@ -10,6 +10,8 @@
 
 #include "cairn/kv/error.h"
 #include "kv/backup/backup_format.h"
+#include "kv/cluster/placement/partition_map.h"
+#include "kv/command/quota_command.h"
 #include "kv/engine/engine.h"
 #include "kv/engine/history/history_records.h"
 #include "kv/storage/database.h"
@@ -26,8 +28,11 @@ class HistoryCensus final : public BackupVisitor {
   /// Fails with kConfiguration unless all partitions can be read at the revision.
   [[nodiscard]] Result<void> covers(Revision revision) const;
   [[nodiscard]] HistorySettings settings_of(std::uint32_t partition) const;
+  /// Returns the quotas of all partitions, since one may have moved with its keys.
+  [[nodiscard]] const QuotaRecords& quotas() const { return quotas_; }
 
  private:
+  QuotaRecords quotas_;
   Revision newest_ = 0;
   std::map<std::uint32_t, Revision> oldest_;
   std::map<std::uint32_t, HistorySettings> settings_;
@@ -43,9 +48,10 @@ struct RewindLosses {
   std::uint64_t of_unknown_ttl = 0;   // keys that are back, and have no ttl even if they had one
 };
 
-/// The group has no prepared transactions. Its history begins anew with `history` as settings.
-[[nodiscard]] EngineResult<void> rewind_group(Engine& engine, raft::GroupId group,
-                                              Revision revision, const HistorySettings& history,
-                                              RewindLosses& losses);
+/// The group has no prepared transactions. Its history begins anew with the settings that it had,
+/// and it owns what `map` gives it.
+[[nodiscard]] EngineResult<void> rewind_group(Engine& engine, const PartitionMap& map,
+                                              raft::GroupId group, Revision revision,
+                                              const HistoryCensus& history, RewindLosses& losses);
 
 }  // namespace cairn::kv

@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <optional>
 
-#include "kv/replica/errors.h"
+#include "kv/command/moved.h"
 
 namespace cairn::kv {
 namespace {
@@ -20,8 +20,7 @@ class PartitionVisit : public std::enable_shared_from_this<PartitionVisit> {
         how_(how) {}
 
   void begin_attempt() {
-    if (attempts_++ == how_.attempts_max)
-      return finish(no_leader("the partitions changed while the request was under way: try again"));
+    if (attempts_++ == how_.attempts_max) return finish(keys_moved());
     epoch_ = map_.epoch();
     groups_ = select_(map_);
     next_ = 0;

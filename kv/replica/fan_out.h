@@ -34,7 +34,7 @@ struct FanOut {
 /// `map` is the node's current map, and must outlive the visit. If its epoch changes meanwhile,
 /// the steps under way are awaited and the whole visit is repeated, so a step must be safe to
 /// repeat. A success thus always rests on one map. Of the failures only kNoLeader is repeated,
-/// because the group may be gone. After `attempts_max` the visit fails with kNoLeader.
+/// because the group may be gone. After `attempts_max` the visit fails with keys_moved().
 void visit_partitions(const PartitionMap& map, SelectGroups select, PartitionStep<void> step,
                       Callback<void> done, const FanOut& how = {});
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "kv/cluster/placement/partition_map.h"
 #include "kv/command/builders.h"
 #include "kv/replica/errors.h"
 #include "kv/replica/trace_context.h"
@@ -39,7 +40,8 @@ std::size_t bytes_of(const Command& command) {
 bool unrecorded(const Answer& answer) {
   return answer.error &&
          (*answer.error == Errc::kOverloaded || *answer.error == Errc::kQuotaExceeded ||
-          *answer.error == Errc::kUpgradePending || answer.wrong_epoch || conflict_in(answer));
+          *answer.error == Errc::kUpgradePending || (answer.wrong_epoch && !answer.created) ||
+          conflict_in(answer));
 }
 
 }  // namespace
@@ -59,6 +61,8 @@ void Forwarder::submit(raft::GroupId group, Command command, Micros deadline, Do
   }
   auto call = std::make_shared<Call>();
   call->command = std::move(command);
+  // After a handover a group treats a node's session differently from a client's.
+  if (call->command.epoch > PartitionMap::kFoundingEpoch) call->command.node_session = true;
   call->deadline = deadline;
   call->done = std::move(done);
   call->bytes = bytes;
@@ -186,6 +190,8 @@ void Forwarder::answered(raft::GroupId group, const std::shared_ptr<Call>& call,
     number_waiting(group, session);
     return;
   }
+  // The session then keeps the refusal, which settles the earlier attempts too.
+  if (answer && answer->wrong_epoch) call->command.node_session = true;
   if (answer) return;  // the clock decides: an earlier attempt may yet arrive and be done
   const Error& error = answer.error();
   if (error.committed == Committed::kUnknown) {

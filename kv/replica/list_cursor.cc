@@ -56,6 +56,20 @@ std::optional<std::vector<raft::NodeId>> decode_holders(std::string_view names,
   return holders;
 }
 
+std::string encode_pinned_groups(const ListMoment& moment) {
+  if (moment.partitions != 0) return 'a' + hex_text(moment.partitions);
+  return moment.tag_group != 0 ? 't' + hex_text(moment.tag_group) : std::string();
+}
+
+bool decode_pinned_groups(std::string_view text, ListMoment& moment) {
+  if (text.empty()) return true;
+  const std::uint64_t number = hex_number(text.substr(1)).value_or(0);
+  if (number == 0 || number > option_ranges::kPartitions.max) return false;
+  if (text.front() == 'a') moment.partitions = static_cast<std::uint32_t>(number);
+  if (text.front() == 't') moment.tag_group = static_cast<raft::GroupId>(number);
+  return moment.partitions != 0 || moment.tag_group != 0;
+}
+
 }  // namespace
 
 std::string encode_list_cursor(const ListMoment& moment, std::string_view position) {
@@ -74,10 +88,10 @@ std::string encode_list_cursor(const ListMoment& moment, std::string_view positi
   }
   if (nodes.size() == 1) digits.clear();
   return kListCursorVersion + hex_text(moment.list) + '.' + hex_text(moment.revision) +
-         (moment.past  ? ".p."
-          : moment.cut ? ".c."
-                       : ".n.") +
-         names + '.' + digits + '.' + std::string(position);
+         (moment.past  ? ".p"
+          : moment.cut ? ".c"
+                       : ".n") +
+         encode_pinned_groups(moment) + '.' + names + '.' + digits + '.' + std::string(position);
 }
 
 std::optional<ListCursor> decode_list_cursor(std::string_view text) {
@@ -85,14 +99,17 @@ std::optional<ListCursor> decode_list_cursor(std::string_view text) {
   text.remove_prefix(1);
   const auto list = hex_number(take_until('.', text));
   const auto revision = hex_number(take_until('.', text));
-  const std::string_view tense = take_until('.', text);
+  const std::string_view kind = take_until('.', text);
+  const std::string_view tense = kind.substr(0, 1);
   const std::string_view names = take_until('.', text);
   auto holders = decode_holders(names, take_until('.', text));
   if (!list || !revision || !holders || text.empty()) return std::nullopt;
   const bool past = tense == "p";
   if (past ? *revision == 0 : tense != "n" && tense != "c") return std::nullopt;
   if ((*list == 0) != holders->empty()) return std::nullopt;
-  return ListCursor{{*list, *revision, past, std::move(*holders), tense == "c"}, text};
+  ListCursor cursor{{*list, *revision, past, std::move(*holders), tense == "c"}, text};
+  if (!decode_pinned_groups(kind.substr(1), cursor.moment)) return std::nullopt;
+  return cursor;
 }
 
 }  // namespace cairn::kv

@@ -4,6 +4,7 @@
 //   2<list>.<revision>.<n, p or c>.<node>_<node>….<a digit for each partition>.<plain cursor>
 //
 // Numbers are hexadecimal. The digits choose among the nodes, and are left out if there is one.
+// Once the map has changed, a<number of partitions> or t<group of the tag> follows the n, p or c.
 #pragma once
 
 #include <cstdint>
@@ -25,6 +26,10 @@ struct ListMoment {
   /// The node that has the pin of each partition that is read, or the one node that has all.
   std::vector<raft::NodeId> holders{};
   bool cut = false;  // its pins show all partitions at exactly `revision`
+  /// Its pins are of the first `partitions`, or else of `tag_group`. With neither, they are of the
+  /// groups that the founding map gives.
+  std::uint32_t partitions = 0;
+  raft::GroupId tag_group = 0;
   friend bool operator==(const ListMoment&, const ListMoment&) = default;
 };
 

@@ -2,6 +2,8 @@
 #pragma once
 
 #include "cairn/kv/error.h"
+#include "kv/command/moved.h"
+#include "kv/engine/engine.h"
 #include "kv/replica/errors.h"
 #include "kv/replica/replica.h"
 
@@ -20,6 +22,22 @@ namespace cairn::kv {
   return Error(Errc::kInternal);
 }
 
+[[nodiscard]] inline Error engine_error(const boost::system::error_code& code) {
+  if (code == EngineError::kMoved) return keys_moved();
+  return Error(Errc::kIo, "the engine could not read: " + code.message());
+}
+
+[[nodiscard]] inline Error view_error(const boost::system::error_code& code, const EngineView& view,
+                                      raft::GroupId group) {
+  if (code == EngineError::kNotReached)
+    return Error(Errc::kBadRequest, "revision is of the future: the partition has not reached it");
+  if (code != EngineError::kCompacted) return engine_error(code);
+  Error error(Errc::kCompacted,
+              "revision is older than the history that is kept, or a restore or recovery lost it");
+  error.revision = view.oldest_revision(group);
+  return error;
+}
+
 /// The cluster is well, and the read itself took too long. Error::retry_after_ms tells this timeout
 /// from one for want of a quorum.
 [[nodiscard]] inline Error read_too_slow() {
@@ -27,6 +45,13 @@ namespace cairn::kv {
                    "the partition was not read in time: allow more, ask for less, or count by a "
                    "prefix that ends with '/'",
                    100);
+}
+
+/// Refuses what needs a cluster of one partition, shortly after a merge to one.
+[[nodiscard]] inline Error emptied_partitions_remain() {
+  return Error(Errc::kCrossPartition,
+               "the emptied partitions are still in use: try again when their leases have ended "
+               "and the windows of history and watches have passed since the merge");
 }
 
 /// A client sees it only if its list has lost several moments in a row.

@@ -26,21 +26,6 @@ constexpr int kTxnReadWaitsMax = 2;
 
 constexpr Served kFromHistory{ReadPath::kHistory};
 
-Error engine_error(const boost::system::error_code& code) {
-  return Error(Errc::kIo, "the engine could not read: " + code.message());
-}
-
-Error view_error(const boost::system::error_code& code, const EngineView& view,
-                 raft::GroupId group) {
-  if (code == EngineError::kNotReached)
-    return Error(Errc::kBadRequest, "revision is of the future: the partition has not reached it");
-  if (code != EngineError::kCompacted) return engine_error(code);
-  Error error(Errc::kCompacted,
-              "revision is older than the history that is kept, or a restore or recovery lost it");
-  error.revision = view.oldest_revision(group);
-  return error;
-}
-
 /// The engine publishes its revision after the write that carries it: the item may be newer.
 /// It fails with kTxnConflict, and the revision to wait for, if the read must wait.
 Result<ReadResult> read_present(const Engine& engine, raft::GroupId group, const std::string& key,
@@ -304,6 +289,7 @@ void Reads::read_page(const View& view, const ScanRequest& request, const Served
                      .revision = past ? range.revision : std::min(settled, view->revision(group)),
                      .served = past ? kFromHistory : served,
                      .last_change = view->last_change(group),
+                     .epoch = view->epoch(group),
                      .view = view};
   };
   read_aside<PageReply>(request.group, deadline, view, std::move(read), std::move(done));

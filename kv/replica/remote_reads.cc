@@ -22,7 +22,8 @@ constexpr std::size_t kRemotesMax = 65'536;
 /// Refusals that another node, or the same one a little later, would only repeat.
 bool final_refusal(const Refusal& refusal) {
   const Errc code = refusal.error.code;
-  return code == Errc::kBadRequest || code == Errc::kOverloaded || code == Errc::kCompacted;
+  return code == Errc::kBadRequest || code == Errc::kOverloaded || code == Errc::kCompacted ||
+         is_moved(refusal.error);
 }
 
 /// A peer of an earlier release does not say how it served a read. It knows neither `max_age`, for

@@ -59,7 +59,7 @@ struct BlockedWrite {
   Answer answer;
   std::string command;
   Micros deadline{0};
-  std::function<void(ProposeResult)> done;
+  std::function<void(ProposeResult&&)> done;
 };
 
 /// Carries out what a replica's Raft core asks for. kv/node/replication/raft_driver.h implements
@@ -114,7 +114,7 @@ enum class ReadIndexResult { kOk, kNoLeader, kTimeout, kOverloaded };
 
 class Replica {
  public:
-  using ProposeDone = std::function<void(ProposeResult)>;
+  using ProposeDone = std::function<void(ProposeResult&&)>;
   using ReadIndexDone = std::function<void(ReadIndexResult)>;
 
   Replica(ReplicaHost& host, raft::GroupId group, const raft::CoreOptions& options,

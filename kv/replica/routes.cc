@@ -7,6 +7,9 @@ namespace cairn::kv {
 
 void Routes::update(const ClusterRecord& record) {
   map_ = record.partition_map();
+  founding_map_ =
+      record.resharding.map ? PartitionMap::founding(record.partitions(), map_.hash()) : map_;
+  resharding_ = record.resharding.wanted != 0;
   nodes_.clear();
   for (const ClusterNode& node : record.nodes) nodes_.push_back(node.id);
   members_.assign(record.groups.size(), {});

@@ -21,6 +21,8 @@ class Routes {
 
   /// The reference stays valid, and always shows the current map. Copy it to keep one epoch.
   [[nodiscard]] const PartitionMap& map() const { return map_; }
+  /// Returns the map that the cluster began with.
+  [[nodiscard]] const PartitionMap& founding_map() const { return founding_map_; }
   [[nodiscard]] std::uint32_t partitions() const { return map_.size(); }
   /// The epoch of the partition map, which commands carry.
   [[nodiscard]] std::uint32_t epoch() const { return map_.epoch(); }
@@ -28,6 +30,10 @@ class Routes {
   /// Nodes that are wanted there, with a vote; the first one is preferred as leader. While the
   /// group is on its way, others may hold it still.
   [[nodiscard]] const std::vector<raft::NodeId>& members(raft::GroupId group) const;
+  /// Says whether the number of partitions is changing.
+  [[nodiscard]] bool resharding() const { return resharding_; }
+  /// Counts the groups besides the metadata group. The map may have fewer partitions.
+  [[nodiscard]] std::size_t groups() const { return leads_.empty() ? 0 : leads_.size() - 1; }
   [[nodiscard]] bool known(raft::GroupId group) const;
 
   [[nodiscard]] raft::NodeId leader(raft::GroupId group) const;
@@ -45,7 +51,8 @@ class Routes {
     raft::NodeId node = raft::kNobody;
     raft::Term term = 0;
   };
-  PartitionMap map_;
+  PartitionMap map_, founding_map_;
+  bool resharding_ = false;
   std::vector<NodeNumber> nodes_;                 // sorted
   std::vector<std::vector<NodeNumber>> members_;  // by group
   std::vector<Lead> leads_;                       // by group

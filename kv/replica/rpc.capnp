@@ -112,4 +112,6 @@ struct Reply {
   lastChange @20 :UInt64;
   # Of a page: one more than the revision of its partition's last change; 0 if it does not say.
   unchanged @21 :Bool;
+  epoch @22 :UInt32 = 1;
+  # Of a page or a relayed answer: the epoch of the group's last handover.
 }

@@ -181,13 +181,17 @@ struct ReplyWriter {
     to.setPinned(r.pinned);
     to.setLastChange(r.last_change ? *r.last_change + 1 : 0);
     to.setUnchanged(r.unchanged);
+    to.setEpoch(r.epoch);
   }
   void operator()(const BackupChunk& c) {
     auto b = to.initBackup();
     b.setLast(!c.bytes.has_value());
     if (c.bytes) b.setChunk(data_of(*c.bytes));
   }
-  void operator()(const AdminReply& r) { to.setAdmin(data_of(r.body)); }
+  void operator()(const AdminReply& r) {
+    to.setAdmin(data_of(r.body));
+    to.setEpoch(r.epoch);
+  }
 };
 
 std::optional<RpcReply> read_failure(wire::Failure::Reader f) {
@@ -218,6 +222,7 @@ PageReply read_page(wire::Reply::Reader reply) {
   r.revision = p.getPageRevision();
   if (reply.getLastChange() != 0) r.last_change = reply.getLastChange() - 1;
   r.unchanged = reply.getUnchanged();
+  r.epoch = reply.getEpoch();
   return r;
 }
 
@@ -245,7 +250,7 @@ std::optional<RpcReply> read_reply(wire::Reply::Reader reply) {
       return c;
     }
     case wire::Reply::ADMIN:
-      return AdminReply{string_of(reply.getAdmin())};
+      return AdminReply{string_of(reply.getAdmin()), reply.getEpoch()};
   }
   return std::nullopt;
 }

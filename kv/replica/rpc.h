@@ -37,10 +37,12 @@ enum class RequestKind : std::uint16_t {
   kPolicy = 22,      // an auth revision -> a newer policy, if there is one: kv/access/policy_copy.h
   kQuota = 24,       // QuotaAsk -> QuotaRecords: kv/limits/quota_partitions.h
   // From feature level 5 on.
+  kReshard = 29,       // ReshardRequest -> ReshardPlan without its moves
   kProgress = 30,      // a group -> how far it has come: kv/node/serve/moments.h
-  kEventsSoon = 31,    // like kRelayed, for a poll that any progress ends: kv/watch/poll.h
+  kPoll = 31,          // the PollTerms of kv/watch/poll.h, and the body of a kRelayed
   kBackupCut = 32,     // keeps a group's state at a revision: kv/node/replication/backup_cuts.h
   kLeaseDetails = 33,  // one lease in one partition: kv/node/leases/lease_branches.h
+  kRoom = 34,          // RoomRequest -> nothing, or kDiskFull: kv/node/resharding/handover.h
 };
 
 struct WriteRequest {
@@ -95,7 +97,8 @@ struct PageReply {
   bool pinned = false;  // the list's next page finds the same moment there
   /// It has no change above this revision. A partition below feature level 5 does not say.
   std::optional<Revision> last_change{};
-  bool unchanged = false;  // kAdvance: the first page still holds, and is not sent again
+  bool unchanged = false;   // kAdvance: the first page still holds, and is not sent again
+  std::uint32_t epoch = 1;  // EngineView::epoch()
   // These two do not travel.
   raft::NodeId from = raft::kNobody;       // the peer that answered
   std::weak_ptr<const EngineView> view{};  // what was read, if that was here
@@ -107,6 +110,7 @@ struct BackupChunk {
 
 struct AdminReply {
   std::string body;
+  std::uint32_t epoch = 1;  // of a relayed request: Ownership::epoch, after the group was read
 };
 
 using RpcReply = std::variant<Refusal, Answer, ReadResult, PageReply, BackupChunk, AdminReply>;

@@ -1,13 +1,16 @@
 #include "kv/replica/scans.h"
 
 #include <algorithm>
+#include <charconv>
 #include <chrono>
 #include <memory>
+#include <numeric>
 #include <utility>
 
 #include "kv/cluster/placement/scope.h"
 #include "kv/command/range.h"
 #include "kv/replica/list_cursor.h"
+#include "kv/replica/read_routing.h"
 
 namespace cairn::kv {
 namespace {
@@ -16,8 +19,17 @@ constexpr std::uint32_t kListMax = 10'000;
 constexpr std::size_t kResultBytesMax = 8u << 20;  // of one answer, whatever its limit says
 constexpr std::size_t kPageBytesMin = 64u << 10;   // of one partition's part of it
 constexpr std::size_t kCursorMax = 16u << 10;
+constexpr std::uint32_t kCursorPartitionMax = 999'999;
 constexpr char kCursorVersion = '1';
 constexpr char kHex[] = "0123456789abcdef";
+
+/// Takes `lead` and a decimal number off the front of the text.
+bool take_cursor_number(std::string_view& text, char lead, auto& number) {
+  if (!text.starts_with(lead)) return false;
+  const auto [end, error] = std::from_chars(text.data() + 1, text.data() + text.size(), number);
+  text.remove_prefix(static_cast<std::size_t>(end - text.data()));
+  return error == std::errc();
+}
 
 int hex_value(char c) {
   if (c >= '0' && c <= '9') return c - '0';
@@ -36,11 +48,35 @@ Served weakest_of(const std::vector<PageReply>& pages) {
   return all;
 }
 
+/// Returns a key that is always in the same partition as all keys of the scan, if there is one.
+std::optional<std::string_view> tagged_key_of(const ScanOptions& options) {
+  if (prefix_in_one_partition(options.prefix, kPartitionsMax)) return options.prefix;
+  if (range_in_one_partition(options.start, options.end, kPartitionsMax)) return options.start;
+  return std::nullopt;
+}
+
+/// Adds a part to the page, and takes it off the range's bounds. Returns true if the page is done.
+bool extend_page(const EngineView::Page& part, EngineView::Range& range, EngineView::Page& page) {
+  for (std::size_t i = 0; i < part.items.size(); ++i) {
+    const PackedItems::View item = part.items[i];
+    page.items.add(item);
+    range.bytes_max -= std::min(range.bytes_max, item.key.size() + item.value.size());
+  }
+  page.more = part.more;
+  page.last_key = part.last_key;
+  if (!part.interrupted || range.bytes_max == 0) return true;
+  if (range.limit == 0) return false;
+  range.limit -= part.count;
+  return range.limit == 0;
+}
+
 }  // namespace
 
 std::string encode_cursor(const ScanCursor& cursor) {
   std::string text(1, kCursorVersion);
   text += std::to_string(cursor.partition);
+  if (const auto& [epoch, done] = cursor.pass; epoch != PartitionMap::kFoundingEpoch)
+    text += '_' + std::to_string(epoch) + '_' + std::to_string(done);
   text += '-';
   for (const char c : cursor.key) {
     text += kHex[static_cast<unsigned char>(c) >> 4];
@@ -50,17 +86,15 @@ std::string encode_cursor(const ScanCursor& cursor) {
 }
 
 std::optional<ScanCursor> decode_cursor(std::string_view text) {
-  if (text.size() > kCursorMax || text.empty() || text.front() != kCursorVersion)
-    return std::nullopt;
-  text.remove_prefix(1);
   ScanCursor cursor;
-  const std::size_t dash = text.find('-');
-  if (dash == 0 || dash > 6 || dash == std::string_view::npos) return std::nullopt;
-  for (const char c : text.substr(0, dash)) {
-    if (c < '0' || c > '9') return std::nullopt;
-    cursor.partition = cursor.partition * 10 + static_cast<std::uint32_t>(c - '0');
-  }
-  text.remove_prefix(dash + 1);
+  if (text.size() > kCursorMax || !take_cursor_number(text, kCursorVersion, cursor.partition) ||
+      cursor.partition > kCursorPartitionMax)
+    return std::nullopt;
+  if (text.starts_with('_') && !(take_cursor_number(text, '_', cursor.pass.epoch) &&
+                                 take_cursor_number(text, '_', cursor.pass.positions_done)))
+    return std::nullopt;
+  if (!text.starts_with('-')) return std::nullopt;
+  text.remove_prefix(1);
   if (text.size() % 2 != 0) return std::nullopt;
   for (std::size_t i = 0; i < text.size(); i += 2) {
     const int high = hex_value(text[i]), low = hex_value(text[i + 1]);
@@ -97,10 +131,30 @@ Result<EngineView::Range> range_of(const ScanOptions& options) {
 }
 
 std::vector<raft::GroupId> groups_of_scan(const ScanOptions& options, const PartitionMap& map) {
-  if (prefix_in_one_partition(options.prefix, map.size())) return {map.group_of(options.prefix)};
-  if (range_in_one_partition(options.start, options.end, map.size()))
-    return {map.group_of(options.start)};
-  return map.groups();
+  const Revision revision = options.read.revision;
+  if (const auto key = tagged_key_of(options)) {
+    const raft::GroupId owner = map.group_of(*key);
+    if (revision == 0 || revision >= last_handover(map, owner).revision) return {owner};
+  }
+  return groups_with_keys(map, revision);
+}
+
+void note_pinned_groups(const ScanOptions& options, const PartitionMap& map, ListMoment& moment) {
+  if (map.epoch() == PartitionMap::kFoundingEpoch) return;
+  const std::vector<raft::GroupId> groups = groups_of_scan(options, map);
+  if (groups.size() == 1 && tagged_key_of(options))
+    moment.tag_group = groups.front();
+  else
+    moment.partitions = static_cast<std::uint32_t>(groups.size());
+}
+
+std::vector<raft::GroupId> pinned_groups(const ListMoment& moment, const ScanOptions& options,
+                                         const PartitionMap& founding) {
+  if (moment.partitions == 0 && moment.tag_group == 0) return groups_of_scan(options, founding);
+  if (moment.tag_group != 0 && tagged_key_of(options)) return {moment.tag_group};
+  std::vector<raft::GroupId> groups(moment.partitions);
+  std::iota(groups.begin(), groups.end(), kMetadataGroup + 1);
+  return groups;
 }
 
 boost::system::result<bool> scan_step(const EngineView& view, raft::GroupId group,
@@ -108,12 +162,12 @@ boost::system::result<bool> scan_step(const EngineView& view, raft::GroupId grou
   if (range.count_only) range.limit = kListMax;
   auto part = view.scan(group, range);
   if (!part) return {boost::system::in_place_error, part.error()};
-  if (!range.count_only) {
+  if (!range.count_only && !part->interrupted && page.count == 0) {
     page = std::move(*part);
     return true;
   }
   page.count += part->count;
-  if (!part->more) return true;
+  if (range.count_only ? !part->more : extend_page(*part, range, page)) return true;
   if (range.reverse)
     range.end = part->last_key;
   else

@@ -13,14 +13,23 @@
 #include "kv/cluster/placement/partition_map.h"
 #include "kv/engine/engine.h"
 #include "kv/replica/fan_out.h"
+#include "kv/replica/list_cursor.h"
 #include "kv/replica/rpc.h"
 
 namespace cairn::kv {
+
+/// How far a prefix delete is with its pass over the partitions of one map.
+struct PrefixPass {
+  std::uint32_t epoch = PartitionMap::kFoundingEpoch;
+  /// The hash positions of the finished partitions. A cursor of the founding map leaves it out.
+  std::uint64_t positions_done = 0;
+};
 
 /// Where a scan or a prefix delete goes on: opaque to clients, printable, at most 8 KiB.
 struct ScanCursor {
   std::uint32_t partition = 0;  // prefix delete only
   std::string key;              // last one done; empty: from the partition's start
+  PrefixPass pass{};
 };
 [[nodiscard]] std::string encode_cursor(const ScanCursor& cursor);
 [[nodiscard]] std::optional<ScanCursor> decode_cursor(std::string_view text);
@@ -30,12 +39,19 @@ struct ScanCursor {
 [[nodiscard]] Result<EngineView::Range> range_of(const ScanOptions& options);
 
 /// Returns the groups that can hold keys of the scan. A scan within one {tag} has only one, so its
-/// revision is that partition's own.
+/// revision is that partition's own, unless it reads the past from before a handover.
 [[nodiscard]] std::vector<raft::GroupId> groups_of_scan(const ScanOptions& options,
                                                         const PartitionMap& map);
 
-/// Takes one bounded step of reading a page into `page`, and returns true after the last. Only a
-/// count has several; `range` is what remains of it.
+/// Notes those groups in the moment, so that its pins are found whatever becomes of the map.
+void note_pinned_groups(const ScanOptions& options, const PartitionMap& map, ListMoment& moment);
+/// Returns them, or none if the moment cannot be of this scan.
+[[nodiscard]] std::vector<raft::GroupId> pinned_groups(const ListMoment& moment,
+                                                       const ScanOptions& options,
+                                                       const PartitionMap& founding);
+
+/// Takes one bounded step of reading a page into `page`, and returns true after the last. A count
+/// has several, and so has a page among many items of other groups. `range` is what remains.
 [[nodiscard]] boost::system::result<bool> scan_step(const EngineView& view, raft::GroupId group,
                                                     EngineView::Range& range,
                                                     EngineView::Page& page);

@@ -95,6 +95,8 @@ struct NodeSeams {
       std::make_shared<std::atomic<LogLine::Level>>(LogLine::Level::kInfo);
   /// Adds the host's own warnings to the node's status. It may be empty.
   std::function<void(std::vector<NodeWarning>&)> add_warnings;
+  /// A handover copies about so much by one entry.
+  std::size_t handover_chunk_bytes = 256U << 10;
 };
 
 }  // namespace cairn::kv

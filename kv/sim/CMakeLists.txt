@@ -60,7 +60,11 @@ cairn_library(sim
   crowds/transactions.cc
   crowds/usage.cc
   crowds/watches.cc
-  crowds/access.cc)
+  crowds/access.cc
+  config_changes.cc
+  model_handovers.cc
+  nemesis_handovers.cc
+  reshards.cc)
 target_include_directories(cairn_sim PUBLIC
   $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include>
   $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)

@@ -1,12 +1,14 @@
 #include "kv/sim/backup_items.h"
 
 #include <algorithm>
+#include <map>
 #include <set>
 #include <utility>
 #include <vector>
 
 #include "kv/backup/backup_format.h"
 #include "kv/engine/core/keyspace.h"
+#include "kv/engine/core/ownership.h"
 #include "kv/engine/txn/commit_records.h"
 
 namespace cairn::kv::sim {
@@ -22,7 +24,11 @@ class BackupItemReader final : public BackupVisitor {
     if (space == Space::kCurrent) {
       std::optional<Item> item = to_item(key.substr(1), std::string(value));
       if (!item) return false;
-      into_.items[std::string(key.substr(1))] = std::move(*item);
+      stored_.emplace_back(partition, std::move(*item));
+    } else if (space == kHandoverSpace && key.substr(1) == kOwnershipKey) {
+      std::optional<Ownership> ownership = decode_ownership(value);
+      if (!ownership) return false;
+      ownerships_[partition] = std::move(*ownership);
     } else if (space == Space::kPrepared) {
       const std::optional<PreparedTxn> txn = decode_prepared(value);
       if (!txn) return false;
@@ -33,6 +39,12 @@ class BackupItemReader final : public BackupVisitor {
       decisions_.push_back(std::move(*decision));
     }
     return true;
+  }
+
+  void take_owned_items() {
+    for (const auto& [partition, item] : stored_)
+      if (is_owner(partition, item.key) && !into_.items.emplace(item.key, item).second)
+        into_.fault = "has " + item.key + " in two partitions";
   }
 
   void finish_transactions() {
@@ -47,6 +59,15 @@ class BackupItemReader final : public BackupVisitor {
   }
 
  private:
+  /// Frozen keys are the giver's until the receiver has accepted them.
+  [[nodiscard]] bool is_owner(std::uint32_t partition, const std::string& key) const {
+    const auto serves = [&key](const auto& one) { return one.second.owned.contains(key); };
+    const auto own = ownerships_.find(partition);
+    if (own == ownerships_.end() || serves(*own)) return true;
+    return own->second.frozen() && own->second.in_transit(key) &&
+           std::ranges::none_of(ownerships_, serves);
+  }
+
   void write(const kv::Operation& operation, Revision revision) {
     const auto before = into_.items.extract(operation.key);
     if (operation.kind == kv::Operation::Kind::kPut)
@@ -56,6 +77,8 @@ class BackupItemReader final : public BackupVisitor {
   }
 
   BackupItems& into_;
+  std::vector<std::pair<std::uint32_t, Item>> stored_;
+  std::map<std::uint32_t, Ownership> ownerships_;
   std::set<std::pair<raft::GroupId, Revision>> prepared_;
   std::vector<Decision> decisions_;
 };
@@ -72,6 +95,7 @@ BackupItems items_of_backup(std::string_view bytes) {
   BackupFault fault;
   if (const std::optional<BackupSummary> summary = walk_backup(source, reader, &fault)) {
     result.moment = summary->header.moment;
+    reader.take_owned_items();
     reader.finish_transactions();
   } else {
     result.fault = "cannot be read at byte " + std::to_string(fault.offset) + ": " + fault.what;

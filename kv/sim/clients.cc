@@ -1,7 +1,6 @@
 #include "kv/sim/clients.h"
 
 #include <cstdlib>
-#include <stdexcept>
 #include <utility>
 
 namespace cairn::kv::sim {
@@ -13,7 +12,6 @@ using Outcome = Seen::Outcome;
 
 constexpr const char* kPrefix = "p/";
 constexpr int kPrefixKeys = 6;
-constexpr int kFreshKeys = 256;  // some in every partition
 
 std::optional<Error> error_in(const auto& call) {
   if (call.ok()) return std::nullopt;
@@ -36,7 +34,7 @@ const char* word(Kind kind) {
   return kWords[static_cast<std::size_t>(kind)];
 }
 
-Clients::Clients(World& world, const Plan& plan, const Ledger& ledger)
+Clients::Clients(World& world, const Plan& plan, Ledger& ledger)
     : world_(world), plan_(plan), ledger_(ledger) {
   for (NodeId id = 1; id <= plan.nodes; ++id) nodes_.push_back(id);
   for (std::size_t i = 0; i < plan.clients; ++i) {
@@ -51,21 +49,13 @@ void Clients::begin() {
   // While all nodes run: later it may be that nobody can be asked.
   for (int i = 0; i < plan_.keys; ++i) find_group("k" + std::to_string(i + 1));
   for (int i = 0; i < kPrefixKeys; ++i) find_group(kPrefix + std::to_string(i + 1));
-  for (int i = 0; i < kFreshKeys; ++i) find_group("fresh-" + std::to_string(i));
   find_group(kPrefix);
   for (std::size_t i = 0; i < clients_.size(); ++i) next(i, false);
 }
 
 void Clients::find_group(const std::string& key) {
-  groups_[key] = world_.node(world_.running().front()).ring(key).partition + 1;
-}
-
-std::string Clients::fresh_key(raft::GroupId group) const {
-  for (int i = 0; i < kFreshKeys; ++i) {
-    std::string key = "fresh-" + std::to_string(i);
-    if (groups_.at(key) == group) return key;
-  }
-  throw std::logic_error("sim: a partition without a key");
+  groups_[key] = plan_.reshards() ? ledger_.follow(key)
+                                  : world_.node(world_.running().front()).ring(key).partition + 1;
 }
 
 std::string Clients::pick_key(raft::Random& random) const {

@@ -44,7 +44,7 @@ struct Seen {
 
 class Clients {
  public:
-  Clients(World& world, const Plan& plan, const Ledger& ledger);
+  Clients(World& world, const Plan& plan, Ledger& ledger);
   Clients(const Clients&) = delete;
   Clients& operator=(const Clients&) = delete;
 
@@ -61,8 +61,6 @@ class Clients {
   [[nodiscard]] std::uint64_t succeeded() const { return succeeded_; }
   /// What of it a black-box check can judge: single keys, linearizable.
   [[nodiscard]] History history(const std::function<std::uint64_t(const Seen&)>& hint) const;
-  /// A key of that group that no client uses.
-  [[nodiscard]] std::string fresh_key(raft::GroupId group) const;
 
  private:
   struct Client {
@@ -89,7 +87,7 @@ class Clients {
 
   World& world_;
   const Plan& plan_;
-  const Ledger& ledger_;
+  Ledger& ledger_;
   std::vector<Client> clients_;
   std::vector<NodeId> nodes_;
   std::vector<SeenPtr> seen_;

@@ -58,6 +58,7 @@ ks::Plan plan_of(std::uint64_t seed, const Cluster::Settings& settings) {
   ks::RunRequest request;
   request.seed = seed;
   request.nodes = settings.nodes;
+  request.keeps_partitions = true;
   ks::Plan plan = *ks::draw_plan(request);
   // Damage is left out: what became of a program's data would depend on who was hurt. So are
   // changes of members: the program knows its nodes by their ids, and asks them afterwards.

@@ -65,9 +65,7 @@ ClusterModel::ClusterModel(const std::map<raft::GroupId, Model>& models, const L
                            const std::string& prefix,
                            std::span<const std::pair<Time, Revision>> answered)
     : models_(models) {
-  const auto time_at = [&ledger](Place place) {
-    return ledger.committed().at(place.group).at(place.index - 1).at;
-  };
+  const auto time_at = [&ledger](Place place) { return ledger.entry(place.group, place.index).at; };
   std::map<Revision, Place> decisions;
   for (const auto& [group, model] : models) {
     for (const Model::Decided& decision : model.decisions()) {
@@ -79,7 +77,9 @@ ClusterModel::ClusterModel(const std::map<raft::GroupId, Model>& models, const L
   }
   std::map<Revision, Time> answers;
   for (const auto& [time, revision] : answered) answers.emplace(revision, time);
+  std::multimap<raft::Index, Change> in_order;
   for (const auto& [group, model] : models) {
+    if (is_lineage(group)) break;
     for (raft::Index index = 1; index <= model.last(); ++index) {
       for (const Model::Change& made : model.changes_at(index)) {
         if (!made.key.starts_with(prefix)) continue;
@@ -96,15 +96,25 @@ ClusterModel::ClusterModel(const std::map<raft::GroupId, Model>& models, const L
         const auto answer = answers.find(made.revision);
         if (answer != answers.end() && answer->second >= change.decided_at)
           change.answered_at = answer->second;
-        add(std::move(change));
+        in_order.emplace(ledger.entry(group, index).order, std::move(change));
       }
     }
   }
+  for (auto& [order, change] : in_order) add(std::move(change));
   std::ranges::stable_sort(changes_, {}, &Change::revision);
   for (const auto& [group, model] : models)
     for (const Model::Decided& decision : model.decisions())
       if (keys_named(decision.txn, true, true).front().start.starts_with(prefix))
         check_decision(group, decision);
+}
+
+ClusterModel::Route ClusterModel::route_of(const Change& change) const {
+  Route route;
+  for (const auto& [group, model] : models_)
+    for (const Model::Transfer& transfer : model.transfers())
+      if (transfer.keys.contains(change.key)) route.push_back({group, transfer.index});
+  if (route.empty()) route.push_back({change.written.group, 0});
+  return route;
 }
 
 void ClusterModel::add(Change change) {
@@ -113,7 +123,7 @@ void ClusterModel::add(Change change) {
     failures_.push_back(change.text() + " comes after " + versions.back().text());
   if (change.after) values_.emplace(change.after->value, change.revision);
   versions.push_back(change);
-  in_log_order_[change.written.group].push_back(change);
+  in_log_order_[route_of(change)].push_back(change);
   changes_.push_back(std::move(change));
 }
 
@@ -195,15 +205,15 @@ std::string ClusterModel::check_writes(const TxnEffect& effect, Place decided,
 
 std::string ClusterModel::check_partition_states(const KeyRange& range,
                                                  std::span<const Item> seen) const {
-  std::map<raft::GroupId, Items> shown;
+  std::map<Route, Items> shown;
   for (const Item& item : seen) {
     const auto versions = keys_.find(item.key);
     if (versions == keys_.end()) return "shows " + item.key + ", which nobody has put";
-    shown[versions->second.front().written.group][item.key] = item;
+    shown[route_of(versions->second.front())][item.key] = item;
   }
   const auto same = [](const auto& a, const auto& b) { return same_item(a.second, b.second); };
-  for (const auto& [group, items] : shown) {
-    const std::vector<Change>& log = in_log_order_.at(group);
+  for (const auto& [route, items] : shown) {
+    const std::vector<Change>& log = in_log_order_.at(route);
     Items state;
     bool found = false;
     for (std::size_t i = 0; i < log.size() && !found; ++i) {
@@ -214,8 +224,7 @@ std::string ClusterModel::check_partition_states(const KeyRange& range,
       found = entry_ends && std::ranges::equal(state, items, same);
     }
     if (!found)
-      return "shows " + text_of_writes({items.begin(), items.end()}) + ", which group " +
-             std::to_string(group) + " never held";
+      return "shows " + text_of_writes({items.begin(), items.end()}) + ", which no group ever held";
   }
   return {};
 }

@@ -69,18 +69,22 @@ class ClusterModel {
   /// The entry at `decided` has made exactly the writes of `effect`, in whichever partitions.
   [[nodiscard]] std::string check_writes(const TxnEffect& effect, Place decided,
                                          Revision revision) const;
-  /// The items of each partition are its state after some entry of its log.
+  /// The items that have always shared their partition are its state after some entry of its log.
   [[nodiscard]] std::string check_partition_states(const KeyRange& range,
                                                    std::span<const Item> seen) const;
 
  private:
+  /// Keys have the same route if they have always been in the same group.
+  using Route = std::vector<Place>;
+
+  [[nodiscard]] Route route_of(const Change& change) const;
   void add(Change change);
   void check_decision(raft::GroupId group, const Model::Decided& decision);
 
   const std::map<raft::GroupId, Model>& models_;
   std::map<std::string, Versions> keys_;
   std::vector<Change> changes_;  // by revision
-  std::map<raft::GroupId, std::vector<Change>> in_log_order_;
+  std::map<Route, std::vector<Change>> in_log_order_;
   std::multimap<std::string, Revision> values_;
   Time first_decision_at_ = Time::max();
   std::vector<std::string> failures_;

@@ -74,6 +74,8 @@ constexpr std::array kInfos{
     FaultInfo{Fault::kMachinePause, "clock-machine-pause", false},
     FaultInfo{Fault::kReplicasChange, "member-replicas", false},
     FaultInfo{Fault::kNoRoomToOverwrite, "disk-full-copy-on-write", false},
+    FaultInfo{Fault::kHandoverCrash, "handover-crash", false},
+    FaultInfo{Fault::kHandoverCut, "handover-cut", false},
 };
 
 constexpr bool in_order() {

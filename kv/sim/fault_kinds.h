@@ -84,6 +84,9 @@ enum class Fault {
   kMachinePause,
   kReplicasChange,
   kNoRoomToOverwrite,
+  // They wait for a step of a handover, and strike in any run that changes its partitions.
+  kHandoverCrash,
+  kHandoverCut,
   kCount_,
 };
 

@@ -94,7 +94,10 @@ void Ledger::still_a_voter(const GroupEvent& event) {
 void Ledger::leader(const GroupEvent& event) {
   ++counts_.leaders;
   const raft::Term term = event.now.term;
-  if (handed_.contains({event.group, term, event.node})) ++counts_.handed_over;
+  if (handed_.contains({event.group, term, event.node}))
+    ++counts_.handed_over;
+  else if (leaders_.lower_bound({event.group, 0}) != leaders_.lower_bound({event.group + 1, 0}))
+    ++counts_.unseated;
   const auto [at, first] =
       leaders_.emplace(std::pair(event.group, term), std::pair(event.node, event.life));
   if (!first && at->second != std::pair(event.node, event.life)) {

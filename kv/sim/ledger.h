@@ -26,8 +26,16 @@ struct CommittedEntry {
   std::optional<Answer> answer{};
   std::optional<std::uint64_t> state{};
   std::optional<std::vector<ItemChange>> changes{};
-  Time at{0};  // when the first node knew that it was committed
+  Time at{0};             // when the first node knew that it was committed
+  raft::Index order = 0;  // among the entries of all groups by that moment, from 1
 };
+
+/// Where keys move, a *lineage* stands for whichever group owns a key or a {tag} at the time. It is
+/// numbered like a group, and its indexes are CommittedEntry::order.
+inline constexpr raft::GroupId kFirstLineage = 1'000'000;
+[[nodiscard]] constexpr bool is_lineage(raft::GroupId group) {
+  return group >= kFirstLineage;
+}
 
 class Ledger final : public Observer {
  public:
@@ -49,6 +57,10 @@ class Ledger final : public Observer {
     configurations_[group] = std::move(config);
   }
 
+  /// Returns a new lineage for the key. commit(), owed(), still_owed() and entry() take it.
+  [[nodiscard]] raft::GroupId follow(const std::string& key);
+  [[nodiscard]] const std::map<raft::GroupId, std::string>& lineages() const { return lineages_; }
+
   /// Compares digests of all nodes that have applied the same index. Now and then: it reads
   /// everything.
   void compare_digests();
@@ -68,6 +80,11 @@ class Ledger final : public Observer {
     return committed_;
   }
 
+  [[nodiscard]] const CommittedEntry& entry(raft::GroupId group, raft::Index index) const;
+
+  [[nodiscard]] const std::map<raft::GroupId, raft::Configuration>& configurations() const {
+    return configurations_;
+  }
   /// The last one that was committed; null: none is known.
   [[nodiscard]] const raft::Configuration* configuration(raft::GroupId group) const {
     const auto at = configurations_.find(group);
@@ -83,6 +100,7 @@ class Ledger final : public Observer {
     /// Promises compared with what is durable, as they leave; commits with who holds the entry;
     /// configurations in logs with the ones before them.
     std::uint64_t compared = 0, quorums = 0, in_force = 0;
+    std::uint64_t unseated = 0;  // leaders that were replaced against their will
   };
   [[nodiscard]] const Counts& counts() const { return counts_; }
 
@@ -122,6 +140,8 @@ class Ledger final : public Observer {
   void kept_hash(NodeId node, const Node::GroupStatus& status);
   /// Returns the node of the group's only member, or 0 if the group has several.
   [[nodiscard]] NodeId only_member(raft::GroupId group) const;
+  /// Returns the last index of the lineages at which the group had no entry beyond `index`.
+  [[nodiscard]] raft::Index order_within(raft::GroupId group, raft::Index index) const;
   void note_applied(const GroupEvent& event);
   void still_a_voter(const GroupEvent& event);
   void entries(raft::GroupId group, raft::Term term, const raft::AppendRequest& append);
@@ -157,6 +177,8 @@ class Ledger final : public Observer {
   /// Highest commit index that a member showed while it was in this term.
   std::map<std::pair<raft::GroupId, raft::Term>, raft::Index> commit_in_term_;
   std::map<raft::GroupId, std::vector<CommittedEntry>> committed_;
+  std::vector<std::pair<raft::GroupId, raft::Index>> in_order_;
+  std::map<raft::GroupId, std::string> lineages_;
   std::map<raft::GroupId, raft::Configuration> configurations_;   // the last one that was committed
   std::map<raft::GroupId, raft::Index> configured_at_;            // where its entry stands
   std::map<std::pair<LifeId, raft::GroupId>, raft::Index> next_;  // to be applied

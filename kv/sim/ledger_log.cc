@@ -24,7 +24,24 @@ bool same_answer(const Answer& a, const Answer& b) {
 
 }  // namespace
 
+raft::GroupId Ledger::follow(const std::string& key) {
+  const auto lineage = static_cast<raft::GroupId>(kFirstLineage + lineages_.size());
+  lineages_[lineage] = key;
+  return lineage;
+}
+
+const CommittedEntry& Ledger::entry(raft::GroupId group, raft::Index index) const {
+  if (is_lineage(group)) std::tie(group, index) = in_order_.at(index - 1);
+  return committed_.at(group).at(index - 1);
+}
+
+raft::Index Ledger::order_within(raft::GroupId group, raft::Index index) const {
+  const std::vector<CommittedEntry>& log = committed_.at(group);
+  return index < log.size() ? log[index].order - 1 : in_order_.size();
+}
+
 raft::Index Ledger::commit(raft::GroupId group) const {
+  if (is_lineage(group)) return in_order_.size();
   const auto at = commit_.find(group);
   return at == commit_.end() ? 0 : at->second;
 }
@@ -46,6 +63,12 @@ void Ledger::note_applied(const GroupEvent& event) {
 }
 
 raft::Index Ledger::owed(raft::GroupId group) const {
+  if (is_lineage(group)) {
+    raft::Index least = in_order_.size();
+    for (const auto& [each, log] : committed_)
+      least = std::min(least, order_within(each, owed(each)));
+    return least;
+  }
   const NodeId node = only_member(group);
   if (node == 0 || !world_.running(node)) return commit(group);
   const bool ended = ended_.contains(world_.life_of(node));
@@ -58,6 +81,9 @@ raft::Index Ledger::owed(raft::GroupId group) const {
 }
 
 raft::Index Ledger::still_owed(raft::GroupId group, Time begin, raft::Index at_begin) const {
+  if (is_lineage(group))
+    for (const auto& [each, resigned] : resignations_)
+      if (resigned.at >= begin) at_begin = std::min(at_begin, order_within(each, resigned.applied));
   const auto last = resignations_.find(group);
   if (last == resignations_.end() || last->second.at < begin) return at_begin;
   return std::min(at_begin, last->second.applied);
@@ -95,7 +121,8 @@ void Ledger::on_committed(const EntriesCommitted& event) {
     }
     commit = std::max(commit, entry.index);
     if (entry.index == log.size() + 1) {
-      log.push_back({.entry = entry, .at = event.at});
+      in_order_.emplace_back(event.group, entry.index);
+      log.push_back({.entry = entry, .at = event.at, .order = in_order_.size()});
       if (entry.kind == raft::EntryKind::kConfig) configuration(event.group, entry);
     } else if (entry.index > log.size()) {
       fail("COMMITTED-LOG: " + at() + " follows " + std::to_string(log.size()));

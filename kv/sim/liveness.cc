@@ -5,6 +5,7 @@
 #include "kv/cluster/identity/identity.h"
 #include "kv/cluster/placement/cluster_record.h"
 #include "kv/cluster/placement/member.h"
+#include "kv/sim/reshards.h"
 
 namespace cairn::kv::sim {
 
@@ -65,8 +66,8 @@ void Liveness::choose_core() {
 
 /// Of every group.
 bool Liveness::has_majorities() const {
-  return std::all_of(founders_.begin(), founders_.end(), [this](const auto& group) {
-    const raft::Configuration& config = *ledger_.configuration(group.first);
+  return std::ranges::all_of(ledger_.configurations(), [this](const auto& group) {
+    const raft::Configuration& config = group.second;
     return has_majority(config.voters) && has_majority(config.voters_outgoing);
   });
 }
@@ -84,7 +85,8 @@ void Liveness::heal_and_serve() {
   // Where a node outside leads by the grace of a part of the core, the rest may not hear it.
   if (core_only_) must_converge_ = nemesis_.break_for_good(core_);
   clients_.prefer({core_.begin(), core_.end()});
-  for (std::uint32_t p = 1; p <= plan_.partitions && go_on(); ++p) serve(p);
+  const PartitionMap map = newest_map();
+  for (raft::GroupId group = 1; group <= map.serving() && go_on(); ++group) serve(map, group);
   for (int i = 0; i < 50 && clients_.succeeded() < kSucceededMin; ++i) world_.run_for(seconds{1});
   world_.run_for(seconds{1});
 }
@@ -99,7 +101,7 @@ void Liveness::serve_or_say_why() {
   for (const NodeId id : world_.running()) {
     if (!world_.node(id).not_ready_reasons().empty()) continue;
     core_ = {id};
-    serve(1);
+    serve(newest_map(), 1);
   }
   ledger_.compare_digests();
 }
@@ -116,9 +118,15 @@ bool Liveness::until_ok(Time deadline, Send send) {
   return false;
 }
 
+PartitionMap Liveness::newest_map() {
+  const ClusterRecord& record = newest_record(world_);
+  return record.epoch != 0 ? record.partition_map() : PartitionMap::founding(plan_.partitions, {});
+}
+
 /// A fresh client must be able to write and then to read what it wrote, elsewhere.
-void Liveness::serve(raft::GroupId group) {
-  const std::string key = clients_.fresh_key(group);
+void Liveness::serve(const PartitionMap& map, raft::GroupId group) {
+  std::string key = "fresh-0";
+  for (int i = 1; map.group_of(key) != group; ++i) key = "fresh-" + std::to_string(i);
   WriteOptions write;
   ReadOptions read;
   write.timeout = read.timeout = milliseconds{1'000};
@@ -131,6 +139,10 @@ void Liveness::serve(raft::GroupId group) {
     world_.fail("LIVENESS: no read of group " + std::to_string(group) + " within " +
                 std::to_string(kServesWithin.count() / 1000) + " ms: " + reasons());
   }
+}
+
+bool Liveness::done() {
+  return converged() && members_stand() && unfinished_resharding(world_, core_).empty();
 }
 
 void Liveness::await_done() {
@@ -155,7 +167,10 @@ void Liveness::quiesce() {
     for (const NodeId id : stranded) nemesis_.start_empty(id);
     if (!stranded.empty()) await_done();
   }
-  if (go_on() && converged() && !members_stand()) {
+  if (const std::string left = unfinished_resharding(world_, core_); go_on() && !left.empty()) {
+    world_.fail("RESHARDING: after " + std::to_string(kConvergesWithin.count() / 1000) + " ms " +
+                left + ":" + states() + reasons());
+  } else if (go_on() && converged() && !members_stand()) {
     world_.fail("MEMBERS: a change of members has not ended after " +
                 std::to_string(kConvergesWithin.count() / 1000) +
                 " ms: " + newest_roster(world_).describe() + ";" + reasons());
@@ -190,8 +205,9 @@ NodeId Liveness::leader_in_core(raft::GroupId group) {
 /// choose another leader because it has: only what the core leads is asked to stay so.
 bool Liveness::core_leads_all() {
   const auto all = [this] {
-    return std::all_of(founders_.begin(), founders_.end(),
-                       [this](const auto& group) { return leader_in_core(group.first) != 0; });
+    return std::ranges::all_of(ledger_.configurations(), [this](const auto& group) {
+      return leader_in_core(group.first) != 0;
+    });
   };
   const Time deadline = world_.now() + kStaysLedFor;
   while (!all() && world_.now() < deadline && go_on()) world_.run_for(milliseconds{100});
@@ -202,8 +218,8 @@ bool Liveness::core_leads_all() {
 /// group 1 or of another group that has one of both ends as its leader and the other as its voter.
 NodeId Liveness::may_be_deaf(NodeId leader) const {
   if (leader == 0 || world_.nodes() != plan_.nodes) return 0;
-  for (const auto& group : founders_) {
-    const raft::Configuration& config = *ledger_.configuration(group.first);
+  for (const auto& group : ledger_.configurations()) {
+    const raft::Configuration& config = group.second;
     if (config.voters.size() < 3) return 0;
     for (const raft::NodeId voter : config.voters)
       if (!core_.contains(node_of(voter))) return 0;
@@ -228,7 +244,7 @@ void Liveness::stays_led() {
     if (deaf == 0) return;
     world_.network().cut(leader, deaf);
   }
-  const auto unseated = [this] { return ledger_.counts().leaders - ledger_.counts().handed_over; };
+  const auto unseated = [this] { return ledger_.counts().unseated; };
   const std::uint64_t before = unseated();
   world_.run_for(kStaysLedFor);
   if (deaf != 0) world_.network().heal(leader, deaf);

@@ -2,7 +2,6 @@
 #pragma once
 
 #include <cstdint>
-#include <map>
 #include <set>
 #include <string>
 #include <vector>
@@ -18,19 +17,11 @@ namespace cairn::kv::sim {
 /// A run in which fewer calls succeed proves nothing.
 inline constexpr std::uint64_t kSucceededMin = 5;
 
-using Founders = std::map<raft::GroupId, std::set<NodeId>>;
-
 /// Each step stops at the world's first failure.
 class Liveness {
  public:
-  Liveness(World& world, const Plan& plan, Nemesis& nemesis, Ledger& ledger, Clients& clients,
-           const Founders& founders)
-      : world_(world),
-        plan_(plan),
-        nemesis_(nemesis),
-        ledger_(ledger),
-        clients_(clients),
-        founders_(founders) {}
+  Liveness(World& world, const Plan& plan, Nemesis& nemesis, Ledger& ledger, Clients& clients)
+      : world_(world), plan_(plan), nemesis_(nemesis), ledger_(ledger), clients_(clients) {}
 
   /// Heals all, or a majority of every group, which must lead, write and read soon.
   void heal_and_serve();
@@ -53,14 +44,15 @@ class Liveness {
   void choose_core();
   [[nodiscard]] bool has_majorities() const;
   [[nodiscard]] bool has_majority(const std::vector<raft::NodeId>& voters) const;
-  void serve(raft::GroupId group);
+  [[nodiscard]] PartitionMap newest_map();
+  void serve(const PartitionMap& map, raft::GroupId group);
   template <class Send>
   bool until_ok(Time deadline, Send send);
   [[nodiscard]] NodeId leader_in_core(raft::GroupId group);
   [[nodiscard]] bool core_leads_all();
   [[nodiscard]] NodeId may_be_deaf(NodeId leader) const;
   void stays_led();
-  [[nodiscard]] bool done() { return converged() && members_stand(); }
+  [[nodiscard]] bool done();
   void await_done();
   [[nodiscard]] bool has_left(raft::GroupId group, raft::NodeId member) const;
   [[nodiscard]] bool converged();
@@ -72,7 +64,6 @@ class Liveness {
   Nemesis& nemesis_;
   Ledger& ledger_;
   Clients& clients_;
-  const Founders& founders_;
   std::set<NodeId> core_;
   bool core_only_ = false;
   bool must_converge_ = true;

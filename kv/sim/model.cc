@@ -25,9 +25,15 @@ bool is_reported_as(const Model::Change& change, const ItemChange& reported) {
 
 }  // namespace
 
-Model::Model(raft::GroupId group, const std::vector<CommittedEntry>& log) : group_(group) {
+Model::Model(raft::GroupId group, const std::vector<CommittedEntry>& log,
+             const HashedKeys& founded_with)
+    : group_(group), founded_with_(founded_with), owned_(founded_with) {
   for (const CommittedEntry& entry : log) apply(entry.entry.index, entry);
   last_ = log.size();
+}
+
+bool are_whole(const Models& models) {
+  return std::ranges::all_of(models, [](const auto& model) { return model.second.whole(); });
 }
 
 void Model::fail(raft::Index index, const std::string& what) {
@@ -56,6 +62,7 @@ void Model::set(const std::string& key, raft::Index index, std::optional<Item> i
 
 void Model::record(raft::Index index, Change change) {
   check_unlocked(index, change.key);
+  if (!owns(change.key)) fail(index, change.key + " changed in a group that does not own it");
   if (change.after) writes_[change.after->value].push_back(index);
   keys_[change.key].push_back({index, change.after});
   changes_[index].push_back(std::move(change));
@@ -85,8 +92,8 @@ void Model::apply(raft::Index index, const CommittedEntry& committed) {
   if (committed.answer && level_ >= kFifthLevel && is_lease_upkeep(*command) &&
       no_room_text(*committed.answer))
     fail(index, "a release or a renewal was refused for want of room");
-  if (!committed.answer &&
-      (command->level >= kCoordinationLevel || command->auth_revision != 0 || !prepared_.empty()))
+  if (!committed.answer && (command->level >= kCoordinationLevel || command->auth_revision != 0 ||
+                            !prepared_.empty() || handover_.epoch != 0))
     whole_ = false;
   learn_remote_items(*command);
   if (command->kind == CommandKind::kTable && !is_commit_command(*command) &&
@@ -116,6 +123,8 @@ void Model::execute(raft::Index index, const Stamp& stamp, const Command& comman
     transact_on_ranges(index, stamp, command);
   } else if (is_commit_command(command)) {
     take_commit_step(index, stamp, command);
+  } else if (is_handover_command(command)) {
+    take_handover_step(index, command, answer);
   }
   if (!command.decide.empty()) note_decision(index, stamp, command);
 }
@@ -166,6 +175,10 @@ bool Model::meets_conditions(const Command& command) const {
 /// says so, and is checked; of an entry whose answers all died with their nodes the model decides.
 bool Model::executes(const Stamp& stamp, const Command& command,
                      const std::optional<Answer>& answer) {
+  if (answer && answer->wrong_epoch) {
+    ++probes_["handover-entries-refused"];
+    return false;
+  }
   // A command that met a lock leaves no record, and may come again under the same number.
   if (const auto conflict = answer ? conflict_in(*answer) : std::nullopt) {
     count_conflict(command, *conflict);
@@ -181,8 +194,10 @@ bool Model::executes(const Stamp& stamp, const Command& command,
   const std::pair session(command.session.client, command.session.sequence);
   const bool numbered = session.first != 0 && command.kind != CommandKind::kOpenSession;
   const bool again = numbered && executed_.contains(session);
+  // The record of its first time may have come with the keys.
+  const bool inherited = handover_.epoch != 0 && answer && answer->replayed;
   const bool keyed_again =
-      !command.idempotency_key.empty() && keyed_.contains(command.idempotency_key);
+      !command.idempotency_key.empty() && (inherited || keyed_.contains(command.idempotency_key));
   bool executed = met && !again && !keyed_again;
   if (answer) {
     executed = !answer->error && !answer->replayed && answer->revision == stamp.revision;

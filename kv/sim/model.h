@@ -4,7 +4,8 @@
 // model takes over the removals that they report, and the crowds judge those by true time.
 //
 // A group's model knows only its own keys. It believes what a Decide says of the others, and what a
-// Finish says was decided. ClusterModel checks both against the logs of all groups.
+// Finish says was decided. ClusterModel checks both against the logs of all groups. It also
+// believes the copies that a handover brings, which Reshards compares with the giver's items.
 #pragma once
 
 #include <map>
@@ -14,10 +15,14 @@
 #include <string>
 #include <vector>
 
+#include "kv/cluster/placement/handover_command.h"
 #include "kv/command/commit_command.h"
 #include "kv/sim/ledger.h"
 
 namespace cairn::kv::sim {
+
+class Model;
+using Models = std::map<raft::GroupId, Model>;
 
 class Model {
  public:
@@ -36,13 +41,28 @@ class Model {
     Txn txn;
   };
 
+  /// An entry by which the group has stopped or begun to serve some keys.
+  struct Transfer {
+    enum class Kind { kFrozen, kResumed, kAccepted };
+    Kind kind = Kind::kFrozen;
+    raft::GroupId group = 0;
+    raft::Index index = 0;
+    Revision revision = 0;
+    std::uint32_t epoch = 0;
+    HashedKeys keys;
+    std::map<std::string, Item> items;
+  };
+
   /// Replays the log. `failures()` says where answers were wrong.
-  Model(raft::GroupId group, const std::vector<CommittedEntry>& log);
+  Model(raft::GroupId group, const std::vector<CommittedEntry>& log,
+        const HashedKeys& founded_with = {{}, {{0, UINT64_MAX}}});
+  /// Makes the model of a lineage from what each of the groups did while it owned the key.
+  Model(raft::GroupId lineage, const Ledger& ledger, const Models& groups);
 
   [[nodiscard]] const std::vector<std::string>& failures() const { return failures_; }
 
   /// False if no node lived to report an entry that the model cannot decide alone. Keys that only
-  /// commands of the first two levels touch are still right then.
+  /// commands of the first two levels touch are still right then, unless keys move.
   [[nodiscard]] bool whole() const { return whole_; }
 
   /// Index of the last command that was stamped with this revision or a lower one; 0: none was.
@@ -69,11 +89,14 @@ class Model {
   /// Commands that took effect.
   [[nodiscard]] std::uint64_t effects() const { return effects_; }
   [[nodiscard]] const std::vector<Decided>& decisions() const { return decisions_; }
+  [[nodiscard]] const std::vector<Transfer>& transfers() const { return transfers_; }
+  /// Says whether the key is its own at the end of the log.
+  [[nodiscard]] bool owns(const std::string& key) const { return owned_.contains(key); }
   /// Says whether a list, a watch or a backup has closed this revision by an entry of its own.
   [[nodiscard]] bool was_asked_to_close(Revision revision) const {
     return closed_.contains(revision);
   }
-  /// How often the log shows each of the rare steps of two-phase commit.
+  /// How often the log shows each of the rare steps of two-phase commit and of handovers.
   [[nodiscard]] const std::map<std::string, std::uint64_t>& probes() const { return probes_; }
 
  private:
@@ -85,6 +108,14 @@ class Model {
   struct Locks {
     Revision prepared = 0;
     std::vector<WantedRead> keys;
+  };
+
+  struct LatestHandover {
+    std::uint32_t epoch = 0;
+    HashedKeys keys{};
+    Revision attempt = 0;
+    HandoverPhase phase = HandoverPhase::kIdle;
+    std::map<std::string, Item> items{};  // the frozen ones, or the copies so far
   };
 
   void apply(raft::Index index, const CommittedEntry& entry);
@@ -113,7 +144,16 @@ class Model {
   void finish(raft::Index index, const Stamp& stamp, const kv::Outcome& outcome);
   void check_unlocked(raft::Index index, const std::string& key);
 
+  // These are in model_handovers.cc.
+  void take_handover_step(raft::Index index, const Command& command, const Answer& answer);
+  void take_copies(raft::Index index, const HandoverCommand& step);
+  void transfer(raft::Index index, Transfer::Kind kind);
+  void append(const Ledger& ledger, const Model& owner, raft::Index from, raft::Index to);
+
   raft::GroupId group_;
+  HashedKeys founded_with_, owned_;
+  LatestHandover handover_;
+  std::vector<Transfer> transfers_;
   std::map<std::string, std::vector<Version>> keys_;
   std::map<Revision, raft::Index> revisions_;
   std::map<raft::Index, Revision> commands_;
@@ -133,5 +173,10 @@ class Model {
   bool whole_ = true;
   std::vector<std::string> failures_;
 };
+
+[[nodiscard]] bool are_whole(const Models& models);
+/// Returns the transfers of all groups in the order in which they were committed.
+[[nodiscard]] std::vector<const Model::Transfer*> transfers_in_order(const Models& models,
+                                                                     const Ledger& ledger);
 
 }  // namespace cairn::kv::sim

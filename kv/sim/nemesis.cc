@@ -81,6 +81,7 @@ bool Nemesis::strike(Fault fault, raft::Random& random) {
   if (fault == Fault::kDrain) return drain_one(random);
   if (fault == Fault::kMachinePause) return strike_clock(fault, random);
   if (fault == Fault::kNoRoomToOverwrite) return strike_disk(fault, random);
+  if (fault >= Fault::kHandoverCrash) return lay_ambush(fault, random);
   return strike_members(fault, random);
 }
 
@@ -211,6 +212,9 @@ void Nemesis::on_node(const NodeEvent& event) {
 void Nemesis::on_sent(const FrameSent& event) {
   under_way_[event.frame] = {event.life, event.to};
   if (!event.messages.empty()) watch_for_return(event);
+  for (const net::GroupMessage& sent : event.messages)
+    if (const auto* append = std::get_if<raft::AppendRequest>(&sent.message.body))
+      watch_for_step(append->entries, false);
 }
 
 void Nemesis::on_ended(const FrameEnded& event) {

@@ -76,6 +76,7 @@ class Nemesis final : public Observer {
   void on_node(const NodeEvent& event) override;
   void on_ended(const FrameEnded& event) override;
   void on_sent(const FrameSent& event) override;
+  void on_committed(const EntriesCommitted& event) override;
 
  private:
   using Links = std::vector<std::pair<NodeId, NodeId>>;
@@ -160,11 +161,22 @@ class Nemesis final : public Observer {
   void drain(NodeId node, bool on);
   void watch_members();
 
+  // nemesis_handovers.cc
+  struct Ambush {
+    Fault fault = Fault::kHandoverCrash;
+    std::size_t step = 0;
+    bool once_committed = false;  // otherwise as soon as the step's entry is sent
+  };
+  bool lay_ambush(Fault fault, raft::Random& random);
+  void watch_for_step(std::span<const raft::Entry> entries, bool committed);
+  void spring(const Ambush& ambush);
+
   World& world_;
   const Plan& plan_;
   std::map<Fault, Stream> streams_;
   std::map<Fault, std::uint64_t> fired_;
   std::uint64_t last_fault_ = 0;
+  std::optional<Ambush> ambush_;
   bool begun_ = false;
   bool ended_ = false;
   std::set<NodeId> core_;

@@ -201,7 +201,8 @@ void Nemesis::ask_again(Ask ask, int attempts, raft::Random& random) {
 
 bool Nemesis::move_leader(const Roster& roster, raft::Random& random) {
   const std::vector<NodeId> running = world_.running();
-  const auto partition = static_cast<std::uint32_t>(random.between(1, plan_.partitions) - 1);
+  const std::uint32_t partitions = newest_record(world_).partition_map().serving();
+  const auto partition = static_cast<std::uint32_t>(random.between(1, partitions) - 1);
   const NodeId to = one_of(roster.nodes, random);
   told(Fault::kLeaderMove, to, "partition " + std::to_string(partition) + " to it");
   (void)world_.call<std::uint64_t>(

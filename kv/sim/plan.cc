@@ -34,6 +34,7 @@ class Draw {
     leases();
     levels();
     faults();
+    resharding();
     network();
     limits();
     ample_logs();
@@ -133,9 +134,30 @@ class Draw {
     if (info.damages && plan_.may_be_damaged.empty()) return;
     // A jump of the clock is beyond any bound on its drift.
     if (plan_.drift_ppm_max != 0 && info.fault == Fault::kClockStep) return;
-    const bool network = info.fault < Fault::kKill || is_operators(info.fault);
+    const bool network =
+        info.fault < Fault::kKill || is_operators(info.fault) || info.fault == Fault::kHandoverCut;
     if (plan_.nodes == 1 && network) return;  // there is none
     plan_.faults[info.fault] = mean;
+  }
+
+  void resharding() {
+    raft::Random r = random("plan-resharding");
+    const RunRequest& request = plan_.request;
+    const bool drawn = chance(r, 333) && request.profile == "swarm" && !request.levels;
+    if (request.keeps_partitions || !(drawn || profile_.reshards)) return;
+    plan_.reshard_every = log_uniform(r, Time(400'000), Time(1'600'000));
+    plan_.partitions_max = static_cast<std::uint32_t>(log_uniform(r, 2, 6));
+    plan_.handover_chunk_bytes = log_uniform(r, 128, 8'191);
+    plan_.changes_config = chance(r, 300);
+    // An emptied partition retires only when its events have expired.
+    if (chance(r, 400))
+      plan_.options.watch_window = std::chrono::milliseconds{r.between(200, 1'500)};
+    if (profile_.reshards)
+      plan_.partitions = chance(r, 500) ? 1 : std::min(plan_.partitions, plan_.partitions_max);
+    for (const Fault fault : {Fault::kHandoverCrash, Fault::kHandoverCut}) {
+      const Time mean = log_uniform(r, Time(500'000), Time(3'000'000));
+      if (chance(r, 500) && !plan_.calm) take(fault_infos()[static_cast<std::size_t>(fault)], mean);
+    }
   }
 
   void network() {
@@ -213,12 +235,20 @@ class Draw {
     const CrowdKind certain = kKinds.at(r.next() % kKinds.size());
     for (const CrowdKind kind : kKinds)
       if (plan_.partitions == 1 || (!chance(r, 300) && kind != certain)) plan_.crowds.erase(kind);
-    if (!plan_.spans_partitions()) return;
+    if (profile_.reshards) {
+      const std::vector<CrowdKind> all(profile_.crowds.begin(), profile_.crowds.end());
+      plan_.crowds = {all[r.next() % all.size()]};
+      if (chance(r, 300)) plan_.crowds = {certain};
+      plan_.visitors = chance(r, 200);
+    } else if (!plan_.spans_partitions()) {
+      return;
+    }
     // Transactions wait for each other, and in a calm run none of them may run out of time.
     if (plan_.calm) plan_.timeout = std::chrono::seconds{5};
     if (!profile_.partitioned) return;
     plan_.old_level = chance(r, 700) ? kAccessLevel : kRevisionSetsLevel;
-    if (chance(r, 500)) plan_.options.history = std::chrono::seconds{16};
+    const bool retires = plan_.options.watch_window != Options{}.watch_window;
+    if (chance(r, 500)) plan_.options.history = std::chrono::seconds{retires ? 1 : 16};
   }
 
   void end() {
@@ -227,8 +257,8 @@ class Draw {
         chance(r, 500) && plan_.nodes >= 3 && !plan_.calm && !profile_.ghosts && !profile_.mishaps;
     // A member that stays away would keep the level down that the crowds need.
     if (!plan_.crowds.empty() && plan_.levels == Levels::kMixed) plan_.heal_core_only = false;
-    // Two leaders that are kept apart for good cannot finish their transactions.
-    if (plan_.spans_partitions()) plan_.heal_core_only = false;
+    // Two leaders that are kept apart for good cannot finish their transactions or handovers.
+    if (plan_.spans_partitions() || plan_.reshards()) plan_.heal_core_only = false;
     plan_.mishaps = profile_.mishaps;
     plan_.ghosts = profile_.ghosts;
   }
@@ -265,6 +295,7 @@ std::string Plan::describe() const {
     text = "shifts of " + std::to_string(shift.count() / 1000) + " ms every " +
            std::to_string((shift + rest).count() / 1'000'000) + " s, " + text;
   if (drift != 0) text = "leases within " + std::to_string(drift) + " ppm, " + text;
+  if (reshards()) text = "resharding up to " + std::to_string(partitions_max) + ", " + text;
   if (levels == Levels::kMixed) text = "mixed feature levels, " + text;
   for (const auto& [fault, mean] : faults) text += " " + std::string(name_of(fault));
   text += heal_core_only ? "; at the end a majority is healed" : "; at the end all is healed";

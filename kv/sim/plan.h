@@ -48,6 +48,7 @@ struct RunRequest {
   std::optional<std::set<Fault>> faults{};  // at most these
   std::optional<std::size_t> clients{};
   std::optional<Levels> levels{};
+  bool keeps_partitions = false;  // their number stays, whatever the seed says
 };
 
 /// One line from which the same run is drawn again: "seed=7 profile=small faults=net-loss,...".
@@ -80,6 +81,12 @@ struct Plan {
   std::set<NodeId> may_be_damaged;
   bool past_budget = false;
 
+  /// The mean time between two wishes for a number of partitions; 0: the number stays.
+  Time reshard_every{0};
+  std::uint32_t partitions_max = 0;
+  std::size_t handover_chunk_bytes = 0;
+  bool changes_config = false;
+
   NetworkLaw network;
   Cost log, apply;
   Options options;  // limits and timeouts; the rest is the world's
@@ -95,6 +102,7 @@ struct Plan {
   bool visitors = false;  // those who use the rest of the calls come as well
   std::set<CrowdKind> crowds;
 
+  [[nodiscard]] bool reshards() const { return reshard_every != Time(0); }
   /// Says whether some crowd's requests span partitions.
   [[nodiscard]] bool spans_partitions() const {
     return crowds.lower_bound(CrowdKind::kSpanningTransactions) != crowds.end();

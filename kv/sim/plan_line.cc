@@ -60,6 +60,9 @@ std::string parse_word(std::string_view word, RunRequest* request) {
   } else if (name == "clients") {
     if (*number < 1 || *number > 100) return "clients: from 1 to 100";
     request->clients = *number;
+  } else if (name == "resharding") {
+    if (*number != 0) return "resharding: only 0, which keeps the number of partitions";
+    request->keeps_partitions = true;
   } else if (name == "ms") {
     if (*number < 1 || *number > 86'400'000) return "ms: from 1 to a day's";
     request->length = Time(static_cast<std::int64_t>(*number) * 1'000);
@@ -78,6 +81,7 @@ std::string line_of(const RunRequest& request) {
   if (request.clients) line += " clients=" + std::to_string(*request.clients);
   if (request.levels)
     line.append(" levels=").append(kLevelsNames.at(static_cast<std::size_t>(*request.levels)));
+  if (request.keeps_partitions) line += " resharding=0";
   if (request.faults) {
     line += " faults=";
     if (request.faults->empty()) line += "none";

@@ -77,7 +77,7 @@ std::vector<Profile> general() {
   std::vector<Profile> all;
   Profile swarm;
   swarm.info = {"swarm",
-                "any size, any faults, some seeds calm, one in six of `partitions`: the default"};
+                "any size, any faults, some seeds calm, a third with resharding: the default"};
   swarm.sometimes_calm = true;
   all.push_back(with_levels(std::nullopt, swarm));
 
@@ -258,6 +258,23 @@ Profile partitions_profile() {
   return p;
 }
 
+Profile resharding_profile() {
+  using enum CrowdKind;
+  Profile p = partitions_profile();
+  p.info = {"resharding", "the number of partitions changes again and again, under any workload"};
+  p.reshards = true;
+  p.crowds.insert(
+      {kTransactions, kPast, kLists, kConsistency, kUsage, kWatches, kLeases, kLocks, kAccess});
+  p.length_min = Time(3'000'000);
+  p.length_max = Time(6'000'000);
+  p.fault_every_min = Time(2'000'000);
+  p.fault_every_max = Time(16'000'000);
+  p.think_min = Time(40'000);
+  p.keys_min = 4;
+  p.keys_max = 12;
+  return p;
+}
+
 Profile ranges_profile() {
   using enum Fault;
   Profile p = crowded("ranges", "what etcd's clients ask: nested transactions, pages, compactions",
@@ -288,6 +305,7 @@ std::vector<Profile> by_feature() {
               {kStop, kClog, kCutOneWay, kSlowNode, kMemberReplace, kPowerCutAll}),
       ranges_profile(),
       partitions_profile(),
+      resharding_profile(),
       unhurried(Time(350'000), crowded("features", "all of these at once, while members change",
                                        {kTransactions, kPast, kLists, kConsistency, kUsage,
                                         kWatches, kLeases, kLocks, kSpanningTransactions,

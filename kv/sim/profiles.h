@@ -27,6 +27,7 @@ struct Profile {
   std::optional<Levels> levels = Levels::kOldest;  // nullopt: drawn
   bool mishaps = false;      // in the end an operator's mishaps follow each other
   bool partitioned = false;  // always several partitions, and more jumps of wall clocks
+  bool reshards = false;     // their number changes, and each run takes only one of the crowds
   std::set<CrowdKind> crowds{};
   Time length_min{2'000'000};
   Time length_max{16'000'000};

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "kv/cluster/placement/cluster_record.h"
 #include "kv/sim/world.h"
 
 namespace cairn::kv::sim {
@@ -16,11 +17,13 @@ struct Roster {
   std::set<NodeId> voters;    // active, with votes
   std::set<NodeId> learners;  // until they are promoted
   std::set<NodeId> joining, leaving;
-  std::vector<std::set<NodeId>> wanted;  // by partition
+  std::vector<std::set<NodeId>> wanted;  // by partition, also for groups outside the map
 
   [[nodiscard]] std::string describe() const;
 };
 
+/// It is cheap, and valid until the next event. Its epoch is 0 if nobody runs that has one.
+[[nodiscard]] const ClusterRecord& newest_record(World& world);
 [[nodiscard]] Roster newest_roster(World& world);
 
 }  // namespace cairn::kv::sim

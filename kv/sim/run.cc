@@ -5,6 +5,7 @@
 #include <stdexcept>
 
 #include "kv/sim/clients.h"
+#include "kv/sim/config_changes.h"
 #include "kv/sim/crowds/crowds.h"
 #include "kv/sim/ghosts.h"
 #include "kv/sim/holdings_check.h"
@@ -13,6 +14,7 @@
 #include "kv/sim/mishaps.h"
 #include "kv/sim/nemesis.h"
 #include "kv/sim/probes.h"
+#include "kv/sim/reshards.h"
 #include "kv/sim/upgrades.h"
 #include "kv/sim/visitors.h"
 #include "kv/sim/witness.h"
@@ -26,7 +28,7 @@ using std::chrono::seconds;
 
 constexpr Time kDigestsEvery{400'000};
 
-WorldOptions world_options(const Plan& plan) {
+WorldOptions world_options(const Plan& plan, ConfigChanges* config) {
   WorldOptions o;
   o.seed = plan.request.seed;
   o.nodes = plan.nodes;
@@ -38,7 +40,8 @@ WorldOptions world_options(const Plan& plan) {
   if (plan.calm) {
     for (Cost* c : {&o.home, &o.read}) c->stall_per_mille = 0;
   }
-  o.adjust = [&plan](Options& options) {
+  o.handover_chunk_bytes = plan.handover_chunk_bytes;
+  o.adjust = [&plan, config](Options& options) {
     options.partitions = plan.options.partitions;
     options.replicas = plan.options.replicas;
     options.segment_bytes = plan.options.segment_bytes;
@@ -55,6 +58,8 @@ WorldOptions world_options(const Plan& plan) {
     options.idempotency_keys_max = plan.options.idempotency_keys_max;
     options.history = plan.options.history;
     options.watch_bytes_max = plan.options.watch_bytes_max;
+    options.watch_window = plan.options.watch_window;
+    options.config_handler = config->new_handler(options.node_id);
     // By log time, and clocks jump by hours: a key must not expire under its client's hands.
     options.idempotency_window = std::chrono::hours{24 * 30};
   };
@@ -65,19 +70,21 @@ class Run {
  public:
   Run(const Plan& plan, const std::vector<Observer*>& watchers)
       : plan_(plan),
-        world_(world_options(plan)),
+        world_(world_options(plan, &config_)),
         nemesis_(world_, plan),
         upgrades_(world_, plan),
         ledger_(
             world_, [this](NodeId id) { return nemesis_.is_sound(id); },
             [this](NodeId id) { return nemesis_.must_remember(id); }),
+        reshards_(world_, plan, ledger_),
+        config_(world_, plan),
         clients_(world_, plan, ledger_),
         visitors_(world_, plan, ledger_),
         crowds_(world_, plan, ledger_),
-        liveness_(world_, plan, nemesis_, ledger_, clients_, founders_) {
+        liveness_(world_, plan, nemesis_, ledger_, clients_) {
     // Oracles first: what they say stands in the watchers' pictures at its moment.
     for (Observer* o :
-         std::initializer_list<Observer*>{&ledger_, &upgrades_, &nemesis_, &probes_}) {
+         std::initializer_list<Observer*>{&reshards_, &ledger_, &upgrades_, &nemesis_, &probes_}) {
       world_.observe(o);
     }
     for (Observer* o : watchers) world_.observe(o);
@@ -97,6 +104,7 @@ class Run {
         if (go_on()) end_crowds();
         if (go_on()) liveness_.quiesce();
         if (go_on()) upgrades_.expect_newest_level();
+        if (go_on()) config_.expect_applied(liveness_.core());
       }
     }
     judge();
@@ -114,10 +122,11 @@ class Run {
       world_.fail("LIVENESS: the cluster was not founded and ready within 30 s: " +
                   liveness_.reasons());
     }
+    std::map<raft::GroupId, std::set<NodeId>> founders;
     for (NodeId id = 1; id <= plan_.nodes && go_on(); ++id) {
-      for (const auto& group : world_.node(id).groups()) founders_[group.group].insert(id);
+      for (const auto& group : world_.node(id).groups()) founders[group.group].insert(id);
     }
-    for (const auto& [group, ids] : founders_) {
+    for (const auto& [group, ids] : founders) {
       ledger_.founded(group, {{ids.begin(), ids.end()}, {}, {}});
     }
     return go_on();
@@ -130,11 +139,15 @@ class Run {
     crowds_.begin();
     nemesis_.begin();
     upgrades_.begin();
+    reshards_.begin();
+    config_.begin();
     for (Time left = plan_.length; left > Time(0) && go_on(); left -= kDigestsEvery) {
       world_.run_for(std::min(left, kDigestsEvery));
       ledger_.compare_digests();
     }
     visitors_.stop();
+    reshards_.stop();
+    config_.stop();
     if (go_on()) nemesis_.make_sure();
     upgrades_.finish();
     if (plan_.calm && unseated() != before)
@@ -150,13 +163,12 @@ class Run {
     crowds_.await_transactions();
   }
 
-  [[nodiscard]] std::uint64_t unseated() const {
-    return ledger_.counts().leaders - ledger_.counts().handed_over;
-  }
+  [[nodiscard]] std::uint64_t unseated() const { return ledger_.counts().unseated; }
 
   /// What the oracles know of a cluster ends with it; and nobody starts its nodes any more.
   void epilogue() {
     world_.dismiss(&ledger_);
+    world_.dismiss(&reshards_);
     world_.dismiss(&nemesis_);
     if (plan_.ghosts) Ghosts(world_).haunt();
     if (plan_.mishaps) play_mishaps(world_);
@@ -168,16 +180,23 @@ class Run {
     if (!go_on()) return;
     Models models;
     for (const auto& [group, log] : ledger_.committed()) {
-      const Model& model = models.try_emplace(group, group, log).first->second;
+      const Model& model =
+          models.try_emplace(group, group, log, reshards_.founded_with(group)).first->second;
       for (const std::string& failure : model.failures()) world_.fail(failure);
     }
-    if (const auto model = models.find(1); plan_.visitors && model != models.end())
-      for (const std::string& failure : visitors_.judge(model->second)) world_.fail(failure);
+    reshards_.judge(models, liveness_.core());
+    for (const auto& [lineage, key] : ledger_.lineages())
+      models.emplace(lineage, Model(lineage, ledger_, models));
+    // If nobody has reported what an entry did, a lineage may be wrong. The search needs no model.
+    const bool exact = !plan_.reshards() || are_whole(models);
+    if (exact)
+      for (const std::string& failure : visitors_.judge(models)) world_.fail(failure);
     crowds_.judge(models);
     judge_holdings();
     if (plan_.calm) judge_calm();
     const WitnessVerdict witness = judge_calls(clients_.seen(), models, plan_.partitions);
-    for (const std::string& failure : witness.failures) world_.fail(failure);
+    if (exact)
+      for (const std::string& failure : witness.failures) world_.fail(failure);
     const Places places(clients_.seen(), models);
     const std::string box =
         clients_.history([&places](const Seen& seen) { return places.of(seen); }).check();
@@ -225,7 +244,8 @@ class Run {
     need(plan_.calm || plan_.faults.empty() || struck, "no fault struck");
     need(ledger_.counts().committed > 0, "nothing was committed");
     need(ledger_.counts().answers > 0, "nothing was applied");
-    need(!plan_.visitors || visitors_.succeeded() > 0, "no visitor got an answer");
+    need(!plan_.visitors || plan_.reshards() || visitors_.succeeded() > 0,
+         "no visitor got an answer");
     if (plan_.nodes == 1) return;
     need(ledger_.counts().leaders > 0, "nobody was elected");
     need(ledger_.counts().votes > 0 && ledger_.counts().acks > 0, "nobody voted or acknowledged");
@@ -248,6 +268,7 @@ class Run {
     for (const auto& [fault, times] : nemesis_.fired())
       r.faults[std::string(name_of(fault))] = times;
     r.probes = probes_.counts();
+    r.probes.insert(reshards_.probes().begin(), reshards_.probes().end());
     r.probes.insert(crowds_.probes().begin(), crowds_.probes().end());
     add_probes(r.probes);
     r.plan = plan_.describe();
@@ -271,6 +292,7 @@ class Run {
     probes["lease-reads"] = probes["lease-reads-at-once"] = 0;
     probes["visitor-calls"] = visitors_.succeeded();
     probes["builds-replaced"] = upgrades_.replacements();
+    if (plan_.reshards()) probes["config-changes"] = config_.answered();
     probes["joins-given-up"] = nemesis_.given_up();
     probes["members-back"] = nemesis_.added_again();
     probes["learners-promoted"] = nemesis_.promoted();
@@ -306,10 +328,11 @@ class Run {
   Nemesis nemesis_;
   Upgrades upgrades_;
   Ledger ledger_;
+  Reshards reshards_;
+  ConfigChanges config_;
   Clients clients_;
   Visitors visitors_;
   Crowds crowds_;
-  Founders founders_;
   Liveness liveness_;
 };
 

@@ -10,7 +10,6 @@ namespace cairn::kv::sim {
 
 namespace {
 
-constexpr raft::GroupId kGroup = 1;
 constexpr std::size_t kVisitors = 3;
 constexpr std::uint64_t kKeys = 6;
 constexpr int kVisitAttempts = 5;
@@ -45,10 +44,10 @@ std::string Visitors::judge(const Visit& v, const Model& model) {
   return v.says ? v.says(model, index) : std::string();
 }
 
-std::vector<std::string> Visitors::judge(const Model& model) const {
+std::vector<std::string> Visitors::judge(const Models& models) const {
   std::vector<std::string> failures;
   for (const VisitPtr& visit : visits_) {
-    const std::string wrong = judge(*visit, model);
+    const std::string wrong = judge(*visit, models.at(group_));
     if (!wrong.empty())
       failures.push_back(std::string("VISITOR: ") + visit->what + " by " + visit->who + ": " +
                          wrong);
@@ -59,6 +58,10 @@ std::vector<std::string> Visitors::judge(const Model& model) const {
 // --- their days ----------------------------------------------------------------------------------
 
 void Visitors::begin() {
+  if (plan_.reshards()) {
+    prefix_ += "{" + std::to_string(plan_.request.seed % 100) + "}/";
+    group_ = ledger_.follow(prefix_);
+  }
   for (std::size_t i = 0; i < kVisitors; ++i) {
     Visitor visitor;
     visitor.at = 1 + i % plan_.nodes;
@@ -96,7 +99,7 @@ Visitors::VisitPtr Visitors::begin_visit(std::size_t visitor, const char* what) 
                std::to_string(visitors_[visitor].at) + ", " + std::to_string(world_.now().count()) +
                " us";
   visit->begin = world_.now();
-  visit->commit_at_begin = ledger_.owed(kGroup);
+  visit->commit_at_begin = ledger_.owed(group_);
   visits_.push_back(visit);
   return visit;
 }
@@ -106,13 +109,13 @@ std::string Visitors::new_value(const VisitPtr& visit) {
   return visit->puts.back();
 }
 
-std::string Visitors::pick_key(raft::Random& random) {
-  return kPrefix + std::to_string(random.between(1, kKeys));
+std::string Visitors::pick_key(raft::Random& random) const {
+  return prefix_ + std::to_string(random.between(1, kKeys));
 }
 
 void Visitors::end(std::size_t visitor, const VisitPtr& visit, const std::optional<Error>& error) {
-  visit->commit_at_begin = ledger_.still_owed(kGroup, visit->begin, visit->commit_at_begin);
-  visit->commit_at_end = ledger_.commit(kGroup);
+  visit->commit_at_begin = ledger_.still_owed(group_, visit->begin, visit->commit_at_begin);
+  visit->commit_at_end = ledger_.commit(group_);
   if (!error) {
     visit->outcome = VisitOutcome::kYes;
     visitors_[visitor].newest = std::max(visitors_[visitor].newest, visit->revision);
@@ -189,12 +192,12 @@ void Visitors::clear(std::size_t visitor) {
   RemovePrefixOptions options;
   options.timeout = plan_.timeout;
   options.limit = 2;
-  world_.remove_prefix(v.at, kPrefix, options)->then =
+  world_.remove_prefix(v.at, prefix_, options)->then =
       [this, visitor, visit](const Call<RemovePrefixResult>& done) {
         if (done.ok())
-          visit->says = [seen = **done.answer](const Model& model, raft::Index index) {
-            const std::size_t before = model.at_prefix(kPrefix, index - 1).size();
-            const std::size_t after = model.at_prefix(kPrefix, index).size();
+          visit->says = [this, seen = **done.answer](const Model& model, raft::Index index) {
+            const std::size_t before = model.at_prefix(prefix_, index - 1).size();
+            const std::size_t after = model.at_prefix(prefix_, index).size();
             if (before - after != seen.deleted) return "deleted more or less than it says";
             return seen.next || after == 0 ? "" : "says that all are gone";
           };
@@ -216,7 +219,7 @@ void Visitors::repeat(std::size_t visitor) {
     if (!done.ok()) return ended(visitor, visit, done);
     visit->outcome = VisitOutcome::kYes;
     visit->revision = (**done.answer).revision;
-    visit->commit_at_end = ledger_.commit(kGroup);
+    visit->commit_at_end = ledger_.commit(group_);
     repeat_with(visitor, key, options.idempotency_key, **done.answer, value);
   };
 }
@@ -266,8 +269,8 @@ void Visitors::open_session(std::size_t visitor, const VisitPtr& visit) {
   command.kind = CommandKind::kOpenSession;
   command.session.client = std::max<std::uint64_t>(v.random.next(), 1);
   const auto call = world_.call<Answer>(
-      v.at, [command, timeout = plan_.timeout](Node& node, const Callback<Answer>& done) {
-        node.client_command(command, 0, timeout, done);
+      v.at, [this, command, timeout = plan_.timeout](Node& node, const Callback<Answer>& done) {
+        node.client_command(command, node.ring(prefix_).partition, timeout, done);
       });
   call->then = [this, visitor, visit, id = command.session.client](const Call<Answer>& done) {
     if (!done.ok()) return ended(visitor, visit, done);
@@ -275,7 +278,8 @@ void Visitors::open_session(std::size_t visitor, const VisitPtr& visit) {
     if (answer.error) return end(visitor, visit, refusal_of(answer));
     visitors_[visitor].session = id;
     visitors_[visitor].sequence = 0;
-    ended(visitor, visit, done);
+    // The group that has opened it may have given the keys away by then.
+    plan_.reshards() ? next(visitor, false) : ended(visitor, visit, done);
   };
 }
 
@@ -290,9 +294,18 @@ void Visitors::send(std::size_t visitor, const VisitPtr& visit,
       });
   call->then = [this, visitor, visit, numbered](const Call<Answer>& done) {
     Visitor& v = visitors_[visitor];
-    if (done.ok() && !(**done.answer).error) return ended(visitor, visit, done);
+    if (done.ok() && !(**done.answer).error) {
+      if (!plan_.reshards() || stopped_ || chance(v.random, 500))
+        return ended(visitor, visit, done);
+      // The answer counts as lost, and the repeat may come after a handover.
+      numbered->maybe_done = true;
+      return world_.at(world_.now() + Time(300'000),
+                       [this, visitor, visit, numbered] { send(visitor, visit, numbered); });
+    }
     Error error = done.ok() ? refusal_of(**done.answer) : done.answer->error();
     const bool lost = done.ok() && (**done.answer).session_unknown;
+    if (lost && numbered->maybe_done && plan_.calm)
+      world_.fail("VISITOR: a repeat by " + visit->who + " has not found its session");
     if (error.committed != Committed::kNo) numbered->maybe_done = true;
     if (!lost && numbered->attempts < kVisitAttempts && !stopped_) {
       v.at = v.random.between(1, plan_.nodes);

@@ -19,16 +19,16 @@ namespace cairn::kv::sim {
 
 class Visitors {
  public:
-  Visitors(World& world, const Plan& plan, const Ledger& ledger)
+  Visitors(World& world, const Plan& plan, Ledger& ledger)
       : world_(world), plan_(plan), ledger_(ledger) {}
   Visitors(const Visitors&) = delete;
   Visitors& operator=(const Visitors&) = delete;
 
-  /// The cluster is founded, with one partition.
+  /// The cluster is founded. It has one partition, unless their number changes.
   void begin();
   void stop() { stopped_ = true; }
   /// What was answered, or done, wrongly.
-  [[nodiscard]] std::vector<std::string> judge(const Model& model) const;
+  [[nodiscard]] std::vector<std::string> judge(const Models& models) const;
   /// Calls of all kinds that had a yes.
   [[nodiscard]] std::uint64_t succeeded() const { return succeeded_; }
 
@@ -50,7 +50,6 @@ class Visitors {
 
  private:
   using VisitPtr = std::shared_ptr<Visit>;
-  static constexpr const char* kPrefix = "visit/";  // of all their keys
   struct Visitor {
     NodeId at = 1;
     raft::Random random{0};
@@ -72,7 +71,7 @@ class Visitors {
   void act(std::size_t visitor);
   VisitPtr begin_visit(std::size_t visitor, const char* what);
   std::string new_value(const VisitPtr& visit);
-  [[nodiscard]] static std::string pick_key(raft::Random& random);
+  [[nodiscard]] std::string pick_key(raft::Random& random) const;
   template <class T>
   void ended(std::size_t visitor, const VisitPtr& visit, const Call<T>& call) {
     if (!call.ok()) return end(visitor, visit, call.answer->error());
@@ -99,7 +98,9 @@ class Visitors {
 
   World& world_;
   const Plan& plan_;
-  const Ledger& ledger_;
+  Ledger& ledger_;
+  std::string prefix_ = "visit/";  // of all their keys
+  raft::GroupId group_ = 1;
   std::vector<Visitor> visitors_;
   std::vector<VisitPtr> visits_;
   std::uint64_t values_ = 0;

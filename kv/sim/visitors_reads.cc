@@ -53,22 +53,23 @@ void Visitors::read_recent(std::size_t visitor) {
 }
 
 void Visitors::read_view(std::size_t visitor) {
+  if (plan_.reshards()) return number(visitor);  // A view may have any partition's revision.
   const VisitPtr visit = begin_visit(visitor, "frozen view");
   ReadOptions options;
   options.timeout = plan_.timeout;
   const auto call = world_.call<ScanResult>(
-      visitors_[visitor].at, [options](Node& node, Callback<ScanResult> done) {
-        node.view(options, [done = std::move(done)](
+      visitors_[visitor].at, [this, options](Node& node, Callback<ScanResult> done) {
+        node.view(options, [this, done = std::move(done)](
                                const Result<std::shared_ptr<const PartitionsView>>& view) {
           ScanOptions all;
-          all.prefix = kPrefix;
+          all.prefix = prefix_;
           done(view ? (*view)->scan(all) : Result<ScanResult>(view.error()));
         });
       });
   call->then = [this, visitor, visit](const Call<ScanResult>& done) {
     if (done.ok())
-      visit->says = [seen = (**done.answer).items](const Model& model, raft::Index index) {
-        const auto all = model.at_prefix(kPrefix, index);
+      visit->says = [this, seen = (**done.answer).items](const Model& model, raft::Index index) {
+        const auto all = model.at_prefix(prefix_, index);
         const bool same = seen.size() == all.size() && same_items(seen, all);
         return same ? std::string() : described(seen.size(), all.size());
       };
@@ -80,7 +81,7 @@ void Visitors::page(std::size_t visitor) {
   Visitor& v = visitors_[visitor];
   const VisitPtr visit = begin_visit(visitor, "page");
   ScanOptions options;
-  options.prefix = kPrefix;
+  options.prefix = prefix_;
   options.read.timeout = plan_.timeout;
   options.limit = static_cast<std::uint32_t>(v.random.between(1, 3));
   if (v.cursor.empty()) {
@@ -94,12 +95,13 @@ void Visitors::page(std::size_t visitor) {
                 after = std::exchange(v.last_key, {})](const Call<ScanResult>& done) {
     if (done.ok()) {
       const ScanResult& result = **done.answer;
+      visit->fresh = result.served.path != ReadPath::kPinned;
       if (result.next && !result.items.empty()) {
         visitors_[visitor].cursor = *result.next;
         visitors_[visitor].last_key = result.items.back().key;
       }
-      visit->says = [options, after, seen = result](const Model& model, raft::Index index) {
-        const auto all = items_behind(model, kPrefix, index, after, options.reverse);
+      visit->says = [this, options, after, seen = result](const Model& model, raft::Index index) {
+        const auto all = items_behind(model, prefix_, index, after, options.reverse);
         const std::size_t want = std::min<std::size_t>(all.size(), options.limit);
         if (seen.items.size() != want || !same_items(seen.items, all))
           return described(seen.items.size(), all.size());
@@ -113,15 +115,15 @@ void Visitors::page(std::size_t visitor) {
 void Visitors::count(std::size_t visitor) {
   const VisitPtr visit = begin_visit(visitor, "count");
   ScanOptions options;
-  options.prefix = kPrefix;
+  options.prefix = prefix_;
   options.read.timeout = plan_.timeout;
   options.count_only = true;
   options.limit = 1;
   world_.scan(visitors_[visitor].at, options)->then = [this, visitor,
                                                        visit](const Call<ScanResult>& done) {
     if (done.ok())
-      visit->says = [seen = (**done.answer).count](const Model& model, raft::Index index) {
-        const std::size_t all = model.at_prefix(kPrefix, index).size();
+      visit->says = [this, seen = (**done.answer).count](const Model& model, raft::Index index) {
+        const std::size_t all = model.at_prefix(prefix_, index).size();
         return seen == all ? std::string() : described(seen, all);
       };
     ended(visitor, visit, done);

@@ -1,5 +1,6 @@
 #include "kv/sim/witness.h"
 
+#include <algorithm>
 #include <set>
 
 namespace cairn::kv::sim {
@@ -32,6 +33,18 @@ class Judge {
       case Outcome::kUnknown:
         return maybe();
     }
+  }
+
+  /// Judges what a call of a whole prefix did with the one key of a lineage.
+  void judge_part(const Seen& s) {
+    seen_ = &s;
+    std::vector<Item> shown = s.items;
+    std::erase_if(shown, [this](const Item& item) { return !model_.owns(item.key); });
+    for (raft::Index index = s.commit_at_begin; index <= s.commit_at_end;
+         index = model_.next_command(index))
+      if (std::ranges::equal(shown, model_.at_prefix(s.key, index), same_item)) return;
+    fail(shown.empty() ? "passed over " + model_.at_prefix(s.key, s.commit_at_begin).at(0).key
+                       : "saw " + shown.front().key + " twice, or as it was not meanwhile");
   }
 
  private:
@@ -178,7 +191,10 @@ WitnessVerdict judge_calls(const std::vector<std::shared_ptr<Seen>>& calls,
   for (const auto& seen : calls) {
     const auto model = models.find(seen->group);
     if (model == models.end()) continue;
-    Judge(model->second, partitions == 1, verdict).judge(*seen);
+    Judge(model->second, partitions == 1 && !is_lineage(seen->group), verdict).judge(*seen);
+    if (seen->kind < Kind::kRemovePrefix || seen->outcome != Outcome::kOk) continue;
+    for (const auto& [group, part] : models)
+      if (is_lineage(group)) Judge(part, false, verdict).judge_part(*seen);
   }
   return verdict;
 }

@@ -147,6 +147,8 @@ NodeSeams World::seams_of(Member& member) {
       const std::uint64_t used = std::min(member.disk_bytes, member.disk.used_bytes());
       return DiskSpace{member.disk_bytes - used, member.disk_bytes};
     };
+  if (options_.handover_chunk_bytes != 0)
+    seams.handover_chunk_bytes = options_.handover_chunk_bytes;
   seams.witness = observers_.empty() ? nullptr : &life.witness;
   return seams;
 }

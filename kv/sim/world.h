@@ -43,6 +43,7 @@ struct WorldOptions {
   /// Nodes offer this level until World::offer_level() says otherwise. With the first one no entry
   /// raises it, so a story keeps its log indexes and its trace when a new level is added.
   FeatureLevel level = kFirstLevel;
+  std::size_t handover_chunk_bytes = 0;  // 0: as in kvd
 };
 
 /// What became of a call. A crash of the node that held it leaves the outcome unknown.

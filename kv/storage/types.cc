@@ -33,6 +33,8 @@ class Category final : public boost::system::error_category {
         return "that revision is no longer kept";
       case EngineError::kNotReached:
         return "that revision is not applied yet";
+      case EngineError::kMoved:
+        return "those keys belong to another partition";
     }
     return "unknown error";
   }

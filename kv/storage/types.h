@@ -46,6 +46,7 @@ enum class EngineError {
   kNoGroup,         // this node has no such group
   kCompacted,       // that revision is older than the history that is kept
   kNotReached,      // that revision is not applied here yet
+  kMoved,           // the group does not own those keys, or is handing them over
 };
 boost::system::error_code make_error_code(EngineError e) noexcept;
 

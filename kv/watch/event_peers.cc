@@ -7,6 +7,7 @@
 
 #include "kv/api/codec.h"
 #include "kv/command/bytes.h"
+#include "kv/command/moved.h"
 
 namespace cairn::kv {
 namespace {
@@ -48,11 +49,14 @@ std::vector<NodeNumber> EventPeers::nodes_to_ask(raft::GroupId group) const {
 }
 
 void EventPeers::ask(raft::GroupId group, const EventsRequest& request, Micros patience,
-                     std::function<bool()> wanted, RequestKind kind,
+                     std::function<bool()> wanted, const PollTerms& terms,
                      std::function<void(Outcome)> done) {
+  // Other terms than the usual ones arise only from feature level 5 on.
+  const bool usual = terms == PollTerms();
+  const std::string head = usual ? std::string() : to_plain_form(terms);
   ask_next(std::make_shared<Round>(Round{.group = group,
-                                         .kind = kind,
-                                         .body = relayed_events_request(group, request),
+                                         .kind = usual ? RequestKind::kRelayed : RequestKind::kPoll,
+                                         .body = head + relayed_events_request(group, request),
                                          .each = request.wait + patience,
                                          .wanted = std::move(wanted),
                                          .done = std::move(done),
@@ -83,7 +87,7 @@ void EventPeers::note_reply(Round& round, NodeNumber from,
   if (outcome.batch) return;
   const auto* refusal = reply ? std::get_if<Refusal>(&*reply) : nullptr;
   const Errc code = refusal != nullptr ? refusal->error.code : Errc::kNoLeader;
-  if (code == Errc::kBadRequest) {
+  if (refusal != nullptr && (code == Errc::kBadRequest || is_moved(refusal->error))) {
     outcome.refusal = refusal->error;
   } else if (code == Errc::kCompacted) {
     if (!outcome.compacted || refusal->error.revision < outcome.compacted->revision)

@@ -13,6 +13,7 @@
 #include "kv/cluster/membership.h"
 #include "kv/replica/roles.h"
 #include "kv/replica/routes.h"
+#include "kv/watch/poll.h"
 
 namespace cairn::kv {
 
@@ -21,7 +22,7 @@ class EventPeers {
   /// What asking around has brought. It has at most one of `batch` and `refusal`.
   struct Outcome {
     std::optional<EventBatch> batch;
-    /// An error that asking elsewhere or again would not change.
+    /// An error that asking another replica would not change.
     std::optional<Error> refusal;
     /// The kCompacted with the oldest revision, if any replica answered so.
     std::optional<Error> compacted;
@@ -36,7 +37,7 @@ class EventPeers {
   /// Asks one node after another until one has the events. Each may take `request.wait` and
   /// `patience` to answer. It gives up as soon as `wanted` returns false.
   void ask(raft::GroupId group, const EventsRequest& request, Micros patience,
-           std::function<bool()> wanted, RequestKind kind, std::function<void(Outcome)> done);
+           std::function<bool()> wanted, const PollTerms& terms, std::function<void(Outcome)> done);
   /// Sends the request to every other replica, and ignores the answers.
   void tell_replicas(raft::GroupId group, const EventsRequest& request, Micros patience);
 

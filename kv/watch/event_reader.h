@@ -62,6 +62,7 @@ struct ReadBounds {
   /// Every change up to here is applied. An undecided transaction may still write above it.
   Revision settled = head;
   bool has_writer = false;  // there is such a transaction
+  bool keys_leave = false;  // what follows `settled` may be in another group
 };
 
 /// Returns what an event counts for in a batch.

@@ -5,13 +5,16 @@
 #include <iterator>
 #include <utility>
 
+#include "kv/command/moved.h"
 #include "kv/replica/errors.h"
 #include "kv/replica/fan_out.h"
+#include "kv/replica/read_routing.h"
 
 namespace cairn::kv {
 namespace {
 
 constexpr Micros kLaneWait = std::chrono::seconds{10};
+constexpr Micros kMovingKeysPause = std::chrono::milliseconds{20};
 constexpr Micros kUnusedFeedKept = std::chrono::seconds{2};
 /// What all lanes of a feed read at once, and the least that one of them does.
 constexpr std::size_t kFeedReadBytes = 1u << 20;
@@ -30,8 +33,7 @@ Revision revision_of_event(const Event& event) {
 
 void MergedWatches::begin(const PollPtr& poll) {
   if (!poll->position && poll->filter.previous) return note_previous(poll);
-  // The position of a cursor is closed in every partition, and so is any that a feed has reached.
-  if (poll->from_cursor || poll->from_oldest || (poll->position && feed_at(*poll)))
+  if (poll->is_located || poll->from_oldest || (poll->position && feed_at(*poll)))
     return join(poll);
   locate(poll);
 }
@@ -42,9 +44,10 @@ void MergedWatches::note_previous(const PollPtr& poll) {
     const auto first = std::make_shared<Poll>();
     first->filter = poll->filter;
     first->filter.group = group;
+    first->terms.epoch = last_handover(routes_.map(), group).epoch;
     first->timeout = poll->timeout;
     first->done = [asked = std::move(asked)](const Result<EventBatch>& batch) {
-      batch ? asked({}) : asked(batch.error());
+      batch || is_moved(batch) ? asked({}) : asked(batch.error());
     };
     host_.begin_lane_poll(first);
   };
@@ -53,17 +56,28 @@ void MergedWatches::note_previous(const PollPtr& poll) {
       [this, poll](const Result<void>& all) { all ? locate(poll) : host_.end(poll, all.error()); });
 }
 
-void MergedWatches::locate(const PollPtr& poll) {
+/// Waits for keys that are moving. Any other failure ends the poll.
+void MergedWatches::close_everywhere(const PollPtr& poll, std::optional<Revision> wanted,
+                                     Micros deadline, const std::function<void(Revision)>& done) {
   if (poll->ended()) return;
+  close_everywhere_(wanted, deadline, [=, this](const Result<Revision>& closed) {
+    if (poll->filter.group != kAllPartitions) return;
+    if (closed) return done(*closed);
+    if (!is_moved(closed) || runtime_.now() + kMovingKeysPause >= deadline)
+      return host_.end(poll, closed.error());
+    runtime_.after(kMovingKeysPause, [=, this] { close_everywhere(poll, wanted, deadline, done); });
+  });
+}
+
+void MergedWatches::locate(const PollPtr& poll) {
   const bool from_now = !poll->position;
-  close_everywhere_(poll->position, runtime_.now() + poll->timeout,
-                    [this, poll, from_now](const Result<Revision>& closed) {
-                      if (!closed) return host_.end(poll, closed.error());
-                      poll->position = *closed;
-                      if (from_now && runtime_.now() >= poll->wait_until)
-                        return host_.answer(poll, {}, false);
-                      join(poll);
-                    });
+  close_everywhere(poll, poll->position, runtime_.now() + poll->timeout,
+                   [this, poll, from_now](Revision closed) {
+                     poll->position = closed;
+                     if (from_now && runtime_.now() >= poll->wait_until)
+                       return host_.answer(poll, {}, false);
+                     join(poll);
+                   });
 }
 
 MergedWatches::FeedPtr MergedWatches::feed_at(const Poll& poll) const {
@@ -79,21 +93,16 @@ MergedWatches::FeedPtr MergedWatches::feed_at(const Poll& poll) const {
 }
 
 MergedWatches::FeedPtr MergedWatches::new_feed(const Poll& poll) {
-  const std::vector<raft::GroupId> groups = routes_.map().groups();
+  const std::size_t lanes = routes_.partitions();
   const std::size_t most =
-      std::max<std::size_t>(kLanesPerWatcherMax * options_.watchers_max / groups.size(), 1);
+      std::max<std::size_t>(kLanesPerWatcherMax * options_.watchers_max / lanes, 1);
   if (feeds_.size() >= most) drop_unused(runtime_.now());
   if (feeds_.size() >= most) return nullptr;
   auto feed = std::make_shared<Feed>();
   EventFilter& filter = feed->filter = poll.filter;
   filter.latest = false;
-  filter.bytes_max = std::max(kFeedReadBytes / groups.size(), kLaneReadBytesMin);
+  filter.bytes_max = std::max(kFeedReadBytes / lanes, kLaneReadBytesMin);
   feed->base = feed->horizon = *poll.position;
-  feed->lanes.resize(groups.size());
-  for (std::size_t i = 0; i < groups.size(); ++i) {
-    feed->lanes[i].group = groups[i];
-    feed->lanes[i].position = feed->horizon;
-  }
   feeds_.emplace(FeedKey{filter.range.start, filter.range.end, filter.only, filter.previous}, feed);
   return feed;
 }
@@ -107,7 +116,7 @@ void MergedWatches::join(const PollPtr& poll) {
   feed->used = runtime_.now();
   if (serve(feed, poll)) return;
   feed->waiters.push_back(poll);
-  if (feed->waiters.size() == 1) return advance(feed);
+  if (feed->waiters.size() == 1 || feed->map_epoch != routes_.epoch()) return advance(feed);
   if (!feed->alarm || poll->wait_until < *feed->alarm) set_alarm(feed);
 }
 
@@ -119,6 +128,8 @@ void MergedWatches::advance(const FeedPtr& feed) {
     std::erase_if(feed->waiters, [](const PollPtr& poll) { return poll->ended(); });
     if (feed->waiters.empty()) continue;
     feed->used = runtime_.now();
+    follow_map(feed);
+    if (feed->dropped) continue;
     merge(*feed);
     for (const PollPtr& poll : std::exchange(feed->waiters, {})) {
       if (feed->dropped)
@@ -133,9 +144,46 @@ void MergedWatches::advance(const FeedPtr& feed) {
   feed->advancing = false;
 }
 
+void MergedWatches::follow_map(const FeedPtr& feed) {
+  const PartitionMap& map = routes_.map();
+  if (std::exchange(feed->map_epoch, map.epoch()) == map.epoch()) return;
+  // A partition that was emptied while the feed followed has its lane, even if it has left the map.
+  if (map.complete_from() > std::max(feed->horizon, feed->last_handover))
+    return fail(feed, events_gone("the events behind that position went with a merged partition",
+                                  map.complete_from()));
+  feed->lanes.resize(std::max<std::size_t>(feed->lanes.size(), map.size()));
+  for (std::size_t i = 0; i < feed->lanes.size(); ++i) {
+    Lane& lane = feed->lanes[i];
+    if (i >= map.size()) {
+      lane.ends_at = std::min(lane.ends_at, map.complete_from());
+      continue;
+    }
+    const PartitionMap::Partition& partition = map.partitions()[i];
+    if (lane.finished())
+      lane.position = std::max({lane.position, feed->horizon, partition.joined_at});
+    lane.group = partition.group;
+    lane.epoch = partition.epoch;
+    const bool has_keys =
+        HashedKeys{map.hash(), partition.intervals}.contains_any(feed->filter.range);
+    lane.ends_at = has_keys ? kOpenEnded : partition.changed_at;
+    feed->last_handover = std::max(feed->last_handover, partition.changed_at);
+  }
+}
+
+/// Keys of one partition need the feed only up to that partition's last handover.
+bool MergedWatches::leaves_feed(Feed& feed, const PollPtr& poll) {
+  const raft::GroupId owner = group_of_range(routes_.map(), poll->filter.range);
+  if (owner == kAllPartitions) return false;
+  const Revision changed_at = last_handover(routes_.map(), owner).revision;
+  feed.wanted = std::max(feed.wanted, changed_at);
+  if (*poll->position < changed_at) return false;
+  host_.route(poll, owner);
+  return true;
+}
+
 /// Within one revision the events are in the order of the lanes, on every node.
 void MergedWatches::merge(Feed& feed) {
-  const Revision horizon = std::ranges::min_element(feed.lanes, {}, &Lane::position)->position;
+  const Revision horizon = std::ranges::min_element(feed.lanes, {}, &Lane::reached)->reached();
   if (horizon <= feed.horizon) return;
   while (!feed.merged.empty() && (feed.merged_bytes > kMergedBytesKept ||
                                   revision_of_event(feed.merged.front()) == feed.base)) {
@@ -170,6 +218,7 @@ bool MergedWatches::serve(const FeedPtr& feed, const PollPtr& poll) {
   poll->position = cut_short ? revision_of_event(events.back()) : feed->horizon;
   const Micros now = runtime_.now();
   if (events.empty()) {
+    if (leaves_feed(*feed, poll)) return true;
     if (now < poll->wait_until) return false;
     if (!poll->confirmed) confirm(feed, poll);
     if (poll->ended()) return true;
@@ -188,13 +237,12 @@ bool MergedWatches::serve(const FeedPtr& feed, const PollPtr& poll) {
 /// position past the changes of other keys, whose events will not be kept for ever.
 void MergedWatches::confirm(const FeedPtr& feed, const PollPtr& poll) {
   poll->confirmed = true;
-  close_everywhere_(std::nullopt, runtime_.now() + poll->timeout,
-                    [this, feed, poll](const Result<Revision>& present) {
-                      if (!present) return host_.end(poll, present.error());
-                      poll->awaited = *present;
-                      feed->wanted = std::max(feed->wanted, *present);
-                      advance(feed);
-                    });
+  close_everywhere(poll, std::nullopt, runtime_.now() + poll->timeout,
+                   [this, feed, poll](Revision present) {
+                     poll->awaited = present;
+                     feed->wanted = std::max(feed->wanted, present);
+                     advance(feed);
+                   });
 }
 
 void MergedWatches::drive_lanes(const FeedPtr& feed) {
@@ -205,7 +253,11 @@ void MergedWatches::drive_lanes(const FeedPtr& feed) {
   const Revision target = next_event.value_or(feed->wanted);
   for (std::size_t i = 0; i < feed->lanes.size() && !feed->dropped; ++i) {
     Lane& lane = feed->lanes[i];
-    if (!lane.events.empty()) continue;
+    if (!lane.events.empty() || lane.finished()) continue;
+    if (lane.ends_at != kOpenEnded) {  // The handover has closed that revision.
+      if (!lane.catching_up) poll_lane(feed, i, true);
+      continue;
+    }
     if (lane.position >= target) {
       if (!lane.waiting && !lane.catching_up) poll_lane(feed, i, false);
       continue;
@@ -215,7 +267,7 @@ void MergedWatches::drive_lanes(const FeedPtr& feed) {
     lane.closed = target;
     close_(lane.group, target, runtime_.now() + options_.timeout,
            [this, feed, i, target](const Result<void>& closed) {
-             if (!closed && feed->lanes[i].position < target) fail(feed, closed.error());
+             if (!closed && feed->lanes[i].reached() < target) fail(feed, closed.error());
            });
   }
 }
@@ -226,7 +278,7 @@ void MergedWatches::poll_lane(const FeedPtr& feed, std::size_t index, bool catch
   poll->filter = feed->filter;
   poll->filter.group = lane.group;
   poll->position = lane.position;
-  poll->ends_at_progress = catches_up;
+  poll->terms = {.epoch = lane.epoch, .ends_at_progress = catches_up};
   poll->wait_until = runtime_.now() + kLaneWait;
   poll->timeout = options_.timeout;
   // The feed owns the poll, so the poll must not own the feed.
@@ -237,7 +289,8 @@ void MergedWatches::poll_lane(const FeedPtr& feed, std::size_t index, bool catch
     Lane& own = owner->lanes[index];
     (catches_up ? own.catching_up : own.waiting).reset();
     if (owner->dropped) return;
-    if (!batch && (batch.error().code != Errc::kCompacted || from == own.position))
+    if (!batch && !is_moved(batch) && !own.finished() &&
+        (batch.error().code != Errc::kCompacted || from == own.position))
       return fail(owner, batch.error());
     if (batch) {
       for (Event& event : batch->events) {

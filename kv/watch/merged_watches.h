@@ -4,6 +4,10 @@
 // lanes' events up to the horizon: the revision that all of them have reached. When an event waits
 // for a silent partition, the feed has that revision closed there. A feed reads only while somebody
 // waits, so it holds about one batch for each lane, and it goes soon after its last watcher.
+//
+// A lane stops before a handover that the feed's map does not know, so the horizon never passes
+// events in a partition without a lane. A feed also serves keys that are in one partition now, as
+// far as their events are in others.
 #pragma once
 
 #include <cstddef>
@@ -19,6 +23,7 @@
 #include "kv/replica/roles.h"
 #include "kv/replica/routes.h"
 #include "kv/watch/poll.h"
+#include "kv/watch/tenure.h"
 
 namespace cairn::kv {
 
@@ -27,6 +32,8 @@ class PollHost {
  public:
   /// Begins a poll of one partition that is no watcher's own.
   virtual void begin_lane_poll(const PollPtr& poll) = 0;
+  /// Goes on with a watcher's poll in that group.
+  virtual void route(const PollPtr& poll, raft::GroupId group) = 0;
   /// Ends a poll with these events, and with its position as the batch's revision.
   virtual void answer(const PollPtr& poll, std::vector<Event> events, bool more) = 0;
   virtual void end(const PollPtr& poll, Result<EventBatch> result) = 0;
@@ -66,10 +73,17 @@ class MergedWatches {
     PollPtr waiting;           // a poll that ends at the next event
     PollPtr catching_up;       // a poll that ends at any progress
     Revision closed = 0;       // it has asked for this revision to be closed
+    std::uint32_t epoch = 0;   // of the partition's last handover
+    Revision ends_at = 0;      // from here on the partition has none of the keys
+
+    [[nodiscard]] bool finished() const { return position >= ends_at; }
+    [[nodiscard]] Revision reached() const { return finished() ? kOpenEnded : position; }
   };
   struct Feed {
     EventFilter filter;
-    std::vector<Lane> lanes;
+    std::vector<Lane> lanes;  // by partition; also of those that have left the map
+    std::uint32_t map_epoch = 0;
+    Revision last_handover = 0;  // in that map
     /// `merged` has the events above `base` and up to `horizon`.
     Revision base = 0, horizon = 0;
     std::deque<Event> merged;
@@ -84,14 +98,18 @@ class MergedWatches {
   using FeedKey = std::tuple<std::string, std::string, std::optional<Event::Kind>, bool>;
 
   void note_previous(const PollPtr& poll);
+  void close_everywhere(const PollPtr& poll, std::optional<Revision> wanted, Micros deadline,
+                        const std::function<void(Revision)>& done);
   void locate(const PollPtr& poll);
   [[nodiscard]] FeedPtr feed_at(const Poll& poll) const;
   [[nodiscard]] FeedPtr new_feed(const Poll& poll);
   void join(const PollPtr& poll);
 
   void advance(const FeedPtr& feed);
+  void follow_map(const FeedPtr& feed);
+  [[nodiscard]] bool leaves_feed(Feed& feed, const PollPtr& poll);
   static void merge(Feed& feed);
-  /// Returns true if the poll has ended.
+  /// Returns true if the poll has ended or left the feed.
   bool serve(const FeedPtr& feed, const PollPtr& poll);
   void confirm(const FeedPtr& feed, const PollPtr& poll);
   void drive_lanes(const FeedPtr& feed);

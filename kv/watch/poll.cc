@@ -7,6 +7,7 @@
 
 #include "kv/cluster/placement/scope.h"
 #include "kv/command/limits.h"
+#include "kv/replica/read_routing.h"
 #include "kv/watch/watch_cursor.h"
 
 namespace cairn::kv {
@@ -29,12 +30,9 @@ Result<KeyRange> watched_range(const WatchOptions& watch) {
   return range;
 }
 
-Result<raft::GroupId> watched_group(const WatchOptions& watch, const KeyRange& range,
-                                    const Routes& routes, bool may_span) {
-  if (!watch.key.empty()) return routes.group_of(watch.key);
-  if (range_in_one_partition(range.start, range.end, routes.partitions()))
-    return routes.group_of(range.start);
-  if (may_span) return kAllPartitions;
+Result<raft::GroupId> watched_group(const KeyRange& range, const Routes& routes, bool may_span) {
+  const raft::GroupId group = group_of_range(routes.map(), range);
+  if (group != kAllPartitions || may_span) return group;
   return Error(Errc::kCrossPartition,
                "the watched keys may be in several partitions: watch one key, or a prefix that "
                "holds a whole {tag}, or finish the upgrade to feature level 5");
@@ -42,13 +40,20 @@ Result<raft::GroupId> watched_group(const WatchOptions& watch, const KeyRange& r
 
 }  // namespace
 
+raft::GroupId group_of_range(const PartitionMap& map, const KeyRange& range) {
+  const bool in_one = range_in_one_partition(range.start, range.end, map.serving()) ||
+                      range.end == key_after(range.start);
+  return in_one ? map.group_of(range.start) : kAllPartitions;
+}
+
 Result<void> prepare_poll(const WatchOptions& watch, const Routes& routes, std::uint64_t cluster,
                           std::optional<raft::GroupId> group, Poll& poll, bool may_span) {
   auto range = watched_range(watch);
   if (!range) return range.error();
   if (group == kAllPartitions) return Error(Errc::kBadRequest, "a peer must name a partition");
-  if (!group) {
-    const auto routed = watched_group(watch, *range, routes, may_span);
+  const bool keys_decide = !group;
+  if (keys_decide) {
+    const auto routed = watched_group(*range, routes, may_span);
     if (!routed) return routed.error();
     group = *routed;
   }
@@ -65,16 +70,26 @@ Result<void> prepare_poll(const WatchOptions& watch, const Routes& routes, std::
     poll.from_oldest = watch.after == Revision{0};
     return {};
   }
-  const auto position =
-      position_in_cursor(watch.cursor, cluster, partition_in_cursor(routes, *group));
-  if (!position) return position.error();
-  poll.position = *position;
-  poll.from_cursor = true;
-  if (const auto told = told_in_cursor(watch.cursor)) {
-    poll.begun_inside = *position + 1;
-    poll.told = *told;
+  const auto cursor = decode_watch_cursor(watch.cursor, cluster);
+  if (!cursor) return cursor.error();
+  poll.position = cursor->position;
+  poll.is_located = true;
+  if (cursor->told) {
+    poll.begun_inside = cursor->position + 1;
+    poll.told = *cursor->told;
   }
+  // If the keys have moved since, their next events are still where the cursor was given.
+  const raft::GroupId earlier = routes.map().group_of_partition(cursor->partition);
+  if (keys_decide && last_handover(routes.map(), earlier).revision > cursor->position)
+    poll.filter.group = earlier;
   return {};
+}
+
+Error events_gone(std::string detail, Revision oldest) {
+  Error error(Errc::kCompacted,
+              std::move(detail) + ": read anew, and watch from the revision of that answer");
+  error.revision = oldest;
+  return error;
 }
 
 WatchOptions options_of(const Poll& poll, const Routes& routes, std::uint64_t cluster) {

@@ -7,9 +7,11 @@
 #include <memory>
 #include <optional>
 #include <stop_token>
+#include <string>
 #include <vector>
 
 #include "cairn/kv/events.h"
+#include "kv/command/plain_form.h"
 #include "kv/replica/replica.h"
 #include "kv/replica/routes.h"
 #include "kv/watch/event_reader.h"
@@ -25,6 +27,27 @@ inline constexpr raft::GroupId kAllPartitions = kNoGroup - 1;
   return group == kAllPartitions ? kAllPartitions : routes.map().partition_of_group(group);
 }
 
+/// Returns the group that has all keys of the range, or kAllPartitions.
+[[nodiscard]] raft::GroupId group_of_range(const PartitionMap& map, const KeyRange& range);
+
+/// What a poll of one group asks beyond its EventsRequest. A peer is told of it too.
+struct PollTerms {
+  static constexpr std::size_t kBytes = 6;
+
+  /// That of the group's last handover in the asker's map.
+  std::uint32_t epoch = PartitionMap::kFoundingEpoch;
+  /// The asker merges the events with those of other groups. So this one need not own all keys, but
+  /// must have had no later handover.
+  bool is_merged = false;
+  /// It ends as soon as its position has moved, with or without events.
+  bool ends_at_progress = false;
+
+  friend bool operator==(const PollTerms&, const PollTerms&) = default;
+  friend void plain_fields(auto& f, OfType<PollTerms> auto& x) {
+    f(x.epoch, x.is_merged, x.ends_at_progress);
+  }
+};
+
 struct Poll;
 using PollPtr = std::shared_ptr<Poll>;
 
@@ -39,11 +62,14 @@ struct Poll : std::enable_shared_from_this<Poll> {
   bool cursor_per_event = false;
   /// It asks for the oldest events, so its position moves past those that are gone.
   bool from_oldest = false;
-  bool from_cursor = false;
+  /// Its position is known not to lie in the future.
+  bool is_located = false;
   /// It follows one partition for a feed of merged_watches.h, and is no watcher's own.
   bool is_lane = false;
-  /// It ends as soon as its position has moved, with or without events.
-  bool ends_at_progress = false;
+  PollTerms terms;
+  std::uint32_t map_epoch = 0;  // of the map that chose its group
+  /// A handover keeps it from reading up to the newest revision.
+  bool keys_leave = false;
   /// An undecided transaction keeps it from reading up to the newest revision.
   bool held_back = false;
   /// In one partition: it begins when the transactions that were prepared up to here are decided.
@@ -87,6 +113,9 @@ struct Poll : std::enable_shared_from_this<Poll> {
 [[nodiscard]] Result<void> prepare_poll(const WatchOptions& watch, const Routes& routes,
                                         std::uint64_t cluster, std::optional<raft::GroupId> group,
                                         Poll& poll, bool may_span = false);
+
+/// Returns kCompacted. A watch can begin behind `oldest`.
+[[nodiscard]] Error events_gone(std::string detail, Revision oldest);
 
 /// Returns the options that make another node go on where the poll stands.
 [[nodiscard]] WatchOptions options_of(const Poll& poll, const Routes& routes,

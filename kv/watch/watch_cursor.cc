@@ -68,38 +68,22 @@ std::string encode_watch_cursor(const WatchCursor& cursor) {
   return text;
 }
 
-Result<Revision> position_in_cursor(std::string_view text, std::uint64_t cluster,
-                                    std::uint32_t partition) {
+Result<WatchCursor> decode_watch_cursor(std::string_view text, std::uint64_t cluster) {
   const std::string bytes = watch_cursor_bytes(text).value_or("");
   ByteReader in(bytes);
   const auto form = in.le<std::uint8_t>();
-  const auto its_cluster = in.le<std::uint64_t>();
-  std::optional<Revision> position;
-  while (!in.rest().empty()) {
-    const auto its_partition = in.le<std::uint32_t>();
-    const auto its_position = in.le<std::uint64_t>();
-    if (its_partition == partition) position = its_position;
-  }
-  if (!in.ok() || form != kWatchCursorForm)
-    return Error(Errc::kBadRequest, "the cursor is not one that a watch gave: pass it unchanged");
-  if (its_cluster != cluster)
-    return Error(Errc::kBadRequest,
-                 "the cursor is of another cluster: read anew, and watch from that revision");
-  if (!position)
-    return Error(Errc::kBadRequest, "the cursor is of a watch of another partition's keys");
-  return *position;
-}
-
-std::optional<EventName> told_in_cursor(std::string_view text) {
-  const std::string bytes = watch_cursor_bytes(text).value_or("");
-  ByteReader in(bytes);
-  in.take(sizeof(kWatchCursorForm) + sizeof(WatchCursor::cluster));
+  WatchCursor cursor{in.le<std::uint64_t>(), in.le<std::uint32_t>(), in.le<std::uint64_t>()};
   while (!in.rest().empty()) {
     const auto entry = in.le<std::uint32_t>();
     const EventName name{in.le<std::uint32_t>(), in.le<std::uint32_t>()};
-    if (entry == kEventNameEntry) return name;
+    if (entry == kEventNameEntry) cursor.told = name;
   }
-  return std::nullopt;
+  if (!in.ok() || form != kWatchCursorForm)
+    return Error(Errc::kBadRequest, "the cursor is not one that a watch gave: pass it unchanged");
+  if (cursor.cluster != cluster)
+    return Error(Errc::kBadRequest,
+                 "the cursor is of another cluster: read anew, and watch from that revision");
+  return cursor;
 }
 
 std::vector<EventName> names_of_events(std::span<const Event> events) {

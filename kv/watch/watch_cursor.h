@@ -23,20 +23,16 @@ struct EventName {
 
 struct WatchCursor {
   std::uint64_t cluster = 0;
-  std::uint32_t partition = 0;
-  Revision position = 0;  // the events up to here have been told
+  std::uint32_t partition = 0;  // where the keys were; only a hint, since they may move
+  Revision position = 0;        // the events up to here have been told
   /// The events of the revision `position + 1` have been told up to this one.
   std::optional<EventName> told{};
 };
 
 [[nodiscard]] std::string encode_watch_cursor(const WatchCursor& cursor);
 
-/// Returns the cursor's position in that partition of that cluster, or kBadRequest.
-[[nodiscard]] Result<Revision> position_in_cursor(std::string_view text, std::uint64_t cluster,
-                                                  std::uint32_t partition);
-
-/// Returns WatchCursor::told of a cursor that position_in_cursor() has accepted.
-[[nodiscard]] std::optional<EventName> told_in_cursor(std::string_view text);
+/// Fails with kBadRequest unless a node of that cluster has given the text.
+[[nodiscard]] Result<WatchCursor> decode_watch_cursor(std::string_view text, std::uint64_t cluster);
 
 /// Returns the names of the events of one revision.
 [[nodiscard]] std::vector<EventName> names_of_events(std::span<const Event> events);

@@ -5,6 +5,7 @@
 
 #include "kv/engine/core/undecided.h"
 #include "kv/replica/errors.h"
+#include "kv/watch/tenure.h"
 #include "kv/watch/watch_cursor.h"
 
 namespace cairn::kv {
@@ -19,13 +20,6 @@ constexpr std::chrono::milliseconds kPollWaitMax = std::chrono::hours{24};
 constexpr Micros kRelayedWaitMax = std::chrono::seconds{10};
 constexpr Micros kPollRetryAfter = std::chrono::milliseconds{50};
 
-Error events_gone(std::string detail, Revision oldest) {
-  Error error(Errc::kCompacted,
-              std::move(detail) + ": read anew, and watch from the revision of that answer");
-  error.revision = oldest;
-  return error;
-}
-
 }  // namespace
 
 Watches::Watches(Needs needs)
@@ -35,14 +29,13 @@ Watches::Watches(Needs needs)
               needs_.close_everywhere) {}
 
 void Watches::poll(const EventsRequest& request, Callback<EventBatch> done,
-                   std::optional<raft::GroupId> peers_group, bool ends_at_progress) {
+                   std::optional<raft::GroupId> peers_group, const PollTerms& terms) {
   if (request.wait.count() < 0)
     return done(Error(Errc::kBadRequest, "the time to wait must not be negative"));
   const auto poll = std::make_shared<Poll>();
   const std::uint64_t cluster = needs_.membership.record().cluster_id;
-  const bool may_span = needs_.routes.partitions() > 1 && needs_.may_span();
-  if (auto valid =
-          prepare_poll(request.watch, needs_.routes, cluster, peers_group, *poll, may_span);
+  const bool spans = needs_.routes.partitions() > 1 && may_span();
+  if (auto valid = prepare_poll(request.watch, needs_.routes, cluster, peers_group, *poll, spans);
       !valid)
     return done(valid.error());
   if (request.stop.stop_requested()) return done(Error(Errc::kCancelled));
@@ -52,7 +45,7 @@ void Watches::poll(const EventsRequest& request, Callback<EventBatch> done,
   }
   poll->id = ++last_id_;
   poll->for_peer = peers_group.has_value();
-  poll->ends_at_progress = ends_at_progress;
+  poll->terms = terms;
   poll->began = needs_.runtime.now();
   poll->wait_until = poll->began + std::min(request.wait, kPollWaitMax);
   poll->timeout = request.timeout.or_else(needs_.options.timeout);
@@ -70,12 +63,13 @@ void Watches::poll(const EventsRequest& request, Callback<EventBatch> done,
   if (request.hurry.stop_possible() && !poll->hurried && poll->filter.group != kAllPartitions)
     poll->on_hurry.emplace(request.hurry,
                            needs_.from_any_thread([this, id = poll->id] { hurry(id); }));
-  poll->filter.group == kAllPartitions ? merged_.begin(poll) : advance(poll);
+  poll->for_peer ? advance(poll) : route(poll, poll->filter.group);
 }
 
 void Watches::begin_lane_poll(const PollPtr& poll) {
   poll->id = ++last_id_;
-  poll->is_lane = true;
+  poll->is_lane = poll->terms.is_merged = true;
+  poll->map_epoch = needs_.routes.epoch();
   poll->began = needs_.runtime.now();
   poll->wait_until = std::max(poll->wait_until, poll->began);
   polls_.emplace_hint(polls_.end(), poll->id, poll);
@@ -96,16 +90,22 @@ Revision Watches::head_of(raft::GroupId group) const {
 ReadBounds Watches::bounds_of(const Poll& poll, Revision head) const {
   const auto writer =
       needs_.data.shared_engine()->undecided(poll.filter.group).writer_of(poll.filter.range, head);
-  return {head, writer ? std::min(writer->prepared, head) : head, writer.has_value()};
+  const Revision decided = writer ? std::min(writer->prepared, head) : head;
+  const Revision limit = limit_of(poll, head);
+  return {head, std::min(decided, limit), writer.has_value(), limit != kOpenEnded};
 }
 
 /// Takes the poll's next step, whatever its last one was.
 void Watches::advance(const PollPtr& poll) {
-  if (poll->ended()) return;
+  if (poll->ended() || poll->filter.group == kAllPartitions) return;
   if (poll->filter.previous && !previous_is_noted(poll)) return;
   const raft::GroupId group = poll->filter.group;
   if (!serves_here(group)) return poll->for_peer ? end(poll, no_leader()) : ask_peers(poll, {});
+  if (is_behind_map(*poll)) return poll->confirmed ? follow_keys(poll) : confirm(poll);
   const Revision head = head_of(group);
+  if (const Revision limit = limit_of(*poll, head);
+      limit != kOpenEnded && limit <= poll->position.value_or(limit))
+    return follow_keys(poll);
   if (poll->position && needs_.data.shared_engine()->in_gap(group, *poll->position)) {
     if (!poll->confirmed) return confirm(poll);
     ++counters_.compacted;
@@ -116,6 +116,7 @@ void Watches::advance(const PollPtr& poll) {
     return lacks_events(poll, {.end = ReadEnd::kGap});
   const ReadBounds bounds = bounds_of(*poll, head);
   poll->held_back = bounds.has_writer;
+  poll->keys_leave = bounds.keys_leave;
   was_read(poll, read_events(*needs_.log, poll->filter, *poll->position, bounds,
                              {kQuickReadBytes, false}));
 }
@@ -134,15 +135,15 @@ bool Watches::find_position(const PollPtr& poll, Revision head) {
     needs_.reads.writers().await(poll->filter.group, poll->filter.range, *poll->awaited,
                                  needs_.runtime.now() + poll->timeout,
                                  [this, poll](std::optional<Error> error) {
-                                   error ? end(poll, std::move(*error)) : advance(poll);
+                                   error ? fail(poll, std::move(*error)) : advance(poll);
                                  });
     return false;
   }
-  if (poll->position && needs_.routes.partitions() > 1 && needs_.may_span()) {
+  if (poll->position && has_siblings(poll->filter.group) && may_span()) {
     // The revision may be one that another partition has given out.
     needs_.close_everywhere(poll->position, needs_.runtime.now() + poll->timeout,
                             [this, poll](const Result<Revision>& closed) {
-                              closed ? confirm(poll) : end(poll, closed.error());
+                              closed ? confirm(poll) : fail(poll, closed.error());
                             });
     return false;
   }
@@ -159,14 +160,14 @@ bool Watches::find_position(const PollPtr& poll, Revision head) {
 /// A list of a cluster at rest may have a revision that is older than the events that are kept. But
 /// nothing has changed since then, so no event is missing.
 bool Watches::skips_quiet_time(Poll& poll) const {
-  if (needs_.routes.partitions() == 1) return false;
   const raft::GroupId group = poll.filter.group;
+  if (!has_siblings(group)) return false;
   const Reads::View view = needs_.reads.freeze();
   const Revision position = *poll.position;
   const Revision settled = bounds_of(poll, view->revision(group)).settled;
-  // The read fails if a restore or a recovery has lost that revision.
+  // Even a read of no keys fails if a restore or a recovery has lost that revision.
   if (view->last_change(group).value_or(UINT64_MAX) > position || settled <= position ||
-      !view->get_at(group, key_after(poll.filter.range.start), position))
+      !view->scan(group, {.start = "a", .end = "a", .count_only = true, .revision = position}))
     return false;
   poll.position = settled;
   poll.moved = true;
@@ -224,11 +225,13 @@ void Watches::was_read(const PollPtr& poll, EventsRead read) {
     poll->moved = true;
     poll->troubled_since.reset();
   }
-  if (!read.events.empty()) return answer(poll, std::move(read.events), read.end != ReadEnd::kHead);
+  if (!read.events.empty())
+    return answer(poll, std::move(read.events), read.end != ReadEnd::kHead || poll->keys_leave);
   switch (read.end) {
     case ReadEnd::kHead:
+      if (poll->keys_leave) return follow_keys(poll);
       if (poll->hurried) return answer(poll, {}, false);
-      if (poll->ends_at_progress && poll->moved) return answer(poll, {}, false);
+      if (poll->terms.ends_at_progress && poll->moved) return answer(poll, {}, false);
       if (needs_.runtime.now() < poll->wait_until) return park(poll);
       return poll->confirmed ? answer(poll, {}, false) : confirm(poll);
     case ReadEnd::kFull:
@@ -282,7 +285,8 @@ void Watches::start_slow_read() {
 }
 
 void Watches::lacks_events(const PollPtr& poll, const EventsRead& read) {
-  if (read.end == ReadEnd::kGap && serves_here(poll->filter.group) && skips_quiet_time(*poll))
+  if (read.end == ReadEnd::kGap && serves_here(poll->filter.group) &&
+      (skips_foreign_time(*poll) || skips_quiet_time(*poll)))
     return advance(poll);
   // The asker goes on from here, with a replica that has what this one lacks.
   if (poll->for_peer && poll->moved) return answer(poll, {}, true);
@@ -299,8 +303,9 @@ void Watches::lacks_events(const PollPtr& poll, const EventsRead& read) {
 /// `compacted` is this node's own answer, if it has a replica.
 void Watches::ask_peers(const PollPtr& poll, std::optional<Error> compacted) {
   ++counters_.relayed;
-  // "Now" is fixed by an answer of its own, so that it stays fixed if the peer fails.
-  const bool waits = !compacted && poll->position;
+  // "Now" is fixed by an answer of its own, so that it stays fixed if the peer fails. A poll
+  // in trouble needs such an answer too, to learn that the trouble is over.
+  const bool waits = !compacted && poll->position && !poll->troubled_since;
   const Micros wait =
       std::clamp(poll->wait_until - needs_.runtime.now(), Micros{0}, kRelayedWaitMax);
   const Micros patience = poll->timeout / 2;
@@ -313,17 +318,18 @@ void Watches::ask_peers(const PollPtr& poll, std::optional<Error> compacted) {
   const auto wanted = [this, poll, latest] {
     return !poll->ended() && needs_.runtime.now() < latest;
   };
-  peers_.ask(poll->filter.group, request, patience, wanted,
-             poll->ends_at_progress ? RequestKind::kEventsSoon : RequestKind::kRelayed,
-             [this, poll, own = std::move(compacted)](EventPeers::Outcome outcome) {
+  peers_.ask(poll->filter.group, request, patience, wanted, poll->terms,
+             [this, poll, group = poll->filter.group,
+              own = std::move(compacted)](EventPeers::Outcome outcome) {
                if (own && (!outcome.compacted || own->revision <= outcome.compacted->revision))
                  outcome.compacted = own;
-               if (!poll->ended()) peers_answered(poll, std::move(outcome));
+               if (!poll->ended() && poll->filter.group == group)
+                 peers_answered(poll, std::move(outcome));
              });
 }
 
 void Watches::peers_answered(const PollPtr& poll, EventPeers::Outcome outcome) {
-  if (outcome.refusal) return end(poll, std::move(*outcome.refusal));
+  if (outcome.refusal) return fail(poll, std::move(*outcome.refusal));
   if (outcome.batch) {
     poll->confirmed = false;  // the peer may be ahead of the replica here
     EventBatch& batch = *outcome.batch;
@@ -332,7 +338,7 @@ void Watches::peers_answered(const PollPtr& poll, EventPeers::Outcome outcome) {
     poll->moved = true;
     poll->troubled_since.reset();
     const bool over = batch.more ? out_of_time(*poll) : needs_.runtime.now() >= poll->wait_until;
-    if (batch.events.empty() && !over && !(progress && poll->ends_at_progress))
+    if (batch.events.empty() && !over && !(progress && poll->terms.ends_at_progress))
       return advance(poll);
     return answer(poll, std::move(batch.events), batch.more);
   }

@@ -8,6 +8,7 @@
 // work.
 //
 // MergedWatches answers a poll whose keys are in several partitions, with polls of single ones.
+// A poll whose keys move reads their old group up to the handover, and goes on in the new one.
 //
 // An answer without events is given only after a quorum has confirmed the replica, so a watcher is
 // never told that nothing happened by a node that is cut off. Only a poll that is hurried does
@@ -25,6 +26,7 @@
 #include <set>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "cairn/kv/events.h"
@@ -77,7 +79,7 @@ class Watches final : private PollHost {
 
   /// Answers a client of this node, or with `peers_group`, a peer that asks about that group.
   void poll(const EventsRequest& request, Callback<EventBatch> done,
-            std::optional<raft::GroupId> peers_group = {}, bool ends_at_progress = false);
+            std::optional<raft::GroupId> peers_group = {}, const PollTerms& terms = {});
   /// Wakes the polls that the changes of these entries match. After a large batch its writers come
   /// first: the polls are woken at the next lull(), or after a few milliseconds.
   void applied(std::span<const ApplyResult> results);
@@ -88,7 +90,9 @@ class Watches final : private PollHost {
   void end_all(const Error& error);
 
   [[nodiscard]] std::size_t size() const { return polls_.size() - lane_polls_; }
-  [[nodiscard]] bool may_span() const { return needs_.may_span(); }
+  [[nodiscard]] bool may_span() const {
+    return needs_.routes.epoch() > PartitionMap::kFoundingEpoch || needs_.may_span();
+  }
   [[nodiscard]] const Counters& counters() const { return counters_; }
 
  private:
@@ -97,6 +101,8 @@ class Watches final : private PollHost {
     std::map<std::uint64_t, Poll*> awaiting_progress;  // by id; these are parked too
     /// No change up to here matches a parked poll behind its position.
     Revision offered = 0;
+    /// The parked polls know of the handover with this epoch and this revision of a freeze.
+    std::pair<std::uint32_t, Revision> offered_handover;
     /// When the last read index that succeeded was asked for.
     Micros confirmed_at{0};
     bool probing = false;
@@ -136,6 +142,16 @@ class Watches final : private PollHost {
                                     Revision upto) const;
   void answer(const PollPtr& poll, std::vector<Event> events, bool more) override;
   void end(const PollPtr& poll, Result<EventBatch> result) override;
+
+  // watches_moved.cc: polls whose keys move.
+  void route(const PollPtr& poll, raft::GroupId group) override;
+  [[nodiscard]] bool has_siblings(raft::GroupId group) const;
+  [[nodiscard]] bool is_behind_map(const Poll& poll) const;
+  [[nodiscard]] Revision limit_of(const Poll& poll, Revision head) const;
+  [[nodiscard]] bool skips_foreign_time(Poll& poll) const;
+  void follow_keys(const PollPtr& poll);
+  void fail(const PollPtr& poll, Error error);
+  void offer_handover(raft::GroupId group);
 
   // watches_parked.cc: polls that wait.
   void park(const PollPtr& poll);

@@ -47,7 +47,7 @@ void Watches::park(const PollPtr& poll) {
   if (needs_.life.withdrawn())
     return end(poll, Error(Errc::kFenced, "this node gets no further events: watch at another"));
   Partition& partition = partitions_[poll->filter.group];
-  const bool by_range = !poll->ends_at_progress && !poll->held_back;
+  const bool by_range = !poll->terms.ends_at_progress && !poll->held_back;
   if (by_range && (partition.parked.empty() || *poll->position < partition.offered))
     partition.offered = *poll->position;
   Micros wake_at = poll->wait_until;
@@ -162,13 +162,15 @@ void Watches::offer_progress(raft::GroupId group) {
 /// Says whether the changes that wake a poll are all its events up to `head`, in their order.
 bool Watches::is_in_order(const Poll& poll, Revision head) const {
   const auto is_late = [](const ChangeView& change) { return change.late_at != 0; };
-  return needs_.routes.partitions() == 1 ||
-         (std::ranges::none_of(poll.waking, is_late) && !bounds_of(poll, head).has_writer);
+  if (!has_siblings(poll.filter.group)) return true;
+  const ReadBounds bounds = bounds_of(poll, head);
+  return std::ranges::none_of(poll.waking, is_late) && !bounds.has_writer && !bounds.keys_leave;
 }
 
 void Watches::offer_changes(raft::GroupId group) {
   const auto known = partitions_.find(group);
-  if (known == partitions_.end()) return;
+  if (known == partitions_.end() || !known->second.has_parked()) return;
+  offer_handover(group);
   if (!known->second.awaiting_progress.empty()) offer_progress(group);
   if (known->second.parked.empty()) return;
   const Revision head = head_of(group);
@@ -217,6 +219,7 @@ bool Watches::hand_over(Poll& poll, Revision head, std::size_t& bytes) {
   bytes += read.bytes;
   counters_.events += batch.events.size();
   poll.position = head;
+  poll.from_oldest = false;
   poll.waking = std::vector<ChangeView>();
   return true;
 }

@@ -1,9 +1,11 @@
 # Real processes, killed and stopped. They need Python's standard library and jsonschema.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 
-add_executable(client_writer client_writer.cc)
-cairn_compile_settings(client_writer)
-target_link_libraries(client_writer PRIVATE cairn::client)
+foreach(program client_writer steady_client)
+  add_executable(${program} ${program}.cc)
+  cairn_compile_settings(${program})
+  target_link_libraries(${program} PRIVATE cairn::client)
+endforeach()
 
 add_executable(alter_state alter_state.cc)
 cairn_compile_settings(alter_state)
@@ -65,12 +67,15 @@ set_tests_properties(process_alerts process_clients process_filesystems process_
 # Upgrades. The tests of released versions first build those from the repository's history.
 set(upgrade_test ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/upgrade_test.py)
 add_test(NAME process_upgrade COMMAND ${upgrade_test} Held)
-set_tests_properties(process_upgrade PROPERTIES LABELS process TIMEOUT 600
+set(clients_test ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/resharded_clients_test.py)
+add_test(NAME process_resharded_clients COMMAND ${clients_test} Present)
+set_tests_properties(process_upgrade process_resharded_clients PROPERTIES LABELS process TIMEOUT 600
   ENVIRONMENT "CAIRN_BIN=$<TARGET_FILE_DIR:kvd>;CAIRN_PATIENCE=4")
 if(NOT CAIRN_SANITIZE)
   add_test(NAME upgrade_from_6c6af68 COMMAND ${upgrade_test} FromFirstRelease)
   add_test(NAME upgrade_from_3cf798d COMMAND ${upgrade_test} FromSecondRelease)
-  set_tests_properties(upgrade_from_6c6af68 upgrade_from_3cf798d
+  add_test(NAME resharded_clients_of_3cf798d COMMAND ${clients_test} OfSecondRelease)
+  set_tests_properties(upgrade_from_6c6af68 upgrade_from_3cf798d resharded_clients_of_3cf798d
     PROPERTIES LABELS upgrade TIMEOUT 3600 RUN_SERIAL ON
     ENVIRONMENT "CAIRN_BIN=$<TARGET_FILE_DIR:kvd>;CAIRN_PATIENCE=4")
 endif()

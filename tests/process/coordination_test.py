@@ -281,6 +281,18 @@ class Contract:
         self.assertIsNone(rest["next"])
         self.refused(400, "bad_request", "GET", "/v1/leases?cursor=AAAA", naming="cursor")
 
+    def test_ListOfLocks_NamesTheFirstWaiters(self):
+        self.ok("PUT", "/v1/locks/@l?ttl=60", "me")
+        for place, name in enumerate(["a" * 257, *"bcdefghi"], 1):
+            waiter = socket.create_connection(("127.0.0.1", self.cluster.nodes[0].http_port))
+            self.addCleanup(waiter.close)
+            waiter.sendall(f"PUT /v1/locks/{quote(self.t)}l?wait=1h HTTP/1.0\r\n"
+                           f"Content-Length: {len(name)}\r\n\r\n{name}".encode())
+            self.wait_for_queue(place)
+        self.assertEqual(self.ok("GET", "/v1/locks?prefix=@")["locks"][0]["waiters"],
+                         [{"value": "a" * 256, "truncated": True},
+                          *({"value": name} for name in "bcdefgh")])
+
     def test_Refusals_NameTheirBound(self):
         self.ok("PUT", "/v1/quotas?prefix=@", {"keys_max": 1})
         self.put("a")

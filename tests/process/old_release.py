@@ -6,8 +6,10 @@ CAIRN_KVD_<COMMIT> names a release's kvd. Without that it is built from the repo
 once, into CAIRN_OLD_BUILD (build/old-release).
 """
 import functools
+import glob
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -38,6 +40,18 @@ def build(commit, directory):
 def old_kvd(commit):
     builds = os.environ.get("CAIRN_OLD_BUILD", os.path.join(ROOT, "build", "old-release"))
     return os.environ.get(f"CAIRN_KVD_{commit}") or build(commit, os.path.join(builds, commit))
+
+
+def link_with_client(commit, source, program):
+    """Builds a program with the headers and libraries of the tree that the release's kvd is in."""
+    tree = os.path.dirname(os.path.dirname(old_kvd(commit)))
+    with open(os.path.join(tree, "CMakeCache.txt"), encoding="utf-8") as cache:
+        settings = dict(re.findall(r"^(\w+):\w+=(.*)$", cache.read(), re.MULTILINE))
+    libraries = glob.glob(os.path.join(tree, "**", "libcairn_*.a"), recursive=True)
+    subprocess.run([settings["CMAKE_CXX_COMPILER"], "-std=c++20", "-pthread", source, "-o", program,
+                    "-I", os.path.join(settings["CMAKE_HOME_DIRECTORY"], "kv", "include"),
+                    "-Wl,--start-group", *libraries, "-Wl,--end-group",
+                    "-lcapnp", "-lkj", "-lxxhash", "-lssl", "-lcrypto"], check=True)
 
 
 class MixedNode(Node):

@@ -97,9 +97,11 @@ class Schedule(WithFolder):
             self.assertIn("printed: no route", node.log_text())
             self.assertEqual(node.metric("cairn_backup_failures_total"), 1)
             self.assertIsNone(last_backup(node))
+            failed_at = time.time()
             node.kill()
             cluster.start()
             wait_until(lambda: "ended with status 3" in cluster.kvctl("status")[1], 20, "a repeat")
+            self.assertLess(time.time() - failed_at, node.metric("cairn_backup_age_seconds"))
             for text, words in (('backup_ship = "sleep 99"\nbackup_ship_timeout = "1s"', "killed"),
                                 ('backup_ship = "true"', "and shipped")):
                 settings.write_text(text)

@@ -165,6 +165,8 @@ class Replicated(unittest.TestCase):
         with Cluster(1, ["--partitions", "2"]) as cluster:
             node = cluster.nodes[0]
             must(cluster, "history", "10m")
+            self.assertIn({"name": "history", "value": "10m", "source": "stored"},
+                          node.ask("GET", "/v1/config").json()["settings"])
             for values, window in (({"history_bytes_max": "64MiB"}, 600), ({"history": "1h"}, 3600),
                                    ({"history": "0"}, 0)):
                 change(node, **values)

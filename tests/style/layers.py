@@ -40,9 +40,9 @@ _KV_FLOOR = {folder: floor for floor, folders in enumerate(KV_FLOORS) for folder
 # The files directly in the folder put its parts together and stand above them all.
 SUBFOLDERS = {
     "kv/engine": (("core",), ("history", "leases", "usage", "retries"), ("txn", "access"),
-                  ("items", "snapshot")),
+                  ("items", "snapshot", "handover")),
     "kv/node": (("runtime",), ("disk",), ("peers",), ("replication",), ("serve",), ("members",),
-                ("leases",), ("txn",)),
+                ("leases",), ("txn",), ("resharding",)),
     "http": (("text",), ("wire",), ("routing",), ("json", "console"), ("handlers",), ("server",),
              ("etcd",)),
     "http/etcd": (("wire",), ("transport",), ("services",)),
@@ -56,13 +56,14 @@ SEEN_BY_SUBFOLDERS = ("kv/engine/engine.h",)
 # all parts. A part is given the few others that it needs.
 SEE_ALL_PARTS = (
     "node", "node_parts", "startup", "shutdown", "tick_schedule", "peer_dispatch", "peer_server",
-    "requests", "node_calls", "authorized_call",
+    "requests", "node_calls", "authorized_call", "routed_call",
     "cluster_report", "status_report", "metrics_report",
 )  # fmt: skip
 
 # The groups of a node's parts, lowest first. The file `<group>_parts.h` holds a group, and only the
 # groups above it and the files of SEE_ALL_PARTS may include it.
-PART_GROUPS = ("runtime", "disk", "peer", "replication", "serve", "member", "lease", "txn", "node")
+PART_GROUPS = ("runtime", "disk", "peer", "replication", "serve", "member", "lease", "txn",
+               "resharding", "node")
 _GROUP_RANK = {f"{group}_parts": rank for rank, group in enumerate(PART_GROUPS)}
 
 # etcd's messages are shared with the tools, and know nothing of the store or of the server.

@@ -15,6 +15,7 @@ import governance
 import lesson_disk
 import lesson_members
 import lesson_retry
+import lesson_split
 import network
 import raft
 import replication
@@ -57,6 +58,8 @@ DEMOS = {
                            ["kvd"], lesson_members.options, lesson_members.run),
     "lesson_disk": Demo("lesson 19: a disk forgets or changes what it had stored",
                         ["kvd"], lesson_disk.options, lesson_disk.run),
+    "lesson_split": Demo("lesson 20: partitions are split under transactions",
+                         ["kvd"], lesson_split.options, lesson_split.run),
 }
 
 

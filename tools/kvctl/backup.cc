@@ -105,12 +105,13 @@ class PipeFile final : public wal::File {
 /// On stdout; on stderr where the backup itself is on stdout.
 int print_summary(const Context& context, const std::string& name, const kv::BackupSummary& summary,
                   bool on_stderr = false) {
+  if (summary.has_copies) say("keys were moving between partitions, so some are counted twice");
   const std::uint64_t moment = summary.header.moment;
   std::string text;
   if (context.output == Output::kTable) {
     text = name + ": whole; cluster " + format_id(summary.header.cluster) + ", " +
-           std::to_string(summary.header.partitions) + " partitions, " +
-           std::to_string(summary.items) + " keys, " + std::to_string(summary.bytes) + " bytes";
+           std::to_string(summary.serving) + " partitions, " + std::to_string(summary.items) +
+           " keys, " + std::to_string(summary.bytes) + " bytes";
     if (moment != 0) text += ", all at revision " + std::to_string(moment);
   } else {
     text = boost::json::serialize(boost::json::object{
@@ -118,7 +119,7 @@ int print_summary(const Context& context, const std::string& name, const kv::Bac
         {"whole", true},
         {"cluster_id", format_id(summary.header.cluster)},
         {"backup_id", format_id(summary.header.id)},
-        {"partitions", summary.header.partitions},
+        {"partitions", summary.serving},
         {"keys", std::to_string(summary.items)},
         {"bytes", std::to_string(summary.bytes)},
         {"revision", moment != 0 ? boost::json::value(moment) : boost::json::value()}});
@@ -286,6 +287,8 @@ std::optional<std::string> read_restore_options(const Settings& settings,
   if (!options.cluster.empty() && options.node_id == 0)
     return "--cluster needs --id, to say which member this directory is for";
   options.replicas = static_cast<std::uint32_t>(settings.number("replicas"));
+  if (settings.given("partitions"))
+    options.partitions = static_cast<std::uint32_t>(settings.number("partitions"));
   options.token = settings.text("token");
   options.revisions_past = settings.number("revisions-past");
   options.end_locks = settings.on("end-locks");
@@ -323,6 +326,9 @@ int print_restored(const Context& context, const std::string& dir, const kv::Res
   if (const std::uint64_t keys = restored.losses.of_unknown_ttl)
     say("warning: keys from below feature level 5 are back without any ttl that they had: " +
         std::to_string(keys));
+  if (context.settings.given("partitions") &&
+      context.settings.number("partitions") != restored.partitions)
+    say("the keys move to the new partitions while the cluster serves; kvctl status shows how far");
   if (context.settings.on("without-users"))
     say("users and tokens are left out; kvd --admin-token-to FILE makes a new administrator");
   if (context.output == Output::kTable) {
@@ -460,6 +466,13 @@ Verb restore_verb() {
         .flag_only = true},
        text_flag("at", "TIME", "go back in the backup's history, to 2026-12-20T10:00:00Z or -10m"),
        switch_flag("without-users", "leave out users and tokens, so that the copy refuses them"),
+       {.name = "partitions",
+        .kind = Kind::kNumber,
+        .argument = "N",
+        .help = "the new cluster changes to so many partitions as soon as it runs",
+        .min = 1,
+        .max = 4096,
+        .flag_only = true},
        {.name = "revisions-past",
         .kind = Kind::kNumber,
         .argument = "REV",

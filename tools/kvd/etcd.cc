@@ -1,5 +1,7 @@
 #include "tools/kvd/etcd.h"
 
+#include <filesystem>
+#include <system_error>
 #include <utility>
 
 namespace cairn::tools {
@@ -11,7 +13,10 @@ std::optional<std::string> fit_to_etcd(const Settings& settings, kv::Options& st
   const std::string flag = settings.where("etcd");
   if (const auto built = http::etcd::Server::check_built(); !built)
     return flag + ": " + built.error().detail;
-  if (store.partitions > 1) return flag + ' ' + http::etcd::kNeedsOnePartition;
+  // The flag only founds a cluster. One that exists may have been merged since, and answers itself.
+  std::error_code absent;
+  const bool is_new = std::filesystem::is_empty(store.data_dir, absent) || absent;
+  if (store.partitions > 1 && is_new) return flag + ' ' + http::etcd::kNeedsOnePartition;
   if (store.feature_level != 0 && store.feature_level < kEtcdFeatureLevel)
     return flag + " needs feature level 5: leave out --feature-level";
   if (!settings.given("value-bytes-max")) store.value_bytes_max = kEtcdValueBytes;

@@ -8,6 +8,7 @@
 #include "tools/lib/secrets.h"
 #include "tools/lib/text_table.h"
 #include "tools/lib/toml_file.h"
+#include "tools/lib/units.h"
 #include "wal/posix_file_system.h"
 
 namespace cairn::tools {
@@ -188,13 +189,19 @@ void LiveSettings::apply(const kv::ConfigVersion& version) {
   put_into_force("version " + std::to_string(version.version) + " of the cluster's settings");
 }
 
-std::vector<kv::EffectiveSetting> LiveSettings::effective() const {
+std::vector<kv::EffectiveSetting> LiveSettings::effective(
+    const kv::HistorySettings& history) const {
   const std::lock_guard lock(mutex_);
   std::vector<kv::EffectiveSetting> all;
   for (const Row& row : rows_) {
     if (!row.details.live || row.details.local) continue;
     all.push_back({row.key, in_force_.text(row.flag),
                    in_force_.given(row.flag) ? in_force_.where(row.flag) : "default"});
+    if (row.key == "history" && history.window != options_.store.history)
+      all.back() = {row.key, format_duration(history.window), "stored"};
+    if (row.key == "history_bytes_max" && history.window.count() != 0 &&
+        history.bytes_max != options_.store.history_bytes_max)
+      all.back() = {row.key, format_bytes(history.bytes_max), "stored"};
   }
   return all;
 }

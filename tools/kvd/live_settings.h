@@ -36,7 +36,7 @@ class LiveSettings final : public kv::ConfigHandler {
 
   kv::Result<kv::HistorySettings> check(const std::vector<kv::ConfigValue>& values) override;
   void apply(const kv::ConfigVersion& version) override;
-  std::vector<kv::EffectiveSetting> effective() const override;
+  std::vector<kv::EffectiveSetting> effective(const kv::HistorySettings& history) const override;
 
  private:
   struct Row {

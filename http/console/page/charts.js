@@ -54,10 +54,15 @@ function tile(title, scope, points, shown, format) {
     top > 0 && shown.map(([series], i) => curve(points, series, top, i))));
 }
 
-/** @param {Point[]} points @param {number} node The one whose HTTP requests they count. */
-export const rateTiles = (points, node) => h("div.tiles", {},
-  tile("Commits", "cluster", points, [["commits", "entries/s"]], short),
-  tile("Requests", `node ${node}`, points, [["reads", "reads/s"], ["writes", "writes/s"]], short),
-  tile("Read latency", `node ${node}`, points, [["read50", "p50"], ["read99", "p99"]], duration),
-  tile("Write latency", `node ${node}`, points, [["write50", "p50"], ["write99", "p99"]],
-    duration));
+/** @param {Point[]} points @param {number} node The one whose requests they count. */
+export function rateTiles(points, node) {
+  /** @type {[Series, string][]} */
+  const requests = [["reads", "reads/s"], ["writes", "writes/s"]];
+  if (points.some(point => point.others !== 0)) requests.push(["others", "others/s"]);
+  const here = `node ${node}`;
+  return h("div.tiles", {},
+    tile("Commits", "cluster", points, [["commits", "entries/s"]], short),
+    tile("Requests", here, points, requests, short),
+    tile("HTTP reads", here, points, [["read50", "p50"], ["read99", "p99"]], duration),
+    tile("HTTP writes", here, points, [["write50", "p50"], ["write99", "p99"]], duration));
+}

@@ -9,7 +9,6 @@ import { Dialog, badge, card, empty, keyLink, meter, notice, pager, table } from
 
 const PAGE_ROWS = 25;
 const KEYS_SHOWN_MAX = 200;
-const WAITERS_DRAWN_MAX = 8;
 
 /** One page of a list that the API gives out by cursors. */
 class Pages {
@@ -68,8 +67,8 @@ function lockRow(lock) {
     h("td", {}, duration(1000 * lock.remaining)),
     h("td", {}, lock.waiting === 0 ? h("span.muted", {}, "none") : [
       badge("warn", count(lock.waiting, "waiter")),
-      h("span.queue", { "aria-hidden": true },
-        "●".repeat(Math.min(lock.waiting, WAITERS_DRAWN_MAX))),
+      h("ol.queue.mono", {}, (lock.waiters ?? []).map(waiter =>
+        h("li", {}, preview(fromJson(waiter.value, waiter.value_base64)) || "–"))),
     ]),
     h("td.mono.muted", {}, lock.token));
 }

@@ -3,9 +3,10 @@
 
 /** @typedef {Map<number, number>} Histogram How many requests took at most so many ms. */
 /** @typedef {{time: number, commits: Map<number, number>, reads: Histogram,
- *   writes: Histogram}} Counters */
+ *   writes: Histogram, calls: Record<Kind, number>}} Counters */
 /** @typedef {{time: number} & Record<Series, number | null>} Point */
-/** @typedef {"commits" | "reads" | "writes" | `${"read" | "write"}${50 | 99}`} Series */
+/** @typedef {"reads" | "writes" | "others"} Kind */
+/** @typedef {"commits" | Kind | `${"read" | "write"}${50 | 99}`} Series */
 
 const CHART_MS = 120e3;
 const PERCENTILE_MS = 5e3;
@@ -13,6 +14,14 @@ const PERCENTILE_MS = 5e3;
 // Only the routes of data count, so that probes and the console's own polling do not.
 const BUCKET = /^http_request_duration_seconds_bucket\{(.*)\} (\S+)$/gm;
 const DATA_ROUTE = /endpoint="\/v1\/(?:kv|txn|leases|locks)/;
+// The native protocol has one verb for leases, locks, watches and more, whether they read or write.
+const CALLS = /^cairn_(?:client_requests|etcd_calls)_total\{(?:verb|method)="(\w+)".*\} (\S+)$/gm;
+/** @type {[Kind, RegExp][]} */
+const KINDS_OF_CALLS = [
+  ["reads", /^(?:get|scan|Range|LeaseTimeToLive|LeaseLeases)$/],
+  ["writes", /^(?:write|remove_prefix|Put|DeleteRange|Txn|LeaseGrant|LeaseRevoke|Lock|Unlock)$/],
+  ["others", /^request$/],
+];
 
 /** @param {string} metrics @param {Cluster} cluster @returns {Counters} */
 function readCounters(metrics, cluster) {
@@ -23,6 +32,7 @@ function readCounters(metrics, cluster) {
     commits: new Map(led.map(partition => [partition.id, Number(partition.commit)])),
     reads: new Map(),
     writes: new Map(),
+    calls: { reads: 0, writes: 0, others: 0 },
   };
   for (const [, labels = "", value] of metrics.matchAll(BUCKET)) {
     if (!DATA_ROUTE.test(labels)) continue;
@@ -30,6 +40,12 @@ function readCounters(metrics, cluster) {
     const bound = 1000 * Number(/le="([\d.e-]+)"/.exec(labels)?.[1] ?? Infinity);
     histogram.set(bound, (histogram.get(bound) ?? 0) + Number(value));
   }
+  for (const [, name = "", value] of metrics.matchAll(CALLS)) {
+    const kind = KINDS_OF_CALLS.find(([, names]) => names.test(name))?.[0];
+    if (kind) counters.calls[kind] += Number(value);
+  }
+  counters.calls.reads += counters.reads.get(Infinity) ?? 0;
+  counters.calls.writes += counters.writes.get(Infinity) ?? 0;
   return counters;
 }
 
@@ -69,14 +85,17 @@ export class Rates {
     this.#recent.push(now);
     if (!last || !first || now.time <= last.time) return;
     const seconds = (now.time - last.time) / 1000;
+    /** @param {Kind} kind */
+    const rateOf = kind => Math.max(0, now.calls[kind] - last.calls[kind]) / seconds;
     this.byPartition = new Map([...now.commits].map(([id, commit]) =>
       [id, Math.max(0, commit - (last.commits.get(id) ?? commit)) / seconds]));
     this.points = this.points.filter(point => point.time > now.time - CHART_MS);
     this.points.push({
       time: now.time,
       commits: [...this.byPartition.values()].reduce((sum, rate) => sum + rate, 0),
-      reads: growth(now.reads, last.reads, Infinity) / seconds,
-      writes: growth(now.writes, last.writes, Infinity) / seconds,
+      reads: rateOf("reads"),
+      writes: rateOf("writes"),
+      others: rateOf("others"),
       read50: percentile(now.reads, first.reads, 0.5),
       read99: percentile(now.reads, first.reads, 0.99),
       write50: percentile(now.writes, first.writes, 0.5),

@@ -108,6 +108,7 @@ export interface Lock {
   token: number;
   remaining: number;
   waiting: number;
+  waiters?: { value?: string; value_base64?: string; truncated?: boolean }[];
 }
 
 export interface Lease {

@@ -155,19 +155,45 @@ std::uint64_t members_new(const WantedGroup& before, const WantedGroup& after) {
   return fresh;
 }
 
+/// Nodes that get or lose a replica count as joining until that is done.
+void move_replicas(const ClusterRecord& now, ClusterRecord& next) {
+  place_groups(next);
+  for (std::size_t group = 0; group < next.groups.size(); ++group) {
+    const auto before = sorted(now.groups[group].voters), after = sorted(next.groups[group].voters);
+    std::vector<raft::NodeId> moved;
+    std::set_symmetric_difference(before.begin(), before.end(), after.begin(), after.end(),
+                                  std::back_inserter(moved));
+    for (const raft::NodeId member : moved) find(next, node_of(member))->state = State::kJoining;
+  }
+}
+
+std::optional<Error> set_zones(ClusterRecord& record, const std::vector<MemberZone>& zones) {
+  std::set<NodeNumber> seen;
+  for (const auto& [id, zone] : zones) {
+    ClusterNode* const node = find(record, id);
+    if (node == nullptr) return Error(Errc::kUnknownNode, named(id) + " is not a member");
+    if (!seen.insert(id).second) return Error(Errc::kBadRequest, named(id) + " is named twice");
+    if (zone.empty()) return Error(Errc::kBadRequest, named(id) + ": its zone needs a name");
+    if (!valid_zone(zone)) return Error(Errc::kBadRequest, named(id) + ": its zone " + kZoneForm);
+    node->zone = zone;
+  }
+  return std::nullopt;
+}
+
 }  // namespace
 
 Result<ClusterRecord> with_change(const ClusterRecord& now, const MemberChange& change) {
   const bool nodes = !change.add.empty() || !change.remove.empty();
   const bool promotes = change.promote != 0, moves = !change.update.empty();
-  if (nodes + promotes + moves + (change.replicas != 0) > 1)
+  if ((nodes || !change.zones.empty()) + promotes + moves + (change.replicas != 0) > 1)
     return Error(Errc::kBadRequest,
                  "a promotion, new addresses and a number of replicas are changes of their own");
   if (promotes) return with_promoted(now, change.promote);
   if (moves) return with_addresses(now, change.update);
   if (change.replicas != 0) return with_replicas(now, change.replicas);
-  if (change.add.empty() && change.remove.empty())
-    return Error(Errc::kBadRequest, "nothing is to be added or removed");
+  if (!change.zones.empty() && !now.settled()) return under_way(now);
+  if (!change.zones.empty() && !nodes) return with_zones(now, change.zones);
+  if (!nodes) return Error(Errc::kBadRequest, "nothing is to be added or removed");
   for (const NodeNumber id : change.remove)
     if (now.node(id) == nullptr) return Error(Errc::kUnknownNode, named(id) + " is not a member");
   if (!now.settled() && !only_gives_up(now, change)) return under_way(now);
@@ -177,6 +203,7 @@ Result<ClusterRecord> with_change(const ClusterRecord& now, const MemberChange& 
     if (auto wrong = wrong_addition(next, added)) return std::move(*wrong);
     insert(next, {added.id, new_generation(next), 0, added.peer, State::kJoining, added.learner});
   }
+  if (auto wrong = set_zones(next, change.zones)) return std::move(*wrong);
   const bool voters = std::any_of(next.nodes.begin(), next.nodes.end(), [](const ClusterNode& n) {
     return n.state != State::kLeaving && !n.learner;
   });
@@ -268,14 +295,15 @@ Result<ClusterRecord> with_replicas(const ClusterRecord& now, std::uint32_t repl
   if (!now.settled()) return under_way(now);
   ClusterRecord next = next_of(now);
   next.replicas = replicas;
-  place_groups(next);
-  for (std::size_t group = 0; group < next.groups.size(); ++group) {
-    const auto before = sorted(now.groups[group].voters), after = sorted(next.groups[group].voters);
-    std::vector<raft::NodeId> moved;
-    std::set_symmetric_difference(before.begin(), before.end(), after.begin(), after.end(),
-                                  std::back_inserter(moved));
-    for (const raft::NodeId member : moved) find(next, node_of(member))->state = State::kJoining;
-  }
+  move_replicas(now, next);
+  return next;
+}
+
+Result<ClusterRecord> with_zones(const ClusterRecord& now, const std::vector<MemberZone>& zones) {
+  ClusterRecord next = next_of(now);
+  if (auto wrong = set_zones(next, zones)) return std::move(*wrong);
+  if (next.nodes == now.nodes) return Error(Errc::kUnchanged, "the zones are these already");
+  move_replicas(now, next);
   return next;
 }
 
@@ -295,14 +323,14 @@ MemberPlan plan_of(const ClusterRecord& before, const ClusterRecord& after,
     return known == nullptr || known->member() != member || known->learner ||
            known->state == State::kJoining || facts.alive(node_of(member));
   };
-  const PartitionMap map = after.partition_map();
   MemberPlan plan;
   bool first = true;
   for (raft::GroupId group = 0; group < after.groups.size(); ++group) {
     GroupPlan one =
         group_plan(voters_now(before, group, facts), after.groups[group], alive_now, alive_then);
     one.metadata = group == kMetadataGroup;
-    one.partition = one.metadata ? 0 : map.partition_of_group(group);
+    one.partition =
+        one.metadata ? 0 : static_cast<std::uint32_t>(group - 1);  // also outside the map
     const std::uint64_t fresh = members_new(before.groups[group], after.groups[group]);
     if (fresh > 0) one.bytes_to_ship = fresh * facts.bytes(group);
     plan.bytes_to_ship += one.bytes_to_ship;

@@ -33,6 +33,10 @@ namespace cairn::kv {
 /// So many replicas of each partition are wanted. Nodes that get some, or lose some, count as
 /// joining until that is done: kBadRequest, kUnchanged, kChangeUnderWay.
 [[nodiscard]] Result<ClusterRecord> with_replicas(const ClusterRecord& now, std::uint32_t replicas);
+/// These members get these zones, and replicas move as for with_replicas(): kUnknownNode,
+/// kBadRequest, kUnchanged. At any time.
+[[nodiscard]] Result<ClusterRecord> with_zones(const ClusterRecord& now,
+                                               const std::vector<MemberZone>& zones);
 /// All groups are as wanted: joining nodes are active, leaving ones gone.
 [[nodiscard]] ClusterRecord with_settled(const ClusterRecord& now);
 

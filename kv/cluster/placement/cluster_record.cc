@@ -6,12 +6,23 @@
 #include <stdexcept>
 
 #include "kv/cluster/placement/ring.h"
+#include "kv/cluster/placement/spread.h"
 #include "kv/command/layout.h"
 
 namespace cairn::kv {
+
+void plain_fields(auto& f, OfType<PartitionMap::Partition> auto& x) {
+  f(x.group, x.intervals, x.epoch, x.changed_at, x.joined_at);
+}
+void plain_fields(auto& f, OfType<Move> auto& x) {
+  f(x.from, x.to, x.ranges, x.cancelled, x.copied_bytes, x.obstacle);
+}
+
 namespace {
 
 constexpr std::uint16_t kVersion = 1;
+/// It appends a RecordExtension.
+constexpr std::uint16_t kExtendedVersion = 2;
 
 bool printable(std::string_view text) {
   return std::all_of(text.begin(), text.end(), [](char c) { return c > ' ' && c < 0x7f; });
@@ -22,7 +33,7 @@ bool valid_node(const ClusterNode& node) {
   const bool state = node.state == State::kJoining || node.state == State::kActive ||
                      node.state == State::kLeaving;
   return node.id != 0 && node.id <= kNodeNumberMax && state &&
-         node.peer.size() <= kNodeAddressBytesMax && printable(node.peer);
+         node.peer.size() <= kNodeAddressBytesMax && printable(node.peer) && valid_zone(node.zone);
 }
 
 bool valid_group(const ClusterRecord& record, const WantedGroup& group) {
@@ -38,6 +49,68 @@ bool valid_group(const ClusterRecord& record, const WantedGroup& group) {
                      [&](raft::NodeId m) { return fits(m, false); }) &&
          std::all_of(group.learners.begin(), group.learners.end(),
                      [&](raft::NodeId m) { return fits(m, true); });
+}
+
+bool valid_move(const ClusterRecord& record, const PartitionMap& map, const Move& move) {
+  if (move.from >= map.serving() || move.to > map.serving() || move.from == move.to ||
+      move.receiver() >= record.groups.size() || move.obstacle.size() > kObstacleBytesMax ||
+      move.ranges.empty() || !is_ordered(move.ranges))
+    return false;
+  const HashRanges& owned = map.partitions()[move.from].intervals;
+  const bool may_empty = move.from + 1 == map.serving() && move.to < move.from;
+  return without(move.ranges, owned).empty() && (may_empty || !without(owned, move.ranges).empty());
+}
+
+bool valid_resharding(const ClusterRecord& record) {
+  const Resharding& state = record.resharding;
+  if (!state.map) return state == Resharding();
+  if (state.map->hash() != record.hash || state.map->size() >= record.groups.size() ||
+      state.founders.size() + 2 > record.groups.size() || state.wanted > kPartitionsMax)
+    return false;
+  raft::GroupId group = kMetadataGroup;
+  for (const PartitionMap::Partition& partition : state.map->partitions())
+    if (partition.group != ++group || !is_ordered(partition.intervals)) return false;
+  for (const std::vector<raft::NodeId>& voters : state.founders)
+    if (voters.empty() || voters.size() > kReplicasMax) return false;
+  return !state.move || (state.wanted != 0 && valid_move(record, *state.map, *state.move));
+}
+
+/// What feature level 5 adds to the record. Without partitions there is no map.
+struct RecordExtension {
+  Resharding state{};
+  std::uint32_t map_epoch = 0;
+  Revision complete_from = 0;
+  std::vector<PartitionMap::Partition> partitions{};
+  std::vector<std::string> zones{};  // by node
+  friend void plain_fields(auto& f, OfType<RecordExtension> auto& x) {
+    f(x.map_epoch, x.complete_from, x.partitions, x.state.wanted, x.state.moves_done, x.state.move,
+      x.state.founders, x.state.surplus, x.zones);
+  }
+};
+
+std::string encode_extension(const ClusterRecord& record) {
+  RecordExtension extension{record.resharding};
+  if (const std::optional<PartitionMap>& map = record.resharding.map) {
+    extension.map_epoch = map->epoch();
+    extension.complete_from = map->complete_from();
+    extension.partitions.assign(map->partitions().begin(), map->partitions().end());
+  }
+  for (const ClusterNode& node : record.nodes) extension.zones.push_back(node.zone);
+  return to_plain_form(extension);
+}
+
+bool decode_extension(std::string_view bytes, ClusterRecord& record) {
+  std::optional<RecordExtension> extension = from_plain_form<RecordExtension>(bytes);
+  if (!extension || extension->zones.size() != record.nodes.size()) return false;
+  for (std::size_t i = 0; i < record.nodes.size(); ++i) record.nodes[i].zone = extension->zones[i];
+  record.resharding = std::move(extension->state);
+  if (!extension->partitions.empty()) {
+    auto map = PartitionMap::make(extension->map_epoch, record.hash,
+                                  std::move(extension->partitions), extension->complete_from);
+    if (!map) return false;
+    record.resharding.map = std::move(*map);
+  }
+  return record.needs_fifth_level();
 }
 
 struct RecordLayouts {
@@ -74,6 +147,28 @@ std::vector<raft::NodeId> first_nodes(const std::vector<PlacementNode>& nodes) {
   return first;
 }
 
+/// Returns the nodes of each group, beginning with the metadata group.
+ReplicaTable table_on(const std::vector<PlacementNode>& nodes, const ClusterRecord& record) {
+  ReplicaTable table;
+  if (!record.needs_fifth_level()) {
+    table = place(nodes, record.partitions(), record.replicas, {.hash = record.hash});
+    table.insert(table.begin(), first_nodes(nodes));
+    return table;
+  }
+  for (const WantedGroup& group : record.groups) {
+    table.emplace_back();
+    for (const auto* members : {&group.voters, &group.learners})
+      for (const raft::NodeId member : *members) table.back().push_back(node_of(member));
+  }
+  const auto metadata = spread(nodes, {table.front()}, 1, safest_width(nodes, kMetadataMembersMax));
+  table.erase(table.begin());
+  const std::uint32_t wanted = record.resharding.wanted;
+  table = spread(nodes, table, wanted != 0 ? wanted : record.partition_map().serving(),
+                 record.replicas);
+  table.insert(table.begin(), metadata.front());
+  return table;
+}
+
 }  // namespace
 
 const ClusterNode* ClusterRecord::node(NodeNumber id) const {
@@ -89,6 +184,17 @@ bool ClusterRecord::wants(raft::GroupId group, raft::NodeId member) const {
     return std::find(list.begin(), list.end(), member) != list.end();
   };
   return in(wanted.voters) || in(wanted.learners);
+}
+
+bool valid_zone(std::string_view zone) {
+  return zone.size() <= 63 && std::ranges::all_of(zone, [](char c) {
+           return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
+                  c == '-' || c == '_' || c == '.';
+         });
+}
+
+bool ClusterRecord::has_zones() const {
+  return std::ranges::any_of(nodes, [](const ClusterNode& n) { return !n.zone.empty(); });
 }
 
 bool ClusterRecord::settled() const {
@@ -107,6 +213,7 @@ bool valid_cluster_record(const ClusterRecord& record) {
   if (record.replicas == 0 || record.replicas > kReplicasMax) return false;
   if (record.nodes.empty() || record.nodes.size() > kNodesMax) return false;
   if (record.groups.size() < 2 || record.groups.size() > kPartitionsMax + 1) return false;
+  if (!valid_resharding(record)) return false;
   for (std::size_t i = 0; i < record.nodes.size(); ++i) {
     if (!valid_node(record.nodes[i])) return false;
     if (i > 0 && record.nodes[i].id <= record.nodes[i - 1].id) return false;
@@ -117,17 +224,29 @@ bool valid_cluster_record(const ClusterRecord& record) {
 
 std::string encode_cluster_record(const ClusterRecord& record) {
   if (!valid_cluster_record(record)) throw std::logic_error("not a valid cluster record");
-  return layout::encode<RecordLayouts>(kVersion, record);
+  if (!record.needs_fifth_level()) return layout::encode<RecordLayouts>(kVersion, record);
+  return layout::encode<RecordLayouts>(kExtendedVersion, record) + encode_extension(record);
+}
+
+Command set_cluster_command(const ClusterRecord& record) {
+  Command command;
+  command.kind = CommandKind::kSetCluster;
+  command.epoch = PartitionMap::kFoundingEpoch;
+  command.record = encode_cluster_record(record);
+  if (record.needs_fifth_level()) command.level = kFifthLevel;
+  return command;
 }
 
 boost::system::result<ClusterRecord> decode_cluster_record(std::string_view bytes) {
   if (bytes.size() > kClusterRecordBytesMax) return CommandError::kMalformed;
   std::uint16_t version = 0;
   ClusterRecord record;
-  const bool whole = layout::decode<RecordLayouts>(bytes, version, record);
-  if (version > kVersion) return CommandError::kNewerVersion;
-  if (version != kVersion || !whole || !valid_cluster_record(record))
-    return CommandError::kMalformed;
+  layout::Reader<RecordLayouts> read{ByteReader(bytes)};
+  read(version, record);
+  if (version > kExtendedVersion) return CommandError::kNewerVersion;
+  const bool whole = version == kVersion ? read.in.done()
+                                         : read.in.ok() && decode_extension(read.in.rest(), record);
+  if (version == 0 || !whole || !valid_cluster_record(record)) return CommandError::kMalformed;
   return record;
 }
 
@@ -135,18 +254,13 @@ void place_groups(ClusterRecord& record) {
   std::vector<PlacementNode> voters, all;
   for (const ClusterNode& node : record.nodes) {
     if (node.state == ClusterNode::State::kLeaving) continue;
-    all.push_back({node.id, {}, {}});
-    if (!node.learner) voters.push_back({node.id, {}, {}});
+    all.push_back({node.id, node.zone, {}});
+    if (!node.learner) voters.push_back({node.id, node.zone, {}});
   }
-  RingParams params;
-  params.hash = record.hash;
-  const PartitionMap map = record.partition_map();
-  const std::uint32_t partitions = map.size();
-  const ReplicaTable table = place(voters, partitions, record.replicas, params);
-  const ReplicaTable wide = place(all, partitions, record.replicas, params);
-  record.groups[0] = wanted_group(record, first_nodes(voters), first_nodes(all));
-  for (std::uint32_t p = 0; p < partitions; ++p)
-    record.groups[map.group_of_partition(p)] = wanted_group(record, table[p], wide[p]);
+  const ReplicaTable table = table_on(voters, record);
+  const ReplicaTable wide = all.size() == voters.size() ? table : table_on(all, record);
+  for (std::size_t group = 0; group < table.size(); ++group)
+    record.groups[group] = wanted_group(record, table[group], wide[group]);
 }
 
 }  // namespace cairn::kv

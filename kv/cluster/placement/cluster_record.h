@@ -5,6 +5,7 @@
 
 #include <boost/system/result.hpp>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -18,9 +19,12 @@ namespace cairn::kv {
 inline constexpr std::size_t kNodesMax = 256;
 inline constexpr std::uint32_t kReplicasMax = 7;
 inline constexpr std::size_t kNodeAddressBytesMax = 255;
-inline constexpr std::size_t kClusterRecordBytesMax = 1u << 20;
-/// The metadata group lives on the first so many nodes by id.
+inline constexpr std::size_t kClusterRecordBytesMax = 4u << 20;
+inline constexpr std::size_t kObstacleBytesMax = 255;
 inline constexpr std::size_t kMetadataMembersMax = 5;
+
+inline constexpr const char* kZoneForm = "must be at most 63 letters, digits, '-', '_' and '.'";
+[[nodiscard]] bool valid_zone(std::string_view zone);
 
 struct ClusterNode {
   enum class State : std::uint8_t {
@@ -34,6 +38,7 @@ struct ClusterNode {
   std::string peer;               // "host:port"; empty: founded alone, without a network
   State state = State::kActive;
   bool learner = false;  // takes part without a vote, until it is promoted
+  std::string zone{};    // empty: a zone of its own
 
   [[nodiscard]] raft::NodeId member() const { return member_id(id, generation); }
   friend bool operator==(const ClusterNode&, const ClusterNode&) = default;
@@ -46,6 +51,34 @@ struct WantedGroup {
   friend bool operator==(const WantedGroup&, const WantedGroup&) = default;
 };
 
+/// A handover of keys between two partitions. It leads to the map with the next epoch.
+struct Move {
+  std::uint32_t from = 0;
+  std::uint32_t to = 0;
+  HashRanges ranges{};
+  bool cancelled = false;  // It is to be undone, unless the receiver has accepted it.
+  /// The giver's leader reports these two now and then.
+  std::uint64_t copied_bytes = 0;
+  std::string obstacle{};
+
+  [[nodiscard]] raft::GroupId giver() const { return from + 1; }
+  [[nodiscard]] raft::GroupId receiver() const { return to + 1; }
+  friend bool operator==(const Move&, const Move&) = default;
+};
+
+/// It is all empty until the number of partitions first changes, which needs feature level 5.
+struct Resharding {
+  std::optional<PartitionMap> map{};
+  std::uint32_t wanted = 0;      // the number of partitions; 0 unless a change is under way
+  std::uint32_t moves_done = 0;  // towards that number
+  std::optional<Move> move{};
+  /// The first voters of each group that is younger than the cluster. Groups are never removed, so
+  /// no group is founded twice.
+  std::vector<std::vector<raft::NodeId>> founders{};
+  std::uint64_t surplus = 0;  // surplus_of() the map when the number was asked for
+  friend bool operator==(const Resharding&, const Resharding&) = default;
+};
+
 struct ClusterRecord {
   std::uint64_t epoch = 0;  // 1: as founded; +1 with each change. 0: none
   std::uint64_t cluster_id = 0;
@@ -53,14 +86,25 @@ struct ClusterRecord {
   std::uint32_t replicas = 0;
   std::vector<ClusterNode> nodes;   // sorted by id
   std::vector<WantedGroup> groups;  // by group; 0 is the metadata group
+  Resharding resharding{};
 
+  /// Returns the number that the cluster was founded with.
   [[nodiscard]] std::uint32_t partitions() const {
-    return groups.empty() ? 0 : static_cast<std::uint32_t>(groups.size() - 1);
+    return groups.empty()
+               ? 0
+               : static_cast<std::uint32_t>(groups.size() - 1 - resharding.founders.size());
   }
-  /// Builds the map anew. The record stores only the number of partitions, so it is a founding map.
+  /// Partition p is always in group p + 1. Further groups may wait for keys.
   [[nodiscard]] PartitionMap partition_map() const {
-    return PartitionMap::founding(partitions(), hash);
+    return resharding.map ? *resharding.map : PartitionMap::founding(partitions(), hash);
   }
+  /// Returns null for a group that is as old as the cluster.
+  [[nodiscard]] const std::vector<raft::NodeId>* founders_of(raft::GroupId group) const {
+    return group > partitions() ? &resharding.founders.at(group - partitions() - 1) : nullptr;
+  }
+  /// Says whether only nodes of feature level 5 can read it.
+  [[nodiscard]] bool needs_fifth_level() const { return resharding.map || has_zones(); }
+  [[nodiscard]] bool has_zones() const;
   /// Null: no such node.
   [[nodiscard]] const ClusterNode* node(NodeNumber id) const;
   /// The wanted members of `group` include this one.
@@ -76,16 +120,17 @@ struct ClusterRecord {
 /// In range and free of contradictions: decode gives nothing else.
 [[nodiscard]] bool valid_cluster_record(const ClusterRecord& record);
 
-/// Little-endian: u16 format version (1), u64 epoch, u64 cluster, u32 hash id, u64 hash seed, u32
-/// replicas; u16 nodes, and of each u32 id, u32 generation, u64 incarnation, u8 state, u8 learner,
-/// u8 length, address; u32 groups, and of each u8 voters, that many u64 members, u16 learners, that
-/// many u64 members. Throws std::logic_error for a record that is not valid.
+/// kv/FORMAT.md has the bytes. Throws std::logic_error for a record that is not valid.
 [[nodiscard]] std::string encode_cluster_record(const ClusterRecord& record);
 /// Total.
 [[nodiscard]] boost::system::result<ClusterRecord> decode_cluster_record(std::string_view bytes);
 
-/// Where every group is wanted, from the nodes of `record` that do not leave: groups by the ring,
-/// the metadata group on the first nodes by id. `groups` keeps its size.
+/// Returns the command to the metadata group that makes this record the next one.
+[[nodiscard]] Command set_cluster_command(const ClusterRecord& record);
+
+/// Decides where every group is wanted, among the nodes that do not leave. `groups` keeps its size.
+/// A record that older releases can read gets their table, which is the ring's. Any other keeps its
+/// replicas where they are, as far as zones and an even load allow.
 void place_groups(ClusterRecord& record);
 
 }  // namespace cairn::kv

@@ -43,34 +43,39 @@ PartitionMap PartitionMap::founding(std::uint32_t count, const HashParams& hash)
 }
 
 Result<PartitionMap> PartitionMap::make(std::uint32_t epoch, const HashParams& hash,
-                                        std::vector<Partition> partitions) {
+                                        std::vector<Partition> partitions, Revision complete_from) {
   if (epoch < kFoundingEpoch) return invalid_map("its epoch must be at least 1");
   if (hash.id != kHashXxh3) return invalid_map("its hash function is unknown");
   if (partitions.size() > kPartitionsMax) return invalid_map("it has more than 4096 partitions");
   std::set<raft::GroupId> groups;
+  bool past_serving = false;
   std::vector<HashInterval> intervals;
   for (const Partition& one : partitions) {
     const std::string name = "partition " + std::to_string(groups.size());
     if (one.group == kMetadataGroup || one.group > kGroupMax || !groups.insert(one.group).second)
       return invalid_map(name + " needs a group of its own, from 1 to 65535");
-    if (one.intervals.empty()) return invalid_map(name + " has no interval");
+    if (std::exchange(past_serving, one.intervals.empty()) && !one.intervals.empty())
+      return invalid_map(name + " follows one that has no interval");
     intervals.insert(intervals.end(), one.intervals.begin(), one.intervals.end());
     if (intervals.size() > kIntervalsMax) return invalid_map("it has more than 65536 intervals");
   }
   if (const auto covered = check_cover(std::move(intervals)); !covered) return covered.error();
-  return PartitionMap(epoch, hash, std::move(partitions));
+  return PartitionMap(epoch, hash, std::move(partitions), complete_from);
 }
 
 PartitionMap::PartitionMap(std::uint32_t epoch, const HashParams& hash,
-                           std::vector<Partition> partitions) {
+                           std::vector<Partition> partitions, Revision complete_from) {
   Data data{epoch, static_cast<std::uint32_t>(partitions.size()), hash, std::move(partitions)};
   for (std::uint32_t p = 0; p < data.size; ++p) {
-    const auto& [group, intervals] = data.partitions[p];
+    const raft::GroupId group = data.partitions[p].group;
+    const HashRanges& intervals = data.partitions[p].intervals;
+    if (!intervals.empty()) ++data.serving;
     if (group >= data.partition_by_group.size())
       data.partition_by_group.resize(std::size_t{group} + 1, kNoPartition);
     data.partition_by_group[group] = p;
     for (const HashInterval& interval : intervals) data.arcs.push_back({interval.last, p, group});
   }
+  data.complete_from = complete_from;
   if (data.arcs.empty()) data.arcs.push_back({kLastPosition, 0, kNoGroup});
   std::sort(data.arcs.begin(), data.arcs.end(),
             [](const Arc& a, const Arc& b) { return a.last < b.last; });
@@ -130,8 +135,9 @@ std::string PartitionMap::group_name(raft::GroupId group) const {
 }
 
 bool operator==(const PartitionMap& a, const PartitionMap& b) {
-  return a.data_ == b.data_ || (a.epoch() == b.epoch() && a.hash() == b.hash() &&
-                                a.data_->partitions == b.data_->partitions);
+  return a.data_ == b.data_ ||
+         (a.epoch() == b.epoch() && a.hash() == b.hash() &&
+          a.complete_from() == b.complete_from() && a.data_->partitions == b.data_->partitions);
 }
 
 }  // namespace cairn::kv

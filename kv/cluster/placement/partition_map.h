@@ -13,6 +13,7 @@
 
 #include "cairn/kv/item.h"
 #include "kv/cluster/placement/hash.h"
+#include "kv/cluster/placement/hash_ranges.h"
 #include "raft/types.h"
 
 namespace cairn::kv {
@@ -20,13 +21,6 @@ namespace cairn::kv {
 inline constexpr raft::GroupId kMetadataGroup = 0;
 inline constexpr raft::GroupId kNoGroup = std::numeric_limits<raft::GroupId>::max();
 inline constexpr std::uint32_t kNoPartition = std::numeric_limits<std::uint32_t>::max();
-
-/// Both ends belong to the interval. It never wraps around the end of the circle.
-struct HashInterval {
-  std::uint64_t first = 0;
-  std::uint64_t last = 0;
-  friend bool operator==(const HashInterval&, const HashInterval&) = default;
-};
 
 class PartitionMap {
  public:
@@ -36,7 +30,13 @@ class PartitionMap {
 
   struct Partition {
     raft::GroupId group = kNoGroup;
-    std::vector<HashInterval> intervals;
+    /// A partition that has given all its keys away stays in the map for a while, because it is
+    /// still the home of leases and keeps the past of those keys.
+    HashRanges intervals{};
+    /// These two are the epoch and the revision of its last handover.
+    std::uint32_t epoch = kFoundingEpoch;
+    Revision changed_at = 0;
+    Revision joined_at = 0;  // It had no keys before this revision.
     friend bool operator==(const Partition&, const Partition&) = default;
   };
 
@@ -45,15 +45,20 @@ class PartitionMap {
   /// Returns the map that a cluster begins with: equal intervals in the order of the partitions,
   /// and group p + 1 for partition p. Stored data depends on it, so it never changes.
   [[nodiscard]] static PartitionMap founding(std::uint32_t count, const HashParams& hash);
-  /// Fails with kBadRequest unless the intervals cover the circle exactly once, and each partition
-  /// has an interval and a group of its own. A partition's number is its index.
+  /// Fails with kBadRequest unless the intervals cover the circle exactly once, each partition has
+  /// a group of its own, and those without keys come last. A partition's number is its index.
   [[nodiscard]] static Result<PartitionMap> make(std::uint32_t epoch, const HashParams& hash,
-                                                 std::vector<Partition> partitions);
+                                                 std::vector<Partition> partitions,
+                                                 Revision complete_from = 0);
 
   [[nodiscard]] std::uint32_t epoch() const { return data_->epoch; }
   [[nodiscard]] const HashParams& hash() const { return data_->hash; }
   [[nodiscard]] std::span<const Partition> partitions() const { return data_->partitions; }
   [[nodiscard]] std::uint32_t size() const { return data_->size; }
+  /// Returns the number of partitions that have keys. They are the first ones.
+  [[nodiscard]] std::uint32_t serving() const { return data_->serving; }
+  /// Before this revision some keys were in partitions that have left the map.
+  [[nodiscard]] Revision complete_from() const { return data_->complete_from; }
   /// Returns the groups of all partitions, in the order of the partitions.
   [[nodiscard]] std::vector<raft::GroupId> groups() const;
 
@@ -87,9 +92,12 @@ class PartitionMap {
     /// The circle is cut into as many equal buckets as there are arcs, and each holds the arc at
     /// its start. In a founding map that is its only arc, so a lookup never has to search.
     std::vector<Arc> buckets;
+    std::uint32_t serving = 0;
+    Revision complete_from = 0;
   };
 
-  PartitionMap(std::uint32_t epoch, const HashParams& hash, std::vector<Partition> partitions);
+  PartitionMap(std::uint32_t epoch, const HashParams& hash, std::vector<Partition> partitions,
+               Revision complete_from = 0);
   [[nodiscard]] const Arc& arc_of(std::string_view key) const;
   [[nodiscard]] const Arc& arc_at(std::uint64_t position) const;
 

@@ -16,23 +16,6 @@ std::uint32_t bound_of(std::uint64_t total, std::size_t nodes, std::uint32_t per
   return static_cast<std::uint32_t>((total * percent + divisor - 1) / divisor);
 }
 
-/// Dense zone numbers; a node without a zone is alone in its own.
-std::vector<std::uint32_t> zone_numbers(const std::vector<PlacementNode>& nodes) {
-  std::map<std::string, std::uint32_t> named;
-  std::vector<std::uint32_t> zones;
-  std::uint32_t next = 0;
-  for (const PlacementNode& node : nodes) {
-    if (node.zone.empty()) {
-      zones.push_back(next++);
-      continue;
-    }
-    const auto [at, fresh] = named.emplace(node.zone, next);
-    if (fresh) ++next;
-    zones.push_back(at->second);
-  }
-  return zones;
-}
-
 /// All pairs, nearest first.
 std::vector<Pair> pairs_by_distance(const std::vector<std::vector<Met>>& walks) {
   std::vector<Pair> pairs;
@@ -141,6 +124,22 @@ class Placer {
 };
 
 }  // namespace
+
+std::vector<std::uint32_t> zone_numbers(const std::vector<PlacementNode>& nodes) {
+  std::map<std::string, std::uint32_t> named;
+  std::vector<std::uint32_t> zones;
+  std::uint32_t next = 0;
+  for (const PlacementNode& node : nodes) {
+    if (node.zone.empty()) {
+      zones.push_back(next++);
+      continue;
+    }
+    const auto [at, fresh] = named.emplace(node.zone, next);
+    if (fresh) ++next;
+    zones.push_back(at->second);
+  }
+  return zones;
+}
 
 std::uint32_t load_bound(std::size_t nodes, std::uint32_t partitions, std::uint32_t replicas,
                          const RingParams& params) {

@@ -17,6 +17,9 @@ struct PlacementNode {
   std::string name;                 // its identity on the ring; empty: the id's digits
 };
 
+/// Returns a dense zone number for each node.
+[[nodiscard]] std::vector<std::uint32_t> zone_numbers(const std::vector<PlacementNode>& nodes);
+
 struct RingParams {
   HashParams hash;
   /// Points of each node on the circle.

@@ -39,6 +39,7 @@ bool is_revocation_by_user(const Command& command) {
 
 /// Says whether the record under the cursor still ties its key to the lease.
 EngineResult<bool> is_still_attached(const Applying& entry, const Cursor& cursor) {
+  if (!entry.group.owns(cursor.key())) return false;
   std::string item;
   const auto found =
       entry.database.get(entry.group.current_prefix + std::string(cursor.key()), &item);
@@ -77,6 +78,14 @@ class AccessTable final : public Table {
     return next != nullptr && is_revocation_by_user(*next);
   }
 
+  EngineResult<std::string> summary(Applying& entry) override;
+  /// The receiver may have been outside the map of whoever last changed the rights.
+  EngineResult<void> inherit(Applying& entry, std::string_view summary) override {
+    if (std::optional<PolicyChange> whole = decode_policy_change(summary))
+      change(entry, std::move(*whole));
+    return {};
+  }
+
  private:
   Answer change(Applying& entry, PolicyChange&& change);
   void remove(const std::string& key, Changes& changes);
@@ -105,6 +114,15 @@ EngineResult<void> AccessTable::load(const Database& database, std::uint32_t /*c
   enabled_ = policy.enabled;
   set_floor(policy.revision);
   return cursor.status();
+}
+
+EngineResult<std::string> AccessTable::summary(Applying& entry) {
+  if (floor_ == 0) return std::string();
+  PolicyChange all{.whole = true};
+  Cursor cursor(entry.database, prefix_, nullptr, false);
+  for (; cursor.valid(); cursor.next()) all.puts.emplace(cursor.key(), cursor.value());
+  if (auto done = cursor.status(); !done) return done.error();
+  return encode_policy_change(all);
 }
 
 void AccessTable::set_floor(std::uint64_t revision) {
@@ -217,8 +235,7 @@ TableType access_table() {
                 Policy scratch;
                 return add_policy_record(record.key, record.value, scratch);
               },
-          .hash = hash_whole_record,
-          .half = [](const TableRecord&, const HalfOfKey&) { return Half::kBoth; }};
+          .hash = hash_whole_record};
 }
 
 }  // namespace cairn::kv

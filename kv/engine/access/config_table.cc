@@ -81,7 +81,6 @@ TableType config_table() {
           .make = make_table<ConfigTable>,
           .accepts = accepts_config,
           .hash = hash_whole_record,
-          .half = [](const TableRecord&, const HalfOfKey&) { return Half::kLower; },
           // A restored cluster has no backup yet.
           .dispensable = [](const TableRecord& record) { return record.key == kBackupStatusKey; }};
 }

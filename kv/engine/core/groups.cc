@@ -19,6 +19,9 @@ EngineResult<void> Group::adopt(const GroupRecord& head, const StateHash& state,
   quota_check = nullptr;
   tables.clear();
   holdings.reset();
+  EngineResult<OwnershipPtr> stored = read_ownership(database, nullptr, id, record);
+  if (!stored) return stored.error();
+  ownership = std::move(*stored);
   if (auto done = open_tables(database); !done) return done;
   undecided.reached(record.last_revision);
   publish();
@@ -65,7 +68,16 @@ GroupChores Group::chores() const {
           .serves_etcd = published.serves_etcd};
 }
 
+Table* Group::table_of(Space space) const {
+  for (const auto& [type, table] : tables)
+    if (type->first_space <= space && space <= type->last_space) return table.get();
+  return nullptr;
+}
+
 void Group::publish() {
+  published.ownership.set(ownership);  // Whoever sees the revision of a freeze must see the freeze.
+  // Whoever sees the revision at which keys came must read the generation that has them.
+  published.generation.store(record.generation, std::memory_order_release);
   late_in_batch.clear();
   published.last_change.store(record.change_bound(), std::memory_order_release);
   published.revision.store(record.last_revision, std::memory_order_release);
@@ -73,7 +85,6 @@ void Group::publish() {
   published.sessions.store(record.counts.of(Space::kSession), std::memory_order_relaxed);
   published.idempotency_records.store(record.counts.of(Space::kIdempotency),
                                       std::memory_order_relaxed);
-  published.generation.store(record.generation, std::memory_order_release);
   timers.publish(record.lease_elapsed);
   holdings.publish();
   if (record.applied != 0) marks.publish(record.applied, hash);

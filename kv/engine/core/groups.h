@@ -16,6 +16,7 @@
 #include "kv/engine/core/holding_ledger.h"
 #include "kv/engine/core/item_observer.h"
 #include "kv/engine/core/keyspace.h"
+#include "kv/engine/core/ownership.h"
 #include "kv/engine/core/schema.h"
 #include "kv/engine/core/state_hash.h"
 #include "kv/engine/core/timers.h"
@@ -30,6 +31,7 @@ class BrokenInvariant : public std::logic_error {
 };
 
 class CutPoint;
+class HandoverSource;
 class QuotaCheck;
 
 struct Group {
@@ -58,6 +60,8 @@ struct Group {
   /// The revisions of the transactions whose writes this batch makes after their decision.
   std::vector<Revision> late_in_batch;
   std::vector<std::weak_ptr<CutPoint>> cut_points;  // that no entry has passed yet
+  OwnershipPtr ownership;                           // null before its first handover
+  std::weak_ptr<HandoverSource> handover_source;
   std::string current_prefix;
   /// What was last changed up to here is in tables or on its way: what entries find of it is noted
   /// for a restart (prior_log.h).
@@ -85,7 +89,14 @@ struct Group {
     std::atomic<std::uint64_t> auth_floor{0};
     std::atomic<bool> quotas_pending{false};
     std::atomic<bool> has_gaps{false};  // the table of gaps sets it
+    PublishedOwnership ownership;
   } published;
+
+  [[nodiscard]] bool owns(std::string_view key) const {
+    return !ownership || ownership->owned.contains(key);
+  }
+  /// Returns null if the group has no table with that space.
+  [[nodiscard]] Table* table_of(Space space) const;
   [[nodiscard]] GroupChores chores() const;
 
   /// Takes a head over as the group's own, with what belongs to its generation.

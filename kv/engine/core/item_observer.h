@@ -17,6 +17,8 @@ struct ItemUpdate {
   MetadataTable::Entry after;
   /// The record of the item that was there, if there was one and Group::needs_replaced is set.
   std::string_view replaced{};
+  /// A handover copies the item here or cleans it up. The group does not own the key.
+  bool transferred = false;
 };
 
 /// A table that implements this adds itself to Group::observers when it is made.

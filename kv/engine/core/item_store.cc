@@ -11,6 +11,18 @@ namespace {
 /// A record that was read for its metadata is kept for history up to this size.
 constexpr std::size_t kReadRecordKeptMax = 4096;
 
+/// Says whether the replaced item came by a handover. This group's events then lack its put, and
+/// its watchers may not have asked here for replaced items yet.
+bool was_put_elsewhere(const Group& group, const ChangeView& change) {
+  if (!group.ownership) return false;
+  const std::vector<Ownership::Change>& all = group.ownership->changes;
+  for (auto at = all.rbegin(); at != all.rend() && at->revision > change.replaced; ++at)
+    if (at->gained &&
+        has_position(at->ranges, hash_bytes(hashed_part(change.key), group.ownership->owned.hash)))
+      return true;
+  return false;
+}
+
 }  // namespace
 
 MetadataTable::Name ItemStore::name_of(const Group& group, std::string_view key) {
@@ -110,7 +122,7 @@ void ItemStore::tell_sink(Group& group, ChangeView change, const MetadataTable::
   const bool stored =
       present && before.mod_revision <= group.published.revision.load(std::memory_order_relaxed) &&
       std::ranges::count(group.late_in_batch, before.mod_revision) == 0;
-  if (!stored || !sink_->wants_previous(group.id, change.key))
+  if (!stored || !(was_put_elsewhere(group, change) || sink_->wants_previous(group.id, change.key)))
     return sink_->changed(group.id, change);
   const std::string* const recent =
       group.needs_replaced ? recent_.find(name_of(group, change.key), before.word) : nullptr;
@@ -171,13 +183,7 @@ void ItemStore::remove(Group& group, Revision revision, std::string_view key,
               entry);
   group.hash.toggle(StateHash::key_hash(key), entry.word);
   tell(group, {key, revision, entry, {}}, {});
-  entry.word = 0;
-  table_.set_unwritten(entry);
-  const std::string_view full_key = item_key(group, key);
-  changes_.remove(full_key);
-  vacated_.note(full_key);
-  database_.garbage().note(full_key, full_key.size() + entry.value_size + kItemTrailerBytes);
-  ++counters_.deletes;
+  erase(group, key, entry);
   if (report_ == nullptr) return;
   report_->push_back({ItemChange::Kind::kRemove,
                       std::string(key),
@@ -189,8 +195,36 @@ void ItemStore::remove(Group& group, Revision revision, std::string_view key,
   report_->back().expired = expired;
 }
 
+void ItemStore::erase(const Group& group, std::string_view key, MetadataTable::Entry& entry) {
+  entry.word = 0;
+  table_.set_unwritten(entry);
+  const std::string_view full_key = item_key(group, key);
+  changes_.remove(full_key);
+  vacated_.note(full_key);
+  database_.garbage().note(full_key, full_key.size() + entry.value_size + kItemTrailerBytes);
+  ++counters_.deletes;
+}
+
+void ItemStore::transfer(Group& group, std::string_view key, std::string_view record,
+                         MetadataTable::Entry& entry) {
+  const MetadataTable::Entry after =
+      record.empty() ? MetadataTable::Entry() : metadata_of(key, record).value();
+  if (after.word == entry.word) return;
+  group.hash.toggle(StateHash::key_hash(key), entry.word ^ after.word);
+  tell(group, {key, group.record.last_revision, entry, after, {}, true}, record);
+  if (record.empty()) return erase(group, key, entry);
+  if (group.greatest_key && key > *group.greatest_key) group.greatest_key->assign(key);
+  entry.create_revision = after.create_revision;
+  entry.mod_revision = after.mod_revision;
+  entry.version = after.version;
+  entry.word = after.word;
+  entry.value_size = after.value_size;
+  table_.set_unwritten(entry);
+  changes_.put(item_key(group, key), record);
+}
+
 void ItemStore::tell(Group& group, ItemUpdate update, std::string_view record) {
-  group.record.last_change = group.record.last_revision;
+  if (!update.transferred) group.record.last_change = group.record.last_revision;
   MetadataTable::Name name;
   if (group.needs_replaced) {
     name = name_of(group, update.key);

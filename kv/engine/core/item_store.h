@@ -72,6 +72,10 @@ class ItemStore {
   void remove(Group& group, Revision revision, std::string_view key, MetadataTable::Entry& entry,
               bool expired = false);
 
+  /// Stores another group's well-formed record of a key as it is, or drops the item if `record` is
+  /// empty. For clients that is no change, so it makes no event.
+  void transfer(Group& group, std::string_view key, std::string_view record,
+                MetadataTable::Entry& entry);
   /// Every change is told to `sink` from now on.
   void set_sink(ChangeSink* sink) { sink_ = sink; }
   [[nodiscard]] ChangeSink* sink() const { return sink_; }
@@ -97,6 +101,7 @@ class ItemStore {
   void tell(Group& group, ItemUpdate update, std::string_view record);
   std::string_view replaced_record(Group& group, const ItemUpdate& update,
                                    const MetadataTable::Name& name);
+  void erase(const Group& group, std::string_view key, MetadataTable::Entry& entry);
   /// Returns the key in the database, valid until the next call.
   std::string_view item_key(const Group& group, std::string_view key);
 

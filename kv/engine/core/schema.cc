@@ -1,5 +1,6 @@
 #include "kv/engine/core/schema.h"
 
+#include <algorithm>
 #include <stdexcept>
 #include <utility>
 
@@ -15,7 +16,7 @@ TableRecord table_record(std::string_view key, std::string_view value) {
 
 Schema::Schema(std::vector<TableType> tables) : tables_(std::move(tables)) {
   for (const TableType& type : tables_) {
-    if (!type.make || !type.accepts || !type.hash || !type.half)
+    if (!type.make || !type.accepts || !type.hash || (!type.copied.empty() && !type.copies))
       throw std::logic_error("a table's type lacks a function");
     if (type.first_space == Space{} || type.last_space < type.first_space)
       throw std::logic_error("a table has no key space");
@@ -23,7 +24,9 @@ Schema::Schema(std::vector<TableType> tables) : tables_(std::move(tables)) {
       if (&other != &type && type.first_space <= other.last_space &&
           other.first_space <= type.last_space)
         throw std::logic_error("two tables claim one key space");
+    copied_.insert(copied_.end(), type.copied.begin(), type.copied.end());
   }
+  std::ranges::sort(copied_);
 }
 
 const TableType* Schema::owner(Space space) const {
@@ -59,11 +62,28 @@ void Schema::count(std::string_view key, TableCounts& counts) const {
     counts.set(space, counts.of(space) + 1);
 }
 
-Half Schema::half(std::string_view key, std::string_view value,
-                  const HalfOfKey& half_of_key) const {
+bool Schema::copies(std::string_view key, std::string_view value, const HashedKeys& moving) const {
   const TableRecord record = table_record(key, value);
-  const TableType* const type = owner(record.space);
-  return type != nullptr ? type->half(record, half_of_key) : Half::kBoth;
+  return std::ranges::binary_search(copied_, record.space) &&
+         owner(record.space)->copies(record, moving);
+}
+
+EngineResult<std::optional<std::string>> Schema::walk_copied(const Database& database,
+                                                             const Moment& moment,
+                                                             const std::string& generation,
+                                                             const std::string& from,
+                                                             const RecordVisitor& visit) const {
+  for (const Space space : copied_) {
+    std::string key(1, static_cast<char>(space));
+    if (from.substr(0, 1) > key) continue;
+    Cursor cursor(database, generation + key, moment, false, Cursor::Begin::kNowhere);
+    cursor.seek(from.starts_with(key) ? std::string_view(from).substr(1) : std::string_view());
+    while (cursor.valid() && visit(key.replace(1, key.size(), cursor.key()), cursor.value()))
+      cursor.next();
+    if (auto done = cursor.status(); !done) return done.error();
+    if (cursor.valid()) return std::optional(key + '\0');
+  }
+  return std::optional<std::string>();
 }
 
 }  // namespace cairn::kv

@@ -27,14 +27,21 @@ class Schema {
   void hash(std::string_view key, std::string_view value, StateHash& hash) const;
   /// Adds the record to the count of its table, if it is one that the table counts.
   void count(std::string_view key, TableCounts& counts) const;
-  /// Says where the record goes when its partition is split.
-  [[nodiscard]] Half half(std::string_view key, std::string_view value,
-                          const HalfOfKey& half_of_key) const;
-
- private:
+  /// Says whether a handover of these keys copies the record.
+  [[nodiscard]] bool copies(std::string_view key, std::string_view value,
+                            const HashedKeys& moving) const;
+  /// Visits a generation's records in the spaces that handovers look through, from the key `from`
+  /// on, until `visit` returns false. Returns where to go on, or nullopt at the end.
+  using RecordVisitor = std::function<bool(std::string_view key, std::string_view value)>;
+  [[nodiscard]] EngineResult<std::optional<std::string>> walk_copied(
+      const Database& database, const Moment& moment, const std::string& generation,
+      const std::string& from, const RecordVisitor& visit) const;
+  /// Returns null if no table has the space.
   [[nodiscard]] const TableType* owner(Space space) const;
 
+ private:
   std::vector<TableType> tables_;
+  std::vector<Space> copied_;  // of all tables, rising
 };
 
 }  // namespace cairn::kv

@@ -15,7 +15,9 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
+#include "kv/cluster/placement/handover_command.h"
 #include "kv/command/command.h"
 #include "kv/engine/core/changes.h"
 #include "kv/engine/core/keyspace.h"
@@ -25,6 +27,7 @@
 namespace cairn::kv {
 
 struct Group;
+struct TableRecord;
 class ItemStore;
 
 /// A command on its way through the tables of its group, and what they may use to apply it.
@@ -92,6 +95,33 @@ class Table {
     return false;
   }
   virtual EngineResult<void> prepare(const Database& /*database*/) { return {}; }
+
+  // The steps of a handover call the following, and Group::ownership says which keys it is about.
+  // The database holds all earlier entries then.
+
+  /// At the giver: returns a sentence if it must not go on to kGiving or kFrozen yet.
+  virtual EngineResult<std::string> obstacle_to(Applying& /*entry*/, HandoverPhase /*wanted*/) {
+    return std::string();
+  }
+  /// At the receiver: stores one of TableType::copied, which may come again with a newer value. The
+  /// value is well formed, but the key of a removed record is unchecked.
+  virtual EngineResult<void> take_copy(Applying& /*entry*/, const CopiedRecord& /*record*/,
+                                       std::uint64_t /*giver_lease_ms*/) {
+    return {};
+  }
+  /// At the frozen giver: returns what the receiver's inherit() gets just before it accepts.
+  virtual EngineResult<std::string> summary(Applying& /*entry*/) { return std::string(); }
+  virtual EngineResult<void> inherit(Applying& /*entry*/, std::string_view /*summary*/) {
+    return {};
+  }
+  /// At both: the handover has just left the phase `before`.
+  virtual EngineResult<void> phase_changed(Applying& /*entry*/, HandoverPhase /*before*/) {
+    return {};
+  }
+  /// At both: gets each record of TableType::copied as it was before this entry.
+  virtual EngineResult<void> drop_if_leftover(Applying& /*entry*/, const TableRecord& /*record*/) {
+    return {};
+  }
 };
 
 /// A record as it stands in the database or in a snapshot. The key begins after the space.
@@ -100,11 +130,6 @@ struct TableRecord {
   std::string_view key;
   std::string_view value;
 };
-
-/// Where a record goes when its partition is split.
-enum class Half { kLower, kUpper, kBoth };
-/// Says which half an item's key belongs to.
-using HalfOfKey = std::function<Half(std::string_view key)>;
 
 /// What is known of a table without a group. Its functions may be called on any thread.
 struct TableType {
@@ -119,7 +144,10 @@ struct TableType {
   bool (*accepts)(const TableRecord& record) = nullptr;
   /// Toggles a record's word in a hash, exactly as apply did. The record may be damaged.
   void (*hash)(const TableRecord& record, StateHash& hash) = nullptr;
-  Half (*half)(const TableRecord& record, const HalfOfKey& half_of_key) = nullptr;
+  /// The spaces that a handover looks through, and which of their records the receiver needs. A
+  /// record that was removed is shown with an empty value. All other records stay with the giver.
+  std::vector<Space> copied{};
+  bool (*copies)(const TableRecord& record, const HashedKeys& moving) = nullptr;
   /// Says whether a backup may leave the record out, in order to be of a level below `since`. If it
   /// is null, no record may be left out.
   bool (*dispensable)(const TableRecord& record) = nullptr;

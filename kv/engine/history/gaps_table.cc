@@ -65,10 +65,6 @@ bool accepts_gaps(const TableRecord& record) {
   return record.key == kGapKey && closed_gaps_in(record.value).has_value();
 }
 
-Half half_of_gaps(const TableRecord& /*record*/, const HalfOfKey& /*half_of*/) {
-  return Half::kBoth;
-}
-
 }  // namespace
 
 TableType gaps_table() {
@@ -77,8 +73,7 @@ TableType gaps_table() {
           .since = kFifthLevel,
           .make = make_table<GapTable>,
           .accepts = accepts_gaps,
-          .hash = hash_whole_record,
-          .half = half_of_gaps};
+          .hash = hash_whole_record};
 }
 
 }  // namespace cairn::kv

@@ -16,6 +16,8 @@ constexpr std::uint8_t kLongHistoryHeadForm = 2;
 /// In an index key a zero byte is followed by one of these.
 constexpr char kEndOfKey = '\x00';
 constexpr char kZeroInKey = '\xff';
+/// The flags of an old item that was handed over, which always has an index entry.
+constexpr char kHandedOverFlags = '\3';
 constexpr std::size_t kBlockHeadBytes = sizeof(std::uint64_t);
 /// An old item has a revision and the size of its key before that key.
 constexpr std::size_t kOldItemHeadBytes = sizeof(Revision) + sizeof(std::uint16_t);
@@ -96,7 +98,7 @@ std::size_t append_to_block(std::string& block, std::uint64_t sequence, const Ol
                             bool indexed) {
   if (block.empty()) append_le(block, sequence);
   const std::size_t size = kOldItemHeadBytes + item.key.size() + item.record.size();
-  block.push_back(indexed ? '\1' : '\0');
+  block.push_back(item.handed_over ? kHandedOverFlags : static_cast<char>(indexed));
   append_le(block, static_cast<std::uint32_t>(size));
   append_old_item(block, item);
   return size;
@@ -133,9 +135,10 @@ bool OldItemReader::next() {
   stored_ = in_block_ ? in.sized() : in.take(rest_.size());
   rest_ = in.rest();
   const std::optional<OldItem> item = decode_old_item(stored_);
-  damaged_ = !item || flags > 1;
   item_ = item.value_or(OldItem());
-  indexed_ = flags == 1;
+  item_.handed_over = flags == kHandedOverFlags;
+  damaged_ = !item || (flags > 1 && !item_.handed_over);
+  indexed_ = flags != 0;
   ++sequence_;
   return !damaged_;
 }

@@ -58,6 +58,9 @@ struct OldItem {
   Revision replaced = 0;
   std::string_view key;
   std::string_view record;  // as it stood in Space::kCurrent
+  /// It was cleaned up after a handover. It only keeps the room that it had, so it does not count
+  /// in HistoryHead::bytes, where it would push out what clients have replaced.
+  bool handed_over = false;
 };
 void append_old_item(std::string& out, const OldItem& item);
 [[nodiscard]] std::optional<OldItem> decode_old_item(std::string_view bytes);

@@ -61,6 +61,13 @@ std::uint64_t word_in_block(const OldItemReader& reader) {
                        StateHash::word_of_record(StateHash::key_hash(item.key), item.record));
 }
 
+/// Tells the clean-up of a key that was given away from the changes of copies, which nobody has
+/// seen. A group receives nothing until it has cleaned up.
+bool may_have_been_given(const Ownership& ownership, std::string_view key) {
+  return !ownership.changes.empty() && !ownership.changes.back().gained &&
+         !ownership.in_transit(key);
+}
+
 class HistoryTable final : public Table, public ItemObserver {
  public:
   explicit HistoryTable(Group& group)
@@ -82,6 +89,24 @@ class HistoryTable final : public Table, public ItemObserver {
   }
   EngineResult<void> prepare(const Database& /*database*/) override {
     settled_at_ = group_.record.applied;
+    return {};
+  }
+
+  EngineResult<std::string> obstacle_to(Applying& /*entry*/, HandoverPhase /*wanted*/) override {
+    return std::string(
+        head_.serves_etcd ? "the cluster serves etcd clients, which need one partition" : "");
+  }
+  EngineResult<std::string> summary(Applying& /*entry*/) override {
+    std::string head;
+    append_history_head(head, head_);
+    return head;
+  }
+  /// A group with keys is in the map, and so has got every change of the settings itself.
+  EngineResult<void> inherit(Applying& /*entry*/, std::string_view summary) override {
+    const std::optional<HistoryHead> given = decode_history_head(summary);
+    if (!given || !group_.ownership->owned.ranges.empty()) return {};
+    head_.chosen = given->chosen;
+    configure(given->settings);
     return {};
   }
 
@@ -154,6 +179,9 @@ std::optional<Answer> HistoryTable::refusal(const HistoryCommand& command, Revis
   using Kind = HistoryCommand::Kind;
   if (command.kind == Kind::kChange && head_.serves_etcd && command.settings.window.count() == 0)
     return refused_with(Errc::kBadRequest);
+  if (command.kind == Kind::kMarkEtcd && group_.ownership &&
+      !group_.ownership->owned.is_everything())
+    return refused_with(Errc::kCrossPartition);
   if (command.kind != Kind::kCompact) return std::nullopt;
   if (command.revision >= now) return refused_with(Errc::kFutureRevision);
   if (command.revision > head_.compacted) return std::nullopt;
@@ -200,6 +228,7 @@ void HistoryTable::configure(const HistorySettings& settings) {
 
 void HistoryTable::item_changed(const ItemUpdate& update, Changes& changes) {
   if (!head_.on() || !update.before.present()) return;
+  if (update.transferred && !may_have_been_given(*group_.ownership, update.key)) return;
   const bool in_block = group_.record.level >= kHistoryBlocksLevel;
   // A reader needs an index entry to find a key that is gone, and to skip most of a long history.
   // So does one who looks for a late write, which is not where its revision would be.
@@ -218,7 +247,7 @@ void HistoryTable::item_changed(const ItemUpdate& update, Changes& changes) {
     head_.floor = std::max(head_.floor, position);
     return head_changed();
   }
-  const OldItem item{position, update.key, update.replaced};
+  const OldItem item{position, update.key, update.replaced, update.transferred};
   if (head_.empty()) head_.first_replaced = item.replaced;
   const std::uint64_t sequence = head_.next++;
   // Without an index entry a reader searches what the entry replaced, so that must be little.
@@ -248,7 +277,8 @@ void HistoryTable::keep_alone(const OldItem& item, std::uint64_t sequence, Chang
 
 void HistoryTable::keep_in_block(const OldItem& item, std::uint64_t sequence, bool indexed,
                                  std::uint64_t item_word, Changes& changes) {
-  head_.bytes += append_to_block(open_, sequence, item, indexed);
+  const std::size_t bytes = append_to_block(open_, sequence, item, indexed);
+  if (!item.handed_over) head_.bytes += bytes;
   group_.hash.toggle_other(word_in_block(sequence, item.replaced, indexed, item_word));
   open_unsaved_ = true;
   if (open_.size() < kHistoryBlockBytes) return;
@@ -266,7 +296,7 @@ EngineResult<void> HistoryTable::expire_some(Applying& entry) {
   const std::uint64_t bytes_left =
       bytes_max - (hurry ? std::min(bytes_max / 16, kSpareBytesMax) : 0);
   const std::uint64_t end = head_.first + (hurry ? kLongExpiryStep : kExpiryStep);
-  const std::uint64_t bytes_before = head_.bytes;
+  std::uint64_t removed_bytes = 0;
   Cursor cursor(entry.database, items_prefix_, nullptr, false, Cursor::Begin::kNowhere);
   seek_old_item(cursor, head_.first_replaced, head_.first);
   // The cursor lacks only what other tables have replaced in this very entry.
@@ -279,9 +309,9 @@ EngineResult<void> HistoryTable::expire_some(Applying& entry) {
     while (!stopped && reader.next()) {
       head_.first_replaced = reader.item().replaced;
       const bool needed = due() > group_.record.last_revision && head_.bytes <= bytes_left;
-      stopped =
-          needed || moved || head_.first == end || bytes_before - head_.bytes >= kExpiryStepBytes;
+      stopped = needed || moved || head_.first == end || removed_bytes >= kExpiryStepBytes;
       if (!stopped) remove_first(reader, entry.changes);
+      removed_bytes += reader.stored().size();
     }
     if (reader.damaged()) return entry.database.corrupt();
     if (head_.first != first) cut_record(cursor, !stopped, entry.changes);
@@ -296,7 +326,8 @@ EngineResult<void> HistoryTable::expire_some(Applying& entry) {
 void HistoryTable::remove_first(const OldItemReader& reader, Changes& changes) {
   const OldItem& item = reader.item();
   const std::uint64_t sequence = head_.first++;
-  head_.bytes -= std::min<std::uint64_t>(head_.bytes, reader.stored().size());
+  if (!item.handed_over)
+    head_.bytes -= std::min<std::uint64_t>(head_.bytes, reader.stored().size());
   head_.floor = std::max(head_.floor, item.replaced);
   if (reader.in_block()) {
     group_.hash.toggle_other(word_in_block(reader));
@@ -425,16 +456,6 @@ bool says_history_is_off(const TableRecord& record) {
   return head && !head->on();
 }
 
-Half half_of_history(const TableRecord& record, const HalfOfKey& half_of) {
-  if (record.space == Space::kOldItemIndex) {
-    const std::optional<OldItemPlace> place = decode_index_key(record.key);
-    return place ? half_of(place->key) : Half::kBoth;
-  }
-  if (is_history_head(record) || is_history_block(record)) return Half::kBoth;
-  const std::optional<OldItem> item = decode_old_item(record.value);
-  return item ? half_of(item->key) : Half::kBoth;
-}
-
 }  // namespace
 
 TableType history_table() {
@@ -445,7 +466,6 @@ TableType history_table() {
           .make = make_table<HistoryTable>,
           .accepts = accepts_history,
           .hash = hash_history,
-          .half = half_of_history,
           .dispensable = says_history_is_off,
           .later_keys = kBlockKeyPrefix,
           .later_since = kHistoryBlocksLevel};

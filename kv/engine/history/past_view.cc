@@ -37,6 +37,17 @@ EngineResult<std::optional<HistoryHead>> read_history_head(const Database& datab
   return head;
 }
 
+Revision oldest_answerable(Revision kept_from, const OwnershipPtr& ownership) {
+  if (!ownership) return kept_from;
+  Revision oldest = ownership->known_from;
+  if (kept_from <= oldest) return oldest;
+  const EngineResult<HashedKeys> before = ownership->owned_at(kept_from - 1);
+  if (!before || !before->ranges.empty()) return kept_from;
+  for (const Ownership::Change& change : ownership->changes)
+    if (change.revision < kept_from) oldest = change.revision;
+  return oldest;
+}
+
 EngineResult<HistoryState> read_history_state(const Database& database, raft::GroupId group) {
   const Moment moment = database.moment();
   const EngineResult<GroupRecord> record = read_group(database, moment, group);
@@ -54,6 +65,9 @@ EngineResult<HistoryState> read_history_state(const Database& database, raft::Gr
   state.ttls_unknown_until = record->ttls_unknown_until;
   // A group in which no item has ever changed could be read at any revision.
   if (head.on()) state.oldest = record->last_change != 0 ? head.oldest(*record) : head.floor;
+  const EngineResult<OwnershipPtr> ownership = read_ownership(database, moment, group, *record);
+  if (!ownership) return ownership.error();
+  if (head.on()) state.oldest = oldest_answerable(state.oldest, *ownership);
   return state;
 }
 

@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "kv/engine/core/keyspace.h"
+#include "kv/engine/core/ownership.h"
 #include "kv/engine/engine.h"
 #include "kv/engine/history/history_records.h"
 #include "kv/storage/database.h"
@@ -18,6 +19,10 @@ namespace cairn::kv {
 [[nodiscard]] EngineResult<std::optional<HistoryHead>> read_history_head(const Database& database,
                                                                          const Moment& moment,
                                                                          const std::string& prefix);
+
+/// Returns from where on a group can answer whose history begins at `kept_from`. It needs none for
+/// a time in which it had no keys.
+[[nodiscard]] Revision oldest_answerable(Revision kept_from, const OwnershipPtr& ownership);
 
 /// Returns the settings and the extent of one group's history as they are now.
 [[nodiscard]] EngineResult<HistoryState> read_history_state(const Database& database,

@@ -8,6 +8,7 @@
 
 #include "kv/api/range_rules.h"
 #include "kv/cluster/placement/cluster_record.h"
+#include "kv/cluster/placement/step_scope.h"
 #include "kv/command/limits.h"
 #include "kv/command/txn_codec.h"
 #include "kv/engine/core/groups.h"
@@ -59,6 +60,24 @@ class Items final : public Table {
     if (is_range_txn(*next)) return true;
     if (!next->return_previous || next->operations.empty()) return false;
     return items.maybe_unwritten(group_, next->operations.front().key);
+  }
+
+  EngineResult<void> take_copy(Applying& entry, const CopiedRecord& record,
+                               std::uint64_t /*giver_lease_ms*/) override {
+    if (!group_.ownership->in_transit(record.key)) return {};
+    const auto known = entry.items.look_up(group_, record.key);
+    if (!known) return known.error();
+    entry.items.transfer(group_, record.key, record.value ? *record.value : std::string_view(),
+                         **known);
+    return {};
+  }
+
+  EngineResult<void> drop_if_leftover(Applying& entry, const TableRecord& record) override {
+    if (!group_.ownership->is_leftover(record.key)) return {};
+    const auto known = entry.items.look_up(group_, record.key, record.value);
+    if (!known) return known.error();
+    entry.items.transfer(group_, record.key, {}, **known);
+    return {};
   }
 
  private:
@@ -153,9 +172,18 @@ EngineResult<Answer> Items::write(Applying& entry) {
   return answer;
 }
 
+StepScope scope_of_step(const Command& step, const OwnershipPtr& ownership) {
+  if (!ownership) return {.map_epoch = step.epoch};
+  std::uint64_t positions = 0;
+  for (const auto& [first, last] : ownership->owned.ranges) positions += last - first + 1;
+  return {step.epoch, ownership->epoch, positions};
+}
+
 EngineResult<Answer> Items::remove_prefix(Applying& entry) {
   const Command& command = entry.command;
   Answer answer = entry.applied();
+  if (command.epoch > PartitionMap::kFoundingEpoch)
+    answer.record = to_plain_form(scope_of_step(command, group_.ownership));
   const std::uint32_t limit = std::clamp(command.limit, 1u, kCommandRemoveLimitMax);
   Cursor cursor(entry.database, group_.current_prefix + command.prefix, nullptr, false,
                 Cursor::Begin::kNowhere);
@@ -177,6 +205,7 @@ EngineResult<Answer> Items::remove_prefix(Applying& entry) {
     key = command.prefix;
     key.append(cursor.key());
     bytes += key.size() + cursor.value().size();
+    if (!group_.owns(key)) continue;
     const auto known = entry.items.look_up(group_, key, cursor.value());
     if (!known) return known.error();
     entry.items.remove(group_, entry.revision, key, **known);
@@ -244,8 +273,9 @@ TableType items_table() {
           .make = make_table<Items>,
           .accepts = accepts_item,
           .hash = hash_item,
-          .half = [](const TableRecord& record, const HalfOfKey& half_of) {
-            return half_of(record.key);
+          .copied = {Space::kCurrent},
+          .copies = [](const TableRecord& record, const HashedKeys& moving) {
+            return moving.contains(record.key);
           }};
 }
 

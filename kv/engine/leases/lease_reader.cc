@@ -21,12 +21,18 @@ struct FrozenGroup {
   Moment moment;
   raft::GroupId id = 0;
   GroupRecord head;
+  OwnershipPtr ownership;
 
+  [[nodiscard]] bool owns(std::string_view key) const {
+    return !ownership || ownership->owned.contains(key);
+  }
   [[nodiscard]] std::string prefix(Space space) const {
     return space_prefix(id, head.generation, space);
   }
   [[nodiscard]] LeaseReport blank_report() const {
-    return {.now_ms = head.lease_elapsed, .revision = head.last_revision};
+    return {.now_ms = head.lease_elapsed,
+            .revision = head.last_revision,
+            .epoch = ownership ? ownership->epoch : 0};
   }
 
   template <class Record>
@@ -47,7 +53,9 @@ EngineResult<FrozenGroup> freeze_group(const Database& database, raft::GroupId g
   const Moment moment = database.moment();
   const EngineResult<GroupRecord> head = read_group(database, moment, group);
   if (!head) return head.error();
-  return FrozenGroup{database, moment, group, *head};
+  const EngineResult<OwnershipPtr> ownership = read_ownership(database, moment, group, *head);
+  if (!ownership) return ownership.error();
+  return FrozenGroup{database, moment, group, *head, *ownership};
 }
 
 /// Lists the keys whose items still have the revision that attached them.
@@ -59,6 +67,7 @@ EngineResult<void> list_attached(const FrozenGroup& group, LeaseId id, std::size
                 false);
   std::string item;
   for (std::size_t bytes = 0; cursor.valid() && !report.more; cursor.next()) {
+    if (!group.owns(cursor.key())) continue;
     const auto found = group.database.get(items + std::string(cursor.key()), &item, group.moment);
     if (!found) return found.error();
     if (!*found) continue;
@@ -72,8 +81,24 @@ EngineResult<void> list_attached(const FrozenGroup& group, LeaseId id, std::size
   return cursor.status();
 }
 
+/// Returns the bytes that it has read.
+EngineResult<std::size_t> list_waiters(const FrozenGroup& group, const LockRecord& lock,
+                                       LockState& state) {
+  constexpr std::size_t kWaitersMax = 8, kValueBytesMax = 256;
+  std::size_t bytes = 0;
+  for (std::size_t i = 0; i < lock.queue.size() && i < kWaitersMax; ++i) {
+    const auto waiter = group.read<WaiterRecord>(numbered_key(lock.queue[i], state.name));
+    if (!waiter) return waiter.error();
+    const std::string& value = waiter->claim.value;
+    state.waiters.push_back({value.substr(0, kValueBytesMax), value.size() > kValueBytesMax});
+    bytes += state.name.size() + value.size();
+  }
+  return bytes;
+}
+
 /// Walks the records of a space that begin with `prefix` and follow `after`, and gives `take` those
 /// that `wants`. Returns the last key that it looked at if it has stopped at one of its bounds.
+/// `take` returns the further bytes that it has read.
 template <class Record, class Wants, class Take>
 EngineResult<std::optional<std::string>> walk_records(const FrozenGroup& group,
                                                       const std::string& prefix,
@@ -90,10 +115,12 @@ EngineResult<std::optional<std::string>> walk_records(const FrozenGroup& group,
     Record record;
     if (!decode_record(cursor.value(), record)) return group.database.corrupt();
     record.word = StateHash::record_word(Record::kSpace, cursor.key(), cursor.value());
-    if (wants(record)) {
+    if (wants(cursor.key(), record)) {
       // The cursor of a full page must not give away a record that the caller may not see.
       if (limit-- == 0) return last_taken ? last_taken : last;
-      take(cursor.key(), record);
+      const EngineResult<std::size_t> further = take(cursor.key(), record);
+      if (!further) return further.error();
+      bytes += *further;
       last_taken = cursor.key();
     }
     bytes += cursor.key().size() + cursor.value().size();
@@ -132,6 +159,7 @@ boost::system::result<LeaseReport> LeaseReader::lock(raft::GroupId group,
                                                      std::string_view name) const {
   const auto frozen = freeze_group(database_, group);
   if (!frozen) return frozen.error();
+  if (!frozen->owns(name)) return EngineError::kMoved;
   const auto record = frozen->read<LockRecord>(name);
   if (!record) return record.error();
   LeaseReport report = frozen->blank_report();
@@ -144,7 +172,7 @@ boost::system::result<LeaseList> LeaseReader::list(raft::GroupId group,
   const auto frozen = freeze_group(database_, group);
   if (!frozen) return frozen.error();
   LeaseList list{.revision = frozen->head.last_revision};
-  const auto wants = [&asked](const LeaseRecord& lease) {
+  const auto wants = [&asked](std::string_view /*id*/, const LeaseRecord& lease) {
     return lease.alive() && !lease.is_branch() &&
            (asked.granted_by == 0 || lease.granted_by == asked.granted_by);
   };
@@ -154,6 +182,7 @@ boost::system::result<LeaseList> LeaseReader::list(raft::GroupId group,
          .ttl = std::chrono::milliseconds(lease.ttl_ms),
          .remaining = std::chrono::milliseconds(lease.remaining_ms(frozen->head.lease_elapsed)),
          .granted_by = lease.granted_by});
+    return std::size_t{0};
   };
   auto next = walk_records<LeaseRecord>(*frozen, {}, asked.cursor, asked.limit, wants, take);
   if (!next) return next.error();
@@ -165,11 +194,15 @@ boost::system::result<LockList> LeaseReader::list(raft::GroupId group,
                                                   const LockListRequest& asked) const {
   const auto frozen = freeze_group(database_, group);
   if (!frozen) return frozen.error();
+  if (frozen->ownership && frozen->ownership->frozen()) return EngineError::kMoved;
   LockList list{.revision = frozen->head.last_revision};
-  const auto is_held = [](const LockRecord& lock) { return lock.holder.has_value(); };
+  const auto is_held = [&frozen](std::string_view name, const LockRecord& lock) {
+    return lock.holder && frozen->owns(name);
+  };
   const auto take = [&](std::string_view name, const LockRecord& lock) {
     list.locks.push_back(lock_state_of(name, lock.standing(frozen->head.lease_elapsed)));
     list.locks.back().revision = list.revision;
+    return list_waiters(*frozen, lock, list.locks.back());
   };
   auto next =
       walk_records<LockRecord>(*frozen, asked.prefix, asked.cursor, asked.limit, is_held, take);

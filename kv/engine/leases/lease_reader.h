@@ -30,6 +30,7 @@ class LeaseReader {
   /// Reports one lease with up to `keys_max` of its keys, all as of one moment.
   [[nodiscard]] boost::system::result<LeaseReport> lease(raft::GroupId group, LeaseId id,
                                                          std::size_t keys_max) const;
+  /// Fails with kMoved unless the group owns the name.
   [[nodiscard]] boost::system::result<LeaseReport> lock(raft::GroupId group,
                                                         std::string_view name) const;
   /// These return the group's part of a list. Its `next` is the last key that was looked at, if

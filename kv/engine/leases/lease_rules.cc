@@ -24,13 +24,17 @@ constexpr std::uint64_t kPostponedMs = 50;
 constexpr std::uint64_t kBranchesAgainMs = 1000;
 /// A branch has its leader ask the home this often, in case a recovery has parted the two.
 constexpr std::uint64_t kAskHomeEveryMs = 300'000;
-
-void end_lease(LeaseRecord& lease, LeaseState how) {
-  lease.state = how;
-  lease.walk_from.clear();
-}
+/// A receiver remembers for so long how a lease has ended, for its keys that are still on the way.
+constexpr std::uint64_t kEndRememberedMs = 10'000;
+constexpr std::uint64_t kCopiesPassedMax = 250'000;
 
 }  // namespace
+
+void LeaseRules::end_lease(LeaseRecord& lease, LeaseState how) const {
+  lease.state = how;
+  lease.walk_from.clear();
+  if (records_.receiving()) lease.deadline_ms = records_.now_ms() + kEndRememberedMs;
+}
 
 Answer LeaseRules::answer_with(LeaseId id, const LeaseRecord& lease) const {
   return records_.answer_with({.leases = {lease.standing(id, records_.now_ms())}});
@@ -38,7 +42,9 @@ Answer LeaseRules::answer_with(LeaseId id, const LeaseRecord& lease) const {
 
 EngineResult<Answer> LeaseRules::grant(const LeaseCommand& command) {
   const bool chosen = command.id != 0 && entry_.command.level >= kFifthLevel;
-  const LeaseId id = chosen ? command.id : lease_id(entry_.revision, command.partition);
+  const std::uint32_t home =
+      entry_.group.ownership ? partition_in(entry_.group.id) : command.partition;
+  const LeaseId id = chosen ? command.id : lease_id(entry_.revision, home);
   if (is_ttl_word(id)) return refused_with(Errc::kBadRequest);
   const std::string key = numbered_key(id);
   auto lease = records_.read<LeaseRecord>(key);
@@ -90,8 +96,9 @@ EngineResult<Answer> LeaseRules::revoke(const LeaseCommand& command) {
   if (goes_on && lease->state == LeaseState::kHere && !lease->is_branch() &&
       entry_.group.record.level >= kFifthLevel)
     return answer_with(command.id, LeaseRecord());
+  if (!lease->stored()) return removal_answer(command.id, *lease, false, false);
   // The branch ends first, so that a revocation that is cut short can be repeated.
-  if (!lease->stored() || (!goes_on && lease->state == LeaseState::kElsewhere)) {
+  if (!goes_on && lease->state == LeaseState::kElsewhere) {
     Answer answer = answer_with(command.id, *lease);
     answer.created = lease->granted_by != 0 && lease->granted_by == entry_.command.principal;
     return answer;
@@ -102,13 +109,27 @@ EngineResult<Answer> LeaseRules::revoke(const LeaseCommand& command) {
 
 EngineResult<Answer> LeaseRules::remove_keys(LeaseId id, LeaseRecord& lease) {
   const std::string key = numbered_key(id);
+  const bool only_copies = has_only_copies(key, lease) && !entry_.group.undecided.keeps_lease(id);
   if (auto done = step(key, lease); !done) return done.error();
+  if (only_copies) return removal_answer(id, lease, false, false);
+  return removal_answer(id, lease, !lease.walk_from.empty(), awaits_transactions(key, lease));
+}
+
+Answer LeaseRules::removal_answer(LeaseId id, const LeaseRecord& lease, bool more,
+                                  bool waits) const {
   Answer answer = answer_with(id, lease);
-  const bool waits = lease.walk_from.empty() && awaits_transactions(key, lease);
-  answer.more = waits || !lease.walk_from.empty();
-  if (waits) answer.member = kExpiryPostponed;
+  answer.more = more || waits || has_outdated_map(entry_);
+  if (answer.more && !more) answer.member = kExpiryPostponed;
   answer.last_key = postponed_;
   return answer;
+}
+
+bool LeaseRules::has_only_copies(std::string_view id, const LeaseRecord& lease) const {
+  if (!records_.receiving() || !lease.walk_from.empty() || lease.keys > kCopiesPassedMax)
+    return false;
+  Cursor cursor(entry_.database, entry_.group.prefix(Space::kLeaseKey).append(id), nullptr, false);
+  while (cursor.valid() && records_.in_transit(cursor.key())) cursor.next();
+  return !cursor.valid() && cursor.status().has_value();
 }
 
 EngineResult<Answer> LeaseRules::tend_branch(const LeaseCommand& command) {
@@ -116,7 +137,11 @@ EngineResult<Answer> LeaseRules::tend_branch(const LeaseCommand& command) {
   const std::string key = numbered_key(command.id);
   auto lease = records_.read<LeaseRecord>(key);
   if (!lease) return lease.error();
-  if (!lease->stored()) return answer_with(command.id, *lease);
+  if (!lease->stored()) {
+    if (command.kind != Kind::kEndBranch) return answer_with(command.id, *lease);
+    if (!records_.receiving()) return removal_answer(command.id, *lease, false, false);
+    lease->branch = entry_.revision;
+  }
   if (command.kind == Kind::kAddBranch && lease->alive() &&
       std::ranges::count(lease->branches, command.partition) == 0) {
     lease->branches.push_back(command.partition);
@@ -127,7 +152,7 @@ EngineResult<Answer> LeaseRules::tend_branch(const LeaseCommand& command) {
     lease->follows_home = true;
     lease->deadline_ms = records_.now_ms() + kAskHomeEveryMs;
     records_.write(key, *lease, lease->deadline_ms);
-  } else if (command.kind == Kind::kEndBranch && lease->is_branch()) {
+  } else if (command.kind == Kind::kEndBranch && (lease->is_branch() || lease->ended())) {
     if (!lease->ended())
       end_lease(*lease, command.flag ? LeaseState::kExpired : LeaseState::kRevoked);
     return remove_keys(command.id, *lease);
@@ -216,9 +241,14 @@ EngineResult<void> LeaseRules::ring(std::string_view key, KeyLifeRecord& life) {
     records_.write(key, life, life.deadline_ms);
     return {};
   }
+  if (records_.in_transit(key)) {
+    records_.write(key, life, records_.after_transit(life.deadline_ms));
+    return {};
+  }
   const auto known = entry_.items.look_up(entry_.group, key);
   if (!known) return known.error();
-  if ((*known)->present() && (*known)->mod_revision == life.mod_revision) {
+  if (entry_.group.owns(key) && (*known)->present() &&
+      (*known)->mod_revision == life.mod_revision) {
     if (must_postpone(key)) {
       records_.write(key, life, records_.now_ms() + kPostponedMs);
       return {};
@@ -236,9 +266,15 @@ EngineResult<void> LeaseRules::step(std::string_view id, LeaseRecord& lease) {
   if (!lease.walk_from.empty()) {
     records_.write(id, lease, records_.now_ms());  // behind the timers that are due already
   } else if (lease.ended() && awaits_transactions(id, lease)) {
-    records_.write(id, lease, records_.now_ms() + kPostponedMs);
+    const std::uint64_t now_ms = records_.now_ms();
+    records_.write(id, lease,
+                   met_transit_ ? records_.after_transit(now_ms) : now_ms + kPostponedMs);
   } else if (lease.ended() && !lease.branches.empty()) {
     records_.write(id, lease, records_.now_ms() + kBranchesAgainMs);
+  } else if (lease.ended() && records_.receiving() && lease.deadline_ms > records_.now_ms()) {
+    lease.granted_by = 0;  // Its user holds it no longer.
+    lease.deadline_ms = std::min(lease.deadline_ms, records_.now_ms() + kEndRememberedMs);
+    records_.write(id, lease, lease.deadline_ms);
   } else if (lease.ended()) {
     records_.remove(id, lease);
   } else {
@@ -258,11 +294,15 @@ EngineResult<void> LeaseRules::walk_keys(std::string_view id, LeaseRecord& lease
       lease.walk_from = key;
       break;
     }
+    if (records_.in_transit(key)) {
+      met_transit_ = true;
+      continue;
+    }
     const std::optional<Revision> attached = decode_revision(cursor.value());
     if (!attached) return entry_.database.corrupt();
     const auto known = entry_.items.look_up(entry_.group, key);
     if (!known) return known.error();
-    if ((*known)->present() && (*known)->mod_revision == *attached) {
+    if (entry_.group.owns(key) && (*known)->present() && (*known)->mod_revision == *attached) {
       if (!lease.ended() || must_postpone(key)) continue;
       work_ += (*known)->value_size / kValueBytesPerWork;
       entry_.items.remove(entry_.group, entry_.revision, key, **known,

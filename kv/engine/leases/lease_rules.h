@@ -46,6 +46,12 @@ class LeaseRules {
   [[nodiscard]] Answer answer_with(LeaseId id, const LeaseRecord& lease) const;
   /// Takes the next step in removing the keys of a lease that has ended.
   EngineResult<Answer> remove_keys(LeaseId id, LeaseRecord& lease);
+  /// A removal goes on until its sender's map shows where this group's keys have gone.
+  [[nodiscard]] Answer removal_answer(LeaseId id, const LeaseRecord& lease, bool more,
+                                      bool waits) const;
+  /// Says whether all keys of the lease here are copies, whose removal is still up to the giver.
+  [[nodiscard]] bool has_only_copies(std::string_view id, const LeaseRecord& lease) const;
+  void end_lease(LeaseRecord& lease, LeaseState how) const;
   /// Says whether a lock keeps the key from being removed now.
   [[nodiscard]] bool must_postpone(std::string_view key);
   [[nodiscard]] bool awaits_transactions(std::string_view id, const LeaseRecord& lease) const;
@@ -59,6 +65,7 @@ class LeaseRules {
   LeaseCursor leases_{entry_, Space::kLease};
   LeaseCursor keys_{entry_, Space::kLeaseKey};
   std::size_t work_ = 0;
+  bool met_transit_ = false;
   std::string postponed_;              // the last key that a lock has kept
   std::vector<LeaseStanding> spread_;  // the leases for tick_answer()
 };

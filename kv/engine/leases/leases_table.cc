@@ -19,6 +19,7 @@
 #include "kv/engine/core/table.h"
 #include "kv/engine/leases/lease_rules.h"
 #include "kv/engine/leases/lock_rules.h"
+#include "kv/engine/leases/moving_records.h"
 #include "kv/engine/leases/timed_records.h"
 
 namespace cairn::kv {
@@ -46,6 +47,27 @@ class LeaseTable final : public Table {
            kind == LeaseCommand::Kind::kEndBranch || kind == LeaseCommand::Kind::kDropBranches;
   }
 
+  EngineResult<std::string> obstacle_to(Applying& entry, HandoverPhase wanted) override;
+  EngineResult<void> take_copy(Applying& entry, const CopiedRecord& record,
+                               std::uint64_t giver_lease_ms) override {
+    return MovingRecords(entry, giver_lease_ms).take(record);
+  }
+  EngineResult<std::string> summary(Applying& entry) override {
+    return encode_revision(entry.group.record.ttls_unknown_until);
+  }
+  EngineResult<void> inherit(Applying& entry, std::string_view summary) override {
+    Revision& until = entry.group.record.ttls_unknown_until;
+    until = std::max(until, decode_revision(summary).value_or(0));
+    return {};
+  }
+  EngineResult<void> phase_changed(Applying& /*entry*/, HandoverPhase /*before*/) override {
+    timers_.all_locks_changed();
+    return {};
+  }
+  EngineResult<void> drop_if_leftover(Applying& entry, const TableRecord& record) override {
+    return MovingRecords(entry).drop_if_leftover(record);
+  }
+
  private:
   EngineResult<Answer> carry_out(Applying& entry, const LeaseCommand& command);
   EngineResult<Answer> tick(Applying& entry);
@@ -55,15 +77,34 @@ class LeaseTable final : public Table {
   std::string rung_below_;
 };
 
+Answer ask_for_newer_map(Applying& entry) {
+  entry.may_repeat = true;
+  return moved_answer();
+}
+
+EngineResult<std::string> LeaseTable::obstacle_to(Applying& entry, HandoverPhase wanted) {
+  if (wanted != HandoverPhase::kGiving || !entry.group.ownership->owned.is_everything())
+    return std::string();
+  const EngineResult<LeaseId> chosen = MovingRecords(entry).find_chosen_id();
+  if (!chosen) return chosen.error();
+  if (*chosen == 0) return std::string();
+  return std::string(
+      "leases whose ids a client chose need a single partition: revoke them, or let them expire");
+}
+
 EngineResult<Answer> LeaseTable::apply(Applying& entry) {
+  if (entry.group.ownership && may_misplace_leases(entry)) return ask_for_newer_map(entry);
   if (const std::optional<Fence>& fence = entry.command.fence) {
     auto refusal = LockRules(entry).check(*fence);
     if (!refusal) return refusal.error();
+    if (*refusal && (*refusal)->revision < fence->token && may_misplace_lock(entry, fence->name))
+      return ask_for_newer_map(entry);
     if (*refusal) return std::move(**refusal);
   }
   if (!entry.is_for(Space::kTimer)) return entry.pass_on();
   const std::optional<LeaseCommand> command = decode_lease_command(entry.command.record);
   if (!command) return refused_with(Errc::kBadRequest);
+  if (entry.group.ownership && needs_newer_map(entry, *command)) return ask_for_newer_map(entry);
   return carry_out(entry, *command);
 }
 
@@ -176,14 +217,6 @@ bool accepts_timed(const TableRecord& record) {
   }
 }
 
-/// A lease and a fence may concern keys of both halves.
-Half half_of_timed(const TableRecord& record, const HalfOfKey& half_of) {
-  if (record.space == Space::kKeyLife) return half_of(record.key);
-  if (record.space != Space::kTimer) return Half::kBoth;
-  const std::optional<Timer> timer = parse_timer_key(record.key);
-  return timer && timer->space == Space::kKeyLife ? half_of(timer->key) : Half::kBoth;
-}
-
 }  // namespace
 
 TableType leases_table() {
@@ -193,7 +226,8 @@ TableType leases_table() {
           .make = make_table<LeaseTable>,
           .accepts = accepts_timed,
           .hash = hash_whole_record,
-          .half = half_of_timed};
+          .copied = {Space::kLeaseKey, Space::kKeyLife, Space::kLock, Space::kLockWaiter},
+          .copies = receiver_needs_timed};
 }
 
 }  // namespace cairn::kv

@@ -100,9 +100,11 @@ EngineResult<Answer> LockRules::as_holder(const LeaseCommand& command) {
 EngineResult<Answer> LockRules::hear_of_token(const LeaseCommand& command) {
   auto lock = records_.read<LockRecord>(command.name);
   if (!lock) return lock.error();
-  if (!lock->holder && command.revision > lock->token && records_.now_ms() < command.until_ms) {
+  const bool held_here = lock->holder && entry_.group.owns(command.name);
+  if (!held_here && command.revision > lock->token && records_.now_ms() < command.until_ms) {
     if (!lock->stored() && records_.full()) return records_.no_room();
     lock->token = command.revision;
+    if (lock->holder) keep_as_fence(command.name, *lock);
   }
   if (lock->token != 0 && lock->token == command.revision) remember_token(command.name, *lock);
   return records_.answer_with({.lock = {.token = lock->token}});
@@ -123,6 +125,11 @@ EngineResult<std::optional<Answer>> LockRules::check(const Fence& fence) {
 EngineResult<void> LockRules::ring(std::string_view name, LockRecord& lock) {
   if (lock.deadline_ms > records_.now_ms()) {
     records_.write(name, lock, lock.deadline_ms);
+  } else if (lock.holder && records_.in_transit(name)) {
+    records_.write(name, lock, records_.after_transit(lock.deadline_ms));
+  } else if (lock.holder && !entry_.group.owns(name)) {
+    keep_as_fence(name, lock);
+    records_.write(name, lock, lock.deadline_ms);
   } else if (lock.holder) {
     if (auto done = hand_over(name, lock); !done) return done;
     records_.write(name, lock, lock.deadline_ms);
@@ -138,6 +145,12 @@ EngineResult<void> LockRules::ring(std::string_view key, WaiterRecord& waiter) {
     return {};
   }
   const std::string_view name = key.substr(sizeof(waiter.claim.ticket));
+  if (records_.in_transit(name)) {
+    // Its node cannot renew the place now.
+    waiter.deadline_ms = records_.now_ms() + std::min(waiter.claim.ttl_ms, kPlaceLifeMs);
+    records_.write(key, waiter, waiter.deadline_ms);
+    return {};
+  }
   auto lock = records_.read<LockRecord>(name);
   if (!lock) return lock.error();
   dequeue(name, *lock, waiter);
@@ -176,6 +189,13 @@ EngineResult<void> LockRules::hand_over(std::string_view name, LockRecord& lock)
 void LockRules::dequeue(std::string_view name, LockRecord& lock, WaiterRecord& waiter) {
   if (std::erase(lock.queue, waiter.claim.ticket) != 0) records_.write(name, lock);
   records_.remove(numbered_key(waiter.claim.ticket, name), waiter);
+}
+
+void LockRules::keep_as_fence(std::string_view name, LockRecord& lock) {
+  lock.holder.reset();
+  lock.queue.clear();
+  lock.owner = 0;
+  remember_token(name, lock);
 }
 
 void LockRules::remember_token(std::string_view name, LockRecord& lock) {

@@ -25,6 +25,9 @@ class LockRules {
   /// partition knows passes, so a command cannot raise a fence with a token that it made up.
   EngineResult<std::optional<Answer>> check(const Fence& fence);
 
+  /// Leaves only the token of a lock that another group has.
+  void keep_as_fence(std::string_view name, LockRecord& lock);
+
   /// The record's timer is due.
   EngineResult<void> ring(std::string_view name, LockRecord& lock);
   EngineResult<void> ring(std::string_view key, WaiterRecord& waiter);

@@ -15,6 +15,12 @@
 
 namespace cairn::kv {
 
+/// Says whether keys have left or joined the group since the map that routed the command.
+[[nodiscard]] inline bool has_outdated_map(const Applying& entry) {
+  const OwnershipPtr& ownership = entry.group.ownership;
+  return ownership && entry.command.epoch != 0 && entry.command.epoch < ownership->epoch;
+}
+
 class TimedRecords {
  public:
   explicit TimedRecords(Applying& entry) : entry_(entry), group_(entry.group) {}
@@ -26,6 +32,14 @@ class TimedRecords {
   }
   /// Says whether the partition has so many timers that no lease or lock may be added.
   [[nodiscard]] bool full() const { return group_.timers.count >= kTimersMax; }
+
+  /// Says whether only the handover may change this key or lock now.
+  [[nodiscard]] bool in_transit(std::string_view key) const {
+    return group_.ownership && group_.ownership->in_transit(key);
+  }
+  [[nodiscard]] bool receiving() const { return group_.ownership && group_.ownership->receiving(); }
+  /// Returns when to look again at something in transit that is due.
+  [[nodiscard]] std::uint64_t after_transit(std::uint64_t due_ms) const;
 
   /// Returns the refusal for want of room, which is not kept for repeats.
   [[nodiscard]] Answer no_room() const;
@@ -61,7 +75,7 @@ class TimedRecords {
   template <class Record>
   void write(std::string_view key, Record& record) {
     const bool in_time = record.stored() && record.timer_ms <= record.deadline_ms;
-    write(key, record, in_time ? record.timer_ms : record.deadline_ms);
+    write(key, record, in_time ? record.timer_ms : std::max(record.deadline_ms, now_ms()));
   }
   template <class Record>
   void write(std::string_view key, Record& record, std::uint64_t timer_ms) {

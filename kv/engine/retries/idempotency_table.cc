@@ -1,6 +1,9 @@
 // The table of idempotency keys: which request came with a key and what it was answered, until the
 // record expires by log time. The records and an index in order of expiry live in the database.
 // Only the beginning of the index is in memory, whatever the table's size.
+//
+// Several groups may have used one key for different requests. A handover keeps all their records
+// in a chain, in which each further record stands under a hash of the place of the one before.
 #include "kv/engine/retries/idempotency_table.h"
 
 #include <algorithm>
@@ -8,17 +11,19 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "kv/command/bytes.h"
 #include "kv/command/lease_command.h"
+#include "kv/command/limits.h"
 #include "kv/command/txn_codec.h"
 #include "kv/engine/core/groups.h"
 #include "kv/engine/core/table.h"
+#include "kv/engine/retries/idempotency_record.h"
 
 namespace cairn::kv {
 namespace {
 
-constexpr std::uint8_t kIdempotencyForm = 1;
 /// An entry adds at most one record, so expiry keeps up.
 constexpr std::size_t kExpiredPerEntryMax = 4;
 constexpr std::size_t kInMemoryMax = 256;
@@ -28,34 +33,6 @@ constexpr std::size_t kInMemoryMax = 256;
 constexpr std::size_t kSweptMax = 128;
 constexpr std::size_t kSweptBytesMax = 4u << 20;
 constexpr std::size_t kExpiryBytes = 8;
-
-struct IdempotencyRecord {
-  Hash128 request;
-  std::uint64_t expiry_ms = 0;
-  std::string answer;
-};
-
-std::string encode_idempotency(const IdempotencyRecord& record) {
-  std::string out;
-  append_le(out, kIdempotencyForm);
-  append_le(out, record.request.low);
-  append_le(out, record.request.high);
-  append_le(out, record.expiry_ms);
-  append_sized(out, record.answer);
-  return out;
-}
-
-std::optional<IdempotencyRecord> decode_idempotency(std::string_view bytes) {
-  ByteReader in(bytes);
-  IdempotencyRecord record;
-  if (in.le<std::uint8_t>() != kIdempotencyForm) return std::nullopt;
-  record.request.low = in.le<std::uint64_t>();
-  record.request.high = in.le<std::uint64_t>();
-  record.expiry_ms = in.le<std::uint64_t>();
-  record.answer = std::string(in.sized());
-  if (!in.done()) return std::nullopt;
-  return record;
-}
 
 std::string idempotency_suffix(std::uint64_t principal, std::string_view key) {
   std::string out;
@@ -121,13 +98,40 @@ Hash128 request_hash(const Command& command) {
   return hash128(form);
 }
 
-EngineResult<Answer> first_answer(const IdempotencyRecord& known, const Hash128& request,
-                                  const Database& database) {
-  if (known.request != request) return refused_with(Errc::kIdempotencyMismatch);
-  auto first = decode_answer(known.answer);
-  if (!first) return database.corrupt();
-  first->replayed = true;
-  return std::move(*first);
+/// The records of one idempotency key that have not expired.
+struct RecordChain {
+  struct Link {
+    std::string suffix;
+    IdempotencyRecord record;
+  };
+  std::vector<Link> links{};
+  std::string free_suffix{};  // where a further one goes
+  bool replaces = false;      // An expired record stood there.
+};
+
+std::string next_in_chain(std::string_view suffix) {
+  const Hash128 hash = hash128(suffix);
+  std::string next(suffix.substr(0, sizeof(Command::principal)));
+  append_le(next, hash.low);
+  append_le(next, hash.high);
+  return next;
+}
+
+/// Returns nullopt if the command is no repeat. Each group takes its own step of a prefix delete.
+EngineResult<std::optional<Answer>> first_answer(const RecordChain& chain, const Hash128& request,
+                                                 const Applying& entry) {
+  std::optional<Answer> found;
+  for (const auto& [suffix, known] : chain.links) {
+    if (entry.command.kind == CommandKind::kRemovePrefix && known.origin != 0) continue;
+    if (!found) found = refused_with(Errc::kIdempotencyMismatch);
+    if (known.request != request) continue;
+    auto first = decode_answer(known.answer);
+    if (!first) return entry.database.corrupt();
+    first->replayed = true;
+    const bool same_route = take_repeat_route(*first) == repeat_route_of(entry.command);
+    if (same_route || !found->replayed) found = std::move(*first);
+  }
+  return found;
 }
 
 /// Says whether an entry that has removed so much may remove another expired record.
@@ -152,6 +156,8 @@ class IdempotencyTable final : public Table {
   /// How many records expire must not depend on what is in memory, so prepare() refills in time.
   bool reads_database(const Command* next, ItemStore& items) const override;
   EngineResult<void> prepare(const Database& database) override;
+  EngineResult<void> take_copy(Applying& entry, const CopiedRecord& copy,
+                               std::uint64_t giver_lease_ms) override;
 
  private:
   /// What an entry of the index and its record add to the hash together, and the record's size.
@@ -168,6 +174,10 @@ class IdempotencyTable final : public Table {
   /// Returns the bound that leaves no room for a further record of the command's user.
   [[nodiscard]] std::optional<std::pair<HoldingKind, HoldingBound>> obstacle(
       const Command& command) const;
+  EngineResult<RecordChain> read_chain(std::string suffix, Applying& entry);
+  void append(RecordChain& chain, IdempotencyRecord record, Applying& entry);
+  void remove_stored(const std::string& suffix, std::uint64_t expiry_ms, std::string_view bytes,
+                     Applying& entry);
   void add(const std::string& suffix, const IdempotencyRecord& record, Changes& changes);
   void remove(const std::string& indexed, Indexed record, Applying& entry);
 
@@ -280,28 +290,82 @@ std::optional<std::pair<HoldingKind, HoldingBound>> IdempotencyTable::obstacle(
 EngineResult<Answer> IdempotencyTable::apply_keyed(Applying& entry) {
   const Command& command = entry.command;
   const Hash128 request = request_hash(command);
-  const std::string suffix = idempotency_suffix(command.principal, command.idempotency_key);
-  const auto stored = entry.read_record(record_prefix_ + suffix);
-  if (!stored) return stored.error();
-  if (*stored) {
-    const std::optional<IdempotencyRecord> known = decode_idempotency(**stored);
-    if (!known) return entry.database.corrupt();
-    if (known->expiry_ms > entry.now_ms) return first_answer(*known, request, entry.database);
-    // It has expired, but expire() has not come to it yet. The new record takes its place.
-    const std::string indexed = expiry_suffix(known->expiry_ms, suffix);
-    remove(indexed, {word_of(suffix, **stored) ^ word_of_index(indexed), (*stored)->size()}, entry);
-  } else if (const auto full = obstacle(command)) {
+  auto chain = read_chain(idempotency_suffix(command.principal, command.idempotency_key), entry);
+  if (!chain) return chain.error();
+  auto first = first_answer(*chain, request, entry);
+  if (!first) return first.error();
+  if (*first) return std::move(**first);
+  if (const auto full = chain->replaces ? std::nullopt : obstacle(command)) {
     // What ends a lease or a lock must go. A repeat then finds it gone, and is told so.
     if (holdings_.active() && is_lease_upkeep(command)) return entry.pass_on();
     entry.may_repeat = true;
     return holdings_.refuse(full->first, full->second);
   }
   EngineResult<Answer> answer = entry.pass_on();
-  if (!answer || entry.may_repeat) return answer;
+  if (!answer || entry.may_repeat || answer->wrong_epoch) return answer;
   if (command.txn.attempt && !txn_succeeded(*answer)) return answer;  // the next one may differ
-  add(suffix, {request, entry.now_ms + command.idempotency_window_ms, encode_answer(*answer)},
-      entry.changes);
+  std::string kept = entry.group.record.level >= kFifthLevel
+                         ? encode_with_route(*answer, repeat_route_of(command))
+                         : encode_answer(*answer);
+  append(*chain, {request, entry.now_ms + command.idempotency_window_ms, std::move(kept)}, entry);
   return answer;
+}
+
+EngineResult<RecordChain> IdempotencyTable::read_chain(std::string suffix, Applying& entry) {
+  RecordChain chain;
+  for (;; suffix = next_in_chain(suffix)) {
+    const auto stored = entry.read_record(record_prefix_ + suffix);
+    if (!stored) return stored.error();
+    if (!*stored) break;
+    std::optional<IdempotencyRecord> known = decode_idempotency(**stored);
+    if (!known) return entry.database.corrupt();
+    if (known->expiry_ms <= entry.now_ms) {  // expire() has not come to it yet
+      remove_stored(suffix, known->expiry_ms, **stored, entry);
+      chain.replaces = true;
+      break;
+    }
+    chain.links.push_back({suffix, std::move(*known)});
+    if (!entry.group.ownership && chain.links.back().record.origin == 0) break;
+  }
+  chain.free_suffix = std::move(suffix);
+  return chain;
+}
+
+/// No record may expire before one that is found through it.
+void IdempotencyTable::append(RecordChain& chain, IdempotencyRecord record, Applying& entry) {
+  for (auto& [suffix, earlier] : chain.links) {
+    if (earlier.expiry_ms >= record.expiry_ms) continue;
+    remove_stored(suffix, earlier.expiry_ms, encode_idempotency(earlier), entry);
+    earlier.expiry_ms = record.expiry_ms;
+    add(suffix, earlier, entry.changes);
+  }
+  record.chain = chain.links.empty() ? std::string() : chain.links.front().suffix;
+  add(chain.free_suffix, record, entry.changes);
+}
+
+/// A record stays true wherever it is, so a copy counts at once and outlives a failed attempt.
+EngineResult<void> IdempotencyTable::take_copy(Applying& entry, const CopiedRecord& copy,
+                                               std::uint64_t /*giver_lease_ms*/) {
+  const Ownership::Handover& handover = entry.group.ownership->handover;
+  const std::uint64_t giver_ms = handover.attempt >> kRevisionCounterBits;  // or later
+  std::optional<IdempotencyRecord> record = decode_idempotency(copy.value.value_or(""));
+  if (!record || record->expiry_ms <= giver_ms) return {};
+  record->expiry_ms += entry.now_ms - std::min(giver_ms, entry.now_ms);
+  if (record->origin == 0) record->origin = handover.peer;
+  if (record->origin == entry.group.id) record->origin = 0;
+  auto chain = read_chain(record->chain.empty() ? copy.key : record->chain, entry);
+  if (!chain) return chain.error();
+  const auto is_same = [&given = *record](const RecordChain::Link& own) {
+    return own.record.request == given.request && own.record.answer == given.answer;
+  };
+  if (std::ranges::none_of(chain->links, is_same)) append(*chain, std::move(*record), entry);
+  return {};
+}
+
+void IdempotencyTable::remove_stored(const std::string& suffix, std::uint64_t expiry_ms,
+                                     std::string_view bytes, Applying& entry) {
+  const std::string indexed = expiry_suffix(expiry_ms, suffix);
+  remove(indexed, {word_of(suffix, bytes) ^ word_of_index(indexed), bytes.size()}, entry);
 }
 
 void IdempotencyTable::add(const std::string& suffix, const IdempotencyRecord& record,
@@ -343,8 +407,8 @@ TableType idempotency_table() {
           .make = make_table<IdempotencyTable>,
           .accepts = accepts_idempotency,
           .hash = hash_whole_record,
-          // A record does not name the keys that its request wrote.
-          .half = [](const TableRecord&, const HalfOfKey&) { return Half::kBoth; }};
+          .copied = {Space::kIdempotency},
+          .copies = repeat_may_follow};
 }
 
 }  // namespace cairn::kv

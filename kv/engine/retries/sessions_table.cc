@@ -10,63 +10,23 @@
 #include <vector>
 
 #include "kv/command/bytes.h"
+#include "kv/command/footprint.h"
 #include "kv/command/lease_command.h"
 #include "kv/engine/core/groups.h"
 #include "kv/engine/core/table.h"
+#include "kv/engine/retries/session_copies.h"
 
 namespace cairn::kv {
 namespace {
 
-constexpr std::uint8_t kSessionForm = 1;
 /// An entry opens at most one session, so expiry keeps up.
 constexpr int kExpiredSessionsPerEntryMax = 2;
-
-struct SessionRecord {
-  std::uint64_t principal = 0;
-  std::uint64_t active_ms = 0;
-  std::uint64_t acknowledged = 0;
-};
-
-std::string encode_session(const SessionRecord& record) {
-  std::string out;
-  append_le(out, kSessionForm);
-  append_le(out, record.principal);
-  append_le(out, record.active_ms);
-  append_le(out, record.acknowledged);
-  return out;
-}
-
-std::optional<SessionRecord> decode_session(std::string_view bytes) {
-  ByteReader in(bytes);
-  SessionRecord record;
-  if (in.le<std::uint8_t>() != kSessionForm) return std::nullopt;
-  record.principal = in.le<std::uint64_t>();
-  record.active_ms = in.le<std::uint64_t>();
-  record.acknowledged = in.le<std::uint64_t>();
-  if (!in.done()) return std::nullopt;
-  return record;
-}
-
-std::string session_suffix(std::uint64_t client) {
-  std::string key;
-  append_be(key, client);
-  return key;
-}
-
-std::uint64_t session_word(std::uint64_t client, const SessionRecord& head) noexcept {
-  char bytes[8 * 4];
-  char* at = bytes;
-  for (const std::uint64_t field : {client, head.principal, head.active_ms, head.acknowledged}) {
-    store_le(field, at);
-    at += sizeof field;
-  }
-  return hash64({bytes, sizeof bytes}, StateHash::kKeySeed);
-}
 
 class Sessions final : public Table {
  public:
   explicit Sessions(Group& group)
       : options_(group.options),
+        ownership_(group.ownership),
         hash_(group.hash),
         holdings_(group.holdings),
         head_prefix_(group.prefix(Space::kSession)),
@@ -77,6 +37,20 @@ class Sessions final : public Table {
   void expire(Applying& entry) override;
   std::uint32_t count() const override { return static_cast<std::uint32_t>(sessions_.size()); }
   void save(Changes& changes) override;
+
+  EngineResult<void> take_copy(Applying& entry, const CopiedRecord& copy,
+                               std::uint64_t /*giver_lease_ms*/) override {
+    copies_.take(copy, entry.changes);
+    return {};
+  }
+  EngineResult<std::string> summary(Applying& entry) override {
+    return to_plain_form(entry.now_ms);
+  }
+  EngineResult<void> inherit(Applying& entry, std::string_view giver_time) override;
+  EngineResult<void> phase_changed(Applying& entry, HandoverPhase /*before*/) override {
+    copies_.clear(entry.changes);
+    return {};
+  }
 
  private:
   enum class Verdict {
@@ -100,6 +74,9 @@ class Sessions final : public Table {
   using Map = std::map<std::uint64_t, Session>;
 
   EngineResult<Answer> apply_numbered(Applying& entry);
+  [[nodiscard]] bool excludes(const Command& command) const;
+  void merge(std::uint64_t client, SessionCopies::Session&& given, Changes& changes);
+  Map::iterator add(std::uint64_t client, SessionRecord head);
   /// Opens or refreshes a session, or returns why it cannot.
   std::optional<Answer> open(std::uint64_t client, std::uint64_t principal, std::uint64_t now_ms,
                              Changes& changes);
@@ -122,6 +99,7 @@ class Sessions final : public Table {
   std::string answer_key(std::uint64_t client, std::uint64_t sequence) const;
 
   const EngineOptions& options_;
+  const OwnershipPtr& ownership_;
   StateHash& hash_;
   HoldingLedger& holdings_;
   const std::string head_prefix_;
@@ -129,6 +107,7 @@ class Sessions final : public Table {
   Map sessions_;
   std::set<std::pair<std::uint64_t, std::uint64_t>> by_activity_;  // (active_ms, client)
   std::set<std::uint64_t> unwritten_heads_;
+  SessionCopies copies_{answer_prefix_, hash_};
 };
 
 /// Returns the first answer with a later sequence.
@@ -141,16 +120,32 @@ auto after(Answers& answers, std::uint64_t sequence) {
 /// Passes a command on unless an outdated placement routed it. The check stands behind the
 /// session's because a repeat must get its stored answer in any epoch.
 EngineResult<Answer> in_epoch(Applying& entry) {
-  const std::uint32_t epoch = entry.command.epoch;
-  if (epoch == 0 || epoch == entry.group.record.epoch) return entry.pass_on();
-  entry.may_repeat = true;
-  Answer elsewhere = refused_with(Errc::kNoLeader);
-  elsewhere.wrong_epoch = true;
-  return elsewhere;
+  const OwnershipPtr& ownership = entry.group.ownership;
+  if (!ownership) return entry.pass_on();
+  EngineResult<Answer> answer =
+      is_misrouted(entry.command, *ownership) ? moved_answer() : entry.pass_on();
+  if (!answer || !answer->wrong_epoch) return answer;
+  // A node repeats the command under a new number, so a late copy of this one must fail too, even
+  // if the keys have come back. A client keeps its number.
+  answer->created = entry.command.node_session;
+  entry.may_repeat = !entry.command.node_session;
+  return answer;
+}
+
+bool is_misrouted_here(const Applying& entry) {
+  return entry.group.ownership && is_misrouted(entry.command, *entry.group.ownership);
+}
+
+/// A client must not give its session up because a group lacks it that lacks the key too.
+Answer without_session(const Applying& entry) {
+  if (!entry.command.node_session && is_misrouted_here(entry)) return moved_answer();
+  Answer unknown = refused_with(Errc::kBadRequest);
+  unknown.session_unknown = true;
+  return unknown;
 }
 
 EngineResult<void> Sessions::load(const Database& database, std::uint32_t count) {
-  if (count == 0) return {};
+  if (count == 0 && !ownership_) return {};
 
   Cursor heads(database, head_prefix_, nullptr, false);
   for (; heads.valid(); heads.next()) {
@@ -169,6 +164,10 @@ EngineResult<void> Sessions::load(const Database& database, std::uint32_t count)
 
   Cursor answers(database, answer_prefix_, nullptr, false);
   for (; answers.valid(); answers.next()) {
+    if (is_session_copy(Space::kSessionAnswer, answers.key())) {
+      copies_.load(answers.key(), answers.value());
+      continue;
+    }
     ByteReader key(answers.key());
     const auto client = key.be<std::uint64_t>();
     const auto sequence = key.be<std::uint64_t>();
@@ -187,6 +186,7 @@ EngineResult<Answer> Sessions::apply(Applying& entry) {
   const Command& command = entry.command;
   if (command.session.client == 0) return in_epoch(entry);
   if (command.kind != CommandKind::kOpenSession) return apply_numbered(entry);
+  if (is_misrouted_here(entry)) return moved_answer();
   const auto refusal = open(command.session.client, command.principal, entry.now_ms, entry.changes);
   return refusal ? *refusal : entry.applied();
 }
@@ -199,17 +199,15 @@ EngineResult<Answer> Sessions::apply_numbered(Applying& entry) {
       break;
     case Verdict::kReplay:
       return stored_answer(entry);
-    case Verdict::kUnknown: {
-      Answer unknown = refused_with(Errc::kBadRequest);
-      unknown.session_unknown = true;
-      return unknown;
-    }
+    case Verdict::kUnknown:
+      return without_session(entry);
     case Verdict::kStale:
     case Verdict::kMalformed:
       return refused_with(Errc::kBadRequest);
     case Verdict::kBeyondWindow:
       return refused_with(Errc::kOverloaded);
   }
+  if (excludes(entry.command)) return without_session(entry);
   // A node's session carries the writes of all users, and is acknowledged promptly.
   if (owner != 0 && !is_lease_upkeep(entry.command))
     if (const auto bound = holdings_.obstacle(owner, kHeldSessionBytes, 1))
@@ -217,6 +215,50 @@ EngineResult<Answer> Sessions::apply_numbered(Applying& entry) {
   EngineResult<Answer> answer = in_epoch(entry);
   if (answer && !entry.may_repeat) record(stamp, encode_answer(*answer), entry.changes);
   return answer;
+}
+
+/// A node sends each of its numbers to one group only, so no other can have executed it.
+bool Sessions::excludes(const Command& command) const {
+  if (!ownership_ || command.node_session) return false;
+  const HashRanges& excluded = sessions_.at(command.session.client).head.excluded;
+  const std::optional<std::string_view> key = deciding_key_of(command);
+  return key && !excluded.empty() &&
+         has_position(excluded, hash_bytes(hashed_part(*key), ownership_->owned.hash));
+}
+
+EngineResult<void> Sessions::inherit(Applying& entry, std::string_view giver_time) {
+  EngineResult<SessionCopies::ByClient> given = copies_.read(entry);
+  if (!given) return given.error();
+  for (auto at = sessions_.begin(); at != sessions_.end(); ++at) {
+    HashRanges& excluded = at->second.head.excluded;
+    excluded = joined(std::move(excluded), ownership_->handover.keys.ranges);
+    touch(at, at->second.head.active_ms);
+    head_changed(at);
+  }
+  const std::uint64_t giver_ms = from_plain_form<std::uint64_t>(giver_time).value_or(entry.now_ms);
+  for (auto& [client, session] : *given) {
+    session.head.active_ms += entry.now_ms - std::min(giver_ms, entry.now_ms);
+    merge(client, std::move(session), entry.changes);
+  }
+  return {};
+}
+
+void Sessions::merge(std::uint64_t client, SessionCopies::Session&& given, Changes& changes) {
+  const HashRanges covered = without(ownership_->handover.keys.ranges, given.head.excluded);
+  if (covered.empty()) return;
+  auto at = sessions_.find(client);
+  if (at == sessions_.end())
+    at = add(client, {.principal = given.head.principal, .excluded = {{0, UINT64_MAX}}});
+  Session& own = at->second;
+  if (own.head.principal != given.head.principal) return;
+  own.head.excluded = without(own.head.excluded, covered);
+  touch(at, given.head.active_ms);
+  acknowledge(at, given.head.acknowledged, changes);
+  head_changed(at);
+  for (auto& [sequence, answer] : given.answers)
+    if (sequence > own.head.acknowledged &&
+        !std::ranges::binary_search(own.answers, sequence, {}, &Stored::sequence))
+      record({client, sequence}, std::move(answer), changes);
 }
 
 bool Sessions::idle(const Session& session, std::uint64_t now_ms) const {
@@ -246,6 +288,11 @@ std::optional<HoldingBound> Sessions::make_room(std::uint64_t principal, std::ui
     if (sessions_.size() < options_.sessions_max ||
         remove_oldest(now_ms, options_.session_yields_ms, changes))
       return std::nullopt;
+    // A merge may fill the table with sessions that their clients now have to replace.
+    const auto is_whole = [](const auto& one) { return one.second.head.excluded.empty(); };
+    if (ownership_ &&
+        std::cmp_less(std::ranges::count_if(sessions_, is_whole), options_.sessions_max))
+      return std::nullopt;
     return HoldingBound::kPartition;
   }
   for (const auto& [active_ms, client] : by_activity_) {
@@ -267,20 +314,25 @@ std::optional<Answer> Sessions::open(std::uint64_t client, std::uint64_t princip
   }
   if (at != sessions_.end()) {
     if (at->second.head.principal != principal) return refused_with(Errc::kBadRequest);
+    at->second.head.excluded.clear();  // A client that still opens it has numbered nothing.
     touch(at, now_ms);
     head_changed(at);
     return std::nullopt;
   }
   if (const auto bound = make_room(principal, now_ms, changes))
     return holdings_.refuse(kHeldSessions, *bound);
-  holdings_.add_in_memory(principal, kHeldSessions, 1);
-  at = sessions_.try_emplace(client).first;
-  at->second.head.principal = principal;
-  at->second.head.active_ms = now_ms;
-  head_changed(at);
-  by_activity_.emplace(now_ms, client);
-  unwritten_heads_.insert(client);
+  add(client, {principal, now_ms});
   return std::nullopt;
+}
+
+Sessions::Map::iterator Sessions::add(std::uint64_t client, SessionRecord head) {
+  holdings_.add_in_memory(head.principal, kHeldSessions, 1);
+  by_activity_.emplace(head.active_ms, client);
+  unwritten_heads_.insert(client);
+  const auto at = sessions_.try_emplace(client).first;
+  at->second.head = std::move(head);
+  head_changed(at);
+  return at;
 }
 
 Sessions::Verdict Sessions::check(const SessionStamp& stamp, std::uint64_t principal,
@@ -389,18 +441,6 @@ std::string Sessions::answer_key(std::uint64_t client, std::uint64_t sequence) c
   return key;
 }
 
-bool accepts_session(const TableRecord& record) {
-  if (record.space == Space::kSession)
-    return record.key.size() == 8 && decode_session(record.value).has_value();
-  return record.key.size() == 16 && decode_answer(record.value).has_value();
-}
-
-void hash_session(const TableRecord& record, StateHash& hash) {
-  const auto head = record.space == Space::kSession ? decode_session(record.value) : std::nullopt;
-  if (!head) return hash_whole_record(record, hash);
-  hash.toggle_other(session_word(ByteReader(record.key).be<std::uint64_t>(), *head));
-}
-
 }  // namespace
 
 TableType sessions_table() {
@@ -409,8 +449,10 @@ TableType sessions_table() {
           .make = make_table<Sessions>,
           .accepts = accepts_session,
           .hash = hash_session,
-          // A session writes keys of both halves, so a repeat may reach either.
-          .half = [](const TableRecord&, const HalfOfKey&) { return Half::kBoth; }};
+          .copied = {Space::kSession, Space::kSessionAnswer},
+          .copies = [](const TableRecord& record, const HashedKeys& /*moving*/) {
+            return !is_session_copy(record.space, record.key);
+          }};
 }
 
 }  // namespace cairn::kv

@@ -13,6 +13,7 @@
 #include "kv/engine/core/cut_point.h"
 #include "kv/engine/core/digest.h"
 #include "kv/engine/core/keyspace.h"
+#include "kv/engine/core/ownership.h"
 #include "kv/engine/history/history_records.h"
 #include "kv/engine/history/past_view.h"
 #include "kv/engine/retries/idempotency_table.h"
@@ -183,6 +184,11 @@ EngineResult<std::unique_ptr<SnapshotSource>> take_backup_source(const Database&
   const EngineResult<GroupRecord> record = read_group(database, moment, group);
   if (!record) return record.error();
   if (cut != nullptr && record->last_revision > cut->revision()) return EngineError::kSuperseded;
+  // Only a cut keeps the partitions of a backup in agreement about who owns a key.
+  const EngineResult<OwnershipPtr> ownership = read_ownership(database, moment, group, *record);
+  if (!ownership) return ownership.error();
+  if (cut == nullptr && *ownership && !(*ownership)->owned.is_everything())
+    return EngineError::kSuperseded;
   const EngineResult<FeatureLevel> level = level_needed(database, moment, schema, group, *record);
   if (!level) return level.error();
   auto snapshot = GroupSnapshot::at(database, moment, cluster, group, *record);

@@ -50,6 +50,16 @@ class CommitTable final : public Table {
     return command && prepare_reads_batch(std::get<Prepare>(*command), group_, items);
   }
 
+  /// No undecided transaction ever has to move.
+  EngineResult<std::string> obstacle_to(Applying& /*entry*/, HandoverPhase wanted) override {
+    if (wanted != HandoverPhase::kFrozen) return std::string();
+    for (const auto& [revision, txn] : undecided_.prepared())
+      for (const KeyRange& locked : txn->locks.all.ranges())
+        if (group_.ownership->handover.keys.contains_any(locked))
+          return std::string("an undecided transaction holds some of the keys");
+    return std::string();
+  }
+
  private:
   /// What a record adds to the state hash, and its size.
   struct Stored {
@@ -268,8 +278,6 @@ TableType commit_table() {
           .make = make_table<CommitTable>,
           .accepts = accepts_commit_record,
           .hash = hash_whole_record,
-          // A transaction may have locked keys of both halves.
-          .half = [](const TableRecord&, const HalfOfKey&) { return Half::kBoth; },
           // No coordinator of the old cluster reaches the one that is restored.
           .dispensable = [](const TableRecord& record) { return record.space == Space::kAborted; }};
 }

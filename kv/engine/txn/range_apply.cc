@@ -22,6 +22,10 @@ EngineResult<void> check_readable_in_entry(const Applying& entry, Revision revis
   const auto head = read_history_head(entry.database, nullptr, group.prefix(Space::kOldItem));
   if (!head) return head.error();
   if (revision < head->value_or(HistoryHead()).oldest(group.record)) return EngineError::kCompacted;
+  if (group.ownership) {
+    const EngineResult<HashedKeys> owned = group.ownership->owned_at(revision);
+    if (!owned || !owned->is_everything()) return EngineError::kCompacted;
+  }
   const auto gaps = read_shared_gaps(entry.database, nullptr, group.id, group.record.generation);
   if (!gaps) return gaps.error();
   for (const RevisionGap& gap : *gaps)

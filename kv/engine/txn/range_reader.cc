@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "kv/api/range_rules.h"
+#include "kv/command/moved.h"
 
 namespace cairn::kv {
 namespace {
@@ -13,6 +14,7 @@ constexpr std::size_t kRangePageBytes = 8u << 20;
 
 Error range_not_read(const boost::system::error_code& code, const EngineView& view,
                      raft::GroupId group) {
+  if (code == EngineError::kMoved) return keys_moved();
   if (code != EngineError::kNotReached && code != EngineError::kCompacted)
     return {Errc::kIo, "the engine could not read: " + code.message()};
   Answer refused;
@@ -39,7 +41,8 @@ RangeReader::RangeReader(raft::GroupId group, const RangeRead& asked,
             .limit = kRangeStepKeys,
             .reverse = query_.descending && query_.order == ItemField::kKey,
             .keys_only = query_.keys_only && query_.order != ItemField::kValue,
-            .revision = query_.revision},
+            .revision = query_.revision,
+            .whole = true},
       selection_(query_) {
   // One item beyond the limit shows whether there are more.
   if (query_.limit != 0) next_.limit = std::min(query_.limit, kRangeStepKeys) + 1;
@@ -56,7 +59,8 @@ void RangeReader::begin_count() {
            .end = std::move(range.end),
            .limit = kRangeStepKeys,
            .count_only = true,
-           .revision = query_.revision};
+           .revision = query_.revision,
+           .whole = true};
   visited_ = 0;
 }
 

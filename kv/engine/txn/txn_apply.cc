@@ -67,6 +67,7 @@ EngineResult<void> AppliedItems::walk(const KeyRange& range, const Visitor& visi
                 Cursor::Begin::kNowhere);
   cursor.stop_at(range.end);
   for (cursor.seek(range.start); cursor.valid() && range.contains(cursor.key()); cursor.next()) {
+    if (!entry_.group.owns(cursor.key())) continue;
     std::optional<Item> found = to_item(cursor.key(), std::string(cursor.value()));
     if (!found) return entry_.database.corrupt();
     if (auto done = count_down_ttl(entry_, *found); !done) return done;

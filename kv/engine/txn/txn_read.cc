@@ -1,5 +1,6 @@
 #include "kv/engine/txn/txn_read.h"
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -7,6 +8,7 @@
 #include <string_view>
 
 #include "kv/api/range_rules.h"
+#include "kv/command/moved.h"
 #include "kv/command/range.h"
 #include "kv/command/txn_codec.h"
 #include "kv/engine/txn/range_plan.h"
@@ -41,8 +43,9 @@ class ViewedItems final : public TxnSource {
                            .end = range.end,
                            .limit = kFirstPageItems,
                            .bytes_max = kPageBytes,
-                           .revision = revision};
-    for (;; next.limit *= 2) {
+                           .revision = revision,
+                           .whole = true};
+    for (;; next.limit = std::min(2 * next.limit, kPageItemsMax)) {
       const auto page = view_.scan(group_, next);
       if (!page) return page.error();
       for (std::size_t i = 0; i < page->items.size(); ++i)
@@ -54,6 +57,7 @@ class ViewedItems final : public TxnSource {
 
  private:
   static constexpr std::uint64_t kFirstPageItems = 16;
+  static constexpr std::uint64_t kPageItemsMax = 1u << 20;
   static constexpr std::size_t kPageBytes = 4u << 20;
 
   const EngineView& view_;
@@ -64,6 +68,7 @@ class ViewedItems final : public TxnSource {
 template <class Plan>
 Result<Answer> answer_from_view(const EngineView& view, raft::GroupId group, Plan plan) {
   const auto unread = [](const boost::system::error_code& error) {
+    if (error == EngineError::kMoved) return keys_moved();
     return Error(Errc::kIo, "the engine could not read: " + error.message());
   };
   // A view names revision 0 also if it cannot read its revision. A get fails then, and once one has

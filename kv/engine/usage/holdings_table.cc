@@ -122,8 +122,6 @@ TableType holdings_table() {
           .make = make_table<HoldingsTable>,
           .accepts = accepts_holdings,
           .hash = hash_whole_record,
-          // Both halves of a split get all the records that are counted here, so the sums hold.
-          .half = [](const TableRecord&, const HalfOfKey&) { return Half::kBoth; },
           .dispensable = is_dispensable_holding};
 }
 

@@ -25,14 +25,12 @@
 #include "kv/engine/core/item_store.h"
 #include "kv/engine/core/quota_check.h"
 #include "kv/engine/core/table.h"
+#include "kv/engine/usage/quota_records.h"
 
 namespace cairn::kv {
 namespace {
 
 static_assert(Space{kQuotaTable} == Space::kQuota);
-
-/// Bounds one step of counting. Replicas must agree on it.
-constexpr Volume kQuotaCountStep{10'000, 4u << 20};
 
 Volume volume_of(std::string_view key, const MetadataTable::Entry& item) {
   return item.present() ? Volume{1, key.size() + item.value_size} : Volume();
@@ -47,6 +45,10 @@ class QuotaTable final : public Table, public ItemObserver, public QuotaCheck {
   EngineResult<Answer> apply(Applying& entry) override;
   std::uint32_t count() const override { return static_cast<std::uint32_t>(quotas_.size()); }
   void save(Changes& changes) override;
+  EngineResult<std::string> obstacle_to(Applying& entry, HandoverPhase wanted) override;
+  EngineResult<void> phase_changed(Applying& entry, HandoverPhase before) override;
+  EngineResult<std::string> summary(Applying& entry) override;
+  EngineResult<void> inherit(Applying& entry, std::string_view summary) override;
   bool reads_database(const Command* next, ItemStore& /*items*/) const override {
     return next != nullptr && next->kind == CommandKind::kTable && next->table == kQuotaTable;
   }
@@ -81,7 +83,7 @@ class QuotaTable final : public Table, public ItemObserver, public QuotaCheck {
   EngineResult<std::vector<Effect>> effects_of(Applying& entry,
                                                const std::vector<IntendedWrite>& writes);
   EngineResult<void> update(Applying& entry, const QuotaCommand& command, Held& quota);
-  EngineResult<void> count_some(const Database& database, Held& quota);
+  EngineResult<void> count_some(const Database& database, Held& quota, Volume& visited);
   Held& add(const std::string& prefix);
   void drop(Held& quota, Changes& changes);
   void relink();
@@ -155,11 +157,16 @@ void QuotaTable::relink() {
 void QuotaTable::item_changed(const ItemUpdate& update, Changes& /*changes*/) {
   const Volume before = volume_of(update.key, update.before);
   const Volume after = volume_of(update.key, update.after);
-  if (before == after) return;
+  if (before == after || update.transferred) return;
   for (Held* quota = innermost(update.key); quota != nullptr; quota = quota->outer) {
     QuotaRecord& record = quota->record;
-    if (record.uncounted && update.key.substr(quota->prefix.size()) >= *record.uncounted) continue;
-    for (const auto measure : kMeasures) record.used.*measure += after.*measure - before.*measure;
+    const auto follow = [&](Volume& sum, const std::optional<std::string>& uncounted) {
+      if (uncounted && update.key.substr(quota->prefix.size()) >= *uncounted) return;
+      for (const auto measure : kMeasures) sum.*measure += after.*measure - before.*measure;
+    };
+    follow(record.used, record.uncounted);
+    if (record.leaving && group_.ownership && group_.ownership->handover.keys.contains(update.key))
+      follow(record.leaving->used, record.leaving->uncounted);
     changed(*quota);
   }
 }
@@ -264,6 +271,7 @@ EngineResult<void> QuotaTable::update(Applying& entry, const QuotaCommand& comma
   using Kind = QuotaCommand::Kind;
   QuotaRecord& record = quota.record;
   record.ballot = command.ballot;
+  Volume visited;
   switch (command.kind) {
     case Kind::kSet:
       record.state = QuotaRecord::State::kChanging;
@@ -278,7 +286,7 @@ EngineResult<void> QuotaTable::update(Applying& entry, const QuotaCommand& comma
       [[fallthrough]];
     case Kind::kCount:
       record.limit = command.volume;
-      return count_some(entry.database, quota);
+      return count_some(entry.database, quota, visited);
     case Kind::kGrant:
       record.state = QuotaRecord::State::kSettled;
       record.share = command.volume;
@@ -291,23 +299,10 @@ EngineResult<void> QuotaTable::update(Applying& entry, const QuotaCommand& comma
 }
 
 /// The database holds all earlier entries, and this one changes no item.
-EngineResult<void> QuotaTable::count_some(const Database& database, Held& quota) {
-  QuotaRecord& record = quota.record;
-  if (!record.uncounted) return {};
-  Cursor cursor(database, group_.current_prefix + quota.prefix, nullptr, false,
-                Cursor::Begin::kNowhere);
-  Volume step;
-  for (cursor.seek(*record.uncounted);
-       cursor.valid() && step.keys < kQuotaCountStep.keys && step.bytes < kQuotaCountStep.bytes;
-       cursor.next()) {
-    if (cursor.value().size() < kItemTrailerBytes) return database.corrupt();
-    ++step.keys;
-    step.bytes +=
-        quota.prefix.size() + cursor.key().size() + cursor.value().size() - kItemTrailerBytes;
-  }
-  for (const auto measure : kMeasures) record.used.*measure += step.*measure;
-  record.uncounted = cursor.valid() ? std::optional<std::string>(cursor.key()) : std::nullopt;
-  return cursor.status();
+EngineResult<void> QuotaTable::count_some(const Database& database, Held& quota, Volume& visited) {
+  return count_items(database, group_, quota.prefix,
+                     group_.ownership ? &group_.ownership->owned : nullptr, quota.record.uncounted,
+                     quota.record.used, visited);
 }
 
 QuotaTable::Held& QuotaTable::add(const std::string& prefix) {
@@ -361,6 +356,83 @@ void QuotaTable::publish() {
   group_.published.quotas_pending.store(pending, std::memory_order_relaxed);
 }
 
+// --- handovers ---------------------------------------------------------------------------------
+
+/// Each attempt at a freeze counts some more of the keys that are to leave.
+EngineResult<std::string> QuotaTable::obstacle_to(Applying& entry, HandoverPhase wanted) {
+  const HashedKeys& moving = group_.ownership->handover.keys;
+  Volume visited;
+  for (auto& [prefix, quota] : quotas_) {
+    if (wanted != HandoverPhase::kFrozen || !moving.contains_any(range_of_prefix(prefix))) continue;
+    auto& leaving = quota.record.leaving;
+    if (!leaving) leaving = QuotaRecord::Leaving{.uncounted = std::string()};
+    auto counted = count_some(entry.database, quota, visited);
+    if (counted)
+      counted = count_items(entry.database, group_, prefix, &moving, leaving->uncounted,
+                            leaving->used, visited);
+    if (!counted) return counted.error();
+    changed(quota);
+    if (quota.record.uncounted || leaving->uncounted)
+      return std::string("the keys under a quota are being counted");
+  }
+  return std::string();
+}
+
+EngineResult<void> QuotaTable::phase_changed(Applying& entry, HandoverPhase before) {
+  const Ownership& now = *group_.ownership;
+  const bool released =
+      before == HandoverPhase::kFrozen && now.handover.phase == HandoverPhase::kDone;
+  commanded_ = true;
+  for (auto at = quotas_.begin(); at != quotas_.end();) {
+    Held& quota = at++->second;
+    if (!quota.record.leaving) continue;
+    follow_phase(quota.record, before, now.handover.phase);
+    if (released && !now.owned.contains(quota.prefix))
+      quota.record.state = QuotaRecord::State::kSettled;
+    changed(quota);
+    const bool is_tagged = hashed_part(quota.prefix) != quota.prefix;
+    if (released && is_tagged) drop(quota, entry.changes);
+  }
+  return {};
+}
+
+EngineResult<std::string> QuotaTable::summary(Applying& /*entry*/) {
+  QuotaRecords given;
+  for (const auto& [prefix, quota] : quotas_)
+    if (quota.record.leaving) given.emplace(prefix, quota.record);
+  return encode_quota_records(given);
+}
+
+/// A quota exists if its home has it. What a group without keys remembers may be long out of date.
+EngineResult<void> QuotaTable::inherit(Applying& entry, std::string_view summary) {
+  const QuotaRecords given = decode_quota_records(summary).value_or(QuotaRecords());
+  const HashedKeys &owned = group_.ownership->owned, &moving = group_.ownership->handover.keys;
+  for (auto at = quotas_.begin(); at != quotas_.end();) {
+    Held& quota = at++->second;
+    const bool unheard_of =
+        !given.contains(quota.prefix) && moving.contains_any(range_of_prefix(quota.prefix));
+    if (owned.ranges.empty() || (unheard_of && moving.contains(quota.prefix))) {
+      drop(quota, entry.changes);
+    } else if (unheard_of) {
+      add_given(quota.record, nullptr, false);
+      changed(quota);
+    }
+  }
+  for (const auto& [prefix, record] : given) {
+    if (!quotas_.contains(prefix)) {
+      if (owned.contains(prefix)) continue;
+      QuotaRecord& fresh = add(prefix).record;
+      fresh.limit = record.limit;
+      for (const auto measure : kMeasures)
+        if (record.share.*measure != kUnlimited) fresh.share.*measure = 0;
+      if (!owned.contains_any(range_of_prefix(prefix))) fresh.uncounted.reset();
+    }
+    add_given(quotas_.at(prefix).record, &record, moving.contains(prefix));
+    changed(quotas_.at(prefix));
+  }
+  return {};
+}
+
 }  // namespace
 
 TableType quotas_table() {
@@ -369,9 +441,7 @@ TableType quotas_table() {
           .since = kAccessLevel,
           .make = make_table<QuotaTable>,
           .accepts = accepts_quota,
-          .hash = hash_whole_record,
-          // Both halves must count their items again, and get new shares.
-          .half = [](const TableRecord&, const HalfOfKey&) { return Half::kBoth; }};
+          .hash = hash_whole_record};
 }
 
 }  // namespace cairn::kv

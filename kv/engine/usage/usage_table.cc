@@ -261,8 +261,6 @@ TableType usage_table() {
           .make = make_table<UsageTable>,
           .accepts = accepts_usage,
           .hash = hash_whole_record,
-          // No counter is right for either half: both must count their items again.
-          .half = [](const TableRecord&, const HalfOfKey&) { return Half::kBoth; },
           // A restored group counts its items when it rises.
           .dispensable = [](const TableRecord&) { return true; }};
 }

@@ -10,6 +10,7 @@
 #include "kv/command/range.h"
 #include "kv/engine/core/digest.h"
 #include "kv/engine/core/keyspace.h"
+#include "kv/engine/core/ownership.h"
 #include "kv/engine/usage/usage_records.h"
 
 namespace cairn::kv {
@@ -32,6 +33,8 @@ class UsageWalk {
             const UsageRequest& asked, EngineView::UsageProgress& so_far)
       : database_(database),
         moment_(std::move(moment)),
+        group_(group),
+        record_(record),
         asked_(asked),
         items_prefix_(space_prefix(group, record.generation, Space::kCurrent)),
         counters_prefix_(space_prefix(group, record.generation, Space::kUsage)),
@@ -53,16 +56,26 @@ class UsageWalk {
 
   const Database& database_;
   const Moment moment_;
+  const raft::GroupId group_;
+  const GroupRecord& record_;
   const UsageRequest& asked_;
   const std::string items_prefix_;
   const std::string counters_prefix_;
-  bool has_counters_;  // and they cover all items
+  bool has_counters_;        // and they cover all items
+  OwnershipPtr only_owned_;  // set if the group stores items of others, which the counters include
   bool total_known_ = false;
   EngineView::UsageProgress& so_far_;
   Usage& usage_;
 };
 
 EngineResult<void> UsageWalk::step(std::uint64_t keys_max) {
+  const EngineResult<OwnershipPtr> ownership = read_ownership(database_, moment_, group_, record_);
+  if (!ownership) return ownership.error();
+  if (*ownership && (*ownership)->stores_foreign_items()) {
+    only_owned_ = *ownership;
+    has_counters_ = false;
+    if (only_owned_->owned.ranges.empty()) return {};
+  }
   const auto own = own_counter();
   if (!own) return own.error();
   const UsageCounter total = own->value_or(UsageCounter());
@@ -139,7 +152,8 @@ EngineResult<void> UsageWalk::walk_items(Cursor* counters, std::uint64_t keys_ma
     }
     if (items.value().size() < kItemTrailerBytes) return database_.corrupt();
     const std::size_t key_bytes = asked_.prefix.size() + items.key().size();
-    add(child, 1, key_bytes + items.value().size() - kItemTrailerBytes);
+    if (!only_owned_ || only_owned_->owned.contains(asked_.prefix + std::string(items.key())))
+      add(child, 1, key_bytes + items.value().size() - kItemTrailerBytes);
     bytes_read += items.value().size();
     items.next();
   }

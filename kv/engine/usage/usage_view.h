@@ -28,7 +28,7 @@ namespace cairn::kv {
                                                  raft::GroupId group, const GroupRecord& record,
                                                  const UsageRequest& asked,
                                                  EngineView::UsageProgress& so_far);
-/// Returns the number of keys with a prefix if a counter knows it.
+/// Returns the number of keys with a prefix if a counter knows it, owned or not.
 [[nodiscard]] EngineResult<std::optional<std::uint64_t>> counted_keys(const Database& database,
                                                                       const Moment& moment,
                                                                       raft::GroupId group,

@@ -62,6 +62,10 @@ class DiskGuard {
   [[nodiscard]] bool lets_install(std::uint64_t bytes) const {
     return !known_ || (space_.free > bytes && space_.free - bytes >= kept_);
   }
+  /// Says whether writes would still be taken after so many more bytes.
+  [[nodiscard]] bool lets_grow(std::uint64_t bytes) const {
+    return !known_ || (!low_ && space_.free > bytes && space_.free - bytes >= line_);
+  }
   /// With so much free the size of the tables makes no difference.
   [[nodiscard]] static bool ample(const DiskSpace& space) { return space.free > kAmple; }
 

@@ -6,9 +6,9 @@
 #include <optional>
 
 #include "kv/command/lease_id.h"
+#include "kv/command/moved.h"
 #include "kv/command/plain_form.h"
 #include "kv/replica/errors.h"
-#include "kv/replica/fan_out.h"
 
 namespace cairn::kv {
 namespace {
@@ -18,7 +18,11 @@ constexpr std::size_t kLeasesToTendMax = 131'072;
 constexpr Micros kTendWithin = std::chrono::seconds{5};
 constexpr Micros kPostponedRemovalPause = std::chrono::milliseconds{20};
 constexpr std::size_t kGatheredKeyBytesMax = 4u << 20;
+constexpr unsigned kMapsPerVisitMax = 1000;
+/// No partition has changed after this epoch.
+constexpr std::uint32_t kOnlyBranches = UINT32_MAX;
 
+/// The metadata group answers it with the number of partitions.
 struct DetailsRequest {
   raft::GroupId group = 0;
   LeaseId id = 0;
@@ -32,6 +36,7 @@ struct DetailsRequest {
 /// Leaves the first keys, within the bounds of one partition's answer.
 void keep_first_keys(Lease& lease) {
   std::ranges::sort(lease.keys);
+  lease.keys.erase(std::unique(lease.keys.begin(), lease.keys.end()), lease.keys.end());
   std::size_t kept = 0;
   for (std::size_t bytes = 0; kept < std::min(lease.keys.size(), kLeaseKeysShown); ++kept)
     if ((bytes += lease.keys[kept].size()) > kGatheredKeyBytesMax) break;
@@ -39,18 +44,49 @@ void keep_first_keys(Lease& lease) {
   lease.keys.resize(kept);
 }
 
-}  // namespace
-
-raft::GroupId LeaseBranches::home_group(LeaseId id) const {
-  return routes_.map().group_of_partition(home_of(id, routes_.partitions()));
+/// A lease whose id a client chose has no branches, so every id here names its home.
+raft::GroupId named_home(LeaseId id) {
+  return partition_group(home_of(id));
 }
 
-std::vector<raft::GroupId> LeaseBranches::groups_of(const std::vector<std::uint32_t>& all) const {
-  std::vector<raft::GroupId> groups;
-  groups.reserve(all.size());
-  for (const std::uint32_t partition : all)
-    groups.push_back(routes_.map().group_of_partition(partition));
-  return groups;
+}  // namespace
+
+void LeaseBranches::visit(std::vector<std::uint32_t> branches, std::uint32_t since, Micros deadline,
+                          PartitionStep<void> step, Callback<void> done, FanOut how) {
+  auto select = [branches = std::move(branches), since](const PartitionMap& map) {
+    std::vector<raft::GroupId> groups(branches.size());
+    std::ranges::transform(branches, groups.begin(), partition_group);
+    if (map.epoch() <= since) return groups;
+    for (const PartitionMap::Partition& one : map.partitions())
+      if (one.epoch > since && std::ranges::count(groups, one.group) == 0)
+        groups.push_back(one.group);
+    return groups;
+  };
+  // A restored lease may name the receiver of an unfinished handover, which no backup has.
+  auto if_there = [this, deadline, step = std::move(step)](std::size_t index, raft::GroupId group,
+                                                           Callback<void> ended) {
+    if (routes_.known(group)) return step(index, group, std::move(ended));
+    count_partitions(deadline, [group, ended](const Result<std::uint32_t>& count) {
+      if (!count) return ended(count.error());
+      partition_in(group) < *count ? ended(keys_moved()) : ended({});
+    });
+  };
+  how.attempts_max = kMapsPerVisitMax;
+  visit_partitions(routes_.map(), std::move(select), std::move(if_there), std::move(done), how);
+}
+
+void LeaseBranches::count_partitions(Micros deadline, Callback<std::uint32_t> done) {
+  if (!levels_.others_may_span()) return done(routes_.partitions());
+  if (calls_.readable_here(kMetadataGroup))
+    return calls_.count_partitions(deadline, std::move(done));
+  if (auto refused = calls_.refuse_now()) return done(std::move(*refused));
+  relay_.ask(kMetadataGroup, RequestKind::kLeaseDetails,
+             to_plain_form(DetailsRequest{kMetadataGroup}), deadline,
+             [done = std::move(done)](const Result<std::string>& bytes) {
+               if (!bytes) return done(bytes.error());
+               const auto count = from_plain_form<std::uint32_t>(*bytes);
+               count ? done(*count) : done(no_leader("a peer's answer cannot be read"));
+             });
 }
 
 void LeaseBranches::read(raft::GroupId group, LeaseId id, bool with_keys, Micros deadline,
@@ -71,6 +107,10 @@ void LeaseBranches::serve_peer(std::string_view body, Micros deadline, Callback<
   const auto asked = from_plain_form<DetailsRequest>(body);
   if (!asked) return done(Error(Errc::kBadRequest, "the request does not decode"));
   if (!calls_.readable_here(asked->group)) return done(no_leader());
+  if (asked->group == kMetadataGroup)
+    return calls_.count_partitions(deadline, [done](const Result<std::uint32_t>& count) {
+      count ? done(to_plain_form(*count)) : done(count.error());
+    });
   const auto was_read = [done = std::move(done)](const Result<LeaseReport>& report) {
     report ? done(encode_lease_details(*report)) : done(report.error());
   };
@@ -82,8 +122,7 @@ void LeaseBranches::serve_peer(std::string_view body, Micros deadline, Callback<
 void LeaseBranches::attach(raft::GroupId group, const LeaseStanding& home, bool was_there,
                            Micros deadline, Callback<void> done) {
   if (home.ended()) return end_branch(group, home, deadline, done);
-  const bool is_named =
-      std::ranges::count(home.branches, routes_.map().partition_of_group(group)) != 0;
+  const bool is_named = std::ranges::count(home.branches, partition_in(group)) != 0;
   if (is_named && was_there) return done({});
   calls_.send(group, {.kind = LeaseCommand::Kind::kPrepare, .id = home.id, .ttl_ms = home.ttl_ms},
               deadline, [=, this, done = std::move(done)](const Result<LeaseReport>& made) {
@@ -96,10 +135,9 @@ void LeaseBranches::attach(raft::GroupId group, const LeaseStanding& home, bool 
 
 void LeaseBranches::register_branch(raft::GroupId group, const LeaseStanding& branch,
                                     Micros deadline, const Callback<void>& done) {
-  const LeaseCommand add{.kind = LeaseCommand::Kind::kAddBranch,
-                         .id = branch.id,
-                         .partition = routes_.map().partition_of_group(group)};
-  calls_.send(home_group(branch.id), add, deadline, [=, this](const Result<LeaseReport>& home) {
+  const LeaseCommand add{
+      .kind = LeaseCommand::Kind::kAddBranch, .id = branch.id, .partition = partition_in(group)};
+  calls_.send(named_home(branch.id), add, deadline, [=, this](const Result<LeaseReport>& home) {
     if (!home) return done(home.error());
     if (home->leases.front().ended())
       return end_branch(group, home->leases.front(), deadline, done);
@@ -124,31 +162,30 @@ void LeaseBranches::end_branch(raft::GroupId group, const LeaseStanding& home, M
 }
 
 void LeaseBranches::gather_keys(Lease lease, const std::vector<std::uint32_t>& partitions,
-                                Micros deadline, Callback<Lease> done) {
+                                std::uint32_t epoch, Micros deadline, Callback<Lease> done) {
   const auto all = std::make_shared<Lease>(std::move(lease));
-  const auto add_keys = [this, all, deadline](std::size_t, raft::GroupId group,
-                                              Callback<void> added) {
+  const auto add_keys = [this, all, epoch, deadline](std::size_t, raft::GroupId group,
+                                                     Callback<void> added) {
     read(group, all->id, true, deadline,
-         [all, added = std::move(added)](Result<LeaseReport> branch) {
+         [all, epoch, added = std::move(added)](Result<LeaseReport> branch) {
            if (!branch) return added(branch.error());
+           if (branch->epoch > epoch) return added(keys_moved());
            std::ranges::move(branch->keys, std::back_inserter(all->keys));
            all->more = all->more || branch->more;
            keep_first_keys(*all);
            added({});
          });
   };
-  visit_partitions(
-      routes_.map(), [groups = groups_of(partitions)](const PartitionMap&) { return groups; },
-      add_keys,
-      [this, all, deadline, done = std::move(done)](const Result<void>& gathered) {
-        if (!gathered) return done(gathered.error());
-        // If the lease has ended meanwhile, some branches have shown no keys.
-        read(home_group(all->id), all->id, false, deadline, [=](const Result<LeaseReport>& home) {
-          if (!home) return done(home.error());
-          home->leases.front().ended() ? done(lease_not_found()) : done(*all);
-        });
-      },
-      {.running_max = 16, .attempts_max = 1});
+  visit(partitions, kOnlyBranches, deadline, add_keys,
+        [this, all, deadline, done = std::move(done)](const Result<void>& gathered) {
+          if (!gathered) return done(gathered.error());
+          // If the lease has ended meanwhile, some branches have shown no keys.
+          read(named_home(all->id), all->id, false, deadline, [=](const Result<LeaseReport>& home) {
+            if (!home) return done(home.error());
+            home->leases.front().ended() ? done(lease_not_found()) : done(*all);
+          });
+        },
+        {.running_max = 16});
 }
 
 void LeaseBranches::may_revoke(const LeaseStanding& home, Warrant warrant, Micros deadline,
@@ -162,9 +199,7 @@ void LeaseBranches::may_revoke(const LeaseStanding& home, Warrant warrant, Micro
       asked(may.error().committed == Committed::kNo ? may.error() : no_leader(may.error().detail));
     });
   };
-  visit_partitions(
-      routes_.map(), [groups = groups_of(home.branches)](const PartitionMap&) { return groups; },
-      ask, std::move(done));
+  visit(home.branches, kOnlyBranches, deadline, ask, std::move(done));
 }
 
 void LeaseBranches::remove_keys(raft::GroupId group, LeaseCommand step, Micros deadline,
@@ -182,29 +217,28 @@ void LeaseBranches::remove_keys(raft::GroupId group, LeaseCommand step, Micros d
   });
 }
 
-void LeaseBranches::end_branches(const LeaseStanding& home, Micros deadline,
+void LeaseBranches::end_branches(const LeaseStanding& home, std::uint32_t since, Micros deadline,
                                  Callback<Revision> done) {
   const LeaseCommand end{.kind = LeaseCommand::Kind::kEndBranch,
                          .flag = home.state == LeaseState::kExpired,
                          .id = home.id};
-  const auto empty = [this, end, deadline](std::size_t, raft::GroupId group,
-                                           Callback<Revision> ended) {
-    remove_keys(group, end, deadline, [ended = std::move(ended)](const Result<LeaseReport>& last) {
-      last ? ended(last->revision) : ended(last.error());
-    });
-  };
-  auto drop = [this, id = home.id, deadline,
-               done = std::move(done)](const Result<std::vector<Revision>>& revisions) {
-    if (!revisions || revisions->empty()) return revisions ? done(0) : done(revisions.error());
-    // If this is lost, the home's leader finds the branches gone and repeats it.
-    calls_.send(home_group(id), {.kind = LeaseCommand::Kind::kDropBranches, .id = id}, deadline,
-                [done, newest = std::ranges::max(*revisions)](const Result<LeaseReport>&) {
-                  done(newest);
+  const auto newest = std::make_shared<Revision>(0);
+  const auto empty = [=, this](std::size_t, raft::GroupId group, Callback<void> ended) {
+    remove_keys(group, end, deadline,
+                [newest, ended = std::move(ended)](const Result<LeaseReport>& last) {
+                  if (!last) return ended(last.error());
+                  *newest = std::max(*newest, last->revision);
+                  ended({});
                 });
   };
-  gather_partitions<Revision>(
-      routes_.map(), [groups = groups_of(home.branches)](const PartitionMap&) { return groups; },
-      empty, std::move(drop));
+  auto drop = [=, this, done = std::move(done)](const Result<void>& emptied) {
+    if (!emptied) return done(emptied.error());
+    if (home.branches.empty()) return done(*newest);
+    // If this is lost, the home's leader finds the branches gone and repeats it.
+    calls_.send(named_home(home.id), {.kind = LeaseCommand::Kind::kDropBranches, .id = home.id},
+                deadline, [done, newest](const Result<LeaseReport>&) { done(*newest); });
+  };
+  visit(home.branches, since, deadline, empty, std::move(drop));
 }
 
 void LeaseBranches::tend(raft::GroupId group, const std::vector<LeaseStanding>& leases) {
@@ -224,13 +258,13 @@ void LeaseBranches::tend_next() {
       tending_.erase(place);
       tend_next();
     };
-    const raft::GroupId home = home_group(place.second);
+    const raft::GroupId home = named_home(place.second);
     const Micros deadline = runtime_.now() + kTendWithin;
     read(home, place.second, false, deadline, [=, this](const Result<LeaseReport>& report) {
       if (!report) return tended(report);
       const LeaseStanding& lease = report->leases.front();
       if (place.first != home) return attach(place.first, lease, true, deadline, tended);
-      lease.ended() ? end_branches(lease, deadline, tended) : tended(report);
+      lease.ended() ? end_branches(lease, kOnlyBranches, deadline, tended) : tended(report);
     });
   }
   starting_ = false;

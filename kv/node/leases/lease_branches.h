@@ -16,6 +16,7 @@
 #include "kv/node/leases/lease_calls.h"
 #include "kv/node/peers/feature_levels.h"
 #include "kv/node/peers/request_relay.h"
+#include "kv/replica/fan_out.h"
 #include "kv/replica/roles.h"
 #include "kv/replica/routes.h"
 
@@ -29,7 +30,7 @@ class LeaseBranches {
 
   /// Says whether leases can have such branches in this cluster.
   [[nodiscard]] bool in_use() const {
-    return routes_.partitions() > 1 && levels_.allows_spanning();
+    return routes_.resharding() || (routes_.partitions() > 1 && levels_.allows_spanning());
   }
   /// Says whether other nodes may have made some, having heard of feature level 5 sooner.
   [[nodiscard]] bool may_exist() const {
@@ -38,6 +39,8 @@ class LeaseBranches {
   /// Reads the lease in one partition linearizably, here or on another node.
   void read(raft::GroupId group, LeaseId id, bool with_keys, Micros deadline,
             LeaseCalls::Done done);
+  /// Gives the size of the newest map, which this node may not have yet.
+  void count_partitions(Micros deadline, Callback<std::uint32_t> done);
   void serve_peer(std::string_view body, Micros deadline, Callback<std::string> done);
 
   /// Gives the lease a branch in `group`. `home` is what its home has just said, and `was_there`
@@ -45,13 +48,16 @@ class LeaseBranches {
   /// and the result is kLeaseNotFound.
   void attach(raft::GroupId group, const LeaseStanding& home, bool was_there, Micros deadline,
               Callback<void> done);
-  /// Adds the keys of these partitions to those of `lease`.
-  void gather_keys(Lease lease, const std::vector<std::uint32_t>& partitions, Micros deadline,
-                   Callback<Lease> done);
+  /// Adds the keys of these partitions to those of `lease`, which was read under the map of
+  /// `epoch`.
+  void gather_keys(Lease lease, const std::vector<std::uint32_t>& partitions, std::uint32_t epoch,
+                   Micros deadline, Callback<Lease> done);
   /// Fails with kForbidden unless the user may delete the keys of all branches.
   void may_revoke(const LeaseStanding& home, Warrant warrant, Micros deadline, Callback<void> done);
   /// Removes the keys of all branches of a lease that has ended, and gives the highest revision.
-  void end_branches(const LeaseStanding& home, Micros deadline, Callback<Revision> done);
+  /// It also follows the keys that were handed over after the map of the epoch `since`.
+  void end_branches(const LeaseStanding& home, std::uint32_t since, Micros deadline,
+                    Callback<Revision> done);
   /// Repeats a step of a removal until no key is left in that group. Only the first step carries
   /// the warrant, because a lease that has ended must lose all its keys.
   void remove_keys(raft::GroupId group, LeaseCommand step, Micros deadline, LeaseCalls::Done done);
@@ -62,8 +68,9 @@ class LeaseBranches {
  private:
   using Place = std::pair<raft::GroupId, LeaseId>;
 
-  [[nodiscard]] raft::GroupId home_group(LeaseId id) const;
-  [[nodiscard]] std::vector<raft::GroupId> groups_of(const std::vector<std::uint32_t>& all) const;
+  /// Takes the step in these branches, and in the partitions that have changed after `since`.
+  void visit(std::vector<std::uint32_t> branches, std::uint32_t since, Micros deadline,
+             PartitionStep<void> step, Callback<void> done, FanOut how = {});
   void register_branch(raft::GroupId group, const LeaseStanding& branch, Micros deadline,
                        const Callback<void>& done);
   void end_branch(raft::GroupId group, const LeaseStanding& home, Micros deadline,

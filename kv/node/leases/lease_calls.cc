@@ -6,6 +6,7 @@
 #include <optional>
 #include <utility>
 
+#include "kv/command/moved.h"
 #include "kv/engine/core/undecided.h"
 #include "kv/engine/leases/lease_reader.h"
 #include "kv/replica/errors.h"
@@ -24,6 +25,7 @@ std::size_t leases_reported(const LeaseCommand& command) {
 Result<LeaseReport> as_result(boost::system::result<LeaseReport> read) {
   if (read) return std::move(*read);
   if (read.error() == EngineError::kNoGroup) return no_leader();
+  if (read.error() == EngineError::kMoved) return keys_moved();
   return Error(Errc::kIo, read.error().message());
 }
 
@@ -104,6 +106,20 @@ void LeaseCalls::read_lock(raft::GroupId group, std::string name, Micros deadlin
     done(as_result(storage_.engine().leases().lock(group, name)));
   };
   reads_.await(group, {}, deadline, std::move(fresh));
+}
+
+void LeaseCalls::count_partitions(Micros deadline, Callback<std::uint32_t> done) {
+  auto fresh = [this, done = std::move(done)](std::optional<Error> error) {
+    if (error) return done(std::move(*error));
+    const auto stored = storage_.engine().get(kMetadataGroup, kClusterKey);
+    if (!stored) return done(as_result(stored.error()).error());
+    const std::optional<Item>& item = *stored;
+    if (!item) return done(membership_.record().partition_map().size());
+    const auto record = decode_cluster_record(item->value);
+    if (!record) return done(Error(Errc::kIo, "the cluster record cannot be read"));
+    done(record->partition_map().size());
+  };
+  reads_.await(kMetadataGroup, {}, deadline, std::move(fresh));
 }
 
 void LeaseCalls::pause(Micros time, Callback<void> done) {

@@ -53,6 +53,11 @@ class LeaseCalls {
   void read_lease(raft::GroupId group, LeaseId id, Micros deadline, Done done,
                   bool with_keys = true);
   void read_lock(raft::GroupId group, std::string name, Micros deadline, Done done);
+  /// Reads the size of the newest map from the metadata group's replica here, linearizably.
+  void count_partitions(Micros deadline, Callback<std::uint32_t> done);
+  [[nodiscard]] std::uint32_t founding_partitions() const {
+    return membership_.record().partitions();
+  }
 
   /// Calls `done` after a while, or with an error when the node stops.
   void pause(Micros time, Callback<void> done);

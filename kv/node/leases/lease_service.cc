@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "kv/command/lease_id.h"
+#include "kv/command/moved.h"
 #include "kv/replica/errors.h"
 
 namespace cairn::kv {
@@ -35,7 +36,7 @@ Error cut_short(const Error& error) {
 
 /// Draws the group of a partition, and passes over those without a known leader if it can.
 raft::GroupId any_led_group(const Routes& routes, std::uint64_t random) {
-  const std::uint32_t count = routes.partitions();
+  const std::uint32_t count = routes.map().serving();
   const auto first = static_cast<std::uint32_t>(random % count);
   for (std::uint32_t passed = 0;; ++passed) {
     const raft::GroupId group = routes.map().group_of_partition((first + passed) % count);
@@ -43,10 +44,48 @@ raft::GroupId any_led_group(const Routes& routes, std::uint64_t random) {
   }
 }
 
+/// A home may leave the map once its last lease is revoked, but its group keeps the first answer.
+void ask_former_home_if_absent(LeaseCalls& calls, const LeaseRequest& revoke, Warrant warrant,
+                               Micros deadline, Callback<Lease>& done) {
+  done = [&calls, id = revoke.id, key = revoke.idempotency_key, warrant, deadline,
+          done = std::move(done)](Result<Lease> result) {
+    if (result || result.error().code != Errc::kLeaseNotFound) return done(std::move(result));
+    const auto answered = [id, done](const Result<LeaseReport>& first) {
+      if (!first) return done(first.error());
+      done(Lease{.id = id, .revision = first->revision, .replayed = first->replayed});
+    };
+    calls.send(partition_group(home_of(id)),
+               {.kind = LeaseCommand::Kind::kRevoke, .id = id, .warrant = warrant}, deadline,
+               answered, key);
+  };
+}
+
+Error chosen_id_refused() {
+  return {Errc::kBadRequest,
+          "with several partitions a grant takes no id: use the one that it answers with"};
+}
+
 }  // namespace
 
 raft::GroupId LeaseService::home_group(LeaseId id) const {
-  return routes_.map().group_of_partition(home_of(id, routes_.partitions()));
+  return partition_group(home_of(id, routes_.partitions()));
+}
+
+template <class T>
+void LeaseService::confirm_absence(LeaseId id, Micros deadline, Callback<T>& done) {
+  if (home_of(id) < routes_.map().serving()) return;
+  const auto home_among = [id](std::uint32_t count) {
+    return home_of(id, count) < count ? home_of(id, count) : kNoPartition;
+  };
+  done = [=, this, asked = home_among(routes_.partitions()),
+          done = std::move(done)](Result<T> result) {
+    if (result || result.error().code != Errc::kLeaseNotFound) return done(std::move(result));
+    branches_.count_partitions(deadline, [=](const Result<std::uint32_t>& count) {
+      if (!count) return done(count.error());
+      const std::uint32_t home = home_among(*count);
+      done(home == asked || home == kNoPartition ? result.error() : keys_moved());
+    });
+  };
 }
 
 void LeaseService::answer(LeaseRequest&& request, Callback<Lease>&& done, Warrant warrant) {
@@ -54,6 +93,10 @@ void LeaseService::answer(LeaseRequest&& request, Callback<Lease>&& done, Warran
   const Micros deadline = ticker_.deadline_of(request.timeout);
   if (request.action == Action::kGrant)
     return grant(std::move(request), warrant, deadline, std::move(done));
+  if (request.action == Action::kRevoke && !request.idempotency_key.empty() &&
+      home_of(request.id) >= routes_.partitions() && home_of(request.id) < routes_.groups())
+    ask_former_home_if_absent(calls_, request, warrant, deadline, done);
+  confirm_absence(request.id, deadline, done);
   if (home_of(request.id, routes_.partitions()) >= routes_.partitions())
     return done(lease_not_found());
   if (request.action == Action::kKeepAlive && request.ttl.count() != 0)
@@ -67,21 +110,26 @@ void LeaseService::answer(LeaseRequest&& request, Callback<Lease>&& done, Warran
 
 void LeaseService::grant(LeaseRequest&& request, Warrant warrant, Micros deadline,
                          Callback<Lease>&& done) {
-  if (request.id != 0 && routes_.partitions() > 1)
-    return done(
-        Error(Errc::kBadRequest,
-              "with several partitions a grant takes no id: use the one that it answers with"));
+  if (request.id != 0 && routes_.partitions() > 1) return done(chosen_id_refused());
   // A retry must reach the partition that has the first answer.
   const std::string& place = request.near.empty() ? request.idempotency_key : request.near;
   const raft::GroupId group =
       place.empty() ? any_led_group(routes_, runtime_.random()) : routes_.group_of(place);
+  // A retry must also have the same bytes under any map. A group that has had a handover knows
+  // its own partition.
+  const std::uint32_t partition =
+      place.empty() ? partition_in(group)
+                    : partition_at(hash_bytes(hashed_part(place), routes_.map().hash()),
+                                   calls_.founding_partitions());
   const LeaseCommand command{.kind = LeaseCommand::Kind::kGrant,
                              .flag = request.near.empty() && request.id == 0,
                              .id = request.id,
                              .ttl_ms = ttl_ms_of(request.ttl),
-                             .partition = routes_.map().partition_of_group(group),
+                             .partition = partition,
                              .warrant = warrant};
-  auto granted = [done = std::move(done)](Result<LeaseReport> report) {
+  auto granted = [this, chosen = request.id != 0,
+                  done = std::move(done)](Result<LeaseReport> report) {
+    if (chosen && is_moved(report) && routes_.resharding()) return done(chosen_id_refused());
     if (!report) return done(std::move(report).error());
     done(lease_of(std::move(*report)));
   };
@@ -94,9 +142,8 @@ void LeaseService::keep_alive(LeaseId id, Micros deadline, Callback<Lease>&& don
     if (!home) return done(home.error());
     const LeaseStanding& lease = home->lease;
     if (lease.state != LeaseState::kElsewhere) return done(lease_of(lease, home->revision));
-    keep_alives_.renew(routes_.map().group_of_partition(lease.partition),
-                       {lease.id, lease.branch, lease.ttl_ms}, deadline,
-                       [done](const Result<Renewed>& branch) {
+    keep_alives_.renew(partition_group(lease.partition), {lease.id, lease.branch, lease.ttl_ms},
+                       deadline, [done](const Result<Renewed>& branch) {
                          if (branch) return done(lease_of(branch->lease, branch->revision));
                          const Error& error = branch.error();
                          done(error.code == Errc::kLeaseNotFound ? error : cut_short(error));
@@ -128,42 +175,47 @@ void LeaseService::inspect(raft::GroupId group, LeaseId id, Micros deadline, Cal
 
 void LeaseService::inspect_here(raft::GroupId group, LeaseId id, Micros deadline,
                                 Callback<Lease> done) {
-  auto was_read = [this, id, deadline, done = std::move(done)](Result<LeaseReport> report) {
+  auto was_read = [this, id, deadline, epoch = routes_.epoch(),
+                   done = std::move(done)](Result<LeaseReport> report) {
     if (!report) return done(std::move(report).error());
     const LeaseStanding home = report->leases.front();
     if (home.ended()) return done(lease_not_found());
+    if (report->epoch > epoch) return done(keys_moved());
     if (home.state != LeaseState::kElsewhere && home.branches.empty())
       return done(lease_of(std::move(*report)));
-    if (branches_.in_use()) {
+    if (branches_.in_use() || !home.branches.empty()) {
       std::vector<std::uint32_t> others = home.branches;
       if (home.state == LeaseState::kElsewhere && std::ranges::count(others, home.partition) == 0)
         others.push_back(home.partition);
-      return branches_.gather_keys(lease_of(std::move(*report)), others, deadline, done);
+      return branches_.gather_keys(lease_of(std::move(*report)), others, epoch, deadline, done);
     }
-    inspect(routes_.map().group_of_partition(home.partition), id, deadline,
-            [home, done](Result<Lease> lease) {
-              if (lease)
-                lease->remaining =
-                    std::min(lease->remaining, std::chrono::milliseconds(home.remaining_ms));
-              done(std::move(lease));
-            });
+    inspect(partition_group(home.partition), id, deadline, [home, done](Result<Lease> lease) {
+      if (lease)
+        lease->remaining = std::min(lease->remaining, std::chrono::milliseconds(home.remaining_ms));
+      done(std::move(lease));
+    });
   };
   calls_.read_lease(group, id, deadline, std::move(was_read));
 }
 
 void LeaseService::revoke(LeaseRequest&& request, Warrant warrant, Micros deadline,
                           Callback<Lease>&& done) {
-  if (!branches_.may_exist())
-    return revoke_at_home(std::move(request), warrant, deadline, std::move(done));
   const LeaseId id = request.id;
+  const auto begin = [=, this, epoch = routes_.epoch()](const LeaseStanding& home) {
+    revoke_at_home(LeaseRequest(request), warrant, deadline, [=, this](Result<Lease> revoked) {
+      if (!revoked || !branches_.may_exist() || !routes_.known(home_group(id)))
+        return done(std::move(revoked));
+      // The first attempt may have begun under any earlier map.
+      const std::uint32_t since = revoked->replayed ? PartitionMap::kFoundingEpoch : epoch;
+      revoke_branches(home, since, *revoked, deadline, done);
+    });
+  };
+  if (!branches_.may_exist()) return begin({.id = id});
   auto was_read = [=, this, done = std::move(done)](const Result<LeaseReport>& report) {
     if (!report) return done(report.error());
     const LeaseStanding home = report->leases.front();
-    branches_.may_revoke(home, warrant, deadline, [=, this](const Result<void>& allowed) {
-      if (!allowed) return done(allowed.error());
-      revoke_at_home(LeaseRequest(request), warrant, deadline, [=, this](Result<Lease> revoked) {
-        revoked ? revoke_branches(home, *revoked, deadline, done) : done(std::move(revoked));
-      });
+    branches_.may_revoke(home, warrant, deadline, [=](const Result<void>& allowed) {
+      allowed ? begin(home) : done(allowed.error());
     });
   };
   branches_.read(home_group(id), id, false, deadline, std::move(was_read));
@@ -171,15 +223,15 @@ void LeaseService::revoke(LeaseRequest&& request, Warrant warrant, Micros deadli
 
 /// A branch may have been added since the first read. And the home's leader may have ended all
 /// branches since, but the answer must still have a revision that shows their keys gone.
-void LeaseService::revoke_branches(const LeaseStanding& before, Lease revoked, Micros deadline,
-                                   const Callback<Lease>& done) {
+void LeaseService::revoke_branches(const LeaseStanding& before, std::uint32_t epoch, Lease revoked,
+                                   Micros deadline, const Callback<Lease>& done) {
   auto was_read = [=, this](const Result<LeaseReport>& report) {
     if (!report) return done(cut_short(report.error()));
     LeaseStanding home = report->leases.front();
     home.state = LeaseState::kRevoked;
     for (const std::uint32_t partition : before.branches)
       if (std::ranges::count(home.branches, partition) == 0) home.branches.push_back(partition);
-    branches_.end_branches(home, deadline, [revoked, done](const Result<Revision>& ended) {
+    branches_.end_branches(home, epoch, deadline, [revoked, done](const Result<Revision>& ended) {
       if (!ended) return done(cut_short(ended.error()));
       Lease lease = revoked;
       lease.revision = std::max(lease.revision, *ended);
@@ -207,7 +259,7 @@ void LeaseService::revoke_at_home(LeaseRequest&& request, Warrant warrant, Micro
     const Warrant for_branch{report->by_granter ? 0 : warrant.principal, warrant.auth_revision};
     // The keys' partition gives the revision that a reader of those keys can ask for.
     remove_keys(
-        routes_.map().group_of_partition(home.partition), id, deadline,
+        partition_group(home.partition), id, deadline,
         [this, id, deadline, finish](const Result<LeaseReport>& branch) {
           if (!branch) return finish(branch);
           remove_keys(
@@ -229,13 +281,14 @@ void LeaseService::remove_keys(raft::GroupId group, LeaseId id, Micros deadline,
 
 void LeaseService::bind(raft::GroupId group, LeaseId id, bool was_bound, Micros deadline,
                         Callback<void> done) {
+  confirm_absence(id, deadline, done);
   if (home_of(id, routes_.partitions()) >= routes_.partitions()) return done(lease_not_found());
   if (branches_.in_use()) {
     auto was_read = [=, this, done = std::move(done)](const Result<LeaseReport>& report) {
       if (!report) return done(report.error());
       const LeaseStanding& home = report->leases.front();
-      const bool has_timed_branch = home.state == LeaseState::kElsewhere &&
-                                    home.partition == routes_.map().partition_of_group(group);
+      const bool has_timed_branch =
+          home.state == LeaseState::kElsewhere && home.partition == partition_in(group);
       if (!has_timed_branch) return branches_.attach(group, home, was_bound, deadline, done);
       was_bound ? done({}) : follow_home(group, home, deadline, done);
     };
@@ -253,7 +306,7 @@ void LeaseService::bind(raft::GroupId group, LeaseId id, bool was_bound, Micros 
 /// good, so a step that arrives late cannot bring back a lease that has ended.
 void LeaseService::follow_home(raft::GroupId group, const LeaseStanding& lease, Micros deadline,
                                const Callback<void>& done) {
-  const std::uint32_t partition = routes_.map().partition_of_group(group);
+  const std::uint32_t partition = partition_in(group);
   if (lease.ended()) return done(lease_not_found());
   if (lease.state == LeaseState::kElsewhere && lease.partition == partition)
     return keep_alives_.renew(group, {lease.id, lease.branch, lease.remaining_ms}, deadline,

@@ -39,6 +39,9 @@ class LeaseService {
 
  private:
   [[nodiscard]] raft::GroupId home_group(LeaseId id) const;
+  /// Makes `done` say "not found" only if the newest map has the lease's home where this one has.
+  template <class T>
+  void confirm_absence(LeaseId id, Micros deadline, Callback<T>& done);
   void grant(LeaseRequest&& request, Warrant warrant, Micros deadline, Callback<Lease>&& done);
   void keep_alive(LeaseId id, Micros deadline, Callback<Lease>&& done);
   /// Refuses a keep-alive that names another ttl than the lease has.
@@ -49,9 +52,9 @@ class LeaseService {
   /// Does all of a revocation but for the branches that follow the home.
   void revoke_at_home(LeaseRequest&& request, Warrant warrant, Micros deadline,
                       Callback<Lease>&& done);
-  /// `before` is what the home said before the revocation.
-  void revoke_branches(const LeaseStanding& before, Lease revoked, Micros deadline,
-                       const Callback<Lease>& done);
+  /// `before` is what the home said before the revocation, and `epoch` that of the map then.
+  void revoke_branches(const LeaseStanding& before, std::uint32_t epoch, Lease revoked,
+                       Micros deadline, const Callback<Lease>& done);
   /// Goes on with a revocation in one partition until no key is left there.
   void remove_keys(raft::GroupId group, LeaseId id, Micros deadline, LeaseCalls::Done done,
                    Warrant warrant = {});

@@ -6,6 +6,7 @@
 #include <utility>
 #include <variant>
 
+#include "kv/command/moved.h"
 #include "kv/replica/errors.h"
 #include "kv/storage/hash.h"
 
@@ -15,6 +16,7 @@ namespace {
 /// A replica that is cut off sees no change, so an observer asks a quorum again this often.
 constexpr std::chrono::seconds kInspectAgainAfter{2};
 constexpr Micros kAcquireAgainAfter = std::chrono::milliseconds{100};
+constexpr Micros kFollowLockAfter = std::chrono::milliseconds{25};
 
 LockState state_of(const std::string& name, const LeaseReport& report, bool granted = false) {
   LockState state = lock_state_of(name, report.lock);
@@ -57,7 +59,6 @@ void LockService::answer(LockRequest&& request, Callback<LockState>&& done, bool
   }
   const CallId id = ++last_id_;
   Call& call = open_[id];
-  call.group = routes_.group_of(request.name);
   call.wait_until = runtime_.now() + request.wait;
   call.relayed = relayed;
   call.warrant = warrant;
@@ -112,7 +113,8 @@ void LockService::as_holder(LockRequest&& request, Warrant warrant, Callback<Loc
 }
 
 void LockService::inspect(CallId id) {
-  const Call& call = open_.at(id);
+  Call& call = open_.at(id);
+  call.group = routes_.group_of(call.request.name);
   const std::string name = call.request.name;
   const Micros deadline = ticker_.deadline_of(call.request.timeout);
   if (calls_.readable_here(call.group))
@@ -121,7 +123,9 @@ void LockService::inspect(CallId id) {
                               if (!report) return inspected(id, std::move(report).error());
                               inspected(id, state_of(name, *report));
                             });
-  if (call.relayed) return finish(id, no_leader());
+  // The peer's map may have the lock in another group than this node's.
+  const bool may_move = routes_.resharding() || routes_.epoch() != PartitionMap::kFoundingEpoch;
+  if (call.relayed) return finish(id, may_move ? keys_moved() : no_leader());
   relay_.ask(call.group, LockRequest{.name = name}, deadline, [this, id](Result<Reply> reply) {
     if (!reply) return inspected(id, std::move(reply).error());
     inspected(id, std::get<LockState>(std::move(*reply)));
@@ -144,7 +148,8 @@ void LockService::inspected(CallId id, Result<LockState> state) {
 }
 
 void LockService::acquire(CallId id) {
-  const Call& call = open_.at(id);
+  Call& call = open_.at(id);
+  call.group = routes_.group_of(call.request.name);
   const LeaseCommand command{.kind = LeaseCommand::Kind::kAcquire,
                              .flag = call.request.wait.count() > 0,
                              .name = call.request.name,
@@ -163,7 +168,8 @@ void LockService::acquire_answered(CallId id, const Result<LeaseReport>& report)
       return finish(id, report.error());
     // Lease time stands still without a leader, so the place may well outlast the trouble.
     call->asleep = true;
-    return runtime_.after(kAcquireAgainAfter, [this, id] { resume(id); });
+    return runtime_.after(is_moved(report) ? kFollowLockAfter : kAcquireAgainAfter,
+                          [this, id] { resume(id); });
   }
   if (call->request.stop.stop_requested()) return leave(id);
   const bool granted = is_granted(call->claim, *report);
@@ -203,15 +209,23 @@ void LockService::resume(CallId id) {
 }
 
 void LockService::leave(CallId id) {
+  leave_by(id, ticker_.deadline_of(open_.at(id).request.timeout));
+}
+
+void LockService::leave_by(CallId id, Micros deadline) {
   const Call& call = open_.at(id);
   const bool stopped = call.request.stop.stop_requested();
   const LeaseCommand command{.kind = LeaseCommand::Kind::kLeave,
                              .flag = stopped,
                              .name = call.request.name,
                              .claim = {.ticket = call.claim.ticket, .attempt = call.claim.attempt}};
-  const auto left = [this, id, stopped](const Result<LeaseReport>& report) {
+  const auto left = [this, id, stopped, deadline](const Result<LeaseReport>& report) {
     const Call* const leaver = find(id);
     if (leaver == nullptr) return;
+    if (is_moved(report) && runtime_.now() + kFollowLockAfter < deadline)
+      return runtime_.after(kFollowLockAfter, [this, id, deadline] {
+        if (find(id) != nullptr) leave_by(id, deadline);
+      });
     const bool granted = report && is_granted(leaver->claim, *report);
     if (stopped)
       return finish(id, wait_cancelled(report && !granted ? Committed::kNo : Committed::kUnknown));
@@ -223,7 +237,7 @@ void LockService::leave(CallId id) {
     if (granted && leaver->request.stop.stop_requested()) return leave(id);
     finish(id, state_of(leaver->request.name, *report, granted));
   };
-  calls_.send(call.group, command, ticker_.deadline_of(call.request.timeout), left);
+  calls_.send(routes_.group_of(call.request.name), command, deadline, left);
 }
 
 void LockService::finish(CallId id, Result<LockState> result) {

@@ -49,7 +49,7 @@ class LockService {
   struct Call {
     LockRequest request;
     Callback<LockState> done;
-    raft::GroupId group = 0;
+    raft::GroupId group = 0;  // of its last step
     Claim claim;
     Warrant warrant;
     Micros wait_until{0};
@@ -68,6 +68,7 @@ class LockService {
   void acquire_answered(CallId id, const Result<LeaseReport>& report);
   void await_turn(CallId id, const LeaseReport& report);
   void leave(CallId id);
+  void leave_by(CallId id, Micros deadline);
   /// Takes the next step of a call that is asleep.
   void resume(CallId id);
   void finish(CallId id, Result<LockState> result);

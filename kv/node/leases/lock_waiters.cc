@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "cairn/kv/lease.h"
+#include "kv/command/moved.h"
 #include "kv/engine/leases/lease_reader.h"
 
 namespace cairn::kv {
@@ -12,6 +13,8 @@ namespace {
 
 /// A relayed wait has this much time for its way and its reads.
 constexpr Micros kRelayedWaitSlack = std::chrono::seconds{1};
+/// A replica that does not own the lock will show no change of it.
+constexpr Micros kMovedLockPause = std::chrono::milliseconds{100};
 
 bool fulfils(const std::optional<LeaseReport>& report, const LockWaiters::Waiter& waiter) {
   if (!report || report->revision < waiter.seen) return false;
@@ -26,11 +29,13 @@ void LockWaiters::await(raft::GroupId group, const std::string& name, Waiter wai
   const std::uint64_t id = ++last_id_;
   const Micros time = until - runtime_.now();
   Watched& lock = watched_[name];
-  lock.group = group;
+  if (std::exchange(lock.group, group) != group) lock.report.reset();
   const Waiter& added = lock.waiters.emplace(id, std::move(waiter)).first->second;
-  runtime_.after(time, [this, name, id] { wake(name, id, false); });
+  const auto look_again = [this, name, id] { wake(name, id, false); };
+  runtime_.after(time, look_again);
   if (calls_.readable_here(group)) {
     if (!lock.report) refresh(name, lock);
+    if (!lock.report) runtime_.after(kMovedLockPause, look_again);
     if (fulfils(lock.report, added)) wake(name, id, true);
     return;
   }
@@ -38,8 +43,9 @@ void LockWaiters::await(raft::GroupId group, const std::string& name, Waiter wai
                             .wait = std::chrono::ceil<std::chrono::milliseconds>(time),
                             .token = added.token};
   relay_.ask(group, inspect, until + kRelayedWaitSlack,
-             [this, name, id](const Result<Reply>& reply) {
-               if (reply) wake(name, id, false);
+             [this, look_again](const Result<Reply>& reply) {
+               if (reply) look_again();
+               if (is_moved(reply)) runtime_.after(kMovedLockPause, look_again);
              });
 }
 
@@ -50,9 +56,11 @@ void LockWaiters::look(const std::vector<ApplyResult>& applied) {
   if (watched_.empty() || std::none_of(applied.begin(), applied.end(), may_change_locks)) return;
   std::vector<std::pair<std::string, std::uint64_t>> fulfilled;
   for (auto& [name, lock] : watched_) {
+    const bool was_here = lock.report.has_value();
     if (!refresh(name, lock)) continue;
+    const bool has_left = was_here && !lock.report;
     for (const auto& [id, waiter] : lock.waiters)
-      if (fulfils(lock.report, waiter)) fulfilled.emplace_back(name, id);
+      if (has_left || fulfils(lock.report, waiter)) fulfilled.emplace_back(name, id);
   }
   for (const auto& [name, id] : fulfilled) wake(name, id, true);
 }

@@ -67,6 +67,7 @@ void Prerequisites::submit(raft::GroupId group, Command&& command, std::set<Leas
     if (auto refused = calls_.refuse_now()) return done(std::move(*refused));
     return writes_.submit(group, std::move(command), deadline, std::move(done));
   }
+  if (command.epoch == 0) command.epoch = routes_.epoch();  // The steps are chosen by this map.
   const auto job = std::make_shared<Job>(
       Job{group, std::move(command), deadline, std::move(done), std::move(leases)});
   if (!job->command.fence) return bind_next(job);
@@ -82,7 +83,7 @@ void Prerequisites::submit(raft::GroupId group, Command&& command, std::set<Leas
 void Prerequisites::bind_next(const std::shared_ptr<Job>& job) {
   while (!job->leases.empty()) {
     const LeaseId id = job->leases.extract(job->leases.begin()).value();
-    if (home_of(id, routes_.partitions()) == routes_.map().partition_of_group(job->group)) continue;
+    if (home_of(id, routes_.partitions()) == partition_in(job->group)) continue;
     const bool was_bound = is_known({job->group, id, {}});
     return leases_.bind(job->group, id, was_bound, job->deadline,
                         [=, this](const Result<void>& bound) {
@@ -105,8 +106,8 @@ void Prerequisites::bind_next(const std::shared_ptr<Job>& job) {
 /// hears of meanwhile is still remembered when the word arrives, however late that is.
 void Prerequisites::introduce(raft::GroupId group, const Fence& fence, Micros deadline,
                               Callback<Revision> done) {
-  const raft::GroupId lock_group = routes_.group_of(fence.name);
-  if (lock_group == group || is_known({group, fence.token, fence.name})) return done(fence.token);
+  if (routes_.group_of(fence.name) == group || is_known({group, fence.token, fence.name}))
+    return done(fence.token);
   const auto heard = [=, this](const Result<LeaseReport>& report) {
     if (!report) return done(report.error());
     if (report->lock.token < fence.token) return done(no_leader("the token came too late"));
@@ -116,6 +117,7 @@ void Prerequisites::introduce(raft::GroupId group, const Fence& fence, Micros de
   tell(group, fence, 0, deadline, [=, this](const Result<LeaseReport>& before) {
     if (!before || before->lock.token >= fence.token) return heard(before);
     const std::uint64_t until_ms = before->now_ms + kFenceMemoryMs / 2;
+    const raft::GroupId lock_group = routes_.group_of(fence.name);
     tell(lock_group, fence, 0, deadline, [=, this](const Result<LeaseReport>& lock) {
       if (!lock) return done(lock.error());
       if (lock->lock.token != fence.token) return done(lock->lock.token);

@@ -16,6 +16,7 @@
 
 #include "cairn/kv/item.h"
 #include "kv/command/command.h"
+#include "kv/command/moved.h"
 #include "kv/node/leases/lease_calls.h"
 #include "kv/node/leases/lease_service.h"
 #include "kv/node/serve/writes.h"
@@ -43,10 +44,13 @@ class Prerequisites {
               Callback<Answer> done);
 
   /// Runs `read` once all `groups` have heard of the token, and passes its result on if none of
-  /// them has heard of a newer one afterwards.
+  /// them has heard of a newer one afterwards. All three steps must go by one map.
   template <class T>
   void fenced(const SelectGroups& groups, const Fence& fence, Micros deadline,
               std::function<void(Callback<T>)> read, Callback<T> done) {
+    done = [this, epoch = routes_.epoch(), done = std::move(done)](Result<T> result) {
+      routes_.epoch() == epoch ? done(std::move(result)) : done(keys_moved());
+    };
     check_all(groups, fence, deadline, true, [=, this](const Result<void>& heard) {
       if (!heard) return done(heard.error());
       read([=, this](Result<T> result) {

@@ -57,6 +57,9 @@ void AdminCalls::ask(RequestKind kind, raft::GroupId group, const Asked& asked, 
   if (size() >= kCallsMax)
     return done(Error(Errc::kOverloaded, "too many changes of the cluster are under way"));
   Result<std::string> body = AdminCodec<Asked>::encode(asked, levels_.peer_form());
+  // A node without replicas sees no level in force, and a new one may not have seen it yet.
+  if (!body && levels_.others_may_span())
+    body = AdminCodec<Asked>::encode(asked, WireForm::kTagged);
   if (!body) return done(body.error());
   auto replied = [done = std::move(done)](const Result<RpcReply>& reply) {
     if (!reply) return done(reply.error());
@@ -76,6 +79,11 @@ void AdminCalls::change_members(const MemberChange& change, Micros deadline,
   if (!fits_admin_message(change))
     return done(Error(Errc::kBadRequest, "the change names too many nodes or too long an address"));
   ask(RequestKind::kChange, kMetadataGroup, change, deadline, std::move(done));
+}
+
+void AdminCalls::reshard(const ReshardRequest& request, Micros deadline,
+                         Callback<ReshardPlan> done) {
+  ask(RequestKind::kReshard, kMetadataGroup, request, deadline, std::move(done));
 }
 
 void AdminCalls::move_leader(const MoveLeaderRequest& request, Micros deadline,

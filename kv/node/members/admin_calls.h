@@ -29,6 +29,7 @@ class AdminCalls final : public LeaderCalls {
              Router& router, const FeatureLevels& levels, AdminService& service);
 
   void change_members(const MemberChange& change, Micros deadline, Callback<MemberPlan> done);
+  void reshard(const ReshardRequest& request, Micros deadline, Callback<ReshardPlan> done);
   void move_leader(const MoveLeaderRequest& request, Micros deadline, Callback<std::uint64_t> done);
   /// Asks once, and nobody waits for the answer. A directory keeps asking until the record names
   /// it, so one that has stopped meanwhile takes no member's place.

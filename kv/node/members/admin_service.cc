@@ -5,10 +5,28 @@
 #include <utility>
 #include <vector>
 
+#include "kv/cluster/placement/resharding.h"
 #include "kv/replica/errors.h"
 #include "kv/replica/replica.h"
 
 namespace cairn::kv {
+namespace {
+
+/// Answers with the plan once its record is stored. A record that lost the race for its epoch has
+/// had no effect, so the call counts as not taken and is sent again.
+template <class Plan>
+Callback<std::uint64_t> answering_with(Plan plan, Callback<Plan> done) {
+  return
+      [plan = std::move(plan), done = std::move(done)](const Result<std::uint64_t>& epoch) mutable {
+        if (!epoch)
+          return done(epoch.error().code == Errc::kChangeUnderWay ? no_deciding_leader()
+                                                                  : epoch.error());
+        plan.change = *epoch;
+        done(plan);
+      };
+}
+
+}  // namespace
 
 template <class Asked>
 bool AdminService::serve_as(std::string_view body, Micros deadline,
@@ -38,6 +56,7 @@ bool AdminService::serve_as(std::string_view body, Micros deadline,
 bool AdminService::serve(RequestKind kind, std::string_view body, Micros deadline,
                          const std::function<void(RpcReply)>& done) {
   if (kind == RequestKind::kChange) return serve_as<MemberChange>(body, deadline, done);
+  if (kind == RequestKind::kReshard) return serve_as<ReshardRequest>(body, deadline, done);
   if (kind == RequestKind::kRejoin) return serve_as<RejoinRequest>(body, deadline, done);
   return kind == RequestKind::kMoveLeader && serve_as<MoveLeaderRequest>(body, deadline, done);
 }
@@ -50,12 +69,24 @@ void AdminService::decide(const MemberChange& change, Micros /*deadline*/,
   MemberPlan plan = plan_of(records_.applied(), *next, plan_facts());
   if (const auto fine = check_plan(plan); !fine) return done(fine.error());
   if (change.dry_run) return done(std::move(plan));
-  records_.propose(*next, [plan = std::move(plan),
-                           done = std::move(done)](const Result<std::uint64_t>& epoch) mutable {
-    if (!epoch) return done(epoch.error());
-    plan.change = *epoch;
-    done(plan);
-  });
+  records_.propose(*next, answering_with(std::move(plan), std::move(done)));
+}
+
+void AdminService::decide(const ReshardRequest& request, Micros /*deadline*/,
+                          Callback<ReshardPlan> done) {
+  records_.refresh();
+  const ClusterRecord& now = records_.applied();
+  ReshardPlan plan{.from = now.partition_map().serving(), .to = request.count};
+  auto next = with_partitions(now, request.count);
+  if (!next && next.error().code == Errc::kUnchanged) {
+    // Only a commit shows that no newer leader has recorded another wish.
+    next = now;
+    ++next->epoch;
+  }
+  if (!next) return done(next.error());
+  if (auto refused = records_.admit(*next)) return done(std::move(*refused));
+  if (request.dry_run) return done(std::move(plan));
+  records_.propose(*next, answering_with(std::move(plan), std::move(done)));
 }
 
 void AdminService::decide(const RejoinRequest& request, Micros /*deadline*/,

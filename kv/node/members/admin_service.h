@@ -47,6 +47,7 @@ class AdminService {
   template <class Asked>
   bool serve_as(std::string_view body, Micros deadline, const std::function<void(RpcReply)>& done);
   void decide(const MemberChange& change, Micros deadline, Callback<MemberPlan> done);
+  void decide(const ReshardRequest& request, Micros deadline, Callback<ReshardPlan> done);
   void decide(const RejoinRequest& request, Micros deadline, Callback<RejoinRequest::Reply> done);
   void decide(const MoveLeaderRequest& request, Micros deadline, Callback<PartitionLeader> done) {
     transfers_.begin(request, deadline, std::move(done));

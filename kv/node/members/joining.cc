@@ -151,6 +151,7 @@ void Joining::say_founding(NodeNumber peer) {
   gossip.http = runtime_.options().http;
   gossip.client = runtime_.options().client;
   gossip.etcd = runtime_.options().etcd;
+  gossip.zone = runtime_.options().zone;
   gossip.founding = std::move(*word);
   (void)links_.send(peer, net::Channel::kControl, net::PeerMessage(std::move(gossip)));
 }

@@ -20,11 +20,13 @@ void LeaderBalance::ask_to_lead() {
                                  [](const auto& r) { return r.second->caught_up(); });
   if (!ready) lead_after_ = runtime_.now() + kSettlesIn;
   if (asks_to_lead_ || runtime_.now() < lead_after_) return;
-  while (lead_next_ < map_.size()) {
+  while (lead_next_ < map_.serving()) {
     const std::uint32_t partition = lead_next_++;
     const raft::GroupId group = map_.group_of_partition(partition);
     const Replica* here = replicas_.find(group);
-    if (here == nullptr || here->leads() ||
+    // A new leader of a giver would begin its copy again.
+    const std::optional<Move>& move = membership_.record().resharding.move;
+    if (here == nullptr || here->leads() || (move && move->from == partition) ||
         membership_.record().groups[group].voters.front() != membership_.member())
       continue;
     asks_to_lead_ = true;

@@ -22,8 +22,8 @@ struct MemberParts : ServeParts {
 
   ReplicaManager replica_manager{life,     runtime, membership, routes, storage,
                                  replicas, links,   inbox,      states, driver};
-  RecordManager records{life,    runtime,  membership, routes, refusals, directory,
-                        storage, replicas, links,      damage, gossip,   replica_manager};
+  RecordManager records{life,     runtime, membership, routes, refusals,        directory, storage,
+                        replicas, links,   damage,     gossip, replica_manager, levels};
   LeaderTransfers transfers{runtime, membership, routes.map(), replicas, links, states};
   AdminService admin_service{life,   membership,      routes,  replicas, links,
                              gossip, replica_manager, records, transfers};

@@ -39,6 +39,7 @@ net::Hello PeerAdmission::make_hello(NodeNumber to, net::Channel channel) const 
   hello.http = runtime_.options().http;
   hello.client = runtime_.options().client;
   hello.etcd = runtime_.options().etcd;
+  hello.zone = runtime_.options().zone;
   hello.wall_ms = runtime_.wall_ms();
   hello.record_epoch = membership_.record().epoch;
   joining_.describe(hello);

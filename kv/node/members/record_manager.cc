@@ -74,6 +74,29 @@ bool RecordManager::is_current() const {
   return leading_metadata() != nullptr ? applied_.epoch == epoch : gossip_.confirms(epoch);
 }
 
+std::optional<Error> RecordManager::admit(const ClusterRecord& next) {
+  if (!next.needs_fifth_level()) return std::nullopt;
+  return levels_.admit(set_cluster_command(next), leading_metadata());
+}
+
+/// The first zones wait for each other, so that replicas move once during a rolling restart.
+std::vector<MemberZone> RecordManager::new_zones(const ClusterRecord& record) const {
+  std::vector<MemberZone> zones;
+  for (const ClusterNode& node : record.nodes) {
+    if (!node.zone.empty() || node.state == ClusterNode::State::kLeaving) continue;
+    std::string zone;
+    if (node.id == runtime_.self())
+      zone = runtime_.options().zone;
+    else if (links_.up(node.id))
+      zone = links_.all().at(node.id).zone;
+    if (!zone.empty() && valid_zone(zone))
+      zones.push_back({node.id, std::move(zone)});
+    else if (!record.has_zones())
+      return {};
+  }
+  return zones;
+}
+
 void RecordManager::propose(const ClusterRecord& next, Callback<std::uint64_t> done) {
   Replica* metadata = leading_metadata();
   if (metadata == nullptr) {
@@ -86,11 +109,9 @@ void RecordManager::propose(const ClusterRecord& next, Callback<std::uint64_t> d
     done(std::move(busy));
     return;
   }
+  if (auto refused = admit(next)) return done(std::move(*refused));
   proposing_ = true;
-  Command command;
-  command.kind = CommandKind::kSetCluster;
-  command.epoch = routes_.epoch();
-  command.record = encode_cluster_record(next);
+  const Command command = set_cluster_command(next);
   const auto answered = [this, epoch = next.epoch, done = std::move(done)](ProposeResult result) {
     proposing_ = false;
     refresh();
@@ -152,6 +173,9 @@ void RecordManager::tend() {
       if (!node.peer.empty()) here.push_back({node.id, node.peer});
     if (const auto next = with_addresses(applied_, here)) return attempt(*next);
   }
+  // A new node's zone is recorded before the node is met, and so before anything is shipped to it.
+  if (const auto zones = new_zones(applied_); !zones.empty() && levels_.agreed() >= kFifthLevel)
+    if (const auto next = with_zones(applied_, zones)) return attempt(*next);
   for (const ClusterNode& node : applied_.nodes) {
     if (node.incarnation != 0 || !links_.up(node.id)) continue;
     // The connection may be one of its earlier life, before it was removed.
@@ -172,6 +196,8 @@ void RecordManager::tend() {
 const ClusterRecord& RecordManager::first_record() {
   if (first_record_.cluster_id != directory_.identity().founding().cluster_id)
     first_record_ = first_cluster_record(directory_.identity().founding());
+  // A restore gives the first record a map, which the founding record cannot hold.
+  if (membership_.record().epoch == 1) first_record_.resharding = membership_.record().resharding;
   return first_record_;
 }
 
@@ -203,6 +229,12 @@ void RecordManager::record_changed(const ClusterRecord& before) {
       runtime_.log(LogLine::Level::kInfo,
                    "node " + std::to_string(node.id) + " comes back with an empty directory");
   }
+  if (const auto wanted = membership_.record().resharding.wanted;
+      wanted != before.resharding.wanted)
+    runtime_.log(
+        LogLine::Level::kInfo,
+        wanted != 0 ? "the number of partitions changes to " + std::to_string(wanted)
+                    : "the number of partitions is now " + std::to_string(routes_.map().serving()));
   // A node that has gone would never take its refusal back.
   refusals_.keep([this](NodeNumber node) { return membership_.record().node(node) != nullptr; });
   links_.follow_record();

@@ -3,13 +3,17 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
+#include <vector>
 
 #include "cairn/kv/item.h"
+#include "cairn/kv/members.h"
 #include "kv/cluster/membership.h"
 #include "kv/cluster/placement/cluster_record.h"
 #include "kv/node/disk/node_directory.h"
 #include "kv/node/disk/node_storage.h"
 #include "kv/node/members/replica_manager.h"
+#include "kv/node/peers/feature_levels.h"
 #include "kv/node/peers/leader_gossip.h"
 #include "kv/node/peers/peer_links.h"
 #include "kv/node/peers/refusals.h"
@@ -27,7 +31,7 @@ class RecordManager {
   RecordManager(Lifecycle& life, NodeRuntime& runtime, Membership& membership, Routes& routes,
                 Refusals& refusals, NodeDirectory& directory, NodeStorage& storage,
                 const ReplicaSet& replicas, PeerLinks& links, Damage& damage, LeaderGossip& gossip,
-                ReplicaManager& manager)
+                ReplicaManager& manager, FeatureLevels& levels)
       : life_(life),
         runtime_(runtime),
         membership_(membership),
@@ -39,7 +43,8 @@ class RecordManager {
         links_(links),
         damage_(damage),
         gossip_(gossip),
-        manager_(manager) {}
+        manager_(manager),
+        levels_(levels) {}
 
   /// Takes the record that the directory holds, and finds this node's place in it.
   void load();
@@ -65,8 +70,12 @@ class RecordManager {
   void propose(const ClusterRecord& next, Callback<std::uint64_t> done);
   /// Has the metadata group's first leader store the founding record.
   void propose_founding(Replica& metadata);
-  /// Makes the changes that nobody asks for: addresses, first meetings, and the end of a change.
+  /// Makes the changes that nobody asks for: addresses, zones, first meetings, a change's end.
   void tend();
+  /// Returns why the feature level does not allow this record, and proposes a raise if one is due.
+  [[nodiscard]] std::optional<Error> admit(const ClusterRecord& next);
+  /// Returns the zones that members were started with and that the record is to take over.
+  [[nodiscard]] std::vector<MemberZone> new_zones(const ClusterRecord& record) const;
 
  private:
   /// It is cached, because placing all replicas costs more than the rest of a small node's start.
@@ -87,6 +96,7 @@ class RecordManager {
   Damage& damage_;
   LeaderGossip& gossip_;
   ReplicaManager& manager_;
+  FeatureLevels& levels_;
 
   std::uint64_t learning_ = 0;
   ClusterRecord first_record_;

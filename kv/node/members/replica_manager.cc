@@ -94,11 +94,19 @@ void ReplicaManager::campaign_first() {
   }
 }
 
+bool ReplicaManager::must_found(raft::GroupId group) const {
+  const std::vector<raft::NodeId>* const founders = membership_.record().founders_of(group);
+  return founders != nullptr && !promises_.contains(group) &&
+         std::ranges::count(*founders, membership_.member()) != 0;
+}
+
 void ReplicaManager::create_wanted() {
+  driver_.set_groups(membership_.record().groups.size());
   if (!life_.works() || membership_.removed() || !membership_.is_member(membership_.member()))
     return;
   for (raft::GroupId group = 0; group < membership_.record().groups.size(); ++group) {
-    if (!membership_.wants(group) || replicas_.find(group) != nullptr) continue;
+    if (replicas_.find(group) != nullptr || !(membership_.wants(group) || must_found(group)))
+      continue;
     if (creating_.count(group) == 0 && retiring_.count(group) == 0) create_replica(group);
   }
 }
@@ -146,7 +154,8 @@ Result<void> ReplicaManager::create_group(raft::GroupId group, const wal::Recove
     if (log != nullptr) promises_[group] = {log->hard_state.term, log->hard_state.vote, 0};
     return {};
   }
-  if (const auto made = storage_.engine().create_group(group, config, routes_.epoch()); !made)
+  if (const auto made = storage_.engine().create_group(group, config, PartitionMap::kFoundingEpoch);
+      !made)
     return data_error(made.error(), "the engine could not make " + routes_.map().group_name(group));
   return {};
 }
@@ -166,17 +175,22 @@ raft::CoreOptions ReplicaManager::core_options(raft::GroupId group) {
   o.seed = runtime_.random() ^ (static_cast<std::uint64_t>(group) << 32);
   // All groups share one budget, because memory that is used again soon costs the least.
   const std::size_t tails = std::min<std::size_t>(options.memory_bytes / 16, 8u << 20);
-  const std::size_t groups = std::max<std::size_t>(routes_.partitions(), 1);
+  const std::size_t groups = std::max<std::size_t>(routes_.groups(), 1);
   o.tail_bytes_max = std::max<std::size_t>(tails / groups, 64u << 10);
   return o;
 }
 
 void ReplicaManager::create_replica(raft::GroupId group) {
   creating_.insert(group);
+  raft::Configuration config;
+  if (must_found(group)) config.voters = *membership_.record().founders_of(group);
+  std::ranges::sort(config.voters);
   using Made = boost::system::result<EngineGroup>;
   storage_.apply().run<Made>(
-      [group, epoch = routes_.epoch()](Engine& engine) -> Made {
-        if (const auto made = engine.create_group(group, {}, epoch); !made) return made.error();
+      [group, config](Engine& engine) -> Made {
+        if (const auto made = engine.create_group(group, config, PartitionMap::kFoundingEpoch);
+            !made)
+          return made.error();
         for (EngineGroup& state : engine.groups())
           if (state.group == group) return std::move(state);
         return EngineError::kNoGroup;
@@ -192,6 +206,12 @@ void ReplicaManager::create_replica(raft::GroupId group) {
 
 void ReplicaManager::replica_created(raft::GroupId group, const EngineGroup& state) {
   raft::Restored restored;
+  if (must_found(group)) {
+    restored.config = state.config;
+    storage_.wal().set_config(group, raft::encode_configuration(state.config));
+    if (routes_.members(group).front() == runtime_.self()) first_campaign_due_.insert(group);
+    return adopt_replica(group, std::move(restored), state);
+  }
   if (const auto promised = promises_.find(group); promised != promises_.end()) {
     restored.hard_state = {promised->second.term, promised->second.vote, 0};
     promises_.erase(promised);

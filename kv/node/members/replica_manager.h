@@ -62,6 +62,9 @@ class ReplicaManager {
  private:
   [[nodiscard]] Result<void> create_group(raft::GroupId group, const wal::RecoveredGroup* log);
   [[nodiscard]] raft::CoreOptions core_options(raft::GroupId group);
+  /// Says whether this member is among the first voters of a group that is younger than the
+  /// cluster, and has never had a replica of it.
+  [[nodiscard]] bool must_found(raft::GroupId group) const;
   void create_replica(raft::GroupId group);
   void replica_created(raft::GroupId group, const EngineGroup& state);
   void adopt_replica(raft::GroupId group, raft::Restored restored, const EngineGroup& state);

@@ -19,6 +19,7 @@ void LeaderGossip::send() {
   word.http = runtime_.options().http;
   word.client = runtime_.options().client;
   word.etcd = runtime_.options().etcd;
+  word.zone = runtime_.options().zone;
   word.record_epoch = membership_.record().epoch;
   for (const auto& [group, r] : replicas_) {
     if (!r->leads()) continue;

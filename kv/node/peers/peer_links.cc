@@ -87,6 +87,7 @@ void PeerLinks::connected(NodeNumber peer, const net::Hello& hello) {
   facts.http = hello.http;
   facts.client = hello.client;
   facts.etcd = hello.etcd;
+  facts.zone = hello.zone;
   facts.refused = false;
   facts.incarnation = hello.incarnation;
   facts.founded = hello.founding.cluster_id != 0;
@@ -97,6 +98,7 @@ void PeerLinks::heard(NodeNumber peer, const net::Gossip& word) {
   facts.http = word.http;
   facts.client = word.client;
   facts.etcd = word.etcd;
+  facts.zone = word.zone;
 }
 
 bool PeerLinks::set_refused(NodeNumber peer, bool refused) {

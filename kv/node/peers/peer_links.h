@@ -18,7 +18,7 @@
 namespace cairn::kv {
 
 struct PeerFacts {
-  std::string address, http, client, etcd;
+  std::string address, http, client, etcd, zone;
   bool refused = false;           // this node refuses its directory
   std::uint64_t incarnation = 0;  // of the directory that connected last
   bool founded = false;           // that directory belonged to a cluster when it said hello

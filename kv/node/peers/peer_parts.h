@@ -14,6 +14,7 @@
 #include "kv/node/peers/request_relay.h"
 #include "kv/node/peers/router.h"
 #include "kv/replica/forwarder.h"
+#include "kv/replica/map_waits.h"
 #include "kv/replica/reads.h"
 #include "kv/replica/revision_clock.h"
 
@@ -32,6 +33,7 @@ struct PeerParts : DiskParts {
       runtime.self(), runtime.options().feature_level, membership.record(),
       std::bind_front(&PeerLinks::is_connected, &links), *runtime.seams().clock, runtime.lines());
   Router router{membership, routes, replicas, links, requests, levels};
+  MapWaits map_waits{runtime, routes};
   Forwarder forwarder{runtime, router};
   Reads reads{
       runtime, requests, router, replicas, storage, life, runtime.options().memory_bytes / 4};

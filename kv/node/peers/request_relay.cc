@@ -12,6 +12,7 @@
 #include "kv/api/codec.h"
 #include "kv/api/traits.h"
 #include "kv/command/bytes.h"
+#include "kv/command/moved.h"
 #include "kv/replica/errors.h"
 #include "kv/replica/request_trace.h"
 
@@ -45,28 +46,31 @@ RequestRelay::RequestRelay(Runtime& runtime, PeerCalls& peers, Leaders& leaders,
       self_(self) {}
 
 void RequestRelay::ask(raft::GroupId group, const Request& request, Micros deadline,
-                       Callback<Reply> done) {
+                       Callback<Reply> done, std::uint32_t epoch) {
   std::string body;
   append_le<std::uint32_t>(body, group);
   body += encode_for_peer(request);
-  ask(group, RequestKind::kRelayed, std::move(body), deadline,
+  ask(
+      group, RequestKind::kRelayed, std::move(body), deadline,
       [kind = request.index(), done = std::move(done)](const Result<std::string>& bytes) {
         if (!bytes) return done(bytes.error());
         Result<Reply> answer = reply_from(*bytes);
         if (!answer || answer->index() != kind)
           return done(no_leader("a peer gave an answer of another kind"));
         done(std::move(*answer));
-      });
+      },
+      epoch);
 }
 
 void RequestRelay::ask(raft::GroupId group, RequestKind kind, std::string body, Micros deadline,
-                       Callback<std::string> done) {
+                       Callback<std::string> done, std::uint32_t epoch) {
   trace_step(runtime_, "relay", group, done);
   if (size() >= kRelayedMax) return done(overloaded("too many requests wait for other nodes"));
-  auto replied = [done = std::move(done)](Result<RpcReply> reply) {
+  auto replied = [epoch, done = std::move(done)](Result<RpcReply> reply) {
     if (!reply) return done(reply.error());
     auto* const bytes = std::get_if<AdminReply>(&*reply);
     if (bytes == nullptr) return done(no_leader("a peer gave an answer of another kind"));
+    if (epoch != 0 && bytes->epoch != epoch) return done(keys_moved());
     done(std::move(bytes->body));
   };
   start(std::make_shared<Call>(Call{.group = group,
@@ -90,7 +94,7 @@ void RequestRelay::send(const CallPtr& call, NodeNumber to) {
                    const auto* refusal = std::get_if<Refusal>(&*reply);
                    if (refusal == nullptr)
                      call->end(std::move(*reply));
-                   else if (!concerns_the_node(refusal->error.code))
+                   else if (is_moved(refusal->error) || !concerns_the_node(refusal->error.code))
                      call->end(refusal->error);
                  });
 }

@@ -27,10 +27,13 @@ class RequestRelay final : public LeaderCalls {
   RequestRelay(Runtime& runtime, PeerCalls& peers, Leaders& leaders, NodeNumber self);
 
   /// Asks the group's leader first, and other replicas if that one cannot answer now.
-  void ask(raft::GroupId group, const Request& request, Micros deadline, Callback<Reply> done);
+  /// With `epoch`, it fails with keys_moved() unless that is still the one of the group's last
+  /// handover.
+  void ask(raft::GroupId group, const Request& request, Micros deadline, Callback<Reply> done,
+           std::uint32_t epoch = 0);
   /// Does the same with a peer request of another kind, whose answer is an AdminReply.
   void ask(raft::GroupId group, RequestKind kind, std::string body, Micros deadline,
-           Callback<std::string> done);
+           Callback<std::string> done, std::uint32_t epoch = 0);
 
  private:
   [[nodiscard]] NodeNumber target(const Call& call) const override;

@@ -7,6 +7,7 @@
 #include <variant>
 
 #include "kv/command/limits.h"
+#include "kv/command/moved.h"
 #include "kv/command/plain_form.h"
 #include "kv/replica/errors.h"
 #include "kv/replica/fan_out.h"
@@ -18,6 +19,7 @@ namespace {
 /// long.
 constexpr std::chrono::milliseconds kFirstCutLead{25};
 constexpr unsigned kCutAttemptsMax = 9;
+constexpr unsigned kCutsOvertakenMax = 32;
 constexpr Micros kCutStepWithin = std::chrono::seconds{10};
 /// A client must hear which partition has no leader before its own patience ends.
 constexpr Micros kSurveyWithin = std::chrono::seconds{5};
@@ -42,6 +44,7 @@ struct CutRequest {
 struct BackupCuts::Taking {
   Callback<CutPtr> done;  // empty once it has ended
   unsigned attempts = 0;
+  unsigned overtaken = 0;  // by a new partition
   /// A partition that can write no entry can only promise a revision that its node has reached.
   bool without_lead = false;
 
@@ -89,7 +92,8 @@ void BackupCuts::mark(const TakingPtr& taking, const std::shared_ptr<Cut>& cut) 
                    });
   };
   visit_partitions(
-      map_, &PartitionMap::groups, keep, [this, taking, cut](const Result<void>& kept) {
+      map_, [groups = map_.groups()](const PartitionMap&) { return groups; }, keep,
+      [this, taking, cut](const Result<void>& kept) {
         if (!taking->done) return;
         // Closing it before the clocks have come so far would misdate the next writes.
         if (kept)
@@ -108,12 +112,29 @@ void BackupCuts::close(const TakingPtr& taking, const CutPtr& cut) {
   };
   visit_partitions(map_, &PartitionMap::groups, pass,
                    [this, taking, cut](const Result<void>& closed) {
-                     if (closed) return end(taking, cut);
+                     if (closed) return confirm(taking, cut);
                      if (closed.error().code != Errc::kDiskFull || !taking->done ||
                          std::exchange(taking->without_lead, true))
                        return end(taking, closed.error());
                      attempt(taking);
                    });
+}
+
+/// A partition that this node did not know may have taken keys over before the cut. A survey
+/// succeeds only with a map that has all handovers so far.
+void BackupCuts::confirm(const TakingPtr& taking, const CutPtr& cut) {
+  if (!taking->done) return;
+  cluster_.newest_revision(
+      runtime_.now() + kSurveyWithin, [=, this](const Result<Revision>& newest) {
+        if (!newest || !taking->done) return end(taking, newest ? no_leader() : newest.error());
+        const auto is_missing = [&cut](const PartitionMap::Partition& partition) {
+          return partition.joined_at <= cut->revision && !cut->holders.contains(partition.group);
+        };
+        if (std::ranges::none_of(map_.partitions(), is_missing)) return end(taking, cut);
+        if (++taking->overtaken > kCutsOvertakenMax) return end(taking, keys_moved());
+        --taking->attempts;  // A longer lead would only make this likelier.
+        attempt(taking);
+      });
 }
 
 void BackupCuts::end(const TakingPtr& taking, Result<CutPtr> result) {
@@ -124,6 +145,7 @@ void BackupCuts::end(const TakingPtr& taking, Result<CutPtr> result) {
 
 void BackupCuts::keep_here(std::uint64_t name, raft::GroupId group, Revision revision,
                            Callback<void> done) {
+  if (kept_.contains({name, group})) return done({});
   const Replica* const here = replicas_.find(group);
   if (here == nullptr || !here->may_show() || kept_.size() >= kKeptStatesMax)
     return done(leaders_.naming(group, no_leader("no replica could keep its state")));

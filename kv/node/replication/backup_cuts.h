@@ -72,6 +72,7 @@ class BackupCuts {
   void attempt(const TakingPtr& taking);
   void mark(const TakingPtr& taking, const std::shared_ptr<Cut>& cut);
   void close(const TakingPtr& taking, const CutPtr& cut);
+  void confirm(const TakingPtr& taking, const CutPtr& cut);
   void end(const TakingPtr& taking, Result<CutPtr> result);
   void keep_here(std::uint64_t name, raft::GroupId group, Revision revision, Callback<void> done);
   void renew_here(std::uint64_t name, bool keeps);

@@ -81,7 +81,6 @@ Result<std::uint64_t> Backups::begin(const net::FoundingRecord& cluster, std::ui
   }
   auto job = std::make_shared<Job>();
   job->header.cluster = cluster.cluster_id;
-  job->header.partitions = cluster.partitions;
   job->header.hash_id = cluster.hash_id;
   job->header.hash_seed = cluster.hash_seed;
   job->header.wall_ms = wall_ms;
@@ -115,6 +114,8 @@ void Backups::advance(const JobPtr& job, Callback<std::optional<std::string>> do
     return cuts_.take([this, job, done = std::move(done)](Result<BackupCuts::CutPtr> cut) {
       if (!cut) return done(cut.error());
       job->cut = std::move(*cut);
+      job->header.partitions =
+          job->cut ? static_cast<std::uint32_t>(job->cut->holders.size()) : map_.size();
       job->header.moment = job->cut ? job->cut->revision : 0;
       write_header(job, done);
     });
@@ -123,7 +124,7 @@ void Backups::advance(const JobPtr& job, Callback<std::optional<std::string>> do
     job->phase = Job::Phase::kEnded;
     return done(std::optional(job->writer.finish()));
   }
-  const raft::GroupId group = map_.group_of_partition(job->partition);
+  const raft::GroupId group = job->group();
   const Replica* const here = replicas_.find(group);
   if (job->cut) job->peer = job->cut->holders.at(group);
   if (job->peer == raft::kNobody &&
@@ -157,9 +158,7 @@ std::shared_ptr<PartitionStream> Backups::open_stream(raft::GroupId group, std::
 }
 
 void Backups::advance_here(const JobPtr& job, Callback<std::optional<std::string>> done) {
-  if (!job->stream)
-    job->stream =
-        open_stream(map_.group_of_partition(job->partition), job->cut ? job->cut->name : 0);
+  if (!job->stream) job->stream = open_stream(job->group(), job->cut ? job->cut->name : 0);
   if (!job->stream) return done(gone());
   PartitionStream::next(
       job->stream, [this, job, done = std::move(done)](Result<std::optional<std::string>> chunk) {
@@ -169,7 +168,7 @@ void Backups::advance_here(const JobPtr& job, Callback<std::optional<std::string
 }
 
 void Backups::advance_there(const JobPtr& job, Callback<std::optional<std::string>> done) {
-  const raft::GroupId group = map_.group_of_partition(job->partition);
+  const raft::GroupId group = job->group();
   if (job->sequence == 0) {
     if (!job->cut) job->peer = leaders_.any_member(group, job->attempts++);
     job->remote = ++last_;

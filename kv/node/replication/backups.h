@@ -91,6 +91,9 @@ class Backups {
     unsigned attempts = 0;
     bool busy = false;
     Micros used{0};
+
+    /// The partition may have left the map since the backup began.
+    [[nodiscard]] raft::GroupId group() const { return partition + 1; }
   };
   using JobPtr = std::shared_ptr<Job>;
   /// A stream that a peer reads.

@@ -41,7 +41,7 @@ class RaftDriver final : public ReplicaHost {
         links_(links),
         outbox_(outbox),
         gossip_(gossip) {}
-  void set_groups(std::size_t count) { is_dirty_.assign(count, 0); }
+  void set_groups(std::size_t count) { is_dirty_.resize(count); }
 
   /// Takes a turn now.
   void process_ready();

@@ -10,11 +10,13 @@
 
 #include "cairn/kv/option_ranges.h"
 #include "kv/command/limits.h"
+#include "kv/engine/core/ownership.h"
 #include "kv/engine/leases/lease_reader.h"
 #include "kv/node/serve/lease_lists.h"
 #include "kv/replica/errors.h"
 #include "kv/replica/fan_out.h"
 #include "kv/replica/read_errors.h"
+#include "kv/replica/read_routing.h"
 
 namespace cairn::kv {
 namespace {
@@ -31,7 +33,7 @@ std::optional<Error> check_settings(const HistorySettings& settings) {
   return std::nullopt;
 }
 
-Result<HistoryCommand> history_change_of(const HistoryRequest& asked, std::uint32_t partitions) {
+Result<HistoryCommand> history_change_of(const HistoryRequest& asked, const PartitionMap& map) {
   using Kind = HistoryCommand::Kind;
   if (int{asked.change.has_value()} + int{asked.compact != 0} + int{asked.serves_etcd.has_value()} >
       1)
@@ -41,9 +43,11 @@ Result<HistoryCommand> history_change_of(const HistoryRequest& asked, std::uint3
     return HistoryCommand{Kind::kChange, *asked.change};
   }
   if (asked.serves_etcd == false) return HistoryCommand{Kind::kUnmarkEtcd};
-  if (partitions > 1)
+  if (map.size() > 1 && map.serving() == 1) return emptied_partitions_remain();
+  if (map.size() > 1)
     return Error(Errc::kCrossPartition,
-                 "only a cluster of one partition can serve etcd clients or compact its history");
+                 "only a cluster of one partition can serve etcd clients or compact its history: "
+                 "`kvctl partitions 1` merges it");
   if (asked.compact != 0) return HistoryCommand{.kind = Kind::kCompact, .revision = asked.compact};
   return HistoryCommand{Kind::kMarkEtcd, {kEtcdHistoryWindow}};
 }
@@ -65,8 +69,8 @@ std::optional<Error> check_usage(const UsageRequest& asked) {
 }
 
 /// Where a change has not reached all partitions, the shortest window is the one that holds.
-HistoryState merge_history(const std::vector<HistoryState>& parts) {
-  HistoryState all;
+HistoryState merge_history(const std::vector<HistoryState>& parts, Revision complete_from) {
+  HistoryState all{.oldest = complete_from};
   for (const HistoryState& part : parts) {
     if (&part == &parts.front() || part.settings.window < all.settings.window)
       all.settings = part.settings;
@@ -113,28 +117,28 @@ void AllPartitionReads::history(const HistoryRequest& asked, Callback<HistorySta
   const Micros deadline = ticker_.deadline_of(asked.timeout);
   if (asked.change || asked.compact != 0 || asked.serves_etcd)
     return change_history(asked, deadline, std::move(done));
-  if (!awaits_suggestion()) return history_state(deadline, std::move(done));
+  if (!awaits_suggestion()) return history_state(deadline, std::move(done), /*complete=*/true);
   // A node that has just started would else say that history is off, against its options.
   const HistorySettings wanted{runtime_.options().history, runtime_.options().history_bytes_max};
   submit_to_all({HistoryCommand::Kind::kSuggest, wanted}, deadline,
                 [this, deadline, done = std::move(done)](const Result<void>&) {
-                  history_state(deadline, done);
+                  history_state(deadline, done, /*complete=*/true);
                 });
 }
 
 bool AllPartitionReads::awaits_suggestion() const {
   const std::shared_ptr<Engine> engine = data_.shared_engine();
   if (runtime_.options().history.count() == 0 || !engine) return false;
-  return std::any_of(replicas_.all().begin(), replicas_.all().end(), [&engine](const auto& one) {
+  return std::any_of(replicas_.all().begin(), replicas_.all().end(), [&](const auto& one) {
     const GroupChores chores = engine->chores(one.first);
-    return one.first != kMetadataGroup && !chores.history_chosen &&
+    return routes_.map().partition_of_group(one.first) != kNoPartition && !chores.history_chosen &&
            chores.history.window.count() == 0;
   });
 }
 
 void AllPartitionReads::change_history(const HistoryRequest& asked, Micros deadline,
                                        Callback<HistoryState> done) {
-  const Result<HistoryCommand> command = history_change_of(asked, routes_.partitions());
+  const Result<HistoryCommand> command = history_change_of(asked, routes_.map());
   if (!command) return done(command.error());
   auto report = [done](Result<HistoryState> state) {
     if (state) return done(std::move(state));
@@ -148,12 +152,12 @@ void AllPartitionReads::change_history(const HistoryRequest& asked, Micros deadl
   });
 }
 
-void AllPartitionReads::history_state(Micros deadline, Callback<HistoryState> done) {
-  ask_all(HistoryRequest(), deadline,
-          [done = std::move(done)](const Result<std::vector<HistoryState>>& parts) {
-            if (!parts) return done(parts.error());
-            done(merge_history(*parts));
-          });
+void AllPartitionReads::history_state(Micros deadline, Callback<HistoryState> done, bool complete) {
+  auto merge = [this, done = std::move(done)](const Result<std::vector<HistoryState>>& parts) {
+    if (!parts) return done(parts.error());
+    done(merge_history(*parts, routes_.map().complete_from()));
+  };
+  ask_all(HistoryRequest(), deadline, std::move(merge), complete);
 }
 
 void AllPartitionReads::usage(const UsageRequest& asked, Callback<Usage> done) {
@@ -215,16 +219,25 @@ void AllPartitionReads::submit_to_all(const HistoryCommand& command, Micros dead
 
 template <class Asked>
 void AllPartitionReads::ask_all(const Asked& asked, Micros deadline,
-                                Callback<std::vector<typename Asked::Reply>> done) {
+                                Callback<std::vector<typename Asked::Reply>> done, bool complete) {
   using Part = typename Asked::Reply;
   const auto ask = [=, this](std::size_t, raft::GroupId group, Callback<Part> answered) {
+    // A linearizable read has seen every handover that the map knows, so a check afterwards is
+    // enough.
+    const std::uint32_t epoch = complete ? last_handover(routes_.map(), group).epoch : 0;
     const Replica* const here = replicas_.find(group);
     if (here != nullptr && here->may_show() && !leaders_.left_behind(group))
-      return read_here(group, asked, deadline, std::move(answered));
-    relay_.ask(group, asked, deadline, [answered = std::move(answered)](Result<Reply> reply) {
+      return read_here(
+          group, asked, deadline, Callback<Part>([this, group, epoch, answered](Result<Part> part) {
+            if (part && epoch != 0 && epoch != epoch_of(data_.shared_engine()->ownership(group)))
+              return answered(keys_moved());
+            answered(std::move(part));
+          }));
+    auto relayed = [answered = std::move(answered)](Result<Reply> reply) {
       if (!reply) return answered(reply.error());
       answered(std::get<Part>(std::move(*reply)));
-    });
+    };
+    relay_.ask(group, asked, deadline, std::move(relayed), epoch);
   };
   gather_partitions<Part>(routes_.map(), &PartitionMap::groups, ask, std::move(done));
 }
@@ -277,7 +290,7 @@ void AllPartitionReads::read_fresh(raft::GroupId group, Micros deadline, Read<T>
           readings_.erase(id);
           if (reading->ended.exchange(true)) return;
           if (*result) return done(std::move(**result));
-          done(Error(Errc::kIo, "the engine could not read: " + result->error().message()));
+          done(engine_error(result->error()));
         });
   };
   if (!linearizable) return fresh(std::nullopt);

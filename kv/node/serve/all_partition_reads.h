@@ -50,8 +50,9 @@ class AllPartitionReads {
   /// `Asked` is LeaseListRequest or LockListRequest.
   template <class Asked>
   void list(const Asked& asked, Callback<typename Asked::Reply> done);
-  /// Reads the state of all partitions' history, and changes nothing.
-  void history_state(Micros deadline, Callback<HistoryState> done);
+  /// Reads the state of all partitions' history, and changes nothing. Only a `complete` one is sure
+  /// to have the newest revision: it fails with keys_moved() if the map lacks a handover.
+  void history_state(Micros deadline, Callback<HistoryState> done, bool complete = false);
   /// Has a partition's leader propose a command of the history table.
   void submit(raft::GroupId group, const HistoryCommand& command, Micros deadline,
               Callback<Answer> done);
@@ -91,7 +92,7 @@ class AllPartitionReads {
   void submit_to_all(const HistoryCommand& command, Micros deadline, Callback<void> done);
   template <class Asked>
   void ask_all(const Asked& asked, Micros deadline,
-               Callback<std::vector<typename Asked::Reply>> done);
+               Callback<std::vector<typename Asked::Reply>> done, bool complete = true);
 
   NodeRuntime& runtime_;
   Ticker& ticker_;

@@ -28,6 +28,7 @@ void BackupLedger::replace(const BackupStatus& next, Callback<void> done) {
   if (!life_.works()) return done(Error(Errc::kNoLeader, "this node does not serve"));
   BackupStatus successor = next;
   ++successor.version;
+  successor.first_due_ms = first_due_ms();
   config_.replace_backup_status(
       successor, [this, next, done = std::move(done)](const Result<void>& stored) {
         const bool unwritable = !stored && (stored.error().code == Errc::kUpgradePending ||
@@ -42,9 +43,14 @@ bool BackupLedger::is_informed() const {
   return config_.backup_status().version != 0 || (life_.running() && config_.leads());
 }
 
+std::uint64_t BackupLedger::first_due_ms() const {
+  const std::uint64_t recorded = config_.backup_status().first_due_ms;
+  return recorded != 0 ? recorded : scheduled_ms_;
+}
+
 std::chrono::milliseconds BackupLedger::age() const {
   const std::uint64_t taken_ms = status().taken_ms, now_ms = runtime_.wall_ms();
-  const std::uint64_t since_ms = std::min(taken_ms != 0 ? taken_ms : scheduled_ms_, now_ms);
+  const std::uint64_t since_ms = std::min(taken_ms != 0 ? taken_ms : first_due_ms(), now_ms);
   return std::chrono::milliseconds(now_ms - since_ms);
 }
 

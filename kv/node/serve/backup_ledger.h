@@ -35,7 +35,10 @@ class BackupLedger {
  private:
   /// Says whether this node would know of a backup that any node has written.
   [[nodiscard]] bool is_informed() const;
-  /// Before the first backup it counts from when this node got its schedule.
+  /// The first node that takes a turn records when it got its schedule, so no restart hides that
+  /// every attempt fails.
+  [[nodiscard]] std::uint64_t first_due_ms() const;
+  /// Before the first backup it counts from first_due_ms().
   [[nodiscard]] std::chrono::milliseconds age() const;
 
   const Lifecycle& life_;

@@ -48,7 +48,8 @@ void ClosedRevisions::close_if_given(raft::GroupId group, Revision revision, Mic
         moments_.close(group, revision, deadline, [revision, done](const Result<void>& closed) {
           closed ? done(revision) : done(closed.error());
         });
-      });
+      },
+      /*complete=*/true);
 }
 
 void ClosedRevisions::propose(raft::GroupId group, Revision revision, Micros deadline, int attempts,

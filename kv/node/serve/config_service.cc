@@ -37,7 +37,7 @@ boost::system::result<ConfigState> read_config_table(const Engine& engine, raft:
   const auto records =
       engine.records(group, kConfigTable, with_earlier ? "" : kPresentConfigPrefix);
   if (!records) return records.error();
-  ConfigState state;
+  ConfigState state{.history = engine.chores(group).history};
   for (const auto& [key, value] : *records)
     if (!add_config_record(key, value, state)) return make_error_code(EngineError::kCorrupt);
   if (state.versions.empty()) state.versions.emplace_back();
@@ -81,7 +81,7 @@ void ConfigService::answer(ConfigRequest asked, std::string author, Callback<Con
   if (asked.action == ConfigAction::kHistory) return read(asked, deadline, std::move(done));
   if (asked.action == ConfigAction::kGet) {
     return read(asked, deadline, [this, done = std::move(done)](Result<ConfigState> state) {
-      if (state && handler() != nullptr) state->settings = handler()->effective();
+      if (state && handler() != nullptr) state->settings = handler()->effective(state->history);
       done(std::move(state));
     });
   }
@@ -190,7 +190,8 @@ void ConfigService::attempt(const ChangePtr& change) {
 
 /// The table takes only the successor of the version that was checked here.
 void ConfigService::propose(const ChangePtr& change, const ConfigState& state) {
-  const auto values = config_values_after(change->asked, state, handler()->effective());
+  const auto values =
+      config_values_after(change->asked, state, handler()->effective(state.history));
   if (!values) return change->done(values.error());
   const Result<HistorySettings> history = handler()->check(*values);
   if (!history) return change->done(history.error());

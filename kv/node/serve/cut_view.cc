@@ -30,7 +30,8 @@ KeyRange covered_by(const EngineView::Page& page, const EngineView::Range& range
 /// `changes` are in the order of the page.
 EngineView::Page with_changes(const EngineView::Page& below, const std::vector<ChangedKey>& changes,
                               const EngineView::Range& range) {
-  EngineView::Page page{.more = below.more, .last_key = below.last_key};
+  EngineView::Page page{
+      .more = below.more, .last_key = below.last_key, .interrupted = below.interrupted};
   std::size_t bytes = 0, next = 0;
   auto change = changes.begin();
   while (next < below.items.size() || change != changes.end()) {
@@ -52,6 +53,7 @@ EngineView::Page with_changes(const EngineView::Page& below, const std::vector<C
     }
     if ((range.limit != 0 && page.count == range.limit) || bytes > range.bytes_max) {
       page.more = true;
+      page.interrupted = false;
       page.last_key = page.items[page.items.size() - 1].key;
       break;
     }

@@ -37,6 +37,9 @@ class CutView final : public EngineView {
       raft::GroupId group, std::string_view key, Revision revision) const override {
     return below_->get_at(group, key, revision);
   }
+  [[nodiscard]] std::uint32_t epoch(raft::GroupId group) const override {
+    return below_->epoch(group);
+  }
   [[nodiscard]] raft::Index applied(raft::GroupId group) const override {
     return below_->applied(group);
   }

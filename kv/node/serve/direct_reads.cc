@@ -7,6 +7,7 @@
 #include "kv/engine/core/undecided.h"
 #include "kv/replica/freshness.h"
 #include "kv/replica/list_cursor.h"
+#include "kv/replica/read_routing.h"
 #include "kv/replica/scans.h"
 
 namespace cairn::kv {
@@ -93,10 +94,12 @@ class DirectReads::Reader {
     return all;
   }
 
-  /// Says whether no undecided transaction may write in the range of these groups.
+  /// Says whether no undecided transaction may write in the range of these groups, and they own
+  /// what the map says.
   [[nodiscard]] bool is_settled(const EngineView& view, const std::vector<GroupGrant>& grants,
                                 const KeyRange& range) const {
     return std::ranges::none_of(grants, [&](const GroupGrant& one) {
+      if (view.epoch(one.group) != last_handover(source_->map, one.group).epoch) return true;
       return source_->engine->undecided(one.group)
           .writer_of(range, view.revision(one.group))
           .has_value();
@@ -207,8 +210,10 @@ std::optional<ReadResult> DirectReads::get(std::string_view key, const ReadOptio
   if (!grant) return std::nullopt;
   Revision revision = source->engine->revision(group);
   if (revision < options.min_revision) return std::nullopt;
+  const LastHandover handover = last_handover(source->map, group);
+  if (revision < handover.revision) return std::nullopt;
   if (source->engine->undecided(group).writer_of(key, revision)) return std::nullopt;
-  auto item = source->engine->get(group, key);
+  auto item = source->engine->get(group, key, handover.epoch);
   if (!item || !permit->holds(*grant) || !reader.rights_hold(group)) return std::nullopt;
   // The engine publishes its revision after the write that carries it, so the item may be newer.
   if (*item) revision = std::max(revision, (*item)->mod_revision);
@@ -244,7 +249,7 @@ std::optional<ScanResult> DirectReads::scan(const ScanOptions& options, const Ca
                              const Callback<PageReply>& done) {
     const Served& served = grants[index].grant.served;
     auto page = frozen->view->scan(group, part);
-    if (!page) return done(Error(Errc::kIo));
+    if (!page || page->interrupted) return done(Error(Errc::kIo));
     done(PageReply{
         .page = std::move(*page), .revision = frozen->view->revision(group), .served = served});
   };
@@ -257,11 +262,11 @@ std::optional<ScanResult> DirectReads::scan(const ScanOptions& options, const Ca
 
   if (cut) result->revision = *closed;
   if (result->next) {
-    const ListMoment moment{
-        .list = std::max<std::uint64_t>(random(), 1),
-        .revision = std::max(result->revision, cut ? 0 : options.read.min_revision),
-        .holders = std::vector<NodeNumber>(groups.size(), source->self),
-        .cut = cut};
+    ListMoment moment{.list = std::max<std::uint64_t>(random(), 1),
+                      .revision = std::max(result->revision, cut ? 0 : options.read.min_revision),
+                      .holders = std::vector<NodeNumber>(groups.size(), source->self),
+                      .cut = cut};
+    note_pinned_groups(options, source->map, moment);
     const std::shared_ptr<const EngineView> view(frozen, frozen->view.get());
     if (!source->pin({moment.list, view, std::move(grants), reader.begun()})) return std::nullopt;
     result->next = encode_list_cursor(moment, *result->next);

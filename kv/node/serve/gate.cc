@@ -9,6 +9,7 @@
 #include "cairn/kv/options.h"
 #include "kv/access/sizes.h"
 #include "kv/api/range_rules.h"
+#include "kv/cluster/placement/handover_command.h"
 #include "kv/command/commit_command.h"
 #include "kv/command/history_command.h"
 #include "kv/command/lease_command.h"
@@ -125,6 +126,7 @@ bool Gate::must_see_reads(Caller::Kind caller) const {
 std::optional<Error> Gate::check_forwarded(const Intent& what) {
   if (what.command == nullptr) return std::nullopt;
   if (auto refused = refuse_changes(life_, membership_)) return refused;
+  if (steers_handover(*what.command)) return std::nullopt;
   if (ends_transactions(*what.command)) return std::nullopt;  // Its Prepare has taken the space.
   return take_space(is_lease_upkeep(*what.command) ? 0 : data_bytes_of(*what.command));
 }
@@ -181,7 +183,9 @@ std::optional<Error> Gate::check_command(const Intent& what, const Caller& who) 
       command.kind == CommandKind::kOpenSession && command.session.client != 0;
   // A table's bytes are made by code in this program, never by a client.
   const bool for_table = command.kind == CommandKind::kTable && who.kind == Caller::Kind::kProgram;
-  if (!(opens_session || for_table) || what.partition >= routes_.partitions())
+  // A client may still know a partition that has left the map.
+  const std::size_t partitions = opens_session ? routes_.groups() : routes_.partitions();
+  if (!(opens_session || for_table) || what.partition >= partitions)
     return Error(Errc::kBadRequest, "no such partition, or no such command");
   if (const auto most = runtime_.options().value_bytes_max; command.record.size() > most)
     return Error(Errc::kTooLarge, "the command is over " + std::to_string(most) + " bytes");
@@ -226,8 +230,7 @@ std::optional<Error> Gate::check_operations(const std::vector<Operation>& operat
 std::optional<Error> Gate::check_prefix(const Command& step, std::uint32_t partition) const {
   // The cursor comes from the client, and its key becomes part of a command (hazard Z3).
   const std::string& after = step.start_after;
-  const bool cursor_fits = partition < routes_.partitions() &&
-                           after.size() <= kCommandKeyBytesMax &&
+  const bool cursor_fits = partition < routes_.groups() && after.size() <= kCommandKeyBytesMax &&
                            (after.empty() || after.starts_with(step.prefix));
   if (cursor_fits && step.limit >= 1 && step.limit <= kCommandRemoveLimitMax &&
       step.prefix.size() <= runtime_.options().key_bytes_max)

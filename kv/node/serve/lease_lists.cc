@@ -32,7 +32,9 @@ std::size_t listed_bytes(const ListedLease& lease) {
   return sizeof lease;
 }
 std::size_t listed_bytes(const LockState& lock) {
-  return lock.name.size() + lock.value.size();
+  std::size_t bytes = lock.name.size() + lock.value.size();
+  for (const ListedWaiter& waiter : lock.waiters) bytes += waiter.value.size();
+  return bytes;
 }
 
 template <class List, class Entry>

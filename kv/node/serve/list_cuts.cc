@@ -6,6 +6,7 @@
 #include <optional>
 #include <utility>
 
+#include "kv/engine/core/ownership.h"
 #include "kv/replica/read_errors.h"
 #include "kv/watch/event_reader.h"
 
@@ -26,7 +27,7 @@ Result<LaterChanges> later_changes(EventLog& log, const ListCuts::Frozen& frozen
   LaterChanges changes;
   for (Event& event : read.events) {
     const auto before = frozen.view->get(frozen.group, event.item.key);
-    if (!before) return Error(Errc::kIo, "the engine could not read: " + before.error().message());
+    if (!before) return engine_error(before.error());
     LaterChange& change = changes[event.item.key];
     change.was_in_view = before->has_value();
     if (event.kind == Event::Kind::kPut) change.item = std::move(event.item);
@@ -57,6 +58,9 @@ void ListCuts::read_changes(const Frozen& frozen, Revision revision, Micros dead
                             const Callback<LaterChanges>& done) {
   const std::shared_ptr<Engine> engine = data_.shared_engine();
   const Revision head = engine->revision(frozen.group);
+  // The event log shows neither that keys came, nor what became of those that left.
+  if (epoch_of(engine->ownership(frozen.group)) != frozen.view->epoch(frozen.group))
+    return done(keys_moved());
   if (engine->last_change(frozen.group) <= frozen.view->revision(frozen.group))
     return done(LaterChanges());
   const auto changes = std::make_shared<LaterChanges>();

@@ -30,7 +30,8 @@ class ListCuts {
       : data_(data), log_(log), reads_(reads), moments_(moments) {}
 
   /// Gives what has changed up to `revision`, which is not below the view's last change. It fails
-  /// with pin_is_gone() if the event log no longer has that.
+  /// with pin_is_gone() if the event log no longer has that, and with keys_moved() after a
+  /// handover.
   void changes_upto(Frozen frozen, Revision revision, Micros deadline, Callback<LaterChanges> done);
   /// Brings the pin of a list forward to `request.fresh.revision`, and reads the page again unless
   /// it is unchanged.

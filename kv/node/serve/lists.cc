@@ -10,6 +10,7 @@
 #include "kv/replica/freshness.h"
 #include "kv/replica/list_cursor.h"
 #include "kv/replica/read_errors.h"
+#include "kv/replica/read_routing.h"
 #include "kv/replica/scans.h"
 
 namespace cairn::kv {
@@ -27,12 +28,14 @@ struct Lists::Job {
 void Lists::scan(ScanOptions&& options, Micros deadline, Callback<ScanResult>&& done) {
   if (const auto range = range_of(options); !range) return done(range.error());
   const auto job = std::make_shared<Job>();
-  job->groups = groups_of_scan(options, routes_.map());
   job->moment = decode_list_cursor(options.cursor).value_or(ListCursor{}).moment;
   std::vector<NodeNumber>& holders = job->moment.holders;
-  if (holders.size() == 1) holders.resize(job->groups.size(), NodeNumber{holders.front()});
-  if (!holders.empty() && holders.size() != job->groups.size())
-    return done(Error(Errc::kBadRequest, "cursor belongs to another range"));
+  if (!holders.empty()) {
+    job->groups = pinned_groups(job->moment, options, routes_.founding_map());
+    if (holders.size() == 1) holders.resize(job->groups.size(), NodeNumber{holders.front()});
+    if (holders.empty() || holders.size() != job->groups.size())
+      return done(Error(Errc::kBadRequest, "cursor belongs to another range"));
+  }
   if (job->moment.past) options.read.revision = job->moment.revision;
   // A caller that has since seen something newer, or now asks for the past, leaves the moment.
   const bool resumes = job->moment.list != 0 &&
@@ -58,21 +61,12 @@ void Lists::begin_moment(const JobPtr& job) {
                    .revision = fresh.min_revision,
                    .past = fresh.revision != 0,
                    .holders = std::vector<NodeNumber>(job->groups.size(), raft::kNobody)};
+    note_pinned_groups(job->options, map, job->moment);
     return job->groups;
   };
-  const auto source = [this, job](std::size_t index, raft::GroupId group, EngineView::Range range,
-                                  Callback<PageReply> page) {
-    const PinRequest pin{job->moment.list, job->groups.size() == 1 ? PinRequest::Use::kKeepIfMore
-                                                                   : PinRequest::Use::kKeep};
-    read_page_({group, std::move(range), freshness_of(job->options.read), pin}, job->deadline,
-               [this, job, index, page = std::move(page)](Result<PageReply> reply) {
-                 if (reply && reply->pinned)
-                   job->moment.holders[index] = reply->from != 0 ? reply->from : runtime_.self();
-                 page(std::move(reply));
-               });
-  };
   scan_groups(
-      routes_.map(), renew_moment, job->options, source,
+      routes_.map(), renew_moment, job->options,
+      std::bind_front(&Lists::read_first_page, this, job),
       [this, job](Result<ScanResult> result) {
         if (result) return answer(*job, std::move(*result));
         if (job->met_transactions && result.error().detail == pin_is_gone().detail &&
@@ -82,6 +76,25 @@ void Lists::begin_moment(const JobPtr& job) {
         job->done(std::move(result));
       },
       std::bind_front(&Lists::cut_at_one_revision, this, job));
+}
+
+void Lists::read_first_page(const JobPtr& job, std::size_t index, raft::GroupId group,
+                            EngineView::Range range, Callback<PageReply> done) {
+  const LastHandover known = last_handover(routes_.map(), group);
+  const Freshness fresh = fresh_since(known, freshness_of(job->options.read));
+  if (auto kept = check_complete_at(routes_.map(), fresh.revision); !kept)
+    return done(kept.error());
+  const PinRequest pin{job->moment.list, job->groups.size() == 1 ? PinRequest::Use::kKeepIfMore
+                                                                 : PinRequest::Use::kKeep};
+  auto was_read = [this, job, index, known, done = std::move(done)](Result<PageReply> reply) {
+    if (!reply) return done(std::move(reply));
+    if (reply->pinned)
+      job->moment.holders[index] = reply->from != 0 ? reply->from : runtime_.self();
+    // Every replica knows what it owned in the past, but an old map may lack who had the rest.
+    const bool fits = job->moment.past ? reply->epoch <= known.epoch : reply->epoch == known.epoch;
+    fits ? done(std::move(reply)) : done(keys_moved());
+  };
+  read_page_({group, std::move(range), fresh, pin}, job->deadline, std::move(was_read));
 }
 
 void Lists::cut_at_one_revision(const JobPtr& job, const EngineView::Range& range,

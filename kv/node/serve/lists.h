@@ -2,6 +2,10 @@
 // page pin what they read it from, and the cursor names them. If any pin is gone, the list goes on
 // at a new moment in all partitions, so that no page mixes two. A linearizable list takes a second
 // round, which brings all its pins to one revision (list_cuts.h).
+//
+// A list of the present asks only partitions with keys. An empty one gets keys only above a freeze
+// of their owner, which has closed the list's revision before. So a watch from there misses
+// nothing.
 #pragma once
 
 #include <functional>
@@ -40,6 +44,8 @@ class Lists {
   using JobPtr = std::shared_ptr<Job>;
 
   void begin_moment(const JobPtr& job);
+  void read_first_page(const JobPtr& job, std::size_t index, raft::GroupId group,
+                       EngineView::Range range, Callback<PageReply> done);
   void cut_at_one_revision(const JobPtr& job, const EngineView::Range& range,
                            std::vector<PageReply> pages, Callback<std::vector<PageReply>> done);
   void resume_moment(const JobPtr& job);

@@ -7,14 +7,17 @@
 #include <utility>
 
 #include "kv/command/commit_command.h"
+#include "kv/command/moved.h"
 #include "kv/command/plain_form.h"
+#include "kv/engine/core/ownership.h"
 #include "kv/replica/errors.h"
 #include "kv/replica/fan_out.h"
+#include "kv/replica/read_routing.h"
 
 namespace cairn::kv {
 
 void plain_fields(auto& f, OfType<PartitionProgress> auto& x) {
-  f(x.revision, x.last_change, x.level);
+  f(x.revision, x.last_change, x.level, x.epoch);
 }
 
 namespace {
@@ -39,7 +42,7 @@ Micros latest_deadline(const std::vector<Waiter>& waiters) {
 
 Revision common_moment(const std::vector<PartitionProgress>& partitions) {
   Revision changed = 0, reached = UINT64_MAX;
-  for (const auto& [revision, last_change, level] : partitions) {
+  for (const auto& [revision, last_change, level, epoch] : partitions) {
     changed = std::max(changed, last_change);
     reached = std::min(reached, revision);
   }
@@ -58,9 +61,11 @@ void Moments::begin_survey() {
   const auto step = [this, deadline = latest_deadline(surveying_)](
                         std::size_t, raft::GroupId group, Callback<PartitionProgress> answered) {
     ++unanswered_[group];
+    const std::uint32_t epoch = last_handover(needs_.routes.map(), group).epoch;
     ask(group, deadline,
-        [this, group, answered = std::move(answered)](Result<PartitionProgress> progress) {
+        [this, group, epoch, answered = std::move(answered)](Result<PartitionProgress> progress) {
           if (--unanswered_[group] == 0) unanswered_.erase(group);
+          if (progress && progress->epoch != epoch) return answered(keys_moved());
           answered(std::move(progress));
         });
   };
@@ -90,7 +95,8 @@ void Moments::read_here(raft::GroupId group, Micros deadline, Callback<Partition
         if (error) return done(std::move(*error));
         const std::shared_ptr<Engine> engine = needs_.data.shared_engine();
         const Revision revision = engine->revision(group);
-        done(PartitionProgress{revision, engine->last_change(group), engine->level(group)});
+        done(PartitionProgress{revision, engine->last_change(group), engine->level(group),
+                               epoch_of(engine->ownership(group))});
       });
 }
 
@@ -192,9 +198,19 @@ void Moments::close_everywhere(std::optional<Revision> wanted, Micros deadline,
       close(group, revision, deadline, std::move(closed));
     };
     visit_partitions(needs_.routes.map(), &PartitionMap::groups, close_one,
-                     [revision, done](const Result<void>& closed) {
-                       closed ? done(revision) : done(closed.error());
+                     [=, this](const Result<void>& closed) {
+                       closed ? confirm_closed(revision, deadline, done) : done(closed.error());
                      });
+  });
+}
+
+/// A partition that this node has not heard of may have got keys before their owner was closed.
+void Moments::confirm_closed(Revision revision, Micros deadline, const Callback<Revision>& done) {
+  if (!needs_.routes.resharding()) return done(revision);
+  survey(deadline, [revision, done](const Result<Survey>& all) {
+    if (!all) return done(all.error());
+    const Revision reached = std::ranges::min(*all, {}, &PartitionProgress::revision).revision;
+    reached >= revision ? done(revision) : done(keys_moved());
   });
 }
 

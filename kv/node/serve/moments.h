@@ -26,6 +26,7 @@ struct PartitionProgress {
   Revision revision = 0;
   Revision last_change = 0;
   FeatureLevel level = kFifthLevel;
+  std::uint32_t epoch = PartitionMap::kFoundingEpoch;  // of its last handover
 };
 
 /// Returns a revision that has every change of these partitions, and that as many of them as
@@ -49,7 +50,7 @@ class Moments {
 
   explicit Moments(const Needs& needs) : needs_(needs) {}
 
-  /// Asks every partition, linearizably.
+  /// Asks every partition, linearizably. It fails with keys_moved() if the map lacks a handover.
   void survey(Micros deadline, Callback<Survey> done);
   /// Closes a revision that some partition has reached. It fails with kDiskFull if the group can
   /// commit nothing.
@@ -91,6 +92,7 @@ class Moments {
   void read_here(raft::GroupId group, Micros deadline, Callback<PartitionProgress> done);
   [[nodiscard]] bool cannot_write(const Replica* here) const;
   [[nodiscard]] bool promise(raft::GroupId group, Revision revision);
+  void confirm_closed(Revision revision, Micros deadline, const Callback<Revision>& done);
   void send_close(raft::GroupId group);
   void close_ended(raft::GroupId group, Revision sent, const Result<Answer>& answer);
 

@@ -1,4 +1,9 @@
 // A prefix delete on its way through the partitions, with one atomic step in each.
+//
+// A pass goes by the map of its first step, and ends when its steps have covered the hash circle.
+// If it meets a group that has had a handover since, keys may have moved behind it, and another
+// pass begins. Only the steps' answers steer it, so a repeat takes the same way and gets the same
+// answers.
 #pragma once
 
 #include <cstdint>
@@ -9,6 +14,7 @@
 #include "kv/cluster/placement/partition_map.h"
 #include "kv/command/command.h"
 #include "kv/replica/roles.h"
+#include "kv/replica/scans.h"
 
 namespace cairn::kv {
 
@@ -16,28 +22,34 @@ class PrefixDelete : public std::enable_shared_from_this<PrefixDelete> {
  public:
   using Submit = std::function<void(raft::GroupId, Command, Callback<Answer>)>;
 
-  PrefixDelete(const Runtime& runtime, PartitionMap map, Submit submit,
+  PrefixDelete(const Runtime& runtime, std::uint32_t founding_partitions, Submit submit,
                Callback<RemovePrefixResult> done)
       : runtime_(runtime),
-        map_(std::move(map)),
+        founding_partitions_(founding_partitions),
         submit_(std::move(submit)),
         done_(std::move(done)) {}
 
   /// No step begins after half of the time, which leaves the other half for the last one.
-  void start(Command first_step, std::uint32_t partition, Micros deadline);
+  void start(Command first_step, std::uint32_t partition, PrefixPass pass, Micros deadline);
 
  private:
   void take_step();
   void step_ended(const Result<Answer>& answer);
+  /// Returns false if no step is left.
+  bool advance(const Answer& answer);
+  void begin_another_pass();
+  /// Returns where a partition of the founding map begins. The end of the circle is 0 again.
+  [[nodiscard]] std::uint64_t founding_start(std::uint32_t partition) const;
   /// Reports what has been deleted, with a cursor for the rest.
   void answer_so_far();
 
   const Runtime& runtime_;
-  const PartitionMap map_;
+  const std::uint32_t founding_partitions_;
   const Submit submit_;
   const Callback<RemovePrefixResult> done_;
   Command step_;
   std::uint32_t partition_ = 0;
+  PrefixPass pass_;
   Micros no_step_after_{0};
   bool moved_ = false;  // a step has succeeded
   RemovePrefixResult result_;

@@ -1,5 +1,6 @@
 #include "kv/node/serve/queries.h"
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -14,6 +15,7 @@
 #include "kv/replica/fan_out.h"
 #include "kv/replica/freshness.h"
 #include "kv/replica/read_errors.h"
+#include "kv/replica/read_routing.h"
 #include "kv/replica/replica.h"
 #include "kv/replica/rpc.h"
 #include "kv/replica/scans.h"
@@ -36,6 +38,12 @@ Error view_of_the_past() {
   return Error(Errc::kBadRequest, "a snapshot is of the present: give `revision` to get or scan");
 }
 
+bool has_each_key_once(const EngineView& view, const PartitionMap& map) {
+  return std::ranges::all_of(map.partitions().first(map.serving()), [&view](const auto& partition) {
+    return view.epoch(partition.group) == partition.epoch;
+  });
+}
+
 class LocalView final : public PartitionsView {
  public:
   LocalView(std::shared_ptr<const EngineView> view, PartitionMap map)
@@ -54,7 +62,7 @@ class LocalView final : public PartitionsView {
     auto range = range_of(options);
     if (!range) return range.error();
     std::vector<PageReply> pages;
-    for (const raft::GroupId group : map_.groups()) {
+    for (const raft::GroupId group : serving_groups(map_)) {
       auto page = scan_fully(*view_, group, *range);
       if (!page) return Error(Errc::kIo, page.error().message());
       pages.push_back({std::move(*page), view_->revision(group), {ReadPath::kPinned}});
@@ -97,11 +105,50 @@ void Queries::read_past(raft::GroupId group, Revision revision, Micros deadline,
 void Queries::get(std::string&& key, const ReadOptions& options, Callback<ReadResult>&& done) {
   if (auto bad = check_max_age(options)) return done(std::move(*bad));
   const raft::GroupId group = routes_.group_of(key);
-  const Freshness fresh = freshness_of(options);
+  const LastHandover handover = last_handover(routes_.map(), group);
+  const Freshness fresh = fresh_since(handover, freshness_of(options));
   const Micros deadline = ticker_.deadline_of(options.timeout);
   if (fresh.revision == 0)
     return reads_.get(group, std::move(key), fresh, deadline, std::move(done));
-  auto read = [this, group, key = std::move(key), fresh, deadline](Callback<ReadResult> answer) {
+  if (fresh.revision < handover.revision)
+    return get_from_former_owner(key, fresh, deadline, std::move(done));
+  get_past(group, key, fresh, deadline, std::move(done));
+}
+
+void Queries::get_from_former_owner(const std::string& key, const Freshness& fresh, Micros deadline,
+                                    Callback<ReadResult> done) {
+  struct Search {
+    Callback<ReadResult> done;  // It is called without waiting for the other groups.
+    Error failure = keys_moved();
+  };
+  const auto search = std::make_shared<Search>(Search{std::move(done)});
+  const auto candidates = [then = fresh.revision](const PartitionMap& map) {
+    std::vector<raft::GroupId> groups;
+    for (const PartitionMap::Partition& one : map.partitions())
+      if (one.joined_at <= then && then < one.changed_at) groups.push_back(one.group);
+    return groups;
+  };
+  const auto ask = [=, this](std::size_t, raft::GroupId group, const Callback<void>& ended) {
+    if (!search->done) return ended({});
+    get_past(group, key, fresh, deadline, [search, ended](Result<ReadResult> read) {
+      if (!read && !is_moved(read)) search->failure = read.error();
+      if (read && search->done) std::exchange(search->done, nullptr)(std::move(read));
+      ended({});
+    });
+  };
+  visit_partitions(
+      routes_.map(), candidates, ask,
+      [this, search, fresh](const Result<void>&) {
+        if (!search->done) return;
+        const Result<void> kept = check_complete_at(routes_.map(), fresh.revision);
+        search->done(!kept && is_moved(search->failure) ? kept.error() : search->failure);
+      },
+      {.attempts_max = 1});
+}
+
+void Queries::get_past(raft::GroupId group, const std::string& key, const Freshness& fresh,
+                       Micros deadline, Callback<ReadResult> done) {
+  auto read = [this, group, key, fresh, deadline](Callback<ReadResult> answer) {
     reads_.get(group, key, fresh, deadline, std::move(answer));
   };
   read_past<ReadResult>(group, fresh.revision, deadline, std::move(read), std::move(done));
@@ -129,8 +176,10 @@ void Queries::view(ReadOptions options, Callback<std::shared_ptr<const Partition
   // A lease would save a long-lived view little, so it asks a quorum.
   if (options.consistency == Consistency::kLease) options.consistency = Consistency::kLinearizable;
   const Freshness fresh = freshness_of(options);
-  for (std::uint32_t p = 0; p < routes_.partitions(); ++p) {
+  for (std::uint32_t p = 0; p < routes_.map().serving(); ++p) {
     const Replica* here = replicas_.find(routes_.map().group_of_partition(p));
+    const bool is_new = routes_.map().partitions()[p].joined_at != 0;
+    if (is_new && here != nullptr && !here->has_state()) return done(keys_moved());
     if (here == nullptr || !here->has_state()) {
       done(Error(Errc::kBadRequest, "partition " + std::to_string(p) + " has no replica here"));
       return;
@@ -146,7 +195,8 @@ void Queries::view(ReadOptions options, Callback<std::shared_ptr<const Partition
     const auto settled = [ended = std::move(ended)](std::optional<Error> error) {
       error ? ended(std::move(*error)) : ended({});
     };
-    reads_.await(group, fresh, deadline, [=, this](std::optional<Error> error) {
+    const Freshness needed = fresh_since(last_handover(routes_.map(), group), fresh);
+    reads_.await(group, needed, deadline, [=, this](std::optional<Error> error) {
       if (error) return settled(std::move(error));
       const Revision upto = fresh.awaits_prepared_upto(storage_.engine().revision(group));
       reads_.writers().await(group, {}, upto, deadline, settled);
@@ -157,16 +207,18 @@ void Queries::view(ReadOptions options, Callback<std::shared_ptr<const Partition
     if (fresh.is_linearizable() && routes_.partitions() > 1 &&
         storage_.engine().highest_level() >= kFifthLevel)
       return freeze_at_one_revision(deadline, kViewAttempts, done);
-    done(std::shared_ptr<const PartitionsView>(
-        std::make_shared<LocalView>(storage_.engine().view(), routes_.map())));
+    const std::shared_ptr<const EngineView> view = storage_.engine().view();
+    if (!has_each_key_once(*view, routes_.map())) return done(keys_moved());
+    done(std::shared_ptr<const PartitionsView>(std::make_shared<LocalView>(view, routes_.map())));
   };
-  visit_partitions(routes_.map(), &PartitionMap::groups, catch_up, std::move(freeze));
+  visit_partitions(routes_.map(), serving_groups, catch_up, std::move(freeze));
 }
 
 void Queries::freeze_at_one_revision(Micros deadline, int attempts_left, const ViewDone& done) {
   const Reads::View view = reads_.freeze();
+  if (!has_each_key_once(*view, routes_.map())) return done(keys_moved());
   std::vector<PartitionProgress> progress;
-  for (const raft::GroupId group : routes_.map().groups()) {
+  for (const raft::GroupId group : serving_groups(routes_.map())) {
     const Revision applied = view->revision(group);
     const auto writer = storage_.engine().undecided(group).writer_of(KeyRange(), applied);
     progress.push_back(
@@ -191,8 +243,7 @@ void Queries::freeze_at_one_revision(Micros deadline, int attempts_left, const V
     done(std::shared_ptr<const PartitionsView>(std::make_shared<LocalView>(
         std::make_shared<const CutView>(view, revision, std::move(*changes)), routes_.map())));
   };
-  visit_partitions(routes_.map(), &PartitionMap::groups, advance, all_advanced,
-                   {.attempts_max = 1});
+  visit_partitions(routes_.map(), serving_groups, advance, all_advanced, {.attempts_max = 1});
 }
 
 }  // namespace cairn::kv

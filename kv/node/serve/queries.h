@@ -27,7 +27,7 @@ class Queries {
 
   void get(std::string&& key, const ReadOptions& options, Callback<ReadResult>&& done);
   void scan(ScanOptions&& options, Callback<ScanResult>&& done);
-  /// Freezes all partitions, each of which needs a replica here.
+  /// Freezes all partitions with keys, each of which needs a replica here.
   void view(ReadOptions options, Callback<std::shared_ptr<const PartitionsView>> done);
 
  private:
@@ -35,6 +35,11 @@ class Queries {
 
   /// Freezes all partitions, and brings each forward to one revision.
   void freeze_at_one_revision(Micros deadline, int attempts_left, const ViewDone& done);
+  void get_past(raft::GroupId group, const std::string& key, const Freshness& fresh,
+                Micros deadline, Callback<ReadResult> done);
+  /// Asks all groups that have had a handover since the revision. Only the owner of then answers.
+  void get_from_former_owner(const std::string& key, const Freshness& fresh, Micros deadline,
+                             Callback<ReadResult> done);
   void page(ScanRequest request, Micros deadline, Callback<PageReply> done);
   /// Reads at a revision. If the partition has not reached it, it is closed there and read again.
   template <class T>

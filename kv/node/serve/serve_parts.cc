@@ -5,6 +5,7 @@
 #include <functional>
 #include <string>
 #include <utility>
+#include "kv/command/moved.h"
 
 namespace cairn::kv {
 namespace {
@@ -122,17 +123,26 @@ Watches::Needs ServeParts::watches_needs() {
           std::bind_front(&Moments::close_everywhere, &moments)};
 }
 
+void ServeParts::find_newest_revision(Micros deadline, Callback<Revision> done) {
+  moments.survey(deadline, [this, deadline, epoch = routes.epoch(),
+                            done = std::move(done)](const Result<Moments::Survey>& all) {
+    if (is_moved(all))
+      return map_waits.wait(epoch, deadline, [=, this](bool again) {
+        again ? find_newest_revision(deadline, done) : done(keys_moved());
+      });
+    if (!all) return done(all.error());
+    const FeatureLevel highest = std::ranges::max(*all, {}, &PartitionProgress::level).level;
+    if (highest < kFifthLevel && !levels.allows_spanning())
+      return done(Error(Errc::kUpgradePending));
+    done(std::ranges::max(*all, {}, &PartitionProgress::revision).revision);
+  });
+}
+
 BackupCuts::Cluster ServeParts::cluster_for_backups() {
-  const auto newest_revision = [this](Micros deadline, Callback<Revision> done) {
-    moments.survey(deadline, [this, done = std::move(done)](const Result<Moments::Survey>& all) {
-      if (!all) return done(all.error());
-      const FeatureLevel highest = std::ranges::max(*all, {}, &PartitionProgress::level).level;
-      if (highest < kFifthLevel && !levels.allows_spanning())
-        return done(Error(Errc::kUpgradePending));
-      done(std::ranges::max(*all, {}, &PartitionProgress::revision).revision);
-    });
-  };
-  return {[this] { return routes.partitions() > 1 && levels.others_may_span(); }, newest_revision,
+  return {[this] {
+            return (routes.partitions() > 1 || routes.resharding()) && levels.others_may_span();
+          },
+          std::bind_front(&ServeParts::find_newest_revision, this),
           std::bind_front(&Moments::close_or_promise, &moments)};
 }
 

@@ -28,8 +28,8 @@ struct ServeParts : ReplicationParts {
   AccessControl access{runtime, policy_needs(), policy_submit()};
   Gate gate{life, runtime, membership, routes, disk, storage, replicas, access.rights};
   ConflictQueue conflicts{runtime, replicas, storage};
-  Writes writes{life,  runtime, membership, routes,    storage,  replicas,
-                links, levels,  router,     forwarder, conflicts};
+  Writes writes{life,  runtime, membership, routes,    storage,   replicas,
+                links, levels,  router,     forwarder, conflicts, map_waits};
   Moments moments{{life, runtime, routes, replicas, storage, router, reads, relay, writes}};
   ListCuts list_cuts{storage, storage.event_log(), reads, moments};
   HistoryManager history{life, runtime, routes, storage, replicas, levels};
@@ -54,6 +54,7 @@ struct ServeParts : ReplicationParts {
  private:
   QuotaPartitions::Needs quota_needs();
   Watches::Needs watches_needs();
+  void find_newest_revision(Micros deadline, Callback<Revision> done);
   BackupCuts::Cluster cluster_for_backups();
   PolicyCopy::Needs policy_needs();
   AccessControl::Submit policy_submit();

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "cairn/kv/error.h"
+#include "kv/cluster/placement/handover_command.h"
 #include "kv/command/lease_command.h"
 #include "kv/replica/errors.h"
 #include "kv/replica/request_trace.h"
@@ -16,7 +17,7 @@ constexpr std::uint32_t kRelayRetryMs = 20;
 
 /// Says whether a busy log must take the command all the same.
 bool must_pass(const Command& command) {
-  return is_lease_upkeep(command) || ends_transactions(command);
+  return is_lease_upkeep(command) || ends_transactions(command) || steers_handover(command);
 }
 
 const char* name_in_trace(const Command& command) {
@@ -33,7 +34,10 @@ Refusal not_leading(NodeNumber leader) {
 void Writes::submit(raft::GroupId group, Command&& command, Micros deadline,
                     Callback<Answer> done) {
   if (runtime_.trace().sampled()) trace_step(runtime_, name_in_trace(command), group, done);
-  command.epoch = routes_.epoch();
+  if (command.kind == CommandKind::kRemovePrefix ||
+      (command.kind == CommandKind::kTable && concerns_all_partitions(command)))
+    repeat_if_moved(group, command, deadline, done);
+  if (command.epoch == 0) command.epoch = routes_.epoch();
   keep_answer(command);
   Replica* r = replicas_.find(group);
   if (auto refused = levels_.admit(command, r)) return done(std::move(*refused));
@@ -57,6 +61,18 @@ void Writes::submit(raft::GroupId group, Command&& command, Micros deadline,
                      else
                        met_lock(group, deadline, std::move(result), done);
                    });
+}
+
+void Writes::repeat_if_moved(raft::GroupId group, const Command& command, Micros deadline,
+                             Callback<Answer>& done) {
+  if (command.epoch != 0) return;  // Its sender has planned it for one map.
+  done = [=, this, epoch = routes_.epoch(), done = std::move(done)](Result<Answer> answer) {
+    if (!is_moved(answer)) return done(std::move(answer));
+    map_waits_.wait(epoch, deadline, [=, this](bool again) {
+      if (!again || refuse_changes(life_, membership_)) return done(keys_moved());
+      submit(group, Command(command), deadline, done);
+    });
+  };
 }
 
 void Writes::serve_peer(NodeNumber from, std::uint64_t id, const WriteRequest& write,

@@ -14,6 +14,7 @@
 #include "kv/node/serve/conflict_queue.h"
 #include "kv/replica/forwarder.h"
 #include "kv/replica/lifecycle.h"
+#include "kv/replica/map_waits.h"
 #include "kv/replica/replica.h"
 #include "kv/replica/routes.h"
 #include "kv/replica/rpc.h"
@@ -32,7 +33,8 @@ class Writes {
 
   Writes(const Lifecycle& life, NodeRuntime& runtime, const Membership& membership,
          const Routes& routes, NodeStorage& storage, const ReplicaSet& replicas, PeerLinks& links,
-         FeatureLevels& levels, Router& router, Forwarder& forwarder, ConflictQueue& conflicts)
+         FeatureLevels& levels, Router& router, Forwarder& forwarder, ConflictQueue& conflicts,
+         MapWaits& map_waits)
       : life_(life),
         runtime_(runtime),
         membership_(membership),
@@ -43,8 +45,11 @@ class Writes {
         levels_(levels),
         router_(router),
         forwarder_(forwarder),
-        conflicts_(conflicts) {}
+        conflicts_(conflicts),
+        map_waits_(map_waits) {}
 
+  /// A command without an epoch gets that of the present map. One that concerns_all_partitions()
+  /// or deletes a prefix waits for a handover here; any other may be told that its keys have moved.
   void submit(raft::GroupId group, Command&& command, Micros deadline, Callback<Answer> done);
   /// Proposes a peer's write here or refuses it, and replies. It is never forwarded again.
   void serve_peer(NodeNumber from, std::uint64_t id, const WriteRequest& write,
@@ -52,6 +57,8 @@ class Writes {
   [[nodiscard]] const Refused& refused() const { return refused_; }
 
  private:
+  void repeat_if_moved(raft::GroupId group, const Command& command, Micros deadline,
+                       Callback<Answer>& done);
   /// Says for how long the answer to a command with an idempotency key is kept for repeats.
   void keep_answer(Command& command) const;
   void not_proposed(raft::GroupId group, Micros deadline, const ProposeResult& result,
@@ -79,6 +86,7 @@ class Writes {
   Router& router_;
   Forwarder& forwarder_;
   ConflictQueue& conflicts_;
+  MapWaits& map_waits_;
 
   Refused refused_;
 };

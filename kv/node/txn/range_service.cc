@@ -26,6 +26,7 @@ Freshness freshness_of_range(const RangeRead& asked) {
 std::optional<Error> RangeService::refuse_cluster() const {
   if (routes_.partitions() == 1) return std::nullopt;
   if (routes_.partitions() == 0) return no_leader();
+  if (routes_.map().serving() == 1) return emptied_partitions_remain();
   return Error(Errc::kCrossPartition,
                "this request needs a cluster of one partition: use scan() or txn() instead");
 }

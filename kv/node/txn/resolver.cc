@@ -43,7 +43,7 @@ void Resolver::submit(raft::GroupId group, const CommitCommand& command,
 }
 
 void Resolver::applied(std::span<const ApplyResult> results) {
-  if (routes_.partitions() < 2 || !life_.works()) return;
+  if (routes_.groups() < 2 || !life_.works()) return;
   const std::shared_ptr<Engine> engine = data_.shared_engine();
   raft::GroupId last = kMetadataGroup;
   for (const ApplyResult& result : results) {
@@ -137,7 +137,7 @@ void Resolver::forget_soon(raft::GroupId decider) {
 
 void Resolver::tick() {
   const std::shared_ptr<Engine> engine = data_.shared_engine();
-  if (routes_.partitions() < 2 || !engine) return;
+  if (routes_.groups() < 2 || !engine) return;
   for (const auto& [group, replica] : replicas_.all()) {
     const UndecidedTxns& undecided = engine->undecided(group);
     if (!undecided.any() && !groups_.contains(group)) continue;
@@ -194,7 +194,7 @@ Resolver::Undecided Resolver::undecided(raft::GroupId group) const {
 }
 
 void Resolver::add_metrics(Samples& out) const {
-  if (routes_.partitions() < 2) return;
+  if (routes_.groups() < 2) return;
   Undecided all;
   for (const auto& [group, replica] : replicas_.all()) {
     const Undecided own = undecided(group);

@@ -7,6 +7,7 @@
 #include "cairn/kv/request.h"
 #include "kv/command/builders.h"
 #include "kv/command/footprint.h"
+#include "kv/command/moved.h"
 #include "kv/command/txn_codec.h"
 #include "kv/command/warrant.h"
 #include "kv/commit/shares.h"
@@ -54,9 +55,13 @@ void Transactions::answer(Txn&& txn, Micros deadline, Callback<Reply> done, Warr
   const raft::GroupId group = routes_.group_of(first_key_of(command.txn));
   if (logged) return through_log(group, std::move(command), deadline, std::move(done));
   if (routes_.partitions() == 1)
-    return read(
-        group, std::move(command.txn), deadline,
-        [done = std::move(done)](Result<TxnResult> result) { done(txn_reply(std::move(result))); });
+    return read(group, std::move(command.txn), deadline,
+                [done = std::move(done)](Result<TxnResult> result) {
+                  // Transactions across partitions show that this node's map is out of date.
+                  if (!result && result.error().code == Errc::kTxnConflict)
+                    return done(keys_moved());
+                  done(txn_reply(std::move(result)));
+                });
   // Where other transactions keep it from reading, it takes its turn among them.
   const auto kept = std::make_shared<Command>(std::move(command));
   auto was_read = [=, this, done = std::move(done)](Result<std::optional<TxnResult>> result) {

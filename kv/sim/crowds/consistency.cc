@@ -46,7 +46,7 @@ class ConsistencyCrowd final : public Crowd {
 
   /// A node whose clock and replica are both far behind takes a true revision for a mistake.
   [[nodiscard]] std::vector<Errc> refusals() const {
-    if (plan().faults.contains(Fault::kWallJump)) return {Errc::kBadRequest};
+    if (clocks_may_jump()) return {Errc::kBadRequest};
     return {};
   }
 

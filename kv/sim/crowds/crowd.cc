@@ -47,7 +47,7 @@ Crowd::Crowd(Scene& scene, const char* oracle, const std::string& folder, std::s
              std::initializer_list<const char*> probes)
     : scene_(scene), oracle_(oracle) {
   areas_.push_back({folder + "/{a}/"});
-  if (scene.plan.partitions > 1) areas_.push_back({folder + "/{b}/"});
+  if (scene.plan.partitions > 1 || scene.plan.reshards()) areas_.push_back({folder + "/{b}/"});
   worked_.resize(areas_.size());
   for (std::size_t i = 0; i < actors; ++i)
     actors_.push_back({i, 1 + i % scene.plan.nodes, world().random(folder + std::to_string(i))});
@@ -60,6 +60,25 @@ void Crowd::use_only(KeyArea area) {
 }
 
 void Crowd::begin() {
+  if (plan().reshards()) {
+    follow_areas();
+  } else {
+    place_areas();
+  }
+  at_work_ = actors_.size();
+  for (Actor& actor : actors_) rest(actor);
+}
+
+/// The tags differ from seed to seed, since some parts of the circle hardly ever move.
+void Crowd::follow_areas() {
+  for (KeyArea& area : areas_) {
+    if (const std::size_t end = area.prefix.find('}'); end != std::string::npos)
+      area.prefix.insert(end, std::to_string(plan().request.seed % 100));
+    area.group = scene_.ledger.follow(area.prefix);
+  }
+}
+
+void Crowd::place_areas() {
   const Node& node = world().node(world().running().front());
   const auto group_of = [&](const KeyArea& area) { return node.ring(area.prefix).partition + 1; };
   // The second area takes the first tag that leads to another partition.
@@ -67,8 +86,6 @@ void Crowd::begin() {
        areas_.size() > 1 && group_of(second) == group_of(areas_[0]);)
     ++second.prefix[second.prefix.find('{') + 1];
   for (KeyArea& area : areas_) area.group = group_of(area);
-  at_work_ = actors_.size();
-  for (Actor& actor : actors_) rest(actor);
 }
 
 void Crowd::rest(Actor& actor) {
@@ -176,7 +193,8 @@ bool Crowd::served() const {
     const auto is_down = [&world = scene_.world](NodeId node) {
       return !world.running(node) || !world.node(node).not_ready_reasons().empty();
     };
-    if (std::ranges::any_of(newest_roster(scene_.world).nodes, is_down)) return true;
+    if (std::ranges::any_of(newest_record(scene_.world).nodes, is_down, &ClusterNode::id))
+      return true;
   }
   return std::ranges::count(worked_, false) == 0;
 }
@@ -198,26 +216,59 @@ void Crowd::fail(const std::string& what) {
 }
 
 Time Crowd::committed_at(raft::GroupId group, raft::Index index) const {
-  return scene_.ledger.committed().at(group).at(index - 1).at;
+  return scene_.ledger.entry(group, index).at;
 }
 
 /// The promise is 2 s and 0.1 % of the ttl, plus the time without a leader and 1 s for each change
 /// of leader. While faults strike, a long silence of the log counts as time without a leader.
 Time Crowd::latest_end(raft::GroupId group, Time from, Time ttl, Time until) const {
-  constexpr Time kSilence{300'000};
   Time latest = from + ttl + ttl / 1000 + std::chrono::seconds{2};
+  // A key that moves may depend on the leaders of any group, one after the other.
+  for (const auto& [each, log] : scene_.ledger.committed())
+    if (each == group || plan().reshards()) latest += delay_by_leaders(each, from, until);
+  return latest;
+}
+
+Time Crowd::delay_by_leaders(raft::GroupId group, Time from, Time until) const {
+  constexpr Time kSilence{300'000};
+  Time delay{0};
   const std::vector<CommittedEntry>& log = scene_.ledger.committed().at(group);
   for (std::size_t i = 1; i < log.size() && log[i - 1].at < until; ++i) {
     if (log[i].at < from) continue;
     const Time silence = log[i].at - log[i - 1].at;
     const bool troubled = !plan().calm && log[i - 1].at < scene_.healed_at.value_or(Time::max());
     if (log[i].entry.term != log[i - 1].entry.term) {
-      latest += silence + std::chrono::seconds{1};
+      delay += silence + std::chrono::seconds{1};
     } else if (troubled && silence > kSilence) {
-      latest += silence;
+      delay += silence;
     }
   }
-  return latest;
+  return delay;
+}
+
+bool Crowd::clocks_may_jump() const {
+  const auto& faults = plan().faults;
+  return faults.contains(Fault::kWallJump) || faults.contains(Fault::kWallStrobe) ||
+         faults.contains(Fault::kClockEdge) || faults.contains(Fault::kSuspend);
+}
+
+bool Crowd::disks_may_fail() const {
+  return plan().faults.lower_bound(Fault::kDiskFull) != plan().faults.upper_bound(Fault::kWiped);
+}
+
+bool Crowd::events_may_be_gone() const {
+  const Options ample;
+  return plan().options.watch_bytes_max != ample.watch_bytes_max ||
+         plan().options.watch_window != ample.watch_window || disks_may_fail() ||
+         clocks_may_jump() || scene_.ledger.counts().snapshots != 0;
+}
+
+bool Crowd::excuses(const Span& /*span*/, const Error& error) const {
+  return blames_disk(error) && (disks_may_fail() || plan().faults.contains(Fault::kOutOfMemory));
+}
+
+bool blames_disk(const Error& error) {
+  return error.code >= Errc::kCorrupt && error.code <= Errc::kInternal;
 }
 
 bool is_trouble(const Error& error) {

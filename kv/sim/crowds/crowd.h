@@ -21,13 +21,11 @@
 
 namespace cairn::kv::sim {
 
-using Models = std::map<raft::GroupId, Model>;
-
 /// What all crowds of a run share.
 struct Scene {
   World& world;
   const Plan& plan;
-  const Ledger& ledger;
+  Ledger& ledger;
   std::vector<NodeId> nodes{};      // that clients may ask
   std::optional<Time> healed_at{};  // when the faults ended
   std::uint64_t values = 0, calls = 0;
@@ -35,7 +33,7 @@ struct Scene {
 };
 
 /// A prefix with a {tag}, so that all keys below it are in one partition. Only the area of a
-/// SpanningCrowd has no tag, and its `group` means nothing.
+/// SpanningCrowd has no tag, and its `group` means nothing. Where keys move, that is a lineage.
 struct KeyArea {
   std::string prefix;
   raft::GroupId group = 0;
@@ -105,7 +103,7 @@ class Crowd {
   /// Judges what no single answer shows.
   virtual void judge_together(const Models&) {}
   /// Says whether any call of this crowd may fail so, beyond what is_trouble() allows.
-  [[nodiscard]] virtual bool excuses(const Span&, const Error&) const { return false; }
+  [[nodiscard]] virtual bool excuses(const Span&, const Error& error) const;
   /// Takes this one area in place of the tagged ones. It is for constructors.
   void use_only(KeyArea area);
 
@@ -144,6 +142,12 @@ class Crowd {
   /// given the leaders that the group had until `until`.
   [[nodiscard]] Time latest_end(raft::GroupId group, Time from, Time ttl, Time until) const;
 
+  [[nodiscard]] bool clocks_may_jump() const;
+  [[nodiscard]] bool disks_may_fail() const;
+  /// Events may be gone only if the nodes keep few of them, if a snapshot has replaced a log, or
+  /// after trouble with a clock or a disk.
+  [[nodiscard]] bool events_may_be_gone() const;
+
   [[nodiscard]] World& world() { return scene_.world; }
   [[nodiscard]] const Plan& plan() const { return scene_.plan; }
   [[nodiscard]] const Scene& scene() const { return scene_; }
@@ -151,9 +155,12 @@ class Crowd {
   [[nodiscard]] bool stopped() const { return stopped_; }
 
  private:
+  void follow_areas();
+  void place_areas();
   Span open(const Actor& actor, const char* what, const KeyArea& area);
   void close(Actor& actor, Span& span, const std::optional<Error>& error,
              const std::vector<Errc>& refusals);
+  [[nodiscard]] Time delay_by_leaders(raft::GroupId group, Time from, Time until) const;
   void tell(const Span& span, ClientEvent::Kind kind, std::string_view detail);
   template <class T>
   void await_write(Actor& actor, const char* what, KeyArea& area, const CallPtr<T>& call);
@@ -170,6 +177,8 @@ class Crowd {
 
 /// Says whether the call failed because of the cluster's state and not because of what it asked.
 [[nodiscard]] bool is_trouble(const Error& error);
+/// Other oracles judge whether a node had a reason to distrust its disk.
+[[nodiscard]] bool blames_disk(const Error& error);
 template <class T>
 [[nodiscard]] bool refused_with(const Result<T>& result, Errc code) {
   return !result && result.error().code == code;

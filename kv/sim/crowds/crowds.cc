@@ -8,7 +8,7 @@
 
 namespace cairn::kv::sim {
 
-Crowds::Crowds(World& world, const Plan& plan, const Ledger& ledger) : scene_{world, plan, ledger} {
+Crowds::Crowds(World& world, const Plan& plan, Ledger& ledger) : scene_{world, plan, ledger} {
   // They stand in the order of CrowdKind.
   static constexpr std::array kMakers{make_transaction_crowd,
                                       make_past_crowd,
@@ -98,7 +98,7 @@ std::string Crowds::find_unfinished() const {
 
 void Crowds::judge(const Models& models) {
   if (crowds_.empty()) return;
-  const bool whole = std::ranges::all_of(models, [](const auto& m) { return m.second.whole(); });
+  const bool whole = are_whole(models);
   scene_.probes["crowds-judged"] = whole ? 1 : 0;
   if (!whole) return;
   for (const auto& [group, model] : models)

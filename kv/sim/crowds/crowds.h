@@ -14,7 +14,7 @@ namespace cairn::kv::sim {
 
 class Crowds {
  public:
-  Crowds(World& world, const Plan& plan, const Ledger& ledger);
+  Crowds(World& world, const Plan& plan, Ledger& ledger);
 
   void begin();
   /// Clients may ask this node too.

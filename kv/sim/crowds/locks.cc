@@ -247,10 +247,12 @@ class LockCrowd final : public Crowd {
   }
 
   /// Returns the first entry that holds the claim's value, which is its place in the queue.
-  [[nodiscard]] raft::Index queued_at(const Claim& claim) const {
-    for (const CommittedEntry& committed : scene().ledger.committed().at(claim.area.group)) {
-      const raft::Entry& entry = committed.entry;
-      if (entry.data && entry.data->find(claim.value) != std::string::npos) return entry.index;
+  [[nodiscard]] raft::Index queued_at(const Claim& claim, const Model& model) const {
+    for (raft::Index index = claim.asked.commit_at_begin + 1; index <= model.last(); ++index) {
+      const CommittedEntry& committed = scene().ledger.entry(claim.area.group, index);
+      const auto& data = committed.entry.data;
+      if (committed.answer && committed.answer->wrong_epoch) continue;
+      if (data && data->find(claim.value) != std::string::npos) return index;
     }
     return 0;
   }
@@ -262,13 +264,14 @@ class LockCrowd final : public Crowd {
       fail(next.asked, "got the lock at " + in_ms(granted) +
                            ", which was promised to another until " + in_ms(before.promised));
     }
-    const raft::Index queued = queued_at(next);
+    const raft::Index queued = queued_at(next, model);
     if (queued < model.index_of(next.token)) reached("lock-handed-over");
     if (!released && queued < model.index_of(next.token)) reached("lock-expired");
     // A waiter whose own time ran out may have lost its place.
     if (granted_at(before, model) >= next.asked.begin + next.ttl) return;
     if (queued < model.index_of(before.token)) reached("lock-order-judged");
-    if (queued < queued_at(before)) fail(next.asked, "was overtaken by a request that came later");
+    if (queued < queued_at(before, model))
+      fail(next.asked, "was overtaken by a request that came later");
   }
 
   /// The partition has heard of a token once a call with it has passed there, and from its grant on

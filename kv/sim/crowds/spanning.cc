@@ -16,16 +16,7 @@ bool SpanningCrowd::excuses(const Span& span, const Error& error) const {
   // A calm cluster reaches its level in far less time. Any other must serve once it is healed.
   if (error.code == Errc::kCrossPartition)
     return !plan().calm || span.begin < std::chrono::seconds{3};
-  if (plan().calm) return false;
-  // Other oracles judge whether a node had a reason to distrust its disk.
-  return error.code == Errc::kTxnConflict ||
-         (error.code >= Errc::kCorrupt && error.code <= Errc::kInternal);
-}
-
-bool SpanningCrowd::clocks_may_jump() const {
-  const auto& faults = plan().faults;
-  return faults.contains(Fault::kWallJump) || faults.contains(Fault::kWallStrobe) ||
-         faults.contains(Fault::kClockEdge) || faults.contains(Fault::kSuspend);
+  return !plan().calm && (error.code == Errc::kTxnConflict || blames_disk(error));
 }
 
 template <class T>

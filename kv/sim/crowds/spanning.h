@@ -37,7 +37,6 @@ class SpanningCrowd : public Crowd {
   /// Says whether the cluster has served a request that needs all partitions at feature level 5.
   [[nodiscard]] bool has_spanned() const { return has_spanned_; }
   void note_spanned() { has_spanned_ = true; }
-  [[nodiscard]] bool clocks_may_jump() const;
 
   /// `seen` is the state of the range at the revision.
   [[nodiscard]] static std::string check_state(const ClusterModel& model, const KeyRange& range,

@@ -224,15 +224,9 @@ class SpanningWatchCrowd final : public SpanningCrowd {
       if (revision_of_event(events[i]) == revision) watcher.told.push_back(events[i]);
   }
 
-  /// Events may be gone only if the nodes keep few of them, if a snapshot has replaced a log, or
-  /// after trouble with a clock or a disk.
   void compacted(const Span& span) {
     reached("spanning-watch-compacted");
-    const auto& faults = plan().faults;
-    const bool struck = faults.lower_bound(Fault::kDiskFull) != faults.upper_bound(Fault::kWiped);
-    if (plan().options.watch_bytes_max == Options{}.watch_bytes_max && !struck &&
-        !clocks_may_jump() && scene().ledger.counts().snapshots == 0)
-      fail(span, "is told that events are gone which every replica keeps");
+    if (!events_may_be_gone()) fail(span, "is told that events are gone which every replica keeps");
   }
 
   std::array<Watcher, kWatchers> watchers_;

@@ -196,14 +196,10 @@ class WatchCrowd final : public Crowd {
     watcher.options.cursor = event.cursor;
   }
 
-  /// Events may be gone only if the nodes keep few of them, or if a snapshot has replaced a log.
   void compacted(Watcher& watcher, const Span& span) {
     reached("watch-compacted");
-    const bool snapshots = scene().ledger.counts().snapshots != 0;
-    const bool kept = plan().options.watch_bytes_max == Options{}.watch_bytes_max &&
-                      !plan().faults.contains(Fault::kWallJump);
     if (!watcher.position) fail(span, "a watch from now on is told that its events are gone");
-    if (kept && !snapshots) fail(span, "is told that events are gone which every replica keeps");
+    if (!events_may_be_gone()) fail(span, "is told that events are gone which every replica keeps");
     watcher = {};
   }
 

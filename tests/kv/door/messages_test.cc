@@ -4,6 +4,7 @@
 #include <random>
 
 #include "kv/door/messages.h"
+#include "kv/door/routing.h"
 
 namespace cairn::kv::door {
 namespace {
@@ -107,6 +108,20 @@ TEST(DoorMessages, Hellos_ComeBack) {
   EXPECT_EQ(server->bytes_in_flight_max, 1'000'000u);
   EXPECT_EQ(server->idle_timeout_ms, 5'000u);
   EXPECT_EQ(server->map, hello.map);
+}
+
+TEST(DoorMessages, MapAfterAMerge_ComesBack_AndOlderClientsGetTheNewOwnersLeader) {
+  ClusterMap merged = some_map();
+  merged.partitions[1] = {3, 9, {3}};
+  merged.partition_map = PartitionMap::make(2, {}, {{1, {{0, UINT64_MAX}}}, {2}}).value();
+  std::string frame;
+  encode(merged, kEnvelope, frame);
+  EXPECT_EQ(decode_cluster_map(payload_of(frame, net::FrameType::kClusterMap)), merged);
+  merged.founding_partitions = 3;
+  const ClusterMap older = as_founded(merged);
+  ASSERT_EQ(older.partition_map, PartitionMap::founding(3, {}));
+  EXPECT_EQ(older.partitions[1].leader, 1U);
+  EXPECT_GT(older.partitions[1].term, 9U);
 }
 
 TEST(DoorMessages, Map_AndGoodbye_ComeBack) {

@@ -65,9 +65,7 @@ TableType guests_table() {
           .since = kNewestLevel,
           .make = make_table<Guests>,
           .accepts = [](const TableRecord& record) { return record.value.size() == 8; },
-          .hash = hash_whole_record,
-          .half = [](const TableRecord& record,
-                     const HalfOfKey& half_of) { return half_of(record.key); }};
+          .hash = hash_whole_record};
 }
 
 const Schema& schema_with_guests() {
@@ -154,25 +152,6 @@ TEST_F(ToyTableTest, Snapshot_CarriesIt_ToAnEngineThatKnowsIt) {
   EXPECT_EQ(run(check_in("eve")).version, 3u);
 }
 
-TEST_F(ToyTableTest, Split_SendsEveryRecordToItsHalf_OrToBoth) {
-  run_batch({raise_level(), open_session(7), with_session(put("a", "1"), 7, 1),
-             with_key(put("z", "2"), "once"), check_in("ada"), check_in("zoe")});
-  const HalfOfKey at_m = [](std::string_view key) {
-    return key < "m" ? Half::kLower : Half::kUpper;
-  };
-  const std::string chunk = chunks_of(*engine_, kGroup, 1u << 20).at(0);
-  ChunkReader reader;
-  ASSERT_TRUE(reader.read(chunk));
-  std::map<Half, std::vector<std::string>> keys;
-  while (reader.next().value())
-    keys[schema_with_guests().half(reader.key(), reader.value(), at_m)].emplace_back(
-        reader.key().substr(1));
-  EXPECT_THAT(keys[Half::kLower], testing::ElementsAre("a", "ada"));
-  EXPECT_THAT(keys[Half::kUpper], testing::ElementsAre("z", "zoe"));
-  EXPECT_EQ(keys[Half::kBoth].size(), 7u)
-      << "a session, its answer, a key, its index entry, a usage counter and two of holdings";
-}
-
 TEST(SchemaTest, RecordsBelowTheirLevel_OrMalformed_AreRefused) {
   const std::string key = static_cast<char>(kGuestSpace) + std::string("ada");
   EXPECT_TRUE(schema_with_guests().accepts(kNewestLevel, key, "8 bytes."));
@@ -184,7 +163,7 @@ TEST(SchemaTest, TablesThatOverlap_OrAreIncomplete_AreRefused) {
   std::vector<TableType> tables{guests_table(), guests_table()};
   EXPECT_THROW(Schema{tables}, std::logic_error);
   tables.pop_back();
-  tables.front().half = nullptr;
+  tables.front().hash = nullptr;
   EXPECT_THROW(Schema{tables}, std::logic_error);
 }
 

@@ -21,8 +21,8 @@ class PrefixDeleteTest : public test::Bench {
     };
     RemovePrefixOptions options;
     options.limit = 10;
-    std::make_shared<PrefixDelete>(runtime, PartitionMap::founding(3, {}), submit, told.callback())
-        ->start(remove_prefix_command("a/", "", options), 0, std::chrono::seconds(1));
+    std::make_shared<PrefixDelete>(runtime, 3, submit, told.callback())
+        ->start(remove_prefix_command("a/", "", options), 0, {}, std::chrono::seconds(1));
   }
   void deleted(std::uint64_t keys) {
     Answer answer;

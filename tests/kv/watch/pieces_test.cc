@@ -14,22 +14,21 @@
 namespace cairn::kv {
 namespace {
 
-TEST(WatchCursorText, IsBoundToClusterAndPartition) {
+TEST(WatchCursorText, IsBoundToItsCluster) {
   const std::string text = encode_watch_cursor({.cluster = 7, .partition = 3, .position = 99});
-  EXPECT_EQ(position_in_cursor(text, 7, 3).value(), 99u);
-  EXPECT_FALSE(position_in_cursor(text, 8, 3));
-  EXPECT_FALSE(position_in_cursor(text, 7, 2));
+  EXPECT_EQ(decode_watch_cursor(text, 7).value().position, 99u);
+  EXPECT_FALSE(decode_watch_cursor(text, 8));
 }
 
 TEST(WatchCursorText, AnyCharacterChangedCutOrAdded_IsRefused) {
   const std::string text = encode_watch_cursor({.cluster = 7, .partition = 3, .position = 99});
   for (std::size_t at = 0; at < text.size(); ++at) {
-    EXPECT_FALSE(position_in_cursor(text.substr(0, at), 7, 3));
-    EXPECT_FALSE(position_in_cursor(text + std::string(100 * at + 2, '0'), 7, 3));
+    EXPECT_FALSE(decode_watch_cursor(text.substr(0, at), 7));
+    EXPECT_FALSE(decode_watch_cursor(text + std::string(100 * at + 2, '0'), 7));
     for (int c = 0; c < 256; ++c) {
       std::string changed = text;
       changed[at] = static_cast<char>(c);
-      ASSERT_EQ(position_in_cursor(changed, 7, 3).has_value(), changed == text);
+      ASSERT_EQ(decode_watch_cursor(changed, 7).has_value(), changed == text);
     }
   }
 }

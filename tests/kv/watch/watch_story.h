@@ -43,11 +43,13 @@ inline WorldOptions with_tiny_limits(WorldOptions options) {
   return options;
 }
 
-class WatchStory : public MemberStory {
+template <class Base>
+class WithWatches : public Base {
  public:
-  explicit WatchStory(std::uint64_t seed, std::size_t nodes = 3,
-                      std::function<void(Options&)> adjust = {})
-      : MemberStory(with_tiny_limits(newest(seed, nodes, std::move(adjust)))) {}
+  using Base::Base;
+  using Base::finish;
+  using Base::replicas;
+  using Base::world;
 
   Result<EventBatch> poll(NodeId at, const WatchOptions& watch) {
     return finish(world.request(at, EventsRequest{.watch = watch}));
@@ -102,6 +104,13 @@ class WatchStory : public MemberStory {
     ADD_FAILURE() << "every node has a replica";
     return 1;
   }
+};
+
+class WatchStory : public WithWatches<MemberStory> {
+ public:
+  explicit WatchStory(std::uint64_t seed, std::size_t nodes = 3,
+                      std::function<void(Options&)> adjust = {})
+      : WithWatches(with_tiny_limits(newest(seed, nodes, std::move(adjust)))) {}
 };
 
 }  // namespace cairn::kv::sim

@@ -148,6 +148,7 @@ test("locks show holders and waiters, leases keys, slow requests phases", story(
   await put("service/a", "up", `?lease=${id}`);
   await open(page, "locks");
   await see(page.getByRole("row", { name: "nightly <host-a>" }), "1 waiter");
+  await see(page.getByRole("row", { name: "nightly <host-a>" }), "host-b");
   await checkAccessibility(page, "light");
   await call("DELETE", `locks/nightly?token=${token}`);
   await waiter;
@@ -241,11 +242,23 @@ test("the page polls and says so if the cluster cannot watch a prefix", story(as
   await valueIs(page, "after");
 }));
 
+test("rates count the native protocol and the etcd API", story(async page => {
+  await mockApi(page, clusterOf(3, 1));
+  let calls = 0;
+  await page.route(/\/metrics$/, route => route.fulfill({ body: [
+    'cairn_client_requests_total{verb="get"}', 'cairn_client_requests_total{verb="request"}',
+    'cairn_etcd_calls_total{method="Put",code="OK"}',
+  ].map(name => `${name} ${calls += 50}\n`).join("") }));
+  await open(page, "cluster");
+  for (const kind of ["reads", "writes", "others"])
+    await page.getByText(new RegExp(`^[1-9]\\S* ${kind}/s$`)).waitFor();
+}));
+
 test("a leader can be moved, and a failover can be watched", story(async page => {
   await page.goto(NODES[0].url);
   await see(page, "Tolerates 1 failure");
   await put("traffic", "1");
-  await page.locator(".tile", { hasText: "Write latency" }).getByText("peak").waitFor();
+  await page.locator(".tile", { hasText: "HTTP writes" }).getByText("peak").waitFor();
   await checkAccessibility(page, "light");
 
   const partition = (await call("GET", "cluster")).partitions.find(({ leader }) => leader !== 3);

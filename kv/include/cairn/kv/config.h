@@ -30,7 +30,7 @@ struct ConfigVersion {
 /// A setting as one node has it now.
 struct EffectiveSetting {
   std::string name{}, value{};
-  std::string source{};  // "cluster", "default", a flag, a variable, or a file and its line
+  std::string source{};  // "cluster", "stored", "default", a flag, a variable, or a file's line
 };
 
 struct ConfigState {
@@ -40,6 +40,7 @@ struct ConfigState {
   BackupStatus backup{};                     // The same table keeps it.
   Revision revision = 0;                     // always 0; every reply has this member
   TimingPtr timing{};
+  HistorySettings history{};  // what partition 0 keeps, whoever has set it
 };
 
 /// Needs `admin` on all keys, and feature level 5.
@@ -66,7 +67,9 @@ class ConfigHandler {
   /// Gets the present version once the node has caught up, and then each newer one that the node
   /// sees. It may call Store::reconfigure().
   virtual void apply(const ConfigVersion& version) = 0;
-  [[nodiscard]] virtual std::vector<EffectiveSetting> effective() const = 0;
+  /// `history` is what holds now. A HistoryRequest may have set it without a version.
+  [[nodiscard]] virtual std::vector<EffectiveSetting> effective(
+      const HistorySettings& history) const = 0;
 };
 
 }  // namespace cairn::kv

@@ -46,7 +46,8 @@ struct HistoryRequest {
   /// HistoryState::compacted, and with kFutureRevision if the cluster has not reached it.
   Revision compact = 0;
   /// Sets or clears the mark that the cluster serves etcd clients. Setting it turns history on, for
-  /// kEtcdHistoryWindow, if it is off. While it stands, history cannot be turned off.
+  /// kEtcdHistoryWindow, if it is off or below ten minutes. While it stands, history cannot be
+  /// turned off.
   std::optional<bool> serves_etcd{};
 };
 

@@ -128,6 +128,8 @@ class KeyValue {
   /// Adds, removes, replaces or promotes nodes. A new node is started with the present members as
   /// its Options::cluster; it waits until it is added.
   [[nodiscard]] Result<MemberPlan> change_members(MemberChange change);
+  /// Changes the number of partitions. It returns once the wish is recorded.
+  [[nodiscard]] Result<ReshardPlan> reshard(const ReshardRequest& request);
   /// Gives a learner its votes. It fails with kNotCaughtUp while the learner is behind.
   [[nodiscard]] Result<MemberPlan> promote(std::uint64_t node, Timeout timeout = {});
   /// Hands the leadership of a partition to a voter that holds all of its log; done when it leads.
@@ -204,6 +206,7 @@ class KeyValue {
   void async_auth(AuthRequest request, Callback<AuthState> done);
   void async_quotas(QuotaRequest request, Callback<Quotas> done);
   void async_change_members(MemberChange change, Callback<MemberPlan> done);
+  void async_reshard(const ReshardRequest& request, Callback<ReshardPlan> done);
   /// `done` gets the new leader's id.
   void async_move_leader(std::uint32_t partition, std::uint64_t to, Timeout timeout,
                          Callback<std::uint64_t> done);

@@ -46,6 +46,11 @@ struct LeaseRequest {
   bool explain = false;
 };
 
+struct ListedWaiter {
+  std::string value{};     // what it said of itself, up to 256 bytes
+  bool truncated = false;  // it said more
+};
+
 /// A lock as it stands after a request.
 struct LockState {
   std::string name{};
@@ -59,6 +64,8 @@ struct LockState {
   Revision revision = 0;
   TimingPtr timing{};
   bool replayed = false;  // an earlier request with this idempotency key got or released the lock
+  /// Only a LockList has them: the first 8 of those that are `waiting`, the next holder first.
+  std::vector<ListedWaiter> waiters{};
 };
 
 /// kAcquire answers with `granted` false, and the holder, when `wait` is over. kRenew and kRelease

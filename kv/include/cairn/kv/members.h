@@ -1,7 +1,9 @@
 // What a node tells of its cluster, and the requests that change the cluster.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -20,6 +22,11 @@ struct ReplicaView {
                             // (known to the leader and to the replica itself)
 };
 
+/// The keys whose hashes lie from `first` to `last`, both included.
+struct IntervalView {
+  std::uint64_t first = 0, last = 0;
+};
+
 struct PartitionView {
   std::uint32_t id = 0;
   std::uint64_t leader = 0;  // 0: unknown
@@ -29,6 +36,7 @@ struct PartitionView {
   std::vector<std::uint64_t> wanted{};  // where the partition is to be, preferred leader first
   /// The transactions across partitions that hold locks here, and for how long the oldest has.
   std::uint64_t undecided = 0, oldest_undecided_ms = 0;
+  std::vector<IntervalView> intervals{};
 };
 
 struct NodeView {
@@ -39,18 +47,39 @@ struct NodeView {
   bool learner = false;      // holds data without a vote until it is promoted
   std::string client{};      // native protocol; empty: none, or not known
   std::string etcd{};        // etcd's API; likewise
+  std::string zone{};        // the one that placement goes by; empty: none
+};
+
+/// One partition hands these keys over to another.
+struct KeyMove {
+  std::uint32_t from = 0, to = 0;
+  std::vector<IntervalView> intervals{};
+  std::uint64_t bytes = 0;  // In a plan it is an estimate, and in a view what was copied so far.
+};
+
+/// How far a change of the number of partitions has come.
+struct ReshardingView {
+  std::uint32_t to = 0;
+  std::uint32_t percent = 0;  // of the keys that have to move; it rises when a move ends
+  std::uint32_t moves_done = 0;
+  std::optional<KeyMove> move{};  // the one under way
+  std::string obstacle{};         // what the change waits for, if anything
 };
 
 struct ClusterView {
   std::string cluster_id{};  // 16 hex digits
   std::uint64_t node = 0;
   std::vector<NodeView> nodes{};
-  std::vector<PartitionView> partitions{};
-  std::uint64_t epoch = 0;        // of the cluster record that this node knows
-  bool change_under_way = false;  // nodes join or leave, as far as this node knows
-  std::uint32_t replicas = 0;     // wanted of each partition; 0: the cluster is not founded yet
-  Revision revision = 0;          // always 0; every reply has this member
+  std::vector<PartitionView> partitions{};  // those that serve keys
+  std::uint64_t epoch = 0;                  // of the cluster record that this node knows
+  bool change_under_way = false;            // nodes join or leave, as far as this node knows
+  std::uint32_t replicas = 0;  // wanted of each partition; 0: the cluster is not founded yet
+  Revision revision = 0;       // always 0; every reply has this member
   TimingPtr timing{};
+  std::optional<ReshardingView> resharding{};
+  /// Partitions that have given all their keys away, and still keep leases or the keys' past.
+  std::vector<PartitionView> emptied{};
+  std::vector<std::uint64_t> metadata_nodes{};  // the wanted voters of the metadata group
 };
 
 /// Asks for the cluster with what the partitions' leaders say of them. If a leader does not answer
@@ -65,6 +94,11 @@ struct NewMember {
   std::uint64_t id = 0;  // 1 .. 2^32 - 1, not a member's
   std::string peer{};    // "host:port" that the others dial
   bool learner = false;  // no vote until Store::promote
+};
+
+struct MemberZone {
+  std::uint64_t id = 0;
+  std::string zone{};  // as Options::zone
 };
 
 struct MemberPlan;
@@ -84,6 +118,8 @@ struct MemberChange {
   /// Of each partition from now on, 1 .. 7; all nodes if there are fewer. 0: as it is.
   std::uint32_t replicas = 0;
   bool explain = false;
+  /// New zones for members, alone or together with `add` and `remove`. Needs feature level 5.
+  std::vector<MemberZone> zones{};
 };
 
 /// One step of a group on its way from old voters to new ones.
@@ -111,6 +147,28 @@ struct MemberPlan {
   std::int64_t failures_tolerated = 0;  // the least of all groups and phases
   Revision revision = 0;                // always 0; every reply has this member
   TimingPtr timing{};
+};
+
+/// What a change of the number of partitions does. Its bytes and its duration are estimates.
+struct ReshardPlan {
+  std::uint64_t change = 0;  // epoch of a cluster record with the wish; 0: dry run
+  std::uint32_t from = 0, to = 0;
+  std::vector<KeyMove> moves{};  // in their order
+  std::uint64_t bytes = 0;       // of the keys and values that move
+  std::chrono::milliseconds duration{0};
+  Revision revision = 0;  // always 0; every reply has this member
+  TimingPtr timing{};
+};
+
+/// Splits or merges partitions while the cluster serves. It is answered once the wish is recorded,
+/// and replaces an earlier wish. ClusterView::resharding shows the rest. Asking for the present
+/// number does nothing. Needs feature level 5.
+struct ReshardRequest {
+  using Reply = ReshardPlan;
+  std::uint32_t count = 0;  // 1 .. 4096
+  bool dry_run = false;     // only tell what would happen
+  Timeout timeout{};
+  bool explain = false;
 };
 
 struct PartitionLeader {

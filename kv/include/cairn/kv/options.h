@@ -81,8 +81,8 @@ struct Options {
   /// is: some or all of its members (with or without this one); it then waits until it is added
   /// (Store::change_members). Read once; afterwards the directory knows better.
   std::vector<Member> cluster{};
-  /// Number of partitions, fixed when the cluster is made. 0: 1 for a new cluster, else
-  /// whatever was founded.
+  /// Number of partitions of a new cluster; afterwards a ReshardRequest changes it. 0: 1 for a
+  /// new cluster, else whatever it has.
   std::uint32_t partitions = 0;
   /// Replicas of each partition; all nodes if there are fewer. Read when the cluster is
   /// made; afterwards MemberChange::replicas changes it.
@@ -206,6 +206,10 @@ struct Options {
   std::shared_ptr<ConfigHandler> config_handler{};
   /// The "host:port" at which this program serves etcd's API. The store only tells it to its peers.
   std::string etcd{};
+  /// Nodes that may fail together share a zone: up to 63 letters, digits, '-', '_' and '.'.
+  /// Replicas are spread over the zones once every member has one. The cluster keeps a member's
+  /// first zone; afterwards MemberChange::zones changes it.
+  std::string zone{};
 };
 
 /// Checks ranges and consistency; the error's detail names the field.

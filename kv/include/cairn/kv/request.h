@@ -26,7 +26,7 @@ using Request =
                  AuthRequest, QuotaRequest, LeaseListRequest, LockListRequest, MemberChange,
                  MoveLeaderRequest, StateComparison, ClusterRequest, CompactRequest, DrainRequest,
                  StatusRequest, LogLevelRequest, BeginBackupRequest, BackupPieceRequest,
-                 ConfigRequest, RangeRead, RangeTxn>;
+                 ConfigRequest, RangeRead, RangeTxn, ReshardRequest>;
 
 namespace detail {
 template <class... Asked>

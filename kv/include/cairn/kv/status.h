@@ -91,6 +91,7 @@ struct BackupStatus {
   std::uint64_t bytes = 0;
   std::uint64_t writer = 0;   // the node that is writing the next one, or 0
   std::uint64_t version = 0;  // rises with each change, and every few seconds while a node writes
+  std::uint64_t first_due_ms = 0;  // since when the first one has been due; 0: nobody has tried
 };
 
 struct NodeStatus {

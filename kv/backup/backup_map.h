@@ -1,0 +1,37 @@
+// Finds the partition map of a backup from what each of its partitions owns. The backup may have
+// been taken in the middle of a handover, which then counts if the receiver had accepted it.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string_view>
+
+#include "kv/backup/backup_format.h"
+#include "kv/engine/core/ownership.h"
+
+namespace cairn::kv {
+
+class BackupMap {
+ public:
+  /// Takes any record of the backup. Its key begins with the space.
+  void note(std::uint32_t partition, std::string_view key, std::string_view value);
+
+  /// Says whether no handover ever began, so that the map is a founding one.
+  [[nodiscard]] bool empty() const { return ownerships_.empty(); }
+  /// Returns the revision at which the partition's latest handover was accepted, or 0.
+  [[nodiscard]] Revision accepted(std::uint32_t partition) const;
+  /// Says whether some partition stores items that it does not own.
+  [[nodiscard]] bool has_foreign_items() const;
+  /// Returns the map at a revision, or nullopt if the partitions do not cover all keys then.
+  [[nodiscard]] std::optional<PartitionMap> at(const BackupHeader& header,
+                                               Revision revision = UINT64_MAX) const;
+
+ private:
+  /// Returns the partition's ownership once its latest handover has ended.
+  [[nodiscard]] Ownership settled(std::uint32_t partition) const;
+
+  std::map<std::uint32_t, Ownership> ownerships_;
+};
+
+}  // namespace cairn::kv

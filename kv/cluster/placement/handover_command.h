@@ -1,0 +1,95 @@
+// The commands by which one group, the giver, hands a part of the hash circle to another, the
+// receiver. docs/decisions/0021 explains the protocol, and kv/FORMAT.md has the bytes.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "kv/cluster/placement/hash_ranges.h"
+#include "kv/command/moved.h"
+#include "raft/types.h"
+
+namespace cairn::kv {
+
+/// How far a group is with its latest handover.
+enum class HandoverPhase : std::uint8_t {
+  kIdle,       // no attempt is under way here
+  kGiving,     // the giver serves the keys while they are copied
+  kDraining,   // it also refuses to prepare further transactions on them
+  kFrozen,     // it no longer serves them, and does not know yet whether the receiver does
+  kReceiving,  // the receiver stores copies, which nobody sees
+  kDone,
+  kCancelled,
+};
+
+/// A record of the giver. Its key begins after the space, and it has no value if it was removed.
+struct CopiedRecord {
+  std::uint8_t space = 0;
+  std::string key{};
+  std::optional<std::string> value{};
+  friend void plain_fields(auto& f, OfType<CopiedRecord> auto& x) { f(x.space, x.key, x.value); }
+};
+
+/// What a table tells of its state when the giver freezes, in the table's own byte form.
+struct TableSummary {
+  std::uint8_t table = 0;
+  std::string bytes{};
+  friend void plain_fields(auto& f, OfType<TableSummary> auto& x) { f(x.table, x.bytes); }
+};
+
+struct HandoverCommand {
+  enum class Kind : std::uint8_t {
+    kOffer,    // giver: begins an attempt, which the revision of this entry names
+    kExpect,   // receiver: shuts earlier attempts out, and takes copies once it has no leftovers
+    kResume,   // giver: serves the keys again, after kExpect has shown that they were not accepted
+    kCopy,     // receiver: stores `records`
+    kFreeze,   // giver: stops serving the keys once no transaction is prepared on them
+    kAccept,   // receiver: stores the last `records` and owns the keys from this revision on
+    kRelease,  // giver: notes the revision `accepted`, after which it may delete the keys
+    kCancel,   // receiver, then giver: ends the handover unless it was accepted
+    kCleanUp,  // either: deletes some records of keys that it does not own
+  };
+
+  Kind kind = Kind::kCleanUp;
+  Revision at_least = 0;    // for the entry's own revision
+  std::uint32_t epoch = 0;  // of the map that the handover leads to, which names it
+  Revision attempt = 0;
+  /// kOffer, kExpect and kCancel have these three. `owned` is what the map gives the group, which
+  /// it needs before its first handover.
+  raft::GroupId peer = 0;
+  HashedKeys moving{};
+  HashRanges owned{};
+  /// kCopy and kAccept have these. The chunks of an attempt are numbered from 0.
+  std::uint64_t chunk = 0;
+  std::uint64_t giver_lease_ms = 0;  // the giver's lease time had reached this when they were read
+  std::vector<CopiedRecord> records{};
+  std::vector<TableSummary> summaries{};  // kAccept
+  Revision accepted = 0;                  // kRelease
+};
+
+/// What each command answers in Answer::record. One that a later attempt has superseded is refused
+/// with kRevisionMismatch instead.
+struct HandoverStanding {
+  HandoverPhase phase = HandoverPhase::kIdle;
+  Revision accepted = 0;  // kDone
+  bool has_leftovers = false;
+  std::vector<TableSummary> summaries{};  // of kFreeze, once it is kFrozen
+  std::string obstacle{};                 // of kOffer or kFreeze: a sentence on why it must wait
+  friend void plain_fields(auto& f, OfType<HandoverStanding> auto& x) {
+    f(x.phase, x.accepted, x.has_leftovers, x.summaries, x.obstacle);
+  }
+};
+
+[[nodiscard]] inline bool is_handover_command(const Command& command) {
+  return command.kind == CommandKind::kTable && command.table == kHandoverTable;
+}
+[[nodiscard]] Command handover_table_command(const HandoverCommand& command);
+/// Returns nullopt unless `command` is a well-formed command of the handover table.
+[[nodiscard]] std::optional<HandoverCommand> handover_command_of(const Command& command);
+/// Says whether it is any of them but kCopy. A full disk or a busy log must not refuse those,
+/// because keys stay frozen until they are applied.
+[[nodiscard]] bool steers_handover(const Command& command);
+
+}  // namespace cairn::kv

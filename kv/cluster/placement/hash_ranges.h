@@ -1,0 +1,51 @@
+// A set of positions on the hash circle, and the keys that lie there.
+#pragma once
+
+#include <cstdint>
+#include <string_view>
+#include <vector>
+
+#include "kv/cluster/placement/hash.h"
+#include "kv/command/plain_form.h"
+#include "kv/command/range.h"
+
+namespace cairn::kv {
+
+/// Both ends belong to the interval. It never wraps around the end of the circle.
+struct HashInterval {
+  std::uint64_t first = 0;
+  std::uint64_t last = 0;
+  friend bool operator==(const HashInterval&, const HashInterval&) = default;
+  friend void plain_fields(auto& f, OfType<HashInterval> auto& x) { f(x.first, x.last); }
+};
+
+/// The functions below expect and return intervals that rise and do not overlap.
+using HashRanges = std::vector<HashInterval>;
+
+[[nodiscard]] bool is_ordered(const HashRanges& ranges);
+[[nodiscard]] bool has_position(const HashRanges& ranges, std::uint64_t position);
+/// Intervals that touch become one.
+[[nodiscard]] HashRanges joined(HashRanges a, const HashRanges& b);
+[[nodiscard]] HashRanges without(const HashRanges& a, const HashRanges& b);
+/// Returns the part of the circle that they cover, from 0 to 1.
+[[nodiscard]] double share_of(const HashRanges& ranges);
+
+struct HashedKeys {
+  HashParams hash{};
+  HashRanges ranges{};
+
+  [[nodiscard]] bool contains(std::string_view key) const {
+    return has_position(ranges, hash_bytes(hashed_part(key), hash));
+  }
+  [[nodiscard]] bool is_everything() const { return ranges == HashRanges{{0, UINT64_MAX}}; }
+  /// A range has one position if it is one key or lies within a {tag}, and otherwise may have any.
+  [[nodiscard]] bool contains_all(const KeyRange& keys) const;
+  [[nodiscard]] bool contains_any(const KeyRange& keys) const;
+  [[nodiscard]] bool valid() const { return hash.id == kHashXxh3 && is_ordered(ranges); }
+
+  friend void plain_fields(auto& f, OfType<HashedKeys> auto& x) {
+    f(x.hash.id, x.hash.seed, x.ranges);
+  }
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,108 @@
+#include "kv/cluster/placement/resharding.h"
+
+#include <algorithm>
+
+namespace cairn::kv {
+namespace {
+
+/// Groups are founded this far ahead, so a wish that is taken back leaves few idle ones.
+constexpr std::uint32_t kGroupsAhead = 32;
+
+std::vector<PartitionMap::Partition> partitions_of(const PartitionMap& map) {
+  return {map.partitions().begin(), map.partitions().end()};
+}
+
+void found_groups(ClusterRecord& record, std::uint32_t partitions) {
+  const std::size_t before = record.groups.size();
+  record.groups.resize(std::size_t{partitions} + 1);
+  place_groups(record);
+  for (std::size_t group = before; group < record.groups.size(); ++group)
+    record.resharding.founders.push_back(record.groups[group].voters);
+}
+
+/// Changes of members go first: they end only while the record stands still.
+bool take_next_step(ClusterRecord& record) {
+  Resharding& state = record.resharding;
+  if (state.wanted == 0 || state.move) return false;
+  std::optional<Move> move = next_move(record.partition_map(), state.wanted);
+  if (!move) {
+    state.wanted = 0;
+    place_groups(record);
+    return true;
+  }
+  if (!record.settled()) return false;
+  if (move->receiver() >= record.groups.size())
+    found_groups(record, std::min(state.wanted, move->to + kGroupsAhead));
+  state.move = std::move(move);
+  return true;
+}
+
+}  // namespace
+
+PartitionMap after_move(const PartitionMap& map, const Move& move, Revision accepted) {
+  std::vector<PartitionMap::Partition> all = partitions_of(map);
+  if (move.to == all.size()) all.push_back({.group = move.receiver(), .joined_at = accepted});
+  all[move.from].intervals = without(all[move.from].intervals, move.ranges);
+  all[move.to].intervals = joined(all[move.to].intervals, move.ranges);
+  for (const std::uint32_t changed : {move.from, move.to}) {
+    all[changed].epoch = map.epoch() + 1;
+    all[changed].changed_at = accepted;
+  }
+  return PartitionMap::make(map.epoch() + 1, map.hash(), std::move(all), map.complete_from())
+      .value();
+}
+
+Result<ClusterRecord> with_partitions(const ClusterRecord& now, std::uint32_t count) {
+  if (count == 0 || count > kPartitionsMax)
+    return Error(Errc::kBadRequest, "the number of partitions must be from 1 to 4096");
+  const PartitionMap map = now.partition_map();
+  if (count == (now.resharding.wanted != 0 ? now.resharding.wanted : map.serving()))
+    return Error(Errc::kUnchanged, "that number of partitions is wanted already");
+  ClusterRecord next = now;
+  ++next.epoch;
+  next.resharding.map = map;
+  next.resharding.wanted = count;
+  next.resharding.moves_done = 0;
+  next.resharding.surplus = surplus_of(map, count);
+  // Replicas move most cheaply before their partitions get more keys.
+  if (count < next.groups.size()) place_groups(next);
+  if (next.resharding.move) next.resharding.move->cancelled = true;
+  return next;
+}
+
+std::optional<ClusterRecord> with_next_step(const ClusterRecord& now) {
+  if (now.resharding.wanted == 0 || now.resharding.move) return std::nullopt;
+  ClusterRecord next = now;
+  ++next.epoch;
+  if (!take_next_step(next)) return std::nullopt;
+  return next;
+}
+
+/// A cancelled handover uses its epoch up too, because the epoch names it in the groups' logs.
+ClusterRecord with_move_ended(const ClusterRecord& now, Revision accepted) {
+  ClusterRecord next = now;
+  ++next.epoch;
+  const PartitionMap map = now.partition_map();
+  const Move move = std::exchange(next.resharding.move, std::nullopt).value();
+  next.resharding.map = accepted != 0 ? after_move(map, move, accepted)
+                                      : PartitionMap::make(map.epoch() + 1, map.hash(),
+                                                           partitions_of(map), map.complete_from())
+                                            .value();
+  if (!move.cancelled) ++next.resharding.moves_done;
+  take_next_step(next);
+  return next;
+}
+
+ClusterRecord without_last_partition(const ClusterRecord& now) {
+  ClusterRecord next = now;
+  ++next.epoch;
+  const PartitionMap map = now.partition_map();
+  std::vector<PartitionMap::Partition> all = partitions_of(map);
+  const Revision complete_from = std::max(map.complete_from(), all.back().changed_at);
+  all.pop_back();
+  next.resharding.map =
+      PartitionMap::make(map.epoch() + 1, map.hash(), std::move(all), complete_from).value();
+  return next;
+}
+
+}  // namespace cairn::kv

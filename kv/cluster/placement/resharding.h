@@ -1,0 +1,27 @@
+// From one cluster record to the next while the number of partitions changes. All of it is pure.
+// Each function that returns a record returns the successor of the one that it is given.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+
+#include "cairn/kv/error.h"
+#include "kv/cluster/placement/cluster_record.h"
+#include "kv/cluster/placement/move_planner.h"
+
+namespace cairn::kv {
+
+/// Returns the map after a handover that the receiver has accepted at this revision.
+[[nodiscard]] PartitionMap after_move(const PartitionMap& map, const Move& move, Revision accepted);
+
+/// Records the wish for `count` partitions, and cancels a handover that an earlier wish began.
+/// Errors: kBadRequest, kUnchanged.
+[[nodiscard]] Result<ClusterRecord> with_partitions(const ClusterRecord& now, std::uint32_t count);
+/// Begins the next handover, or ends the change. Returns nullopt if there is nothing to do now.
+[[nodiscard]] std::optional<ClusterRecord> with_next_step(const ClusterRecord& now);
+/// Ends the handover under way, and takes the next step. `accepted` is 0 if it was cancelled.
+[[nodiscard]] ClusterRecord with_move_ended(const ClusterRecord& now, Revision accepted);
+/// Takes the last partition, which must be empty, out of the map. Its group stays for a later one.
+[[nodiscard]] ClusterRecord without_last_partition(const ClusterRecord& now);
+
+}  // namespace cairn::kv

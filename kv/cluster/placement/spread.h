@@ -1,0 +1,22 @@
+// Placement that begins with the present table and changes little of it. It is pure.
+#pragma once
+
+#include <cstddef>
+#include <vector>
+
+#include "kv/cluster/placement/ring.h"
+
+namespace cairn::kv {
+
+/// Gives each row of `present` min(replicas, nodes) of these nodes, with as few in any one zone as
+/// possible. Within that rule, the replicas and the leaders of the first `busy` rows are spread
+/// evenly. Rows may be empty, or name nodes that are gone.
+[[nodiscard]] ReplicaTable spread(const std::vector<PlacementNode>& nodes,
+                                  const ReplicaTable& present, std::size_t busy,
+                                  std::size_t replicas);
+
+/// Returns the largest number of replicas, up to `most`, that survives the loss of any zone. If
+/// none does, it returns `most`.
+[[nodiscard]] std::size_t safest_width(const std::vector<PlacementNode>& nodes, std::size_t most);
+
+}  // namespace cairn::kv

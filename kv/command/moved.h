@@ -1,0 +1,49 @@
+// The refusal of a request that went by an outdated partition map. It has had no effect, so the
+// node repeats it with the next map (kv/replica/map_waits.h).
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "cairn/kv/error.h"
+#include "kv/command/command.h"
+
+namespace cairn::kv {
+
+/// The address of the table that hands keys over, in a command of kind kTable.
+inline constexpr std::uint8_t kHandoverTable = 26;
+
+inline constexpr std::string_view kMovedDetail = "keys are moving to another partition: try again";
+
+[[nodiscard]] inline Answer moved_answer() {
+  Answer answer;
+  answer.error = Errc::kNoLeader;
+  answer.wrong_epoch = true;
+  return answer;
+}
+
+[[nodiscard]] inline Error keys_moved() {
+  Error error(Errc::kNoLeader, std::string(kMovedDetail));
+  error.retry_after_ms = 20;
+  return error;
+}
+
+[[nodiscard]] inline bool is_moved(const Error& error) {
+  return error.code == Errc::kNoLeader && error.committed == Committed::kNo &&
+         error.detail.ends_with(kMovedDetail);
+}
+template <class T>
+[[nodiscard]] bool is_moved(const Result<T>& result) {
+  return !result && is_moved(result.error());
+}
+[[nodiscard]] inline bool is_moved(const Result<Answer>& answer) {
+  return answer ? answer->wrong_epoch : is_moved(answer.error());
+}
+
+/// Says whether the command sets what all partitions must agree on: rights, quotas or history. A
+/// group refuses it if the sender's map lacks one of the group's handovers, and so perhaps a
+/// partition.
+[[nodiscard]] bool concerns_all_partitions(const Command& command);
+
+}  // namespace cairn::kv

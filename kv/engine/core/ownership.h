@@ -1,0 +1,115 @@
+// Which keys a group serves, now and at earlier revisions. The group's own log decides that, and
+// the partition map follows. A group has no Ownership before its first handover: until then it
+// serves whatever the founding map sends to it.
+//
+// A group may store items that it does not own: copies that it has not accepted, and what it has
+// given away and not deleted yet. Whoever walks its items must pass over those.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "kv/cluster/placement/handover_command.h"
+#include "kv/cluster/placement/partition_map.h"
+#include "kv/engine/core/keyspace.h"
+#include "kv/storage/database.h"
+
+namespace cairn::kv {
+
+inline constexpr Space kHandoverSpace{kHandoverTable};
+inline constexpr std::string_view kOwnershipKey = "o";
+
+struct Ownership {
+  struct Handover {
+    std::uint32_t epoch = 0;
+    Revision attempt = 0;
+    raft::GroupId peer = 0;
+    HashedKeys keys{};
+    HandoverPhase phase = HandoverPhase::kIdle;
+    Revision frozen_at = 0;
+    std::uint32_t epoch_before = 0;  // the group's, to which it returns if it resumes
+    Revision accepted = 0;
+  };
+  /// From this revision on the group owns these ranges, or no longer does.
+  struct Change {
+    Revision revision = 0;
+    bool gained = false;
+    HashRanges ranges{};
+  };
+
+  /// It lacks frozen keys, and copies that are not accepted.
+  HashedKeys owned{};
+  /// That of the last handover which changed `owned`. A map is right about this group if its
+  /// partition has the same epoch.
+  std::uint32_t epoch = PartitionMap::kFoundingEpoch;
+  Handover handover{};  // the latest
+  /// Some records are of keys that it neither owns nor hands over.
+  bool has_leftovers = false;
+  std::vector<Change> changes{};  // all above `known_from`, oldest first
+  Revision known_from = 0;
+
+  [[nodiscard]] bool frozen() const { return handover.phase == HandoverPhase::kFrozen; }
+  [[nodiscard]] bool receiving() const { return handover.phase == HandoverPhase::kReceiving; }
+  [[nodiscard]] bool stores_foreign_items() const {
+    return has_leftovers || frozen() || receiving();
+  }
+  /// Says whether the key is frozen or not yet accepted. Nothing but the handover may change it.
+  [[nodiscard]] bool in_transit(std::string_view key) const {
+    return (frozen() || receiving()) && handover.keys.contains(key);
+  }
+  [[nodiscard]] bool is_leftover(std::string_view key) const {
+    return !owned.contains(key) && !in_transit(key);
+  }
+  /// Fails with kCompacted below `known_from`, and with kMoved while the answer is undecided.
+  [[nodiscard]] EngineResult<HashedKeys> owned_at(Revision revision) const;
+};
+
+using OwnershipPtr = std::shared_ptr<const Ownership>;
+
+[[nodiscard]] inline std::uint32_t epoch_of(const OwnershipPtr& ownership) {
+  return ownership ? ownership->epoch : PartitionMap::kFoundingEpoch;
+}
+
+[[nodiscard]] std::string encode_ownership(const Ownership& ownership);
+[[nodiscard]] std::optional<Ownership> decode_ownership(std::string_view bytes);
+/// Returns null if the group has none. `head` is the group's record at that moment.
+[[nodiscard]] EngineResult<OwnershipPtr> read_ownership(const Database& database,
+                                                        const Moment& moment, raft::GroupId group,
+                                                        const GroupRecord& head);
+
+/// Says whether a map that is outdated for this group has routed the command.
+[[nodiscard]] bool is_misrouted(const Command& command, const Ownership& ownership);
+
+/// Shows a group's ownership to any thread. It costs one load while there is none.
+class PublishedOwnership {
+ public:
+  /// Only the apply thread calls it.
+  void set(const OwnershipPtr& ownership) {
+    if (ownership == value_) return;
+    const std::lock_guard lock(mutex_);
+    value_ = ownership;
+    any_.store(true, std::memory_order_release);
+    epoch_.store(epoch_of(ownership), std::memory_order_release);
+  }
+  [[nodiscard]] OwnershipPtr get() const {
+    if (!any_.load(std::memory_order_acquire)) return nullptr;
+    const std::lock_guard lock(mutex_);
+    return value_;
+  }
+  /// It takes no lock, so readers on many threads do not slow each other down.
+  [[nodiscard]] std::uint32_t epoch() const { return epoch_.load(std::memory_order_acquire); }
+
+ private:
+  std::atomic<bool> any_{false};
+  std::atomic<std::uint32_t> epoch_{PartitionMap::kFoundingEpoch};
+  mutable std::mutex mutex_;
+  OwnershipPtr value_;
+};
+
+}  // namespace cairn::kv

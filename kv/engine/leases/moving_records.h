@@ -1,0 +1,49 @@
+// What a handover does with ttls, the keys of leases, locks and fences. Leases themselves stay.
+// An object serves one log entry.
+#pragma once
+
+#include <cstdint>
+#include <string_view>
+
+#include "kv/engine/core/table.h"
+#include "kv/engine/leases/timed_records.h"
+
+namespace cairn::kv {
+
+/// A fence may guard any key, so the receiver needs the token of every lock.
+[[nodiscard]] bool receiver_needs_timed(const TableRecord& record, const HashedKeys& moving);
+
+/// Says whether the command could get a wrong answer about a lease or a lock, because of the map
+/// that has routed it. The group must have an Ownership.
+[[nodiscard]] bool needs_newer_map(const Applying& entry, const LeaseCommand& command);
+/// Says whether the sender may be wrong about whether this group has the lock.
+[[nodiscard]] bool may_misplace_lock(const Applying& entry, std::string_view name);
+/// Says whether the sender may take this group for the only one, and so for a lease's home.
+[[nodiscard]] bool may_misplace_leases(const Applying& entry);
+
+class MovingRecords {
+ public:
+  explicit MovingRecords(Applying& entry, std::uint64_t giver_ms = 0)
+      : entry_(entry), records_(entry), giver_ms_(giver_ms) {}
+
+  EngineResult<void> take(const CopiedRecord& copy);
+  EngineResult<void> drop_if_leftover(const TableRecord& record);
+  /// Returns a lease of this group that would be lost if ids had to name homes, or 0.
+  [[nodiscard]] EngineResult<LeaseId> find_chosen_id() const;
+
+ private:
+  EngineResult<void> store(const CopiedRecord& copy);
+  /// Returns the giver's record in this group's lease time, ready to be written over `own`.
+  template <class Record>
+  [[nodiscard]] EngineResult<Record> converted(std::string_view bytes, const Record& own) const;
+  template <class Record>
+  EngineResult<void> replace(const CopiedRecord& copy);
+  EngineResult<void> store_lease_key(const CopiedRecord& copy);
+  EngineResult<void> store_lock(const CopiedRecord& copy);
+
+  Applying& entry_;
+  TimedRecords records_;
+  const std::uint64_t giver_ms_;
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,52 @@
+#include "kv/engine/newest.h"
+
+#include <atomic>
+#include <string>
+
+#include "kv/engine/view.h"
+
+namespace cairn::kv {
+namespace {
+
+/// A generation is taken apart only after the flip away from it was published, so what was read is
+/// whole if the flip is not seen afterwards. The same holds of given keys and the epoch.
+std::uint64_t published_generation(const Group& group) {
+  return group.published.generation.load(std::memory_order_acquire);
+}
+
+}  // namespace
+
+EngineResult<std::optional<Item>> read_newest_item(const Database& database, const Group& group,
+                                                   std::string_view key, std::uint32_t owned_in) {
+  const PublishedOwnership& ownership = group.published.ownership;
+  for (;;) {
+    const std::uint64_t generation = published_generation(group);
+    const std::uint32_t epoch = ownership.epoch();
+    if (epoch != owned_in)
+      if (const OwnershipPtr now = ownership.get(); now && !now->owned.contains(key))
+        return EngineError::kMoved;
+    auto item = read_item_at(database, nullptr, group.id, generation, key);
+    if (item && *item && (*item)->ttl.count() != 0) {
+      const Moment newest;
+      const TtlCountdown ttls{database, newest, group.id, generation, group.timers.shown().now_ms};
+      if (auto done = ttls.apply_to(**item); !done) return done.error();
+    }
+    if (published_generation(group) == generation && ownership.epoch() == epoch) return item;
+  }
+}
+
+EngineResult<Engine::Records> read_newest_records(const Database& database, const Group& group,
+                                                  Space space, std::string_view prefix) {
+  for (;;) {
+    const std::uint64_t generation = published_generation(group);
+    const std::string from = space_prefix(group.id, generation, space) + std::string(prefix);
+    Engine::Records found;
+    Cursor cursor(database, from, nullptr, false);
+    for (; cursor.valid(); cursor.next())
+      found.emplace_back(std::string(prefix).append(cursor.key()), cursor.value());
+    if (auto done = cursor.status(); !done) return done.error();
+    if (published_generation(group) == generation) return found;
+  }
+}
+
+}  // namespace cairn::kv

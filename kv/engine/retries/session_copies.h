@@ -1,0 +1,39 @@
+// A giver's sessions at the receiver of a handover. Their records come in any order and keep
+// changing, so they stand apart from the receiver's own until it accepts.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "kv/engine/retries/session_records.h"
+
+namespace cairn::kv {
+
+class SessionCopies {
+ public:
+  struct Session {
+    SessionRecord head;
+    std::map<std::uint64_t, std::string> answers{};  // by sequence
+  };
+  using ByClient = std::map<std::uint64_t, Session>;
+
+  /// `prefix` is that of the group's Space::kSessionAnswer.
+  SessionCopies(std::string prefix, StateHash& hash) : prefix_(std::move(prefix)), hash_(hash) {}
+
+  void load(std::string_view key, std::string_view value);
+  void take(const CopiedRecord& record, Changes& changes);
+  [[nodiscard]] EngineResult<ByClient> read(const Applying& entry) const;
+  void clear(Changes& changes);
+
+ private:
+  void remove(const std::string& key, Changes& changes);
+
+  const std::string prefix_;
+  StateHash& hash_;
+  std::map<std::string, std::uint64_t> words_;  // by the giver's space and key, so heads are first
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,118 @@
+#include "kv/node/reshard_call.h"
+
+#include <algorithm>
+#include <chrono>
+#include <memory>
+#include <utility>
+
+#include "kv/cluster/placement/move_planner.h"
+#include "kv/node/cluster_report.h"
+
+namespace cairn::kv {
+namespace {
+
+/// The estimate of the time assumes a modest machine that also serves clients.
+constexpr double kMovedBytesPerSecond = 10e6, kMovedKeysPerSecond = 50e3, kMovesPerSecond = 20;
+
+/// Hashing spreads the keys evenly, so a move has the share of them that it has of the circle.
+ReshardPlan estimated_plan(const PartitionMap& map, std::uint32_t count, const PrefixUsage& all) {
+  ReshardPlan plan{.from = map.serving(), .to = count};
+  std::chrono::duration<double> time{0};
+  for (const Move& move : all_moves(map, count)) {
+    const double bytes = share_of(move.ranges) * static_cast<double>(all.bytes);
+    const double keys = share_of(move.ranges) * static_cast<double>(all.keys);
+    plan.moves.push_back(
+        {move.from, move.to, interval_views(move.ranges), static_cast<std::uint64_t>(bytes)});
+    plan.bytes += plan.moves.back().bytes;
+    time += std::chrono::duration<double>(bytes / kMovedBytesPerSecond +
+                                          keys / kMovedKeysPerSecond + 1 / kMovesPerSecond);
+  }
+  plan.duration = std::chrono::ceil<std::chrono::seconds>(time);
+  return plan;
+}
+
+/// A partition that does not answer must not keep an operator from turning a change round. So the
+/// reads get only a part of the time, and the call goes on without them.
+class ReshardCall : public std::enable_shared_from_this<ReshardCall> {
+ public:
+  ReshardCall(NodeParts& parts, const ReshardRequest& asked, Callback<ReshardPlan> done)
+      : parts_(parts),
+        asked_(asked),
+        deadline_(parts.ticker.deadline_of(asked.timeout)),
+        done_(std::move(done)) {}
+
+  void check_etcd_mark() {
+    if (asked_.count == 1 || parts_.routes.partitions() != 1) return measure();
+    parts_.all_partition_reads.history(
+        {.timeout = read_timeout()},
+        [self = shared_from_this()](const Result<HistoryState>& state) {
+          if (!state || !state->serves_etcd) return self->measure();
+          self->done_(Error(Errc::kBadRequest,
+                            "the cluster serves etcd clients, which need one partition: start "
+                            "every node without --etcd, and run `kvctl etcd off` first"));
+        });
+  }
+
+ private:
+  [[nodiscard]] std::chrono::milliseconds read_timeout() const {
+    using std::chrono::milliseconds;
+    return std::clamp(std::chrono::ceil<milliseconds>((deadline_ - parts_.runtime.now()) / 4),
+                      milliseconds{1}, milliseconds{1000});
+  }
+
+  void measure() {
+    if (!parts_.life.works()) return record();
+    parts_.all_partition_reads.usage({.limit = 0, .timeout = read_timeout()},
+                                     [self = shared_from_this()](const Result<Usage>& usage) {
+                                       self->plan(usage ? usage->total : self->last_heard_size());
+                                     });
+  }
+
+  [[nodiscard]] PrefixUsage last_heard_size() const {
+    PrefixUsage all;
+    for (const raft::GroupId group : parts_.routes.map().groups())
+      all.bytes += parts_.gossip.reached(group).bytes;
+    return all;
+  }
+
+  /// Thousands of moves would hold the event loop for too long.
+  void plan(const PrefixUsage& all) {
+    if (!parts_.life.works()) return record();
+    parts_.runtime.run(
+        Worker::kRead,
+        [plan = plan_, map = parts_.routes.map(), count = asked_.count, all] {
+          *plan = estimated_plan(map, count, all);
+        },
+        [self = shared_from_this()] { self->record(); });
+  }
+
+  /// This also gives the refusal of a node that has stopped working.
+  void record() {
+    parts_.admin.reshard(
+        asked_, deadline_,
+        [plan = plan_, done = std::move(done_)](const Result<ReshardPlan>& recorded) {
+          if (!recorded) return done(recorded.error());
+          plan->change = recorded->change;
+          done(std::move(*plan));
+        });
+  }
+
+  NodeParts& parts_;
+  const ReshardRequest asked_;
+  const Micros deadline_;
+  Callback<ReshardPlan> done_;
+  const std::shared_ptr<ReshardPlan> plan_ = std::make_shared<ReshardPlan>();
+};
+
+}  // namespace
+
+void answer_reshard(NodeParts& parts, const ReshardRequest& asked, Callback<ReshardPlan> done) {
+  if (asked.count == 0 || asked.count > kPartitionsMax)
+    return done(Error(Errc::kBadRequest, "the count of partitions must be from 1 to 4096"));
+  Command of_this_level;  // A peer below that level could not read the request.
+  of_this_level.level = kFifthLevel;
+  if (auto refused = parts.levels.admit(of_this_level, nullptr)) return done(*refused);
+  std::make_shared<ReshardCall>(parts, asked, std::move(done))->check_etcd_mark();
+}
+
+}  // namespace cairn::kv

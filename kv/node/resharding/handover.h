@@ -1,0 +1,103 @@
+// One attempt at a handover, made by the giver's leader. It ends at the first failure, and the next
+// attempt finds out from both groups how far this one got. Event loop only.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <set>
+#include <string>
+
+#include "kv/cluster/membership.h"
+#include "kv/engine/core/handover_source.h"
+#include "kv/node/disk/disk_guard.h"
+#include "kv/node/leases/lease_service.h"
+#include "kv/node/replication/raft_driver.h"
+#include "kv/node/serve/writes.h"
+#include "kv/replica/lifecycle.h"
+#include "kv/replica/roles.h"
+
+namespace cairn::kv {
+
+class Handover : public std::enable_shared_from_this<Handover> {
+ public:
+  struct Needs {
+    NodeNumber self;
+    const Lifecycle& life;
+    Runtime& runtime;
+    const Routes& routes;
+    const LocalReplicas& replicas;
+    LocalData& data;
+    const DiskGuard& disk;
+    PeerCalls& peers;
+    ReplicaHost& driver;
+    Writes& writes;
+    LeaseService& leases;
+    std::size_t chunk_bytes;
+  };
+
+  /// `done` gets the revision at which the receiver accepted the keys, or 0 if the handover is
+  /// cancelled. Both groups then know that. Its steps stop when its owner drops it.
+  Handover(const Needs& needs, Move move, Callback<Revision> done)
+      : needs_(needs), map_(needs.routes.map()), move_(std::move(move)), done_(std::move(done)) {}
+
+  void start();
+
+  [[nodiscard]] std::uint32_t epoch() const { return map_.epoch() + 1; }
+  [[nodiscard]] bool cancels() const { return move_.cancelled; }
+  [[nodiscard]] std::uint64_t copied_bytes() const { return copied_bytes_; }
+  /// Returns what it has been waiting for, or nothing.
+  [[nodiscard]] const std::string& obstacle() const { return obstacle_; }
+  /// Returns when it began to freeze the keys, if it has.
+  [[nodiscard]] std::optional<Micros> freezing_since() const { return freezing_since_; }
+
+ private:
+  using Kind = HandoverCommand::Kind;
+  using Answered = std::function<void(HandoverStanding&&, Revision)>;
+
+  /// Makes a callback that does nothing once the attempt is over.
+  template <class Step>
+  auto while_running(Step step);
+  void after(Micros pause, void (Handover::*step)());
+  void send(std::uint32_t partition, HandoverCommand command, Answered answered);
+  void end(Result<Revision> outcome);
+
+  void offer();
+  void expect();
+  void begin_copy();
+  void check_room();
+  void read_chunk();
+  /// Sends the chunk once each of its leases has a branch at the receiver, or has ended.
+  void branch_leases(const std::shared_ptr<HandoverSource::Chunk>& chunk);
+  void branch_lease(LeaseId id, bool may_repeat, const Callback<void>& done);
+  void send_chunk(HandoverSource::Chunk&& chunk);
+  void chunk_stored(bool caught_up, bool busy);
+  void freeze();
+  void conclude(const HandoverStanding& receiver);
+
+  const Needs needs_;
+  const PartitionMap map_;
+  const Move move_;
+  Callback<Revision> done_;
+
+  Revision attempt_ = 0;
+  bool must_resume_ = false;
+  std::shared_ptr<HandoverSource> source_;
+  std::uint64_t chunks_ = 0, copied_bytes_ = 0, room_until_ = 0;
+  std::set<LeaseId> branched_;
+  unsigned freezes_put_off_ = 0;
+  Micros chunk_began_{0};
+  std::optional<Micros> freezing_since_;
+  Revision frozen_at_ = 0;
+  std::vector<TableSummary> summaries_;
+  std::string obstacle_;
+};
+
+/// The body of RequestKind::kRoom, which asks whether a node's disk can take a group's copies.
+struct RoomRequest {
+  raft::GroupId group = 0;
+  std::uint64_t bytes = 0;
+  friend void plain_fields(auto& f, OfType<RoomRequest> auto& x) { f(x.group, x.bytes); }
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,19 @@
+// The parts that change the number of partitions.
+#pragma once
+
+#include "kv/node/resharding/resharder.h"
+#include "kv/node/txn/txn_parts.h"
+
+namespace cairn::kv {
+
+struct ReshardingParts : TxnParts {
+  ReshardingParts(const NodeSeams& seams, Options options);
+
+  Resharder resharder{{runtime.self(), life, runtime, routes, replicas, storage, disk, requests,
+                       driver, writes, leases, runtime.seams().handover_chunk_bytes},
+                      runtime,
+                      membership,
+                      records};
+};
+
+}  // namespace cairn::kv

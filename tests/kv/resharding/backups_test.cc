@@ -1,0 +1,91 @@
+// Backups, restores and recoveries of a cluster whose partitions change.
+#include "kv/offline/recover.h"
+#include "kv/offline/recovered_handovers.h"
+#include "kv/offline/restore.h"
+#include "tests/kv/offline/disk_tools.h"
+#include "tests/kv/resharding/resharding.h"
+
+namespace cairn::kv::sim {
+namespace {
+
+/// A node alone that runs on a restored backup.
+struct RestoredNode : MemberStory {
+  explicit RestoredNode(const std::string& backup, RestoreOptions how = {})
+      : MemberStory(newest(99, 1)) {
+    wal::MemoryFileSystem& disk = world.disk(1);
+    EXPECT_TRUE(disk.open("backup", wal::OpenMode::kCreateTruncate).value()->write_at(0, backup));
+    how.backup = "backup";
+    how.data_dir = "node";
+    const auto restored = restore_backup(
+        disk, how, [] { return 7; }, nullptr);
+    EXPECT_TRUE(restored) << restored.error().message();
+    items = restored.value().items;
+    EXPECT_TRUE(up());
+  }
+  std::size_t listed() { return finish(world.scan(1, {})).value().items.size(); }
+  std::uint64_t items = 0;
+};
+
+TEST(ReshardedBackupTest, TakenAtAnyMomentOfAChange_HasEachKeyOnce) {
+  ReshardStory s(1, 3);
+  s.put_many(1, 0, 30);
+  for (const std::uint32_t count : {5U, 2U}) {
+    ASSERT_TRUE(s.wish(count));
+    ASSERT_NE(s.run_to(HandoverPhase::kReceiving, count == 5 ? 3 : 0), 0U);
+    do {
+      const auto backup = take_backup(s, 1);
+      ASSERT_TRUE(backup);
+      RestoredNode copy(*backup);
+      EXPECT_EQ(copy.items, 30U);
+      EXPECT_EQ(copy.listed(), 30U);
+      copy.expect_all(1, 30);
+    } while (s.world.node(1).cluster().resharding);
+  }
+}
+
+TEST(ReshardedBackupTest, RestoreWithAnotherNumber_EndsWithThatNumber_AlsoAfterARestart) {
+  ReshardStory s(2, 1, 1);
+  s.put_many(1, 0, 30);
+  RestoredNode copy(take_backup(s, 1).value(), {.partitions = 4});
+  copy.world.run_for(seconds{5});
+  ASSERT_TRUE(copy.world.stop(1) && copy.up());
+  EXPECT_EQ(copy.world.node(1).cluster().partitions.size(), 4U);
+  copy.expect_all(1, 30);
+}
+
+TEST(ReshardedBackupTest, RestoreToBeforeTheSplit_HasTheItemsOfThen) {
+  ReshardStory s(3, 1, 1, [](Options& options) { options.history = seconds{600}; });
+  s.put_many(1, 0, 20);
+  const Revision then = s.finish(s.world.put(1, "k20", "20")).value().revision;
+  ASSERT_TRUE(s.reshard(3));
+  ASSERT_TRUE(s.finish(s.world.remove_prefix(1, "k1")) && s.put(1, "later", "v"));
+  RestoredNode copy(take_backup(s, 1).value(), {.at = then});
+  EXPECT_EQ(copy.listed(), 21U);
+  copy.expect_all(1, 21);
+}
+
+TEST(ReshardedRecoveryTest, OneSurvivorInTheMiddleOfAHandover_FinishesTheChange) {
+  ReshardStory s(4);
+  s.put_many(1, 0, 20);
+  ASSERT_TRUE(s.wish(3));
+  const NodeId survivor = s.run_to(HandoverPhase::kFrozen, 0);
+  for (const NodeId id : s.world.running()) s.world.crash(id, CrashKind::kProcess);
+  const auto recovered = recover(s.world.disk(survivor), {"node"}, true);
+  ASSERT_TRUE(recovered) << recovered.error().message();
+  s.world.forget_leaders();
+  ASSERT_TRUE(s.world.start(survivor) && s.ready() && s.resharded(3));
+  s.expect_all(survivor, 20);
+}
+
+TEST(ReshardedRecoveryTest, SurvivorsWithOnlyOneSideOfAHandover_AreRefused) {
+  ClusterRecord record;
+  record.resharding.map = PartitionMap::founding(2, {});
+  record.resharding.move = Move{1, 0};
+  const HandoversReached frozen{2, 2, 1}, done{2, 2, 2};
+  EXPECT_TRUE(check_handovers(record, {{2, frozen}, {1, done}}));
+  EXPECT_FALSE(check_handovers(record, {{2, done}})) << "nobody has the keys";
+  EXPECT_FALSE(check_handovers(record, {{1, done}})) << "both serve them";
+}
+
+}  // namespace
+}  // namespace cairn::kv::sim

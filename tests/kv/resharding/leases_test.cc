@@ -1,0 +1,250 @@
+// Ttls, leases, locks and fences while their keys and names go to another partition.
+#include <algorithm>
+#include <string>
+#include <vector>
+
+#include "kv/command/lease_id.h"
+#include "kv/engine/leases/lease_reader.h"
+#include "tests/kv/leases/stories.h"
+#include "tests/kv/resharding/resharding.h"
+
+namespace cairn::kv::sim {
+namespace {
+
+class TimedStory : public ReshardStory {
+ public:
+  using ReshardStory::ReshardStory;
+
+  LeaseId grant(seconds ttl, const std::string& near) {
+    return ask(1, LeaseRequest{.action = LeaseRequest::Action::kGrant, .ttl = ttl, .near = near})
+        .value()
+        .id;
+  }
+  bool put_with(const std::string& key, const WriteOptions& options) {
+    return finish(world.put(1, key, "v", options)).has_value();
+  }
+  /// Returns a lease that has both keys.
+  LeaseId lease_both(seconds ttl, const std::string& near) {
+    const LeaseId id = grant(ttl, near);
+    EXPECT_TRUE(put_with(moving, {.lease = id}) && put_with(staying, {.lease = id}));
+    return id;
+  }
+  Result<Lease> revoke(NodeId at, LeaseId id) {
+    return ask(at, LeaseRequest{.action = LeaseRequest::Action::kRevoke, .id = id});
+  }
+  std::string both(NodeId at) {
+    const std::string first = get(at, moving);
+    return first + get(at, staying);
+  }
+  static LockRequest claim(const std::string& name, seconds wait = seconds{0}) {
+    return {
+        .action = LockRequest::Action::kAcquire, .name = name, .ttl = seconds{60}, .wait = wait};
+  }
+  bool release(const std::string& name, Revision token) {
+    return ask(1,
+               LockRequest{.action = LockRequest::Action::kRelease, .name = name, .token = token})
+        .has_value();
+  }
+  /// Returns the events of the key after a revision: 'x' for an expiry, and 'r' for another
+  /// removal.
+  std::string removals(const std::string& key, Revision after) {
+    std::string kinds;
+    EventsRequest poll{.watch = {.key = key, .after = after}, .wait = milliseconds{300}};
+    for (int polls = 0; polls < 3; ++polls) {
+      const EventBatch batch = ask(1, poll).value();
+      for (const kv::Event& event : batch.events)
+        if (event.kind == kv::Event::Kind::kRemove) kinds += event.expired ? 'x' : 'r';
+      poll.watch = {.key = key, .cursor = batch.cursor};
+    }
+    return kinds;
+  }
+  Revision written(const std::string& key) {
+    return finish(world.get(1, key)).value().item.value().mod_revision;
+  }
+
+  const std::string moving = key_that(true), staying = key_that(false);
+};
+
+TEST(MovingLeasesTest, TtlAndLease_EndOnTime_AfterTheirKeysHaveGoneAndComeBack) {
+  TimedStory s(1);
+  s.world.run_for(seconds{5});  // The receiver's lease time will be behind by this much.
+  const std::string timed = s.key_that(true, "t");
+  const Time begun = s.world.now();
+  ASSERT_TRUE(s.put_with(timed, {.ttl = seconds{8}}));
+  const LeaseId id = s.lease_both(seconds{8}, s.staying);
+  const Revision before = s.written(s.moving);
+  for (const std::uint32_t count : {2U, 1U, 2U}) {
+    ASSERT_TRUE(s.wish(count));
+    for (int look = 0; look < 10; ++look)
+      EXPECT_EQ(s.ask(2, LeaseRequest{.id = id}).value().keys.size(), 2U);
+    ASSERT_TRUE(s.resharded(count));
+  }
+  s.world.run_for(begun + seconds{8} - s.world.now());
+  EXPECT_EQ(s.both(2), "vv");
+  EXPECT_EQ(s.get(2, timed), "v");
+  s.world.run_for(seconds{2});
+  EXPECT_EQ(s.both(2), "--");
+  EXPECT_EQ(s.removals(timed, before), "x");
+  EXPECT_EQ(s.removals(s.moving, before), "x");
+  s.converge();
+  for (const raft::GroupId group : {1U, 2U})
+    EXPECT_EQ(s.world.node(1).engine()->leases().timers(group).count, 0U);
+}
+
+TEST(MovingLeasesTest, RevokeInAnyPhase_AnswersWhenAllKeysAreGone_EachWithOneEvent) {
+  TimedStory s(2);
+  for (const HandoverPhase phase : {HandoverPhase::kGiving, HandoverPhase::kFrozen})
+    for (const int later_ms : {0, 2, 5})
+      for (const std::uint32_t count : {2U, 1U}) {
+        const LeaseId id = s.lease_both(seconds{60}, later_ms == 2 ? s.moving : s.staying);
+        const Revision before = s.written(s.moving);
+        const auto wish = s.world.request(1, ReshardRequest{.count = count});
+        const NodeId at = s.run_to(phase, 2 - count);
+        ASSERT_NE(at, 0U);
+        s.world.run_for(milliseconds{later_ms});
+        ASSERT_EQ(code_of(s.revoke(at, id)), std::nullopt);
+        EXPECT_EQ(s.both(at), "--");
+        ASSERT_TRUE(s.finish(wish) && s.resharded(count));
+        EXPECT_EQ(s.removals(s.moving, before), "r");
+      }
+  s.converge();
+}
+
+TEST(MovingLeasesTest, AttemptThatIsAbandoned_LosesNeitherLeaseNorLock) {
+  TimedStory s(3);
+  const LeaseId id = s.lease_both(seconds{60}, s.staying);
+  const Revision token = s.ask(1, s.claim(s.moving)).value().token;
+  ASSERT_TRUE(s.wish(2));
+  ASSERT_NE(s.run_to(HandoverPhase::kFrozen, 0), 0U);
+  for (const NodeId node : s.world.running()) s.world.crash(node, CrashKind::kPower);
+  ASSERT_TRUE(s.up() && s.resharded(2));
+  EXPECT_EQ(s.ask(2, LockListRequest{}).value().locks.size(), 1U);
+  EXPECT_TRUE(s.release(s.moving, token));
+  EXPECT_EQ(s.both(1), "vv");
+  ASSERT_TRUE(s.revoke(3, id));
+  EXPECT_EQ(s.both(1), "--");
+}
+
+TEST(MovingLeasesTest, EmptiedPartition_StaysTheHomeOfItsLeases_AndGrantsNoMore) {
+  TimedStory s(4, 2);
+  const LeaseRequest keyed{.action = LeaseRequest::Action::kGrant,
+                           .ttl = seconds{60},
+                           .near = s.moving,
+                           .idempotency_key = "once"};
+  const LeaseId id = s.ask(1, keyed).value().id;
+  ASSERT_EQ(home_of(id), 1U);
+  ASSERT_TRUE(s.put_with(s.moving, {.lease = id}) && s.reshard(1));
+  EXPECT_EQ(s.ask(2, keyed).value().id, id);
+  EXPECT_TRUE(s.ask(2, LeaseRequest{.action = LeaseRequest::Action::kKeepAlive, .id = id}));
+  EXPECT_TRUE(s.put_with(s.staying, {.lease = id}));
+  EXPECT_EQ(s.ask(3, LeaseListRequest{}).value().leases.size(), 1U);
+  for (int i = 0; i < 6; ++i) EXPECT_EQ(home_of(s.grant(seconds{1}, i == 0 ? s.moving : "")), 0U);
+  ASSERT_TRUE(s.revoke(3, id));
+  EXPECT_EQ(s.both(1), "--");
+}
+
+TEST(MovingLeasesTest, LeaseOfLevelFourWithKeysElsewhere_FollowsThemToItsHomeAndBack) {
+  LeaseStory s(5, 3, 2);
+  ASSERT_TRUE(s.begin(4));
+  LeaseId id = 0;
+  while (id == 0 || home_of(id) != 0) id = s.grant(1, seconds{60});
+  std::vector<std::string> keys;
+  for (const char* prefix : {"a", "b", "c", "d", "e", "f"})
+    ASSERT_EQ(s.put_with(1, keys.emplace_back(s.key_in(1, prefix)), {.lease = id}), std::nullopt);
+  for (const NodeId node : s.world.running()) ASSERT_TRUE(s.world.stop(node));
+  ASSERT_TRUE(s.begin());
+  for (const std::uint32_t count : {1U, 3U}) {
+    ASSERT_TRUE(s.ask(1, ReshardRequest{.count = count}));
+    s.world.run_for(seconds{3});
+    ASSERT_EQ(s.world.node(1).cluster().partitions.size(), count);
+    EXPECT_TRUE(s.lease(2, LeaseRequest::Action::kKeepAlive, id));
+    EXPECT_EQ(s.lease(2, LeaseRequest::Action::kInspect, id).value().keys, keys);
+  }
+  ASSERT_TRUE(s.lease(3, LeaseRequest::Action::kRevoke, id));
+  for (const std::string& key : keys) EXPECT_EQ(s.get(1, key), "-");
+}
+
+TEST(MovingLeasesTest, NodeWithAnOldMap_DeniesNeitherANewLeaseNorANewToken) {
+  for (const std::uint32_t founded : {1U, 2U}) {
+    TimedStory s(6, founded, 5);
+    s.world.isolate(5);
+    s.world.run_for(seconds{3});
+    ASSERT_TRUE(s.wish(founded + 1));
+    s.world.run_for(seconds{5});
+    ASSERT_EQ(s.world.node(1).cluster().partitions.size(), founded + 1);
+    std::string name = "n";
+    while (s.world.node(1).ring(name).partition != founded) name += 'n';
+    const LeaseId id = s.grant(seconds{60}, name);
+    const Fence fence{name, s.ask(1, s.claim(name)).value().token};
+    const auto renewed =
+        s.world.request(5, LeaseRequest{.action = LeaseRequest::Action::kKeepAlive, .id = id});
+    const auto leased = s.world.put(5, s.staying, "v", {.lease = id});
+    const auto fenced = s.world.put(5, s.staying, "v", {.fence = fence});
+    const auto locks = s.world.request(5, LockListRequest{});
+    s.world.run_for(milliseconds{10});
+    s.world.rejoin(5);
+    EXPECT_NE(code_of(s.finish(renewed)), Errc::kLeaseNotFound);
+    EXPECT_NE(code_of(s.finish(leased)), Errc::kLeaseNotFound);
+    EXPECT_NE(code_of(s.finish(fenced)), Errc::kStaleToken);
+    const auto listed = s.finish(locks);
+    EXPECT_TRUE(!listed || listed->locks.size() == 1);
+    for (const NodeId at : s.world.running())
+      EXPECT_EQ(code_of(s.ask(at, LeaseRequest{.id = id + 7})), Errc::kLeaseNotFound);
+  }
+}
+
+TEST(MovingLeasesTest, ChosenId_HoldsTheChangeUp_AndIsRefusedOnceItHasBegun) {
+  TimedStory s(7);
+  const LeaseRequest chosen{.action = LeaseRequest::Action::kGrant, .id = 77, .ttl = seconds{60}};
+  ASSERT_TRUE(s.ask(1, chosen) && s.wish(2));
+  s.world.run_for(seconds{4});
+  EXPECT_NE(s.world.node(1).cluster().resharding.value().obstacle.find("a client chose"),
+            std::string::npos);
+  ASSERT_TRUE(s.revoke(1, chosen.id));
+  const NodeId at = s.run_to(HandoverPhase::kGiving, 0);
+  ASSERT_NE(at, 0U);
+  EXPECT_EQ(code_of(s.ask(at, chosen)), Errc::kBadRequest);
+  EXPECT_TRUE(s.resharded(2));
+}
+
+TEST(MovingLocksTest, WaitersAtAnyNode_KeepTheirOrder_AndAreServedPromptly) {
+  TimedStory s(8, 1, 5);
+  Revision token = s.ask(1, s.claim(s.moving)).value().token;
+  std::vector<CallPtr<LockState>> waiters;
+  for (NodeId at = 5; at >= 1; --at) {
+    waiters.push_back(s.world.request(at, s.claim(s.moving, seconds{60})));
+    s.world.run_for(milliseconds{100});
+  }
+  std::uint32_t count = 1;
+  for (const auto& waiter : waiters) {
+    ASSERT_TRUE(s.reshard(count = 3 - count));
+    EXPECT_FALSE(waiter->done());
+    ASSERT_TRUE(s.release(s.moving, token));
+    const Time released = s.world.now();
+    const LockState state = s.finish(waiter).value();
+    EXPECT_LE(waiter->answered - released, milliseconds{250});
+    EXPECT_TRUE(state.granted && state.token > token);
+    token = state.token;
+  }
+}
+
+TEST(MovingLocksTest, Fence_RefusesTheOlderTokenAndPassesTheNewer_WhereverKeyAndLockGo) {
+  for (const bool lock_moves : {false, true}) {
+    TimedStory s(9, 2);
+    const std::string name = s.key_that(lock_moves, "lock");
+    const Fence older{name, s.ask(1, s.claim(name)).value().token};
+    ASSERT_TRUE(s.put_with(s.moving, {.fence = older}) && s.put_with(s.staying, {.fence = older}));
+    ASSERT_TRUE(s.release(name, older.token));
+    const Fence newer{name, s.ask(1, s.claim(name)).value().token};
+    for (const std::uint32_t count : {1U, 2U}) {
+      ASSERT_TRUE(s.reshard(count));
+      for (const std::string& key : {s.moving, s.staying})
+        EXPECT_EQ(code_of(s.finish(s.world.put(1, key, "w", {.fence = older}))), Errc::kStaleToken);
+    }
+    EXPECT_EQ(s.get(2, s.moving, {.fence = newer}), "v");
+    EXPECT_TRUE(s.put_with(s.staying, {.fence = newer}));
+  }
+}
+
+}  // namespace
+}  // namespace cairn::kv::sim
