@@ -121,7 +121,14 @@ auto after(Answers& answers, std::uint64_t sequence) {
 /// session's because a repeat must get its stored answer in any epoch.
 EngineResult<Answer> in_epoch(Applying& entry) {
   const OwnershipPtr& ownership = entry.group.ownership;
-  if (!ownership) return entry.pass_on();
+  if (!ownership) {
+    // Below level 5 there is only one map. From then on any map is right about such a group.
+    const GroupRecord& head = entry.group.record;
+    const std::uint32_t epoch = entry.command.epoch;
+    if (head.level >= kFifthLevel || epoch == 0 || epoch == head.epoch) return entry.pass_on();
+    entry.may_repeat = true;
+    return moved_answer();
+  }
   EngineResult<Answer> answer =
       is_misrouted(entry.command, *ownership) ? moved_answer() : entry.pass_on();
   if (!answer || !answer->wrong_epoch) return answer;

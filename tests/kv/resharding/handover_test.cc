@@ -67,6 +67,11 @@ TEST(HandoverTest, DiskWithoutRoom_TheChangeWaitsAndSaysWhy_AndCanBeTurnedRound)
   ASSERT_TRUE(s.world.stop(3));
   s.world.set_disk_size(3, 1U << 20);
   ASSERT_TRUE(s.world.start(3));
+  const std::string ballast((900U << 10) - s.world.disk(3).used_bytes(), 'x');
+  ASSERT_TRUE(s.world.disk(3)
+                  .open("ballast", wal::OpenMode::kCreateTruncate)
+                  .value()
+                  ->write_at(0, ballast));
   s.world.run_for(seconds{2});
   ASSERT_TRUE(s.wish(2));
   s.world.run_for(seconds{6});
