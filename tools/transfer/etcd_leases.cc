@@ -45,7 +45,7 @@ std::optional<std::string> send_to_lease(Session& session, const char* method, s
 LeaseCopies::LeaseCopies(EtcdClient& source, Session& session)
     : source_(source),
       session_(session),
-      partitions_(kv::PartitionMap::founding(session.partitions(), {})),
+      partitions_(session.partition_map()),
       renewer_(
           [this, options = SessionOptions{session.options().endpoints, session.options().timeout}](
               const std::stop_token& stop) { keep_renewing(options, stop); }) {}

@@ -48,10 +48,21 @@ boost::json::object Session::get(const std::string& target) {
   return json_object(send({"GET", target, {}, ""}));
 }
 
-std::uint32_t Session::partitions() {
-  if (partitions_ == 0)
-    partitions_ = static_cast<std::uint32_t>(json_array(get("/v1/cluster"), "partitions").size());
-  return std::max(partitions_, 1u);
+const kv::PartitionMap& Session::partition_map() {
+  if (partition_map_.size() != 0) return partition_map_;
+  const boost::json::object cluster = get("/v1/cluster");
+  std::vector<kv::PartitionMap::Partition> told;
+  for (const auto& partition : json_array(cluster, "partitions")) {
+    told.push_back({.group = static_cast<std::uint32_t>(told.size() + 1)});
+    if (!partition.is_object()) continue;
+    for (const auto& value : json_array(partition.get_object(), "intervals"))
+      if (const auto* one = value.if_object())
+        told.back().intervals.push_back({json_number(*one, "first"), json_number(*one, "last")});
+  }
+  // An older node tells no intervals, and has those of the founding.
+  const auto count = std::max(static_cast<std::uint32_t>(told.size()), 1U);
+  const auto map = kv::PartitionMap::make(kv::PartitionMap::kFoundingEpoch, {}, std::move(told));
+  return partition_map_ = map ? *map : kv::PartitionMap::founding(count, {});
 }
 
 bool Session::spans_partitions() {

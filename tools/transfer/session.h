@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "kv/cluster/placement/partition_map.h"
 #include "tools/lib/cluster_client.h"
 #include "tools/transfer/failure.h"
 #include "tools/transfer/record.h"
@@ -46,7 +47,9 @@ class Session {
   std::string send(HttpRequest request);
   [[nodiscard]] boost::json::object get(const std::string& target);
 
-  [[nodiscard]] std::uint32_t partitions();
+  /// It is read once. If keys move later, a batch only costs more, since it may span partitions.
+  [[nodiscard]] const kv::PartitionMap& partition_map();
+  [[nodiscard]] std::uint32_t partitions() { return partition_map().size(); }
   /// Says whether a transaction or a list is one moment across partitions: from feature level 5 on.
   [[nodiscard]] bool spans_partitions();
   /// Items up to this revision were put below feature level 5, and show no ttl if they have one.
@@ -56,7 +59,7 @@ class Session {
  private:
   SessionOptions options_;
   ClusterClient client_;
-  std::uint32_t partitions_ = 0;
+  kv::PartitionMap partition_map_;
 };
 
 /// Reads a member that holds seconds; 0 if there is none.

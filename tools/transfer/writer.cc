@@ -203,11 +203,6 @@ class Lanes {
   std::vector<std::jthread> threads_;  // They end before all that they use.
 };
 
-/// The HTTP API tells only the number of partitions, so this takes them to be as at the founding.
-kv::PartitionMap assumed_partitions(Session& session) {
-  return kv::PartitionMap::founding(session.partitions(), {});
-}
-
 /// Collects changes into one open batch for each partition, which then takes a single log entry.
 class Batcher {
  public:
@@ -247,7 +242,7 @@ class Batcher {
 };
 
 Written write_in_batches(Session& session, const Plan& plan) {
-  const kv::PartitionMap partitions = assumed_partitions(session);
+  const kv::PartitionMap& partitions = session.partition_map();
   std::optional<Lanes> lanes(std::in_place, session.options(), plan.bytes_to_write());
   try {
     Batcher batcher(*lanes, partitions);
@@ -276,7 +271,7 @@ Written write_in_batches(Session& session, const Plan& plan) {
 }
 
 bool lies_in_several_partitions(Session& session, const Plan& plan) {
-  const kv::PartitionMap map = assumed_partitions(session);
+  const kv::PartitionMap& map = session.partition_map();
   std::set<std::uint32_t> partitions;
   plan.for_each([&](const Change& change) {
     if (change.action != Action::kSkip) partitions.insert(map.partition_of(change.record.key));
