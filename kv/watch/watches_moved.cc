@@ -38,8 +38,14 @@ bool Watches::is_behind_map(const Poll& poll) const {
 Revision Watches::limit_of(const Poll& poll, Revision head) const {
   const OwnershipPtr ownership = needs_.data.shared_engine()->ownership(poll.filter.group);
   if (!ownership) return kOpenEnded;
-  if (poll.terms.is_merged) return ownership->epoch > poll.terms.epoch ? 0 : kOpenEnded;
-  return owns_all_until(*ownership, poll.filter.range, poll.position.value_or(head));
+  const Revision position = poll.position.value_or(head);
+  if (!poll.terms.is_merged) return owns_all_until(*ownership, poll.filter.range, position);
+  if (ownership->epoch <= poll.terms.epoch) return kOpenEnded;
+  // Only of a parked poll is it certain that its asker knows the handovers up to its position.
+  if (!poll.parking) return 0;
+  const auto next =
+      std::ranges::upper_bound(ownership->changes, position, {}, &Ownership::Change::revision);
+  return next != ownership->changes.end() ? next->revision : ownership->handover.frozen_at;
 }
 
 /// A gap in the event log hides nothing from a time when the group had none of the keys.
@@ -58,7 +64,9 @@ bool Watches::skips_foreign_time(Poll& poll) const {
 /// Goes on with a poll that gets no further in its group.
 void Watches::follow_keys(const PollPtr& poll) {
   if (poll->ended()) return;
-  if (poll->for_peer) return poll->moved ? answer(poll, {}, true) : end(poll, keys_moved());
+  // The asker must not read again what it has passed, since that may be gone by then.
+  if ((poll->for_peer || poll->is_lane) && poll->moved) return answer(poll, {}, true);
+  if (poll->for_peer) return end(poll, keys_moved());
   const PartitionMap& map = needs_.routes.map();
   const bool has_newer_map = map.epoch() != poll->map_epoch;
   if (poll->is_lane && has_newer_map) return end(poll, keys_moved());

@@ -68,6 +68,11 @@ void Watches::park(const PollPtr& poll) {
 
 void Watches::unpark(Poll& poll) {
   Partition& partition = partitions_[poll.filter.group];
+  if (poll.parking->by_range && needs_.data.shared_engine()) {
+    const Revision reached = bounds_of(poll, partition.offered).settled;
+    poll.moved = poll.moved || reached > *poll.position;
+    poll.position = std::max(*poll.position, reached);
+  }
   const Poll::Parking parking = *std::exchange(poll.parking, std::nullopt);
   wake_times_.erase(parking.by_time);
   if (!parking.by_range) {
@@ -75,8 +80,6 @@ void Watches::unpark(Poll& poll) {
     return;
   }
   partition.parked.remove(stem_of(poll.filter.range), *parking.by_range);
-  if (needs_.data.shared_engine())
-    poll.position = std::max(*poll.position, bounds_of(poll, partition.offered).settled);
 }
 
 /// A poll that is reading ends when it reaches the head. One that waits at a peer asks anew.
