@@ -30,7 +30,8 @@ cairn_library(tools
   lib/txn_lines.cc
   lib/units.cc
   lib/token_flags.cc
-  lib/secrets.cc)
+  lib/secrets.cc
+  lib/placement_notes.cc)
 cairn_compile_alone(lib/http_message.cc)  # the only one that includes Beast
 target_include_directories(cairn_tools SYSTEM PRIVATE ${CAIRN_TOMLPLUSPLUS_INCLUDE_DIR})
 target_link_libraries(cairn_tools PUBLIC cairn::net_tls Boost::headers Boost::json Threads::Threads)
@@ -130,7 +131,7 @@ cairn_program(kvctl
     kvctl/etcd_source.cc kvctl/flags.cc kvctl/history.cc kvctl/lease.cc kvctl/lock.cc kvctl/member.cc kvctl/nodes.cc
     kvctl/offline.cc kvctl/operate.cc kvctl/recover.cc kvctl/states.cc kvctl/status.cc kvctl/txn.cc
     kvctl/undo.cc kvctl/usage.cc kvctl/watch.cc kvctl/auth.cc kvctl/quota.cc
-    kvctl/health.cc kvctl/transfer.cc kvctl/config.cc)
+    kvctl/health.cc kvctl/transfer.cc kvctl/config.cc kvctl/partitions.cc)
 # All of kvd but its main(), which a test replaces to give it a faulty disk.
 cairn_library(server
   kvd/kvd.cc kvd/log.cc kvd/options.cc kvd/admin_token.cc kvd/flags.cc kvd/live_settings.cc

@@ -16,6 +16,7 @@ std::vector<Sample> report_metrics(const NodeParts& parts) {
             report_not_ready(parts).empty());
   for (const auto& [group, r] : parts.replicas) {
     if (group == kMetadataGroup || !r->leads()) continue;
+    if (group > parts.routes.partitions()) continue;  // It is outside the map.
     const LedPartition led = led_partition(parts, *r);
     const auto missing = std::count_if(led.replicas.begin(), led.replicas.end(),
                                        [](const ReplicaStatus& one) { return !one.up; });

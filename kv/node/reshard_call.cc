@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "kv/cluster/placement/move_planner.h"
+#include "kv/command/lease_id.h"
 #include "kv/node/cluster_report.h"
 
 namespace cairn::kv {
@@ -46,7 +47,7 @@ class ReshardCall : public std::enable_shared_from_this<ReshardCall> {
     parts_.all_partition_reads.history(
         {.timeout = read_timeout()},
         [self = shared_from_this()](const Result<HistoryState>& state) {
-          if (!state || !state->serves_etcd) return self->measure();
+          if (!state || !state->serves_etcd) return self->check_leases();
           self->done_(Error(Errc::kBadRequest,
                             "the cluster serves etcd clients, which need one partition: start "
                             "every node without --etcd, and run `kvctl etcd off` first"));
@@ -58,6 +59,22 @@ class ReshardCall : public std::enable_shared_from_this<ReshardCall> {
     using std::chrono::milliseconds;
     return std::clamp(std::chrono::ceil<milliseconds>((deadline_ - parts_.runtime.now()) / 4),
                       milliseconds{1}, milliseconds{1000});
+  }
+
+  /// A chosen id names no home. One beyond the first page stops the first handover instead.
+  void check_leases() {
+    if (!parts_.life.works()) return record();
+    const auto is_chosen = [](const ListedLease& lease) { return home_of(lease.id) != 0; };
+    parts_.all_partition_reads.list(
+        LeaseListRequest{.limit = 1000, .timeout = read_timeout()},
+        [self = shared_from_this(), is_chosen](const Result<LeaseList>& list) {
+          if (!list || self->parts_.routes.partitions() != 1 ||
+              std::ranges::none_of(list->leases, is_chosen))
+            return self->measure();
+          self->done_(Error(Errc::kBadRequest,
+                            "leases whose ids a client chose need one partition: "
+                            "revoke them, or let them expire"));
+        });
   }
 
   void measure() {
@@ -78,30 +95,31 @@ class ReshardCall : public std::enable_shared_from_this<ReshardCall> {
   /// Thousands of moves would hold the event loop for too long.
   void plan(const PrefixUsage& all) {
     if (!parts_.life.works()) return record();
-    parts_.runtime.run(
-        Worker::kRead,
-        [plan = plan_, map = parts_.routes.map(), count = asked_.count, all] {
-          *plan = estimated_plan(map, count, all);
+    parts_.all_partition_reads.read_fresh<ReshardPlan>(
+        kMetadataGroup, deadline_,
+        [map = parts_.routes.map(), count = asked_.count, all](
+            const Engine&, const std::atomic<bool>&) { return estimated_plan(map, count, all); },
+        [self = shared_from_this()](Result<ReshardPlan> made) {
+          made ? self->record(std::move(*made)) : self->done_(made.error());
         },
-        [self = shared_from_this()] { self->record(); });
+        /*linearizable=*/false);
   }
 
   /// This also gives the refusal of a node that has stopped working.
-  void record() {
-    parts_.admin.reshard(
-        asked_, deadline_,
-        [plan = plan_, done = std::move(done_)](const Result<ReshardPlan>& recorded) {
-          if (!recorded) return done(recorded.error());
-          plan->change = recorded->change;
-          done(std::move(*plan));
-        });
+  void record(ReshardPlan made = {}) {
+    parts_.admin.reshard(asked_, deadline_,
+                         [made = std::move(made),
+                          done = std::move(done_)](const Result<ReshardPlan>& recorded) mutable {
+                           if (!recorded) return done(recorded.error());
+                           made.change = recorded->change;
+                           done(std::move(made));
+                         });
   }
 
   NodeParts& parts_;
   const ReshardRequest asked_;
   const Micros deadline_;
   Callback<ReshardPlan> done_;
-  const std::shared_ptr<ReshardPlan> plan_ = std::make_shared<ReshardPlan>();
 };
 
 }  // namespace

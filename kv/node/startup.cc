@@ -49,9 +49,11 @@ Result<void> rebuild_engine(NodeParts& parts, const std::string& why) {
 
 Result<void> open_founded(NodeParts& parts) {
   const std::uint32_t founded = parts.directory.identity().founding().partitions;
-  if (parts.runtime.options().partitions != 0 && parts.runtime.options().partitions != founded)
-    return Error(Errc::kConfiguration, "partitions: the cluster was founded with " +
-                                           std::to_string(founded) + ", and that is for good");
+  if (parts.runtime.options().partitions != 0 && parts.runtime.options().partitions != founded &&
+      !parts.directory.identity().cluster().resharding.map)
+    return Error(Errc::kConfiguration,
+                 "partitions: the cluster was founded with " + std::to_string(founded) +
+                     ": start the node with that number or with none, and use kvctl partitions");
   auto opened = open_data(parts);
   if (!opened && opened.error().code == Errc::kCorrupt)
     return parts.damage.found_at_start(parts.directory.identity(), opened.error());

@@ -20,6 +20,34 @@ std::int64_t failures_tolerated(const std::vector<raft::NodeId>& voters, IsUp is
   return std::max<std::int64_t>(-1, up - static_cast<std::int64_t>(voters.size() / 2 + 1));
 }
 
+/// No request depends on a group that waits for keys or has retired.
+bool is_spare(const NodeParts& parts, raft::GroupId group) {
+  return group > parts.routes.partitions();
+}
+
+void add_zone_warning(const NodeParts& parts, std::vector<NodeWarning>& warnings) {
+  const ClusterNode* const me = parts.membership.record().node(parts.runtime.self());
+  const std::string& zone = parts.runtime.options().zone;
+  if (me == nullptr || zone.empty() || me->zone == zone) return;
+  if (me->zone.empty())
+    warnings.push_back(
+        {"--zone takes effect once all members are up with one, at feature level 5"});
+  else
+    warnings.push_back({"the cluster has it in zone " + me->zone +
+                        ", against its --zone: kvctl member zone " + std::to_string(me->id) + "=" +
+                        zone + " moves it"});
+}
+
+/// A cluster is founded without zones. Its second record has them, and its third ends the moves.
+bool awaits_zones(const NodeParts& parts) {
+  const ClusterRecord& record = parts.membership.record();
+  if (!parts.life.running() || parts.runtime.options().zone.empty() ||
+      parts.directory.identity().boot() != 1 || parts.levels.agreed() < kFifthLevel)
+    return false;
+  return record.epoch == 1 ? !parts.records.new_zones(record).empty()
+                           : record.epoch == 2 && record.has_zones() && !record.settled();
+}
+
 std::vector<std::string> work_under_way(const NodeParts& parts) {
   std::vector<std::string> all;
   if (parts.balance.draining()) all.emplace_back("drains");
@@ -55,14 +83,15 @@ std::vector<std::string> report_not_ready(const NodeParts& parts) {
   const ClusterNode* const me = parts.membership.record().node(parts.runtime.self());
   if (me != nullptr && me->peer.empty() && !parts.runtime.options().peer.empty())
     reasons.push_back("the cluster does not know this node's peer address yet");
+  if (awaits_zones(parts)) reasons.push_back("the replicas are not spread over the zones yet");
   if (parts.membership.removed())
     reasons.push_back("this node was removed from the cluster: stop it, its directory may go");
-  for (raft::GroupId group = 0;
-       parts.life.running() && group < parts.membership.record().groups.size(); ++group)
+  for (raft::GroupId group = 0; parts.life.running() && !is_spare(parts, group); ++group)
     if (parts.membership.wants(group) && parts.replicas.find(group) == nullptr)
       reasons.push_back(parts.routes.map().group_name(group) + " has no replica here yet");
   for (std::string& fault : parts.states.faults()) reasons.push_back(std::move(fault));
   for (const auto& [group, r] : parts.replicas) {
+    if (is_spare(parts, group)) continue;
     const std::string name = parts.routes.map().group_name(group);
     if (r->core().leader() == raft::kNobody)
       reasons.push_back(name + " has no leader");
@@ -92,6 +121,7 @@ NodeStatus report_status(NodeParts& parts, const Caller& who) {
         parts.storage.wal().metrics().segments * parts.runtime.options().segment_bytes;
   status.peers = parts.links.statuses();
   for (const auto& [group, r] : parts.replicas) {
+    if (is_spare(parts, group)) continue;
     if (r->leads()) status.leads.push_back(led_partition(parts, *r));
     if (r->core().leader() == raft::kNobody && group != kMetadataGroup)
       status.leaderless.push_back(parts.routes.map().partition_of_group(group));
@@ -99,6 +129,7 @@ NodeStatus report_status(NodeParts& parts, const Caller& who) {
   status.feature_level = parts.levels.reached();
   status.feature_level_offered = parts.levels.offered();
   parts.access.add_warnings(status.warnings);
+  add_zone_warning(parts, status.warnings);
   status.under_way = work_under_way(parts);
   if (parts.storage.has_engine()) {
     const EngineMetrics engine = parts.storage.engine().metrics();

@@ -88,7 +88,7 @@ TEST(Render, Cluster_HasTheContractsMembers) {
               "state":"up","membership":"active","learner":false},
              {"id":2,"http":"","peer":"","client":"","state":"self","membership":"joining",
               "learner":true}],
-    "epoch":"4","change_under_way":true,"replicas":0,
+    "epoch":"4","change_under_way":true,"replicas":0,"resharding":null,
     "partitions":[{"id":0,"leader":2,"term":"3","commit":"4","applied":"5",
                    "replicas":[{"node":2,"match":"6","state":"leader","role":"voter",
                                 "diverged":false}],

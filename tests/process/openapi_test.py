@@ -84,6 +84,7 @@ class Served(unittest.TestCase):
         follower = next(node.id for node in cluster.nodes if node is not cluster.leader())
         for verb in ("diff", "heal"):
             call("POST", f"/v1/cluster/partitions/0/{verb}", {"node": follower})
+        call("POST", "/v1/cluster/partitions", {"count": 3, "dry_run": True})
         call("POST", "/v1/cluster/partitions/0/leader", {"to": follower})
         call("POST", "/v1/cluster/nodes", {"remove": [3], "dry_run": True})
         call("PUT", "/v1/node/log-level", {"level": "info"})

@@ -180,14 +180,14 @@ int kvctl_main(std::vector<std::string> words) {
 
 const std::vector<Verb>& verbs() {
   static const std::vector<Verb> kVerbs{
-      put_verb(),     get_verb(),      del_verb(),    scan_verb(),    txn_verb(),
-      watch_verb(),   lease_verb(),    lock_verb(),   locks_verb(),   history_verb(),
-      undo_verb(),    export_verb(),   import_verb(), du_verb(),      quota_verb(),
-      cluster_verb(), ring_verb(),     member_verb(), leader_verb(),  backup_verb(),
-      restore_verb(), verify_verb(),   wal_verb(),    recover_verb(), diff_verb(),
-      heal_verb(),    replicas_verb(), status_verb(), drain_verb(),   log_level_verb(),
-      config_verb(),  compact_verb(),  cert_verb(),   auth_verb(),    health_verb(),
-      etcd_verb()};
+      put_verb(),     get_verb(),       del_verb(),    scan_verb(),    txn_verb(),
+      watch_verb(),   lease_verb(),     lock_verb(),   locks_verb(),   history_verb(),
+      undo_verb(),    export_verb(),    import_verb(), du_verb(),      quota_verb(),
+      cluster_verb(), ring_verb(),      member_verb(), leader_verb(),  backup_verb(),
+      restore_verb(), verify_verb(),    wal_verb(),    recover_verb(), diff_verb(),
+      heal_verb(),    replicas_verb(),  status_verb(), drain_verb(),   log_level_verb(),
+      config_verb(),  compact_verb(),   cert_verb(),   auth_verb(),    health_verb(),
+      etcd_verb(),    partitions_verb()};
   return kVerbs;
 }
 

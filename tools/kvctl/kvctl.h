@@ -55,6 +55,7 @@ struct Verb {
 [[nodiscard]] Verb member_verb();
 [[nodiscard]] Verb leader_verb();
 [[nodiscard]] Verb replicas_verb();
+[[nodiscard]] Verb partitions_verb();
 [[nodiscard]] Verb diff_verb();
 [[nodiscard]] Verb heal_verb();
 [[nodiscard]] Verb status_verb();

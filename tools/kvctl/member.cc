@@ -6,6 +6,7 @@
 #include "kv/offline/addresses.h"
 #include "tools/kvctl/kvctl.h"
 #include "tools/lib/json_view.h"
+#include "tools/lib/placement_notes.h"
 #include "tools/lib/plain_text.h"
 #include "tools/lib/text_table.h"
 #include "tools/lib/units.h"
@@ -131,12 +132,24 @@ int wait_for(const Context& context, std::uint64_t change) {
   }
 }
 
+/// Advice is no reason to fail, so a cluster that does not answer gives none.
+std::string advice_after(const Context& context, const json::object& change,
+                         const json::object& plan) {
+  if (!change.contains("add") || change.contains("remove")) return "";
+  const auto cluster =
+      json_object(context.client.send({"GET", "/v1/cluster", {}, ""}).response.body);
+  const std::string advice = advice_on_partitions(cluster, change, plan);
+  return advice.empty() ? "" : "afterwards " + advice + "\n";
+}
+
 int show_plan(const Context& context, const HttpRequest& request) {
   HttpResponse response;
   if (int status = exchange(context, request, response)) return status;
   const auto plan = json_object(response.body);
   const std::string text =
-      context.output == Output::kTable ? plan_text(plan) : response.body + "\n";
+      context.output == Output::kTable
+          ? plan_text(plan) + advice_after(context, json_object(request.body), plan)
+          : response.body + "\n";
   if (!print(text)) return kRefused;
   if (!context.settings.on("wait") || response.status != 202) return kDone;
   return wait_for(context, json_number(plan, "change"));
@@ -217,6 +230,18 @@ int update(const Context& context) {
   return post_change(context, {{"update", members}});
 }
 
+int assign_zones(const Context& context) {
+  json::array zones;
+  for (const std::string& word : words_after_first(context)) {
+    const std::size_t sign = word.find('=');
+    const auto id = node_id(word.substr(0, sign));
+    if (!id || sign == std::string::npos) return usage("\"" + word + "\" is not ID=ZONE");
+    zones.push_back(json::object{{"id", *id}, {"zone", word.substr(sign + 1)}});
+  }
+  if (zones.empty()) return usage("which node? member zone ID=ZONE");
+  return post_change(context, {{"zones", zones}});
+}
+
 int promote(const Context& context) {
   const auto id = context.arguments.size() == 2 ? node_id(context.arguments[1]) : std::nullopt;
   if (!id) return usage("member promote ID");
@@ -233,8 +258,13 @@ int list(const Context& context) {
   if (int status = exchange(context, {"GET", "/v1/cluster", {}, ""}, response)) return status;
   if (context.output != Output::kTable) return print(response.body + "\n") ? kDone : kRefused;
   const auto answer = json_object(response.body);
-  TextTable nodes(
-      {"NODE", "PEER", "STATE", "MEMBERSHIP", "LEADS", "VOTES IN", "LEARNS", "WANTED IN"});
+  const bool zoned = zone_failures_tolerated(answer).has_value();
+  const auto with_zone = [zoned](std::vector<std::string> row, const std::string& zone) {
+    if (zoned) row.push_back(printable(zone));
+    return row;
+  };
+  TextTable nodes(with_zone(
+      {"NODE", "PEER", "STATE", "MEMBERSHIP", "LEADS", "VOTES IN", "LEARNS", "WANTED IN"}, "ZONE"));
   for (const auto& value : json_array(answer, "nodes")) {
     if (!value.is_object()) continue;
     const auto& node = value.get_object();
@@ -252,9 +282,11 @@ int list(const Context& context) {
         wanted += json::serialize(node_wanted) == id ? 1 : 0;
     }
     const std::string learner = json_text(node, "learner") == "true" ? " (learner)" : "";
-    nodes.add({id, printable(json_text(node, "peer")), printable(json_text(node, "state")),
-               printable(json_text(node, "membership")) + learner, std::to_string(leads),
-               std::to_string(votes), std::to_string(learns), std::to_string(wanted)});
+    nodes.add(
+        with_zone({id, printable(json_text(node, "peer")), printable(json_text(node, "state")),
+                   printable(json_text(node, "membership")) + learner, std::to_string(leads),
+                   std::to_string(votes), std::to_string(learns), std::to_string(wanted)},
+                  json_text(node, "zone", "-")));
   }
   const std::string title =
       "epoch " + json_text(answer, "epoch") +
@@ -270,8 +302,9 @@ int member(const Context& context) {
   if (what == "replace") return replace(context);
   if (what == "promote") return promote(context);
   if (what == "update") return update(context);
+  if (what == "zone") return assign_zones(context);
   if (what == "list" && context.arguments.size() == 1) return list(context);
-  return usage("member add, remove, replace, promote, update or list");
+  return usage("member add, remove, replace, promote, update, zone or list");
 }
 
 int replicas(const Context& context) {
@@ -308,8 +341,8 @@ int leader(const Context& context) {
 Verb member_verb() {
   return {
       "member",
-      "add|remove|replace|promote|update|list ...",
-      "add, remove or replace nodes, change their addresses; show them",
+      "add|remove|replace|promote|update|zone|list ...",
+      "add, remove or replace nodes, change their addresses or zones; show them",
       "kvctl member list\n"
       "  kvctl member add 4=127.0.0.1:9004 --dry-run   # voters, failures tolerated, bytes\n"
       "  kvctl member add 4=127.0.0.1:9004 --wait      # the node runs with --cluster of the "
@@ -318,6 +351,7 @@ Verb member_verb() {
       "  kvctl member promote 5                        # ... until now\n"
       "  kvctl member replace 3 6=127.0.0.1:9006 --wait\n"
       "  kvctl member remove 2\n"
+      "  kvctl member zone 1=a 2=b 3=c --dry-run       # which replicas these zones would move\n"
       "  kvctl member update 3=127.0.0.1:9103          # node 3 was restarted with this --peer\n"
       "  kvctl member update --data-dir d1,d2,d3 1=127.0.0.1:9101 2=127.0.0.1:9102 "
       "3=127.0.0.1:9103",

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "tools/lib/json_view.h"
+#include "tools/lib/placement_notes.h"
 #include "tools/lib/text_table.h"
 
 namespace cairn::tools {
@@ -30,22 +31,8 @@ bool is_true(const json::object& object, std::string_view name) {
   return json_text(object, name) == "true";
 }
 
-json::object part(const json::object& object, std::string_view name) {
-  const json::value* const value = object.if_contains(name);
-  return value != nullptr && value->is_object() ? value->get_object() : json::object();
-}
-
 std::string node_name(std::uint64_t id) {
   return "node " + std::to_string(id);
-}
-
-/// "12 s", "3 min", "5 h", "9 d"
-std::string age_text(std::int64_t ms) {
-  const std::int64_t seconds = ms / 1000;
-  if (seconds < 120) return std::to_string(seconds) + " s";
-  if (seconds < 7'200) return std::to_string(seconds / 60) + " min";
-  if (seconds < 172'800) return std::to_string(seconds / 3'600) + " h";
-  return std::to_string(seconds / 86'400) + " d";
 }
 
 std::string clock_text(std::int64_t ms) {
@@ -91,7 +78,7 @@ void judge_node(const AskedNode& node, ClusterPage& page) {
   for (const auto& reason : json_array(node.status, "reasons"))
     if (reason.is_string() && !reason.get_string().starts_with("draining"))
       page.problems.push_back(who + " is not ready: " + std::string(reason.get_string()));
-  const json::object disk = part(node.status, "disk");
+  const json::object disk = json_part(node.status, "disk");
   const std::uint64_t free = json_number(disk, "free_bytes");
   const std::uint64_t total = json_number(disk, "total_bytes");
   if (!is_true(disk, "full") && double(free) < kDiskNearlyFull * double(total))
@@ -158,13 +145,14 @@ void judge_partitions(const json::object& cluster, ClusterPage& page) {
   }
   if (!any) page.failures_tolerated = -1;
   std::vector<std::string> leaderless;
-  for (const auto& value : json_array(cluster, "partitions")) {
-    if (!value.is_object()) continue;
-    ++page.partitions;
-    const json::object& partition = value.get_object();
-    const std::string id = json_text(partition, "id");
-    const std::uint64_t leader = json_number(partition, "leader");
-    if (led.count(id) == 0 && (leader == 0 || silent.count(leader) == 0)) leaderless.push_back(id);
+  page.partitions = json_objects(cluster, "partitions").size();
+  for (const char* const list : {"partitions", "emptied"}) {
+    for (const json::object& partition : json_objects(cluster, list)) {
+      const std::string id = json_text(partition, "id");
+      const std::uint64_t leader = json_number(partition, "leader");
+      if (led.count(id) == 0 && (leader == 0 || silent.count(leader) == 0))
+        leaderless.push_back(id);
+    }
   }
   if (leaderless.empty()) return;
   page.failures_tolerated = -1;
@@ -192,6 +180,22 @@ void judge_undecided(const json::object& cluster, ClusterPage& page) {
   page.problems.push_back(text + "; their keys are locked until all their partitions have leaders");
 }
 
+void judge_placement(const json::object& cluster, ClusterPage& page) {
+  page.zone_failures_tolerated = zone_failures_tolerated(cluster);
+  if (const json::object change = json_part(cluster, "resharding"); !change.empty()) {
+    page.resharding = change;
+    const bool stuck = change.contains("obstacle") && !json_part(change, "move").empty();
+    (stuck ? page.problems : page.notes).push_back(resharding_text(change));
+  } else if (std::string advice = advice_on_partitions(cluster); !advice.empty()) {
+    page.notes.push_back(std::move(advice));
+  }
+  std::vector<std::string> emptied;
+  for (const json::object& partition : json_objects(cluster, "emptied"))
+    emptied.push_back(json_text(partition, "id"));
+  if (!emptied.empty())
+    page.notes.push_back("emptied, and kept for leases and the past: " + partition_names(emptied));
+}
+
 /// Nodes may lag, so the newest that any of them knows is shown.
 void note_last_backup(ClusterPage& page) {
   const json::object* newest = nullptr;
@@ -202,7 +206,7 @@ void note_last_backup(ClusterPage& page) {
     if (node.status.contains("backup") && (newest == nullptr || age(node.status) < age(*newest)))
       newest = &node.status;
   if (newest == nullptr) return;
-  const json::object backup = part(*newest, "backup");
+  const json::object backup = json_part(*newest, "backup");
   page.notes.push_back("last good backup: " + age_text(age(*newest)) + " ago, " +
                        size_text(json_number(backup, "bytes")) + ", on " +
                        node_name(json_number(backup, "node")) + " in " +
@@ -272,7 +276,7 @@ std::vector<std::string> row_of(const AskedNode& node, const std::vector<AskedNo
   std::size_t leads = 0;
   for (const auto& led : json_array(node.status, "leads"))
     leads += led.is_object() && json_text(led.get_object(), "id") != "metadata" ? 1 : 0;
-  const json::object disk = part(node.status, "disk");
+  const json::object disk = json_part(node.status, "disk");
   row.insert(row.end(),
              {std::to_string(leads), lag_of(node.id, nodes),
               is_true(disk, "full") ? "full" : size_text(json_number(disk, "free_bytes")),
@@ -289,7 +293,7 @@ std::string holdings_text(const std::vector<AskedNode>& nodes) {
   constexpr std::string_view kOfUser = " of user ";
   std::map<std::pair<std::string, std::string>, std::uint64_t> most;
   for (const AskedNode& node : nodes) {
-    const json::object counts = part(node.status, "counts");
+    const json::object counts = json_part(node.status, "counts");
     for (const auto& count : counts) {
       const std::string name(count.key());
       const std::size_t at = name.find(kOfUser);
@@ -306,6 +310,14 @@ std::string holdings_text(const std::vector<AskedNode>& nodes) {
 }
 
 }  // namespace
+
+std::string age_text(std::int64_t ms) {
+  const std::int64_t seconds = ms / 1000;
+  if (seconds < 120) return std::to_string(seconds) + " s";
+  if (seconds < 7'200) return std::to_string(seconds / 60) + " min";
+  if (seconds < 172'800) return std::to_string(seconds / 3'600) + " h";
+  return std::to_string(seconds / 86'400) + " d";
+}
 
 std::string size_text(std::uint64_t bytes) {
   const char* const units[] = {"B", "KiB", "MiB", "GiB", "TiB"};
@@ -325,6 +337,7 @@ ClusterPage make_cluster_page(const json::object& cluster, std::vector<AskedNode
   for (const AskedNode& node : page.nodes) judge_node(node, page);
   judge_partitions(cluster, page);
   judge_undecided(cluster, page);
+  judge_placement(cluster, page);
   judge_warnings(page);
   note_last_backup(page);
   compare_versions(page);
@@ -343,10 +356,13 @@ std::string page_text(const ClusterPage& page) {
   out += "; " + std::to_string(page.partitions) +
          (page.partitions == 1 ? " partition, " : " partitions, ");
   if (page.failures_tolerated < 0)
-    out += "not all of them have a majority\n";
+    out += "not all of them have a majority";
   else
     out += std::to_string(page.failures_tolerated) + " more " +
-           (page.failures_tolerated == 1 ? "node" : "nodes") + " may fail\n";
+           (page.failures_tolerated == 1 ? "node" : "nodes") + " may fail";
+  if (const auto zones = page.zone_failures_tolerated)
+    out += "; " + std::to_string(*zones) + (*zones == 1 ? " zone" : " zones") + " may fail";
+  out += "\n";
   for (const std::string& problem : page.problems) out += "  ! " + printable(problem) + "\n";
   for (const std::string& note : page.notes) out += "  - " + printable(note) + "\n";
   TextTable table({"NODE", "STATE", "LEADS", "BEHIND", "DISK FREE", "DATABASE", "CLOCK", "RUNS FOR",
@@ -373,15 +389,19 @@ json::object page_json(const ClusterPage& page) {
       one["error"] = node.error;
     nodes.push_back(std::move(one));
   }
-  return {{"cluster_id", page.cluster_id},
-          {"healthy", page.healthy()},
-          {"failures_tolerated", page.failures_tolerated},
-          {"partitions", page.partitions},
-          {"problems", std::move(problems)},
-          {"notes", std::move(notes)},
-          {"nodes", std::move(nodes)},
-          {"undecided", page.undecided},
-          {"oldest_undecided_ms", page.oldest_undecided_ms}};
+  return {
+      {"cluster_id", page.cluster_id},
+      {"healthy", page.healthy()},
+      {"failures_tolerated", page.failures_tolerated},
+      {"partitions", page.partitions},
+      {"problems", std::move(problems)},
+      {"notes", std::move(notes)},
+      {"nodes", std::move(nodes)},
+      {"undecided", page.undecided},
+      {"oldest_undecided_ms", page.oldest_undecided_ms},
+      {"zone_failures_tolerated",
+       page.zone_failures_tolerated ? json::value(*page.zone_failures_tolerated) : json::value()},
+      {"resharding", page.resharding}};
 }
 
 }  // namespace cairn::tools

@@ -4,6 +4,7 @@
 
 #include <boost/json.hpp>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -28,12 +29,16 @@ struct ClusterPage {
   std::vector<std::string> notes;     // worth knowing: what is under way, versions that differ
   std::uint64_t undecided = 0;        // transactions, once for each partition where they hold locks
   std::int64_t oldest_undecided_ms = 0;
+  std::optional<std::uint64_t> zone_failures_tolerated;  // if there are zones
+  boost::json::value resharding;                         // as in /v1/cluster
 
   [[nodiscard]] bool healthy() const { return problems.empty(); }
 };
 
 /// Rounds a size for people to read: "1.2 GiB".
 [[nodiscard]] std::string size_text(std::uint64_t bytes);
+/// Rounds a time likewise: "12 s", "3 min", "5 h", "9 d".
+[[nodiscard]] std::string age_text(std::int64_t ms);
 
 [[nodiscard]] ClusterPage make_cluster_page(const boost::json::object& cluster,
                                             std::vector<AskedNode> nodes);

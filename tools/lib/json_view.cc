@@ -37,6 +37,19 @@ const boost::json::array& json_array(const boost::json::object& object, std::str
   return value && value->is_array() ? value->get_array() : kNone;
 }
 
+boost::json::object json_part(const boost::json::object& object, std::string_view name) {
+  const boost::json::value* const value = object.if_contains(name);
+  return value != nullptr && value->is_object() ? value->get_object() : boost::json::object();
+}
+
+std::vector<std::reference_wrapper<const boost::json::object>> json_objects(
+    const boost::json::object& object, std::string_view name) {
+  std::vector<std::reference_wrapper<const boost::json::object>> objects;
+  for (const auto& value : json_array(object, name))
+    if (value.is_object()) objects.emplace_back(value.get_object());
+  return objects;
+}
+
 std::optional<std::string> json_bytes(const boost::json::object& object, std::string_view name) {
   const auto* plain = object.if_contains(name);
   if (plain && plain->is_string()) return std::string(plain->get_string());

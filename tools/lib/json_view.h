@@ -3,9 +3,11 @@
 
 #include <boost/json.hpp>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace cairn::tools {
 
@@ -17,6 +19,12 @@ namespace cairn::tools {
 [[nodiscard]] std::uint64_t json_number(const boost::json::object& object, std::string_view name);
 [[nodiscard]] const boost::json::array& json_array(const boost::json::object& object,
                                                    std::string_view name);
+/// Returns the object of this name, or an empty one.
+[[nodiscard]] boost::json::object json_part(const boost::json::object& object,
+                                            std::string_view name);
+/// Returns the objects in the array of this name.
+[[nodiscard]] std::vector<std::reference_wrapper<const boost::json::object>> json_objects(
+    const boost::json::object& object, std::string_view name);
 /// The bytes of "name", or of "name_base64".
 [[nodiscard]] std::optional<std::string> json_bytes(const boost::json::object& object,
                                                     std::string_view name);

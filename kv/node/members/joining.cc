@@ -89,6 +89,14 @@ void Joining::join_by(const ClusterRecord& record) {
   if (target_.cluster_id == 0 || record.cluster_id != target_.cluster_id) return;
   if (record.epoch <= candidate_.epoch || founding_under_way_) return;
   meet(record);
+  // Once the number has changed, nodes may have been set up with any of its values.
+  const std::uint32_t asked = runtime_.options().partitions;
+  if (asked != 0 && asked != target_.partitions && !record.resharding.map) {
+    runtime_.log(LogLine::Level::kError, "it does not join: the cluster was founded with " +
+                                             std::to_string(target_.partitions) +
+                                             " partitions, and this node asks for another number");
+    return;
+  }
   const ClusterNode* me = record.node(runtime_.self());
   if (me == nullptr || me->incarnation != directory_.identity().incarnation()) return;
   founding_under_way_ = true;
@@ -158,12 +166,6 @@ void Joining::say_founding(NodeNumber peer) {
 
 void Joining::begin_join(const net::FoundingRecord& founding) {
   if (target_ == founding || founding.cluster_id == 0) return;
-  if (runtime_.options().partitions != 0 && runtime_.options().partitions != founding.partitions) {
-    runtime_.log(LogLine::Level::kError, "it does not join: the cluster was founded with " +
-                                             std::to_string(founding.partitions) +
-                                             " partitions, and this node asks for another number");
-    return;
-  }
   target_ = founding;
   candidate_ = {};
   runtime_.log(LogLine::Level::kInfo, "found a cluster to join");
@@ -213,8 +215,9 @@ void Joining::founded(const Result<void>& recorded) {
   }
   runtime_.log(LogLine::Level::kInfo,
                (target_.cluster_id != 0 ? std::string("joined: ") : std::string("founded: ")) +
-                   std::to_string(membership_.record().partitions()) + " partitions on " +
-                   std::to_string(membership_.record().nodes.size()) + " nodes");
+                   std::to_string(membership_.record().partition_map().serving()) +
+                   " partitions on " + std::to_string(membership_.record().nodes.size()) +
+                   " nodes");
   target_ = {};
   candidate_ = {};
   rejoin_ = false;

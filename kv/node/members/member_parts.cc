@@ -26,6 +26,7 @@ void check_health(MemberParts& parts) {
   for (PeerStatus& peer : parts.links.statuses())
     facts.peers.push_back({peer.node, std::move(peer.address), peer.up, std::move(peer.trouble)});
   for (const auto& [group, r] : parts.replicas) {
+    if (group > parts.routes.partitions()) continue;  // It is outside the map.
     if (r->leads()) facts.leads.push_back(group);
     if (r->has_state() && r->core().leader() == raft::kNobody) facts.leaderless.push_back(group);
   }

@@ -28,8 +28,9 @@ void add_replica_metrics(const PeerParts& parts, Samples& out) {
   out.gauge("cairn_is_metadata_leader", "1 where this node leads the metadata group",
             metadata != nullptr && metadata->leads());
   for (const auto& [group, r] : parts.replicas) {
-    if (group == kMetadataGroup) continue;
-    const auto partition = label("partition", parts.routes.map().partition_of_group(group));
+    const std::uint32_t number = parts.routes.map().partition_of_group(group);
+    if (number == kNoPartition) continue;
+    const auto partition = label("partition", number);
     out.gauge("cairn_has_leader", "1 while this node knows a leader of the partition",
               r->core().leader() != raft::kNobody, partition);
     out.gauge("cairn_is_leader", "1 where this node leads the partition", r->leads(), partition);

@@ -43,8 +43,13 @@ std::string advice_for_missing(NodeNumber node, bool founded) {
 
 std::string group_list(const std::vector<raft::GroupId>& groups, const PartitionMap& map) {
   std::vector<std::uint32_t> numbers;
-  for (const raft::GroupId group : groups)
-    if (group != kMetadataGroup) numbers.push_back(map.partition_of_group(group));
+  for (const raft::GroupId group : groups) {
+    if (group == kMetadataGroup) continue;
+    const std::uint32_t partition = map.partition_of_group(group);
+    // One that has just left the map keeps its number.
+    numbers.push_back(partition != kNoPartition ? partition
+                                                : static_cast<std::uint32_t>(group - 1));
+  }
   std::sort(numbers.begin(), numbers.end());
   const bool metadata = numbers.size() < groups.size();
   std::string text;

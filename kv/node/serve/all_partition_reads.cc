@@ -312,6 +312,8 @@ void AllPartitionReads::end_all(const Error& error) {
 
 template void AllPartitionReads::read_fresh(raft::GroupId, Micros, Read<ConfigState>,
                                             Callback<ConfigState>, bool);
+template void AllPartitionReads::read_fresh(raft::GroupId, Micros, Read<ReshardPlan>,
+                                            Callback<ReshardPlan>, bool);
 template void AllPartitionReads::list(const LeaseListRequest&, Callback<LeaseList>);
 template void AllPartitionReads::list(const LockListRequest&, Callback<LockList>);
 template void AllPartitionReads::read_here(raft::GroupId, const LeaseListRequest&, Micros,

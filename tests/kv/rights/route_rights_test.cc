@@ -64,6 +64,7 @@ const std::vector<RouteCase> kRouteCases{
     {kUser, "GET", "/v1/cluster"},
     {kAdmin, "POST", "/v1/cluster/nodes", R"({"remove":[9]})"},
     {kAdmin, "POST", "/v1/cluster/nodes/9/promote"},
+    {kAdmin, "POST", "/v1/cluster/partitions", R"({"count":2,"dry_run":true})"},
     {kAdmin, "POST", "/v1/cluster/partitions/0/leader", R"({"to":9})"},
     {kAdmin, "POST", "/v1/cluster/partitions/0/diff", R"({"node":9})"},
     {kAdmin, "POST", "/v1/cluster/partitions/0/heal", R"({"node":9})"},
