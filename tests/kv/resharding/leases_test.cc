@@ -45,17 +45,23 @@ class TimedStory : public ReshardStory {
                LockRequest{.action = LockRequest::Action::kRelease, .name = name, .token = token})
         .has_value();
   }
-  /// Returns the events of the key after a revision: 'x' for an expiry, and 'r' for another
-  /// removal.
+  std::vector<kv::Event> events(const WatchOptions& watch) {
+    std::vector<kv::Event> all;
+    EventsRequest poll{.watch = watch, .wait = milliseconds{300}};
+    for (int empty_polls = 0; empty_polls < 2;) {
+      const EventBatch batch = ask(1, poll).value();
+      all.insert(all.end(), batch.events.begin(), batch.events.end());
+      empty_polls += batch.events.empty() ? 1 : 0;
+      poll.watch.after.reset();
+      poll.watch.cursor = batch.cursor;
+    }
+    return all;
+  }
+  /// Returns an 'x' for each expiry of the key after a revision, and an 'r' for each other removal.
   std::string removals(const std::string& key, Revision after) {
     std::string kinds;
-    EventsRequest poll{.watch = {.key = key, .after = after}, .wait = milliseconds{300}};
-    for (int polls = 0; polls < 3; ++polls) {
-      const EventBatch batch = ask(1, poll).value();
-      for (const kv::Event& event : batch.events)
-        if (event.kind == kv::Event::Kind::kRemove) kinds += event.expired ? 'x' : 'r';
-      poll.watch = {.key = key, .cursor = batch.cursor};
-    }
+    for (const kv::Event& event : events({.key = key, .after = after}))
+      if (event.kind == kv::Event::Kind::kRemove) kinds += event.expired ? 'x' : 'r';
     return kinds;
   }
   Revision written(const std::string& key) {
@@ -89,6 +95,34 @@ TEST(MovingLeasesTest, TtlAndLease_EndOnTime_AfterTheirKeysHaveGoneAndComeBack) 
   s.converge();
   for (const raft::GroupId group : {1U, 2U})
     EXPECT_EQ(s.world.node(1).engine()->leases().timers(group).count, 0U);
+}
+
+TEST(MovingLeasesTest, ExpiriesDuringHandovers_RemoveEachKeyOnce) {
+  for (const std::uint64_t seed : seeds(1)) {
+    TimedStory s(seed, 2);
+    std::vector<std::string> keys;
+    const Revision before = s.finish(s.world.put(1, "mark", "")).value().revision;
+    for (int i = 0; i < 30; ++i) {
+      const std::string name = "e/" + std::to_string(i);
+      const LeaseId id = s.grant(seconds{2}, name);
+      ASSERT_TRUE(s.put_with(keys.emplace_back(name + "leased"), {.lease = id}));
+      ASSERT_TRUE(s.put_with(keys.emplace_back(name + "timed"), {.ttl = seconds{2}}));
+      s.world.run_for(milliseconds{25});
+    }
+    // Slow disks keep the keys in transit for most of the time.
+    for (const NodeId node : s.world.running()) s.world.slow_down(node, World::Part::kLog, 100);
+    std::uint32_t count = 2;
+    for (const Time end = s.world.now() + seconds{3}; s.world.now() < end;)
+      ASSERT_TRUE(s.reshard(count = 3 - count));
+    s.world.run_for(seconds{2});
+    std::vector<std::string> expired;
+    for (const kv::Event& event : s.events({.prefix = "e/", .after = before}))
+      if (event.expired) expired.push_back(event.item.key);
+    std::ranges::sort(keys);
+    std::ranges::sort(expired);
+    EXPECT_EQ(expired, keys);
+    s.converge();
+  }
 }
 
 TEST(MovingLeasesTest, RevokeInAnyPhase_AnswersWhenAllKeysAreGone_EachWithOneEvent) {
