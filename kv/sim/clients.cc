@@ -204,6 +204,7 @@ void Clients::remove_prefix(std::size_t client, const SeenPtr& seen) {
     if (done.ok()) {
       seen->revision = (*done.answer)->revision;
       seen->deleted = (*done.answer)->deleted;
+      seen->partial = (*done.answer)->next.has_value();
     }
     ended(client, seen, error_in(done));
   };

@@ -34,6 +34,7 @@ struct Seen {
   Revision revision = 0;
   std::uint64_t version = 0, deleted = 0;
   bool created = false, replayed = false;
+  bool partial = false;      // a prefix delete that has named a next page
   bool lease = false;        // a read under a lease, if there is one
   std::optional<Item> item;  // read
   std::vector<Item> items;   // scanned

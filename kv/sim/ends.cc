@@ -57,7 +57,8 @@ void World::stop_later(NodeId id, Time limit, std::function<void(bool)> then) {
 
 void World::stopped(NodeId id, bool in_time) {
   Member& member = members_.at(id);
-  if (in_time) {
+  // A call may have gone with the task that found no memory.
+  if (in_time && !member.life->memory.ran_out) {
     for (const auto& [number, pending] : member.life->pending) {
       if (pending->begun) fail("node " + std::to_string(id) + " stopped with a call unanswered");
     }

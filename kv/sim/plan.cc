@@ -86,7 +86,8 @@ class Draw {
 
   void levels() {
     raft::Random r = random("plan-levels");
-    const Levels drawn = chance(r, 400) ? Levels::kMixed : Levels::kNewest;
+    const Levels drawn =
+        chance(r, profile_.reshards ? 200 : 400) ? Levels::kMixed : Levels::kNewest;
     plan_.levels = plan_.request.levels.value_or(profile_.levels.value_or(drawn));
     // An upgrade restarts nodes, and in a calm run nothing happens to them.
     if (plan_.calm && plan_.levels == Levels::kMixed) plan_.levels = Levels::kNewest;
@@ -145,7 +146,8 @@ class Draw {
     const RunRequest& request = plan_.request;
     const bool drawn = chance(r, 333) && request.profile == "swarm" && !request.levels;
     if (request.keeps_partitions || !(drawn || profile_.reshards)) return;
-    plan_.reshard_every = log_uniform(r, Time(400'000), Time(1'600'000));
+    plan_.reshard_every = log_uniform(r, Time(300'000), Time(1'200'000));
+    if (!profile_.reshards) plan_.reshard_every *= 2;  // Its runs are longer.
     plan_.partitions_max = static_cast<std::uint32_t>(log_uniform(r, 2, 6));
     plan_.handover_chunk_bytes = log_uniform(r, 128, 8'191);
     plan_.changes_config = chance(r, 300);

@@ -265,11 +265,12 @@ Profile resharding_profile() {
   p.reshards = true;
   p.crowds.insert(
       {kTransactions, kPast, kLists, kConsistency, kUsage, kWatches, kLeases, kLocks, kAccess});
-  p.length_min = Time(3'000'000);
-  p.length_max = Time(6'000'000);
   p.fault_every_min = Time(2'000'000);
   p.fault_every_max = Time(16'000'000);
-  p.think_min = Time(40'000);
+  p.length_min = Time(2'000'000);
+  p.length_max = Time(3'999'000);
+  p.think_min = Time(80'000);
+  p.think_max = Time(319'000);
   p.keys_min = 4;
   p.keys_max = 12;
   return p;

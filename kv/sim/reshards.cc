@@ -70,9 +70,12 @@ void Reshards::wish() {
   if (running.empty()) return;
   const NodeId at = running[random_.next() % running.size()];
   ReshardRequest request;
-  request.count = static_cast<std::uint32_t>(random_.between(1, plan_.partitions_max));
+  const ClusterRecord& record = newest_record(world_);
+  const bool turns = record.resharding.wanted != 0;
+  request.count = static_cast<std::uint32_t>(random_.between(1, plan_.partitions_max - 1));
+  if (request.count >= (turns ? record.resharding.wanted : record.partition_map().serving()))
+    ++request.count;
   request.timeout = plan_.timeout;
-  const bool turns = world_.node(at).record().resharding.wanted != 0;
   world_.request(at, request)->then = [this, turns](const auto& call) {
     if (call.ok()) {
       ++probes_["reshard-wishes"];

@@ -20,7 +20,9 @@ Upgrades::Upgrades(World& world, const Plan& plan)
 
 void Upgrades::begin() {
   if (plan_.levels != Levels::kMixed) return;
-  const Time pause(static_cast<std::int64_t>(random_.between(100'000, 1'200'000)));
+  // Partitions change only after the upgrade, so that must leave time for them.
+  const std::uint64_t longest = plan_.reshards() ? 400'000 : 1'200'000;
+  const Time pause(static_cast<std::int64_t>(random_.between(100'000, longest)));
   world_.at(world_.now() + pause, [this] {
     if (old_.empty()) return;
     replace_one();

@@ -187,6 +187,7 @@ void Visitors::remove(std::size_t visitor) {
 
 /// Two keys at most: the first of them, since it begins at the front.
 void Visitors::clear(std::size_t visitor) {
+  if (plan_.reshards()) return repeat(visitor);  // It would take a step in each partition.
   Visitor& v = visitors_[visitor];
   const VisitPtr visit = begin_visit(visitor, "step of a prefix delete");
   RemovePrefixOptions options;

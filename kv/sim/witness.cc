@@ -192,7 +192,8 @@ WitnessVerdict judge_calls(const std::vector<std::shared_ptr<Seen>>& calls,
     const auto model = models.find(seen->group);
     if (model == models.end()) continue;
     Judge(model->second, partitions == 1 && !is_lineage(seen->group), verdict).judge(*seen);
-    if (seen->kind < Kind::kRemovePrefix || seen->outcome != Outcome::kOk) continue;
+    if (seen->kind < Kind::kRemovePrefix || seen->outcome != Outcome::kOk || seen->partial)
+      continue;
     for (const auto& [group, part] : models)
       if (is_lineage(group)) Judge(part, false, verdict).judge_part(*seen);
   }
