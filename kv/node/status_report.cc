@@ -44,6 +44,9 @@ bool awaits_zones(const NodeParts& parts) {
   if (!parts.life.running() || parts.runtime.options().zone.empty() ||
       parts.directory.identity().boot() != 1 || parts.levels.agreed() < kFifthLevel)
     return false;
+  // The moves may wait for a node that is down, while the others can serve.
+  for (const ClusterNode& node : record.nodes)
+    if (!parts.links.reaches(node.id)) return false;
   return record.epoch == 1 ? !parts.records.new_zones(record).empty()
                            : record.epoch == 2 && record.has_zones() && !record.settled();
 }

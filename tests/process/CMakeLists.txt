@@ -60,6 +60,16 @@ if(NOT CAIRN_SANITIZE)
     ENVIRONMENT "CAIRN_BIN=$<TARGET_FILE_DIR:kvd>;CAIRN_PATIENCE=4")
 endif()
 
+set(reshard_test ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/reshard_test.py)
+add_test(NAME process_reshard COMMAND ${reshard_test} Quick)
+set_tests_properties(process_reshard PROPERTIES LABELS process TIMEOUT 600
+  ENVIRONMENT "CAIRN_BIN=$<TARGET_FILE_DIR:kvd>;CAIRN_PATIENCE=4")
+if(NOT CAIRN_SANITIZE)
+  add_test(NAME process_reshard_full COMMAND ${reshard_test} Full)
+  set_tests_properties(process_reshard_full PROPERTIES LABELS full TIMEOUT 3600 RUN_SERIAL ON
+    ENVIRONMENT "CAIRN_BIN=$<TARGET_FILE_DIR:kvd>")
+endif()
+
 # These need programs that neither the build nor Python brings.
 set_tests_properties(process_alerts process_clients process_filesystems process_hosts process_proxy
                      PROPERTIES LABELS foreign)

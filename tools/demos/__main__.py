@@ -12,6 +12,7 @@ import chaos
 import consistency
 import discovery
 import governance
+import grow
 import lesson_disk
 import lesson_members
 import lesson_retry
@@ -50,6 +51,8 @@ DEMOS = {
                                     ["kvd"], None, discovery.run),
     "e2e_governance_min": Demo("a node's limits, retries with a budget, and a circuit breaker",
                                ["kvd"], None, governance.run),
+    "e2e_grow": Demo("from 3 nodes and 1 partition to 9 and 18, and back, while a client writes",
+                     ["kvd", "kvctl"], None, grow.run),
     "e2e_stack": Demo("SQL over Arrow Flight, and a change feed through NATS into ClickHouse",
                       ["kvd"], None, stack.run),
     "lesson_retry": Demo("lesson 17: a deposit whose answer is lost is sent again",

@@ -23,6 +23,7 @@ from security import audit_log, handshakes, https, native_tls, peer_tls, rights,
 from sharding import sharding_follower, sharding_nodes, sharding_partitions
 from size import size_and_start
 from spanning import spanning_baseline, spanning_etcd, spanning_txn, spanning_watch
+from split import split
 from traces import tracing
 
 QUICK = {"puts": puts, "gets": gets, "etcd-api": etcd_api, "one-node": one_node,
@@ -35,7 +36,7 @@ FULL = {**QUICK, "embedded": embedded, "mixes": mixes, "growth": growth, "scans"
         "audit-log": audit_log, "spanning-txn": spanning_txn, "spanning-etcd": spanning_etcd,
         "spanning-watch": spanning_watch, "spanning-baseline": spanning_baseline,
         "sharding-partitions": sharding_partitions, "sharding-follower": sharding_follower,
-        "sharding-nodes": sharding_nodes, "tracing": tracing}
+        "sharding-nodes": sharding_nodes, "split": split, "tracing": tracing}
 README, PICTURE = "benchmarks/README.md", "docs/images/peers.svg"
 ETCD_PICTURE = "docs/images/etcd-api.svg"
 

@@ -165,9 +165,9 @@ export class ClusterView {
         h("span", {}, `term ${partition.term} · ${short(rate)} commits/s`)];
     }
     if (cluster.resharding) {
-      const { done, to } = cluster.resharding;
-      return [badge("info", "Resharding"), h("strong", {}, `${Math.floor(100 * done)}%`),
-        meter(done), h("span", {}, `to ${count(to, "partition")}`)];
+      const { percent, to } = cluster.resharding;
+      return [badge("info", "Resharding"), h("strong", {}, `${percent}%`),
+        meter(percent / 100), h("span", {}, `to ${count(to, "partition")}`)];
     }
     const serving = cluster.partitions.filter(one =>
       leaderOf(one, up) !== null && failuresTolerated(one, up) >= 0).length;
@@ -213,17 +213,17 @@ export class ClusterView {
   /** @param {Cluster} cluster */
   #findingsCard(cluster) {
     const { findings } = this.monitor;
-    const moves = cluster.resharding?.moves ?? [];
+    const move = cluster.resharding?.move;
     return card("What needs doing", null, h("div.findings", {},
       findings.slice(0, FINDINGS_MAX).map(({ tone, title, advice, command }) =>
         h(`div.notice.${tone}`, { "data-id": title }, icon(tone), h("div", {},
           h("strong", {}, title), h("p", {}, advice, " ", command && h("code", {}, command))))),
       findings.length > FINDINGS_MAX &&
         h("p.muted", {}, "There is more. Run ", h("code", {}, "kvctl status"), "."),
-      moves.length > 0 && notice("info", h("strong", {}, "Keys are moving"), h("p", {},
-        moves.slice(0, 4).map(move => `partition ${move.from} → ${move.to}`).join(", "),
-        moves.length > 4 && ` and ${number(moves.length - 4)} more`)),
-      findings.length === 0 && moves.length === 0 && notice("good", h("strong", {}, "Nothing"),
+      move && notice("info", h("strong", {}, "Keys are moving"), h("p", {},
+        `partition ${move.from} → ${move.to}`,
+        move.bytes !== "0" && `, ${size(Number(move.bytes))} so far`)),
+      findings.length === 0 && !move && notice("good", h("strong", {}, "Nothing"),
         h("p", {}, "All nodes are up, and every partition has a leader."))));
   }
 

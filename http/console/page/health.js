@@ -138,13 +138,20 @@ function* ownFindings(status) {
   }
 }
 
+/** @param {Cluster} cluster @returns {Generator<Finding>} */
+function* reshardingFindings({ resharding }) {
+  if (!resharding?.obstacle) return;
+  yield { tone: resharding.move ? "warn" : "info", advice: resharding.obstacle,
+    title: `The change to ${count(resharding.to, "partition")} waits` };
+}
+
 /** @param {Tone} tone */
 export const urgency = tone => ["good", "info", "warn", "bad"].indexOf(tone);
 
 /** Returns the most urgent first. @param {Cluster} cluster @param {NodeStatus} status */
 export const findingsOf = (cluster, status) => [
   ...memberFindings(cluster, status), ...partitionFindings(cluster), ...zoneFindings(cluster),
-  ...ownFindings(status),
+  ...reshardingFindings(cluster), ...ownFindings(status),
 ].sort((a, b) => urgency(b.tone) - urgency(a.tone));
 
 /** Returns the partitions that have another leader now, by that leader.

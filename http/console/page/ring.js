@@ -16,8 +16,8 @@ const LABELS_MAX = 48;
 const MOVES_MAX = 32;
 
 /** @param {Interval} interval */
-const turnsOf = ([first, last]) =>
-  ({ from: parseInt(first, 16) / 2 ** 64, to: (parseInt(last, 16) + 1) / 2 ** 64 });
+const turnsOf = ({ first, last }) =>
+  ({ from: Number(first) / 2 ** 64, to: (Number(last) + 1) / 2 ** 64 });
 
 /** @param {Cluster} cluster @returns {Arc[]} */
 export const arcsOf = ({ partitions }) => partitions.flatMap((partition, i) =>
@@ -72,7 +72,8 @@ function replicaPaths({ cluster, colourOf, focus }, arcs) {
 /** Draws each interval that changes hands, with a line to the partition that gets it.
  * @param {Cluster} cluster @param {Arc[]} arcs */
 function movePaths(cluster, arcs) {
-  const moves = cluster.resharding?.moves ?? [];
+  const handover = cluster.resharding?.move;
+  const moves = handover?.intervals.map(interval => ({ interval, to: handover.to })) ?? [];
   const lines = moves.slice(0, MOVES_MAX).map(move => {
     const { from, to } = turnsOf(move.interval);
     const target = arcs.find(arc => arc.partition.id === move.to);

@@ -4,8 +4,11 @@
 /** A string with one character, from 0 to 255, for each byte. It sorts as the store's keys do. */
 export type Bytes = string;
 
-/** The first and the last hash, in hexadecimal. */
-export type Interval = [string, string];
+/** The first and the last hash, in decimal. */
+export interface Interval {
+  first: string;
+  last: string;
+}
 
 export interface Member {
   id: number;
@@ -44,8 +47,9 @@ export interface Cluster {
   partitions: Partition[];
   resharding?: {
     to: number;
-    done: number;
-    moves: { from: number; to: number; interval: Interval }[];
+    percent: number;
+    move: { from: number; to: number; intervals: Interval[]; bytes: string } | null;
+    obstacle?: string;
   } | null;
 }
 

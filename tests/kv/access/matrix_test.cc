@@ -231,6 +231,7 @@ TEST_F(Matrix, Administration_A1_A14) {
   });
   call<CompactResult>("compact", "a",
                       [](Node& n, auto done, auto who) { n.ask(CompactRequest{}, done, who); });
+  request("partitions", "a", ReshardRequest{.count = 2, .dry_run = true}, true);
   request("status", "", StatusRequest());
   request("log level", "a", LogLevelRequest{.level = "info"}, true);
   request("settings", "a", ConfigRequest(), true);

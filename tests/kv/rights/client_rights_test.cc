@@ -17,7 +17,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-static_assert(std::variant_size_v<Request> == 23, "a new kind of request needs its cases below");
+static_assert(std::variant_size_v<Request> == 24, "a new kind of request needs its cases below");
 
 template <class T>
 Result<void> outcome(const Result<T>& result) {
@@ -113,6 +113,7 @@ TEST_F(ClientRights, ChangesOfTheCluster_AreForAdministrators) {
           client.compare_states({.node = 9}).error()})
       EXPECT_EQ(error.code, who.due(kAdmin).value_or(Errc::kUnknownNode))
           << who.name << error.message();
+    EXPECT_EQ(client.reshard({}).error().code, who.due(kAdmin).value_or(Errc::kBadRequest));
   }
 }
 

@@ -1,9 +1,8 @@
 // Stands in for the API of a cluster that is too large to start in a test, or has zones and moves.
 
-const hex = hash => hash.toString(16).padStart(16, "0");
-
 /** Returns the hashes from one sixty-fourth of the ring up to another. */
-export const interval = (from, to) => [hex(BigInt(from) << 58n), hex((BigInt(to) << 58n) - 1n)];
+export const interval = (from, to) =>
+  ({ first: String(BigInt(from) << 58n), last: String((BigInt(to) << 58n) - 1n) });
 
 export function clusterOf(nodes, partitions) {
   return {

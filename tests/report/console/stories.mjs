@@ -195,8 +195,9 @@ test("zones and a split are drawn from the cluster's answer", story(async page =
   await page.getByRole("slider").hover({ position: { x: 0.9 * width, y: 0.5 * width } });
   await see(page.locator(".hub"), "Partition 1");
   await page.mouse.move(0, 0);
-  const moves = [{ from: 0, to: 2, interval: interval(48, 64) }];
-  cluster.resharding = { to: 3, done: 0.4, moves };
+  const move = { from: 0, to: 2, intervals: [interval(48, 64)], bytes: "0" };
+  cluster.resharding = { to: 3, percent: 40, move, obstacle: "the disk of node 2 lacks room" };
+  await see(page, "The change to 3 partitions waits");
   await see(page.locator(".hub"), "40%");
   await page.locator("path.moving").waitFor();
   await see(page, "partition 0 → 2");

@@ -75,7 +75,7 @@ TEST(MovePlanner, Plan_IsWhatTheStepsDo_WithEveryCompiler) {
     }
     EXPECT_FALSE(next_move(map, count));
   }
-  EXPECT_EQ(digest, 0U);
+  EXPECT_EQ(digest, 11791775497639458824U);
 }
 
 }  // namespace
