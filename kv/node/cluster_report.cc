@@ -157,7 +157,8 @@ PartitionView partition_view(const NodeParts& parts, std::uint32_t partition) {
   return view;
 }
 
-ReshardingView resharding_view(const ClusterRecord& record) {
+ReshardingView resharding_view(const NodeParts& parts) {
+  const ClusterRecord& record = parts.membership.record();
   const Resharding& state = record.resharding;
   ReshardingView view{.to = state.wanted, .moves_done = state.moves_done};
   if (const auto left = surplus_of(record.partition_map(), state.wanted); left < state.surplus)
@@ -167,6 +168,11 @@ ReshardingView resharding_view(const ClusterRecord& record) {
     view.obstacle = move->obstacle;
   } else if (!record.settled()) {
     view.obstacle = "a change of members goes first";
+  } else if (state.wanted >= record.groups.size()) {
+    for (const ClusterNode& node : record.nodes)
+      if (!parts.links.reaches(node.id))
+        view.obstacle =
+            "new partitions need node " + std::to_string(node.id) + ": start it or remove it";
   }
   return view;
 }
@@ -197,7 +203,7 @@ ClusterView report_cluster(const NodeParts& parts) {
     partition.intervals = interval_views(parts.routes.map().partitions()[p].intervals);
     (partition.intervals.empty() ? view.emptied : view.partitions).push_back(std::move(partition));
   }
-  if (record.resharding.wanted != 0) view.resharding = resharding_view(record);
+  if (record.resharding.wanted != 0) view.resharding = resharding_view(parts);
   if (record.epoch != 0) view.metadata_nodes = parts.routes.members(kMetadataGroup);
   return view;
 }

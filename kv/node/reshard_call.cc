@@ -14,19 +14,27 @@ namespace {
 
 /// The estimate of the time assumes a modest machine that also serves clients.
 constexpr double kMovedBytesPerSecond = 10e6, kMovedKeysPerSecond = 50e3, kMovesPerSecond = 20;
+/// Each move reads all of its giver, which is so much quicker than copying.
+constexpr double kScansPerCopy = 20;
 
 /// Hashing spreads the keys evenly, so a move has the share of them that it has of the circle.
 ReshardPlan estimated_plan(const PartitionMap& map, std::uint32_t count, const PrefixUsage& all) {
   ReshardPlan plan{.from = map.serving(), .to = count};
   std::chrono::duration<double> time{0};
+  std::vector<double> shares;
+  for (const auto& partition : map.partitions()) shares.push_back(share_of(partition.intervals));
+  shares.resize(std::max(count, map.size()));
+  const double seconds_for_all = static_cast<double>(all.bytes) / kMovedBytesPerSecond +
+                                 static_cast<double>(all.keys) / kMovedKeysPerSecond;
   for (const Move& move : all_moves(map, count)) {
-    const double bytes = share_of(move.ranges) * static_cast<double>(all.bytes);
-    const double keys = share_of(move.ranges) * static_cast<double>(all.keys);
+    const double share = share_of(move.ranges), bytes = share * static_cast<double>(all.bytes);
     plan.moves.push_back(
         {move.from, move.to, interval_views(move.ranges), static_cast<std::uint64_t>(bytes)});
     plan.bytes += plan.moves.back().bytes;
-    time += std::chrono::duration<double>(bytes / kMovedBytesPerSecond +
-                                          keys / kMovedKeysPerSecond + 1 / kMovesPerSecond);
+    time += std::chrono::duration<double>(
+        (share + shares[move.from] / kScansPerCopy) * seconds_for_all + 1 / kMovesPerSecond);
+    shares[move.from] -= share;
+    shares[move.to] += share;
   }
   plan.duration = std::chrono::ceil<std::chrono::seconds>(time);
   return plan;

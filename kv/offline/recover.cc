@@ -38,7 +38,7 @@ struct Tail {
   std::optional<ClusterRecord> record;
   Revision revision = 0, ceiling = 0;
   std::vector<std::string> keys;  // newest last
-  HandoversReached handovers;
+  bool has_handover = false;
 };
 
 /// Adds the keys that a command may have written. Which branch a transaction took is not in the
@@ -141,8 +141,6 @@ class Recoverer {
     Tail tail;
     tail.revision = part.state.last_revision;
     tail.ceiling = part.state.ceiling;
-    if (const auto owned = part.survivor->engine->ownership(part.log.group))
-      tail.handovers.note(*owned);
     if (part.log.group == kMetadataGroup) {
       const auto item = part.survivor->engine->get(kMetadataGroup, kClusterKey);
       if (!item && item.error() != EngineError::kNoGroup)
@@ -178,7 +176,7 @@ class Recoverer {
     if (!metadata) note_keys(*command, tail.keys);
     // The stamp of a rise in level is not applied.
     if (entry.index <= part.state.applied || command->kind == CommandKind::kRaiseLevel) return;
-    if (const auto step = handover_command_of(*command)) tail.handovers.note(*step);
+    tail.has_handover = tail.has_handover || is_handover_command(*command);
     tail.revision = std::max(tail.revision, split->stamp.revision);
     tail.ceiling = std::max(tail.ceiling, split->stamp.ceiling);
     if (command->kind == CommandKind::kFound && !tail.founding)
@@ -250,15 +248,14 @@ class Recoverer {
       if (tail->record) newer(*tail->record);
       tails_[group] = std::move(*tail);
     }
-    std::map<raft::GroupId, HandoversReached> handovers;
-    for (const auto& [group, tail] : tails_) handovers[group] = tail.handovers;
     found_unused_groups();
     for (raft::GroupId group = 0; group < next_.groups.size(); ++group)
       if (parts_.count(group) == 0)
         return Error(Errc::kConfiguration,
                      next_.partition_map().group_name(group) +
                          " has no replica in these directories: name another survivor too");
-    if (auto whole = check_handovers(next_, handovers); !whole) return whole;
+    if (!carry_out_)
+      if (auto whole = look_at_handovers(); !whole) return whole;
     std::set<NodeNumber> alive;
     for (const auto& s : survivors_) {
       const ClusterNode* known = next_.node(s->identity->node());
@@ -283,6 +280,36 @@ class Recoverer {
     if (!valid_cluster_record(next_) || !valid_founding_record(founding_))
       return Error(Errc::kInternal, "the survivors make no valid cluster record");
     return {};
+  }
+
+  /// Only applying a step tells what it did, so this changes the survivors' overlays.
+  Result<void> look_at_handovers() {
+    std::map<raft::GroupId, HandoversReached> reached;
+    for (const auto& [group, parts] : parts_) {
+      const Part& best = parts.front();
+      if (tails_.at(group).has_handover && !apply_tail(best))
+        return Error(Errc::kCorrupt, best.survivor->dir + ": the end of its log cannot be applied");
+      if (const OwnershipPtr owned = best.survivor->engine->ownership(group))
+        reached[group].note(*owned);
+    }
+    return check_handovers(next_, reached);
+  }
+
+  static bool apply_tail(const Part& part) {
+    const raft::GroupId group = part.log.group;
+    Engine& engine = *part.survivor->engine;
+    if (!engine.create_group(group, {}, PartitionMap::kFoundingEpoch)) return false;
+    for (raft::Index next = part.state.applied + 1; next <= part.log.last_index;) {
+      auto entries = part.survivor->log->read_now(group, next, part.log.last_index, kTailBytes);
+      if (!entries || entries->empty()) return false;
+      std::vector<ApplyItem> items;
+      for (wal::LogEntry& entry : *entries)
+        items.push_back({group,
+                         {next++, entry.term, static_cast<raft::EntryKind>(entry.kind),
+                          std::make_shared<const std::string>(std::move(entry.data))}});
+      if (!engine.apply(items)) return false;
+    }
+    return true;
   }
 
   /// A group outside the map holds nothing, so it may begin again at any survivor.
@@ -319,6 +346,23 @@ class Recoverer {
     return {};
   }
 
+  /// All survivors get the same first entry, so that none goes by the founders of before.
+  Result<void> found_again(raft::GroupId group, const raft::Configuration& config) {
+    raft::Term term = kTermsAhead;
+    for (const auto& survivor : survivors_)
+      for (const wal::RecoveredGroup& log : survivor->log->recovered())
+        if (log.group == group)
+          term = std::max<raft::Term>(term, log.hard_state.term + kTermsAhead);
+    const std::string voters = raft::encode_configuration(config);
+    for (const auto& survivor : survivors_) {
+      survivor->log->set_config(group, voters);
+      survivor->log->set_hard_state(group, {term, raft::kNobody, 0});
+      survivor->log->append(group, 1, term, static_cast<std::uint8_t>(raft::EntryKind::kConfig),
+                            voters);
+    }
+    return {};
+  }
+
   /// One more entry at the end of the best log: with it the survivors that have the group are all
   /// of its voters.
   Result<void> force(raft::GroupId group, const std::vector<Part>& parts) {
@@ -335,7 +379,7 @@ class Recoverer {
       if (auto trusted = trust_state(best); !trusted) return trusted;
     wal::Wal& log = *best.survivor->log;
     std::uint64_t index = best.log.last_index;
-    if (index == 0) log.set_config(group, raft::encode_configuration(config));
+    if (index == 0) return found_again(group, config);
     log.set_hard_state(
         group, {term, raft::kNobody, std::max(best.log.hard_state.commit, best.state.applied)});
     log.append(group, ++index, term, static_cast<std::uint8_t>(raft::EntryKind::kConfig),
@@ -406,7 +450,9 @@ class Recoverer {
 
 Result<Recovery> recover(wal::FileSystem& files, const std::vector<std::string>& dirs,
                          bool carry_out) {
-  return Recoverer(files, carry_out).run(dirs);
+  Result<Recovery> looked = Recoverer(files, false).run(dirs);
+  if (!looked || !carry_out) return looked;
+  return Recoverer(files, true).run(dirs);
 }
 
 }  // namespace cairn::kv

@@ -12,7 +12,7 @@
 
 namespace cairn::kv {
 
-/// The epochs of the last handovers in a group's state and in the rest of its log.
+/// The epochs of the last handovers in a group's state.
 struct HandoversReached {
   std::uint32_t begun = 0;
   std::uint32_t frozen = PartitionMap::kFoundingEpoch, done = PartitionMap::kFoundingEpoch;
@@ -21,13 +21,6 @@ struct HandoversReached {
     begun = state.handover.epoch;
     frozen = state.epoch;
     done = state.frozen() ? state.handover.epoch_before : state.epoch;
-  }
-  void note(const HandoverCommand& step) {
-    using Kind = HandoverCommand::Kind;
-    begun = std::max(begun, step.epoch);
-    if (step.kind == Kind::kFreeze) frozen = std::max(frozen, step.epoch);
-    if (step.kind == Kind::kAccept || step.kind == Kind::kRelease)
-      done = std::max(done, step.epoch);
   }
 };
 

@@ -12,16 +12,24 @@ std::vector<PartitionMap::Partition> partitions_of(const PartitionMap& map) {
   return {map.partitions().begin(), map.partitions().end()};
 }
 
-void found_groups(ClusterRecord& record, std::uint32_t partitions) {
-  const std::size_t before = record.groups.size();
-  record.groups.resize(std::size_t{partitions} + 1);
-  place_groups(record);
-  for (std::size_t group = before; group < record.groups.size(); ++group)
-    record.resharding.founders.push_back(record.groups[group].voters);
+bool found_groups(ClusterRecord& record, std::uint32_t partitions, const NodeIsUp& is_up) {
+  ClusterRecord next = record;
+  next.groups.resize(std::size_t{partitions} + 1);
+  place_groups(next);
+  const auto lives = [&](raft::NodeId member) {
+    return !is_up || is_up(*next.node(node_of(member)));
+  };
+  for (std::size_t group = record.groups.size(); group < next.groups.size(); ++group) {
+    const std::vector<raft::NodeId>& voters = next.groups[group].voters;
+    if (2 * std::ranges::count_if(voters, lives) <= std::ssize(voters)) return false;
+    next.resharding.founders.push_back(voters);
+  }
+  record = std::move(next);
+  return true;
 }
 
 /// Changes of members go first: they end only while the record stands still.
-bool take_next_step(ClusterRecord& record) {
+bool take_next_step(ClusterRecord& record, const NodeIsUp& is_up) {
   Resharding& state = record.resharding;
   if (state.wanted == 0 || state.move) return false;
   std::optional<Move> move = next_move(record.partition_map(), state.wanted);
@@ -31,8 +39,9 @@ bool take_next_step(ClusterRecord& record) {
     return true;
   }
   if (!record.settled()) return false;
-  if (move->receiver() >= record.groups.size())
-    found_groups(record, std::min(state.wanted, move->to + kGroupsAhead));
+  if (move->receiver() >= record.groups.size() &&
+      !found_groups(record, std::min(state.wanted, move->to + kGroupsAhead), is_up))
+    return false;
   state.move = std::move(move);
   return true;
 }
@@ -70,16 +79,16 @@ Result<ClusterRecord> with_partitions(const ClusterRecord& now, std::uint32_t co
   return next;
 }
 
-std::optional<ClusterRecord> with_next_step(const ClusterRecord& now) {
+std::optional<ClusterRecord> with_next_step(const ClusterRecord& now, const NodeIsUp& is_up) {
   if (now.resharding.wanted == 0 || now.resharding.move) return std::nullopt;
   ClusterRecord next = now;
   ++next.epoch;
-  if (!take_next_step(next)) return std::nullopt;
+  if (!take_next_step(next, is_up)) return std::nullopt;
   return next;
 }
 
 /// A cancelled handover uses its epoch up too, because the epoch names it in the groups' logs.
-ClusterRecord with_move_ended(const ClusterRecord& now, Revision accepted) {
+ClusterRecord with_move_ended(const ClusterRecord& now, Revision accepted, const NodeIsUp& is_up) {
   ClusterRecord next = now;
   ++next.epoch;
   const PartitionMap map = now.partition_map();
@@ -89,7 +98,7 @@ ClusterRecord with_move_ended(const ClusterRecord& now, Revision accepted) {
                                                            partitions_of(map), map.complete_from())
                                             .value();
   if (!move.cancelled) ++next.resharding.moves_done;
-  take_next_step(next);
+  take_next_step(next, is_up);
   return next;
 }
 

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 
 #include "cairn/kv/error.h"
@@ -17,10 +18,16 @@ namespace cairn::kv {
 /// Records the wish for `count` partitions, and cancels a handover that an earlier wish began.
 /// Errors: kBadRequest, kUnchanged.
 [[nodiscard]] Result<ClusterRecord> with_partitions(const ClusterRecord& now, std::uint32_t count);
+/// Says whether a node is up; an empty one says so of all. A group is founded only on a majority
+/// that is, since one that never elects a leader could neither cancel its handover nor change its
+/// members.
+using NodeIsUp = std::function<bool(const ClusterNode&)>;
 /// Begins the next handover, or ends the change. Returns nullopt if there is nothing to do now.
-[[nodiscard]] std::optional<ClusterRecord> with_next_step(const ClusterRecord& now);
+[[nodiscard]] std::optional<ClusterRecord> with_next_step(const ClusterRecord& now,
+                                                          const NodeIsUp& is_up = {});
 /// Ends the handover under way, and takes the next step. `accepted` is 0 if it was cancelled.
-[[nodiscard]] ClusterRecord with_move_ended(const ClusterRecord& now, Revision accepted);
+[[nodiscard]] ClusterRecord with_move_ended(const ClusterRecord& now, Revision accepted,
+                                            const NodeIsUp& is_up = {});
 /// Takes the last partition, which must be empty, out of the map. Its group stays for a later one.
 [[nodiscard]] ClusterRecord without_last_partition(const ClusterRecord& now);
 

@@ -53,8 +53,10 @@ EngineResult<HandoverSource::Chunk> HandoverSource::next(std::size_t bytes) {
     return EngineError::kSuperseded;
 
   Chunk chunk{.revision = head->last_revision};
-  if (auto done = read_changed(moment, chunk); !done) return done.error();
-  if (scan_from_ && chunk.bytes < kChangedBytesPerChunk) {
+  if (!std::exchange(scan_is_due_, false))
+    if (auto done = read_changed(moment, chunk); !done) return done.error();
+  scan_is_due_ = scan_from_ && chunk.bytes >= kChangedBytesPerChunk;
+  if (scan_from_ && !scan_is_due_) {
     const std::size_t enough = chunk.bytes + bytes;
     std::size_t scanned = 0;
     auto rest = schema_.walk_copied(
@@ -66,6 +68,7 @@ EngineResult<HandoverSource::Chunk> HandoverSource::next(std::size_t bytes) {
     if (!rest) return rest.error();
     scan_from_ = std::move(*rest);
   }
+  chunk.scanned_all = !scan_from_;
   chunk.caught_up = !scan_from_ && to_read_.empty();
   return chunk;
 }
@@ -85,7 +88,7 @@ EngineResult<void> HandoverSource::read_changed(const Moment& moment, Chunk& chu
       add_to_chunk(read_last_, *found ? std::optional(std::move(value)) : std::nullopt, chunk);
   }
   if (to_read_.empty()) read_last_.clear();
-  chunk.changed = chunk.records.size();
+  chunk.may_rest = !chunk.records.empty() && to_read_.empty();
   return {};
 }
 

@@ -22,8 +22,9 @@ class HandoverSource {
   struct Chunk {
     std::vector<CopiedRecord> records;
     std::size_t bytes = 0;
-    std::size_t changed = 0;  // so many of the records were read because they had changed
-    Revision revision = 0;    // of the group when they were read
+    bool may_rest = false;  // Clients write, and the copy keeps up with them.
+    bool scanned_all = false;
+    Revision revision = 0;  // of the group when they were read
     /// With this one the chunks have everything that was applied before it was asked for.
     bool caught_up = false;
   };
@@ -59,6 +60,7 @@ class HandoverSource {
   std::optional<std::string> scan_from_{std::in_place};  // empty once the scan is over
   std::set<std::string, std::less<>> to_read_;
   std::string read_last_;
+  bool scan_is_due_ = false;  // Changes have filled the last chunk.
 
   std::mutex mutex_;
   std::set<std::string, std::less<>> changed_;

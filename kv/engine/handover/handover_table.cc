@@ -24,8 +24,9 @@ constexpr std::string_view kHandoverProgressKey = "p";
 struct HandoverProgress {
   std::uint64_t next_chunk = 0;
   std::string clean_from{};
+  bool clean_again = false;  // More leftovers have come since this pass began.
   friend void plain_fields(auto& f, OfType<HandoverProgress> auto& x) {
-    f(x.next_chunk, x.clean_from);
+    f(x.next_chunk, x.clean_from, x.clean_again);
   }
 };
 
@@ -283,7 +284,7 @@ EngineResult<void> HandoverTable::accept(Applying& entry, const HandoverCommand&
 }
 
 EngineResult<void> HandoverTable::release(Applying& entry, Revision accepted) {
-  progress_.clean_from.clear();
+  progress_.clean_again = !progress_.clean_from.empty();
   group_.record.last_change = group_.record.last_revision;
   return edit(entry, [accepted](Ownership& state) {
     state.handover.phase = Phase::kDone;
@@ -308,7 +309,7 @@ EngineResult<void> HandoverTable::clean_up(Applying& entry) {
       progress_.clean_from, drop);
   if (!rest) return rest.error();
   progress_.clean_from = rest->value_or("");
-  if (!dropped || *rest) return dropped;
+  if (!dropped || *rest || std::exchange(progress_.clean_again, false)) return dropped;
   return edit(entry, [](Ownership& state) { state.has_leftovers = false; });
 }
 

@@ -21,10 +21,11 @@ constexpr Micros kLeftoversPause = std::chrono::milliseconds{20};
 constexpr Micros kDrainPause = std::chrono::milliseconds{2};
 /// Transactions on the keys are refused for so long at most, and then get another turn.
 constexpr Micros kDrainingMax = std::chrono::milliseconds{150};
-/// Frozen keys must not wait long for the home of a lease.
-constexpr Micros kFrozenBranchWithin = std::chrono::seconds{1};
+/// Frozen keys must not wait long for the home of a lease, or for a busy log.
+constexpr Micros kFrozenWaitMax = std::chrono::seconds{1};
 constexpr std::size_t kBranchesAtOnce = 512;
 constexpr std::size_t kBranchedLeasesKept = 262'144;
+constexpr unsigned kCatchUpRoundsMax = 64;
 constexpr unsigned kFreezesPutOffMax = 4;
 
 }  // namespace
@@ -63,8 +64,10 @@ void Handover::send(std::uint32_t partition, HandoverCommand command, Answered a
       needs_.runtime.now() + kHandoverStepWithin,
       while_running([this, partition, command = std::move(command),
                      answered = std::move(answered)](const Result<Answer>& answer) {
-        // A busy log must not cost all that has been copied.
-        if (!answer && answer.error().code == Errc::kOverloaded)
+        // A busy log must not cost all that has been copied, unless keys are frozen for long.
+        const Micros now = needs_.runtime.now();
+        if (!answer && answer.error().code == Errc::kOverloaded &&
+            now < freezing_since_.value_or(now) + kFrozenWaitMax)
           return needs_.runtime.after(
               kBusyLogPause, while_running([=, this] { send(partition, command, answered); }));
         if (!answer) return end(answer.error());
@@ -123,7 +126,11 @@ void Handover::check_room() {
   const auto expected = static_cast<std::uint64_t>(
       part * static_cast<double>(needs_.data.shared_engine()->table_bytes(move_.giver())));
   const RoomRequest asked{move_.receiver(), expected - std::min(expected, copied_bytes_)};
-  const std::vector<NodeNumber> nodes = needs_.routes.members(asked.group);
+  const std::vector<NodeNumber>& receivers = needs_.routes.members(asked.group);
+  std::set<NodeNumber> nodes(receivers.begin(), receivers.end());
+  // The giver's history gets a copy of each key before a compaction drops the original.
+  if (needs_.data.shared_engine()->chores(move_.giver()).history.window.count() > 0)
+    for (const NodeNumber node : needs_.routes.members(move_.giver())) nodes.insert(node);
   struct Round {
     std::size_t unanswered = 0;
     std::string obstacle{};
@@ -205,7 +212,7 @@ void Handover::branch_leases(const std::shared_ptr<HandoverSource::Chunk>& chunk
 /// A lease that ends between the steps makes them fail at once, and the repeat finds it ended.
 void Handover::branch_lease(LeaseId id, bool may_repeat, const Callback<void>& done) {
   const Micros deadline =
-      needs_.runtime.now() + (freezing_since_ ? kFrozenBranchWithin : kHandoverStepWithin);
+      needs_.runtime.now() + (freezing_since_ ? kFrozenWaitMax : kHandoverStepWithin);
   auto bound = [=, this](const Result<void>& result) {
     if (result || result.error().code == Errc::kLeaseNotFound) {
       branched_.insert(id);
@@ -220,6 +227,9 @@ void Handover::branch_lease(LeaseId id, bool may_repeat, const Callback<void>& d
 void Handover::send_chunk(HandoverSource::Chunk&& chunk) {
   const Replica* const giver = needs_.replicas.find(move_.giver());
   if (giver == nullptr || !giver->serves()) return end(no_leader());
+  // Writers that are faster than the copy have to wait for it at last.
+  if (frozen_at_ == 0 && chunk.scanned_all && ++catch_up_rounds_ > kCatchUpRoundsMax)
+    chunk.caught_up = true;
   // The summaries and a large value might not fit into one entry.
   const bool last = frozen_at_ != 0 && chunk.caught_up && chunk.bytes <= kAcceptedChunkBytesMax;
   if (!last && chunk.records.empty()) return chunk_stored(chunk.caught_up, false);
@@ -231,8 +241,8 @@ void Handover::send_chunk(HandoverSource::Chunk&& chunk) {
                           .records = std::move(chunk.records)};
   if (last) command.summaries = std::move(summaries_);
   send(move_.to, std::move(command),
-       [this, caught_up = chunk.caught_up, busy = chunk.changed > 0](
-           const HandoverStanding& receiver, Revision) {
+       [this, caught_up = chunk.caught_up, busy = chunk.may_rest](const HandoverStanding& receiver,
+                                                                  Revision) {
          receiver.phase >= HandoverPhase::kDone ? conclude(receiver)
                                                 : chunk_stored(caught_up, busy);
        });

@@ -85,7 +85,7 @@ class Handover : public std::enable_shared_from_this<Handover> {
   std::shared_ptr<HandoverSource> source_;
   std::uint64_t chunks_ = 0, copied_bytes_ = 0, room_until_ = 0;
   std::set<LeaseId> branched_;
-  unsigned freezes_put_off_ = 0;
+  unsigned freezes_put_off_ = 0, catch_up_rounds_ = 0;
   Micros chunk_began_{0};
   std::optional<Micros> freezing_since_;
   Revision frozen_at_ = 0;

@@ -14,6 +14,7 @@ namespace {
 
 constexpr Micros kReshardStepWithin = std::chrono::seconds{2};
 constexpr Micros kReshardRetryPause = std::chrono::milliseconds{50};
+constexpr Micros kNextStepPause = std::chrono::milliseconds{250};
 constexpr Micros kProgressEvery = std::chrono::seconds{2};
 
 }  // namespace
@@ -33,11 +34,15 @@ void Resharder::tick() {
   // It waits for a newer record that is being stored, which its own proposal may have made.
   if (!waited_for() || !needs_.life.works() || records_.learning() > record.epoch) return;
   const bool may_propose = !proposing_ && runtime_.now() >= next_proposal_;
+  const auto is_up = [this](const ClusterNode& node) {
+    return node.id == needs_.self || needs_.peers.is_connected(node);
+  };
   if (!move) {
-    if (may_propose && leads(kMetadataGroup))
-      if (const auto next = with_next_step(record)) propose(*next);
+    if (!may_propose || !leads(kMetadataGroup)) return;
+    if (const auto next = with_next_step(record, is_up)) return propose(*next);
+    next_proposal_ = runtime_.now() + kNextStepPause;
   } else if (ended_.first == epoch) {
-    if (may_propose) propose(with_move_ended(record, ended_.second));
+    if (may_propose) propose(with_move_ended(record, ended_.second, is_up));
   } else if (leads(move->giver())) {
     if (!handover_ && runtime_.now() >= next_attempt_) return begin_handover(*move);
     if (may_propose) report_progress(*move);

@@ -83,6 +83,18 @@ TEST(HandoverTest, DiskWithoutRoom_TheChangeWaitsAndSaysWhy_AndCanBeTurnedRound)
   s.expect_all(1, 10);
 }
 
+TEST(HandoverTest, GroupWhoseOnlyFounderIsDown_IsNotFounded_SoTheWishCanBeTakenBack) {
+  ReshardStory s(8, 1, 3, [](Options& options) { options.replicas = 1; });
+  const NodeId holder = s.leader_up();
+  s.world.crash(s.other_than(holder), CrashKind::kProcess);
+  s.world.run_for(seconds{2});
+  ASSERT_TRUE(s.wish(6, holder));
+  s.world.run_for(seconds{2});
+  EXPECT_NE(s.world.node(holder).cluster().resharding.value().obstacle.find("start it"),
+            std::string::npos);
+  EXPECT_TRUE(s.reshard(1, holder));
+}
+
 TEST(HandoverTest, Quota_CountsEachKeyOnce_AndStillHoldsExactly) {
   for (const std::string& prefix : {std::string("a/"), "{" + ReshardStory::key_that(true) + "}"}) {
     ReshardStory s(6);
