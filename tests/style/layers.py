@@ -56,7 +56,7 @@ SEEN_BY_SUBFOLDERS = ("kv/engine/engine.h",)
 # all parts. A part is given the few others that it needs.
 SEE_ALL_PARTS = (
     "node", "node_parts", "startup", "shutdown", "tick_schedule", "peer_dispatch", "peer_server",
-    "requests", "node_calls", "authorized_call", "routed_call",
+    "requests", "node_calls", "authorized_call", "routed_call", "reshard_call",
     "cluster_report", "status_report", "metrics_report",
 )  # fmt: skip
 
