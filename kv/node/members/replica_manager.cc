@@ -237,11 +237,12 @@ void ReplicaManager::retire(raft::GroupId group) {
   if (leaving == nullptr || life_.withdrawn()) return;
   leaving->read_permit()->block();
   states_.release(group);  // what it holds back is applied before the group leaves
+  // Commits under way still point to it. A call that is repeated at once must not find it again.
+  retiring_[group] = replicas_.take(group);
   leaving->end_all(ReadIndexResult::kNoLeader);
   const raft::Status status = leaving->core().status();
   promises_[group] = {status.term, status.vote, 0};
   driver_.forget(*leaving);
-  retiring_[group] = replicas_.take(group);  // commits under way still point to it
   first_campaign_due_.erase(group);
   storage_.set_flushed(group, 0);
   states_.forget(group);
