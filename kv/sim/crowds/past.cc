@@ -118,7 +118,13 @@ class PastCrowd final : public Crowd {
     if (error.revision != 0 && error.revision <= revision)
       fail(span, "is refused, though the oldest revision that it names is not newer");
     if (!promise || promise->changes != changes_ || revision < promise->oldest) return;
-
+    // A former owner keeps the past by its own leader's clock, which may be the fastest one.
+    if (plan().reshards()) {
+      const std::chrono::system_clock::time_point fastest(
+          std::chrono::milliseconds{SimClock::kWallStartMs} +
+          std::chrono::milliseconds{WorldOptions().wall_offset_ms_max} + span.end);
+      if (clocks_may_jump() || fastest - time_of(revision) >= promise->window) return;
+    }
     expect(span, [=](const Model& model) {
       const auto age = time_of(model.revision_at(span.commit_at_end)) - time_of(revision);
       return age < promise->window ? "is refused within the window" : "";
