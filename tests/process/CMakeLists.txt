@@ -81,6 +81,7 @@ set(clients_test ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/resharded_
 add_test(NAME process_resharded_clients COMMAND ${clients_test} Present)
 set_tests_properties(process_upgrade process_resharded_clients PROPERTIES LABELS process TIMEOUT 600
   ENVIRONMENT "CAIRN_BIN=$<TARGET_FILE_DIR:kvd>;CAIRN_PATIENCE=4")
+set_tests_properties(process_resharded_clients PROPERTIES LABELS full)
 if(NOT CAIRN_SANITIZE)
   add_test(NAME upgrade_from_6c6af68 COMMAND ${upgrade_test} FromFirstRelease)
   add_test(NAME upgrade_from_3cf798d COMMAND ${upgrade_test} FromSecondRelease)
