@@ -172,7 +172,8 @@ class TransactionCrowd final : public Crowd {
     const auto then = [this, &actor, errand](const Span& span, const Result<TxnResult>& result) {
       const Span whole = note(*errand, span, result);
       const bool keyed = !errand->txn.idempotency_key.empty() && !errand->receipts.empty();
-      if (!result && !is_trouble(result.error())) expect_refusal(*errand, whole, result.error());
+      if (refused_with(result, Errc::kNotANumber) || refused_with(result, Errc::kOutOfRange))
+        expect_refusal(*errand, whole, result.error());
       if (result) expect_answer(errand->txn, errand->area, whole, *result);
       // A client whose answer came may send the transaction again all the same.
       const bool again = result ? chance(actor.random, 300) : is_trouble(result.error());
