@@ -268,7 +268,7 @@ class KvctlTest(DoorTest):
 
     def test_member_changes_are_sent_and_their_plan_is_shown(self):
         out = self.ok("member", "add", "4=127.0.0.1:9004", "--dry-run").decode()
-        self.assertEqual(json.loads(self.door.requests[-1][3]),
+        self.assertEqual(json.loads(self.door.requests[-2][3]),
                          {"add": [{"id": 4, "peer": "127.0.0.1:9004"}], "dry_run": True})
         self.assertRegex(out, r"0 +1,2 +1,2,4 +- +now 0, joint no quorum, done 1 +1000")
         self.assertIn("dry run: nothing is changed", out)
@@ -278,7 +278,7 @@ class KvctlTest(DoorTest):
         self.assertEqual(json.loads(self.door.requests[-1][3]),
                          {"add": [{"id": 6, "peer": "h:1"}], "remove": [3]})
         self.ok("member", "add", "5=h:2", "--learner")
-        self.assertTrue(json.loads(self.door.requests[-1][3])["add"][0]["learner"])
+        self.assertTrue(json.loads(self.door.requests[-2][3])["add"][0]["learner"])
         self.ok("member", "promote", "5")
         self.assertEqual(self.door.requests[-1][1::2], ("/v1/cluster/nodes/5/promote", b""))
         self.ok("member", "promote", "5", "--dry-run")
