@@ -229,8 +229,13 @@ TEST(MovingLeasesTest, NodeWithAnOldMap_DeniesNeitherANewLeaseNorANewToken) {
 
 TEST(MovingLeasesTest, ChosenId_HoldsTheChangeUp_AndIsRefusedOnceItHasBegun) {
   TimedStory s(7);
-  const LeaseRequest chosen{.action = LeaseRequest::Action::kGrant, .id = 77, .ttl = seconds{60}};
-  ASSERT_TRUE(s.ask(1, chosen) && s.wish(2));
+  const LeaseRequest chosen{
+      .action = LeaseRequest::Action::kGrant, .id = UINT64_MAX, .ttl = seconds{60}};
+  // The wish would be refused if it saw the lease among the first thousand.
+  const NodeId leader = s.leader_up();
+  for (int i = 0; i < 1000; ++i)
+    s.world.request(leader, LeaseRequest{.action = chosen.action, .ttl = chosen.ttl});
+  ASSERT_TRUE(s.ask(leader, chosen) && s.wish(2));
   s.world.run_for(seconds{4});
   EXPECT_NE(s.world.node(1).cluster().resharding.value().obstacle.find("a client chose"),
             std::string::npos);
