@@ -30,9 +30,12 @@ void Router::redirected(raft::GroupId group, NodeNumber node, NodeNumber leader)
   if (leader != raft::kNobody && leader != node) routes_.leads(group, 0, leader);
 }
 
+/// Once a wanted member leads, it may remove this one at any moment, and then answers it no more.
 bool Router::left_behind(raft::GroupId group) const {
   const Replica* here = replicas_.find(group);
-  return here != nullptr && here->core().leader() == raft::kNobody && !membership_.wants(group);
+  if (here == nullptr || here->leads() || membership_.wants(group)) return false;
+  const raft::NodeId leader = here->core().leader();
+  return leader == raft::kNobody || membership_.record().wants(group, leader);
 }
 
 std::string Router::name_of(raft::GroupId group) const {

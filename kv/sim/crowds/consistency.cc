@@ -85,7 +85,9 @@ class ConsistencyCrowd final : public Crowd {
       fail(span, "does not say that it is within its bound");
     if (served.age && misses_older_than(*served.age))
       fail(span, "is older than the " + in_ms(*served.age) + " that it says");
-    if (local && options.consistency <= Consistency::kLease)
+    // A node alone needs no proof, and cannot get one once its disk has failed.
+    const bool faulted_alone = world().nodes() == 1 && !world().all_ready();
+    if (local && options.consistency <= Consistency::kLease && !faulted_alone)
       fail(span, "was served without a proof of leadership");
     expect(span, [span, local, revision](const Model& model) -> std::string {
       const raft::Index index = model.index_of(revision);

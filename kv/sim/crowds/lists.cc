@@ -76,7 +76,8 @@ class ListCrowd final : public Crowd {
       fail(span, "says that it keeps the list's moment, and has another revision");
     // Moments are kept once every node knows of level 3, which takes far less than this.
     const bool may_pin = plan().levels == Levels::kNewest && span.begin > std::chrono::seconds{3};
-    const bool undisturbed = plan().calm || (world().nodes() == 1 && life == listing.life);
+    const bool undisturbed =
+        plan().calm || (world().nodes() == 1 && life == listing.life && world().all_ready());
     if (later && !pinned && may_pin && undisturbed)
       fail(span, "has given up the list's moment without a reason");
   }

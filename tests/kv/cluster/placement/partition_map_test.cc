@@ -134,7 +134,8 @@ TEST(PartitionMapTest, ARefusal_SaysWhatIsWrong) {
   EXPECT_EQ(refusal_of_map({}), "position 0 has no owner");
   EXPECT_EQ(refusal_of_map({{1, {low}}}), "position 10 has no owner");
   EXPECT_EQ(refusal_of_map({{1, {low, high}}, {2, {high}}}), "position 10 has two owners");
-  EXPECT_EQ(refusal_of_map({{1, {low, high}}, {2, {}}}), "partition 1 has no interval");
+  EXPECT_EQ(refusal_of_map({{1, {}}, {2, {low, high}}}),
+            "partition 1 follows one that has no interval");
   for (const raft::GroupId group : {kMetadataGroup, raft::GroupId{1}, kNoGroup})
     EXPECT_EQ(refusal_of_map({{1, {low}}, {group, {high}}}),
               "partition 1 needs a group of its own, from 1 to 65535");
