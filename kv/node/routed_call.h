@@ -2,6 +2,7 @@
 #pragma once
 
 #include <algorithm>
+#include <concepts>
 #include <memory>
 #include <utility>
 
@@ -56,12 +57,27 @@ class RoutedCall : public std::enable_shared_from_this<RoutedCall<Call>> {
   const std::shared_ptr<RequestTrace> trace_ = parts_.runtime.trace().sampled();
 };
 
-/// Uses the call up. A repeat needs a copy of it, which is kept only while the partitions change,
-/// or if the call may wait until they do. Otherwise its caller is told to try again.
+/// Says whether a call may take so many steps that a change can begin, and reach a freeze,
+/// meanwhile.
+template <class Call>
+[[nodiscard]] bool may_outlast_map(const Call& call, const Routes& routes) {
+  if constexpr (std::same_as<Call, GetCall>)
+    return call.options.fence || call.options.revision != 0;
+  else if constexpr (std::same_as<Call, CommandCall>)
+    return routes.groups() > 1 &&
+           (call.command.operations.size() != 1 || is_extended(call.command));
+  else
+    return routes.groups() > 1 || call.wait().count() != 0;
+}
+
+/// Uses the call up. A repeat needs a copy of it, which the most frequent calls are spared until
+/// this node has heard of a change. If one of those is too slow for that, its caller is told to try
+/// again.
 template <class Call>
 void run_routed(NodeParts& parts, Call& call, const AuthContext& pass,
                 Callback<typename Call::Value>&& done) {
-  if ((!parts.map_waits.keys_may_move() && call.wait().count() == 0) || call.follows_keys())
+  if ((!parts.map_waits.keys_may_move() && !may_outlast_map(call, parts.routes)) ||
+      call.follows_keys())
     return call.run(parts, pass, std::move(done));
   std::make_shared<RoutedCall<Call>>(parts, std::move(call), pass, std::move(done))->attempt();
 }

@@ -139,11 +139,10 @@ void ServeParts::find_newest_revision(Micros deadline, Callback<Revision> done) 
 }
 
 BackupCuts::Cluster ServeParts::cluster_for_backups() {
-  return {[this] {
-            return (routes.partitions() > 1 || routes.resharding()) && levels.others_may_span();
-          },
-          std::bind_front(&ServeParts::find_newest_revision, this),
-          std::bind_front(&Moments::close_or_promise, &moments)};
+  return {
+      [this] { return (routes.groups() > 1 || routes.resharding()) && levels.others_may_span(); },
+      std::bind_front(&ServeParts::find_newest_revision, this),
+      std::bind_front(&Moments::close_or_promise, &moments)};
 }
 
 PolicyCopy::Needs ServeParts::policy_needs() {
