@@ -182,7 +182,7 @@ StepScope scope_of_step(const Command& step, const OwnershipPtr& ownership) {
 EngineResult<Answer> Items::remove_prefix(Applying& entry) {
   const Command& command = entry.command;
   Answer answer = entry.applied();
-  if (command.epoch > PartitionMap::kFoundingEpoch)
+  if (command.epoch > group_.record.epoch)
     answer.record = to_plain_form(scope_of_step(command, group_.ownership));
   const std::uint32_t limit = std::clamp(command.limit, 1u, kCommandRemoveLimitMax);
   Cursor cursor(entry.database, group_.current_prefix + command.prefix, nullptr, false,
