@@ -71,7 +71,7 @@ TEST(ReshardedWatchTest, PositionsFromBeforeManyChanges_GoOnAtAnyNode) {
   const std::string tag = "{" + s.key_that(true) + "}", key = tag + "k";
   const Revision first = s.finish(s.world.put(1, "A", "v")).value().revision;
   std::vector<WatchOptions> watches;
-  for (WatchOptions watch : watches_of_each_kind(tag)) {
+  for (const WatchOptions& watch : watches_of_each_kind(tag)) {
     watches.push_back(s.begin(1, watch));
     for (const Revision after : {first, Revision{0}}) watches.emplace_back(watch).after = after;
   }
