@@ -115,6 +115,9 @@ class Quick(Story):
             self.assertEqual(voters(cluster.nodes[0]),
                              [sorted(group["voters_after"]) for group in plan["partitions"][1:]])
             self.status_says(cluster, "1 zone may fail")
+            for change, warns in (("remove 4", True), ("zone 4=a", True), ("remove 2", False)):
+                told = self.done(cluster, "member", *change.split(), "--dry-run")
+                self.assertEqual("the loss of one zone" in told, warns, told)
 
     def test_BelowTheFifthLevel_ItIsRefused(self):
         with Cluster(1, ["--feature-level", "4"]) as cluster:

@@ -273,7 +273,7 @@ class KvctlTest(DoorTest):
         self.assertRegex(out, r"0 +1,2 +1,2,4 +- +now 0, joint no quorum, done 1 +1000")
         self.assertIn("dry run: nothing is changed", out)
         self.assertIn("change 5", self.ok("member", "remove", "2", "3").decode())
-        self.assertEqual(json.loads(self.door.requests[-1][3]), {"remove": [2, 3]})
+        self.assertEqual(json.loads(self.door.requests[-2][3]), {"remove": [2, 3]})
         self.ok("member", "replace", "3", "6=h:1")
         self.assertEqual(json.loads(self.door.requests[-1][3]),
                          {"add": [{"id": 6, "peer": "h:1"}], "remove": [3]})

@@ -469,7 +469,7 @@ Verb restore_verb() {
        {.name = "partitions",
         .kind = Kind::kNumber,
         .argument = "N",
-        .help = "the new cluster changes to so many partitions as soon as it runs",
+        .help = "the cluster changes to so many once it runs; the same for every member",
         .min = 1,
         .max = 4096,
         .flag_only = true},

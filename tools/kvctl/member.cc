@@ -135,10 +135,11 @@ int wait_for(const Context& context, std::uint64_t change) {
 /// Advice is no reason to fail, so a cluster that does not answer gives none.
 std::string advice_after(const Context& context, const json::object& change,
                          const json::object& plan) {
-  if (!change.contains("add") || change.contains("remove")) return "";
+  if (change.contains("add") == change.contains("remove") && !change.contains("zones")) return "";
   const auto cluster =
       json_object(context.client.send({"GET", "/v1/cluster", {}, ""}).response.body);
-  const std::string advice = advice_on_partitions(cluster, change, plan);
+  const std::string advice = change.contains("add") ? advice_on_partitions(cluster, change, plan)
+                                                    : warning_on_zones(cluster, change, plan);
   return advice.empty() ? "" : "afterwards " + advice + "\n";
 }
 
@@ -281,6 +282,8 @@ int list(const Context& context) {
       for (const auto& node_wanted : json_array(p.get_object(), "wanted"))
         wanted += json::serialize(node_wanted) == id ? 1 : 0;
     }
+    if (votes + learns < wanted && json_text(answer, "change_under_way") != "true")
+      say("some replicas have yet to move to node " + id + ", which must be up for that");
     const std::string learner = json_text(node, "learner") == "true" ? " (learner)" : "";
     nodes.add(
         with_zone({id, printable(json_text(node, "peer")), printable(json_text(node, "state")),

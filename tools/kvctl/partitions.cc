@@ -75,12 +75,19 @@ int send_wish(const Context& context, const json::object& wish, HttpResponse& re
                             "/v1/cluster/partitions",
                             {{"Content-Type", "application/json"}},
                             json::serialize(wish)};
+  const auto deadline = std::chrono::steady_clock::now() + context.settings.duration("timeout");
   for (int repeats = 3;; --repeats) {
     Answer answer = context.client.send(request);
     const bool unknown =
         answer.kind == Answer::Kind::kUnknown ||
         (answer.response.status >= 500 && parse_problem(answer.response).committed == "unknown");
-    if (!unknown || repeats == 0) return accept_answer(std::move(answer), response);
+    if (!unknown) return accept_answer(std::move(answer), response);
+    if (repeats == 0 || std::chrono::steady_clock::now() + kReshardPoll >= deadline) {
+      const std::string hint = "the cluster may lack a majority: see kvctl status";
+      if (wish.at("dry_run").as_bool()) return fail(kUnreachable, "no plan came in time; " + hint);
+      say(hint);
+      return accept_answer(std::move(answer), response);
+    }
     std::this_thread::sleep_for(kReshardPoll);
   }
 }

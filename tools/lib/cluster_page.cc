@@ -191,7 +191,9 @@ void judge_placement(const json::object& cluster, ClusterPage& page) {
   }
   std::vector<std::string> emptied;
   for (const json::object& partition : json_objects(cluster, "emptied"))
-    emptied.push_back(json_text(partition, "id"));
+    if (json_text(partition, "id") !=
+        json_text(json_part(json_part(cluster, "resharding"), "move"), "to"))
+      emptied.push_back(json_text(partition, "id"));
   if (!emptied.empty())
     page.notes.push_back("emptied, and kept for leases and the past: " + partition_names(emptied));
 }

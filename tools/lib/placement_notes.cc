@@ -33,7 +33,10 @@ void add_voting_nodes(const json::object& object, std::string_view name, Replica
   }
 }
 
-std::string advice_for(ReplicasByNode held, const std::vector<NodeIds>& partitions) {
+std::string advice_for(ReplicasByNode held, const std::vector<NodeIds>& partitions,
+                       const json::object& cluster) {
+  // Zones of different sizes load their nodes unevenly with any number of partitions.
+  const bool zoned = zone_failures_tolerated(cluster).has_value();
   const std::size_t advised = kAdvisedForEachNode * held.size();
   std::size_t most = 0, idle = 0, most_of_idle = 0;
   for (const NodeIds& voters : partitions)
@@ -41,7 +44,7 @@ std::string advice_for(ReplicasByNode held, const std::vector<NodeIds>& partitio
   if (most == 0 || partitions.size() >= advised) return "";
   std::string names;
   for (const auto& [node, replicas] : held) {
-    if (2 * replicas > most) continue;
+    if (2 * replicas > most || (zoned && replicas > 0)) continue;
     names += (idle++ == 0 ? "" : ", ") + std::to_string(node);
     most_of_idle = std::max(most_of_idle, replicas);
   }
@@ -97,7 +100,7 @@ std::string advice_on_partitions(const json::object& cluster) {
   std::vector<NodeIds> partitions;
   for (const json::object& partition : json_objects(cluster, "partitions"))
     partitions.push_back(ids_in(partition, "wanted"));
-  return advice_for(held, partitions);
+  return advice_for(held, partitions, cluster);
 }
 
 std::string advice_on_partitions(const json::object& cluster, const json::object& change,
@@ -110,7 +113,20 @@ std::string advice_on_partitions(const json::object& cluster, const json::object
     if (json_text(group, "id") != "metadata" &&
         partitions.size() < json_array(cluster, "partitions").size())
       partitions.push_back(ids_in(group, "voters_after"));
-  return advice_for(held, partitions);
+  return advice_for(held, partitions, cluster);
+}
+
+std::string warning_on_zones(const json::object& cluster, const json::object& change,
+                             const json::object& plan) {
+  if (!change.contains("zones") && !zone_failures_tolerated(cluster)) return "";
+  std::map<std::uint64_t, std::string> zones;
+  for (const auto& nodes : {json_objects(cluster, "nodes"), json_objects(change, "zones")})
+    for (const json::object& node : nodes)
+      zones[json_number(node, "id")] = json_text(node, "zone", "node " + json_text(node, "id"));
+  for (const json::object& group : json_objects(plan, "partitions"))
+    if (spare_zones(ids_in(group, "voters_after"), zones) == 0)
+      return "the loss of one zone can stop the cluster: it takes three zones to survive that";
+  return "";
 }
 
 std::string resharding_text(const json::object& resharding) {

@@ -22,6 +22,11 @@ namespace cairn::tools {
                                                const boost::json::object& change,
                                                const boost::json::object& plan);
 
+/// Warns if, after a plan that removes nodes or gives them zones, some zone must not fail.
+[[nodiscard]] std::string warning_on_zones(const boost::json::object& cluster,
+                                           const boost::json::object& change,
+                                           const boost::json::object& plan);
+
 /// Describes the member "resharding" in one line.
 [[nodiscard]] std::string resharding_text(const boost::json::object& resharding);
 
