@@ -118,6 +118,10 @@ class Quick(Story):
             for change, warns in (("remove 4", True), ("zone 4=a", True), ("remove 2", False)):
                 told = self.done(cluster, "member", *change.split(), "--dry-run")
                 self.assertEqual("the loss of one zone" in told, warns, told)
+            for node in cluster.nodes[1:]:
+                node.kill()
+            answer = cluster.kvctl("partitions", "2", "--dry-run", "--timeout", "1s")
+            self.assertNotIn("may or may not", str(answer))
 
     def test_BelowTheFifthLevel_ItIsRefused(self):
         with Cluster(1, ["--feature-level", "4"]) as cluster:

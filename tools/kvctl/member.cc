@@ -266,6 +266,7 @@ int list(const Context& context) {
   };
   TextTable nodes(with_zone(
       {"NODE", "PEER", "STATE", "MEMBERSHIP", "LEADS", "VOTES IN", "LEARNS", "WANTED IN"}, "ZONE"));
+  std::string awaited;
   for (const auto& value : json_array(answer, "nodes")) {
     if (!value.is_object()) continue;
     const auto& node = value.get_object();
@@ -282,8 +283,8 @@ int list(const Context& context) {
       for (const auto& node_wanted : json_array(p.get_object(), "wanted"))
         wanted += json::serialize(node_wanted) == id ? 1 : 0;
     }
-    if (votes + learns < wanted && json_text(answer, "change_under_way") != "true")
-      say("some replicas have yet to move to node " + id + ", which must be up for that");
+    if (votes < wanted && json_text(node, "learner") != "true")
+      awaited += (awaited.empty() ? "node " : ", node ") + id;
     const std::string learner = json_text(node, "learner") == "true" ? " (learner)" : "";
     nodes.add(
         with_zone({id, printable(json_text(node, "peer")), printable(json_text(node, "state")),
@@ -291,10 +292,10 @@ int list(const Context& context) {
                    std::to_string(votes), std::to_string(learns), std::to_string(wanted)},
                   json_text(node, "zone", "-")));
   }
-  const std::string title =
-      "epoch " + json_text(answer, "epoch") +
-      (json_text(answer, "change_under_way") == "true" ? ", a change is under way\n\n"
-                                                       : ", nothing under way\n\n");
+  std::string state = "nothing under way";
+  if (!awaited.empty()) state = "replicas wait to move to " + awaited + ", which must be up";
+  if (json_text(answer, "change_under_way") == "true") state = "a change is under way";
+  const std::string title = "epoch " + json_text(answer, "epoch") + ", " + state + "\n\n";
   return print(title + nodes.text()) ? kDone : kRefused;
 }
 

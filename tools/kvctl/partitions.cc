@@ -1,4 +1,5 @@
 // The verb that changes the number of partitions.
+#include <algorithm>
 #include <chrono>
 #include <cstdio>
 #include <thread>
@@ -69,15 +70,24 @@ std::string reshard_plan_text(const json::object& plan) {
          age_text(static_cast<std::int64_t>(1000 * json_number(plan, "seconds"))) + "\n";
 }
 
+/// Returns the number that a change under way leads to, or 0 if none is known.
+std::uint64_t count_under_way(const Context& context) {
+  const Answer answer = context.client.send_within({"GET", "/v1/cluster", {}, ""},
+                                                   context.settings.duration("timeout") / 4);
+  return json_number(json_part(json_object(answer.response.body), "resharding"), "to");
+}
+
 /// The same wish may be recorded twice, so it is repeated if its outcome is unknown.
-int send_wish(const Context& context, const json::object& wish, HttpResponse& response) {
+int send_wish(const Context& context, const json::object& wish,
+              std::chrono::steady_clock::time_point deadline, HttpResponse& response) {
   const HttpRequest request{"POST",
                             "/v1/cluster/partitions",
                             {{"Content-Type", "application/json"}},
                             json::serialize(wish)};
-  const auto deadline = std::chrono::steady_clock::now() + context.settings.duration("timeout");
   for (int repeats = 3;; --repeats) {
-    Answer answer = context.client.send(request);
+    const auto left =
+        std::chrono::ceil<std::chrono::milliseconds>(deadline - std::chrono::steady_clock::now());
+    Answer answer = context.client.send_within(request, std::max(left, kReshardPoll));
     const bool unknown =
         answer.kind == Answer::Kind::kUnknown ||
         (answer.response.status >= 500 && parse_problem(answer.response).committed == "unknown");
@@ -137,9 +147,15 @@ int change_partitions(const Context& context) {
   const auto end_with = [for_people](const std::string& line) {
     return !for_people || print(line + "\n") ? kDone : kRefused;
   };
+  const auto deadline = std::chrono::steady_clock::now() + context.settings.duration("timeout");
+  const std::uint64_t earlier = count_under_way(context);
   HttpResponse response;
-  if (int status = send_wish(context, {{"count", *count}, {"dry_run", dry_run}}, response))
+  if (int status =
+          send_wish(context, {{"count", *count}, {"dry_run", dry_run}}, deadline, response))
     return status;
+  if (earlier != 0 && earlier != *count)
+    say(std::string(dry_run ? "this would replace" : "this replaces") + " the change to " +
+        partitions_text(earlier) + " that is under way");
   const json::object plan = json_object(response.body);
   if (!print(for_people ? reshard_plan_text(plan) : response.body)) return kRefused;
   if (dry_run) return end_with("dry run: nothing is changed");
