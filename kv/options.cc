@@ -138,6 +138,14 @@ std::optional<Error> wrong_tls_modes(const Options& o) {
 
 }  // namespace
 
+/// It stands here because the library of the cluster record links this one.
+bool valid_zone(std::string_view zone) {
+  return zone.size() <= 63 && std::ranges::all_of(zone, [](char c) {
+           return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
+                  c == '-' || c == '_' || c == '.';
+         });
+}
+
 std::string OptionRange::text() const {
   if (min == 0) return "at most " + amount_text(max, unit);
   if (max == UINT64_MAX) return "at least " + amount_text(min, unit);

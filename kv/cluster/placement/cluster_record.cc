@@ -186,13 +186,6 @@ bool ClusterRecord::wants(raft::GroupId group, raft::NodeId member) const {
   return in(wanted.voters) || in(wanted.learners);
 }
 
-bool valid_zone(std::string_view zone) {
-  return zone.size() <= 63 && std::ranges::all_of(zone, [](char c) {
-           return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-                  c == '-' || c == '_' || c == '.';
-         });
-}
-
 bool ClusterRecord::has_zones() const {
   return std::ranges::any_of(nodes, [](const ClusterNode& n) { return !n.zone.empty(); });
 }
