@@ -144,7 +144,9 @@ bool Reads::reads_here(raft::GroupId group, const Freshness& fresh) const {
   if (here == nullptr || !here->may_show()) return false;
   if (leaders_.leader_of(group) == raft::kNobody) return true;
   if (fresh.lease && here->leases() && !here->leads()) return false;
-  return fresh.eventual || !leaders_.left_behind(group);
+  if (!leaders_.left_behind(group)) return true;
+  const std::shared_ptr<Engine> engine = data_.shared_engine();
+  return fresh.eventual && engine && engine->revision(group) >= fresh.min_revision;
 }
 
 // --- reading the engine ------------------------------------------------------------------------
