@@ -90,6 +90,7 @@ VERBS = [
     ("admin", "member remove 9"),
     ("admin", "leader move 0 9"),
     ("admin", "replicas 1 --dry-run"),
+    ("admin", "partitions 2 --dry-run"),
     ("admin", "backup -"),
     ("admin", "diff 0"),
     ("admin", "heal 0 --node FOLLOWER"),

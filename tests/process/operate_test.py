@@ -163,6 +163,7 @@ class Operate(unittest.TestCase):
                  "--backup-dir", self.enterContext(tempfile.TemporaryDirectory())]
         with Cluster() as cluster, Cluster(1, flags) as alone:
             wait_until(lambda: "written and verified" in alone.nodes[0].log_text(), 10, "a backup")
+            self.assertEqual(alone.kvctl("partitions", "3")[0], 0)
             node = cluster.nodes[0]
             node.put("a-key-nobody-else-has", b"a-value-nobody-else-has")
             pages = "".join(n.ask("GET", "/metrics").body.decode()
