@@ -1,5 +1,5 @@
 // What people do with the console. The stories share one cluster and run in this order, since the
-// last two kill a node and turn access control on.
+// last three kill a node, split partitions and turn access control on.
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { clusterOf, interval, mockApi } from "./mock.mjs";
@@ -275,6 +275,17 @@ test("a leader can be moved, and a failover can be watched", story(async page =>
   await see(page, /Node [12] now leads/);
   await page.locator("path.down").waitFor();
   await checkAccessibility(page, "phone");
+}));
+
+test("the ring follows a real split, and shows the zones that nodes get", story(async page => {
+  await open(page, "cluster");
+  await page.locator('[aria-valuemax="3"]').waitFor();
+  await call("POST", "cluster/partitions", { count: 6 });
+  await page.locator('[aria-valuemax="5"]').waitFor();
+  const zones = ["east", "north", "west"];
+  await call("POST", "cluster/nodes", { zones: zones.map((zone, i) => ({ id: i + 1, zone })) });
+  await button(page, "Zones").waitFor();
+  assert.deepEqual(await page.locator(".zone").allInnerTexts(), zones);
 }));
 
 test("a user signs in, and gets only what the token allows", story(async page => {
