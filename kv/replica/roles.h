@@ -80,8 +80,8 @@ class Leaders {
   [[nodiscard]] virtual NodeNumber any_member(raft::GroupId group, unsigned attempt) const = 0;
   /// Notes that `node` does not lead the group and points to `leader`, which may be nobody.
   virtual void redirected(raft::GroupId group, NodeNumber node, NodeNumber leader) = 0;
-  /// Whether the replica here hears no leader and is no longer wanted, so that its group may have
-  /// gone on without it.
+  /// Whether the replica here is no longer wanted, and its group may go on without it: it hears no
+  /// leader, or a wanted member leads.
   [[nodiscard]] virtual bool left_behind(raft::GroupId group) const = 0;
   /// Returns "partition 3", or nothing if there is no other partition to tell it from.
   [[nodiscard]] virtual std::string name_of(raft::GroupId /*group*/) const { return {}; }
