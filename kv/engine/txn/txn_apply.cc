@@ -42,7 +42,8 @@ EngineResult<MetadataTable::Entry*> AppliedItems::look_up(std::string_view key) 
   for (std::size_t i = 0; i < remembered_; ++i)
     if (first_keys_[i].first == key) return first_keys_[i].second;
   const auto known = entry_.items.look_up(entry_.group, key);
-  if (known && remembered_ < first_keys_.size()) first_keys_[remembered_++] = {key, *known};
+  if (known && remembered_ < first_keys_.size())
+    first_keys_[remembered_++] = {std::string(key), *known};
   return known;
 }
 

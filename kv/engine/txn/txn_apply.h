@@ -4,6 +4,7 @@
 #include <array>
 #include <cstddef>
 #include <optional>
+#include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -28,7 +29,7 @@ class AppliedItems final : public TxnSource {
   explicit AppliedItems(Applying& entry) : entry_(entry) {}
 
   /// A transaction usually names a key in a condition and again in a write, so the first few keys
-  /// are remembered.
+  /// are remembered. They are copied, because a caller's key may not live as long as this object.
   EngineResult<MetadataTable::Entry*> look_up(std::string_view key);
   EngineResult<KeyStamps> stamps(std::string_view key) override;
   EngineResult<std::optional<Item>> item(std::string_view key) override;
@@ -37,7 +38,7 @@ class AppliedItems final : public TxnSource {
 
  private:
   Applying& entry_;
-  std::array<std::pair<std::string_view, MetadataTable::Entry*>, 8> first_keys_{};
+  std::array<std::pair<std::string, MetadataTable::Entry*>, 8> first_keys_{};
   std::size_t remembered_ = 0;
 };
 
