@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "kv/api/admin_requests.h"
-#include "kv/api/wire.h"
+#include "kv/api/peer_message.h"
 #include "kv/command/layout.h"
 
 namespace cairn::kv {
@@ -91,25 +91,15 @@ struct Layouts {
 template <class T>
 std::string encode(const T& message, WireForm form, bool is_reply) {
   if (form == WireForm::kPositional) return layout::encode<Layouts>(message);
-  wire_form::Writer<WireForm::kTagged> writer(is_reply);
-  writer.write(message);
-  return std::string(kMark) + writer.finish();
+  return std::string(kMark) + encode_peer_message(message, is_reply);
 }
 
 template <class T>
 Result<T> decode(std::string_view bytes) {
-  constexpr std::size_t kListMemoryMax = 64U << 20;
+  if (admin_form_of(bytes) == WireForm::kTagged)
+    return decode_peer_message<T>(bytes.substr(kMark.size()));
   T message;
-  if (admin_form_of(bytes) == WireForm::kPositional) {
-    if (layout::decode<Layouts>(bytes, message)) return message;
-  } else {
-    wire_form::Reader<WireForm::kTagged> reader(bytes.substr(kMark.size()), kListMemoryMax);
-    reader.read(message);
-    if (reader.done()) return message;
-    if (!reader.unknown().empty())
-      return Error(Errc::kUpgradePending,
-                   "a node does not know the " + reader.unknown() + ": upgrade all nodes");
-  }
+  if (layout::decode<Layouts>(bytes, message)) return message;
   return Error(Errc::kBadRequest, "the message of a peer cannot be read");
 }
 

@@ -4,6 +4,8 @@
 #include <set>
 #include <utility>
 
+#include "kv/command/lease_id.h"
+
 namespace cairn::kv {
 namespace {
 
@@ -31,7 +33,7 @@ void BackupMap::note(std::uint32_t partition, std::string_view key, std::string_
 
 Revision BackupMap::accepted(std::uint32_t partition) const {
   const Ownership::Handover& own = ownerships_.at(partition).handover;
-  const auto peer = ownerships_.find(own.peer - 1);
+  const auto peer = ownerships_.find(partition_in(own.peer));
   if (own.phase != HandoverPhase::kFrozen || peer == ownerships_.end()) return own.accepted;
   for (const Ownership::Change& change : peer->second.changes)
     if (change.gained && change.revision > own.frozen_at && change.ranges == own.keys.ranges)
@@ -65,7 +67,8 @@ std::optional<PartitionMap> BackupMap::at(const BackupHeader& header, Revision r
   std::set<std::pair<Revision, std::uint64_t>> one_sided;  // The other partition has left the map.
   std::uint32_t epoch = PartitionMap::kFoundingEpoch;
   for (std::uint32_t p = 0; p < header.partitions; ++p) {
-    PartitionMap::Partition& partition = all.emplace_back(PartitionMap::Partition{p + 1});
+    PartitionMap::Partition& partition =
+        all.emplace_back(PartitionMap::Partition{partition_group(p)});
     if (!ownerships_.contains(p)) {
       untouched.push_back(p);
       continue;

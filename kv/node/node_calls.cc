@@ -119,7 +119,7 @@ ScanFunction scan_as(NodeParts& parts, const AuthContext& pass) {
 void open_session(NodeParts& parts, Command&& command, std::uint32_t partition, Timeout timeout,
                   Callback<Answer>&& done) {
   const std::uint32_t founded = parts.membership.record().partitions();
-  std::vector<raft::GroupId> groups{partition + 1};
+  std::vector<raft::GroupId> groups{partition_group(partition)};
   if (command.epoch == PartitionMap::kFoundingEpoch && partition < founded)
     groups = heirs_of(partition, founded, parts.routes.map());
   command.epoch = parts.routes.epoch();

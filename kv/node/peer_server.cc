@@ -10,7 +10,9 @@
 #include "kv/access/intent.h"
 #include "kv/api/admin_messages.h"
 #include "kv/api/codec.h"
+#include "kv/api/peer_message.h"
 #include "kv/cluster/placement/cluster_record.h"
+#include "kv/command/bytes.h"
 #include "kv/command/command.h"
 #include "kv/engine/core/ownership.h"
 #include "kv/node/cluster_report.h"
@@ -140,9 +142,11 @@ bool serve_relayed(NodeParts& parts, const PeerRequest& asked) {
   std::string_view body = asked.body;
   std::optional<PollTerms> terms;
   if (asked.kind == RequestKind::kPoll) {
-    terms = from_plain_form<PollTerms>(body.substr(0, PollTerms::kBytes));
-    if (!terms) return false;
-    body.remove_prefix(PollTerms::kBytes);
+    ByteReader in(body);
+    const Result<PollTerms> read = decode_peer_message<PollTerms>(in.sized());
+    if (!read) return false;
+    terms = *read;
+    body = in.rest();
   }
   auto relayed = decode_relayed(body);
   if (!relayed || !can_read(parts, relayed->group)) return false;

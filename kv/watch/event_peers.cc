@@ -6,6 +6,7 @@
 #include <variant>
 
 #include "kv/api/codec.h"
+#include "kv/api/peer_message.h"
 #include "kv/command/bytes.h"
 #include "kv/command/moved.h"
 
@@ -53,7 +54,8 @@ void EventPeers::ask(raft::GroupId group, const EventsRequest& request, Micros p
                      std::function<void(Outcome)> done) {
   // Other terms than the usual ones arise only from feature level 5 on.
   const bool usual = terms == PollTerms();
-  const std::string head = usual ? std::string() : to_plain_form(terms);
+  std::string head;
+  if (!usual) append_sized(head, encode_peer_message(terms));
   ask_next(std::make_shared<Round>(Round{.group = group,
                                          .kind = usual ? RequestKind::kRelayed : RequestKind::kPoll,
                                          .body = head + relayed_events_request(group, request),

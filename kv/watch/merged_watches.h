@@ -63,7 +63,6 @@ class MergedWatches {
   void tick();
   /// The host ends the polls.
   void clear();
-  [[nodiscard]] std::size_t feeds() const { return feeds_.size(); }
 
  private:
   struct Lane {

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "cairn/kv/events.h"
-#include "kv/command/plain_form.h"
+#include "kv/api/fields.h"
 #include "kv/replica/replica.h"
 #include "kv/replica/routes.h"
 #include "kv/watch/event_reader.h"
@@ -32,8 +32,6 @@ inline constexpr raft::GroupId kAllPartitions = kNoGroup - 1;
 
 /// What a poll of one group asks beyond its EventsRequest. A peer is told of it too.
 struct PollTerms {
-  static constexpr std::size_t kBytes = 6;
-
   /// That of the group's last handover in the asker's map.
   std::uint32_t epoch = PartitionMap::kFoundingEpoch;
   /// The asker merges the events with those of other groups. So this one need not own all keys, but
@@ -43,8 +41,14 @@ struct PollTerms {
   bool ends_at_progress = false;
 
   friend bool operator==(const PollTerms&, const PollTerms&) = default;
-  friend void plain_fields(auto& f, OfType<PollTerms> auto& x) {
-    f(x.epoch, x.is_merged, x.ends_at_progress);
+};
+
+template <>
+struct FieldList<PollTerms> : FieldListOf<PollTerms> {
+  static void list(auto& f, auto& x) {
+    f(1, x.epoch);
+    f(2, x.is_merged);
+    f(3, x.ends_at_progress);
   }
 };
 

@@ -170,6 +170,18 @@ class Full(Story):
             self.assertIsNone(load.poll(), "the load has ended early: raise CAIRN_LOAD_SECONDS")
             self.assertGreater(json.loads(self.finish(load))["check"]["operations"], keys)
 
+    def test_HundredsOfQuickHandovers_LetCountsOfAllPartitionsThrough(self):
+        with Cluster(3) as cluster:
+            node = cluster.nodes[0]
+            fill(node, 200)
+            self.done(cluster, "partitions", "600", "--detach")
+
+            def counts_and_is_done():
+                answer = node.ask("GET", "/v1/kv?count_only")
+                self.assertEqual((answer.status, int(answer.json().get("count", 0))), (200, 200))
+                return len(view(node)["partitions"]) == 600
+            wait_until(counts_and_is_done, 120, "600 partitions")
+
     def test_OneNode_ToTheMostPartitionsAndBack(self):
         with Cluster(1) as cluster:
             node = cluster.nodes[0]

@@ -46,14 +46,6 @@ template <class Message>
   return decoder(input, Message::kType, &message, limits);
 }
 
-/// Appends one response of a JSON stream: `{"result":…}` and a line feed.
-template <class Message>
-void append_json_result(std::string& out, const Message& message) {
-  out += "{\"result\":";
-  encode_json(out, Message::kType, &message);
-  out += "}\n";
-}
-
 /// The body of a JSON stream holds several requests. This returns the size of the first, with the
 /// space before it, or nothing if it is not complete. It checks nothing: decode() does that.
 [[nodiscard]] std::optional<std::size_t> first_json_message_size(std::string_view text);

@@ -62,7 +62,6 @@ inline constexpr KnownError kLeaseNotFound{Code::kNotFound,
 inline constexpr KnownError kLeaseExists{Code::kFailedPrecondition,
                                          "etcdserver: lease already exists"};
 inline constexpr KnownError kLeaseTtlTooLarge{Code::kOutOfRange, "etcdserver: too large lease TTL"};
-inline constexpr KnownError kWatchCanceled{Code::kCanceled, "etcdserver: watch canceled"};
 inline constexpr KnownError kNoLeader{Code::kUnavailable, "etcdserver: no leader"};
 inline constexpr KnownError kLeaderChanged{Code::kUnavailable, "etcdserver: leader changed"};
 inline constexpr KnownError kTimedOut{Code::kUnavailable, "etcdserver: request timed out"};
@@ -70,7 +69,6 @@ inline constexpr KnownError kStopped{Code::kUnavailable, "etcdserver: server sto
 inline constexpr KnownError kNotLeader{Code::kFailedPrecondition, "etcdserver: not leader"};
 inline constexpr KnownError kBadLeaderTransferee{Code::kFailedPrecondition,
                                                  "etcdserver: bad leader transferee"};
-inline constexpr KnownError kMemberNotFound{Code::kNotFound, "etcdserver: member not found"};
 inline constexpr KnownError kCorrupt{Code::kDataLoss, "etcdserver: corrupt cluster"};
 inline constexpr KnownError kTooManyRequests{Code::kResourceExhausted,
                                              "etcdserver: too many requests"};

@@ -5,9 +5,9 @@
 #include <iterator>
 #include <optional>
 
+#include "kv/api/peer_message.h"
 #include "kv/command/lease_id.h"
 #include "kv/command/moved.h"
-#include "kv/command/plain_form.h"
 #include "kv/replica/errors.h"
 
 namespace cairn::kv {
@@ -27,10 +27,9 @@ struct DetailsRequest {
   raft::GroupId group = 0;
   LeaseId id = 0;
   bool with_keys = false;
-
-  friend void plain_fields(auto& f, OfType<DetailsRequest> auto& x) {
-    f(x.group, x.id, x.with_keys);
-  }
+};
+struct PartitionCount {
+  std::uint32_t partitions = 0;
 };
 
 /// Leaves the first keys, within the bounds of one partition's answer.
@@ -50,6 +49,20 @@ raft::GroupId named_home(LeaseId id) {
 }
 
 }  // namespace
+
+template <>
+struct FieldList<DetailsRequest> : FieldListOf<DetailsRequest> {
+  static void list(auto& f, auto& x) {
+    f(1, x.group);
+    f(2, x.id);
+    f(3, x.with_keys);
+  }
+};
+
+template <>
+struct FieldList<PartitionCount> : FieldListOf<PartitionCount> {
+  static void list(auto& f, auto& x) { f(1, x.partitions); }
+};
 
 void LeaseBranches::visit(std::vector<std::uint32_t> branches, std::uint32_t since, Micros deadline,
                           PartitionStep<void> step, Callback<void> done, FanOut how) {
@@ -81,11 +94,11 @@ void LeaseBranches::count_partitions(Micros deadline, Callback<std::uint32_t> do
     return calls_.count_partitions(deadline, std::move(done));
   if (auto refused = calls_.refuse_now()) return done(std::move(*refused));
   relay_.ask(kMetadataGroup, RequestKind::kLeaseDetails,
-             to_plain_form(DetailsRequest{kMetadataGroup}), deadline,
+             encode_peer_message(DetailsRequest{kMetadataGroup}), deadline,
              [done = std::move(done)](const Result<std::string>& bytes) {
                if (!bytes) return done(bytes.error());
-               const auto count = from_plain_form<std::uint32_t>(*bytes);
-               count ? done(*count) : done(no_leader("a peer's answer cannot be read"));
+               const auto count = decode_peer_message<PartitionCount>(*bytes);
+               count ? done(count->partitions) : done(no_leader("a peer's answer cannot be read"));
              });
 }
 
@@ -94,22 +107,22 @@ void LeaseBranches::read(raft::GroupId group, LeaseId id, bool with_keys, Micros
   if (calls_.readable_here(group))
     return calls_.read_lease(group, id, deadline, std::move(done), with_keys);
   if (auto refused = calls_.refuse_now()) return done(std::move(*refused));
-  relay_.ask(group, RequestKind::kLeaseDetails, to_plain_form(DetailsRequest{group, id, with_keys}),
-             deadline, [done = std::move(done)](const Result<std::string>& bytes) {
-               if (!bytes) return done(bytes.error());
-               std::optional<LeaseReport> report = decode_lease_details(*bytes);
-               report ? done(std::move(*report))
-                      : done(no_leader("a peer's answer cannot be read"));
-             });
+  relay_.ask(
+      group, RequestKind::kLeaseDetails, encode_peer_message(DetailsRequest{group, id, with_keys}),
+      deadline, [done = std::move(done)](const Result<std::string>& bytes) {
+        if (!bytes) return done(bytes.error());
+        std::optional<LeaseReport> report = decode_lease_details(*bytes);
+        report ? done(std::move(*report)) : done(no_leader("a peer's answer cannot be read"));
+      });
 }
 
 void LeaseBranches::serve_peer(std::string_view body, Micros deadline, Callback<std::string> done) {
-  const auto asked = from_plain_form<DetailsRequest>(body);
-  if (!asked) return done(Error(Errc::kBadRequest, "the request does not decode"));
+  const auto asked = decode_peer_message<DetailsRequest>(body);
+  if (!asked) return done(asked.error());
   if (!calls_.readable_here(asked->group)) return done(no_leader());
   if (asked->group == kMetadataGroup)
     return calls_.count_partitions(deadline, [done](const Result<std::uint32_t>& count) {
-      count ? done(to_plain_form(*count)) : done(count.error());
+      count ? done(encode_peer_message(PartitionCount{*count}, true)) : done(count.error());
     });
   const auto was_read = [done = std::move(done)](const Result<LeaseReport>& report) {
     report ? done(encode_lease_details(*report)) : done(report.error());

@@ -6,9 +6,9 @@
 #include <set>
 #include <variant>
 
+#include "kv/api/peer_message.h"
 #include "kv/command/limits.h"
 #include "kv/command/moved.h"
-#include "kv/command/plain_form.h"
 #include "kv/replica/errors.h"
 #include "kv/replica/fan_out.h"
 
@@ -33,13 +33,19 @@ struct CutRequest {
   raft::GroupId group = kMetadataGroup;
   Revision revision = 0;
   bool keeps = true;
-
-  friend void plain_fields(auto& f, OfType<CutRequest> auto& x) {
-    f(x.name, x.group, x.revision, x.keeps);
-  }
 };
 
 }  // namespace
+
+template <>
+struct FieldList<CutRequest> : FieldListOf<CutRequest> {
+  static void list(auto& f, auto& x) {
+    f(1, x.name);
+    f(2, x.group);
+    f(3, x.revision);
+    f(4, x.keeps);
+  }
+};
 
 struct BackupCuts::Taking {
   Callback<CutPtr> done;  // empty once it has ended
@@ -84,7 +90,7 @@ void BackupCuts::mark(const TakingPtr& taking, const std::shared_ptr<Cut>& cut) 
     const NodeNumber holder = cut->holders[group];
     if (holder == raft::kNobody) return keep_here(cut->name, group, cut->revision, std::move(kept));
     peers_.request(holder, net::Channel::kBulk, RequestKind::kBackupCut,
-                   to_plain_form(CutRequest{cut->name, group, cut->revision}),
+                   encode_peer_message(CutRequest{cut->name, group, cut->revision}),
                    runtime_.now() + kCutStepWithin,
                    [this, group, kept = std::move(kept)](const std::optional<RpcReply>& reply) {
                      if (reply && std::holds_alternative<AdminReply>(*reply)) return kept({});
@@ -166,8 +172,8 @@ BackupCuts::Kept BackupCuts::claim(std::uint64_t name, raft::GroupId group) {
 }
 
 void BackupCuts::serve_peer(std::string_view body, Callback<std::string> done) {
-  const auto request = from_plain_form<CutRequest>(body);
-  if (!request) return done(Error(Errc::kBadRequest, "the request does not decode"));
+  const auto request = decode_peer_message<CutRequest>(body);
+  if (!request) return done(request.error());
   if (request->group == kMetadataGroup) {
     renew_here(request->name, request->keeps);
     return done(std::string());
@@ -191,7 +197,7 @@ void BackupCuts::tell_holders(const Cut& cut, bool keeps) {
   for (const auto& [group, holder] : cut.holders)
     if (told.insert(holder).second)
       peers_.request(holder, net::Channel::kBulk, RequestKind::kBackupCut,
-                     to_plain_form(CutRequest{.name = cut.name, .keeps = keeps}),
+                     encode_peer_message(CutRequest{.name = cut.name, .keeps = keeps}),
                      runtime_.now() + kCutStepWithin, [](const std::optional<RpcReply>&) {});
 }
 

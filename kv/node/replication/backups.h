@@ -14,6 +14,7 @@
 
 #include "kv/backup/backup_format.h"
 #include "kv/cluster/placement/partition_map.h"
+#include "kv/command/lease_id.h"
 #include "kv/engine/engine.h"
 #include "kv/node/replication/backup_cuts.h"
 #include "kv/replica/reads.h"
@@ -93,7 +94,7 @@ class Backups {
     Micros used{0};
 
     /// The partition may have left the map since the backup began.
-    [[nodiscard]] raft::GroupId group() const { return partition + 1; }
+    [[nodiscard]] raft::GroupId group() const { return partition_group(partition); }
   };
   using JobPtr = std::shared_ptr<Job>;
   /// A stream that a peer reads.

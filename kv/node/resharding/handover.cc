@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "kv/api/peer_message.h"
 #include "kv/command/lease_id.h"
 #include "kv/replica/errors.h"
 #include "kv/replica/fan_out.h"
@@ -151,8 +152,8 @@ void Handover::check_room() {
       answered(needs_.disk.lets_grow(asked.bytes));
       continue;
     }
-    needs_.peers.request(node, net::Channel::kControl, RequestKind::kRoom, to_plain_form(asked),
-                         needs_.runtime.now() + kRoomAnswerWithin,
+    needs_.peers.request(node, net::Channel::kControl, RequestKind::kRoom,
+                         encode_peer_message(asked), needs_.runtime.now() + kRoomAnswerWithin,
                          [answered](const std::optional<RpcReply>& reply) mutable {
                            const auto* const refusal =
                                reply ? std::get_if<Refusal>(&*reply) : nullptr;
@@ -248,11 +249,13 @@ void Handover::send_chunk(HandoverSource::Chunk&& chunk) {
        });
 }
 
-/// While clients write, the copy rests as long as it works.
+/// While clients write, the copy rests as long as it works. It does not wait for room while the
+/// giver refuses transactions on the keys.
 void Handover::chunk_stored(bool caught_up, bool busy) {
   if (frozen_at_ != 0) return read_chunk();
   if (caught_up) return freeze();
-  const auto next = copied_bytes_ < room_until_ ? &Handover::read_chunk : &Handover::check_room;
+  const bool goes_on = copied_bytes_ < room_until_ || freezing_since_;
+  const auto next = goes_on ? &Handover::read_chunk : &Handover::check_room;
   after(busy ? needs_.runtime.now() - chunk_began_ : Micros{0}, next);
 }
 

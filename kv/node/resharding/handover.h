@@ -8,6 +8,7 @@
 #include <set>
 #include <string>
 
+#include "kv/api/fields.h"
 #include "kv/cluster/membership.h"
 #include "kv/engine/core/handover_source.h"
 #include "kv/node/disk/disk_guard.h"
@@ -97,7 +98,14 @@ class Handover : public std::enable_shared_from_this<Handover> {
 struct RoomRequest {
   raft::GroupId group = 0;
   std::uint64_t bytes = 0;
-  friend void plain_fields(auto& f, OfType<RoomRequest> auto& x) { f(x.group, x.bytes); }
+};
+
+template <>
+struct FieldList<RoomRequest> : FieldListOf<RoomRequest> {
+  static void list(auto& f, auto& x) {
+    f(1, x.group);
+    f(2, x.bytes);
+  }
 };
 
 }  // namespace cairn::kv

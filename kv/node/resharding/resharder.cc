@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "kv/api/peer_message.h"
 #include "kv/cluster/placement/resharding.h"
 #include "kv/engine/core/ownership.h"
 #include "kv/engine/core/undecided.h"
@@ -16,6 +17,15 @@ constexpr Micros kReshardStepWithin = std::chrono::seconds{2};
 constexpr Micros kReshardRetryPause = std::chrono::milliseconds{50};
 constexpr Micros kNextStepPause = std::chrono::milliseconds{250};
 constexpr Micros kProgressEvery = std::chrono::seconds{2};
+constexpr std::uint32_t kHandoversBetweenRests = 16;
+constexpr Micros kRestForEachPartition{500};
+
+/// A request over all partitions begins again with each new map. Handovers of few keys follow each
+/// other faster than it can visit many partitions, so they leave it a gap now and then.
+Micros rest_before_handover(const ClusterRecord& record) {
+  if ((record.resharding.moves_done + 1) % kHandoversBetweenRests != 0) return {};
+  return kRestForEachPartition * static_cast<Micros::rep>(record.groups.size());
+}
 
 }  // namespace
 
@@ -44,6 +54,8 @@ void Resharder::tick() {
   } else if (ended_.first == epoch) {
     if (may_propose) propose(with_move_ended(record, ended_.second, is_up));
   } else if (leads(move->giver())) {
+    if (std::exchange(seen_epoch_, epoch) != epoch)
+      next_attempt_ = std::max(next_attempt_, runtime_.now() + rest_before_handover(record));
     if (!handover_ && runtime_.now() >= next_attempt_) return begin_handover(*move);
     if (may_propose) report_progress(*move);
   }
@@ -147,8 +159,8 @@ bool Resharder::is_last_partition_unused() const {
 }
 
 Result<std::string> Resharder::serve_room(std::string_view body) {
-  const auto asked = from_plain_form<RoomRequest>(body);
-  if (!asked) return Error(Errc::kBadRequest, "the request does not decode");
+  const auto asked = decode_peer_message<RoomRequest>(body);
+  if (!asked) return asked.error();
   if (needs_.disk.lets_grow(asked->bytes)) return std::string();
   return no_disk_space("the disk lacks room for the keys");
 }

@@ -49,7 +49,8 @@ class Resharder {
   std::shared_ptr<Handover> handover_;
   /// The epoch of the handover that has ended last, and when it was accepted.
   std::pair<std::uint32_t, Revision> ended_{};
-  std::string failure_;  // of the last attempt
+  std::string failure_;           // of the last attempt
+  std::uint32_t seen_epoch_ = 0;  // of the last handover that this node was to make
   Micros next_attempt_{0}, next_report_{0}, next_proposal_{0};
   bool proposing_ = false;
   std::set<raft::GroupId> cleaning_;

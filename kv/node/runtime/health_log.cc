@@ -5,6 +5,8 @@
 #include <cstdlib>
 #include <utility>
 
+#include "kv/command/lease_id.h"
+
 namespace cairn::kv {
 namespace {
 
@@ -47,8 +49,7 @@ std::string group_list(const std::vector<raft::GroupId>& groups, const Partition
     if (group == kMetadataGroup) continue;
     const std::uint32_t partition = map.partition_of_group(group);
     // One that has just left the map keeps its number.
-    numbers.push_back(partition != kNoPartition ? partition
-                                                : static_cast<std::uint32_t>(group - 1));
+    numbers.push_back(partition != kNoPartition ? partition : partition_in(group));
   }
   std::sort(numbers.begin(), numbers.end());
   const bool metadata = numbers.size() < groups.size();

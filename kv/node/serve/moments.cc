@@ -6,21 +6,20 @@
 #include <memory>
 #include <utility>
 
+#include "kv/api/peer_message.h"
 #include "kv/command/commit_command.h"
 #include "kv/command/moved.h"
-#include "kv/command/plain_form.h"
 #include "kv/engine/core/ownership.h"
 #include "kv/replica/errors.h"
 #include "kv/replica/fan_out.h"
 #include "kv/replica/read_routing.h"
 
 namespace cairn::kv {
-
-void plain_fields(auto& f, OfType<PartitionProgress> auto& x) {
-  f(x.revision, x.last_change, x.level, x.epoch);
-}
-
 namespace {
+
+struct ProgressRequest {
+  raft::GroupId group = 0;
+};
 
 /// Removes the waiters that `is_done` chooses, before any of them is called back.
 template <class Waiter, class IsDone>
@@ -39,6 +38,21 @@ Micros latest_deadline(const std::vector<Waiter>& waiters) {
 }
 
 }  // namespace
+
+template <>
+struct FieldList<ProgressRequest> : FieldListOf<ProgressRequest> {
+  static void list(auto& f, auto& x) { f(1, x.group); }
+};
+
+template <>
+struct FieldList<PartitionProgress> : FieldListOf<PartitionProgress> {
+  static void list(auto& f, auto& x) {
+    f(1, x.revision);
+    f(2, x.last_change);
+    f(3, x.level);
+    f(4, x.epoch);
+  }
+};
 
 Revision common_moment(const std::vector<PartitionProgress>& partitions) {
   Revision changed = 0, reached = UINT64_MAX;
@@ -81,10 +95,10 @@ void Moments::begin_survey() {
 void Moments::ask(raft::GroupId group, Micros deadline, Callback<PartitionProgress> done) {
   if (needs_.reads.reads_here(group, {})) return read_here(group, deadline, std::move(done));
   if (!needs_.life.works()) return done(Error(Errc::kShuttingDown, "this node serves no more"));
-  needs_.relay.ask(group, RequestKind::kProgress, to_plain_form(group), deadline,
-                   [done = std::move(done)](const Result<std::string>& bytes) {
+  needs_.relay.ask(group, RequestKind::kProgress, encode_peer_message(ProgressRequest{group}),
+                   deadline, [done = std::move(done)](const Result<std::string>& bytes) {
                      if (!bytes) return done(bytes.error());
-                     const auto progress = from_plain_form<PartitionProgress>(*bytes);
+                     const auto progress = decode_peer_message<PartitionProgress>(*bytes);
                      progress ? done(*progress) : done(no_leader("a peer's answer cannot be read"));
                    });
 }
@@ -101,11 +115,12 @@ void Moments::read_here(raft::GroupId group, Micros deadline, Callback<Partition
 }
 
 void Moments::serve_peer(std::string_view body, Micros deadline, Callback<std::string> done) {
-  const auto group = from_plain_form<raft::GroupId>(body);
-  if (!group) return done(Error(Errc::kBadRequest, "the request does not decode"));
-  read_here(*group, deadline, [done = std::move(done)](const Result<PartitionProgress>& progress) {
-    progress ? done(to_plain_form(*progress)) : done(progress.error());
-  });
+  const auto asked = decode_peer_message<ProgressRequest>(body);
+  if (!asked) return done(asked.error());
+  read_here(asked->group, deadline,
+            [done = std::move(done)](const Result<PartitionProgress>& progress) {
+              progress ? done(encode_peer_message(*progress, true)) : done(progress.error());
+            });
 }
 
 void Moments::close(raft::GroupId group, Revision revision, Micros deadline, Callback<void> done) {
