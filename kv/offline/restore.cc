@@ -317,7 +317,8 @@ Result<void> fill_engine(wal::FileSystem& files, const BackupFile& backup,
   if (installer.error())
     return Error(Errc::kIo, dir + "/engine could not be written: " + installer.error()->message());
   if (!walked) return walked.error();
-  if (const auto finished = census.transactions().finish_in(**engine); !finished)
+  if (const auto finished = census.transactions().finish_in(**engine, record.partition_map());
+      !finished)
     return Error(Errc::kIo, dir + "/engine could not be written: " + finished.error().message());
   out->items = installer.items();
   if (options.at != 0)

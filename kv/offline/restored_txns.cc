@@ -5,6 +5,7 @@
 #include <span>
 #include <vector>
 
+#include "kv/command/lease_id.h"
 #include "kv/engine/core/keyspace.h"
 #include "kv/engine/core/undecided.h"
 
@@ -21,10 +22,27 @@ boost::system::result<void> apply_next(Engine& engine, EngineGroup& group, const
   return {};
 }
 
+/// Without an Ownership a group is taken to have an equal share of the founding partitions, and the
+/// new cluster may be founded with another number than the old one was.
+boost::system::result<void> record_ownership(Engine& engine, EngineGroup& group,
+                                             const PartitionMap& map) {
+  if (engine.ownership(group.group)) return {};
+  Command raise;  // A backup has each partition at the lowest level that its records need.
+  raise.kind = CommandKind::kRaiseLevel;
+  raise.level = kFifthLevel;
+  if (auto done = apply_next(engine, group, raise); !done) return done;
+  return apply_next(
+      engine, group,
+      handover_table_command({.kind = HandoverCommand::Kind::kCancel,
+                              .epoch = PartitionMap::kFoundingEpoch,
+                              .moving = {map.hash(), {}},
+                              .owned = map.partitions()[partition_in(group.group)].intervals}));
+}
+
 boost::system::result<void> end_handover(Engine& engine, EngineGroup& group, const BackupMap& map) {
   const OwnershipPtr ownership = engine.ownership(group.group);
   if (!ownership || ownership->handover.phase >= HandoverPhase::kDone) return {};
-  const Revision accepted = map.accepted(group.group - 1);
+  const Revision accepted = map.accepted(partition_in(group.group));
   using Kind = HandoverCommand::Kind;
   return apply_next(engine, group,
                     handover_table_command({.kind = accepted != 0 ? Kind::kRelease : Kind::kCancel,
@@ -44,7 +62,8 @@ void RestoredTxns::note(std::uint32_t partition, std::string_view key, std::stri
   }
 }
 
-boost::system::result<void> RestoredTxns::finish_in(Engine& engine) const {
+boost::system::result<void> RestoredTxns::finish_in(Engine& engine,
+                                                    const PartitionMap& restored) const {
   for (EngineGroup group : engine.groups()) {
     const UndecidedTxns& undecided = engine.undecided(group.group);
     std::vector<Finish> entries;
@@ -59,7 +78,9 @@ boost::system::result<void> RestoredTxns::finish_in(Engine& engine) const {
     if (!forget.forget.empty()) entries.push_back(std::move(forget));
     for (const Finish& finish : entries)
       if (auto done = apply_next(engine, group, commit_table_command(finish)); !done) return done;
+    if (map_.empty()) continue;
     if (auto done = end_handover(engine, group, map_); !done) return done;
+    if (auto done = record_ownership(engine, group, restored); !done) return done;
   }
   return {};
 }

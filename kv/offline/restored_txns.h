@@ -19,8 +19,9 @@ class RestoredTxns {
   /// Takes a record of the backup. Its key begins with the space.
   void note(std::uint32_t partition, std::string_view key, std::string_view value);
   /// Leaves no prepared transaction and no decision in the engine. Every member of the new cluster
-  /// applies the same entries for that, so their states stay equal.
-  [[nodiscard]] boost::system::result<void> finish_in(Engine& engine) const;
+  /// applies the same entries for that, so their states stay equal. `restored` is its first map.
+  [[nodiscard]] boost::system::result<void> finish_in(Engine& engine,
+                                                      const PartitionMap& restored) const;
   /// finish_in() ends the handovers that were under way too, as this map has it.
   [[nodiscard]] const BackupMap& map() const { return map_; }
 

@@ -64,6 +64,45 @@ TEST(ReshardedBackupTest, RestoreToBeforeTheSplit_HasTheItemsOfThen) {
   copy.expect_all(1, 21);
 }
 
+TEST(ReshardedBackupTest, RestoreToBeforeAMerge_HasTheItemsOfThen_AndTheQuotaOfAMovedTag) {
+  ReshardStory s(6, 1, 1, [](Options& options) { options.history = seconds{600}; });
+  const std::string tag = "{" + s.key_that(true) + "}";
+  ASSERT_TRUE(s.ask(1, QuotaRequest{QuotaRequest::Action::kSet, tag, 1}) && s.reshard(2));
+  s.put_many(1, 0, 20);
+  const Revision then = s.finish(s.world.put(1, tag + "only", "v")).value().revision;
+  ASSERT_TRUE(s.reshard(1));
+  ASSERT_TRUE(s.finish(s.world.remove_prefix(1, "k1")) && s.put(1, "later", "v"));
+  RestoredNode copy(take_backup(s, 1).value(), {.at = then});
+  EXPECT_EQ(copy.listed(), 21U);
+  copy.expect_all(1, 20);
+  EXPECT_EQ(copy.finish(copy.world.put(1, tag + "more", "v")).error().code, Errc::kQuotaExceeded);
+}
+
+TEST(ReshardedBackupTest, RestoredPartitionThatNoHandoverTouched_DeletesPrefixesAndKeepsLeases) {
+  ReshardStory s(5, 16, 1);
+  s.put_many(1, 0, 30);
+  ASSERT_TRUE(s.reshard(17));
+  int untouched = 0;
+  for (std::uint32_t p = 0; p < 17; ++p) untouched += s.ownership(1, p) ? 0 : 1;
+  ASSERT_GT(untouched, 0);
+  RestoredNode copy(take_backup(s, 1).value());
+  const RemovePrefixResult removed = copy.finish(copy.world.remove_prefix(1, "k")).value();
+  EXPECT_EQ(removed.deleted, 30U);
+  EXPECT_FALSE(removed.next);
+  using Action = LeaseRequest::Action;
+  for (int i = 0; i < 60; ++i) {
+    const LeaseRequest grant{
+        .action = Action::kGrant, .ttl = seconds{60}, .near = std::to_string(i)};
+    const LeaseId id = copy.ask(1, grant).value().id;
+    EXPECT_TRUE(copy.ask(1, LeaseRequest{.action = Action::kKeepAlive, .id = id})) << i;
+  }
+  RestoredNode again(take_backup(copy, 1).value(), {.partitions = 3});
+  again.put_many(1, 0, 30);
+  again.world.run_for(seconds{10});
+  EXPECT_EQ(again.world.node(1).cluster().partitions.size(), 3U);
+  EXPECT_EQ(again.listed(), 30U);
+}
+
 TEST(ReshardedRecoveryTest, OneSurvivorInTheMiddleOfAHandover_FinishesTheChange) {
   ReshardStory s(4);
   s.put_many(1, 0, 20);
