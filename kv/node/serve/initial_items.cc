@@ -30,6 +30,9 @@ constexpr char kInitialCursorMark = 'i';
 constexpr std::size_t kInitialPageItemsMax = 1000;
 constexpr std::size_t kInitialItemBytesGuess = 1024;
 constexpr std::size_t kInitialItemOverhead = 128;
+/// A list's moment may name a node for each partition. A longer one is left out of the cursor, and
+/// the next page takes a new moment, whose newer items follow as changes.
+constexpr std::size_t kInitialMomentBytesMax = 96;
 
 /// How far a watch has got among its initial items.
 struct InitialCursor {
@@ -152,6 +155,7 @@ class InitialRead : public std::enable_shared_from_this<InitialRead> {
     if (page.next) {
       position = decode_list_cursor(*page.next).value_or(ListCursor()).position;
       at_.moment = page.next->substr(0, page.next->size() - position.size());
+      if (at_.moment.size() > kInitialMomentBytesMax) at_.moment.clear();
     }
     EventBatch batch{.revision = base, .initial = true};
     std::size_t bytes = 0;

@@ -142,5 +142,17 @@ TEST(ReshardedWatchTest, InitialItems_GoOnAcrossSplitsAndMerges) {
   EXPECT_EQ(seen, many_lines(0, 10));
 }
 
+TEST(ReshardedWatchTest, InitialItemsOfHundredsOfPartitions_HaveShortCursors_AndMissNoChange) {
+  WatchedReshard s(6, 500, 2, [](Options& options) { options.replicas = 1; });
+  s.put_many(1, 0, 4);
+  WatchOptions watch{.prefix = "k", .bytes_max = 1, .initial = true};
+  const EventBatch first = s.poll(1, watch).value();
+  EXPECT_EQ(lines_of(first.events), Lines{"k0=0"});
+  EXPECT_LT(first.cursor.size(), 256U);
+  ASSERT_TRUE(s.put(1, "k2", "new"));
+  watch.cursor = first.cursor;
+  EXPECT_EQ(s.read_on(2, watch), (Lines{"k1=1", "k3=3", "k2=new"}));
+}
+
 }  // namespace
 }  // namespace cairn::kv::sim
