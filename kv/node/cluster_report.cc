@@ -157,6 +157,12 @@ PartitionView partition_view(const NodeParts& parts, std::uint32_t partition) {
   return view;
 }
 
+/// A node without a replica goes on naming a dead leader until it hears of the next one.
+bool has_live_leader(const NodeParts& parts, raft::GroupId group) {
+  const raft::NodeId leader = parts.routes.leader(group);
+  return leader != raft::kNobody && parts.links.reaches(node_of(leader));
+}
+
 ReshardingView resharding_view(const NodeParts& parts) {
   const ClusterRecord& record = parts.membership.record();
   const Resharding& state = record.resharding;
@@ -166,6 +172,10 @@ ReshardingView resharding_view(const NodeParts& parts) {
   if (const std::optional<Move>& move = state.move) {
     view.move = KeyMove{move->from, move->to, interval_views(move->ranges), move->copied_bytes};
     view.obstacle = move->obstacle;
+    // Only the giver's leader records an obstacle.
+    if (!has_live_leader(parts, move->giver()))
+      view.obstacle = "partition " + std::to_string(move->from) +
+                      " has no leader: start the nodes that are down";
   } else if (!record.settled()) {
     view.obstacle = "a change of members goes first";
   } else if (state.wanted >= record.groups.size()) {

@@ -95,6 +95,22 @@ TEST(HandoverTest, GroupWhoseOnlyFounderIsDown_IsNotFounded_SoTheWishCanBeTakenB
   EXPECT_TRUE(s.reshard(1, holder));
 }
 
+TEST(HandoverTest, GiverWithoutALeader_TheChangeWaitsAndSaysWhy) {
+  ReshardStory s(9, 1, 3);
+  ASSERT_TRUE(s.wish(2));
+  const NodeId leader = s.run_to(HandoverPhase::kGiving, 0);
+  const NodeId survivor = s.other_than(leader);
+  ASSERT_TRUE(s.world.run_until(
+      [&] { return s.world.node(survivor).cluster().resharding.value().move.has_value(); },
+      seconds{1}));
+  for (const NodeId id : s.world.running())
+    if (id != survivor) s.world.crash(id, CrashKind::kProcess);
+  s.world.run_for(seconds{5});
+  EXPECT_EQ(s.world.node(survivor).cluster().resharding.value().obstacle,
+            "partition 0 has no leader: start the nodes that are down");
+  EXPECT_TRUE(s.world.start(leader) && s.resharded(2));
+}
+
 TEST(HandoverTest, Quota_CountsEachKeyOnce_AndStillHoldsExactly) {
   for (const std::string& prefix : {std::string("a/"), "{" + ReshardStory::key_that(true) + "}"}) {
     ReshardStory s(6);
