@@ -4,7 +4,7 @@
 import { rateTiles } from "./charts.js";
 import { h, render } from "./dom.js";
 import { clock, count, duration, number, short, size } from "./format.js";
-import { failuresTolerated, isUp, leaderOf, nodesUp, stateOf } from "./health.js";
+import { failuresTolerated, isUp, leaderOf, neededPartitions, nodesUp, stateOf } from "./health.js";
 import { repeat } from "./pace.js";
 import { nodeChip, partitionTable, showPartition } from "./partitions.js";
 import { arcsOf, partitionAt, ring } from "./ring.js";
@@ -171,7 +171,7 @@ export class ClusterView {
     }
     const serving = cluster.partitions.filter(one =>
       leaderOf(one, up) !== null && failuresTolerated(one, up) >= 0).length;
-    const spare = Math.min(...cluster.partitions.map(one => failuresTolerated(one, up)));
+    const spare = Math.min(...neededPartitions(cluster).map(one => failuresTolerated(one, up)));
     return [
       h("strong", {}, number(serving)),
       h("span", {}, `of ${count(cluster.partitions.length, "partition")} serving`),

@@ -16,6 +16,10 @@ export const isUp = node => node.state === "self" || node.state === "up";
 /** @param {Cluster} cluster */
 export const nodesUp = cluster => new Set(cluster.nodes.filter(isUp).map(node => node.id));
 
+/** An emptied partition has no keys, but needs its majority for its leases and its past.
+ * @param {Cluster} cluster */
+export const neededPartitions = cluster => [...cluster.partitions, ...cluster.emptied ?? []];
+
 /** A node goes on naming a dead leader until it hears of the next one.
  * @param {Partition} partition @param {Set<number>} up */
 export const leaderOf = (partition, up) =>
@@ -46,7 +50,7 @@ export function stateOf(partition, up) {
 
 /** @param {Cluster} cluster @returns {Generator<Finding>} */
 function* partitionFindings(cluster) {
-  const up = nodesUp(cluster);
+  const [up, partitions] = [nodesUp(cluster), neededPartitions(cluster)];
   /** @type {[string, Tone, string, string, string?][]} */
   const kinds = [
     ["No majority", "bad", "No majority for",
@@ -57,18 +61,18 @@ function* partitionFindings(cluster) {
       "kvctl heal"],
     ["Catching up", "info", "A replica is receiving a snapshot of", "It needs nothing from you."],
   ];
-  const words = cluster.partitions.map(partition => stateOf(partition, up).word);
+  const words = partitions.map(partition => stateOf(partition, up).word);
   for (const [word, tone, title, advice, command] of kinds) {
-    const ids = cluster.partitions.filter((_, i) => words[i] === word).map(({ id }) => id);
+    const ids = partitions.filter((_, i) => words[i] === word).map(({ id }) => id);
     if (ids.length > 0) yield { tone, title: `${title} ${partitionList(ids)}`, advice, command };
   }
-  const locked = cluster.partitions.filter(partition =>
+  const locked = partitions.filter(partition =>
     (partition.oldest_undecided_ms ?? 0) > UNDECIDED_MS_MAX).map(({ id }) => id);
   if (locked.length > 0) {
     yield { tone: "warn", title: `Undecided transactions lock keys in ${partitionList(locked)}`,
       advice: "They end once the partitions that decide them have a leader again." };
   }
-  const exposed = cluster.partitions.filter((partition, i) =>
+  const exposed = partitions.filter((partition, i) =>
     words[i] === "Degraded" && failuresTolerated(partition, up) === 0);
   if (exposed.length > 0) {
     yield { tone: "warn", advice: "Do not stop or restart another node now.",
@@ -82,7 +86,7 @@ function* zoneFindings(cluster) {
   // With fewer than three zones no placement survives the loss of each.
   for (const zone of zones.size < 3 ? [] : zones) {
     const others = new Set(cluster.nodes.filter(node => node.zone !== zone).map(({ id }) => id));
-    const lost = cluster.partitions.filter(partition =>
+    const lost = neededPartitions(cluster).filter(partition =>
       votersOf(partition).length > 2 && failuresTolerated(partition, others) < 0);
     if (lost.length === 0) continue;
     yield { tone: "warn", advice: "That zone holds too many of their replicas.",

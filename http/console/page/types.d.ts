@@ -45,6 +45,7 @@ export interface Cluster {
   nodes: Member[];
   change_under_way: boolean;
   partitions: Partition[];
+  emptied?: Partition[];
   resharding?: {
     to: number;
     percent: number;

@@ -207,6 +207,19 @@ test("zones and a split are drawn from the cluster's answer", story(async page =
   await see(page, "Resharding ended with 3 partitions");
 }));
 
+test("an emptied partition counts for the cluster's health", story(async page => {
+  const cluster = clusterOf(5, 3);
+  cluster.emptied = cluster.partitions.splice(1).slice(1);  // It is on the nodes 3, 4 and 5.
+  await mockApi(page, cluster);
+  await open(page, "cluster");
+  await see(page, "Tolerates 1 failure");
+  cluster.nodes[3].state = "down";
+  await see(page, "One more failure would stop partition 2");
+  cluster.nodes[4].state = "down";
+  await see(page, "No majority for partition 2");
+  await see(page.locator(".hub"), "Majority lost");
+}));
+
 test("1,024 partitions and a million keys take few requests and elements", story(async page => {
   const asked = await mockApi(page, clusterOf(9, 1024));
   const withinBounds = async (listsMax, keysMax) => {
