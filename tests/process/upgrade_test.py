@@ -7,6 +7,7 @@ import subprocess
 import unittest
 
 from cluster import BIN, PATIENCE, Cluster, Writer, check_history, wait_until
+from events import Watch
 from old_release import FIRST, SECOND, MixedCluster, fill_tables, old_kvd
 
 HOLD = ("--feature-level", "1")
@@ -300,6 +301,36 @@ class FromSecondRelease(Upgrade, unittest.TestCase):
                 wait_until(lambda: levels(self.cluster) == {NEWEST}, 30, "the newest level")
             for at in self.cluster.nodes[::2]:
                 self.expect_admin_calls_to_work(at)
+
+    def test_cursors_and_leases_outlast_the_upgrade_and_a_change_of_partitions(self):
+        for writer in self.writers:
+            writer.stop()
+        node = self.cluster.nodes[0]
+        wait_until(lambda: levels(self.cluster) == {self.level}, 30, "the release's level")
+        leases, watches = {}, {}
+        for tag in "abcdef":
+            grant = json.dumps({"ttl": 600, "near": tag})
+            leases[tag] = node.ask("POST", "/v1/leases", grant).json()["id"]
+            with Watch(node.http_port, f"key=old/{tag}") as watch:
+                node.ask("PUT", f"/v1/kv/old/{tag}?lease={leases[tag]}", b"before")
+                watches[tag] = watch.changes(1)[0].id
+        first_page = node.ask("GET", "/v1/kv?prefix=old/&limit=2").json()
+
+        for one in self.cluster.nodes:
+            self.assertEqual(one.stop(), 0)
+            one.old = False
+            self.cluster.start()
+        wait_until(lambda: levels(self.cluster) == {NEWEST}, 30, "the newest level")
+        for count in ("5", "1", "3"):
+            self.assertEqual(self.cluster.kvctl("partitions", count)[0], 0)
+
+        rest = node.ask("GET", f"/v1/kv?prefix=old/&cursor={first_page['next']}").json()
+        self.assertEqual([item["key"] for item in rest["items"]], [f"old/{tag}" for tag in "cdef"])
+        for tag, lease in leases.items():
+            self.assertEqual(node.ask("PUT", f"/v1/leases/{lease}").status, 200)
+            self.assertEqual(node.ask("DELETE", f"/v1/leases/{lease}").status, 200)
+            with Watch(node.http_port, f"key=old/{tag}", watches[tag]) as watch:
+                self.assertEqual(watch.changes(1)[0].name, "delete")
 
     def test_tokens_quotas_and_locks_outlast_the_upgrade(self):
         for writer in self.writers:

@@ -2,6 +2,7 @@
 // other threads write, move the leader, revoke rights or stop the store.
 #include <algorithm>
 #include <atomic>
+#include <deque>
 #include <fstream>
 #include <mutex>
 #include <thread>
@@ -167,6 +168,32 @@ TEST_F(DirectReadsTest, NodeAlone_IsLinearizableThroughFlushesAndCompactions) {
     }
   }
   EXPECT_GT(direct_reads(store()), 0);
+}
+
+TEST_F(DirectReadsTest, NodeAlone_IsLinearizableThroughSplitsAndMerges) {
+  open();
+  const std::vector<std::string> keys = put_keys(100);
+  std::deque<Register> registers;
+  for (const char* key : {"a", "b", "c", "d", "e", "f"}) registers.emplace_back(key);
+  {
+    const auto read_all = [&] {
+      for (Register& one : registers) EXPECT_TRUE(one.read(store(), Consistency::kLinearizable));
+    };
+    const std::jthread reader = repeating(read_all), other_reader = repeating(read_all);
+    const std::jthread writer = repeating([&] {
+      for (Register& one : registers) one.write_next(store());
+    });
+    const std::jthread walker =
+        repeating([&] { EXPECT_EQ(keys_of(store(), {.prefix = "key/", .limit = 7}), keys); });
+    for (const std::uint32_t count : {4U, 2U, 5U, 1U}) {
+      ASSERT_TRUE(store().reshard({.count = count}));
+      ASSERT_TRUE(eventually(store(), [&] {
+        const ClusterView view = store().cluster();
+        return !view.resharding && view.partitions.size() == count;
+      }));
+    }
+  }
+  EXPECT_TRUE(is_direct([this] { EXPECT_EQ(get("key/1000"), "old"); }));
 }
 
 TEST_F(DirectReadsTest, Walk_GoesOnAtItsMomentWhileTheDatabaseIsReopenedToCompress) {
