@@ -9,7 +9,6 @@ VALUES = ((16, 64), (1024, 64), (16 << 10, 64), (256 << 10, 16), (1 << 20, 16))
 
 
 def growth(bench):
-    partitions = bench.row("puts with 64 partitions", "1/s", "1 partition", 0.9)
     alone = bench.row("puts with 64 partitions, one node", "1/s", "1 partition", 0.9)
     five = bench.row("puts with five nodes", "1/s", "three nodes", 0.6)
     curve = [bench.row(f"puts of {size:,} bytes, three nodes", "MiB/s", "values of 256 bytes",
@@ -21,12 +20,11 @@ def growth(bench):
                                  "--clients", clients)["ops_per_second"]
 
     def once():
-        one, split, of_five, single, single_split, *sizes = bench.in_turn(
-            lambda: rate(3), lambda: rate(3, "--partitions", "64"), lambda: rate(5),
+        one, of_five, single, single_split, *sizes = bench.in_turn(
+            lambda: rate(3), lambda: rate(5),
             lambda: rate(1), lambda: rate(1, "--partitions", "64"),
             *(lambda size=size, clients=clients: rate(3, size=size, clients=clients)
               for size, clients in VALUES))
-        partitions.add(split, one)
         alone.add(single_split, single)
         five.add(of_five, one)
         for row, found in zip(curve, sizes):

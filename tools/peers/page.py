@@ -91,6 +91,8 @@ def published(results):
             cells[1:] = [""] * 4
         elif row.section != "puts" and row.work.startswith("puts") and row.unit == "1/s":
             cells[:2] = [""] * 2
+        elif row.value_size:
+            cells[1] = ""
         work = f"{row.work} ({row.note})" if row.note else row.work
         lines.append("| " + " | ".join([work, *cells]) + " |")
     return "\n".join(lines + troubles(results)) + "\n"

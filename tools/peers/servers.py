@@ -129,6 +129,16 @@ class Cairn(Cluster):
                 return json.loads(answer[1])
         return None
 
+    def reshard(self, count: int, patience: float) -> None:
+        """Returns once so many partitions serve."""
+        def is_done() -> bool:
+            view = self.view()
+            return bool(view) and len(view["partitions"]) == count and view["resharding"] is None
+        answer = ask(self.http[1], "POST", "/v1/cluster/partitions", json.dumps({"count": count}))
+        if not answer or answer[0] != 202:
+            raise Failed(f"the change to {count} partitions was answered with {answer}")
+        wait_for(is_done, patience, f"{self.name} has {count} partitions")
+
     def leader(self):
         def find():
             view = self.view()

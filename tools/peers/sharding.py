@@ -62,9 +62,15 @@ def capacity(bench: Bench, cluster: Cairn) -> float:
 
 def sharding_nodes(bench: Bench) -> None:
     """All nodes share this machine's cores, so their rate would say nothing about nine machines."""
-    with bench.running(partitioned(bench, 9, 18), partitioned(bench, 3, 1)) as clusters:
-        settle_and_load(bench, *clusters)
-        row = bench.row("puts by the busiest node's processor time, 9 nodes, 18 partitions", "1/s",
-                        "3 nodes, 1 partition", 2.7, note="native, 64 clients, pipeline 16")
-        sides = [partial(capacity, bench, cluster) for cluster in clusters]
-        bench.each_round(row.work, lambda: row.add(*bench.in_turn(*sides)))
+    for founded, how in ((18, "created with"), (1, "split into")):
+        nine = Cairn(bench.base, 9, ["--partitions", str(founded)], "cairn-nine")
+        with bench.running(nine, partitioned(bench, 3, 1)) as clusters:
+            if founded == 1:
+                await_first_scrub(clusters)  # By then the nodes have agreed on their feature level.
+                nine.reshard(18, 60)
+            settle_and_load(bench, *clusters)
+            row = bench.row(f"puts by the busiest node's processor time, 9 nodes {how} 18 "
+                            "partitions", "1/s", "3 nodes, 1 partition", 2.7,
+                            note="native, 64 clients, pipeline 16")
+            sides = [partial(capacity, bench, cluster) for cluster in clusters]
+            bench.each_round(row.work, lambda: row.add(*bench.in_turn(*sides)))

@@ -7,9 +7,8 @@ from typing import NamedTuple
 
 import loads
 from bench import Bench
-from machine import Failed
 from result import NO_PEER
-from servers import Cairn, ask, wait_for
+from servers import Cairn
 
 CALM_SECONDS = 6  # before the split; the first and the last of them are not counted
 SPLIT_SECONDS_MAX = 60
@@ -23,11 +22,6 @@ class Felt(NamedTuple):
     seconds: float
 
 
-def is_split(cluster: Cairn) -> bool:
-    view = cluster.view()
-    return bool(view) and len(view["partitions"]) == 2 and view["resharding"] is None
-
-
 def split_under_load(cluster: Cairn, keys: int, patience: int) -> Felt:
     """Both rates are of one run of kvbench, which goes on while the giver deletes its leftovers."""
     with loads.start_kvbench(cluster.native_endpoints(), "--workload", "put", "--keys", keys,
@@ -36,10 +30,7 @@ def split_under_load(cluster: Cairn, keys: int, patience: int) -> Felt:
         try:
             time.sleep(CALM_SECONDS)
             began = time.monotonic()
-            answer = ask(cluster.http[1], "POST", "/v1/cluster/partitions", '{"count":2}')
-            if not answer or answer[0] != 202:
-                raise Failed(f"the split was answered with {answer}")
-            wait_for(lambda: is_split(cluster), patience, "the split has ended")
+            cluster.reshard(2, patience)
             seconds = time.monotonic() - began
             report = json.loads(load.communicate()[0])
         finally:
