@@ -74,7 +74,7 @@ OptionRows storage_rows(Options& o) {
     {"compress", NegatedField{&o.compress}, {}, "no-compress",
      "write tables and the event log without Snappy; both kinds are always read"},
     {"scrub_bytes_per_second", &o.scrub_bytes_per_second, kScrubBytesPerSecond, "scrub-rate",
-     "bytes a second that are read again to find rot; 0: none"},
+     "bytes a second that are read again to find corruption; 0: none"},
     {"snapshot_bytes_per_second", &o.snapshot_bytes_per_second, kSnapshotBytesPerSecond,
      "snapshot-rate",
      "bytes a second sent to followers that lack more than the log has; 0: no limit", kLive},

@@ -260,7 +260,7 @@ std::vector<Route> member_routes() {
        .handler = change_cluster<kv::ReshardRequest>,
        .body = body_of<kv::ReshardRequest>(),
        .answers = {{"The plan of a dry run.", schema_of<kv::ReshardPlan>},
-                   {"The wish is recorded.", schema_of<kv::ReshardPlan>, 202}}},
+                   {"The cluster has recorded the number.", schema_of<kv::ReshardPlan>, 202}}},
   };
   add_partition_routes(routes, refusals);
   return routes;

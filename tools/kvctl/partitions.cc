@@ -178,7 +178,7 @@ Verb partitions_verb() {
           1,
           1,
           {flag("dry-run", "only show what would happen"),
-           flag("detach", "return once the wish is recorded"),
+           flag("detach", "return once the cluster has recorded the number"),
            flag("json", "the same as --output json")},
           change_partitions};
 }
