@@ -136,6 +136,7 @@ class Replicated(unittest.TestCase):
                                    ("set log_level loud", "is not debug"),
                                    ("set exempt_addresses here", "not an IP address"),
                                    ("set heartbeat 60ms", "needs a restart"),
+                                   ("set partitions 3", "kvctl partitions N"),
                                    ("set backup_ship true", "one machine"),
                                    ("set timeout 1s timeout 2s", "only once"),
                                    ("unset nothing", "unknown"), ("rollback 9", "no such version")):

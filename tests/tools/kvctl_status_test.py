@@ -130,6 +130,12 @@ class StatusTest(DoorTest):
         self.assertEqual((code, out), (3, b""))
         self.assertRegex(err, r"\Aerror: ")
 
+    def test_wait_goes_on_while_nobody_is_reached(self):
+        code, _, err = run(KVCTL, "status", "--wait", "--wait-timeout", "500ms", environment={
+            "CAIRN_ENDPOINTS": f"http://127.0.0.1:{free_port()}"})
+        self.assertEqual(code, 3)
+        self.assertGreater(err.count("error: "), 1)
+
     def test_wait_ends_when_all_is_well(self):
         self.say(3, ready=False, reasons=["partition 0 has not caught up"])
         code, _, err = run(KVCTL, "status", "--wait", "--wait-timeout", "300ms",

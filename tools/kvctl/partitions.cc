@@ -142,6 +142,8 @@ int change_partitions(const Context& context) {
     return fail(kUsage, "\"" + context.arguments[0] +
                             "\" is not a number of partitions: from 1 to " +
                             std::to_string(kv::kPartitionsMax));
+  if (context.settings.on("wait") && context.settings.on("detach"))
+    return fail(kUsage, "--wait and --detach exclude each other");
   const bool dry_run = context.settings.on("dry-run");
   const bool for_people = context.output == Output::kTable && !context.settings.on("json");
   const auto end_with = [for_people](const std::string& line) {
@@ -179,6 +181,7 @@ Verb partitions_verb() {
           1,
           {flag("dry-run", "only show what would happen"),
            flag("detach", "return once the cluster has recorded the number"),
+           flag("wait", "return once the change is done, as without this flag"),
            flag("json", "the same as --output json")},
           change_partitions};
 }

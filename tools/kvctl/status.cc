@@ -13,6 +13,7 @@ using Kind = Setting::Kind;
 using std::chrono::steady_clock;
 
 constexpr std::chrono::milliseconds kWaitPoll{200};
+constexpr std::chrono::seconds kUnreachablePause{1};
 constexpr const char* kClearScreen = "\033[H\033[2J";
 
 bool show_page(const Context& context, const ClusterPage& page) {
@@ -38,7 +39,12 @@ int wait_until_healthy(const Context& context) {
   std::string told;
   for (;;) {
     ClusterPage page;
-    if (int status = look_at_cluster(context, page)) return status;
+    const int status = look_at_cluster(context, page);
+    if (status == kUnreachable && steady_clock::now() < end) {  // The nodes may be starting.
+      std::this_thread::sleep_for(kUnreachablePause);
+      continue;
+    }
+    if (status != kDone) return status;
     if (page.healthy()) return show_page(context, page) ? kDone : kRefused;
     if (page.problems.front() != told) say(page.problems.front());
     told = page.problems.front();

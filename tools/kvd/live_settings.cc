@@ -1,6 +1,7 @@
 #include "tools/kvd/live_settings.h"
 
 #include <algorithm>
+#include <array>
 #include <filesystem>
 #include <utility>
 
@@ -13,6 +14,10 @@
 
 namespace cairn::tools {
 namespace {
+
+/// The cluster remembers these, so a restart with another value does not change them.
+constexpr std::array<std::pair<const char*, const char*>, 3> kChangedByVerb{
+    {{"partitions", "partitions N"}, {"replicas", "replicas N"}, {"zone", "member zone ID=NAME"}}};
 
 using LineLevel = kv::LogLine::Level;
 
@@ -91,6 +96,8 @@ std::optional<std::string> LiveSettings::lay_over(const kv::ConfigValue& value,
     const std::string name = printable(value.name.substr(0, 64));
     return "unknown setting " + name + did_you_mean(name, keys);
   }
+  for (const auto& [key, verb] : kChangedByVerb)
+    if (row->key == key) return row->key + " is changed by a verb of its own: kvctl " + verb;
   if (!row->details.live)
     return row->key + " needs a restart: change it in each node's settings file";
   if (row->details.local)
