@@ -22,6 +22,12 @@ Error upgrade_pending(FeatureLevel needed, NodeNumber node, std::optional<std::u
   return error;
 }
 
+/// Only a cluster at level 5 records a partition map. A node whose replicas are all of new
+/// partitions has no other proof of that level while a member is down.
+FeatureLevel level_shown_by(const ClusterRecord& record, FeatureLevel offered) {
+  return record.resharding.map && offered >= kFifthLevel ? kFifthLevel : kFirstLevel;
+}
+
 }  // namespace
 
 FeatureLevels::FeatureLevels(NodeNumber self, std::uint32_t limit, const ClusterRecord& record,
@@ -83,7 +89,7 @@ void FeatureLevels::prepare(Replica& leader, const Command& command) {
 std::optional<Error> FeatureLevels::admit_at(FeatureLevel needed, Replica* replica) {
   const bool leads = replica != nullptr && replica->leads();
   if (needed > offered_) return upgrade_pending(needed, self_, offered_);
-  if (needed <= founders_level()) return std::nullopt;
+  if (needed <= std::max(founders_level(), level_shown_by(record_, offered_))) return std::nullopt;
   if (needed > reached()) {
     for (const ClusterNode& node : record_.nodes) {
       const auto offer = offer_of(node);
@@ -105,7 +111,8 @@ FeatureLevel FeatureLevels::agreed() const {
   std::uint32_t lowest = offered_;
   for (const ClusterNode& node : record_.nodes)
     lowest = std::min(lowest, offer_of(node).value_or(kFirstLevel));
-  return std::max({reached(), founders_level(), static_cast<FeatureLevel>(lowest)});
+  return std::max({reached(), founders_level(), level_shown_by(record_, offered_),
+                   static_cast<FeatureLevel>(lowest)});
 }
 
 FeatureLevel FeatureLevels::founders_level() const {
