@@ -309,10 +309,11 @@ class FromSecondRelease(Upgrade, unittest.TestCase):
         wait_until(lambda: levels(self.cluster) == {self.level}, 30, "the release's level")
         leases, watches = {}, {}
         for tag in "abcdef":
-            grant = json.dumps({"ttl": 600, "near": tag})
+            grant = json.dumps({"ttl": 600, "near": f"old/{tag}"})
             leases[tag] = node.ask("POST", "/v1/leases", grant).json()["id"]
             with Watch(node.http_port, f"key=old/{tag}") as watch:
-                node.ask("PUT", f"/v1/kv/old/{tag}?lease={leases[tag]}", b"before")
+                put = node.ask("PUT", f"/v1/kv/old/{tag}?lease={leases[tag]}", b"before")
+                self.assertEqual(put.status, 200, put.body)
                 watches[tag] = watch.changes(1)[0].id
         first_page = node.ask("GET", "/v1/kv?prefix=old/&limit=2").json()
 
