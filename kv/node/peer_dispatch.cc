@@ -112,7 +112,8 @@ void PeerDispatch::on_gossip(NodeNumber from, const net::Gossip& word) {
   parts_.gossip.heard(from, word);
   fetch_record(from, word.record_epoch);
   if (parts_.life.running()) {
-    parts_.replica_manager.retire_unwanted(word);
+    parts_.replica_manager.retire_unwanted(
+        word, [this](raft::GroupId group) { parts_.watches.replica_leaves(group); });
     parts_.records.forget_if_retired();
   }
   parts_.joining.heard(from, word.founding);

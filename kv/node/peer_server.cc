@@ -149,7 +149,11 @@ bool serve_relayed(NodeParts& parts, const PeerRequest& asked) {
     body = in.rest();
   }
   auto relayed = decode_relayed(body);
-  if (!relayed || !can_read(parts, relayed->group)) return false;
+  if (!relayed) return false;
+  const auto* const events = std::get_if<EventsRequest>(&relayed->request);
+  const bool may_have_events =
+      events != nullptr && parts.life.serves_reads() && parts.watches.had_replica(relayed->group);
+  if (!may_have_events && !can_read(parts, relayed->group)) return false;
   if (turned_away(parts, asked, {.kind = Intent::Kind::kRequest, .request = &relayed->request}))
     return true;
   const WireForm form = relayed->form;
@@ -160,7 +164,6 @@ bool serve_relayed(NodeParts& parts, const PeerRequest& asked) {
     reply(AdminReply{encode_relayed_reply(parts, *answer, form),
                      engine ? epoch_of(engine->ownership(group)) : 0});
   };
-  const auto* const events = std::get_if<EventsRequest>(&relayed->request);
   if (!terms || events == nullptr) {
     dispatch_relayed(parts, std::move(*relayed), asked.deadline, answered);
     return true;

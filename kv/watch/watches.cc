@@ -100,7 +100,7 @@ void Watches::advance(const PollPtr& poll) {
   if (poll->ended() || poll->filter.group == kAllPartitions) return;
   if (poll->filter.previous && !previous_is_noted(poll)) return;
   const raft::GroupId group = poll->filter.group;
-  if (!serves_here(group)) return poll->for_peer ? end(poll, no_leader()) : ask_peers(poll, {});
+  if (!serves_here(group)) return former_bounds_of(*poll) ? read_slowly(poll) : pass_on(poll);
   if (is_behind_map(*poll)) return poll->confirmed ? follow_keys(poll) : confirm(poll);
   const Revision head = head_of(group);
   if (const Revision limit = limit_of(*poll, head);
@@ -263,18 +263,20 @@ void Watches::start_slow_read() {
   const PollPtr poll = std::move(slow_reads_.front());
   slow_reads_.pop_front();
   ++counters_.slow_reads;
-  const ReadBounds bounds = bounds_of(*poll, head_of(poll->filter.group));
+  const std::optional<ReadBounds> former = former_bounds_of(*poll);
+  const ReadBounds bounds = former ? *former : bounds_of(*poll, head_of(poll->filter.group));
   const auto read = std::make_shared<EventsRead>();
   needs_.runtime.run(
       Worker::kRead,
       [log = needs_.log, filter = poll->filter, position = *poll->position, bounds, read,
-       history = may_ask_history(*poll) ? needs_.reads.freeze() : nullptr] {
+       history = !former && may_ask_history(*poll) ? needs_.reads.freeze() : nullptr] {
         *read = read_events(*log, filter, position, bounds, {kSlowReadBytes, true, history.get()});
       },
-      [this, poll, read] {
+      [this, poll, read, is_former = former.has_value()] {
         reading_slowly_ = false;
         start_slow_read();
         if (poll->ended()) return;
+        if (is_former) return was_read_as_former(poll, std::move(*read));
         if (read->end != ReadEnd::kHead || !read->events.empty())
           return was_read(poll, std::move(*read));
         // The head has moved meanwhile, and only a poll at the head may be parked.

@@ -9,6 +9,7 @@
 //
 // MergedWatches answers a poll whose keys are in several partitions, with polls of single ones.
 // A poll whose keys move reads their old group up to the handover, and goes on in the new one.
+// A node whose replica has moved away still gives the events that it applied.
 //
 // An answer without events is given only after a quorum has confirmed the replica, so a watcher is
 // never told that nothing happened by a node that is cut off. Only a poll that is hurried does
@@ -42,6 +43,7 @@
 #include "kv/watch/poll.h"
 #include "kv/watch/previous_ranges.h"
 #include "kv/watch/range_index.h"
+#include "kv/watch/tenure.h"
 
 namespace cairn::kv {
 
@@ -87,9 +89,14 @@ class Watches final : private PollHost {
   void lull();
   /// Looks after the polls of replicas that got a snapshot, lost their leader or went away.
   void tick();
+  /// Notes what is needed to read the group's events once the engine has forgotten the group.
+  void replica_leaves(raft::GroupId group);
   void end_all(const Error& error);
 
   [[nodiscard]] std::size_t size() const { return polls_.size() - lane_polls_; }
+  [[nodiscard]] bool had_replica(raft::GroupId group) const {
+    return former_replicas_.contains(group);
+  }
   [[nodiscard]] bool may_span() const {
     return needs_.routes.epoch() > PartitionMap::kFoundingEpoch || needs_.may_span();
   }
@@ -109,6 +116,10 @@ class Watches final : private PollHost {
     PreviousRanges previous;
 
     [[nodiscard]] bool has_parked() const { return !parked.empty() || !awaiting_progress.empty(); }
+  };
+  struct FormerReplica {
+    Revision head = 0;
+    std::shared_ptr<const Ownership> ownership;
   };
   struct Matches {
     std::vector<PollPtr> polls;
@@ -143,7 +154,7 @@ class Watches final : private PollHost {
   void answer(const PollPtr& poll, std::vector<Event> events, bool more) override;
   void end(const PollPtr& poll, Result<EventBatch> result) override;
 
-  // watches_moved.cc: polls whose keys move.
+  // watches_moved.cc: polls whose keys or replicas move.
   void route(const PollPtr& poll, raft::GroupId group) override;
   [[nodiscard]] bool has_siblings(raft::GroupId group) const;
   [[nodiscard]] bool is_behind_map(const Poll& poll) const;
@@ -152,6 +163,9 @@ class Watches final : private PollHost {
   void follow_keys(const PollPtr& poll);
   void fail(const PollPtr& poll, Error error);
   void offer_handover(raft::GroupId group);
+  [[nodiscard]] std::optional<ReadBounds> former_bounds_of(const Poll& poll) const;
+  void was_read_as_former(const PollPtr& poll, EventsRead read);
+  void pass_on(const PollPtr& poll);
 
   // watches_parked.cc: polls that wait.
   void park(const PollPtr& poll);
@@ -177,6 +191,7 @@ class Watches final : private PollHost {
   std::size_t lane_polls_ = 0;              // among them
   std::uint64_t last_id_ = 0;
   std::map<raft::GroupId, Partition> partitions_;
+  std::map<raft::GroupId, FormerReplica> former_replicas_;
   std::multimap<Micros, Poll*> wake_times_;  // of the parked polls
   std::optional<Micros> alarm_;
   std::set<raft::GroupId> postponed_;  // whose newest changes wait for a lull

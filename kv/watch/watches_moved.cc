@@ -1,5 +1,5 @@
-// How polls follow their keys when the partitions change. The replica that is read decides how far
-// its events are complete, so an outdated map or replica only delays a poll.
+// How polls follow their keys when partitions change or replicas move. The replica that is read
+// decides how far its events are complete, so an outdated map or replica only delays a poll.
 #include <algorithm>
 #include <utility>
 
@@ -94,6 +94,49 @@ void Watches::offer_handover(raft::GroupId group) {
   const std::pair latest(ownership->epoch, ownership->handover.frozen_at);
   if (std::exchange(partitions_[group].offered_handover, latest) == latest) return;
   for (const PollPtr& poll : unpark_all(group)) advance(poll);
+}
+
+void Watches::replica_leaves(raft::GroupId group) {
+  former_replicas_.erase(group);
+  if (!needs_.replicas.find(group)->may_show()) return;
+  const Revision head = head_of(group);  // The ownership must be at least as new.
+  former_replicas_[group] = {head, needs_.data.shared_engine()->ownership(group)};
+}
+
+/// Returns how far a replica that has left this node had the poll's events, if that is any further.
+/// The new replicas began with a snapshot, so they lack the events before it.
+std::optional<ReadBounds> Watches::former_bounds_of(const Poll& poll) const {
+  const raft::GroupId group = poll.filter.group;
+  const auto found = former_replicas_.find(group);
+  if (found == former_replicas_.end() || !poll.position || serves_here(group)) return std::nullopt;
+  const auto& [head, ownership] = found->second;
+  const Revision position = *poll.position;
+  Revision limit = head;
+  if (poll.terms.is_merged) {
+    if (epoch_of(ownership) > poll.terms.epoch) return std::nullopt;
+  } else if (ownership) {
+    limit = std::min(head, owns_all_until(*ownership, poll.filter.range, position));
+  } else if (group_of_range(needs_.routes.founding_map(), poll.filter.range) != group) {
+    return std::nullopt;
+  }
+  if (limit <= position || !needs_.log->find(group, position) ||
+      needs_.data.shared_engine()->in_gap(group, position))
+    return std::nullopt;
+  // With an open end, the read stops where the log says that a transaction was undecided.
+  return ReadBounds{.head = kOpenEnded, .settled = limit};
+}
+
+/// The events are past ones, so they need no quorum, and a present replica says what follows them.
+void Watches::was_read_as_former(const PollPtr& poll, EventsRead read) {
+  if (read.upto <= *poll->position) return pass_on(poll);
+  EventBatch batch{.events = std::move(read.events), .revision = read.upto, .more = true};
+  peers_answered(poll, {.batch = std::move(batch), .refusal = {}, .compacted = {}});
+}
+
+/// Leaves the poll to other nodes, since this one has no replica that may answer it.
+void Watches::pass_on(const PollPtr& poll) {
+  if (!poll->for_peer) return ask_peers(poll, {});
+  poll->moved ? answer(poll, {}, true) : end(poll, no_leader());
 }
 
 }  // namespace cairn::kv

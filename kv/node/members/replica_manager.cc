@@ -111,14 +111,17 @@ void ReplicaManager::create_wanted() {
   }
 }
 
-void ReplicaManager::retire_unwanted(const net::Gossip& word) {
+void ReplicaManager::retire_unwanted(const net::Gossip& word,
+                                     const std::function<void(raft::GroupId)>& leaves) {
   if (word.record_epoch != membership_.record().epoch) return;
   for (const net::Gossip::Lead& lead : word.leads) {
     Replica* here = replicas_.find(lead.group);
     if (here == nullptr || lead.reached == 0 || lead.reached != membership_.record().epoch)
       continue;
     if (membership_.wants(lead.group) || lead.term < here->core().term()) continue;
-    if (!inbox_.finishing(lead.group)) retire(lead.group);
+    if (inbox_.finishing(lead.group)) continue;
+    leaves(lead.group);
+    retire(lead.group);
   }
 }
 

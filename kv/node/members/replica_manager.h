@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <set>
@@ -52,8 +53,8 @@ class ReplicaManager {
   void create_wanted();
   /// Retires the replicas whose leaders say that their groups have reached this very record, which
   /// does not want them here. A leader of an older term may speak of a time before the replica was
-  /// added, and one with a newer record may have added it again.
-  void retire_unwanted(const net::Gossip& word);
+  /// added, and one with a newer record may have added it again. `leaves` hears of each first.
+  void retire_unwanted(const net::Gossip& word, const std::function<void(raft::GroupId)>& leaves);
   /// Estimates the size of the group's data here.
   [[nodiscard]] std::uint64_t bytes_of(raft::GroupId group) const;
   /// Destroys all replicas, after the node has stopped.

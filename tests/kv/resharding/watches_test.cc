@@ -84,6 +84,37 @@ TEST(ReshardedWatchTest, PositionsFromBeforeManyChanges_GoOnAtAnyNode) {
   }
 }
 
+TEST(ReshardedWatchTest, AllReplicasMoveToOtherNodes_TheFormerOnesGiveTheEarlierEvents) {
+  for (const std::uint32_t founded_with : {1U, 6U}) {
+    WatchedReshard s(7, founded_with, 2, [](Options& options) { options.replicas = 1; });
+    std::vector<WatchOptions> watches{s.begin(1, {.prefix = "k", .previous = true})};
+    std::vector<Lines> written(13);  // for each watch
+    for (std::size_t i = 1; i < written.size(); ++i)
+      watches.push_back(s.begin(1, {.key = "k" + std::to_string(i)}));
+    const auto write_and_read = [&](const std::string& value) {
+      for (std::size_t i = 1; i < written.size(); ++i) {
+        const std::string key = "k" + std::to_string(i);
+        ASSERT_TRUE(s.put(1, key, value));
+        written[i].push_back(key + "=" + value);
+      }
+      s.world.run_for(seconds{3});  // The replicas that are no longer wanted have gone by then.
+      for (const NodeId at : s.world.running()) {
+        EXPECT_THAT(s.read(at, watches[0]), testing::SizeIs(12 * written[1].size())) << at;
+        for (std::size_t i = 1; i < written.size(); ++i)
+          ASSERT_EQ(s.read(at, watches[i]), written[i]) << "at " << at;
+      }
+    };
+    write_and_read("before");
+    for (const std::uint32_t count : {7U, 12U, 2U}) {
+      const NodeId added = s.world.add_node();
+      ASSERT_TRUE(s.world.start(added));
+      const std::uint64_t epoch = s.world.node(1).cluster().epoch;
+      ASSERT_TRUE(s.change(1, adding(added)) && s.settled(epoch + 1) && s.reshard(count));
+      write_and_read(std::to_string(count));
+    }
+  }
+}
+
 TEST(ReshardedWatchTest, NodeThatMissedTheSplit_ReportsNoProgressPastTheMovedKey) {
   WatchedReshard s(3);
   const std::string key = s.key_that(true);
