@@ -177,6 +177,16 @@ class Restore(WithFolder):
         for key in ("t/short", "t/living"):
             wait_until(lambda: node.get(key).status == 404, 10, f"{key} ends")
 
+    def test_at_a_time_before_the_first_key_warns(self):
+        with Cluster(1) as old:
+            change(old.nodes[0], history="50s")
+            before = moment()
+            old.nodes[0].write("k", b"v")
+            after = moment()
+            must(old, "backup", str(self.dir / "backup"))
+        self.assertIn("had no keys at that time", self.restore(1, "--at", before)[1])
+        self.assertNotIn("had no keys", self.restore(1, "--at", after)[1])
+
     def test_the_right_backup_and_a_copy_without_users(self):
         with Cluster(1, ["--partitions", "2"]) as old:
             old.nodes[0].write("k", b"v")

@@ -321,6 +321,8 @@ int print_restored(const Context& context, const std::string& dir, const kv::Res
   const std::string cluster = format_id(restored.cluster_id);
   const bool ended = context.settings.on("end-locks");
   tell_of_locks(restored, ended);
+  if (context.settings.given("at") && restored.partitions_here > 0 && restored.items == 0)
+    say("warning: this node's partitions had no keys at that time; check --at");
   if (const std::uint64_t keys = restored.losses.of_ended_leases)
     say("warning: keys left out because their leases had ended: " + std::to_string(keys));
   if (const std::uint64_t keys = restored.losses.of_unknown_ttl)
