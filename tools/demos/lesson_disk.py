@@ -93,6 +93,7 @@ def run(wishes: argparse.Namespace) -> None:
         tell_lie(wishes.lie, third, copy)
         second.start()
         third.start()
+        wait_until(lambda: second.ask("GET", "/healthz")[0], "node 2 does not start")
         info("Nodes 2 and 3 are started")
         if wishes.lie != "lost-sync":
             refuse_and_recover(first, second, third)
