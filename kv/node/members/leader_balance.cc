@@ -8,6 +8,7 @@ namespace {
 
 constexpr Micros kHandOverEvery = std::chrono::seconds{1};
 constexpr Micros kSettlesIn = std::chrono::seconds{10};
+constexpr unsigned kLeavingAttemptsMax = 3;
 constexpr raft::Index kTakesOverWithin = 64;  // entries
 
 }  // namespace
@@ -38,6 +39,10 @@ void LeaderBalance::ask_to_lead() {
 bool LeaderBalance::hand_over_first(Replica& replica, const raft::Status& status,
                                     const WantedGroup& wanted) {
   if (has_member(wanted.voters, membership_.member())) return false;
+  const std::uint64_t epoch = membership_.record().epoch;
+  if (std::exchange(leaving_epoch_, epoch) != epoch) leaving_attempts_.clear();
+  unsigned& attempts = leaving_attempts_[replica.group()];
+  if (attempts == kLeavingAttemptsMax) return false;
   Micros& last = handed_over_[replica.group()];
   if (last != Micros{0} && runtime_.now() - last < kHandOverEvery) return true;
   const raft::PeerStatus* best = nullptr;
@@ -50,6 +55,7 @@ bool LeaderBalance::hand_over_first(Replica& replica, const raft::Status& status
   }
   if (best == nullptr) return false;  // nobody stays: the joint change makes them voters first
   last = runtime_.now();
+  ++attempts;
   (void)replica.transfer(best->id);
   return true;
 }
@@ -82,9 +88,10 @@ void LeaderBalance::hand_leaders_over() {
           peer.match + kTakesOverWithin >= status.last)
         ready.push_back(peer.id);
     if (ready.empty()) continue;
+    // The chosen node may drain or lack room as well, and hand the group back. So only a draining
+    // node's first choice is spread evenly, and all others are drawn.
+    const std::uint64_t choice = draining_ && last == Micros{0} ? group : runtime_.random();
     last = runtime_.now();
-    // A node that hands over for want of room draws, since the chosen one may lack room as well.
-    const std::uint64_t choice = draining_ ? group : runtime_.random();
     (void)r->transfer(ready[choice % ready.size()]);
   }
   driver_.schedule_ready();

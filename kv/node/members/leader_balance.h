@@ -43,7 +43,8 @@ class LeaderBalance {
   /// asks for each only once, so what an operator moves afterwards stays where it is.
   void ask_to_lead();
   /// Lets a voter that stays lead a group which this node is to leave. Returns true while that is
-  /// under way.
+  /// under way. After a few attempts it gives up, and this node changes the members itself: the
+  /// others may hand the leadership back every time, because they drain or lack room.
   [[nodiscard]] bool hand_over_first(Replica& replica, const raft::Status& status,
                                      const WantedGroup& wanted);
 
@@ -67,8 +68,11 @@ class LeaderBalance {
 
   bool draining_ = false;
   std::map<raft::GroupId, Micros> handed_over_;  // the time of the last attempt
-  std::uint64_t lead_epoch_ = 0;                 // the record by which it asks
-  std::uint32_t lead_next_ = 0;                  // the next partition to ask for
+  /// The attempts of hand_over_first() under the record of `leaving_epoch_`.
+  std::map<raft::GroupId, unsigned> leaving_attempts_;
+  std::uint64_t leaving_epoch_ = 0;
+  std::uint64_t lead_epoch_ = 0;  // the record by which it asks
+  std::uint32_t lead_next_ = 0;   // the next partition to ask for
   Micros lead_after_{0};
   bool asks_to_lead_ = false;
 };

@@ -1,6 +1,6 @@
 // A node is drained before it is stopped: others lead, nobody waits, and it gets its partitions
 // back.
-#include "tests/kv/sim/story.h"
+#include "tests/kv/sim/member_story.h"
 
 namespace cairn::kv::sim {
 namespace {
@@ -27,6 +27,22 @@ TEST(SimDrain, OthersLead_WritesGoOn_AndItGetsItsPartitionsBack) {
     story.world.node(2).drain(false);
     ASSERT_TRUE(story.ready());
     EXPECT_TRUE(story.world.run_until([&] { return leads(story, 2) > 0; }, seconds{30}));
+  }
+}
+
+TEST(SimDrain, ThoseThatStayGiveLeadershipBack_TheNodeThatLeavesMakesTheChange) {
+  for (const std::uint64_t seed : seeds(5)) {
+    MemberStory story(seed, 3, [](Options& o) { o.partitions = 6; });
+    ASSERT_TRUE(story.up());
+    story.world.node(2).drain(true);
+    story.world.node(3).drain(true);
+    ASSERT_TRUE(story.world.run_until([&] { return leads(story, 1) == 6; }, seconds{30}))
+        << "two nodes that drain must not hand a partition to and fro";
+    story.change_for_sure(2, removing(1));
+    const auto has_left = [&] { return story.membership(2, 1) != "leaving"; };
+    story.world.run_for(seconds{1});
+    EXPECT_TRUE(story.world.run_until(has_left, seconds{20}));
+    EXPECT_EQ(story.replicas(2, 5).size(), 2u);
   }
 }
 
