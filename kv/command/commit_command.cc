@@ -23,7 +23,7 @@ void plain_fields(auto& f, OfType<PossiblePut> auto& x) {
 }
 void plain_fields(auto& f, OfType<Prepare> auto& x) {
   f(x.id, x.priority, x.decider, x.patience_ms, x.alone, x.reads, x.written, x.puts, x.leases,
-    x.pools_quotas);
+    x.pools_quotas, x.only_locks);
 }
 void plain_fields(auto& f, OfType<RemoteItem> auto& x) {
   f(x.group, x.item.key, x.item.value, x.item.create_revision, x.item.mod_revision, x.item.version,
@@ -48,10 +48,10 @@ void plain_fields(auto& f, OfType<StampWish> auto& x) {
   f(x.at_least, x.modulus, x.remainder);
 }
 void plain_fields(auto& f, OfType<AttemptTerms> auto& x) {
-  f(x.values_of, x.pools_quotas, x.claim);
+  f(x.paged, x.pools_quotas, x.claim);
 }
 void plain_fields(auto& f, OfType<Decide> auto& x) {
-  f(x.stamp, x.id, x.priority, x.participants, x.gathered, x.refusal, x.terms);
+  f(x.stamp, x.id, x.priority, x.participants, x.gathered, x.refusal, x.terms, x.own_uses);
 }
 void plain_fields(auto& f, OfType<Operation> auto& x) {
   f(x.kind, x.key, x.value, x.lease, x.ttl_ms);
@@ -60,10 +60,10 @@ void plain_fields(auto& f, OfType<ForfeitedShare> auto& x) {
   f(x.prefix, x.ballot);
 }
 void plain_fields(auto& f, OfType<Outcome> auto& x) {
-  f(x.nonce, x.prepared, x.decided, x.writes, x.forfeits);
+  f(x.nonce, x.prepared, x.decided, x.writes, x.forfeits, x.removed_prefixes);
 }
 void plain_fields(auto& f, OfType<Decision> auto& x) {
-  f(x.id, x.revision, x.groups, x.outcomes);
+  f(x.id, x.revision, x.groups, x.outcomes, x.removed_prefixes);
 }
 void plain_fields(auto& f, OfType<Finish> auto& x) {
   f(x.outcomes, x.forget);
@@ -71,14 +71,31 @@ void plain_fields(auto& f, OfType<Finish> auto& x) {
 void plain_fields(auto& f, OfType<Abort> auto& x) {
   f(x.id);
 }
+void plain_fields(auto& f, OfType<Gather> auto& x) {
+  f(x.reads, x.bytes_max);
+}
+void plain_fields(auto& f, OfType<Stage> auto& x) {
+  f(x.nonce, x.page);
+}
+void plain_fields(auto& f, OfType<MissingItems> auto& x) {
+  f(x.use, x.from);
+}
 void plain_fields(auto& f, OfType<Conflict> auto& x) {
-  f(x.kind, x.prepared, x.priority, x.decider, x.terms);
+  f(x.kind, x.prepared, x.priority, x.decider, x.terms, x.missing);
 }
 
 namespace {
 
 constexpr std::string_view kConflictMember = "locked";
 constexpr std::size_t kStampWishBytes = 16;
+
+/// The alternatives of CommitCommand, in their order.
+enum class StepKind : char { kPrepare, kFinish, kAbort, kGather, kStage };
+
+std::optional<StepKind> step_kind_of(const Command& command) {
+  if (!is_commit_command(command) || command.record.size() <= kStampWishBytes) return std::nullopt;
+  return StepKind{command.record[kStampWishBytes]};
+}
 
 bool is_item_key(std::string_view key) {
   return !key.empty() && key.size() <= kCommandKeyBytesMax;
@@ -119,20 +136,31 @@ Command commit_table_command(const CommitCommand& command) {
 }
 
 std::optional<CommitCommand> commit_command_of(const Command& command) {
-  if (!is_commit_command(command) || command.record.size() <= kStampWishBytes) return std::nullopt;
+  const std::optional<StepKind> kind = step_kind_of(command);
+  if (!kind) return std::nullopt;
   const std::string_view bytes = std::string_view(command.record).substr(kStampWishBytes + 1);
-  const char kind = command.record[kStampWishBytes];
-  if (kind == 0) return commit_command_in<Prepare>(bytes);
-  if (kind == 2) return commit_command_in<Abort>(bytes);
-  std::optional<Finish> finish = kind == 1 ? from_plain_form<Finish>(bytes) : std::nullopt;
+  if (kind == StepKind::kPrepare) return commit_command_in<Prepare>(bytes);
+  if (kind == StepKind::kAbort) return commit_command_in<Abort>(bytes);
+  if (kind == StepKind::kGather) return commit_command_in<Gather>(bytes);
+  if (kind == StepKind::kStage) return commit_command_in<Stage>(bytes);
+  if (kind != StepKind::kFinish) return std::nullopt;
+  std::optional<Finish> finish = from_plain_form<Finish>(bytes);
   if (!finish || !has_valid_writes(finish->outcomes)) return std::nullopt;
   finish->at_least = stamp_wish_in(command.record).at_least;
   return std::move(*finish);
 }
 
 bool is_prepare(const Command& command) {
-  return is_commit_command(command) && command.record.size() > kStampWishBytes &&
-         command.record[kStampWishBytes] == 0;
+  return step_kind_of(command) == StepKind::kPrepare;
+}
+
+bool is_gather(const Command& command) {
+  return step_kind_of(command) == StepKind::kGather;
+}
+
+bool ends_transactions(const Command& command) {
+  const std::optional<StepKind> kind = step_kind_of(command);
+  return kind == StepKind::kFinish || kind == StepKind::kAbort;
 }
 
 StampWish stamp_wish_in(std::string_view bytes) {
@@ -165,6 +193,14 @@ std::optional<Decision> decode_decision(std::string_view bytes) {
       !has_valid_writes(decision->outcomes))
     return std::nullopt;
   return decision;
+}
+
+std::string encode_stage(const Stage& stage) {
+  return to_plain_form(stage);
+}
+
+std::optional<Stage> decode_stage(std::string_view bytes) {
+  return from_plain_form<Stage>(bytes);
 }
 
 Answer conflict_answer(const Conflict& conflict) {

@@ -5,6 +5,11 @@
 //   Decide    at the partition of the first key: the client's own command, with those items
 //   Finish    at each other partition: makes the decided writes, and releases the locks
 //   Abort     at the deciding partition: makes sure that no Decide will ever succeed
+//
+// Items that are too large to come with the Decide come in pages:
+//
+//   Gather    at each other partition: answers with more of the locked items
+//   Stage     at the deciding partition: keeps them for the next Decide
 #pragma once
 
 #include <compare>
@@ -36,6 +41,12 @@ struct TxnId {
 
 inline constexpr std::uint32_t kWholeValue = UINT32_MAX;
 
+/// The items of one page. An answer has room for this and for the bounds of the page's ranges.
+inline constexpr std::size_t kCommitPageBytes = 8u << 20;
+/// The pages that a partition keeps. That is twice what one transaction may read, because a page
+/// also holds items that turn out not to be needed.
+inline constexpr std::size_t kStagedBytesMax = 128u << 20;
+
 /// What a participant must tell of a key, or of the first `limit` keys of a range.
 struct WantedRead {
   KeyRange range{};
@@ -63,6 +74,7 @@ struct Prepare {
   std::vector<PossiblePut> puts{};
   std::vector<LeaseId> leases{};
   bool pools_quotas = false;  // see AttemptTerms
+  bool only_locks = false;    // it answers with no items
 };
 
 /// An item of another partition. Its version is 0 if the key is absent.
@@ -70,6 +82,12 @@ struct RemoteItem {
   raft::GroupId group = 0;
   Item item{};
   std::uint32_t value_bytes = 0;  // of the whole value, of which `item` has what was wanted
+
+  /// Returns the most that its byte form takes.
+  [[nodiscard]] std::size_t encoded_bytes() const {
+    constexpr std::size_t kNumberBytes = 60;
+    return item.key.size() + item.value.size() + kNumberBytes;
+  }
 };
 
 struct RemoteRange {
@@ -91,7 +109,7 @@ struct ReportedQuota {
   std::string record{};
 };
 
-/// What one Prepare answers in Answer::record, or what all of an attempt have answered together.
+/// What a participant answers in Answer::record, or what all of them have answered together.
 struct Gathered {
   std::vector<RemoteItem> keys{};  // in key order
   std::vector<RemoteRange> ranges{};
@@ -112,13 +130,11 @@ struct StampWish {
   std::uint32_t remainder = 0;
 };
 
-enum class TxnBranches : std::uint8_t { kNeither, kThen, kOtherwise, kBoth };
-
 /// How an attempt departs from the usual way, after an earlier one has met a limit that the
 /// transaction as a whole may keep.
 struct AttemptTerms {
-  /// The branches whose values are gathered.
-  TxnBranches values_of = TxnBranches::kBoth;
+  /// The Prepares only lock, and each Decide asks for the next page of items until it has enough.
+  bool paged = false;
   /// The deciding partition checks the quotas for all, so a removal anywhere makes room.
   bool pools_quotas = false;
   /// The answer of a shortfall. The attempt locks nothing and only waits for that much of a share.
@@ -136,6 +152,8 @@ struct Decide {
   /// a request that took effect still gets its first answer.
   std::optional<Answer> refusal{};
   AttemptTerms terms{};
+  /// The positions of the command's key uses that need no other partition, in ascending order.
+  std::vector<std::uint32_t> own_uses{};
 };
 
 /// The partition gives up its share of this quota, and refuses rounds with a lower ballot.
@@ -151,6 +169,8 @@ struct Outcome {
   Revision decided = 0;   // the revision of its writes; 0 if it was aborted
   std::vector<Operation> writes{};
   std::vector<ForfeitedShare> forfeits{};
+  /// The keys below these that were last written before the decision are removed too.
+  std::vector<std::string> removed_prefixes{};
 };
 
 /// The record of a decision. It is kept until every participant has finished.
@@ -159,6 +179,15 @@ struct Decision {
   Revision revision = 0;
   std::vector<raft::GroupId> groups{};
   std::vector<Outcome> outcomes{};  // one for each group
+  /// These belong to every outcome. A paged attempt names them in place of their keys.
+  std::vector<std::string> removed_prefixes{};
+
+  /// Returns what a Finish must carry to `groups[index]`.
+  [[nodiscard]] Outcome whole_outcome(std::size_t index) const {
+    Outcome outcome = outcomes[index];
+    outcome.removed_prefixes = removed_prefixes;
+    return outcome;
+  }
 };
 
 /// Without outcomes and decisions to forget, it only closes the revision `at_least`.
@@ -173,7 +202,20 @@ struct Abort {
   TxnId id{};
 };
 
-using CommitCommand = std::variant<Prepare, Finish, Abort>;
+/// It reads in the given order until `bytes_max` is reached, but at least one item. It needs no
+/// check of the locks, because an attempt that has lost them cannot be decided.
+struct Gather {
+  std::vector<WantedRead> reads{};
+  std::uint32_t bytes_max = 0;
+};
+
+/// The page is kept until its attempt ends, and for a minute at most.
+struct Stage {
+  std::uint64_t nonce = 0;
+  Gathered page{};
+};
+
+using CommitCommand = std::variant<Prepare, Finish, Abort, Gather, Stage>;
 
 [[nodiscard]] Command commit_table_command(const CommitCommand& command);
 /// Returns nullopt unless `command` is a well-formed command of the commit table.
@@ -182,11 +224,10 @@ using CommitCommand = std::variant<Prepare, Finish, Abort>;
   return command.kind == CommandKind::kTable && command.table == kCommitTable;
 }
 [[nodiscard]] bool is_prepare(const Command& command);
+[[nodiscard]] bool is_gather(const Command& command);
 /// Says whether the command only ends what was prepared. A full disk or a busy log must not refuse
 /// it, because a Prepare has promised that.
-[[nodiscard]] inline bool ends_transactions(const Command& command) {
-  return is_commit_command(command) && !is_prepare(command);
-}
+[[nodiscard]] bool ends_transactions(const Command& command);
 /// Says whether a coordinator has sent the command, which must then hear of any conflict.
 [[nodiscard]] inline bool is_step_of_commit(const Command& command) {
   return is_commit_command(command) || !command.decide.empty();
@@ -202,9 +243,17 @@ using CommitCommand = std::variant<Prepare, Finish, Abort>;
 [[nodiscard]] std::optional<Gathered> decode_gathered(std::string_view bytes);
 [[nodiscard]] std::string encode_decision(const Decision& decision);
 [[nodiscard]] std::optional<Decision> decode_decision(std::string_view bytes);
+[[nodiscard]] std::string encode_stage(const Stage& stage);
+[[nodiscard]] std::optional<Stage> decode_stage(std::string_view bytes);
 
-/// Why a command met the locks of an undecided transaction, or lost its own. Such an answer is
-/// kept neither by a session nor under an idempotency key.
+/// Where a Decide has come to the end of the items that it was given.
+struct MissingItems {
+  std::uint32_t use = 0;  // the position among the command's key uses
+  std::string from{};     // the first key that is missing of that use
+};
+
+/// Why a command met the locks of an undecided transaction, lost its own, or lacks items. Such an
+/// answer is kept neither by a session nor under an idempotency key.
 struct Conflict {
   enum class Kind : std::uint8_t {
     kLocked,   // the other fields describe the transaction that holds the lock
@@ -216,6 +265,8 @@ struct Conflict {
   TxnId priority{};
   raft::GroupId decider = 0;
   std::optional<AttemptTerms> terms{};  // with kAborted: those that the next attempt needs
+  /// With kAborted: the attempt is still alive, and may be decided once it has staged these.
+  std::optional<MissingItems> missing{};
 };
 [[nodiscard]] Answer conflict_answer(const Conflict& conflict);
 [[nodiscard]] std::optional<Conflict> conflict_in(const Answer& answer);

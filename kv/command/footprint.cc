@@ -38,8 +38,7 @@ void visit_condition(const Compare& compare, const KeyUseVisitor& visit) {
   visit(use);
 }
 
-void visit_branch(const std::vector<TxnOp>& operations, TxnBranches branch,
-                  const KeyUseVisitor& visit) {
+void visit_branch(const std::vector<TxnOp>& operations, TxnPart part, const KeyUseVisitor& visit) {
   using Kind = TxnOp::Kind;
   std::uint64_t hidden = 0;  // A list passes over the keys that the branch has removed before.
   for (const TxnOp& op : operations) {
@@ -50,7 +49,7 @@ void visit_branch(const std::vector<TxnOp>& operations, TxnBranches branch,
                .puts = op.kind == Kind::kPut || op.kind == Kind::kAdd,
                .value_bytes = op.kind == Kind::kAdd ? kLongestSumBytes : op.value.size(),
                .lease = op.lease,
-               .branch = branch};
+               .part = part};
     KeyRange range;
     if (has_prefix(op)) {
       range = range_of_prefix(op.key);
@@ -83,8 +82,8 @@ void for_each_key_use(const Command& command, const KeyUseVisitor& visit) {
            .lease = operation.lease});
   for (const auto& required : command.requirements) visit({.key = required.key});
   for (const Compare& compare : command.txn.conditions) visit_condition(compare, visit);
-  visit_branch(command.txn.then, TxnBranches::kThen, visit);
-  visit_branch(command.txn.otherwise, TxnBranches::kOtherwise, visit);
+  visit_branch(command.txn.then, TxnPart::kThen, visit);
+  visit_branch(command.txn.otherwise, TxnPart::kOtherwise, visit);
 }
 
 Footprint footprint_of(const Command& command) {

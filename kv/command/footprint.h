@@ -14,6 +14,8 @@
 
 namespace cairn::kv {
 
+enum class TxnPart : std::uint8_t { kConditions, kThen, kOtherwise };
+
 /// One condition, requirement or operation. Its views are valid during the visit.
 struct KeyUse {
   std::string_view key{};
@@ -24,14 +26,15 @@ struct KeyUse {
   bool puts = false;
   std::size_t value_bytes = 0;
   LeaseId lease = 0;
-  TxnBranches branch = TxnBranches::kBoth;
+  TxnPart part = TxnPart::kConditions;  // a batch has only this one
 };
 
 /// Returns the key whose partition answers a write or a transaction, and so keeps the answer for
 /// repeats. Other commands have none.
 [[nodiscard]] std::optional<std::string_view> deciding_key_of(const Command& command);
 
-/// Visits nothing unless the command is a write, a transaction or a step of a prefix delete.
+/// Visits nothing unless the command is a write, a transaction or a step of a prefix delete. The
+/// order is operations and then requirements, or the conditions and then the two branches.
 void for_each_key_use(const Command& command, const std::function<void(const KeyUse&)>& visit);
 
 struct Footprint {

@@ -17,6 +17,7 @@
 #include "kv/cluster/placement/partition_map.h"
 #include "kv/command/command.h"
 #include "kv/command/commit_command.h"
+#include "kv/commit/page.h"
 #include "raft/random.h"
 
 namespace cairn::kv {
@@ -29,8 +30,8 @@ class Coordinator {
  public:
   using Time = std::chrono::microseconds;
 
-  /// So many Prepares of one transaction are under way at most.
-  static constexpr std::size_t kPreparingMax = 64;
+  /// So many Prepares or Gathers of one transaction are under way at most.
+  static constexpr std::size_t kAskingMax = 64;
 
   /// The host takes the command through the group's log, and reports the result to answered().
   struct Send {
@@ -57,7 +58,9 @@ class Coordinator {
   };
   using Actions = std::vector<std::variant<Send, Release, Pause, End, GiveUp>>;
 
-  Coordinator(Command command, const PartitionMap& map, Time deadline, std::uint64_t seed);
+  /// `page_bytes` is at most kCommitPageBytes. A Decide carries no more than two pages itself.
+  Coordinator(Command command, const PartitionMap& map, Time deadline, std::uint64_t seed,
+              std::size_t page_bytes);
 
   /// `present` is a revision of about this time. It ranks the transaction among others.
   [[nodiscard]] Actions begin_attempt(Revision present);
@@ -69,8 +72,12 @@ class Coordinator {
   [[nodiscard]] unsigned attempts() const { return attempts_; }
 
  private:
-  void send_prepares(Actions& actions);
+  void ask_participants(Actions& actions);
+  [[nodiscard]] Send prepare_at(raft::GroupId group, Prepare prepare) const;
   void prepared(raft::GroupId group, Result<Answer>&& answer);
+  void gathered(PageInProgress& page, const Result<Answer>& answer);
+  void send_stage(Gathered page, Actions& actions);
+  void staged(const Result<Answer>& answer, Actions& actions);
   /// Returns false if no other terms could avoid this refusal.
   bool revise_terms(std::optional<Errc> refusal);
   void send_decide(Actions& actions);
@@ -82,6 +89,8 @@ class Coordinator {
   const raft::GroupId decider_;
   const StampWish stamps_;
   const Time deadline_;
+  const std::size_t page_bytes_;
+  const std::vector<UseHome> homes_;
   raft::Random random_;
   std::map<raft::GroupId, Prepare> shares_;  // of all groups but the deciding one
   std::vector<LeaseId> own_leases_;          // of the deciding group's share
@@ -96,8 +105,11 @@ class Coordinator {
   struct Attempt {
     Decide decide{};
     std::map<raft::GroupId, Prepare>::const_iterator next{};  // the share to be sent next
-    std::size_t preparing = 0;
-    std::vector<raft::GroupId> locked{};  // the groups that may hold its locks
+    std::size_t asking = 0;
+    std::optional<PageInProgress> page{};  // while participants are asked for it
+    bool staging = false;
+    std::size_t staged_bytes = 0;
+    std::vector<raft::GroupId> locked{};  // the groups that may hold its locks or pages
     // Each of these ends it before its Decide.
     std::optional<Error> failure{};
     std::optional<Conflict> conflict{};

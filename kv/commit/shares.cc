@@ -5,36 +5,38 @@
 #include <iterator>
 #include <optional>
 #include <string>
-#include <tuple>
 #include <utility>
 
 #include "kv/cluster/placement/scope.h"
-#include "kv/command/footprint.h"
 #include "kv/command/txn_codec.h"
 
 namespace cairn::kv {
 namespace {
 
-/// Returns nullopt if the keys may be in any partition.
-std::optional<raft::GroupId> only_group_of(const KeyUse& use, const PartitionMap& map) {
+constexpr std::size_t kShareKeyBytesMax = 2u << 20;
+constexpr std::size_t kShortLockBytes = 256;
+
+UseHome only_group_of(const KeyUse& use, const PartitionMap& map) {
   if (use.range == nullptr) return map.group_of(use.key);
   if (!range_in_one_partition(use.range->start, use.range->end, map.serving())) return std::nullopt;
   return map.group_of(use.range->start);
 }
 
 void add_to_share(const KeyUse& use, Prepare& share) {
-  const KeyRange range = use.range != nullptr ? *use.range : KeyRange{std::string(use.key), {}};
-  share.reads.push_back({range, use.limit, use.read_bytes});
+  const KeyRange& range = share.reads.emplace_back(wanted_read(use)).range;
   if (use.writes) share.written.push_back(use.range != nullptr ? range : range_of_key(use.key));
   if (use.puts) share.puts.push_back({range.start, static_cast<std::uint32_t>(use.value_bytes)});
   if (use.lease != 0 && std::ranges::count(share.leases, use.lease) == 0)
     share.leases.push_back(use.lease);
 }
 
-using ReadName = std::tuple<bool, std::string_view, std::string_view>;
-
-ReadName name_of_read(const WantedRead& read) {
-  return {read.limit != 0, read.range.start, read.range.end};
+/// Returns ranges that contain the keys, and whose bounds have at most so many bytes.
+std::vector<KeyRange> shortened(const KeySet& keys, std::size_t bytes) {
+  std::vector<KeyRange> ranges;
+  for (const auto& [start, end] : keys.ranges())
+    ranges.push_back(
+        {start.substr(0, bytes), end.size() <= bytes ? end : prefix_end(end.substr(0, bytes))});
+  return KeySet(std::move(ranges)).ranges();
 }
 
 /// Sorts the reads, and makes one of those that ask for the same key or range.
@@ -42,12 +44,10 @@ void join_equal_reads(std::vector<WantedRead>& reads) {
   std::ranges::sort(reads, {}, name_of_read);
   std::vector<WantedRead> joined;
   for (WantedRead& read : reads) {
-    if (joined.empty() || name_of_read(joined.back()) != name_of_read(read)) {
+    if (joined.empty() || name_of_read(joined.back()) != name_of_read(read))
       joined.push_back(std::move(read));
-      continue;
-    }
-    joined.back().limit = std::max(joined.back().limit, read.limit);
-    joined.back().value_bytes = std::max(joined.back().value_bytes, read.value_bytes);
+    else
+      widen_read(joined.back(), read);
   }
   reads = std::move(joined);
 }
@@ -92,6 +92,12 @@ raft::GroupId deciding_group(const Command& command, const PartitionMap& map) {
   return map.group_of(command.operations.front().key);
 }
 
+std::vector<UseHome> homes_of(const Command& command, const PartitionMap& map) {
+  std::vector<UseHome> homes;
+  for_each_key_use(command, [&](const KeyUse& use) { homes.push_back(only_group_of(use, map)); });
+  return homes;
+}
+
 std::map<raft::GroupId, Prepare> shares_of(const Command& command, const PartitionMap& map) {
   std::map<raft::GroupId, Prepare> shares;
   for_each_key_use(command, [&](const KeyUse& use) {
@@ -103,30 +109,49 @@ std::map<raft::GroupId, Prepare> shares_of(const Command& command, const Partiti
   return shares;
 }
 
-void want_values_of(TxnBranches branches, const Command& command, Prepare& share) {
-  if (branches == TxnBranches::kBoth) return;
-  for (WantedRead& read : share.reads) read.value_bytes = 0;
-  for_each_key_use(command, [&](const KeyUse& use) {
-    if (use.branch != TxnBranches::kBoth && use.branch != branches) return;
-    const ReadName name = use.range != nullptr ? ReadName(true, use.range->start, use.range->end)
-                                               : ReadName(false, use.key, "");
-    const auto read = std::ranges::lower_bound(share.reads, name, {}, name_of_read);
-    if (read != share.reads.end() && name_of_read(*read) == name)
-      read->value_bytes = std::max(read->value_bytes, use.read_bytes);
-  });
+bool has_long_keys(const Prepare& share) {
+  std::size_t bytes = 0;
+  for (const WantedRead& read : share.reads)
+    bytes += read.range.start.size() + read.range.end.size();
+  for (const KeyRange& range : share.written) bytes += range.start.size() + range.end.size();
+  return bytes > kShareKeyBytesMax;
 }
 
-void merge_gathered(Gathered&& answer, const Prepare& asked, Gathered& all) {
+void shorten_locks(Prepare& share) {
+  for (std::size_t bytes = kShortLockBytes; has_long_keys(share); bytes /= 2) {
+    const Footprint locks = footprint_of(share);
+    share.reads.clear();
+    for (KeyRange& range : shortened(locks.all, bytes))
+      share.reads.push_back({std::move(range), 1});
+    share.written = shortened(locks.written, bytes);
+  }
+}
+
+ReadName name_of_read(const WantedRead& read) {
+  return {read.limit != 0, read.range.start, read.range.end};
+}
+
+WantedRead wanted_read(const KeyUse& use) {
+  return {use.range != nullptr ? *use.range : KeyRange{std::string(use.key), {}}, use.limit,
+          use.read_bytes};
+}
+
+void widen_read(WantedRead& read, const WantedRead& other) {
+  read.limit = std::max(read.limit, other.limit);
+  read.value_bytes = std::max(read.value_bytes, other.value_bytes);
+}
+
+void merge_gathered(Gathered&& answer, std::span<const WantedRead> asked, Gathered& all) {
   merge_by_key(std::move(answer.keys), all.keys);
   std::ranges::copy(answer.ended_leases, std::back_inserter(all.ended_leases));
   std::ranges::move(answer.quotas, std::back_inserter(all.quotas));
   for (RemoteRange& more : answer.ranges) {
     auto known = std::ranges::find(all.ranges, more.range, &RemoteRange::range);
     if (known == all.ranges.end()) known = all.ranges.insert(known, {more.range});
-    const auto read = std::ranges::find_if(asked.reads, [&more](const WantedRead& one) {
+    const auto read = std::ranges::find_if(asked, [&more](const WantedRead& one) {
       return one.limit != 0 && one.range == more.range;
     });
-    merge_range(std::move(more), read != asked.reads.end() ? read->limit : 0, *known);
+    merge_range(std::move(more), read != asked.end() ? read->limit : 0, *known);
   }
 }
 

@@ -3,11 +3,16 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
+#include <span>
+#include <string_view>
+#include <tuple>
 #include <vector>
 
 #include "kv/cluster/placement/partition_map.h"
 #include "kv/command/command.h"
 #include "kv/command/commit_command.h"
+#include "kv/command/footprint.h"
 
 namespace cairn::kv {
 
@@ -17,16 +22,31 @@ namespace cairn::kv {
 /// Returns the group of the command's first key, which decides and keeps the idempotency key.
 [[nodiscard]] raft::GroupId deciding_group(const Command& command, const PartitionMap& map);
 
+/// The group that has the keys of one key use, or nullopt if they may be in any.
+using UseHome = std::optional<raft::GroupId>;
+
+/// Returns the home of each of the command's key uses, in their order.
+[[nodiscard]] std::vector<UseHome> homes_of(const Command& command, const PartitionMap& map);
+
 /// Returns what the command uses in each of its groups, as a Prepare without ids.
 [[nodiscard]] std::map<raft::GroupId, Prepare> shares_of(const Command& command,
                                                          const PartitionMap& map);
 
-/// Makes a share ask only for the values of the conditions and of these branches.
-void want_values_of(TxnBranches branches, const Command& command, Prepare& share);
+/// Says whether a Prepare, which repeats each key several times, might not fit an entry.
+[[nodiscard]] bool has_long_keys(const Prepare& share);
+/// Makes a share lock prefixes of its long keys. Its reads then serve only as locks.
+void shorten_locks(Prepare& share);
+
+/// Two reads with the same name ask for the same key or range.
+using ReadName = std::tuple<bool, std::string_view, std::string_view>;
+[[nodiscard]] ReadName name_of_read(const WantedRead& read);
+[[nodiscard]] WantedRead wanted_read(const KeyUse& use);
+/// Makes a read ask for all that another one of the same name does.
+void widen_read(WantedRead& read, const WantedRead& other);
 
 /// Adds a participant's answer to those of the others. Of each range it keeps only as many items as
-/// `asked` wants, so the sum does not grow with the number of partitions.
-void merge_gathered(Gathered&& answer, const Prepare& asked, Gathered& all);
+/// were `asked` for, so the sum does not grow with the number of partitions.
+void merge_gathered(Gathered&& answer, std::span<const WantedRead> asked, Gathered& all);
 
 /// Returns the revisions that are set aside for the decisions of a group.
 [[nodiscard]] StampWish decision_stamps(raft::GroupId decider, const PartitionMap& map);

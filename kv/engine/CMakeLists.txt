@@ -57,6 +57,7 @@ cairn_library(kv_engine
   core/undecided.cc
   txn/commit_records.cc
   txn/commit_steps.cc
+  txn/gather.cc
   txn/quota_pool.cc
   txn/range_apply.cc
   txn/range_plan.cc

@@ -6,6 +6,7 @@ capnp_generate_cpp(rpc_schema_sources rpc_schema_headers ${PROJECT_SOURCE_DIR}/k
 
 cairn_library(kv_node
   ../commit/coordinator.cc
+  ../commit/page.cc
   ../commit/shares.cc
   ../repair/damage.cc
   ../repair/scrubber.cc

@@ -14,6 +14,7 @@
 
 #include "cairn/kv/options.h"
 #include "cairn/kv/status.h"
+#include "kv/command/commit_command.h"
 #include "kv/engine/engine.h"
 #include "net/clock.h"
 #include "net/transport.h"
@@ -97,6 +98,8 @@ struct NodeSeams {
   std::function<void(std::vector<NodeWarning>&)> add_warnings;
   /// A handover copies about so much by one entry.
   std::size_t handover_chunk_bytes = 256U << 10;
+  /// A transaction that needs much of other partitions gets it in pages of this size.
+  std::size_t commit_page_bytes = kCommitPageBytes;
 };
 
 }  // namespace cairn::kv

@@ -54,6 +54,11 @@ class BackupItemReader final : public BackupVisitor {
         if (!prepared_.contains({decision.groups[i], outcome.prepared})) continue;
         ++into_.finished;
         for (const kv::Operation& operation : outcome.writes) write(operation, decision.revision);
+        for (const std::string& prefix : decision.removed_prefixes)
+          std::erase_if(into_.items, [&](const auto& one) {
+            return one.first.starts_with(prefix) && one.second.mod_revision < decision.revision &&
+                   is_owner(decision.groups[i] - 1, one.first);
+          });
       }
     }
   }

@@ -164,6 +164,7 @@ class Model {
   std::map<std::uint64_t, Locks> prepared_;  // by nonce
   /// The items of other partitions that the present entry carries. An absent one has version 0.
   std::map<std::string, Item> remote_;
+  std::multimap<std::uint64_t, Gathered> staged_;  // by nonce
   std::vector<Decided> decisions_;
   std::set<Revision> closed_;
   std::map<std::string, std::uint64_t> probes_;

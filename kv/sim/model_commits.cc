@@ -17,9 +17,13 @@ void Model::learn_remote_items(const Command& command) {
     Item& known = remote_[remote.item.key];
     if (known.value.size() <= remote.item.value.size()) known = remote.item;
   };
-  std::ranges::for_each(decide->gathered.keys, learn);
-  for (const RemoteRange& range : decide->gathered.ranges)
-    std::ranges::for_each(range.items, learn);
+  const auto learn_all = [&learn](const Gathered& gathered) {
+    std::ranges::for_each(gathered.keys, learn);
+    for (const RemoteRange& range : gathered.ranges) std::ranges::for_each(range.items, learn);
+  };
+  learn_all(decide->gathered);
+  for (auto [page, end] = staged_.equal_range(decide->id.nonce); page != end; ++page)
+    learn_all(page->second);
 }
 
 void Model::note_decision(raft::Index index, const Stamp& stamp, const Command& command) {
@@ -41,7 +45,7 @@ void Model::note_decision(raft::Index index, const Stamp& stamp, const Command& 
 /// A command that holds no lock waits, and so does the older one of two transactions.
 void Model::count_conflict(const Command& command, const Conflict& conflict) {
   if (conflict.kind == Conflict::Kind::kAborted) {
-    ++probes_["commit-decided-too-late"];
+    if (!conflict.missing) ++probes_["commit-decided-too-late"];
     return;
   }
   bool dies = false;
@@ -67,7 +71,10 @@ void Model::take_commit_step(raft::Index index, const Stamp& stamp, const Comman
       closed_.insert(ending->at_least);
     }
     for (const kv::Outcome& outcome : ending->outcomes) finish(index, stamp, outcome);
-  } else {
+  } else if (const auto* const stage = std::get_if<Stage>(&*step)) {
+    ++probes_["commit-pages-staged"];
+    staged_.emplace(stage->nonce, stage->page);
+  } else if (std::holds_alternative<Abort>(*step)) {
     ++probes_["commit-aborts-by-patience"];
   }
 }
@@ -94,6 +101,12 @@ void Model::finish(raft::Index index, const Stamp& stamp, const kv::Outcome& out
     if (!change.before && !change.after) continue;
     ++probes_["commit-late-writes"];
     record(index, std::move(change));
+  }
+  for (const std::string& prefix : outcome.removed_prefixes) {
+    ++probes_["commit-prefixes-removed"];
+    for (const auto& [key, item] : items_at(index))
+      if (key.starts_with(prefix) && item.mod_revision < outcome.decided)
+        record(index, {key, outcome.decided, item, std::nullopt});
   }
 }
 

@@ -230,6 +230,8 @@ class Draw {
   /// A run takes only some of these crowds, so that it stays cheap.
   void spanning_crowds() {
     if (!plan_.spans_partitions()) return;
+    if (raft::Random pages = random("plan-commit-pages"); chance(pages, 250))
+      plan_.commit_page_bytes = log_uniform(pages, 32, 1'023);
     raft::Random r = random("plan-spanning");
     using enum CrowdKind;
     static constexpr std::array kKinds{kSpanningTransactions, kSpanningReads, kSpanningWatches,

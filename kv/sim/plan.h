@@ -86,6 +86,8 @@ struct Plan {
   std::uint32_t partitions_max = 0;
   std::size_t handover_chunk_bytes = 0;
   bool changes_config = false;
+  /// Small pages make small transactions take the way of large ones. 0 leaves the size of kvd.
+  std::size_t commit_page_bytes = 0;
 
   NetworkLaw network;
   Cost log, apply;

@@ -41,6 +41,7 @@ WorldOptions world_options(const Plan& plan, ConfigChanges* config) {
     for (Cost* c : {&o.home, &o.read}) c->stall_per_mille = 0;
   }
   o.handover_chunk_bytes = plan.handover_chunk_bytes;
+  o.commit_page_bytes = plan.commit_page_bytes;
   o.adjust = [&plan, config](Options& options) {
     options.partitions = plan.options.partitions;
     options.replicas = plan.options.replicas;

@@ -149,6 +149,7 @@ NodeSeams World::seams_of(Member& member) {
     };
   if (options_.handover_chunk_bytes != 0)
     seams.handover_chunk_bytes = options_.handover_chunk_bytes;
+  if (options_.commit_page_bytes != 0) seams.commit_page_bytes = options_.commit_page_bytes;
   seams.witness = observers_.empty() ? nullptr : &life.witness;
   return seams;
 }

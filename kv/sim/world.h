@@ -44,6 +44,7 @@ struct WorldOptions {
   /// raises it, so a story keeps its log indexes and its trace when a new level is added.
   FeatureLevel level = kFirstLevel;
   std::size_t handover_chunk_bytes = 0;  // 0: as in kvd
+  std::size_t commit_page_bytes = 0;     // likewise
 };
 
 /// What became of a call. A crash of the node that held it leaves the outcome unknown.

@@ -27,7 +27,7 @@ enum class Space : std::uint8_t {
   kIdempotencyExpiry = 7,
   kPrepared = 8,
   kDecision = 9,
-  kAborted = 10,
+  kAttempt = 10,
   kUsage = 11,
   kTimer = 12,
   kLease = 13,

@@ -17,6 +17,12 @@ std::string revision_key(Revision revision) {
   return key;
 }
 
+std::optional<Revision> parse_revision_key(std::string_view key) {
+  ByteReader in(key);
+  const auto revision = in.be<Revision>();
+  return in.done() ? std::optional(revision) : std::nullopt;
+}
+
 std::string encode_prepared(const PreparedTxn& txn) {
   std::string out;
   PlainWriter{out}(txn.id.begun, txn.id.nonce, txn.priority.begun, txn.priority.nonce, txn.prepared,

@@ -10,8 +10,9 @@
 
 namespace cairn::kv {
 
-/// Returns the key of a prepared transaction or of a decision.
+/// Returns the key of a prepared transaction, of a decision or of a staged page.
 [[nodiscard]] std::string revision_key(Revision revision);
+[[nodiscard]] std::optional<Revision> parse_revision_key(std::string_view key);
 [[nodiscard]] std::string encode_prepared(const PreparedTxn& txn);
 [[nodiscard]] std::optional<PreparedTxn> decode_prepared(std::string_view bytes);
 

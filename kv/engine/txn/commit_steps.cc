@@ -13,6 +13,7 @@
 #include "kv/engine/core/item_store.h"
 #include "kv/engine/core/quota_check.h"
 #include "kv/engine/leases/leases.h"
+#include "kv/engine/txn/gather.h"
 #include "kv/engine/txn/quota_pool.h"
 #include "kv/engine/txn/remote_keys.h"
 #include "kv/engine/txn/txn_apply.h"
@@ -20,75 +21,12 @@
 namespace cairn::kv {
 namespace {
 
-/// What a gathered item takes beside its key and its value.
-constexpr std::size_t kGatheredItemBytes = 60;
-
-/// Collects the answer of a Prepare within the size of an answer. Single keys come first.
-class ItemGatherer {
- public:
-  ItemGatherer(raft::GroupId group, AppliedItems& source) : group_(group), source_(source) {}
-
-  EngineResult<void> read_key(const WantedRead& read) {
-    const std::string& key = read.range.start;
-    Item item{.key = key};
-    const auto known = source_.look_up(key);
-    if (!known) return known.error();
-    const std::uint32_t value_bytes = (*known)->present() ? (*known)->value_size : 0;
-    if (read.value_bytes != 0) {
-      auto found = source_.item(key);
-      if (!found) return found.error();
-      if (*found) item = std::move(**found);
-      keep_wanted(read, item);
-    } else {
-      const auto stamps = source_.stamps(key);
-      if (!stamps) return stamps.error();
-      item.create_revision = stamps->create_revision;
-      item.mod_revision = stamps->mod_revision;
-      item.version = stamps->version;
-    }
-    bytes_ += size_of(item);
-    gathered.keys.push_back({group_, std::move(item), value_bytes});
-    return {};
-  }
-
-  EngineResult<void> read_range(const WantedRead& read) {
-    RemoteRange& range = gathered.ranges.emplace_back(RemoteRange{read.range});
-    if (read.range.empty()) return {};
-    return source_.walk(read.range, [&](Item&& item) {
-      const auto value_bytes = static_cast<std::uint32_t>(item.value.size());
-      keep_wanted(read, item);
-      if (range.items.size() == read.limit || bytes_ + size_of(item) > kBytesMax) {
-        range.unknown_from = std::move(item.key);
-        return false;
-      }
-      bytes_ += size_of(item);
-      range.items.push_back({group_, std::move(item), value_bytes});
-      return true;
-    });
-  }
-
-  [[nodiscard]] bool too_large() const { return bytes_ > kAnswerRecordBytesMax; }
-
-  Gathered gathered;
-
- private:
-  /// It leaves room for the bounds of the ranges.
-  static constexpr std::size_t kBytesMax = kAnswerRecordBytesMax - (64u << 10);
-
-  static void keep_wanted(const WantedRead& read, Item& item) {
-    if (item.value.size() <= read.value_bytes) return;
-    item.value.resize(read.value_bytes);
-    item.value.shrink_to_fit();
-  }
-
-  static std::size_t size_of(const Item& item) {
-    return item.key.size() + item.value.size() + kGatheredItemBytes;
-  }
-
-  const raft::GroupId group_;
-  AppliedItems& source_;
-  std::size_t bytes_ = 0;
-};
+Answer answer_with(const Gathered& gathered, Applying& entry) {
+  Answer answer = entry.applied();
+  answer.record = encode_gathered(gathered);
+  if (answer.record.size() > kAnswerRecordBytesMax) return refused_with(Errc::kTooLarge);
+  return answer;
+}
 
 /// Reserves for the larger put of each key. A put that shrinks an item frees nothing yet.
 EngineResult<std::optional<Answer>> reserve_growth(Applying& entry, const Prepare& prepare,
@@ -116,32 +54,20 @@ Answer refused_at(Errc code, std::string member) {
   return refusal;
 }
 
-/// Returns the branch that the conditions choose, or neither if they refuse the transaction.
-EngineResult<TxnBranches> branch_taken(const Applying& entry, RemoteKeys& remote) {
-  TxnBody question;
-  question.conditions = entry.command.txn.conditions;
-  const EngineResult<TxnPlan> plan = plan_txn(question, entry.revision, remote);
-  if (!plan) return plan.error();
-  if (plan->answer.error || remote.exhausted()) return TxnBranches::kNeither;
-  return txn_succeeded(plan->answer) ? TxnBranches::kThen : TxnBranches::kOtherwise;
+/// A paged attempt goes on with more items, and any other begins again as a paged one.
+Answer ask_for(const MissingItems& missing, const Decide& decide, Applying& entry) {
+  if (!decide.terms.paged)
+    return again_on({.paged = true, .pools_quotas = decide.terms.pools_quotas}, entry);
+  entry.may_repeat = true;
+  return conflict_answer({.kind = Conflict::Kind::kAborted, .missing = missing});
 }
 
 EngineResult<Answer> decide_txn(Applying& entry, const Decide& decide, AppliedItems& own,
                                 RemoteKeys& remote) {
-  const auto again_with_values_of = [&](TxnBranches branches) {
-    return again_on({branches, decide.terms.pools_quotas}, entry);
-  };
-  const bool has_both = decide.terms.values_of == TxnBranches::kBoth;
-  if (!has_both) {
-    const EngineResult<TxnBranches> taken = branch_taken(entry, remote);
-    if (!taken) return taken.error();
-    if (*taken != TxnBranches::kNeither && *taken != decide.terms.values_of)
-      return again_with_values_of(*taken);
-  }
-  EngineResult<TxnPlan> plan = plan_txn(entry.command.txn, entry.revision, remote);
+  const TxnBody& txn = entry.command.txn;
+  EngineResult<TxnPlan> plan = plan_txn(txn, entry.revision, remote);
+  if (const auto& missing = remote.missing()) return ask_for(*missing, decide, entry);
   if (!plan) return plan.error();
-  if (remote.exhausted())
-    return has_both ? again_with_values_of(TxnBranches::kNeither) : refused_with(Errc::kTooLarge);
   if (plan->answer.error) return std::move(plan->answer);
   const bool succeeded = txn_succeeded(plan->answer);
   std::vector<PlannedWrite> own_writes;
@@ -164,6 +90,9 @@ EngineResult<Answer> decide_txn(Applying& entry, const Decide& decide, AppliedIt
     if (!refusal) return refusal.error();
     if (*refusal) return std::move(**refusal);
   }
+  for (const TxnOp& op : succeeded ? txn.then : txn.otherwise)
+    if (decide.terms.paged && op.kind == TxnOp::Kind::kRemovePrefix)
+      remote.remove_by_prefix(op.key);
   plan->writes = std::move(own_writes);
   return apply_plan(entry, own, std::move(*plan));
 }
@@ -189,6 +118,9 @@ EngineResult<std::optional<Answer>> batch_mismatch(const Command& batch, RemoteK
 
 /// The operations of this partition go on to the table of items as a batch of their own.
 EngineResult<Answer> decide_batch(Applying& entry, const Decide& decide, RemoteKeys& remote) {
+  const std::size_t members = entry.command.operations.size() + entry.command.requirements.size();
+  for (std::size_t position = 0; position < members; ++position) remote.begin_member(position);
+  if (const auto& missing = remote.missing()) return ask_for(*missing, decide, entry);
   auto mismatch = batch_mismatch(entry.command, remote);
   if (!mismatch) return mismatch.error();
   if (*mismatch) return std::move(**mismatch);
@@ -224,45 +156,59 @@ EngineResult<Answer> decide_batch(Applying& entry, const Decide& decide, RemoteK
   return answer;
 }
 
-}  // namespace
-
-bool prepare_reads_batch(const Prepare& prepare, const Group& group, ItemStore& items) {
-  return std::ranges::any_of(prepare.reads, [&](const WantedRead& read) {
-    return read.limit != 0 ||
-           (read.value_bytes != 0 && items.maybe_unwritten(group, read.range.start));
-  });
+/// The cursor sees every key that must go: the Gather of the prefix has ended its batch, and the
+/// keys have been locked since. Newer keys may have come by a handover, and stay.
+EngineResult<void> remove_older_keys(Applying& late, const std::string& prefix) {
+  const KeyRange range = range_of_prefix(prefix);
+  Cursor cursor(late.database, late.group.current_prefix, nullptr, true, Cursor::Begin::kNowhere);
+  cursor.stop_at(range.end);
+  for (cursor.seek(range.start); cursor.valid() && range.contains(cursor.key()); cursor.next()) {
+    if (!late.group.owns(cursor.key())) continue;
+    const auto known = late.items.look_up(late.group, cursor.key());
+    if (!known) return known.error();
+    if ((*known)->present() && (*known)->mod_revision < late.revision)
+      late.items.remove(late.group, late.revision, cursor.key(), **known);
+  }
+  return cursor.status();
 }
 
-EngineResult<Answer> gather(Applying& entry, const Prepare& prepare, PreparedTxn& txn) {
-  AppliedItems items(entry);
-  ItemGatherer gatherer(entry.group.id, items);
-  for (const WantedRead& read : prepare.reads) {
-    const auto done = read.limit == 0 ? gatherer.read_key(read) : gatherer.read_range(read);
-    if (!done) return done.error();
-    if (gatherer.too_large()) return refused_with(Errc::kTooLarge);
-  }
+}  // namespace
+
+EngineResult<Answer> apply_gather(Applying& entry, const Gather& gather) {
+  const auto gathered =
+      gather_items(entry, gather.reads, std::min<std::size_t>(gather.bytes_max, kCommitPageBytes));
+  if (!gathered) return gathered.error();
+  return answer_with(*gathered, entry);
+}
+
+EngineResult<Answer> apply_prepare(Applying& entry, const Prepare& prepare, PreparedTxn& txn) {
+  const auto reads = std::span(prepare.reads).first(prepare.only_locks ? 0 : prepare.reads.size());
+  auto gathered = gather_items(entry, reads, kCommitPageBytes);
+  if (!gathered) return gathered.error();
+  if (gathered->keys.size() + gathered->ranges.size() < reads.size())
+    return refused_with(Errc::kTooLarge);
   for (const LeaseId lease : prepare.leases) {
     const auto refusal = check_lease(entry, lease);
     if (!refusal) return refusal.error();
     if (*refusal)
-      gatherer.gathered.ended_leases.push_back({entry.group.id, lease});
+      gathered->ended_leases.push_back({entry.group.id, lease});
     else
       txn.leases.push_back(lease);
   }
   if (prepare.pools_quotas && entry.group.quota_check != nullptr)
-    gatherer.gathered.quotas = entry.group.quota_check->quotas_on(txn.locks.written);
-  Answer answer = entry.applied();
-  answer.record = encode_gathered(gatherer.gathered);
-  if (answer.record.size() > kAnswerRecordBytesMax) return refused_with(Errc::kTooLarge);
+    gathered->quotas = entry.group.quota_check->quotas_on(txn.locks.written);
+  Answer answer = answer_with(*gathered, entry);
+  if (answer.error) return answer;
   auto refusal = reserve_growth(entry, prepare, txn);
   if (!refusal) return refusal.error();
   return *refusal ? std::move(**refusal) : std::move(answer);
 }
 
-EngineResult<Answer> apply_decide(Applying& entry, const Decide& decide, Decision& decision) {
+EngineResult<Answer> apply_decide(Applying& entry, const Decide& decide,
+                                  std::span<const Gathered* const> staged, Decision& decision) {
   if (decide.terms.claim) return answer_claim(entry, decide.terms);
   AppliedItems own(entry);
-  RemoteKeys remote(decide, entry.revision, own);
+  RemoteKeys remote(entry.command, decide, staged, entry.revision, own);
   EngineResult<Answer> answer = entry.command.kind == CommandKind::kTxn
                                     ? decide_txn(entry, decide, own, remote)
                                     : decide_batch(entry, decide, remote);
@@ -271,7 +217,7 @@ EngineResult<Answer> apply_decide(Applying& entry, const Decide& decide, Decisio
 }
 
 EngineResult<void> write_outcome(Applying& entry, const Outcome& outcome) {
-  if (outcome.writes.empty()) return {};
+  if (outcome.writes.empty() && outcome.removed_prefixes.empty()) return {};
   if (QuotaCheck* const quotas = entry.group.quota_check)
     for (const ForfeitedShare& share : outcome.forfeits) quotas->forfeit(share);
   Applying late{entry.group,    entry.command, outcome.decided, entry.now_ms,
@@ -287,6 +233,8 @@ EngineResult<void> write_outcome(Applying& entry, const Outcome& outcome) {
       entry.items.remove(entry.group, outcome.decided, write.key, **known);
     }
   }
+  for (const std::string& prefix : outcome.removed_prefixes)
+    if (auto done = remove_older_keys(late, prefix); !done) return done;
   return {};
 }
 

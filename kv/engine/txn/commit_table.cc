@@ -1,5 +1,6 @@
 // The table of two-phase commit: the transactions that are prepared here with their locks, the
-// decisions that were made here, and the attempts that were aborted here. All are in memory too.
+// decisions that were made here, the attempts that were aborted here, and the pages that were
+// staged here. All are in memory too.
 //
 // It stands behind the tables that answer repeats and check rights and fences, and before the
 // items. So no write gets past a lock, and a repeat gets its first answer without waiting for one.
@@ -13,6 +14,7 @@
 #include <string>
 #include <utility>
 #include <variant>
+#include <vector>
 
 #include "kv/command/commit_command.h"
 #include "kv/command/footprint.h"
@@ -22,6 +24,7 @@
 #include "kv/engine/core/table.h"
 #include "kv/engine/txn/commit_records.h"
 #include "kv/engine/txn/commit_steps.h"
+#include "kv/engine/txn/gather.h"
 
 namespace cairn::kv {
 namespace {
@@ -34,7 +37,7 @@ constexpr std::size_t kPreparedRecordBytesMax = kCommandBytesMax - (1u << 20);
 constexpr std::size_t kDecisionsMax = 65'536;
 constexpr std::size_t kUnfinishedBytesMax = 128u << 20;  // of both kinds of records
 constexpr std::size_t kAbortedMax = 4096;
-constexpr Revision kAbortedKept = Revision{60'000} << kRevisionCounterBits;
+constexpr Revision kAttemptsKept = Revision{60'000} << kRevisionCounterBits;
 
 class CommitTable final : public Table {
  public:
@@ -45,9 +48,12 @@ class CommitTable final : public Table {
   void expire(Applying& entry) override;
 
   bool reads_database(const Command* next, ItemStore& items) const override {
-    if (next == nullptr || !is_prepare(*next)) return false;
+    if (next == nullptr || !(is_prepare(*next) || is_gather(*next))) return false;
     const std::optional<CommitCommand> command = commit_command_of(*next);
-    return command && prepare_reads_batch(std::get<Prepare>(*command), group_, items);
+    if (!command) return false;
+    const auto* const prepare = std::get_if<Prepare>(&*command);
+    return gather_reads_batch(
+        prepare != nullptr ? prepare->reads : std::get<Gather>(*command).reads, group_, items);
   }
 
   /// No undecided transaction ever has to move.
@@ -70,12 +76,19 @@ class CommitTable final : public Table {
   EngineResult<Answer> carry_out(Applying& entry, const Prepare& prepare);
   EngineResult<Answer> carry_out(Applying& entry, const Finish& finish);
   EngineResult<Answer> carry_out(Applying& entry, const Abort& abort);
+  static EngineResult<Answer> carry_out(Applying& entry, const Gather& gather) {
+    return apply_gather(entry, gather);
+  }
+  EngineResult<Answer> carry_out(Applying& entry, const Stage& stage);
   EngineResult<Answer> decide(Applying& entry);
+  [[nodiscard]] std::vector<const Gathered*> pages_of(std::uint64_t nonce) const;
+  void drop_pages(std::uint64_t nonce, Changes& changes);
   [[nodiscard]] std::optional<Answer> conflict(Applying& entry, const Footprint& footprint) const;
   [[nodiscard]] bool was_aborted(const TxnId& id) const {
     return id.begun <= aborted_upto_ || aborted_.contains(id);
   }
 
+  std::size_t& bytes_in(Space space) { return space == Space::kAttempt ? attempt_bytes_ : bytes_; }
   void note_stored(Space space, std::string_view key, std::string_view value);
   void store(Space space, const std::string& key, std::string_view value, Changes& changes);
   void erase(Space space, const std::string& key, Changes& changes);
@@ -83,7 +96,9 @@ class CommitTable final : public Table {
   Group& group_;
   UndecidedTxns& undecided_;
   std::map<std::pair<Space, std::string>, Stored> stored_;
-  std::size_t bytes_ = 0;
+  std::size_t bytes_ = 0;  // of prepared transactions and decisions
+  std::size_t attempt_bytes_ = 0;
+  std::map<Revision, Stage> staged_;
   std::map<std::uint64_t, Revision> prepared_by_nonce_;
   std::set<TxnId> decided_;
   std::map<TxnId, Revision> aborted_;  // with the revision of the Abort
@@ -99,7 +114,7 @@ Answer no_room_for_now(Applying& entry) {
 EngineResult<void> CommitTable::load(const Database& database, std::uint32_t /*count*/) {
   UndecidedTxns::Prepared prepared;
   UndecidedTxns::Decisions decisions;
-  for (const Space space : {Space::kPrepared, Space::kDecision, Space::kAborted}) {
+  for (const Space space : {Space::kPrepared, Space::kDecision, Space::kAttempt}) {
     Cursor cursor(database, group_.prefix(space), nullptr, false);
     for (; cursor.valid(); cursor.next()) {
       note_stored(space, cursor.key(), cursor.value());
@@ -114,6 +129,10 @@ EngineResult<void> CommitTable::load(const Database& database, std::uint32_t /*c
         decided_.insert(decision->id);
         const Revision revision = decision->revision;
         decisions[revision] = std::make_shared<const Decision>(std::move(*decision));
+      } else if (const std::optional<Revision> staged = parse_revision_key(cursor.key())) {
+        std::optional<Stage> stage = decode_stage(cursor.value());
+        if (!stage) return database.corrupt();
+        staged_[*staged] = std::move(*stage);
       } else {
         const std::optional<TxnId> id = parse_aborted_key(cursor.key());
         const std::optional<Revision> revision = decode_revision(cursor.value());
@@ -156,7 +175,7 @@ EngineResult<Answer> CommitTable::carry_out(Applying& entry, const Prepare& prep
   if (auto refusal = conflict(entry, txn.locks)) return std::move(*refusal);
   if (undecided_.prepared().size() >= kPreparedMax || bytes_ > kUnfinishedBytesMax)
     return no_room_for_now(entry);
-  EngineResult<Answer> answer = gather(entry, prepare, txn);
+  EngineResult<Answer> answer = apply_prepare(entry, prepare, txn);
   if (!answer || answer->error) return answer;
   const std::string record = encode_prepared(txn);
   if (record.size() > kPreparedRecordBytesMax) return refused_with(Errc::kTooLarge);
@@ -180,10 +199,12 @@ EngineResult<Answer> CommitTable::decide(Applying& entry) {
   if (decided_.size() >= kDecisionsMax || bytes_ > kUnfinishedBytesMax)
     return no_room_for_now(entry);
   Decision decision;
-  EngineResult<Answer> answer = apply_decide(entry, *decide, decision);
+  EngineResult<Answer> answer = apply_decide(entry, *decide, pages_of(decide->id.nonce), decision);
   if (!answer || answer->error) return answer;
+  drop_pages(decide->id.nonce, entry.changes);
   // Whoever looks for the cluster's last change must find this one, wherever its keys are.
-  if (std::ranges::any_of(decision.outcomes, [](const auto& one) { return !one.writes.empty(); }))
+  if (!decision.removed_prefixes.empty() ||
+      std::ranges::any_of(decision.outcomes, [](const auto& one) { return !one.writes.empty(); }))
     group_.record.last_change = group_.record.last_revision;
   store(Space::kDecision, revision_key(entry.revision), encode_decision(decision), entry.changes);
   decided_.insert(decision.id);
@@ -195,6 +216,7 @@ EngineResult<Answer> CommitTable::decide(Applying& entry) {
 EngineResult<Answer> CommitTable::carry_out(Applying& entry, const Finish& finish) {
   if (entry.revision < finish.at_least) return no_room_for_now(entry);
   for (const Outcome& outcome : finish.outcomes) {
+    drop_pages(outcome.nonce, entry.changes);
     const auto known = prepared_by_nonce_.find(outcome.nonce);
     if (known == prepared_by_nonce_.end()) continue;
     const Revision prepared = known->second;
@@ -218,26 +240,51 @@ EngineResult<Answer> CommitTable::carry_out(Applying& entry, const Abort& abort)
   Answer answer = entry.applied();
   answer.more = decided_.contains(abort.id);
   if (answer.more || was_aborted(abort.id)) return answer;
+  drop_pages(abort.id.nonce, entry.changes);
   aborted_[abort.id] = entry.revision;
-  store(Space::kAborted, aborted_key(abort.id), encode_revision(entry.revision), entry.changes);
+  store(Space::kAttempt, aborted_key(abort.id), encode_revision(entry.revision), entry.changes);
   return answer;
 }
 
-/// An entry adds at most one aborted attempt, so dropping one keeps up.
+EngineResult<Answer> CommitTable::carry_out(Applying& entry, const Stage& stage) {
+  if (attempt_bytes_ > kStagedBytesMax) return no_room_for_now(entry);
+  store(Space::kAttempt, revision_key(entry.revision), encode_stage(stage), entry.changes);
+  staged_[entry.revision] = stage;
+  return entry.applied();
+}
+
+std::vector<const Gathered*> CommitTable::pages_of(std::uint64_t nonce) const {
+  std::vector<const Gathered*> pages;
+  for (const auto& [revision, stage] : staged_)
+    if (stage.nonce == nonce) pages.push_back(&stage.page);
+  return pages;
+}
+
+/// That is always safe, because a Decide asks again for what it lacks.
+void CommitTable::drop_pages(std::uint64_t nonce, Changes& changes) {
+  std::erase_if(staged_, [&](const auto& one) {
+    if (one.second.nonce == nonce) erase(Space::kAttempt, revision_key(one.first), changes);
+    return one.second.nonce == nonce;
+  });
+}
+
+/// An entry adds at most one page or aborted attempt, so dropping one of each keeps up.
 void CommitTable::expire(Applying& entry) {
+  if (!staged_.empty() && staged_.begin()->first + kAttemptsKept <= entry.revision)
+    drop_pages(staged_.begin()->second.nonce, entry.changes);
   if (aborted_.empty()) return;
   const auto [id, revision] = *aborted_.begin();
-  if (aborted_.size() < kAbortedMax && entry.revision < revision + kAbortedKept) return;
+  if (aborted_.size() < kAbortedMax && entry.revision < revision + kAttemptsKept) return;
   aborted_.erase(id);
-  erase(Space::kAborted, aborted_key(id), entry.changes);
+  erase(Space::kAttempt, aborted_key(id), entry.changes);
   aborted_upto_ = std::max(aborted_upto_, id.begun);
-  store(Space::kAborted, aborted_key({}), encode_revision(aborted_upto_), entry.changes);
+  store(Space::kAttempt, aborted_key({}), encode_revision(aborted_upto_), entry.changes);
 }
 
 void CommitTable::note_stored(Space space, std::string_view key, std::string_view value) {
   const Stored stored{StateHash::record_word(space, key, value), value.size()};
   stored_[{space, std::string(key)}] = stored;
-  bytes_ += stored.bytes;
+  bytes_in(space) += stored.bytes;
 }
 
 void CommitTable::store(Space space, const std::string& key, std::string_view value,
@@ -245,14 +292,14 @@ void CommitTable::store(Space space, const std::string& key, std::string_view va
   Stored& stored = stored_[{space, key}];
   const std::uint64_t word = StateHash::record_word(space, key, value);
   group_.hash.toggle_other(std::exchange(stored.word, word) ^ word);
-  bytes_ += value.size() - std::exchange(stored.bytes, value.size());
+  bytes_in(space) += value.size() - std::exchange(stored.bytes, value.size());
   changes.put(group_.prefix(space) + key, value);
 }
 
 void CommitTable::erase(Space space, const std::string& key, Changes& changes) {
   const Stored stored = stored_.extract({space, key}).mapped();
   group_.hash.toggle_other(stored.word);
-  bytes_ -= stored.bytes;
+  bytes_in(space) -= stored.bytes;
   changes.remove(group_.prefix(space) + key);
 }
 
@@ -265,6 +312,7 @@ bool accepts_commit_record(const TableRecord& record) {
     const std::optional<Decision> decision = decode_decision(record.value);
     return decision && record.key == revision_key(decision->revision);
   }
+  if (parse_revision_key(record.key)) return decode_stage(record.value).has_value();
   return parse_aborted_key(record.key) && decode_revision(record.value);
 }
 
@@ -272,14 +320,14 @@ bool accepts_commit_record(const TableRecord& record) {
 
 TableType commit_table() {
   return {.first_space = Space::kPrepared,
-          .last_space = Space::kAborted,
+          .last_space = Space::kAttempt,
           .since = kFifthLevel,
           .counted = false,
           .make = make_table<CommitTable>,
           .accepts = accepts_commit_record,
           .hash = hash_whole_record,
           // No coordinator of the old cluster reaches the one that is restored.
-          .dispensable = [](const TableRecord& record) { return record.space == Space::kAborted; }};
+          .dispensable = [](const TableRecord& record) { return record.space == Space::kAttempt; }};
 }
 
 }  // namespace cairn::kv

@@ -4,15 +4,24 @@
 #include <cstddef>
 #include <utility>
 
+#include "kv/command/footprint.h"
 #include "kv/command/limits.h"
 
 namespace cairn::kv {
 namespace {
 
-const RemoteItem* find_in(const std::vector<RemoteItem>& items, std::string_view key) {
-  const auto at = std::ranges::partition_point(
-      items, [key](const RemoteItem& one) { return one.item.key < key; });
-  return at != items.end() && at->item.key == key ? &*at : nullptr;
+std::string_view key_of_remote(const RemoteItem* remote) {
+  return remote->item.key;
+}
+
+void add_page(const Gathered& page, std::vector<const RemoteItem*>& items,
+              std::vector<KeyRange>& whole) {
+  for (const RemoteItem& remote : page.keys) items.push_back(&remote);
+  for (const auto& [range, found, unknown_from] : page.ranges) {
+    for (const RemoteItem& remote : found) items.push_back(&remote);
+    if (unknown_from != range.start)
+      whole.push_back({range.start, unknown_from.value_or(range.end)});
+  }
 }
 
 /// No result depends on the bytes that were left out, but they count as read.
@@ -22,24 +31,52 @@ Item at_full_size(const RemoteItem& remote) {
   return item;
 }
 
+boost::system::error_code items_missing() {
+  return make_error_code(boost::system::errc::resource_unavailable_try_again);
+}
+
 }  // namespace
 
-RemoteKeys::RemoteKeys(const Decide& decide, Revision revision, TxnSource& own)
+RemoteKeys::RemoteKeys(const Command& command, const Decide& decide,
+                       std::span<const Gathered* const> staged, Revision revision, TxnSource& own)
     : gathered_(decide.gathered), own_(own), decision_{.id = decide.id, .revision = revision} {
   for (const auto& [group, prepared] : decide.participants) {
     decision_.groups.push_back(group);
     decision_.outcomes.push_back({decide.id.nonce, prepared, revision});
   }
+  for_each_key_use(command, [&](const KeyUse& use) {
+    members_.push_back({use.range == nullptr ? std::optional(use.key) : std::nullopt,
+                        use.read_bytes,
+                        std::ranges::binary_search(decide.own_uses, members_.size())});
+  });
+  std::vector<KeyRange> whole;
+  add_page(gathered_, items_, whole);
+  for (const Gathered* page : staged) add_page(*page, items_, whole);
+  whole_ = KeySet(std::move(whole));
+  // The sort is stable, since two copies may differ in their remaining ttl and replicas must agree.
+  std::ranges::stable_sort(items_, {}, [](const RemoteItem* remote) {
+    return std::pair(key_of_remote(remote), -std::ssize(remote->item.value));
+  });
+  items_.erase(std::ranges::unique(items_, {}, key_of_remote).begin(), items_.end());
+}
+
+void RemoteKeys::begin_member(std::size_t position) {
+  position_ = static_cast<std::uint32_t>(position);
+  const Member& member = members_[position];
+  if (member.key && !member.is_own && find(*member.key) == nullptr) miss(*member.key);
+}
+
+RemoteKeys::Items::const_iterator RemoteKeys::first_from(std::string_view key) const {
+  return std::ranges::lower_bound(items_, key, {}, key_of_remote);
 }
 
 const RemoteItem* RemoteKeys::find(std::string_view key) const {
-  const RemoteItem* found = find_in(gathered_.keys, key);
-  for (auto range = gathered_.ranges.begin(); !found && range != gathered_.ranges.end(); ++range)
-    found = find_in(range->items, key);
-  return found;
+  const auto at = first_from(key);
+  return at != items_.end() && (*at)->item.key == key ? *at : nullptr;
 }
 
 boost::system::result<KeyStamps> RemoteKeys::stamps(std::string_view key) {
+  if (missing_) return items_missing();
   const RemoteItem* const remote = find(key);
   if (remote == nullptr) return own_.stamps(key);
   return KeyStamps{remote->item.create_revision, remote->item.mod_revision, remote->item.version};
@@ -47,20 +84,24 @@ boost::system::result<KeyStamps> RemoteKeys::stamps(std::string_view key) {
 
 boost::system::result<std::optional<Item>> RemoteKeys::item(std::string_view key) {
   const RemoteItem* const remote = find(key);
+  if (missing_ || (remote != nullptr && !require_value(*remote))) return items_missing();
   if (remote == nullptr) return own_.item(key);
   return remote->item.version != 0 ? std::optional(at_full_size(*remote)) : std::nullopt;
 }
 
 boost::system::result<void> RemoteKeys::walk(const KeyRange& range, const Visitor& visit) {
-  const auto remote = std::ranges::find(gathered_.ranges, range, &RemoteRange::range);
-  if (remote == gathered_.ranges.end()) return own_.walk(range, visit);
-  auto next = remote->items.begin();
+  if (members_[position_].is_own) return own_.walk(range, visit);
+  const std::optional<std::string> unknown_from = unknown_in(range);
+  auto next = first_from(range.start);
+  const std::string& known_end = unknown_from ? *unknown_from : range.end;
+  const auto last = unknown_from || !range.end.empty() ? first_from(known_end) : items_.end();
   bool goes_on = true;
   const auto visit_remote_below = [&](const std::string* key) {
-    for (; goes_on && next != remote->items.end() && (!key || next->item.key < *key); ++next)
-      goes_on = visit(at_full_size(*next));
-    if (goes_on && remote->unknown_from && (!key || *key >= *remote->unknown_from)) {
-      exhausted_ = true;
+    for (; goes_on && next != last && (!key || (*next)->item.key < *key); ++next)
+      if ((*next)->item.version != 0)
+        goes_on = require_value(**next) && visit(at_full_size(**next));
+    if (goes_on && unknown_from && (!key || *key >= *unknown_from)) {
+      miss(*unknown_from);
       goes_on = false;
     }
     return goes_on;
@@ -69,8 +110,26 @@ boost::system::result<void> RemoteKeys::walk(const KeyRange& range, const Visito
     goes_on = visit_remote_below(&own.key) && visit(std::move(own));
     return goes_on;
   });
-  if (walked) visit_remote_below(nullptr);
-  return walked;
+  if (!walked) return walked;
+  visit_remote_below(nullptr);
+  if (missing_) return items_missing();
+  return {};
+}
+
+std::optional<std::string> RemoteKeys::unknown_in(const KeyRange& range) const {
+  if (whole_.covers(range)) return std::nullopt;
+  const KeyRange* const known = whole_.around(range.start);
+  return known != nullptr ? known->end : range.start;
+}
+
+bool RemoteKeys::require_value(const RemoteItem& remote) {
+  const std::uint32_t needed = std::min(members_[position_].read_bytes, remote.value_bytes);
+  if (remote.item.value.size() < needed) miss(remote.item.key);
+  return !missing_;
+}
+
+void RemoteKeys::miss(std::string_view key) {
+  if (!missing_) missing_ = {position_, std::string(key)};
 }
 
 bool RemoteKeys::has_ended(const RemoteItem& of, LeaseId lease) const {
@@ -88,6 +147,13 @@ void RemoteKeys::add_forfeit(const ForfeitedShare& share) {
   const auto is_below = [&](const Operation& write) { return write.key.starts_with(share.prefix); };
   for (Outcome& outcome : decision_.outcomes)
     if (std::ranges::any_of(outcome.writes, is_below)) outcome.forfeits.push_back(share);
+}
+
+void RemoteKeys::remove_by_prefix(const std::string& prefix) {
+  const auto is_below = [&](const Operation& write) { return write.key.starts_with(prefix); };
+  std::size_t removals = 0;
+  for (Outcome& outcome : decision_.outcomes) removals += std::erase_if(outcome.writes, is_below);
+  if (removals != 0) decision_.removed_prefixes.push_back(prefix);
 }
 
 }  // namespace cairn::kv

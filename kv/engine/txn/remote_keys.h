@@ -1,22 +1,30 @@
 // The keys of other partitions, as the entry that decides a transaction sees them. Their items come
-// with the command, and stay as they are because they are locked there. What the transaction writes
-// to them is set aside for its decision.
+// with the command or were staged before it, and stay as they are because they are locked there.
+// What the transaction writes to them is set aside for its decision.
 #pragma once
 
+#include <cstddef>
+#include <cstdint>
 #include <optional>
+#include <span>
+#include <string>
 #include <string_view>
 #include <vector>
 
 #include "kv/command/commit_command.h"
+#include "kv/command/key_set.h"
 #include "kv/engine/txn/txn_plan.h"
 
 namespace cairn::kv {
 
+/// A read of an item that has not come fails, and missing() then says which one it is.
 class RemoteKeys final : public TxnSource {
  public:
   /// `own` has the items of the deciding partition.
-  RemoteKeys(const Decide& decide, Revision revision, TxnSource& own);
+  RemoteKeys(const Command& command, const Decide& decide, std::span<const Gathered* const> staged,
+             Revision revision, TxnSource& own);
 
+  void begin_member(std::size_t position) override;
   boost::system::result<KeyStamps> stamps(std::string_view key) override;
   boost::system::result<std::optional<Item>> item(std::string_view key) override;
   boost::system::result<void> walk(const KeyRange& range, const Visitor& visit) override;
@@ -24,20 +32,40 @@ class RemoteKeys final : public TxnSource {
 
   /// Returns null for a key of the deciding partition.
   [[nodiscard]] const RemoteItem* find(std::string_view key) const;
-  /// Says whether a walk has gone beyond what the participants had room to tell.
-  [[nodiscard]] bool exhausted() const { return exhausted_; }
+  [[nodiscard]] const std::optional<MissingItems>& missing() const { return missing_; }
   [[nodiscard]] bool has_ended(const RemoteItem& of, LeaseId lease) const;
 
   void add_write(const RemoteItem& of, Operation write);
   /// Adds it to the outcomes that write below its prefix.
   void add_forfeit(const ForfeitedShare& share);
+  /// Names the prefix in place of the removals below it, whose keys may not fit one record.
+  void remove_by_prefix(const std::string& prefix);
   [[nodiscard]] Decision take_decision() { return std::move(decision_); }
 
  private:
+  using Items = std::vector<const RemoteItem*>;
+
+  struct Member {
+    std::optional<std::string_view> key{};  // unless it uses a range
+    std::uint32_t read_bytes = 0;
+    bool is_own = false;
+  };
+
+  [[nodiscard]] Items::const_iterator first_from(std::string_view key) const;
+  /// Returns the first key of the range from which items may be missing.
+  [[nodiscard]] std::optional<std::string> unknown_in(const KeyRange& range) const;
+  /// Notes that the item is missing unless it has as much of its value as the member needs.
+  bool require_value(const RemoteItem& remote);
+  void miss(std::string_view key);
+
   const Gathered& gathered_;
   TxnSource& own_;
+  std::vector<Member> members_;
+  std::uint32_t position_ = 0;
+  Items items_;   // in key order; where a key has come twice, the one with more of its value
+  KeySet whole_;  // `items_` has all items of other partitions in these ranges
+  std::optional<MissingItems> missing_;
   Decision decision_;
-  bool exhausted_ = false;
 };
 
 }  // namespace cairn::kv

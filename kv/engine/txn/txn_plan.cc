@@ -90,6 +90,7 @@ class TxnPlanner {
 boost::system::result<TxnPlan> TxnPlanner::plan(const TxnBody& txn) {
   bool succeeded = true;
   for (member_ = 0; succeeded && member_ < txn.conditions.size(); ++member_) {
+    source_.begin_member(member_);
     succeeded = holds(txn.conditions[member_]);
     if (stopped()) return stop_at("if");
   }
@@ -97,7 +98,9 @@ boost::system::result<TxnPlan> TxnPlanner::plan(const TxnBody& txn) {
   plan_.writes.reserve(branch.size());
   plan_.answer.revision = revision_;
   plan_.answer.record = begin_results(succeeded);
+  const std::size_t members_before = txn.conditions.size() + (succeeded ? 0 : txn.then.size());
   for (member_ = 0; member_ < branch.size(); ++member_) {
+    source_.begin_member(members_before + member_);
     append_result(plan_.answer.record, carry_out(branch[member_]));
     if (plan_.answer.record.size() > kAnswerRecordBytesMax) refuse(Errc::kTooLarge);
     if (stopped()) return stop_at(succeeded ? "then" : "else");

@@ -41,6 +41,8 @@ class TxnSource {
   using Visitor = std::function<bool(Item&&)>;
 
   virtual ~TxnSource() = default;
+  /// The next calls are for this member. The conditions count first, then `then`, then `otherwise`.
+  virtual void begin_member(std::size_t /*position*/) {}
   virtual boost::system::result<KeyStamps> stamps(std::string_view key) = 0;
   virtual boost::system::result<std::optional<Item>> item(std::string_view key) = 0;
   /// Visits the items of the range in the order of their keys.

@@ -40,12 +40,12 @@ void Commits::submit(Command&& command, Micros deadline, Callback<Answer> done) 
   }
   ++running_;
   bytes_ += bytes;
-  begin_attempt(
-      std::make_shared<Run>(Run{++last_run_,
-                                bytes,
-                                {std::move(command), routes_.map(), deadline, runtime_.random()},
-                                deadline,
-                                std::move(done)}));
+  begin_attempt(std::make_shared<Run>(
+      Run{++last_run_,
+          bytes,
+          {std::move(command), routes_.map(), deadline, runtime_.random(), page_bytes_},
+          deadline,
+          std::move(done)}));
 }
 
 void Commits::begin_attempt(const RunPtr& run) {
@@ -75,7 +75,8 @@ void Commits::carry_out(const RunPtr& run, Coordinator::Actions&& actions) {
 
 void Commits::take(const RunPtr& run, Coordinator::Send&& send) {
   const raft::GroupId group = send.group;
-  if (group == run->coordinator.decider()) run->deciding_since = runtime_.now();
+  if (group == run->coordinator.decider() && !run->deciding_since)
+    run->deciding_since = runtime_.now();
   prerequisites_.submit(
       group, std::move(send.command), {send.leases.begin(), send.leases.end()}, run->deadline,
       [this, run, group](Result<Answer> answer) {

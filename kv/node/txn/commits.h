@@ -23,14 +23,16 @@ namespace cairn::kv {
 class Commits {
  public:
   Commits(const Lifecycle& life, NodeRuntime& runtime, const Routes& routes, const Leaders& leaders,
-          const HistoryManager& history, Writes& writes, Prerequisites& prerequisites)
+          const HistoryManager& history, Writes& writes, Prerequisites& prerequisites,
+          std::size_t page_bytes)
       : life_(life),
         runtime_(runtime),
         routes_(routes),
         leaders_(leaders),
         history_(history),
         writes_(writes),
-        prerequisites_(prerequisites) {}
+        prerequisites_(prerequisites),
+        page_bytes_(page_bytes) {}
 
   /// Takes a write or a transaction that spans partitions. The answer is as if one had it all.
   void submit(Command&& command, Micros deadline, Callback<Answer> done);
@@ -59,6 +61,7 @@ class Commits {
   const HistoryManager& history_;
   Writes& writes_;
   Prerequisites& prerequisites_;
+  const std::size_t page_bytes_;
 
   std::map<std::uint64_t, RunPtr> pausing_;
   std::uint64_t last_run_ = 0;

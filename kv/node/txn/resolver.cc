@@ -23,6 +23,7 @@ std::size_t bytes_of_outcome(const Outcome& outcome) {
   std::size_t bytes = kOverhead;
   for (const Operation& write : outcome.writes)
     bytes += write.key.size() + write.value.size() + kOverhead;
+  for (const std::string& prefix : outcome.removed_prefixes) bytes += prefix.size() + kOverhead;
   return bytes;
 }
 
@@ -82,11 +83,11 @@ void Resolver::deliver(raft::GroupId participant) {
   for (std::size_t bytes = 0; !outbox.waiting.empty(); outbox.waiting.pop_front()) {
     const auto& [open, index] = outbox.waiting.front();
     if (!leads(open->decider, open->term)) continue;
-    const Outcome& outcome = open->decision->outcomes[index];
+    Outcome outcome = open->decision->whole_outcome(index);
     bytes += bytes_of_outcome(outcome);
     if (bytes > kFinishBytesMax && !deliveries.empty()) break;
     finish.at_least = std::max(finish.at_least, outcome.decided + 1);
-    finish.outcomes.push_back(outcome);
+    finish.outcomes.push_back(std::move(outcome));
     deliveries.push_back(outbox.waiting.front());
   }
   if (deliveries.empty()) return;

@@ -12,7 +12,8 @@ namespace cairn::kv {
 struct TxnParts : LeaseParts {
   TxnParts(const NodeSeams& seams, Options options);
 
-  Commits commits{life, runtime, routes, router, history, writes, prerequisites};
+  Commits commits{life,    runtime, routes,        router,
+                  history, writes,  prerequisites, runtime.seams().commit_page_bytes};
   Resolver resolver{life, runtime, routes, replicas, storage, writes};
   Transactions transactions{routes, levels, reads, relay, prerequisites, commits};
   RangeService ranges{runtime, routes, levels, reads, relay, writes};

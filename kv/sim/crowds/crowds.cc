@@ -30,7 +30,8 @@ Crowds::Crowds(World& world, const Plan& plan, Ledger& ledger) : scene_{world, p
   if (!plan.spans_partitions()) return;
   for (const char* probe : {"commit-prepares", "commit-decisions", "commit-waits", "commit-dies",
                             "commit-aborts-by-patience", "commit-decided-too-late",
-                            "commit-releases", "commit-late-writes", "commit-revisions-closed"})
+                            "commit-releases", "commit-late-writes", "commit-revisions-closed",
+                            "commit-pages-staged", "commit-prefixes-removed"})
     scene_.probes.emplace(probe, 0);
 }
 

@@ -352,6 +352,50 @@ TEST(Spanning, LargeValuesInConditionsAndInTheOtherBranch_CountAsInOnePartition)
   EXPECT_TRUE(bank.ask(1, txn).value().results.at(0).item.value().value == value);
 }
 
+TEST(Spanning, WhatFitsNoEntry_ComesInPages) {
+  Bank bank(1, 1, 4);
+  ASSERT_TRUE(bank.open());
+  const std::string value(1'000'000, 'v');
+  Txn swap{.conditions = {Compare::absent(bank.alice)}, .idempotency_key = "once"};
+  for (int i = 0; i < 20; ++i) {
+    const std::string key = bank.key_in(bank.bobs_group, "big/" + std::to_string(i) + "/");
+    ASSERT_TRUE(bank.put(1, key, value));
+    if (i < 8) swap.then.emplace_back(TxnOp::put(key, value.substr(1))).return_previous = true;
+  }
+  const Txn all_equal{.conditions = {Compare::absent(bank.alice),
+                                     {.key = "big/",
+                                      .field = Compare::Field::kValue,
+                                      .relation = Compare::Relation::kEqual,
+                                      .value = value,
+                                      .scope = Compare::Scope::kPrefix}}};
+  EXPECT_TRUE(bank.ask(1, all_equal).value().succeeded) << "it compares 20 MB";
+  for (int repeat = 0; repeat < 2; ++repeat)
+    EXPECT_TRUE(bank.ask(1, swap).value().results.at(7).item.value().value == value)
+        << "it brings 8 MB, and answers with as much";
+  EXPECT_FALSE(bank.ask(1, all_equal).value().succeeded);
+  EXPECT_TRUE(bank.world.run_until([&] { return !bank.has_unfinished(); }, seconds{2}));
+}
+
+TEST(Spanning, TheLongestKeys_CanBeWrittenAndRemovedTogether) {
+  Bank bank(1, 1, 4);
+  ASSERT_TRUE(bank.open());
+  const auto count = [&] {
+    return bank.finish(bank.world.scan(1, {.prefix = "long/", .count_only = true})).value().count;
+  };
+  for (int first = 0; first < 5'000; first += 1000) {
+    WriteBatch batch;
+    batch.put(bank.alice, "decides");
+    for (int i = first; i < first + 1000; ++i)
+      batch.put(bank.key_in(bank.bobs_group, "long/" + std::to_string(i) + std::string(4080, 'k')),
+                std::string(4000, 'v'));
+    ASSERT_TRUE(bank.finish(bank.world.write(1, batch)));
+  }
+  EXPECT_EQ(count(), 5'000u);
+  const Txn removal{.then = {TxnOp::get(bank.alice), TxnOp::remove_prefix("long/")}};
+  EXPECT_EQ(bank.ask(1, removal).value().results.at(1).deleted, 5'000u) << "20 MB of keys";
+  EXPECT_EQ(count(), 0u);
+}
+
 TEST(Spanning, WithHundredsOfPartitions_OnlyTheLimitsOfTheWholeApply) {
   Bank bank(1, 1, 200);
   ASSERT_TRUE(bank.open());

@@ -1,0 +1,108 @@
+#include "kv/engine/txn/gather.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <string>
+#include <utility>
+
+#include "kv/engine/core/groups.h"
+#include "kv/engine/core/item_store.h"
+#include "kv/engine/txn/txn_apply.h"
+
+namespace cairn::kv {
+namespace {
+
+class ItemGatherer {
+ public:
+  ItemGatherer(Applying& entry, std::size_t bytes_max)
+      : group_(entry.group.id), source_(entry), bytes_max_(bytes_max) {}
+
+  EngineResult<void> read_key(const WantedRead& read) {
+    if (is_full()) return {};
+    const std::string& key = read.range.start;
+    RemoteItem remote{group_, {.key = key}};
+    const auto known = source_.look_up(key);
+    if (!known) return known.error();
+    remote.value_bytes = (*known)->present() ? (*known)->value_size : 0;
+    if (read.value_bytes != 0) {
+      auto found = source_.item(key);
+      if (!found) return found.error();
+      if (*found) remote.item = std::move(**found);
+      keep_wanted(read, remote.item);
+    } else {
+      const auto stamps = source_.stamps(key);
+      if (!stamps) return stamps.error();
+      remote.item.create_revision = stamps->create_revision;
+      remote.item.mod_revision = stamps->mod_revision;
+      remote.item.version = stamps->version;
+    }
+    if (take_room_for(remote)) gathered.keys.push_back(std::move(remote));
+    return {};
+  }
+
+  EngineResult<void> read_range(const WantedRead& read) {
+    RemoteRange& range = gathered.ranges.emplace_back(RemoteRange{read.range});
+    if (read.range.empty()) return {};
+    if (is_full()) {
+      range.unknown_from = read.range.start;
+      return {};
+    }
+    return source_.walk(read.range, [&](Item&& item) {
+      const auto value_bytes = static_cast<std::uint32_t>(item.value.size());
+      keep_wanted(read, item);
+      RemoteItem remote{group_, std::move(item), value_bytes};
+      if (range.items.size() < read.limit && take_room_for(remote)) {
+        range.items.push_back(std::move(remote));
+        return true;
+      }
+      bytes_ += remote.item.key.size();
+      range.unknown_from = std::move(remote.item.key);
+      return false;
+    });
+  }
+
+  Gathered gathered;
+
+ private:
+  [[nodiscard]] bool is_full() const { return bytes_ > bytes_max_; }
+
+  bool take_room_for(const RemoteItem& remote) {
+    const bool is_first = bytes_ == 0;
+    bytes_ += remote.encoded_bytes();
+    return is_first || !is_full();
+  }
+
+  static void keep_wanted(const WantedRead& read, Item& item) {
+    if (item.value.size() <= read.value_bytes) return;
+    item.value.resize(read.value_bytes);
+    item.value.shrink_to_fit();
+  }
+
+  const raft::GroupId group_;
+  AppliedItems source_;
+  const std::size_t bytes_max_;
+  std::size_t bytes_ = 0;
+};
+
+}  // namespace
+
+bool gather_reads_batch(std::span<const WantedRead> reads, const Group& group, ItemStore& items) {
+  return std::ranges::any_of(reads, [&](const WantedRead& read) {
+    return read.limit != 0 ||
+           (read.value_bytes != 0 && items.maybe_unwritten(group, read.range.start));
+  });
+}
+
+EngineResult<Gathered> gather_items(Applying& entry, std::span<const WantedRead> reads,
+                                    std::size_t bytes_max) {
+  ItemGatherer gatherer(entry, bytes_max);
+  for (const WantedRead& read : reads) {
+    const auto done = read.limit == 0 ? gatherer.read_key(read) : gatherer.read_range(read);
+    if (!done) return done.error();
+  }
+  std::ranges::sort(gatherer.gathered.keys,
+                    [](const auto& a, const auto& b) { return a.item.key < b.item.key; });
+  return std::move(gatherer.gathered);
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,22 @@
+// Reads what a participant tells a coordinator of its items.
+#pragma once
+
+#include <cstddef>
+#include <span>
+
+#include "kv/command/commit_command.h"
+#include "kv/engine/core/table.h"
+
+namespace cairn::kv {
+
+/// Says whether gather_items() reads an item that the present batch may have changed.
+[[nodiscard]] bool gather_reads_batch(std::span<const WantedRead> reads, const Group& group,
+                                      ItemStore& items);
+
+/// Reads in the given order until `bytes_max` is reached, but at least one item. The single keys
+/// after that are left out, and the ranges say from where they are unknown.
+[[nodiscard]] EngineResult<Gathered> gather_items(Applying& entry,
+                                                  std::span<const WantedRead> reads,
+                                                  std::size_t bytes_max);
+
+}  // namespace cairn::kv
