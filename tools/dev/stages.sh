@@ -7,6 +7,8 @@ stages_skipped=0
 stages_began=$SECONDS
 declare -A stages_not_passed
 stages_seconds=()  # "SECONDS PROCESSOR-SECONDS NAME" of each stage that ran
+stages_failures=$root/build/logs/failed-tests.log  # repeated at the end, where a reader looks first
+rm -f "$stages_failures"
 stages_head_start=''  # the process of head_start
 
 # The processor time of this script's children that have ended, in seconds.
@@ -110,6 +112,7 @@ seconds_table() {
 # Prints the summary and ends the script: 0 if nothing failed and something passed.
 finish() {
   if [ "${#stages_seconds[@]}" -gt 0 ]; then seconds_table; fi
+  cat "$stages_failures" 2>/dev/null
   if [ "$stages_skipped" -gt 0 ]; then
     printf '%d passed, %d failed, %d skipped\n' "$stages_passed" "$stages_failed" "$stages_skipped"
   else

@@ -78,7 +78,19 @@ run_tests() {
   python3 -B tests/process/canaries.py "build/$preset/Testing/Temporary/LastTest.log" "$scratch" ||
     status=1
   if [ $status -eq 0 ]; then rm -rf "$scratch"; fi
+  failed_outputs "build/$preset/Testing/Temporary/LastTest.log" >>"$stages_failures"
   return $status
+}
+
+# The last lines that each failed test has printed, from CTest's log.
+failed_outputs() {
+  awk '/^[0-9]+\/[0-9]+ Test: / { name = $3; count = 0 }
+       { lines[++count] = $0 }
+       /^<end of output>/ { end = count }
+       /^Test Failed\./ {
+         print "--- the last lines of " name
+         for (i = (end > 20 ? end - 20 : 1); i < end; ++i) print lines[i]
+       }' "$1"
 }
 
 # Huge pages save clang about a tenth of its time. The presets ask for them too; tests run without.
