@@ -143,11 +143,15 @@ void ConfigService::adopt(const ConfigVersion& version) {
 
 void ConfigService::tick() {
   if (handler() == nullptr || polling_) return;
+  // A replica that is leaving or has diverged may stay unreadable for long, so a peer is asked.
+  const Replica* const here = needs_.replicas.find(group());
+  const bool catching_up =
+      here != nullptr && !here->caught_up() && !needs_.leaders.left_behind(group());
   const Micros now = needs_.runtime.now();
   if (readable_replica() != nullptr) {
     const Revision revision = needs_.storage.engine().revision(group());
     if (std::exchange(read_at_, revision) == revision) return;
-  } else if (now < next_poll_ || needs_.replicas.find(group()) != nullptr ||
+  } else if (now < next_poll_ || catching_up ||
              !needs_.levels.allows_spanning()) {  // It says whether peers can read the request.
     return;
   }
