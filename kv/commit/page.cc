@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <string_view>
 #include <utility>
 
 #include "kv/command/footprint.h"
@@ -60,10 +59,10 @@ Gathered PageInProgress::finish() && {
   for (const WantedRead& read : reads_) {
     if (bytes > bytes_max_) break;
     if (read.limit == 0) {
-      const auto key_of = [](const RemoteItem& one) { return std::string_view(one.item.key); };
-      for (const RemoteItem& found :
-           std::ranges::equal_range(answers_.keys, read.range.start, {}, key_of))
-        if (fits(found)) page.keys.push_back(found);
+      const auto found = std::ranges::partition_point(
+          answers_.keys, [&](const RemoteItem& one) { return one.item.key < read.range.start; });
+      if (found != answers_.keys.end() && found->item.key == read.range.start && fits(*found))
+        page.keys.push_back(*found);
       continue;
     }
     const auto found = std::ranges::find(answers_.ranges, read.range, &RemoteRange::range);

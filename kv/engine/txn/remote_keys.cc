@@ -57,7 +57,8 @@ RemoteKeys::RemoteKeys(const Command& command, const Decide& decide,
   std::ranges::stable_sort(items_, {}, [](const RemoteItem* remote) {
     return std::pair(key_of_remote(remote), -std::ssize(remote->item.value));
   });
-  items_.erase(std::ranges::unique(items_, {}, key_of_remote).begin(), items_.end());
+  const auto same_key = [](const auto* a, const auto* b) { return a->item.key == b->item.key; };
+  items_.erase(std::unique(items_.begin(), items_.end(), same_key), items_.end());
 }
 
 void RemoteKeys::begin_member(std::size_t position) {
@@ -129,7 +130,7 @@ bool RemoteKeys::require_value(const RemoteItem& remote) {
 }
 
 void RemoteKeys::miss(std::string_view key) {
-  if (!missing_) missing_ = {position_, std::string(key)};
+  if (!missing_) missing_ = MissingItems{position_, std::string(key)};
 }
 
 bool RemoteKeys::has_ended(const RemoteItem& of, LeaseId lease) const {
