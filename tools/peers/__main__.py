@@ -49,7 +49,7 @@ def options():
     size = parser.add_mutually_exclusive_group()
     size.add_argument("--quick", action="store_true",
                       help="the main rows, under 15 minutes (default)")
-    size.add_argument("--full", action="store_true", help="all rows, about half an hour")
+    size.add_argument("--full", action="store_true", help="all rows, more than an hour")
     size.add_argument("--only", metavar="NAMES", help="these sections alone, comma-separated")
     parser.add_argument("--rounds", type=int, default=5,
                         help="rounds of each row (default 5; half as many beside ourselves)")
