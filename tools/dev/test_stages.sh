@@ -78,7 +78,7 @@ run_tests() {
   python3 -B tests/process/canaries.py "build/$preset/Testing/Temporary/LastTest.log" "$scratch" ||
     status=1
   if [ $status -eq 0 ]; then rm -rf "$scratch"; fi
-  failed_outputs "build/$preset/Testing/Temporary/LastTest.log" >>"$stages_failures"
+  failed_outputs "build/$preset/Testing/Temporary/LastTest.log" >>"${stages_failures:?}"
   return $status
 }
 
