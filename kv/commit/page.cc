@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "kv/command/footprint.h"
+#include "kv/command/page_room.h"
 
 namespace cairn::kv {
 namespace {
@@ -50,14 +51,10 @@ std::optional<Gather> PageInProgress::gather_at(raft::GroupId group,
 
 Gathered PageInProgress::finish() && {
   Gathered page;
-  std::size_t bytes = 0;
-  const auto fits = [&](const RemoteItem& remote) {
-    const bool is_first = bytes == 0;
-    bytes += remote.encoded_bytes();
-    return is_first || bytes <= bytes_max_;
-  };
+  PageRoom room(bytes_max_);
+  const auto fits = [&](const RemoteItem& remote) { return room.take(remote); };
   for (const WantedRead& read : reads_) {
-    if (bytes > bytes_max_) break;
+    if (room.is_full()) break;
     if (read.limit == 0) {
       const auto found = std::ranges::partition_point(
           answers_.keys, [&](const RemoteItem& one) { return one.item.key < read.range.start; });
@@ -72,7 +69,7 @@ Gathered PageInProgress::finish() && {
       range.unknown_from = cut->item.key;
       range.items.erase(cut, range.items.end());
     }
-    if (range.unknown_from) bytes += range.unknown_from->size();
+    if (range.unknown_from) room.take_bound(*range.unknown_from);
     page.ranges.push_back(std::move(range));
   }
   return page;

@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "kv/command/page_room.h"
 #include "kv/engine/core/groups.h"
 #include "kv/engine/core/item_store.h"
 #include "kv/engine/txn/txn_apply.h"
@@ -15,10 +16,10 @@ namespace {
 class ItemGatherer {
  public:
   ItemGatherer(Applying& entry, std::size_t bytes_max)
-      : group_(entry.group.id), source_(entry), bytes_max_(bytes_max) {}
+      : group_(entry.group.id), source_(entry), room_(bytes_max) {}
 
   EngineResult<void> read_key(const WantedRead& read) {
-    if (is_full()) return {};
+    if (room_.is_full()) return {};
     const std::string& key = read.range.start;
     RemoteItem remote{group_, {.key = key}};
     const auto known = source_.look_up(key);
@@ -36,14 +37,14 @@ class ItemGatherer {
       remote.item.mod_revision = stamps->mod_revision;
       remote.item.version = stamps->version;
     }
-    if (take_room_for(remote)) gathered.keys.push_back(std::move(remote));
+    if (room_.take(remote)) gathered.keys.push_back(std::move(remote));
     return {};
   }
 
   EngineResult<void> read_range(const WantedRead& read) {
     RemoteRange& range = gathered.ranges.emplace_back(RemoteRange{read.range});
     if (read.range.empty()) return {};
-    if (is_full()) {
+    if (room_.is_full()) {
       range.unknown_from = read.range.start;
       return {};
     }
@@ -51,11 +52,11 @@ class ItemGatherer {
       const auto value_bytes = static_cast<std::uint32_t>(item.value.size());
       keep_wanted(read, item);
       RemoteItem remote{group_, std::move(item), value_bytes};
-      if (range.items.size() < read.limit && take_room_for(remote)) {
+      if (range.items.size() < read.limit && room_.take(remote)) {
         range.items.push_back(std::move(remote));
         return true;
       }
-      bytes_ += remote.item.key.size();
+      room_.take_bound(remote.item.key);
       range.unknown_from = std::move(remote.item.key);
       return false;
     });
@@ -64,14 +65,6 @@ class ItemGatherer {
   Gathered gathered;
 
  private:
-  [[nodiscard]] bool is_full() const { return bytes_ > bytes_max_; }
-
-  bool take_room_for(const RemoteItem& remote) {
-    const bool is_first = bytes_ == 0;
-    bytes_ += remote.encoded_bytes();
-    return is_first || !is_full();
-  }
-
   static void keep_wanted(const WantedRead& read, Item& item) {
     if (item.value.size() <= read.value_bytes) return;
     item.value.resize(read.value_bytes);
@@ -80,8 +73,7 @@ class ItemGatherer {
 
   const raft::GroupId group_;
   AppliedItems source_;
-  const std::size_t bytes_max_;
-  std::size_t bytes_ = 0;
+  PageRoom room_;
 };
 
 }  // namespace
