@@ -75,8 +75,10 @@ void Commits::carry_out(const RunPtr& run, Coordinator::Actions&& actions) {
 
 void Commits::take(const RunPtr& run, Coordinator::Send&& send) {
   const raft::GroupId group = send.group;
-  if (group == run->coordinator.decider() && !run->deciding_since)
-    run->deciding_since = runtime_.now();
+  if (group == run->coordinator.decider()) {
+    if (!run->deciding_since) run->deciding_since = runtime_.now();
+    if (is_commit_command(send.command)) staged_bytes_ += send.command.record.size();
+  }
   prerequisites_.submit(
       group, std::move(send.command), {send.leases.begin(), send.leases.end()}, run->deadline,
       [this, run, group](Result<Answer> answer) {
@@ -144,6 +146,9 @@ void Commits::add_metrics(Samples& out) const {
   out.counter("cairn_txn_attempts_total", "attempts at them; a conflict makes another", attempts_);
   out.counter("cairn_txn_refused_total", "such transactions refused because too many were running",
               refused_);
+  out.counter("cairn_txn_page_bytes_total",
+              "bytes that large transactions sent in pages to their deciding partition",
+              staged_bytes_);
 }
 
 }  // namespace cairn::kv

@@ -66,7 +66,7 @@ class Commits {
   std::map<std::uint64_t, RunPtr> pausing_;
   std::uint64_t last_run_ = 0;
   std::size_t running_ = 0, bytes_ = 0;
-  std::uint64_t attempts_ = 0, refused_ = 0;
+  std::uint64_t attempts_ = 0, refused_ = 0, staged_bytes_ = 0;
 };
 
 }  // namespace cairn::kv

@@ -369,6 +369,7 @@ TEST(Spanning, WhatFitsNoEntry_ComesInPages) {
                                       .value = value,
                                       .scope = Compare::Scope::kPrefix}}};
   EXPECT_TRUE(bank.ask(1, all_equal).value().succeeded) << "it compares 20 MB";
+  EXPECT_NEAR(bank.metric(1, "cairn_txn_page_bytes_total"), 20e6, 1e6);
   for (int repeat = 0; repeat < 2; ++repeat)
     EXPECT_TRUE(bank.ask(1, swap).value().results.at(7).item.value().value == value)
         << "it brings 8 MB, and answers with as much";
