@@ -11,6 +11,9 @@
 #include "kv/backup/backup_format.h"
 #include "kv/command/bytes.h"
 #include "kv/command/command.h"
+#include "kv/command/commit_command.h"
+#include "kv/command/history_command.h"
+#include "kv/command/lease_command.h"
 #include "kv/door/messages.h"
 #include "kv/sim/world.h"
 #include "net/frame.h"
@@ -111,6 +114,26 @@ void command_seeds(const fs::path& corpus) {
   prefix.limit = 3;
   write(corpus / "command" / "prefix", kv::encode_command(prefix));
   write(corpus / "command" / "answer", kv::encode_answer({}));
+}
+
+void table_record_seeds(const fs::path& corpus) {
+  const fs::path to = corpus / "table_record";
+  const kv::WantedRead read{{"a", "b"}, 2, 8};
+  const kv::RemoteItem item{2, {.key = "a1", .value = "value", .version = 1}, 5};
+  const kv::Gathered items{{item}, {{read.range, {item}, "a2"}}, {{2, 9}}, {{"a", "quota"}}};
+  const kv::Outcome outcome{1, 2, 3, {{kv::Operation::Kind::kPut, "a1", "new"}}, {{"a", 4}}, {"p"}};
+  const kv::Prepare prepare{.reads = {read}, .written = {read.range}, .puts = {{"a1", 3}}};
+  write(to / "prepare", kv::commit_table_command(prepare).record);
+  write(to / "finish", kv::commit_table_command(kv::Finish{5, {outcome}, {3}}).record);
+  write(to / "gather", kv::commit_table_command(kv::Gather{{read}, 100}).record);
+  write(to / "stage", kv::commit_table_command(kv::Stage{1, items}).record);
+  write(to / "decide",
+        kv::encode_decide({.participants = {{2, 2}}, .gathered = items, .refusal = kv::Answer()}));
+  write(to / "decision", kv::encode_decision({{7, 1}, 3, {2}, {outcome}, {"p"}}));
+  write(to / "conflict", kv::conflict_answer({.missing = kv::MissingItems{1, "a2"}}).record);
+  write(to / "lease", kv::lease_table_command({}).record);
+  write(to / "lease_details", kv::encode_lease_details({.leases = {kv::LeaseStanding()}}));
+  write(to / "history", kv::history_command({}).record);
 }
 
 void frame_seeds(const fs::path& corpus) {
@@ -214,6 +237,7 @@ int main(int argc, char** argv) {
     write(corpus / "wal" / name, std::string(1, '\0') + bytes.substr(0, 4'000));
   }
   command_seeds(corpus);
+  table_record_seeds(corpus);
   frame_seeds(corpus);
   door_seeds(corpus);
   request_seeds(corpus);
