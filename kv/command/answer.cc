@@ -43,7 +43,7 @@ constexpr KnownRefusal kRefusals[] = {
      "the partition has not reached the feature level of this request yet: try again"},
     {Errc::kTooLarge, wire::Refusal::TOO_LARGE,
      "the request visits more than 10000 keys, reads more than 64 MiB or answers more than "
-     "9 MiB, or it names more than 9 MiB of values in other partitions: ask for less"},
+     "9 MiB: ask for less"},
     {Errc::kTxnConflict, wire::Refusal::TXN_CONFLICT,
      "another transaction was in the way: try again"},
     {Errc::kDuplicateKey, wire::Refusal::DUPLICATE_KEY, "the transaction writes a key twice"},

@@ -14,6 +14,8 @@ using namespace std::chrono_literals;
 constexpr std::uint32_t kFirstPatienceMs = 1000;
 constexpr std::uint32_t kFirstPagedPatienceMs = 4000;
 constexpr std::uint32_t kLongestPatienceMs = 16'000;
+/// The deciding partition keeps a page no longer.
+constexpr std::chrono::milliseconds kLongestPagedPatience = 60s;
 constexpr Coordinator::Time kFirstAttemptPause = 500us;
 constexpr Coordinator::Time kLongestAttemptPause = 20ms;
 constexpr Coordinator::Time kStalledAttemptPause = 200ms;
@@ -274,12 +276,19 @@ void Coordinator::release_all(Actions& actions) const {
     actions.emplace_back(Release{group, {.outcomes = {{.nonce = attempt_.decide.id.nonce}}}});
 }
 
+/// A paged attempt may be slow by its size alone, so the next one gets all the time that is left.
+std::uint32_t Coordinator::patience_after_abort(Time now) const {
+  if (!terms_.paged) return std::min(2 * patience_ms_, kLongestPatienceMs);
+  const auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline_ - now);
+  return static_cast<std::uint32_t>(std::clamp(left, 0ms, kLongestPagedPatience).count());
+}
+
 void Coordinator::try_again(const Conflict& conflict, Time now, Actions& actions) {
   if (conflict.terms) {
     terms_ = *conflict.terms;
   } else if (conflict.kind == Conflict::Kind::kAborted) {
     begun_above_ = std::max(begun_above_, conflict.prepared);
-    patience_ms_ = std::min(2 * patience_ms_, kLongestPatienceMs);
+    patience_ms_ = patience_after_abort(now);
   }
   const Time longest =
       conflict.kind == Conflict::Kind::kStalled

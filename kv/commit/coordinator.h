@@ -83,6 +83,7 @@ class Coordinator {
   void send_decide(Actions& actions);
   void decided(Result<Answer>&& answer, Time now, Actions& actions);
   void release_all(Actions& actions) const;
+  [[nodiscard]] std::uint32_t patience_after_abort(Time now) const;
   void try_again(const Conflict& conflict, Time now, Actions& actions);
 
   Command command_;

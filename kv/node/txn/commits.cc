@@ -20,6 +20,13 @@ std::size_t coordinated_bytes(const Command& command) {
   return bytes;
 }
 
+/// A transaction whose pages have used up its time looks as if a leader had not answered.
+Error with_hint_at_size(Error error) {
+  if (error.code == Errc::kOutcomeUnknown || error.code == Errc::kNoLeader)
+    error.detail += "; the transaction is large, and may need a longer timeout";
+  return error;
+}
+
 }  // namespace
 
 struct Commits::Run {
@@ -30,6 +37,7 @@ struct Commits::Run {
   Callback<Answer> done;
   Micros attempt_began{0};
   std::optional<Micros> deciding_since{};
+  bool has_staged = false;
 };
 
 void Commits::submit(Command&& command, Micros deadline, Callback<Answer> done) {
@@ -77,7 +85,10 @@ void Commits::take(const RunPtr& run, Coordinator::Send&& send) {
   const raft::GroupId group = send.group;
   if (group == run->coordinator.decider()) {
     if (!run->deciding_since) run->deciding_since = runtime_.now();
-    if (is_commit_command(send.command)) staged_bytes_ += send.command.record.size();
+    if (is_commit_command(send.command)) {
+      staged_bytes_ += send.command.record.size();
+      run->has_staged = true;
+    }
   }
   prerequisites_.submit(
       group, std::move(send.command), {send.leases.begin(), send.leases.end()}, run->deadline,
@@ -131,6 +142,7 @@ void Commits::take(const RunPtr& run, Coordinator::GiveUp&& give_up) {
 void Commits::end(const RunPtr& run, Result<Answer> answer) {
   --running_;
   bytes_ -= run->bytes;
+  if (!answer && run->has_staged) answer = with_hint_at_size(answer.error());
   std::exchange(run->done, nullptr)(std::move(answer));
 }
 

@@ -88,11 +88,36 @@ Answer insatiable_answer(const Command& command, raft::GroupId group, const std:
           {.kind = Conflict::Kind::kAborted, .missing = MissingItems{.use = 1, .from = key}}));
 }
 
+Txn reads_of_two_partitions(const PartitionMap& map) {
+  Txn txn{.then = {TxnOp::get("near"), TxnOp::get("far")}};
+  while (!spans_partitions(command_of(txn), map)) txn.then[1].key += '+';
+  return txn;
+}
+
+TEST(PagedCoordinator, ThatWasAbortedAsTooSlow_GetsTheRestOfItsTimeout_AndAMinuteAtMost) {
+  using std::chrono::seconds;
+  const PartitionMap map = PartitionMap::founding(2, {});
+  for (const auto& [timeout, patience_ms] : {std::pair(50, 45'000u), std::pair(600, 60'000u)}) {
+    Coordinator coordinator(command_of(reads_of_two_partitions(map)), map, seconds{timeout}, 1,
+                            kCommitPageBytes);
+    const auto attempt_until = [&coordinator](const Conflict& conflict, seconds now) {
+      const auto send = std::get<Coordinator::Send>(coordinator.begin_attempt(1).at(0));
+      (void)coordinator.answered(send.group, insatiable_answer(send.command, send.group, {}), now);
+      (void)coordinator.answered(coordinator.decider(), conflict_answer(conflict), now);
+      return std::get<Prepare>(commit_command_of(send.command).value()).patience_ms;
+    };
+    const Conflict aborted{.kind = Conflict::Kind::kAborted};
+    const Conflict needs_pages{.kind = aborted.kind, .terms = AttemptTerms{.paged = true}};
+    EXPECT_EQ(attempt_until(needs_pages, seconds{0}), 1'000u);
+    EXPECT_EQ(attempt_until(aborted, seconds{5}), 4'000u);
+    EXPECT_EQ(attempt_until(aborted, seconds{40}), patience_ms);
+  }
+}
+
 TEST(PagedCoordinator, WhoseOwnPagesExceedTheRoom_EndsAsTooLarge_AndReleasesAll) {
   const PartitionMap map = PartitionMap::founding(2, {});
-  Txn txn{.then = {TxnOp::get("near"), TxnOp::get("far")}};
-  while (!spans_partitions(command_of(Txn(txn)), map)) txn.then[1].key += '+';
-  Coordinator coordinator(command_of(Txn(txn)), map, std::chrono::seconds{5}, 1, kCommitPageBytes);
+  const Txn txn = reads_of_two_partitions(map);
+  Coordinator coordinator(command_of(txn), map, std::chrono::seconds{5}, 1, kCommitPageBytes);
 
   std::size_t pages = 0;
   Coordinator::Actions actions = coordinator.begin_attempt(1);

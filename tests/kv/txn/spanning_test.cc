@@ -377,6 +377,25 @@ TEST(Spanning, WhatFitsNoEntry_ComesInPages) {
   EXPECT_TRUE(bank.world.run_until([&] { return !bank.has_unfinished(); }, seconds{2}));
 }
 
+TEST(Spanning, ALargeTransactionThatRunsOutOfTime_AsksForALongerTimeout) {
+  Bank bank(1, 3, 3, 1);
+  ASSERT_TRUE(bank.open());
+  const NodeId at = bank.world.leader(1), other = bank.world.leader(bank.bobs_group);
+  Txn txn{.conditions = {Compare::absent(bank.alice)}, .then = {TxnOp::put(bank.alice, "1")}};
+  for (int i = 0; i < 10; ++i) {
+    const std::string key = bank.key_in(bank.bobs_group, "big/" + std::to_string(i) + "/");
+    ASSERT_TRUE(bank.put(other, key, std::string(1'000'000, 'v')));
+    txn.then.push_back(TxnOp::get(key));
+  }
+  const auto call = bank.world.request(at, txn);
+  const auto has_a_page = [&] { return bank.metric(at, "cairn_txn_page_bytes_total") > 0; };
+  ASSERT_TRUE(bank.world.run_until(has_a_page, seconds{4}));
+  bank.world.crash(other, CrashKind::kPower);
+  const Error error = bank.finish(call).error();
+  EXPECT_EQ(error.committed, Committed::kNo);
+  EXPECT_THAT(error.detail, HasSubstr("may need a longer timeout"));
+}
+
 TEST(Spanning, TheLongestKeys_CanBeWrittenAndRemovedTogether) {
   Bank bank(1, 1, 4);
   ASSERT_TRUE(bank.open());
