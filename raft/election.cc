@@ -145,12 +145,14 @@ void Core::Impl::on_vote_request(const Message& message, const VoteRequest& requ
       // It lost the leader, as we did, and lacks what we hold: it is for us to stand.
       if (hurried_ > 0 && !up_to_date)
         election_timeout_ = std::min(election_timeout_, election_elapsed_ + 1);
+      stand_if_needed(request);
     }
     return;
   }
   const bool free_to_vote = vote_ == message.from || (vote_ == kNobody && leader_ == kNobody);
   if (!free_to_vote || !up_to_date) {
     send(message.from, VoteReply{false, false});
+    stand_if_needed(request);
     return;
   }
   vote_ = message.from;
@@ -158,6 +160,17 @@ void Core::Impl::on_vote_request(const Message& message, const VoteRequest& requ
   hurried_ = 0;  // it shall have its time
   restart_election_timer();
   send_after(message.from, VoteReply{false, true});
+}
+
+/// The candidate counts this learner as a voter, by an entry that a later leader has replaced here.
+/// If that leader is lost, the candidate may need this vote while the other voters need the
+/// candidate's, and nobody could win. So the learner stands, by its own configuration and without
+/// counting itself. It hands over as soon as its no-op is committed.
+void Core::Impl::stand_if_needed(const VoteRequest& refused) {
+  if (role_ != Role::kLearner || !contains(config_.learners, id_) || options_.priority == 0) return;
+  if (refused.last_term >= log_.last_term() || hears_leader() || promised()) return;
+  needed_ = true;
+  want_campaign(/*transfer=*/false);
 }
 
 void Core::Impl::on_vote_reply(const Message& message, const VoteReply& reply) {

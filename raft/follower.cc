@@ -18,6 +18,7 @@ bool Core::Impl::follow(NodeId from) {
     become_follower(term_, from);
   }
   if (wanted_ == Wanted::kCampaign) wanted_ = Wanted::kNone;
+  needed_ = false;
   heard_ = now_;
   return true;
 }

@@ -80,6 +80,7 @@ struct Core::Impl {
   void count_votes();
   bool hears_leader() const;
   void on_vote_request(const Message& message, const VoteRequest& request);
+  void stand_if_needed(const VoteRequest& refused);
   void on_vote_reply(const Message& message, const VoteReply& reply);
   void on_timeout_now(const Message& message);
   void resign(bool forever);
@@ -249,6 +250,7 @@ struct Core::Impl {
   // Candidates.
   std::map<NodeId, bool> votes_;
   bool transfer_campaign_ = false;
+  bool needed_ = false;  // a learner stands in place of a candidate that it had to refuse
   enum class Wanted { kNone, kCampaign, kTransfer } wanted_ = Wanted::kNone;  // waits for the disk
 
   // Leader.

@@ -23,7 +23,7 @@ void Core::Impl::check_state() const {
   require(leads || followers_.empty(), "progress without leadership");
   require(leads || rounds_.empty(), "read rounds without leadership");
   require(!leads || batches_.empty(), "a leader asks for reads");
-  require(role_ == passive_role() || leads || configs_.votes_since(commit_, id_),
+  require(role_ == passive_role() || leads || needed_ || configs_.votes_since(commit_, id_),
           "role of a voter without vote");
   require(config_ == configs_.effective().config, "another configuration than the log's");
   require(configs_.effective().index <= log_.last(), "a configuration past the log");

@@ -7,7 +7,7 @@
 namespace cairn::raft {
 
 bool Core::Impl::promotable() const {
-  return !stopped_ && !aside_ && configs_.votes_since(commit_, id_);
+  return !stopped_ && !aside_ && (needed_ || configs_.votes_since(commit_, id_));
 }
 
 Role Core::Impl::passive_role() const {
@@ -50,6 +50,7 @@ void Core::Impl::become_follower(Term term, NodeId leader) {
     wanted_ = Wanted::kNone;
   }
   role_ = passive_role();
+  needed_ = false;
   if (leader != kNobody) hurried_ = 0;
   votes_.clear();
   followers_.clear();
@@ -104,6 +105,7 @@ void Core::Impl::become_candidate() {
 void Core::Impl::become_leader() {
   require(role_ == Role::kCandidate, "leadership without candidacy");
   role_ = Role::kLeader;
+  needed_ = false;
   votes_.clear();
   round_ = 0;
   idle_ticks_ = 0;

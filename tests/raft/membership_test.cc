@@ -305,6 +305,34 @@ TEST_F(RaftMembership, ARemovedMemberWithTheNewestLog_StandsAndEndsIt) {
   EXPECT_EQ(w.core(w.leader()).status().committed_config, (Configuration{{2, 3, 4}, {}, {}}));
 }
 
+TEST_F(RaftMembership, ALearnerWithTheNewestLog_WhoseVoteIsNeeded_StandsAndHandsOver) {
+  // The joint entry is on 1 alone. Then 2 is elected, reaches only the learner 4, and is lost.
+  // Now 1 needs the vote of 4, and 3 needs that of 1, and both ask with an older log.
+  ASSERT_EQ(world.elect(1), 1u);
+  grow(4);
+  world.isolate(1);
+  ASSERT_EQ(change(1, {1, 2, 4}), ChangeOutcome::kAccepted);
+  world.on_ready = [this](Member& member, const Ready&) {
+    if (member.id == 2 && member.core->role() == Role::kLeader) world.cut(2, 3);
+  };
+  world.core(3).stand_aside(true);
+  run(40);
+  world.core(3).stand_aside(false);
+  ASSERT_GT(world.member(4).durable.entries.back().term,
+            world.member(3).durable.entries.back().term);
+  ASSERT_TRUE(is_joint(config(1)));
+
+  world.crash(2);
+  world.heal();
+  run(120);
+  ASSERT_TRUE(world.leader() == 1u || world.leader() == 3u) << world.leader();
+  EXPECT_EQ(world.core(4).role(), Role::kLearner);
+  EXPECT_EQ(config(1), (Configuration{{1, 2, 3}, {}, {4}}));
+  ASSERT_EQ(world.propose(world.leader(), "again").outcome, ProposeOutcome::kAccepted);
+  run(5);
+  EXPECT_EQ(world.applied(4), std::vector<std::string>{"again"});
+}
+
 TEST_F(RaftMembership, ALearnerMadeVoterWithoutKnowing_Votes) {
   // 4 learns of neither entry, and is half of those that are left: its vote is needed.
   ASSERT_EQ(world.elect(1), 1u);
