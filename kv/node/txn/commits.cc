@@ -5,6 +5,7 @@
 #include <utility>
 #include <variant>
 
+#include "kv/command/moved.h"
 #include "kv/replica/errors.h"
 
 namespace cairn::kv {
@@ -22,6 +23,7 @@ std::size_t coordinated_bytes(const Command& command) {
 
 /// A transaction whose pages have used up its time looks as if a leader had not answered.
 Error with_hint_at_size(Error error) {
+  if (is_moved(error)) return error;  // The node repeats it, and knows it by its text.
   if (error.code == Errc::kOutcomeUnknown || error.code == Errc::kNoLeader)
     error.detail += "; the transaction is large, and may need a longer timeout";
   return error;
