@@ -147,16 +147,10 @@ void Upkeep::trim_on_disk(Replica& replica) {
   const raft::Index on_disk = storage_.flushed(group);
   if (on_disk < to && disk_.low()) storage_.start_flush();
   to = std::min(to, on_disk);
-  const raft::Index start = storage_.wal().start(group);
-  if (to <= start) return;
-  const auto term = storage_.wal().term_at(group, to);
-  // The log names the configuration that it begins with. If the core has forgotten it, the cut
-  // waits.
-  const auto config = replica.core().config_at(to);
-  if (!term || !config) return;
-  if (config->index > start)
-    storage_.wal().set_config(group, raft::encode_configuration(config->config));
-  storage_.wal().trim(group, to, *term);
+  if (to <= storage_.wal().start(group)) return;
+  // The log keeps its first configuration. A cut is durable only with the next checkpoint, and
+  // until then a lost database is rebuilt from that configuration and the whole log.
+  if (const auto term = storage_.wal().term_at(group, to)) storage_.wal().trim(group, to, *term);
 }
 
 }  // namespace cairn::kv

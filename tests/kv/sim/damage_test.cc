@@ -267,6 +267,30 @@ TEST(SimDamage, LogThatHoldsEverything_MakesTheDatabaseAgain) {
   }
 }
 
+TEST(SimDamage, LogWhoseCutWasNotDurable_RebuildsTheDatabaseFromItsFirstMembers) {
+  DamageStory story(1, 3, [](Options& o) {
+    o.log_entries_kept = 100;
+    o.segment_bytes = 1u << 20;
+  });
+  ASSERT_TRUE(story.up());
+  const NodeId node = story.world.node(1).cluster().partitions.at(0).wanted.front();
+  const raft::Configuration founders = story.world.node(node).configurations(1).front().config;
+  ASSERT_TRUE(story.ask(node, MemberChange{.replicas = 2}));
+  ASSERT_TRUE(story.settled(node, 2));
+  story.put_many(node, 0, 400);
+  story.world.run_for(seconds{30});  // An idle node flushes, and cuts its log past the change.
+  ASSERT_GT(story.log_start(node), 20u);
+  story.put_many(node, 400, 401);
+
+  story.world.crash(node, CrashKind::kProcess);
+  story.flip(node, "engine/CURRENT");
+  ASSERT_TRUE(story.world.start(node));
+  ASSERT_EQ(story.log_start(node), 0u);
+  EXPECT_EQ(story.world.node(node).configurations(1).front().config, founders);
+  ASSERT_TRUE(story.ready());
+  story.expect_all(node, 401);
+}
+
 TEST(SimDamage, AloneOrOfTwo_ItRefuses_AndChangesNothing) {
   for (const std::size_t nodes : {1u, 2u}) {
     DamageStory story(5, nodes);
