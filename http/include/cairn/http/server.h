@@ -1,4 +1,4 @@
-// The HTTP/JSON door of a store.
+// The HTTP/JSON API of a store.
 //
 //   auto server = cairn::http::Server::start(store, {.listen = "127.0.0.1:8001"}).value();
 //

@@ -1,4 +1,4 @@
-// A cluster from afar: the calls of <cairn/kv/key_value.h>, over the native door of its nodes
+// A cluster from afar: the calls of <cairn/kv/key_value.h>, over the native protocol of its nodes
 // (kvd --client, Options::client).
 //
 //   auto client = cairn::kv::Client::connect({"127.0.0.1:7001", "127.0.0.1:7002"}).value();
@@ -128,7 +128,7 @@ struct ClientStats {
 /// node is too old for the request. A causal read sees every revision that this client was told.
 class Client : public KeyValue {
  public:
-  /// `endpoints`: "host:port" of native doors, at least one; one that answers is enough. Waits
+  /// `endpoints`: "host:port" of nodes' client ports; one that answers is enough. Waits
   /// until one has. Errors: kConfiguration, kTimeout (its detail says what each endpoint said),
   /// kUnauthenticated (its detail says what is wrong with the token or the certificate).
   [[nodiscard]] static Result<Client> connect(std::vector<std::string> endpoints,

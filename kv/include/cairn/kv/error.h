@@ -19,7 +19,7 @@
 
 namespace cairn::kv {
 
-/// What went wrong, named after the caller's next move. The HTTP door sends the same names.
+/// What went wrong, named after the caller's next move. The HTTP API sends the same names.
 enum class Errc {
   // The request is at fault: change it.
   kBadRequest = 1,  // a parameter is out of range or contradicts another

@@ -128,7 +128,7 @@ class KeyValue {
   /// Adds, removes, replaces or promotes nodes. A new node is started with the present members as
   /// its Options::cluster; it waits until it is added.
   [[nodiscard]] Result<MemberPlan> change_members(MemberChange change);
-  /// Changes the number of partitions. It returns once the wish is recorded.
+  /// Changes the number of partitions. It returns once the request is recorded.
   [[nodiscard]] Result<ReshardPlan> reshard(const ReshardRequest& request);
   /// Gives a learner its votes. It fails with kNotCaughtUp while the learner is behind.
   [[nodiscard]] Result<MemberPlan> promote(std::uint64_t node, Timeout timeout = {});

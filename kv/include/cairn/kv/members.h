@@ -151,7 +151,7 @@ struct MemberPlan {
 
 /// What a change of the number of partitions does. Its bytes and its duration are estimates.
 struct ReshardPlan {
-  std::uint64_t change = 0;  // epoch of a cluster record with the wish; 0: dry run
+  std::uint64_t change = 0;  // epoch of a cluster record with the request; 0: dry run
   std::uint32_t from = 0, to = 0;
   std::vector<KeyMove> moves{};  // in their order
   std::uint64_t bytes = 0;       // of the keys and values that move
@@ -160,8 +160,8 @@ struct ReshardPlan {
   TimingPtr timing{};
 };
 
-/// Splits or merges partitions while the cluster serves. It is answered once the wish is recorded,
-/// and replaces an earlier wish. ClusterView::resharding shows the rest. Asking for the present
+/// Splits or merges partitions while the cluster serves. It is answered once it is recorded, and
+/// replaces an earlier request. ClusterView::resharding shows the rest. Asking for the present
 /// number does nothing. Needs feature level 5.
 struct ReshardRequest {
   using Reply = ReshardPlan;

@@ -47,7 +47,7 @@ struct LogLine {
 /// nullopt: no level has this name.
 [[nodiscard]] std::optional<LogLine::Level> log_level_named(std::string_view name);
 
-/// What the native door takes. Each bound is refused in words that a client understands, and
+/// Limits of the native protocol's server. What exceeds one is refused with a typed error, and
 /// counted (cairn_client_refused_total).
 struct ClientDoorLimits {
   /// Connections. Each may carry many callers.
@@ -88,9 +88,9 @@ struct Options {
   /// made; afterwards MemberChange::replicas changes it.
   std::uint32_t replicas = 3;
 
-  /// "host:port" of this node's HTTP door, told to the other nodes. Empty: none.
+  /// "host:port" of this node's HTTP API, told to the other nodes. Empty: none.
   std::string http{};
-  /// "host:port" of the native door (<cairn/kv/client.h>), which the store opens and tells the
+  /// "host:port" at which the store serves the native protocol (<cairn/kv/client.h>), told to the
   /// other nodes. Empty: none.
   std::string client{};
   /// Leader's heartbeat interval.
@@ -136,7 +136,7 @@ struct Options {
   /// second.
   std::chrono::milliseconds idempotency_window{600'000};
   std::uint32_t idempotency_keys_max = 4'000'000;
-  /// Bounds of the native door.
+  /// Limits of the native protocol's server.
   ClientDoorLimits client_limits{};
   /// Peer or client port beyond loopback without TLS: refused unless set.
   bool insecure = false;
@@ -170,7 +170,7 @@ struct Options {
   /// TLS between the nodes, which needs all three files. See also `peer_tls_mode`.
   /// A node's certificate must name the host of its `peer` address.
   TlsOptions peer_tls{};
-  /// TLS at the native door, and for every HTTP server that is started on this store.
+  /// TLS for the native protocol, and for every HTTP server that is started on this store.
   TlsOptions client_tls{};
   /// Refuse clients that show no certificate of `client_tls.ca`.
   bool require_client_certificate = false;

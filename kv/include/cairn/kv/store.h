@@ -48,8 +48,8 @@
 
 namespace cairn::kv {
 
-/// A frozen view of the partitions of which this node holds a replica. Holds disk space: short
-/// lived; must not outlive the store's stop().
+/// A frozen view of all keys. The node must hold a replica of every partition. A view keeps disk
+/// space in use, so release it soon, and before the store's stop().
 class Snapshot {
  public:
   [[nodiscard]] Result<std::optional<Item>> get(std::string_view key) const;
@@ -105,8 +105,8 @@ class Store : public KeyValue {
 
   /// As this node knows it: of a partition without a replica here, who leads it and little more.
   [[nodiscard]] ClusterView cluster() const;
-  /// The same with what the partitions' leaders say of them. Who does not answer in time (0: one
-  /// second) is left out: then what this node knows stands there.
+  /// The same with what the partitions' leaders say of them. If a leader does not answer in time
+  /// (0: one second), this node's own view of its partition is used.
   void async_cluster(std::chrono::milliseconds timeout, Callback<ClusterView> done) const;
   [[nodiscard]] RingView ring(std::string_view key) const;
   [[nodiscard]] std::vector<Sample> metrics() const;
