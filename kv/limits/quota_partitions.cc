@@ -102,9 +102,10 @@ void QuotaPartitions::read_each(const std::vector<raft::GroupId>& groups, QuotaA
                                                      Callback<QuotaRecords> one) mutable {
     ask.group = group;
     const Replica* const here = needs_.replicas.find(group);
-    if (here != nullptr && here->may_show() && !needs_.leaders.left_behind(group))
-      return read_here(ask, deadline, std::move(one));
-    ask_peer(group, ask, deadline, std::move(one));
+    const auto elsewhere = std::bind_front(&QuotaPartitions::ask_peer, this, group, ask, deadline);
+    if (here == nullptr || !here->may_show() || needs_.leaders.left_behind(group))
+      return elsewhere(std::move(one));
+    read_here(ask, deadline, needs_.reads.with_fallback(group, std::move(one), elsewhere));
   };
   for_each_group<QuotaRecords>(needs_.routes.map(), groups, std::move(read), std::move(done));
 }

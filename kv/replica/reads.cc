@@ -149,6 +149,13 @@ bool Reads::reads_here(raft::GroupId group, const Freshness& fresh) const {
   return fresh.eventual && engine && engine->revision(group) >= fresh.min_revision;
 }
 
+bool Reads::lost_replica(raft::GroupId group, const Error& error) const {
+  // The engine reports a group that it has dropped as an I/O error.
+  if (!life_.works() || (error.code != Errc::kNoLeader && error.code != Errc::kIo)) return false;
+  const Replica* here = replicas_.find(group);
+  return here == nullptr || !here->may_show();
+}
+
 // --- reading the engine ------------------------------------------------------------------------
 
 Reads::View Reads::freeze() const {
@@ -434,16 +441,20 @@ void Reads::usage(raft::GroupId group, UsageRequest asked, Micros deadline, Call
 void Reads::get(raft::GroupId group, std::string key, Freshness fresh, Micros deadline,
                 Callback<ReadResult> done) {
   trace_step(runtime_, "lookup", group, done);
-  if (reads_here(group, fresh))
-    return get_here(group, std::move(key), fresh, deadline, std::move(done));
-  remotes_.get({group, std::move(key), fresh}, deadline, std::move(done));
+  auto elsewhere = [=, this](Callback<ReadResult> answer) {
+    remotes_.get({group, key, fresh}, deadline, std::move(answer));
+  };
+  if (!reads_here(group, fresh)) return elsewhere(std::move(done));
+  get_here(group, std::move(key), fresh, deadline,
+           with_fallback(group, std::move(done), std::move(elsewhere)));
 }
 
 void Reads::page(ScanRequest request, Micros deadline, Callback<PageReply> done) {
   trace_step(runtime_, "page", request.group, done);
-  if (reads_here(request.group, request.fresh))
-    return page_here(std::move(request), deadline, std::move(done));
-  remotes_.page(request, deadline, std::move(done));
+  auto elsewhere = std::bind_front(&RemoteReads::page, &remotes_, request, deadline);
+  if (!reads_here(request.group, request.fresh)) return elsewhere(std::move(done));
+  done = with_fallback(request.group, std::move(done), std::move(elsewhere));
+  page_here(std::move(request), deadline, std::move(done));
 }
 
 void Reads::pinned_page(NodeNumber holder, ScanRequest request, Micros deadline,

@@ -59,6 +59,19 @@ class Reads {
 
   /// Says whether a replica is here, and no other node would answer better.
   [[nodiscard]] bool reads_here(raft::GroupId group, const Freshness& fresh) const;
+  /// Says whether a read has failed here because the replica was retired, or diverged, meanwhile.
+  [[nodiscard]] bool lost_replica(raft::GroupId group, const Error& error) const;
+  /// Returns the callback for a read of the replica here. If that read loses its replica, the
+  /// callback hands `done` to `elsewhere`, which must ask another node.
+  template <class T, class Elsewhere>
+  [[nodiscard]] Callback<T> with_fallback(raft::GroupId group, Callback<T> done,
+                                          Elsewhere elsewhere) const {
+    return [this, group, done = std::move(done),
+            elsewhere = std::move(elsewhere)](Result<T>&& result) mutable {
+      if (!result && lost_replica(group, result.error())) return elsewhere(std::move(done));
+      done(std::move(result));
+    };
+  }
   /// Runs a transaction that only reads on a linearizable view, on the read executor. Needs a
   /// replica here. It fails with kTxnConflict if transactions that write `keys` keep coming.
   void with_view(raft::GroupId group, std::function<KeySet()> keys, Micros deadline,

@@ -132,11 +132,12 @@ bool Watches::find_position(const PollPtr& poll, Revision head) {
   if (!poll->awaited) poll->awaited = head;
   if (const ReadBounds now = bounds_of(*poll, head);
       now.has_writer && now.settled <= *poll->awaited) {
+    const auto waited = [this, poll](std::optional<Error> error) {
+      if (!error || needs_.reads.lost_replica(poll->filter.group, *error)) return advance(poll);
+      fail(poll, std::move(*error));
+    };
     needs_.reads.writers().await(poll->filter.group, poll->filter.range, *poll->awaited,
-                                 needs_.runtime.now() + poll->timeout,
-                                 [this, poll](std::optional<Error> error) {
-                                   error ? fail(poll, std::move(*error)) : advance(poll);
-                                 });
+                                 needs_.runtime.now() + poll->timeout, waited);
     return false;
   }
   if (poll->position && has_siblings(poll->filter.group) && may_span()) {

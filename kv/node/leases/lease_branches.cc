@@ -90,8 +90,11 @@ void LeaseBranches::visit(std::vector<std::uint32_t> branches, std::uint32_t sin
 
 void LeaseBranches::count_partitions(Micros deadline, Callback<std::uint32_t> done) {
   if (!levels_.others_may_span()) return done(routes_.partitions());
-  if (calls_.readable_here(kMetadataGroup))
-    return calls_.count_partitions(deadline, std::move(done));
+  if (calls_.readable_here(kMetadataGroup)) {
+    const auto again = std::bind_front(&LeaseBranches::count_partitions, this, deadline);
+    return calls_.count_partitions(
+        deadline, calls_.reads().with_fallback(kMetadataGroup, std::move(done), again));
+  }
   if (auto refused = calls_.refuse_now()) return done(std::move(*refused));
   relay_.ask(kMetadataGroup, RequestKind::kLeaseDetails,
              encode_peer_message(DetailsRequest{kMetadataGroup}), deadline,
@@ -104,8 +107,12 @@ void LeaseBranches::count_partitions(Micros deadline, Callback<std::uint32_t> do
 
 void LeaseBranches::read(raft::GroupId group, LeaseId id, bool with_keys, Micros deadline,
                          LeaseCalls::Done done) {
-  if (calls_.readable_here(group))
-    return calls_.read_lease(group, id, deadline, std::move(done), with_keys);
+  if (calls_.readable_here(group)) {
+    const auto again = std::bind_front(&LeaseBranches::read, this, group, id, with_keys, deadline);
+    return calls_.read_lease(group, id, deadline,
+                             calls_.reads().with_fallback(group, std::move(done), again),
+                             with_keys);
+  }
   if (auto refused = calls_.refuse_now()) return done(std::move(*refused));
   relay_.ask(
       group, RequestKind::kLeaseDetails, encode_peer_message(DetailsRequest{group, id, with_keys}),

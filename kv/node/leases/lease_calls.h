@@ -49,6 +49,7 @@ class LeaseCalls {
 
   /// Says whether the replica here can answer reads; if not, they are for the RequestRelay.
   [[nodiscard]] bool readable_here(raft::GroupId group) const;
+  [[nodiscard]] const Reads& reads() const { return reads_; }
   /// These two read the replica here, linearizably.
   void read_lease(raft::GroupId group, LeaseId id, Micros deadline, Done done,
                   bool with_keys = true);

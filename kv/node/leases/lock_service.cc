@@ -117,12 +117,15 @@ void LockService::inspect(CallId id) {
   call.group = routes_.group_of(call.request.name);
   const std::string name = call.request.name;
   const Micros deadline = ticker_.deadline_of(call.request.timeout);
-  if (calls_.readable_here(call.group))
-    return calls_.read_lock(call.group, name, deadline,
-                            [this, id, name](Result<LeaseReport> report) {
-                              if (!report) return inspected(id, std::move(report).error());
-                              inspected(id, state_of(name, *report));
-                            });
+  if (calls_.readable_here(call.group)) {
+    const auto was_read = [this, id, name, group = call.group](Result<LeaseReport> report) {
+      if (report) return inspected(id, state_of(name, *report));
+      if (find(id) != nullptr && calls_.reads().lost_replica(group, report.error()))
+        return inspect(id);
+      inspected(id, std::move(report).error());
+    };
+    return calls_.read_lock(call.group, name, deadline, was_read);
+  }
   // The peer's map may have the lock in another group than this node's.
   const bool may_move = routes_.resharding() || routes_.epoch() != PartitionMap::kFoundingEpoch;
   if (call.relayed) return finish(id, may_move ? keys_moved() : no_leader());

@@ -225,19 +225,22 @@ void AllPartitionReads::ask_all(const Asked& asked, Micros deadline,
     // A linearizable read has seen every handover that the map knows, so a check afterwards is
     // enough.
     const std::uint32_t epoch = complete ? last_handover(routes_.map(), group).epoch : 0;
-    const Replica* const here = replicas_.find(group);
-    if (here != nullptr && here->may_show() && !leaders_.left_behind(group))
-      return read_here(
-          group, asked, deadline, Callback<Part>([this, group, epoch, answered](Result<Part> part) {
-            if (part && epoch != 0 && epoch != epoch_of(data_.shared_engine()->ownership(group)))
-              return answered(keys_moved());
-            answered(std::move(part));
-          }));
-    auto relayed = [answered = std::move(answered)](Result<Reply> reply) {
-      if (!reply) return answered(reply.error());
-      answered(std::get<Part>(std::move(*reply)));
+    const auto elsewhere = [=, this](Callback<Part> answer) {
+      auto relayed = [answer = std::move(answer)](Result<Reply> reply) {
+        reply ? answer(std::get<Part>(std::move(*reply))) : answer(reply.error());
+      };
+      relay_.ask(group, asked, deadline, std::move(relayed), epoch);
     };
-    relay_.ask(group, asked, deadline, std::move(relayed), epoch);
+    const Replica* const here = replicas_.find(group);
+    if (here == nullptr || !here->may_show() || leaders_.left_behind(group))
+      return elsewhere(std::move(answered));
+    answered = reads_.with_fallback(group, std::move(answered), elsewhere);
+    read_here(
+        group, asked, deadline, Callback<Part>([this, group, epoch, answered](Result<Part> part) {
+          if (part && epoch != 0 && epoch != epoch_of(data_.shared_engine()->ownership(group)))
+            return answered(keys_moved());
+          answered(std::move(part));
+        }));
   };
   gather_partitions<Part>(routes_.map(), &PartitionMap::groups, ask, std::move(done));
 }

@@ -120,7 +120,11 @@ void ConfigService::read_here(const ConfigRequest& asked, Micros deadline,
 }
 
 void ConfigService::read(const ConfigRequest& asked, Micros deadline, Callback<ConfigState> done) {
-  auto arrived = [this, done = std::move(done)](Result<ConfigState> state) {
+  auto arrived = [=, this, here = readable_replica() != nullptr,
+                  done = std::move(done)](Result<ConfigState> state) {
+    const bool lost_replica = here && readable_replica() == nullptr;
+    if (!state && lost_replica && state.error().code == Errc::kNoLeader)
+      return read(asked, deadline, done);
     if (!state) return done(std::move(state));
     if (state->versions.empty()) return done(Error(Errc::kInternal, "a peer sent no version"));
     if (state->backup.version > backup_.version) backup_ = state->backup;

@@ -80,6 +80,9 @@ void ListCuts::read_changes(const Frozen& frozen, Revision revision, Micros dead
 void ListCuts::advance(ScanRequest request, Micros deadline, Callback<PageReply> done) {
   const std::optional<Pins::Moment> pin = reads_.pins().find(request.pin.list, request.group);
   if (!pin) return done(pin_is_gone());
+  // The list then begins again, and asks another node.
+  done = reads_.with_fallback(request.group, std::move(done),
+                              [](const Callback<PageReply>& answer) { answer(pin_is_gone()); });
   const Revision revision = std::exchange(request.fresh, {}).revision;
   const Frozen frozen{
       request.group, {request.range.start, request.range.end}, pin->view, pin->settled};

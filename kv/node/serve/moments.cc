@@ -93,7 +93,10 @@ void Moments::begin_survey() {
 }
 
 void Moments::ask(raft::GroupId group, Micros deadline, Callback<PartitionProgress> done) {
-  if (needs_.reads.reads_here(group, {})) return read_here(group, deadline, std::move(done));
+  if (needs_.reads.reads_here(group, {})) {
+    const auto again = std::bind_front(&Moments::ask, this, group, deadline);
+    return read_here(group, deadline, needs_.reads.with_fallback(group, std::move(done), again));
+  }
   if (!needs_.life.works()) return done(Error(Errc::kShuttingDown, "this node serves no more"));
   needs_.relay.ask(group, RequestKind::kProgress, encode_peer_message(ProgressRequest{group}),
                    deadline, [done = std::move(done)](const Result<std::string>& bytes) {

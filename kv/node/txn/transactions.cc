@@ -89,9 +89,13 @@ void Transactions::answer(Txn&& txn, Micros deadline, Callback<Reply> done, Warr
 
 void Transactions::read(raft::GroupId group, TxnBody&& txn, Micros deadline,
                         Callback<TxnResult> done) {
-  if (reads_.reads_here(group, {}))
-    return read_here(group, std::move(txn), deadline, std::move(done));
-  read_elsewhere(group, std::move(txn), deadline, std::move(done));
+  if (!reads_.reads_here(group, {}))
+    return read_elsewhere(group, std::move(txn), deadline, std::move(done));
+  done =
+      reads_.with_fallback(group, std::move(done), [=, this](Callback<TxnResult> answer) mutable {
+        read_elsewhere(group, std::move(txn), deadline, std::move(answer));
+      });
+  read_here(group, std::move(txn), deadline, std::move(done));
 }
 
 void Transactions::through_log(raft::GroupId group, Command&& command, Micros deadline,
