@@ -154,12 +154,20 @@ bool may_see_quota(const Principal& user, const Quota& quota) {
                      [&quota](const std::string& own) { return quota.prefix.starts_with(own); });
 }
 
+KeyRange listed_range(const ScanOptions& options) {
+  return options.prefix.empty() ? KeyRange{options.start, options.end}
+                                : range_of_prefix(options.prefix);
+}
+
 }  // namespace
+
+bool has_gaps(const KeySet& readable, const ScanOptions& options) {
+  return readable.within(listed_range(options)).size() > 1;
+}
 
 void scan_readable(const KeySet& readable, ScanOptions&& options, ScanFunction scan,
                    Callback<ScanResult>&& done) {
-  const KeyRange asked = options.prefix.empty() ? KeyRange{options.start, options.end}
-                                                : range_of_prefix(options.prefix);
+  const KeyRange asked = listed_range(options);
   if (readable.covers(asked)) return scan(std::move(options), std::move(done));
   const Result<EngineView::Range> left = range_of(options);
   if (!left) return done(left.error());

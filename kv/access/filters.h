@@ -15,10 +15,13 @@ namespace cairn::kv {
 using ScanFunction = std::function<void(ScanOptions&&, Callback<ScanResult>&&)>;
 
 /// Answers a list from the parts of its range that are in `readable`; `scan` never sees another
-/// key. If there are several parts, each is read at a moment of its own. Whether the answer is
-/// `filtered` depends on the rights alone, so it tells nothing of hidden keys.
+/// key. The parts show one moment only if `scan` does. Whether the answer is `filtered` depends on
+/// the rights alone, so it tells nothing of hidden keys.
 void scan_readable(const KeySet& readable, ScanOptions&& options, ScanFunction scan,
                    Callback<ScanResult>&& done);
+
+/// Says whether scan_readable() would read several parts.
+[[nodiscard]] bool has_gaps(const KeySet& readable, const ScanOptions& options);
 
 /// Leaves out the events, the keys of a lease, and the leases, locks and quotas that the user may
 /// not see, and sets the reply's `filtered`.

@@ -210,11 +210,15 @@ Intent ScanCall::intent() const {
 }
 
 void ScanCall::run(NodeParts& parts, const AuthContext& pass, Callback<Value>&& done) {
-  const auto scan = [&parts](ScanOptions&& part, Callback<Value>&& was_read) {
-    if (part.read.fence) return parts.fenced_queries.scan(std::move(part), std::move(was_read));
-    parts.queries.scan(std::move(part), std::move(was_read));
+  Lists::Readable readable;
+  if (pass.user && parts.queries.lists().pins_parts(options, pass.user->readable))
+    readable = {pass.user, &pass.user->readable};
+  const auto scan = [&parts, readable](ScanOptions&& part, Callback<Value>&& was_read) {
+    if (part.read.fence)
+      return parts.fenced_queries.scan(std::move(part), std::move(was_read), readable);
+    parts.queries.scan(std::move(part), std::move(was_read), readable);
   };
-  if (!pass.user) return scan(std::move(options), std::move(done));
+  if (!pass.user || readable) return scan(std::move(options), std::move(done));
   // The node's state may have changed, and time has passed, when a later part is read.
   const auto scan_part = [&parts, scan, deadline = parts.ticker.deadline_of(options.read.timeout)](
                              ScanOptions&& part, Callback<Value>&& was_read) {

@@ -111,7 +111,11 @@ bool serve_get(NodeParts& parts, const PeerRequest& asked) {
 
 bool serve_scan(NodeParts& parts, const PeerRequest& asked) {
   auto scan = decode_scan_request(asked.body);
-  if (!scan || !can_read(parts, scan->group)) return false;
+  if (!scan || !parts.life.serves_reads()) return false;
+  // If a pin has gone with its replica, the answer must say so, and the list then begins again.
+  const bool pinned =
+      scan->pin.use == PinRequest::Use::kAdvance || scan->pin.use == PinRequest::Use::kResume;
+  if (!pinned && !can_read(parts, scan->group)) return false;
   if (turned_away(parts, asked, {Intent::Kind::kScan})) return true;
   if (scan->pin.use == PinRequest::Use::kAdvance)
     parts.list_cuts.advance(std::move(*scan), asked.deadline, asked.reply);

@@ -28,10 +28,11 @@ void FencedQueries::get(std::string&& key, ReadOptions options, Callback<ReadRes
                                     std::move(done));
 }
 
-void FencedQueries::scan(ScanOptions&& options, Callback<ScanResult>&& done) {
+void FencedQueries::scan(ScanOptions&& options, Callback<ScanResult>&& done,
+                         Lists::Readable readable) {
   const Fence fence = take_fence(options.read);
-  const auto read = [this, options](Callback<ScanResult> was_read) {
-    queries_.scan(ScanOptions(options), std::move(was_read));
+  const auto read = [this, options, readable = std::move(readable)](Callback<ScanResult> was_read) {
+    queries_.scan(ScanOptions(options), std::move(was_read), readable);
   };
   prerequisites_.fenced<ScanResult>(std::bind_front(groups_of_scan, options), fence,
                                     ticker_.deadline_of(options.read.timeout), read,

@@ -17,7 +17,7 @@ class FencedQueries {
       : ticker_(ticker), prerequisites_(prerequisites), queries_(queries) {}
 
   void get(std::string&& key, ReadOptions options, Callback<ReadResult>&& done);
-  void scan(ScanOptions&& options, Callback<ScanResult>&& done);
+  void scan(ScanOptions&& options, Callback<ScanResult>&& done, Lists::Readable readable);
 
  private:
   Ticker& ticker_;

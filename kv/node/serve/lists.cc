@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "kv/access/filters.h"
 #include "kv/replica/freshness.h"
 #include "kv/replica/list_cursor.h"
 #include "kv/replica/read_errors.h"
@@ -17,6 +18,7 @@ namespace cairn::kv {
 
 struct Lists::Job {
   ScanOptions options;
+  Readable readable;
   std::vector<raft::GroupId> groups;
   ListMoment moment;  // with a holder for each group, or nobody
   Micros deadline{0};
@@ -25,7 +27,15 @@ struct Lists::Job {
   bool met_transactions = false;  // A partition has shown that the cluster is at feature level 5.
 };
 
-void Lists::scan(ScanOptions&& options, Micros deadline, Callback<ScanResult>&& done) {
+bool Lists::pins_parts(const ScanOptions& options, const KeySet& readable) const {
+  return (options.read.fence || freshness_of(options.read).is_linearizable()) &&
+         options.read.revision == 0 && levels_.agreed() >= kCoordinationLevel &&
+         has_gaps(readable, options) &&
+         !decode_list_cursor(options.cursor).value_or(ListCursor{}).moment.past;
+}
+
+void Lists::scan(ScanOptions&& options, Micros deadline, Callback<ScanResult>&& done,
+                 Readable readable) {
   if (const auto range = range_of(options); !range) return done(range.error());
   const auto job = std::make_shared<Job>();
   job->moment = decode_list_cursor(options.cursor).value_or(ListCursor{}).moment;
@@ -33,8 +43,10 @@ void Lists::scan(ScanOptions&& options, Micros deadline, Callback<ScanResult>&& 
   if (!holders.empty()) {
     job->groups = pinned_groups(job->moment, options, routes_.founding_map());
     if (holders.size() == 1) holders.resize(job->groups.size(), NodeNumber{holders.front()});
-    if (holders.empty() || holders.size() != job->groups.size())
-      return done(Error(Errc::kBadRequest, "cursor belongs to another range"));
+    if (holders.empty() || holders.size() != job->groups.size()) {
+      if (!readable) return done(Error(Errc::kBadRequest, "cursor belongs to another range"));
+      job->moment = {};  // The rights may have changed since the last page.
+    }
   }
   if (job->moment.past) options.read.revision = job->moment.revision;
   // A caller that has since seen something newer, or now asks for the past, leaves the moment.
@@ -42,6 +54,7 @@ void Lists::scan(ScanOptions&& options, Micros deadline, Callback<ScanResult>&& 
                        (job->moment.past || (options.read.revision == 0 &&
                                              options.read.min_revision <= job->moment.revision));
   job->options = std::move(options);
+  job->readable = std::move(readable);
   job->deadline = deadline;
   job->done = std::move(done);
   if (resumes) return resume_moment(job);
@@ -56,7 +69,8 @@ void Lists::begin_moment(const JobPtr& job) {
     const Freshness fresh = freshness_of(job->options.read);
     const bool cuts = fresh.is_linearizable() && map.size() > 1 &&
                       (job->met_transactions || levels_.allows_spanning());
-    const bool pins = cuts || (!job->options.count_only && levels_.agreed() >= kCoordinationLevel);
+    const bool pins = cuts || job->readable ||
+                      (!job->options.count_only && levels_.agreed() >= kCoordinationLevel);
     job->moment = {.list = pins ? std::max<std::uint64_t>(runtime_.random(), 1) : 0,
                    .revision = fresh.min_revision,
                    .past = fresh.revision != 0,
@@ -64,18 +78,30 @@ void Lists::begin_moment(const JobPtr& job) {
     note_pinned_groups(job->options, map, job->moment);
     return job->groups;
   };
-  scan_groups(
-      routes_.map(), renew_moment, job->options,
-      std::bind_front(&Lists::read_first_page, this, job),
-      [this, job](Result<ScanResult> result) {
-        if (result) return answer(*job, std::move(*result));
-        if (job->met_transactions && result.error().detail == pin_is_gone().detail &&
-            --job->moments_left > 0 && runtime_.now() < job->deadline)
-          return begin_moment(job);
-        finish(*job);
-        job->done(std::move(result));
-      },
-      std::bind_front(&Lists::cut_at_one_revision, this, job));
+  Callback<ScanResult> was_read = [this, job](Result<ScanResult> result) {
+    if (result) return answer(*job, std::move(*result));
+    if ((job->met_transactions || job->readable) && result.error().detail == pin_is_gone().detail &&
+        --job->moments_left > 0 && runtime_.now() < job->deadline)
+      return begin_moment(job);
+    finish(*job);
+    job->done(std::move(result));
+  };
+  ScanOptions first = job->options;
+  if (job->readable) {  // The first page may have hidden keys, so it only makes the pins.
+    first.limit = 1;
+    first.keys_only = true;
+    first.count_only = false;
+    was_read = [this, job, was_read](const Result<ScanResult>& pinned) {
+      if (!pinned) return was_read(pinned);
+      read_pins(job, [was_read, served = pinned->served](Result<ScanResult> result) {
+        if (result) result->served = served;
+        was_read(std::move(result));
+      });
+    };
+  }
+  scan_groups(routes_.map(), renew_moment, std::move(first),
+              std::bind_front(&Lists::read_first_page, this, job), std::move(was_read),
+              std::bind_front(&Lists::cut_at_one_revision, this, job));
 }
 
 void Lists::read_first_page(const JobPtr& job, std::size_t index, raft::GroupId group,
@@ -84,8 +110,9 @@ void Lists::read_first_page(const JobPtr& job, std::size_t index, raft::GroupId 
   const Freshness fresh = fresh_since(known, freshness_of(job->options.read));
   if (auto kept = check_complete_at(routes_.map(), fresh.revision); !kept)
     return done(kept.error());
-  const PinRequest pin{job->moment.list, job->groups.size() == 1 ? PinRequest::Use::kKeepIfMore
-                                                                 : PinRequest::Use::kKeep};
+  const bool may_be_whole = job->groups.size() == 1 && !job->readable;
+  const PinRequest pin{job->moment.list,
+                       may_be_whole ? PinRequest::Use::kKeepIfMore : PinRequest::Use::kKeep};
   auto was_read = [this, job, index, known, done = std::move(done)](Result<PageReply> reply) {
     if (!reply) return done(std::move(reply));
     if (reply->pinned)
@@ -143,7 +170,7 @@ void Lists::cut_at_one_revision(const JobPtr& job, const EngineView::Range& rang
       {.attempts_max = 1});
 }
 
-void Lists::resume_moment(const JobPtr& job) {
+void Lists::read_pins(const JobPtr& job, Callback<ScanResult> done) {
   // A holder that is silent leaves half of the time for a new moment.
   const Micros patience = runtime_.now() + (job->deadline - runtime_.now()) / 2;
   const Freshness fresh{.revision = job->options.read.revision};
@@ -156,7 +183,15 @@ void Lists::resume_moment(const JobPtr& job) {
                        holder == raft::kNobody ? job->deadline : patience, std::move(page));
   };
   const auto pinned = [job](const PartitionMap&) { return job->groups; };
-  scan_groups(routes_.map(), pinned, job->options, source, [this, job](Result<ScanResult> result) {
+  const auto read = [=, this](ScanOptions&& options, Callback<ScanResult>&& was_read) {
+    scan_groups(routes_.map(), pinned, std::move(options), source, std::move(was_read));
+  };
+  if (!job->readable) return read(ScanOptions(job->options), std::move(done));
+  scan_readable(*job->readable, ScanOptions(job->options), read, std::move(done));
+}
+
+void Lists::resume_moment(const JobPtr& job) {
+  read_pins(job, [this, job](Result<ScanResult> result) {
     if (result) return answer(*job, std::move(*result));
     const Errc code = result.error().code;
     if (code == Errc::kOverloaded || code == Errc::kShuttingDown || runtime_.now() >= job->deadline)

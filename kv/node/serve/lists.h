@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "cairn/kv/item.h"
+#include "kv/command/key_set.h"
 #include "kv/node/peers/feature_levels.h"
 #include "kv/node/runtime/node_runtime.h"
 #include "kv/node/serve/list_cuts.h"
@@ -37,7 +38,12 @@ class Lists {
         cuts_(cuts),
         read_page_(std::move(read_page)) {}
 
-  void scan(ScanOptions&& options, Micros deadline, Callback<ScanResult>&& done);
+  using Readable = std::shared_ptr<const KeySet>;
+
+  /// Says whether a list for a user of these rights must be given them, to show one moment.
+  [[nodiscard]] bool pins_parts(const ScanOptions& options, const KeySet& readable) const;
+  /// With `readable` it pins the whole range, and reads only those keys from the pins.
+  void scan(ScanOptions&& options, Micros deadline, Callback<ScanResult>&& done, Readable readable);
 
  private:
   struct Job;
@@ -49,6 +55,7 @@ class Lists {
   void cut_at_one_revision(const JobPtr& job, const EngineView::Range& range,
                            std::vector<PageReply> pages, Callback<std::vector<PageReply>> done);
   void resume_moment(const JobPtr& job);
+  void read_pins(const JobPtr& job, Callback<ScanResult> done);
   void answer(Job& job, ScanResult result);
   void finish(const Job& job);
   /// Reads calls this node nobody.

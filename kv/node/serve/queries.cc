@@ -154,10 +154,10 @@ void Queries::get_past(raft::GroupId group, const std::string& key, const Freshn
   read_past<ReadResult>(group, fresh.revision, deadline, std::move(read), std::move(done));
 }
 
-void Queries::scan(ScanOptions&& options, Callback<ScanResult>&& done) {
+void Queries::scan(ScanOptions&& options, Callback<ScanResult>&& done, Lists::Readable readable) {
   if (auto bad = check_max_age(options.read)) return done(std::move(*bad));
   const Micros deadline = ticker_.deadline_of(options.read.timeout);
-  lists_.scan(std::move(options), deadline, std::move(done));
+  lists_.scan(std::move(options), deadline, std::move(done), std::move(readable));
 }
 
 void Queries::page(ScanRequest request, Micros deadline, Callback<PageReply> done) {

@@ -26,7 +26,8 @@ class Queries {
           ClosedRevisions& closed_revisions, ListCuts& cuts);
 
   void get(std::string&& key, const ReadOptions& options, Callback<ReadResult>&& done);
-  void scan(ScanOptions&& options, Callback<ScanResult>&& done);
+  void scan(ScanOptions&& options, Callback<ScanResult>&& done, Lists::Readable readable = {});
+  [[nodiscard]] const Lists& lists() const { return lists_; }
   /// Freezes all partitions with keys, each of which needs a replica here.
   void view(ReadOptions options, Callback<std::shared_ptr<const PartitionsView>> done);
 

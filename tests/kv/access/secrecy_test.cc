@@ -233,5 +233,30 @@ TEST(Secrecy, IdempotencyKeysAndSessions_BelongToTheirUser) {
   EXPECT_TRUE(submit(bob, numbered).session_unknown);
 }
 
+TEST(FilteredList, ShowsAllItsReadableRangesAtOneRevision) {
+  for (const std::uint32_t partitions : {1U, 3U}) {
+    GuardedStory s(1, 4, partitions);
+    ASSERT_TRUE(s.open());
+    const Caller ann = s.add_user("ann", {on("a/", "r"), on("c/", "r")});
+    const Txn count_up{.then = {TxnOp::add("a/n", 1), TxnOp::add("b/n", 1), TxnOp::add("c/n", 1)}};
+    ASSERT_TRUE(s.ask(1, count_up));
+    for (int round = 0; round < 40; ++round) {
+      const auto counting = s.world.request(1, count_up);
+      s.world.run_for(Time(50 * round));
+      const ScanResult page = s.finish(s.world.scan(round % 4 + 1, {}, ann)).value();
+      ASSERT_EQ(page.items.size(), 2U);
+      EXPECT_EQ(page.items[0].value, page.items[1].value);
+      EXPECT_EQ(page.served.path, ReadPath::kReadIndex);
+      ASSERT_TRUE(s.finish(counting));
+    }
+    const ScanResult first = s.finish(s.world.scan(1, {.limit = 1}, ann)).value();
+    ASSERT_TRUE(s.ask(1, count_up));
+    const ScanResult rest = s.finish(s.world.scan(2, {.cursor = first.next.value()}, ann)).value();
+    EXPECT_EQ(rest.items.at(0).value, first.items.at(0).value);
+    EXPECT_EQ(rest.revision, first.revision);
+    EXPECT_EQ(s.finish(s.world.scan(3, {.count_only = true}, ann)).value().count, 2U);
+  }
+}
+
 }  // namespace
 }  // namespace cairn::kv::sim
