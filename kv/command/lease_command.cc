@@ -218,6 +218,7 @@ Result<LeaseReport> report_of(const Result<Answer>& answer) {
   report->replayed = answer->replayed;
   report->postponed = answer->member == kExpiryPostponed;
   report->by_granter = answer->created;
+  report->has_branches = answer->version != 0;
   return std::move(*report);
 }
 

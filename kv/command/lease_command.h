@@ -64,7 +64,8 @@ struct LeaseCommand {
     kAddBranch,     // at its home: notes that `partition` has a branch
     kFollowHome,    // at a branch that kPrepare made at `revision`: it lives until its home ends it
     kEndBranch,     // at a branch: removes some of its keys; `flag`: the lease has expired
-    kDropBranches,  // at the home of a lease that has ended: all its branches are gone
+    kDropBranches,  // at the home of a lease that has ended: all its branches are gone. With
+                    // `revision` it only answers with that, as `branch`, for the idempotency record
     kMayRevoke,     // at a branch: is refused unless the user may delete its keys
   };
 
@@ -126,8 +127,9 @@ struct LeaseReport {
   Revision revision = 0;
   bool more = false;
   bool replayed = false;
-  bool postponed = false;   // with `more`: what is left waits for a transaction or a handover
-  bool by_granter = false;  // kRevoke: the user who asks is the one who granted the lease
+  bool postponed = false;     // with `more`: what is left waits for a transaction or a handover
+  bool by_granter = false;    // kRevoke: the user who asks is the one who granted the lease
+  bool has_branches = false;  // kRevoke
   std::vector<std::string> keys{};
   std::uint32_t epoch = 0;  // of a read: an older map is wrong about which keys the group has
 };

@@ -150,8 +150,10 @@ std::string encode_replicated(const GroupRecord& record) {
   append_le(out, record.epoch);
   append_level_and_counts(out, record);
   append_sized(out, raft::encode_configuration(record.config));
-  if (record.level >= kFifthLevel && record.ttls_unknown_until != 0)
+  if (record.level < kFifthLevel) return out;
+  if (record.ttls_unknown_until != 0 || record.forgotten_token != 0)
     append_le(out, record.ttls_unknown_until);
+  if (record.forgotten_token != 0) append_le(out, record.forgotten_token);
   return out;
 }
 
@@ -169,8 +171,9 @@ std::optional<GroupRecord> decode_replicated(std::string_view bytes) {
   if (!read_level_and_counts(in, form, record)) return std::nullopt;
   const auto config = raft::decode_configuration(in.sized());
   if (record.level >= kFifthLevel && in.ok() && !in.done()) {
-    record.ttls_unknown_until = in.le<Revision>();
-    if (record.ttls_unknown_until == 0) return std::nullopt;
+    Revision last = record.ttls_unknown_until = in.le<Revision>();
+    if (!in.done()) last = record.forgotten_token = in.le<Revision>();
+    if (last == 0) return std::nullopt;
   }
   if (!in.done() || !config) return std::nullopt;
   record.config = *config;

@@ -112,6 +112,8 @@ struct GroupRecord {
   Revision last_change = 0;
   /// The rise to level 5 sets it. Items that were put up to here do not record their ttl.
   Revision ttls_unknown_until = 0;
+  /// From level 5 on, the highest fencing token that this group or a giver of keys has forgotten.
+  Revision forgotten_token = 0;
   // Local.
   std::uint64_t generation = 0;
   raft::Index installed_index = 0;

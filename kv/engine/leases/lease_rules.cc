@@ -118,6 +118,7 @@ EngineResult<Answer> LeaseRules::remove_keys(LeaseId id, LeaseRecord& lease) {
 Answer LeaseRules::removal_answer(LeaseId id, const LeaseRecord& lease, bool more,
                                   bool waits) const {
   Answer answer = answer_with(id, lease);
+  answer.version = lease.branches.size();
   answer.more = more || waits || has_outdated_map(entry_);
   if (answer.more && !more) answer.member = kExpiryPostponed;
   answer.last_key = postponed_;
@@ -134,6 +135,8 @@ bool LeaseRules::has_only_copies(std::string_view id, const LeaseRecord& lease) 
 
 EngineResult<Answer> LeaseRules::tend_branch(const LeaseCommand& command) {
   using Kind = LeaseCommand::Kind;
+  if (command.kind == Kind::kDropBranches && command.revision != 0)
+    return records_.answer_with({.leases = {{.id = command.id, .branch = command.revision}}});
   const std::string key = numbered_key(command.id);
   auto lease = records_.read<LeaseRecord>(key);
   if (!lease) return lease.error();

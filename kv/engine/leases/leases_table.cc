@@ -53,12 +53,14 @@ class LeaseTable final : public Table {
     return MovingRecords(entry, giver_lease_ms).take(record);
   }
   EngineResult<std::string> summary(Applying& entry) override {
-    return encode_revision(entry.group.record.ttls_unknown_until);
+    const GroupRecord& group = entry.group.record;
+    return encode_revision(group.ttls_unknown_until) + encode_revision(group.forgotten_token);
   }
   EngineResult<void> inherit(Applying& entry, std::string_view summary) override {
     Revision& until = entry.group.record.ttls_unknown_until;
-    until = std::max(until, decode_revision(summary).value_or(0));
-    return {};
+    ByteReader in(summary);
+    until = std::max(until, in.le<Revision>());
+    return MovingRecords(entry).forget_tokens_below(in.le<Revision>());
   }
   EngineResult<void> phase_changed(Applying& /*entry*/, HandoverPhase /*before*/) override {
     timers_.all_locks_changed();

@@ -134,6 +134,9 @@ EngineResult<void> LockRules::ring(std::string_view name, LockRecord& lock) {
     if (auto done = hand_over(name, lock); !done) return done;
     records_.write(name, lock, lock.deadline_ms);
   } else {
+    GroupRecord& group = entry_.group.record;
+    if (group.level >= kFifthLevel)
+      group.forgotten_token = std::max(group.forgotten_token, lock.token);
     records_.remove(name, lock);
   }
   return {};

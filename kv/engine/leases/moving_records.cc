@@ -163,6 +163,9 @@ EngineResult<void> MovingRecords::store_lock(const CopiedRecord& copy) {
   if (!lock) return lock.error();
   const bool moves = records_.in_transit(copy.key);
   if (lock->token < own->token || (own->holder && !moves)) return {};
+  // This group's own keys may have been written under a newer token that it has forgotten.
+  const bool may_be_stale = !own->stored() && lock->token < entry_.group.record.forgotten_token;
+  if (may_be_stale && !(moves && lock->holder)) return {};
   if (!moves) lock->owner = own->owner;
   if (lock->holder ? !moves : own->holder.has_value()) {
     LockRules(entry_).keep_as_fence(copy.key, *lock);
@@ -171,6 +174,21 @@ EngineResult<void> MovingRecords::store_lock(const CopiedRecord& copy) {
   if (!lock->holder) lock->deadline_ms = std::max(lock->deadline_ms, own->deadline_ms);
   records_.write(copy.key, *lock);
   return {};
+}
+
+EngineResult<void> MovingRecords::forget_tokens_below(Revision forgotten) {
+  if (forgotten == 0) return {};
+  Revision& own = entry_.group.record.forgotten_token;
+  own = std::max(own, forgotten);
+  Cursor cursor(entry_.database, entry_.group.prefix(Space::kLock), nullptr, false);
+  for (; cursor.valid(); cursor.next()) {
+    // The cursor lacks this entry's copies, which can only have raised a token.
+    auto lock = records_.decode<LockRecord>(cursor.key(), cursor.value());
+    if (lock && lock->token < forgotten) lock = records_.read<LockRecord>(cursor.key());
+    if (!lock) return lock.error();
+    if (!lock->holder && lock->token < forgotten) records_.remove(cursor.key(), *lock);
+  }
+  return cursor.status();
 }
 
 EngineResult<LeaseId> MovingRecords::find_chosen_id() const {

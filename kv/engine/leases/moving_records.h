@@ -28,6 +28,9 @@ class MovingRecords {
 
   EngineResult<void> take(const CopiedRecord& copy);
   EngineResult<void> drop_if_leftover(const TableRecord& record);
+  /// The giver has forgotten the token `forgotten`, so a lower one may be stale for its keys. A
+  /// fence that goes here is made again at its next use, if the lock's partition confirms it.
+  EngineResult<void> forget_tokens_below(Revision forgotten);
   /// Returns a lease of this group that would be lost if ids had to name homes, or 0.
   [[nodiscard]] EngineResult<LeaseId> find_chosen_id() const;
 

@@ -70,9 +70,11 @@ void append_extensions(std::string& form, const Command& command) {
   append_le(form, command.fence->token);
 }
 
-/// Hashes what makes two requests the same. All attempts of a transaction are the same request.
+/// Hashes what makes two requests the same. All attempts of a transaction are the same request,
+/// and so are all revisions that are offered as the one of a revocation.
 Hash128 request_hash(const Command& command) {
   if (command.txn.attempt) return hash128("attempt");
+  if (lease_kind_of(command) == LeaseCommand::Kind::kDropBranches) return hash128("revoked");
   std::string form;
   append_le(form, static_cast<std::uint8_t>(command.kind));
   append_le(form, static_cast<std::uint8_t>(command.condition.if_absent));

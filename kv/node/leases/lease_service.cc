@@ -60,6 +60,25 @@ void ask_former_home_if_absent(LeaseCalls& calls, const LeaseRequest& revoke, Wa
   };
 }
 
+/// The revision at which all branches are gone is known only after the revocation's own idempotency
+/// record was written, so the home keeps it in a second one. Without that, a later revision is
+/// told.
+void answer_with_first_revision(LeaseCalls& calls, raft::GroupId home, Micros deadline,
+                                Callback<Lease>& done) {
+  done = [&calls, home, deadline, done = std::move(done)](const Result<Lease>& revoked) {
+    if (!revoked) return done(revoked);
+    auto recorded = [lease = *revoked, done](const Result<LeaseReport>& first) mutable {
+      if (first) lease.revision = first->leases.front().branch;
+      done(std::move(lease));
+    };
+    calls.send(home,
+               {.kind = LeaseCommand::Kind::kDropBranches,
+                .id = revoked->id,
+                .revision = revoked->revision},
+               deadline, std::move(recorded), "\nrevoked " + std::to_string(revoked->id));
+  };
+}
+
 Error chosen_id_refused() {
   return {Errc::kBadRequest,
           "with several partitions a grant takes no id: use the one that it answers with"};
@@ -206,13 +225,23 @@ void LeaseService::revoke(LeaseRequest&& request, Warrant warrant, Micros deadli
                           Callback<Lease>&& done) {
   const LeaseId id = request.id;
   const auto begin = [=, this, epoch = routes_.epoch()](const LeaseStanding& home) {
-    revoke_at_home(LeaseRequest(request), warrant, deadline, [=, this](Result<Lease> revoked) {
-      if (!revoked || !branches_.may_exist() || !routes_.known(home_group(id)))
-        return done(std::move(revoked));
-      // The first attempt may have begun under any earlier map.
-      const std::uint32_t since = revoked->replayed ? PartitionMap::kFoundingEpoch : epoch;
-      revoke_branches(home, since, *revoked, deadline, done);
-    });
+    const auto at_home = [=, this](const Result<LeaseReport>& first) {
+      if (!first) return done(first.error());
+      const Lease revoked{.id = id, .revision = first->revision, .replayed = first->replayed};
+      const bool was_one_step =
+          !first->has_branches && !first->more && first->leases.front().ended();
+      if (was_one_step || !branches_.may_exist() || !routes_.known(home_group(id)))
+        return done(revoked);
+      // The first attempt may have begun under any earlier map, and the home may have forgotten its
+      // branches since.
+      std::uint32_t since = epoch;
+      if (revoked.replayed) since = first->has_branches ? 0 : PartitionMap::kFoundingEpoch;
+      Callback<Lease> ended = done;
+      if (first->has_branches && !request.idempotency_key.empty())
+        answer_with_first_revision(calls_, home_group(id), deadline, ended);
+      revoke_branches(home, since, revoked, deadline, ended);
+    };
+    revoke_at_home(LeaseRequest(request), warrant, deadline, at_home);
   };
   if (!branches_.may_exist()) return begin({.id = id});
   auto was_read = [=, this, done = std::move(done)](const Result<LeaseReport>& report) {
@@ -246,16 +275,18 @@ void LeaseService::revoke_branches(const LeaseStanding& before, std::uint32_t ep
 }
 
 void LeaseService::revoke_at_home(LeaseRequest&& request, Warrant warrant, Micros deadline,
-                                  Callback<Lease>&& done) {
+                                  LeaseCalls::Done&& done) {
   const LeaseId id = request.id;
   auto begun = [this, id, warrant, deadline, done = std::move(done)](Result<LeaseReport> report) {
     if (!report) return done(std::move(report).error());
     const LeaseStanding home = report->leases.front();
-    const auto finish = [id, done, replayed = report->replayed](const Result<LeaseReport>& last) {
+    const auto finish = [done, first = *report](const Result<LeaseReport>& last) {
       // Only a branch's first step can be forbidden, and nothing was done before that.
       if (!last && last.error().code == Errc::kForbidden) return done(last.error());
       if (!last) return done(cut_short(last.error()));
-      done(Lease{.id = id, .revision = last->revision, .replayed = replayed});
+      LeaseReport whole = first;
+      whole.revision = last->revision;
+      done(std::move(whole));
     };
     if (report->more) return remove_keys(home_group(id), id, deadline, finish);
     if (home.state != LeaseState::kElsewhere) return finish(report);

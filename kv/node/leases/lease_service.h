@@ -49,9 +49,10 @@ class LeaseService {
                       Callback<Lease>&& done);
   void inspect(raft::GroupId group, LeaseId id, Micros deadline, Callback<Lease> done);
   void revoke(LeaseRequest&& request, Warrant warrant, Micros deadline, Callback<Lease>&& done);
-  /// Does all of a revocation but for the branches that follow the home.
+  /// Does all of a revocation but for the branches that follow the home. Gives the report of its
+  /// first step, with the revision of its last.
   void revoke_at_home(LeaseRequest&& request, Warrant warrant, Micros deadline,
-                      Callback<Lease>&& done);
+                      LeaseCalls::Done&& done);
   /// `before` is what the home said before the revocation, and `epoch` that of the map then.
   void revoke_branches(const LeaseStanding& before, std::uint32_t epoch, Lease revoked,
                        Micros deadline, const Callback<Lease>& done);

@@ -84,11 +84,11 @@ void Prerequisites::bind_next(const std::shared_ptr<Job>& job) {
   while (!job->leases.empty()) {
     const LeaseId id = job->leases.extract(job->leases.begin()).value();
     if (home_of(id, routes_.partitions()) == partition_in(job->group)) continue;
-    const bool was_bound = is_known({job->group, id, {}});
+    const bool was_bound = is_known({job->group, id, {}, 0});
     return leases_.bind(job->group, id, was_bound, job->deadline,
                         [=, this](const Result<void>& bound) {
                           if (bound) {
-                            if (!was_bound) note({job->group, id, {}});
+                            if (!was_bound) note({job->group, id, {}, 0});
                           } else if (bound.error().code == Errc::kCrossPartition)
                             job->lease_elsewhere = true;
                           else if (bound.error().code != Errc::kLeaseNotFound)
@@ -106,12 +106,12 @@ void Prerequisites::bind_next(const std::shared_ptr<Job>& job) {
 /// hears of meanwhile is still remembered when the word arrives, however late that is.
 void Prerequisites::introduce(raft::GroupId group, const Fence& fence, Micros deadline,
                               Callback<Revision> done) {
-  if (routes_.group_of(fence.name) == group || is_known({group, fence.token, fence.name}))
-    return done(fence.token);
+  const Fact fact{group, fence.token, fence.name, routes_.epoch()};
+  if (routes_.group_of(fence.name) == group || is_known(fact)) return done(fence.token);
   const auto heard = [=, this](const Result<LeaseReport>& report) {
     if (!report) return done(report.error());
     if (report->lock.token < fence.token) return done(no_leader("the token came too late"));
-    if (report->lock.token == fence.token) note({group, fence.token, fence.name});
+    if (report->lock.token == fence.token) note(fact);
     done(report->lock.token);
   };
   tell(group, fence, 0, deadline, [=, this](const Result<LeaseReport>& before) {

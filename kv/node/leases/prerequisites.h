@@ -65,8 +65,9 @@ class Prerequisites {
 
  private:
   struct Job;
-  /// A partition, and a lock's name and token or, without a name, a lease.
-  using Fact = std::tuple<raft::GroupId, std::uint64_t, std::string>;
+  /// A partition, and a lock's token and name or, without a name, a lease. A token is known only
+  /// in one epoch of the map, because a handover may remove its fence.
+  using Fact = std::tuple<raft::GroupId, std::uint64_t, std::string, std::uint32_t>;
 
   [[nodiscard]] static std::set<LeaseId> leases_of(const Command& command);
   void bind_next(const std::shared_ptr<Job>& job);

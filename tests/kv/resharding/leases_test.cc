@@ -68,6 +68,11 @@ class TimedStory : public ReshardStory {
     return finish(world.get(1, key)).value().item.value().mod_revision;
   }
 
+  std::string key_in(std::uint32_t partition, std::string key) {
+    while (world.node(1).ring(key).partition != partition) key += 'x';
+    return key;
+  }
+
   const std::string moving = key_that(true), staying = key_that(false);
 };
 
@@ -283,6 +288,59 @@ TEST(MovingLocksTest, Fence_RefusesTheOlderTokenAndPassesTheNewer_WhereverKeyAnd
     EXPECT_EQ(s.get(2, s.moving, {.fence = newer}), "v");
     EXPECT_TRUE(s.put_with(s.staying, {.fence = newer}));
   }
+}
+
+TEST(MovingLocksTest, OlderToken_StaysRefused_WhenOneSideOfAMergeHasForgottenTheNewer) {
+  for (const std::uint32_t forgetting : {0U, 1U}) {
+    TimedStory s(10, 2, 1);
+    const std::string name = s.key_in(forgetting, "lock"), guarded = s.key_in(forgetting, "a");
+    const std::string other = s.key_in(1 - forgetting, "b");
+    const Fence older{name, s.ask(1, s.claim(name)).value().token};
+    ASSERT_TRUE(s.put_with(other, {.fence = older}) && s.release(name, older.token));
+    const Fence newer{name, s.ask(1, s.claim(name)).value().token};
+    ASSERT_TRUE(s.put_with(guarded, {.fence = newer}) && s.release(name, newer.token));
+    for (int use = 0; use < 3; ++use) {
+      s.world.run_for(seconds{45});
+      ASSERT_TRUE(s.put_with(other, {.fence = older}));
+    }
+    ASSERT_TRUE(s.world.stop(1) && s.up() && s.reshard(1));
+    EXPECT_EQ(code_of(s.finish(s.world.put(1, guarded, "w", {.fence = older}))), Errc::kStaleToken);
+  }
+}
+
+TEST(MovingLocksTest, TokenOfALockThatIsStillHeld_Passes_ThoughLaterTokensAreForgotten) {
+  TimedStory s(11, 2, 1);
+  const std::string name = s.key_in(0, "held"), brief = s.key_in(0, "brief");
+  LockRequest for_long = s.claim(name);
+  for_long.ttl = seconds{600};
+  const Fence held{name, s.ask(1, for_long).value().token};
+  ASSERT_TRUE(s.release(brief, s.ask(1, s.claim(brief)).value().token));
+  s.world.run_for(seconds{135});
+  for (const std::uint32_t count : {3U, 2U, 4U, 1U}) {
+    ASSERT_TRUE(s.reshard(count));
+    for (std::uint32_t partition = 0; partition < count; ++partition)
+      EXPECT_TRUE(s.put_with(s.key_in(partition, "k"), {.fence = held})) << count;
+  }
+}
+
+TEST(MovingLeasesTest, RepeatedRevoke_GetsItsFirstRevision) {
+  TimedStory s(12, 2);
+  const auto revoke = [&s](LeaseId id) {
+    return s
+        .ask(1, LeaseRequest{.action = LeaseRequest::Action::kRevoke,
+                             .id = id,
+                             .idempotency_key = std::to_string(id)})
+        .value()
+        .revision;
+  };
+  const std::string at_home = s.key_in(0, "a"), elsewhere = s.key_in(1, "b");
+  const LeaseId local = s.grant(seconds{60}, at_home), spanning = s.grant(seconds{60}, at_home);
+  ASSERT_TRUE(s.put_with(at_home, {.lease = local}) && s.put_with(elsewhere, {.lease = spanning}));
+  const Revision local_gone = revoke(local), spanning_gone = revoke(spanning);
+  EXPECT_EQ(revoke(spanning), spanning_gone);
+  ASSERT_TRUE(s.reshard(3));
+  EXPECT_EQ(revoke(local), local_gone);
+  EXPECT_EQ(revoke(spanning), spanning_gone);
 }
 
 }  // namespace
