@@ -277,7 +277,9 @@ void MergedWatches::poll_lane(const FeedPtr& feed, std::size_t index, bool catch
   const auto poll = std::make_shared<Poll>();
   poll->filter = feed->filter;
   poll->filter.group = lane.group;
-  poll->position = lane.position;
+  // What the waiting poll has passed is not read again, since it may be gone by now.
+  poll->position = std::max(lane.position, lane.waiting ? host_.passed_by(*lane.waiting) : 0);
+  poll->moved = *poll->position > lane.position;
   poll->terms = {.epoch = lane.epoch, .ends_at_progress = catches_up};
   poll->wait_until = runtime_.now() + kLaneWait;
   poll->timeout = options_.timeout;

@@ -32,6 +32,8 @@ class PollHost {
  public:
   /// Begins a poll of one partition that is no watcher's own.
   virtual void begin_lane_poll(const PollPtr& poll) = 0;
+  /// Returns the revision up to which a waiting poll is known to have no events.
+  [[nodiscard]] virtual Revision passed_by(const Poll& poll) const = 0;
   /// Goes on with a watcher's poll in that group.
   virtual void route(const PollPtr& poll, raft::GroupId group) = 0;
   /// Ends a poll with these events, and with its position as the batch's revision.

@@ -132,6 +132,7 @@ class Watches final : private PollHost {
   [[nodiscard]] Revision head_of(raft::GroupId group) const;
   [[nodiscard]] ReadBounds bounds_of(const Poll& poll, Revision head) const;
   void begin_lane_poll(const PollPtr& poll) override;
+  [[nodiscard]] Revision passed_by(const Poll& poll) const override;
   void advance(const PollPtr& poll);
   [[nodiscard]] bool find_position(const PollPtr& poll, Revision head);
   [[nodiscard]] bool skips_quiet_time(Poll& poll) const;

@@ -66,13 +66,18 @@ void Watches::park(const PollPtr& poll) {
   set_alarm();
 }
 
+Revision Watches::passed_by(const Poll& poll) const {
+  if (!poll.parking || !poll.parking->by_range || !needs_.data.shared_engine())
+    return *poll.position;
+  const Revision offered = partitions_.at(poll.filter.group).offered;
+  return std::max(*poll.position, bounds_of(poll, offered).settled);
+}
+
 void Watches::unpark(Poll& poll) {
   Partition& partition = partitions_[poll.filter.group];
-  if (poll.parking->by_range && needs_.data.shared_engine()) {
-    const Revision reached = bounds_of(poll, partition.offered).settled;
-    poll.moved = poll.moved || reached > *poll.position;
-    poll.position = std::max(*poll.position, reached);
-  }
+  const Revision passed = passed_by(poll);
+  poll.moved = poll.moved || passed > *poll.position;
+  poll.position = passed;
   const Poll::Parking parking = *std::exchange(poll.parking, std::nullopt);
   wake_times_.erase(parking.by_time);
   if (!parking.by_range) {
