@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <utility>
 
 #include "cairn/kv/error.h"
@@ -24,10 +25,13 @@ namespace cairn::kv {
   return no_leader("no leader that decides about it can be reached");
 }
 
+inline constexpr std::string_view kUndecidedDetail =
+    "an undecided transaction holds one of the keys, and waits for ";
+
 /// `decider` names the partition that the transaction waits for, and may be empty.
 [[nodiscard]] inline Error still_undecided(const std::string& decider) {
   if (decider.empty()) return no_leader("undecided transactions hold one of the keys: try again");
-  return no_leader("an undecided transaction holds one of the keys, and waits for " + decider);
+  return no_leader(std::string(kUndecidedDetail) + decider);
 }
 
 [[nodiscard]] inline Error overloaded(std::string detail) {

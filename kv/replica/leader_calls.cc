@@ -1,6 +1,9 @@
 #include "kv/replica/leader_calls.h"
 
+#include <chrono>
 #include <vector>
+
+#include "kv/replica/errors.h"
 
 namespace cairn::kv {
 
@@ -32,6 +35,12 @@ void LeaderCalls::start(const CallPtr& call) {
 void LeaderCalls::attempt_ended(Call& call) const {
   call.under_way = false;
   call.idle_since = runtime_.now();
+}
+
+bool LeaderCalls::explains_timeout(const Call& call, const Error& refusal) const {
+  constexpr Micros kAttemptNeeds = std::chrono::milliseconds{250};
+  return refusal.detail.starts_with(kUndecidedDetail) &&
+         runtime_.now() + kAttemptNeeds >= call.deadline;
 }
 
 void LeaderCalls::attempt(const CallPtr& call) {

@@ -48,6 +48,9 @@ class LeaderCalls {
       : runtime_(runtime), retry_after_(retry_after) {}
   void start(const CallPtr& call);
   void attempt_ended(Call& call) const;
+  /// Says whether a refusal names the partition that holds the call up, and the deadline is too
+  /// near for another attempt.
+  [[nodiscard]] bool explains_timeout(const Call& call, const Error& refusal) const;
 
  private:
   /// Chooses whom the next attempt asks; nobody postpones it.

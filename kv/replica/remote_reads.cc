@@ -100,7 +100,8 @@ void RemoteReads::send(const CallPtr& call, NodeNumber to) {
                      page->from = to;
                    const auto* refusal = reply ? std::get_if<Refusal>(&*reply) : nullptr;
                    if (reply && refusal == nullptr) return call->end(std::move(*reply));
-                   if (refusal != nullptr && final_refusal(*refusal))
+                   if (refusal != nullptr &&
+                       (final_refusal(*refusal) || explains_timeout(*call, refusal->error)))
                      return call->end(refusal->error);
                    leaders_.redirected(call->group, to, refusal != nullptr ? refusal->leader : 0);
                  });

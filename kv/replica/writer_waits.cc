@@ -1,5 +1,7 @@
 #include "kv/replica/writer_waits.h"
 
+#include <algorithm>
+#include <chrono>
 #include <utility>
 
 #include "kv/engine/core/undecided.h"
@@ -9,6 +11,7 @@ namespace cairn::kv {
 namespace {
 
 constexpr std::size_t kWriterWaitsMax = 65'536;
+constexpr Micros kRefusalAheadMax = std::chrono::milliseconds{100};
 
 }  // namespace
 
@@ -35,6 +38,8 @@ bool WriterWaits::is_over(raft::GroupId group, const Wait& wait,
 
 void WriterWaits::await(raft::GroupId group, KeyRange range, Revision upto, Micros deadline,
                         Done done) {
+  // A node that has forwarded the read must hear the reason before its own deadline.
+  deadline -= std::clamp((deadline - runtime_.now()) / 8, Micros{0}, kRefusalAheadMax);
   Wait wait{std::move(range), upto, deadline, std::move(done)};
   if (std::optional<Error> error; is_over(group, wait, error)) return wait.done(std::move(error));
   if (size_ >= kWriterWaitsMax)

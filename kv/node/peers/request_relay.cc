@@ -94,7 +94,8 @@ void RequestRelay::send(const CallPtr& call, NodeNumber to) {
                    const auto* refusal = std::get_if<Refusal>(&*reply);
                    if (refusal == nullptr)
                      call->end(std::move(*reply));
-                   else if (is_moved(refusal->error) || !concerns_the_node(refusal->error.code))
+                   else if (is_moved(refusal->error) || !concerns_the_node(refusal->error.code) ||
+                            explains_timeout(*call, refusal->error))
                      call->end(refusal->error);
                  });
 }

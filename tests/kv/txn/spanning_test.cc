@@ -136,6 +136,10 @@ TEST(Spanning, WhileTheDecidingPartitionIsDown_OnlyTheLockedKeysWait) {
   EXPECT_THAT(held.detail, HasSubstr("partition 0"));
   EXPECT_THAT(bank.get(at, bank.bob), HasSubstr("partition 0"));
   EXPECT_THAT(bank.accounts(at).error().detail, HasSubstr("partition 0"));
+  const NodeId without_bob = 6 - decider - at;
+  EXPECT_THAT(bank.get(without_bob, bank.bob), HasSubstr("partition 0"));
+  EXPECT_THAT(bank.ask(without_bob, Txn{.then = {TxnOp::get(bank.bob)}}).error().detail,
+              HasSubstr("partition 0"));
   EXPECT_EQ(bank.metric(at, "cairn_txn_undecided"), 1);
   EXPECT_GT(bank.metric(at, "cairn_txn_undecided_oldest_seconds"), 1);
 
@@ -215,6 +219,19 @@ TEST(Spanning, InAnIdleCluster_EventsDoNotWaitForHeartbeats) {
     waited += waiting->answered - put->invoked;
   }
   EXPECT_LT(waited / 8, milliseconds{25});
+}
+
+TEST(Spanning, AWatcherThatKeepsUp_NeedsNoEventsOfOtherKeys) {
+  WatchStory story(1, 3, [](Options& options) {
+    options.partitions = 4;
+    options.watch_window = seconds{1};
+  });
+  ASSERT_TRUE(story.up() && story.at_level());
+  const auto waiting = story.await(1, story.begin(1, {.prefix = "w/"}));
+  story.put_many(1, 0, 20);
+  story.world.run_for(seconds{5});
+  ASSERT_TRUE(story.put(1, "w/a", "1"));
+  EXPECT_EQ(story.lines(waiting), Lines{"w/a=1"});
 }
 
 TEST(Spanning, AtRest_ListsAndWatchersWriteNothing) {
