@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "kv/command/lease_command.h"
 #include "kv/command/limits.h"
 #include "kv/command/txn_codec.h"
 #include "kv/engine/core/cut_point.h"
@@ -230,9 +231,12 @@ EngineResult<Answer> Applier::raise_level(Group& group, FeatureLevel level) {
   if (auto done = label_.raise(level); !done) return done.error();
   const FeatureLevel before = std::exchange(group.record.level, level);
   if (before < kCoordinationLevel) group.record.last_change = group.record.last_revision;
-  // Levels 3 and 4 have ttls, but their items do not record them.
-  if (before >= kCoordinationLevel && before < kFifthLevel && level >= kFifthLevel)
+  // Levels 3 and 4 record neither an item's ttl, nor which fencing tokens they have forgotten.
+  if (before >= kCoordinationLevel && before < kFifthLevel && level >= kFifthLevel) {
+    constexpr Revision kRemembered = Revision{kFenceMemoryMs} << kRevisionCounterBits;
     group.record.ttls_unknown_until = group.record.last_change;
+    group.record.forgotten_token = std::max(group.record.last_revision, kRemembered) - kRemembered;
+  }
   if (auto done = group.open_tables(database_); !done) return done.error();
   for (const auto& [type, table] : group.tables)
     if (type->since > before)

@@ -64,7 +64,8 @@ std::optional<Pins::Moment> Pins::resume(std::uint64_t list, raft::GroupId group
   const Queue::iterator pin = found->second;
   pin->used = now;
   pin->continued = true;
-  move_to_front(pin, true);
+  active_.splice(active_.begin(), queue_of(*pin), pin);
+  pin->active = true;
   trim();
   return pin->moment;
 }
@@ -91,10 +92,12 @@ bool Pins::replace(std::uint64_t list, raft::GroupId group,
 void Pins::finish(std::uint64_t list) {
   for (auto it = by_key_.lower_bound({list, 0}); it != by_key_.end() && it->first.first == list;) {
     const Queue::iterator pin = (it++)->second;
-    if (pin->continued)
-      move_to_front(pin, false);
-    else
+    if (pin->continued) {
+      spare_.splice(spare_.end(), queue_of(*pin), pin);
+      pin->active = false;
+    } else {
       drop(pin);
+    }
   }
   trim();
 }
@@ -135,12 +138,6 @@ bool Pins::usable(const Pin& pin, Micros now) const {
   const Replica* replica = replicas_.find(pin.key.second);
   return now < pin.used + kLife && replica != nullptr && replica->may_show() &&
          replica->installed() == pin.installed;
-}
-
-void Pins::move_to_front(Queue::iterator pin, bool active) {
-  Queue& from = queue_of(*pin);
-  pin->active = active;
-  queue_of(*pin).splice(queue_of(*pin).begin(), from, pin);
 }
 
 Pins::Queue::iterator Pins::drop(Queue::iterator pin) {

@@ -77,7 +77,6 @@ class Pins {
 
   [[nodiscard]] bool usable(const Pin& pin, Micros now) const;
   [[nodiscard]] Queue& queue_of(const Pin& pin) { return pin.active ? active_ : spare_; }
-  void move_to_front(Queue::iterator pin, bool active);
   Queue::iterator drop(Queue::iterator pin);
   void trim();
 

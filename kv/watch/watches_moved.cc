@@ -135,7 +135,8 @@ void Watches::was_read_as_former(const PollPtr& poll, EventsRead read) {
 
 /// Leaves the poll to other nodes, since this one has no replica that may answer it.
 void Watches::pass_on(const PollPtr& poll) {
-  if (!poll->for_peer) return ask_peers(poll, {});
+  const bool has_progress = poll->terms.ends_at_progress && poll->moved;
+  if (!poll->for_peer && !has_progress) return ask_peers(poll, {});
   poll->moved ? answer(poll, {}, true) : end(poll, no_leader());
 }
 

@@ -135,8 +135,11 @@ bool LeaseRules::has_only_copies(std::string_view id, const LeaseRecord& lease) 
 
 EngineResult<Answer> LeaseRules::tend_branch(const LeaseCommand& command) {
   using Kind = LeaseCommand::Kind;
-  if (command.kind == Kind::kDropBranches && command.revision != 0)
+  if (command.kind == Kind::kDropBranches && command.revision != 0) {
+    entry_.may_repeat = command.flag;  // It was only looking for the idempotency record.
+    if (command.flag) return refused_with(Errc::kLeaseNotFound);
     return records_.answer_with({.leases = {{.id = command.id, .branch = command.revision}}});
+  }
   const std::string key = numbered_key(command.id);
   auto lease = records_.read<LeaseRecord>(key);
   if (!lease) return lease.error();

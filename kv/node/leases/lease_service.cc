@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <functional>
 #include <utility>
 #include <variant>
 #include <vector>
@@ -60,23 +61,32 @@ void ask_former_home_if_absent(LeaseCalls& calls, const LeaseRequest& revoke, Wa
   };
 }
 
-/// The revision at which all branches are gone is known only after the revocation's own idempotency
-/// record was written, so the home keeps it in a second one. Without that, a later revision is
-/// told.
-void answer_with_first_revision(LeaseCalls& calls, raft::GroupId home, Micros deadline,
-                                Callback<Lease>& done) {
-  done = [&calls, home, deadline, done = std::move(done)](const Result<Lease>& revoked) {
-    if (!revoked) return done(revoked);
-    auto recorded = [lease = *revoked, done](const Result<LeaseReport>& first) mutable {
-      if (first) lease.revision = first->leases.front().branch;
-      done(std::move(lease));
-    };
-    calls.send(home,
-               {.kind = LeaseCommand::Kind::kDropBranches,
-                .id = revoked->id,
-                .revision = revoked->revision},
-               deadline, std::move(recorded), "\nrevoked " + std::to_string(revoked->id));
+/// The revision at which all keys are gone is known only after the revocation's own idempotency
+/// record was written, so the home keeps it in a second one. `rest` runs unless that one exists.
+void finish_revocation_once(LeaseCalls& calls, const Lease& begun, Micros deadline,
+                            const std::function<void(const Callback<Lease>&)>& rest,
+                            const Callback<Lease>& done) {
+  const auto ask_home = [&calls, deadline, done](Lease lease, bool only_looks, auto otherwise) {
+    calls.send(
+        partition_group(home_of(lease.id)),
+        {.kind = LeaseCommand::Kind::kDropBranches,
+         .flag = only_looks,
+         .id = lease.id,
+         .revision = lease.revision},
+        deadline,
+        [=](const Result<LeaseReport>& first) mutable {
+          if (!first) return otherwise();
+          lease.revision = first->leases.front().branch;
+          done(std::move(lease));
+        },
+        "\nrevoked " + std::to_string(lease.id));
   };
+  const auto finish = [=] {
+    rest([=](const Result<Lease>& revoked) {
+      revoked ? ask_home(*revoked, false, [=] { done(revoked); }) : done(revoked);
+    });
+  };
+  begun.replayed ? ask_home(begun, true, finish) : finish();
 }
 
 Error chosen_id_refused() {
@@ -236,10 +246,10 @@ void LeaseService::revoke(LeaseRequest&& request, Warrant warrant, Micros deadli
       // branches since.
       std::uint32_t since = epoch;
       if (revoked.replayed) since = first->has_branches ? 0 : PartitionMap::kFoundingEpoch;
-      Callback<Lease> ended = done;
-      if (first->has_branches && !request.idempotency_key.empty())
-        answer_with_first_revision(calls_, home_group(id), deadline, ended);
-      revoke_branches(home, since, revoked, deadline, ended);
+      const auto rest =
+          std::bind_front(&LeaseService::revoke_branches, this, home, since, revoked, deadline);
+      if (request.idempotency_key.empty() || !branches_.in_use()) return rest(done);
+      finish_revocation_once(calls_, revoked, deadline, rest, done);
     };
     revoke_at_home(LeaseRequest(request), warrant, deadline, at_home);
   };

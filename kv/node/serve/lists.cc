@@ -93,7 +93,7 @@ void Lists::begin_moment(const JobPtr& job) {
     first.count_only = false;
     was_read = [this, job, was_read](const Result<ScanResult>& pinned) {
       if (!pinned) return was_read(pinned);
-      read_pins(job, [was_read, served = pinned->served](Result<ScanResult> result) {
+      read_pins(job, job->deadline, [was_read, served = pinned->served](Result<ScanResult> result) {
         if (result) result->served = served;
         was_read(std::move(result));
       });
@@ -170,9 +170,7 @@ void Lists::cut_at_one_revision(const JobPtr& job, const EngineView::Range& rang
       {.attempts_max = 1});
 }
 
-void Lists::read_pins(const JobPtr& job, Callback<ScanResult> done) {
-  // A holder that is silent leaves half of the time for a new moment.
-  const Micros patience = runtime_.now() + (job->deadline - runtime_.now()) / 2;
+void Lists::read_pins(const JobPtr& job, Micros patience, Callback<ScanResult> done) {
   const Freshness fresh{.revision = job->options.read.revision};
   // One failure begins a new moment at once, while the other partitions are still being asked.
   const auto source = [=, this, moment = job->moment](std::size_t index, raft::GroupId group,
@@ -191,7 +189,9 @@ void Lists::read_pins(const JobPtr& job, Callback<ScanResult> done) {
 }
 
 void Lists::resume_moment(const JobPtr& job) {
-  read_pins(job, [this, job](Result<ScanResult> result) {
+  // A holder that is silent leaves half of the time for a new moment.
+  const Micros patience = runtime_.now() + (job->deadline - runtime_.now()) / 2;
+  read_pins(job, patience, [this, job](Result<ScanResult> result) {
     if (result) return answer(*job, std::move(*result));
     const Errc code = result.error().code;
     if (code == Errc::kOverloaded || code == Errc::kShuttingDown || runtime_.now() >= job->deadline)

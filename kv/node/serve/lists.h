@@ -55,7 +55,7 @@ class Lists {
   void cut_at_one_revision(const JobPtr& job, const EngineView::Range& range,
                            std::vector<PageReply> pages, Callback<std::vector<PageReply>> done);
   void resume_moment(const JobPtr& job);
-  void read_pins(const JobPtr& job, Callback<ScanResult> done);
+  void read_pins(const JobPtr& job, Micros patience, Callback<ScanResult> done);
   void answer(Job& job, ScanResult result);
   void finish(const Job& job);
   /// Reads calls this node nobody.

@@ -166,6 +166,20 @@ TEST(Spanning, APartitionWithoutALeader_MakesNobodyLockKeysElsewhere_AndGetsNoLe
   for (int i = 0; i < 20; ++i) EXPECT_TRUE(bank.ask(at, grant));
 }
 
+TEST(Spanning, ARepeatedRevocation_NeedsOnlyTheLeasesHome) {
+  Bank bank(1, 3, 3, 1);
+  ASSERT_TRUE(bank.open());
+  using Action = LeaseRequest::Action;
+  const NodeId home = bank.world.leader(1);
+  const LeaseRequest grant{.action = Action::kGrant, .ttl = seconds{60}, .near = bank.alice};
+  const LeaseRequest revoke{
+      .action = Action::kRevoke, .id = bank.ask(home, grant).value().id, .idempotency_key = "once"};
+  ASSERT_TRUE(bank.finish(bank.world.put(home, bank.bob, "1", {.lease = revoke.id})));
+  const Revision gone = bank.ask(home, revoke).value().revision;
+  bank.world.crash(bank.world.leader(bank.bobs_group), CrashKind::kProcess);
+  EXPECT_EQ(bank.ask(home, revoke).value().revision, gone);
+}
+
 TEST(Spanning, RightAfterATransaction_ItsLeaseListsAllKeys_AndUsageCountsThem) {
   Bank bank(1, 3, 3);
   ASSERT_TRUE(bank.open());
