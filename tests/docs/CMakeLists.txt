@@ -9,6 +9,14 @@ set_tests_properties(docs_pages docs_examples PROPERTIES LABELS style TIMEOUT 12
 if(CAIRN_SANITIZE)
   return()  # The pages' commands have the deadlines of an optimised build.
 endif()
+
+file(GLOB manual ${PROJECT_SOURCE_DIR}/docs/*.md)
+set(examples ${CMAKE_CURRENT_BINARY_DIR}/examples.cc)
+add_custom_command(OUTPUT ${examples} COMMAND ${python} ${here}/examples_program.py ${examples}
+                   DEPENDS examples_program.py ${manual})
+cairn_test(docs_examples_test LIBS cairn::sim LABELS unit simulated SOURCES ${examples})
+target_compile_options(docs_examples_test PRIVATE -Wno-unused-variable -Wno-shadow)
+
 add_test(NAME docs_reference COMMAND ${python} ${here}/reference_test.py)
 add_test(NAME docs_commands COMMAND ${python} ${here}/commands_test.py)
 add_test(NAME docs_commands_full COMMAND ${python} ${here}/commands_test.py --full)

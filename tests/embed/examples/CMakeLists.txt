@@ -14,6 +14,18 @@ foreach(example cache configuration election fencing job_queue transfer)
     target_precompile_headers(${example} REUSE_FROM cache)
   endif()
   add_test(NAME ${example} COMMAND ${example})
+
+  # The same program must work on eight partitions.
+  file(READ ${example}.cc source)
+  string(REPLACE "start(1)" "start(1, [](Options& o) { o.partitions = 8; })" changed "${source}")
+  if(changed STREQUAL source)
+    message(FATAL_ERROR "${example}.cc does not call TestCluster::start(1)")
+  endif()
+  file(WRITE ${PROJECT_BINARY_DIR}/${example}_on_eight.cc "${changed}")
+  add_executable(${example}_on_eight ${PROJECT_BINARY_DIR}/${example}_on_eight.cc)
+  target_link_libraries(${example}_on_eight PRIVATE cairn::kv)
+  target_precompile_headers(${example}_on_eight REUSE_FROM cache)
+  add_test(NAME ${example}_on_eight COMMAND ${example}_on_eight)
 endforeach()
 
 # The coroutines of the example ../add_subdirectory work with the installed package as well.

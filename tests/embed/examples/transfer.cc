@@ -11,9 +11,8 @@ using namespace cairn::kv;
 Result<bool> transfer(KeyValue& kv, const std::string& order, const std::string& from,
                       const std::string& to, std::int64_t amount) {
   const auto move_money = [&](Transaction& t) {
-    // The common {tag} keeps all accounts in one partition.
-    if (t.number("{bank}" + from) < amount) return t.abort();
-    t.add("{bank}" + from, -amount).add("{bank}" + to, amount);
+    if (t.number("bank/" + from) < amount) return t.abort();
+    t.add("bank/" + from, -amount).add("bank/" + to, amount);
   };
   const auto result = kv.transact(move_money, {.idempotency_key = order});
   if (!result) return result.error();
@@ -23,7 +22,7 @@ Result<bool> transfer(KeyValue& kv, const std::string& order, const std::string&
 int main() {
   auto cluster = TestCluster::start(1).value();
   KeyValue& kv = cluster.node(1);
-  kv.put("{bank}alice", "100").value();
+  kv.put("bank/alice", "100").value();
 
   const bool paid = transfer(kv, "order-1", "alice", "bob", 70).value();
   const bool repeated = transfer(kv, "order-1", "alice", "bob", 70).value();
@@ -34,7 +33,7 @@ int main() {
     balances += account.key + " " + account.value + "\n";
     return true;
   };
-  kv.for_each({.prefix = "{bank}"}, note).value();
+  kv.for_each({.prefix = "bank/"}, note).value();
   std::cout << balances;
-  return paid && repeated && !overdrawn && balances == "{bank}alice 30\n{bank}bob 70\n" ? 0 : 1;
+  return paid && repeated && !overdrawn && balances == "bank/alice 30\nbank/bob 70\n" ? 0 : 1;
 }

@@ -1,1 +1,1 @@
-cairn_test(kv_saga_test LIBS cairn::kv SOURCES saga_test.cc)
+cairn_test(kv_saga_test LIBS cairn::kv cairn::sim SOURCES saga_test.cc)

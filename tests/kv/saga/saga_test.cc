@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "cairn/kv/sim/cluster.h"
 #include "kv/saga/record.h"
 
 namespace cairn::kv {
@@ -206,6 +207,34 @@ TEST_F(SagaTest, BadNames_AndOtherSteps_AreRefusedBeforeAnythingRuns) {
   did.clear();
   EXPECT_EQ(other.run("7").error().code, Errc::kConfiguration);
   EXPECT_TRUE(did.empty());
+}
+
+TEST(SagaOnPartitionsTest, StepsThatSpanPartitions_AreDoneOnce_OrUndone) {
+  cairn::sim::Cluster cluster(1, {.adjust = [](Options& options) { options.partitions = 8; }});
+  ASSERT_TRUE(cluster.start());
+  KeyValue& kv = cluster.node(1);
+  // Each transfer loses its first answer, and so is sent twice.
+  const auto transfer = [&kv](std::int64_t amount) {
+    return [&kv, amount](const SagaCall& call) {
+      const auto paid =
+          kv.txn({.then = {TxnOp::add("buyer/" + call.id, -amount), TxnOp::add("shop", amount)},
+                  .idempotency_key = call.idempotency_key});
+      return paid.value().replayed ? SagaAnswer::done() : SagaAnswer::again("no answer");
+    };
+  };
+  const auto ship = [](const SagaCall& call) {
+    return call.input == "tea" ? SagaAnswer::done() : SagaAnswer::failed("sold out");
+  };
+  Saga orders(kv, "order", {{"pay", transfer(5), transfer(-5)}, {"ship", ship, {}}});
+  for (int i = 0; i < 8; ++i) {
+    const bool in_stock = i % 2 == 0;
+    const std::string id = std::to_string(i);
+    EXPECT_EQ(orders.run(id, in_stock ? "tea" : "cake").value().state,
+              in_stock ? SagaState::kDone : SagaState::kUndone);
+    EXPECT_EQ(kv.get("buyer/" + id).value().value().value, in_stock ? "-5" : "0");
+  }
+  EXPECT_EQ(kv.get("shop").value().value().value, "20");
+  EXPECT_TRUE(orders.unfinished().value().empty());
 }
 
 TEST(SagaRecordTest, Text_IsReadBack_AndNothingElseIsTaken) {

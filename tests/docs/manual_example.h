@@ -1,0 +1,61 @@
+// What the manual's C++ examples take for given: a simulated cluster, and the names that they use.
+// The test's parameter is the number of partitions.
+#pragma once
+
+#include <gtest/gtest.h>
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <iostream>
+#include <optional>
+#include <string>
+
+#include "cairn/kv/sim/cluster.h"
+
+namespace cairn::kv {
+
+class ManualExample : public testing::TestWithParam<std::uint32_t> {
+ protected:
+  /// An example throws if one of its calls fails.
+  void run(const std::function<void()>& example) {
+    store.put("alice", "100").value();
+    example();
+  }
+  /// A watcher must go on, past a change, until the cluster's time is over.
+  void run_watcher(const std::function<void()>& example) {
+    cluster_.at(cluster_.now() + std::chrono::seconds{1}, [this] {
+      cluster_.async_put(2, "config/color", "blue", {}, [](const Result<PutResult>&) {});
+    });
+    testing::internal::CaptureStdout();
+    try {
+      example();
+    } catch (const std::exception& ended) {
+      std::cerr << ended.what() << '\n';
+    }
+    EXPECT_EQ(testing::internal::GetCapturedStdout(), "config/color\n");
+    EXPECT_TRUE(cluster_.out_of_time());
+  }
+
+  static std::string one_less(const std::optional<Item>& /*stock*/) { return "6"; }
+  static void update_copy(const Event& event) { std::cout << event.item.key << '\n'; }
+
+ private:
+  KeyValue& start() {
+    EXPECT_TRUE(cluster_.start());
+    return cluster_.node(1);
+  }
+
+  cairn::sim::Cluster cluster_{1,
+                               {.adjust = [](Options& options) { options.partitions = GetParam(); },
+                                .time_max = std::chrono::seconds{20}}};
+
+ protected:
+  KeyValue& store = start();
+  KeyValue& client = store;
+  const Lock lock = store.lock("stock").value();
+  const Revision revision = store.put("n", "4").value().revision;
+  const std::string header = "00-11111111111111111111111111111111-2222222222222222-01";
+};
+
+}  // namespace cairn::kv
