@@ -120,8 +120,11 @@ class Pages(unittest.TestCase):
         again.section, again.work, again.peer = "growth", "puts with five nodes", "three nodes"
         alone = measured(1, [51], [50], unit="MB/s", note="under puts")
         alone.work, alone.peer = "catch-up", "the aim"
-        found = results([*self.rows, again, alone])
+        transfers = measured(0.3, [10], [40])
+        transfers.section, transfers.work, transfers.peer = "spanning-txn", "transfers", "puts"
+        found = results([*self.rows, again, alone, transfers])
         text = page.published(found)
+        self.assertIn("| transfers | 10/s |  | puts | 0.25× |", text)
         self.assertIn("| 65/s | 10/s | etcd | 6.50× | 6.00–7.00 |\n", text)
         self.assertIn("| puts with five nodes |  |  | three nodes | 0.50× |", text)
         self.assertIn("| catch-up (under puts) | 51.0 MB/s |  |  |  |  |\n", text)

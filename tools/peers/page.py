@@ -36,8 +36,8 @@ def aim(row):
 def quiet_or_not(busiest):
     if busiest < QUIET:
         return "The machine was quiet before each run."
-    return (f"**Before some run the machine was {busiest:.0%} busy**, with others' work or with "
-            "tables still to be merged: take the figures with care.")
+    return (f"At the start of one run the machine was {busiest:.0%} busy, with other programs or "
+            "with merging tables, so mind the spread.")
 
 
 def span(values):
@@ -50,7 +50,7 @@ def conditions(results):
     commands = "`, `".join(dict.fromkeys(results.commands))
     commits = ", ".join(dict.fromkeys(row.cairn for row in rows))
     rounds = span([len(row.ours) for row in rows])
-    return [f"What `{commands}` said in {sum(results.took.values()) / 60:.0f} minutes on "
+    return [f"Measured by `{commands}` in {sum(results.took.values()) / 60:.0f} minutes on "
             + "{date}: Cairn {}; etcd {etcd}, Redis {redis}, wrk {wrk}; {cpu}, {cores} cores, "
             "{memory_mib:,} MiB, Linux {kernel}, {filesystem}. Servers and load generator share "
             "the cores.".format(commits, **results.environment), "",
@@ -78,8 +78,8 @@ def markdown(results):
 
 
 def published(results):
-    """The table for users, without aims. Only the section "puts" gives rates of puts on three
-    nodes: other sections measure them again, at another time, to get their ratios."""
+    """The table for users, without aims. Only the sections "puts" and "gets" give those rates on
+    three nodes: other sections measure them again, at another time, to get their ratios."""
     lines = conditions(results) + [
         "", "| work | Cairn | other side | | ratio | spread |",
         "| --- | --: | --: | --- | --: | --- |"]
@@ -89,9 +89,10 @@ def published(results):
                  f"{row.ratio:.2f}×", f"{min(ratios):.2f}–{max(ratios):.2f}"]
         if row.peer == NO_PEER:
             cells[1:] = [""] * 4
-        elif row.section != "puts" and row.work.startswith("puts") and row.unit == "1/s":
+        elif (row.section not in ("puts", "gets") and row.unit == "1/s"
+              and row.work.startswith(("puts", "gets", "linearizable gets"))):
             cells[:2] = [""] * 2
-        elif row.value_size:
+        elif row.value_size or row.peer.startswith("puts"):
             cells[1] = ""
         work = f"{row.work} ({row.note})" if row.note else row.work
         lines.append("| " + " | ".join([work, *cells]) + " |")

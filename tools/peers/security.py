@@ -112,7 +112,7 @@ def https(bench: Bench) -> None:
 
 
 def native_tls(bench: Bench) -> None:
-    compare(bench, Guarded(bench, "native", clients=True), "native door with TLS", "no TLS", None,
+    compare(bench, Guarded(bench, "native", clients=True), "native protocol with TLS", "no TLS", None,
             native=True)
 
 
@@ -203,7 +203,7 @@ def stalls(bench: Bench) -> None:
         for door, ports in (("HTTP", cluster.http), ("native", cluster.native),
                             ("peer", cluster.peer)):
             for arriving, verb in ((False, "stall"), (True, "arrive")):
-                work = f"p99 of 2,000 puts/s while {STALLED:,} handshakes {verb}, {door} door"
+                work = f"p99 of 2,000 puts/s while {STALLED:,} handshakes {verb}, {door} port"
                 add_rounds(bench, bench.row(work, "us", "at a decoy", lower=True),
                            partial(latency, ports[leader], arriving),
                            partial(latency, elsewhere, arriving), bench.few)
