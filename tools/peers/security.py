@@ -112,8 +112,8 @@ def https(bench: Bench) -> None:
 
 
 def native_tls(bench: Bench) -> None:
-    compare(bench, Guarded(bench, "native", clients=True), "native protocol with TLS", "no TLS", None,
-            native=True)
+    compare(bench, Guarded(bench, "native", clients=True), "native protocol with TLS", "no TLS",
+            None, native=True)
 
 
 def peer_tls(bench: Bench) -> None:
