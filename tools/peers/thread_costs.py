@@ -40,8 +40,9 @@ def one_round(cluster: Cairn, work: str, protocol: str, pipeline: int) -> list[f
     loads.kvbench(endpoints, "--workload", work, "--no-load", "--warmup", "0s", "--ops", REQUESTS,
                   *(("--pipeline", pipeline) if pipeline > 1 else ()))
     nodes = [nanoseconds_by_thread(pid) - then for pid, then in before.items()]
-    return [combine(node[thread] for node in nodes) / REQUESTS / 1000
-            for combine in (max, sum) for thread in ("loop", "apply", "all")]
+    costs = [[node[thread] / REQUESTS / 1000 for node in nodes]
+             for thread in ("loop", "apply", "all")]
+    return [max(each) for each in costs] + [sum(each) for each in costs]
 
 
 def measure(cluster: Cairn, partitions: int) -> None:
