@@ -163,6 +163,19 @@ TEST(Lists, ListsThatNobodyContinuesAreBounded_AndCrowdNoOtherOut) {
   EXPECT_EQ(values_of(story.page(1, abandoned)), "222");
 }
 
+TEST(Lists, ListsThatHaveEnded_DoNotCrowdOutOneThatHasJustBegun) {
+  ListStory story(8, 1);
+  ASSERT_TRUE(story.up());
+  story.fill(1, "1");
+  const std::string begun = *story.page(1).next;
+  story.fill(1, "2");
+  for (std::size_t i = 0; i < Pins::kMost; ++i) {
+    const ScanOptions rest{.prefix = "k/", .cursor = *story.page(1).next};
+    ASSERT_FALSE(story.finish(story.world.scan(1, rest)).value().next);
+  }
+  EXPECT_EQ(values_of(story.page(1, begun)), "111");
+}
+
 TEST(Lists, PinsKeepAQuarterOfTheMemoryAtMost) {
   static constexpr std::size_t kMemory = 8u << 20;
   WorldOptions small =

@@ -291,8 +291,11 @@ TEST(MovingLocksTest, Fence_RefusesTheOlderTokenAndPassesTheNewer_WhereverKeyAnd
 }
 
 TEST(MovingLocksTest, OlderToken_StaysRefused_WhenOneSideOfAMergeHasForgottenTheNewer) {
-  for (const std::uint32_t forgetting : {0U, 1U}) {
-    TimedStory s(10, 2, 1);
+  // A group below level 5 keeps no record of what it forgets.
+  const std::pair<std::uint32_t, FeatureLevel> cases[] = {{0, 4}, {1, 4}, {0, 5}, {1, 5}};
+  for (const auto& [forgetting, level] : cases) {
+    SCOPED_TRACE(testing::Message() << "partition " << forgetting << " at level " << +level);
+    TimedStory s(10, 2, 1, {}, level);
     const std::string name = s.key_in(forgetting, "lock"), guarded = s.key_in(forgetting, "a");
     const std::string other = s.key_in(1 - forgetting, "b");
     const Fence older{name, s.ask(1, s.claim(name)).value().token};
@@ -303,7 +306,9 @@ TEST(MovingLocksTest, OlderToken_StaysRefused_WhenOneSideOfAMergeHasForgottenThe
       s.world.run_for(seconds{45});
       ASSERT_TRUE(s.put_with(other, {.fence = older}));
     }
-    ASSERT_TRUE(s.world.stop(1) && s.up() && s.reshard(1));
+    ASSERT_TRUE(s.world.stop(1));
+    s.world.offer_level(1, kNewestLevel);
+    ASSERT_TRUE(s.up() && s.at_level() && s.reshard(1));
     EXPECT_EQ(code_of(s.finish(s.world.put(1, guarded, "w", {.fence = older}))), Errc::kStaleToken);
   }
 }

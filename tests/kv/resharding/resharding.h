@@ -11,14 +11,16 @@ namespace cairn::kv::sim {
 
 class ReshardStory : public MemberStory {
  public:
-  /// The cluster is up and at the newest feature level afterwards.
+  /// The cluster is up and at this feature level afterwards.
   explicit ReshardStory(std::uint64_t seed, std::uint32_t partitions = 1, std::size_t nodes = 3,
-                        const std::function<void(Options&)>& adjust = {})
+                        const std::function<void(Options&)>& adjust = {},
+                        FeatureLevel level = kNewestLevel)
       : MemberStory(newest(seed, nodes, [partitions, adjust](Options& options) {
           options.partitions = partitions;
           if (adjust) adjust(options);
         })) {
-    EXPECT_TRUE(up() && at_level());
+    for (NodeId id = 1; id <= nodes; ++id) world.offer_level(id, level);
+    EXPECT_TRUE(up() && at_level(level));
   }
 
   /// Returns once the wish is recorded.
