@@ -131,6 +131,14 @@ class Pages(unittest.TestCase):
         picture = page.svg(page.without_aims(found)).partition("</style>")[2]
         self.assertNotRegex(text + picture, r"\b(aim|met|missed)\b")
 
+    def test_each_row_stands_under_its_topic(self):
+        self.rows[0].section, self.rows[1].section = "failover", "gets"
+        self.assertRegex(page.published(results(self.rows)),
+                         r"### Puts, gets and mixes\n[^#]*0\.90×[^#]*### Failover\n[^#]*6\.50×")
+
+    def test_a_small_ratio_does_not_read_as_zero(self):
+        self.assertIn("| 0.005× |", page.published(results([measured(None, [9], [1840])])))
+
     def test_a_busy_machine_is_said(self):
         self.assertIn("quiet", page.markdown(results(self.rows)))
         self.assertIn("was 40% busy", page.markdown(results(self.rows, busiest=0.4)))

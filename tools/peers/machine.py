@@ -58,7 +58,7 @@ def environment(data_dir):
         "cores": os.cpu_count(),
         "memory_mib": memory,
         "kernel": platform.release(),
-        "filesystem": first_line(["stat", "-f", "-c", "%T", data_dir]),
+        "filesystem": first_line(["findmnt", "--noheadings", "-o", "FSTYPE", "--target", data_dir]),
         "etcd": version("etcd", "--version"),
         "redis": version("redis-server", "--version"),
         "wrk": version("wrk", "--version"),

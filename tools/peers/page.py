@@ -5,7 +5,22 @@ from math import log2
 from statistics import median
 
 from machine import QUIET
-from result import NO_PEER
+from result import NO_PEER, Results, Row
+
+# The headings of the published tables. Sections that are not named here come first, without one.
+TOPICS = {
+    "Puts, gets and mixes": ("puts", "gets", "mixes"),
+    "Failover": ("failover",),
+    "One node": ("one-node", "embedded"),
+    "Transactions in one partition": ("txn-and-put", "txn-and-etcd"),
+    "Several partitions": ("spanning-txn", "spanning-etcd", "spanning-watch", "split",
+                           "sharding-partitions", "sharding-follower", "sharding-nodes"),
+    "More data and more nodes": ("growth", "scans", "catch-up", "compaction", "size-and-start",
+                                 "many-keys"),
+    "The cost of optional features": ("history", "https", "native-tls", "peer-tls", "handshakes",
+                                      "stalls", "rights", "audit-log", "tracing"),
+    "Beside another build": ("baseline", "spanning-baseline"),
+}
 
 
 def figure(value, unit):
@@ -18,6 +33,11 @@ def figure(value, unit):
     if unit == "s":
         return f"{value * 1000:.0f} ms" if value < 10 else f"{value:.1f} s"
     return f"{value:,.1f} {unit}"
+
+
+def times(ratio: float) -> str:
+    """A small ratio keeps one significant digit, so that it does not read as zero."""
+    return f"{ratio:.1g}" if 0 < ratio < 0.01 else f"{ratio:.2f}"
 
 
 def verdict(row):
@@ -72,30 +92,39 @@ def markdown(results):
         ratios = row.ratios()
         lines.append(
             f"| {row.work} | {figure(median(row.ours), row.unit)} | "
-            f"{figure(median(row.theirs), row.unit)} | {row.peer} | {row.ratio:.2f}× | "
-            f"{min(ratios):.2f}–{max(ratios):.2f} | {aim(row)} | {verdict(row)} |")
+            f"{figure(median(row.theirs), row.unit)} | {row.peer} | {times(row.ratio)}× | "
+            f"{times(min(ratios))}–{times(max(ratios))} | {aim(row)} | {verdict(row)} |")
     return "\n".join(lines + troubles(results)) + "\n"
 
 
-def published(results):
-    """The table for users, without aims. Only the sections "puts" and "gets" give those rates on
-    three nodes: other sections measure them again, at another time, to get their ratios."""
-    lines = conditions(results) + [
-        "", "| work | Cairn | other side | | ratio | spread |",
-        "| --- | --: | --: | --- | --: | --- |"]
+def published_row(row: Row) -> str:
+    """Only the sections "puts" and "gets" give those rates on three nodes: other sections measure
+    them again, at another time, to get their ratios."""
+    ratios = row.ratios()
+    cells = [figure(median(row.ours), row.unit), figure(median(row.theirs), row.unit), row.peer,
+             f"{times(row.ratio)}×", f"{times(min(ratios))}–{times(max(ratios))}"]
+    if row.peer == NO_PEER:
+        cells[1:] = [""] * 4
+    elif (row.section not in ("puts", "gets") and row.unit == "1/s"
+          and row.work.startswith(("puts", "gets", "linearizable gets"))):
+        cells[:2] = [""] * 2
+    elif row.value_size or row.peer.startswith("puts"):
+        cells[1] = ""
+    work = f"{row.work} ({row.note})" if row.note else row.work
+    return "| " + " | ".join([work, *cells]) + " |"
+
+
+def published(results: Results) -> str:
+    """Returns the tables for users: one for each topic, without aims."""
+    topic_of = {section: topic for topic, sections in TOPICS.items() for section in sections}
+    tables: dict[str, list[str]] = {}
     for row in results.measured():
-        ratios = row.ratios()
-        cells = [figure(median(row.ours), row.unit), figure(median(row.theirs), row.unit), row.peer,
-                 f"{row.ratio:.2f}×", f"{min(ratios):.2f}–{max(ratios):.2f}"]
-        if row.peer == NO_PEER:
-            cells[1:] = [""] * 4
-        elif (row.section not in ("puts", "gets") and row.unit == "1/s"
-              and row.work.startswith(("puts", "gets", "linearizable gets"))):
-            cells[:2] = [""] * 2
-        elif row.value_size or row.peer.startswith("puts"):
-            cells[1] = ""
-        work = f"{row.work} ({row.note})" if row.note else row.work
-        lines.append("| " + " | ".join([work, *cells]) + " |")
+        tables.setdefault(topic_of.get(row.section, ""), []).append(published_row(row))
+    lines = conditions(results)
+    for topic in filter(tables.get, ["", *TOPICS]):
+        lines += ["", f"### {topic}"] if topic else [""]
+        lines += ["| work | Cairn | other side | | ratio | spread |",
+                  "| --- | --: | --: | --- | --: | --- |", *tables[topic]]
     return "\n".join(lines + troubles(results)) + "\n"
 
 
@@ -180,7 +209,7 @@ def svg(results):
             out.append(f'<line class="aim" x1="{aimed:.1f}" x2="{aimed:.1f}" '
                        f'y1="{y + 1}" y2="{y + 23}"/>')
         better = " (less is better)" if row.lower_is_better else ""
-        out.append(f'<text x="{left + bar + 14}" y="{y + 16}">{row.ratio:.2f}×'
+        out.append(f'<text x="{left + bar + 14}" y="{y + 16}">{times(row.ratio)}×'
                    f'<tspan class="faint"> {better}</tspan></text>')
     if points:
         out += curve(points, left, below, bar, 110)
