@@ -233,6 +233,29 @@ class KvctlTest(DoorTest):
         out = self.ok("get", "k", "--output", "raw", "--timeout", "1s", endpoints=both)
         self.assertEqual(out, b"v")
 
+    def test_a_node_that_is_up_but_late_is_named_instead_of_a_dead_one(self):
+        dead = f"http://127.0.0.1:{free_port()}"
+        for endpoints in (f"{self.door.url},{dead}", f"{dead},{self.door.url}"):
+            for status, words in ((3, ("get", "k")), (1, ("put", "k", "v"))):
+                self.door.script = ["silent"] * 100
+                error = self.refused(status, *words, "--timeout", "500ms", endpoints=endpoints)
+                self.assertIn(f"{self.door.url}: no answer in time", error)
+                self.assertIn("majority", error)
+                self.assertNotIn("no node can be reached", error)
+
+    def test_status_that_waits_for_nodes_to_start_reports_an_error_only_at_its_end(self):
+        status, _, err = self.kvctl("status", "--wait", "--wait-timeout", "1s",
+                                    endpoints=f"http://127.0.0.1:{free_port()}")
+        self.assertEqual(status, 3)
+        self.assertRegex(err, r"\Awaiting for a node: [^\n]+\nerror: [^\n]+\n\Z")
+
+    def test_watch_goes_back_to_a_node_without_a_leader_when_the_other_is_dead(self):
+        self.door.script = [NO_LEADER, (400, "bad_request", False, "no")]
+        dead = f"http://127.0.0.1:{free_port()}"
+        status, _, err = self.kvctl("watch", "k", endpoints=f"{self.door.url},{dead}")
+        self.assertEqual((status, len(self.door.requests)), (1, 2), err)
+        self.refused(3, "watch", "k", endpoints=dead)
+
     def test_usage(self):
         for arguments in (
             [],

@@ -230,12 +230,16 @@ std::vector<Setting> settings_of(const Verb& verb) {
 }
 
 int exchange(const Context& context, const HttpRequest& request, HttpResponse& response) {
-  if (!context.settings.on("explain")) return accept_answer(context.client.send(request), response);
+  return accept_answer(fetch_answer(context, request), response);
+}
+
+Answer fetch_answer(const Context& context, const HttpRequest& request) {
+  if (!context.settings.on("explain")) return context.client.send(request);
   HttpRequest explained = request;
   explained.target += request.target.find('?') == std::string::npos ? "?explain" : "&explain";
   Answer answer = context.client.send(explained);
   if (answer.kind == Answer::Kind::kResponse) say_timing(answer.response);
-  return accept_answer(std::move(answer), response);
+  return answer;
 }
 
 std::string refusal_text(const HttpResponse& response) {
@@ -263,6 +267,7 @@ std::string refusal_text(const HttpResponse& response) {
 int accept_answer(Answer answer, HttpResponse& response) {
   switch (answer.kind) {
     case Answer::Kind::kUnreachable:
+      if (answer.timed_out) return fail(kUnreachable, answer.error + ": try a longer --timeout");
       return fail(kUnreachable, "no node can be reached: " + answer.error);
     case Answer::Kind::kUnknown:
       return fail(kRefused,

@@ -86,7 +86,8 @@ int verify_backup(const Context& context);
 /// exit status.
 [[nodiscard]] int exchange(const Context& context, const HttpRequest& request,
                            HttpResponse& response);
-/// Does the same with an answer that the caller has fetched.
+/// These are its two steps. The first reports no error.
+[[nodiscard]] Answer fetch_answer(const Context& context, const HttpRequest& request);
 [[nodiscard]] int accept_answer(Answer answer, HttpResponse& response);
 /// Returns what a node's refusal means, for people.
 [[nodiscard]] std::string refusal_text(const HttpResponse& response);

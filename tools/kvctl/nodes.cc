@@ -116,8 +116,16 @@ std::optional<Endpoint> ask_status(const Context& context, AskedNode& node, mill
 }  // namespace
 
 int look_at_cluster(const Context& context, ClusterPage& page) {
+  return look_at_cluster(context, ask_for_cluster(context), page);
+}
+
+Answer ask_for_cluster(const Context& context) {
+  return fetch_answer(context, {"GET", "/v1/cluster", {}, ""});
+}
+
+int look_at_cluster(const Context& context, Answer answer, ClusterPage& page) {
   HttpResponse response;
-  if (int status = exchange(context, {"GET", "/v1/cluster", {}, ""}, response)) return status;
+  if (int status = accept_answer(std::move(answer), response)) return status;
   const auto cluster = json_object(response.body);
   std::vector<AskedNode> nodes = members_of(context, cluster);
   const milliseconds timeout = std::min(kStatusTimeout, context.settings.duration("timeout"));

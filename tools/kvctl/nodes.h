@@ -14,6 +14,9 @@ namespace cairn::tools::ctl {
 /// All nodes by /v1/cluster, each asked for its status at the same time. An exit status, with the
 /// error said, if no node can be reached.
 [[nodiscard]] int look_at_cluster(const Context& context, ClusterPage& page);
+/// These are its two steps, for a caller that waits for nodes to start. The first reports no error.
+[[nodiscard]] Answer ask_for_cluster(const Context& context);
+[[nodiscard]] int look_at_cluster(const Context& context, Answer answer, ClusterPage& page);
 
 /// A node's HTTP address, as the cluster knows it.
 struct NodeEndpoint {

@@ -38,13 +38,15 @@ int wait_until_healthy(const Context& context) {
   const auto end = steady_clock::now() + context.settings.duration("wait-timeout");
   std::string told;
   for (;;) {
-    ClusterPage page;
-    const int status = look_at_cluster(context, page);
-    if (status == kUnreachable && steady_clock::now() < end) {  // The nodes may be starting.
+    Answer cluster = ask_for_cluster(context);
+    if (cluster.kind == Answer::Kind::kUnreachable && steady_clock::now() < end) {
+      if (cluster.error != told) say("waiting for a node: " + cluster.error);
+      told = cluster.error;
       std::this_thread::sleep_for(kUnreachablePause);
       continue;
     }
-    if (status != kDone) return status;
+    ClusterPage page;
+    if (int status = look_at_cluster(context, std::move(cluster), page)) return status;
     if (page.healthy()) return show_page(context, page) ? kDone : kRefused;
     if (page.problems.front() != told) say(page.problems.front());
     told = page.problems.front();

@@ -98,6 +98,7 @@ class WatchFollower {
     const auto timeout = context_.settings.duration("timeout");
     auto give_up = std::chrono::steady_clock::now() + timeout;
     std::string told_refusal;
+    std::size_t unreachable_in_a_row = 0;
     for (std::size_t tries = 1;; ++tries) {
       if (folder_ != nullptr && cursor_.empty() && (tries == 1 || begun_)) rights_.refresh();
       HttpRequest request{"GET", target, {{"Accept", "text/event-stream"}}, ""};
@@ -117,7 +118,8 @@ class WatchFollower {
         const bool of_a_proxy = problem.code.starts_with("http_5");
         if (!problem.retryable && !of_a_proxy) return fail(kRefused, why);
       }
-      if (!begun_ && !ended.connected && tries >= context_.client.size())
+      unreachable_in_a_row = ended.connected ? 0 : unreachable_in_a_row + 1;
+      if (!begun_ && unreachable_in_a_row >= context_.client.size())
         return fail(kUnreachable, "no node can be reached: " + node + ": " + why);
       const bool refused = ended.response && !connected_;
       const bool is_news = refused && told_refusal.empty();

@@ -110,14 +110,17 @@ bool ClusterClient::attempt(const HttpRequest& request, bool waits, Clock::time_
     }
     return !problem.retryable || !(resendable || problem.committed == "no");
   }
-  const std::string error = client.endpoint().url() + ": " + exchange.error;
+  const bool timed_out = exchange.connected && Clock::now() >= deadline;
+  std::string error = client.endpoint().url() + ": " + exchange.error;
+  if (timed_out) error += "; the node is stalled, or waits for a majority";
   if (exchange.connected && !is_read(request)) {
     maybe_done_ = true;
-    answer = {Answer::Kind::kUnknown, {}, error};
+    answer = {Answer::Kind::kUnknown, {}, error, timed_out};
     return !resendable;
   }
-  // What some node said tells more than that another cannot be reached.
-  if (answer.kind != Answer::Kind::kResponse) answer = {Answer::Kind::kUnreachable, {}, error};
+  // What happened at a node that is up tells more than that another cannot be reached.
+  if (answer.kind == Answer::Kind::kUnreachable && !answer.timed_out)
+    answer = {Answer::Kind::kUnreachable, {}, error, timed_out};
   return false;
 }
 

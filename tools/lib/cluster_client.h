@@ -30,7 +30,8 @@ struct Answer {
   };
   Kind kind = Kind::kUnreachable;
   HttpResponse response;
-  std::string error;  // of the other two: what was tried
+  std::string error;       // of the other two: what was tried
+  bool timed_out = false;  // `error` is about a node that took the connection and did not answer
 };
 
 class ClusterClient {
