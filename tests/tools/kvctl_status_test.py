@@ -134,7 +134,7 @@ class StatusTest(DoorTest):
         code, _, err = run(KVCTL, "status", "--wait", "--wait-timeout", "500ms", environment={
             "CAIRN_ENDPOINTS": f"http://127.0.0.1:{free_port()}"})
         self.assertEqual(code, 3)
-        self.assertGreater(err.count("error: "), 1)
+        self.assertRegex(err, r"\Awaiting for a node: [^\n]+\nerror: [^\n]+\n\Z")
 
     def test_wait_ends_when_all_is_well(self):
         self.say(3, ready=False, reasons=["partition 0 has not caught up"])

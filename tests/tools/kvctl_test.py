@@ -243,12 +243,6 @@ class KvctlTest(DoorTest):
                 self.assertIn("majority", error)
                 self.assertNotIn("no node can be reached", error)
 
-    def test_status_that_waits_for_nodes_to_start_reports_an_error_only_at_its_end(self):
-        status, _, err = self.kvctl("status", "--wait", "--wait-timeout", "1s",
-                                    endpoints=f"http://127.0.0.1:{free_port()}")
-        self.assertEqual(status, 3)
-        self.assertRegex(err, r"\Awaiting for a node: [^\n]+\nerror: [^\n]+\n\Z")
-
     def test_watch_goes_back_to_a_node_without_a_leader_when_the_other_is_dead(self):
         self.door.script = [NO_LEADER, (400, "bad_request", False, "no")]
         dead = f"http://127.0.0.1:{free_port()}"
