@@ -20,8 +20,10 @@ inline constexpr FeatureLevel kAccessLevel = 4;
 inline constexpr FeatureLevel kFifthLevel = 5;
 /// From here on a node may compress its tables and its event log.
 inline constexpr FeatureLevel kCompressionLevel = kFifthLevel;
+/// kv/FORMAT.md lists what it adds. Each feature names it by an alias of its own.
+inline constexpr FeatureLevel kSixthLevel = 6;
 
 /// The highest level that this build can apply.
-inline constexpr FeatureLevel kNewestLevel = kFifthLevel;
+inline constexpr FeatureLevel kNewestLevel = kSixthLevel;
 
 }  // namespace cairn::kv

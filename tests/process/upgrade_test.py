@@ -11,7 +11,7 @@ from events import Watch
 from old_release import FIRST, SECOND, MixedCluster, fill_tables, old_kvd
 
 HOLD = ("--feature-level", "1")
-NEWEST = 5
+NEWEST = 6
 
 
 def newer_write(node, key="present", tags="*", name="first"):
