@@ -204,8 +204,8 @@ def stalls(bench: Bench) -> None:
                             ("peer", cluster.peer)):
             for arriving, verb in ((False, "stall"), (True, "arrive")):
                 work = f"p99 of 2,000 puts/s while {STALLED:,} handshakes {verb}, {door} port"
-                add_rounds(bench, bench.row(work, "us", "at a decoy", lower=True),
-                           partial(latency, ports[leader], arriving),
+                row = bench.row(work, "us", "the same handshakes at another process", lower=True)
+                add_rounds(bench, row, partial(latency, ports[leader], arriving),
                            partial(latency, elsewhere, arriving), bench.few)
         if cluster.leader() != leader:
             raise Failed("the leader changed")
