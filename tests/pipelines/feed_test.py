@@ -6,7 +6,7 @@ import re
 import tomllib
 import unittest
 
-from setting import ROOT, JetStream, Refusal, WithNodes, engines, pages, wait_until
+from setting import ROOT, JetStream, Message, Refusal, WithNodes, engines, pages, wait_until
 
 
 def bytes_of(change, name):
@@ -19,10 +19,13 @@ class ChangeFeed(WithNodes):
         return self.start_example("change_feed", self.endpoints, "f/", "--nats", self.nats.address,
                                   *arguments)
 
-    def stream_length(self):
+    def ask_stream(self, verb, body=None):
         with contextlib.closing(JetStream(self.nats.address)) as nats:
-            with contextlib.suppress(Refusal, ConnectionError):
-                return nats.request("$JS.API.STREAM.INFO.cairn")["state"]["last_seq"]
+            return nats.request(f"$JS.API.STREAM.{verb}.cairn", body)
+
+    def stream_length(self):
+        with contextlib.suppress(Refusal, ConnectionError):
+            return self.ask_stream("INFO")["state"]["last_seq"]
         return 0
 
     def changes_in_stream(self):
@@ -90,6 +93,75 @@ class ChangeFeed(WithNodes):
         feed.start()
         self.assertEqual(feed.process.wait(60), 1)
         self.assertIn("no longer keeps the changes", feed.log.read_text())
+
+    def test_the_sink_passes_dropped_checkpoints_but_no_dropped_change(self):
+        self.begin()
+        self.nats = self.start(engines.nats_server(self.folder))
+        clickhouse = self.start(engines.clickhouse_server(self.folder))
+        feed = self.start_feed("--checkpoint-seconds", "3600")
+        sink = self.start_example("clickhouse_sink", "--nats", self.nats.address,
+                                  "--clickhouse", clickhouse.address)
+        wait_until(self.stream_length, 20, "the first checkpoint")
+
+        def table_has(*keys):
+            query = "SELECT key FROM changes FINAL ORDER BY revision"
+            wait_until(lambda: engines.ask_clickhouse(clickhouse, query)
+                       == [[key] for key in keys], 30, f"the table has {keys}")
+
+        def publish(key):
+            """Returns the sequence of the change, which two checkpoints precede. The feed would
+            take many seconds for them."""
+            last = self.ask_stream("MSG.GET", {"seq": self.stream_length()})["message"]
+            position = json.loads(base64.b64decode(last["data"]))["position"]
+            with contextlib.closing(JetStream(self.nats.address)) as nats:
+                for _ in range(2):
+                    before = nats.request("cairn.checkpoint", {"position": position})["seq"]
+            self.client.put(key, "1")
+            wait_until(lambda: self.stream_length() > before, 30, "the change")
+            return before + 1
+
+        def restart_sink_without_messages_before(sequence):
+            self.ask_stream("PURGE", {"seq": sequence})
+            sink.start()
+
+        publish("f/1")
+        table_has("f/1")
+        sink.end()
+        restart_sink_without_messages_before(publish("f/2"))  # It begins at a change.
+        table_has("f/1", "f/2")
+        sink.end()
+        copied = publish("f/3")
+        restart_sink_without_messages_before(copied - 1)  # It begins at a checkpoint.
+        table_has("f/1", "f/2", "f/3")
+
+        sink.end()
+        publish("f/lost")
+        restart_sink_without_messages_before(publish("f/5"))
+        self.assertEqual(sink.process.wait(60), 1)
+        self.assertIn(f"--accept-gap-after {copied}", sink.log.read_text())
+        table_has("f/1", "f/2", "f/3")
+        sink.command += ["--accept-gap-after", str(copied)]
+        sink.start()
+        table_has("f/1", "f/2", "f/3", "f/5")
+
+        sink.end()
+        feed.end()
+        self.ask_stream("DELETE")
+        self.ask_stream("CREATE", {"name": "cairn", "subjects": ["cairn.*"]})
+        sink.start()
+        self.assertEqual(sink.process.wait(60), 1)
+        self.assertIn("the table is ahead of the stream", sink.log.read_text())
+
+
+class ReplySubject(unittest.TestCase):
+    def test_each_form_gives_the_sequences_in_the_stream_and_the_consumer(self):
+        for subject in ("$JS.ACK.cairn.sink.1.42.7.1700000000.0",
+                        "$JS.ACK._.hash.cairn.sink.1.42.7.1700000000.0",
+                        "$JS.ACK.hub.hash.cairn.sink.1.42.7.1700000000.0.random"):
+            self.assertEqual(Message(subject, 0, b"").sequences(), (42, 7), subject)
+        for subject in ("", "$JS.ACK.hash.cairn.sink.1.42.7.1700000000.0", "a.b.c.d.1.2.3.4.5"):
+            with self.assertRaisesRegex(ValueError, "reply subject"):
+                Message(subject, 0, b"").sequences()
 
 
 class VectorConfiguration(WithNodes):

@@ -14,9 +14,10 @@ import cairn  # noqa: E402
 import engines  # noqa: E402
 import pages  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
-from jetstream import JetStream, Refusal  # noqa: E402
+from jetstream import JetStream, Message, Refusal  # noqa: E402
 
-__all__ = ["JetStream", "ROOT", "Refusal", "WithNodes", "cairn", "engines", "pages", "wait_until"]
+__all__ = ["JetStream", "Message", "ROOT", "Refusal", "WithNodes", "cairn", "engines", "pages",
+           "wait_until"]
 
 
 class WithNodes(unittest.TestCase):

@@ -85,9 +85,10 @@ class Feed:
                 revision = event.revision
                 if [revision, index] <= position["last"]:
                     continue
+                previous = position["last"]
                 position.update(cursor=watch.cursor, last=[revision, index])
                 self.publish("change", position, revision=revision, index=index, type=event.type,
-                             expired=event.expired,
+                             expired=event.expired, previous=previous,
                              **bytes_member("key", event.key.encode(errors="surrogateescape")),
                              **(bytes_member("value", event.item.value) if event.item else {}))
 

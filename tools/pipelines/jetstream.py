@@ -11,6 +11,16 @@ class Message(NamedTuple):
     status: int  # Only the server's own messages have one.
     body: bytes
 
+    def sequences(self) -> tuple[int, int]:
+        """Returns the numbers of a delivered message in its stream and in its consumer."""
+        # $JS.ACK.stream.consumer.deliveries.stream_seq.consumer_seq.time.pending is the short form.
+        # The long one has a domain and an account before the stream, and may have more at its end.
+        words = self.reply_to.split(".")
+        if words[:2] != ["$JS", "ACK"] or (len(words) != 9 and len(words) < 11):
+            raise ValueError(f"the reply subject {self.reply_to!r} has none of JetStream's forms")
+        at = 5 if len(words) == 9 else 7
+        return int(words[at]), int(words[at + 1])
+
 
 class Refusal(Exception):
     def __init__(self, error: dict[str, Any]) -> None:
