@@ -3,7 +3,8 @@
 import { fromText, parseKey, showKey } from "./bytes.js";
 import { diffView } from "./diff.js";
 import { fieldValue, find, h } from "./dom.js";
-import { commit, get, overwrite } from "./store.js";
+import { Lifetime } from "./lifetime.js";
+import { commit, get } from "./store.js";
 import { hexRows, indent, jsonText, plainText } from "./value.js";
 import { Dialog, choice, notice } from "./widgets.js";
 
@@ -15,10 +16,6 @@ function parseHex(text) {
   }
   return digits.replace(/../g, pair => String.fromCharCode(parseInt(pair, 16)));
 }
-
-/** @param {Item | null} item */
-const lifetimeNote = item => item && (item.lease ?? item.expires) && h("p.muted.small", {},
-  item.lease ? "The key stays attached to its lease." : "The key expires when it would have.");
 
 class Editor {
   /** What the key was before somebody else changed it. @type {Item | null | undefined} */
@@ -32,11 +29,24 @@ class Editor {
     this.base = base;
     this.done = done;
     this.isNew = base === null;
-    this.draft = base?.value ?? "";
+    this.original = base?.value ?? "";
+    this.draft = this.original;
+    /** @type {Lifetime} */
+    this.lifetime = new Lifetime(base, null, () => { this.dialog.draw(); });
     /** @type {"Text" | "Hex"} */
     this.form = plainText(this.draft) === null ? "Hex" : "Text";
     /** @type {Dialog} */
-    this.dialog = new Dialog(this.isNew ? "New key" : "Edit value", () => this.#describe());
+    this.dialog = new Dialog(this.isNew ? "New key" : "Edit value", () => this.#describe(),
+      () => this.#isEdited());
+  }
+
+  #isEdited() {
+    if (this.isNew && fieldValue(this.dialog.element, "key") !== showKey(this.key)) return true;
+    try {
+      return this.lifetime.isEdited() || this.#typed() !== this.original;
+    } catch {
+      return true; // Only an edit makes the digits unreadable.
+    }
   }
 
   #typed() {
@@ -68,13 +78,16 @@ class Editor {
       this.#warnedOfJson = true;
       throw new Error("the value was JSON, and this may not be. Save again if you mean that");
     }
-    if (await commit([overwrite(key, this.base, value)])) {
+    const end = await this.lifetime.ofPut(this.dialog.signal);
+    this.dialog.signal.throwIfAborted();
+    if (await commit([{ key, value, guard: this.base?.revision ?? 0, ...end }])) {
       this.dialog.close("Saved.");
       this.done(key);
     } else if (this.isNew) {
       throw new Error("this key exists already: open it to edit it, or choose another name");
     } else {
       [this.#overtaken, this.base] = [this.base, await get(key, this.dialog.signal)];
+      this.lifetime.update(this.base);
     }
   }
 
@@ -99,9 +112,10 @@ class Editor {
         }))),
       h("textarea.mono", { id: "value", name: "value", "data-id": this.form, rows: 10,
         spellcheck: "false", autofocus: !this.isNew }, text),
-      lifetimeNote(this.base),
+      this.lifetime.draw(this.key),
       overtaken && notice("bad", h("strong", {}, "Nothing was saved. "),
-        `Somebody ${this.base ? "changed" : "deleted"} this key while you were editing:`),
+        this.base ? "Somebody changed this key" : "This key was deleted or has expired",
+        " while you were editing:"),
       overtaken && diffView(this.#overtaken?.value ?? null, this.base?.value ?? null),
     ];
     return { content, verb: overtaken ? "Overwrite their change" : "Save", danger: overtaken,
@@ -125,23 +139,25 @@ export function createKey(prefix, done) {
  */
 export function confirmChange(key, seen, wanted, done) {
   let present = seen;
+  const lifetime = new Lifetime(seen, wanted, () => { dialog.draw(); });
   const action = async () => {
-    const write = wanted ? overwrite(key, present, wanted.value)
-      : { key, value: null, guard: present?.revision ?? 0 };
+    const end = wanted && await lifetime.ofPut(dialog.signal);
+    dialog.signal.throwIfAborted();
+    const write = { key, value: wanted?.value ?? null, guard: present?.revision ?? 0, ...end };
     if (!await commit([write])) {
       present = await get(key, dialog.signal);
+      lifetime.update(present);
       throw new Error("nothing was written, because the key has changed. Check the new preview");
     }
     dialog.close(wanted ? "Restored." : "Deleted.");
     done();
   };
+  /** @type {Dialog} */
   const dialog = new Dialog(wanted ? `Restore version ${wanted.version}` : "Delete key", () => ({
     content: [
       h("p.mono", {}, showKey(key)),
       diffView(present?.value ?? null, wanted?.value ?? null),
-      wanted && lifetimeNote(present),
-      wanted && !present && (wanted.lease ?? wanted.expires) &&
-        notice("warn", "This version had a lease or a ttl. The restored key will not expire."),
+      wanted && lifetime.draw(key),
     ],
     verb: wanted ? "Restore" : "Delete", danger: !wanted, action,
   }));

@@ -1,7 +1,7 @@
 // Lists one level of the tree with a bounded number of requests, however many keys are below it.
 /** @import { Bytes, Item, Totals } from "./types.js" */
 import { prefixEnd } from "./bytes.js";
-import { may } from "./session.js";
+import { grantedIn, may } from "./session.js";
 import { list, usageOf } from "./store.js";
 
 /** @typedef {{name: Bytes, item?: Item, totals?: Totals}} Entry A folder has no item. */
@@ -52,6 +52,13 @@ async function scan(prefix, from, ownKeys, signal) {
   return { found, next: keys >= ownKeys ? undefined : next, filtered };
 }
 
+/** The folders that lead to the user's prefixes are shown even while they have no keys.
+ * @param {Bytes} prefix @returns {Entry[]} */
+const grantedFolders = prefix => grantedIn(prefix).flatMap(granted => {
+  const slash = granted.indexOf("/", prefix.length);
+  return slash < 0 ? [] : { name: granted.slice(0, slash + 1) };
+});
+
 /** @param {Totals[]} folders */
 const keysIn = folders => folders.reduce((sum, { keys }) => sum + keys, 0);
 
@@ -76,9 +83,10 @@ export async function listFolder(prefix, starts, signal) {
     ? await sizesOf(prefix, limit, signal).catch(() => undefined) : undefined;
   const ownKeys = !usage || usage.more ? Infinity : usage.keys - keysIn(usage.children);
   const { found, next, filtered } = await scan(prefix, from, ownKeys, signal);
-  for (const child of usage?.children ?? []) {
-    if (child.prefix >= from && (next === undefined || child.prefix < next)) {
-      found.set(child.prefix, { name: child.prefix, totals: child });
+  const counted = (usage?.children ?? []).map(totals => ({ name: totals.prefix, totals }));
+  for (const entry of [...grantedFolders(prefix), ...counted]) {
+    if (entry.name >= from && (next === undefined || entry.name < next)) {
+      found.set(entry.name, entry);
     }
   }
   const entries = [...found.values()].sort((a, b) => a.name < b.name ? -1 : 1);

@@ -1,6 +1,7 @@
 // The page of keys: the tree or the search on one side, a key or a prefix on the other.
 /** @import { Listing } from "./folders.js" */
 /** @import { KeyChange } from "./live.js" */
+/** @import { Monitor } from "./monitor.js" */
 /** @import { Bytes } from "./types.js" */
 import { folderOf, foldersOf, showKey } from "./bytes.js";
 import { find, h, render } from "./dom.js";
@@ -10,7 +11,7 @@ import { KeyPane } from "./key_pane.js";
 import { follow } from "./live.js";
 import { Latest, coalesce, pause, repeat } from "./pace.js";
 import { Search } from "./search.js";
-import { mayEdit } from "./session.js";
+import { grantedIn, may, mayEdit } from "./session.js";
 import { Tree } from "./tree.js";
 import { undoChanges } from "./undo.js";
 import { badge, card, empty, facts, icon, keyLink, keysAddress, notice, table } from "./widgets.js";
@@ -18,6 +19,7 @@ import { badge, card, empty, facts, icon, keyLink, keysAddress, notice, table } 
 const CHANGES_MAX = 12;
 const SHARES_MAX = 7;
 const CRUMBS_MAX = 8;
+const GRANTS_MAX = 50;
 const REFRESH_MS = 500;
 const ELSEWHERE_MS = 15e3;
 
@@ -48,6 +50,26 @@ function sizeCard(prefix, { totals }) {
       `These are the largest of the first ${count(totals.children.length, "folder")}.`));
 }
 
+/** Shows a restricted user where she may work, since the tree cannot tell her.
+ * @param {Bytes} scope @param {(prefix: Bytes) => void} create */
+function rightsCard(scope, create) {
+  const prefixes = grantedIn(scope);
+  if (mayEdit(scope) || prefixes.length === 0) {
+    return !may("read", scope) && notice("info", "You may not read the keys of this folder.");
+  }
+  const rows = prefixes.slice(0, GRANTS_MAX).map(prefix => h("tr", {},
+    h("td.cut", {}, h("a.mono", { href: keysAddress("prefix", folderOf(prefix)) },
+      showKey(prefix) || "All keys")),
+    h("td.wrap", {}, ["read", "write", "lease", "admin", "backup"]
+      .filter(right => may(right, prefix)).join(", ")),
+    h("td", {}, mayEdit(prefix) ? h("button.link", {
+      click: () => { create(prefix); }, "aria-label": `Add a key to ${showKey(prefix)}`,
+    }, "Add a key…") : may("write", prefix) && h("span.muted", {}, "Editing needs read too"))));
+  return card("Your prefixes", prefixes.length > GRANTS_MAX && h("span.muted.small", {},
+    `the first ${GRANTS_MAX} of ${number(prefixes.length)}`),
+  table("Your prefixes", ["Prefix", "Rights", "Action"], rows));
+}
+
 export class KeysView {
   /** The prefix that is shown, or the folder of the key that is. @type {Bytes | undefined} */
   #scope;
@@ -63,8 +85,10 @@ export class KeysView {
   #paneIsStale = false;
   #drawDue = false;
 
-  /** @param {HTMLElement} root @param {AbortSignal} signal */
-  constructor(root, signal) {
+  /** @param {HTMLElement} root @param {AbortSignal} signal @param {Monitor} monitor */
+  constructor(root, signal, monitor) {
+    this.monitor = monitor;
+    monitor.addEventListener("change", this.#redraw, { signal });
     this.root = root;
     this.signal = signal;
     this.tree = new Tree(signal, this.#redraw);
@@ -91,6 +115,7 @@ export class KeysView {
     this.#pane = key ? new KeyPane(key, signal, this.#redraw, this.#refresh) : undefined;
     void this.#pane?.load();
     this.tree.reveal(key ? "key" : "prefix", key ? key : scope);
+    this.search.moveTo(scope, Boolean(key));
     if (scope !== this.#scope) this.#follow(scope);
     this.#draw();
     // On a narrow screen the pane lies below the tree.
@@ -152,20 +177,23 @@ export class KeysView {
       this.#pane && h("span", {}, showKey(this.#pane.key.slice(scope.length))));
   }
 
+  /** @param {Bytes} prefix */
+  #create = prefix => {
+    createKey(prefix, key => {
+      location.hash = keysAddress("key", key);
+      this.#outdate(key, false);
+    });
+  };
+
   /** @param {Bytes} scope */
   #prefixTools(scope) {
     const undo = () => {
       undoChanges(scope ? `${showKey(scope)}…` : "All keys", { prefix: scope }, this.#refresh);
     };
-    const create = () => {
-      createKey(scope, key => {
-        location.hash = keysAddress("key", key);
-        this.#outdate(key, false);
-      });
-    };
-    return mayEdit(scope) && [
-      h("button", { click: undo }, icon("undo"), "Undo…"),
-      h("button.primary", { click: create }, icon("plus"), "New key…"),
+    const editable = [scope, ...grantedIn(scope)].find(mayEdit);
+    return editable !== undefined && [
+      editable === scope && h("button", { click: undo }, icon("undo"), "Undo…"),
+      h("button.primary", { click: () => { this.#create(editable); } }, icon("plus"), "New key…"),
     ];
   }
 
@@ -177,7 +205,9 @@ export class KeysView {
       h("td", {}, badge(kind === "put" ? "info" : "bad", kind)),
       h("td.cut", {}, keyLink(key)), h("td.cut.mono.muted", {}, preview)));
     return [
-      listing?.filtered && notice("info", "You see only the keys that you may read."),
+      listing?.filtered && grantedIn(scope).length > 0 &&
+        notice("info", "You see only the keys that you may read."),
+      rightsCard(scope, this.#create),
       listing && sizeCard(scope, listing),
       !this.#polling && card("Latest changes",
         rows.length > 0 && h("span.muted.small", {}, `the last ${count(rows.length, "change")}`),
@@ -188,8 +218,9 @@ export class KeysView {
 
   #draw() {
     const scope = this.#scope ?? "";
-    const live = this.#polling === "" ? h("span.badge.pulse.good", {}, "Live")
-      : this.#polling && badge("warn", "Polling");
+    const live = this.monitor.error ? badge("warn", "May be out of date")
+      : this.#polling === "" ? h("span.badge.pulse.good", {}, "Live")
+        : this.#polling && badge("warn", "Polling");
     render(this.root, h("h1.unseen", {}, "Keys"), h("div.keys", {},
       h("div.card.browser", {}, this.search.field(),
         this.search.text ? this.search.results(this.#pane?.key) : this.tree.draw()),

@@ -10,7 +10,7 @@ import { Monitor } from "./monitor.js";
 import { Latest, pause } from "./pace.js";
 import { identify, showSignIn, userName } from "./session.js";
 import { SlowView } from "./slow_view.js";
-import { icon, notice } from "./widgets.js";
+import { Dialog, icon, notice } from "./widgets.js";
 
 const PAGES = /** @type {const} */ ([
   { path: "cluster", title: "Cluster", icon: "ring", View: ClusterView },
@@ -54,6 +54,7 @@ function drawTopBar(monitor) {
   const current = readAddress().page;
   const user = monitor && userName();
   const verdict = monitor?.verdict();
+  const age = monitor?.error && monitor.age();
   render(find(document, ".top"),
     h("button.skip", { click: () => { main.focus(); } }, "Skip to the content"),
     h("span.brand", {}, h("img", { src: "icon.svg", alt: "", width: 26, height: 26 }), "Cairn"),
@@ -62,7 +63,9 @@ function drawTopBar(monitor) {
         icon(page.icon), page.title))),
     h("div.tools", {},
       verdict && h("span", { role: "status" },
-        h(`a.badge.pulse.${verdict.tone}`, { href: "#/cluster" }, verdict.word)),
+        h(`a.badge.pulse.${verdict.tone}`, { href: "#/cluster" }, verdict.word,
+          // A screen reader would read it out every second.
+          age && h("span", { "aria-hidden": true }, `for ${age}`))),
       user && h("span.user", {}, user),
       user && hasToken() && h("button", { click: signOut }, "Sign out"),
       h("button.quiet", { click: switchTheme, "aria-label": "Switch between light and dark" },
@@ -78,7 +81,7 @@ function showPages(signal) {
   const follow = () => {
     const { page, parameters } = readAddress();
     if (shown?.path !== page.path) {
-      closeDialogs();
+      if (shown) for (const dialog of Dialog.all) dialog.dismiss();
       main.replaceChildren();
       if (shown) main.focus({ preventScroll: true });
       scrollTo(0, 0);
@@ -91,10 +94,7 @@ function showPages(signal) {
   addEventListener("hashchange", follow, { signal });
   monitor.addEventListener("change", () => { drawTopBar(monitor); }, { signal });
   follow();
-}
-
-function closeDialogs() {
-  for (const dialog of document.querySelectorAll("dialog")) dialog.close();
+  for (const suspended of Dialog.all) suspended.open();
 }
 
 async function start() {
@@ -104,7 +104,7 @@ async function start() {
     const refusal = hasToken() ? /** @type {CustomEvent<string>} */ (event).detail : "";
     sessions.next();
     setToken(null);
-    closeDialogs();
+    for (const dialog of Dialog.all) dialog.suspend();
     drawTopBar();
     document.title = "Sign in · Cairn";
     showSignIn(main, refusal, () => void start());

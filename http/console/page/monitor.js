@@ -3,18 +3,20 @@
 /** @import { Cluster, NodeStatus } from "./types.js" */
 /** @import { Tone } from "./widgets.js" */
 import { messageOf, request, requestText } from "./api.js";
+import { duration } from "./format.js";
 import { changesBetween, findingsOf, newLeaders } from "./health.js";
 import { repeat } from "./pace.js";
 import { Rates } from "./rates.js";
 
 const ACTIVITY_MAX = 50;
 const HIGHLIGHT_MS = 8000;
+const OVERDUE_MS = 3000;
 
-/** It fires "change" after each look. */
+/** It fires "change" after each look, and every second while one is overdue. */
 export class Monitor extends EventTarget {
   /** @type {{cluster: Cluster, status: NodeStatus, time: number} | undefined} */
   latest;
-  /** Why the last look failed. `latest` is then out of date. */
+  /** Why the last look failed or has not ended. `latest` is then out of date. */
   error = "";
   /** @type {Finding[]} */
   findings = [];
@@ -34,7 +36,9 @@ export class Monitor extends EventTarget {
     // The steps are short, so that a change of `closely` takes effect at once.
     void repeat(signal, () => 250, async () => {
       if (performance.now() < lastLook + this.#pauseMs()) return;
+      const ticks = setInterval(() => { this.#checkAge(); }, 1000);
       await this.#look(signal);
+      clearInterval(ticks);
       lastLook = performance.now();
       if (!signal.aborted) this.dispatchEvent(new Event("change"));
     });
@@ -44,6 +48,18 @@ export class Monitor extends EventTarget {
   #pauseMs() {
     if (!this.latest && !this.error) return 0;
     return Math.max(this.closely ? 1000 : 5000, 3 * (this.latest?.cluster.partitions.length ?? 0));
+  }
+
+  /** A frozen node keeps its connections, so a request fails only at its deadline. */
+  #checkAge() {
+    if (this.latest && Date.now() < this.latest.time + this.#pauseMs() + OVERDUE_MS) return;
+    if (this.latest) this.error ||= "The node does not answer.";
+    this.dispatchEvent(new Event("change"));
+  }
+
+  /** Returns how old `latest` is, as text. */
+  age() {
+    return this.latest && duration(1000 * Math.ceil((Date.now() - this.latest.time) / 1000));
   }
 
   /** @returns {{tone: Tone, word: string}} */

@@ -1,7 +1,8 @@
-// Finds keys. The store finds a prefix at once; anything else takes a scan, which goes in steps.
+// Finds keys in a folder. The store finds a prefix at once; anything else takes a scan, which goes
+// in steps.
 /** @import { Bytes } from "./types.js" */
 import { messageOf } from "./api.js";
-import { parseKey, showKey } from "./bytes.js";
+import { parseKey, prefixEnd, showKey } from "./bytes.js";
 import { h } from "./dom.js";
 import { count, number } from "./format.js";
 import { Latest, ended, pause } from "./pace.js";
@@ -18,6 +19,9 @@ const fold = bytes => bytes.replace(/[A-Z]+/g, letters => letters.toLowerCase())
 
 export class Search {
   text = "";
+  /** The folder that the page shows, and the one that is searched. */
+  #open = "";
+  #folder = "";
   #inValues = false;
   /** @type {Set<Bytes>} */
   #found = new Set();
@@ -33,10 +37,26 @@ export class Search {
     this.changed = changed;
   }
 
+  /** Opening one of the results leaves the search where it is, though the key may lie deeper.
+   * @param {Bytes} folder @param {boolean} forKey */
+  moveTo(folder, forKey) {
+    this.#open = folder;
+    if (this.text && forKey && folder.startsWith(this.#folder)) return;
+    const moves = folder !== this.#folder;
+    this.#folder = folder;
+    if (moves && this.text) void this.#run(true);
+  }
+
+  /** Returns the prefix that the text stands for, which may name the folder too. */
+  #beginning() {
+    const typed = parseKey(this.text);
+    return typed.startsWith(this.#folder) ? typed : this.#folder + typed;
+  }
+
   /** @param {boolean} anew */
   async #run(anew) {
     const signal = this.runs.next();
-    if (anew) [this.#next, this.#scanned] = ["", 0];
+    if (anew) [this.#next, this.#scanned] = [this.#folder, 0];
     if (anew || this.#found.size >= RESULTS_MAX) this.#found = new Set();
     [this.#busy, this.#error] = [true, ""];
     this.changed();
@@ -44,7 +64,7 @@ export class Search {
     if (signal.aborted || this.text === "") return;
     try {
       if (anew) {
-        const query = { prefix: parseKey(this.text), keys_only: true, limit: RESULTS_MAX / 2 };
+        const query = { prefix: this.#beginning(), keys_only: true, limit: RESULTS_MAX / 2 };
         for (const { key } of (await list(query, signal)).items) this.#found.add(key);
       }
       await this.#scan(signal);
@@ -58,21 +78,25 @@ export class Search {
 
   /** @param {AbortSignal} signal */
   async #scan(signal) {
-    const wanted = fold(parseKey(this.text));
+    const [wanted, beginning] = [fold(parseKey(this.text)), this.#beginning()];
+    // All keys have the folder's name, so a match has to reach beyond that.
+    const from = this.#folder.length - wanted.length + 1;
+    /** @param {Bytes} key */
+    const matches = key => key.startsWith(beginning) || fold(key).includes(wanted, from);
     /** @type {string | null} */
     let cursor = null;
     const deadline = performance.now() + STEP_MS;
     for (let pages = 0; pages < PAGES_OF_A_STEP && this.#next !== undefined; pages++) {
       this.changed();
       const page = await list({
-        start: this.#next || undefined, keys_only: !this.#inValues,
+        start: this.#next || undefined, end: prefixEnd(this.#folder), keys_only: !this.#inValues,
         limit: this.#inValues ? PAGE_VALUES : PAGE_KEYS, cursor,
       }, signal);
       // A page can be empty and still not be the last.
       cursor = page.items.length === 0 ? page.next : null;
       for (const { key, value } of page.items) {
         if (this.#found.size >= RESULTS_MAX) return;
-        if (fold(key).includes(wanted) || fold(value).includes(wanted)) this.#found.add(key);
+        if (matches(key) || fold(value).includes(wanted)) this.#found.add(key);
         this.#scanned++;
         this.#next = `${key}\0`;
       }
@@ -84,10 +108,12 @@ export class Search {
   field() {
     const input = (/** @type {Event} */ event) => {
       this.text = /** @type {HTMLInputElement} */ (event.target).value;
+      if (this.text === "") this.#folder = this.#open;
       void this.#run(true);
     };
+    const placeholder = this.#folder ? `Search in ${showKey(this.#folder)}` : "Search keys";
     return h("div.search", { role: "search" }, icon("search"),
-      h("input", { type: "search", "aria-label": "Search keys", placeholder: "Search keys", input,
+      h("input", { type: "search", "aria-label": "Search keys", placeholder, input,
         spellcheck: "false", autocapitalize: "off", "aria-keyshortcuts": "/" }),
       !this.text && h("kbd", { "aria-hidden": true }, "/"));
   }
@@ -100,6 +126,8 @@ export class Search {
     };
     const extent = this.#next === undefined ? "all" : "the first";
     return h("div.results", { "data-id": "results" },
+      this.#folder && h("p.muted.small", {}, "In ", h("span.mono", {}, showKey(this.#folder)), " ",
+        h("a", { href: keysAddress("prefix", "") }, "Search all keys")),
       h("label.check", {}, h("input", { type: "checkbox", checked: this.#inValues, change }),
         "Search values too"),
       this.#error && notice("bad", this.#error),

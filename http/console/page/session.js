@@ -3,7 +3,7 @@
 import { request, setToken } from "./api.js";
 import { fromJson } from "./bytes.js";
 import { fieldValue, find, h, render } from "./dom.js";
-import { notice } from "./widgets.js";
+import { Dialog, notice } from "./widgets.js";
 
 /** @type {Caller} */
 let caller = { enabled: false };
@@ -15,12 +15,19 @@ export async function identify() {
 /** Returns undefined while access control is off. */
 export const userName = () => caller.users?.[0]?.name;
 
-/** @param {"read" | "write" | "admin"} right @param {Bytes} prefix */
+const grants = () => (caller.roles ?? []).flatMap(role => role.grants).map(grant =>
+  ({ prefix: fromJson(grant.prefix, grant.prefix_base64), rights: grant.rights }));
+
+/** @param {string} right @param {Bytes} prefix */
 export function may(right, prefix) {
   if (!caller.enabled || caller.users?.[0]?.roles.includes("admin")) return true;
-  return (caller.roles ?? []).flatMap(role => role.grants).some(grant =>
-    grant.rights.includes(right) && prefix.startsWith(fromJson(grant.prefix, grant.prefix_base64)));
+  return grants().some(grant => grant.rights.includes(right) && prefix.startsWith(grant.prefix));
 }
+
+/** Returns the prefixes within a folder that the user's roles name, in order.
+ * @param {Bytes} folder */
+export const grantedIn = folder =>
+  [...new Set(grants().map(({ prefix }) => prefix))].filter(one => one.startsWith(folder)).sort();
 
 /** Each write is guarded by a condition, and that takes the right to read. @param {Bytes} prefix */
 export const mayEdit = prefix => may("read", prefix) && may("write", prefix);
@@ -39,6 +46,7 @@ export function showSignIn(root, refusal, done) {
     h("h1", {}, "Sign in to Cairn"),
     h("p.muted", {}, "You can see and change what your token's user can."),
     refusal && notice("bad", refusal),
+    Dialog.all.size > 0 && notice("info", "Your unsaved edit comes back when you have signed in."),
     !isSecureContext && notice("warn", "This connection has no TLS, so others can read the token."),
     h("label", {}, "Token", h("input.mono", {
       name: "token", type: "password", required: true, autocomplete: "off",

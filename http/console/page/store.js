@@ -1,7 +1,7 @@
 // Reads and guarded writes of keys, with keys and values as bytes.
 /** @import { Query } from "./api.js" */
-/** @import { Bytes, Item, JsonItem, JsonUsage } from "./types.js" */
-import { codeOf, request } from "./api.js";
+/** @import { Bytes, Item, JsonItem, JsonUsage, NodeStatus } from "./types.js" */
+import { ApiError, codeOf, request } from "./api.js";
 import { fromJson, percentEncode } from "./bytes.js";
 
 /**
@@ -10,8 +10,10 @@ import { fromJson, percentEncode } from "./bytes.js";
  * @property {Bytes | null} value Null deletes the key.
  * @property {number} guard The revision that the key must still have; 0 if it must be absent.
  * @property {string} [lease]
- * @property {number} [ttl]
+ * @property {number | string} [ttl] Seconds, or a duration such as "1h30m".
  */
+
+const VISIBLE_TTL_LEVEL = 5;
 
 /** @param {JsonItem} json @returns {Item} */
 export const itemOf = json => ({
@@ -21,7 +23,7 @@ export const itemOf = json => ({
   revision: json.mod_revision,
   version: json.version,
   lease: json.lease,
-  expires: json.ttl && Date.now() + 1000 * json.ttl,
+  expires: json.ttl === undefined ? undefined : Date.now() + 1000 * json.ttl,
 });
 
 /** @param {Query} query @param {AbortSignal} signal */
@@ -71,13 +73,26 @@ export async function commit(writes) {
       ? { delete_base64: btoa(key) }
       : { put_base64: btoa(key), value_base64: btoa(value), lease, ttl }),
   };
-  return /** @type {{succeeded: boolean}} */ (await request("v1/txn", { body })).succeeded;
+  try {
+    return /** @type {{succeeded: boolean}} */ (await request("v1/txn", { body })).succeeded;
+  } catch (error) {
+    if (!(error instanceof ApiError) || writes.length > 1) throw error;
+    // The place in the request's body means nothing to somebody who has filled in a form.
+    throw new ApiError(error.code, error.message.replace(/^(if|then)\[0\](\.\w+)?: /, ""));
+  }
 }
 
-/** Returns the write of a new value, with which the key ends when it would have ended anyway.
- * @param {Bytes} key @param {Item | null} present @param {Bytes} value @returns {Write} */
-export function overwrite(key, present, value) {
-  const ttl = present?.expires && !present.lease
-    ? Math.max(1, Math.round((present.expires - Date.now()) / 1000)) : undefined;
-  return { key, value, guard: present?.revision ?? 0, lease: present?.lease, ttl };
+/** Returns the revision up to which items show no ttl even if they have one, since they were put
+ * at an earlier feature level. Without an answer that may be any item.
+ * @param {AbortSignal} signal */
+export async function ttlsUnknownUntil(signal) {
+  try {
+    const [status, history] = await Promise.all([
+      /** @type {Promise<NodeStatus>} */ (request("v1/node", { signal })),
+      /** @type {Promise<{ttls_unknown_until?: number}>} */ (request("v1/history", { signal })),
+    ]);
+    return status.feature_level < VISIBLE_TTL_LEVEL ? Infinity : history.ttls_unknown_until ?? 0;
+  } catch {
+    return Infinity;
+  }
 }

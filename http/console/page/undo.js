@@ -2,12 +2,13 @@
 /** @import { Query } from "./api.js" */
 /** @import { Write } from "./store.js" */
 /** @import { Bytes, Item } from "./types.js" */
+/** @import { Tone } from "./widgets.js" */
 import { codeOf, messageOf } from "./api.js";
 import { preview, showKey } from "./bytes.js";
 import { diffView } from "./diff.js";
 import { fieldValue, h } from "./dom.js";
 import { clock, count, number, timeOf } from "./format.js";
-import { commit, list } from "./store.js";
+import { commit, list, ttlsUnknownUntil } from "./store.js";
 import { Dialog, badge, notice, pager, table } from "./widgets.js";
 
 /** @typedef {{key: Bytes, now?: Item, past?: Item, action: string}} Difference */
@@ -15,6 +16,9 @@ import { Dialog, badge, notice, pager, table } from "./widgets.js";
 const [KEYS_MAX, BYTES_MAX, CHANGES_MAX] = [10000, 32 << 20, 2000];
 const [STEP_KEYS_MAX, STEP_BYTES_MAX] = [512, 1 << 20];
 const PAGE_ROWS = 50;
+const [DROPS_TTL, MAY_DROP_TTL] = [" (drops ttl)", " (may drop ttl)"];
+/** @type {Map<string, Tone>} */
+const TONES = new Map([["delete", "bad"], ["restore", "good"], ["revert", "info"]]);
 const TOO_MUCH = "this is too much for the console: choose a longer prefix, or use kvctl undo";
 
 /** @param {string} typed @returns {Query} */
@@ -45,12 +49,25 @@ async function readAll(range, moment, signal) {
 }
 
 /** A key that was to expire must not come back for ever, so those are left alone.
- * @param {Item | undefined} now @param {Item | undefined} past */
-function actionFor(now, past) {
+ * @param {Item | undefined} now @param {Item | undefined} past
+ * @param {number} unknownUntil Items up to this revision do not show their ttl. */
+function actionFor(now, past, unknownUntil) {
   const skipped = now?.lease ?? past?.lease ? "skip (leased)"
     : (past ?? now)?.expires ? "skip (ttl)" : null;
   if (now && now.value === past?.value && (skipped !== null || !now.expires)) return null;
-  return skipped ?? (!past ? "delete" : now ? "revert" : "restore");
+  if (skipped !== null || !past) return skipped ?? "delete";
+  const warning = now?.expires ? DROPS_TTL : past.revision <= unknownUntil ? MAY_DROP_TTL : "";
+  return (now ? "revert" : "restore") + warning;
+}
+
+/** The keys may be on a later page of the preview. @param {Difference[]} differences */
+function ttlWarning(differences) {
+  const [sure = 0, unsure = 0] = [DROPS_TTL, MAY_DROP_TTL].map(warning =>
+    differences.filter(({ action }) => action.endsWith(warning)).length);
+  return sure + unsure > 0 && notice("warn",
+    sure > 0 && `This drops the ttl of ${count(sure, "key")}. `,
+    unsure > 0 && `The cluster cannot tell whether ${count(unsure, "key")} had a ttl. `,
+    "What Undo writes does not expire.");
 }
 
 /** @param {Query} range @param {string} typed @param {AbortSignal} signal */
@@ -61,11 +78,12 @@ async function plan(range, typed, signal) {
       "`kvctl history` shows and sets how much is kept");
   });
   const present = await readAll(range, {}, signal);
+  const unknownUntil = await ttlsUnknownUntil(signal);
   /** @type {Difference[]} */
   const differences = [...new Set([...past.items.keys(), ...present.items.keys()])].sort()
     .flatMap(key => {
       const sides = { now: present.items.get(key), past: past.items.get(key) };
-      const action = actionFor(sides.now, sides.past);
+      const action = actionFor(sides.now, sides.past, unknownUntil);
       return action === null ? [] : { key, ...sides, action };
     });
   /** @param {Difference} one */
@@ -147,9 +165,9 @@ class Undo {
         this.#opened = one;
         this.dialog.draw();
       };
-      const tone = one.action === "delete" ? "bad" : one.action === "restore" ? "good" : "info";
+      const tone = TONES.get(one.action) ?? (one.action.startsWith("skip") ? "plain" : "warn");
       return h("tr", { class: one === this.#opened && "chosen" },
-        h("td", {}, badge(one.action.startsWith("skip") ? "plain" : tone, one.action)),
+        h("td", {}, badge(tone, one.action)),
         h("td.cut", {}, h("button.link.mono", {
           type: "button", click, "aria-pressed": one === this.#opened }, showKey(one.key))),
         [one.now, one.past].map(item =>
@@ -178,6 +196,7 @@ class Undo {
         : `${count(made.writes.length, "key")} will go back to how things were at `,
       clock(timeOf(made.revision)), ".", made.writes.length > 1 &&
         " If that takes several transactions, readers can see the states between them."),
+      made && ttlWarning(made.differences),
       made && made.differences.length > 0 && this.#table(made.differences),
     ];
     if (!made?.writes.length) return { content, verb: "Preview", action: () => this.#preview() };

@@ -65,7 +65,8 @@ export const facts = pairs => h("dl.facts", {}, pairs.map(([name, value]) =>
 
 /**
  * @template {string} T
- * @param {string} label @param {T[]} options @param {T} chosen @param {(option: T) => void} choose
+ * @param {string} label @param {T[]} options @param {T | undefined} chosen
+ * @param {(option: T) => void} choose
  */
 export const choice = (label, options, chosen, choose) =>
   h("div.choice", { role: "group", "aria-label": label }, options.map(option => h("button", {
@@ -98,27 +99,45 @@ export function toast(text) {
 
 /** A modal form. It shows what its action throws, and stays open then. */
 export class Dialog {
+  /** Those that have been opened and not yet closed. @type {Set<Dialog>} */
+  static all = new Set();
   element = /** @type {HTMLDialogElement} */ (h("dialog", { "aria-labelledby": "dialog-title" }));
   #controller = new AbortController();
   signal = this.#controller.signal;
   #error = "";
   #busy = false;
+  #suspended = false;
 
   /**
    * @param {string} title
    * @param {() => {content: Children[], verb?: string, action?: () => Promise<unknown>,
    *   danger?: boolean}} describe It is asked at each draw(). Without an action it only informs.
+   * @param {() => boolean} isEdited Whether closing would lose what the user has entered.
    */
-  constructor(title, describe) {
+  constructor(title, describe, isEdited = () => false) {
     this.title = title;
     this.describe = describe;
-    this.element.addEventListener("close", () => {
-      this.#controller.abort();
-      this.element.remove();
-    });
+    this.isEdited = isEdited;
+    const { element, signal } = this;
+    element.addEventListener("cancel", event => {
+      if (!event.cancelable) return;
+      event.preventDefault();
+      this.dismiss();
+    }, { signal });
+    // A browser lets a page refuse Escape only once in a row, and then closes the dialog itself.
+    element.addEventListener("close", () => {
+      if (this.#suspended || element.open) return;
+      element.showModal();
+      this.dismiss();
+    }, { signal });
+    addEventListener("beforeunload", event => {
+      if (this.isEdited()) event.preventDefault();
+    }, { signal });
   }
 
   open() {
+    Dialog.all.add(this);
+    [this.#suspended, this.#error] = [false, ""];
     this.draw();
     document.body.append(this.element);
     this.element.showModal();
@@ -126,8 +145,23 @@ export class Dialog {
 
   /** @param {string} [outcome] */
   close(outcome) {
+    Dialog.all.delete(this);
+    this.#controller.abort();
     this.element.close();
+    this.element.remove();
     if (outcome) toast(outcome);
+  }
+
+  /** Closes it, unless the user wants to keep an edit. */
+  dismiss() {
+    if (!this.isEdited() || confirm("Discard your unsaved edit?")) this.close();
+  }
+
+  /** Hides it with its edit until open() is called again. Without an edit it closes. */
+  suspend() {
+    this.#suspended = true;
+    if (this.isEdited()) this.element.close();
+    else this.close();
   }
 
   /** Runs one action at a time. @param {() => unknown} action */
@@ -169,7 +203,7 @@ export class Dialog {
       h("div.stack", {}, ...content),
       this.#error && notice("bad", this.#error),
       h("div.tools", {},
-        h("button", { type: "button", click: () => { this.close(); } },
+        h("button", { type: "button", click: () => { this.dismiss(); } },
           action ? "Cancel" : "Close"),
         action &&
           h(danger ? "button.danger" : "button.primary", { "aria-disabled": this.#busy }, verb))));

@@ -1,14 +1,17 @@
 // What people do with the console. The stories share one cluster and run in this order, since the
-// last three kill a node, split partitions and turn access control on.
+// last ones kill a node, split partitions, turn access control on and freeze a node.
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { clusterOf, interval, mockApi } from "./mock.mjs";
 import {
-  NODES, button, call, checkAccessibility, closeBrowser, confirm, encode, open, put, read, row, see,
-  send, story, valueIs,
+  NODES, answer, button, call, checkAccessibility, closeBrowser, confirm, encode, open, put, read,
+  row, see, send, signIn, story, valueField, valueIs,
 } from "./support.mjs";
 
 after(closeBrowser);
+
+/** The first administrator's token, once access control is on. */
+let admin;
 
 test("an edit appears live, and never overwrites a change unseen", story(async page => {
   await put("{app}/config", '{"id":12345678901234567890,"mode":"safe"}', "?ttl=3600");
@@ -37,8 +40,132 @@ test("an edit appears live, and never overwrites a change unseen", story(async p
   await see(page, "This key was deleted");
   await button(page, "v1").click();
   await button(page, "Restore this version").click();
+  await button(page.getByRole("dialog"), "Restore").click();
+  await see(page, "first choose when the key expires");
+  await button(page, "Never").click();
   await confirm(page, "Restore");
   assert.equal(String(await read("{app}/config")), '{"id":12345678901234567890,"mode":"safe"}');
+}));
+
+test("a ttl can be set, and a ttl or a lease goes only on request", story(async page => {
+  const item = () => call("GET", "kv/ending/key");
+  const setTtl = async text => {
+    await button(page, "After a ttl").click();
+    await page.getByLabel("Time to live").fill(text);
+  };
+  await open(page, "keys?prefix=ending/");
+  await button(page, "New key").click();
+  await page.getByRole("textbox", { name: "Key", exact: true }).fill("ending/key");
+  await setTtl("31d");
+  await button(page, "Save").click();
+  await see(page, /^Expected 1 second to 30 days/);
+  await checkAccessibility(page, "phone");
+  await setTtl("1h30m");
+  await confirm(page, "Save");
+  assert.equal(Math.round((await item()).ttl / 600), 9);
+
+  await button(page, "Edit").click();
+  await call("DELETE", "kv/ending/key"); // An expiry looks the same.
+  await button(page, "Save").click();
+  await button(page, "Overwrite").click();
+  await see(page, "first choose when the key expires");
+  assert.equal(await read("ending/key"), null);
+  await setTtl("600");
+  await confirm(page, "Overwrite");
+  assert.ok((await item()).ttl <= 600);
+
+  const { id } = await call("POST", "leases", { ttl: 600 });
+  await put("ending/key", "leased", `?lease=${id}`);
+  await valueIs(page, "leased");
+  await button(page, "Edit").click();
+  await call("DELETE", "kv/ending/key");
+  await button(page, "Save").click();
+  await see(page, "The key had a lease");
+  await button(page, "As before").click();
+  await valueField(page).fill("again");
+  await confirm(page, "Overwrite");
+  assert.equal((await item()).lease, id);
+  await valueIs(page, "again");
+  await button(page, "Edit").click();
+  await button(page, "Never").click();
+  await see(page, "The key will lose its lease");
+  await confirm(page, "Save");
+  const { lease, ttl, mod_revision: permanent } = await item();
+  assert.deepEqual([lease, ttl], [undefined, undefined]);
+
+  await put("ending/key", "again", "?ttl=600");
+  await open(page, "keys?prefix=ending/");
+  await button(page, "Undo").click();
+  await page.getByLabel("Go back to").fill(String(permanent));
+  await button(page, "Preview").click();
+  await see(page, "This drops the ttl of 1 key");
+  await see(page, "revert (drops ttl)");
+}));
+
+test("a key from before an upgrade may have a ttl that it does not show", story(async page => {
+  const { revision } = await put("upgraded/key", "old");
+  await page.route("**/v1/history", route =>
+    route.fulfill({ json: { ttls_unknown_until: revision } }));
+  await open(page, "keys?key=upgraded/key");
+  await button(page, "Edit").click();
+  await valueField(page).fill("new");
+  await button(page, "Save").click();
+  await see(page, "cannot tell whether the key has a ttl");
+  assert.equal(String(await read("upgraded/key")), "old");
+  await button(page, "Never").click();
+  await confirm(page, "Save");
+  await open(page, "keys?prefix=upgraded/");
+  await button(page, "Undo").click();
+  await page.getByLabel("Go back to").fill(String(revision));
+  await button(page, "Preview").click();
+  await see(page, "revert (may drop ttl)");
+}));
+
+test("no way out of the editor drops an edit without asking", story(async page => {
+  const escape = () => page.keyboard.press("Escape");
+  await put("draft/key", "saved");
+  await open(page, "locks");
+  await open(page, "keys?key=draft/key");
+  await button(page, "Edit").click();
+  await button(page, "Hex").last().click();
+  await escape();
+  await page.getByRole("dialog").waitFor({ state: "detached" });
+
+  await button(page, "Edit").click();
+  await valueField(page).fill("unsaved");
+  for (const leave of [escape, escape, escape, () => button(page, "Cancel").click(),
+    () => page.evaluate("history.back()")]) {
+    assert.equal(await answer(page, false, leave), "confirm");
+    assert.equal(await valueField(page).inputValue(), "unsaved");
+  }
+  assert.equal(await answer(page, false, () => page.evaluate("location.reload()")), "beforeunload");
+  await answer(page, true, escape);
+  await page.getByRole("dialog").waitFor({ state: "detached" });
+  assert.equal(String(await read("draft/key")), "saved");
+}));
+
+test("search stays within the open folder", story(async page => {
+  for (const key of ["sea/blue", "sea/deep/blue", "sea/green", "sea0blue", "sky/blue"]) {
+    await put(key, "1");
+  }
+  const finds = async (...keys) => {
+    await see(page, new RegExp(`^${keys.length} found`));
+    assert.deepEqual(await page.locator(".results li").allInnerTexts(), keys);
+  };
+  await open(page, "keys?prefix=sea/");
+  await page.getByRole("searchbox").fill("blue");
+  await finds("sea/blue", "sea/deep/blue");
+  await checkAccessibility(page, "light");
+  await page.getByRole("link", { name: "sea/deep/blue" }).click();
+  await valueIs(page, "1");
+  await finds("sea/blue", "sea/deep/blue");
+  await page.getByRole("searchbox").fill("se");
+  await finds();
+  await page.getByRole("searchbox").fill("sea/g");
+  await finds("sea/green");
+  await page.getByRole("searchbox").fill("blue");
+  await page.getByRole("link", { name: "Search all keys" }).click();
+  await finds("sea/blue", "sea/deep/blue", "sea0blue", "sky/blue");
 }));
 
 test("undo shows its changes first, and stops at a key that changed since", story(async page => {
@@ -303,22 +430,18 @@ test("the ring follows a real split, and shows the zones that nodes get", story(
 
 test("a user signs in, and gets only what the token allows", story(async page => {
   for (const key of ["shop/open", "prices/tea", "secret/plan"]) await put(key, "1");
-  const { token: admin } = await call("POST", "auth/init");
+  admin = (await call("POST", "auth/init")).token;
   await call("PUT", "auth/roles/shop", { grants: [
     { prefix: "shop/", rights: ["read", "write"] }, { prefix: "prices/", rights: ["read"] },
   ] }, admin);
   await call("PUT", "auth/users/ann", { roles: ["shop"] }, admin);
   const { token, tokens } = await call("POST", "auth/tokens", { user: "ann" }, admin);
-  const signIn = async text => {
-    await page.getByLabel("Token").fill(text);
-    await page.keyboard.press("Enter");
-  };
 
   await open(page, "keys?key=prices/tea");
-  await signIn("cairn_wrong");
+  await signIn(page, "cairn_wrong");
   await page.getByRole("alert").waitFor();
   await checkAccessibility(page, "light");
-  await signIn(token);
+  await signIn(page, token);
   await see(page, "Read only");
   await row(page, "shop/").click();
   await row(page, "open").click();
@@ -336,8 +459,56 @@ test("a user signs in, and gets only what the token allows", story(async page =>
   await call("DELETE", `auth/tokens/${tokens[0].id}`, undefined, admin);
   await open(page, "locks");
   await see(page.getByRole("alert"), "revoked");
-  await signIn(admin);
+  await signIn(page, admin);
   await button(page, "Sign out").click();
   await page.getByLabel("Token").waitFor();
   assert.equal(await page.evaluate("sessionStorage.length"), 0);
+}));
+
+test("a new user finds her prefixes, and her first key outlasts her token", story(async page => {
+  await call("PUT", "auth/roles/team", { grants: [
+    { prefix: "teams/red/", rights: ["read", "write"] }, { prefix: "manual/", rights: ["read"] },
+    { prefix: "tmp-", rights: ["read", "write", "lease"] },
+  ] }, admin);
+  await call("PUT", "auth/users/bea", { roles: ["team"] }, admin);
+  const newToken = () => call("POST", "auth/tokens", { user: "bea" }, admin);
+  const first = await newToken();
+  await open(page, "keys");
+  await signIn(page, first.token);
+  await row(page, "manual/").waitFor();
+  await page.getByRole("row", { name: "tmp- read, write, lease" }).waitFor();
+  assert.equal(await button(page, "Add a key").count(), 2);
+  await checkAccessibility(page, "light", "phone");
+  await row(page, "teams/").click();
+  await row(page, "red/").waitFor();
+
+  await button(page, "New key").click();
+  await page.keyboard.type("first");
+  await valueField(page).fill("hello");
+  await call("DELETE", `auth/tokens/${first.tokens[0].id}`, undefined, admin);
+  await see(page, "Your unsaved edit comes back");
+  await signIn(page, (await newToken()).token);
+  await confirm(page, "Save");
+  await row(page, "first").waitFor();
+  assert.equal(String(await read("teams/red/first", admin)), "hello");
+}));
+
+test("the page of a frozen node shows its age", story(async page => {
+  await open(page, "cluster");
+  await signIn(page, admin);
+  await see(page, "Tolerates no failure");
+  process.kill(NODES[0].pid, "SIGSTOP");
+  try {
+    // A request fails only after 30 s.
+    await see(page.getByRole("status"), /^for 1?\d s$/);
+    await see(page, "This is the cluster as it was at");
+    await page.locator(".stale").waitFor();
+    await checkAccessibility(page, "phone");
+    await page.getByRole("link", { name: "Keys" }).click();
+    await see(page, "May be out of date");
+  } finally {
+    process.kill(NODES[0].pid, "SIGCONT");
+  }
+  await see(page, "Live");
+  await see(page, "Needs attention");
 }));

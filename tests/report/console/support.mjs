@@ -73,6 +73,7 @@ export const open = (page, address) => page.goto(`${NODES[0].url}/ui/#/${address
 export const see = (place, text) => place.getByText(text).first().waitFor();
 export const button = (place, name) => place.getByRole("button", { name });
 export const row = (page, name) => page.getByRole("treeitem", { name }).first();
+export const valueField = page => page.getByRole("textbox", { name: "Value" });
 export const valueIs = (page, text) =>
   page.locator("pre.value").filter({ hasText: text }).waitFor();
 
@@ -80,6 +81,20 @@ export const valueIs = (page, text) =>
 export async function confirm(page, name) {
   await button(page.getByRole("dialog"), name).click();
   await page.getByRole("dialog").waitFor({ state: "detached" });
+}
+
+/** Does something that makes the browser ask, gives the answer, and returns the question's type. */
+export async function answer(page, yes, provoke) {
+  const [type] = await Promise.all([page.waitForEvent("dialog").then(async question => {
+    await (yes ? question.accept() : question.dismiss());
+    return question.type();
+  }), provoke()]);
+  return type;
+}
+
+export async function signIn(page, token) {
+  await page.getByLabel("Token").fill(token);
+  await page.keyboard.press("Enter");
 }
 
 const LOOKS = {
