@@ -254,30 +254,44 @@ std::optional<int> standard_stream_of(const std::string& log) {
   return std::nullopt;
 }
 
-/// It sends datagrams itself, because syslog(3) reports no failure and its settings belong to the
-/// embedding program.
+/// Cuts each text of a line to `most` characters. One that is cut gets its length in NAME_bytes,
+/// as in AuditFields::text(). No text of a line has a quote.
+std::string with_texts_cut(std::string_view line, std::size_t most) {
+  constexpr std::string_view kOpening = "\":\"";
+  std::string out;
+  std::size_t copied = 0;
+  for (std::size_t at = 0; (at = line.find(kOpening, at)) != std::string_view::npos;) {
+    const std::size_t name = line.rfind('"', at - 1), begin = at + kOpening.size();
+    const std::string length_name = std::string(line.substr(name, at - name)) + "_bytes\":";
+    const std::string_view text = line.substr(begin, line.find('"', begin) - begin);
+    at = std::min(begin + text.size() + 1, line.size());
+    if (text.size() <= most) continue;
+    const std::size_t kept = std::min(most, text.find('%', most - 2));
+    out.append(line.substr(copied, begin + kept - copied)) += '"';
+    copied = at;
+    if (line.substr(at).starts_with(',' + length_name)) continue;
+    const auto escapes = static_cast<std::size_t>(std::ranges::count(text, '%'));
+    out.append(1, ',').append(length_name).append(std::to_string(text.size() - 2 * escapes));
+  }
+  return out.append(line.substr(copied));
+}
+
+/// It sends the messages itself, because syslog(3) reports no failure and its settings belong to
+/// the embedding program.
 class AuditSyslog final : public SinkAtPath {
  public:
   using SinkAtPath::SinkAtPath;
 
   bool open() override {
-    sockaddr_un address{};
-    address.sun_family = AF_UNIX;
-    errno = ENAMETOOLONG;
-    if (path().size() >= sizeof address.sun_path) return false;
-    path().copy(address.sun_path, path().size());
-    if (adopt(::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)) &&
-        ::connect(descriptor(), reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0)
-      return true;
-    close();
-    return false;
+    sent_ = 0;
+    return connect(SOCK_DGRAM) || (errno == EPROTOTYPE && connect(SOCK_STREAM));
   }
 
   Written write(std::string_view lines) override {
     std::size_t done = 0;
     while (done < lines.size()) {
       const std::size_t end = lines.find('\n', done);
-      message_.assign(head_).append(lines.substr(done, end - done));
+      compose(lines.substr(done, end - done));
       if (!send()) return {done, failure()};
       done = end + 1;
     }
@@ -287,16 +301,56 @@ class AuditSyslog final : public SinkAtPath {
   std::string sync() override { return {}; }
 
  private:
+  static constexpr std::size_t kMessageBytesMax = 16u << 10;
+
+  bool connect(int kind) {
+    sockaddr_un address{};
+    address.sun_family = AF_UNIX;
+    errno = ENAMETOOLONG;
+    if (path().size() >= sizeof address.sun_path) return false;
+    path().copy(address.sun_path, path().size());
+    is_stream_ = kind == SOCK_STREAM;
+    if (adopt(::socket(AF_UNIX, kind | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)) &&
+        ::connect(descriptor(), reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0)
+      return true;
+    close();
+    return false;
+  }
+
+  /// A daemon would cut a longer message anywhere, and so lose its result and spoil its JSON.
+  void compose(std::string_view line) {
+    constexpr std::size_t kStep = 256;
+    message_.assign(head_).append(line);
+    for (std::size_t most = kMessageBytesMax / 2; message_.size() >= kMessageBytesMax && most > 0;
+         most -= kStep)
+      message_.assign(head_).append(with_texts_cut(line, most));
+    message_ += '\n';
+  }
+
   /// A daemon that was restarted has a new socket, which is no failure.
   bool send() {
-    if (descriptor() >= 0 && write_some(message_) >= 0) return true;
+    if (descriptor() >= 0 && send_rest()) return true;
     if (descriptor() >= 0 && errno == ETIMEDOUT) return false;
-    return open() && write_some(message_) >= 0;
+    return open() && send_rest();
+  }
+
+  /// Only a stream needs the line end. It may take a part, and gets the rest at the next try.
+  bool send_rest() {
+    const std::string_view whole(message_.data(), message_.size() - (is_stream_ ? 0 : 1));
+    while (sent_ < whole.size()) {
+      const ssize_t written = write_some(whole.substr(sent_));
+      if (written < 0) return false;
+      sent_ += static_cast<std::size_t>(written);
+    }
+    sent_ = 0;
+    return true;
   }
 
   /// The number says facility authpriv and severity info. The daemon adds time and host.
   const std::string head_ = "<86>cairn[" + std::to_string(::getpid()) + "]: ";
   std::string message_;
+  std::size_t sent_ = 0;  // of message_, on this connection
+  bool is_stream_ = false;
 };
 
 }  // namespace
@@ -306,6 +360,18 @@ std::optional<std::string> syslog_socket_of(std::string_view log) {
   if (log == "syslog") return "/dev/log";
   if (!log.starts_with(kPrefix)) return std::nullopt;
   return std::string(log.substr(kPrefix.size()));
+}
+
+std::string doubt_about_audit_file(const std::string& log) {
+  std::string meant;
+  if (log == "stdout" || log == "STDOUT" || log == "console") meant = "for stdout give -";
+  if (log == "stderr" || log == "STDERR") meant = "for stderr give /dev/stderr";
+  if (log == "journal" || log == "journald") meant = "for the journal give - or syslog";
+  if (log == "off" || log == "none" || log == "false") meant = "to have none, leave it unset";
+  if (meant.empty()) return meant;
+  std::error_code unknown;
+  return "the audit log is the file " + std::filesystem::absolute(log, unknown).string() + "; " +
+         meant + ", and for that file ./" + log;
 }
 
 Result<std::unique_ptr<AuditSink>> open_audit_sink(const AuditOptions& options) {

@@ -19,6 +19,9 @@ Result<void> AuditWriter::open(const Options& options, net::AsioLoop& loop, std:
   auto sink = open_audit_sink(options.audit);
   if (!sink) return sink.error();
   sink_ = std::move(*sink);
+  const std::string doubt = doubt_about_audit_file(options.audit.log);
+  if (!doubt.empty() && options.log)
+    options.log({LogLine::Level::kWarning, doubt, "audit_file_name", options.node_id});
   thread_ = std::make_unique<wal::ThreadExecutor>(std::move(thread_name), std::move(broken));
   log_ =
       std::make_unique<AuditLog>(AuditSeams{&loop, &loop, thread_.get(), sink_.get(), options.log},

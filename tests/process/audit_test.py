@@ -174,6 +174,45 @@ class Audit(unittest.TestCase):
             self.assertEqual(next_line(listen())["key"], "meanwhile")
             cluster.wait_ready()
 
+    def test_syslog_may_be_a_stream_and_gets_no_message_above_16_kib(self):
+        path = os.path.join(self.enterContext(tempfile.TemporaryDirectory()), "log")
+        daemon = self.enterContext(socket.socket(socket.AF_UNIX, socket.SOCK_STREAM))
+        daemon.bind(path)
+        daemon.listen()
+        daemon.settimeout(30)
+
+        def next_comparison():
+            with daemon.accept()[0] as connection, connection.makefile("rb") as stream:
+                message = next(one for one in stream if b'"compare"' in one)
+            self.assertLessEqual(len(message), 16384)
+            return json.loads(message.partition(b": ")[2])
+
+        with Cluster(size=1, flags=["--audit-log", f"syslog:{path}"]) as cluster:
+            for size in (4096, 10):  # The second line goes to a new connection.
+                bounds = {"start": "é" * (size // 2), "end": "ü" * (size // 2)}
+                cluster.nodes[0].ask("POST", "/v1/txn",
+                                     json.dumps({"if": [bounds | {"exists": False}]}))
+                line = next_comparison()
+                self.assertEqual(line["result"], "ok")
+                for name, text in bounds.items():
+                    kept = unquote_to_bytes(line[name])
+                    self.assertEqual(kept, text.encode()[:max(len(kept), 10)])
+                    self.assertEqual(line.get(name + "_bytes", len(kept)), size)
+
+    def test_a_file_that_is_named_like_a_stream_gets_a_warning(self):
+        folder = os.path.realpath(self.enterContext(tempfile.TemporaryDirectory()))
+        for name in ("stdout", "./stdout"):
+            cluster = Cluster(size=1, flags=["--audit-log", name])
+            node = cluster.nodes[0]
+            program, *flags = node.command()
+            with open(node.log_path, "ab") as log:
+                node.process = subprocess.Popen([os.path.abspath(program), *flags], stderr=log,
+                                                cwd=folder)
+            with cluster:
+                self.assertEqual(f"is the file {folder}/stdout; for stdout give -"
+                                 in node.log_text(), name == "stdout")
+        self.assertEqual(os.listdir(folder), ["stdout"])
+
     def test_stdout_may_be_a_socket_or_a_pipe_under_any_of_its_names(self):
         folder = self.enterContext(tempfile.TemporaryDirectory())
         os.symlink("/dev/stdout", f"{folder}/link")
