@@ -34,11 +34,15 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.server.asked.set()
         self.server.awake.wait()
         status, answer = self.server.answer
+        refusal = self.server.refusals.pop(0) if self.server.refusals else {}
+        status = refusal.get("status", status)
         if (self.path, self.headers["Content-Type"]) != (self.server.path, "application/json"):
             status = 404
         if status == 200:
             self.server.bodies.append(body)
         self.send_response(status)
+        if "retry_after" in refusal:
+            self.send_header("Retry-After", refusal["retry_after"])
         self.send_header("Content-Length", str(len(answer)))
         self.end_headers()
         self.wfile.write(answer)
@@ -54,6 +58,7 @@ class Collector(http.server.ThreadingHTTPServer):
             self.socket = tls.wrap_socket(self.socket, server_side=True)
         self.url = f"{'https' if tls else 'http'}://127.0.0.1:{self.server_port}"
         self.path, self.answer, self.bodies = path, (200, b"{}"), []
+        self.refusals = []  # of the next requests
         self.asked, self.awake = threading.Event(), threading.Event()
         self.awake.set()
         threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()

@@ -160,13 +160,28 @@ class OneNode(unittest.TestCase):
 
     def test_refused_spans_are_counted_and_told_once(self):
         node = self.start()
-        for answer in ((503, b""), (500, b""), (200, b'{"partialSuccess":{"rejectedSpans":"1"}}')):
+        for answer in ((400, b""), (500, b""), (200, b'{"partialSuccess":{"rejectedSpans":"1"}}')):
             self.collector.answer, before = answer, dropped(node, "collector")
             ask(node, "PUT", KEY, "v")
             wait_until(lambda: dropped(node, "collector") > before, 5, "spans are lost")
         self.assertEqual(node.metric(SENT), len(self.collector.spans()) - 1)
         wait_until(lambda: "takes spans again" in node.log_text(), 5, "the log tells of it")
         self.assertEqual(node.log_text().count("takes no spans"), 1)
+
+    def test_a_busy_collector_is_asked_again_when_it_says(self):
+        node = self.start()
+        for statuses in ((502, 503), (504,)):
+            self.collector.refusals = [{"status": status} for status in statuses]
+            self.collector.tree(ask(node, "PUT", KEY, "v")[0])
+        self.collector.refusals, begun = [{"status": 429, "retry_after": "2"}], time.monotonic()
+        self.collector.tree(ask(node, "PUT", KEY, "v")[0])
+        self.assertGreater(time.monotonic() - begun, 2)
+        self.assertEqual(node.metric("cairn_trace_retries_total"), 4)
+        self.assertEqual(dropped(node, "collector"), 0)
+        self.collector.refusals = [{"status": 503, "retry_after": "60"}]
+        ask(node, "PUT", KEY, "v")
+        wait_until(lambda: not self.collector.refusals, 5, "the node is told to wait")
+        self.assertEqual(node.stop(seconds=1), 0)
 
     def test_a_collector_with_tls_must_be_trusted(self):
         folder = self.enterContext(tempfile.TemporaryDirectory())

@@ -12,6 +12,7 @@
 #include "net/tls_context.h"
 #include "tools/kvd/otlp_json.h"
 #include "tools/lib/http_client.h"
+#include "tools/lib/units.h"
 
 namespace cairn::tools {
 
@@ -41,7 +42,7 @@ class OtlpExporter::Queue {
     for (Spans batch = next_batch(); !batch.empty(); batch = next_batch()) {
       const HttpRequest request{
           "POST", options_.path, {{"Content-Type", "application/json"}}, otlp_request(batch)};
-      count(batch.size(), client.send(request, std::chrono::steady_clock::now() + kSendWithin));
+      count(batch.size(), deliver(client, request));
     }
     const std::lock_guard lock(mutex_);
     finished_ = true;
@@ -66,6 +67,7 @@ class OtlpExporter::Queue {
          {std::pair("queue_full", overflowed_), std::pair("collector", refused_)})
       out.counter("cairn_trace_spans_dropped_total", "spans that are lost", spans,
                   kv::label("reason", reason));
+    out.counter("cairn_trace_retries_total", "batches that were sent again", retries_);
     out.gauge("cairn_trace_spans_queued", "spans that wait to be sent to the collector",
               static_cast<double>(queued_));
   }
@@ -76,6 +78,32 @@ class OtlpExporter::Queue {
   static constexpr std::chrono::milliseconds kPauseAfterFailure{1000};
   static constexpr std::chrono::milliseconds kSendWithin{5000};
   static constexpr std::chrono::milliseconds kFlushWithin{400};
+  static constexpr std::chrono::milliseconds kFirstRetryAfter{500};
+  static constexpr std::uint64_t kRetryAfterSecondsMax = 60;
+
+  /// OTLP names the statuses that may pass. A request without an answer may have been taken, so it
+  /// is repeated only if it never left.
+  static int tries_allowed(const Exchange& exchange) {
+    if (!exchange.response) return exchange.connected ? 1 : 3;
+    const int status = exchange.response->status;
+    return status == 429 || (status >= 502 && status <= 504) ? 5 : 1;
+  }
+
+  /// Returns the last try. The pauses double, unless the collector asks for a longer one.
+  Exchange deliver(HttpClient& client, const HttpRequest& request) {
+    auto backoff = kFirstRetryAfter;
+    for (int tries = 1;; ++tries, backoff *= 2) {
+      Exchange exchange = client.send(request, std::chrono::steady_clock::now() + kSendWithin);
+      const auto asked =
+          parse_number(exchange.response ? exchange.response->field("retry-after") : "");
+      const std::chrono::seconds wanted(std::min(asked.value_or(0), kRetryAfterSecondsMax));
+      std::unique_lock lock(mutex_);
+      if (tries >= tries_allowed(exchange) || stopping_) return exchange;
+      changed_.wait_for(lock, std::max<std::chrono::milliseconds>(backoff, wanted),
+                        [this] { return stopping_; });
+      ++retries_;
+    }
+  }
 
   /// Waits for spans. Returns none only after stop().
   Spans next_batch() {
@@ -119,6 +147,7 @@ class OtlpExporter::Queue {
   std::function<void(const kv::LogLine&)> log_;
   std::deque<Spans> requests_;
   std::uint64_t queued_ = 0, sent_ = 0, overflowed_ = 0, refused_ = 0;  // in spans
+  std::uint64_t retries_ = 0;
   bool failing_ = false, stopping_ = false, finished_ = false;
 };
 
