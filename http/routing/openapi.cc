@@ -240,7 +240,9 @@ class OpenApiWriter {
 
   std::string content(ContentType type, SchemaOf schema) {
     if (schema != nullptr) return R"("application/json":{"schema":)" + schema(schemas_) + '}';
-    if (type == ContentType::kBytes) return R"("application/octet-stream":{})";
+    // Generators take content without a schema for any type, which swallows the JSON beside it.
+    if (type == ContentType::kBytes)
+      return R"("application/octet-stream":{"schema":{"type":"string","format":"binary"}})";
     if (type == ContentType::kEvents)
       return R"("text/event-stream":{"schema":{"type":"array","items":)"
              R"({"$ref":"#/components/schemas/WatchEvent"}}})";

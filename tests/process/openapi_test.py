@@ -124,6 +124,15 @@ class Served(unittest.TestCase):
         self.assertEqual(described - succeeded,
                          {("GET", "/v1/watch"), ("POST", "/v1/cluster/nodes/{id}/promote")})
 
+    def test_all_content_has_a_schema(self):
+        """A generator types the whole answer as unknown if one of its forms has none."""
+        for path, methods in openapi.document()["paths"].items():
+            for method in methods:
+                described = openapi.operation(method, path)
+                for body in (described.get("requestBody", {}), *described["responses"].values()):
+                    for name, content in body.get("content", {}).items():
+                        self.assertIn("schema", content, (method, path, name))
+
     def test_the_check_can_fail(self):
         self.assertTrue(importlib.util.find_spec("jsonschema"), "install python3-jsonschema")
 
