@@ -48,6 +48,8 @@ REGISTER = [
     Wrong("waits-for-everybody", "minority-down", "PROGRESS",
           ">= majority()", ">= (WRONG ? nodes() : majority())"),
     Wrong("never-saves", "power-cuts", "DURABILITY|LINEARIZABLE", "save();", "if (!WRONG) save();"),
+    before("confirms-before-saving", "power-cuts", "DURABILITY", "if (store.item.version >",
+           "send(from, StoreReply{store.operation});"),
     before("counts-replies-not-nodes", "split", "LINEARIZABLE", "operation.replied.insert(from);",
            "if (operation.replied.contains(from)) from = -(int)operation.replied.size();"),
 ]
@@ -63,6 +65,8 @@ ELECTION = [
           "&& free_to_vote;", "&& (free_to_vote || WRONG);"),
     Wrong("forgets-its-vote", "restarts", "ONE-LEADER", "void start() override {",
           "void start() override { if (WRONG) disk_.voted_for = kNobody;"),
+    before("votes-before-saving", "restarts", "ONE-LEADER", "if (granted) vote_for(from);",
+           "send_at_once(from, VoteReply{disk_.term, granted});"),
     before("leader-never-steps-down", "split", "ELECTED", "if (term_of(message) > disk_.term)",
            "if (role_ == Role::kLeader) return;"),
 ]

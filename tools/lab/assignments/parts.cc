@@ -104,6 +104,23 @@ Wishes half_written() {
   return wishes;
 }
 
+/// The disks stall before each blackout, so a write that is confirmed before it is saved gets lost.
+/// With a new key for each write, no later write hides that.
+Wishes power_cuts() {
+  std::string faults;
+  for (const int blackout : {700, 1200, 1700}) {
+    for (const char* node : {"1", "2", "3"})
+      faults.append("slow-disk ")
+          .append(node)
+          .append(" at " + std::to_string(blackout - 180) + "ms for 180ms,");
+    faults += "blackout at " + std::to_string(blackout) + "ms for 1ms,";
+  }
+  Wishes wishes = scripted(3, faults, 1400);
+  wishes.disk_sync = milliseconds{10};
+  wishes.keys = 0;
+  return wishes;
+}
+
 std::vector<Protocol> primary_backup_parts(Protocol base) {
   base.promises = {&kLinearizable, &kConvergence, &kRecovery};
   base.mastered = true;
@@ -140,11 +157,7 @@ std::vector<Protocol> register_parts(Protocol base) {
   minority_down.clients = 3;  // They begin at the nodes that are up.
   parts.add("minority-down", "Two of five nodes are down, and messages are lost", minority_down,
             {&kProgress});
-  parts.add("power-cuts", "All nodes lose power at once, three times",
-            scripted(3,
-                     "blackout at 600ms for 1ms, blackout at 900ms for 1ms, "
-                     "blackout at 1200ms for 1ms",
-                     900),
+  parts.add("power-cuts", "The disks stall and all nodes lose power, three times", power_cuts(),
             {&kDurability});
   parts.add("split", "Two nodes are split from three, and messages are duplicated",
             contended(scripted(5, "duplicate at 0, split 1+2 at 600ms", 800)));
