@@ -45,6 +45,17 @@ class Grpc(unittest.TestCase):
                      "--value-size", 70000)
         self.measure("txn", "--ops", 200, "--clients", 4, "--check", "serializable")
 
+    def test_a_prefix_is_kept_to_and_cleaned_up(self):
+        for key in ("b/keep", "c"):
+            self.node.call("kv/put", key=b64(key), value=b64("mine"))
+        for target, workload in (("grpc", "guarded"), ("grpc", "ycsb-e"), ("grpc", "txn"),
+                                 ("etcd", "ycsb-e"), ("etcd", "txn")):
+            ran = run(self.node.url, "--target", target, "--workload", workload, "--keys", 20,
+                      "--ops", 60, "--clients", 2, "--prefix", "b/", "--cleanup")
+            self.assertEqual(ran.returncode, 0, ran.stderr)
+            left = self.node.call("kv/range", key=b64("a"), range_end=b64("z"))["kvs"]
+            self.assertEqual([item["key"] for item in left], [b64("b/keep"), b64("c")])
+
     def test_what_cannot_run_is_refused(self):
         self.assertIn("needs --target grpc", run(self.node.url, "--workload", "guarded").stderr)
         nobody = run(f"http://127.0.0.1:{free_ports(1)[0]}", "--target", "grpc")

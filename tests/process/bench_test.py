@@ -9,7 +9,7 @@ import subprocess
 import tempfile
 import unittest
 
-from cluster import BIN, PATIENCE, Cluster, wait_until
+from cluster import BIN, PATIENCE, Cluster, free_ports, wait_until
 
 KVBENCH = os.path.join(BIN, "kvbench")
 
@@ -80,6 +80,35 @@ class BenchTest(unittest.TestCase):
                 self.bench("--endpoints", f"http://{node.host}:{node.http_port}", "--workload",
                            "txn", "--keys", "100", "--ops", "100", "--warmup", "0", *flags)
                 self.assertEqual(node.metric("cairn_txn_coordinated_total") == 0, bool(flags))
+
+    def test_it_stays_below_its_prefix_and_cleans_up_only_its_own_keys(self):
+        prefix, native = "my bench%/é/", f"127.0.0.1:{free_ports(1)[0]}"
+        theirs = sorted(["k000000000000001", prefix, prefix + "k1", prefix + "tx/x", "z"])
+        with Cluster(1, ["--client", native]) as cluster:
+            node, = cluster.nodes
+            http = f"http://{node.host}:{node.http_port}"
+            small = ("--prefix", prefix, "--keys", "20", "--clients", "4", "--threads", "2")
+
+            def items():
+                listed = node.ask("GET", "/v1/kv?limit=1000").json()["items"]
+                return {item["key"]: item["value"] for item in listed}
+            for key in theirs:
+                node.write(key, "mine")
+            for target in (http, f"cairn://{native}"):
+                for work in (["get"], ["ycsb-e", "--verify"], ["queue"],
+                             ["txn", "--check", "serializable"]):
+                    with self.subTest(target=target, work=work):
+                        self.bench("--endpoints", target, *small, "--ops", "60", "--warmup", "50ms",
+                                   "--cleanup", "--workload", *work)
+                        self.assertEqual(items(), dict.fromkeys(theirs, "mine"))
+            process = self.enterContext(subprocess.Popen(
+                [KVBENCH, "--endpoints", http, *small, "--cleanup", "--duration", "10m"],
+                stderr=subprocess.DEVNULL, env=self.environment))
+            self.addCleanup(process.kill)
+            wait_until(lambda: prefix + "k000000000000019" in items(), 20, "the keys are loaded")
+            process.send_signal(signal.SIGINT)
+            self.assertEqual(process.wait(20 * PATIENCE), 128 + signal.SIGINT)
+            self.assertEqual(items(), dict.fromkeys(theirs, "mine"))
 
     def test_clause_not_met_is_status_1(self):
         self.bench("--cluster", "1", "--keys", "50", "--duration", "500ms", "--warmup", "0",

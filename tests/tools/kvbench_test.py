@@ -40,6 +40,13 @@ class KvbenchTest(DoorTest):
         self.assertLessEqual(latency["p50"], latency["p99"])
         self.assertLessEqual(latency["p999"], latency["max"])
 
+    def test_it_says_what_it_will_overwrite(self):
+        _, _, err = self.bench("--ops", "1", "--workload", "get")
+        self.assertTrue(err.startswith("warning: kvbench will overwrite the 50 keys from "
+                                       "k000000000000000 to k000000000000049"), err)
+        _, _, err = self.bench("--ops", "1", "--workload", "get", "--no-load")
+        self.assertNotIn("overwrite", err)
+
     def test_get_and_mixed(self):
         self.report("--ops", "100", "--workload", "get", "--consistency", "eventual")
         gets = [request for request in self.door.requests if request[0] == "GET"]
@@ -187,7 +194,14 @@ class KvbenchTest(DoorTest):
     def test_ramp_finds_the_knee(self):
         report = self.report("--ramp", "50:150:50/300ms", "--slo", "p99<5s,errors=0")
         self.assertEqual([step["offered"] for step in report["ramp"]], [50, 100, 150])
-        self.assertEqual(report["knee"], 150)
+        self.assertEqual((report["knee"], report["knee_found"]), (150, False))
+        self.door.script = ["ok"] * 70 + [(500, "internal", False, "no")]  # in the second step
+        report = self.report("--ramp", "50:150:50/300ms", "--slo", "p99<5s,errors=0")
+        self.assertEqual((report["knee"], report["knee_found"]), (50, True))
+        status, out, _ = run(KVBENCH, "--endpoints", self.door.url, *SMALL[:-2],
+                             "--ramp", "50:50:50/300ms", "--slo", "p99<5s")
+        self.assertEqual(status, 0)
+        self.assertIn(b"no knee found: every rate up to 50 a second was met", out)
         status, out, _ = self.bench("--ramp", "50:150:50/300ms", "--slo", "p99<1us")
         self.assertEqual((status, json.loads(out)["knee"]), (1, None))
 
@@ -250,7 +264,8 @@ class KvbenchTest(DoorTest):
         self.assertEqual((status, out), (3, b""))
         self.assertTrue(err.startswith(f"error: {dead}: "), err)
         for arguments in (["--workload", "frob"], ["--frob"], ["compare", "a.json", "b.json"],
-                          ["--slo", "p99"], ["--chaos", "cut@1s"], ["--check", "x"]):
+                          ["--slo", "p99"], ["--chaos", "cut@1s"], ["--check", "x"],
+                          ["--cleanup"], ["--prefix", 'a"b'], ["--prefix", "p" * 4090]):
             status, out, err = self.bench(*arguments)
             self.assertEqual((status, out), (2, b""))
             self.assertRegex(err, r"\Aerror: [^\n]+\n\Z")

@@ -73,18 +73,12 @@ std::optional<GrpcOperation> GrpcRequests::first_list() const {
                         .length = 10'000}};
 }
 
-std::string GrpcRequests::key_of(std::uint64_t number) const {
-  std::string key;
-  append_key(key, number, work_.key_size);
-  return key;
-}
-
 void GrpcRequests::learn(std::uint64_t key, std::int64_t revision) {
   if (key < revisions_.size()) revisions_[key].store(revision, std::memory_order_relaxed);
 }
 
 wire::PutRequest GrpcRequests::put_of(const Operation& operation) const {
-  wire::PutRequest put{.key = key_of(operation.key)};
+  wire::PutRequest put{.key = key_of(work_, operation.key)};
   values_.append(put.value, operation);
   return put;
 }
@@ -92,13 +86,15 @@ wire::PutRequest GrpcRequests::put_of(const Operation& operation) const {
 wire::RangeRequest GrpcRequests::range_of(const GrpcOperation& pending) const {
   const Operation& operation = pending.operation;
   wire::RangeRequest range{
-      .key = pending.next_key.empty() ? key_of(operation.key) : pending.next_key,
+      .key = pending.next_key.empty() ? key_of(work_, operation.key) : pending.next_key,
       .limit = operation.length,
       .revision = pending.revision,
       .serializable = work_.consistency == Consistency::kEventual && !operation.linearizable,
       .keys_only = !revisions_.empty() && operation.kind == Kind::kList};
-  if (operation.action == Operation::Action::kScan)
-    range.range_end = (operation.kind == Kind::kList ? key_of(work_.keys - 1) : "") + '\0';
+  if (operation.kind == Kind::kList && operation.action == Operation::Action::kScan)
+    range.range_end = key_of(work_, work_.keys - 1) + '\0';
+  else if (operation.action == Operation::Action::kScan)
+    range.range_end = work_.prefix.empty() ? std::string(1, '\0') : end_of_keys(work_);
   return range;
 }
 
@@ -107,6 +103,10 @@ wire::Method GrpcRequests::append(std::string& frame, const GrpcOperation& pendi
   if (operation.txn) {
     wire::append_frame(frame, txn_request_of(*operation.txn));
     return wire::Method::kTxn;
+  }
+  if (operation.action == Operation::Action::kRemove) {
+    wire::append_frame(frame, wire::DeleteRangeRequest{.key = key_of(work_, operation.key)});
+    return wire::Method::kDeleteRange;
   }
   if (operation.action != Operation::Action::kPut) {
     wire::append_frame(frame, range_of(pending));
@@ -140,7 +140,7 @@ std::optional<Outcome> GrpcRequests::judge_range(GrpcOperation& pending,
   }
   if (!revisions_.empty()) {
     for (const wire::KeyValue& item : response.kvs)
-      learn(number_of_key(item.key).value_or(UINT64_MAX), item.mod_revision);
+      learn(number_of_key(item.key, work_.prefix).value_or(UINT64_MAX), item.mod_revision);
   }
   const auto listed = static_cast<std::int64_t>(pending.items);
   if (response.more && !response.kvs.empty() && listed < pending.count) {
@@ -170,6 +170,11 @@ std::optional<Outcome> GrpcRequests::judge(GrpcOperation& pending, grpc::Call& c
       return outcome_of_failure(status);
     learn(operation.key, response.header.revision);
     return Outcome{};
+  }
+  if (operation.action == Operation::Action::kRemove) {
+    wire::DeleteRangeResponse response;
+    const wire::Status status = call.finish(response);
+    return status.ok() ? Outcome{} : outcome_of_failure(status);
   }
   wire::RangeResponse response;
   if (const wire::Status status = call.finish(response); !status.ok())

@@ -36,7 +36,6 @@ class GrpcRequests {
   [[nodiscard]] std::optional<GrpcOperation> first_list() const;
 
  private:
-  [[nodiscard]] std::string key_of(std::uint64_t number) const;
   [[nodiscard]] grpc::wire::PutRequest put_of(const Operation& operation) const;
   [[nodiscard]] grpc::wire::RangeRequest range_of(const GrpcOperation& pending) const;
   [[nodiscard]] std::optional<Outcome> judge_range(GrpcOperation& pending,

@@ -17,6 +17,7 @@ constexpr const char* kBegin =
     "latency counts from then, its service time from when it was sent. What was due and is not\n"
     "sent after twice the duration is given up, and told.\n\n"
     "  kvbench --endpoints http://127.0.0.1:8001,http://127.0.0.1:8002 --workload mixed\n"
+    "  kvbench --prefix bench/ --cleanup   # on a cluster that is in use\n"
     "  kvbench --cluster 3 --workload ycsb-a --duration 30s --report report.html\n"
     "  kvbench --endpoints embedded:bench-data --workload get --rate 20000\n"
     "  kvbench --cluster 3 --workload txn --distribution zipfian --check serializable\n"
@@ -56,7 +57,8 @@ constexpr const char* kVerdicts =
     "\nWatches, leases and locks have no workload.\n"
     "\nProgress is on stderr; JSON is one object alone on stdout.\n"
     "Exit status: 0 done; 1 an operation failed (with --slo instead: a clause did), or --check or\n"
-    "--verify found something, or the ramp has no knee; 2 usage; 3 cannot reach.\n"
+    "--verify found something, or a ramp's first rate or --cleanup failed; 2 usage; 3 cannot "
+    "reach.\n"
     "compare: 0 B is not worse, 1 B is slower or its p99 is higher, 2 usage.\n";
 
 }  // namespace

@@ -64,7 +64,9 @@ void write_key_number(std::string& out, std::uint64_t key) {
     *--at = static_cast<char>('0' + key % 10);
 }
 
-std::optional<std::uint64_t> number_of_key(std::string_view key) {
+std::optional<std::uint64_t> number_of_key(std::string_view key, std::string_view prefix) {
+  if (!key.starts_with(prefix)) return std::nullopt;
+  key.remove_prefix(prefix.size());
   if (!key.starts_with('k')) return std::nullopt;
   std::uint64_t number = 0;
   const char* const end = key.data() + key.size();

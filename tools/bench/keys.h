@@ -52,8 +52,9 @@ class KeyChooser {
 void append_key(std::string& out, std::uint64_t key, std::size_t size);
 /// Makes key number 0, with which `out` ends, the one of this number.
 void write_key_number(std::string& out, std::uint64_t key);
-/// Returns the number of a key that append_key() made, and nothing for any other text.
-[[nodiscard]] std::optional<std::uint64_t> number_of_key(std::string_view key);
+/// Returns the number of a key that append_key() made behind `prefix`, or else nothing.
+[[nodiscard]] std::optional<std::uint64_t> number_of_key(std::string_view key,
+                                                         std::string_view prefix);
 /// Digits that the last key needs, with its letter.
 [[nodiscard]] std::size_t key_size_min(std::uint64_t keys);
 

@@ -36,28 +36,40 @@ class Interrupts {
     sigaddset(&signals_, SIGTERM);
     ::pthread_sigmask(SIG_BLOCK, &signals_, nullptr);
   }
-  ~Interrupts() {
-    over_ = true;
-    if (thread_.joinable()) thread_.join();
-  }
+  ~Interrupts() { end(); }
   Interrupts(const Interrupts&) = delete;
   Interrupts& operator=(const Interrupts&) = delete;
 
-  void watch(Cluster* cluster) {
-    thread_ = std::thread([this, cluster] {
+  /// Returns the signal that has interrupted the session, or 0.
+  [[nodiscard]] int signal() const { return signal_; }
+
+  /// With `cleans_up` the first signal only interrupts the session.
+  void watch(Session& session, bool cleans_up) {
+    thread_ = std::thread([this, &session, cleans_up, cluster = session.cluster()] {
       const timespec look{0, 100'000'000};
       while (!over_) {
         const int signal = ::sigtimedwait(&signals_, nullptr, &look);
         if (signal <= 0) continue;
+        if (cleans_up && signal_.exchange(signal) == 0) {
+          say("cleaning up; a second signal ends kvbench at once");
+          session.interrupt();
+          continue;
+        }
         if (cluster != nullptr) cluster->abandon();
         ::_exit(128 + signal);
       }
     });
   }
 
+  void end() {
+    over_ = true;
+    if (thread_.joinable()) thread_.join();
+  }
+
  private:
   sigset_t signals_;
   std::atomic<bool> over_{false};
+  std::atomic<int> signal_{0};
   std::thread thread_;
 };
 
@@ -77,12 +89,11 @@ int printed(const std::string& text) {
   return print(text) ? kDone : fail(kFailed, "the output cannot be written");
 }
 
-int run_session(const Options& options) {
-  Interrupts interrupts;
-  Session session(options);
-  interrupts.watch(session.cluster());
-  for (const auto step : {&Session::open, &Session::load, &Session::measure, &Session::judge}) {
-    if (const auto trouble = (session.*step)()) return fail(trouble->status, trouble->text);
+int measure_and_report(const Options& options, Session& session, const Interrupts& interrupts) {
+  for (const auto step : {&Session::load, &Session::measure, &Session::judge}) {
+    const auto trouble = (session.*step)();
+    if (interrupts.signal() != 0) return kFailed;
+    if (trouble) return fail(trouble->status, trouble->text);
   }
   if (const int status = printed(report_text(options, session.report()))) return status;
   if (!options.report.empty()) {
@@ -92,6 +103,22 @@ int run_session(const Options& options) {
   }
   if (const auto complaint = session.complaint()) return fail(kFailed, *complaint);
   return kDone;
+}
+
+int run_session(const Options& options) {
+  Interrupts interrupts;
+  Session session(options);
+  interrupts.watch(session, options.cleanup);
+  std::optional<Trouble> trouble = session.open();
+  int status = kDone;
+  if (!trouble) {
+    status = measure_and_report(options, session, interrupts);
+    trouble = session.clean_up();
+  }
+  if (trouble) fail(trouble->status, trouble->text);
+  if (trouble && status == kDone) status = trouble->status;
+  interrupts.end();  // Its thread uses the session.
+  return interrupts.signal() != 0 ? 128 + interrupts.signal() : status;
 }
 
 int kvbench_main(const std::vector<std::string>& arguments) {

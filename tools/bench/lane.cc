@@ -1,6 +1,7 @@
 #include "tools/bench/lane.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "tools/bench/txn_work.h"
 
@@ -23,6 +24,7 @@ std::uint64_t all_of(const Work& work, const Phase& phase) {
     case Phase::What::kVerify:
       return work.txns != nullptr ? work.keys : phase.keys->size();
     case Phase::What::kMeasure:
+    case Phase::What::kCleanup:
       break;
   }
   return phase.operations;
@@ -67,6 +69,8 @@ Lane::Lane(const Work& work, const Phase& phase, std::uint64_t index, std::uint6
 
 bool Lane::spent(Clock::time_point now) const {
   if (left_ == 0) return true;
+  if (work_.interrupted != nullptr && *work_.interrupted && phase_.what != Phase::What::kCleanup)
+    return true;
   // An open loop owes what was due before the end, and has the same time again for it.
   return open_loop() ? next_due_ >= stop_ || now >= give_up_ : now >= stop_;
 }
@@ -112,6 +116,12 @@ void Lane::choose_txn(Operation& operation) {
 }
 
 void Lane::choose(Operation& operation) {
+  if (phase_.what == Phase::What::kCleanup) {
+    operation.kind = Kind::kPut;
+    operation.action = Action::kRemove;
+    operation.key = std::exchange(next_in_order_, next_in_order_ + step_);
+    return;
+  }
   if (work_.txns != nullptr) return choose_txn(operation);
   if (phase_.what != Phase::What::kMeasure) {
     const bool load = phase_.what == Phase::What::kLoad;
@@ -209,7 +219,8 @@ std::optional<Operation> Lane::ended(const Operation& operation, const Outcome& 
     return std::nullopt;
   }
   if (outcome.result == Outcome::Result::kConflict) return guard_failed(operation, now);
-  if (witness_ != nullptr) witness_->ended(operation, outcome, now);
+  if (witness_ != nullptr && phase_.what != Phase::What::kCleanup)
+    witness_->ended(operation, outcome, now);
   if (operation.tail != 0 && operation.action == Action::kPut) chooser_.insert_ended(operation.key);
   if (outcome.result == Outcome::Result::kError) {
     failed(operation, outcome.code, now);
@@ -271,7 +282,7 @@ void Lane::failed(const Operation& operation, const std::string& code, Clock::ti
   failures_.store(tally_.errors, std::memory_order_relaxed);
   count(now);
   // A key that is missing makes the run worthless: no waiting until all the others have failed too.
-  if (phase_.what == Phase::What::kLoad) left_ = 0;
+  if (phase_.what == Phase::What::kLoad || phase_.what == Phase::What::kCleanup) left_ = 0;
 }
 
 void Lane::verified(const Operation& operation, const Outcome& outcome, Clock::time_point now) {

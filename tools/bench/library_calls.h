@@ -59,21 +59,23 @@ void library_get(Library& library, std::string key, kv::ReadOptions options,
 }
 
 template <class Library>
-void library_scan(Library& library, std::string key, std::uint64_t length, kv::ReadOptions read,
-                  CallTarget::Done done) {
+void library_scan(Library& library, const Work& work, std::string key, std::uint64_t length,
+                  kv::ReadOptions read, CallTarget::Done done) {
   kv::ScanOptions options;
   options.start = std::move(key);
+  options.end = end_of_keys(work);
   options.limit = static_cast<std::uint32_t>(length);
   options.read = read;
   library.async_scan(std::move(options),
-                     [done = std::move(done)](const kv::Result<kv::ScanResult>& result) {
+                     [&work, done = std::move(done)](const kv::Result<kv::ScanResult>& result) {
                        Outcome outcome;
                        if (result.has_error()) {
                          outcome = failed_outcome(result.error());
                        } else {
                          outcome.items = result->items.size();
                          if (outcome.items != 0)
-                           outcome.first_key = number_of_key(result->items.front().key);
+                           outcome.first_key =
+                               number_of_key(result->items.front().key, work.prefix);
                        }
                        done(std::move(outcome));
                      });
@@ -106,8 +108,7 @@ inline Outcome txn_outcome(const kv::Result<kv::TxnResult>& result) {
 template <class Library>
 void library_call(Library& library, const Work& work, const ValuePool& values,
                   const Operation& operation, CallTarget::Done done) {
-  std::string key;
-  append_key(key, operation.key, work.key_size);
+  std::string key = operation.txn ? std::string() : key_of(work, operation.key);
   switch (operation.action) {
     case Operation::Action::kTxn:
       return library.async_txn(declared(*operation.txn),
@@ -128,8 +129,8 @@ void library_call(Library& library, const Work& work, const ValuePool& values,
     case Operation::Action::kGet:
       return library_get(library, std::move(key), read_options(work, operation), std::move(done));
     case Operation::Action::kScan:
-      return library_scan(library, std::move(key), operation.length, read_options(work, operation),
-                          std::move(done));
+      return library_scan(library, work, std::move(key), operation.length,
+                          read_options(work, operation), std::move(done));
   }
 }
 

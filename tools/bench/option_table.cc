@@ -74,9 +74,13 @@ void add_target(std::vector<Setting>& all) {
 void add_work(std::vector<Setting>& all) {
   all.push_back(text("workload", "NAME", "put", "see below"));
   all.push_back(number("value-size", "256", "bytes of a value", 8u << 20));
-  all.push_back(number("key-size", "16", "bytes of a key", 4096));
+  all.push_back(number("key-size", "16", "bytes of a key, without --prefix", 4096));
   all.push_back(number("keys", "100000", "how many keys there are", 1'000'000'000));
   all.push_back(number("scan-length", "100", "a scan asks for 1 to N items", 10'000));
+  all.push_back(text("prefix", "P", "", "put this before every key, so that no others are touched",
+                     Setting::Kind::kText));
+  all.push_back(
+      flag("cleanup", "with --prefix: delete kvbench's keys at the end, also after Ctrl-C"));
   all.push_back(flag("no-load", "do not put all keys first; then a get may find nothing"));
   all.push_back(flag("tagged", "give the keys of --workload txn one tag, and so one partition"));
   all.push_back(

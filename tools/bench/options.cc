@@ -8,6 +8,7 @@
 #include "tools/bench/txn_work.h"
 #include "tools/bench/values.h"
 #include "tools/lib/setting_values.h"
+#include "tools/lib/text_table.h"
 #include "tools/lib/tls_flags.h"
 #include "tools/lib/token_flags.h"
 
@@ -146,6 +147,22 @@ Wrong check_txn_work(const Options& options) {
   return std::nullopt;
 }
 
+/// Keys go into JSON as they are, so a prefix must need no escapes there.
+Wrong read_prefix(const Settings& settings, Options& options) {
+  constexpr std::size_t kKeyBytesMax = 4096;
+  const std::string& prefix = options.work.prefix = settings.text("prefix");
+  for (std::string_view rest = prefix; !rest.empty(); rest.remove_prefix(utf8_length(rest))) {
+    const auto byte = static_cast<unsigned char>(rest[0]);
+    if (utf8_length(rest) == 0 || byte < ' ' || byte == 0x7f || byte == '"' || byte == '\\')
+      return "--prefix must be UTF-8 text without double quotes, backslashes or control characters";
+  }
+  if (prefix.size() + options.work.key_size > kKeyBytesMax)
+    return "--prefix and --key-size make keys of more than 4096 bytes: shorten one of them";
+  options.cleanup = settings.on("cleanup");
+  if (options.cleanup && prefix.empty()) return "--cleanup needs --prefix, such as --prefix bench/";
+  return std::nullopt;
+}
+
 Wrong read_work(const Settings& settings, Options& options) {
   Work& work = options.work;
   if (auto error = read_mix(settings, work)) return error;
@@ -169,7 +186,7 @@ Wrong read_work(const Settings& settings, Options& options) {
   }
   options.load = !settings.on("no-load");
   work.absent_is_error = options.load;
-  return std::nullopt;
+  return read_prefix(settings, options);
 }
 
 Wrong read_rates(const Settings& settings, Options& options) {

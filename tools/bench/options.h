@@ -37,6 +37,7 @@ struct Options {
   std::chrono::milliseconds timeout{0};
   std::uint64_t runs = 1;
   bool load = true;
+  bool cleanup = false;
   bool check = false;  // --check linearizable
   bool check_serializable = false;
   bool verify = false;

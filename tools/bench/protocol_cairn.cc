@@ -38,12 +38,12 @@ std::uint64_t count_of(std::string_view text, std::string_view word) {
   return count;
 }
 
-std::optional<std::uint64_t> first_key_in(std::string_view list) {
+std::optional<std::uint64_t> first_key_in(std::string_view list, std::string_view prefix) {
   constexpr std::string_view kMember = "\"key\":\"";
   const std::size_t at = list.find(kMember);
   if (at == list.npos) return std::nullopt;
   list.remove_prefix(at + kMember.size());
-  return number_of_key(list.substr(0, list.find('"')));
+  return number_of_key(list.substr(0, list.find('"')), prefix);
 }
 
 class CairnProtocol final : public Protocol {
@@ -53,13 +53,15 @@ class CairnProtocol final : public Protocol {
         stamps_(stamps),
         values_(work.value_size, work.seed),
         length_("Content-Length: " + std::to_string(work.value_size) + "\r\n\r\n"),
-        query_(query_of(work)) {}
+        query_(query_of(work)),
+        prefix_(percent_encode(work.prefix)),
+        scan_end_(prefix_.empty() ? "" : "&end=" + percent_encode(end_of_keys(work))) {}
 
   void append(std::string& out, const Operation& operation, std::string_view host) const override {
     switch (operation.action) {
       case Action::kPut:
         out += "PUT /v1/kv/";
-        append_key(out, operation.key, work_.key_size);
+        append_key(out += prefix_, operation.key, work_.key_size);
         out += " HTTP/1.1\r\n";
         out += host;
         if (operation.keyed) out += "Idempotency-Key: " + fresh_idempotency_key() + "\r\n";
@@ -70,18 +72,17 @@ class CairnProtocol final : public Protocol {
         return append_cairn_txn(out, *operation.txn, host);
       case Action::kGet:
         out += "GET /v1/kv/";
-        append_key(out, operation.key, work_.key_size);
+        append_key(out += prefix_, operation.key, work_.key_size);
         if (!operation.linearizable && !query_.empty()) (out += '?') += query_;
         break;
       case Action::kRemove:
-        out += "DELETE /v1/kv/";
-        append_key(out, operation.key, work_.key_size);
+        out += "DELETE /v1/kv/" + percent_encode(key_of(work_, operation.key));
         ((out += " HTTP/1.1\r\n") += host) += "\r\n";
         return;
       case Action::kScan:
         out += "GET /v1/kv?start=";
-        append_key(out, operation.key, work_.key_size);
-        (out += "&limit=") += std::to_string(operation.length);
+        append_key(out += prefix_, operation.key, work_.key_size);
+        ((out += scan_end_) += "&limit=") += std::to_string(operation.length);
         if (!query_.empty()) (out += '&') += query_;
         break;
     }
@@ -102,7 +103,8 @@ class CairnProtocol final : public Protocol {
     Outcome outcome;
     if (operation.action == Action::kScan) {
       outcome.items = count_of(answer.body, "\"mod_revision\":");
-      if (operation.kind == Kind::kQueue) outcome.first_key = first_key_in(answer.body);
+      if (operation.kind == Kind::kQueue)
+        outcome.first_key = first_key_in(answer.body, work_.prefix);
     } else if (stamps_ && operation.action == Action::kGet) {
       outcome.stamp = read_stamp(find_value(answer.body));
     }
@@ -120,6 +122,8 @@ class CairnProtocol final : public Protocol {
   const ValuePool values_;
   const std::string length_;
   const std::string query_;
+  const std::string prefix_;  // as a target has it
+  const std::string scan_end_;
   mutable std::atomic<std::uint64_t> newest_write_{0};  // causal reads must see it
 };
 

@@ -19,23 +19,23 @@ class EtcdProtocol final : public Protocol {
 
   void append(std::string& out, const Operation& operation, std::string_view host) const override {
     if (operation.action == Action::kTxn) return append_etcd_txn(out, *operation.txn, host);
-    std::string key;
-    append_key(key, operation.key, work_.key_size);
-    std::string body = "{\"key\":\"" + base64_encode(key) + '"';
+    std::string body = "{\"key\":\"" + base64_encode(key_of(work_, operation.key)) + '"';
     if (operation.action == Action::kPut) {
       body += ",\"value\":\"" + value_of(operation) + '"';
-    } else {
+    } else if (operation.action != Action::kRemove) {
       if (operation.action == Action::kScan) {
         // The end "\0" is: to the last key.
-        body += ",\"range_end\":\"AA==\",\"limit\":" + std::to_string(operation.length);
+        const std::string end = work_.prefix.empty() ? "AA==" : base64_encode(end_of_keys(work_));
+        body += ",\"range_end\":\"" + end + "\",\"limit\":" + std::to_string(operation.length);
       }
       if (work_.consistency == Consistency::kEventual && !operation.linearizable) {
         body += ",\"serializable\":true";
       }
     }
     body += '}';
-    out += operation.action == Action::kPut ? "POST /v3/kv/put HTTP/1.1\r\n"
-                                            : "POST /v3/kv/range HTTP/1.1\r\n";
+    out += operation.action == Action::kPut      ? "POST /v3/kv/put HTTP/1.1\r\n"
+           : operation.action == Action::kRemove ? "POST /v3/kv/deleterange HTTP/1.1\r\n"
+                                                 : "POST /v3/kv/range HTTP/1.1\r\n";
     out += host;
     out += "Content-Type: application/json\r\nContent-Length: ";
     out += std::to_string(body.size());

@@ -65,6 +65,8 @@ struct Report {
   std::optional<VerifyResult> verify;
   std::vector<ClauseVerdict> slo;
 
+  /// A knee is found only if a step behind it has failed. Otherwise it may lie anywhere above.
+  [[nodiscard]] bool found_knee() const { return knee && *knee + 1 < ramp.size(); }
   /// What is shown: the median run, or of a ramp the knee.
   [[nodiscard]] const RunReport& shown() const;
 };

@@ -133,6 +133,7 @@ void add_runs(JsonWriter& json, const Report& report) {
   } else {
     json.null("knee");
   }
+  json.truth("knee_found", report.found_knee());
 }
 
 void add_verdicts(JsonWriter& json, const Report& report) {

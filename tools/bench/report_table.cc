@@ -118,9 +118,11 @@ std::string ramp_text(const Report& report) {
                format_latency(static_cast<double>(tally.latency.max())),
                std::to_string(tally.errors), verdict});
   }
-  return table.text() +
-         (report.knee ? "knee: " + fixed(report.ramp[*report.knee].run.offered, 0) + " a second\n"
-                      : "no knee: the first rate was too much already\n");
+  if (!report.knee) return table.text() + "no knee: the first rate was too much already\n";
+  const std::string rate = fixed(report.ramp[*report.knee].run.offered, 0) + " a second";
+  if (report.found_knee()) return table.text() + "knee: " + rate + "\n";
+  return table.text() + "no knee found: every rate up to " + rate +
+         " was met; let --ramp go higher\n";
 }
 
 // Flushes are many, and told by the other forms of the report.

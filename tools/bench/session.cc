@@ -3,6 +3,7 @@
 #include <sys/random.h>
 
 #include <algorithm>
+#include <thread>
 
 #include "tools/bench/call_driver.h"
 #include "tools/bench/grpc_loop.h"
@@ -17,6 +18,8 @@ namespace cairn::tools::bench {
 namespace {
 
 constexpr std::chrono::milliseconds kStall{1000};
+constexpr int kCleanupTries = 3;
+constexpr std::chrono::seconds kCleanupPause{1};
 
 std::uint64_t nonce() {
   std::uint64_t value = 0;
@@ -47,6 +50,7 @@ bool on_loopback(const std::vector<Endpoint>& endpoints) {
 }  // namespace
 
 Session::Session(Options options) : options_(std::move(options)) {
+  options_.work.interrupted = &interrupted_;
   if (options_.nodes > 0) {
     const bool cuts = std::any_of(options_.chaos.begin(), options_.chaos.end(),
                                   [](const auto& s) { return s.what == ChaosStep::What::kCut; });
@@ -143,12 +147,56 @@ void Session::describe() {
   }
 }
 
+bool Session::writes() const {
+  const Mix& mix = *options_.work.mix;
+  return mix.share(Kind::kGet) + mix.share(Kind::kScan) + mix.share(Kind::kList) < 1000;
+}
+
+void Session::announce_writes() const {
+  if (cluster_ || (!options_.load && !writes())) return;
+  const Work& work = options_.work;
+  std::string keys = "the key " + key_of(work, 0);
+  if (work.keys > 1)
+    keys = "the " + std::to_string(work.keys) + " keys from " + key_of(work, 0) + " to " +
+           key_of(work, work.keys - 1);
+  if (work.mix->share(Kind::kInsert) + work.mix->share(Kind::kQueue) > 0)
+    keys += " and those that follow";
+  if (options_.cleanup)
+    return say("kvbench will overwrite " + keys + ", and delete what it writes");
+  say("warning: kvbench will overwrite " + keys + ", and leave what it writes; see " +
+      (work.prefix.empty() ? "--prefix and --cleanup" : "--cleanup"));
+}
+
+std::optional<Trouble> Session::clean_up() {
+  if (!options_.cleanup) return std::nullopt;
+  Phase phase;
+  phase.what = Phase::What::kCleanup;
+  phase.operations = std::max(keys_reached_, next_insert_);
+  if (txns_ && keys_reached_ == options_.work.keys) phase.operations = txns_->key_count();
+  std::string why;
+  for (int i = 0; i < kCleanupTries; ++i) {
+    if (i > 0) std::this_thread::sleep_for(kCleanupPause);
+    const RunResult result = driver_->run(phase, progress_of("cleanup"));
+    if (result.lost.empty() && result.tally.errors == 0) {
+      say("kvbench's keys below " + options_.work.prefix + " are deleted");
+      return std::nullopt;
+    }
+    why = result.lost.empty() ? result.tally.errors_by_code.begin()->first : result.lost;
+  }
+  return Trouble{kFailed,
+                 "--cleanup has failed (" + why + "): keys are left below " + options_.work.prefix};
+}
+
 std::optional<Trouble> Session::load() {
+  announce_writes();
+  keys_reached_ = options_.work.keys;
   if (!options_.load) return std::nullopt;
   Phase phase;
   phase.what = Phase::What::kLoad;
   const RunResult result = driver_->run(phase, progress_of("load"));
   if (!result.lost.empty()) return Trouble{kUnreachable, result.lost};
+  // The lanes take the keys in turns, so a load that ends early has not come further.
+  keys_reached_ = std::min(keys_reached_, result.tally.operations * options_.concurrency.threads);
   if (result.tally.errors == 0) return std::nullopt;
   std::string text = "loading failed:";
   for (const auto& [code, count] : result.tally.errors_by_code) {
@@ -182,10 +230,11 @@ std::optional<Trouble> Session::run_once(const Phase& phase, const std::string& 
     result = driver_->run(with_inserts, progress_of(label));
   }
   const auto end = Clock::now();
+  next_insert_ = std::max(next_insert_, result.tally.next_insert);
   if (!result.lost.empty()) return Trouble{kUnreachable, result.lost};
+  if (interrupted_) return Trouble{kFailed, "the run was interrupted"};
   run.offered = phase.rate;
   run.tally = std::move(result.tally);
-  next_insert_ = std::max(next_insert_, run.tally.next_insert);
   run.marks = marks_.between(begin, end);
   mark_stalls(run);
   ClientUse use;
@@ -207,11 +256,7 @@ std::optional<Trouble> Session::run_once(const Phase& phase, const std::string& 
 
 void Session::mark_stalls(RunReport& run) const {
   const auto gap = run.tally.longest_write_gap();
-  const Mix& mix = *options_.work.mix;
-  const bool writes = mix.share(Kind::kPut) + mix.share(Kind::kInsert) + mix.share(Kind::kModify) +
-                          mix.share(Kind::kTxn) + mix.share(Kind::kGuarded) >
-                      0;
-  if (!writes || gap.length < kStall) return;
+  if (!writes() || gap.length < kStall) return;
   run.marks.push_back({run.tally.first + gap.from, "stall",
                        "no write for " + std::to_string(gap.length.count()) + " ms"});
   std::stable_sort(run.marks.begin(), run.marks.end(),
@@ -268,8 +313,9 @@ std::optional<Trouble> Session::climb() {
         (met ? "" : ", too much"));
     if (met) report_.knee = i;
     report_.ramp.push_back(std::move(step));
-    if (!met) break;
+    if (!met) return std::nullopt;
   }
+  say("warning: no step of the ramp has failed, so its last rate is no knee");
   return std::nullopt;
 }
 

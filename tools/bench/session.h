@@ -2,6 +2,7 @@
 // judge.
 #pragma once
 
+#include <atomic>
 #include <memory>
 #include <optional>
 #include <string>
@@ -41,6 +42,12 @@ class Session {
   /// --verify, --check and --slo.
   [[nodiscard]] std::optional<Trouble> judge();
 
+  /// --cleanup. It follows whichever of the steps behind open() was the last.
+  [[nodiscard]] std::optional<Trouble> clean_up();
+
+  /// Makes the steps end soon, so that clean_up() can follow. Any thread may call it.
+  void interrupt() { interrupted_ = true; }
+
   [[nodiscard]] const Report& report() const { return report_; }
   /// What the exit status says, and why; none: all is well.
   [[nodiscard]] std::optional<std::string> complaint() const;
@@ -54,6 +61,8 @@ class Session {
   [[nodiscard]] std::optional<Trouble> verify();
   [[nodiscard]] std::optional<Trouble> check_serializable();
   void describe();
+  void announce_writes() const;
+  [[nodiscard]] bool writes() const;
   void mark_stalls(RunReport& run) const;
   [[nodiscard]] std::unique_ptr<Driver> make_driver();
   [[nodiscard]] bool over_http() const { return !options_.endpoints.empty(); }
@@ -66,6 +75,8 @@ class Session {
   Marks marks_;
   std::unique_ptr<Watcher> watcher_;
   std::uint64_t next_insert_ = 0;
+  std::uint64_t keys_reached_ = 0;  // No key from this number on was loaded.
+  std::atomic<bool> interrupted_{false};
   Report report_;
 };
 

@@ -35,7 +35,7 @@ std::uint64_t balance_of(std::string_view value) {
 std::string first_account_key(const Work& work) {
   std::string key = txn_prefix(work);
   append_key(key, 0, work.key_size - key.size());
-  return key;
+  return work.prefix + key;
 }
 
 }  // namespace
@@ -43,7 +43,7 @@ std::string first_account_key(const Work& work) {
 TxnWork::TxnWork(const Work& work, bool check, std::uint64_t nonce)
     : work_(work),
       check_(check),
-      list_prefix_(txn_prefix(work) + "list/" + std::to_string(nonce) + "/"),
+      list_prefix_(work.prefix + txn_prefix(work) + "list/" + std::to_string(nonce) + "/"),
       first_account_(first_account_key(work)),
       values_(work.value_size, work.seed),
       accounts_(work.keys) {
@@ -54,6 +54,16 @@ Transaction::Part TxnWork::account_part(std::uint64_t account) const {
   Transaction::Part part{.number = account, .key = first_account_};
   write_key_number(part.key, account);
   return part;
+}
+
+std::string TxnWork::key_of(std::uint64_t number) const {
+  return number < work_.keys ? account_part(number).key
+                             : list_prefix_ + std::to_string(number - work_.keys);
+}
+
+std::uint64_t TxnWork::key_count() {
+  const std::lock_guard lock(mutex_);
+  return work_.keys + (check_ ? std::ranges::max(lists_, {}, &OpenList::id).id + 1 : 0);
 }
 
 void TxnWork::set_balance(Transaction::Part& part, std::uint64_t balance) const {

@@ -24,7 +24,7 @@
 
 namespace cairn::tools::bench {
 
-/// Returns what every key begins with.
+/// Returns what every key has behind Work::prefix.
 [[nodiscard]] inline std::string txn_prefix(const Work& work) {
   return work.tagged ? "{t}" : "tx/";
 }
@@ -55,6 +55,10 @@ class TxnWork {
   [[nodiscard]] Ptr again(const Transaction& failed, Random& random);
   /// Learns from an answer, and adds it to the history.
   void ended(const Operation& operation, const Outcome& outcome, Clock::time_point now);
+
+  /// The keys are numbered: first the accounts, then each list that may have been written.
+  [[nodiscard]] std::string key_of(std::uint64_t number) const;
+  [[nodiscard]] std::uint64_t key_count();
 
   /// These two are called while nothing is under way. The total is that of the balances last seen.
   [[nodiscard]] bool total_is_right() const { return total() == kOpeningBalance * work_.keys; }

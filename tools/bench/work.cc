@@ -4,6 +4,8 @@
 #include <atomic>
 #include <random>
 
+#include "tools/bench/txn_work.h"
+
 namespace cairn::tools::bench {
 
 const char* kind_name(Kind kind) {
@@ -68,6 +70,20 @@ std::string fresh_idempotency_key() {
   // Clients use random keys, which cost the store more than keys in order would.
   constexpr std::uint64_t kScatter = 0x9e3779b97f4a7c15;
   return std::to_string(++made * kScatter) + '-' + kRun;
+}
+
+std::string key_of(const Work& work, std::uint64_t number) {
+  if (work.txns != nullptr) return work.txns->key_of(number);
+  std::string key = work.prefix;
+  append_key(key, number, work.key_size);
+  return key;
+}
+
+// The prefix is UTF-8, so its last byte is not the highest.
+std::string end_of_keys(const Work& work) {
+  std::string end = work.prefix;
+  if (!end.empty()) ++end.back();
+  return end;
 }
 
 const Mix* find_mix(std::string_view name) {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <array>
+#include <atomic>
 #include <boost/container/static_vector.hpp>
 #include <chrono>
 #include <cstdint>
@@ -62,14 +63,22 @@ struct Work {
   std::chrono::milliseconds max_age{500};  // of bounded reads
   TxnWork* txns = nullptr;                 // of --workload txn, which the session owns
   bool tagged = false;                     // Its keys share a tag, and so a partition.
+  std::string prefix{};  // It stands before every key, and does not count for key_size.
+  const std::atomic<bool>* interrupted = nullptr;  // Once it is true, only a cleanup goes on.
 };
+
+/// Returns the whole key of this number. With transactions the accounts come first, then the lists.
+[[nodiscard]] std::string key_of(const Work& work, std::uint64_t number);
+/// Returns the first key behind the prefix, where scans end; empty if there is no prefix.
+[[nodiscard]] std::string end_of_keys(const Work& work);
 
 /// A phase ends after so many operations or so much time, whichever is given.
 struct Phase {
   enum class What {
     kMeasure,
-    kLoad,    // put each key once, in order
-    kVerify,  // get each of `keys` once, or each account
+    kLoad,     // put each key once, in order
+    kVerify,   // get each of `keys` once, or each account
+    kCleanup,  // delete the first `operations` keys
   } what = What::kMeasure;
   std::uint64_t operations = UINT64_MAX;
   Clock::duration duration = Clock::duration::max();

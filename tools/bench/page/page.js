@@ -250,7 +250,7 @@ function drawRamp() {
   for (const s of run.ramp) chart.xTick(s.offered, count(s.offered));
   chart.line(run.ramp.map((s) => [s.offered, s.latency_us.p99]), css("second"));
   chart.line(run.ramp.map((s) => [s.offered, s.latency_us.p50]), css("main"));
-  if (run.knee !== null) {
+  if (run.knee_found) {
     const x = chart.x(run.knee);
     chart.add("line", {class: "mark chaos", x1: x, x2: x, y1: 10, y2: chart.height - 24});
     chart.add("text", {class: "mark-text chaos", x: x + 4, y: 20}, "knee");
