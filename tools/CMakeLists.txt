@@ -109,7 +109,8 @@ cairn_library(transfer
   transfer/synced_folder.cc
   transfer/text_input.cc
   transfer/tree_format.cc
-  transfer/writer.cc)
+  transfer/writer.cc
+  transfer/shell_words.cc)
 target_link_libraries(cairn_transfer PUBLIC cairn::tools PRIVATE cairn::kv_placement)
 
 if(CAIRN_HAS_ETCD)

@@ -57,6 +57,9 @@ class Transfer(unittest.TestCase):
             env=self.environment, cwd=self.folder, **pipes | streams)
         self.addCleanup(process.__exit__, None, None, None)
         self.addCleanup(process.kill)
+        deadline = threading.Timer(120 * PATIENCE, process.kill)  # for tests that read its lines
+        deadline.start()
+        self.addCleanup(deadline.cancel)
         return process
 
     def kvctl(self, *words, status=0, given=b""):
@@ -155,10 +158,10 @@ class Formats(Transfer):
                 (good + lines([("k" * 4096, "v")]), "at most 4096 bytes"),
                 (good + lines([("k00700x", "v" * (1 << 20) + "v")]), "line 1501, key"),
                 (lines([("a", "v"), ("b", "v" * (1 << 20) + "v")]), 'line 2, key "bad/b": too_l'),
-                ('{\n"a": 1,\n}', "line 2: remove the comma"),
-                ('{\n"a": 1\n// why\n}', "line 3: expected a comma or }; JSON has no comments"),
+                (good + '{"key":"x","value":"v",}', "line 1501: remove the comma"),
+                (good + "// why", "line 1501: expected an object; this format has no comments"),
                 ('{"a":' * 200, "nested more than 100"),
-                ('// why\n{"a": 1}', "line 1: expected NAME=VALUE, or JSON without a comment"),
+                ('```\n{"a": 1}', "line 1: expected NAME=VALUE, or JSON without a Markdown"),
                 ("A=1\nB\n", "line 2: expected NAME=VALUE"),
                 ('A=1\nB="open\nC=2\n', "line 2: the closing quote is missing"),
                 ('A="C:\\temp"\n', "line 1: it is unclear"),

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cctype>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -95,7 +96,7 @@ std::optional<std::string> read_source_flags(const Context& context, ImportReque
     return "import needs a source: a file, a folder, or a pipe";
   if (settings.given("format")) {
     request.reading.format = transfer::format_named(settings.text("format"));
-    if (!request.reading.format) return "--format is jsonl, json, env, consul, etcd or dir";
+    if (!request.reading.format) return "--format is jsonl, json, env, consul, etcd, scan or dir";
   }
   const std::string& symlinks = settings.text("symlinks");
   if (symlinks == "follow")
@@ -263,11 +264,29 @@ transfer::Plan plan_import(const Settings& settings, const ImportRequest& reques
   }
 }
 
+/// A prefix that ends inside a word also covers its neighbours: `app` has `app-dev/` and `apple`.
+void warn_of_wide_prune(const std::string& within, const transfer::Plan& plan) {
+  if (within.empty() || std::ispunct(static_cast<unsigned char>(within.back())) != 0) return;
+  std::uint64_t outside = 0;
+  std::string example;
+  plan.for_each([&](const Change& change) {
+    if (change.action != Action::kDelete || change.record.key.starts_with(within + '/')) return;
+    if (++outside == 1) example = transfer::in_quotes(change.record.key);
+  });
+  std::string text = "warning: " + transfer::in_quotes(within) +
+                     " does not end with a slash, so --prune covers every key that begins so";
+  if (outside > 0)
+    text += ". Keys outside " + transfer::in_quotes(within + '/') +
+            " that it deletes: " + std::to_string(outside) + ", such as " + example;
+  say(text);
+}
+
 /// `etcd` is null unless the source is a running etcd.
 int import_once(const Context& context, const ImportRequest& request, transfer::Session& session,
                 transfer::EtcdImport* etcd) {
   const Settings& settings = context.settings;
   transfer::Plan plan = plan_import(settings, request, session);
+  if (settings.on("prune")) warn_of_wide_prune(request.staging.within, plan);
   if (const std::uint64_t skipped = plan.count(Action::kSkip); skipped > 0)
     say("keys that are left alone because they have or had a lease: " + std::to_string(skipped));
   if (!settings.on("dry-run")) {
@@ -318,7 +337,8 @@ Verb export_verb() {
       "export",
       "PREFIX",
       "write the keys with a prefix as JSON lines, at one moment",
-      "kvctl export config/ > config.jsonl\n  kvctl export '' --at -10m | gzip > all.jsonl.gz",
+      "kvctl export config/ > config.jsonl\n  set -o pipefail; kvctl export '' --at -10m | gzip > "
+      "all.jsonl.gz",
       1,
       1,
       {text_flag("revision", "REV", "export the past at this revision"),
@@ -340,7 +360,7 @@ Verb import_verb() {
           {text_flag("from", "SOURCE",
                      "the source, in place of the argument; without either, stdin"),
            text_flag("format", "FORMAT",
-                     "jsonl, json, env, consul, etcd or dir; else the content says"),
+                     "jsonl, json, env, consul, etcd, scan or dir; else the content says"),
            text_flag("prefix", "P", "put this before every key"),
            text_flag("strip-prefix", "P", "first take this from the beginning of every key"),
            switch_flag("prune", "delete the keys below --prefix or --within that the source lacks"),

@@ -7,8 +7,9 @@
 
 #include <algorithm>
 #include <array>
-#include <set>
+#include <map>
 
+#include "tools/lib/base64.h"
 #include "tools/transfer/descriptor.h"
 #include "tools/transfer/json_input.h"
 
@@ -16,67 +17,133 @@ namespace cairn::tools::transfer {
 namespace {
 
 /// In the order of Format.
-constexpr std::array<std::string_view, 6> kFormatNames{"jsonl",  "json", "env",
-                                                       "consul", "etcd", "dir"};
+constexpr std::array<std::string_view, 7> kFormatNames{"jsonl", "json", "env", "consul",
+                                                       "etcd",  "dir",  "scan"};
 constexpr std::size_t kSampleBytes = 64u << 10;
 
 /// What the first object of a sample shows, up to its end, a mistake or the sample's end.
 struct FirstObject {
-  std::set<std::string> members;
-  bool has_key = false;
-  bool has_etcd_header = false;
+  struct Member {
+    int start = 0;      // the first byte of its value
+    std::string value;  // empty if the sample ends in it
+  };
+  std::map<std::string, Member, std::less<>> members;
+  std::vector<FirstObject> items;  // the first element of a list of that name
   bool whole = false;
 
   explicit FirstObject(JsonInput& json) {
     try {
       json.object([&](const std::string& name) {
-        members.insert(name);
-        has_key = has_key || ((name == "key" || name == "key_base64") && json.peek() == '"');
-        const std::string value = json.any_value();
-        has_etcd_header = has_etcd_header || (name == "header" && value.starts_with('{') &&
-                                              value.find("\"raft_term\":") != std::string::npos);
+        Member& member = members[name] = {json.peek(), ""};
+        if (name == "items" && member.start == '[') return read_items(json);
+        member.value = json.any_value();
       });
       whole = true;
     } catch (const BadInput&) {
       whole = false;  // The format's own reader will name the mistake, if it is one.
     }
   }
+
+  void read_items(JsonInput& json) {
+    json.array([&] {
+      if (!items.empty() || json.peek() != '{')
+        json.any_value();
+      else if (!items.emplace_back(json).whole)
+        json.fail("the sample ends");
+    });
+  }
+
+  [[nodiscard]] bool has(std::string_view name) const { return members.contains(name); }
+  [[nodiscard]] Member member(std::string_view name) const {
+    const auto found = members.find(name);
+    return found == members.end() ? Member() : found->second;
+  }
+  [[nodiscard]] bool has_key() const {
+    return member("key").start == '"' || member("key_base64").start == '"';
+  }
+
+  /// Cairn's items have these members too. But it quotes the version and not the revisions, while
+  /// etcdctl quotes none and etcd's gateway all.
+  [[nodiscard]] bool is_etcd_pair() const {
+    return member("key").start == '"' && has("create_revision") && has("mod_revision") &&
+           has("version") &&
+           (member("version").start == '"') == (member("mod_revision").start == '"') &&
+           base64_decode(member("key").value) && base64_decode(member("value").value);
+  }
+  [[nodiscard]] bool is_etcd_dump() const {
+    const Member header = member("header");
+    return (has("header") && has("kvs")) ||
+           (header.start == '{' && header.value.find("\"raft_term\":") != std::string::npos);
+  }
+  [[nodiscard]] bool is_etcd_v2_dump() const {
+    return has("action") && member("node").start == '{';
+  }
+  [[nodiscard]] bool is_scan() const {
+    if (items.empty()) return member("items").start == '[' && has("next") && has("revision");
+    // A long value hides the members behind it.
+    return items[0].has_key() &&
+           (items[0].has("mod_revision") ||
+            (!items[0].whole && items[0].members.size() == 2 && members.size() == 1));
+  }
 };
 
-Format format_of_list(std::string_view inside) {
-  TextInput text = TextInput::of(inside);
-  JsonInput json(text);
+Format format_of_list(JsonInput& json) {
+  if (json.peek() == '"')
+    throw BadInput("it is a list of names without values; ask Consul with ?recurse, not ?keys");
   if (json.peek() != '{') return Format::kConsul;
   const FirstObject first(json);
+  if (first.is_etcd_pair()) return Format::kEtcd;
   // Plain values can look like base64, so a list without Consul's flags is not taken for its.
-  if (first.members.contains("flags") || !first.whole) return Format::kConsul;
+  if (first.has("flags") || first.has("Flags") || !first.whole) return Format::kConsul;
   throw BadInput(
       "it is a JSON list, but not one of `consul kv export`. Make JSON lines of it with "
       "`jq -c '.[]'`, or give --format consul if its values are base64");
 }
 
-Format detect_format(TextInput& input, std::string_view name) {
-  if (name.ends_with(".jsonl") || name.ends_with(".ndjson")) return Format::kJsonLines;
+Format detect_format(TextInput& input, std::string_view name, SourceReport& report) {
   if (name.ends_with(".env")) return Format::kEnv;
-  const std::string_view sample = input.ahead(kSampleBytes).substr(0, kSampleBytes);
-  TextInput text = TextInput::of(sample);
-  JsonInput json(text);
+  const bool of_lines = name.ends_with(".jsonl") || name.ends_with(".ndjson");
+  TextInput text = TextInput::of(input.ahead(kSampleBytes).substr(0, kSampleBytes));
+  JsonInput json(text, JsonInput::Syntax::kWithComments);
   const int start = json.peek();
-  if (start == JsonInput::kEnd) return Format::kJsonLines;
-  if (start == '[') return format_of_list(sample.substr(sample.find('[') + 1));
-  if (start != '{') return name.ends_with(".json") ? Format::kNestedJson : Format::kEnv;
+  if (start == JsonInput::kEnd || (of_lines && start != '{')) return Format::kJsonLines;
+  if (start == '[') {
+    text.skip(1);
+    return format_of_list(json);
+  }
+  if (start != '{')
+    return name.ends_with(".json") || name.ends_with(".jsonc") ? Format::kNestedJson : Format::kEnv;
   const FirstObject first(json);
-  const bool long_value =
-      !first.whole && first.members.size() == 1 && first.members.begin()->starts_with("value");
-  if (first.has_key || long_value) return Format::kJsonLines;
-  if (first.has_etcd_header || (first.members.contains("header") && first.members.contains("kvs")))
-    return Format::kEtcd;
+  if (first.is_etcd_pair()) return Format::kEtcd;
+  const bool long_value = !first.whole && first.members.size() == 1 &&
+                          first.members.begin()->first.starts_with("value");
+  if (of_lines || first.has_key() || long_value) return Format::kJsonLines;
+  if (first.is_etcd_dump()) return Format::kEtcd;
+  if (first.is_scan()) return Format::kScan;
+  if (first.is_etcd_v2_dump())
+    report.warnings.emplace_back(
+        "it looks like a dump of etcd v2, which is read as nested JSON and not as its keys. "
+        "Make JSON lines of it with "
+        R"(`jq -c '.. | objects | select(has("value")) | {key, value}'`)");
   return first.whole && json.peek() == '{' ? Format::kJsonLines : Format::kNestedJson;
+}
+
+void read_properties_as_env(TextInput& text, const RecordSink& sink, SourceReport& report) {
+  const std::string cause =
+      "a .properties file is read as a .env file, without Java's escapes, colons and continued "
+      "lines";
+  try {
+    read_env(text, sink, report);
+  } catch (const BadInput& mistake) {
+    throw BadInput(mistake.what() + (". Note that " + cause));
+  }
+  report.warnings.push_back(cause);
 }
 
 }  // namespace
 
 std::optional<Format> format_named(std::string_view name) {
+  if (name == "jsonc") return Format::kNestedJson;
   const auto* const found = std::find(kFormatNames.begin(), kFormatNames.end(), name);
   if (found == kFormatNames.end()) return std::nullopt;
   return static_cast<Format>(found - kFormatNames.begin());
@@ -88,7 +155,8 @@ std::string_view name_of(Format format) {
 
 SourceReport read_text(TextInput& text, std::optional<Format> format, std::string_view name,
                        const RecordSink& sink) {
-  SourceReport report{.format = format ? *format : detect_format(text, name)};
+  SourceReport report;
+  report.format = format ? *format : detect_format(text, name, report);
   switch (report.format) {
     case Format::kJsonLines:
       read_json_lines(text, sink);
@@ -97,7 +165,10 @@ SourceReport read_text(TextInput& text, std::optional<Format> format, std::strin
       read_nested_json(text, sink);
       break;
     case Format::kEnv:
-      read_env(text, sink, report);
+      (name.ends_with(".properties") ? read_properties_as_env : read_env)(text, sink, report);
+      break;
+    case Format::kScan:
+      read_scan(text, sink, report);
       break;
     case Format::kConsul:
       read_consul(text, sink, report);

@@ -13,7 +13,7 @@
 
 namespace cairn::tools::transfer {
 
-enum class Format { kJsonLines, kNestedJson, kEnv, kConsul, kEtcd, kTree };
+enum class Format { kJsonLines, kNestedJson, kEnv, kConsul, kEtcd, kTree, kScan };
 enum class Symlinks { kRefuse, kSkip, kFollow };
 
 /// Reads the names of --format.
@@ -42,9 +42,12 @@ struct SourceOptions {
 
 void read_json_lines(TextInput& text, const RecordSink& sink);
 void read_nested_json(TextInput& text, const RecordSink& sink);
+/// Reads the output of `kvctl scan --output json`, or of GET /v1/kv.
+void read_scan(TextInput& text, const RecordSink& sink, SourceReport& report);
 void read_env(TextInput& text, const RecordSink& sink, SourceReport& report);
 void read_consul(TextInput& text, const RecordSink& sink, SourceReport& report);
-/// With `may_lack_values` it also takes a dump in which no key has a value.
+/// It takes a dump, or its `kvs` as a list or as lines. With `may_lack_values` it also takes one in
+/// which no key has a value.
 void read_etcd(TextInput& text, bool may_lack_values, const RecordSink& sink, SourceReport& report);
 void read_tree(const std::string& root, Symlinks symlinks, const RecordSink& sink,
                SourceReport& report);

@@ -130,24 +130,61 @@ void read_nested_members(JsonInput& json, const std::string& path, std::uint64_t
     sink({.key = path.substr(0, path.size() - 1), .value = "{}", .line = line});
 }
 
-/// Returns whether it has a value.
-bool read_etcd_pair(JsonInput& json, const RecordSink& sink) {
-  RecordMembers members(json);
-  json.object([&](const std::string& name) {
-    if (takes_null(json)) return;
-    if (name == "key")
-      members.set_key(base64_member(json, name));
-    else if (name == "value")
-      members.set_value(base64_member(json, name));
-    else if (name == "lease")
-      members.record.lease = lease_member(json);
-    else
-      members.skip_one_of(name, {"create_revision", "mod_revision", "version"},
-                          "etcdctl get -w json does not write it");
-  });
-  members.give_to(sink);
-  return members.has_value();
+/// Returns false if a pair of etcd has no such member.
+bool read_etcd_member(JsonInput& json, const std::string& name, RecordMembers& members) {
+  if (name == "key")
+    members.set_key(base64_member(json, name));
+  else if (name == "value")
+    members.set_value(base64_member(json, name));
+  else if (name == "lease")
+    members.record.lease = lease_member(json);
+  else if (is_one_of(name, {"create_revision", "mod_revision", "version"}))
+    json.any_value();
+  else
+    return false;
+  return true;
 }
+
+class EtcdReader {
+ public:
+  EtcdReader(JsonInput& json, const RecordSink& sink) : json_(json), sink_(sink) {}
+
+  /// Reads a pair, a dump with its pairs, or a list of them.
+  void read() {
+    if (json_.peek() == '[') return json_.array([this] { read(); });
+    RecordMembers members(json_);
+    bool is_pair = false;
+    json_.object([&](const std::string& name) {
+      if (takes_null(json_)) return;
+      if (read_etcd_member(json_, name, members))
+        is_pair = true;
+      else
+        read_dump_member(name);
+    });
+    if (!is_pair) return;
+    ++pairs_;
+    has_values_ = has_values_ || members.has_value();
+    members.give_to(sink_);
+  }
+
+  [[nodiscard]] bool lacks_values() const { return pairs_ > 0 && !has_values_; }
+  [[nodiscard]] bool is_incomplete() const { return more_ || count_ > pairs_; }
+
+ private:
+  void read_dump_member(const std::string& name) {
+    if (name == "kvs") return json_.array([this] { read(); });
+    if (!is_one_of(name, {"header", "more", "count"}))
+      json_.fail("unknown member " + in_quotes(name) + "; etcdctl get -w json does not write it");
+    const std::string value = json_.any_value();
+    if (name == "more" && value == "true") more_ = true;
+    if (name == "count") count_ += parse_number(value).value_or(0);
+  }
+
+  JsonInput& json_;
+  const RecordSink& sink_;
+  std::uint64_t pairs_ = 0, count_ = 0;
+  bool has_values_ = false, more_ = false;
+};
 
 }  // namespace
 
@@ -170,26 +207,52 @@ void read_json_lines(TextInput& text, const RecordSink& sink) {
 }
 
 void read_nested_json(TextInput& text, const RecordSink& sink) {
-  JsonInput json(text);
+  JsonInput json(text, JsonInput::Syntax::kWithComments);
   read_nested_members(json, "", 1, sink);
   json.expect_end();
 }
 
+void read_scan(TextInput& text, const RecordSink& sink, SourceReport& report) {
+  JsonInput json(text);
+  const auto read_item = [&] {
+    RecordMembers members(json);
+    read_export_members(json, members);
+    if (!members.has_value()) json.fail("an item has no value; scan without --keys-only");
+    members.give_to(sink);
+  };
+  json.object([&](const std::string& name) {
+    if (takes_null(json)) return;
+    if (name == "items") return json.array(read_item);
+    if (!is_one_of(name, {"next", "revision", "filtered"}))
+      json.fail("unknown member " + in_quotes(name) + "; for nested JSON give --format json");
+    if (json.any_value() != "false" && name != "revision") report.incomplete = true;
+  });
+  json.expect_end();
+  if (report.incomplete)
+    report.warnings.emplace_back("a limit or missing rights have left keys out of this list");
+}
+
 void read_consul(TextInput& text, const RecordSink& sink, SourceReport& report) {
   JsonInput json(text);
-  std::uint64_t with_flags = 0;
+  std::uint64_t with_flags = 0, with_session = 0;
   json.array([&] {
     RecordMembers members(json);
     json.object([&](const std::string& name) {
       if (takes_null(json)) return;
-      if (name == "key")
+      // The names with capitals are those of its HTTP API.
+      if (name == "key" || name == "Key")
         members.set_key(json.string());
-      else if (name == "value")
+      else if (name == "value" || name == "Value")
         members.set_value(base64_member(json, name));
-      else if (name == "flags")
+      else if (name == "flags" || name == "Flags")
         with_flags += json.any_value() == "0" ? 0 : 1;
+      else if (name == "Session")
+        with_session += json.any_value().empty() ? 0 : 1;
       else
-        members.skip_one_of(name, {"namespace", "partition"}, "consul kv export does not write it");
+        members.skip_one_of(name,
+                            {"namespace", "partition", "Namespace", "Partition", "LockIndex",
+                             "CreateIndex", "ModifyIndex"},
+                            "consul kv export does not write it");
     });
     members.give_to(sink);
   });
@@ -197,32 +260,23 @@ void read_consul(TextInput& text, const RecordSink& sink, SourceReport& report) 
   if (with_flags > 0)
     report.warnings.push_back("keys whose Consul flags are dropped, since Cairn has none: " +
                               std::to_string(with_flags));
+  if (with_session > 0)
+    report.warnings.push_back("keys that a Consul session has locked, and that become permanent: " +
+                              std::to_string(with_session));
 }
 
 void read_etcd(TextInput& text, bool may_lack_values, const RecordSink& sink,
                SourceReport& report) {
   JsonInput json(text);
-  std::uint64_t pairs = 0, values = 0, count = 0;
-  json.object([&](const std::string& name) {
-    if (takes_null(json)) return;
-    if (name == "kvs") {
-      return json.array([&] {
-        ++pairs;
-        values += read_etcd_pair(json, sink) ? 1 : 0;
-      });
-    }
-    if (!is_one_of(name, {"header", "more", "count"}))
-      json.fail("unknown member " + in_quotes(name) + "; etcdctl get -w json does not write it");
-    const std::string value = json.any_value();
-    if (name == "more" && value == "true") report.incomplete = true;
-    if (name == "count") count = parse_number(value).value_or(0);
-  });
-  json.expect_end();
-  if (pairs > 0 && values == 0 && !may_lack_values)
+  EtcdReader reader(json, sink);
+  do {
+    reader.read();
+  } while (json.peek() != JsonInput::kEnd);
+  if (reader.lacks_values() && !may_lack_values)
     throw BadInput(
         "no key has a value, as after `etcdctl get --keys-only`; if all values really are empty, "
         "give --format etcd");
-  report.incomplete = report.incomplete || count > pairs;
+  report.incomplete = reader.is_incomplete();
   if (report.incomplete)
     report.warnings.emplace_back("etcd has more keys than this dump; run etcdctl without --limit");
 }

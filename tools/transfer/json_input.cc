@@ -49,8 +49,23 @@ int JsonInput::peek() {
       text_.skip(1);
     else if (depth_ == 0 && text.starts_with(kByteOrderMark))  // where files were joined
       text_.skip(kByteOrderMark.size());
+    else if (syntax_ == Syntax::kWithComments && (text.starts_with("//") || text.starts_with("/*")))
+      skip_comment();
     else
       return static_cast<unsigned char>(first);
+  }
+}
+
+void JsonInput::skip_comment() {
+  const std::uint64_t line = text_.line();
+  const bool is_block = text_.ahead(2)[1] == '*';
+  text_.skip(2);
+  for (;;) {
+    const std::string_view text = text_.ahead(2);
+    if (!is_block && (text.empty() || text[0] == '\n')) return;
+    if (text.empty()) throw BadInput(line, "the comment lacks its closing */");
+    if (is_block && text.starts_with("*/")) return text_.skip(2);
+    text[0] == '\n' ? text_.skip_line_end() : text_.skip(1);
   }
 }
 
@@ -63,7 +78,9 @@ void JsonInput::fail_expecting(const std::string& what) {
   if (next == kEnd) fail("the text ends where " + what + " should follow; was it cut off?");
   const std::string_view text = text_.ahead(4);
   std::string hint = typographic_in(text.substr(0, std::max<std::size_t>(utf8_length(text), 1)));
-  if (next == '/' || next == '#') hint = "; JSON has no comments";
+  if (next == '/' || next == '#')
+    hint = syntax_ == Syntax::kStrict ? "; this format has no comments"
+                                      : "; a comment begins with // or /*";
   if (next == '\'') hint = "; JSON has double quotes only";
   fail("expected " + what + hint);
 }
@@ -88,8 +105,9 @@ bool JsonInput::more(char closing) {
     --depth_;
     return false;
   }
-  if (peek() == closing) throw BadInput(line, std::string("remove the comma before ") + closing);
-  return true;
+  if (peek() != closing) return true;
+  if (syntax_ == Syntax::kWithComments) return more(closing);
+  throw BadInput(line, std::string("remove the comma before ") + closing);
 }
 
 std::string JsonInput::member_name() {
@@ -190,7 +208,7 @@ void JsonInput::append_text_of_value(std::string& out) {
 
 std::string_view JsonInput::literal() {
   std::string_view word = text_.ahead(kJsonLiteralBytesMax).substr(0, kJsonLiteralBytesMax);
-  word = word.substr(0, word.find_first_of(",]} \t\n"));
+  word = word.substr(0, word.find_first_of(",]} \t\n/"));
   const bool known = word == "true" || word == "false" || word == "null" || is_json_number(word);
   if (!known || word.size() == kJsonLiteralBytesMax)
     fail_expecting("a value: a string in double quotes, a number, true, false or null");

@@ -15,7 +15,11 @@ class JsonInput {
  public:
   static constexpr int kEnd = -1;
 
-  explicit JsonInput(TextInput& text) : text_(text) {}
+  /// Settings that people write may have comments, and a comma behind the last member or element.
+  enum class Syntax { kStrict, kWithComments };
+
+  explicit JsonInput(TextInput& text, Syntax syntax = Syntax::kStrict)
+      : text_(text), syntax_(syntax) {}
 
   /// Moves to the next token, and returns its first byte or kEnd.
   int peek();
@@ -55,6 +59,7 @@ class JsonInput {
   /// Returns false if the object or list is empty, and has been closed already.
   bool open(char opening, char closing, const char* what);
   bool more(char closing);
+  void skip_comment();
   std::string member_name();
   void append_escape(std::string& out);
   unsigned hex_escape();
@@ -62,6 +67,7 @@ class JsonInput {
   std::string_view literal();
 
   TextInput& text_;
+  Syntax syntax_;
   std::size_t depth_ = 0;
 };
 

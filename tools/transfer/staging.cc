@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "tools/lib/console.h"
 #include "tools/transfer/failure.h"
 
 namespace cairn::tools::transfer {
@@ -40,6 +41,12 @@ void Staging::settle_lifetime(Record& record) const {
 }
 
 void Staging::add(Record&& record) {
+  // Consul keeps a folder as an empty key that ends in a slash. That of the root can have no name.
+  if (record.key == options_.strip_prefix && options_.prefix.empty() && record.value.empty() &&
+      record.key.ends_with('/')) {
+    say("the empty key " + in_quotes(record.key) + " is left out, since no name remains of it");
+    return;
+  }
   rename(record);
   settle_lifetime(record);
   if (record.value.size() > kValueBytesMax)

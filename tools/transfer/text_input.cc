@@ -14,14 +14,14 @@ TextInput TextInput::of(std::string_view bytes) {
 }
 
 void TextInput::fill() {
-  constexpr std::size_t kPieceBytes = 16u << 10;
+  constexpr std::size_t kPieceBytes = 16u << 10, kSignatureBytes = 20;
   text_.erase(0, std::exchange(at_, 0));
   const std::size_t kept = undecoded_.size();
   undecoded_.resize(kept + kPieceBytes);
   undecoded_.resize(kept + read_(undecoded_.data() + kept, kPieceBytes));
   ended_ = undecoded_.size() == kept;
   if (encoding_ == Encoding::kUnknown) {
-    if (undecoded_.size() < 4 && !ended_) return;
+    if (undecoded_.size() < kSignatureBytes && !ended_) return;
     detect_encoding();
   }
   if (encoding_ != Encoding::kUtf8) return append_with_plain_line_ends(take_utf16());
@@ -36,6 +36,13 @@ void TextInput::detect_encoding() {
     throw BadInput("the text is UTF-32; save it as UTF-8");
   if (start.starts_with("\x1f\x8b") || start.starts_with("\x28\xb5\x2f\xfd"))
     throw BadInput("it is compressed; unpack it into a pipe to kvctl import");
+  if (start.starts_with("CAIRNBAK") && start.size() > 11 && start[11] == '\0')
+    throw BadInput("it is a backup, which kvctl restore reads");
+  // The first page of a bbolt database has this number behind its header.
+  if (start.starts_with('\0') && start.size() >= 20 && start.substr(16, 4) == "\xed\xda\x0c\xed")
+    throw BadInput(
+        "it is a snapshot of etcd. Start an etcd from it with `etcdctl snapshot restore`, and give "
+        "--from etcd://HOST:PORT");
   std::size_t mark = 0;
   if (start.starts_with("\xff\xfe") || start.starts_with("\xfe\xff")) {
     encoding_ = start[0] == '\xff' ? Encoding::kUtf16Little : Encoding::kUtf16Big;
