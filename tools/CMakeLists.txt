@@ -132,7 +132,8 @@ cairn_program(kvctl
     kvctl/etcd_source.cc kvctl/flags.cc kvctl/history.cc kvctl/lease.cc kvctl/lock.cc kvctl/member.cc kvctl/nodes.cc
     kvctl/offline.cc kvctl/operate.cc kvctl/recover.cc kvctl/states.cc kvctl/status.cc kvctl/txn.cc
     kvctl/undo.cc kvctl/usage.cc kvctl/watch.cc kvctl/auth.cc kvctl/quota.cc
-    kvctl/health.cc kvctl/transfer.cc kvctl/config.cc kvctl/partitions.cc)
+    kvctl/health.cc kvctl/transfer.cc kvctl/config.cc kvctl/partitions.cc
+    kvctl/folder_keeper.cc kvctl/watch_command.cc)
 # All of kvd but its main(), which a test replaces to give it a faulty disk.
 cairn_library(server
   kvd/kvd.cc kvd/log.cc kvd/options.cc kvd/admin_token.cc kvd/flags.cc kvd/live_settings.cc

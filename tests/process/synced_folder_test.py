@@ -1,5 +1,7 @@
 """kvctl watch --to-dir, on real nodes."""
 import contextlib
+import os
+import shutil
 import signal
 import unittest
 
@@ -11,6 +13,11 @@ def files_in(folder):
     with contextlib.suppress(OSError):  # A file may go while this looks.
         return {str(path.relative_to(folder)): path.read_bytes() for path in folder.rglob("*")
                 if path.is_file() and path.name != ".cairn-files"}
+
+
+def await_saying(process, text):
+    while text not in (line := process.stderr.readline().decode()):
+        assert line, f"it has ended without saying: {text}"
 
 
 class SyncedFolder(Transfer):
@@ -79,8 +86,7 @@ class SyncedFolder(Transfer):
         [nobody] = free_ports(1)  # A node that is down must not end the watch at that moment.
         watch = self.start("watch", "lost/", "--to-dir", "copy",
                            "--endpoints", f"{self.endpoints},127.0.0.1:{nobody}")
-        while b"in step" not in watch.stderr.readline():
-            self.assertIsNone(watch.poll())
+        await_saying(watch, "in step")
         watch.send_signal(signal.SIGSTOP)
         self.node.stop()
         self.cluster.start()
@@ -102,10 +108,58 @@ class Commands(Transfer):
         sync = ("watch", "e/", "--to-dir", "copy", "--once", "--exec")
         tell = 'echo "$CAIRN_EVENT $CAIRN_KEY"'
         self.load("a=1\nb=2\nc=3", "--prefix", "e/")
-        self.kvctl(*sync, "exit 3", status=1)
+        self.kvctl(*sync, "test $CAIRN_KEY = e/a", status=1)
+        self.kvctl(*sync[:-1])  # A run without a command forgives nothing.
+        self.assertEqual(self.kvctl(*sync, tell + '" $(cat)"'), "put e/b 2\nput e/c 3\n")
         self.assertEqual(self.kvctl(*sync, tell), "")
         self.load("a=1\nb=new", "--prefix", "e/", "--prune")
+        self.kvctl(*sync, "exit 3", status=1)
         self.assertEqual(self.kvctl(*sync, tell), "put e/b\ndelete e/c\n")
+
+    def test_a_command_sees_whole_revisions(self):
+        for flags in ((), ("--latest",)):
+            with self.subTest(flags=flags):
+                self.kvctl("txn", "put pair/cert 1", "put pair/key 1")
+                watch = self.start("watch", "pair/", "--to-dir", "copy", *flags, "--exec",
+                                   "echo $CAIRN_KEY $(cat copy/cert) $(cat copy/key)")
+                await_saying(watch, "in step")
+                self.kvctl("txn", "put pair/cert 2", "put pair/key 2")
+                self.assertEqual([watch.stdout.readline() for _ in range(4)],
+                                 [b"pair/cert 1 1\n", b"pair/key 1 1\n",
+                                  b"pair/cert 2 2\n", b"pair/key 2 2\n"])
+                watch.terminate()
+                watch.wait()
+
+    def test_a_failed_or_killed_command_is_owed_until_it_succeeds(self):
+        self.put("owed/a", b"1")
+        follow = ("watch", "owed/", "--to-dir", "copy", "--exec")
+        watch = self.start(*follow, "echo begun >&2; exec sleep 600")
+        await_saying(watch, "begun")
+        watch.terminate()
+        watch.wait()
+        watch = self.start(*follow, "test -e up && echo reloaded $(cat)")
+        await_saying(watch, "ended with status 1")
+        (self.folder / "up").touch()
+        self.assertEqual(watch.stdout.readline(), b"reloaded 1\n")
+
+    def test_values_beyond_the_memory_reach_the_command_from_their_files(self):
+        self.load(lines((f"big/{number:02}", "v" * 1_000_000) for number in range(18)))
+        sizes = self.kvctl("watch", "big/", "--to-dir", "copy", "--once", "--exec", "wc -c")
+        self.assertEqual(sizes.split(), ["1000000"] * 18)
+
+    def test_sighup_reads_all_keys_again_and_spares_the_command(self):
+        self.put("hup/a", b"1")
+        watch = self.start("watch", "hup/", "--to-dir", "copy", "--exec",
+                           "echo begun >&2; until test -e go; do sleep .02; done; echo done")
+        await_saying(watch, "begun")
+        watch.send_signal(signal.SIGHUP)
+        (self.folder / "go").touch()
+        await_saying(watch, "reading all keys again")
+        await_saying(watch, "in step")
+        (self.folder / "copy/a").write_text("spoilt")
+        watch.send_signal(signal.SIGHUP)
+        self.assertEqual([watch.stdout.readline() for _ in range(2)], [b"done\n"] * 2)
+        self.assertEqual(files_in(self.folder / "copy"), {"a": b"1"})
 
     def test_a_prune_keeps_the_keys_that_a_folder_leaves_out(self):
         kept = dict.fromkeys(("a", ".git/config", "x/.git/y", "d/", "e//f"), "v")
@@ -114,6 +168,63 @@ class Commands(Transfer):
         (self.folder / "copy/gone").unlink()
         self.load("", "copy", "--prefix", "g/", "--prune")
         self.assertEqual(self.texts("g/"), kept)
+
+
+class Sources(Transfer):
+    def sync(self, prefix, *flags, status=0):
+        self.kvctl("watch", prefix, "--to-dir", "copy", "--once", *flags, status=status)
+        return files_in(self.folder / "copy")
+
+    def test_another_prefix_removes_every_file_only_with_a_flag(self):
+        self.load("tls/cert=1\ntls/key=1\nother/x=2\nnext/a=3\nnext/key=3")
+        before = self.sync("tls/")
+        for prefix in ("tsl/", "other/", "other/", "tls"):
+            self.assertEqual(self.sync(prefix, "--exec", "touch copy/ran", status=1), before)
+            self.assertIn("--new-source", self.said)
+        self.assertEqual(self.sync("next/"), {"a": b"3", "key": b"3"})
+        self.assertEqual(self.sync("other/", "--new-source"), {"x": b"2"})
+        self.kvctl("del", "other/x")
+        self.assertEqual(self.sync("other/"), {})
+
+    def test_a_folder_of_the_last_release_has_no_source_and_gets_a_warning(self):
+        (self.folder / "copy").mkdir()
+        (self.folder / "copy/a").write_text("1")
+        (self.folder / "copy/.cairn-files").write_text("a\0")
+        self.assertEqual(self.sync("none/"), {})
+        self.assertIn("warning: every file of copy was removed", self.said)
+
+    def test_a_restored_cluster_is_followed_and_an_empty_one_is_not(self):
+        self.put("r/mode", b"good")
+        self.kvctl("backup", "all.cairn")
+        self.put("r/mode", b"bad")
+        watch = self.start("watch", "r/", "--to-dir", "copy")
+        await_saying(watch, "in step")
+        self.node.stop()
+        shutil.rmtree(self.node.data_dir)
+        self.kvctl("restore", "all.cairn", "--data-dir", self.node.data_dir,
+                   "--cluster", f"1={self.node.peer}", "--id", "1")
+        self.cluster.start()
+        await_saying(watch, "in step")
+        self.assertEqual(files_in(self.folder / "copy"), {"mode": b"good"})
+        self.node.stop()
+        shutil.rmtree(self.node.data_dir)
+        self.cluster.start()
+        await_saying(watch, "--new-source")
+        self.assertEqual((watch.wait(), files_in(self.folder / "copy")), (1, {"mode": b"good"}))
+
+    @unittest.skipUnless(os.geteuid() == 0, "only root can give a file away")
+    def test_owner_and_group_stay_and_a_new_file_gets_its_folder_s_group(self):
+        self.load("key=1\nsub/old=1", "--prefix", "o/")
+        self.sync("o/")
+        key, folder = self.folder / "copy/key", self.folder / "copy/sub"
+        for path, mode in ((key, 0o640), (folder, 0o2750)):
+            os.chown(path, 1234, 2345)
+            path.chmod(mode)
+        self.load("key=2\nsub/new=1", "--prefix", "o/")
+        self.assertEqual(self.sync("o/")["key"], b"2")
+        now = key.stat()
+        self.assertEqual((now.st_uid, now.st_gid, now.st_mode & 0o777), (1234, 2345, 0o640))
+        self.assertEqual((folder / "new").stat().st_gid, 2345)
 
 
 class ChangingRights(Transfer):
@@ -128,15 +239,13 @@ class ChangingRights(Transfer):
         self.load("a/new=1\nb/new=1", "--prefix", "r/", "--dry-run")
         self.assertIn("may not read", self.said)
         watch = self.start("watch", "r/", "--to-dir", "copy")
-        while b"in step" not in watch.stderr.readline():
-            self.assertIsNone(watch.poll())
+        await_saying(watch, "in step")
         self.environment["CAIRN_TOKEN"] = admin
         self.kvctl("auth", "role", "set", "some", "read", "r/a/", "read", "r/b/")
         # A change wakes the watch sooner than the node's next sign of life.
         wait_until(lambda: self.kvctl("put", "r/a/k", "1") and (self.folder / "copy/b/k").exists(),
                    30, "the file of the granted key")
-        while b"cannot read: r/c/k" not in watch.stderr.readline():
-            self.assertIsNone(watch.poll())
+        await_saying(watch, "cannot read: r/c/k")
 
 
 class Failover(Transfer):

@@ -1,9 +1,9 @@
 // kvctl watch: prints the changes of a key or a prefix, runs a command for each, or keeps a folder
 // in step. It goes on at another node when one is lost.
-#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <thread>
@@ -11,13 +11,12 @@
 #include <vector>
 
 #include "tools/kvctl/flags.h"
+#include "tools/kvctl/folder_keeper.h"
 #include "tools/kvctl/kvctl.h"
-#include "tools/lib/child_process.h"
+#include "tools/kvctl/watch_command.h"
 #include "tools/lib/event_stream.h"
 #include "tools/lib/json_view.h"
 #include "tools/lib/text_table.h"
-#include "tools/transfer/session.h"
-#include "tools/transfer/synced_folder.h"
 
 namespace cairn::tools::ctl {
 namespace {
@@ -25,15 +24,7 @@ namespace {
 /// A node says something every 15 s, so a stream that is silent for longer is dead.
 constexpr std::chrono::seconds kSilenceMax{20};
 constexpr std::chrono::milliseconds kReconnectPause{100};
-constexpr std::chrono::seconds kRightsCheckPause{5};
 constexpr std::size_t kRefusalBytesMax = 2000;
-constexpr std::size_t kVariableBytesMax = 100'000;  // Linux refuses a variable of 128 KiB
-
-std::string as_variable(const std::string& bytes) {
-  const bool fits = bytes.size() <= kVariableBytesMax && bytes.find('\0') == std::string::npos;
-  if (!fits) say("warning: CAIRN_KEY or CAIRN_VALUE cannot hold this and is empty; use stdin");
-  return fits ? bytes : "";
-}
 
 /// Returns the last comment of a stream, which is how a node refuses one for a while.
 std::string last_comment(const std::string& stream) {
@@ -45,52 +36,12 @@ std::string last_comment(const std::string& stream) {
              : code + ": a limit on watches or requests is reached; end some, or raise the limit";
 }
 
-/// What the user may read. It has a connection of its own, since it asks during a stream.
-class ReadRights {
- public:
-  explicit ReadRights(const Context& context)
-      : client_(context.client.endpoints(),
-                std::min<std::chrono::milliseconds>(context.settings.duration("timeout"),
-                                                    kRightsCheckPause)) {}
-
-  /// Asks a node, and returns whether the rights have changed.
-  bool refresh() {
-    const Answer answer = client_.send({"GET", "/v1/auth/whoami", {}, ""});
-    asked_ = std::chrono::steady_clock::now();
-    if (answer.kind != Answer::Kind::kResponse) return false;
-    // A release without access control does not know the route.
-    if (answer.response.status >= 400 && answer.response.status != 404) return false;
-    const auto caller = json_object(answer.response.body);
-    enforced_ = json_text(caller, "enabled") == "true";
-    auto prefixes = enforced_ ? transfer::readable_prefixes(caller) : std::vector<std::string>{""};
-    return std::exchange(prefixes_, prefixes) != prefixes;
-  }
-
-  [[nodiscard]] bool is_due() const {
-    return enforced_ && std::chrono::steady_clock::now() >= asked_ + kRightsCheckPause;
-  }
-
-  /// Says whether the user may read the key, and a node confirms that it is absent.
-  bool is_surely_absent(const std::string& key) {
-    if (!transfer::has_any_prefix(key, prefixes_)) return false;
-    const Answer answer = client_.send({"GET", "/v1/kv/" + percent_encode(key), {}, ""});
-    return parse_problem(answer.response).code == "key_not_found";
-  }
-
- private:
-  ClusterClient client_;
-  std::chrono::steady_clock::time_point asked_;
-  bool enforced_ = true;  // until a node says otherwise
-  std::vector<std::string> prefixes_;
-};
-
 class WatchFollower {
  public:
   /// `folder` is that of --to-dir, or null.
-  WatchFollower(const Context& context, transfer::SyncedFolder* folder)
+  WatchFollower(const Context& context, FolderKeeper* folder)
       : context_(context),
         folder_(folder),
-        rights_(context),
         left_(context.settings.given("count") ? context.settings.number("count") : UINT64_MAX) {}
 
   /// Follows the stream until it must end, and returns the exit status.
@@ -100,21 +51,21 @@ class WatchFollower {
     std::string told_refusal;
     std::size_t unreachable_in_a_row = 0;
     for (std::size_t tries = 1;; ++tries) {
-      if (folder_ != nullptr && cursor_.empty() && (tries == 1 || begun_)) rights_.refresh();
-      HttpRequest request{"GET", target, {{"Accept", "text/event-stream"}}, ""};
-      if (!cursor_.empty()) request.fields.emplace_back("Last-Event-ID", cursor_);
-      stream_ = {};
-      unfinished_.clear();
-      opening_.clear();
+      if (folder_ != nullptr && cursor_.empty() && (tries == 1 || begun_))
+        folder_->rights().refresh();
       const std::string node = context_.client.current().url();
-      const Exchange ended = context_.client.stream(
-          request, kSilenceMax, [this](std::string_view bytes) { return take_or_fail(bytes); });
+      const Exchange ended = read_stream(target);
       if (status_) return *status_;
       if (std::exchange(rereading_, false)) continue;
       std::string why = ended.response ? last_comment(connected_ ? "" : opening_) : ended.error;
       if (ended.response && ended.response->status >= 400) {
         const Problem problem = parse_problem(*ended.response);
         why = problem.code + ": " + problem.detail;
+        // A restored cluster refuses the cursor. Any other mistake shows again without one.
+        if (folder_ != nullptr && !cursor_.empty() && problem.code == "bad_request") {
+          start_over("the watch cannot be resumed, as after a restore");
+          continue;
+        }
         const bool of_a_proxy = problem.code.starts_with("http_5");
         if (!problem.retryable && !of_a_proxy) return fail(kRefused, why);
       }
@@ -139,13 +90,36 @@ class WatchFollower {
   }
 
  private:
-  bool take_or_fail(std::string_view bytes) {
+  Exchange read_stream(const std::string& target) {
+    if (!guarded([this] { return attend_folder(); })) return {};
+    HttpRequest request{"GET", target, {{"Accept", "text/event-stream"}}, ""};
+    if (!cursor_.empty()) request.fields.emplace_back("Last-Event-ID", cursor_);
+    stream_ = {};
+    unfinished_.clear();
+    opening_.clear();
+    std::function<bool()> while_silent;
+    if (folder_ != nullptr)
+      while_silent = [this] { return guarded([this] { return attend_folder(); }); };
+    return context_.client.stream(
+        request, kSilenceMax,
+        [this](std::string_view bytes) { return guarded([&] { return take(bytes); }); },
+        while_silent);
+  }
+
+  /// A step returns whether the stream goes on. No exception may pass through the HTTP client.
+  bool guarded(const std::function<bool()>& step) {
     try {
-      return take(bytes);
+      return step();
     } catch (const transfer::Failure& failure) {
       status_ = fail(kRefused, failure.what());
-      return false;
+    } catch (const WatchEnded& ended) {
+      status_ = ended.status;
     }
+    return false;
+  }
+
+  [[nodiscard]] bool has_folder_in_step() const {
+    return folder_ != nullptr && !folder_->is_listing();
   }
 
   /// An event is told once an id has come that resumes behind it, so a reconnect repeats none.
@@ -157,72 +131,77 @@ class WatchFollower {
       if (!event->name.empty() && !std::exchange(connected_, true))
         say("watching at " + context_.client.current().url());
       const bool progress = event->name == "progress";
-      if (progress && note_filter(*event) && folder_ != nullptr && !listing_)
+      if (progress && note_filter(*event) && has_folder_in_step())
         return read_again("your rights have changed");
       if (event->name == "compacted" && folder_ != nullptr)
         return read_again("the events that were missed are no longer kept");
-      if (event->name == "compacted") {
-        status_ = fail(kRefused,
-                       "compacted: those events are no longer kept; read the keys anew, and watch "
-                       "--after the revision of that answer");
-        return false;
-      }
-      const std::string id = event->id;
-      if (event->name == "put" || event->name == "delete") unfinished_.push_back(std::move(*event));
-      if (id.empty()) continue;
-      cursor_ = id;
+      if (event->name == "compacted")
+        throw transfer::Failure(
+            "compacted: those events are no longer kept; read the keys anew, and watch --after "
+            "the revision of that answer");
+      boost::json::object data = json_object(event->data);
+      // A folder takes a revision only when all of it has come.
+      const bool waits = event->id.empty() || (has_folder_in_step() && data.contains("more"));
+      const std::string revision = json_text(data, "revision");
+      if (event->name == "put" || event->name == "delete")
+        unfinished_.emplace_back(event->name, std::move(data));
+      if (waits) continue;
+      cursor_ = event->id;
       begun_ = true;
-      for (const StreamEvent& change : std::exchange(unfinished_, {})) {
-        const int status = tell(change);
-        if (status != kDone || --left_ == 0) status_ = status;
-        if (status_) return false;
-      }
-      if (progress && folder_ != nullptr && std::exchange(listing_, false))
-        finish_listing(json_text(json_object(event->data), "revision"));
-      if (status_) return false;
+      if (!tell_unfinished()) return false;
+      if (progress && folder_ != nullptr && folder_->is_listing()) finish_listing(revision);
     }
-    if (folder_ != nullptr && !listing_ && rights_.is_due() && rights_.refresh())
+    if (has_folder_in_step() && folder_->rights().is_due() && folder_->rights().refresh())
       return read_again("your rights have changed");
+    return attend_folder();
+  }
+
+  bool tell_unfinished() {
+    for (auto& [event, data] : std::exchange(unfinished_, {})) {
+      const KeyChange change{event, json_bytes(data, "key").value_or(""),
+                             json_bytes(data, "value").value_or(""), json_text(data, "revision")};
+      using Outcome = FolderKeeper::Outcome;
+      const Outcome outcome = folder_ != nullptr ? folder_->apply(change) : Outcome::kApplied;
+      if (outcome == Outcome::kListAgain) return read_again("the source has changed");
+      if (outcome == Outcome::kWithheld) continue;
+      if (const int status = tell(change, data); status != kDone) throw WatchEnded(status);
+      if (--left_ > 0) continue;
+      if (folder_ != nullptr) folder_->run_due_commands();
+      throw WatchEnded(kDone);
+    }
+    // With --latest the commands wait for the other revisions that have arrived.
+    if (has_folder_in_step() && !context_.settings.on("latest")) folder_->run_due_commands();
     return true;
+  }
+
+  /// Does what is due without an event, and returns whether the stream goes on.
+  bool attend_folder() {
+    if (folder_ != nullptr && FolderKeeper::take_hangup()) return read_again("SIGHUP has come");
+    if (has_folder_in_step()) folder_->run_due_commands();
+    return true;
+  }
+
+  void start_over(const std::string& why) {
+    say(why + "; reading all keys again");
+    folder_->begin_listing();
+    begun_ = true;
+    connected_ = false;
+    cursor_.clear();
   }
 
   /// Returns false, which ends the stream.
   bool read_again(const std::string& why) {
-    say(why + "; reading all keys again");
-    folder_->begin_listing();
-    listing_ = rereading_ = begun_ = true;
-    connected_ = false;
-    cursor_.clear();
+    start_over(why);
+    rereading_ = true;
     return false;
   }
 
   /// The first progress marks the end of the present items.
   void finish_listing(const std::string& revision) {
-    constexpr std::size_t kNamedKeysMax = 20;
-    std::size_t kept = 0;
-    std::string names;
-    for (const std::string& key : folder_->unlisted_keys()) {
-      // A key that rights hide may still exist, so its file stays.
-      if (filtered_ && !rights_.is_surely_absent(key)) {
-        if (++kept <= kNamedKeysMax) names.append(" ").append(printable(key));
-        continue;
-      }
-      folder_->remove(key);
-      if (!context_.settings.given("exec")) continue;
-      if (const int status = execute("delete", key, "", revision); status != kDone) {
-        status_ = status;
-        return;
-      }
-    }
-    if (kept > kNamedKeysMax) names += " and " + std::to_string(kept - kNamedKeysMax) + " more";
-    const std::string folder = printable(context_.settings.text("to-dir"));
-    if (kept == 0)
-      say(folder + " is in step");
-    else
-      say("warning: " + folder +
-          " keeps files that may be stale, of keys that you cannot read:" + names);
-    if (context_.settings.on("once"))
-      status_ = command_failed_ ? fail(kRefused, "the command of --exec has failed") : kDone;
+    folder_->finish_listing(revision, filtered_);
+    if (!context_.settings.on("once")) return;
+    if (!folder_->owes_commands()) throw WatchEnded(kDone);
+    throw transfer::Failure("the command of --exec has failed; the next run tries it again");
   }
 
   /// Returns whether rights have begun or ceased to hide keys.
@@ -233,64 +212,38 @@ class WatchFollower {
     return true;
   }
 
-  int tell(const StreamEvent& event) {
-    auto data = json_object(event.data);
-    const std::string key = json_bytes(data, "key").value_or("");
-    const std::string value = json_bytes(data, "value").value_or("");
-    const std::string revision = json_text(data, "revision");
-    const bool changed = folder_ == nullptr ||
-                         (event.name == "put" ? folder_->put(key, value) : folder_->remove(key));
-    if (context_.settings.given("exec"))
-      return changed ? execute(event.name, key, value, revision) : kDone;
+  int tell(const KeyChange& change, boost::json::object& data) {
+    const auto& [event, key, value, revision] = change;
+    if (context_.settings.given("exec")) {
+      if (folder_ == nullptr) (void)run_watch_command(context_.settings.text("exec"), change);
+      return kDone;
+    }
     // Files often hold secrets, which do not belong into the log of a service.
     if (folder_ != nullptr && !context_.settings.given("output")) return kDone;
-    if (context_.output == Output::kRaw) return show(event.name + "\t" + key + "\t" + value + "\n");
+    if (context_.output == Output::kRaw) return show(event + "\t" + key + "\t" + value + "\n");
     if (context_.output == Output::kJson) {
-      data["event"] = event.name;
+      data["event"] = event;
       return show(boost::json::serialize(data) + "\n");
     }
-    std::string line =
-        revision + (event.name == "put" ? "  put     " : "  delete  ") + printable(key);
-    if (event.name == "put") line += "  " + printable(value);
+    std::string line = revision + (event == "put" ? "  put     " : "  delete  ") + printable(key);
+    if (event == "put") line += "  " + printable(value);
     if (data.contains("reason")) line += "  (" + printable(json_text(data, "reason")) + ")";
     if (const auto* previous = data.if_contains("prev"); previous && previous->is_object())
       line += "  (was " + printable(json_bytes(previous->get_object(), "value").value_or("")) + ")";
     return show(line + "\n");
   }
 
-  /// Keys and values reach the command as data, never as a part of its text.
-  int execute(const std::string& event, const std::string& key, const std::string& value,
-              const std::string& revision) {
-    ChildProcess child({{"/bin/sh", "-c", context_.settings.text("exec")},
-                        {{"CAIRN_EVENT", event},
-                         {"CAIRN_KEY", as_variable(key)},
-                         {"CAIRN_VALUE", as_variable(value)},
-                         {"CAIRN_REVISION", revision}},
-                        value});
-    if (!child.failure().empty()) return fail(kRefused, child.failure());
-    const int status = child.wait();
-    if (const int signal = ChildProcess::signal_passed_on())
-      return die_if_interrupted(128 + signal);
-    command_failed_ = command_failed_ || status != 0;
-    if (status != 0)
-      say("the command ended with status " + std::to_string(status) + " at revision " + revision);
-    return kDone;
-  }
-
   const Context& context_;
-  transfer::SyncedFolder* folder_;
-  ReadRights rights_;
-  bool listing_ = true;  // The folder is still being given the present items.
-  std::uint64_t left_;   // events until --count is reached
+  FolderKeeper* folder_;
+  std::uint64_t left_;  // events until --count is reached
   EventStream stream_;
-  std::vector<StreamEvent> unfinished_;
+  std::vector<std::pair<std::string, boost::json::object>> unfinished_;  // names and data
   std::string cursor_;
   bool begun_ = false;  // From then on it outlasts any outage.
   bool connected_ = false;
   std::string opening_;  // what a stream has sent before its first event
   bool filtered_ = false;
   bool rereading_ = false;  // The stream was ended in order to read all keys again.
-  bool command_failed_ = false;
   std::optional<int> status_;
 };
 
@@ -300,7 +253,7 @@ int follow_into_folder(const Context& context, Target target) {
     return fail(kUsage, "--to-dir needs all keys and all changes: leave out --after and --filter");
   if (!settings.on("initial")) target.with_flag("initial");
   try {
-    transfer::SyncedFolder folder(settings.text("to-dir"), context.arguments[0]);
+    FolderKeeper folder(context);
     return WatchFollower(context, &folder).follow(target.text());
   } catch (const transfer::Failure& failure) {
     return fail(kRefused, failure.what());
@@ -315,9 +268,12 @@ int follow_watch(const Context& context) {
     if (settings.given(name)) target.with(name, settings.text(name));
   for (const char* name : {"prev", "initial"})
     if (settings.on(name)) target.with_flag(name);
-  if (settings.on("latest")) target.with("mode", "latest");
+  // A node would leave out parts of revisions, which a folder's command must see whole.
+  const bool whole_revisions = settings.given("to-dir") && settings.given("exec");
+  if (settings.on("latest") && !whole_revisions) target.with("mode", "latest");
   if (settings.given("to-dir")) return follow_into_folder(context, target);
-  if (settings.on("once")) return fail(kUsage, "--once goes with --to-dir");
+  for (const std::string name : {"once", "new-source"})
+    if (settings.on(name)) return fail(kUsage, "--" + name + " goes with --to-dir");
   return WatchFollower(context, nullptr).follow(target.text());
 }
 
@@ -347,6 +303,8 @@ Verb watch_verb() {
             .help = "keep a file for each key in this folder, and replace each atomically",
             .flag_only = true},
            switch_flag("once", "with --to-dir: end as soon as the folder is in step"),
+           switch_flag("new-source",
+                       "with --to-dir: follow another prefix or cluster even if every file goes"),
            {.name = "count",
             .kind = Setting::Kind::kNumber,
             .argument = "N",

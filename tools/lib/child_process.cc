@@ -45,12 +45,12 @@ void pass_signal_on(int signal, siginfo_t* info, void* /*context*/) {
   errno = saved;
 }
 
-/// Signals that the program was started to ignore, as under nohup, stay ignored.
+/// Signals that the program ignores, as under nohup, or handles itself stay as they are.
 void catch_passed_signals(bool on) {
   for (const int signal : kPassedSignals) {
     struct sigaction action {};
     ::sigaction(signal, nullptr, &action);
-    if (action.sa_handler == SIG_IGN) continue;
+    if (action.sa_handler != SIG_DFL && action.sa_sigaction != pass_signal_on) continue;
     action.sa_flags = on ? SA_SIGINFO | SA_RESTART : 0;
     if (on) action.sa_sigaction = pass_signal_on;
     if (!on) action.sa_handler = SIG_DFL;

@@ -140,8 +140,9 @@ Answer ClusterClient::send(const HttpRequest& request) {
 }
 
 Exchange ClusterClient::stream(const HttpRequest& request, std::chrono::milliseconds idle,
-                               ResponseReader::Sink sink) {
-  Exchange exchange = clients_[current_]->download(request, idle, std::move(sink));
+                               ResponseReader::Sink sink, std::function<bool()> while_silent) {
+  Exchange exchange =
+      clients_[current_]->download(request, idle, std::move(sink), std::move(while_silent));
   current_ = (current_ + 1) % clients_.size();
   return exchange;
 }

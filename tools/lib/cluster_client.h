@@ -46,9 +46,9 @@ class ClusterClient {
   [[nodiscard]] Answer send_within(const HttpRequest& request, std::chrono::milliseconds timeout,
                                    std::chrono::milliseconds wait = {});
   /// Gives one endpoint's answer to the sink until it ends or is silent for `idle`. The next call
-  /// goes to the next endpoint.
+  /// goes to the next endpoint. `while_silent` is as in HttpClient::download().
   [[nodiscard]] Exchange stream(const HttpRequest& request, std::chrono::milliseconds idle,
-                                ResponseReader::Sink sink);
+                                ResponseReader::Sink sink, std::function<bool()> while_silent = {});
   /// GETs an answer of any length into the sink, from the first endpoint that gives one. Once the
   /// sink has had a piece, another endpoint is not asked. Empty: all of it came; else why not.
   [[nodiscard]] std::string download(const std::string& target, ResponseReader::Sink sink);

@@ -20,6 +20,7 @@ namespace {
 
 constexpr std::chrono::seconds kProbeEvery{2};
 constexpr std::chrono::seconds kProbePatience{3};
+constexpr std::chrono::milliseconds kSilenceStep{200};
 constexpr std::size_t kPieceBytes = 64u << 10;
 
 std::string tls_failure_text(std::string_view reason) {
@@ -131,6 +132,10 @@ std::string HttpClient::shake_hands(Deadline deadline) {
 
 bool HttpClient::await_input(Deadline deadline) const {
   using std::chrono::steady_clock;
+  while (while_silent_ && steady_clock::now() + kSilenceStep < deadline) {
+    if (wait_for(socket_, POLLIN, steady_clock::now() + kSilenceStep)) return true;
+    if (!while_silent_()) return false;
+  }
   while (probes_ && steady_clock::now() + kProbeEvery < deadline) {
     if (wait_for(socket_, POLLIN, steady_clock::now() + kProbeEvery)) return true;
     const HttpRequest probe{"GET", "/livez", {}, ""};
@@ -209,11 +214,13 @@ Exchange HttpClient::send_and_wait(const HttpRequest& request, Deadline deadline
 }
 
 Exchange HttpClient::download(const HttpRequest& request, std::chrono::milliseconds idle,
-                              ResponseReader::Sink sink) {
+                              ResponseReader::Sink sink, std::function<bool()> while_silent) {
   reader_.set_sink(std::move(sink));
   idle_ = idle;
+  while_silent_ = std::move(while_silent);
   Exchange exchange = send(request, std::chrono::steady_clock::now() + idle);
   idle_ = std::chrono::milliseconds(0);
+  while_silent_ = nullptr;
   reader_.set_sink(nullptr);
   return exchange;
 }

@@ -4,6 +4,7 @@
 #include <netdb.h>
 
 #include <chrono>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -36,9 +37,11 @@ class HttpClient {
   [[nodiscard]] Exchange send_and_wait(const HttpRequest& request,
                                        std::chrono::steady_clock::time_point deadline);
   /// As send(), for an answer of any length: its chunks go to the sink, and no time limit but
-  /// between two pieces of it.
+  /// between two pieces of it. Meanwhile it calls `while_silent`, if that is set, five times a
+  /// second, and gives up when that returns false.
   [[nodiscard]] Exchange download(const HttpRequest& request, std::chrono::milliseconds idle,
-                                  ResponseReader::Sink sink);
+                                  ResponseReader::Sink sink,
+                                  std::function<bool()> while_silent = {});
   [[nodiscard]] const Endpoint& endpoint() const { return endpoint_; }
   [[nodiscard]] bool is_connected() const { return socket_ >= 0; }
 
@@ -61,8 +64,9 @@ class HttpClient {
   std::unique_ptr<net::TlsSession> tls_;
   std::string records_;  // what `tls_` is reading
   ResponseReader reader_;
-  bool probes_ = false;                // of send_and_wait()
-  std::chrono::milliseconds idle_{0};  // of a download
+  bool probes_ = false;                 // of send_and_wait()
+  std::chrono::milliseconds idle_{0};   // of a download
+  std::function<bool()> while_silent_;  // likewise
 };
 
 /// Opens a non-blocking TCP connection; the answer is a descriptor that becomes writable once it is

@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -20,6 +21,8 @@ namespace {
 constexpr std::size_t kFileNameBytesMax = 255;
 constexpr std::size_t kFolderDepthMax = 64;
 constexpr int kNoLinks = O_CLOEXEC | O_NOFOLLOW;
+constexpr std::string_view kSourceEntry = "//source ", kOwedEntry = "//owed ",
+                           kPaidEntry = "//paid ";
 
 Descriptor open_subfolder(int parent, const std::string& name) {
   return Descriptor(::openat(parent, name.c_str(), O_RDONLY | O_DIRECTORY | kNoLinks));
@@ -29,6 +32,30 @@ Descriptor open_subfolder(int parent, const std::string& name) {
 mode_t mode_of_entry(int folder, const char* name) {
   struct stat status {};
   return ::fstatat(folder, name, &status, AT_SYMLINK_NOFOLLOW) == 0 ? status.st_mode : 0;
+}
+
+Descriptor open_regular_file(int folder, const char* name) {
+  if (!S_ISREG(mode_of_entry(folder, name))) return Descriptor();
+  return Descriptor(::openat(folder, name, O_RDONLY | O_NONBLOCK | kNoLinks));
+}
+
+/// Gives `fresh` the owner, the group, the ACL and the SELinux label of the file that it replaces.
+/// Returns false if this user may not.
+bool copy_access(const struct stat& status, const Descriptor& old, const Descriptor& fresh) {
+  bool kept = ::fchown(fresh.number(), static_cast<uid_t>(-1), status.st_gid) == 0;
+  constexpr const char* kAcl = "system.posix_acl_access";
+  constexpr std::size_t kAttributeBytesMax = 64u << 10;
+  if (old.is_open()) ::fremovexattr(fresh.number(), kAcl);  // which the folder may have given it
+  std::string value(kAttributeBytesMax, '\0');
+  for (const char* name : {kAcl, "security.selinux"}) {
+    const ssize_t size = ::fgetxattr(old.number(), name, value.data(), value.size());
+    if (size > 0 &&
+        ::fsetxattr(fresh.number(), name, value.data(), static_cast<std::size_t>(size), 0) != 0)
+      kept = kept && errno == ENOTSUP;
+  }
+  if (::fchmod(fresh.number(), status.st_mode & 0777) != 0) return false;
+  // The owner comes last, because the rest needs the file to be ours.
+  return ::fchown(fresh.number(), status.st_uid, static_cast<gid_t>(-1)) == 0 && kept;
 }
 
 std::string first_parts(const std::vector<std::string>& parts, std::size_t count) {
@@ -53,8 +80,10 @@ std::vector<std::string> safe_path_parts(std::string_view path) {
   }
 }
 
-SyncedFolder::SyncedFolder(const std::string& path, const std::string& prefix)
-    : root_path_(path), hidden_prefix_(prefix.substr(0, prefix.rfind('/') + 1)) {
+SyncedFolder::SyncedFolder(const std::string& path, const std::string& prefix, bool runs_commands)
+    : root_path_(path),
+      hidden_prefix_(prefix.substr(0, prefix.rfind('/') + 1)),
+      runs_commands_(runs_commands) {
   std::error_code error;
   std::filesystem::create_directories(path, error);
   if (error) throw Failure("cannot create " + in_quotes(path) + ": " + error.message());
@@ -70,13 +99,73 @@ SyncedFolder::SyncedFolder(const std::string& path, const std::string& prefix)
       manifest.is_open() ? manifest.read_all(SIZE_MAX, shown(kManifestFile)) : "";
   // A last entry without its end was being written in a crash, before its file.
   for (std::size_t at = 0, end = paths.find('\0'); end != std::string::npos;
-       at = end + 1, end = paths.find('\0', at)) {
-    if (paths[at] == '/')
-      listed_.erase(paths.substr(at + 1, end - at - 1));
-    else
-      listed_[paths.substr(at, end - at)] = false;
-  }
+       at = end + 1, end = paths.find('\0', at))
+    read_manifest_entry(std::string_view(paths).substr(at, end - at));
   rewrite_manifest();
+}
+
+void SyncedFolder::read_manifest_entry(std::string_view entry) {
+  if (entry.starts_with(kSourceEntry))
+    source_ = entry.substr(kSourceEntry.size());
+  else if (entry.starts_with(kOwedEntry))
+    owed_.emplace(entry.substr(kOwedEntry.size()));
+  else if (entry.starts_with(kPaidEntry))
+    owed_.erase(std::string(entry.substr(kPaidEntry.size())));
+  else if (entry.starts_with('/'))
+    listed_.erase(std::string(entry.substr(1)));
+  else
+    listed_[std::string(entry)] = false;
+}
+
+void SyncedFolder::set_source(const std::string& source) {
+  source_ = source;
+  rewrite_manifest();
+}
+
+std::string SyncedFolder::path_of(const std::string& key) const {
+  return key.substr(std::min(key.size(), hidden_prefix_.size()));
+}
+
+bool SyncedFolder::has_file(const std::string& key) const {
+  return listed_.contains(path_of(key));
+}
+
+bool SyncedFolder::has_any_file() const {
+  return std::ranges::any_of(listed_, [this](const auto& file) {
+    return mode_of_entry(root_.number(), file.first.c_str()) != 0;
+  });
+}
+
+std::optional<std::string> SyncedFolder::content(const std::string& key) {
+  const std::vector<std::string> parts = safe_path_parts(path_of(key));
+  if (parts.empty()) return std::nullopt;
+  const std::vector<Descriptor> folders = open_folders(parts, false);
+  if (folders.size() < parts.size()) return std::nullopt;
+  const Descriptor own_folder = open_subfolder(folders.back().number(), parts.back());
+  const Descriptor file = own_folder.is_open()
+                              ? open_regular_file(own_folder.number(), kFolderValueFile)
+                              : open_regular_file(folders.back().number(), parts.back().c_str());
+  if (!file.is_open()) return std::nullopt;
+  return file.read_all(kValueBytesMax, shown(path_of(key)));
+}
+
+bool SyncedFolder::owes_command(const std::string& key) const {
+  return runs_commands_ && owed_.contains(path_of(key));
+}
+
+std::vector<std::string> SyncedFolder::keys_owed_a_command() const {
+  std::vector<std::string> keys;
+  if (!runs_commands_) return keys;
+  for (const std::string& path : owed_) keys.push_back(hidden_prefix_ + path);
+  return keys;
+}
+
+void SyncedFolder::owe_command(const std::string& path) {
+  if (runs_commands_ && owed_.insert(path).second) add_to_manifest(std::string(kOwedEntry) + path);
+}
+
+void SyncedFolder::settle_command(const std::string& key) {
+  if (owed_.erase(path_of(key)) > 0) add_to_manifest(std::string(kPaidEntry) + path_of(key));
 }
 
 std::string SyncedFolder::shown(const std::string& path) const {
@@ -94,30 +183,27 @@ std::vector<std::string> SyncedFolder::unlisted_keys() const {
   return keys;
 }
 
-bool SyncedFolder::put(const std::string& key, std::string_view value) {
-  const std::string path = key.substr(std::min(key.size(), hidden_prefix_.size()));
+void SyncedFolder::put(const std::string& key, std::string_view value) {
+  const std::string path = path_of(key);
   const std::vector<std::string> parts = safe_path_parts(path);
   if (parts.empty()) {
     say("warning: the key " + in_quotes(key) + " cannot be a path, and gets no file");
-    return false;
+    return;
   }
   const std::vector<Descriptor> folders = open_folders(parts, true);
   if (folders.size() < parts.size()) {
     say("warning: the key " + in_quotes(key) + " gets no file, because " +
         shown(first_parts(parts, folders.size())) + " is not a folder");
-    return false;
+    return;
   }
   if (listed_.insert_or_assign(path, true).second) add_to_manifest(path);
   const Descriptor own_folder = open_subfolder(folders.back().number(), parts.back());
-  if (own_folder.is_open()) return replace_file(own_folder.number(), kFolderValueFile, value, path);
-  return replace_file(folders.back().number(), parts.back().c_str(), value, path);
-}
-
-bool SyncedFolder::remove(const std::string& key) {
-  const std::string path = key.substr(std::min(key.size(), hidden_prefix_.size()));
-  const bool had_file = listed_.contains(path);
-  remove_file(path);
-  return had_file;
+  const int folder = (own_folder.is_open() ? own_folder : folders.back()).number();
+  const char* const name = own_folder.is_open() ? kFolderValueFile : parts.back().c_str();
+  const Descriptor old = open_regular_file(folder, name);
+  if (old.is_open() && old.read_all(value.size(), shown(path)) == value) return;
+  owe_command(path);
+  replace_file(folder, name, value, path);
 }
 
 std::vector<Descriptor> SyncedFolder::open_folders(const std::vector<std::string>& parts,
@@ -169,8 +255,10 @@ bool SyncedFolder::tidy_folder(int parent, const std::string& name, const std::s
   return false;
 }
 
-void SyncedFolder::remove_file(const std::string& path) {
+void SyncedFolder::remove(const std::string& key) {
+  const std::string path = path_of(key);
   const std::vector<std::string> parts = safe_path_parts(path);
+  if (!parts.empty() && listed_.contains(path)) owe_command(path);
   if (listed_.erase(path) == 0 || parts.empty()) return;
   const std::vector<Descriptor> folders = open_folders(parts, false);
   if (folders.size() == parts.size()) {
@@ -179,6 +267,8 @@ void SyncedFolder::remove_file(const std::string& path) {
                            ? ::unlinkat(own_folder.number(), kFolderValueFile, 0)
                            : ::unlinkat(folders.back().number(), parts.back().c_str(), 0);
     if (result != 0 && errno != ENOENT) throw_system_failure("cannot remove " + shown(path));
+    // A crash may have left this, and it would keep the folder from going.
+    ::unlinkat((own_folder.is_open() ? own_folder : folders.back()).number(), kScratchFile, 0);
     std::size_t depth = parts.size() - (own_folder.is_open() ? 0 : 1);
     while (depth > 0 &&
            tidy_folder(folders[depth - 1].number(), parts[depth - 1], first_parts(parts, depth)))
@@ -187,40 +277,42 @@ void SyncedFolder::remove_file(const std::string& path) {
   add_to_manifest('/' + path);
 }
 
-bool SyncedFolder::replace_file(int folder, const char* name, std::string_view content,
+void SyncedFolder::replace_file(int folder, const char* name, std::string_view content,
                                 const std::string& path) {
-  const mode_t mode = mode_of_entry(folder, name);
-  if (S_ISREG(mode)) {
-    // A file that is right already stays untouched, so that nobody reloads it after a restart.
-    const Descriptor old(::openat(folder, name, O_RDONLY | O_NONBLOCK | kNoLinks));
-    if (old.is_open() && old.read_all(content.size(), shown(path)) == content) return false;
-  }
-  ::unlinkat(root_.number(), kScratchFile, 0);
-  const Descriptor fresh(::openat(root_.number(), kScratchFile,
-                                  O_WRONLY | O_CREAT | O_EXCL | kNoLinks,
-                                  S_ISREG(mode) ? 0600 : 0666));
+  struct stat old {};
+  const bool replaces =
+      ::fstatat(folder, name, &old, AT_SYMLINK_NOFOLLOW) == 0 && S_ISREG(old.st_mode);
+  ::unlinkat(folder, kScratchFile, 0);
+  const Descriptor fresh(::openat(folder, kScratchFile, O_WRONLY | O_CREAT | O_EXCL | kNoLinks,
+                                  replaces ? 0600 : 0666));
   if (!fresh.is_open()) throw_system_failure("cannot write " + shown(path));
   fresh.write_all(content, shown(path));
-  if ((S_ISREG(mode) && ::fchmod(fresh.number(), mode & 0777) != 0) ||
-      ::fdatasync(fresh.number()) != 0 ||
-      ::renameat(root_.number(), kScratchFile, folder, name) != 0)
+  if (replaces && !copy_access(old, open_regular_file(folder, name), fresh))
+    say("warning: " + shown(path) + " cannot keep its owner " + std::to_string(old.st_uid) +
+        ", its group " + std::to_string(old.st_gid) +
+        " or its permissions; run kvctl as that owner or as root");
+  if (::fdatasync(fresh.number()) != 0 || ::renameat(folder, kScratchFile, folder, name) != 0)
     throw_system_failure("cannot write " + shown(path));
-  return true;
 }
 
 void SyncedFolder::add_to_manifest(const std::string& entry) {
   constexpr std::size_t kSpareEntries = 1000;
-  if (++manifest_entries_ > 2 * listed_.size() + kSpareEntries) return rewrite_manifest();
+  if (++manifest_entries_ > 2 * (listed_.size() + owed_.size()) + kSpareEntries)
+    return rewrite_manifest();
   manifest_.write_all(entry + '\0', shown(kManifestFile));
 }
 
 void SyncedFolder::rewrite_manifest() {
   std::string paths;
   for (const auto& [path, listed] : listed_) paths.append(path) += '\0';
-  replace_file(root_.number(), kManifestFile, paths, kManifestFile);
+  if (!source_.empty()) paths.append(kSourceEntry).append(source_) += '\0';
+  for (const std::string& path : owed_) paths.append(kOwedEntry).append(path) += '\0';
+  const Descriptor old = open_regular_file(root_.number(), kManifestFile);
+  if (!old.is_open() || old.read_all(paths.size(), shown(kManifestFile)) != paths)
+    replace_file(root_.number(), kManifestFile, paths, kManifestFile);
   manifest_ = Descriptor(::openat(root_.number(), kManifestFile, O_WRONLY | O_APPEND | kNoLinks));
   if (!manifest_.is_open()) throw_system_failure("cannot open " + shown(kManifestFile));
-  manifest_entries_ = listed_.size();
+  manifest_entries_ = listed_.size() + owed_.size();
 }
 
 }  // namespace cairn::tools::transfer

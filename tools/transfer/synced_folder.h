@@ -6,6 +6,8 @@
 
 #include <cstddef>
 #include <map>
+#include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -15,9 +17,11 @@
 namespace cairn::tools::transfer {
 
 /// Lists the files that were written, for the next run. Each path ends with a zero byte, and one
-/// behind a slash has been removed again.
+/// behind a slash has been removed again. Entries behind two slashes, which 0.3.0 passes over, name
+/// the source and the commands that are owed.
 inline constexpr const char* kManifestFile = ".cairn-files";
-/// Holds a file's next content until it is renamed.
+/// Holds a file's next content until it is renamed. It lies beside the file, so that it gets the
+/// group and the default rights of that folder.
 inline constexpr const char* kScratchFile = ".cairn-new";
 /// Holds the value of the key `a` inside the folder `a`, while there are keys such as `a/b`.
 inline constexpr const char* kFolderValueFile = ".cairn-value";
@@ -28,7 +32,19 @@ inline constexpr const char* kFolderValueFile = ".cairn-value";
 class SyncedFolder {
  public:
   /// Creates and locks the folder. A file's path is its key behind the last slash of the prefix.
-  SyncedFolder(const std::string& path, const std::string& prefix);
+  /// With `runs_commands` a key is owed a command from just before its file changes.
+  SyncedFolder(const std::string& path, const std::string& prefix, bool runs_commands);
+
+  /// Says where the files come from, in the caller's words. It is empty if no run has said so.
+  [[nodiscard]] const std::string& source() const { return source_; }
+  void set_source(const std::string& source);
+
+  /// These two count the files that were written, even if somebody has removed them.
+  [[nodiscard]] std::size_t files() const { return listed_.size(); }
+  [[nodiscard]] bool has_file(const std::string& key) const;
+  /// Says whether any of them is still there.
+  [[nodiscard]] bool has_any_file() const;
+  [[nodiscard]] std::optional<std::string> content(const std::string& key);
 
   /// Announces a put() for each present key.
   void begin_listing();
@@ -36,12 +52,17 @@ class SyncedFolder {
   [[nodiscard]] std::vector<std::string> unlisted_keys() const;
 
   /// Replaces the file atomically. A key that cannot have one is skipped with a warning.
-  /// Returns whether a file was written, which one that is right already is not.
-  bool put(const std::string& key, std::string_view value);
-  /// Returns whether the key had a file.
-  bool remove(const std::string& key);
+  /// A file that is right already stays untouched, so that nobody reloads it after a restart.
+  void put(const std::string& key, std::string_view value);
+  void remove(const std::string& key);
+
+  /// Debts outlast the run. One without commands keeps those of other runs, but shows none.
+  [[nodiscard]] bool owes_command(const std::string& key) const;
+  [[nodiscard]] std::vector<std::string> keys_owed_a_command() const;
+  void settle_command(const std::string& key);
 
  private:
+  [[nodiscard]] std::string path_of(const std::string& key) const;
   /// Opens the root and each folder on the way. The result is shorter than `parts` if something
   /// else than a folder is there.
   [[nodiscard]] std::vector<Descriptor> open_folders(const std::vector<std::string>& parts,
@@ -50,19 +71,23 @@ class SyncedFolder {
   /// Removes the folder if it is empty, or turns it back into its own key's file. Returns whether
   /// it is gone.
   bool tidy_folder(int parent, const std::string& name, const std::string& path);
-  void remove_file(const std::string& path);
-  bool replace_file(int folder, const char* name, std::string_view content,
+  void owe_command(const std::string& path);
+  void replace_file(int folder, const char* name, std::string_view content,
                     const std::string& path);
+  void read_manifest_entry(std::string_view entry);
   void add_to_manifest(const std::string& entry);
   void rewrite_manifest();
   [[nodiscard]] std::string shown(const std::string& path) const;
 
   std::string root_path_;
   std::string hidden_prefix_;  // the part of each key that its path lacks
+  bool runs_commands_;
+  std::string source_;
   Descriptor root_;
   Descriptor manifest_;
   std::size_t manifest_entries_ = 0;
   std::map<std::string, bool> listed_;  // by the path of each file that was written
+  std::set<std::string> owed_;          // paths
 };
 
 }  // namespace cairn::tools::transfer

@@ -59,7 +59,7 @@ class TreeReader {
   void read_entry(int folder, const std::string& name, const std::string& path) {
     skipped_git_ = skipped_git_ || name == ".git";
     if (name == "." || name == ".." || name == ".git") return;
-    if (path.empty() && (name == kManifestFile || name == kScratchFile)) return;
+    if (name == kScratchFile || (path.empty() && name == kManifestFile)) return;
     const std::string shown = in_quotes(path + name);
     struct stat status {};
     const int how = symlinks_ == Symlinks::kFollow ? 0 : AT_SYMLINK_NOFOLLOW;
