@@ -15,13 +15,22 @@ import unittest
 from drivers import NodeDriver
 from scenarios import Scenarios
 from stage import Stage
-from support import Cluster, commit_all, copy_client, examples, need, run, url_of, wait_until
+from support import (Cluster, commit_all, copy_client, examples, free_ports, need, run, url_of,
+                     wait_until)
 
 HERE = pathlib.Path(__file__).resolve().parent
 README = "tools/clients/typescript/README.md"
 FOLDER = tempfile.TemporaryDirectory()
 WORK = pathlib.Path(FOLDER.name)
 APP = WORK / "app"
+COMMON_JS = """
+import { Client } from "cairn";
+import { tlsFetch } from "cairn/node";
+tlsFetch({});
+const client = new Client(process.argv[2]);
+client.add("common").then((value) => client.txn({ when: [{ key: "common", value }] }))
+  .then(({ succeeded }) => console.log(succeeded));
+"""
 
 
 def npm(folder, *words):
@@ -42,7 +51,7 @@ def setUpModule():
     npm(WORK, "ci", "--ignore-scripts")
     npm(copy_client("typescript", WORK / "client"), "pack")  # This runs tsc, which is strict.
     install(APP, next(WORK.glob("client/*.tgz")))
-    for name in ("bridge.mjs", "idioms.mjs"):
+    for name in ("bridge.mjs", "idioms.mjs", "lifecycle.mjs", "options.mjs", "jest.test.cjs"):
         shutil.copy(HERE / name, APP)
 
 
@@ -72,6 +81,25 @@ class Package(unittest.TestCase):
 
     def test_Signals_WrongInput_AndConcurrentCalls(self):
         run("node", APP / "idioms.mjs", url_of(self.cluster.nodes[0]))
+
+    def test_BadOptions_Throw_AndUnknownOnesWarn(self):
+        run("node", APP / "options.mjs", url_of(self.cluster.nodes[0]))
+
+    def test_Objects_AreReusedSharedAbortedAndLeftOver(self):
+        run("node", APP / "lifecycle.mjs", url_of(self.cluster.nodes[0]))
+
+    def test_Jest_LoadsItWithoutSettings(self):
+        run(WORK / "node_modules/.bin/jest", "--rootDir", APP, "--runInBand", "--no-watchman",
+            "--cacheDirectory", WORK / "jest", cwd=APP,
+            env={**os.environ, "NODE_URL": url_of(self.cluster.nodes[0]),
+                 "DEAD_URL": f"http://127.0.0.1:{free_ports(1)[0]}"})
+
+    def test_CommonJs_HasTypes_WithOldAndNewResolution(self):
+        (APP / "common.cts").write_text(COMMON_JS)
+        for module in ("commonjs", "node16"):
+            run(WORK / "node_modules/.bin/tsc", "--strict", "--target", "es2022", "--module",
+                module, "--types", "node", "--skipLibCheck", "common.cts", cwd=APP)
+        self.assertEqual(run("node", APP / "common.cjs", url_of(self.cluster.nodes[0])), "true\n")
 
     def test_TheExamples_HaveRightTypes_AndRun(self):
         texts = examples(README, "ts", self.cluster)

@@ -2,11 +2,12 @@ import { Cluster, jsonOf, type Query, type Request, writeKey } from "./cluster.j
 import { CairnError } from "./errors.js";
 import { Lease, Lock, WAIT_MAX_MS } from "./leases.js";
 import { Listing } from "./listing.js";
+import { checkOptions, mustBeAwaited } from "./options.js";
 import { sendTxn, Transaction } from "./transaction.js";
 import type {
   Abortable, CallOptions, ClientOptions, CountResult, Data, DeleteOptions, DeleteResult,
-  LeaseOptions, ListOptions, LockOptions, PutOptions, PutResult, ReadOptions, Txn, TxnResult,
-  WatchOptions, WriteOptions,
+  LeaseOptions, Lifetime, ListOptions, LockOptions, PutOptions, PutResult, ReadOptions, Txn,
+  TxnResult, WatchOptions, WriteOptions,
 } from "./types.js";
 import { Mirror, Watch } from "./watch.js";
 import {
@@ -34,6 +35,7 @@ export class Client implements AsyncDisposable {
 
   /** @param endpoints The URLs of the nodes, as an array or separated by commas. */
   constructor(endpoints: string | readonly string[], options: ClientOptions = {}) {
+    checkOptions("Client", options);
     this.#cluster = new Cluster(endpoints, options);
   }
 
@@ -48,6 +50,7 @@ export class Client implements AsyncDisposable {
 
   /** Returns the item, or undefined if the key does not exist. */
   async get(key: Data, options: ReadOptions = {}): Promise<Item | undefined> {
+    checkOptions("get", options);
     try {
       return itemOf(await this.#cluster.ask(this.#read(pathOf("kv", key), {}, options)));
     } catch (error) {
@@ -57,6 +60,7 @@ export class Client implements AsyncDisposable {
   }
 
   async put(key: Data, value: Data, options: PutOptions = {}): Promise<PutResult> {
+    checkOptions("put", options);
     const query = { ttl: options.ttl, lease: leaseId(options.lease) };
     const answer = await this.#write(key, { method: "PUT", query, body: toBytes(value) }, options);
     const { revision, version, created = false, prev } = answer;
@@ -65,12 +69,15 @@ export class Client implements AsyncDisposable {
 
   /** Deletes the key if it exists. */
   async delete(key: Data, options: DeleteOptions = {}): Promise<DeleteResult> {
+    checkOptions("delete", options);
     const { revision, deleted, prev } = await this.#write(key, { method: "DELETE" }, options);
     return { revision, deleted: deleted > 0, prev: optionalItem(prev) };
   }
 
   /** Deletes all keys with the prefix, in steps, and returns their number. */
-  async deletePrefix(prefix: Data, { fence, signal }: CallOptions = {}): Promise<number> {
+  async deletePrefix(prefix: Data, options: CallOptions = {}): Promise<number> {
+    checkOptions("deletePrefix", options);
+    const { fence, signal } = options;
     let deleted = 0;
     try {
       for (const query: Query = { prefix: toBytes(prefix) }; ;) {
@@ -88,20 +95,24 @@ export class Client implements AsyncDisposable {
 
   /** Adds to a decimal 64-bit number, and returns the sum. An absent key counts as 0. */
   async add(
-    key: Data, by: number | bigint = 1, options: WriteOptions & { ttl?: number } = {},
+    key: Data, by: number | bigint = 1, options: WriteOptions & Lifetime = {},
   ): Promise<bigint> {
-    const { results } = await this.txn({ then: [{ add: key, by, ttl: options.ttl }] }, options);
+    checkOptions("add", options);
+    const then = [{ add: key, by, ttl: options.ttl, lease: options.lease }];
+    const { results } = await sendTxn(this.#cluster, { then }, options);
     return results[0]?.value ?? 0n;
   }
 
   /** Iterates over the items with the prefix, and fetches pages as they are needed. */
   list(prefix?: Data, options: ListOptions = {}): Listing {
+    checkOptions("list", options);
     const { start, end, reverse, keysOnly, limit, pageSize } = options;
     const query = { prefix, start, end, reverse, keys_only: keysOnly };
     return new Listing(this.#cluster, this.#read("/v1/kv", query, options), limit, pageSize);
   }
 
   async count(prefix: Data = "", options: ReadOptions = {}): Promise<CountResult> {
+    checkOptions("count", options);
     const { count, filtered = false } = await this.#cluster.ask<{
       count: string; filtered?: boolean;
     }>(this.#read("/v1/kv", { prefix, count_only: true }, options));
@@ -109,7 +120,8 @@ export class Client implements AsyncDisposable {
   }
 
   /** Checks the conditions and runs one of two branches, in one round trip. */
-  txn(txn: Txn, options: WriteOptions = {}): Promise<TxnResult> {
+  async txn(txn: Txn, options: WriteOptions = {}): Promise<TxnResult> {
+    checkOptions("txn", options);
     return sendTxn(this.#cluster, txn, options);
   }
 
@@ -117,10 +129,11 @@ export class Client implements AsyncDisposable {
    * Runs the function, commits its writes, and returns its result. After a conflict it runs again,
    * up to `attempts` times, so it should have no other effects. If it throws, nothing is written.
    */
-  transact<T>(
+  async transact<T>(
     body: (transaction: Transaction) => T | Promise<T>,
     options: CallOptions & { attempts?: number } = {},
   ): Promise<T> {
+    checkOptions("transact", options);
     return Transaction.run(this.#cluster, body, options);
   }
 
@@ -136,27 +149,30 @@ export class Client implements AsyncDisposable {
 
   /** Grants a lease of `ttl` seconds that renews itself. */
   lease(ttl = 10, options: LeaseOptions = {}): Promise<Lease> {
-    return Lease.grant(this.#cluster, ttl, options);
+    return mustBeAwaited(Lease.grant(this.#cluster, ttl, options), "id");
   }
 
   /** Acquires a lock that renews itself. */
   lock(name: Data, options: LockOptions = {}): Promise<Lock> {
-    return Lock.acquire(this.#cluster, name, options);
+    return mustBeAwaited(Lock.acquire(this.#cluster, name, options), "fence", "token");
   }
 
   /** Waits until this client leads the election. Closing the result resigns. */
   campaign(name: Data, value: Data, options: Abortable & { ttl?: number } = {}): Promise<Lock> {
-    return this.lock(name, { ...options, value });
+    return mustBeAwaited(Lock.acquire(this.#cluster, name, options, { value }), "fence", "token");
   }
 
   /** Returns who leads the election or holds the lock, if anybody does. */
-  async leader(name: Data, { signal }: Abortable = {}): Promise<Holder | undefined> {
+  async leader(name: Data, options: Abortable = {}): Promise<Holder | undefined> {
+    checkOptions("leader", options);
     const path = pathOf("locks", name);
-    return holderOf(await this.#cluster.ask({ method: "GET", path, signal }));
+    return holderOf(await this.#cluster.ask({ method: "GET", path, signal: options.signal }));
   }
 
   /** Yields the leader, and again when it has changed. Short terms may be left out. */
-  async *observe(name: Data, { signal }: Abortable = {}): AsyncGenerator<Holder | undefined> {
+  async *observe(name: Data, options: Abortable = {}): AsyncGenerator<Holder | undefined> {
+    checkOptions("observe", options);
+    const { signal } = options;
     let holder = await this.leader(name, { signal });
     yield holder;
     for (;;) {

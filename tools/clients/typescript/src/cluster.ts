@@ -110,15 +110,16 @@ const globalFetch: Fetch = (url, init) =>
 
 export class Cluster {
   readonly timeoutMs: number;
+  readonly attemptTimeoutMs: number;
   /** The watches, mirrors, leases and locks that closing the client closes. */
   readonly resources = new Set<{ close(): Promise<void> }>();
   newestRevision = 0;
   readonly #endpoints: string[];
-  readonly #attemptTimeoutMs: number;
   readonly #token: ClientOptions["token"];
   readonly #fetch: Fetch;
   readonly #slots = new Slots(CALLS_MAX);
   readonly #exchanges = new Set<Exchange>();
+  readonly #unfinished = new Set<Promise<unknown>>();
   #current = 0;
   #closed = false;
 
@@ -129,8 +130,8 @@ export class Cluster {
     if (schemes.size === 0) throw new TypeError("name at least one endpoint");
     if (schemes.size > 1) throw new TypeError("with TLS, every endpoint must begin with https://");
     this.timeoutMs = options.timeoutMs ?? 30_000;
-    this.#attemptTimeoutMs = options.attemptTimeoutMs ?? 6_000;
-    if (![this.timeoutMs, this.#attemptTimeoutMs].every((ms) => ms > 0 && ms < TIMER_MAX_MS / 2)) {
+    this.attemptTimeoutMs = options.attemptTimeoutMs ?? 6_000;
+    if (![this.timeoutMs, this.attemptTimeoutMs].every((ms) => ms > 0 && ms < TIMER_MAX_MS / 2)) {
       throw new RangeError("a timeout must be above 0 and at most 12 days, in milliseconds");
     }
     this.#token = options.token;
@@ -142,6 +143,19 @@ export class Cluster {
     for (const exchange of this.#closed ? [] : this.#exchanges) exchange.end();
     this.#closed = true;
     await Promise.allSettled([...this.resources].map((resource) => resource.close()));
+    await Promise.all(this.#unfinished);
+  }
+
+  get closed(): boolean {
+    return this.#closed;
+  }
+
+  /** Makes `close` wait for the work. The result resolves when the work ends, even if it fails. */
+  finishBeforeClosing(work: Promise<unknown>): Promise<unknown> {
+    const ended: Promise<unknown> =
+      Promise.allSettled([work]).then(() => this.#unfinished.delete(ended));
+    this.#unfinished.add(ended);
+    return ended;
   }
 
   /** Moves on to the next node, unless another call has done so already. */
@@ -206,7 +220,7 @@ export class Cluster {
     const { request } = call;
     const waitMs = Math.max(0, Math.ceil(call.waitsUntil - now()));
     const limitMs = Math.min(
-      this.#attemptTimeoutMs, request.attemptTimeoutMs ?? Infinity, call.deadline - now());
+      this.attemptTimeoutMs, request.attemptTimeoutMs ?? Infinity, call.deadline - now());
     const target = targetOf(request.path, { ...request.query, wait: waitMs > 0 && `${waitMs}ms` });
     const headers = await this.#headers(request);
     if (this.#refuses(request)) return { error: new ClosedError("the client is closed") };
@@ -236,9 +250,9 @@ export class Cluster {
 
   async #exchange(endpoint: string, request: Request, limitMs: number): Promise<Reply> {
     const controller = new AbortController();
-    const unlink = onAbort(request.signal, () => { controller.abort(); });
+    let unlink: (() => void) | undefined = undefined;
     const forget = () => {
-      unlink();
+      unlink?.();
       this.#exchanges.delete(exchange);
     };
     const exchange: Exchange = {
@@ -249,6 +263,7 @@ export class Cluster {
       },
     };
     this.#exchanges.add(exchange);
+    unlink = onAbort(request.signal, () => { exchange.end(); });
     const receive = async () => {
       const { method, headers = {}, body } = request;
       const send = this.#fetch; // A browser's fetch refuses to be called as our method.
@@ -271,11 +286,11 @@ export class Cluster {
   async guard<T>(exchange: Exchange, work: Promise<T>, ms: number, probe: boolean): Promise<T> {
     const end = () => { exchange.end(new Error("no answer in time")); };
     const check = () => {
-      this.#exchange(exchange.endpoint, { method: "GET", path: "/livez" }, this.#attemptTimeoutMs)
+      this.#exchange(exchange.endpoint, { method: "GET", path: "/livez" }, this.attemptTimeoutMs)
         .catch(end);
     };
     const limit = setTimeout(end, Math.max(0, ms));
-    const checks = probe ? setInterval(check, this.#attemptTimeoutMs) : undefined;
+    const checks = probe ? setInterval(check, this.attemptTimeoutMs) : undefined;
     try {
       return await work;
     } finally {

@@ -36,14 +36,17 @@ export function errorOf(endpoint: string, status: number, body: string): errors.
   return new Class(`${problem.code}: ${problem.detail}`, problem);
 }
 
+/** `instanceof` would miss the errors of another realm, such as Node's own under Jest. */
+type ErrorLike = { cause?: unknown; code?: string | number; message?: string } | null | undefined;
+
 /** Node says why a fetch failed. A browser does not, so there the request may have been sent. */
 export function diagnose(failure: unknown): { reason: string; tls: boolean; sent: boolean } {
-  const cause = failure instanceof Error && failure.cause ? failure.cause : failure;
-  const code = cause instanceof Error && "code" in cause ? String(cause.code) : "";
+  const cause = (failure as ErrorLike)?.cause ?? failure;
+  const code = String((cause as ErrorLike)?.code ?? "");
   const untrusted = /CERT|^UNABLE_TO_/.test(code);
   const unreached = /^(ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT)$/.test(code);
   return {
-    reason: cause instanceof Error ? cause.message || code : String(cause),
+    reason: (cause as ErrorLike)?.message || code || String(cause),
     tls: untrusted || /^(ERR_SSL_|ERR_TLS_|EPROTO$)/.test(code),
     sent: !untrusted && !unreached,
   };

@@ -1,13 +1,52 @@
 // Leases and locks, which renew themselves.
 import { type Cluster, type Request, writeKey } from "./cluster.js";
 import { ClosedError, LeaseLostError, LockHeldError, LockLostError } from "./errors.js";
+import { checkOptions } from "./options.js";
 import { Resource } from "./resource.js";
 import { now, sleep } from "./timing.js";
 import type { Data, Fence, LeaseOptions, LockOptions } from "./types.js";
-import { encodeMembers, pathOf, toBytes } from "./wire.js";
+import { encodeMembers, pathOf, toBytes, toJson } from "./wire.js";
 
 export const WAIT_MAX_MS = 240_000; // Node's fetch gives up after five minutes without an answer.
 const CLOCK_MARGIN = 0.999; // The leader's clock may run slightly faster than ours.
+
+type Renewal = Pick<Request, "path" | "query">;
+
+function release(cluster: Cluster, renewal: Renewal, ttl: number): Promise<unknown> {
+  return cluster.send({
+    ...renewal, method: "DELETE", idempotencyKey: writeKey(), cleansUp: true,
+    timeoutMs: Math.min(ttl * 1000, cluster.timeoutMs),
+  });
+}
+
+/**
+ * Runs `take`, which sends the request for a grant. A request that is aborted, or whose client is
+ * closed, may have been granted already. Its idempotency key finds that grant, to give it back.
+ */
+async function obtain<T extends Renewed>(
+  cluster: Cluster, request: Request, ttl: number, renewalOf: (grant: never) => Renewal,
+  take: () => Promise<T>,
+): Promise<T> {
+  const checkWanted = () => {
+    request.signal?.throwIfAborted();
+    if (cluster.closed) throw new ClosedError("the client is closed");
+  };
+  checkWanted();
+  if (Number.isNaN(ttl * 1000)) throw new RangeError("ttl must be a number of seconds");
+  const taken = take().then(async (renewed) => {
+    if (request.signal?.aborted || cluster.closed) await renewed.close().catch(() => undefined);
+    return renewed;
+  });
+  void cluster.finishBeforeClosing(taken.catch(async () => {
+    if (!request.signal?.aborted && !cluster.closed) return;
+    const timeoutMs = Math.min(ttl * 1000, cluster.attemptTimeoutMs);
+    const repeat = { ...request, signal: undefined, cleansUp: true, timeoutMs };
+    await release(cluster, renewalOf(await cluster.ask<never>(repeat)), ttl);
+  }));
+  const renewed = await taken;
+  if (renewed.signal.aborted) checkWanted();
+  return renewed;
+}
 
 /** Its time counts from before each request, so it ends here before it ends in the cluster. */
 abstract class Renewed extends Resource {
@@ -17,7 +56,7 @@ abstract class Renewed extends Resource {
 
   /** @param ttl In seconds. */
   protected constructor(
-    cluster: Cluster, readonly ttl: number, renewal: Pick<Request, "path" | "query">,
+    cluster: Cluster, readonly ttl: number, renewal: Renewal,
     private readonly Lost: typeof LeaseLostError | typeof LockLostError,
   ) {
     super(cluster);
@@ -49,10 +88,7 @@ abstract class Renewed extends Resource {
   protected override async cleanUp(): Promise<void> {
     if (!(this.signal.reason instanceof ClosedError)) throw this.signal.reason;
     if (this.#remainingMs() <= 0) throw new this.Lost("it was not renewed within its ttl");
-    await this.cluster.send({
-      ...this.#renewal, method: "DELETE", idempotencyKey: writeKey(), cleansUp: true,
-      timeoutMs: Math.min(this.#ttlMs, this.cluster.timeoutMs),
-    });
+    await release(this.cluster, this.#renewal, this.ttl);
   }
 
   #remainingMs(): number {
@@ -78,19 +114,31 @@ abstract class Renewed extends Resource {
   }
 }
 
+function leaseRenewal({ id }: { id: string }): Renewal {
+  return { path: `/v1/leases/${id}` };
+}
+
+function lockRenewal(name: Data, { token }: { token: number }): Renewal {
+  return { path: pathOf("locks", name), query: { token } };
+}
+
 /** Closing it deletes its keys, and throws LeaseLostError if it had been lost before. */
 export class Lease extends Renewed {
   private constructor(cluster: Cluster, ttl: number, readonly id: string) {
-    super(cluster, ttl, { path: `/v1/leases/${id}` }, LeaseLostError);
+    super(cluster, ttl, leaseRenewal({ id }), LeaseLostError);
   }
 
-  static async grant(cluster: Cluster, ttl: number, { near, signal }: LeaseOptions) {
-    const asked = now();
-    const { id } = await cluster.ask<{ id: string }>({
-      method: "POST", path: "/v1/leases", idempotencyKey: writeKey(), signal,
-      body: toBytes(JSON.stringify(encodeMembers({ ttl, near }))),
+  static async grant(cluster: Cluster, ttl: number, options: LeaseOptions): Promise<Lease> {
+    checkOptions("lease", options);
+    const request: Request = {
+      method: "POST", path: "/v1/leases", idempotencyKey: writeKey(), signal: options.signal,
+      body: toBytes(toJson(encodeMembers({ ttl, near: options.near }))),
+    };
+    return obtain(cluster, request, ttl, leaseRenewal, async () => {
+      const asked = now();
+      const { id } = await cluster.ask<{ id: string }>(request);
+      return new Lease(cluster, ttl, id).start(asked);
     });
-    return new Lease(cluster, ttl, id).start(asked);
   }
 }
 
@@ -101,29 +149,35 @@ export class Lock extends Renewed {
 
   /** @param token The fencing token, which is higher than that of every earlier holder. */
   private constructor(cluster: Cluster, ttl: number, name: Data, readonly token: number) {
-    super(cluster, ttl, { path: pathOf("locks", name), query: { token } }, LockLostError);
+    super(cluster, ttl, lockRenewal(name, { token }), LockLostError);
     this.fence = { name, token };
   }
 
-  static async acquire(cluster: Cluster, name: Data, options: LockOptions): Promise<Lock> {
-    const { value = "", ttl = 10, wait = Infinity, signal } = options;
+  static async acquire(
+    cluster: Cluster, name: Data, options: LockOptions, candidate?: { value: Data },
+  ): Promise<Lock> {
+    checkOptions("lock", options);
+    const { value = "" } = candidate ?? options;
+    const { ttl = 10, wait = Infinity, signal } = options;
     if (!(wait >= 0)) throw new RangeError("wait must not be negative");
     const request: Request = {
       method: "PUT", path: pathOf("locks", name), query: { ttl }, body: toBytes(value),
       idempotencyKey: writeKey(), signal,
     };
     const waitsUntil = now() + wait * 1000;
-    for (;;) {
-      const asked = now();
-      const waitMs = Math.max(0, Math.min(WAIT_MAX_MS, waitsUntil - asked));
-      try {
-        const { token } = await cluster.ask<{ token: number }>({ ...request, waitMs });
-        return await new Lock(cluster, ttl, name, token).start(asked);
-      } catch (error) {
-        const waitsOn = error instanceof LockHeldError && waitMs === WAIT_MAX_MS;
-        // After LockLostError the grant has run out unused, so it is asked for again.
-        if (!waitsOn && !(error instanceof LockLostError)) throw error;
+    return obtain(cluster, request, ttl, (grant) => lockRenewal(name, grant), async () => {
+      for (;;) {
+        const asked = now();
+        const waitMs = Math.max(0, Math.min(WAIT_MAX_MS, waitsUntil - asked));
+        try {
+          const { token } = await cluster.ask<{ token: number }>({ ...request, waitMs });
+          return await new Lock(cluster, ttl, name, token).start(asked);
+        } catch (error) {
+          const waitsOn = error instanceof LockHeldError && waitMs === WAIT_MAX_MS;
+          // After LockLostError the grant has run out unused, so it is asked for again.
+          if (!waitsOn && !(error instanceof LockLostError)) throw error;
+        }
       }
-    }
+    });
   }
 }

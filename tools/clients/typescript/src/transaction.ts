@@ -2,16 +2,19 @@
 // moments, and the commit checks them all.
 import { type Cluster, writeKey } from "./cluster.js";
 import { BadRequestError, ClosedError, TooLargeError, TxnConflictError } from "./errors.js";
+import { checkObject, checkOptions, warn } from "./options.js";
 import { backoff, sleep } from "./timing.js";
 import type {
   CallOptions, Condition, Data, Lifetime, Operation, OperationResult, Txn, TxnResult, WriteOptions,
 } from "./types.js";
 import {
-  encodeMembers, Item, itemOf, leaseId, optionalItem, toBinary, toBytes, toKey, type WireItem,
+  encodeMembers, Item, itemOf, leaseId, optionalItem, toBinary, toBytes, toJson, toKey,
+  type WireItem,
 } from "./wire.js";
 
 // The server visits at most 10,000 keys in a transaction, and a list is guarded by two conditions.
 const LIST_MAX = 5000;
+const QUESTIONS = ["exists", "count", "value", "version", "modRevision", "createRevision"] as const;
 
 interface WireResult {
   item?: WireItem | null;
@@ -33,20 +36,34 @@ function resultOf(wire: WireResult): OperationResult {
   };
 }
 
+/** A question without an operand is not asked, so the condition holds more often than it seems. */
+function encodeCondition(condition: Condition): Record<string, unknown> {
+  for (const name of QUESTIONS.filter((each) => each in condition)) {
+    const asked: unknown = condition[name];
+    const compares = typeof asked === "object" && asked !== null && !ArrayBuffer.isView(asked);
+    if ((compares ? Object.values(asked) : [asked]).some((operand) => (operand ?? null) === null)) {
+      warn(`a condition ignores undefined and null in ${name}: give a value, or leave it out`);
+    }
+  }
+  return encodeMembers(condition);
+}
+
 export async function sendTxn(
   cluster: Cluster, txn: Txn, { fence, signal, idempotencyKey }: WriteOptions,
 ): Promise<TxnResult> {
+  checkObject("a transaction", txn);
   const { when = [], then = [], otherwise = [], ...unknown } = txn;
   // Without its conditions a transaction would do harm, so a misspelt member is not ignored.
   const [misspelt] = Object.keys(unknown);
   if (misspelt) throw new TypeError(`a transaction has when, then and otherwise, not ${misspelt}`);
   const body = {
-    if: when.map(encodeMembers), then: then.map(encodeMembers), else: otherwise.map(encodeMembers),
+    if: when.map(encodeCondition), then: then.map(encodeMembers),
+    else: otherwise.map(encodeMembers),
   };
   // Without an idempotency key, a transaction that only reads needs no log entry.
   const writes = [...then, ...otherwise].some((each) => !("get" in each || "list" in each));
   const answer = await cluster.ask<Omit<TxnResult, "results"> & { results: WireResult[] }>({
-    method: "POST", path: "/v1/txn", body: toBytes(JSON.stringify(body)), fence, signal,
+    method: "POST", path: "/v1/txn", body: toBytes(toJson(body)), fence, signal,
     idempotencyKey: writes || idempotencyKey ? writeKey(idempotencyKey) : undefined,
   });
   const { succeeded, revision, results } = answer;
@@ -127,7 +144,9 @@ export class Transaction {
   }
 
   /** Stores the value when the transaction commits. */
-  put(key: Data, value: Data, { ttl, lease }: Lifetime = {}): void {
+  put(key: Data, value: Data, options: Lifetime = {}): void {
+    checkOptions("Transaction.put", options);
+    const { ttl, lease } = options;
     const item = new Item(toKey(key), toBytes(value), { ttl, lease: leaseId(lease) });
     this.#write(key, { put: item.key, value: item.value, ttl, lease }, item);
   }

@@ -141,11 +141,11 @@ export type Comparison<T> = T | Partial<Record<"eq" | "ne" | "lt" | "le" | "gt" 
 /** Names a key, a prefix or a range, and what must hold for it. */
 export type Condition = ({ key: Data } | { prefix: Data } | { start: Data; end?: Data }) & {
   exists?: boolean;
-  count?: Comparison<number>;
-  value?: Comparison<Data> | Comparison<number>;
-  version?: Comparison<number>;
-  modRevision?: Comparison<number>;
-  createRevision?: Comparison<number>;
+  count?: Comparison<number | bigint>;
+  value?: Comparison<Data> | Comparison<number | bigint>;
+  version?: Comparison<number | bigint>;
+  modRevision?: Comparison<number | bigint>;
+  createRevision?: Comparison<number | bigint>;
 };
 
 export type Operation =
@@ -153,7 +153,7 @@ export type Operation =
   | { delete: Data; prev?: boolean }
   | { get: Data }
   | { list: Data; limit?: number }
-  | { add: Data; by: number | bigint; ttl?: number }
+  | ({ add: Data; by: number | bigint } & Lifetime)
   | { deletePrefix: Data };
 
 /** Runs `then` if all conditions hold, and `otherwise` if not. */

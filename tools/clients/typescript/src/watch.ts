@@ -3,6 +3,7 @@ import type { Cluster, Query } from "./cluster.js";
 import { ClosedError, CompactedError, UnavailableError } from "./errors.js";
 import { type Batch, follow } from "./events.js";
 import { Listing } from "./listing.js";
+import { checkOptions, warn } from "./options.js";
 import { Resource } from "./resource.js";
 import { backoff, onAbort, sleep, waitAmong } from "./timing.js";
 import type { Abortable, Data, WatchEvent, WatchOptions } from "./types.js";
@@ -17,6 +18,7 @@ export class Watch extends Resource implements AsyncIterableIterator<WatchEvent>
   readonly #batches: AsyncGenerator<Batch, never>;
   #batch: Batch | undefined;
   #fetching: Promise<void> | undefined;
+  #left = false;
 
   private constructor(cluster: Cluster, query: Query, signal: AbortSignal | undefined) {
     super(cluster);
@@ -25,6 +27,7 @@ export class Watch extends Resource implements AsyncIterableIterator<WatchEvent>
   }
 
   static async open(cluster: Cluster, prefix: Data | undefined, options: WatchOptions) {
+    checkOptions("watch", options);
     const { key, after, cursor, prev, initial, signal } = options;
     const watch = new Watch(cluster, { prefix, key, after, cursor, prev, initial }, signal);
     watch.cursor = cursor;
@@ -58,11 +61,13 @@ export class Watch extends Resource implements AsyncIterableIterator<WatchEvent>
   }
 
   async return(): Promise<IteratorResult<WatchEvent, undefined>> {
+    this.#left = true;
     await this.close();
     return { done: true, value: undefined };
   }
 
   [Symbol.asyncIterator](): this {
+    if (this.#left) warn("leaving a loop has closed the watch: open another for the next loop");
     return this;
   }
 }
@@ -75,7 +80,9 @@ export class Mirror extends Resource implements Iterable<[string, Item]> {
   #items = new Map<string, Item>();
   readonly #waiters = new Set<() => void>();
 
-  static async open(cluster: Cluster, prefix: Data, { signal }: Abortable): Promise<Mirror> {
+  static async open(cluster: Cluster, prefix: Data, options: Abortable): Promise<Mirror> {
+    checkOptions("mirror", options);
+    const { signal } = options;
     const mirror = new Mirror(cluster);
     onAbort(mirror.signal, onAbort(signal, () => { mirror.end(signal?.reason); }));
     await new Promise<void>((resolve) => {
@@ -113,10 +120,12 @@ export class Mirror extends Resource implements Iterable<[string, Item]> {
   }
 
   /** Waits until the copy has reached the revision. */
-  async waitFor(revision: number, { signal }: Abortable = {}): Promise<void> {
+  async waitFor(revision: number, options: Abortable = {}): Promise<void> {
+    checkOptions("waitFor", options);
+    if (!(revision >= 0)) throw new RangeError("waitFor() takes the revision of a write");
     while (this.#revision < revision) {
       this.signal.throwIfAborted();
-      await waitAmong(this.#waiters, undefined, signal);
+      await waitAmong(this.#waiters, undefined, options.signal);
     }
   }
 

@@ -1,4 +1,5 @@
 // Converts between JavaScript's values and the URLs and JSON of the HTTP API.
+import { checkValue, warn } from "./options.js";
 import type { Data, Lifetime } from "./types.js";
 
 export interface WireItem {
@@ -13,14 +14,28 @@ export interface WireItem {
   ttl?: number;
 }
 
-const encoder = new TextEncoder();
-const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+// They are made at their first use, so that the package also loads where they are missing.
+let encoder: InstanceType<typeof TextEncoder> | undefined;
+let decoder: InstanceType<typeof TextDecoder> | undefined;
 const LONE_SURROGATE = /(\p{Surrogate})/u;
 const ESCAPED_BYTES = 0xdc00;
 const DATA_MEMBERS = new Set([
   "key", "prefix", "start", "end", "value", "put", "delete", "get", "list", "add", "delete_prefix",
   "near",
 ]);
+
+function encode(text: string): Uint8Array {
+  return (encoder ??= new TextEncoder()).encode(text);
+}
+
+function decode(bytes: Uint8Array): string {
+  return (decoder ??= new TextDecoder("utf-8", { fatal: true, ignoreBOM: true })).decode(bytes);
+}
+
+/** `instanceof` would miss the bytes of another realm, such as a Buffer under Jest. */
+function isBytes(data: unknown): data is Uint8Array {
+  return Object.prototype.toString.call(data) === "[object Uint8Array]";
+}
 
 /** Returns a string with one character for each byte. Such strings sort as the server sorts. */
 export function toBinary(data: Data): string {
@@ -40,12 +55,12 @@ function fromBinary(binary: string): Uint8Array {
 
 /** Returns a copy, so that a retry sends the same bytes whatever the caller does with its own. */
 export function toBytes(data: Data): Uint8Array {
-  if (data instanceof Uint8Array) return new Uint8Array(data);
+  if (isBytes(data)) return new Uint8Array(data);
   if (typeof data !== "string") {
     throw new TypeError(`a key or a value is a string or a Uint8Array, not ${typeof data}: ` +
       "convert it with String() or JSON.stringify()");
   }
-  if (!LONE_SURROGATE.test(data)) return encoder.encode(data);
+  if (!LONE_SURROGATE.test(data)) return encode(data);
   return fromBinary(data.split(LONE_SURROGATE).map((part, index) => {
     if (index % 2 === 0) return toBinary(part);
     const byte = part.charCodeAt(0) - ESCAPED_BYTES;
@@ -58,7 +73,7 @@ export function toBytes(data: Data): Uint8Array {
 export function toKey(data: Data): string {
   const bytes = toBytes(data);
   try {
-    return decoder.decode(bytes);
+    return decode(bytes);
   } catch {
     return toBinary(bytes).replace(/[\x80-\xff]/g,
       (byte) => String.fromCharCode(ESCAPED_BYTES + byte.charCodeAt(0)));
@@ -80,22 +95,28 @@ export function pathOf(route: "kv" | "locks", name: Data): string {
 }
 
 export function leaseId(lease: Lifetime["lease"]): string | undefined {
-  return typeof lease === "object" ? lease.id : lease;
+  if (typeof lease !== "object") return lease;
+  if (!("id" in lease) || !lease.id) throw new TypeError("lease must be a lease or its id");
+  return lease.id;
+}
+
+function isNumber(value: unknown): value is number | bigint {
+  return typeof value === "number" || typeof value === "bigint";
 }
 
 function encodeMember(name: string, value: unknown): [string, unknown] {
   const encoded = (data: unknown) => btoa(toBinary(data as Data));
+  checkValue(name, value);
   if (name === "lease") return [name, leaseId(value as Lifetime["lease"])];
   if (name === "by" && typeof value === "number" && !Number.isSafeInteger(value)) {
     throw new RangeError("add takes an integer, and beyond 2 ** 53 a bigint");
   }
-  if (!DATA_MEMBERS.has(name)) return [name, typeof value === "bigint" ? String(value) : value];
-  if (name === "value" && typeof value === "number") return [name, value];
-  if (name !== "value" || typeof value !== "object" || !value || value instanceof Uint8Array) {
+  if (!DATA_MEMBERS.has(name) || (name === "value" && isNumber(value))) return [name, value];
+  if (name !== "value" || typeof value !== "object" || !value || isBytes(value)) {
     return [name + "_base64", encoded(value)];
   }
   const operands = Object.entries(value);
-  if (operands.every(([, operand]) => typeof operand === "number")) return [name, value];
+  if (operands.every(([, operand]) => isNumber(operand))) return [name, value];
   return ["value_base64", Object.fromEntries(operands.map(([how, data]) => [how, encoded(data)]))];
 }
 
@@ -106,12 +127,33 @@ export function encodeMembers(members: object): Record<string, unknown> {
     .map(([name, value]) => encodeMember(name.replace(/[A-Z]/g, "_$&").toLowerCase(), value)));
 }
 
+/**
+ * Unlike JSON.stringify it writes all digits of a bigint, and it writes null, which the server
+ * takes for an absent member, only for an infinity that means the same.
+ */
+export function toJson(value: unknown, name = ""): string {
+  checkValue(name, value);
+  if (typeof value === "bigint") return String(value);
+  if (value === Infinity || value === -Infinity) {
+    if (!(value > 0 ? ["ttl", "limit", "lt", "le", "ne"] : ["gt", "ge", "ne"]).includes(name)) {
+      throw new RangeError(`${name} must be a finite number`);
+    }
+    warn(`an infinite ${name} counts as none: leave it out`);
+  }
+  if (Array.isArray(value)) return `[${value.map((each) => toJson(each, name)).join(",")}]`;
+  if (typeof value !== "object" || value === null || "toJSON" in value) {
+    return JSON.stringify(value);
+  }
+  const members = Object.entries(value).filter(([, each]) => each !== undefined);
+  return `{${members.map(([key, each]) => `${JSON.stringify(key)}:${toJson(each, key)}`).join()}}`;
+}
+
 export function keyOf(wire: WireItem): string {
   return wire.key ?? toKey(fromBinary(atob(wire.key_base64 ?? "")));
 }
 
 export function valueOf(wire: Pick<WireItem, "value" | "value_base64">): Uint8Array {
-  return wire.value_base64 ? fromBinary(atob(wire.value_base64)) : encoder.encode(wire.value ?? "");
+  return wire.value_base64 ? fromBinary(atob(wire.value_base64)) : encode(wire.value ?? "");
 }
 
 class Valued {
@@ -119,7 +161,7 @@ class Valued {
 
   /** The value as text. Throws a TypeError if it is not UTF-8. */
   get text(): string {
-    return decoder.decode(this.value);
+    return decode(this.value);
   }
 
   /** Parses the value as JSON. */

@@ -1,0 +1,75 @@
+// Options and values that plain JavaScript can pass. The argument is the URL of a node.
+import assert from "node:assert/strict";
+
+import { Client } from "cairn";
+
+const url = process.argv[2];
+const client = new Client(url);
+let warnings = [];
+process.emitWarning = (message) => warnings.push(message);
+
+// Each way to write with a lifetime refuses what would make the key permanent.
+const writes = [
+  (options) => client.put("o/k", "1", options),
+  (options) => client.add("o/k", 1, options),
+  (options) => client.txn({ then: [{ put: "o/k", value: "1", ...options }] }),
+  (options) => client.transact((t) => t.put("o/k", "1", options)),
+];
+const [lease, lock] = [client.lease(600), client.lock("o", { ttl: 600 })];
+for (const write of writes) {
+  await assert.rejects(write({ ttl: NaN }), /ttl is NaN/);
+  await assert.rejects(write({ ttl: -Infinity }), /ttl/);
+  await assert.rejects(write({ ttl: () => 60 }), /function/);
+  await assert.rejects(write({ lease }), /await it/);
+  await assert.rejects(write({ lease: await lock }), /must be a lease/);
+  for (const name of ["tll", "ttlMs", "ttl_seconds", "leaseId", "laese"]) {
+    await assert.rejects(write({ [name]: 60 }), /ttl|lease/);
+  }
+}
+assert.throws(() => lease.id, /await it/);
+assert.throws(() => lock.fence, /await it/);
+await assert.rejects(client.put("o/k", "1", 60), /must be an object/);
+await assert.rejects(client.txn(Promise.resolve({})), /await it/);
+await assert.rejects(client.lease(NaN), RangeError);
+await assert.rejects(client.lock("other", { ttl: "10s" }), RangeError);
+await assert.rejects((await client.mirror("o/")).waitFor(undefined), RangeError);
+for (const value of [NaN, Infinity, { ge: NaN, le: 9 }, { ge: Infinity, le: 9 }]) {
+  await assert.rejects(client.txn({ when: [{ key: "o/k", exists: false, value }] }), RangeError);
+}
+
+// A misspelt option throws, and the message has the right name.
+for (const [meant, call] of Object.entries({
+  ifRevision: () => client.put("o/k", "1", { if_revision: 0 }),
+  idempotencyKey: () => client.delete("o/k", { idempotenceKey: "a" }),
+  fence: () => client.deletePrefix("o/", { fense: {} }),
+  maxAge: () => client.get("o/k", { max_age: 1 }),
+  keysOnly: () => client.list("o/", { keyOnly: true }),
+  consistency: () => client.count("o/", { Consistency: "lease" }),
+  attempts: () => client.transact(() => 0, { attempt: 1 }),
+  initial: () => client.watch("o/", { inital: true }),
+  wait: () => client.lock("o", { waitMs: 0 }),
+  ttl: () => client.campaign("o", "me", { TTL: 5 }),
+  signal: () => client.observe("o", { singal: undefined }).next(),
+  timeoutMs: () => new Client(url, { timeout: 5 }),
+})) {
+  await assert.rejects(async () => call(), new RegExp(`TypeError.*did you mean "${meant}"`));
+}
+assert.deepEqual([await client.get("o/k"), warnings], [undefined, []]);
+
+// What only looks like a mistake keeps its meaning, and is told once.
+for (const [told, call] of Object.entries({
+  "ignores \"traceId\"": () => client.put("o/k", "1", { traceId: 7 }),
+  "get() ignores \"ttl\"": () => client.get("o/k", { ttl: 60 }),
+  "ignores \"max_age\"": () => client.get("o/k", { maxAge: undefined, max_age: 1 }),
+  "infinite ttl": () => client.add("o/k", 1, { ttl: Infinity }),
+  "in version": () => client.txn({ when: [{ key: "o/k", exists: true, version: undefined }] }),
+})) {
+  await call();
+  await call();
+  assert.deepEqual(warnings.map((message) => message.includes(told)), [true], told);
+  warnings = [];
+}
+await client.put("o/k", "1", { ttl: "600", ifRevision: undefined, fence: (await lock).fence });
+assert.ok((await client.txn({ when: [{ key: "o/k", version: { ge: 1n } }] })).succeeded);
+assert.deepEqual(warnings, []);
+await client.close();

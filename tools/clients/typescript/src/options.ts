@@ -1,0 +1,101 @@
+// Checks the options of calls. Plain JavaScript and `any` pass whatever they like, and an option
+// that is dropped in silence can make a key permanent or a write unconditional.
+
+const CALL = ["signal", "fence"];
+const READ = [...CALL, "consistency", "maxAge", "revision"];
+const WRITE = [...CALL, "idempotencyKey"];
+const DELETE = [...WRITE, "ifRevision", "prev"];
+const LIFETIME = ["ttl", "lease"];
+const OPTIONS = {
+  "Client": ["token", "fetch", "timeoutMs", "attemptTimeoutMs"],
+  "get": READ,
+  "count": READ,
+  "list": [...READ, "start", "end", "limit", "reverse", "keysOnly", "pageSize"],
+  "put": [...DELETE, ...LIFETIME],
+  "delete": DELETE,
+  "deletePrefix": CALL,
+  "add": [...WRITE, ...LIFETIME],
+  "txn": WRITE,
+  "transact": [...CALL, "attempts"],
+  "Transaction.put": LIFETIME,
+  "watch": ["signal", "key", "after", "cursor", "initial", "prev"],
+  "mirror": ["signal"],
+  "waitFor": ["signal"],
+  "lease": ["signal", "near"],
+  "lock": ["signal", "value", "ttl", "wait"],
+  "leader": ["signal"],
+  "observe": ["signal"],
+};
+const WARNINGS_MAX = 100;
+const warned = new Set<string>();
+
+/** Gives each warning once. */
+export function warn(message: string): void {
+  if (warned.has(message) || warned.size >= WARNINGS_MAX) return;
+  warned.add(message);
+  const { process } = globalThis as { process?: Partial<NodeJS.Process> };
+  if (process?.emitWarning) process.emitWarning(message, "CairnWarning");
+  else console.warn(`CairnWarning: ${message}`);
+}
+
+function isPromise(value: unknown): boolean {
+  return typeof (value as { then?: unknown } | null | undefined)?.then === "function";
+}
+
+/** Refuses what JSON or a URL would turn into something else, or into nothing. */
+export function checkValue(name: string, value: unknown): void {
+  if (isPromise(value)) throw new TypeError(`${name} is a promise: await it first`);
+  if (Number.isNaN(value)) throw new RangeError(`${name} is NaN: give a number, or leave it out`);
+  if (typeof value === "function" || typeof value === "symbol") {
+    throw new TypeError(`${name} must not be a ${typeof value}`);
+  }
+}
+
+export function checkObject(what: string, value: unknown): void {
+  checkValue(what, value);
+  if (typeof value !== "object" || value === null || Array.isArray(value)) {
+    throw new TypeError(`${what} must be an object with named members`);
+  }
+}
+
+/** Leaves out case, separators, a unit and "Id": `ttl_seconds` and `ttlMs` both become "ttl". */
+function stemOf(name: string): string {
+  return name.replace(/[-_]/g, "").toLowerCase().replace(/(ms|millis|secs?|seconds|id)$/, "");
+}
+
+/** Whether one letter, though not the first, is added, missing, wrong, or swapped with the next. */
+function isTypo(a: string, b: string): boolean {
+  let at = 0;
+  while (at < a.length && a[at] === b[at]) at++;
+  const [x, y] = [a.slice(at), b.slice(at)];
+  const swapped = x.charAt(1) + x.charAt(0) + x.slice(2);
+  return at > 0 && (x.slice(1) === y.slice(1) || x.slice(1) === y || x === y.slice(1) ||
+    swapped === y);
+}
+
+/** Throws for a bad value or a misspelt name, and warns of other names that the call ignores. */
+export function checkOptions(call: keyof typeof OPTIONS, options: object): void {
+  checkObject(`the options of ${call}()`, options);
+  const known = OPTIONS[call];
+  for (const [name, value] of Object.entries(options)) {
+    if (known.includes(name)) {
+      if (call !== "Client") checkValue(name, value);
+      continue;
+    }
+    const meant = known.find((each) => !(each in options) && isTypo(stemOf(name), stemOf(each)));
+    if (meant) throw new TypeError(`${call}() has no option "${name}": did you mean "${meant}"?`);
+    if (value !== undefined) warn(`${call}() ignores "${name}": it takes ${known.join(", ")}`);
+  }
+}
+
+/** Without `await`, these members would be undefined, which means no lease or no fence. */
+export function mustBeAwaited<T>(promise: Promise<T>, ...members: (keyof T & string)[]) {
+  for (const member of members) {
+    void Object.defineProperty(promise, member, {
+      get() {
+        throw new TypeError(`a promise has no ${member}: await it first`);
+      },
+    });
+  }
+  return promise;
+}
