@@ -1,10 +1,14 @@
 """The Python package as its users install it, and the examples in Python, Go and Java."""
 import os
 import pathlib
+import socket
+import subprocess
 import tempfile
 import unittest
+from http.client import HTTPConnection
 
-from support import Cluster, commit_all, copy_client, examples, need, run, url_of
+from support import (CLIENTS, PATIENCE, Cluster, commit_all, copy_client, examples, need, run,
+                     url_of, wait_until)
 
 README = "tools/clients/python/README.md"
 # Debian's own interpreter has pip, setuptools and wheel, so nothing is downloaded.
@@ -16,6 +20,14 @@ client = cairn.Client("")
 client.put("k", 5)
 client.get("k").text
 client.lock("k").id
+"""
+
+WEB_APP = """import os, cairn
+client = cairn.Client(os.environ["NODE_URL"])
+flags = client.mirror("flags/")
+def app(environ, start_response):
+    start_response("200 OK", [("Worker", str(os.getpid()))])
+    return [flags["flags/color"].value]
 """
 
 
@@ -60,6 +72,32 @@ class Packages(unittest.TestCase):
         first = examples(README, "python", self.cluster)[0]
         self.assertLess(len(first.splitlines()), 10)
         self.assertEqual(run(python, "-I", "-c", first), "hello\n")
+
+    def test_UnderGunicornWithPreload_EveryWorkerFollowsTheCluster(self):
+        need("gunicorn")
+        node = self.cluster.nodes[0]
+        node.write("flags/color", "red")
+        (self.folder / "web.py").write_text(WEB_APP)
+        listener = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        server = self.enterContext(subprocess.Popen(
+            ["gunicorn", "--preload", "--workers=2", "--max-requests=5", "--log-level=warning",
+             f"--bind=fd://{listener.fileno()}", "web:app"],
+            cwd=self.folder, pass_fds=[listener.fileno()],
+            env={**os.environ, "PYTHONPATH": str(CLIENTS / "python/src"),
+                 "PYTHONDONTWRITEBYTECODE": "1", "NODE_URL": url_of(node)}))
+        self.addCleanup(server.terminate)
+
+        def workers_that_say(color, workers):
+            connection = HTTPConnection(*listener.getsockname(), timeout=30 * PATIENCE)
+            connection.request("GET", "/", headers={"Connection": "close"})
+            with connection.getresponse() as answer:
+                if answer.read().decode() == color:
+                    workers.add(answer.headers["Worker"])
+            return len(workers)
+        for color in ("red", "blue"):
+            node.write("flags/color", color)
+            workers = set()
+            wait_until(lambda: workers_that_say(color, workers) >= 3, 30, f"workers say {color}")
 
     def check_example(self, language, name, *command, **options):
         """The example adds to a counter, and must find a node although its first one is dead."""

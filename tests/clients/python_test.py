@@ -1,28 +1,16 @@
 """The scenarios with both Python clients, and what only Python has."""
 import asyncio
 import gc
-import os
 import ssl
-import sys
 import unittest
+from datetime import timedelta
 
 from drivers import AsyncioDriver, BlockingDriver
+from fork_and_exit import Exiting, Forking
+from lifecycle import Cancelling, OneNode, Reusing
 from scenarios import Scenarios
 from stage import Stage
-from support import CLIENTS, Cluster, cairn, run, url_of, wait_until
-
-FORKING = """
-import os, sys, cairn
-client = cairn.Client(sys.argv[1])
-with client.lock("forked", ttl=600):
-    child = os.fork()
-    for _ in range(50):
-        client.add("forked")
-    if child == 0:
-        sys.exit()
-    assert os.waitpid(child, 0)[1] == 0
-    print(client.get("forked").text, client.leader("forked") is not None)
-"""
+from support import Cluster, cairn, url_of, wait_until
 
 
 class Blocking(Scenarios, Stage):
@@ -69,10 +57,35 @@ class Idioms(unittest.TestCase):
             self.node.ask("DELETE", f"/v1/locks/taken?token={lock.token}")
             raise KeyError()
 
-    def test_AForkedProcess_HasItsOwnConnections_AndLeavesItsParentsLock(self):
-        told = run(sys.executable, "-B", "-c", FORKING, self.url,
-                   env={**os.environ, "PYTHONPATH": str(CLIENTS / "python/src")})
-        self.assertEqual(told, "100 True\n")
+    def test_EveryTime_MayBeATimedelta(self):
+        long, short = timedelta(minutes=10, microseconds=1), timedelta(milliseconds=10)
+        with cairn.Client(self.url, timeout=long, attempt_timeout=long) as client:
+            client.put("times/put", "", ttl=long)
+            client.add("times/add", ttl=long)
+            client.txn(then=[{"put": "times/txn", "value": "", "ttl": long}])
+            client.transact(lambda t: t.put("times/transact", "", ttl=long))
+            items = client.list("times/", consistency="bounded", max_age=timedelta(seconds=5))
+            self.assertEqual([500 < item.ttl < 601 for item in items], [True] * 4)
+            for held in (client.lease(long), client.lock("times", ttl=long, wait=long)):
+                self.assertEqual((round(held.ttl), held.wait_lost(short)), (600, False))
+            self.assertRaises(cairn.LockHeldError, client.lock, "times", wait=short)
+            self.assertIsNone(client.watch("times/").poll(short))
+            self.assertFalse(client.mirror("times/").wait_for(2 ** 53, short))
+
+    def test_ValuesThatWouldBeDropped_AreRefusedOrTold(self):
+        client, nan = self.client, float("nan")
+        self.assertRaises(cairn.BadRequestError, client.put, "nan", "", ttl=nan)
+        self.assertRaises(cairn.BadRequestError, client.add, "nan", ttl=nan)
+        self.assertRaises(ValueError, client.watch("nan").poll, nan)
+        unawaited = cairn.AsyncClient(self.url).lease()
+        with self.assertRaisesRegex(RuntimeError, "await"):
+            client.txn(then=[{"put": "nan", "value": "", "lease": unawaited}])
+        with self.assertWarnsRegex(RuntimeWarning, "mod_revision"):
+            self.assertTrue(client.txn(when=[{"key": "nan", "count": 0, "mod_revision": None}]))
+
+    def test_ATokenFunctionThatCallsAClient_FailsInsteadOfHanging(self):
+        client = cairn.Client(self.url, token=lambda: self.client.get("token").text)
+        self.assertRaisesRegex(RuntimeError, "token function", client.get, "k")
 
     def test_ManyTasks_ShareAClient_AndACancelledWaiterLeavesTheQueue(self):
         def await_waiters(count):
@@ -89,6 +102,10 @@ class Idioms(unittest.TestCase):
                 await asyncio.to_thread(await_waiters, 0)
             self.assertEqual(asyncio.all_tasks(), {asyncio.current_task()})
         asyncio.run(story())
+
+
+class Lifecycle(Reusing, Cancelling, Forking, Exiting, OneNode):
+    pass
 
 
 if __name__ == "__main__":

@@ -213,6 +213,16 @@ class Transactions:
         self.assertEqual((second.results[0].item.value, second.results[1].deleted),
                          (b"%d" % 2 ** 62, 1))
 
+    def test_ADeclaredTransaction_TakesALease_AndASumInACondition(self):
+        total = self.client.add("n", 2 ** 62 + 1)
+        for bound, holds in ((total, True), (total - 1, False), ({"gt": total - 1, "ge": 0}, True)):
+            self.assertEqual(self.client.txn(when=[{"key": "n", "value": bound}]).succeeded, holds)
+        with self.client.lease(600) as lease:
+            self.client.txn(then=[{"put": "l/put", "value": "", "lease": lease},
+                                  {"add": "l/add", "by": 1, "lease": lease}])
+            self.client.add("l/call", lease=lease)
+            self.assertEqual([item.lease for item in self.client.list("l/")], [lease.id] * 3)
+
     def test_AFunction_SeesItsOwnWrites_AndRunsAgainAfterAnyConflict(self):
         self.client.txn(then=[{"put": name, "value": "1"} for name in ("p/b", "p/c", "p/d")])
         disturbances = [lambda: self.client.put("p/e", "1"), lambda: self.client.delete("p/d"),

@@ -10,7 +10,7 @@ packages_of() {
   local foreign=(
     iproute2 btrfs-progs squashfs-tools wget httpie python3-requests python3-yaml nodejs
     default-jdk-headless golang-go liblua5.3-0 libopentracing-c-wrapper0
-    python3-pip python3-setuptools python3-wheel python3-venv
+    python3-pip python3-setuptools python3-wheel python3-venv gunicorn
   )
   have npm || foreign+=(npm)  # A Node.js from elsewhere brings its own, which Debian's would replace.
   case $1 in

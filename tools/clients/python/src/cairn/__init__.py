@@ -6,8 +6,9 @@ from ._errors import (BadRequestError, CairnError, ClosedError, CompactedError, 
                       LeaseLostError, LockHeldError, LockLostError, OutcomeUnknownError,
                       QuotaExceededError, RevisionMismatchError, StaleTokenError, TlsError,
                       TooLargeError, TxnConflictError, UnauthenticatedError, UnavailableError)
-from ._leases import AsyncLease, AsyncLock
+from ._leases import AsyncLease
 from ._listing import AsyncListing
+from ._locks import AsyncLock
 from ._transaction import AsyncTransaction
 from ._types import (Comparison, Condition, Count, DeleteResult, Event, Fence, Holder, Item,
                      Operation, OperationResult, PutResult, TxnResult)

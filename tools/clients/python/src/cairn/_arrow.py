@@ -11,6 +11,7 @@ from typing import Any
 from ._cluster import Cluster, Request
 from ._errors import CairnError, ForbiddenError, UnavailableError
 from ._listing import AsyncListing
+from ._threads import in_thread
 from ._types import Data, Item
 from ._wire import to_bytes
 
@@ -26,11 +27,11 @@ async def to_arrow(cluster: Cluster, prefix: Data, columns: Sequence[str] | None
         raise TypeError("columns is a list of names, not one name")
     # The event loop also renews leases, so all long work runs on other threads.
     try:
-        pa = await asyncio.to_thread(importlib.import_module, "pyarrow")
+        pa = await asyncio.wrap_future(in_thread(importlib.import_module, "pyarrow"))
     except ImportError as error:
         raise ImportError("to_arrow() needs pyarrow: pip install pyarrow") from error
     items, revision = await _one_moment(cluster, to_bytes(prefix), revision, allow_partial)
-    return await asyncio.to_thread(_table, pa, items, columns, revision)
+    return await asyncio.wrap_future(in_thread(_table, pa, items, columns, revision))
 
 
 async def _feature_level(cluster: Cluster) -> int:

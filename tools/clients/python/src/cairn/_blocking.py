@@ -1,78 +1,43 @@
 """The blocking client. It runs the asyncio client on one thread that the whole process shares."""
 
-import asyncio
 import functools
 import inspect
-import os
-import selectors
 import ssl
+import sys
 import threading
 import time
-import weakref
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Iterator
+from collections.abc import AsyncIterator, Awaitable, Callable, Generator, Iterable, Iterator
 from typing import Any, Concatenate, Generic, ParamSpec, Self, TypeVar
 
 from ._client import AsyncClient
-from ._leases import AsyncLease, AsyncLock, Renewed
+from ._errors import ClosedError
+from ._leases import AsyncLease
 from ._listing import AsyncListing
+from ._locks import AsyncLock, AsyncObserver
 from ._resource import Resource
+from ._threads import Background
 from ._transaction import AsyncTransaction, runs
-from ._types import Data, Event, Fence, Holder, Item
+from ._types import Data, Duration, Event, Fence, Holder, Item
 from ._watch import AsyncMirror, AsyncWatch, ItemMapping
+from ._wire import wait_seconds
 
 P = ParamSpec("P")
 T = TypeVar("T")
-R = TypeVar("R", bound=Resource)
-K = TypeVar("K", bound=Renewed)
+R = TypeVar("R", bound=Resource | AsyncLock)
+K = TypeVar("K", bound=AsyncLease | AsyncLock)
+_run = Background.run
 
 
-class _Background:
-    """The event loop of this process. It starts with the first call."""
-    _loops: dict[int, asyncio.AbstractEventLoop] = {}
-    _mutex = threading.Lock()
-
-    @classmethod
-    def loop(cls) -> asyncio.AbstractEventLoop:
-        with cls._mutex:
-            if os.getpid() not in cls._loops:
-                # An epoll instance would be shared with forked processes.
-                selector = getattr(selectors, "PollSelector", selectors.SelectSelector)()
-                loop = cls._loops[os.getpid()] = asyncio.SelectorEventLoop(selector)
-                threading.Thread(target=loop.run_forever, name="cairn", daemon=True).start()
-            return cls._loops[os.getpid()]
-
-    @classmethod
-    def after_fork(cls) -> None:
-        cls._mutex = threading.Lock()  # Another thread of the parent may have held it.
-
-    @classmethod
-    def when_collected(cls, owner: object, close: Callable[[], Awaitable[None]]) -> None:
-        def start() -> None:  # The collector may interrupt loop(), so this takes no mutex.
-            if loop := cls._loops.get(os.getpid()):
-                asyncio.run_coroutine_threadsafe(_awaited(close()), loop)
-        weakref.finalize(owner, start).atexit = False
-
-
-if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=_Background.after_fork)
-
-
-async def _awaited(work: Awaitable[T]) -> T:
-    return await work
-
-
-def _run(work: Awaitable[T]) -> T:
-    future = asyncio.run_coroutine_threadsafe(_awaited(work), _Background.loop())
-    try:
-        return future.result()
-    finally:
-        future.cancel()  # after KeyboardInterrupt
+def _close(close: Callable[[], Awaitable[None]]) -> None:
+    """What is closed after the interpreter has stopped its threads is left to its ttl."""
+    if not sys.is_finalizing():
+        _run(close, cancel=False)
 
 
 def _iterate(values: AsyncIterator[T]) -> Iterator[T]:
     while True:
         try:
-            yield _run(anext(values))
+            yield _run(values.__anext__)
         except StopAsyncIteration:
             return
 
@@ -92,7 +57,10 @@ def _wrapping(method: Callable[Concatenate[Any, P], Any],
 
 def _blocking(
         method: Callable[Concatenate[Any, P], Awaitable[T]]) -> Callable[Concatenate[Any, P], T]:
-    return _wrapping(method, _run)
+    @functools.wraps(method)
+    def deferred(inner: Any, /, *args: P.args, **kwargs: P.kwargs) -> Callable[[], Awaitable[T]]:
+        return lambda: method(inner, *args, **kwargs)
+    return _wrapping(deferred, _run)
 
 
 class Listing:
@@ -122,7 +90,7 @@ class Listing:
 class _Handle(Generic[R]):
     def __init__(self, inner: R) -> None:
         self._inner = inner
-        _run(inner)
+        _run(inner._open, undo=inner.close)
 
     @property
     def error(self) -> Exception | None:
@@ -131,13 +99,17 @@ class _Handle(Generic[R]):
 
     def close(self) -> None:
         """Ends it, from any thread. Closing it again does nothing."""
-        _run(self._inner.close())
+        _close(self._inner.close)
 
     def __enter__(self) -> Self:
+        _run(self._entry(), undo=lambda: self._inner.__aexit__(None))
         return self
 
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
-        _run(self._inner.__aexit__(kind))
+        _close(lambda: self._inner.__aexit__(kind))
+
+    def _entry(self) -> Callable[[], Awaitable[object]]:
+        return self._inner.__aenter__
 
 
 class Watch(_Handle[AsyncWatch]):
@@ -145,7 +117,7 @@ class Watch(_Handle[AsyncWatch]):
 
     def __init__(self, inner: AsyncWatch) -> None:
         super().__init__(inner)
-        _Background.when_collected(self, inner.close)
+        Background.when_collected(self, inner.close)
 
     @property
     def cursor(self) -> str | None:
@@ -157,42 +129,83 @@ class Watch(_Handle[AsyncWatch]):
         """Whether the server has reported that the user may not read all the watched keys."""
         return self._inner.filtered
 
-    poll = _blocking(AsyncWatch.poll)
+    def poll(self, timeout: Duration | None = None) -> Event | None:
+        """Returns the next event, or None if none comes within `timeout` seconds."""
+        inner, wait, began = self._inner, wait_seconds(timeout), time.monotonic()
+        # The event is taken on this thread, so that an interrupted wait loses none.
+        while (event := inner._take()) is None:
+            left = None if wait is None else began + wait - time.monotonic()
+            if not _run(lambda: inner._until(inner._has_event, left)):
+                break
+        return event
 
     def __iter__(self) -> Self:
         return self
 
     def __next__(self) -> Event:
-        return next(_iterate(self._inner))
+        try:
+            event = self.poll()
+        except ClosedError:
+            if self._inner._ends_quietly():
+                raise StopIteration from None
+            raise
+        assert event is not None
+        return event
 
 
 class Mirror(_Handle[AsyncMirror], ItemMapping):
-    """A local copy of a prefix. Reading it raises once it has stopped following the cluster."""
+    """A local copy of a prefix. Reading it raises once it has stopped following the cluster.
+    In a forked process, its first use loads it again."""
 
     def __init__(self, inner: AsyncMirror) -> None:
         super().__init__(inner)
-        _Background.when_collected(self, inner.close)
+        Background.when_collected(self, inner.close)
+
+    @property
+    def error(self) -> Exception | None:
+        """Why the work in the background has ended, if it has."""
+        return None if self._is_outdated() else self._inner.error
 
     @property
     def revision(self) -> int:
         """The copy shows the prefix as it was at this revision."""
-        return self._inner.revision
+        return self._following().revision
 
     @property
     def filtered(self) -> bool:
         """Whether the server has reported that it left out keys which the user may not read."""
-        return self._inner.filtered
+        return self._following().filtered
 
-    wait_for = _blocking(AsyncMirror.wait_for)
+    def wait_for(self, revision: int, timeout: Duration | None = None) -> bool:
+        """Waits until the copy has reached the revision. Returns False after the timeout."""
+        return _run(functools.partial(self._following().wait_for, revision, timeout))
 
     def snapshot(self) -> dict[str, Item]:
-        return self._inner.snapshot()
+        return self._following().snapshot()
 
     def __getitem__(self, key: Data) -> Item:
-        return self._inner[key]
+        return self._following()[key]
 
     def __len__(self) -> int:
-        return len(self._inner)
+        return len(self._following())
+
+    def _entry(self) -> Callable[[], Awaitable[object]]:
+        return self._following().__aenter__
+
+    def _is_outdated(self) -> bool:
+        return self._inner._inherited and not self._inner._closed
+
+    def _following(self) -> AsyncMirror:
+        if self._is_outdated():
+            _run(self._reopen)
+        return self._inner
+
+    async def _reopen(self) -> None:
+        fresh = await AsyncMirror(self._inner._cluster, self._inner._prefix)
+        if not self._is_outdated():  # Another thread was faster, or has closed it.
+            return await fresh.close()
+        self._inner = fresh
+        Background.when_collected(self, fresh.close)
 
 
 class _RenewedHandle(_Handle[K]):
@@ -205,7 +218,9 @@ class _RenewedHandle(_Handle[K]):
         """Whether the latest renewal still lasts. Only a fence makes that safe to act on."""
         return self._inner.held
 
-    wait_lost = _blocking(Renewed.wait_lost)
+    def wait_lost(self, timeout: Duration | None = None) -> bool:
+        """Waits until it is lost or closed. Returns False after the timeout."""
+        return _run(lambda: self._inner.wait_lost(timeout))
 
 
 class Lease(_RenewedHandle[AsyncLease]):
@@ -217,7 +232,8 @@ class Lease(_RenewedHandle[AsyncLease]):
 
 
 class Lock(_RenewedHandle[AsyncLock]):
-    """Closing it releases it, and raises LockLostError if it had been lost before."""
+    """It is held from the start, and the first `with` takes that over. Each later one acquires it.
+    Closing it releases it, and raises LockLostError if it had been lost before."""
 
     @property
     def token(self) -> int:
@@ -228,6 +244,26 @@ class Lock(_RenewedHandle[AsyncLock]):
     def fence(self) -> Fence:
         """Pass it to the reads and writes that the lock protects."""
         return self._inner.fence
+
+    def _entry(self) -> Callable[[], Awaitable[object]]:
+        return functools.partial(self._inner._enter, threading.current_thread())
+
+
+class _Observer(Generator[Holder | None, None, None]):
+    """Unlike a plain generator, it goes on after an interrupted wait."""
+
+    def __init__(self, inner: AsyncObserver) -> None:
+        self._inner = inner
+
+    def send(self, value: None) -> Holder | None:
+        try:
+            return _run(self._inner.__anext__, undo=self._inner.forget_leader)
+        except StopAsyncIteration:
+            raise StopIteration from None
+
+    def throw(self, kind: Any, value: Any = None, traceback: Any = None) -> Holder | None:
+        self._inner.closed = True
+        raise value or kind
 
 
 class Transaction:
@@ -244,7 +280,7 @@ class Transaction:
 
 
 class Client:
-    """A client of one cluster, which threads may share. All times are in seconds.
+    """A client of one cluster, which threads may share. A time is in seconds, or a timedelta.
 
     `token` is a token, or a function that returns the current one. `tls` has the authority to
     trust and the certificate to show. A call tries one node after another for `timeout`, and gives
@@ -253,10 +289,10 @@ class Client:
 
     def __init__(self, endpoints: str | Iterable[str], *,
                  token: str | Callable[[], str] | None = None, tls: ssl.SSLContext | None = None,
-                 timeout: float = 30, attempt_timeout: float = 6) -> None:
+                 timeout: Duration = 30, attempt_timeout: Duration = 6) -> None:
         self._inner = AsyncClient(endpoints, token=token, tls=tls, timeout=timeout,
                                   attempt_timeout=attempt_timeout)
-        _Background.when_collected(self, self._inner._cluster.close_idle)
+        Background.when_collected(self, self._inner._cluster.close_idle)
 
     def __enter__(self) -> Self:
         return self
@@ -264,7 +300,10 @@ class Client:
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    close = _blocking(AsyncClient.close)
+    def close(self) -> None:
+        """Releases the client's locks, revokes its leases, and ends its watches and calls."""
+        _close(self._inner.close)
+
     get = _blocking(AsyncClient.get)
     put = _blocking(AsyncClient.put)
     delete = _blocking(AsyncClient.delete)
@@ -283,7 +322,7 @@ class Client:
 
     def observe(self, name: Data) -> Iterator[Holder | None]:
         """Yields the leader, and again when it has changed. Short terms may be left out."""
-        return _iterate(self._inner.observe(name))
+        return _Observer(AsyncObserver(self._inner._cluster, name))
 
     def transact(self, function: Callable[[Transaction], T], *, attempts: int = 100,
                  fence: Fence | None = None) -> T:
@@ -299,6 +338,6 @@ class Client:
             except Exception:
                 if not transaction._conflicted:
                     raise
-            if _run(transaction._commit()):
+            if _run(transaction._commit):
                 return result
             time.sleep(pause)

@@ -8,13 +8,14 @@ from typing import Any, Self, TypeVar
 from ._arrow import to_arrow
 from ._cluster import Cluster, Request, write_key
 from ._errors import CairnError
-from ._leases import WAIT_MAX, AsyncLease, AsyncLock
+from ._leases import AsyncLease
 from ._listing import AsyncListing
+from ._locks import AsyncLock, AsyncObserver, holder_of
 from ._transaction import AsyncTransaction, runs, send_txn
-from ._types import (Condition, Consistency, Count, Data, DeleteResult, Fence, HasLeaseId, Holder,
-                     Item, Operation, PutResult, TxnResult)
+from ._types import (Condition, Consistency, Count, Data, DeleteResult, Duration, Fence,
+                     HasLeaseId, Holder, Item, Operation, PutResult, TxnResult)
 from ._watch import AsyncMirror, AsyncWatch
-from ._wire import Json, bytes_of, escape, item_of, lease_id, optional_item, to_bytes
+from ._wire import escape, item_of, lease_id, optional_item, to_bytes
 
 T = TypeVar("T")
 
@@ -23,12 +24,8 @@ def _if_match(revision: int | None) -> dict[str, str]:
     return {} if revision is None else {"If-Match": f'"{revision:d}"'}
 
 
-def _holder_of(lock: Json) -> Holder | None:
-    return Holder(lock["token"], bytes_of(lock, "value")) if lock["held"] else None
-
-
 class AsyncClient:
-    """A client of one cluster, for one event loop. All times are in seconds.
+    """A client of one cluster, for one event loop. A time is in seconds, or a timedelta.
 
     `token` is a token, or a function that returns the current one. `tls` has the authority to
     trust and the certificate to show. A call tries one node after another for `timeout`, and gives
@@ -37,7 +34,7 @@ class AsyncClient:
 
     def __init__(self, endpoints: str | Iterable[str], *,
                  token: str | Callable[[], str] | None = None, tls: ssl.SSLContext | None = None,
-                 timeout: float = 30, attempt_timeout: float = 6) -> None:
+                 timeout: Duration = 30, attempt_timeout: Duration = 6) -> None:
         self._cluster = Cluster(endpoints, token, tls, timeout, attempt_timeout)
 
     async def __aenter__(self) -> Self:
@@ -51,7 +48,7 @@ class AsyncClient:
         await self._cluster.close()
 
     def _read(self, path: str, query: dict[str, Any], consistency: Consistency | None,
-              max_age: float | None, revision: int | None, fence: Fence | None) -> Request:
+              max_age: Duration | None, revision: int | None, fence: Fence | None) -> Request:
         query = {**query, "consistency": consistency, "max_age": max_age, "revision": revision}
         request = Request("GET", path, query, fence=fence)
         if consistency == "causal" and self._cluster.newest_revision:
@@ -59,7 +56,7 @@ class AsyncClient:
         return request
 
     async def get(self, key: Data, *, consistency: Consistency | None = None,
-                  max_age: float | None = None, revision: int | None = None,
+                  max_age: Duration | None = None, revision: int | None = None,
                   fence: Fence | None = None) -> Item | None:
         """Returns the item, or None if the key does not exist. `revision` reads the past."""
         request = self._read("/v1/kv/" + escape(key), {}, consistency, max_age, revision, fence)
@@ -70,7 +67,7 @@ class AsyncClient:
                 return None
             raise
 
-    async def put(self, key: Data, value: Data, *, ttl: float | None = None,
+    async def put(self, key: Data, value: Data, *, ttl: Duration | None = None,
                   lease: int | HasLeaseId | None = None, if_revision: int | None = None,
                   prev: bool = False, fence: Fence | None = None,
                   idempotency_key: str | None = None) -> PutResult:
@@ -108,19 +105,22 @@ class AsyncClient:
                 return deleted
             query["cursor"] = step["next"]
 
-    async def add(self, key: Data, by: int = 1, *, ttl: float | None = None,
-                  fence: Fence | None = None, idempotency_key: str | None = None) -> int:
+    async def add(self, key: Data, by: int = 1, *, ttl: Duration | None = None,
+                  lease: int | HasLeaseId | None = None, fence: Fence | None = None,
+                  idempotency_key: str | None = None) -> int:
         """Adds to a decimal number, and returns the sum. A key that does not exist counts as 0."""
         operation: Operation = {"add": key, "by": by}
         if ttl is not None:
             operation["ttl"] = ttl
+        if lease is not None:
+            operation["lease"] = lease
         answer = await self.txn(then=[operation], fence=fence, idempotency_key=idempotency_key)
         return answer.results[0].value or 0
 
     def list(self, prefix: Data | None = None, *, start: Data | None = None,
              end: Data | None = None, limit: int | None = None, reverse: bool = False,
              keys_only: bool = False, page_size: int = 1000,
-             consistency: Consistency | None = None, max_age: float | None = None,
+             consistency: Consistency | None = None, max_age: Duration | None = None,
              revision: int | None = None, fence: Fence | None = None) -> AsyncListing:
         """Iterates over a prefix, or from `start` up to but not including `end`. With `keys_only`
         the values are empty."""
@@ -130,7 +130,7 @@ class AsyncClient:
         return AsyncListing(self._cluster, request, limit, page_size)
 
     async def count(self, prefix: Data = "", *, consistency: Consistency | None = None,
-                    max_age: float | None = None, revision: int | None = None,
+                    max_age: Duration | None = None, revision: int | None = None,
                     fence: Fence | None = None) -> Count:
         """Returns the number of keys with the prefix."""
         answer = await self._cluster.ask(self._read(
@@ -180,30 +180,23 @@ class AsyncClient:
         """Loads the items with the prefix into a mapping, which then follows the cluster."""
         return AsyncMirror(self._cluster, prefix)
 
-    def lease(self, ttl: float = 10, *, near: Data | None = None) -> AsyncLease:
+    def lease(self, ttl: Duration = 10, *, near: Data | None = None) -> AsyncLease:
         """Grants a lease that renews itself. Puts are fastest in the partition of `near`."""
         return AsyncLease(self._cluster, ttl, near)
 
-    def lock(self, name: Data, *, value: Data = "", ttl: float = 10,
-             wait: float | None = None) -> AsyncLock:
+    def lock(self, name: Data, *, value: Data = "", ttl: Duration = 10,
+             wait: Duration | None = None) -> AsyncLock:
         """Acquires a lock that renews itself. After `wait` it raises LockHeldError."""
         return AsyncLock(self._cluster, name, value, ttl, wait)
 
-    def campaign(self, name: Data, value: Data, *, ttl: float = 10) -> AsyncLock:
+    def campaign(self, name: Data, value: Data, *, ttl: Duration = 10) -> AsyncLock:
         """Waits until this client leads the election. Closing the result resigns."""
         return self.lock(name, value=value, ttl=ttl)
 
     async def leader(self, name: Data) -> Holder | None:
         """Returns who leads the election or holds the lock, if anybody does."""
-        return _holder_of(await self._cluster.ask(Request("GET", "/v1/locks/" + escape(name))))
+        return holder_of(await self._cluster.ask(Request("GET", "/v1/locks/" + escape(name))))
 
-    async def observe(self, name: Data) -> AsyncGenerator[Holder | None, None]:
+    def observe(self, name: Data) -> AsyncGenerator[Holder | None, None]:
         """Yields the leader, and again when it has changed. Short terms may be left out."""
-        holder = await self.leader(name)
-        while True:
-            yield holder
-            request = Request("GET", "/v1/locks/" + escape(name), wait=WAIT_MAX,
-                              headers={"If-None-Match": f'"{holder.token if holder else 0}"'})
-            while (response := await self._cluster.send(request)).status == 304:
-                pass
-            holder = _holder_of(response.json())
+        return AsyncObserver(self._cluster, name)

@@ -10,14 +10,15 @@ import uuid
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Coroutine, Iterable
 from dataclasses import dataclass, field
+from datetime import timedelta
 from time import monotonic
 from typing import Any, TypeVar
 
 from ._errors import (CairnError, ClosedError, OutcomeUnknownError, TlsError, UnavailableError,
                       error_of)
 from ._http import Connection, Endpoint
-from ._types import Fence
-from ._wire import Json, escape
+from ._types import Duration, Fence
+from ._wire import Json, escape, seconds
 
 T = TypeVar("T")
 _CALLS_MAX = 64
@@ -79,8 +80,8 @@ def _header_value(text: str, what: str) -> str:
 
 
 def _parameter(value: Any) -> str:
-    if isinstance(value, float):
-        return f"{value:.3f}"
+    if isinstance(value, (float, timedelta)):
+        return f"{seconds(value):.3f}"
     return str(int(value)) if isinstance(value, int) else escape(value)
 
 
@@ -88,11 +89,10 @@ class _Pool:
     """What belongs to one event loop."""
 
     def __init__(self) -> None:
-        self.loop = asyncio.get_running_loop()
         self.slots = asyncio.Semaphore(_CALLS_MAX)
         self.idle: dict[Endpoint, list[Connection]] = defaultdict(list)
         self.busy: set[Connection] = set()
-        self.closers: dict[int, Callable[[], Awaitable[None]]] = {}
+        self.tasks: set[asyncio.Task[None]] = set()  # An event loop holds its tasks weakly.
 
 
 @dataclass
@@ -107,7 +107,8 @@ class _Call:
 
 class Cluster:
     def __init__(self, endpoints: str | Iterable[str], token: str | Callable[[], str] | None,
-                 tls: ssl.SSLContext | None, timeout: float, attempt_timeout: float) -> None:
+                 tls: ssl.SSLContext | None, timeout: Duration, attempt_timeout: Duration) -> None:
+        timeout, attempt_timeout = seconds(timeout), seconds(attempt_timeout)
         urls = endpoints.split(",") if isinstance(endpoints, str) else endpoints
         self._endpoints = [Endpoint(url) for url in urls]
         if not self._endpoints:
@@ -119,22 +120,48 @@ class Cluster:
             raise ValueError("a timeout must be a positive number of seconds")
         self._tls = tls or (ssl.create_default_context() if all(secure) else None)
         self._token = token
-        self._attempt_timeout = attempt_timeout
         self._current = 0
-        self._pool: _Pool | None = None
+        self._pools: dict[asyncio.AbstractEventLoop, _Pool] = {}
+        self._closers: dict[int, Callable[[], Awaitable[None]]] = {}
         self._closed = False
+        self.closing = False
         self.timeout = timeout
+        self.attempt_timeout = attempt_timeout
         self.newest_revision = 0
 
     @property
     def pool(self) -> _Pool:
         """A forked process and a second asyncio.run() begin with connections of their own."""
-        if self._pool is None or self._pool.loop is not asyncio.get_running_loop():
-            self._pool = _Pool()
-        return self._pool
+        loop = asyncio.get_running_loop()
+        if loop not in self._pools:
+            for ended in filter(lambda each: each.is_closed(), list(self._pools)):
+                self._pools.pop(ended, None)
+            self._pools[loop] = _Pool()
+        return self._pools[loop]
+
+    def adopt(self, resource: object, close: Callable[[], Awaitable[None]]) -> None:
+        """Closing the client will call `close`, unless the resource is forgotten before."""
+        if self.closing:
+            raise ClosedError("the client is closed")
+        self._closers[id(resource)] = close
+
+    def forget(self, resource: object) -> None:
+        self._closers.pop(id(resource), None)
+
+    def spawn(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
+        """Runs work that must go on if its caller is cancelled, and then fails in silence."""
+        task, tasks = asyncio.create_task(work), self.pool.tasks
+        tasks.add(task)
+        task.add_done_callback(tasks.discard)
+        task.add_done_callback(lambda _: task.cancelled() or task.exception())
+        return task
 
     async def close(self) -> None:
-        await asyncio.gather(*(close() for close in list(self.pool.closers.values())))
+        self.closing = True
+        await asyncio.shield(self.spawn(self._close()))
+
+    async def _close(self) -> None:
+        await asyncio.gather(*(close() for close in list(self._closers.values())))
         self._closed = True
         for connection in list(self.pool.busy):
             self.discard(connection)
@@ -147,8 +174,8 @@ class Cluster:
         await asyncio.sleep(0)  # A transport closes its socket in the loop's next turn.
 
     def discard(self, connection: Connection) -> None:
-        if self._pool:
-            self._pool.busy.discard(connection)
+        for pool in list(self._pools.values()):
+            pool.busy.discard(connection)
         connection.close()
 
     def avoid(self, endpoint: Endpoint) -> None:
@@ -230,7 +257,7 @@ class Cluster:
 
     async def _attempt(self, endpoint: Endpoint, call: _Call) -> Response:
         call.sent = False
-        limit = min(self._attempt_timeout, call.request.attempt_timeout or self._attempt_timeout,
+        limit = min(self.attempt_timeout, call.request.attempt_timeout or self.attempt_timeout,
                     call.deadline - monotonic())
         wait = max(0.0, call.waits_until - monotonic())
         if wait:
@@ -245,7 +272,7 @@ class Cluster:
         task = asyncio.create_task(work)
         try:
             async with asyncio.timeout(limit):
-                while not (await asyncio.wait([task], timeout=self._attempt_timeout))[0]:
+                while not (await asyncio.wait([task], timeout=self.attempt_timeout))[0]:
                     await self._attempt(endpoint, _Call(Request("GET", "/livez"), float("inf"), 0))
             return task.result()
         finally:

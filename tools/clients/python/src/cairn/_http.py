@@ -1,9 +1,16 @@
 """HTTP/1.1 on asyncio, which the standard library lacks. Every failure is an OSError."""
 
 import asyncio
+import contextlib
+import os
 import re
+import socket
 import ssl
+from concurrent.futures import Future
+from typing import Any
 from urllib.parse import urlsplit
+
+from ._threads import in_thread
 
 _READ_BYTES = 1 << 16
 
@@ -20,6 +27,33 @@ class Endpoint:
         self.port = parts.port or (443 if self.secure else 80)
         self.authority = parts.netloc
         self.path = parts.path.rstrip("/")
+        self._lookups: dict[int, Future[Any]] = {}  # the latest one of each process
+
+    async def _addresses(self) -> Any:
+        """asyncio's own lookup fails once the main thread has ended. Callers share a lookup that
+        is under way, so that a resolver that hangs costs one thread."""
+        question = (self.host, self.port, socket.AF_UNSPEC, socket.SOCK_STREAM, 0)
+        with contextlib.suppress(socket.gaierror):
+            return socket.getaddrinfo(*question, socket.AI_NUMERICHOST)
+        lookup = self._lookups.get(os.getpid())
+        if lookup is None or lookup.done():
+            lookup = self._lookups[os.getpid()] = in_thread(socket.getaddrinfo, *question)
+        return await asyncio.wrap_future(lookup)
+
+    async def connect(self) -> socket.socket:
+        """Tries the host's addresses in turn."""
+        failure = OSError("the host has no address")
+        for family, kind, protocol, _, address in await self._addresses():
+            try:
+                with contextlib.ExitStack() as on_failure:
+                    link = on_failure.enter_context(socket.socket(family, kind, protocol))
+                    link.setblocking(False)
+                    await asyncio.get_running_loop().sock_connect(link, address)
+                    on_failure.pop_all()
+                    return link
+            except OSError as error:
+                failure = error
+        raise failure
 
 
 class Connection:
@@ -28,6 +62,7 @@ class Connection:
     def __init__(self, reader: asyncio.StreamReader, transport: asyncio.Transport) -> None:
         self._reader = reader
         self._transport = transport
+        self._pid = os.getpid()
         self._chunked = False
         self._left: int | None = 0  # of the body; None if the end is not known yet
         self._keep_alive = True
@@ -36,7 +71,8 @@ class Connection:
     async def open(endpoint: Endpoint, tls: ssl.SSLContext | None) -> "Connection":
         reader = asyncio.StreamReader()
         transport, _ = await asyncio.get_running_loop().create_connection(
-            lambda: asyncio.StreamReaderProtocol(reader), endpoint.host, endpoint.port, ssl=tls)
+            lambda: asyncio.StreamReaderProtocol(reader), sock=await endpoint.connect(), ssl=tls,
+            server_hostname=endpoint.host if tls else None)
         return Connection(reader, transport)
 
     def is_reusable(self) -> bool:
@@ -44,8 +80,14 @@ class Connection:
                 and not self._transport.is_closing())
 
     def close(self) -> None:
-        if not self._transport.is_closing():
-            self._transport.abort()
+        """A forked child has a copy of the socket, so only a shutdown tells the server."""
+        if self._pid == os.getpid() and not self._transport.is_closing():
+            with contextlib.suppress(OSError):
+                if link := self._transport.get_extra_info("socket"):
+                    with link.dup() as copy:  # Some event loops allow no shutdown of theirs.
+                        copy.shutdown(socket.SHUT_RDWR)
+            with contextlib.suppress(RuntimeError):  # Its event loop has been closed.
+                self._transport.abort()
 
     async def request(self, method: str, target: str, headers: dict[str, str],
                       body: bytes) -> tuple[int, dict[str, str]]:

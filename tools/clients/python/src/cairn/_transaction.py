@@ -4,22 +4,32 @@ two moments, and the commit checks them all."""
 import asyncio
 import json
 import re
+import warnings
 from collections.abc import Iterable, Iterator
 
 from ._cluster import Cluster, Request, backoff, write_key
 from ._errors import BadRequestError, ClosedError, TooLargeError, TxnConflictError
-from ._types import Condition, Data, Fence, HasLeaseId, Item, Operation, TxnResult
-from ._wire import encode_members, lease_id, to_bytes, to_key, txn_result_of
+from ._types import Condition, Data, Duration, Fence, HasLeaseId, Item, Operation, TxnResult
+from ._wire import Json, encode_members, lease_id, seconds, to_bytes, to_key, txn_result_of
 
 # The server visits at most 10,000 keys in a transaction, and a list is guarded by two conditions.
 _LIST_MAX = 5000
 Items = list[Item]
 
 
+def _encode_condition(condition: Condition) -> Json:
+    members = encode_members(condition)
+    for name, value in members.items():
+        if value is None or (isinstance(value, dict) and None in value.values()):
+            warnings.warn(f"a condition ignores None in {name!r}: give a value, or leave it out",
+                          RuntimeWarning)
+    return members
+
+
 async def send_txn(cluster: Cluster, when: Iterable[Condition], then: Iterable[Operation],
                    otherwise: Iterable[Operation], fence: Fence | None,
                    idempotency_key: str | None = None) -> TxnResult:
-    body = {"if": list(map(encode_members, when)), "then": list(map(encode_members, then)),
+    body = {"if": list(map(_encode_condition, when)), "then": list(map(encode_members, then)),
             "else": list(map(encode_members, otherwise))}
     # Without an idempotency key, a transaction that only reads needs no log entry.
     writes = any("get_base64" not in each and "list_base64" not in each
@@ -75,9 +85,10 @@ class AsyncTransaction:
         items.update((name, self._seen[name]) for name in self._writes if name.startswith(start))
         return [item for name in sorted(items) if (item := items[name])]
 
-    def put(self, key: Data, value: Data, *, ttl: float | None = None,
+    def put(self, key: Data, value: Data, *, ttl: Duration | None = None,
             lease: int | HasLeaseId | None = None) -> None:
         """Stores the value when the transaction commits."""
+        ttl = None if ttl is None else seconds(ttl)
         item = Item(to_key(key), to_bytes(value), lease=lease_id(lease), ttl=ttl)
         operation: Operation = {"put": key, "value": item.value}
         if item.lease is not None:

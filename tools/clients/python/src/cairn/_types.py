@@ -2,10 +2,13 @@
 
 import json
 from dataclasses import dataclass
+from datetime import timedelta
 from typing import Any, Literal, NamedTuple, Protocol, TypedDict
 
 Data = str | bytes
 """A key or a value. Text is stored as UTF-8."""
+Duration = float | timedelta
+"""A number is in seconds."""
 Consistency = Literal["linearizable", "lease", "causal", "bounded", "eventual"]
 
 
@@ -125,8 +128,8 @@ class Operation(TypedDict, total=False):
     value: Data
     by: int
     limit: int
-    lease: int
-    ttl: float
+    lease: int | HasLeaseId
+    ttl: Duration
     prev: bool
 
 

@@ -6,6 +6,7 @@ import json
 import threading
 from collections import deque
 from collections.abc import Awaitable, Callable, ItemsView, Iterator, Mapping, ValuesView
+from contextlib import AbstractContextManager
 from dataclasses import dataclass
 from time import monotonic
 from typing import Any, Self
@@ -14,7 +15,7 @@ from ._cluster import Cluster, Request, backoff
 from ._errors import ClosedError, CompactedError, UnavailableError
 from ._listing import AsyncListing
 from ._resource import Resource
-from ._types import Data, Event, Item
+from ._types import Data, Duration, Event, Item
 from ._wire import bytes_of, item_of, optional_item, to_key
 
 _SILENCE_MAX = 60  # An idle stream has a comment every 15 seconds by default.
@@ -111,30 +112,50 @@ class AsyncWatch(Resource):
         """Whether the server has reported that the user may not read all the watched keys."""
         self._query = query
         self._pending: deque[tuple[Event, str | None]] = deque()
+        self._mutex = threading.Lock()  # The blocking client takes events on other threads.
 
     async def _run(self) -> None:
         await _follow(self._cluster, self._query, self._receive)
 
     async def _receive(self, batch: _Batch) -> None:
         self.filtered |= batch.filtered
-        self._pending.extend((event, None) for event in batch.events)
-        if self._pending:
-            self._pending[-1] = (self._pending[-1][0], batch.cursor)
-        else:
-            self.cursor = batch.cursor
+        with self._mutex:
+            self._pending.extend((event, None) for event in batch.events)
+            if self._pending:
+                self._pending[-1] = (self._pending[-1][0], batch.cursor)
+            else:
+                self.cursor = batch.cursor
         self._ready = True
         self._notify()
         await self._until(lambda: len(self._pending) < _EVENTS_AHEAD_MAX)
 
-    async def poll(self, timeout: float | None = None) -> Event | None:
+    async def poll(self, timeout: Duration | None = None) -> Event | None:
         """Returns the next event, or None if none comes within `timeout` seconds."""
-        await self
-        if not await self._until(lambda: self._pending and not self._closed, timeout):
+        if self._stranded:
+            self._check()
+        self._start()
+        await self._until(lambda: self._ready)
+        return self._take() if await self._until(self._has_event, timeout) else None
+
+    def _has_event(self) -> bool:
+        return bool(self._pending) and not self._closed and not self._stranded
+
+    def _take(self) -> Event | None:
+        """It does not wait, so no cancellation falls between taking an event and returning it."""
+        if not self._has_event():  # In a forked process the mutex may be locked for ever.
             return None
-        event, cursor = self._pending.popleft()
-        self.cursor = cursor or self.cursor
-        self._notify()
-        return event
+        with self._mutex:
+            if not self._pending:
+                return None
+            event, cursor = self._pending.popleft()
+            self.cursor = cursor or self.cursor
+            if self._task and len(self._pending) == _EVENTS_AHEAD_MAX - 1:
+                self._task.get_loop().call_soon_threadsafe(self._notify)
+            return event
+
+    def _ends_quietly(self) -> bool:
+        """An iteration ends without an error only if the watch or its client was closed."""
+        return self._cluster.closing or (self._closed and self._error is None)
 
     def __aiter__(self) -> Self:
         return self
@@ -143,7 +164,9 @@ class AsyncWatch(Resource):
         try:
             event = await self.poll()
         except ClosedError:
-            raise StopAsyncIteration from None
+            if self._ends_quietly():
+                raise StopAsyncIteration from None
+            raise
         assert event is not None
         return event
 
@@ -217,24 +240,26 @@ class AsyncMirror(Resource, ItemMapping):
         self._ready = True
         self._notify()
 
-    async def wait_for(self, revision: int, timeout: float | None = None) -> bool:
+    async def wait_for(self, revision: int, timeout: Duration | None = None) -> bool:
         """Waits until the copy has reached the revision. Returns False after the timeout."""
-        return await self._until(lambda: self.revision >= revision, timeout)
+        self._start()
+        return await self._until(lambda: self._ready and self.revision >= revision, timeout)
 
     def snapshot(self) -> dict[str, Item]:
-        with self._mutex:
-            return dict(self._current())
+        with self._readable():
+            return dict(self._items)
 
     def __getitem__(self, key: Data) -> Item:
-        with self._mutex:
-            return self._current()[to_key(key)]
+        with self._readable():
+            return self._items[to_key(key)]
 
     def __len__(self) -> int:
-        with self._mutex:
-            return len(self._current())
+        with self._readable():
+            return len(self._items)
 
-    def _current(self) -> dict[str, Item]:
+    def _readable(self) -> AbstractContextManager[bool]:
+        """Returns the mutex only after the checks: in a forked process it may be locked."""
         self._check()
         if not self._ready:
             raise RuntimeError("await the mirror before you read it")
-        return self._items
+        return self._mutex

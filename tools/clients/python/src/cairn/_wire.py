@@ -1,11 +1,13 @@
 """Converts between Python's values and the URLs and JSON of the HTTP API."""
 
 import base64
+import math
 from collections.abc import Mapping
+from datetime import timedelta
 from typing import Any
 from urllib.parse import quote
 
-from ._types import Data, HasLeaseId, Item, OperationResult, TxnResult
+from ._types import Data, Duration, HasLeaseId, Item, OperationResult, TxnResult
 
 Json = dict[str, Any]
 _DATA_MEMBERS = {"key", "prefix", "start", "end", "value", "put", "delete", "get", "list", "add",
@@ -30,6 +32,17 @@ def escape(data: Data) -> str:
     return quote(to_bytes(data), safe="")
 
 
+def seconds(time: Duration) -> float:
+    return time.total_seconds() if isinstance(time, timedelta) else time
+
+
+def wait_seconds(time: Duration | None) -> float | None:
+    """Returns None for a wait without limit."""
+    if time is not None and math.isnan(seconds(time)):
+        raise ValueError("a time to wait is a number of seconds, a timedelta or None, but not NaN")
+    return None if time is None or time == math.inf else seconds(time)
+
+
 def lease_id(lease: int | HasLeaseId | None) -> int | None:
     return lease if lease is None or isinstance(lease, int) else lease.id
 
@@ -45,7 +58,11 @@ def encode_members(members: Mapping[str, Any]) -> Json:
             continue
         operands = value.values() if isinstance(value, Mapping) else [value]
         compares_numbers = name == "value" and all(type(each) is int for each in operands)
-        if name not in _DATA_MEMBERS or compares_numbers:
+        if name == "ttl":
+            result[name] = seconds(value)
+        elif name == "lease" and not isinstance(value, str):
+            result[name] = lease_id(value)
+        elif name not in _DATA_MEMBERS or compares_numbers:
             result[name] = value
         elif name == "value" and isinstance(value, Mapping):
             result["value_base64"] = {relation: encoded(each) for relation, each in value.items()}
