@@ -14,6 +14,7 @@ namespace cairn::kv {
 /// The address of the table that hands keys over, in a command of kind kTable.
 inline constexpr std::uint8_t kHandoverTable = 26;
 
+/// Releases up to 0.3.0 recognise the refusal by this sentence, so it must stay.
 inline constexpr std::string_view kMovedDetail = "keys are moving to another partition: try again";
 
 [[nodiscard]] inline Answer moved_answer() {
@@ -26,12 +27,13 @@ inline constexpr std::string_view kMovedDetail = "keys are moving to another par
 [[nodiscard]] inline Error keys_moved() {
   Error error(Errc::kNoLeader, std::string(kMovedDetail));
   error.retry_after_ms = 20;
+  error.reason = ErrorReason::kKeysMoved;
   return error;
 }
 
 [[nodiscard]] inline bool is_moved(const Error& error) {
-  return error.code == Errc::kNoLeader && error.committed == Committed::kNo &&
-         error.detail.ends_with(kMovedDetail);
+  return error.reason == ErrorReason::kKeysMoved && error.code == Errc::kNoLeader &&
+         error.committed == Committed::kNo;
 }
 template <class T>
 [[nodiscard]] bool is_moved(const Result<T>& result) {

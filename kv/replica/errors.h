@@ -25,13 +25,23 @@ namespace cairn::kv {
   return no_leader("no leader that decides about it can be reached");
 }
 
+/// Releases up to 0.3.0 recognise the refusal by this sentence, so it must stay.
 inline constexpr std::string_view kUndecidedDetail =
     "an undecided transaction holds one of the keys, and waits for ";
 
 /// `decider` names the partition that the transaction waits for, and may be empty.
 [[nodiscard]] inline Error still_undecided(const std::string& decider) {
-  if (decider.empty()) return no_leader("undecided transactions hold one of the keys: try again");
-  return no_leader(std::string(kUndecidedDetail) + decider);
+  return no_leader(decider.empty() ? "undecided transactions hold one of the keys: try again"
+                                   : std::string(kUndecidedDetail) + decider)
+      .because(ErrorReason::kUndecided);
+}
+
+/// Releases up to 0.3.0 recognise the refusal by this sentence, so it must stay.
+inline constexpr std::string_view kPinGoneDetail = "the moment of the list is no longer kept";
+
+/// A client sees it only if its list has lost several moments in a row.
+[[nodiscard]] inline Error pin_is_gone() {
+  return Error(Errc::kTimeout, std::string(kPinGoneDetail)).because(ErrorReason::kPinGone);
 }
 
 [[nodiscard]] inline Error overloaded(std::string detail) {

@@ -3,8 +3,6 @@
 #include <chrono>
 #include <vector>
 
-#include "kv/replica/errors.h"
-
 namespace cairn::kv {
 
 void LeaderCalls::tick() {
@@ -39,7 +37,7 @@ void LeaderCalls::attempt_ended(Call& call) const {
 
 bool LeaderCalls::explains_timeout(const Call& call, const Error& refusal) const {
   constexpr Micros kAttemptNeeds = std::chrono::milliseconds{250};
-  return refusal.detail.starts_with(kUndecidedDetail) &&
+  return refusal.reason == ErrorReason::kUndecided &&
          runtime_.now() + kAttemptNeeds >= call.deadline;
 }
 

@@ -54,9 +54,4 @@ namespace cairn::kv {
                "and the windows of history and watches have passed since the merge");
 }
 
-/// A client sees it only if its list has lost several moments in a row.
-[[nodiscard]] inline Error pin_is_gone() {
-  return Error(Errc::kTimeout, "the moment of the list is no longer kept");
-}
-
 }  // namespace cairn::kv

@@ -65,6 +65,8 @@ struct Failure {
   detail @4 :Text;
   leader @5 :UInt64;
   # Who leads, as far as the answering node knows; 0: unknown.
+  reason @6 :UInt8;
+  # One more than the ErrorReason; 0 if the node does not say, as those up to 0.3.0.
 }
 
 struct Lap {

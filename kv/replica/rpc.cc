@@ -12,6 +12,8 @@
 
 #include "kv/command/bytes.h"
 #include "kv/command/lifetime_word.h"
+#include "kv/command/moved.h"
+#include "kv/replica/errors.h"
 #include "kv/replica/rpc.capnp.h"
 
 namespace cairn::kv {
@@ -160,6 +162,7 @@ struct ReplyWriter {
     f.setRevision(r.error.revision);
     f.setDetail(r.error.detail.c_str());
     f.setLeader(r.leader);
+    f.setReason(static_cast<std::uint8_t>(static_cast<int>(r.error.reason) + 1));
   }
   void operator()(const Answer& a) { to.setAnswer(data_of(encode_answer(a))); }
   void operator()(const ReadResult& r) {
@@ -194,6 +197,15 @@ struct ReplyWriter {
   }
 };
 
+/// A peer up to release 0.3.0 gives its reason only as a sentence, and nothing but this reads it.
+ErrorReason read_reason(wire::Failure::Reader f) {
+  if (f.getReason() != 0) return static_cast<ErrorReason>(f.getReason() - 1);
+  const std::string_view detail = f.getDetail().cStr();
+  if (detail.ends_with(kMovedDetail)) return ErrorReason::kKeysMoved;
+  if (detail.starts_with(kUndecidedDetail)) return ErrorReason::kUndecided;
+  return detail == kPinGoneDetail ? ErrorReason::kPinGone : ErrorReason::kNone;
+}
+
 std::optional<RpcReply> read_failure(wire::Failure::Reader f) {
   if (f.getCode() < static_cast<int>(Errc::kBadRequest) ||
       f.getCode() > static_cast<int>(kErrcLast) ||
@@ -205,6 +217,7 @@ std::optional<RpcReply> read_failure(wire::Failure::Reader f) {
   r.error.retry_after_ms = f.getRetryAfterMs();
   r.error.revision = f.getRevision();
   r.error.detail = f.getDetail().cStr();
+  r.error.reason = read_reason(f);
   r.leader = f.getLeader();
   return r;
 }

@@ -80,7 +80,7 @@ void Lists::begin_moment(const JobPtr& job) {
   };
   Callback<ScanResult> was_read = [this, job](Result<ScanResult> result) {
     if (result) return answer(*job, std::move(*result));
-    if ((job->met_transactions || job->readable) && result.error().detail == pin_is_gone().detail &&
+    if ((job->met_transactions || job->readable) && result.error().reason == ErrorReason::kPinGone &&
         --job->moments_left > 0 && runtime_.now() < job->deadline)
       return begin_moment(job);
     finish(*job);

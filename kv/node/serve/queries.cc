@@ -237,7 +237,7 @@ void Queries::freeze_at_one_revision(Micros deadline, int attempts_left, const V
         });
   };
   const auto all_advanced = [=, this](const Result<void>& advanced) {
-    if (!advanced && attempts_left > 1 && advanced.error().detail == pin_is_gone().detail)
+    if (!advanced && attempts_left > 1 && advanced.error().reason == ErrorReason::kPinGone)
       return freeze_at_one_revision(deadline, attempts_left - 1, done);
     if (!advanced) return done(advanced.error());
     done(std::shared_ptr<const PartitionsView>(std::make_shared<LocalView>(

@@ -23,7 +23,7 @@ std::size_t coordinated_bytes(const Command& command) {
 
 /// A transaction whose pages have used up its time looks as if a leader had not answered.
 Error with_hint_at_size(Error error) {
-  if (is_moved(error)) return error;  // The node repeats it, and knows it by its text.
+  if (is_moved(error)) return error;  // It is repeated, so its size is not to blame.
   if (error.code == Errc::kOutcomeUnknown || error.code == Errc::kNoLeader)
     error.detail += "; the transaction is large, and may need a longer timeout";
   return error;

@@ -5,6 +5,9 @@
 
 #include <random>
 
+#include "kv/command/moved.h"
+#include "kv/replica/errors.h"
+
 namespace cairn::kv {
 namespace {
 
@@ -86,6 +89,25 @@ TEST(Rpc, Scan_RoundTrip_AndTheByteBoundNeverGrows) {
   request.range.bytes_max = 1u << 30;
   EXPECT_EQ(decode_scan_request(encode_request(request))->range.bytes_max,
             EngineView::Range().bytes_max);
+}
+
+TEST(Rpc, Refusal_KeepsItsReason_WhateverItsText) {
+  Error moved = keys_moved();
+  moved.detail += "; and a hint";
+  EXPECT_TRUE(is_moved(round(Refusal{moved}).error));
+  EXPECT_FALSE(is_moved(round(Refusal{no_leader(std::string(kMovedDetail))}).error));
+}
+
+TEST(Rpc, Refusal_OfAnEarlierRelease_GetsItsReasonFromItsText) {
+  const std::pair<const char*, ErrorReason> released[] = {
+      {"partition 2: keys are moving to another partition: try again", ErrorReason::kKeysMoved},
+      {"the moment of the list is no longer kept", ErrorReason::kPinGone},
+      {"an undecided transaction holds one of the keys, and waits for partition 1",
+       ErrorReason::kUndecided},
+      {"the asked node does not lead the partition", ErrorReason::kNone}};
+  constexpr auto kNotSaid = static_cast<ErrorReason>(255);  // It is written as 0.
+  for (const auto& [text, reason] : released)
+    EXPECT_EQ(round(Refusal{no_leader(text).because(kNotSaid)}).error.reason, reason) << text;
 }
 
 TEST(Rpc, Refusal_RoundTrip) {

@@ -95,6 +95,16 @@ enum class Committed {
   kPartial,  // of a series (remove_prefix): earlier steps yes, the last one unknown
 };
 
+/// Tells apart errors of one code that call for different handling. Nodes tell it to each other,
+/// but not to remote clients. A release may add reasons.
+enum class ErrorReason : std::uint8_t {
+  kNone,
+  kKeysMoved,       // kNoLeader: the keys are moving to another partition
+  kPinGone,         // kTimeout: the state that a list was reading is no longer kept
+  kUndecided,       // kNoLeader: a transaction holds a key, and waits for another partition
+  kCompressedFile,  // the file may be a backup, but must be uncompressed first
+};
+
 /// An error with its circumstances.
 struct Error {
   Errc code = Errc::kInternal;
@@ -105,10 +115,16 @@ struct Error {
   std::uint64_t applied = 0;  // newest revision applied in the key's partition; 0: not told
   bool replayed = false;      // the first answer to this idempotency key
   TimingPtr timing;
+  ErrorReason reason = ErrorReason::kNone;
 
   Error() = default;
   Error(Errc c, std::string d = {}, Committed k = Committed::kNo)
       : code(c), detail(std::move(d)), committed(k) {}
+  /// Returns this error with a reason.
+  [[nodiscard]] Error because(ErrorReason why) && {
+    reason = why;
+    return std::move(*this);
+  }
   [[nodiscard]] std::string message() const;  // name and detail
 };
 
