@@ -66,7 +66,8 @@ class BackupWriter {
 struct BackupFault {
   std::uint64_t offset = 0;
   std::string what;
-  bool newer = false;  // made by a newer version, not damaged
+  bool newer = false;                // made by a newer version, not damaged
+  bool foreign_compression = false;  // by another program, so it may be whole inside
 };
 
 /// What a walk over a backup meets. A visitor that answers false ends the walk.

@@ -19,7 +19,7 @@ namespace {
 constexpr std::size_t kHeaderBytesMax = 4096;
 constexpr const char* kStopped = "its reader could not go on";
 
-std::string what_else_it_is(std::string_view first_bytes) {
+BackupFault what_else_it_is(std::string_view first_bytes) {
   constexpr std::array<std::pair<std::string_view, std::string_view>, 3> kCompressed{
       {{"\x1f\x8b", "gzip"},
        {"\x28\xb5\x2f\xfd", "zstd"},
@@ -28,9 +28,10 @@ std::string what_else_it_is(std::string_view first_bytes) {
         "xz"}}};
   for (const auto& [magic, name] : kCompressed) {
     if (first_bytes.starts_with(magic))
-      return "this is compressed by " + std::string(name) + ": uncompress it first";
+      return {.what = "this is compressed by " + std::string(name) + ": uncompress it first",
+              .foreign_compression = true};
   }
-  return "this is not a backup";
+  return {.what = "this is not a backup"};
 }
 
 class Walk {
@@ -104,7 +105,10 @@ bool Walk::read(std::size_t size, std::string* out) {
 bool Walk::read_header() {
   std::string bytes;
   if (!read(kBackupHeaderBytes, &bytes)) return false;
-  if (!bytes.starts_with(kBackupMagic)) return wrong(0, what_else_it_is(bytes));
+  if (!bytes.starts_with(kBackupMagic)) {
+    if (fault_ != nullptr) *fault_ = what_else_it_is(bytes);
+    return false;
+  }
   ByteReader in(std::string_view(bytes).substr(kBackupMagic.size()));
   const auto version = in.le<std::uint32_t>();
   const auto size = in.le<std::uint32_t>();

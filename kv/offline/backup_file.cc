@@ -42,7 +42,8 @@ Result<BackupSummary> BackupFile::walk(BackupVisitor& visitor) const {
       visitor, &fault);
   if (summary) return *summary;
   return Error(fault.newer ? Errc::kNewerFormat : Errc::kCorrupt,
-               path_ + " at " + std::to_string(fault.offset) + ": " + fault.what);
+               path_ + " at " + std::to_string(fault.offset) + ": " + fault.what)
+      .because(fault.foreign_compression ? ErrorReason::kCompressedFile : ErrorReason::kNone);
 }
 
 Result<BackupSummary> BackupFile::check(const Progress& progress) const {

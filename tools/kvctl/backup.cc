@@ -133,8 +133,8 @@ const char* backup_target(const Context& context) {
   return context.settings.on("compress") ? "/v1/backup?compress" : "/v1/backup";
 }
 
-int download_failed(const std::string& error) {
-  return fail(error.starts_with("no node can be reached") ? kUnreachable : kRefused, error);
+int download_failed(const DownloadFailure& failure) {
+  return fail(failure.unreachable ? kUnreachable : kRefused, failure.text);
 }
 
 /// Writes the backup to `file` as it comes; somebody else may have read it before its end is
@@ -151,44 +151,43 @@ int backup_to_stream(const Context& context, int file, const std::string& name) 
     checked = kv::BackupFile::of(name, std::make_shared<PipeFile>(from), 0).check(nullptr);
   });
   std::string trouble;
-  const std::string error =
-      context.client.download(backup_target(context), [&](std::string_view piece) {
-        if (!write_whole(file, piece)) trouble = name + " takes no more: " + reason(errno);
-        return trouble.empty() && write_whole(to_check.number(), piece);
-      });
+  const auto error = context.client.download(backup_target(context), [&](std::string_view piece) {
+    if (!write_whole(file, piece)) trouble = name + " takes no more: " + reason(errno);
+    return trouble.empty() && write_whole(to_check.number(), piece);
+  });
   to_check.close();
   checker.join();
   if (!trouble.empty()) return fail(kRefused, trouble);
-  if (!error.empty()) return download_failed(error);
+  if (error) return download_failed(*error);
   if (!*checked)
     return fail(kRefused, "the backup is not whole, try again: " + checked->error().message());
   return print_summary(context, name, **checked, true);
 }
 
-/// Downloads into `part`, durably. An error, or an empty text.
-std::string download(const Context& context, const std::string& part) {
+/// Downloads into `part`, durably.
+std::optional<DownloadFailure> download(const Context& context, const std::string& part) {
   const Descriptor file(::open(part.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
-  if (!file.open()) return "cannot create " + part + ": " + reason(errno);
+  if (!file.open()) return DownloadFailure{"cannot create " + part + ": " + reason(errno)};
   ProgressLine progress("backup:");
   std::uint64_t written = 0;
   std::string trouble;
-  std::string error = context.client.download(backup_target(context), [&](std::string_view piece) {
+  auto error = context.client.download(backup_target(context), [&](std::string_view piece) {
     if (!write_whole(file.number(), piece)) trouble = "cannot write " + part + ": " + reason(errno);
     written += piece.size();
     progress.show(written, 0);
     return trouble.empty();
   });
-  if (trouble.empty() && error.empty() && ::fsync(file.number()) != 0)
+  if (trouble.empty() && !error && ::fsync(file.number()) != 0)
     trouble = "cannot sync " + part + ": " + reason(errno);
-  return trouble.empty() ? error : trouble;
+  return trouble.empty() ? error : DownloadFailure{trouble};
 }
 
 /// What is kept under the name is a backup that can be restored, or nothing.
 int backup_to_file(const Context& context, const std::string& path) {
   const std::string part = path + ".part";
-  if (const std::string error = download(context, part); !error.empty()) {
+  if (const auto error = download(context, part)) {
     ::unlink(part.c_str());
-    return download_failed(error);
+    return download_failed(*error);
   }
   wal::PosixFileSystem files;
   const auto opened = kv::BackupFile::open(files, part);
@@ -400,7 +399,7 @@ int verify_backup(const Context& context) {
   if (summary) return print_summary(context, stream_name(path), *summary);
   const std::string message = summary.error().message();
   const bool may_be_whole = summary.error().code == kv::Errc::kNewerFormat ||
-                            message.find("uncompress it first") != std::string::npos;
+                            summary.error().reason == kv::ErrorReason::kCompressedFile;
   return fail(kRefused,
               message + (may_be_whole ? "" : "; use another backup, this one cannot be restored"));
 }

@@ -249,7 +249,7 @@ std::string refusal_text(const HttpResponse& response) {
   if (problem.committed == "unknown") {
     text += " (the write may or may not take effect; look before repeating it)";
   }
-  if (problem.code == "unauthenticated" && problem.detail.starts_with("no credentials"))
+  if (problem.code == "unauthenticated")
     return text + " (give a token with --token-file or CAIRN_TOKEN)";
   const auto body = json_object(response.body);
   if (body.contains("oldest_revision"))

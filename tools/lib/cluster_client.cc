@@ -48,6 +48,7 @@ Problem parse_problem(const HttpResponse& response) {
   problem.committed = json_text(object, "committed");
   problem.retryable = json_text(object, "retryable") == "true";
   if (problem.code.empty()) problem.code = "http_" + std::to_string(response.status);
+  // The releases that this hint is about have no other way to say so than this sentence.
   if (problem.detail.starts_with("the parameter ") && problem.detail.ends_with("is not known here"))
     problem.detail += "; if the node runs an older release than this program, upgrade it";
   return problem;
@@ -179,8 +180,9 @@ Answer ClusterClient::send_within(const HttpRequest& request, std::chrono::milli
   return answer;
 }
 
-std::string ClusterClient::download(const std::string& target, ResponseReader::Sink sink) {
-  std::string error = "no node can be reached";
+std::optional<DownloadFailure> ClusterClient::download(const std::string& target,
+                                                       ResponseReader::Sink sink) {
+  DownloadFailure error{"no node can be reached", true};
   bool begun = false;
   for (std::size_t left = clients_.size(); left > 0 && !begun; --left) {
     HttpClient& client = *clients_[current_];
@@ -191,12 +193,12 @@ std::string ClusterClient::download(const std::string& target, ResponseReader::S
     if (exchange.response && exchange.response->status < 300) return {};
     if (exchange.response) {
       const Problem problem = parse_problem(*exchange.response);
-      error = problem.code + (problem.detail.empty() ? "" : ": " + problem.detail);
+      error = {problem.code + (problem.detail.empty() ? "" : ": " + problem.detail)};
       if (!problem.retryable) return error;
     } else if (begun) {
-      error = client.endpoint().url() + ": the answer broke off: " + exchange.error;
-    } else if (error.starts_with("no node can be reached")) {  // An earlier refusal says more.
-      error = "no node can be reached: " + client.endpoint().url() + ": " + exchange.error;
+      error = {client.endpoint().url() + ": the answer broke off: " + exchange.error};
+    } else if (error.unreachable) {  // An earlier refusal says more.
+      error.text = "no node can be reached: " + client.endpoint().url() + ": " + exchange.error;
     }
     current_ = (current_ + 1) % clients_.size();
   }

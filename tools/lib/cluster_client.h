@@ -4,6 +4,7 @@
 
 #include <chrono>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -34,6 +35,11 @@ struct Answer {
   bool timed_out = false;  // `error` is about a node that took the connection and did not answer
 };
 
+struct DownloadFailure {
+  std::string text;
+  bool unreachable = false;  // no node has answered at all
+};
+
 class ClusterClient {
  public:
   ClusterClient(std::vector<Endpoint> endpoints, std::chrono::milliseconds timeout);
@@ -50,8 +56,9 @@ class ClusterClient {
   [[nodiscard]] Exchange stream(const HttpRequest& request, std::chrono::milliseconds idle,
                                 ResponseReader::Sink sink, std::function<bool()> while_silent = {});
   /// GETs an answer of any length into the sink, from the first endpoint that gives one. Once the
-  /// sink has had a piece, another endpoint is not asked. Empty: all of it came; else why not.
-  [[nodiscard]] std::string download(const std::string& target, ResponseReader::Sink sink);
+  /// sink has had a piece, another endpoint is not asked. Empty: all of it came.
+  [[nodiscard]] std::optional<DownloadFailure> download(const std::string& target,
+                                                        ResponseReader::Sink sink);
   [[nodiscard]] std::size_t size() const { return clients_.size(); }
   [[nodiscard]] std::vector<Endpoint> endpoints() const;
   /// The endpoint that answered last.
