@@ -13,7 +13,6 @@ namespace cairn::kv {
 namespace {
 
 constexpr std::size_t kRoundWaitersMax = 16'384;
-constexpr Micros kMovedRoundPause = std::chrono::milliseconds{20};
 
 }  // namespace
 
@@ -25,7 +24,14 @@ void QuotaManager::settle(const std::string& prefix, raft::GroupId group, const 
   // A round is right on any node, so none waits for an election.
   if (leaders_.leader_of(home) == raft::kNobody || (here != nullptr && here->leads()))
     return settle_here(ask, deadline, std::move(done));
-  partitions_.ask_peer(home, ask, deadline, std::move(done));
+  partitions_.ask_peer(
+      home, ask, deadline, [=, this, done = std::move(done)](Result<QuotaRecords> settled) {
+        const Replica* const now_here = replicas_.find(home);
+        const bool took_over = !settled && settled.error().code == Errc::kNoLeader &&
+                               now_here != nullptr && now_here->serves() &&
+                               runtime_.now() < deadline;
+        took_over ? settle_here(ask, deadline, done) : done(std::move(settled));
+      });
 }
 
 void QuotaManager::serve_peer(const QuotaAsk& ask, Micros deadline, Callback<QuotaRecords> done) {
@@ -56,8 +62,8 @@ void QuotaManager::run_round(const std::string& prefix) {
   const auto ended = [this, prefix](const Result<QuotaRecords>& total, bool wrote) {
     if (wrote) ++rounds_;
     if (!is_moved(total)) return round_ended(prefix, total);
-    runtime_.after(kMovedRoundPause,
-                   [this, prefix] { round_ended(prefix, Error(Errc::kTxnConflict)); });
+    map_waits_.wait(
+        [this, prefix](bool /*again*/) { round_ended(prefix, Error(Errc::kTxnConflict)); });
   };
   std::make_shared<QuotaRound>(partitions_, runtime_, prefix, std::move(claims), ended)->start();
 }

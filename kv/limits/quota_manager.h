@@ -9,6 +9,7 @@
 
 #include "kv/limits/quota_partitions.h"
 #include "kv/limits/shares.h"
+#include "kv/replica/map_waits.h"
 
 namespace cairn::kv {
 
@@ -16,12 +17,13 @@ namespace cairn::kv {
 class QuotaManager {
  public:
   QuotaManager(const QuotaPartitions& partitions, Runtime& runtime, const LocalReplicas& replicas,
-               const Leaders& leaders, LocalData& data)
+               const Leaders& leaders, LocalData& data, MapWaits& map_waits)
       : partitions_(partitions),
         runtime_(runtime),
         replicas_(replicas),
         leaders_(leaders),
-        data_(data) {}
+        data_(data),
+        map_waits_(map_waits) {}
 
   /// Has all partitions take the quota over from its home, and gives `group` room for `growth` if
   /// the quota has it. The answer has the quota, if it exists, with what all partitions used at
@@ -60,6 +62,7 @@ class QuotaManager {
   const LocalReplicas& replicas_;
   const Leaders& leaders_;
   LocalData& data_;
+  MapWaits& map_waits_;
   std::map<std::string, Queue> queues_;
   std::uint64_t rounds_ = 0;
 };

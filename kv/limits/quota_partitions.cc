@@ -42,6 +42,10 @@ Result<QuotaRecords> stored_quotas(const Engine& engine, const QuotaAsk& ask) {
   return records;
 }
 
+PeerQuery<QuotaRecords> query_of(const QuotaAsk& ask) {
+  return {RequestKind::kQuota, encode_quota_ask(ask), decode_quota_records};
+}
+
 }  // namespace
 
 std::string encode_quota_ask(const QuotaAsk& ask) {
@@ -101,11 +105,10 @@ void QuotaPartitions::read_each(const std::vector<raft::GroupId>& groups, QuotaA
   auto read = [this, ask = std::move(ask), deadline](std::size_t, raft::GroupId group,
                                                      Callback<QuotaRecords> one) mutable {
     ask.group = group;
-    const Replica* const here = needs_.replicas.find(group);
-    const auto elsewhere = std::bind_front(&QuotaPartitions::ask_peer, this, group, ask, deadline);
-    if (here == nullptr || !here->may_show() || needs_.leaders.left_behind(group))
-      return elsewhere(std::move(one));
-    read_here(ask, deadline, needs_.reads.with_fallback(group, std::move(one), elsewhere));
+    const auto here = [=, this](const auto& /*query*/, Callback<QuotaRecords> answer) {
+      read_here(ask, deadline, std::move(answer));
+    };
+    needs_.reads.ask_partition({group, deadline}, query_of(ask), here, std::move(one));
   };
   for_each_group<QuotaRecords>(needs_.routes.map(), groups, std::move(read), std::move(done));
 }
@@ -128,13 +131,7 @@ void QuotaPartitions::read_applied(const QuotaAsk& ask, Callback<QuotaRecords> d
 
 void QuotaPartitions::ask_peer(raft::GroupId group, const QuotaAsk& ask, Micros deadline,
                                Callback<QuotaRecords> done) const {
-  needs_.relay(group, encode_quota_ask(ask), deadline,
-               [done = std::move(done)](const Result<std::string>& body) {
-                 if (!body) return done(body.error());
-                 std::optional<QuotaRecords> records = decode_quota_records(*body);
-                 if (!records) return done(no_leader("a peer gave an answer of another kind"));
-                 done(std::move(*records));
-               });
+  needs_.reads.remote().ask({group, deadline}, query_of(ask), std::move(done));
 }
 
 }  // namespace cairn::kv

@@ -40,14 +40,10 @@ class QuotaPartitions {
   struct Needs {
     Runtime& runtime;
     const Routes& routes;
-    const LocalReplicas& replicas;
-    const Leaders& leaders;
     LocalData& data;
     Reads& reads;
     /// Takes a command to its partition's log.
     std::function<void(raft::GroupId, Command, Micros deadline, Callback<Answer>)> submit;
-    /// Sends a body to the group's leader, or else to another of its replicas.
-    std::function<void(raft::GroupId, std::string, Micros deadline, Callback<std::string>)> relay;
   };
   /// One result for each of the groups that were named, in their order.
   template <class T>
@@ -77,7 +73,7 @@ class QuotaPartitions {
   void read_here(const QuotaAsk& ask, Micros deadline, Callback<QuotaRecords> done) const;
   /// Does the same without waiting for the replica to be up to date.
   void read_applied(const QuotaAsk& ask, Callback<QuotaRecords> done) const;
-  /// Has a node with a replica of `group` answer.
+  /// Has another node with a replica of `group` answer, its leader if it can.
   void ask_peer(raft::GroupId group, const QuotaAsk& ask, Micros deadline,
                 Callback<QuotaRecords> done) const;
 

@@ -98,7 +98,7 @@ cairn_library(kv_node
   peers/refusals.cc
   members/replica_manager.cc
   replication/replication_parts.cc
-  peers/request_relay.cc
+  ../replica/ask_partition.cc
   requests.cc
   peers/router.cc
   runtime/runtime_parts.cc

@@ -45,6 +45,7 @@ void PeerDispatch::on_refused(NodeNumber peer, const net::PeerRefusal& refusal) 
 void PeerDispatch::on_up(NodeNumber peer, net::Channel channel, const net::Hello& hello) {
   parts_.links.connected(peer, hello);
   parts_.admission.on_up(peer);
+  parts_.beats.heard(peer, parts_.runtime.now());
   parts_.clocks.heard(peer, hello.wall_ms);
   asked_for_record_.erase(peer);
   if (channel != net::Channel::kControl) return;

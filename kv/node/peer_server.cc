@@ -17,7 +17,6 @@
 #include "kv/engine/core/ownership.h"
 #include "kv/node/cluster_report.h"
 #include "kv/node/peers/peer_links.h"
-#include "kv/node/peers/request_relay.h"
 #include "kv/node/requests.h"
 #include "kv/node/serve/writes.h"
 #include "kv/replica/rpc.h"

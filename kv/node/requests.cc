@@ -6,6 +6,8 @@
 #include <utility>
 #include <variant>
 
+#include "kv/api/traits.h"
+#include "kv/command/bytes.h"
 #include "kv/node/cluster_report.h"
 #include "kv/node/reshard_call.h"
 #include "kv/node/status_report.h"
@@ -23,7 +25,7 @@ Callback<T> as_reply(Callback<Reply>&& done) {
 }
 
 // Each kind has an answer(), which takes the AuthContext if it depends on who asks. A kind that a
-// node without a replica passes to RequestRelay has an answer_peer() too.
+// node without a replica passes to another node has an answer_peer() too.
 
 // Transactions.
 void answer(NodeParts& parts, Txn&& txn, const AuthContext& pass, Callback<Reply> done) {
@@ -256,6 +258,14 @@ void dispatch_request(NodeParts& parts, Request&& request, const AuthContext& pa
           answer(parts, std::move(asked), as_reply<typename T::Reply>(std::move(done)));
       },
       request);
+}
+
+std::optional<RelayedRequest> decode_relayed(std::string_view body) {
+  ByteReader in(body);
+  const auto group = in.le<std::uint32_t>();
+  Result<Request> request = request_from(in.rest());
+  if (!request || may_write(*request)) return std::nullopt;
+  return RelayedRequest{group, std::move(*request), wire_form_of(in.rest())};
 }
 
 void dispatch_relayed(NodeParts& parts, RelayedRequest&& relayed, Micros deadline,

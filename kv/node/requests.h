@@ -1,8 +1,12 @@
 // Hands each Request that has passed the gate to the part that answers its kind.
 #pragma once
 
+#include <optional>
+#include <string_view>
+
 #include "cairn/kv/item.h"
 #include "cairn/kv/request.h"
+#include "kv/api/codec.h"
 #include "kv/node/node_calls.h"
 #include "kv/node/node_parts.h"
 
@@ -12,7 +16,16 @@ namespace cairn::kv {
 void dispatch_request(NodeParts& parts, Request&& request, const AuthContext& pass,
                       Callback<Reply>&& done);
 
-/// Answers for `group` alone, from the replica here, what a peer's RequestRelay asks. It is never
+struct RelayedRequest {
+  raft::GroupId group = 0;
+  Request request;
+  WireForm form = WireForm::kPositional;
+};
+
+/// Reads the body of a peer's RequestKind::kRelayed, which must change nothing.
+[[nodiscard]] std::optional<RelayedRequest> decode_relayed(std::string_view body);
+
+/// Answers for `group` alone, from the replica here, what a peer's RemoteReads asks. It is never
 /// relayed again.
 void dispatch_relayed(NodeParts& parts, RelayedRequest&& relayed, Micros deadline,
                       Callback<Reply>&& done);

@@ -1,7 +1,6 @@
 #include "kv/replica/leader_calls.h"
 
-#include <chrono>
-#include <vector>
+#include "kv/replica/errors.h"
 
 namespace cairn::kv {
 
@@ -12,12 +11,12 @@ void LeaderCalls::tick() {
     if (call->ended()) continue;
     if (call->deadline <= now)
       late.push_back(call);
-    else if (!call->under_way && call->idle_since + retry_after_ <= now)
+    else if (call->next_attempt <= now || has_better_target(*call))
       again.push_back(call);
   }
   for (const CallPtr& call : late) call->end(given_up(*call, overdue(*call)));
   for (const CallPtr& call : again)
-    if (!call->ended()) attempt(call);
+    if (!call->ended()) belongs_here(*call) ? call->end(no_leader()) : attempt(call);
   calls_.remove_if([](const CallPtr& call) { return call->ended(); });
 }
 
@@ -30,9 +29,13 @@ void LeaderCalls::start(const CallPtr& call) {
   attempt(call);
 }
 
-void LeaderCalls::attempt_ended(Call& call) const {
-  call.under_way = false;
-  call.idle_since = runtime_.now();
+void LeaderCalls::attempt_ended(Call& call, NodeNumber to) const {
+  std::erase(call.awaited, to);
+  pause(call);
+}
+
+void LeaderCalls::pause(Call& call) const {
+  call.next_attempt = runtime_.now() + (call.awaited.empty() ? retry_after_ : kOverlapPause);
 }
 
 bool LeaderCalls::explains_timeout(const Call& call, const Error& refusal) const {
@@ -43,10 +46,10 @@ bool LeaderCalls::explains_timeout(const Call& call, const Error& refusal) const
 
 void LeaderCalls::attempt(const CallPtr& call) {
   const NodeNumber to = target(*call);
-  ++call->attempts;
-  call->idle_since = runtime_.now();
-  if (to == raft::kNobody) return;
-  call->under_way = true;
+  if (call->attempts++ == 0) call->first_asked = to;
+  if (to == raft::kNobody) return pause(*call);
+  call->awaited.push_back(to);
+  call->next_attempt = call->overlap_after ? runtime_.now() + *call->overlap_after : call->deadline;
   send(call, to);
 }
 

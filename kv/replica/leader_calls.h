@@ -2,11 +2,15 @@
 // they differ in whom they ask and in what may be sent again.
 #pragma once
 
+#include <algorithm>
+#include <chrono>
 #include <cstddef>
 #include <list>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "kv/replica/roles.h"
 #include "kv/replica/rpc.h"
@@ -21,13 +25,20 @@ class LeaderCalls {
     std::string body;
     bool any_replica = false;  // a follower's answer will do
     Micros deadline{0};
+    /// A further node is asked after so long without an answer. Without it, attempts never overlap.
+    std::optional<Micros> overlap_after{};
     Callback<RpcReply> done;
 
     unsigned attempts = 0;
-    bool under_way = false;
-    Micros idle_since{0};
+    Micros next_attempt{0};
+    std::vector<NodeNumber> awaited{};  // the nodes that have the request and have not answered
+    NodeNumber first_asked = raft::kNobody;
+    NodeNumber leader = raft::kNobody;  // as far as this node knew at the last attempt
 
     [[nodiscard]] bool ended() const { return !done; }
+    [[nodiscard]] bool awaits(NodeNumber node) const {
+      return std::ranges::count(awaited, node) != 0;
+    }
     /// Only the first result counts.
     void end(Result<RpcReply>&& result) {
       if (const auto tell = std::exchange(done, nullptr)) tell(std::move(result));
@@ -44,10 +55,13 @@ class LeaderCalls {
   [[nodiscard]] bool waited_for() const { return !calls_.empty(); }
 
  protected:
+  /// The least time between two attempts while another is under way.
+  static constexpr Micros kOverlapPause = std::chrono::milliseconds{250};
+
   LeaderCalls(const Runtime& runtime, Micros retry_after)
       : runtime_(runtime), retry_after_(retry_after) {}
   void start(const CallPtr& call);
-  void attempt_ended(Call& call) const;
+  void attempt_ended(Call& call, NodeNumber to) const;
   /// Says whether a refusal names the partition that holds the call up, and the deadline is too
   /// near for another attempt.
   [[nodiscard]] bool explains_timeout(const Call& call, const Error& refusal) const;
@@ -57,10 +71,15 @@ class LeaderCalls {
   [[nodiscard]] virtual NodeNumber target(const Call& call) const = 0;
   /// Makes one attempt, and calls attempt_ended() when it is over.
   virtual void send(const CallPtr& call, NodeNumber to) = 0;
+  /// Says whether the next attempt should begin before its time.
+  [[nodiscard]] virtual bool has_better_target(const Call& /*call*/) const { return false; }
+  /// Says whether the call should end with kNoLeader, so that its caller turns to the replica here.
+  [[nodiscard]] virtual bool belongs_here(const Call& /*call*/) const { return false; }
   [[nodiscard]] virtual Error overdue(const Call& call) const = 0;
   /// Says what the caller is told if the call is abandoned for the reason `why`.
   [[nodiscard]] virtual Error given_up(const Call& /*call*/, const Error& why) const { return why; }
   void attempt(const CallPtr& call);
+  void pause(Call& call) const;
 
   const Runtime& runtime_;
   const Micros retry_after_;

@@ -8,6 +8,7 @@
 #include <functional>
 #include <utility>
 
+#include "kv/command/moved.h"
 #include "kv/replica/roles.h"
 #include "kv/replica/routes.h"
 
@@ -26,6 +27,22 @@ class MapWaits {
     ++waits_;
     waiting_.push_back({epoch, until, std::move(done)});
     look_soon();
+  }
+
+  /// Likewise, for a caller that has no deadline and goes by the present map.
+  void wait(std::function<void(bool)> done) {
+    wait(routes_.epoch(), Micros::max(), std::move(done));
+  }
+
+  /// Makes the attempt, and again after each wait() for as long as it ends in keys_moved().
+  template <class T>
+  void repeat(Micros deadline, std::function<void(Callback<T>)> attempt, Callback<T> done) {
+    attempt([=, this, epoch = routes_.epoch(), done = std::move(done)](Result<T> result) {
+      if (!is_moved(result)) return done(std::move(result));
+      wait(epoch, deadline, [=, this](bool again) {
+        again ? repeat<T>(deadline, attempt, done) : done(keys_moved());
+      });
+    });
   }
 
   /// Says whether a request that begins now may be refused so. That lasts beyond the last handover,

@@ -137,25 +137,6 @@ void Reads::read_fresh(raft::GroupId group, Freshness fresh, Micros deadline, Re
   await_confirmed(group, fresh, deadline, std::move(confirmed));
 }
 
-/// Another node is better if it leads with a lease, or if this one would never be told how far to
-/// read.
-bool Reads::reads_here(raft::GroupId group, const Freshness& fresh) const {
-  const Replica* here = replicas_.find(group);
-  if (here == nullptr || !here->may_show()) return false;
-  if (leaders_.leader_of(group) == raft::kNobody) return true;
-  if (fresh.lease && here->leases() && !here->leads()) return false;
-  if (!leaders_.left_behind(group)) return true;
-  const std::shared_ptr<Engine> engine = data_.shared_engine();
-  return fresh.eventual && engine && engine->revision(group) >= fresh.min_revision;
-}
-
-bool Reads::lost_replica(raft::GroupId group, const Error& error) const {
-  // The engine reports a group that it has dropped as an I/O error.
-  if (!life_.works() || (error.code != Errc::kNoLeader && error.code != Errc::kIo)) return false;
-  const Replica* here = replicas_.find(group);
-  return here == nullptr || !here->may_show();
-}
-
 // --- reading the engine ------------------------------------------------------------------------
 
 Reads::View Reads::freeze() const {
@@ -436,25 +417,6 @@ void Reads::usage(raft::GroupId group, UsageRequest asked, Micros deadline, Call
                     std::bind_front(count, std::move(answer)));
   };
   read_fresh<Usage>(group, {}, deadline, std::move(on_view), std::move(done));
-}
-
-void Reads::get(raft::GroupId group, std::string key, Freshness fresh, Micros deadline,
-                Callback<ReadResult> done) {
-  trace_step(runtime_, "lookup", group, done);
-  auto elsewhere = [=, this](Callback<ReadResult> answer) {
-    remotes_.get({group, key, fresh}, deadline, std::move(answer));
-  };
-  if (!reads_here(group, fresh)) return elsewhere(std::move(done));
-  get_here(group, std::move(key), fresh, deadline,
-           with_fallback(group, std::move(done), std::move(elsewhere)));
-}
-
-void Reads::page(ScanRequest request, Micros deadline, Callback<PageReply> done) {
-  trace_step(runtime_, "page", request.group, done);
-  auto elsewhere = std::bind_front(&RemoteReads::page, &remotes_, request, deadline);
-  if (!reads_here(request.group, request.fresh)) return elsewhere(std::move(done));
-  done = with_fallback(request.group, std::move(done), std::move(elsewhere));
-  page_here(std::move(request), deadline, std::move(done));
 }
 
 void Reads::pinned_page(NodeNumber holder, ScanRequest request, Micros deadline,

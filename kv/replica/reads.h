@@ -15,6 +15,7 @@
 
 #include "cairn/kv/txn.h"
 #include "kv/command/key_set.h"
+#include "kv/command/moved.h"
 #include "kv/replica/lifecycle.h"
 #include "kv/replica/pins.h"
 #include "kv/replica/read_turns.h"
@@ -37,7 +38,7 @@ class Reads {
         replicas_(replicas),
         data_(data),
         life_(life),
-        remotes_(runtime, peers, leaders),
+        remotes_(runtime, peers, leaders, replicas),
         turns_(runtime),
         writers_(runtime, leaders, replicas, data),
         pins_(runtime, replicas, data, pinned_bytes_max) {}
@@ -57,21 +58,21 @@ class Reads {
                 Callback<ReadResult> done);
   void page_here(ScanRequest request, Micros deadline, Callback<PageReply> done);
 
+  /// The one way to ask a partition for something that changes nothing. If reads_here(), it calls
+  /// `read_here(Asked&&, Callback<T>)`; otherwise a peer gets `asked` (see RemoteReads::ask). It
+  /// turns to a peer if the replica here goes away or refuses with kNoLeader while there is time
+  /// left, and back if this node becomes the leader. The caller repeats what ends in keys_moved().
+  template <class T, class Asked, class ReadHere>
+  void ask_partition(const PartitionRead& read, Asked asked, ReadHere read_here, Callback<T> done) {
+    ask_at<T>(reads_here(read.group, read.fresh), read, std::move(asked), std::move(read_here),
+              std::move(done));
+  }
+  /// Only for a caller that has reasons of its own to ask another node.
+  [[nodiscard]] RemoteReads& remote() { return remotes_; }
   /// Says whether a replica is here, and no other node would answer better.
-  [[nodiscard]] bool reads_here(raft::GroupId group, const Freshness& fresh) const;
+  [[nodiscard]] bool reads_here(raft::GroupId group, const Freshness& fresh = {}) const;
   /// Says whether a read has failed here because the replica was retired, or diverged, meanwhile.
   [[nodiscard]] bool lost_replica(raft::GroupId group, const Error& error) const;
-  /// Returns the callback for a read of the replica here. If that read loses its replica, the
-  /// callback hands `done` to `elsewhere`, which must ask another node.
-  template <class T, class Elsewhere>
-  [[nodiscard]] Callback<T> with_fallback(raft::GroupId group, Callback<T> done,
-                                          Elsewhere elsewhere) const {
-    return [this, group, done = std::move(done),
-            elsewhere = std::move(elsewhere)](Result<T>&& result) mutable {
-      if (!result && lost_replica(group, result.error())) return elsewhere(std::move(done));
-      done(std::move(result));
-    };
-  }
   /// Runs a transaction that only reads on a linearizable view, on the read executor. Needs a
   /// replica here. It fails with kTxnConflict if transactions that write `keys` keep coming.
   void with_view(raft::GroupId group, std::function<KeySet()> keys, Micros deadline,
@@ -109,6 +110,24 @@ class Reads {
   [[nodiscard]] const Pins& pins() const { return pins_; }
 
  private:
+  template <class T, class Asked, class ReadHere>
+  void ask_at(bool here, const PartitionRead& read, Asked asked, ReadHere read_here,
+              Callback<T> done) {
+    if (!here && !life_.serves_reads()) return done(not_serving());
+    Callback<T> answered = [=, this, done = std::move(done)](Result<T>&& result) mutable {
+      if (!result && may_ask_again(read, result.error()))
+        return ask_at<T>(!here && reads_here(read.group, read.fresh), read, std::move(asked),
+                         std::move(read_here), std::move(done));
+      if (result && here && has_other_epoch(read)) return done(keys_moved());
+      done(std::move(result));
+    };
+    here ? read_here(std::move(asked), std::move(answered))
+         : remotes_.ask(read, std::move(asked), std::move(answered));
+  }
+  [[nodiscard]] bool may_ask_again(const PartitionRead& read, const Error& error) const;
+  [[nodiscard]] bool has_other_epoch(const PartitionRead& read) const;
+  [[nodiscard]] static Error not_serving();
+
   /// Reads the state that is applied now, and answers with `Served` as it is given.
   template <class T>
   using Read = std::function<void(const Served&, Callback<T>)>;

@@ -4,37 +4,63 @@
 #include <chrono>
 #include <cstddef>
 #include <memory>
-#include <optional>
-#include <utility>
-#include <variant>
 
+#include "kv/api/codec.h"
+#include "kv/command/bytes.h"
 #include "kv/replica/errors.h"
 #include "kv/replica/read_errors.h"
+#include "kv/replica/request_trace.h"
 #include "net/wire.h"
 
 namespace cairn::kv {
 namespace {
 
-constexpr Micros kAttemptTimeout = std::chrono::milliseconds{1000};
 constexpr Micros kReadRetryAfter = std::chrono::milliseconds{20};
+/// Only a get is sure to be cheap, so any other request may have a longer timeout of its attempts.
+constexpr Micros kGetAttemptTimeoutMax = std::chrono::seconds{1};
+constexpr Micros kFinishListWithin = std::chrono::seconds{1};
 constexpr std::size_t kRemotesMax = 65'536;
 
-/// Refusals that another node, or the same one a little later, would only repeat.
-bool final_refusal(const Refusal& refusal) {
-  const Errc code = refusal.error.code;
-  return code == Errc::kBadRequest || code == Errc::kOverloaded || code == Errc::kCompacted ||
-         is_moved(refusal.error);
+/// Says whether a refusal speaks of the node that gave it, so that another may do better.
+bool concerns_the_node(const Error& refusal) {
+  const Errc code = refusal.code;
+  return (code >= Errc::kNoLeader && code <= Errc::kFenced && !is_moved(refusal)) ||
+         (code >= Errc::kCorrupt && code <= Errc::kInternal);
+}
+
+}  // namespace
+
+std::string encode_relayed(raft::GroupId group, const Request& request) {
+  std::string body;
+  append_le<std::uint32_t>(body, group);
+  return body + encode_for_peer(request);
+}
+
+RemoteReads::RemoteReads(Runtime& runtime, PeerCalls& peers, Leaders& leaders,
+                         const LocalReplicas& replicas)
+    : LeaderCalls(runtime, kReadRetryAfter),
+      runtime_(runtime),
+      peers_(peers),
+      leaders_(leaders),
+      replicas_(replicas) {}
+
+Error RemoteReads::unreadable_answer() {
+  return Error(Errc::kTimeout, "a peer gave an answer of another kind");
+}
+
+std::optional<Reply> RemoteReads::decode_relayed_reply(std::string_view bytes) {
+  Result<Reply> reply = reply_from(bytes);
+  return reply ? std::optional(std::move(*reply)) : std::nullopt;
 }
 
 /// A peer of an earlier release does not say how it served a read. It knows neither `max_age`, for
 /// which it asks a quorum, nor `revision`, for which its answer is of no use.
 template <class T>
-Callback<RpcReply> expecting(const Freshness& fresh, Callback<T> done) {
+Callback<RpcReply> RemoteReads::expecting(const Freshness& fresh, Callback<T> done) {
   return [fresh, done = std::move(done)](Result<RpcReply> reply) {
     if (!reply) return done(reply.error());
     T* const answer = std::get_if<T>(&*reply);
-    if (answer == nullptr)
-      return done(Error(Errc::kTimeout, "a peer gave an answer of another kind"));
+    if (answer == nullptr) return done(unreadable_answer());
     if (fresh.revision != 0 && answer->served.path != ReadPath::kHistory)
       return done(try_again(Errc::kUpgradePending,
                             "the node that has the partition cannot read the past: upgrade it",
@@ -46,19 +72,27 @@ Callback<RpcReply> expecting(const Freshness& fresh, Callback<T> done) {
   };
 }
 
-}  // namespace
-
-RemoteReads::RemoteReads(Runtime& runtime, PeerCalls& peers, Leaders& leaders)
-    : LeaderCalls(runtime, kReadRetryAfter), clock_(runtime), peers_(peers), leaders_(leaders) {}
-
-void RemoteReads::get(const ReadRequest& request, Micros deadline, Callback<ReadResult> done) {
-  ask({request.group, RequestKind::kRead, encode_request(request), request.fresh.eventual, deadline,
-       expecting(request.fresh, std::move(done))});
+void RemoteReads::ask(const PartitionRead& read, const ReadRequest& request,
+                      Callback<ReadResult> done) {
+  begin(read, RequestKind::kRead, encode_request(request), expecting(read.fresh, std::move(done)));
 }
 
-void RemoteReads::page(const ScanRequest& request, Micros deadline, Callback<PageReply> done) {
-  ask({request.group, RequestKind::kScan, encode_request(request), request.fresh.eventual, deadline,
-       expecting(request.fresh, std::move(done))});
+void RemoteReads::ask(const PartitionRead& read, const ScanRequest& request,
+                      Callback<PageReply> done) {
+  begin(read, RequestKind::kScan, encode_request(request), expecting(read.fresh, std::move(done)));
+}
+
+void RemoteReads::relay(const PartitionRead& read, RequestKind kind, std::string body,
+                        Callback<std::string> done) {
+  trace_step(runtime_, "relay", read.group, done);
+  begin(read, kind, std::move(body),
+        [epoch = read.epoch, done = std::move(done)](Result<RpcReply> reply) {
+          if (!reply) return done(reply.error());
+          auto* const bytes = std::get_if<AdminReply>(&*reply);
+          if (bytes == nullptr) return done(unreadable_answer());
+          if (epoch != 0 && bytes->epoch != epoch) return done(keys_moved());
+          done(std::move(bytes->body));
+        });
 }
 
 void RemoteReads::pinned_page(NodeNumber holder, const ScanRequest& request, Micros deadline,
@@ -74,44 +108,76 @@ void RemoteReads::pinned_page(NodeNumber holder, const ScanRequest& request, Mic
 
 void RemoteReads::finish_list(NodeNumber holder, std::uint64_t list) {
   peers_.request(holder, net::Channel::kBulk, RequestKind::kFinishList, encode_list_name(list),
-                 clock_.now() + kAttemptTimeout, [](const std::optional<RpcReply>&) {});
+                 runtime_.now() + kFinishListWithin, [](const std::optional<RpcReply>&) {});
 }
 
-void RemoteReads::ask(Call call) {
-  if (size() >= kRemotesMax) return call.end(error_of(ReadIndexResult::kOverloaded));
-  start(std::make_shared<Call>(std::move(call)));
+void RemoteReads::begin(const PartitionRead& read, RequestKind kind, std::string body,
+                        Callback<RpcReply> done) {
+  if (size() >= kRemotesMax) return done(overloaded("too many requests wait for other nodes"));
+  Micros quarter = (read.deadline - runtime_.now() - read.wait) / 4;
+  if (kind == RequestKind::kRead) quarter = std::min(quarter, kGetAttemptTimeoutMax);
+  start(std::make_shared<Call>(Call{.group = read.group,
+                                    .kind = kind,
+                                    .body = std::move(body),
+                                    .any_replica = read.fresh.eventual,
+                                    .deadline = read.deadline,
+                                    .overlap_after = read.wait + std::max(quarter, kOverlapPause),
+                                    .done = std::move(done)}));
 }
 
 NodeNumber RemoteReads::target(const Call& call) const {
-  const NodeNumber leader = call.any_replica ? raft::kNobody : leaders_.leader_of(call.group);
-  return leader != raft::kNobody ? leader : leaders_.any_member(call.group, call.attempts);
+  const NodeNumber leader = leaders_.leader_of(call.group);
+  const Replica* const here = replicas_.find(call.group);
+  const bool peer_leads = leader != raft::kNobody && (here == nullptr || !here->leads());
+  const bool needs_leader = !call.any_replica || !call.awaited.empty();
+  if (needs_leader && peer_leads && !call.awaits(leader)) return leader;
+  for (unsigned skipped = 0; skipped <= call.awaited.size(); ++skipped) {
+    const NodeNumber member = leaders_.any_member(call.group, call.attempts + skipped);
+    if (!call.awaits(member)) return member;
+  }
+  return raft::kNobody;
 }
 
 void RemoteReads::send(const CallPtr& call, NodeNumber to) {
-  const bool scan = call->kind == RequestKind::kScan;
-  const net::Channel channel = scan ? net::Channel::kBulk : net::Channel::kControl;
-  const Micros deadline =
-      scan ? call->deadline : std::min(call->deadline, call->idle_since + kAttemptTimeout);
-  peers_.request(to, channel, call->kind, call->body, deadline,
-                 [this, call, to](std::optional<RpcReply> reply) {
-                   attempt_ended(*call);
-                   if (call->ended()) return;
-                   if (auto* page = reply ? std::get_if<PageReply>(&*reply) : nullptr)
-                     page->from = to;
-                   const auto* refusal = reply ? std::get_if<Refusal>(&*reply) : nullptr;
-                   if (reply && refusal == nullptr) return call->end(std::move(*reply));
-                   if (refusal != nullptr &&
-                       (final_refusal(*refusal) || explains_timeout(*call, refusal->error)))
-                     return call->end(refusal->error);
-                   leaders_.redirected(call->group, to, refusal != nullptr ? refusal->leader : 0);
-                 });
+  const auto channel =
+      call->kind == RequestKind::kRead ? net::Channel::kControl : net::Channel::kBulk;
+  call->leader = leaders_.leader_of(call->group);
+  peers_.request(
+      to, channel, call->kind, call->body, call->deadline,
+      [this, call, to](std::optional<RpcReply> reply) { answered(*call, to, std::move(reply)); });
+}
+
+void RemoteReads::answered(Call& call, NodeNumber from, std::optional<RpcReply> reply) {
+  attempt_ended(call, from);
+  if (call.ended()) return;
+  if (auto* page = reply ? std::get_if<PageReply>(&*reply) : nullptr) page->from = from;
+  const auto* refusal = reply ? std::get_if<Refusal>(&*reply) : nullptr;
+  if (reply && refusal == nullptr) return call.end(std::move(*reply));
+  if (refusal != nullptr) {
+    const Error& error = refusal->error;
+    if (error.code == Errc::kOverloaded && !call.awaited.empty()) return;
+    if (!concerns_the_node(error) || explains_timeout(call, error)) return call.end(error);
+  }
+  leaders_.redirected(call.group, from, refusal != nullptr ? refusal->leader : raft::kNobody);
+}
+
+bool RemoteReads::has_better_target(const Call& call) const {
+  const NodeNumber leader = leaders_.leader_of(call.group);
+  return leader != raft::kNobody && leader != call.leader && !call.awaits(leader);
+}
+
+bool RemoteReads::belongs_here(const Call& call) const {
+  const Replica* const here = replicas_.find(call.group);
+  return here != nullptr && here->serves();
 }
 
 Error RemoteReads::overdue(const Call& call) const {
-  if (leaders_.leader_of(call.group) == raft::kNobody)
-    return leaders_.naming(call.group, no_leader());
-  // A scan has one attempt for as long as its peer is connected and does not refuse it.
-  const bool slow = call.kind == RequestKind::kScan && call.attempts == 1;
+  const NodeNumber leader = leaders_.leader_of(call.group);
+  if (call.kind != RequestKind::kRead && call.kind != RequestKind::kScan)
+    return leaders_.naming(call.group, no_leader("no replica of the partition answered in time"));
+  if (leader == raft::kNobody) return leaders_.naming(call.group, no_leader());
+  // The first node that was asked is alive, and has been reading all the time.
+  const bool slow = call.kind == RequestKind::kScan && call.awaits(call.first_asked);
   return leaders_.naming(call.group, slow ? read_too_slow() : error_of(ReadIndexResult::kTimeout));
 }
 

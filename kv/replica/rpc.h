@@ -32,7 +32,7 @@ enum class RequestKind : std::uint16_t {
   kCompare = 11,     // StateComparison -> StateReport
   kPartitions = 12,  // numbers of partitions -> what the node knows of those that it holds
   kBackup = 16,
-  kRelayed = 17,     // a Request that changes nothing -> its Reply: kv/node/peers/request_relay.h
+  kRelayed = 17,     // a Request that changes nothing -> its Reply: kv/node/requests.h
   kFinishList = 18,  // the name of a list whose pins may go -> nothing
   kPolicy = 22,      // an auth revision -> a newer policy, if there is one: kv/access/policy_copy.h
   kQuota = 24,       // QuotaAsk -> QuotaRecords: kv/limits/quota_partitions.h

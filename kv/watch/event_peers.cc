@@ -9,16 +9,10 @@
 #include "kv/api/peer_message.h"
 #include "kv/command/bytes.h"
 #include "kv/command/moved.h"
+#include "kv/replica/remote_reads.h"
 
 namespace cairn::kv {
 namespace {
-
-/// The body of a RequestKind::kRelayed.
-std::string relayed_events_request(raft::GroupId group, const EventsRequest& request) {
-  std::string body;
-  append_le<std::uint32_t>(body, group);
-  return body + encode_for_peer(request);
-}
 
 std::optional<EventBatch> batch_in(const RpcReply& reply) {
   const auto* bytes = std::get_if<AdminReply>(&reply);
@@ -58,7 +52,7 @@ void EventPeers::ask(raft::GroupId group, const EventsRequest& request, Micros p
   if (!usual) append_sized(head, encode_peer_message(terms));
   ask_next(std::make_shared<Round>(Round{.group = group,
                                          .kind = usual ? RequestKind::kRelayed : RequestKind::kPoll,
-                                         .body = head + relayed_events_request(group, request),
+                                         .body = head + encode_relayed(group, request),
                                          .each = request.wait + patience,
                                          .wanted = std::move(wanted),
                                          .done = std::move(done),
@@ -102,9 +96,8 @@ void EventPeers::note_reply(Round& round, NodeNumber from,
 void EventPeers::tell_replicas(raft::GroupId group, const EventsRequest& request, Micros patience) {
   for (const NodeNumber node : nodes_to_ask(group)) {
     if (!should_have_replica(group, node)) continue;
-    peers_.request(node, net::Channel::kBulk, RequestKind::kRelayed,
-                   relayed_events_request(group, request), runtime_.now() + patience,
-                   [](const std::optional<RpcReply>&) {});
+    peers_.request(node, net::Channel::kBulk, RequestKind::kRelayed, encode_relayed(group, request),
+                   runtime_.now() + patience, [](const std::optional<RpcReply>&) {});
   }
 }
 

@@ -90,43 +90,33 @@ void LeaseBranches::visit(std::vector<std::uint32_t> branches, std::uint32_t sin
 
 void LeaseBranches::count_partitions(Micros deadline, Callback<std::uint32_t> done) {
   if (!levels_.others_may_span()) return done(routes_.partitions());
-  if (calls_.readable_here(kMetadataGroup)) {
-    const auto again = std::bind_front(&LeaseBranches::count_partitions, this, deadline);
-    return calls_.count_partitions(
-        deadline, calls_.reads().with_fallback(kMetadataGroup, std::move(done), again));
-  }
-  if (auto refused = calls_.refuse_now()) return done(std::move(*refused));
-  relay_.ask(kMetadataGroup, RequestKind::kLeaseDetails,
-             encode_peer_message(DetailsRequest{kMetadataGroup}), deadline,
-             [done = std::move(done)](const Result<std::string>& bytes) {
-               if (!bytes) return done(bytes.error());
-               const auto count = decode_peer_message<PartitionCount>(*bytes);
-               count ? done(count->partitions) : done(no_leader("a peer's answer cannot be read"));
-             });
+  const auto decode = [](std::string_view bytes) {
+    const auto count = decode_peer_message<PartitionCount>(bytes);
+    return count ? std::optional(count->partitions) : std::nullopt;
+  };
+  const PeerQuery<std::uint32_t> query{RequestKind::kLeaseDetails,
+                                       encode_peer_message(DetailsRequest{kMetadataGroup}), decode};
+  const auto here = [this, deadline](const auto& /*query*/, Callback<std::uint32_t> answer) {
+    calls_.count_partitions(deadline, std::move(answer));
+  };
+  calls_.reads().ask_partition({kMetadataGroup, deadline}, query, here, std::move(done));
 }
 
 void LeaseBranches::read(raft::GroupId group, LeaseId id, bool with_keys, Micros deadline,
                          LeaseCalls::Done done) {
-  if (calls_.readable_here(group)) {
-    const auto again = std::bind_front(&LeaseBranches::read, this, group, id, with_keys, deadline);
-    return calls_.read_lease(group, id, deadline,
-                             calls_.reads().with_fallback(group, std::move(done), again),
-                             with_keys);
-  }
-  if (auto refused = calls_.refuse_now()) return done(std::move(*refused));
-  relay_.ask(
-      group, RequestKind::kLeaseDetails, encode_peer_message(DetailsRequest{group, id, with_keys}),
-      deadline, [done = std::move(done)](const Result<std::string>& bytes) {
-        if (!bytes) return done(bytes.error());
-        std::optional<LeaseReport> report = decode_lease_details(*bytes);
-        report ? done(std::move(*report)) : done(no_leader("a peer's answer cannot be read"));
-      });
+  const PeerQuery<LeaseReport> query{RequestKind::kLeaseDetails,
+                                     encode_peer_message(DetailsRequest{group, id, with_keys}),
+                                     decode_lease_details};
+  const auto here = [=, this](const auto& /*query*/, LeaseCalls::Done answer) {
+    calls_.read_lease(group, id, deadline, std::move(answer), with_keys);
+  };
+  calls_.reads().ask_partition({group, deadline}, query, here, std::move(done));
 }
 
 void LeaseBranches::serve_peer(std::string_view body, Micros deadline, Callback<std::string> done) {
   const auto asked = decode_peer_message<DetailsRequest>(body);
   if (!asked) return done(asked.error());
-  if (!calls_.readable_here(asked->group)) return done(no_leader());
+  if (!calls_.reads().reads_here(asked->group)) return done(no_leader());
   if (asked->group == kMetadataGroup)
     return calls_.count_partitions(deadline, [done](const Result<std::uint32_t>& count) {
       count ? done(encode_peer_message(PartitionCount{*count}, true)) : done(count.error());

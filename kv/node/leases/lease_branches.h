@@ -15,7 +15,6 @@
 #include "kv/command/lease_command.h"
 #include "kv/node/leases/lease_calls.h"
 #include "kv/node/peers/feature_levels.h"
-#include "kv/node/peers/request_relay.h"
 #include "kv/replica/fan_out.h"
 #include "kv/replica/roles.h"
 #include "kv/replica/routes.h"
@@ -25,8 +24,8 @@ namespace cairn::kv {
 class LeaseBranches {
  public:
   LeaseBranches(Runtime& runtime, const Routes& routes, const FeatureLevels& levels,
-                RequestRelay& relay, LeaseCalls& calls)
-      : runtime_(runtime), routes_(routes), levels_(levels), relay_(relay), calls_(calls) {}
+                LeaseCalls& calls)
+      : runtime_(runtime), routes_(routes), levels_(levels), calls_(calls) {}
 
   /// Says whether leases can have such branches in this cluster.
   [[nodiscard]] bool in_use() const {
@@ -80,7 +79,6 @@ class LeaseBranches {
   Runtime& runtime_;
   const Routes& routes_;
   const FeatureLevels& levels_;
-  RequestRelay& relay_;
   LeaseCalls& calls_;
   std::deque<Place> to_tend_;
   std::set<Place> tending_;  // those that wait, and those under way

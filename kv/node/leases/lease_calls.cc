@@ -62,12 +62,6 @@ void LeaseCalls::send(raft::GroupId group, const LeaseCommand& command, Micros d
   writes_.submit(group, std::move(carrier), deadline, std::move(answered));
 }
 
-bool LeaseCalls::readable_here(raft::GroupId group) const {
-  const Replica* const replica = replicas_.find(group);
-  return !life_.ended() && replica != nullptr && replica->may_show() && storage_.has_engine() &&
-         !leaders_.left_behind(group);
-}
-
 void LeaseCalls::read_lease(raft::GroupId group, LeaseId id, Micros deadline, Done done,
                             bool with_keys) {
   reads_.await(group, {}, deadline, [=, this, done = std::move(done)](std::optional<Error> error) {

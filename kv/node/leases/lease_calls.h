@@ -11,7 +11,6 @@
 #include "kv/cluster/membership.h"
 #include "kv/command/lease_command.h"
 #include "kv/node/disk/node_storage.h"
-#include "kv/node/peers/replica_set.h"
 #include "kv/node/runtime/node_runtime.h"
 #include "kv/node/serve/writes.h"
 #include "kv/replica/lifecycle.h"
@@ -27,14 +26,11 @@ class LeaseCalls {
   using Done = Callback<LeaseReport>;
 
   LeaseCalls(const Lifecycle& life, NodeRuntime& runtime, const Membership& membership,
-             NodeStorage& storage, const ReplicaSet& replicas, const Leaders& leaders, Reads& reads,
-             Writes& writes)
+             NodeStorage& storage, Reads& reads, Writes& writes)
       : life_(life),
         runtime_(runtime),
         membership_(membership),
         storage_(storage),
-        replicas_(replicas),
-        leaders_(leaders),
         reads_(reads),
         writes_(writes) {}
 
@@ -47,9 +43,7 @@ class LeaseCalls {
   void send(raft::GroupId group, const LeaseCommand& command, Micros deadline, Done done,
             std::string idempotency_key = {});
 
-  /// Says whether the replica here can answer reads; if not, they are for the RequestRelay.
-  [[nodiscard]] bool readable_here(raft::GroupId group) const;
-  [[nodiscard]] const Reads& reads() const { return reads_; }
+  [[nodiscard]] Reads& reads() { return reads_; }
   /// These two read the replica here, linearizably.
   void read_lease(raft::GroupId group, LeaseId id, Micros deadline, Done done,
                   bool with_keys = true);
@@ -74,8 +68,6 @@ class LeaseCalls {
   NodeRuntime& runtime_;
   const Membership& membership_;
   NodeStorage& storage_;
-  const ReplicaSet& replicas_;
-  const Leaders& leaders_;
   Reads& reads_;
   Writes& writes_;
   std::map<std::uint64_t, Callback<void>> pausing_;

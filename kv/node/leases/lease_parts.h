@@ -17,13 +17,13 @@ namespace cairn::kv {
 struct LeaseParts : MemberParts {
   LeaseParts(const NodeSeams& seams, Options options);
 
-  LeaseCalls lease_calls{life, runtime, membership, storage, replicas, router, reads, writes};
-  LeaseBranches lease_branches{runtime, routes, levels, relay, lease_calls};
+  LeaseCalls lease_calls{life, runtime, membership, storage, reads, writes};
+  LeaseBranches lease_branches{runtime, routes, levels, lease_calls};
   LeaseExpiry lease_expiry{life, runtime, storage, replicas, driver, lease_branches};
   KeepAlives keep_alives{runtime, lease_calls};
-  LeaseService leases{runtime, ticker, routes, relay, lease_calls, keep_alives, lease_branches};
-  LockWaiters lock_waiters{runtime, storage, relay, lease_calls};
-  LockService locks{runtime, ticker, routes, relay, lease_calls, lock_waiters};
+  LeaseService leases{runtime, ticker, routes, lease_calls, keep_alives, lease_branches};
+  LockWaiters lock_waiters{runtime, storage, reads, map_waits};
+  LockService locks{runtime, ticker, routes, map_waits, lease_calls, lock_waiters};
   Prerequisites prerequisites{runtime, routes, writes, lease_calls, leases};
   FencedQueries fenced_queries{ticker, prerequisites, queries};
   HoldingsMonitor holdings{runtime, routes, storage, replicas, access.copy, waiting_places()};

@@ -194,16 +194,10 @@ void LeaseService::keep_alive_for(LeaseId id, std::chrono::milliseconds ttl, Mic
 }
 
 void LeaseService::inspect(raft::GroupId group, LeaseId id, Micros deadline, Callback<Lease> done) {
-  if (calls_.readable_here(group)) {
-    const auto again = std::bind_front(&LeaseService::inspect, this, group, id, deadline);
-    return inspect_here(group, id, deadline,
-                        calls_.reads().with_fallback(group, std::move(done), again));
-  }
-  relay_.ask(group, LeaseRequest{.id = id}, deadline,
-             [done = std::move(done)](Result<Reply> reply) {
-               if (!reply) return done(std::move(reply).error());
-               done(std::get<Lease>(std::move(*reply)));
-             });
+  const auto here = [=, this](const LeaseRequest& /*asked*/, Callback<Lease> answer) {
+    inspect_here(group, id, deadline, std::move(answer));
+  };
+  calls_.reads().ask_partition({group, deadline}, LeaseRequest{.id = id}, here, std::move(done));
 }
 
 void LeaseService::inspect_here(raft::GroupId group, LeaseId id, Micros deadline,

@@ -10,7 +10,6 @@
 #include "kv/node/leases/keep_alives.h"
 #include "kv/node/leases/lease_branches.h"
 #include "kv/node/leases/lease_calls.h"
-#include "kv/node/peers/request_relay.h"
 #include "kv/node/runtime/ticker.h"
 #include "kv/replica/roles.h"
 #include "kv/replica/routes.h"
@@ -19,12 +18,11 @@ namespace cairn::kv {
 
 class LeaseService {
  public:
-  LeaseService(Runtime& runtime, Ticker& ticker, const Routes& routes, RequestRelay& relay,
-               LeaseCalls& calls, KeepAlives& keep_alives, LeaseBranches& branches)
+  LeaseService(Runtime& runtime, Ticker& ticker, const Routes& routes, LeaseCalls& calls,
+               KeepAlives& keep_alives, LeaseBranches& branches)
       : runtime_(runtime),
         ticker_(ticker),
         routes_(routes),
-        relay_(relay),
         calls_(calls),
         keep_alives_(keep_alives),
         branches_(branches) {}
@@ -66,7 +64,6 @@ class LeaseService {
   Runtime& runtime_;
   Ticker& ticker_;
   const Routes& routes_;
-  RequestRelay& relay_;
   LeaseCalls& calls_;
   KeepAlives& keep_alives_;
   LeaseBranches& branches_;

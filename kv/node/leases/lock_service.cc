@@ -16,7 +16,6 @@ namespace {
 /// A replica that is cut off sees no change, so an observer asks a quorum again this often.
 constexpr std::chrono::seconds kInspectAgainAfter{2};
 constexpr Micros kAcquireAgainAfter = std::chrono::milliseconds{100};
-constexpr Micros kFollowLockAfter = std::chrono::milliseconds{25};
 
 LockState state_of(const std::string& name, const LeaseReport& report, bool granted = false) {
   LockState state = lock_state_of(name, report.lock);
@@ -115,24 +114,22 @@ void LockService::as_holder(LockRequest&& request, Warrant warrant, Callback<Loc
 void LockService::inspect(CallId id) {
   Call& call = open_.at(id);
   call.group = routes_.group_of(call.request.name);
-  const std::string name = call.request.name;
+  const LockRequest look{.name = call.request.name};
   const Micros deadline = ticker_.deadline_of(call.request.timeout);
-  if (calls_.readable_here(call.group)) {
-    const auto was_read = [this, id, name, group = call.group](Result<LeaseReport> report) {
-      if (report) return inspected(id, state_of(name, *report));
-      if (find(id) != nullptr && calls_.reads().lost_replica(group, report.error()))
-        return inspect(id);
-      inspected(id, std::move(report).error());
-    };
-    return calls_.read_lock(call.group, name, deadline, was_read);
-  }
+  const auto here = [this, deadline, group = call.group](const LockRequest& asked,
+                                                         Callback<LockState> answer) {
+    calls_.read_lock(
+        group, asked.name, deadline,
+        [name = asked.name, answer = std::move(answer)](const Result<LeaseReport>& report) {
+          report ? answer(state_of(name, *report)) : answer(report.error());
+        });
+  };
+  const Callback<LockState> done = std::bind_front(&LockService::inspected, this, id);
+  if (!call.relayed) return calls_.reads().ask_partition({call.group, deadline}, look, here, done);
+  if (calls_.reads().reads_here(call.group)) return here(look, done);
   // The peer's map may have the lock in another group than this node's.
   const bool may_move = routes_.resharding() || routes_.epoch() != PartitionMap::kFoundingEpoch;
-  if (call.relayed) return finish(id, may_move ? keys_moved() : no_leader());
-  relay_.ask(call.group, LockRequest{.name = name}, deadline, [this, id](Result<Reply> reply) {
-    if (!reply) return inspected(id, std::move(reply).error());
-    inspected(id, std::get<LockState>(std::move(*reply)));
-  });
+  finish(id, may_move ? keys_moved() : no_leader());
 }
 
 void LockService::inspected(CallId id, Result<LockState> state) {
@@ -171,8 +168,8 @@ void LockService::acquire_answered(CallId id, const Result<LeaseReport>& report)
       return finish(id, report.error());
     // Lease time stands still without a leader, so the place may well outlast the trouble.
     call->asleep = true;
-    return runtime_.after(is_moved(report) ? kFollowLockAfter : kAcquireAgainAfter,
-                          [this, id] { resume(id); });
+    if (is_moved(report)) return map_waits_.wait([this, id](bool /*again*/) { resume(id); });
+    return runtime_.after(kAcquireAgainAfter, [this, id] { resume(id); });
   }
   if (call->request.stop.stop_requested()) return leave(id);
   const bool granted = is_granted(call->claim, *report);
@@ -212,23 +209,19 @@ void LockService::resume(CallId id) {
 }
 
 void LockService::leave(CallId id) {
-  leave_by(id, ticker_.deadline_of(open_.at(id).request.timeout));
-}
-
-void LockService::leave_by(CallId id, Micros deadline) {
   const Call& call = open_.at(id);
   const bool stopped = call.request.stop.stop_requested();
   const LeaseCommand command{.kind = LeaseCommand::Kind::kLeave,
                              .flag = stopped,
                              .name = call.request.name,
                              .claim = {.ticket = call.claim.ticket, .attempt = call.claim.attempt}};
-  const auto left = [this, id, stopped, deadline](const Result<LeaseReport>& report) {
+  const Micros deadline = ticker_.deadline_of(call.request.timeout);
+  const auto send = [this, command, deadline](LeaseCalls::Done sent) {
+    calls_.send(routes_.group_of(command.name), command, deadline, std::move(sent));
+  };
+  const auto left = [this, id, stopped](const Result<LeaseReport>& report) {
     const Call* const leaver = find(id);
     if (leaver == nullptr) return;
-    if (is_moved(report) && runtime_.now() + kFollowLockAfter < deadline)
-      return runtime_.after(kFollowLockAfter, [this, id, deadline] {
-        if (find(id) != nullptr) leave_by(id, deadline);
-      });
     const bool granted = report && is_granted(leaver->claim, *report);
     if (stopped)
       return finish(id, wait_cancelled(report && !granted ? Committed::kNo : Committed::kUnknown));
@@ -240,7 +233,7 @@ void LockService::leave_by(CallId id, Micros deadline) {
     if (granted && leaver->request.stop.stop_requested()) return leave(id);
     finish(id, state_of(leaver->request.name, *report, granted));
   };
-  calls_.send(routes_.group_of(call.request.name), command, deadline, left);
+  map_waits_.repeat<LeaseReport>(deadline, send, left);
 }
 
 void LockService::finish(CallId id, Result<LockState> result) {

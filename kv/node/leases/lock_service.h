@@ -16,9 +16,9 @@
 #include "kv/command/lease_command.h"
 #include "kv/node/leases/lease_calls.h"
 #include "kv/node/leases/lock_waiters.h"
-#include "kv/node/peers/request_relay.h"
 #include "kv/node/runtime/node_runtime.h"
 #include "kv/node/runtime/ticker.h"
+#include "kv/replica/map_waits.h"
 #include "kv/replica/routes.h"
 
 namespace cairn::kv {
@@ -27,12 +27,12 @@ class LockService {
  public:
   static constexpr std::size_t kCallsMax = 65'536;
 
-  LockService(NodeRuntime& runtime, Ticker& ticker, const Routes& routes, RequestRelay& relay,
+  LockService(NodeRuntime& runtime, Ticker& ticker, const Routes& routes, MapWaits& map_waits,
               LeaseCalls& calls, LockWaiters& watch)
       : runtime_(runtime),
         ticker_(ticker),
         routes_(routes),
-        relay_(relay),
+        map_waits_(map_waits),
         calls_(calls),
         watch_(watch) {}
 
@@ -68,7 +68,6 @@ class LockService {
   void acquire_answered(CallId id, const Result<LeaseReport>& report);
   void await_turn(CallId id, const LeaseReport& report);
   void leave(CallId id);
-  void leave_by(CallId id, Micros deadline);
   /// Takes the next step of a call that is asleep.
   void resume(CallId id);
   void finish(CallId id, Result<LockState> result);
@@ -78,7 +77,7 @@ class LockService {
   NodeRuntime& runtime_;
   Ticker& ticker_;
   const Routes& routes_;
-  RequestRelay& relay_;
+  MapWaits& map_waits_;
   LeaseCalls& calls_;
   LockWaiters& watch_;
 

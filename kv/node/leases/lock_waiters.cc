@@ -13,8 +13,6 @@ namespace {
 
 /// A relayed wait has this much time for its way and its reads.
 constexpr Micros kRelayedWaitSlack = std::chrono::seconds{1};
-/// A replica that does not own the lock will show no change of it.
-constexpr Micros kMovedLockPause = std::chrono::milliseconds{100};
 
 bool fulfils(const std::optional<LeaseReport>& report, const LockWaiters::Waiter& waiter) {
   if (!report || report->revision < waiter.seen) return false;
@@ -33,20 +31,28 @@ void LockWaiters::await(raft::GroupId group, const std::string& name, Waiter wai
   const Waiter& added = lock.waiters.emplace(id, std::move(waiter)).first->second;
   const auto look_again = [this, name, id] { wake(name, id, false); };
   runtime_.after(time, look_again);
-  if (calls_.readable_here(group)) {
+  // A replica that does not own the lock will show no change of it.
+  const auto follow_lock = [this, look_again] {
+    map_waits_.wait([look_again](bool again) {
+      if (again) look_again();
+    });
+  };
+  if (reads_.reads_here(group)) {
     if (!lock.report) refresh(name, lock);
-    if (!lock.report) runtime_.after(kMovedLockPause, look_again);
+    if (!lock.report) follow_lock();
     if (fulfils(lock.report, added)) wake(name, id, true);
     return;
   }
   const LockRequest inspect{.name = name,
                             .wait = std::chrono::ceil<std::chrono::milliseconds>(time),
                             .token = added.token};
-  relay_.ask(group, inspect, until + kRelayedWaitSlack,
-             [this, look_again](const Result<Reply>& reply) {
-               if (reply) look_again();
-               if (is_moved(reply)) runtime_.after(kMovedLockPause, look_again);
-             });
+  const Callback<LockState> answered = [this, group, look_again,
+                                        follow_lock](const Result<LockState>& lock_there) {
+    if (is_moved(lock_there)) return follow_lock();
+    if (lock_there || reads_.reads_here(group)) look_again();
+  };
+  reads_.remote().ask({.group = group, .deadline = until + kRelayedWaitSlack, .wait = time},
+                      inspect, answered);
 }
 
 void LockWaiters::look(const std::vector<ApplyResult>& applied) {
@@ -66,7 +72,7 @@ void LockWaiters::look(const std::vector<ApplyResult>& applied) {
 }
 
 bool LockWaiters::refresh(const std::string& name, Watched& lock) {
-  if (!calls_.readable_here(lock.group)) {
+  if (!storage_.has_engine() || !reads_.reads_here(lock.group)) {
     lock.report.reset();
     return false;
   }

@@ -11,8 +11,8 @@
 
 #include "kv/command/lease_command.h"
 #include "kv/node/disk/node_storage.h"
-#include "kv/node/leases/lease_calls.h"
-#include "kv/node/peers/request_relay.h"
+#include "kv/replica/map_waits.h"
+#include "kv/replica/reads.h"
 #include "kv/replica/roles.h"
 
 namespace cairn::kv {
@@ -28,8 +28,8 @@ class LockWaiters {
     std::function<void(const LeaseReport*)> wake{};
   };
 
-  LockWaiters(Runtime& runtime, NodeStorage& storage, RequestRelay& relay, const LeaseCalls& calls)
-      : runtime_(runtime), storage_(storage), relay_(relay), calls_(calls) {}
+  LockWaiters(Runtime& runtime, NodeStorage& storage, Reads& reads, MapWaits& map_waits)
+      : runtime_(runtime), storage_(storage), reads_(reads), map_waits_(map_waits) {}
 
   /// Wakes the waiter when the lock may have changed, and at `until` in any case.
   void await(raft::GroupId group, const std::string& name, Waiter waiter, Micros until);
@@ -50,8 +50,8 @@ class LockWaiters {
 
   Runtime& runtime_;
   NodeStorage& storage_;
-  RequestRelay& relay_;
-  const LeaseCalls& calls_;
+  Reads& reads_;
+  MapWaits& map_waits_;
   std::map<std::string, Watched> watched_;
   std::uint64_t last_id_ = 0;
 };

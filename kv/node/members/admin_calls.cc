@@ -116,7 +116,7 @@ NodeNumber AdminCalls::target(const Call& call) const {
 
 void AdminCalls::send(const CallPtr& call, NodeNumber to) {
   const auto answered = [this, call, to](std::optional<RpcReply> reply) {
-    attempt_ended(*call);
+    attempt_ended(*call, to);
     if (!reply) return call->end(unknown_outcome());
     const auto* refusal = std::get_if<Refusal>(&*reply);
     if (refusal == nullptr) return call->end(std::move(*reply));
@@ -128,7 +128,7 @@ void AdminCalls::send(const CallPtr& call, NodeNumber to) {
       call->end(Error(Errc::kBadRequest, "the request does not decode"));
   } else if (!requests_.try_request(to, net::Channel::kControl, call->kind, call->body,
                                     call->deadline, answered)) {
-    attempt_ended(*call);
+    attempt_ended(*call, to);
   }
 }
 
@@ -137,7 +137,7 @@ Error AdminCalls::overdue(const Call& /*call*/) const {
 }
 
 Error AdminCalls::given_up(const Call& call, const Error& why) const {
-  return call.under_way ? unknown_outcome() : why;
+  return call.awaited.empty() ? why : unknown_outcome();
 }
 
 }  // namespace cairn::kv

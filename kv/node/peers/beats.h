@@ -5,6 +5,7 @@
 #include <chrono>
 #include <cstdint>
 #include <map>
+#include <utility>
 #include <vector>
 
 namespace cairn::kv {
@@ -13,22 +14,30 @@ class Beats {
  public:
   using Micros = std::chrono::microseconds;
 
-  void heard(std::uint64_t node, Micros now) { heard_[node] = now; }
+  void heard(std::uint64_t node, Micros now) { heard_[node] = {now}; }
   void lost(std::uint64_t node) { heard_.erase(node); }
 
   /// Who was heard once, but not for `patience`; said once, until heard again.
   [[nodiscard]] std::vector<std::uint64_t> gone_silent(Micros now, Micros patience) {
     std::vector<std::uint64_t> silent;
-    std::erase_if(heard_, [&](const auto& heard) {
-      if (now - heard.second <= patience) return false;
-      silent.push_back(heard.first);
-      return true;
-    });
+    for (auto& [node, last] : heard_)
+      if (now - last.at > patience && !std::exchange(last.reported, true)) silent.push_back(node);
     return silent;
   }
 
+  /// Says whether a connected node seems frozen or cut off. A running one gossips once a second.
+  [[nodiscard]] bool is_silent(std::uint64_t node, Micros now) const {
+    constexpr Micros kSilentAfter = std::chrono::milliseconds{1500};
+    const auto last = heard_.find(node);
+    return last != heard_.end() && now - last->second.at > kSilentAfter;
+  }
+
  private:
-  std::map<std::uint64_t, Micros> heard_;
+  struct Heard {
+    Micros at{0};
+    bool reported = false;  // by gone_silent()
+  };
+  std::map<std::uint64_t, Heard> heard_;
 };
 
 }  // namespace cairn::kv

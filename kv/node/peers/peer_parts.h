@@ -11,7 +11,6 @@
 #include "kv/node/peers/peer_requests.h"
 #include "kv/node/peers/refusals.h"
 #include "kv/node/peers/replica_set.h"
-#include "kv/node/peers/request_relay.h"
 #include "kv/node/peers/router.h"
 #include "kv/replica/forwarder.h"
 #include "kv/replica/map_waits.h"
@@ -28,7 +27,7 @@ struct PeerParts : DiskParts {
   Beats beats;
   Refusals refusals;
   PeerLinks links{runtime, membership};
-  PeerRequests requests{runtime, ticker, links};
+  PeerRequests requests{runtime, ticker, links, beats};
   FeatureLevels levels = FeatureLevels(
       runtime.self(), runtime.options().feature_level, membership.record(),
       std::bind_front(&PeerLinks::is_connected, &links), *runtime.seams().clock, runtime.lines());
@@ -37,7 +36,6 @@ struct PeerParts : DiskParts {
   Forwarder forwarder{runtime, router};
   Reads reads{
       runtime, requests, router, replicas, storage, life, runtime.options().memory_bytes / 4};
-  RequestRelay relay{runtime, requests, router, runtime.self()};
   LeaderGossip gossip{runtime, membership, routes, replicas, links, forwarder};
 };
 

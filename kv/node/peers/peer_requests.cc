@@ -9,6 +9,18 @@
 #include <vector>
 
 namespace cairn::kv {
+namespace {
+
+/// All peers seem silent to a node that has just been paused itself, so each gets time to answer.
+constexpr Micros kSilentPeerAnswersWithin = std::chrono::milliseconds{250};
+
+bool any_replica_answers(RequestKind kind) {
+  using enum RequestKind;
+  return kind == kRead || kind == kScan || kind == kRelayed || kind == kPoll || kind == kQuota ||
+         kind == kProgress || kind == kLeaseDetails || kind == kBackupCut;
+}
+
+}  // namespace
 
 bool PeerRequests::try_request(NodeNumber to, net::Channel channel, RequestKind kind,
                                std::string body, Micros deadline, Replied done) {
@@ -21,7 +33,8 @@ bool PeerRequests::try_request(NodeNumber to, net::Channel channel, RequestKind 
       std::clamp<long long>(left, 1, std::numeric_limits<std::uint32_t>::max()));
   message.body = std::move(body);
   if (!links_.send(to, channel, net::PeerMessage(std::move(message)))) return false;
-  open_.emplace(last_request_, Open{to, channel, deadline, std::move(done), now});
+  open_.emplace(last_request_,
+                Open{to, channel, deadline, std::move(done), now, any_replica_answers(kind)});
   ticker_.wake_after(1);
   return true;
 }
@@ -49,7 +62,11 @@ void PeerRequests::on_down(NodeNumber peer, net::Channel channel) {
 }
 
 void PeerRequests::tick() {
-  end_if([now = runtime_.now()](const Open& open) { return open.deadline <= now; });
+  end_if([this, now = runtime_.now()](const Open& open) {
+    return open.deadline <= now ||
+           (open.ends_in_silence && open.sent + kSilentPeerAnswersWithin <= now &&
+            beats_.is_silent(open.to, now));
+  });
 }
 
 void PeerRequests::end_all(const Error& /*error*/) {

@@ -1,5 +1,6 @@
 // Matches replies to this node's requests. Each request ends once: with its reply, with the loss of
-// its connection, or at its deadline.
+// its connection, or at its deadline. One that another node could answer as well also ends when its
+// peer falls silent.
 #pragma once
 
 #include <cstdint>
@@ -10,6 +11,7 @@
 #include <utility>
 
 #include "kv/cluster/placement/cluster_record.h"
+#include "kv/node/peers/beats.h"
 #include "kv/node/peers/peer_links.h"
 #include "kv/node/runtime/node_runtime.h"
 #include "kv/node/runtime/ticker.h"
@@ -21,8 +23,8 @@ namespace cairn::kv {
 
 class PeerRequests final : public PeerCalls {
  public:
-  PeerRequests(NodeRuntime& runtime, Ticker& ticker, PeerLinks& links)
-      : runtime_(runtime), ticker_(ticker), links_(links) {}
+  PeerRequests(NodeRuntime& runtime, Ticker& ticker, PeerLinks& links, const Beats& beats)
+      : runtime_(runtime), ticker_(ticker), links_(links), beats_(beats) {}
 
   /// Makes the request ids of this boot differ from those of every other one. A peer replies on
   /// whichever connection it has by then, so a reply to an earlier boot can arrive in this one.
@@ -41,6 +43,9 @@ class PeerRequests final : public PeerCalls {
     heard_ = std::move(heard);
   }
   void on_reply(NodeNumber from, const net::Reply& message);
+  [[nodiscard]] bool is_silent(NodeNumber peer) const {
+    return beats_.is_silent(peer, runtime_.now());
+  }
   void on_down(NodeNumber peer, net::Channel channel);
   void tick();
   void end_all(const Error& /*error*/);
@@ -53,6 +58,7 @@ class PeerRequests final : public PeerCalls {
     Micros deadline{0};
     Replied done;
     Micros sent{0};
+    bool ends_in_silence = false;
   };
   /// Calls back with the spans on the trace. `there` has the peer's own, or is null without a
   /// reply.
@@ -63,6 +69,7 @@ class PeerRequests final : public PeerCalls {
   NodeRuntime& runtime_;
   Ticker& ticker_;
   PeerLinks& links_;
+  const Beats& beats_;
 
   std::map<std::uint64_t, Open> open_;  // by id
   std::uint64_t last_request_ = 0;

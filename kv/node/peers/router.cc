@@ -1,5 +1,6 @@
 #include "kv/node/peers/router.h"
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 #include <variant>
@@ -22,6 +23,8 @@ NodeNumber Router::any_member(raft::GroupId group, unsigned attempt) const {
   if (up.empty() || attempt >= 2 * up.size())
     for (const auto& [peer, facts] : links_.all())
       if (links_.up(peer)) up.push_back(peer);
+  const auto is_silent = [this](NodeNumber peer) { return requests_.is_silent(peer); };
+  if (!std::ranges::all_of(up, is_silent)) std::erase_if(up, is_silent);
   return up.empty() ? raft::kNobody : up[attempt % up.size()];
 }
 

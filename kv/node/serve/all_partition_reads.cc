@@ -6,11 +6,9 @@
 #include <string>
 #include <string_view>
 #include <utility>
-#include <variant>
 
 #include "cairn/kv/option_ranges.h"
 #include "kv/command/limits.h"
-#include "kv/engine/core/ownership.h"
 #include "kv/engine/leases/lease_reader.h"
 #include "kv/node/serve/lease_lists.h"
 #include "kv/replica/errors.h"
@@ -222,25 +220,12 @@ void AllPartitionReads::ask_all(const Asked& asked, Micros deadline,
                                 Callback<std::vector<typename Asked::Reply>> done, bool complete) {
   using Part = typename Asked::Reply;
   const auto ask = [=, this](std::size_t, raft::GroupId group, Callback<Part> answered) {
-    // A linearizable read has seen every handover that the map knows, so a check afterwards is
-    // enough.
     const std::uint32_t epoch = complete ? last_handover(routes_.map(), group).epoch : 0;
-    const auto elsewhere = [=, this](Callback<Part> answer) {
-      auto relayed = [answer = std::move(answer)](Result<Reply> reply) {
-        reply ? answer(std::get<Part>(std::move(*reply))) : answer(reply.error());
-      };
-      relay_.ask(group, asked, deadline, std::move(relayed), epoch);
+    const auto here = [=, this](const Asked& same, Callback<Part> answer) {
+      read_here(group, same, deadline, std::move(answer));
     };
-    const Replica* const here = replicas_.find(group);
-    if (here == nullptr || !here->may_show() || leaders_.left_behind(group))
-      return elsewhere(std::move(answered));
-    answered = reads_.with_fallback(group, std::move(answered), elsewhere);
-    read_here(
-        group, asked, deadline, Callback<Part>([this, group, epoch, answered](Result<Part> part) {
-          if (part && epoch != 0 && epoch != epoch_of(data_.shared_engine()->ownership(group)))
-            return answered(keys_moved());
-          answered(std::move(part));
-        }));
+    reads_.ask_partition({.group = group, .deadline = deadline, .epoch = epoch}, asked, here,
+                         std::move(answered));
   };
   gather_partitions<Part>(routes_.map(), &PartitionMap::groups, ask, std::move(done));
 }

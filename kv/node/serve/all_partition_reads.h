@@ -14,7 +14,6 @@
 #include "cairn/kv/lease.h"
 #include "cairn/kv/usage.h"
 #include "kv/command/history_command.h"
-#include "kv/node/peers/request_relay.h"
 #include "kv/node/runtime/node_runtime.h"
 #include "kv/node/runtime/ticker.h"
 #include "kv/node/serve/gate.h"
@@ -32,16 +31,13 @@ namespace cairn::kv {
 class AllPartitionReads {
  public:
   AllPartitionReads(NodeRuntime& runtime, Ticker& ticker, const Routes& routes, LocalData& data,
-                    const LocalReplicas& replicas, const Leaders& leaders, Reads& reads,
-                    RequestRelay& relay, Gate& gate, Writes& writes)
+                    const LocalReplicas& replicas, Reads& reads, Gate& gate, Writes& writes)
       : runtime_(runtime),
         ticker_(ticker),
         routes_(routes),
         data_(data),
         replicas_(replicas),
-        leaders_(leaders),
         reads_(reads),
-        relay_(relay),
         gate_(gate),
         writes_(writes) {}
 
@@ -99,9 +95,7 @@ class AllPartitionReads {
   const Routes& routes_;
   LocalData& data_;
   const LocalReplicas& replicas_;
-  const Leaders& leaders_;
   Reads& reads_;
-  RequestRelay& relay_;
   Gate& gate_;
   Writes& writes_;
   std::map<std::uint64_t, std::shared_ptr<Reading>> readings_;  // by id

@@ -94,12 +94,9 @@ void ConfigService::answer(ConfigRequest asked, std::string author, Callback<Con
 
 // --- reading -----------------------------------------------------------------------------------
 
-/// A replica that replays its log would show settings that were replaced long ago.
-const Replica* ConfigService::readable_replica() const {
-  const Replica* const here = needs_.replicas.find(group());
-  const bool readable = here != nullptr && here->may_show() && here->caught_up() &&
-                        needs_.storage.has_engine() && !needs_.leaders.left_behind(group());
-  return readable ? here : nullptr;
+bool ConfigService::has_caught_up() const {
+  return needs_.storage.has_engine() && needs_.reads.reads_here(group()) &&
+         needs_.replicas.find(group())->caught_up();
 }
 
 bool ConfigService::leads() const {
@@ -109,32 +106,28 @@ bool ConfigService::leads() const {
 
 void ConfigService::read_here(const ConfigRequest& asked, Micros deadline,
                               Callback<ConfigState> done) {
-  if (readable_replica() == nullptr)
+  if (!has_caught_up())
     return done(Error(Errc::kNoLeader, "partition 0 has not caught up on this node"));
   const auto read_table = [home = group(), with_earlier = asked.action == ConfigAction::kHistory](
                               const Engine& engine, const std::atomic<bool>&) {
     return read_config_table(engine, home, with_earlier);
   };
-  needs_.reads.read_fresh<ConfigState>(group(), deadline, read_table, std::move(done),
-                                       !asked.eventual);
+  needs_.tables.read_fresh<ConfigState>(group(), deadline, read_table, std::move(done),
+                                        !asked.eventual);
 }
 
 void ConfigService::read(const ConfigRequest& asked, Micros deadline, Callback<ConfigState> done) {
-  auto arrived = [=, this, here = readable_replica() != nullptr,
-                  done = std::move(done)](Result<ConfigState> state) {
-    const bool lost_replica = here && readable_replica() == nullptr;
-    if (!state && lost_replica && state.error().code == Errc::kNoLeader)
-      return read(asked, deadline, done);
+  Callback<ConfigState> arrived = [this, done = std::move(done)](Result<ConfigState> state) {
     if (!state) return done(std::move(state));
     if (state->versions.empty()) return done(Error(Errc::kInternal, "a peer sent no version"));
     if (state->backup.version > backup_.version) backup_ = state->backup;
     adopt(state->versions.front());
     done(std::move(state));
   };
-  if (readable_replica() != nullptr) return read_here(asked, deadline, std::move(arrived));
-  needs_.relay.ask(group(), asked, deadline, [arrived](Result<Reply> reply) {
-    reply ? arrived(std::get<ConfigState>(std::move(*reply))) : arrived(reply.error());
-  });
+  const auto here = [this, deadline](const ConfigRequest& same, Callback<ConfigState> answer) {
+    read_here(same, deadline, std::move(answer));
+  };
+  needs_.reads.ask_partition({group(), deadline}, asked, here, std::move(arrived));
 }
 
 void ConfigService::adopt(const ConfigVersion& version) {
@@ -148,14 +141,11 @@ void ConfigService::adopt(const ConfigVersion& version) {
 void ConfigService::tick() {
   if (handler() == nullptr || polling_) return;
   // A replica that is leaving or has diverged may stay unreadable for long, so a peer is asked.
-  const Replica* const here = needs_.replicas.find(group());
-  const bool catching_up =
-      here != nullptr && !here->caught_up() && !needs_.leaders.left_behind(group());
   const Micros now = needs_.runtime.now();
-  if (readable_replica() != nullptr) {
+  if (has_caught_up()) {
     const Revision revision = needs_.storage.engine().revision(group());
     if (std::exchange(read_at_, revision) == revision) return;
-  } else if (now < next_poll_ || catching_up ||
+  } else if (now < next_poll_ || needs_.reads.reads_here(group()) ||
              !needs_.levels.allows_spanning()) {  // It says whether peers can read the request.
     return;
   }
@@ -217,8 +207,8 @@ void ConfigService::propose(const ChangePtr& change, const ConfigState& state) {
   if (!window || history->window.count() != 0 ||
       window == config_value_in(before.values, "history"))
     return store();
-  needs_.reads.history_state(change->deadline, [change,
-                                                store](const Result<HistoryState>& present) {
+  needs_.tables.history_state(change->deadline, [change,
+                                                 store](const Result<HistoryState>& present) {
     if (!present) return change->done(present.error());
     if (!present->serves_etcd) return store();
     change->done(Error(Errc::kBadRequest, "etcd clients need history: run `kvctl etcd off` first"));
@@ -246,11 +236,11 @@ void ConfigService::conclude(const ChangePtr& change, const ConfigVersion& befor
                            passed_on.error().detail + ")",
                        Committed::kPartial));
   };
-  needs_.reads.history_state(change->deadline, [=, this](const Result<HistoryState>& present) {
+  needs_.tables.history_state(change->deadline, [=, this](const Result<HistoryState>& present) {
     if (!present) return finish(present);
     const HistorySettings wanted{(window ? history : present->settings).window,
                                  (bytes ? history : present->settings).bytes_max};
-    needs_.reads.history({.change = wanted, .timeout = kConfigTimeout}, finish);
+    needs_.tables.history({.change = wanted, .timeout = kConfigTimeout}, finish);
   });
 }
 

@@ -9,7 +9,6 @@
 
 #include "cairn/kv/config.h"
 #include "kv/node/peers/feature_levels.h"
-#include "kv/node/peers/request_relay.h"
 #include "kv/node/serve/all_partition_reads.h"
 #include "kv/node/serve/writes.h"
 
@@ -23,10 +22,9 @@ class ConfigService {
     const Routes& routes;
     NodeStorage& storage;
     const ReplicaSet& replicas;
-    const Leaders& leaders;
     FeatureLevels& levels;
-    RequestRelay& relay;
-    AllPartitionReads& reads;
+    Reads& reads;
+    AllPartitionReads& tables;
     Writes& writes;
   };
 
@@ -60,8 +58,8 @@ class ConfigService {
   [[nodiscard]] ConfigHandler* handler() const {
     return needs_.runtime.options().config_handler.get();
   }
-  /// Returns null unless the replica here can be read.
-  [[nodiscard]] const Replica* readable_replica() const;
+  /// A replica that replays its log would show settings that were replaced long ago.
+  [[nodiscard]] bool has_caught_up() const;
   void read(const ConfigRequest& asked, Micros deadline, Callback<ConfigState> done);
   void adopt(const ConfigVersion& version);
   void submit(Command command, Micros deadline, Callback<void> done);

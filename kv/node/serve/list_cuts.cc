@@ -81,8 +81,9 @@ void ListCuts::advance(ScanRequest request, Micros deadline, Callback<PageReply>
   const std::optional<Pins::Moment> pin = reads_.pins().find(request.pin.list, request.group);
   if (!pin) return done(pin_is_gone());
   // The list then begins again, and asks another node.
-  done = reads_.with_fallback(request.group, std::move(done),
-                              [](const Callback<PageReply>& answer) { answer(pin_is_gone()); });
+  done = [this, group = request.group, done = std::move(done)](Result<PageReply> page) {
+    !page&& reads_.lost_replica(group, page.error()) ? done(pin_is_gone()) : done(std::move(page));
+  };
   const Revision revision = std::exchange(request.fresh, {}).revision;
   const Frozen frozen{
       request.group, {request.range.start, request.range.end}, pin->view, pin->settled};

@@ -93,17 +93,16 @@ void Moments::begin_survey() {
 }
 
 void Moments::ask(raft::GroupId group, Micros deadline, Callback<PartitionProgress> done) {
-  if (needs_.reads.reads_here(group, {})) {
-    const auto again = std::bind_front(&Moments::ask, this, group, deadline);
-    return read_here(group, deadline, needs_.reads.with_fallback(group, std::move(done), again));
-  }
-  if (!needs_.life.works()) return done(Error(Errc::kShuttingDown, "this node serves no more"));
-  needs_.relay.ask(group, RequestKind::kProgress, encode_peer_message(ProgressRequest{group}),
-                   deadline, [done = std::move(done)](const Result<std::string>& bytes) {
-                     if (!bytes) return done(bytes.error());
-                     const auto progress = decode_peer_message<PartitionProgress>(*bytes);
-                     progress ? done(*progress) : done(no_leader("a peer's answer cannot be read"));
-                   });
+  const auto decode = [](std::string_view bytes) {
+    const auto progress = decode_peer_message<PartitionProgress>(bytes);
+    return progress ? std::optional(*progress) : std::nullopt;
+  };
+  const PeerQuery<PartitionProgress> query{RequestKind::kProgress,
+                                           encode_peer_message(ProgressRequest{group}), decode};
+  const auto here = [=, this](const auto& /*query*/, Callback<PartitionProgress> answer) {
+    read_here(group, deadline, std::move(answer));
+  };
+  needs_.reads.ask_partition({group, deadline}, query, here, std::move(done));
 }
 
 void Moments::read_here(raft::GroupId group, Micros deadline, Callback<PartitionProgress> done) {

@@ -12,7 +12,6 @@
 #include <string_view>
 #include <vector>
 
-#include "kv/node/peers/request_relay.h"
 #include "kv/node/serve/writes.h"
 #include "kv/replica/lifecycle.h"
 #include "kv/replica/reads.h"
@@ -43,7 +42,6 @@ class Moments {
     const LocalData& data;
     const Leaders& leaders;
     Reads& reads;
-    RequestRelay& relay;
     Writes& writes;
   };
   using Survey = std::vector<PartitionProgress>;

@@ -98,11 +98,7 @@ QuotaPartitions::Needs ServeParts::quota_needs() {
     if (auto refused = refuse_changes(life, membership)) return done(std::move(*refused));
     writes.submit(group, std::move(command), deadline, std::move(done));
   };
-  const auto ask_peer = [this](raft::GroupId group, std::string body, Micros deadline,
-                               Callback<std::string> done) {
-    relay.ask(group, RequestKind::kQuota, std::move(body), deadline, std::move(done));
-  };
-  return {runtime, routes, replicas, router, storage, reads, submit, ask_peer};
+  return {runtime, routes, storage, reads, submit};
 }
 
 Watches::Needs ServeParts::watches_needs() {
@@ -124,18 +120,15 @@ Watches::Needs ServeParts::watches_needs() {
 }
 
 void ServeParts::find_newest_revision(Micros deadline, Callback<Revision> done) {
-  moments.survey(deadline, [this, deadline, epoch = routes.epoch(),
-                            done = std::move(done)](const Result<Moments::Survey>& all) {
-    if (is_moved(all))
-      return map_waits.wait(epoch, deadline, [=, this](bool again) {
-        again ? find_newest_revision(deadline, done) : done(keys_moved());
+  const auto survey = std::bind_front(&Moments::survey, &moments, deadline);
+  map_waits.repeat<Moments::Survey>(
+      deadline, survey, [this, done = std::move(done)](const Result<Moments::Survey>& all) {
+        if (!all) return done(all.error());
+        const FeatureLevel highest = std::ranges::max(*all, {}, &PartitionProgress::level).level;
+        if (highest < kFifthLevel && !levels.allows_spanning())
+          return done(Error(Errc::kUpgradePending));
+        done(std::ranges::max(*all, {}, &PartitionProgress::revision).revision);
       });
-    if (!all) return done(all.error());
-    const FeatureLevel highest = std::ranges::max(*all, {}, &PartitionProgress::level).level;
-    if (highest < kFifthLevel && !levels.allows_spanning())
-      return done(Error(Errc::kUpgradePending));
-    done(std::ranges::max(*all, {}, &PartitionProgress::revision).revision);
-  });
 }
 
 BackupCuts::Cluster ServeParts::cluster_for_backups() {

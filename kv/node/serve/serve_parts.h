@@ -30,11 +30,11 @@ struct ServeParts : ReplicationParts {
   ConflictQueue conflicts{runtime, replicas, storage};
   Writes writes{life,  runtime, membership, routes,    storage,   replicas,
                 links, levels,  router,     forwarder, conflicts, map_waits};
-  Moments moments{{life, runtime, routes, replicas, storage, router, reads, relay, writes}};
+  Moments moments{{life, runtime, routes, replicas, storage, router, reads, writes}};
   ListCuts list_cuts{storage, storage.event_log(), reads, moments};
   HistoryManager history{life, runtime, routes, storage, replicas, levels};
-  AllPartitionReads all_partition_reads{runtime, ticker, routes, storage, replicas,
-                                        router,  reads,  relay,  gate,    writes};
+  AllPartitionReads all_partition_reads{runtime,  ticker, routes, storage,
+                                        replicas, reads,  gate,   writes};
   ClosedRevisions closed_revisions{storage, history, all_partition_reads, levels, moments};
   Queries queries{runtime, ticker, routes,           storage,  replicas,
                   levels,  reads,  closed_revisions, list_cuts};
@@ -44,11 +44,11 @@ struct ServeParts : ReplicationParts {
 
   Limiter limiter{runtime.options().limits, *runtime.seams().clock};
   QuotaPartitions quota_partitions{quota_needs()};
-  QuotaManager quota_manager{quota_partitions, runtime, replicas, router, storage};
+  QuotaManager quota_manager{quota_partitions, runtime, replicas, router, storage, map_waits};
   QuotaBlockedWrites quota_blocked_writes{quota_manager, runtime, replicas};
   QuotaService quotas{quota_partitions, quota_manager};
   ConfigService config{
-      {runtime, routes, storage, replicas, router, levels, relay, all_partition_reads, writes}};
+      {runtime, routes, storage, replicas, levels, reads, all_partition_reads, writes}};
   BackupLedger backup_ledger{life, runtime, config};
 
  private:

@@ -2,7 +2,6 @@
 
 #include <memory>
 #include <utility>
-#include <variant>
 
 #include "kv/api/range_rules.h"
 #include "kv/command/warrant.h"
@@ -38,16 +37,10 @@ void RangeService::read_somewhere(Asked asked, const Freshness& fresh, Micros de
   if (levels_.reached() < kFifthLevel)
     if (auto refused = levels_.admit(range_txn_command({}), nullptr))
       return done(std::move(*refused));
-  if (reads_.reads_here(group(), fresh)) {
-    auto again =
-        std::bind_front(&RangeService::read_somewhere<Asked>, this, asked, fresh, deadline);
-    return read_here(std::move(asked), deadline,
-                     reads_.with_fallback(group(), std::move(done), std::move(again)));
-  }
-  relay_.ask(group(), std::move(asked), deadline, [done = std::move(done)](Result<Reply> reply) {
-    if (!reply) return done(std::move(reply).error());
-    done(std::get<typename Asked::Reply>(std::move(*reply)));
-  });
+  const auto here = [this, deadline](Asked&& same, Callback<typename Asked::Reply> answer) {
+    read_here(std::move(same), deadline, std::move(answer));
+  };
+  reads_.ask_partition({group(), deadline, fresh}, std::move(asked), here, std::move(done));
 }
 
 void RangeService::answer(RangeRead&& asked, Micros deadline, Callback<RangePage> done) {

@@ -8,7 +8,6 @@
 #include "cairn/kv/ranges.h"
 #include "kv/engine/txn/range_reader.h"
 #include "kv/node/peers/feature_levels.h"
-#include "kv/node/peers/request_relay.h"
 #include "kv/node/serve/writes.h"
 #include "kv/replica/reads.h"
 #include "kv/replica/routes.h"
@@ -18,13 +17,8 @@ namespace cairn::kv {
 class RangeService {
  public:
   RangeService(const Runtime& runtime, const Routes& routes, FeatureLevels& levels, Reads& reads,
-               RequestRelay& relay, Writes& writes)
-      : runtime_(runtime),
-        routes_(routes),
-        levels_(levels),
-        reads_(reads),
-        relay_(relay),
-        writes_(writes) {}
+               Writes& writes)
+      : runtime_(runtime), routes_(routes), levels_(levels), reads_(reads), writes_(writes) {}
 
   void answer(RangeRead&& asked, Micros deadline, Callback<RangePage> done);
   void answer(RangeTxn&& txn, Warrant warrant, Micros deadline, Callback<RangeTxnResult> done);
@@ -58,7 +52,6 @@ class RangeService {
   const Routes& routes_;
   FeatureLevels& levels_;
   Reads& reads_;
-  RequestRelay& relay_;
   Writes& writes_;
   std::deque<QueuedRead> queued_;
   std::size_t running_ = 0;

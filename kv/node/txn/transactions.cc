@@ -35,17 +35,6 @@ void Transactions::read_here(raft::GroupId group, TxnBody&& txn, Micros deadline
       std::move(done));
 }
 
-void Transactions::read_elsewhere(raft::GroupId group, TxnBody&& txn, Micros deadline,
-                                  Callback<TxnResult> done) {
-  const Request asked =
-      Txn{std::move(txn.conditions), std::move(txn.then), std::move(txn.otherwise)};
-  relay_.ask(group, asked, deadline, [done = std::move(done)](Result<Reply> reply) {
-    if (!reply) return done(std::move(reply).error());
-    if (auto* result = std::get_if<TxnResult>(&*reply)) return done(std::move(*result));
-    done(Error(Errc::kTimeout, "a peer gave an answer of another kind"));
-  });
-}
-
 void Transactions::answer(Txn&& txn, Micros deadline, Callback<Reply> done, Warrant warrant) {
   const bool writes = needs_log_entry(txn);
   Command command = txn_command(txn);
@@ -89,13 +78,12 @@ void Transactions::answer(Txn&& txn, Micros deadline, Callback<Reply> done, Warr
 
 void Transactions::read(raft::GroupId group, TxnBody&& txn, Micros deadline,
                         Callback<TxnResult> done) {
-  if (!reads_.reads_here(group, {}))
-    return read_elsewhere(group, std::move(txn), deadline, std::move(done));
-  done =
-      reads_.with_fallback(group, std::move(done), [=, this](Callback<TxnResult> answer) mutable {
-        read_elsewhere(group, std::move(txn), deadline, std::move(answer));
-      });
-  read_here(group, std::move(txn), deadline, std::move(done));
+  const auto here = [=, this](Txn&& same, Callback<TxnResult> answer) {
+    read_here(group, {std::move(same.conditions), std::move(same.then), std::move(same.otherwise)},
+              deadline, std::move(answer));
+  };
+  Txn asked{std::move(txn.conditions), std::move(txn.then), std::move(txn.otherwise)};
+  reads_.ask_partition({group, deadline}, std::move(asked), here, std::move(done));
 }
 
 void Transactions::through_log(raft::GroupId group, Command&& command, Micros deadline,

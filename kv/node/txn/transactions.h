@@ -9,7 +9,6 @@
 #include "kv/command/command.h"
 #include "kv/node/leases/prerequisites.h"
 #include "kv/node/peers/feature_levels.h"
-#include "kv/node/peers/request_relay.h"
 #include "kv/node/txn/commits.h"
 #include "kv/replica/reads.h"
 #include "kv/replica/routes.h"
@@ -18,12 +17,11 @@ namespace cairn::kv {
 
 class Transactions {
  public:
-  Transactions(const Routes& routes, const FeatureLevels& levels, Reads& reads, RequestRelay& relay,
+  Transactions(const Routes& routes, const FeatureLevels& levels, Reads& reads,
                Prerequisites& prerequisites, Commits& commits)
       : routes_(routes),
         levels_(levels),
         reads_(reads),
-        relay_(relay),
         prerequisites_(prerequisites),
         commits_(commits) {}
 
@@ -38,13 +36,10 @@ class Transactions {
   void through_log(raft::GroupId group, Command&& command, Micros deadline, Callback<Reply> done);
   void read(raft::GroupId group, TxnBody&& txn, Micros deadline, Callback<TxnResult> done);
   void read_here(raft::GroupId group, TxnBody&& txn, Micros deadline, Callback<TxnResult> done);
-  void read_elsewhere(raft::GroupId group, TxnBody&& txn, Micros deadline,
-                      Callback<TxnResult> done);
 
   const Routes& routes_;
   const FeatureLevels& levels_;
   Reads& reads_;
-  RequestRelay& relay_;
   Prerequisites& prerequisites_;
   Commits& commits_;
 };

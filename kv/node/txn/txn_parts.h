@@ -15,8 +15,8 @@ struct TxnParts : LeaseParts {
   Commits commits{life,    runtime, routes,        router,
                   history, writes,  prerequisites, runtime.seams().commit_page_bytes};
   Resolver resolver{life, runtime, routes, replicas, storage, writes};
-  Transactions transactions{routes, levels, reads, relay, prerequisites, commits};
-  RangeService ranges{runtime, routes, levels, reads, relay, writes};
+  Transactions transactions{routes, levels, reads, prerequisites, commits};
+  RangeService ranges{runtime, routes, levels, reads, writes};
 };
 
 }  // namespace cairn::kv

@@ -13,7 +13,10 @@ using test::kGroup;
 
 class ReadsTest : public ::testing::Test, protected test::FakeRoles {
  protected:
-  ReadsTest() { engine_.put("a", "1"), engine_.put("b", "2"), engine_.put("c", "3"); }
+  ReadsTest() {
+    life_.begin_running();
+    engine_.put("a", "1"), engine_.put("b", "2"), engine_.put("c", "3");
+  }
 
   void with_replica() {
     here_ = std::make_unique<test::QuietReplica>(std::vector<raft::NodeId>{1}, 1, engine_.state());
@@ -327,6 +330,46 @@ TEST_F(ReadsTest, Remote_AsksTheLeader_FollowsItsRefusal) {
   EXPECT_EQ((*got.result)->revision, 44u);
   pass(seconds(6));
   EXPECT_EQ(got.answers, 1);
+}
+
+TEST_F(ReadsTest, Remote_LeaderChangesMeanwhile_IsAskedAtOnce_AndTheFirstAnswerCounts) {
+  Outcome<PageReply> paged;
+  page(paged);
+  const Asked first = take();
+  pass(milliseconds(400));
+  ASSERT_TRUE(asked_.empty());
+  leader_ = 3;
+  pass(milliseconds(20));
+  ASSERT_EQ(asked_.size(), 1u);
+  EXPECT_EQ(asked_.front().to, 3u);
+  take().done(PageReply{.revision = 44});
+  first.done(PageReply{.revision = 43});
+  ASSERT_EQ(paged.answers, 1);
+  EXPECT_EQ((*paged.result)->revision, 44u);
+}
+
+TEST_F(ReadsTest, Remote_SlowPage_GoesToEachReplicaOnce_AndMayStillCome) {
+  Outcome<PageReply> paged;
+  page(paged, {}, seconds(8));
+  pass(milliseconds(1900));
+  ASSERT_EQ(asked_.size(), 1u);
+  pass(seconds(5));
+  ASSERT_EQ(asked_.size(), 2u);
+  asked_.back().done(Refusal{Error(Errc::kOverloaded)});
+  take().done(PageReply{.revision = 44});
+  ASSERT_EQ(paged.answers, 1);
+  EXPECT_EQ(paged.result->value().revision, 44u);
+}
+
+TEST_F(ReadsTest, Remote_ThisNodeBecomesTheLeader_ReadsHere) {
+  Outcome<ReadResult> got;
+  get(got);
+  with_replica();
+  leader_ = 1;
+  pass(milliseconds(20));
+  here_->settle();
+  ASSERT_EQ(got.answers, 1);
+  EXPECT_EQ(got.result->value().item->value, "2");
 }
 
 TEST_F(ReadsTest, Remote_RefusalThatWouldOnlyRepeat_IsTheAnswer) {

@@ -11,6 +11,8 @@ cairn_test(kv_sim_test LIBS cairn::sim TIMEOUT 300 LABELS unit simulated
     drain_test.cc full_disk_test.cc identity_test.cc lease_test.cc member_test.cc operator_test.cc
     partition_test.cc power_sweep_test.cc quiet_test.cc replay_test.cc retired_replica_test.cc
     snapshot_test.cc states_test.cc)
+cairn_test(kv_sim_half_broken_test LIBS cairn::sim LABELS unit simulated
+  SOURCES half_broken_test.cc)
 cairn_test(kv_sim_upgrade_test LIBS cairn::sim LABELS unit simulated SOURCES upgrade_test.cc)
 cairn_test(kv_sim_crowds_test LIBS cairn::sim TIMEOUT 300 LABELS unit simulated
   SOURCES crowds_test.cc)

@@ -1,0 +1,92 @@
+// Requests get around a node that is frozen or cut off, while its connections stay open.
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <string>
+#include <vector>
+
+#include "tests/kv/sim/story.h"
+
+namespace cairn::kv::sim {
+namespace {
+
+/// Four nodes and one partition, which has no replica on the node `outsider`.
+class HalfBrokenStory : public Story {
+ public:
+  explicit HalfBrokenStory(std::uint64_t seed) : Story(newest(seed, 4)) {}
+
+  bool prepare() {
+    if (!up() || !at_level() || !put(1, "k1", "v") || !put(1, "k2", "v")) return false;
+    world.run_for(seconds{2});
+    const std::vector<NodeId> wanted = world.node(1).cluster().partitions.at(0).wanted;
+    while (std::ranges::count(wanted, outsider) != 0) ++outsider;
+    return true;
+  }
+
+  /// The call must succeed well before its timeout of five seconds.
+  template <class T>
+  void expect_soon(const std::string& what, const CallPtr<T>& call) {
+    ++open;
+    call->then = [this, what](Call<T>& ended) {
+      --open;
+      EXPECT_TRUE(ended.ok()) << what << ": " << ended.answer.value().error().message();
+      EXPECT_LT((ended.answered - ended.invoked) / milliseconds{1}, 2400) << what;
+    };
+  }
+  bool all_answered() {
+    return world.run_until([this] { return open == 0; }, seconds{20});
+  }
+
+  NodeId outsider = 1;
+  int open = 0;
+};
+
+TEST(HalfBrokenTest, LeaderIsFrozen_EveryKindOfRequestTurnsToTheNewOne) {
+  for (const std::uint64_t seed : seeds(2)) {
+    HalfBrokenStory s(seed);
+    ASSERT_TRUE(s.prepare());
+    World& world = s.world;
+    const NodeId at = s.outsider;
+    const auto lease =
+        s.ask(at, LeaseRequest{.action = LeaseRequest::Action::kGrant, .ttl = seconds{600}});
+    const auto page = s.finish(world.scan(at, {.prefix = "k", .limit = 1}));
+    ASSERT_TRUE(lease && page && page->next);
+
+    world.pause(s.leader_up(), seconds{60});
+    s.expect_soon("get", world.get(at, "k1"));
+    s.expect_soon("put", world.put(at, "k3", "v"));
+    s.expect_soon("list", world.scan(at, {.prefix = "k"}));
+    s.expect_soon("next page", world.scan(at, {.prefix = "k", .cursor = *page->next}));
+    s.expect_soon("txn", world.request(at, Txn{.then = {TxnOp::get("k1")}}));
+    s.expect_soon("range", world.request(at, RangeRead{.keys = {"k1"}}));
+    s.expect_soon("usage", world.request(at, UsageRequest{}));
+    s.expect_soon("history", world.request(at, HistoryRequest{}));
+    s.expect_soon("quotas", world.request(at, QuotaRequest{}));
+    s.expect_soon("settings", world.request(at, ConfigRequest{}));
+    s.expect_soon("lease", world.request(at, LeaseRequest{.id = lease->id}));
+    s.expect_soon("leases", world.request(at, LeaseListRequest{}));
+    s.expect_soon("lock", world.request(at, LockRequest{.name = "k1"}));
+    s.expect_soon("locks", world.request(at, LockListRequest{}));
+    const WatchOptions watch{.key = "k3", .after = page->revision};
+    s.expect_soon("watch", world.request(at, EventsRequest{.watch = watch, .wait = seconds{9}}));
+    EXPECT_TRUE(s.all_answered());
+  }
+}
+
+TEST(HalfBrokenTest, AnyReplicaIsFrozen_EventualReadsSoonPassItBy) {
+  HalfBrokenStory s(1);
+  ASSERT_TRUE(s.prepare());
+  for (NodeId frozen = 1; frozen <= 4; ++frozen) {
+    if (frozen == s.outsider) continue;
+    s.world.pause(frozen, seconds{5});
+    const ScanOptions list{.read = {.consistency = Consistency::kEventual}};
+    s.expect_soon("list", s.world.scan(s.outsider, list));
+    s.world.run_for(seconds{3});
+    const ReadOptions hasty{.consistency = Consistency::kEventual, .timeout = milliseconds{200}};
+    EXPECT_EQ(s.get(s.outsider, "k1", hasty), "v");
+    s.world.run_for(seconds{4});
+  }
+}
+
+}  // namespace
+}  // namespace cairn::kv::sim
