@@ -153,7 +153,8 @@ void Core::failed(Link& link, const CallPtr& call, door::Failure failure) {
   }
   Error& error = failure.error;
   call->last_error = error;
-  if (error.committed == Committed::kPartial) {
+  const bool left_waiting = error.code == Errc::kNoLeader && error.committed == Committed::kUnknown;
+  if (error.committed == Committed::kPartial || left_waiting) {
     if (!call->repeatable()) return end(call, std::move(error));
     call->maybe_done = true;
   }

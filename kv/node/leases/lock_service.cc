@@ -40,6 +40,15 @@ Error wait_cancelled(Committed committed) {
   return {Errc::kCancelled, "the wait for the lock was cancelled", committed};
 }
 
+/// The lock may still be granted to the waiter's place before that lapses.
+Error waiter_cut_off() {
+  Error error = no_leader(
+      "this node cannot keep the place in the lock's queue: wait at another node, with the same "
+      "idempotency key");
+  error.committed = Committed::kUnknown;
+  return error;
+}
+
 }  // namespace
 
 void LockService::answer(LockRequest&& request, Callback<LockState>&& done, bool relayed,
@@ -166,6 +175,7 @@ void LockService::acquire_answered(CallId id, const Result<LeaseReport>& report)
     const Errc code = report.error().code;
     if (!call->queued || code == Errc::kIdempotencyMismatch || code == Errc::kForbidden)
       return finish(id, report.error());
+    if (!is_moved(report) && is_cut_off(*call)) return finish(id, waiter_cut_off());
     // Lease time stands still without a leader, so the place may well outlast the trouble.
     call->asleep = true;
     if (is_moved(report)) return map_waits_.wait([this, id](bool /*again*/) { resume(id); });
@@ -179,7 +189,15 @@ void LockService::acquire_answered(CallId id, const Result<LeaseReport>& report)
     return finish(id, std::move(state));
   }
   call->queued = true;
+  call->placed_at = runtime_.now();
   await_turn(id, *report);
+}
+
+/// A short timeout of the request does not count, since no ordinary election may end a wait.
+bool LockService::is_cut_off(const Call& call) const {
+  const auto usual = runtime_.options().timeout;
+  return runtime_.now() - call.placed_at >=
+         2 * std::max<Micros>(call.request.timeout.or_else(usual), usual);
 }
 
 void LockService::await_turn(CallId id, const LeaseReport& report) {

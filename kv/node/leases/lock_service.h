@@ -53,6 +53,7 @@ class LockService {
     Claim claim;
     Warrant warrant;
     Micros wait_until{0};
+    Micros placed_at{0};  // when the partition last confirmed its place in the queue
     bool relayed = false;
     bool queued = false;
     bool asleep = false;  // nothing of it is under way
@@ -66,6 +67,8 @@ class LockService {
   void inspected(CallId id, Result<LockState> state);
   void acquire(CallId id);
   void acquire_answered(CallId id, const Result<LeaseReport>& report);
+  /// Says whether a waiter should leave this node, which has long been unable to keep its place.
+  [[nodiscard]] bool is_cut_off(const Call& call) const;
   void await_turn(CallId id, const LeaseReport& report);
   void leave(CallId id);
   /// Takes the next step of a call that is asleep.

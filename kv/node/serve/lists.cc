@@ -80,8 +80,9 @@ void Lists::begin_moment(const JobPtr& job) {
   };
   Callback<ScanResult> was_read = [this, job](Result<ScanResult> result) {
     if (result) return answer(*job, std::move(*result));
-    if ((job->met_transactions || job->readable) && result.error().reason == ErrorReason::kPinGone &&
-        --job->moments_left > 0 && runtime_.now() < job->deadline)
+    if ((job->met_transactions || job->readable) &&
+        result.error().reason == ErrorReason::kPinGone && --job->moments_left > 0 &&
+        runtime_.now() < job->deadline)
       return begin_moment(job);
     finish(*job);
     job->done(std::move(result));

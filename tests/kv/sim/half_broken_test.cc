@@ -88,5 +88,60 @@ TEST(HalfBrokenTest, AnyReplicaIsFrozen_EventualReadsSoonPassItBy) {
   }
 }
 
+LockRequest waiting_for(const std::string& name) {
+  return {.action = LockRequest::Action::kAcquire,
+          .name = name,
+          .ttl = seconds{600},
+          .wait = seconds{300},
+          .idempotency_key = "waiter"};
+}
+
+TEST(HalfBrokenTest, WaitsAtANodeThatIsCutOff_EndAfterTwoTimeouts_AndGoOnElsewhere) {
+  for (const bool has_replica : {true, false}) {
+    HalfBrokenStory s(1);
+    ASSERT_TRUE(s.prepare());
+    const NodeId at = has_replica ? s.leader_up() : s.outsider, other = s.other_than(at);
+    const auto held = s.ask(
+        other,
+        LockRequest{.action = LockRequest::Action::kAcquire, .name = "l", .ttl = seconds{600}});
+    ASSERT_TRUE(held && held->granted);
+    const auto waiter = s.world.request(at, waiting_for("l"));
+    const auto observer =
+        s.world.request(at, LockRequest{.name = "l", .wait = seconds{300}, .token = held->token});
+    s.world.run_for(seconds{2});
+
+    s.world.isolate(at);
+    s.world.run_for(seconds{8});
+    EXPECT_FALSE(waiter->done());
+    s.world.run_for(seconds{4});
+    ASSERT_TRUE(waiter->done() && observer->done());
+    EXPECT_EQ(waiter->answer->error().code, Errc::kNoLeader);
+    EXPECT_EQ(waiter->answer->error().committed, Committed::kUnknown);
+    EXPECT_EQ(observer->answer->error().code, Errc::kNoLeader);
+
+    const auto again = s.world.request(other, waiting_for("l"));
+    ASSERT_TRUE(s.ask(
+        other,
+        LockRequest{.action = LockRequest::Action::kRelease, .name = "l", .token = held->token}));
+    EXPECT_TRUE(s.finish(again).value().granted);
+  }
+}
+
+TEST(HalfBrokenTest, Elections_EndNoWaitForALock_HoweverShortItsTimeout) {
+  HalfBrokenStory s(1);
+  ASSERT_TRUE(s.prepare());
+  ASSERT_TRUE(s.ask(
+      1, LockRequest{.action = LockRequest::Action::kAcquire, .name = "l", .ttl = seconds{600}}));
+  LockRequest hasty = waiting_for("l");
+  hasty.timeout = milliseconds{100};
+  const auto waiter = s.world.request(s.outsider, hasty);
+  for (int election = 0; election < 4; ++election) {
+    s.world.run_for(seconds{4});
+    s.world.pause(s.leader_up(), seconds{2});
+  }
+  s.world.run_for(seconds{4});
+  EXPECT_FALSE(waiter->done());
+}
+
 }  // namespace
 }  // namespace cairn::kv::sim
