@@ -44,6 +44,13 @@ bool unrecorded(const Answer& answer) {
           conflict_in(answer));
 }
 
+/// An aborted attempt at a transaction stays aborted, so no earlier copy of its Decide can succeed.
+bool is_aborted(const Answer& answer) {
+  const std::optional<Conflict> conflict = conflict_in(answer);
+  return conflict && conflict->kind == Conflict::Kind::kAborted && !conflict->terms &&
+         !conflict->missing;
+}
+
 }  // namespace
 
 void Forwarder::submit(raft::GroupId group, Command command, Micros deadline, Done done) {
@@ -181,7 +188,7 @@ void Forwarder::answered(raft::GroupId group, const std::shared_ptr<Call>& call,
     session_lost(group, session);
     return;
   }
-  if (final || (answer && !call->maybe_done)) {
+  if (final || (answer && (!call->maybe_done || is_aborted(*answer)))) {
     const std::optional<Conflict> conflict = conflict_in(*answer);
     if (conflict && !is_step_of_commit(call->command))
       rest(session, call, *conflict);

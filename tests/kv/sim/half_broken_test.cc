@@ -10,10 +10,17 @@
 namespace cairn::kv::sim {
 namespace {
 
-/// Four nodes and one partition, which has no replica on the node `outsider`.
+/// Four nodes. Partition 0 has no replica on the node `outsider`.
 class HalfBrokenStory : public Story {
  public:
-  explicit HalfBrokenStory(std::uint64_t seed) : Story(newest(seed, 4)) {}
+  explicit HalfBrokenStory(std::uint64_t seed, std::uint32_t partitions = 1)
+      : Story(newest(seed, 4, [partitions](Options& o) { o.partitions = partitions; })) {}
+
+  std::string key_in(std::uint32_t partition) {
+    std::string key = "a";
+    while (world.node(1).ring(key).partition != partition) key += 'a';
+    return key;
+  }
 
   bool prepare() {
     if (!up() || !at_level() || !put(1, "k1", "v") || !put(1, "k2", "v")) return false;
@@ -85,6 +92,23 @@ TEST(HalfBrokenTest, AnyReplicaIsFrozen_EventualReadsSoonPassItBy) {
     const ReadOptions hasty{.consistency = Consistency::kEventual, .timeout = milliseconds{200}};
     EXPECT_EQ(s.get(s.outsider, "k1", hasty), "v");
     s.world.run_for(seconds{4});
+  }
+}
+
+TEST(HalfBrokenTest, DecideIsHeldUpUntilItIsAborted_TheTransactionIsTriedAgain) {
+  HalfBrokenStory s(1, /*partitions=*/2);
+  ASSERT_TRUE(s.prepare());
+  const Txn txn{.then = {TxnOp::put(s.key_in(0), "v"), TxnOp::put(s.key_in(1), "v")}};
+  NodeId at = 1;
+  while (at == s.world.leader(1) || at == s.world.leader(2)) ++at;
+  for (const raft::GroupId may_decide : {1, 2}) {
+    ASSERT_TRUE(s.ask(at, txn));
+    s.world.run_for(seconds{1});
+    s.world.network().clog(at, s.world.leader(may_decide));
+    s.expect_soon("txn", s.world.request(at, txn));
+    s.world.run_for(milliseconds{1600});
+    s.world.network().unclog_all();
+    EXPECT_TRUE(s.all_answered());
   }
 }
 
