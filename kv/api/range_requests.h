@@ -116,6 +116,7 @@ struct FieldList<RangeTxn> : FieldListOf<RangeTxn> {
     f(3, x.otherwise);
     f(4, x.timeout);
     f(5, x.explain);
+    f(6, "eventual", x.eventual, style::kHint);
   }
 };
 

@@ -150,6 +150,8 @@ std::optional<Error> check_range_read(const RangeRead& read, const RangeLimits& 
 
 std::optional<Error> check_range_txn(const RangeTxn& txn, const RangeLimits& limits) {
   const RangeTxnSize size = measure(txn);
+  if (txn.eventual && size.writes != 0)
+    return Error(Errc::kBadRequest, "a transaction that may write cannot be eventual");
   if (std::max(size.conditions, size.operations) > limits.operations)
     return beyond_range_limit(Errc::kTooLarge, "the transaction", limits.operations,
                               "conditions or operations");
@@ -193,6 +195,10 @@ std::string encode_range_results(const RangeTxnResult& result) {
 }
 
 Result<RangeTxnResult> range_txn_result_of(const Answer& answer) {
+  if (answer.error == Errc::kTooLarge)
+    return Error(Errc::kTooLarge,
+                 "the transaction visits more than 100000 keys (10000 below feature level 6), "
+                 "reads more than 64 MiB or answers more than 9 MiB: ask for less");
   if (answer.error) return refusal_of(answer);
   wire_form::Reader<WireForm::kTagged> reader(answer.record, kRangeListMemory);
   RangeTxnResult result{.revision = answer.revision};

@@ -38,6 +38,12 @@ struct RangeTxnSize {
 };
 [[nodiscard]] RangeTxnSize measure(const RangeTxn& txn);
 
+/// From this level on a RangeTxn that writes may visit more keys than a Txn.
+inline constexpr FeatureLevel kLargeRangeTxnLevel = kSixthLevel;
+[[nodiscard]] constexpr std::size_t range_txn_visits_max(FeatureLevel level) {
+  return level >= kLargeRangeTxnLevel ? 100'000 : kTxnVisitsMax;
+}
+
 /// A RangeTxn is a command of kind kTable for the table of items.
 inline constexpr std::uint8_t kItemsTable = 1;
 

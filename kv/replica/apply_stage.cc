@@ -4,6 +4,8 @@
 #include <iterator>
 #include <utility>
 
+#include "kv/api/range_rules.h"
+
 namespace cairn::kv {
 namespace {
 
@@ -134,12 +136,12 @@ bool ApplyStage::applies_here(const Batch& batch, std::size_t bytes) {
          std::none_of(batch.begin(), batch.end(), [this](const ApplyItem& i) { return walks(i); });
 }
 
-/// It removes keys of a range: nobody knows how many.
+/// It may visit the keys of a range: nobody knows how many.
 bool ApplyStage::walks(const ApplyItem& item) {
   if (item.entry.kind != raft::EntryKind::kCommand || !item.entry.data) return false;
   const auto entry = split_entry(*item.entry.data);
   return entry && decode_command(entry->command, looked_at_) &&
-         looked_at_.kind == CommandKind::kRemovePrefix;
+         (looked_at_.kind == CommandKind::kRemovePrefix || is_range_txn(looked_at_));
 }
 
 void ApplyStage::post(wal::Task work) {

@@ -150,6 +150,9 @@ void Model::transact_on_ranges(raft::Index index, const Stamp& stamp, const Comm
   const RangeTxnEffect effect =
       range_effect_of(*txn, items_at(index), stamp.revision, [](Revision) { return Items(); });
   if (effect.lacks_key) return fail(index, "kept the value or the lease of an absent key");
+  if (effect.writes.size() >
+      (level_ >= kLargeRangeTxnLevel ? 100'000 : 10'000) + measure(*txn).writes)
+    return fail(index, "deleted more keys than a transaction may visit");
   for (const auto& [key, item] : effect.writes) set(key, index, item);
 }
 

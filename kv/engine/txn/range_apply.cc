@@ -60,8 +60,9 @@ EngineResult<Answer> apply_range_txn(Applying& entry) {
   const std::optional<RangeTxn> txn = range_txn_of(entry.command);
   if (!txn) return refused_with(Errc::kBadRequest);
   AppliedItems items(entry);
-  EngineResult<TxnPlan> plan = plan_range_txn(
-      *txn, entry.revision, items, std::bind_front(walk_past_in_entry, std::cref(entry)));
+  EngineResult<TxnPlan> plan = plan_range_txn(*txn, entry.revision, items,
+                                              std::bind_front(walk_past_in_entry, std::cref(entry)),
+                                              range_txn_visits_max(entry.group.record.level));
   if (!plan) return plan.error();
   EngineResult<Answer> answer = apply_plan(entry, items, std::move(*plan));
   // A nested write has no place in the outermost branch to be named by.

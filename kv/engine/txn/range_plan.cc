@@ -11,18 +11,12 @@
 namespace cairn::kv {
 namespace {
 
-bool holds_of_one(const RangeCondition& condition, const Item& item) {
-  if (condition.field == ItemField::kValue)
-    return item.version != 0 && satisfies(item.value <=> condition.value, condition.relation);
-  return satisfies(number_of_field(item, condition.field) <=> condition.number, condition.relation);
-}
-
 /// After a refusal or an error of a source nothing more is read, and plan() reports what stopped
 /// it.
 class RangePlanner {
  public:
-  RangePlanner(Revision revision, TxnSource& source, const PastWalk& past)
-      : revision_(revision), source_(source), past_(past) {}
+  RangePlanner(Revision revision, TxnSource& source, const PastWalk& past, std::size_t visits_max)
+      : revision_(revision), source_(source), past_(past), visits_max_(visits_max) {}
 
   boost::system::result<TxnPlan> plan(const RangeTxn& txn) {
     RangeTxnResult result;
@@ -114,7 +108,7 @@ class RangePlanner {
     walk(op.keys, 0, [&](Item&& item) {
       if (written_.contains(item.key)) return count_visit(op.keys);
       if (op.return_previous) bytes += answer_bytes_of(item);
-      const bool at_a_limit = visits_ == kTxnVisitsMax || read_bytes_ > kTxnReadBytesMax / 2 ||
+      const bool at_a_limit = visits_ == visits_max_ || read_bytes_ > kTxnReadBytesMax / 2 ||
                               bytes > kCommandValueBytesMax;
       result.more = op.partial && result.count != 0 && at_a_limit;
       if (result.more || !count_visit(op.keys)) return false;
@@ -163,7 +157,7 @@ class RangePlanner {
     return !stopped();
   }
   bool count_visit(const KeySpan& span) {
-    if (!span.end.empty() && ++visits_ > kTxnVisitsMax) refuse(Errc::kTooLarge);
+    if (!span.end.empty() && ++visits_ > visits_max_) refuse(Errc::kTooLarge);
     return !stopped();
   }
 
@@ -178,6 +172,7 @@ class RangePlanner {
   const Revision revision_;
   TxnSource& source_;
   const PastWalk& past_;
+  const std::size_t visits_max_;
   TxnPlan plan_;
   std::map<std::string_view, std::size_t> written_;  // places in the plan
   std::optional<Errc> refusal_;
@@ -190,8 +185,9 @@ class RangePlanner {
 }  // namespace
 
 boost::system::result<TxnPlan> plan_range_txn(const RangeTxn& txn, Revision revision,
-                                              TxnSource& source, const PastWalk& past) {
-  return RangePlanner(revision, source, past).plan(txn);
+                                              TxnSource& source, const PastWalk& past,
+                                              std::size_t visits_max) {
+  return RangePlanner(revision, source, past, visits_max).plan(txn);
 }
 
 }  // namespace cairn::kv

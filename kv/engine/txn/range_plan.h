@@ -2,6 +2,7 @@
 #pragma once
 
 #include <boost/system/result.hpp>
+#include <cstddef>
 #include <functional>
 
 #include "cairn/kv/ranges.h"
@@ -16,7 +17,7 @@ using PastWalk = std::function<boost::system::result<void>(const KeyRange&, Revi
 
 /// The transaction must have passed check_range_txn(). An error is a source's.
 [[nodiscard]] boost::system::result<TxnPlan> plan_range_txn(const RangeTxn& txn, Revision revision,
-                                                            TxnSource& source,
-                                                            const PastWalk& past);
+                                                            TxnSource& source, const PastWalk& past,
+                                                            std::size_t visits_max);
 
 }  // namespace cairn::kv

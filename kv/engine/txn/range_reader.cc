@@ -10,7 +10,8 @@ namespace cairn::kv {
 namespace {
 
 constexpr std::uint64_t kRangeStepKeys = 10'000;
-constexpr std::size_t kRangePageBytes = 8u << 20;
+/// A condition or an operation counts as so many keys besides its own.
+constexpr std::uint64_t kKeysPerSeek = 100;
 
 Error range_not_read(const boost::system::error_code& code, const EngineView& view,
                      raft::GroupId group) {
@@ -31,11 +32,12 @@ Error too_much_to_sort() {
 }  // namespace
 
 RangeReader::RangeReader(raft::GroupId group, const RangeRead& asked,
-                         std::optional<CountedRange> wider)
+                         std::optional<CountedRange> wider, std::size_t page_bytes)
     : group_(group),
       span_(range_of_span(asked.keys)),
       query_(asked.query),
       wider_(std::move(wider)),
+      page_bytes_(page_bytes),
       next_{.start = span_.start,
             .end = span_.end,
             .limit = kRangeStepKeys,
@@ -96,7 +98,7 @@ bool RangeReader::take_in_key_order(const PackedItems& items) {
     Item item = items[i].item();
     if (!passes_filters(item, query_)) continue;
     bytes_ += answer_bytes_of(item);
-    if (!page_.items.empty() && (page_.items.size() == query_.limit || bytes_ > kRangePageBytes))
+    if (!page_.items.empty() && (page_.items.size() == query_.limit || bytes_ > page_bytes_))
       return false;
     page_.items.push_back(std::move(item));
     passed_ = visited_ + i + 1;
@@ -111,6 +113,84 @@ std::optional<CountedRange> RangeReader::rest() const {
                                                  : KeyRange{key_after(last), span_.end},
                       .revision = query_.revision != 0 ? query_.revision : page_.revision,
                       .count = page_.count - passed_};
+}
+
+RangeTxnReader::RangeTxnReader(raft::GroupId group, RangeTxn&& txn)
+    : group_(group),
+      txn_{.conditions = std::move(txn.conditions),
+           .then = std::move(txn.then),
+           .otherwise = std::move(txn.otherwise)},
+      levels_{{&txn_, &result_}} {}
+
+std::optional<Result<void>> RangeTxnReader::step(const EngineView& view) {
+  // A view names revision 0 also if it cannot read its revision, and a get then says why.
+  if (view.revision(group_) == 0)
+    if (const auto got = view.get(group_, {}); !got)
+      return range_not_read(got.error(), view, group_);
+  revision_ = view.revision(group_);
+  for (visited_ = 0; !levels_.empty(); visited_ += kKeysPerSeek) {
+    if (visited_ >= kRangeStepKeys) return std::nullopt;
+    if (auto done = advance(view, levels_.back()); !done) return done;
+  }
+  return Result<void>();
+}
+
+Result<void> RangeTxnReader::advance(const EngineView& view, Level& level) {
+  const RangeOp& txn = *level.txn;
+  RangeOpResult& all = *level.result;
+  if (all.succeeded && level.conditions_held < txn.conditions.size()) return compare(view, level);
+  const std::vector<RangeOp>& branch = all.succeeded ? txn.then : txn.otherwise;
+  if (all.results.size() == branch.size()) {
+    levels_.pop_back();
+    return {};
+  }
+  const RangeOp& op = branch[all.results.size()];
+  if (op.kind == RangeOp::Kind::kRead) return read(view, op, level);
+  all.results.push_back({.kind = op.kind, .succeeded = true});
+  levels_.push_back({&op, &all.results.back()});
+  return {};
+}
+
+Result<void> RangeTxnReader::compare(const EngineView& view, Level& level) {
+  const RangeCondition& condition = level.txn->conditions[level.conditions_held];
+  const KeyRange keys = uncompared_.value_or(range_of_span(condition.keys));
+  const auto part = view.scan(group_, {.start = keys.start,
+                                       .end = keys.end,
+                                       .limit = kRangeStepKeys,
+                                       .keys_only = condition.field != ItemField::kValue,
+                                       .whole = true});
+  if (!part) return range_not_read(part.error(), view, group_);
+  visited_ += part->more ? kRangeStepKeys : part->count;
+  bool holds = uncompared_ || part->items.size() != 0 || holds_of_one(condition, Item());
+  for (std::size_t i = 0; holds && i < part->items.size(); ++i)
+    holds = holds_of_one(condition, part->items[i].item());
+  uncompared_.reset();
+  if (!holds)
+    level.result->succeeded = false;
+  else if (part->more)
+    uncompared_ = {key_after(part->last_key), keys.end};
+  else
+    ++level.conditions_held;
+  return {};
+}
+
+Result<void> RangeTxnReader::read(const EngineView& view, const RangeOp& op, Level& level) {
+  if (!reader_)
+    reader_.emplace(group_, RangeRead{op.keys, op.query}, std::nullopt, kAnswerRecordBytesMax);
+  const std::optional<Result<void>> ended = reader_->step(view);
+  visited_ += ended ? reader_->page().count : kRangeStepKeys;
+  if (!ended || !*ended) return ended.value_or(Result<void>());
+  RangePage page = std::move(reader_->page());
+  reader_.reset();
+  for (const Item& item : page.items) answer_bytes_ += answer_bytes_of(item);
+  if (answer_bytes_ > kAnswerRecordBytesMax || (page.more && page.items.size() != op.query.limit))
+    return Error(Errc::kTooLarge, "the transaction answers more than 9 MiB: ask for less");
+  level.result->results.push_back({op.kind, std::move(page.items), page.count, page.more});
+  return {};
+}
+
+RangeTxnResult RangeTxnReader::take_result() {
+  return {result_.succeeded, std::move(result_.results), revision_};
 }
 
 }  // namespace cairn::kv

@@ -1,9 +1,11 @@
-// Answers a RangeRead from one view, in bounded steps. Any thread may take a step.
+// Answers a RangeRead, or a RangeTxn that only reads, from one view. The steps are bounded, and any
+// thread may take one.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <vector>
 
 #include "cairn/kv/ranges.h"
 #include "kv/command/range.h"
@@ -19,11 +21,14 @@ struct CountedRange {
   std::uint64_t count = 0;
 };
 
+inline constexpr std::size_t kRangePageBytes = 8u << 20;
+
 class RangeReader {
  public:
   /// `wider` is of the query's revision, contains the span and shares one of its ends. With it only
   /// the keys between the other two ends are counted.
-  RangeReader(raft::GroupId group, const RangeRead& asked, std::optional<CountedRange> wider);
+  RangeReader(raft::GroupId group, const RangeRead& asked, std::optional<CountedRange> wider,
+              std::size_t page_bytes = kRangePageBytes);
 
   /// Returns nothing while there are further steps to take.
   [[nodiscard]] std::optional<Result<void>> step(const EngineView& view);
@@ -41,12 +46,48 @@ class RangeReader {
   const KeyRange span_;
   const RangeQuery query_;
   const std::optional<CountedRange> wider_;
+  const std::size_t page_bytes_;
   EngineView::Range next_;
   RangeSelection selection_;
   RangePage page_;
   std::size_t bytes_ = 0;
   std::uint64_t visited_ = 0;
   std::uint64_t passed_ = 0;  // the keys of the span up to the page's last item
+};
+
+class RangeTxnReader {
+ public:
+  /// The transaction must have passed check_range_txn(), and must not write.
+  RangeTxnReader(raft::GroupId group, RangeTxn&& txn);
+  RangeTxnReader(const RangeTxnReader&) = delete;
+  RangeTxnReader& operator=(const RangeTxnReader&) = delete;
+
+  /// Returns nothing while there are further steps to take.
+  [[nodiscard]] std::optional<Result<void>> step(const EngineView& view);
+  [[nodiscard]] RangeTxnResult take_result();
+
+ private:
+  /// A transaction that has begun: the outermost, or one that is nested in the level before.
+  struct Level {
+    const RangeOp* txn = nullptr;
+    RangeOpResult* result = nullptr;
+    std::size_t conditions_held = 0;
+  };
+
+  /// Each of these three takes one bounded part of the level's work.
+  [[nodiscard]] Result<void> advance(const EngineView& view, Level& level);
+  [[nodiscard]] Result<void> compare(const EngineView& view, Level& level);
+  [[nodiscard]] Result<void> read(const EngineView& view, const RangeOp& op, Level& level);
+
+  const raft::GroupId group_;
+  const RangeOp txn_;
+  RangeOpResult result_{.succeeded = true};
+  Revision revision_ = 0;
+  std::vector<Level> levels_;
+  std::optional<KeyRange> uncompared_;  // the rest of a condition that holds so far
+  std::optional<RangeReader> reader_;
+  std::uint64_t visited_ = 0;  // keys, in this step
+  std::size_t answer_bytes_ = 0;
 };
 
 }  // namespace cairn::kv

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "kv/command/limits.h"
+#include "kv/engine/txn/txn_plan.h"
 
 namespace cairn::kv {
 namespace {
@@ -32,6 +33,12 @@ bool passes_filters(const Item& item, const RangeQuery& query) {
   };
   return between(item.mod_revision, query.min_mod_revision, query.max_mod_revision) &&
          between(item.create_revision, query.min_create_revision, query.max_create_revision);
+}
+
+bool holds_of_one(const RangeCondition& condition, const Item& item) {
+  if (condition.field == ItemField::kValue)
+    return item.version != 0 && satisfies(item.value <=> condition.value, condition.relation);
+  return satisfies(number_of_field(item, condition.field) <=> condition.number, condition.relation);
 }
 
 bool RangeSelection::offer(Item&& item) {

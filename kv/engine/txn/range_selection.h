@@ -18,6 +18,8 @@ namespace cairn::kv {
 /// Returns 0 for the key and the value.
 [[nodiscard]] std::int64_t number_of_field(const Item& item, ItemField field);
 [[nodiscard]] bool passes_filters(const Item& item, const RangeQuery& query);
+/// An item of version 0 stands for a span without items.
+[[nodiscard]] bool holds_of_one(const RangeCondition& condition, const Item& item);
 
 class RangeSelection {
  public:

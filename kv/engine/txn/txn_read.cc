@@ -3,15 +3,12 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <optional>
 #include <string_view>
 
-#include "kv/api/range_rules.h"
 #include "kv/command/moved.h"
 #include "kv/command/range.h"
 #include "kv/command/txn_codec.h"
-#include "kv/engine/txn/range_plan.h"
 #include "kv/engine/txn/txn_plan.h"
 
 namespace cairn::kv {
@@ -32,18 +29,12 @@ class ViewedItems final : public TxnSource {
     return view_.get(group_, key);
   }
 
-  boost::system::result<void> walk(const KeyRange& range, const Visitor& visit) override {
-    return walk_at(range, 0, visit);
-  }
-
   /// Pages start small and double, so a short walk reads little beyond its end.
-  boost::system::result<void> walk_at(const KeyRange& range, Revision revision,
-                                      const Visitor& visit) const {
+  boost::system::result<void> walk(const KeyRange& range, const Visitor& visit) override {
     EngineView::Range next{.start = range.start,
                            .end = range.end,
                            .limit = kFirstPageItems,
                            .bytes_max = kPageBytes,
-                           .revision = revision,
                            .whole = true};
     for (;; next.limit = std::min(2 * next.limit, kPageItemsMax)) {
       const auto page = view_.scan(group_, next);
@@ -64,9 +55,9 @@ class ViewedItems final : public TxnSource {
   const raft::GroupId group_;
 };
 
-/// Returns the answer of what `plan` makes of the view's items and its revision.
-template <class Plan>
-Result<Answer> answer_from_view(const EngineView& view, raft::GroupId group, Plan plan) {
+}  // namespace
+
+Result<TxnResult> read_txn_at(const EngineView& view, raft::GroupId group, const TxnBody& txn) {
   const auto unread = [](const boost::system::error_code& error) {
     if (error == EngineError::kMoved) return keys_moved();
     return Error(Errc::kIo, "the engine could not read: " + error.message());
@@ -76,26 +67,9 @@ Result<Answer> answer_from_view(const EngineView& view, raft::GroupId group, Pla
   if (view.revision(group) == 0)
     if (const auto probed = view.get(group, {}); !probed) return unread(probed.error());
   ViewedItems items(view, group);
-  auto planned = plan(items, view.revision(group));
+  const auto planned = plan_txn(txn, view.revision(group), items);
   if (!planned) return unread(planned.error());
-  return std::move(planned->answer);
-}
-
-}  // namespace
-
-Result<TxnResult> read_txn_at(const EngineView& view, raft::GroupId group, const TxnBody& txn) {
-  const auto answer = answer_from_view(view, group, [&txn](ViewedItems& items, Revision revision) {
-    return plan_txn(txn, revision, items);
-  });
-  return answer ? txn_result_of(*answer) : answer.error();
-}
-
-Result<RangeTxnResult> read_range_txn_at(const EngineView& view, raft::GroupId group,
-                                         const RangeTxn& txn) {
-  const auto answer = answer_from_view(view, group, [&txn](ViewedItems& items, Revision revision) {
-    return plan_range_txn(txn, revision, items, std::bind_front(&ViewedItems::walk_at, &items));
-  });
-  return answer ? range_txn_result_of(*answer) : answer.error();
+  return txn_result_of(planned->answer);
 }
 
 }  // namespace cairn::kv

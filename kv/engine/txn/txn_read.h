@@ -2,7 +2,6 @@
 #pragma once
 
 #include "cairn/kv/error.h"
-#include "cairn/kv/ranges.h"
 #include "cairn/kv/txn.h"
 #include "kv/command/command.h"
 #include "kv/engine/engine.h"
@@ -14,7 +13,5 @@ namespace cairn::kv {
 /// names the view's revision. It may be called on any thread.
 [[nodiscard]] Result<TxnResult> read_txn_at(const EngineView& view, raft::GroupId group,
                                             const TxnBody& txn);
-[[nodiscard]] Result<RangeTxnResult> read_range_txn_at(const EngineView& view, raft::GroupId group,
-                                                       const RangeTxn& txn);
 
 }  // namespace cairn::kv

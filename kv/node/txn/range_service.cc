@@ -5,7 +5,6 @@
 
 #include "kv/api/range_rules.h"
 #include "kv/command/warrant.h"
-#include "kv/engine/txn/txn_read.h"
 #include "kv/replica/errors.h"
 #include "kv/replica/read_errors.h"
 
@@ -50,8 +49,8 @@ void RangeService::answer(RangeRead&& asked, Micros deadline, Callback<RangePage
 
 void RangeService::answer(RangeTxn&& txn, Warrant warrant, Micros deadline,
                           Callback<RangeTxnResult> done) {
-  if (measure(txn).writes == 0)
-    return read_somewhere(std::move(txn), {}, deadline, std::move(done));
+  if (const Freshness fresh{.eventual = txn.eventual}; measure(txn).writes == 0)
+    return read_somewhere(std::move(txn), fresh, deadline, std::move(done));
   if (auto refused = refuse_cluster()) return done(std::move(*refused));
   Command command = range_txn_command(txn);
   if (command.record.size() > kAnswerRecordBytesMax)
@@ -141,15 +140,13 @@ void RangeService::read_here(const RangeRead& asked, Micros deadline, Callback<R
 void RangeService::read_here(RangeTxn&& txn, Micros deadline, Callback<RangeTxnResult> done) {
   if (auto refused = refuse_cluster()) return done(std::move(*refused));
   if (auto bad = check_range_txn(txn, {})) return done(std::move(*bad));
-  const auto result = std::make_shared<Result<RangeTxnResult>>();
-  auto step = [result, in = group(), txn = std::move(txn)](const EngineView& view) {
-    *result = read_range_txn_at(view, in, txn);
-    return Result<void>();
-  };
-  run_steps({}, deadline, std::move(step),
-            [result, done = std::move(done)](const Result<void>& read) {
-              read ? done(std::move(*result)) : done(read.error());
-            });
+  const Freshness fresh{.eventual = txn.eventual};
+  if (measure(txn).writes != 0) return done(Error(Errc::kBadRequest, "a write is not relayed"));
+  const auto reader = std::make_shared<RangeTxnReader>(group(), std::move(txn));
+  const auto step = [reader](const EngineView& view) { return reader->step(view); };
+  run_steps(fresh, deadline, step, [reader, done = std::move(done)](const Result<void>& read) {
+    read ? done(reader->take_result()) : done(read.error());
+  });
 }
 
 }  // namespace cairn::kv

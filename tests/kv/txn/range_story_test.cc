@@ -24,12 +24,20 @@ std::optional<Errc> fault_in(std::vector<RangeOp> branch) {
 }
 
 struct EtcdStory : WatchStory {
-  explicit EtcdStory(std::size_t nodes, std::function<void(Options&)> adjust = {})
+  explicit EtcdStory(std::size_t nodes, std::function<void(Options&)> adjust = {},
+                     FeatureLevel level = kNewestLevel)
       : WatchStory(1, nodes, std::move(adjust)) {
-    EXPECT_TRUE(up() && at_level());
+    EXPECT_TRUE(up() && at_level(level));
   }
   Revision written(RangeOp op) {
     return ask(1, RangeTxn{.then = {std::move(op)}}).value().revision;
+  }
+  void put_10010_keys() {
+    for (int batch = 0; batch < 11; ++batch) {
+      WriteBatch keys;
+      for (int i = 0; i < 910; ++i) keys.put("k" + std::to_string(batch * 1000 + i), "");
+      ASSERT_TRUE(finish(world.write(1, keys)));
+    }
   }
   template <class Asked>
   std::optional<Errc> error_of(const Asked& asked) {
@@ -77,13 +85,15 @@ TEST(RangeStory, SeveralPartitions_RefuseAllOfIt) {
             Errc::kBadRequest);
 }
 
-TEST(RangeStory, MoreKeysThanATransactionMayVisit_AreCountedAndDeletedInParts) {
-  EtcdStory story(1);
-  for (int batch = 0; batch < 11; ++batch) {
-    WriteBatch keys;
-    for (int i = 0; i < 910; ++i) keys.put("k" + std::to_string(batch * 1000 + i), "");
-    ASSERT_TRUE(story.finish(story.world.write(1, keys)));
-  }
+TEST(RangeStory, MoreKeysThanAWriteMayVisitAtLevel5_AreReadAndAreDeletedInParts) {
+  EtcdStory story(
+      1, [](Options& o) { o.feature_level = kFifthLevel; }, kFifthLevel);
+  story.put_10010_keys();
+  RangeTxn read{.conditions = {{.keys = {"k", "z"}, .number = 1}},
+                .then = {{.keys = {"k", "z"}, .query = {.limit = 1}}}};
+  EXPECT_EQ(story.ask(1, read).value().results.at(0).count, 10'010u);
+  story.written(range_put("k9909", "again"));  // It is the last one.
+  EXPECT_FALSE(story.ask(1, read).value().succeeded);
   EXPECT_EQ(story.ask(1, RangeRead{{"k", "z"}, {.limit = 1}}).value().count, 10'010u);
   RangeTxn all{.then = {range_remove("k", "z")}};
   EXPECT_EQ(story.error_of(all), Errc::kTooLarge);
@@ -92,6 +102,13 @@ TEST(RangeStory, MoreKeysThanATransactionMayVisit_AreCountedAndDeletedInParts) {
   const RangeOpResult last = story.ask(1, all).value().results.at(0);
   EXPECT_EQ(last.count, 10u);
   EXPECT_FALSE(last.more);
+}
+
+TEST(RangeStory, FromLevel6_AWriteVisitsMoreKeysThanATxn) {
+  EtcdStory story(1);
+  story.put_10010_keys();
+  const RangeTxn all{.then = {range_remove("k", "z")}};
+  EXPECT_EQ(story.ask(1, all).value().results.at(0).count, 10'010u);
 }
 
 TEST(RangeStory, LargeItems_EndAPageEarlyAndAreSortedOnlyWithALimit) {

@@ -125,7 +125,9 @@ inline constexpr std::size_t kRangeTxnDepthMax = 16;
 
 /// All conditions, nested ones too, see the state before the first write, and reads see the writes
 /// before them. Deletes may overlap each other, but no key may be put twice, or put and deleted
-/// (kDuplicateKey). The limits of a Txn apply to all levels together (kTooLarge).
+/// (kDuplicateKey). The limits of a Txn apply to all levels together (kTooLarge). But one that only
+/// reads may visit any number of keys, and from feature level 6 on one that writes may visit
+/// 100,000.
 struct RangeTxn {
   using Reply = RangeTxnResult;
 
@@ -134,6 +136,7 @@ struct RangeTxn {
   std::vector<RangeOp> otherwise{};
   Timeout timeout{};
   bool explain = false;
+  bool eventual = false;  // as in RangeRead; only for one that does not write
 };
 
 }  // namespace cairn::kv
