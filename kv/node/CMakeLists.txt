@@ -164,7 +164,8 @@ cairn_library(kv_node
   ../watch/tenure.cc
   ../watch/watches_moved.cc
   serve/session_opening.cc
-  reshard_call.cc)
+  reshard_call.cc
+  ../watch/event_summary.cc)
 set_source_files_properties(${rpc_schema_sources} PROPERTIES COMPILE_OPTIONS -w)
 target_compile_definitions(cairn_kv_node PRIVATE CAIRN_VERSION="${PROJECT_VERSION}")
 target_include_directories(cairn_kv_node PUBLIC

@@ -20,6 +20,8 @@ constexpr std::uint32_t kRunMagic = 0x31564543;  // "CEV1"
 constexpr std::uint32_t kCompressedRunMagic = 0x32564543;  // "CEV2"
 /// Each entry of such a run has that size too, and then what its block says of late changes.
 constexpr std::uint32_t kLateRunMagic = 0x33564543;  // "CEV3"
+constexpr const char* kSummaryFile = "/summary";
+constexpr std::uint32_t kSummaryMagic = 0x31534543;  // "CES1"
 constexpr std::size_t kRunHeadBytes = 16;
 constexpr std::size_t kRunEntryBytes = 40;
 constexpr std::size_t kRunCheckBytes = 8;
@@ -152,12 +154,40 @@ std::vector<EventFiles::Found> EventFiles::read_list(const wal::File& file, std:
   return run;
 }
 
+wal::Result<void> EventFiles::make_directory() {
+  if (!list_.empty()) return {};
+  if (auto made = files_.create_directories(directory_); !made) return made;
+  return files_.sync_directory(directory_.substr(0, directory_.rfind('/')));
+}
+
+std::string EventFiles::load_summaries() const {
+  const auto file = files_.open(directory_ + kSummaryFile, wal::OpenMode::kRead);
+  const auto size = file ? (*file)->size() : file.error();
+  const auto bytes = size ? read_exactly(**file, 0, *size) : size.error();
+  if (!bytes) return {};
+  ByteReader in(*bytes);
+  const auto magic = in.le<std::uint32_t>();
+  const auto hash = in.le<std::uint64_t>();
+  const bool is_sound = magic == kSummaryMagic && hash == hash64(in.rest(), cluster_id_);
+  return is_sound ? std::string(in.rest()) : std::string();
+}
+
+wal::Result<void> EventFiles::save_summaries(std::string_view bytes) {
+  if (auto made = make_directory(); !made) return made;
+  const std::string path = directory_ + kSummaryFile;
+  const auto file = files_.open(path + ".new", wal::OpenMode::kCreateTruncate);
+  if (!file) return file.error();
+  std::string whole;
+  append_le(whole, kSummaryMagic);
+  append_le(whole, hash64(bytes, cluster_id_));
+  wal::Result<void> done = (*file)->write_at(0, whole.append(bytes));
+  if (done) done = (*file)->sync();
+  if (done) done = files_.rename(path + ".new", path);
+  return done ? files_.sync_directory(directory_) : done;
+}
+
 wal::Result<void> EventFiles::begin_file() {
-  if (list_.empty()) {
-    if (auto made = files_.create_directories(directory_); !made) return made;
-    const std::string parent = directory_.substr(0, directory_.rfind('/'));
-    if (auto synced = files_.sync_directory(parent); !synced) return synced;
-  }
+  if (auto made = make_directory(); !made) return made;
   auto file = files_.open(path_of(last_number_ + 1), wal::OpenMode::kCreateTruncate);
   if (!file) return file.error();
   list_.push_back({++last_number_, 0});

@@ -66,6 +66,11 @@ class EventFiles {
   void close_newest() { newest_.reset(); }
   void remove_oldest();
 
+  /// Returns what save_summaries() was given last, or nothing if that is missing or damaged.
+  [[nodiscard]] std::string load_summaries() const;
+  /// Replaces them at once, and syncs.
+  [[nodiscard]] wal::Result<void> save_summaries(std::string_view bytes);
+
   /// Any thread may call this. Bytes that do not match their hash are errc::bad_message.
   [[nodiscard]] wal::Result<std::string> read(const BlockPlace& place, std::uint32_t size) const;
 
@@ -85,6 +90,7 @@ class EventFiles {
   void load_file(std::uint64_t number, bool is_newest, std::vector<Found>& found);
   [[nodiscard]] std::vector<Found> read_list(const wal::File& file, std::uint64_t number,
                                              std::uint64_t offset, std::uint64_t file_bytes) const;
+  [[nodiscard]] wal::Result<void> make_directory();
   [[nodiscard]] wal::Result<void> begin_file();
   [[nodiscard]] wal::Result<void> write_run(std::span<const std::string_view> pieces);
 

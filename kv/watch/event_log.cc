@@ -25,6 +25,8 @@ constexpr std::size_t kBytesBetweenMarks = 1024;
 constexpr std::size_t kUnsettledBytesKept = 128u << 10;
 /// An open block is sealed after this part of the window, so that its changes expire too.
 constexpr int kSealsPerWindow = 8;
+/// Expired blocks wait for this part of the window, so that the summaries are seldom written.
+constexpr int kSummariesPerWindow = 16;
 
 /// In `lowest`, 0 stands for none.
 void lower_to(Revision& lowest, Revision revision) {
@@ -38,6 +40,14 @@ std::string_view changes_behind(std::string_view changes, Revision position) {
   return changes;
 }
 
+std::map<raft::GroupId, EventSummary> summaries_in(std::string_view bytes) {
+  std::map<raft::GroupId, EventSummary> summaries;
+  ByteReader in(bytes);
+  while (in.ok() && !in.done()) summaries[in.le<std::uint32_t>()].read_from(in);
+  if (!in.ok()) summaries.clear();
+  return summaries;
+}
+
 }  // namespace
 
 EventLog::EventLog(wal::FileSystem& files, std::string directory, std::uint64_t cluster_id,
@@ -45,6 +55,7 @@ EventLog::EventLog(wal::FileSystem& files, std::string directory, std::uint64_t 
     : limits_(limits),
       block_bytes_(
           std::clamp(limits.memory_bytes / kEventFiles, kEventBlockBytesMin, kEventBlockBytesMax)),
+      keeps_summaries_(limits.keeps_summaries),
       files_(files, std::move(directory), cluster_id),
       room_(limits.file_bytes),
       wall_ms_(now.wall_ms) {
@@ -64,6 +75,8 @@ EventLog::EventLog(wal::FileSystem& files, std::string directory, std::uint64_t 
   first_in_memory_ = first_unwritten_ = end();
   oldest_file_ = files_.empty() ? 0 : files_.oldest();
   metrics_.file_bytes = files_.bytes();
+  summaries_ = std::make_shared<const Summaries>(
+      summaries_in(keeps_summaries_ ? files_.load_summaries() : std::string()));
 }
 
 EventLog::GroupEvents& EventLog::events_of(raft::GroupId group) {
@@ -233,7 +246,81 @@ void EventLog::tend(const Time& now, std::uint64_t room) {
   }
   for (auto block = blocks_.rbegin(); block != blocks_.rend() && !block->since; ++block)
     block->since = now.monotonic;
-  while (!blocks_.empty() && now.monotonic - *blocks_.front().since > limits_.window) drop_oldest();
+  const auto age_of = [&](std::uint64_t number) { return now.monotonic - *block_at(number).since; };
+  first_unexpired_ = std::max(first_unexpired_, first_);
+  if (keeps_summaries_ && !blocks_.empty() &&
+      age_of(first_) <= limits_.window + limits_.window / kSummariesPerWindow)
+    return;
+  while (first_unexpired_ < end() && age_of(first_unexpired_) > limits_.window) ++first_unexpired_;
+  while (!keeps_summaries_ && first_ < first_unexpired_) drop_oldest();
+}
+
+Revision EventLog::quiet_upto(raft::GroupId group, const KeyRange& range,
+                              std::optional<Event::Kind> only, Revision position) const {
+  std::unique_lock lock(mutex_);
+  const std::shared_ptr<const Summaries> summaries = summaries_;
+  const auto known = groups_.find(group);
+  if (known != groups_.end() && position < known->second.open.head.floor) return position;
+  lock.unlock();
+  const auto own = summaries->find(group);
+  if (own == summaries->end() || !own->second.is_quiet(range, only, position)) return position;
+  return std::max(position, own->second.upto());
+}
+
+bool EventLog::note_watched(raft::GroupId group, const KeyRange& range) {
+  if (!keeps_summaries_) return false;
+  const std::lock_guard lock(mutex_);
+  if (watched_bytes_ >= EventSummary::kWatchedBytesMax ||
+      !watched_.emplace(group, range.start, range.end).second)
+    return false;
+  watched_bytes_ += EventSummary::bytes_of(range.start) + EventSummary::bytes_of(range.end);
+  return true;
+}
+
+/// Adds the blocks whose numbers are below `before`. One that cannot be read leaves a gap.
+void EventLog::summarise(std::uint64_t before) {
+  std::unique_lock lock(mutex_);
+  std::vector<Slice> slices;
+  std::uint64_t next = std::max(first_unsummarised_, first_);
+  for (; next < before; ++next)
+    if (const Block& block = block_at(next); block.readable())
+      slices.push_back({block.head, block.place, block.bytes, {}});
+  if (slices.empty() && watched_bytes_ < EventSummary::kWatchedBytesMax / 2) return;
+  const auto watched = std::exchange(watched_, {});
+  watched_bytes_ = 0;
+  const bool has_room = room_ > 0;
+  lock.unlock();
+
+  Summaries summaries = *summaries_;  // Only the holder of writing_ replaces them.
+  for (const auto& [group, start, end] : watched) summaries[group].note_watched({start, end});
+  for (Slice& slice : slices) {
+    if (slice.owner != nullptr || load(slice))
+      summaries[slice.head.group].add(slice.head, *slice.owner);
+    slice = {};
+  }
+  std::string bytes;
+  for (auto& [group, summary] : summaries) {
+    summary.shrink();
+    append_le<std::uint32_t>(bytes, group);
+    summary.append_to(bytes);
+  }
+  const bool failed = has_room && !files_.save_summaries(bytes);
+  auto published = std::make_shared<const Summaries>(std::move(summaries));
+
+  lock.lock();
+  summaries_.swap(published);
+  first_unsummarised_ = next;
+  if (failed) ++metrics_.failures;
+  lock.unlock();  // The old summaries are freed without it.
+}
+
+void EventLog::drop_expired() {
+  std::unique_lock lock(mutex_);
+  const std::uint64_t before = first_unexpired_;
+  lock.unlock();
+  summarise(before);
+  lock.lock();
+  while (first_ < before) drop_oldest();
 }
 
 void EventLog::drop_oldest() {
@@ -279,6 +366,8 @@ bool EventLog::trim() {
   }
   evict();
   if (short_of_files_) return false;
+  if (first_ < first_unexpired_ || watched_bytes_ >= EventSummary::kWatchedBytesMax / 2)
+    return true;
   const bool crowded = metrics_.memory_bytes > limits_.memory_bytes;
   if (first_unwritten_ < end() && (crowded || unwritten_bytes_ >= run_bytes())) return true;
   return oldest_file_ != 0 && (metrics_.file_bytes > room_ || oldest_file_ < first_needed_file());
@@ -297,6 +386,7 @@ void EventLog::write_files() {
   std::unique_lock lock(mutex_);
   const std::uint64_t before = end();
   lock.unlock();
+  if (keeps_summaries_) drop_expired();
   do {
     remove_files();
   } while (write_run(before));
@@ -343,6 +433,15 @@ bool EventLog::write_run(std::uint64_t before) {
 void EventLog::remove_files() {
   std::unique_lock lock(mutex_);
   while (!files_.empty() && (files_.bytes() > room_ || files_.oldest() < first_needed_file())) {
+    if (keeps_summaries_) {
+      const auto last = std::find_if(blocks_.rbegin(), blocks_.rend(), [this](const Block& block) {
+        return block.place.file == files_.oldest();
+      });
+      const std::uint64_t before = first_ + static_cast<std::uint64_t>(blocks_.rend() - last);
+      lock.unlock();
+      summarise(before);
+      lock.lock();
+    }
     for (Block& block : blocks_) {
       if (block.place.file > files_.oldest()) break;
       block.place = {};

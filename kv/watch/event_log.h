@@ -8,6 +8,9 @@
 // Each block names the revisions that it covers. So whatever is missing, because of a snapshot, a
 // failed write or damage, shows as a gap, and no failure here stops the node.
 //
+// If it keeps summaries, a block enters its group's summary before it is dropped, and that is
+// durable before the block's file is removed.
+//
 // The engine's writer adds, and any thread may read. The lock is never held while a file is used,
 // and readers hold it only to find a block: the bytes that they are given do not change.
 #pragma once
@@ -21,13 +24,16 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
+#include <tuple>
 #include <vector>
 
 #include "kv/command/range.h"
 #include "kv/engine/core/change_sink.h"
 #include "kv/watch/event_files.h"
+#include "kv/watch/event_summary.h"
 
 namespace cairn::kv {
 
@@ -37,6 +43,7 @@ class EventLog final : public ChangeSink {
     std::chrono::microseconds window{0};
     std::uint64_t file_bytes = 0;    // of all files together
     std::uint64_t memory_bytes = 0;  // of sealed blocks
+    bool keeps_summaries = false;    // It never changes.
   };
   struct Time {
     std::chrono::microseconds monotonic{0};
@@ -71,6 +78,12 @@ class EventLog final : public ChangeSink {
   [[nodiscard]] wal::Result<void> load(Slice& slice);
   /// Returns the lowest position from which the log has no gap up to `head`.
   [[nodiscard]] Revision oldest(raft::GroupId group, Revision head) const;
+
+  /// Returns how far the group's summary shows that the range had no such event behind `position`.
+  [[nodiscard]] Revision quiet_upto(raft::GroupId group, const KeyRange& range,
+                                    std::optional<Event::Kind> only, Revision position) const;
+  /// Keeps the summary exact for this range. Returns false if it was told so a short while ago.
+  bool note_watched(raft::GroupId group, const KeyRange& range);
 
   /// From now on the changes of these keys carry the item that they replace.
   void note_previous_of(raft::GroupId group, std::vector<KeyRange> ranges);
@@ -118,6 +131,7 @@ class EventLog final : public ChangeSink {
     Block open;                 // its `upto` is the newest revision that the log knows
     std::vector<KeyRange> previous_wanted;
   };
+  using Summaries = std::map<raft::GroupId, EventSummary>;
 
   // All of these need mutex_.
   [[nodiscard]] GroupEvents& events_of(raft::GroupId group);
@@ -132,9 +146,12 @@ class EventLog final : public ChangeSink {
   // These need writing_, and take mutex_ themselves.
   bool write_run(std::uint64_t before);
   void remove_files();
+  void summarise(std::uint64_t before);
+  void drop_expired();
 
   Limits limits_;  // guarded by mutex_
   const std::size_t block_bytes_;
+  const bool keeps_summaries_;
   std::vector<Unsettled> unsettled_;  // by group; only the engine's writer uses it
   std::atomic<bool> any_previous_wanted_{false};
   std::atomic<bool> grown_{false};
@@ -157,6 +174,12 @@ class EventLog final : public ChangeSink {
   std::uint64_t dropped_from_ = 0;  // the file of the block that was dropped last
   bool short_of_files_ = false;     // nothing is written before the next tend()
   Metrics metrics_;
+  std::shared_ptr<const Summaries> summaries_;
+  std::uint64_t first_unsummarised_ = 0;
+  std::uint64_t first_unexpired_ = 0;
+  /// The group, start and end of each range that was watched since the summaries were last made.
+  std::set<std::tuple<raft::GroupId, std::string, std::string>> watched_;
+  std::size_t watched_bytes_ = 0;
 };
 
 }  // namespace cairn::kv

@@ -63,6 +63,7 @@ void Watches::poll(const EventsRequest& request, Callback<EventBatch> done,
   if (request.hurry.stop_possible() && !poll->hurried && poll->filter.group != kAllPartitions)
     poll->on_hurry.emplace(request.hurry,
                            needs_.from_any_thread([this, id = poll->id] { hurry(id); }));
+  note_watched(*poll);
   poll->for_peer ? advance(poll) : route(poll, poll->filter.group);
 }
 
@@ -173,6 +174,27 @@ bool Watches::skips_quiet_time(Poll& poll) const {
   poll.position = settled;
   poll.moved = true;
   return true;
+}
+
+bool Watches::skips_summarised_time(Poll& poll) const {
+  const EventFilter& filter = poll.filter;
+  const Revision upto =
+      std::min(needs_.log->quiet_upto(filter.group, filter.range, filter.only, *poll.position),
+               bounds_of(poll, head_of(filter.group)).settled);
+  if (upto <= *poll.position) return false;
+  poll.position = upto;
+  poll.moved = true;
+  return true;
+}
+
+/// The watch may resume at any replica, so all their summaries must know of it.
+void Watches::note_watched(const Poll& poll) {
+  const EventFilter& filter = poll.filter;
+  if (needs_.log == nullptr || filter.group == kAllPartitions ||
+      !needs_.log->note_watched(filter.group, filter.range) || poll.for_peer)
+    return;
+  const WatchOptions watch{.start = filter.range.start, .end = filter.range.end};
+  peers_.tell_replicas(filter.group, {.watch = watch}, poll.timeout);
 }
 
 /// Has this node, and the others where the watch may resume, keep the items that changes replace.
@@ -289,7 +311,7 @@ void Watches::start_slow_read() {
 
 void Watches::lacks_events(const PollPtr& poll, const EventsRead& read) {
   if (read.end == ReadEnd::kGap && serves_here(poll->filter.group) &&
-      (skips_foreign_time(*poll) || skips_quiet_time(*poll)))
+      (skips_summarised_time(*poll) || skips_foreign_time(*poll) || skips_quiet_time(*poll)))
     return advance(poll);
   // The asker goes on from here, with a replica that has what this one lacks.
   if (poll->for_peer && poll->moved) return answer(poll, {}, true);

@@ -136,6 +136,8 @@ class Watches final : private PollHost {
   void advance(const PollPtr& poll);
   [[nodiscard]] bool find_position(const PollPtr& poll, Revision head);
   [[nodiscard]] bool skips_quiet_time(Poll& poll) const;
+  [[nodiscard]] bool skips_summarised_time(Poll& poll) const;
+  void note_watched(const Poll& poll);
   [[nodiscard]] bool previous_is_noted(const PollPtr& poll);
   void confirm(const PollPtr& poll);
   void was_read(const PollPtr& poll, EventsRead read);

@@ -99,7 +99,9 @@ EventLog::Limits NodeStorage::event_limits() const {
   if (options.watch_bytes_max != 0) memory = std::min(memory, options.watch_bytes_max);
   return {.window = options.watch_window,
           .file_bytes = options.watch_window.count() > 0 ? options.watch_bytes_max : 0,
-          .memory_bytes = std::clamp(memory, kEventMemoryMin, kEventMemoryMax)};
+          .memory_bytes = std::clamp(memory, kEventMemoryMin, kEventMemoryMax),
+          // etcd's clients resume behind their last event, however old that is.
+          .keeps_summaries = !options.etcd.empty()};
 }
 
 void NodeStorage::open_event_log(std::uint64_t cluster_id) {

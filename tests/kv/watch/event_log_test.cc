@@ -28,7 +28,8 @@ class EventLogTest : public testing::Test {
   }
   void open(std::uint64_t cluster = 7) {
     log_.emplace(disk_, "/data/events", cluster,
-                 EventLog::Limits{std::chrono::minutes{10}, 16u << 20, 4096}, EventLog::Time());
+                 EventLog::Limits{std::chrono::minutes{10}, 16u << 20, 4096, summarises_},
+                 EventLog::Time());
   }
   /// One batch with a put at each revision behind `after`, whose value is the revision.
   void apply(Revision after, Revision upto, raft::GroupId group = 1) {
@@ -51,6 +52,7 @@ class EventLogTest : public testing::Test {
 
   wal::MemoryFileSystem disk_;
   std::optional<EventLog> log_;
+  bool summarises_ = false;
 };
 
 TEST_F(EventLogTest, ReplayInOtherBatches_AddsNothingTwice) {
@@ -180,6 +182,93 @@ TEST_F(EventLogTest, LastRunIsTorn_TheReplayFillsItIn) {
   log_->make_durable();
   open();
   EXPECT_EQ(read(0, 4), (Revisions{1, 2, 3, 4}));
+}
+
+class EventSummaryTest : public EventLogTest {
+ protected:
+  EventSummaryTest() { summarises_ = true; }
+
+  void change(const std::string& key, bool removed = false) {
+    log_->changed(1, {.key = key, .revision = head_ + 1, .removed = removed});
+    log_->settled(1, head_, head_ + 1);
+    ++head_;
+  }
+  /// Lets all blocks be sealed, grow old and go.
+  void expire(std::uint64_t room = 16u << 20) {
+    for (int i = 0; i < 3; ++i) log_->tend({now_ += std::chrono::days{3}}, room);
+    if (log_->trim()) log_->write_files();
+  }
+  bool is_quiet(const KeyRange& range, Revision position, std::optional<Event::Kind> only = {}) {
+    return log_->quiet_upto(1, range, only, position) == head_;
+  }
+  void crash() {
+    disk_.crash(wal::MemoryFileSystem::Crash::kLoseUnsynced);
+    open();
+  }
+
+  Revision head_ = 0;
+  std::chrono::microseconds now_{0};
+};
+
+TEST_F(EventSummaryTest, TellsWhichRangesHadNoEvent_AlsoAfterAPowerCut) {
+  change("quiet");
+  change("put");
+  change("removed", true);
+  expire();
+  crash();
+  EXPECT_FALSE(log_->find(1, 1));
+  EXPECT_TRUE(is_quiet(range_of_prefix("q"), 1));
+  EXPECT_FALSE(is_quiet(range_of_prefix("q"), 0));
+  EXPECT_FALSE(is_quiet(range_of_key("put"), 1));
+  EXPECT_TRUE(is_quiet(range_of_key("put"), 1, Event::Kind::kRemove));
+  EXPECT_FALSE(is_quiet({"q", ""}, 2));
+  EXPECT_TRUE(is_quiet({"q", ""}, 2, Event::Kind::kPut));
+}
+
+TEST_F(EventSummaryTest, AGapDistrustOrDamage_ProvesNothing) {
+  change("a");
+  head_ = 5;  // A snapshot has skipped these.
+  change("a");
+  expire();
+  EXPECT_FALSE(is_quiet(range_of_key("b"), 4));
+  EXPECT_TRUE(is_quiet(range_of_key("b"), 5));
+  change("a");
+  log_->distrust(1);
+  change("a");
+  expire();
+  crash();
+  EXPECT_FALSE(is_quiet(range_of_key("b"), 6));
+  EXPECT_TRUE(is_quiet(range_of_key("b"), 7));
+  disk_.flip_bit("/data/events/summary", 20, 0);
+  open();
+  EXPECT_FALSE(is_quiet(range_of_key("b"), 7));
+}
+
+TEST_F(EventSummaryTest, FilesThatGoForWantOfRoom_AreSummarisedFirst) {
+  change("a");
+  change("a");
+  log_->make_durable();
+  crash();
+  log_->tend({}, 1);
+  log_->write_files();
+  EXPECT_FALSE(*disk_.exists(kFirstFile));
+  EXPECT_TRUE(is_quiet(range_of_key("b"), 1));
+}
+
+TEST_F(EventSummaryTest, ManyKeys_KeepItSmallAndWatchedRangesExactAndHideNoChange) {
+  const auto key = [](Revision i) {
+    return "k/" + std::to_string(i * 7919 % 10'007) + std::string(400, '.');
+  };
+  EXPECT_TRUE(log_->note_watched(1, range_of_key("k/5000/quiet")));
+  for (Revision i = 1; i <= 4000; ++i) {
+    change(key(i));
+    if (i % 1000 == 0) expire();
+  }
+  crash();
+  EXPECT_LT(disk_.read_file("/data/events/summary").size(), EventSummary::kOtherBytesMax + 1000);
+  EXPECT_TRUE(is_quiet(range_of_key("k/5000/quiet"), 0));
+  EXPECT_TRUE(is_quiet(range_of_prefix("another prefix/"), 0));
+  for (Revision i = 1; i <= 4000; ++i) ASSERT_FALSE(is_quiet(range_of_key(key(i)), i - 1)) << i;
 }
 
 TEST_F(EventLogTest, OnThreads_AReaderSeesEveryRevisionOnce) {
