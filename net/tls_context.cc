@@ -227,6 +227,12 @@ std::shared_ptr<void> TlsContext::count_plain_connection() {
   return {open_plain_.get(), [open = open_plain_](void*) { --*open; }};
 }
 
+bool TlsContext::is_for_host(const std::string& host) const {
+  const std::lock_guard lock(mutex_);
+  X509* const own = SSL_CTX_get0_certificate(current_.get());
+  return own != nullptr && names_host(own, host);
+}
+
 TlsStatus TlsContext::status() const {
   const std::lock_guard lock(mutex_);
   TlsStatus status = status_;

@@ -103,6 +103,8 @@ class TlsContext {
   /// whether status() has news about that.
   bool reload();
   [[nodiscard]] TlsStatus status() const;
+  /// Says whether this end's own certificate is valid for the host.
+  [[nodiscard]] bool is_for_host(const std::string& host) const;
   [[nodiscard]] const Settings& settings() const { return settings_; }
   /// Counts a connection without TLS as open until the result is dropped.
   [[nodiscard]] std::shared_ptr<void> count_plain_connection();

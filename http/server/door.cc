@@ -48,8 +48,13 @@ std::chrono::milliseconds time_to_send(std::size_t bytes, const ServerOptions& o
 Door::Door(std::shared_ptr<Backend> backend, ServerOptions options)
     : backend_(std::move(backend)),
       options_(std::move(options)),
-      policy_(options_.allowed_hosts, options_.allowed_origins,
-              [this] { return member_addresses(*backend_, options_); }),
+      policy_(
+          options_.allowed_hosts, options_.allowed_origins,
+          [this] { return member_addresses(*backend_, options_); },
+          [this](std::string_view name) {
+            const auto tls = backend_->tls();
+            return tls != nullptr && tls->is_for_host(std::string(name));
+          }),
       host_(std::make_shared<net::ConnectionHost>(backend_->loop(), connection_limits(options_))),
       handlers_{*backend_, options_,
                 [this] {

@@ -99,8 +99,9 @@ std::optional<std::string> origin_fault(std::string_view origin) {
 }
 
 HostPolicy::HostPolicy(std::vector<std::string> hosts, std::vector<std::string> origins,
-                       Addresses addresses)
+                       Addresses addresses, IsCertified is_certified)
     : addresses_(std::move(addresses)),
+      is_certified_(std::move(is_certified)),
       hosts_(lowered(std::move(hosts))),
       origins_(lowered(std::move(origins))) {}
 
@@ -138,6 +139,7 @@ bool HostPolicy::is_own(std::string_view name) const {
     return !name.empty() && equal_no_case(name, without_last_dot(known));
   };
   if (std::any_of(hosts_.begin(), hosts_.end(), same)) return true;
+  if (is_certified_ && is_certified_(name)) return true;
   if (!addresses_) return false;
   const std::vector<std::string> addresses = addresses_();
   return std::any_of(addresses.begin(), addresses.end(),

@@ -17,8 +17,10 @@ class HostPolicy {
   /// `addresses`: what this server and its like are reached at, "host:port", as far as it is known
   /// now; their hosts are allowed too. Asked only about a host that is not known otherwise.
   using Addresses = std::function<std::vector<std::string>()>;
+  /// Says whether the server's own certificate has a name, which is then allowed too.
+  using IsCertified = std::function<bool(std::string_view)>;
   HostPolicy(std::vector<std::string> hosts, std::vector<std::string> origins,
-             Addresses addresses = {});
+             Addresses addresses = {}, IsCertified is_certified = {});
 
   /// `host` is the value of Host: an IP literal, "localhost" or a configured name, with or without
   /// a port.
@@ -31,6 +33,7 @@ class HostPolicy {
   [[nodiscard]] bool is_own(std::string_view name) const;
 
   Addresses addresses_;
+  IsCertified is_certified_;
   std::vector<std::string> hosts_;    // lower case
   std::vector<std::string> origins_;  // lower case
   mutable std::string last_allowed_;  // clients repeat themselves
