@@ -90,7 +90,8 @@ OptionRows request_rows(Options& o) {
     {"timeout", &o.timeout, kTimeout, "timeout", "how long a request waits for its outcome",
      kLive},
     {"key_bytes_max", &o.key_bytes_max, kKeyBytesMax},
-    {"value_bytes_max", &o.value_bytes_max, kValueBytesMax, "value-bytes-max", "largest value",
+    {"value_bytes_max", &o.value_bytes_max, kValueBytesMax, "value-bytes-max",
+     "largest value; --etcd makes the default 1536KiB",
      {.flag_range = OptionRange{kBytes, 1, kValueBytesMax.max}, .live = true}},
     {"batch_bytes_max", &o.batch_bytes_max, kBatchBytesMax, "batch-bytes-max",
      "largest batch", kLive},
@@ -107,11 +108,12 @@ OptionRows retention_rows(Options& o) {
   using namespace option_ranges;
   return {
     {"history", &o.history, kHistory, "history",
-     "how far back the past can be read, until kvctl history changes it; 0: off", kLive},
+     "how far back the past can be read, until kvctl history changes it; 0: off; --etcd raises "
+     "less than 10m to 15m", kLive},
     {"history_bytes_max", &o.history_bytes_max, kHistoryBytesMax, "history-bytes-max",
      "old items kept in a partition", kLive},
     {"watch_window", &o.watch_window, kWatchWindow, "watch-window",
-     "how long events are kept for watches that resume", kLive},
+     "how long events are kept for watches that resume; --etcd makes the default 15m", kLive},
     {"watch_bytes_max", &o.watch_bytes_max, kWatchBytesMax, "watch-bytes-max",
      "events that this node keeps for watches", kLive},
     {"slow_request", &o.slow_request, kSlowRequest, "slow-request",

@@ -4,10 +4,27 @@
 #include <system_error>
 #include <utility>
 
+#include "tools/lib/units.h"
+
 namespace cairn::tools {
 
+Settings with_etcd_defaults(Settings settings) {
+  if (settings.text("etcd").empty()) return settings;
+  for (auto [name, value] : {std::pair{"value-bytes-max", std::string("1536KiB")},
+                             std::pair{"watch-window", format_duration(kv::kEtcdHistoryWindow)}})
+    if (!settings.given(name)) (void)settings.replace(name, value, "default with --etcd");
+  return settings;
+}
+
+Settings with_etcd_history(Settings settings) {
+  constexpr std::chrono::minutes kShortestKept{10};
+  if (!settings.text("etcd").empty() && settings.duration("history") < kShortestKept)
+    (void)settings.replace("history", format_duration(kv::kEtcdHistoryWindow),
+                           "--etcd, unless the cluster has another window");
+  return settings;
+}
+
 std::optional<std::string> fit_to_etcd(const Settings& settings, kv::Options& store) {
-  constexpr std::size_t kEtcdValueBytes = 1536u << 10;
   constexpr std::uint32_t kEtcdFeatureLevel = 5;
   if (store.etcd.empty()) return std::nullopt;
   const std::string flag = settings.where("etcd");
@@ -19,8 +36,9 @@ std::optional<std::string> fit_to_etcd(const Settings& settings, kv::Options& st
   if (store.partitions > 1 && is_new) return flag + ' ' + http::etcd::kNeedsOnePartition;
   if (store.feature_level != 0 && store.feature_level < kEtcdFeatureLevel)
     return flag + " needs feature level 5: leave out --feature-level";
-  if (!settings.given("value-bytes-max")) store.value_bytes_max = kEtcdValueBytes;
-  if (!settings.given("watch-window")) store.watch_window = kv::kEtcdHistoryWindow;
+  const Settings fitted = with_etcd_defaults(settings);
+  store.value_bytes_max = fitted.number("value-bytes-max");
+  store.watch_window = fitted.duration("watch-window");
   return std::nullopt;
 }
 

@@ -5,6 +5,7 @@
 #include <filesystem>
 #include <utility>
 
+#include "tools/kvd/etcd.h"
 #include "tools/lib/near_name.h"
 #include "tools/lib/secrets.h"
 #include "tools/lib/text_table.h"
@@ -66,7 +67,7 @@ KvdOptions LiveSettings::options() const {
 
 std::string LiveSettings::print_config() const {
   const std::lock_guard lock(mutex_);
-  return in_force_.print_config();
+  return with_etcd_history(in_force_).print_config();
 }
 
 void LiveSettings::attach(Log log, Enforce enforce) {
@@ -107,7 +108,7 @@ std::optional<std::string> LiveSettings::lay_over(const kv::ConfigValue& value,
 }
 
 Settings LiveSettings::compose(KvdOptions& options) {
-  Settings all = own_;
+  Settings all = with_etcd_defaults(own_);
   (void)read_valid_options(all, options);  // The node's own were checked when they were read.
   for (const kv::ConfigValue& value : cluster_) {
     Settings more = all;
