@@ -18,6 +18,10 @@
 #include "net/asio_loop.h"
 #include "net/tls_context.h"
 
+namespace cairn::kv {
+struct CallTerms;
+}
+
 namespace cairn::http {
 
 /// Called on the loop thread only, but for loop(). Callbacks come on that thread, at once or
@@ -32,6 +36,10 @@ class Backend {
   [[nodiscard]] virtual std::shared_ptr<Backend> as(const kv::Credentials& credentials) = 0;
   /// Returns the same store and rights for calls within a trace, or null if it records no traces.
   [[nodiscard]] virtual std::shared_ptr<Backend> traced(const kv::TraceParent& /*parent*/) {
+    return nullptr;
+  }
+  /// Returns the same store and rights on other terms, or null if it knows of none.
+  [[nodiscard]] virtual std::shared_ptr<Backend> on_terms(const kv::CallTerms& /*terms*/) {
     return nullptr;
   }
   /// Returns the id of the user whose rights this backend has, or 0 if it knows of none.

@@ -21,6 +21,9 @@ class StoreBackend final : public Backend {
   std::shared_ptr<Backend> traced(const kv::TraceParent& parent) override {
     return std::make_shared<StoreBackend>(store_.traced(parent));
   }
+  std::shared_ptr<Backend> on_terms(const kv::CallTerms& terms) override {
+    return std::make_shared<StoreBackend>(kv::on_terms(store_, terms));
+  }
   std::uint64_t user() const override { return kv::user_of(store_); }
   kv::Result<void> permits(kv::Permission permission) const override {
     return store_.permits(permission);

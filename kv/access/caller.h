@@ -22,6 +22,15 @@ struct Login {
   std::shared_ptr<const Principal> principal;
 };
 
+/// What a protocol may ask for when its own rules differ from the store's.
+struct CallTerms {
+  /// The request is a further step of a call that the limits have admitted. Its bytes are counted,
+  /// but it is no new request, and only the limit of waits can refuse it.
+  bool is_admitted = false;
+  /// Events, or a lease's keys, that the user may see only in part are refused and not filtered.
+  bool all_or_nothing = false;
+};
+
 struct Caller {
   enum class Kind : std::uint8_t {
     kProgram,  // the program that embeds the node; it is trusted and may do everything
@@ -34,6 +43,7 @@ struct Caller {
   /// What a client or a guest has shown. Null means nothing.
   std::shared_ptr<Login> login{};
   TraceParent trace{};
+  CallTerms terms{};
 
   /// Says whether rights and limits apply to the caller.
   [[nodiscard]] bool is_outsider() const { return kind == Kind::kClient || kind == Kind::kGuest; }

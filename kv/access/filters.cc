@@ -200,6 +200,15 @@ void filter_reply(const Principal& user, const Request& asked, Reply& reply) {
   }
 }
 
+std::optional<Error> refuse_filtered(const Principal& user, const Reply& reply) {
+  const auto* const batch = std::get_if<EventBatch>(&reply);
+  const auto* const lease = std::get_if<Lease>(&reply);
+  if (!(batch != nullptr ? batch->filtered : lease != nullptr && lease->filtered))
+    return std::nullopt;
+  return Error(Errc::kForbidden,
+               "the user " + user.name + " lacks the right `read` on some of the keys");
+}
+
 std::optional<Error> narrow_to_own_leases(const Principal& user, LeaseListRequest& asked) {
   if (user.leasable.covers({})) return std::nullopt;
   if (asked.granted_by != 0 && asked.granted_by != user.id)

@@ -27,6 +27,9 @@ void scan_readable(const KeySet& readable, ScanOptions&& options, ScanFunction s
 /// not see, and sets the reply's `filtered`.
 void filter_reply(const Principal& user, const Request& asked, Reply& reply);
 
+/// Returns kForbidden if filter_reply() has found events or a lease's keys that it must hide.
+[[nodiscard]] std::optional<Error> refuse_filtered(const Principal& user, const Reply& reply);
+
 /// A user without `lease` on all keys lists only the leases that it granted. Returns the refusal if
 /// it asks for those of another.
 [[nodiscard]] std::optional<Error> narrow_to_own_leases(const Principal& user,

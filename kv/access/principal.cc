@@ -60,6 +60,10 @@ Principal resolve_principal(const Policy& policy, const Credentials& shown) {
   } else {
     principal.standing = Standing::kMissing;
   }
+  if (shown.user && *shown.user != principal.name) {
+    principal = {.auth_revision = policy.revision};
+    principal.standing = Standing::kUnknownToken;
+  }
   return principal;
 }
 

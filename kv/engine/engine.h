@@ -173,6 +173,7 @@ struct GroupChores {
   bool usage_incomplete = false;  // some items are older than the counters and not yet counted
   bool quotas_pending = false;    // the change of some quota has not reached all its partitions
   bool serves_etcd = false;
+  Revision compacted = 0;  // see HistoryState
 };
 
 /// A group's state at one moment as a stream of checksummed chunks. One user at a time, any thread.

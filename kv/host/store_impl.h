@@ -151,6 +151,13 @@ struct StoreAccess {
   [[nodiscard]] static const Store::Impl& impl(const Store& store) { return *store.impl_; }
   [[nodiscard]] static Host& host(const Store& store) { return *store.impl_->host; }
   [[nodiscard]] static const Caller& caller(const Store& store) { return store.impl_->who; }
+  [[nodiscard]] static Store on_terms(const Store& guest, CallTerms terms) {
+    Caller who = guest.impl_->who;
+    who.terms = terms;
+    Store handle(std::make_shared<Store::Impl>(*guest.impl_, std::move(who)));
+    handle.moved_from_ = true;  // so that it never stops the store
+    return handle;
+  }
 };
 
 }  // namespace cairn::kv

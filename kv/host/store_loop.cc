@@ -1,5 +1,7 @@
 #include "kv/host/store_loop.h"
 
+#include <utility>
+
 #include "kv/host/store_impl.h"
 
 namespace cairn::kv {
@@ -23,6 +25,14 @@ std::uint64_t user_of(const Store& store) {
 
 PartitionGlance glance_at(const Store& store) {
   return loop_runs(store) ? StoreAccess::host(store).node().glance() : PartitionGlance();
+}
+
+void catch_up(const Store& store, Timeout timeout, std::function<void()> done) {
+  loop_runs(store) ? StoreAccess::host(store).node().catch_up(timeout, std::move(done)) : done();
+}
+
+Store on_terms(const Store& store, CallTerms terms) {
+  return StoreAccess::on_terms(store, terms);
 }
 
 }  // namespace cairn::kv

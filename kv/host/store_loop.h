@@ -2,9 +2,11 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 
 #include "cairn/kv/store.h"
+#include "kv/access/caller.h"
 #include "kv/node/partition_glance.h"
 #include "net/asio_loop.h"
 #include "net/tls_context.h"
@@ -22,5 +24,10 @@ namespace cairn::kv {
 [[nodiscard]] std::uint64_t user_of(const Store& store);
 /// It is cheap enough for every request. Only the loop's thread may call it.
 [[nodiscard]] PartitionGlance glance_at(const Store& store);
+/// Calls `done` once this node has applied what the first partition had committed, or has given up
+/// on that. Only the loop's thread may call it.
+void catch_up(const Store& store, Timeout timeout, std::function<void()> done);
+/// Returns a handle for the same caller.
+[[nodiscard]] Store on_terms(const Store& store, CallTerms terms);
 
 }  // namespace cairn::kv

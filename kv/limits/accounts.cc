@@ -23,14 +23,16 @@ std::optional<Excess> Account::excess(const Charge& charge, Meter::Time now) con
   const auto consider_total = [&consider](Limit limit, std::uint64_t total, std::uint64_t most) {
     if (most != 0 && total > most) consider(limit, kUnderWayPause);
   };
-  consider(Limit::kRequestsPerSecond,
-           use.requests.wait_for(1, allowance_.requests_per_second, now));
-  // A request without bytes of its own, such as a list of all keys, must wait for room as well.
-  consider(Limit::kBytesPerSecond, use.bytes.wait_for(std::max<std::uint64_t>(charge.bytes, 1),
-                                                      allowance_.bytes_per_second, now));
+  if (!charge.is_admitted) {
+    consider(Limit::kRequestsPerSecond,
+             use.requests.wait_for(1, allowance_.requests_per_second, now));
+    // A request without bytes of its own, such as a list of all keys, must wait for room as well.
+    consider(Limit::kBytesPerSecond, use.bytes.wait_for(std::max<std::uint64_t>(charge.bytes, 1),
+                                                        allowance_.bytes_per_second, now));
+  }
   if (charge.lane == Lane::kWait) {
     consider_total(Limit::kWaitsUnderWay, use.under_way + 1, allowance_.waits_under_way);
-  } else if (use.under_way != 0) {  // A request that is alone may have any size.
+  } else if (use.under_way != 0 && !charge.is_admitted) {  // One that is alone may have any size.
     consider_total(Limit::kRequestsUnderWay, use.under_way + 1, allowance_.requests_under_way);
     consider_total(Limit::kBytesUnderWay, use.bytes_under_way + charge.bytes,
                    allowance_.bytes_under_way);
@@ -45,7 +47,7 @@ bool Account::follows_requests() const {
 
 void Account::begin(const Charge& charge, Meter::Time now) {
   Use& use = lanes_[static_cast<std::size_t>(charge.lane)];
-  use.requests.add(1, allowance_.requests_per_second, now);
+  if (!charge.is_admitted) use.requests.add(1, allowance_.requests_per_second, now);
   use.bytes.add(charge.bytes, allowance_.bytes_per_second, now);
   if (!follows_requests()) return;
   ++use.under_way;

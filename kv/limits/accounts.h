@@ -35,6 +35,7 @@ inline constexpr std::array kLimitFields{
 struct Charge {
   Lane lane = Lane::kData;
   std::uint64_t bytes = 0;
+  bool is_admitted = false;  // see CallTerms
 };
 
 /// A limit that is in the way, and the time after which the request may try again.

@@ -84,7 +84,7 @@ RequestObserver::Verdict Limiter::before(const RequestInfo& request) {
   if (!failed && !limits_requests()) return {};
   const std::optional<Lane> lane = failed ? Lane::kData : lane_of(request.what);
   if (!lane || (request.administrator && *lane == Lane::kControl)) return {};
-  const Charge charge{*lane, request.bytes};
+  const Charge charge{*lane, request.bytes, request.who.terms.is_admitted};
   const Meter::Time now = clock_.monotonic();
 
   const bool is_user = request.principal != 0 && !request.wrong_credentials;

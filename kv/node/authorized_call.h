@@ -13,6 +13,7 @@
 #include <type_traits>
 #include <utility>
 
+#include "kv/access/filters.h"
 #include "kv/access/needs.h"
 #include "kv/access/rights.h"
 #include "kv/access/sizes.h"
@@ -163,8 +164,11 @@ class AuthorizedCall : public std::enable_shared_from_this<AuthorizedCall<Call>>
   void conclude(Result<Value>&& result) {
     if (judged_->unrestricted()) return done_(std::move(result));
     const Micros waited = call_.wait().count() > 0 ? parts_.runtime.now() - begun_ : Micros{0};
-    if (!call_.conclude(*judged_, *result, waited)) return repeat();
-    done_(std::move(result));
+    const bool is_over = call_.conclude(*judged_, *result, waited);
+    if constexpr (std::is_same_v<Value, Reply>)
+      if (who_.terms.all_or_nothing)
+        if (auto refused = refuse_filtered(*judged_, *result)) return refuse(std::move(*refused));
+    is_over ? done_(std::move(result)) : repeat();
   }
 
   [[nodiscard]] Micros deadline() const { return begun_ + call_.wait() + timeout_; }

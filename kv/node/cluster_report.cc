@@ -221,7 +221,8 @@ ClusterView report_cluster(const NodeParts& parts) {
 PartitionGlance report_glance(const NodeParts& parts) {
   PartitionGlance glance{.cluster_id = parts.membership.record().cluster_id,
                          .node = parts.runtime.self(),
-                         .partitions = parts.routes.partitions()};
+                         .partitions = parts.routes.partitions(),
+                         .serves_reads = parts.life.serves_reads()};
   if (glance.partitions == 0) return glance;
   const raft::GroupId group = parts.routes.map().group_of_partition(0);
   glance.leader = parts.routes.leader(group);
@@ -231,6 +232,7 @@ PartitionGlance report_glance(const NodeParts& parts) {
   glance.leader = node_of(here->core().leader());
   glance.term = here->core().term();
   glance.revision = parts.storage.engine().revision(group);
+  glance.compacted = parts.storage.engine().chores(group).compacted;
   glance.commit_index = here->commit();
   glance.applied_index = here->applied();
   return glance;

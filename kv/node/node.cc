@@ -284,6 +284,14 @@ PartitionGlance Node::glance() const {
   return report_glance(*parts_);
 }
 
+void Node::catch_up(Timeout timeout, std::function<void()> done) {
+  if (!parts_->life.serves_reads() || parts_->routes.partitions() == 0) return done();
+  const raft::GroupId group = parts_->routes.map().group_of_partition(0);
+  if (!parts_->reads.reads_here(group, {})) return done();
+  parts_->reads.await(group, {}, parts_->ticker.deadline_of(timeout),
+                      [done = std::move(done)](const std::optional<Error>&) { done(); });
+}
+
 std::uint64_t Node::user_of(const Caller& who) const {
   if (!who.is_outsider()) return 0;
   const Principal& principal = *parts_->access.rights.principal_of(who);

@@ -13,8 +13,10 @@ struct PartitionGlance {
   std::uint32_t partitions = 0;  // of the cluster
   std::uint64_t leader = 0;      // a node's id, or 0 if none is known
   std::uint64_t term = 0;
-  /// These three are 0 at a node without a replica.
+  bool serves_reads = false;  // of its own state, for which it needs no quorum
+  /// These four are 0 at a node without a replica.
   Revision revision = 0;
+  Revision compacted = 0;  // see HistoryState
   std::uint64_t commit_index = 0;
   std::uint64_t applied_index = 0;
 };

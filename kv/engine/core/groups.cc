@@ -65,7 +65,8 @@ GroupChores Group::chores() const {
           .history_due = published.history_due,
           .usage_incomplete = published.usage_incomplete,
           .quotas_pending = published.quotas_pending,
-          .serves_etcd = published.serves_etcd};
+          .serves_etcd = published.serves_etcd,
+          .compacted = published.history_compacted};
 }
 
 Table* Group::table_of(Space space) const {

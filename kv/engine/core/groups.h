@@ -83,7 +83,7 @@ struct Group {
     // The tables of history and usage set these.
     std::atomic<std::int64_t> history_window_ms{0};
     std::atomic<std::uint64_t> history_bytes_max{0}, history_bytes{0};
-    std::atomic<Revision> history_due{0};
+    std::atomic<Revision> history_due{0}, history_compacted{0};
     std::atomic<bool> history_chosen{false}, usage_incomplete{false}, serves_etcd{false};
     // The tables of access and quotas set these.
     std::atomic<std::uint64_t> auth_floor{0};

@@ -407,6 +407,7 @@ void HistoryTable::publish() {
   published.history_bytes_max.store(head_.settings.bytes_max, kRelaxed);
   published.history_chosen.store(head_.chosen, kRelaxed);
   published.serves_etcd.store(head_.serves_etcd, kRelaxed);
+  published.history_compacted.store(head_.compacted, kRelaxed);
   published.history_bytes.store(head_.bytes, kRelaxed);
   published.history_due.store(head_.empty() ? 0 : due(), kRelaxed);
 }

@@ -11,6 +11,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -35,6 +36,8 @@ struct Credentials {
   std::string certificate_name{};
   /// The client's IP address without a port, for limits and the audit log.
   std::string address{};
+  /// The user that the caller claims to be. Another user's token or certificate is then refused.
+  std::optional<std::string> user{};
 };
 
 /// Rights on all keys that begin with `prefix`. No right implies another.
