@@ -3,6 +3,7 @@ import concurrent.futures
 import json
 import os
 import pathlib
+import shutil
 import signal
 import subprocess
 import time
@@ -144,6 +145,67 @@ class Story(unittest.TestCase):
         followers[1].wait_for("Run the import again with --prune")
         wait_until(lambda: sorted(read_all(self.target, "&prefix=a/")) == ["a/kept", "a/new"], 20,
                    "the second copy is there")
+
+    def test_a_source_that_was_put_back_is_copied_again_or_fails_the_import(self):
+        source, saved = self.source, self.source.data_dir + ".saved"
+        put(source, "a", "good")
+        with killed(source):
+            shutil.copytree(source.data_dir, saved)
+        for later_writes in (1, 3, 6):  # It is behind the copy, level with it, and ahead of it.
+            for value in "123":
+                put(source, "a", value)
+            followers = (self.following("--prefix", "a/", "--prune"),
+                         self.following("--prefix", "b/"))
+            for follower in followers:
+                follower.process.send_signal(signal.SIGSTOP)
+            self.put_back(saved)
+            for _ in range(later_writes):
+                put(source, "b", "new")
+            for follower in followers:
+                follower.process.send_signal(signal.SIGINT)
+                follower.process.send_signal(signal.SIGCONT)
+            self.assertEqual(followers[0].process.wait(SECONDS_MAX), 0, followers[0].tail())
+            self.assertEqual([self.target.get(key).json()["value"] for key in ("a/a", "a/b")],
+                             ["good", "new"])
+            self.assertNotEqual(followers[1].process.wait(SECONDS_MAX), 0)
+            self.assertIn("put back to an earlier state", followers[1].output())
+            self.put_back(saved)
+
+    def put_back(self, saved):
+        with killed(self.source):
+            shutil.rmtree(self.source.data_dir)
+            shutil.copytree(saved, self.source.data_dir)
+
+    def test_another_cluster_at_the_same_address_ends_the_import(self):
+        put(self.source, "a")
+        follower = self.following("--prune", "--within", "")
+        with killed(self.source):
+            shutil.rmtree(self.source.data_dir)
+            self.source.cluster.flags = ["--initial-cluster-token", "another"]
+        follower.wait_for("another cluster")
+        self.assertNotEqual(follower.process.wait(SECONDS_MAX), 0)
+
+    def test_one_prefix_of_a_shared_source_moves_with_its_own_leases(self):
+        source = self.source
+        for lease, key in ((1, "app/leased"), (2, "other/leased")):
+            source.call("lease/grant", ID=lease, TTL=600)
+            put(source, key, lease=lease)
+        put(source, "app/old")
+        for words in ("user add root:sesame", "user grant-role root root", "user add app:sesame",
+                      "role add app", "role grant-permission app read app/ --prefix",
+                      "user grant-role app app", "auth enable"):
+            subprocess.run(etcdctl_command([source], *words.split()), check=True,
+                           capture_output=True)
+        password = pathlib.Path(source.cluster.dir, "password")
+        password.write_text("sesame")
+        follower = self.following("--source-prefix", "app/", "--source-user", "app",
+                                  "--source-password-file", password)
+        for words in ("put app/new v", "del app/old", "put app0 v", "put other/last v"):
+            subprocess.run(etcdctl_command([source], "--user=root:sesame", *words.split()),
+                           check=True, capture_output=True)
+        self.assertEqual(follower.interrupt(), 0, follower.tail())
+        self.assertEqual(state_of(self.target), (
+            {b64("app/leased"): (b64("v"), "1"), b64("app/new"): (b64("v"), None)}, {"1": "600"}))
 
 
 class SeveralPartitions(unittest.TestCase):

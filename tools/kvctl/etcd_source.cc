@@ -58,13 +58,15 @@ std::optional<std::string> read_source_user(const Settings& settings,
 }  // namespace
 
 std::vector<Setting> with_etcd_source_flags(std::vector<Setting> own) {
-  own.insert(own.end(),
-             {switch_flag("follow", "go on applying etcd's changes, until Ctrl-C at the switch"),
-              text_flag("source-ca", "FILE", "speak TLS to etcd, and trust this authority"),
-              text_flag("source-cert", "FILE", "a certificate to show to etcd"),
-              text_flag("source-key", "FILE", "its private key"),
-              text_flag("source-user", "NAME", "sign in to etcd as this user"),
-              text_flag("source-password-file", "FILE", "holds that user's password; - is stdin")});
+  own.insert(
+      own.end(),
+      {switch_flag("follow", "go on applying etcd's changes, until Ctrl-C at the switch"),
+       text_flag("source-prefix", "PREFIX", "read only the keys of etcd that begin with this"),
+       text_flag("source-ca", "FILE", "speak TLS to etcd, and trust this authority"),
+       text_flag("source-cert", "FILE", "a certificate to show to etcd"),
+       text_flag("source-key", "FILE", "its private key"),
+       text_flag("source-user", "NAME", "sign in to etcd as this user"),
+       text_flag("source-password-file", "FILE", "holds that user's password; - is stdin")});
   return own;
 }
 
@@ -81,6 +83,7 @@ std::optional<std::string> read_etcd_source(const Settings& settings, const std:
     if (settings.on("follow") && settings.given(flag))
       return "--follow and --" + flag + " contradict each other";
   transfer::EtcdAccess& made = access.emplace();
+  made.prefix = settings.text("source-prefix");
   made.timeout = settings.duration("timeout");
   if (auto error = read_source_endpoints(settings, source, made.endpoints)) return error;
   return read_source_user(settings, made);

@@ -35,9 +35,12 @@ std::string watch_frame(const wire::WatchRequest& request) {
 void ChangeFeed::open_watch() {
   trusts_progress_ = reports_progress_in_order(
       source_.ask<wire::StatusResponse>(wire::Method::kStatus, wire::EmptyRequest{}).version);
-  const std::string zero(1, '\0');
-  const wire::WatchCreateRequest all{
-      .key = zero, .range_end = zero, .start_revision = applied_ + 1, .fragment = true};
+  const wire::RangeRequest keys = source_.all_keys();
+  const wire::WatchCreateRequest all{.key = keys.key,
+                                     .range_end = keys.range_end,
+                                     .start_revision = applied() + 1,
+                                     .prev_kv = true,
+                                     .fragment = true};
   watch_ = source_.connection().start(wire::Method::kWatch, watch_frame({all}), {});
   whole_ = reading_ = applied_;
   heard_ = Clock::now();
@@ -58,10 +61,10 @@ void ChangeFeed::apply_for(std::chrono::milliseconds time, std::int64_t wanted) 
 
 void ChangeFeed::receive_until(Clock::time_point end, std::int64_t wanted) {
   grpc::Connection& connection = source_.connection();
-  const bool is_behind = applied_ < wanted;
+  const bool is_behind = applied() < wanted;
   if (is_behind && trusts_progress_)
     connection.send_more(*watch_, watch_frame({wire::WatchProgressRequest{}}));
-  while (Clock::now() < end && !(is_behind && applied_ >= wanted)) {
+  while (Clock::now() < end && !(is_behind && applied() >= wanted)) {
     connection.wait(end);
     while (const auto message = watch_->next_message()) {
       wire::WatchResponse response;
@@ -70,11 +73,11 @@ void ChangeFeed::receive_until(Clock::time_point end, std::int64_t wanted) {
       take(std::move(response));
       heard_ = Clock::now();
     }
-    if (whole_ >= reading_) write_batch();
+    if (whole_.revision >= reading_.revision) write_batch();
     if (const auto& status = watch_->status())
       throw source_.failure(status->ok() ? wire::errors::kStopped : *status);
   }
-  if (applied_ >= wanted) heard_ = Clock::now();
+  if (applied() >= wanted) heard_ = Clock::now();
   if (Clock::now() > heard_ + timeout_)
     throw source_.failure({wire::Code::kUnavailable, "the watch has fallen silent"});
 }
@@ -84,17 +87,31 @@ void ChangeFeed::take(wire::WatchResponse&& response) {
   if (response.canceled)
     throw source_.failure({wire::Code::kUnknown, "the watch has ended: " + response.cancel_reason});
   if (response.events.empty() && !response.created && trusts_progress_)
-    whole_ = std::max(whole_, response.header.revision);
+    is_whole_upto(response.header.revision);
   for (wire::Event& event : response.events) add(std::move(event));
-  if (!response.events.empty() && !response.fragment) whole_ = reading_;
+  if (!response.events.empty() && !response.fragment) is_whole_upto(reading_.revision);
+}
+
+void ChangeFeed::is_whole_upto(std::int64_t revision) {
+  if (revision > whole_.revision) whole_ = {revision, reading_.keys};
+}
+
+void ChangeFeed::skip_to(std::int64_t revision) {
+  if (whole_.revision < reading_.revision) return;  // A revision has come only in part.
+  is_whole_upto(revision);
+  applied_ = whole_;
+  heard_ = Clock::now();
 }
 
 void ChangeFeed::add(wire::Event&& event) {
-  const bool begins_revision = event.kv.mod_revision != reading_;
-  if (begins_revision) whole_ = std::max(whole_, reading_);
+  if (event.kv.mod_revision <= applied()) return;  // skip_to() has overtaken it.
+  const bool begins_revision = event.kv.mod_revision != reading_.revision;
+  if (begins_revision) is_whole_upto(reading_.revision);
   const std::size_t share = begins_revision ? 2 : 1;
   if (batch_.size() >= kFeedKeysMax / share || batch_bytes_ >= kFeedBytesMax / share) write_batch();
-  reading_ = event.kv.mod_revision;
+  newest_ = reading_.revision = event.kv.mod_revision;
+  if (event.prev_kv) reading_.keys.remove(*event.prev_kv);
+  if (event.type == wire::EventType::kPut) reading_.keys.add(event.kv);
 
   Change change{.action = event.type == wire::EventType::kPut ? Action::kUpdate : Action::kDelete,
                 .record = {.key = std::move(event.kv.key),

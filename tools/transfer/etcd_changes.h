@@ -1,6 +1,7 @@
-// Applies the events of a watch on all of etcd's keys to the cluster.
+// Applies the events of a watch on the imported keys of etcd to the cluster.
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <map>
@@ -15,21 +16,40 @@ namespace cairn::tools::transfer {
 /// After any exception the next call resumes behind the last revision that was applied whole.
 class ChangeFeed {
  public:
-  /// The cluster has the source's keys as of the revision `applied`.
-  ChangeFeed(const EtcdAccess& access, Session& session, const StagingOptions& naming,
-             LeaseCopies& leases, std::int64_t applied)
+  /// The source's keys as of a revision.
+  struct State {
+    std::int64_t revision = 0;
+    KeysDigest keys{};
+  };
+
+  /// `source_cluster` is the source's id, and `applied` is what the cluster has.
+  ChangeFeed(const EtcdAccess& access, std::uint64_t source_cluster, Session& session,
+             const StagingOptions& naming, LeaseCopies& leases, const State& applied)
       : source_(access),
         timeout_(access.timeout),
         session_(session),
         naming_(naming),
         leases_(leases),
-        applied_(applied) {}
+        applied_(applied) {
+    source_.expect_cluster(source_cluster);
+  }
 
   /// Applies changes for about `time`, or until the revision `wanted` is applied if that is ahead.
   /// The source is known to have reached `wanted`.
   void apply_for(std::chrono::milliseconds time, std::int64_t wanted);
 
-  [[nodiscard]] std::int64_t applied() const { return applied_; }
+  /// Says whether only a read can show that the revisions up to the present changed none of the
+  /// keys.
+  [[nodiscard]] bool is_blind_to_progress() const {
+    return source_.has_prefix() && !trusts_progress_;
+  }
+  /// The source has the same keys at this revision as at applied().
+  void skip_to(std::int64_t revision);
+
+  [[nodiscard]] std::int64_t applied() const { return applied_.revision; }
+  [[nodiscard]] const KeysDigest& applied_keys() const { return applied_.keys; }
+  /// Returns the newest revision of which anything may have been written.
+  [[nodiscard]] std::int64_t newest() const { return std::max(newest_, applied()); }
   [[nodiscard]] std::uint64_t events() const { return events_; }
 
  private:
@@ -40,6 +60,7 @@ class ChangeFeed {
   void take(wire::WatchResponse&& response);
   void add(wire::Event&& event);
   void write_batch();
+  void is_whole_upto(std::int64_t revision);
 
   EtcdClient source_;  // A connection of its own, so that a slow cluster slows the watch down.
   const std::chrono::milliseconds timeout_;
@@ -49,9 +70,10 @@ class ChangeFeed {
   std::shared_ptr<grpc::Call> watch_;
   bool trusts_progress_ = false;
   Clock::time_point heard_{};  // when the watch last spoke, or owed nothing
-  std::int64_t applied_;
-  std::int64_t whole_ = 0;    // All events up to this revision are applied or in the batch.
-  std::int64_t reading_ = 0;  // the revision of the last event
+  State applied_;
+  State whole_;    // All events up to here are applied or in the batch.
+  State reading_;  // after the last event
+  std::int64_t newest_ = 0;
   std::map<std::string, Change> batch_;  // the last change of each key
   std::size_t batch_bytes_ = 0;
   std::uint64_t events_ = 0;

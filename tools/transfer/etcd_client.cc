@@ -1,7 +1,9 @@
 #include "tools/transfer/etcd_client.h"
 
+#include <functional>
 #include <thread>
 
+#include "kv/command/range.h"
 #include "tools/lib/text_table.h"
 
 namespace cairn::tools::transfer {
@@ -11,13 +13,28 @@ std::string advice_on(const wire::Status& status) {
   if (status == wire::errors::kUserEmpty) return "; give --source-user and --source-password-file";
   if (status == wire::errors::kAuthNotEnabled) return "; leave out --source-user";
   if (status.code == wire::Code::kPermissionDenied)
-    return "; the user must be able to read all keys";
+    return "; the user must be able to read all keys, or those of --source-prefix";
   if (status == wire::errors::kCompacted)
     return "; let the source compact less often during the import, and run it again";
   return "";
 }
 
+std::uint64_t hash_of_item(const wire::KeyValue& item) {
+  const std::hash<std::string> hash;
+  return hash(std::to_string(item.lease) + ' ' + std::to_string(hash(item.value)) + ' ' + item.key);
+}
+
 }  // namespace
+
+void KeysDigest::add(const wire::KeyValue& item) {
+  ++count;
+  hash += hash_of_item(item);
+}
+
+void KeysDigest::remove(const wire::KeyValue& item) {
+  --count;
+  hash -= hash_of_item(item);
+}
 
 EtcdFailure::EtcdFailure(const std::string& endpoint, wire::Status failed)
     : Failure("the source " + endpoint + ": " + printable(failed.message) + advice_on(failed)),
@@ -35,13 +52,30 @@ EtcdFailure EtcdClient::failure(wire::Status status) const {
   return {access_.endpoints[current_].authority(), std::move(status)};
 }
 
+wire::RangeRequest EtcdClient::all_keys() const {
+  const auto or_zero_byte = [](const std::string& key) {
+    return key.empty() ? std::string(1, '\0') : key;
+  };
+  return {.key = or_zero_byte(access_.prefix),
+          .range_end = or_zero_byte(kv::prefix_end(access_.prefix))};
+}
+
+void EtcdClient::expect_cluster(std::uint64_t id) {
+  if (cluster_ == 0) cluster_ = id;
+  if (id != 0 && id != cluster_)
+    throw failure({wire::Code::kFailedPrecondition,
+                   "it is another cluster than the one that was copied; check the endpoints, and "
+                   "run the import again with --prune"});
+}
+
 std::int64_t EtcdClient::revision() {
-  const wire::RangeRequest any_key{.key = std::string(1, '\0'), .count_only = true};
+  const wire::RangeRequest any_key{.key = all_keys().key, .count_only = true};
   return ask<wire::RangeResponse>(wire::Method::kRange, any_key).header.revision;
 }
 
 grpc::Connection& EtcdClient::connection() {
   if (connection_) return *connection_;
+  ++connections_;
   connection_ = std::make_unique<grpc::Connection>(access_.endpoints[current_]);
   if (!access_.user.empty()) sign_in();
   return *connection_;

@@ -24,6 +24,16 @@ class EtcdFailure : public Failure {
   wire::Status status;
 };
 
+/// Sums up a set of keys with their values and leases, in whatever order they come and go.
+struct KeysDigest {
+  std::int64_t count = 0;
+  std::uint64_t hash = 0;
+
+  void add(const wire::KeyValue& item);
+  void remove(const wire::KeyValue& item);
+  friend bool operator==(const KeysDigest&, const KeysDigest&) = default;
+};
+
 /// For one thread. It only reads, so each call may be repeated.
 class EtcdClient {
  public:
@@ -37,8 +47,18 @@ class EtcdClient {
     Response response;
     const wire::Status status = ask_until_answered(method, frame)->finish(response);
     if (!status.ok()) throw failure(status);
+    expect_cluster(response.header.cluster_id);
     return response;
   }
+
+  /// Returns a request for all the keys that are imported.
+  [[nodiscard]] wire::RangeRequest all_keys() const;
+  [[nodiscard]] bool has_prefix() const { return !access_.prefix.empty(); }
+  /// Throws if an earlier answer came from another cluster. 0 stands for any.
+  void expect_cluster(std::uint64_t id);
+  [[nodiscard]] std::uint64_t cluster() const { return cluster_; }
+  /// Returns how many connections it has made. Between two of them anything may have happened.
+  [[nodiscard]] std::uint64_t connections() const { return connections_; }
 
   /// Returns the present revision, by a linearizable read.
   [[nodiscard]] std::int64_t revision();
@@ -56,6 +76,8 @@ class EtcdClient {
 
   EtcdAccess access_;
   std::size_t current_ = 0;
+  std::uint64_t cluster_ = 0;
+  std::uint64_t connections_ = 0;
   std::unique_ptr<grpc::Connection> connection_;
 };
 

@@ -62,39 +62,19 @@ class GrpcEtcdImport final : public EtcdImport {
         naming_(std::move(naming)) {}
 
   SourceReport read(const RecordSink& sink) override {
-    constexpr std::size_t kPageBytes = 8u << 20;
-    constexpr std::size_t kPageKeysMax = 10'000;
-    const std::string zero(1, '\0');
-    wire::RangeRequest request{.key = zero, .range_end = zero, .limit = 32};
-    request.revision = reread_at_;
-    for (bool more = true; more;) {
-      wire::RangeResponse page = read_page(request);
-      if (request.revision == 0) {
-        request.revision = page.header.revision;
-        say("the source has " + std::to_string(page.count) + " keys at revision " +
-            std::to_string(request.revision));
-      }
-      more = page.more;
-      if (more && (page.kvs.empty() || page.kvs.back().key < request.key))
-        throw source_.failure({wire::Code::kInternal, "its pages of keys do not advance"});
-      if (more) request.key = page.kvs.back().key + zero;
-      std::size_t bytes = 1;
-      for (wire::KeyValue& item : page.kvs) {
-        bytes += item.key.size() + item.value.size();
-        sink({.key = std::move(item.key),
-              .value = std::move(item.value),
-              .lease = static_cast<std::uint64_t>(item.lease)});
-      }
-      const std::size_t keys = page.kvs.size();
-      request.limit = static_cast<std::int64_t>(
-          std::clamp<std::size_t>(std::min(keys * kPageBytes / bytes, keys * 4), 1, kPageKeysMax));
-    }
-    copied_ = request.revision;
+    copied_ = scan(reread_at_, [&sink](wire::KeyValue& item) {
+      sink({.key = std::move(item.key),
+            .value = std::move(item.value),
+            .lease = static_cast<std::uint64_t>(item.lease)});
+    });
+    if (is_in_doubt() && !source_has(copied_))
+      throw Failure(
+          "the source was put back to an earlier state during the copy. Run the import again");
     return {.format = Format::kEtcd};
   }
 
   void prepare(Plan& plan) override {
-    rise_above(copied_);
+    rise_above(copied_.revision);
     if (naming_.leased != LeasedKeys::kOnLeases) return;
     if (!leases_) leases_.emplace(source_, session_);
     leases_->compare_with_source();
@@ -122,10 +102,11 @@ class GrpcEtcdImport final : public EtcdImport {
       }
       try {
         if (needs_copy_) recopy(copy_again);
-        follow_for_a_moment(stops);
+        follow_for_a_moment(stops, prunes);
       } catch (const EtcdFailure& failure) {
+        has_failed_ = true;
         if (failure.status == wire::errors::kCompacted)
-          recover_from_compaction(prunes);
+          start_over("the source has compacted changes that were not yet applied", prunes);
         else
           bear(failure.what(), failure.is_transient(), stops);
       } catch (const RequestFailure& failure) {
@@ -143,6 +124,51 @@ class GrpcEtcdImport final : public EtcdImport {
   }
 
  private:
+  /// Visits the keys of a revision, or with 0 of the present one.
+  ChangeFeed::State scan(std::int64_t revision, const std::function<void(wire::KeyValue&)>& visit) {
+    constexpr std::size_t kPageBytes = 8u << 20;
+    constexpr std::size_t kPageKeysMax = 10'000;
+    wire::RangeRequest request = source_.all_keys();
+    request.limit = 32;
+    request.revision = revision;
+    KeysDigest digest;
+    for (bool more = true; more;) {
+      wire::RangeResponse page = read_page(request);
+      if (digest.count == 0) checked_connection_ = source_.connections();
+      if (request.revision == 0) {
+        request.revision = page.header.revision;
+        say("the source has " + std::to_string(page.count) + (page.count == 1 ? " key" : " keys") +
+            " at revision " + std::to_string(request.revision));
+      }
+      more = page.more;
+      if (more && (page.kvs.empty() || page.kvs.back().key < request.key))
+        throw source_.failure({wire::Code::kInternal, "its pages of keys do not advance"});
+      if (more) request.key = page.kvs.back().key + '\0';
+      std::size_t bytes = 1;
+      for (wire::KeyValue& item : page.kvs) {
+        bytes += item.key.size() + item.value.size();
+        digest.add(item);
+        visit(item);
+      }
+      const std::size_t keys = page.kvs.size();
+      request.limit = static_cast<std::int64_t>(
+          std::clamp<std::size_t>(std::min(keys * kPageBytes / bytes, keys * 4), 1, kPageKeysMax));
+    }
+    return {request.revision, digest};
+  }
+
+  /// Says whether a connection has broken, so that the source may have been restored meanwhile.
+  [[nodiscard]] bool is_in_doubt() const {
+    return has_failed_ || source_.connections() != checked_connection_;
+  }
+
+  /// A restored source may have its old id and have passed its old revision, so only its keys tell.
+  bool source_has(const ChangeFeed::State& state) {
+    const bool has_it = scan(state.revision, [](wire::KeyValue&) {}).keys == state.keys;
+    has_failed_ = false;
+    return has_it;
+  }
+
   wire::RangeResponse read_page(wire::RangeRequest& request) {
     for (;; request.limit = (request.limit + 3) / 4) {
       try {
@@ -184,23 +210,31 @@ class GrpcEtcdImport final : public EtcdImport {
     }
   }
 
-  void start_feed() { feed_.emplace(access_, session_, naming_, *leases_, copied_); }
+  void start_feed() {
+    feed_.emplace(access_, source_.cluster(), session_, naming_, *leases_, copied_);
+  }
 
   void recopy(const std::function<void()>& copy_again) {
     leases_->forget();
+    has_failed_ = false;
     copy_again();
     needs_copy_ = false;
     start_feed();
   }
 
   /// After the signal to stop, the source's revision is read once more and then stays the goal.
-  void follow_for_a_moment(bool stops) {
-    if (!stops || source_revision_ < 0) {
+  void follow_for_a_moment(bool stops, bool prunes) {
+    if (!stops || source_revision_ < 0 || is_in_doubt()) {
       leases_->compare_with_source();
-      source_revision_ = source_.revision();
+      const std::int64_t present = source_.revision();
+      if (present < feed_->newest() ||
+          (is_in_doubt() && !source_has({feed_->applied(), feed_->applied_keys()})))
+        return start_over("the source was put back to an earlier state", prunes);
+      source_revision_ = present;
     }
-    const bool was_behind = feed_->applied() < source_revision_;
-    if (was_behind) feed_->apply_for(500ms, source_revision_);
+    const std::int64_t before = feed_->applied();
+    if (before < source_revision_) feed_->apply_for(500ms, source_revision_);
+    if (feed_->applied() == before && before < source_revision_) skip_other_keys();
     leases_->revoke_ended(feed_->applied());
     if (leases_->take_loss()) return recover_from_lost_lease();
     report_.at(feed_->applied(), source_revision_, feed_->events());
@@ -214,8 +248,29 @@ class GrpcEtcdImport final : public EtcdImport {
     source_revision_ = -1;
   }
 
-  void recover_from_compaction(bool prunes) {
-    const std::string what = "the source has compacted changes that were not yet applied";
+  /// The revisions that changed only keys outside the prefix give no event. Nothing is missing if
+  /// no key is newer than the copy and none has gone. That read is costly, so it has long pauses.
+  void skip_other_keys() {
+    const auto began = std::chrono::steady_clock::now();
+    if (!feed_->is_blind_to_progress() || began < next_skip_) return;
+    wire::RangeRequest request = source_.all_keys();
+    request.limit = 1;
+    request.revision = source_revision_;
+    request.keys_only = true;
+    request.min_mod_revision = feed_->applied() + 1;
+    try {
+      const auto newer = source_.ask<wire::RangeResponse>(wire::Method::kRange, request);
+      if (newer.kvs.empty() && newer.count == feed_->applied_keys().count)
+        feed_->skip_to(source_revision_);
+    } catch (const EtcdFailure& failure) {
+      if (failure.status != wire::errors::kCompacted) throw;
+      source_revision_ = -1;
+    }
+    const auto now = std::chrono::steady_clock::now();
+    next_skip_ = now + std::min<std::chrono::nanoseconds>(10 * (now - began), access_.timeout / 2);
+  }
+
+  void start_over(const std::string& what, bool prunes) {
     if (!prunes)
       throw Failure(what + ", so deleted keys may be left over. Run the import again with --prune");
     say("warning: " + what + "; copying again");
@@ -236,10 +291,13 @@ class GrpcEtcdImport final : public EtcdImport {
   EtcdClient source_;
   Session& session_;
   const StagingOptions naming_;
-  std::int64_t copied_ = 0;            // the revision that read() has read
-  std::int64_t reread_at_ = 0;         // the one that it reads next; 0: the present one
+  ChangeFeed::State copied_;           // by read()
+  std::int64_t reread_at_ = 0;         // the revision that it reads next; 0: the present one
   std::int64_t source_revision_ = -1;  // as last seen; -1: it must be read again
   bool needs_copy_ = false;
+  bool has_failed_ = false;  // since the source's keys were last compared
+  std::uint64_t checked_connection_ = 0;
+  std::chrono::steady_clock::time_point next_skip_{};
   FollowReport report_;
   std::optional<LeaseCopies> leases_;
   std::optional<ChangeFeed> feed_;

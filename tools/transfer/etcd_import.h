@@ -18,6 +18,7 @@ struct EtcdAccess {
   std::vector<Endpoint> endpoints;
   std::string user, password;            // no user: it does not sign in
   std::chrono::milliseconds timeout{0};  // of one call, and of the retries of a call
+  std::string prefix;                    // of the keys that are read
 };
 
 class EtcdImport {

@@ -124,13 +124,22 @@ std::uint64_t LeaseCopies::grant(const Name& name, const std::string& near) {
   return copy.id;
 }
 
+/// The user of a prefix may be denied the list. revoke_ended() then asks about each lease.
+std::set<std::uint64_t> LeaseCopies::list_originals() {
+  std::set<std::uint64_t> ids;
+  try {
+    const auto list =
+        source_.ask<wire::LeaseLeasesResponse>(wire::Method::kLeaseLeases, wire::EmptyRequest{});
+    for (const wire::LeaseId& lease : list.leases) ids.insert(static_cast<std::uint64_t>(lease.id));
+  } catch (const EtcdFailure& failure) {
+    if (!source_.has_prefix() || failure.status.code != wire::Code::kPermissionDenied) throw;
+  }
+  return ids;
+}
+
 void LeaseCopies::compare_with_source() {
-  const auto list =
-      source_.ask<wire::LeaseLeasesResponse>(wire::Method::kLeaseLeases, wire::EmptyRequest{});
+  const std::set<std::uint64_t> living = list_originals();
   const std::int64_t revision = source_.revision();
-  std::set<std::uint64_t> living;
-  for (const wire::LeaseId& lease : list.leases)
-    living.insert(static_cast<std::uint64_t>(lease.id));
   std::set<std::uint64_t> to_copy = living;
   {
     const std::lock_guard lock(mutex_);
@@ -143,7 +152,7 @@ void LeaseCopies::compare_with_source() {
     }
   }
   for (const std::uint64_t id : to_copy)
-    if (keeps_ids_) grant({id, 0}, "");
+    if (keeps_ids_ && !source_.has_prefix()) grant({id, 0}, "");
 }
 
 void LeaseCopies::revoke_ended(std::int64_t applied) {

@@ -7,6 +7,7 @@
 #include <map>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <thread>
 #include <utility>
 
@@ -23,6 +24,7 @@ class LeaseCopies {
   /// Returns the id of the copy of the record's lease, and grants it if need be.
   [[nodiscard]] std::uint64_t copy_for(const Record& record);
   /// Copies the source's new leases, and notes at which revision others were found to have ended.
+  /// With a prefix only copy_for() copies, since the other leases may be anybody's.
   void compare_with_source();
   /// Revokes the copies that no change after this revision of the source can name.
   void revoke_ended(std::int64_t applied);
@@ -45,6 +47,7 @@ class LeaseCopies {
     std::int64_t ended_by = 0;  // a revision of the source; 0: the original lives
   };
 
+  [[nodiscard]] std::set<std::uint64_t> list_originals();
   /// `near` is one of the lease's keys, or empty.
   std::uint64_t grant(const Name& name, const std::string& near);
   /// Returns false if the cluster does not let a client choose the id.
