@@ -24,7 +24,8 @@ cairn_library(etcd_server
   services/txn_service.cc
   services/watch_service.cc
   connection.cc
-  server.cc)
+  server.cc
+  services/claim.cc)
 target_link_libraries(cairn_etcd_server
   PUBLIC cairn::http
   PRIVATE cairn::etcd_wire cairn::http_text cairn::net CairnNghttp2::nghttp2 OpenSSL::Crypto)

@@ -15,6 +15,8 @@ constexpr std::chrono::milliseconds kMarkRetryAfter{100};
 constexpr std::chrono::seconds kMarkWarningEvery{30};
 // A response must stay below the 2 GiB that gRPC's clients take.
 constexpr std::uint64_t kBudgetMax = 2ull << 30;
+// Tracing libraries and proxies add long header fields, and etcd takes them.
+constexpr std::size_t kHeadBytesMax = 128u << 10;
 
 void note_leader(Context& context) {
   if (kv::glance_at(context.store).leader != 0)
@@ -118,6 +120,7 @@ kv::Result<void> Server::check_built() {
 kv::Result<std::unique_ptr<Server>> Server::start(kv::Store& store, ServerOptions http) {
   http.listen = store.options().etcd;
   http.body_bytes_max = http.txn_body_bytes_max;
+  http.head_bytes_max = std::max(http.head_bytes_max, kHeadBytesMax);
   // A range without a limit is answered in one message, however large it is.
   http.buffer_bytes_max = std::max<std::uint64_t>(
       http.buffer_bytes_max, std::min(store.options().memory_bytes / 2, kBudgetMax));

@@ -12,7 +12,7 @@ function(cairn_etcd_client_test name label)
 endfunction()
 
 if(NOT CAIRN_SANITIZE)
-  foreach(name same_answers etcdctl libraries server import bench)
+  foreach(name same_answers same_stories etcdctl libraries server promises import bench)
     cairn_etcd_client_test(${name} etcd-clients)
   endforeach()
   foreach(name coredns patroni kubernetes)

@@ -1,7 +1,7 @@
 """HTTP/2 frames made by hand, for clients that no library would be."""
 import struct
 
-DATA, HEADERS, RESET, SETTINGS, PING, GOAWAY = 0, 1, 3, 4, 6, 7
+DATA, HEADERS, RESET, SETTINGS, PING, GOAWAY, WINDOW_UPDATE = 0, 1, 3, 4, 6, 7, 8
 END_STREAM, END_HEADERS = 1, 4
 
 
@@ -10,6 +10,8 @@ def frame(kind, flags, stream, payload=b""):
 
 
 OPENING = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(SETTINGS, 0, 0)
+WIDE_WINDOWS = (frame(SETTINGS, 0, 0, struct.pack(">HI", 4, 1 << 30))
+                + frame(WINDOW_UPDATE, 0, 0, struct.pack(">I", 1 << 30)))
 
 
 def head(stream, method, flags=END_HEADERS, **more):

@@ -10,8 +10,8 @@ import os
 import unittest
 
 from random_requests import Requests, Revision
-from servers import EtcdCluster, Subject, b64
-from transports import Grpc, Json
+from servers import EtcdCluster, Subject, b64, killed
+from transports import Grpc, Json, SloppyJson
 
 SEED = int(os.environ.get("CAIRN_SEED", "1"))
 STEPS = int(os.environ.get("CAIRN_STEPS", "800"))
@@ -122,8 +122,6 @@ class SameAnswers(unittest.TestCase):
     maxDiff = None
 
     def ask(self, path, request):
-        if request.get("serializable") or path == "kv/txn":  # A follower may lag.
-            self.subject.transport.call("kv/range", {"key": b64("a")})
         wanted, got = (side.transport.call(path, side.concrete(request)) for side in self.sides)
         revision = int(wanted.get("header", {}).get("revision", 0))
         what = f"seed {self.seed}, after {len(self.etcd.writes)} writes: {path} {request}"[:4000]
@@ -174,7 +172,7 @@ class SameAnswers(unittest.TestCase):
         elif path == "lease/revoke":
             self.requests.leases.remove(request["ID"])
 
-    def compare(self, transport, seed, through_leader):
+    def compare(self, transport, seed, through_leader, restarts=False):
         with contextlib.ExitStack() as stack:
             etcd, subject = stack.enter_context(EtcdCluster(1)), stack.enter_context(Subject(3))
             leader = subject.leader()
@@ -186,8 +184,12 @@ class SameAnswers(unittest.TestCase):
             self.newest, self.watches, self.seen = 0, [], collections.Counter()
             for value in "12":
                 self.ask("kv/put", {"key": b64("a"), "value": b64(value)})
-            for _ in range(STEPS):
+            for step in range(1, STEPS + 1):
                 self.step()
+                if restarts and step % (STEPS // 3 + 1) == 0:
+                    self.compare_watches()
+                    with killed(node if step < STEPS // 2 else subject.leader()):
+                        pass
             self.compare_watches()
         print(f"seed {seed}: {dict(self.seen)}")
         self.assertGreater(self.seen["events"], STEPS // 10)
@@ -197,6 +199,9 @@ class SameAnswers(unittest.TestCase):
 
     def test_over_json_through_the_leader(self):
         self.compare(Json, SEED + 1, through_leader=True)
+
+    def test_over_sloppy_json_through_a_follower_and_across_restarts(self):
+        self.compare(SloppyJson, SEED + 2, through_leader=False, restarts=True)
 
 
 if __name__ == "__main__":

@@ -16,7 +16,7 @@ import grpc
 from etcd3.etcdrpc import rpc_pb2
 
 import frames
-from servers import HERE, SECONDS_MAX, CairnCluster, b64, etcdctl_command, wait_until
+from servers import HERE, SECONDS_MAX, CairnCluster, b64, etcdctl_command, prefix, wait_until
 from transports import Grpc, Json
 
 import certificates
@@ -25,10 +25,6 @@ from cluster import Node
 DENIED = "etcdserver: permission denied"
 TOO_MANY = "etcdserver: too many requests"
 PROGRESS_REQUEST = b"\x1a\x00"  # The messages of python3-etcd3 lack it.
-
-
-def prefix(text):
-    return {"key": b64(text + "/"), "range_end": b64(text + "0")}
 
 
 def create_request(**fields):
@@ -121,17 +117,31 @@ class Access(Case):
         self.assertEqual((refusal["watch_id"], refusal["canceled"]), ("-1", True))
         self.assertIn(DENIED, refusal["cancel_reason"])
 
+        admin = ["--token-file", self.admin_file]
+        lease = next(self.as_ada("lease/grant", TTL=600))["ID"]
+        self.kvctl(*admin, "put", "pay", "1", "--lease", lease)
+        self.assertIn("TTL", next(self.as_ada("lease/timetolive", ID=lease)))
+        self.assertEqual(next(self.as_ada("lease/timetolive", ID=lease, keys=True))["message"],
+                         DENIED)
+
         watch = self.as_ada("watch", create_request=prefix("shop"))
         self.assertNotIn("canceled", next(watch)["result"])
         self.kvctl("--token-file", self.admin_file, "auth", "user", "remove", "ada")
         self.assertIn("invalid auth token", next(watch)["result"]["cancel_reason"])
 
         def audited():
-            lines = [json.loads(line) for line in self.node.log_text().split("\n")[:-1]
-                     if '"action":"put"' in line and '"user":"ada"' in line]
-            return [(line["address"], line["key"], line["result"]) for line in lines]
+            return [(line["address"], line["key"], line["result"]) for line in self.audit_lines()
+                    if line["action"] == "put" and line.get("user") == "ada"]
         wait_until(lambda: audited() == [("127.0.0.1", "shop/a", "ok"),
                                          ("127.0.0.1", "pay", "forbidden")], 10, "both are audited")
+        refused = [(line["action"], line.get("result")) for line in self.audit_lines()]
+        self.assertEqual(refused.count(("auth.whoami", "unauthenticated")), 2)
+        self.assertIn(("watch", "forbidden"), refused)
+        self.assertIn(("lease.inspect", "forbidden"), refused)
+
+    def audit_lines(self):
+        return [json.loads(line) for line in self.node.log_text().split("\n")[:-1]
+                if '"action":"' in line]
 
     def test_a_client_certificate_names_the_user_in_both_protocols(self):
         self.addCleanup(certificates.FOLDER.cleanup)
@@ -160,6 +170,15 @@ class Access(Case):
         self.assertEqual(gateway.sock.selected_alpn_protocol(), "http/1.1")
         gateway.request("POST", "/v3alpha/kv/range", json.dumps(prefix("shop")))
         self.assertEqual(json.load(gateway.getresponse())["count"], "1")
+
+        for made in ("node1.pem", "node1.key"):
+            pathlib.Path(ours, made).unlink()
+        certificates.make("ours", "node", "1=etcd.test,127.0.0.1")
+        self.restart(*self.cluster.flags)
+        for host, status in (("etcd.test:2379", 200), ("other.test", 400)):
+            gateway = connect(self.node.etcd_port, "http/1.1")
+            gateway.request("GET", "/version", headers={"Host": host})
+            self.assertEqual(gateway.getresponse().status, status, host)
 
 
 class Bounds(Case):

@@ -28,6 +28,10 @@ def b64(data):
     return base64.b64encode(data.encode() if isinstance(data, str) else data).decode()
 
 
+def prefix(text):
+    return {"key": b64(text + "/"), "range_end": b64(text + "0")}
+
+
 class EtcdApi:
     """What a node of either kind offers on its `etcd_port`."""
 
@@ -76,6 +80,15 @@ class CairnNode(EtcdApi, Node):
 
     def ready(self):
         return super().ready() and self.serves()
+
+    def await_expiry(self, revision):
+        """Waits until no node keeps the events of that revision."""
+        create = {"key": b64("\0"), "range_end": b64("\0"), "start_revision": revision}
+
+        def is_refused():
+            with self.post("watch", json.dumps({"create_request": create})) as lines:
+                return b"created" in lines.readline() and b"compact_revision" in lines.readline()
+        wait_until(is_refused, 20, "the events have expired")
 
 
 class EtcdNode(EtcdApi, Node):

@@ -1,7 +1,10 @@
 """etcd's API over gRPC and over JSON behind one interface. Messages are dictionaries in the form of
 the JSON gateway, and an error is {"code": …, "message": …}."""
+import base64
 import contextlib
 import json
+import random
+import re
 
 import grpc
 from etcd3.etcdrpc import rpc_pb2
@@ -40,14 +43,44 @@ class Json(Transport):
     def __init__(self, node):
         self.node = node
 
+    def text_of(self, request):
+        return json.dumps(request)
+
     def stream(self, path, requests):
-        with self.node.post(path, "".join(map(json.dumps, requests))) as response:
+        with self.node.post(path, "".join(map(self.text_of, requests))) as response:
             for line in response:
                 answer = json.loads(line)
                 assert ("code" in answer) == (response.status != 200), (response.status, answer)
                 if "code" in answer:
                     assert answer.pop("error") == answer["message"], answer
                 yield answer.get("result", answer)
+
+
+class SloppyJson(Json):
+    """Writes each request in one of the ways in which people and their libraries do."""
+
+    def __init__(self, node):
+        super().__init__(node)
+        self.random = random.Random(0)
+
+    def text_of(self, request):
+        text = json.dumps(self.respelled(request), indent=self.random.choice([None, 1, "\t"]))
+        return text.replace("/", "\\/").replace("=", self.random.choice(["=", "\\u003d"]))
+
+    def respelled(self, value, name=None):
+        choice = self.random.choice
+        if isinstance(value, dict):
+            members = {choice([key, re.sub("_(.)", lambda found: found[1].upper(), key)]):
+                       self.respelled(member, key) for key, member in value.items()}
+            return members | choice([{}, {"retry": None}, {"comment": {"by": [1.5, "me"]}}])
+        if isinstance(value, list):
+            return [self.respelled(element) for element in value]
+        if name in ("key", "range_end", "value"):
+            data = base64.b64decode(value)
+            lines = base64.encodebytes(data).decode()
+            spare_bit = re.sub("([AQgw])==", lambda found: chr(ord(found[1]) + 1) + "==", value)
+            return choice([value, lines, lines.replace("\n", "\r\n"), spare_bit, list(data)])
+        return choice([value, str(value)]) if type(value) is int else value
 
 
 class Grpc(Transport):

@@ -1,7 +1,10 @@
 #include <gtest/gtest.h>
 
+#include <cstdio>
+
 #include "http/etcd/wire/codec.h"
 #include "http/etcd/wire/grpc.h"
+#include "http/etcd/wire/json_number.h"
 #include "http/etcd/wire/list_writer.h"
 #include "http/etcd/wire/methods.h"
 #include "http/etcd/wire/status.h"
@@ -73,6 +76,30 @@ TEST(EtcdWire, ANumberIsNeverCut) {
   EXPECT_TRUE(understood<MoveLeaderRequest>(R"({"targetID":-1})").starts_with("refused"));
   EXPECT_EQ(understood<RangeRequest>(R"({"sort_order":"UP"})"),
             "refused: sort_order: expected one of NONE, ASCEND, DESCEND");
+}
+
+TEST(EtcdWire, RevisionsOf15And16DigitsLieWithinWhatTheirRoundingStandsFor) {
+  const auto as_lua_sends = [](std::int64_t revision) {
+    char number[32];
+    std::snprintf(number, sizeof number, "%.14g", static_cast<double>(revision));
+    WatchCreateRequest request;
+    EXPECT_FALSE(decode(R"({"start_revision":)"s + number + "}", Format::kJson, request));
+    return request;
+  };
+  for (const std::int64_t around : {773094113280000, 1000000000000000, 1234567890123400}) {
+    for (std::int64_t revision = around - 200; revision < around + 200; ++revision) {
+      ASSERT_LE(as_lua_sends(revision).start_revision, revision);
+      ASSERT_GE(as_lua_sends(revision).start_revision_max, revision);
+      const auto told = static_cast<std::int64_t>(first_rounded_from(std::uint64_t(revision)));
+      ASSERT_GE(as_lua_sends(told).start_revision, revision);
+      ASSERT_LE(told, revision + 150);
+    }
+  }
+}
+
+TEST(EtcdWire, BytesThatAreNeitherBase64NorAListOfBytesAreRefused) {
+  for (const std::string key : {R"("Y")", R"("YQ=")", R"("YQ===")", R"("Y Q==")", "[256]", "97"})
+    EXPECT_TRUE(understood<RangeRequest>(R"({"key":)" + key + "}").starts_with("refused")) << key;
 }
 
 TEST(EtcdWire, AWatchFromARoundedRevisionMissesNoEvent) {

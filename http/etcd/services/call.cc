@@ -1,5 +1,7 @@
 #include "http/etcd/services/call.h"
 
+#include <algorithm>
+
 #include "http/etcd/services/services.h"
 #include "kv/host/store_loop.h"
 
@@ -53,6 +55,38 @@ wire::ResponseHeader Call::header(kv::Revision revision) const {
   const kv::PartitionGlance now = kv::glance_at(context_->store);
   return {now.cluster_id, now.node,
           static_cast<std::int64_t>(revision != 0 ? revision : now.revision), now.term};
+}
+
+Backend& Call::store(kv::CallTerms terms) {
+  std::shared_ptr<Backend>& made =
+      stores_[(terms.is_admitted ? 2 : 0) + (terms.all_or_nothing ? 1 : 0)];
+  if (!made) made = store().on_terms(terms);
+  return *made;
+}
+
+Backend& Call::next_step() {
+  return std::exchange(has_asked_store_, true) ? store({.is_admitted = true}) : store();
+}
+
+bool Call::lags_behind(kv::Revision revision) const {
+  const kv::Revision applied = kv::glance_at(context_->store).revision;
+  return applied != 0 && applied < revision;
+}
+
+bool Call::may_read_locally() const {
+  return context_->answered_ahead == 0 || !lags_behind(context_->answered_ahead);
+}
+
+void Call::await_applied(kv::Revision revision, std::function<void()> then) {
+  kv::catch_up(context_->store, timeout_,
+               [this, self = shared_from_this(), revision, then = std::move(then)] {
+                 if (!lags_behind(revision)) return then();
+                 // Without a leader, serializable reads could not be sent elsewhere.
+                 if (kv::glance_at(context_->store).leader == 0)
+                   return finish(wire::errors::kTimedOut);
+                 context_->answered_ahead = std::max(context_->answered_ahead, revision);
+                 then();
+               });
 }
 
 wire::Status Call::status_of(const kv::Error& error) const {

@@ -1,8 +1,10 @@
 // A call as the services see it: who asks, the store with that client's rights, and the answer.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <stop_token>
@@ -13,6 +15,7 @@
 
 #include "http/etcd/services/context.h"
 #include "http/server/guest.h"
+#include "kv/host/store_loop.h"
 
 namespace cairn::http::etcd {
 
@@ -37,6 +40,14 @@ class Call final : public Exchange {
   [[nodiscard]] Context& context() const { return *context_; }
   [[nodiscard]] Guest& guest() const { return *guest_; }
   [[nodiscard]] Backend& store() const { return guest_->context().backend; }
+  [[nodiscard]] Backend& store(kv::CallTerms terms);
+  /// Returns the store for the call's next request. The limits judge only the first one.
+  [[nodiscard]] Backend& next_step();
+  [[nodiscard]] bool has_asked_store() const { return has_asked_store_; }
+  /// Says whether the client would rather have an error than wait at a node without a leader.
+  [[nodiscard]] bool needs_leader() const { return needs_leader_; }
+  /// Says whether a serializable read here has all the writes that this node has answered.
+  [[nodiscard]] bool may_read_locally() const;
   [[nodiscard]] const net::Socket& socket() const { return stream_.socket(); }
   /// Returns how long one request to the store may take.
   [[nodiscard]] kv::Timeout timeout() const { return timeout_; }
@@ -44,8 +55,16 @@ class Call final : public Exchange {
   [[nodiscard]] wire::ResponseHeader header(kv::Revision revision = 0) const;
   [[nodiscard]] wire::Status status_of(const kv::Error& error) const;
 
+  /// A node with a replica applies a write before it answers, as etcd does.
   template <class Message>
   void reply(const Message& message) {
+    const auto revision = static_cast<kv::Revision>(message.header.revision);
+    if (method()->method == wire::Method::kRange || !lags_behind(revision))
+      return end_with(message);
+    await_applied(revision, [this, message] { end_with(message); });
+  }
+  template <class Message>
+  void end_with(const Message& message) {
     send(message);
     finish();
   }
@@ -89,6 +108,9 @@ class Call final : public Exchange {
   void on_end(wire::Code code) override;
   void refuse(const wire::DecodeError& error);
   [[nodiscard]] bool misses_leader(Time now) const;
+  [[nodiscard]] bool lags_behind(kv::Revision revision) const;
+  /// It keeps the call alive, and either runs `then` or ends the call.
+  void await_applied(kv::Revision revision, std::function<void()> then);
 
   const std::shared_ptr<Context> context_;
   const std::shared_ptr<Guest> guest_;
@@ -100,6 +122,8 @@ class Call final : public Exchange {
   kv::Timeout timeout_;
   Waits waits_;
   std::shared_ptr<LastingCall> lasting_;
+  std::array<std::shared_ptr<Backend>, 4> stores_;  // one for each of the terms, once it is needed
+  bool has_asked_store_ = false;
 };
 
 using CallPtr = std::shared_ptr<Call>;
@@ -109,11 +133,11 @@ using CallPtr = std::shared_ptr<Call>;
 template <class Question, class Then>
 void ask_store(const CallPtr& call, Question question, Then then) {
   question.timeout = call->timeout();
-  call->store().request(std::move(question),
-                        [call, then = std::move(then)](kv::Result<kv::Reply> reply) mutable {
-                          if (call->check(reply))
-                            then(call, std::get<typename Question::Reply>(*reply));
-                        });
+  call->next_step().request(std::move(question),
+                            [call, then = std::move(then)](kv::Result<kv::Reply> reply) mutable {
+                              if (call->check(reply))
+                                then(call, std::get<typename Question::Reply>(*reply));
+                            });
 }
 
 /// A `then` for the methods whose response has only a header.

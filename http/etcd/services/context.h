@@ -1,6 +1,7 @@
 // What all connections and calls of the server share. It lives on the loop's thread.
 #pragma once
 
+#include <cstdint>
 #include <memory>
 #include <optional>
 
@@ -17,6 +18,11 @@ struct Context {
   const std::shared_ptr<Door> door;
   Metrics metrics{};
   std::optional<Time> leaderless_since{};
+  /// The newest revision that was answered although the replica here lagged too far to apply it.
+  kv::Revision answered_ahead = 0;
+  /// With the node's id, these two give each put of a claim an idempotency key of its own.
+  const Time started = Clock::now();
+  std::uint64_t claim_puts = 0;
 };
 
 }  // namespace cairn::http::etcd

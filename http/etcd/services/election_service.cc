@@ -1,30 +1,19 @@
 // The Lock and Election services. They use the keys that etcd's clients use when they lock by
 // themselves: each claim is a key NAME/LEASE, and the oldest one holds.
-#include <charconv>
 #include <utility>
 
+#include "http/etcd/services/claim.h"
 #include "http/etcd/services/conversions.h"
 #include "http/etcd/services/services.h"
+#include "http/handlers/event_stream.h"
 
 namespace cairn::http::etcd {
 namespace {
 
 using OpKind = kv::RangeOp::Kind;
 
-constexpr std::chrono::seconds kClaimTtl{60};  // of a claim that names no lease
-// A claim that has ended while it waits is noticed within this time.
-constexpr std::chrono::seconds kClaimPollWait{10};
-
-kv::KeySpan claims_of(const std::string& name) {
-  return {name + '/', name + '0'};
-}
-
 kv::RangeRead oldest_claim_of(const std::string& name) {
   return {.keys = claims_of(name), .query = {.limit = 1, .order = kv::ItemField::kCreateRevision}};
-}
-
-kv::RangeCondition created_at(const std::string& key, std::int64_t revision) {
-  return {.keys = {key}, .field = kv::ItemField::kCreateRevision, .number = revision};
 }
 
 kv::RangeOp put_claim(const wire::LeaderKey& claim, std::string value) {
@@ -41,101 +30,6 @@ kv::RangeTxn withdrawal_of(const wire::LeaderKey& claim) {
   return txn;
 }
 
-/// Makes a claim, and answers once all older ones have gone.
-class Claim final : public LastingCall, public std::enable_shared_from_this<Claim> {
- public:
-  Claim(CallPtr call, std::stop_token stop, wire::CampaignRequest&& request)
-      : call_(std::move(call)),
-        stop_(std::move(stop)),
-        claim_{.name = std::move(request.name), .lease = request.lease},
-        value_(std::move(request.value)) {}
-
-  void begin() {
-    if (claim_.lease != 0) return put();
-    ask_store(call_, kv::LeaseRequest{.action = kv::LeaseRequest::Action::kGrant, .ttl = kClaimTtl},
-              [self = shared_from_this()](const CallPtr&, const kv::Lease& lease) {
-                self->claim_.lease = as_signed(lease.id);
-                self->put();
-              });
-  }
-
-  void on_end(wire::Code code) override {
-    if (code != wire::Code::kOk) withdraw();
-  }
-
- private:
-  [[nodiscard]] bool is_lock() const { return call_->method()->method == wire::Method::kLock; }
-
-  void put() {
-    char hex[20];
-    claim_.key = claim_.name + '/';
-    claim_.key.append(hex, std::to_chars(hex, std::end(hex), claim_.lease, 16).ptr);
-    kv::RangeTxn txn{.timeout = call_->timeout()};
-    txn.conditions.push_back(created_at(claim_.key, 0));
-    txn.then.push_back(put_claim(claim_, std::move(value_)));
-    txn.otherwise.push_back({.keys = {claim_.key}});
-    if (!is_lock()) txn.otherwise.push_back(txn.then[0]);
-    call_->store().request(std::move(txn),
-                           [self = shared_from_this()](const kv::Result<kv::Reply>& reply) {
-                             reply ? self->was_put(std::get<kv::RangeTxnResult>(*reply))
-                                   : self->call_->fail(reply.error());
-                           });
-  }
-
-  void was_put(const kv::RangeTxnResult& result) {
-    made_here_ = result.succeeded;
-    claim_.rev =
-        as_signed(made_here_ ? result.revision : result.results.at(0).items.at(0).create_revision);
-    call_->ended() ? withdraw() : look();
-  }
-
-  void look() {
-    kv::RangeTxn txn;
-    txn.conditions.push_back(created_at(claim_.key, claim_.rev));
-    txn.then.push_back({.keys = claims_of(claim_.name),
-                        .query = {.limit = 1,
-                                  .order = kv::ItemField::kCreateRevision,
-                                  .descending = true,
-                                  .keys_only = true,
-                                  .max_create_revision = zero_if_negative(claim_.rev - 1)}});
-    ask_store(call_, std::move(txn),
-              [self = shared_from_this()](const CallPtr& call, const kv::RangeTxnResult& result) {
-                if (!result.succeeded)
-                  return call->finish({wire::Code::kUnknown, "mutex: session is expired"});
-                const std::vector<kv::Item>& older = result.results.at(0).items;
-                older.empty() ? self->grant(result.revision)
-                              : self->await_end_of(older[0].key, result.revision);
-              });
-  }
-
-  void await_end_of(const std::string& key, kv::Revision after) {
-    ask_store(
-        call_,
-        kv::EventsRequest{.watch = {.key = key, .after = after, .only = kv::Event::Kind::kRemove},
-                          .wait = kClaimPollWait,
-                          .stop = stop_},
-        [self = shared_from_this()](const CallPtr&, const kv::EventBatch&) { self->look(); });
-  }
-
-  void grant(kv::Revision revision) {
-    if (is_lock()) return call_->reply(wire::LockResponse{call_->header(revision), claim_.key});
-    call_->reply(wire::CampaignResponse{call_->header(revision), claim_});
-  }
-
-  /// A claim that an earlier call has made may hold, so it stays. If this fails, the claim ends
-  /// with its lease.
-  void withdraw() {
-    if (made_here_)
-      call_->store().request(withdrawal_of(claim_), [](const kv::Result<kv::Reply>&) {});
-  }
-
-  const CallPtr call_;
-  const std::stop_token stop_;
-  wire::LeaderKey claim_;
-  std::string value_;
-  bool made_here_ = false;
-};
-
 /// Tells each leader of an election, and each value that it proclaims.
 class Observer final : public LastingCall, public std::enable_shared_from_this<Observer> {
  public:
@@ -143,16 +37,32 @@ class Observer final : public LastingCall, public std::enable_shared_from_this<O
       : call_(std::move(call)), stop_(std::move(stop)), name_(std::move(request.name)) {}
 
   void begin() {
-    ask_store(
-        call_, oldest_claim_of(name_),
-        [self = shared_from_this()](const CallPtr&, kv::RangePage& page) { self->found(page); });
+    watch_ = {};
+    ask(oldest_claim_of(name_), &Observer::found);
   }
 
   void on_room() override {
     if (std::exchange(awaits_room_, false)) poll();
   }
 
+  void on_tick(Time /*now*/) override {
+    if (std::exchange(has_failed_, false)) watch_.after ? poll() : begin();
+  }
+
  private:
+  /// It waits through passing errors, as a watch does.
+  template <class Question>
+  void ask(Question question, void (Observer::*then)(typename Question::Reply&)) {
+    const bool is_admitted = call_->has_asked_store();
+    call_->next_step().request(std::move(question), [this, self = shared_from_this(), then,
+                                                     is_admitted](kv::Result<kv::Reply> reply) {
+      has_failed_ = !reply && is_passing(reply.error().code) &&
+                    (is_admitted || reply.error().code != kv::Errc::kOverloaded);
+      if (!has_failed_ && call_->check(reply))
+        (this->*then)(std::get<typename Question::Reply>(*reply));
+    });
+  }
+
   void found(kv::RangePage& page) {
     watch_ = {.after = page.revision};
     if (page.items.empty()) {
@@ -168,10 +78,8 @@ class Observer final : public LastingCall, public std::enable_shared_from_this<O
   void poll() {
     awaits_room_ = !call_->has_room();
     if (awaits_room_) return;
-    ask_store(call_, kv::EventsRequest{.watch = watch_, .wait = kClaimPollWait, .stop = stop_},
-              [self = shared_from_this()](const CallPtr&, kv::EventBatch& batch) {
-                self->polled(batch);
-              });
+    ask(kv::EventsRequest{.watch = watch_, .wait = kClaimPollWait, .stop = stop_},
+        &Observer::polled);
   }
 
   void polled(kv::EventBatch& batch) {
@@ -189,16 +97,8 @@ class Observer final : public LastingCall, public std::enable_shared_from_this<O
   const std::string name_;
   kv::WatchOptions watch_;  // the leader's key, or all claims while there is no leader
   bool awaits_room_ = false;
+  bool has_failed_ = false;
 };
-
-template <class State, class Message>
-void begin_waiting(const CallPtr& call, Message request) {
-  const auto stop = call->begin_wait();
-  if (!stop) return call->finish(wire::errors::kTooManyRequests);
-  const auto state = std::make_shared<State>(call, *stop, std::move(request));
-  call->attach(state);
-  state->begin();
-}
 
 }  // namespace
 
@@ -214,7 +114,13 @@ void serve_unlock(const CallPtr& call, wire::UnlockRequest&& request) {
 }
 
 void serve_campaign(const CallPtr& call, wire::CampaignRequest&& request) {
-  begin_waiting<Claim>(call, std::move(request));
+  const Context& context = call->context();
+  const bool has_room = context.metrics.withdrawals < context.door->options().watchers_max;
+  const auto stop = has_room ? call->begin_wait() : std::nullopt;
+  if (!stop) return call->finish(wire::errors::kTooManyRequests);
+  const auto claim = std::make_shared<Claim>(call, *stop, std::move(request));
+  call->attach(claim);
+  claim->go_on();
 }
 
 void serve_proclaim(const CallPtr& call, wire::ProclaimRequest&& request) {
@@ -238,7 +144,11 @@ void serve_leader(const CallPtr& call, wire::LeaderRequest&& request) {
 }
 
 void serve_observe(const CallPtr& call, wire::LeaderRequest&& request) {
-  begin_waiting<Observer>(call, std::move(request));
+  const auto stop = call->begin_wait();
+  if (!stop) return call->finish(wire::errors::kTooManyRequests);
+  const auto observer = std::make_shared<Observer>(call, *stop, std::move(request));
+  call->attach(observer);
+  observer->begin();
 }
 
 void serve_resign(const CallPtr& call, wire::ResignRequest&& request) {

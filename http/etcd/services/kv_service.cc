@@ -35,6 +35,8 @@ void get_one(const CallPtr& call, wire::RangeRequest&& request) {
 /// etcd answers in one message, so the store's pages are joined. All are read at one revision.
 struct JoinedRange {
   kv::RangeRead rest;
+  std::size_t held_besides = 0;
+  std::function<void(wire::RangeResponse&)> then;
   wire::RangeResponse response{};
 
   /// Returns whether another page is needed.
@@ -49,7 +51,7 @@ struct JoinedRange {
     }
     for (const kv::Item& item : page.items)
       wire::append_key_value(kvs, call.format(), view_of(item));
-    call.hold(kvs.bytes.size());
+    call.hold(held_besides + kvs.bytes.size());
     response.more = page.more;
     if (!page.more || page.items.empty() || page.items.size() == rest.query.limit) return false;
     if (rest.query.limit != 0) rest.query.limit -= page.items.size();
@@ -64,7 +66,7 @@ struct JoinedRange {
 
 void read_pages(const CallPtr& asking, const std::shared_ptr<JoinedRange>& range) {
   ask_store(asking, range->rest, [range](const CallPtr& call, const kv::RangePage& page) {
-    range->add(*call, page) ? read_pages(call, range) : call->reply(range->response);
+    range->add(*call, page) ? read_pages(call, range) : range->then(range->response);
   });
 }
 
@@ -102,7 +104,7 @@ struct StepwiseDelete {
 };
 
 void delete_in_steps(const CallPtr& call, const std::shared_ptr<StepwiseDelete>& work) {
-  call->store().request(work->step, [call, work](kv::Result<kv::Reply> reply) {
+  call->next_step().request(work->step, [call, work](kv::Result<kv::Reply> reply) {
     wire::DeleteRangeResponse& response = work->response;
     const auto give_up = [&](const std::string& why) {
       call->finish({wire::Code::kAborted,
@@ -126,11 +128,19 @@ void delete_in_steps(const CallPtr& call, const std::shared_ptr<StepwiseDelete>&
 
 }  // namespace
 
+void read_whole_range(const CallPtr& call, kv::RangeRead read, std::size_t held_bytes,
+                      std::function<void(wire::RangeResponse&)> then) {
+  read_pages(call, std::make_shared<JoinedRange>(
+                       JoinedRange{std::move(read), held_bytes, std::move(then)}));
+}
+
 void serve_range(const CallPtr& call, wire::RangeRequest&& request) {
+  request.serializable = request.serializable && call->may_read_locally();
   if (is_plain_get(request)) return get_one(call, std::move(request));
   kv::RangeRead read{.query = query_of(request), .eventual = request.serializable};
   read.keys = {std::move(request.key), std::move(request.range_end)};
-  read_pages(call, std::make_shared<JoinedRange>(JoinedRange{std::move(read)}));
+  read_whole_range(call, std::move(read), 0,
+                   [call](const wire::RangeResponse& response) { call->reply(response); });
 }
 
 void serve_put(const CallPtr& call, wire::PutRequest&& request) {

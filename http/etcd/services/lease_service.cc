@@ -20,10 +20,10 @@ std::int64_t whole_seconds(std::chrono::milliseconds time) {
 }
 
 /// `then` gets null if there is no such lease. Any other error ends the call.
-void ask_about_lease(const CallPtr& call, LeaseAction action, std::int64_t id,
+void ask_about_lease(const CallPtr& call, Backend& store, LeaseAction action, std::int64_t id,
                      std::function<void(kv::Lease*)> then) {
   if (id == 0) return then(nullptr);
-  call->store().request(
+  store.request(
       kv::LeaseRequest{
           .action = action, .id = static_cast<kv::LeaseId>(id), .timeout = call->timeout()},
       [call, then = std::move(then)](kv::Result<kv::Reply> reply) {
@@ -55,7 +55,7 @@ class KeepAliveStream final : public LastingCall,
     if (!call_->decode(message, request)) return;
     Renewal& renewal = renewals_.emplace_back(Renewal{request.id, std::nullopt});
     if (renewals_.size() == kRenewalsUnderWayMax) call_->pause();
-    ask_about_lease(call_, LeaseAction::kKeepAlive, request.id,
+    ask_about_lease(call_, call_->store(), LeaseAction::kKeepAlive, request.id,
                     [self = shared_from_this(), &renewal](const kv::Lease* lease) {
                       renewal.ttl = lease != nullptr ? whole_seconds(lease->ttl) : 0;
                       self->send_done();
@@ -105,25 +105,29 @@ void serve_grant(const CallPtr& call, wire::LeaseGrantRequest&& request) {
 }
 
 void serve_revoke(const CallPtr& call, wire::LeaseId&& request) {
-  ask_about_lease(call, LeaseAction::kRevoke, request.id, [call](const kv::Lease* lease) {
-    lease != nullptr ? ReplyWithHeader()(call, *lease) : call->finish(wire::errors::kLeaseNotFound);
-  });
+  ask_about_lease(call, call->store(), LeaseAction::kRevoke, request.id,
+                  [call](const kv::Lease* lease) {
+                    lease != nullptr ? ReplyWithHeader()(call, *lease)
+                                     : call->finish(wire::errors::kLeaseNotFound);
+                  });
 }
 
 void serve_time_to_live(const CallPtr& call, wire::LeaseTimeToLiveRequest&& request) {
-  ask_about_lease(call, LeaseAction::kInspect, request.id, [call, request](kv::Lease* lease) {
-    wire::LeaseTimeToLiveResponse response{.header = call->header(), .id = request.id, .ttl = -1};
-    if (lease == nullptr) return call->reply(response);
-    response.ttl = whole_seconds(std::min(lease->remaining, lease->ttl));
-    response.granted_ttl = whole_seconds(lease->ttl);
-    if (!request.keys) return call->reply(response);
-    if (lease->filtered) return call->finish(wire::errors::kPermissionDenied);
-    if (lease->more)
-      return call->finish({wire::Code::kOutOfRange,
-                           "cairn: the lease has too many keys to list: ask without them"});
-    response.keys = std::move(lease->keys);
-    if (call->affords(0)) call->reply(response);
-  });
+  Backend& store = call->store({.all_or_nothing = request.keys});
+  ask_about_lease(
+      call, store, LeaseAction::kInspect, request.id, [call, request](kv::Lease* lease) {
+        wire::LeaseTimeToLiveResponse response{
+            .header = call->header(), .id = request.id, .ttl = -1};
+        if (lease == nullptr) return call->reply(response);
+        response.ttl = whole_seconds(std::min(lease->remaining, lease->ttl));
+        response.granted_ttl = whole_seconds(lease->ttl);
+        if (!request.keys) return call->reply(response);
+        if (lease->more)
+          return call->finish({wire::Code::kOutOfRange,
+                               "cairn: the lease has too many keys to list: ask without them"});
+        response.keys = std::move(lease->keys);
+        if (call->affords(0)) call->reply(response);
+      });
 }
 
 void serve_leases(const CallPtr& call, wire::EmptyRequest&& /*request*/) {

@@ -9,7 +9,8 @@ namespace {
 std::string method_label(std::size_t index) {
   if (index == wire::all_methods().size()) return "other";
   const std::string_view path = wire::all_methods()[index].grpc_path;
-  return std::string(path.substr(path.rfind('/') + 1));
+  return (path.starts_with("/grpc.health.") ? "Health" : "") +
+         std::string(path.substr(path.rfind('/') + 1));
 }
 
 }  // namespace
@@ -36,6 +37,8 @@ std::vector<kv::Sample> Metrics::samples(Door& door) const {
       "Requests being read and responses not yet sent.");
   add("cairn_etcd_watchers", Type::kGauge, door.waits().requests,
       "Open watches, and calls that wait for a lock or an election.");
+  add("cairn_etcd_withdrawals", Type::kGauge, withdrawals,
+      "Claims of failed Lock and Campaign calls that are yet to be withdrawn.");
   for (const auto& [reason, count] :
        {std::pair{"request", refused.request}, std::pair{"connection", refused.connection},
         std::pair{"memory", refused.memory}, std::pair{"watcher", refused.watcher}})

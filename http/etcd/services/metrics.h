@@ -32,6 +32,7 @@ class Metrics {
 
   Refusals refused;
   std::uint64_t timeouts = 0;
+  std::uint64_t withdrawals = 0;  // of failed claims, that are not done yet
 
  private:
   std::vector<Series> series_ = std::vector<Series>(wire::all_methods().size() + 1);

@@ -1,4 +1,6 @@
 // What concerns the node and its cluster: pages, members, status, alarms, and signing in.
+#include <algorithm>
+#include <memory>
 #include <utility>
 
 #include "http/etcd/services/conversions.h"
@@ -30,9 +32,26 @@ std::string url_of(const kv::TlsOptions& tls, const std::string& address) {
   return (tls.given() ? "https://" : "http://") + address;
 }
 
+bool has_parameter(std::string_view query, const std::string& parameter) {
+  return ('&' + std::string(query) + '&').find('&' + parameter + '&') != std::string::npos;
+}
+
+/// With `serializable` a probe asks whether this node is alive, whatever has become of the others.
+bool is_healthy(const kv::Store& store, std::string_view query) {
+  const bool asks_locally = has_parameter(query, "serializable=true");
+  const bool excuses_disk = has_parameter(query, "exclude=NOSPACE");
+  if (!asks_locally && !excuses_disk) return store.not_ready_reasons().empty();
+  const kv::NodeStatus status = store.status();
+  if (status.disk.full && !excuses_disk) return false;
+  if (asks_locally) return kv::glance_at(store).serves_reads;
+  return status.not_ready.size() == (status.disk.full ? 1 : 0);
+}
+
 }  // namespace
 
-void serve_page(Call& call, std::string_view path) {
+void serve_page(Call& call, std::string_view target) {
+  const std::string_view path = target.substr(0, target.find('?'));
+  const std::string_view query = target.substr(std::min(path.size() + 1, target.size()));
   if (path == "/version") {
     call.send_page(std::string(R"({"etcdserver":")") + kEtcdVersion + R"(","etcdcluster":")" +
                    kEtcdVersion + "\"}");
@@ -42,10 +61,23 @@ void serve_page(Call& call, std::string_view path) {
     return call.finish(
         {wire::Code::kNotFound,
          "this port has /v3/, /version and /health; /v1/ and /metrics are on the port of --http"});
-  const bool healthy = path == "/livez" || call.context().store.not_ready_reasons().empty();
+  const bool healthy = path == "/livez" || is_healthy(call.context().store, query);
   call.send_page(healthy ? R"({"health":"true","reason":""})"
                          : R"({"health":"false","reason":"the node is not ready"})");
   call.finish({healthy ? wire::Code::kOk : wire::Code::kUnavailable, {}});
+}
+
+/// As in etcd, only the server as a whole has a status, and it serves for as long as it answers.
+void serve_health(const CallPtr& call, wire::HealthCheckRequest&& request) {
+  const bool is_known = request.service.empty();
+  const wire::HealthCheckResponse response{is_known ? wire::ServingStatus::kServing
+                                                    : wire::ServingStatus::kServiceUnknown};
+  if (!call->streams())
+    return is_known ? call->end_with(response)
+                    : call->finish({wire::Code::kNotFound, "unknown service"});
+  if (!call->begin_wait()) return call->finish(wire::errors::kTooManyRequests);
+  call->attach(std::make_shared<LastingCall>());
+  call->send(response);
 }
 
 /// Clients such as Patroni look for the members before they sign in. So anybody is told where they
@@ -117,17 +149,15 @@ void serve_move_leader(const CallPtr& call, wire::MoveLeaderRequest&& request) {
 void serve_authenticate(const CallPtr& call, wire::AuthenticateRequest&& request) {
   const kv::Secret token = request.password;
   const auto claimant = call->context().door->handlers().backend.as(
-      {.token = token, .address = call->guest().address()});
+      {.token = token, .address = call->guest().address(), .user = std::move(request.name)});
   claimant->request(
       kv::AuthRequest{.action = kv::AuthRequest::Action::kWhoAmI, .timeout = call->timeout()},
-      [call, claimant, token, name = std::move(request.name)](const kv::Result<kv::Reply>& reply) {
+      [call, claimant, token](const kv::Result<kv::Reply>& reply) {
         if (!reply && reply.error().code == kv::Errc::kUnauthenticated)
           return call->finish(wire::errors::kAuthFailed);
         if (!call->check(reply)) return;
         const auto& state = std::get<kv::AuthState>(*reply);
         if (!state.enabled) return call->finish(wire::errors::kAuthNotEnabled);
-        if (state.users.empty() || state.users[0].name != name)
-          return call->finish(wire::errors::kAuthFailed);
         call->reply(wire::AuthenticateResponse{call->header(), std::string(token.reveal())});
       });
 }

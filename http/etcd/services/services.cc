@@ -36,6 +36,8 @@ void serve_request(const CallPtr& call, std::string_view message) {
     case wire::Method::kMoveLeader: return to(serve_move_leader);
     case wire::Method::kAuthenticate: return to(serve_authenticate);
     case wire::Method::kAuthStatus: return to(serve_auth_status);
+    case wire::Method::kHealthCheck:
+    case wire::Method::kHealthWatch: return to(serve_health);
     case wire::Method::kWatch:
     case wire::Method::kLeaseKeepAlive: break;
   }

@@ -1,8 +1,11 @@
 // What each method of etcd's API does. Every function ends its call, at once or later.
 #pragma once
 
+#include <cstddef>
+#include <functional>
 #include <string_view>
 
+#include "cairn/kv/ranges.h"
 #include "http/etcd/services/call.h"
 
 namespace cairn::http::etcd {
@@ -19,6 +22,9 @@ void serve_put(const CallPtr& call, wire::PutRequest&& request);
 void serve_delete(const CallPtr& call, wire::DeleteRangeRequest&& request);
 void serve_compact(const CallPtr& call, wire::CompactionRequest&& request);
 void serve_txn(const CallPtr& call, wire::TxnRequest&& request);
+/// Reads all pages of a range at one revision. `held_bytes` are those that the call holds already.
+void read_whole_range(const CallPtr& call, kv::RangeRead read, std::size_t held_bytes,
+                      std::function<void(wire::RangeResponse&)> then);
 
 // watch_service.cc
 void open_watch(const CallPtr& call);
@@ -40,7 +46,8 @@ void serve_observe(const CallPtr& call, wire::LeaderRequest&& request);
 void serve_resign(const CallPtr& call, wire::ResignRequest&& request);
 
 // node_service.cc
-void serve_page(Call& call, std::string_view path);
+void serve_page(Call& call, std::string_view target);
+void serve_health(const CallPtr& call, wire::HealthCheckRequest&& request);
 void serve_members(const CallPtr& call, wire::MemberListRequest&& request);
 void serve_status(const CallPtr& call, wire::EmptyRequest&& request);
 void serve_alarm(const CallPtr& call, wire::AlarmRequest&& request);

@@ -1,5 +1,7 @@
 // Txn. The guarded write of one key, which is all that Kubernetes sends, takes a faster way.
 #include <algorithm>
+#include <deque>
+#include <memory>
 #include <utility>
 
 #include "http/etcd/services/conversions.h"
@@ -95,22 +97,26 @@ kv::RangeCondition condition_of(wire::Compare&& compare) {
 /// Makes the store's operations of etcd's. The decoder has bounded their depth.
 struct TxnTranslator {
   wire::Status status;
-  std::size_t conditions = 0, operations = 0;
+  std::size_t conditions = 0, operations = 0, serializable_reads = 0;
+  bool writes = false;
 
   kv::RangeOp operator()(std::monostate) {
     status = wire::errors::kKeyNotFound;  // as in etcd
     return {};
   }
-  kv::RangeOp operator()(wire::RangeRequest& request) const {
+  kv::RangeOp operator()(wire::RangeRequest& request) {
+    if (request.serializable) ++serializable_reads;
     kv::RangeOp read{.query = query_of(request)};
     read.keys = {std::move(request.key), std::move(request.range_end)};
     return read;
   }
   kv::RangeOp operator()(wire::PutRequest& request) {
+    writes = true;
     if (status.ok()) status = check_put(request);
     return operation_of(std::move(request));
   }
-  kv::RangeOp operator()(wire::DeleteRangeRequest& request) const {
+  kv::RangeOp operator()(wire::DeleteRangeRequest& request) {
+    writes = true;
     return operation_of(std::move(request));
   }
   kv::RangeOp operator()(wire::TxnRequest& request) {
@@ -166,6 +172,75 @@ void reply_to_txn(const CallPtr& call, kv::RangeTxnResult& result) {
     call->reply(response);
 }
 
+std::vector<kv::RangeOp> only_counting(std::vector<kv::RangeOp> branch) {
+  for (kv::RangeOp& op : branch) {
+    op.query.count_only = op.kind == kv::RangeOp::Kind::kRead;
+    op.then = only_counting(std::move(op.then));
+    op.otherwise = only_counting(std::move(op.otherwise));
+  }
+  return branch;
+}
+
+/// Answers a transaction that only reads, and whose items are too many for one reply of the store.
+/// The store chooses the branches and the revision, and each range is then read at that revision.
+struct LargeReads : std::enable_shared_from_this<LargeReads> {
+  wire::TxnResponse response;
+  std::deque<std::pair<kv::RangeRead, wire::RangeResponse*>> unread;
+  std::size_t bytes = 0;
+
+  /// `Level` is a RangeTxn or a RangeOp.
+  template <class Level>
+  void find_reads(const Level& txn, wire::TxnResponse& answers) {
+    const std::vector<kv::RangeOp>& branch = answers.succeeded ? txn.then : txn.otherwise;
+    for (std::size_t i = 0; i < branch.size(); ++i) {
+      auto& answer = answers.responses.at(i).response;
+      if (branch[i].kind == kv::RangeOp::Kind::kTxn) {
+        find_reads(branch[i], std::get<wire::TxnResponse>(answer));
+        continue;
+      }
+      kv::RangeRead read{branch[i].keys, branch[i].query, /*eventual=*/true};
+      if (read.query.revision == 0)
+        read.query.revision = zero_if_negative(response.header.revision);
+      unread.emplace_back(std::move(read), &std::get<wire::RangeResponse>(answer));
+    }
+  }
+
+  void read_next(const CallPtr& call) {
+    if (unread.empty()) return call->reply(response);
+    read_whole_range(call, std::move(unread.front().first), bytes,
+                     [this, self = shared_from_this(), call](wire::RangeResponse& range) {
+                       if (call->ended()) return;
+                       bytes += range.encoded_kvs.bytes.size();
+                       range.header = {.revision = response.header.revision};
+                       *unread.front().second = std::move(range);
+                       unread.pop_front();
+                       read_next(call);
+                     });
+  }
+};
+
+void read_in_pages(const CallPtr& asking, const kv::RangeTxn& txn) {
+  kv::RangeTxn counts = txn;
+  counts.then = only_counting(txn.then);
+  counts.otherwise = only_counting(txn.otherwise);
+  ask_store(asking, std::move(counts), [txn](const CallPtr& call, kv::RangeTxnResult& result) {
+    const auto reads = std::make_shared<LargeReads>();
+    ResultTranslator translator{.header = {.revision = as_signed(result.revision)}};
+    reads->response = translator.txn(result.succeeded, result.results);
+    reads->response.header = call->header(result.revision);
+    reads->find_reads(txn, reads->response);
+    reads->read_next(call);
+  });
+}
+
+void serve_reads(const CallPtr& call, const kv::RangeTxn& txn) {
+  call->next_step().request(txn, [call, txn](kv::Result<kv::Reply> reply) {
+    if (!reply && reply.error().code == kv::Errc::kTooLarge && !call->ended())
+      return read_in_pages(call, txn);
+    if (call->check(reply)) reply_to_txn(call, std::get<kv::RangeTxnResult>(*reply));
+  });
+}
+
 }  // namespace
 
 void serve_txn(const CallPtr& call, wire::TxnRequest&& request) {
@@ -176,9 +251,13 @@ void serve_txn(const CallPtr& call, wire::TxnRequest&& request) {
   if (std::max(translator.conditions, translator.operations) > call->store().operations_max())
     return call->finish(wire::errors::kTooManyOperations);
   if (!translator.status.ok()) return call->finish(translator.status);
-  ask_store(call,
-            kv::RangeTxn{std::move(txn.conditions), std::move(txn.then), std::move(txn.otherwise)},
-            reply_to_txn);
+  kv::RangeTxn whole{std::move(txn.conditions), std::move(txn.then), std::move(txn.otherwise),
+                     call->timeout()};
+  if (translator.writes) return ask_store(call, std::move(whole), reply_to_txn);
+  whole.eventual = translator.operations > 0 &&
+                   translator.serializable_reads == translator.operations &&
+                   call->may_read_locally();
+  serve_reads(call, whole);
 }
 
 }  // namespace cairn::http::etcd

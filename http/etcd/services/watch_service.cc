@@ -2,12 +2,15 @@
 // taken stays in the store's event log.
 #include <algorithm>
 #include <deque>
+#include <functional>
 #include <map>
 #include <utility>
 
 #include "http/etcd/services/conversions.h"
 #include "http/etcd/services/services.h"
+#include "http/etcd/wire/json_number.h"
 #include "http/handlers/event_stream.h"
+#include "kv/host/store_loop.h"
 
 namespace cairn::http::etcd {
 namespace {
@@ -17,8 +20,11 @@ constexpr std::chrono::seconds kProgressEvery{5};
 constexpr std::chrono::seconds kQuietPollWait{60};
 // A request for progress holds up the stream's events for at most so long, and is then dropped.
 constexpr std::chrono::seconds kBarrierMax{1};
-// After so long without a quorum the stream ends, so that its client resumes at another node.
+// After so long without a quorum a stream that requires a leader ends, and its client resumes at
+// another node.
 constexpr std::chrono::seconds kWatchOutageMax{5};
+// If no quorum confirms the present within this time, a watch begins at what this node has applied.
+constexpr std::chrono::seconds kPresentWaitMax{1};
 constexpr std::size_t kFragmentBytes = 1u << 20;
 
 struct Watcher {
@@ -26,6 +32,11 @@ struct Watcher {
   /// The client has all events up to `after`, which is the watch's position.
   kv::WatchOptions options;
   kv::Revision start = 0;  // Earlier events are dropped, so that it can be in the future.
+  /// If the start was rounded, the highest revision that the client can mean; otherwise 0. A lower
+  /// header would look to it like a store that was reset, so events are withheld until then.
+  kv::Revision start_max = 0;
+  std::vector<kv::Event> withheld;
+  kv::Revision last_event = 0;  // Until it has had one, the position at which it began.
   bool wants_nothing = false;
   bool wants_progress = false;
   bool takes_fragments = false;
@@ -34,7 +45,9 @@ struct Watcher {
   std::optional<Time> failing_since;
 
   [[nodiscard]] kv::Revision position() const { return options.after.value_or(0); }
-  [[nodiscard]] bool has_begun() const { return position() + 1 >= start; }
+  [[nodiscard]] bool has_begun() const {
+    return position() + 1 >= start && position() >= start_max;
+  }
 };
 using WatcherPtr = std::shared_ptr<Watcher>;
 
@@ -53,6 +66,7 @@ WatcherPtr watcher_of(wire::WatchCreateRequest&& request) {
   }
   watcher->id = request.watch_id;
   watcher->start = request.start_revision < 0 ? 1 : zero_if_negative(request.start_revision);
+  watcher->start_max = zero_if_negative(request.start_revision_max);
   watcher->wants_progress = request.progress_notify;
   watcher->takes_fragments = request.fragment;
   return watcher;
@@ -61,6 +75,16 @@ WatcherPtr watcher_of(wire::WatchCreateRequest&& request) {
 std::size_t bytes_of(const kv::Event& event) {
   return event.item.key.size() + event.item.value.size() +
          (event.previous ? event.previous->value.size() : 0);
+}
+
+std::size_t bytes_of(const std::vector<kv::Event>& events) {
+  std::size_t bytes = 0;
+  for (const kv::Event& event : events) bytes += bytes_of(event);
+  return bytes;
+}
+
+bool lacks_quorum(const kv::Error& error) {
+  return error.code == kv::Errc::kNoLeader || error.code == kv::Errc::kTimeout;
 }
 
 void append_event_of(wire::EncodedList& out, wire::Format format, const kv::Event& event) {
@@ -77,6 +101,18 @@ void append_event_of(wire::EncodedList& out, wire::Format format, const kv::Even
 std::string reason_of(const wire::Status& status) {
   return std::string("rpc error: code = ") + wire::name_of(status.code) +
          " desc = " + status.message;
+}
+
+/// Makes a write that changes nothing. `then` gets its revision once this node has it, or 0.
+void move_revision_on(const CallPtr& call, std::function<void(kv::Revision)> then) {
+  kv::RangeTxn nothing{.otherwise = {{kv::RangeOp::Kind::kRemove, {std::string(kZeroByte)}}},
+                       .timeout = kPresentWaitMax};
+  call->context().door->handlers().backend.request(
+      std::move(nothing), [call, then = std::move(then)](const kv::Result<kv::Reply>& reply) {
+        if (!reply) return then(0);
+        kv::catch_up(call->context().store, kPresentWaitMax,
+                     std::bind_front(then, std::get<kv::RangeTxnResult>(*reply).revision));
+      });
 }
 
 class WatchStream final : public LastingCall, public std::enable_shared_from_this<WatchStream> {
@@ -119,25 +155,58 @@ class WatchStream final : public LastingCall, public std::enable_shared_from_thi
     if (watcher->id == kNoWatch || (watcher->id != 0 && watchers_.contains(watcher->id)))
       return refuse("mvcc: duplicate watch ID provided on the WatchStream");
     call_->pause();
-    call_->store().request(kv::HistoryRequest{}, [self = shared_from_this(),
-                                                  watcher](const kv::Result<kv::Reply>& reply) {
-      if (self->may_create(watcher, reply))
-        self->check_rights(watcher, std::get<kv::HistoryState>(*reply));
-    });
+    const kv::PartitionGlance here = kv::glance_at(call_->context().store);
+    if (here.revision != 0 && here.leader == 0)
+      return check_rights(watcher, here.revision, here.compacted, false);
+    const kv::Timeout timeout = here.revision != 0 ? kv::Timeout(kPresentWaitMax) : kv::Timeout();
+    call_->store().request(
+        kv::HistoryRequest{.timeout = timeout},
+        [self = shared_from_this(), watcher](const kv::Result<kv::Reply>& reply) {
+          const kv::PartitionGlance now = kv::glance_at(self->call_->context().store);
+          if (!reply && lacks_quorum(reply.error()) && now.revision != 0)
+            return self->check_rights(watcher, now.revision, now.compacted, true);
+          if (!self->may_create(watcher, reply)) return;
+          const auto& history = std::get<kv::HistoryState>(*reply);
+          self->check_rights(watcher, history.revision, history.compacted, true);
+        });
   }
 
   /// A poll that does not wait shows whether all keys of the range may be read.
-  void check_rights(const WatcherPtr& watcher, const kv::HistoryState& history) {
-    watcher->options.after = history.revision;
+  void check_rights(const WatcherPtr& watcher, kv::Revision present, kv::Revision floor,
+                    bool is_admitted) {
+    watcher->options.after = present;
     watcher->hurry.request_stop();
-    call_->store().request(
-        kv::EventsRequest{.watch = watcher->options, .hurry = watcher->hurry.get_token()},
-        [self = shared_from_this(), watcher,
-         floor = history.compacted](kv::Result<kv::Reply> reply) {
-          if (reply && std::get<kv::EventBatch>(*reply).filtered)
-            reply = kv::Error(kv::Errc::kForbidden);
-          if (self->may_create(watcher, reply)) self->begin(watcher, floor);
-        });
+    call_->store({.is_admitted = is_admitted, .all_or_nothing = true})
+        .request(kv::EventsRequest{.watch = watcher->options, .hurry = watcher->hurry.get_token()},
+                 [self = shared_from_this(), watcher, floor](const kv::Result<kv::Reply>& reply) {
+                   if (self->may_create(watcher, reply)) self->begin_between_events(watcher, floor);
+                 });
+  }
+
+  /// Go's clients resume a watch of the present at the very revision of its first answer. If that
+  /// had an event, the watch would seem to have missed it once it has expired.
+  void begin_between_events(const WatcherPtr& watcher, kv::Revision floor) {
+    const kv::Revision present = watcher->position();
+    if (watcher->start != 0 || present <= 1 || kv::glance_at(call_->context().store).leader == 0)
+      return begin(watcher, floor);
+    kv::EventsRequest probe{
+        .watch = watcher->options, .timeout = kPresentWaitMax, .hurry = watcher->hurry.get_token()};
+    probe.watch.after = present - 1;
+    probe.watch.previous = false;
+    probe.watch.bytes_max = 1;
+    const auto begin_at = [self = shared_from_this(), watcher, floor](kv::Revision revision) {
+      watcher->options.after = std::max(revision, watcher->position());
+      if (!self->call_->ended()) self->begin(watcher, floor);
+    };
+    call_->store({.is_admitted = true})
+        .request(std::move(probe),
+                 [call = call_, present, begin_at](const kv::Result<kv::Reply>& reply) {
+                   const auto* const batch = reply ? &std::get<kv::EventBatch>(*reply) : nullptr;
+                   const bool is_free =
+                       batch != nullptr &&
+                       (batch->events.empty() || batch->events[0].item.mod_revision != present);
+                   is_free ? begin_at(present) : move_revision_on(call, begin_at);
+                 });
   }
 
   bool may_create(const WatcherPtr& watcher, const kv::Result<kv::Reply>& reply) {
@@ -145,14 +214,19 @@ class WatchStream final : public LastingCall, public std::enable_shared_from_thi
     if (reply) return true;
     // Clients take a refusal for final, so a brief overload is waited out.
     if (!watcher->failing_since) watcher->failing_since = Clock::now();
-    if (reply.error().code == kv::Errc::kOverloaded &&
-        Clock::now() - *watcher->failing_since < kWatchOutageMax) {
+    if (waits_for_quorum(reply.error()) ||
+        (reply.error().code == kv::Errc::kOverloaded &&
+         Clock::now() - *watcher->failing_since < kWatchOutageMax)) {
       postponed_ = watcher;
       return false;
     }
     const wire::Status status = call_->status_of(reply.error());
     status.code == wire::Code::kUnavailable ? call_->finish(status) : refuse(reason_of(status));
     return false;
+  }
+
+  [[nodiscard]] bool waits_for_quorum(const kv::Error& error) const {
+    return lacks_quorum(error) && !call_->needs_leader();
   }
 
   void refuse(std::string reason) {
@@ -178,12 +252,13 @@ class WatchStream final : public LastingCall, public std::enable_shared_from_thi
         .header = call_->header(watcher->position()), .watch_id = watcher->id, .created = true});
     call_->resume();
     if (watcher->start != 0) {
-      if (watcher->start < floor)
+      if (std::max(watcher->start, watcher->start_max) < floor)
         return cancel({.watch_id = watcher->id, .compact_revision = as_signed(floor)});
       // Position 0 would skip lost events in silence, and no event has revision 1.
       watcher->options.after =
           std::max<kv::Revision>(std::min(watcher->start - 1, watcher->position()), 1);
     }
+    watcher->last_event = watcher->position();
     poll(watcher);
   }
 
@@ -203,7 +278,8 @@ class WatchStream final : public LastingCall, public std::enable_shared_from_thi
     if (watcher->stop.stop_requested()) return;
     if (!call_->has_room() || is_at_barrier(*watcher)) return resting_.push_back(watcher);
     if (watcher->hurry.stop_requested()) watcher->hurry = {};
-    if (barrier_ && (applied() == 0 || watcher->position() < applied()))
+    if (!watcher->withheld.empty() ||
+        (barrier_ && (applied() == 0 || watcher->position() < applied())))
       watcher->hurry.request_stop();
     const auto self = shared_from_this();
     kv::EventsRequest request{.watch = watcher->options,
@@ -212,57 +288,76 @@ class WatchStream final : public LastingCall, public std::enable_shared_from_thi
                               .hurry = watcher->hurry.get_token()};
     request.take = [self, watcher](const kv::EventBatch& batch) {
       return !watcher->stop.stop_requested() && !self->barrier_ && self->call_->has_room() &&
-             self->tell(*watcher, batch);
+             watcher->position() >= watcher->start_max && self->tell(*watcher, batch);
     };
-    call_->store().request(std::move(request), [self, watcher](const kv::Result<kv::Reply>& reply) {
-      if (watcher->stop.stop_requested()) return;
-      reply ? self->polled(watcher, std::get<kv::EventBatch>(*reply))
-            : self->failed(watcher, reply.error());
-    });
+    call_->store({.all_or_nothing = true})
+        .request(std::move(request), [self, watcher](const kv::Result<kv::Reply>& reply) {
+          if (watcher->stop.stop_requested()) return;
+          reply ? self->polled(watcher, std::get<kv::EventBatch>(*reply))
+                : self->failed(watcher, reply.error());
+        });
   }
 
   void polled(const WatcherPtr& watcher, const kv::EventBatch& batch) {
-    if (batch.filtered) return failed(watcher, kv::Error(kv::Errc::kForbidden));
     if (is_at_barrier(*watcher) || !tell(*watcher, batch)) return resting_.push_back(watcher);
     const bool was_quiet = batch.events.empty() && !batch.more && !watcher->hurry.stop_requested();
-    if (was_quiet && watcher->wants_progress && watcher->has_begun())
+    if (was_quiet && watcher->wants_progress && watcher->has_begun()) {
       tell_progress(watcher->id, watcher->position());
+      // The next notification then names a revision without an event; see begin_between_events().
+      if (std::exchange(watcher->last_event, 0) == watcher->position())
+        move_revision_on(call_, [](kv::Revision) {});
+    }
     if (is_at_barrier(*watcher) && --behind_barrier_ == 0) pass_barrier();
-    poll(watcher);
+    // A header may name only a revision that no later write can get.
+    if (watcher->withheld.empty() || batch.more) return poll(watcher);
+    move_revision_on(call_, [self = shared_from_this(), watcher](kv::Revision moved_to) {
+      moved_to != 0 ? self->poll(watcher) : self->resting_.push_back(watcher);
+    });
   }
 
   /// Returns false if memory is short. The position then stays, so the batch is read again.
   bool tell(Watcher& watcher, const kv::EventBatch& batch) {
     watcher.failing_since.reset();
-    std::size_t bytes = 0;
-    for (const kv::Event& event : batch.events) bytes += bytes_of(event);
-    if (!call_->may_hold(bytes)) return false;
+    if (!call_->may_hold(bytes_of(watcher.withheld) + bytes_of(batch.events))) return false;
     const kv::Revision upto = std::min(batch.revision, barrier_.value_or(batch.revision));
     wire::WatchResponse response{
         .header = call_->header(upto), .watch_id = watcher.id, .fragment = true};
-    wire::EncodedList& events = response.encoded_events;
+    const bool withholds = upto < watcher.start_max;
+    if (!withholds)
+      for (const kv::Event& event : std::exchange(watcher.withheld, {}))
+        add(watcher, event, response);
     for (const kv::Event& event : batch.events) {
       const kv::Revision revision = event.item.mod_revision;
       if (revision < watcher.start) continue;
       if (revision > upto || watcher.wants_nothing) break;
-      if (watcher.takes_fragments && events.count > 0 &&
-          events.bytes.size() + bytes_of(event) > kFragmentBytes) {
-        call_->send(response);
-        events = {};
-      }
-      append_event_of(events, call_->format(), event);
+      withholds ? watcher.withheld.push_back(event) : add(watcher, event, response);
     }
     response.fragment = false;
-    if (events.count > 0) call_->send(response);
+    if (!batch.events.empty()) watcher.last_event = batch.events.back().item.mod_revision;
+    if (response.encoded_events.count > 0) call_->send(response);
     watcher.options.after = std::max(upto, watcher.position());
     return true;
   }
 
+  void add(const Watcher& watcher, const kv::Event& event, wire::WatchResponse& response) {
+    wire::EncodedList& events = response.encoded_events;
+    if (watcher.takes_fragments && events.count > 0 &&
+        events.bytes.size() + bytes_of(event) > kFragmentBytes) {
+      call_->send(response);
+      events = {};
+    }
+    append_event_of(events, call_->format(), event);
+  }
+
   void failed(const WatcherPtr& watcher, const kv::Error& error) {
-    if (error.code == kv::Errc::kCompacted)
-      return cancel({.watch_id = watcher->id, .compact_revision = as_signed(error.revision + 1)});
+    if (error.code == kv::Errc::kCompacted) {
+      // A client that rounds must get a revision that is still kept after it has been rounded.
+      const kv::Revision kept = error.revision + 1;
+      const kv::Revision next = watcher->start_max != 0 ? wire::first_rounded_from(kept) : kept;
+      return cancel({.watch_id = watcher->id, .compact_revision = as_signed(next)});
+    }
     const Time now = Clock::now();
-    if (!watcher->failing_since || error.code == kv::Errc::kOverloaded)
+    if (!watcher->failing_since || error.code == kv::Errc::kOverloaded || waits_for_quorum(error))
       watcher->failing_since = now;
     if (is_passing(error.code) && now - *watcher->failing_since < kWatchOutageMax)
       return resting_.push_back(watcher);

@@ -21,7 +21,7 @@ inline constexpr wire::KnownError kUnknownMethod{
 struct CallHead {
   wire::Format format = wire::Format::kProtobuf;
   const wire::MethodInfo* method = nullptr;  // null for a page, and if the call is refused
-  std::string page{};                        // the path of a GET
+  std::string page{};                        // the path and the query of a GET
   wire::Status refusal{};
   kv::Secret token{};
   std::optional<std::chrono::milliseconds> timeout{};

@@ -37,7 +37,7 @@ void find_method(const Request& request, CallHead& head) {
   else if (method != nullptr)
     head.refusal = {wire::Code::kUnimplemented, "send this request with POST"};
   else if (request.method == Method::kGet || request.method == Method::kHead)
-    head.page = path;
+    head.page = request.target;
   else
     head.refusal = kUnknownMethod;
 }

@@ -156,14 +156,14 @@ class GrpcProtocol final : public Protocol {
 
   int on_field(std::string_view name, std::string_view value) {
     arriving_.bytes += name.size() + value.size();
-    // This result resets only the stream.
-    if (arriving_.bytes > limits().head_bytes_max) return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
     if (name == ":path")
       arriving_.head.method = wire::find_grpc_method(value);
     else if (name == "content-type")
       arriving_.is_grpc = value.starts_with("application/grpc");
-    else
+    else if (arriving_.bytes <= limits().head_bytes_max)
       arriving_.head.read_field(name, value);
+    else
+      arriving_.head.refusal = {wire::Code::kResourceExhausted, "cairn: send less metadata"};
     return 0;
   }
 
@@ -180,6 +180,9 @@ class GrpcProtocol final : public Protocol {
   }
 
   void begin_call(std::int32_t id) {
+    // nghttp2 takes streams until the GOAWAY has left. Their clients will send them again.
+    if (id > last_call_)
+      return check(nghttp2_submit_rst_stream(session_, 0, id, NGHTTP2_REFUSED_STREAM));
     if (arriving_.is_grpc) {
       if (arriving_.head.method == nullptr) arriving_.head.refusal = kUnknownMethod;
       open(id, std::move(arriving_.head));
@@ -280,13 +283,14 @@ class GrpcProtocol final : public Protocol {
 
   void refuse_new_calls() override {
     if (broken_) return;
-    check(nghttp2_submit_goaway(session_, 0, nghttp2_session_get_last_proc_stream_id(session_),
-                                NGHTTP2_NO_ERROR, nullptr, 0));
+    last_call_ = nghttp2_session_get_last_proc_stream_id(session_);
+    check(nghttp2_submit_goaway(session_, 0, last_call_, NGHTTP2_NO_ERROR, nullptr, 0));
   }
 
   nghttp2_session* session_ = nullptr;
   Arriving arriving_;
-  std::string* out_ = nullptr;  // during produce()
+  std::int32_t last_call_ = INT32_MAX;  // the stream that GOAWAY names
+  std::string* out_ = nullptr;          // during produce()
   bool broken_ = false;
 };
 

@@ -112,8 +112,9 @@ constexpr Field text(Field row) {
   return row;
 }
 
+template <auto Highest>
 constexpr Field rounded(Field row) {
-  row.may_be_rounded = true;
+  row.highest = [](void* message) { return &member_of<Highest>(message); };
   return row;
 }
 

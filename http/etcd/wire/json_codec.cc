@@ -65,6 +65,18 @@ bool names_field(std::string_view given, std::string_view name) {
   return given.empty();
 }
 
+/// etcd skips the line breaks that base64(1) writes, and the spare bits of the last character.
+std::optional<std::string> decode_loose_base64(std::string text) {
+  std::erase_if(text, [](char c) { return c == '\n' || c == '\r'; });
+  if (text.size() % 4 == 0 && text.ends_with('='))
+    text.resize(text.size() - (text.ends_with("==") ? 2 : 1));
+  if (text.size() % 4 == 1 || text.ends_with('=')) return std::nullopt;
+  const std::size_t missing = (4 - text.size() % 4) % 4;
+  std::optional<std::string> bytes = decode_base64(std::move(text.append(missing, 'A')));
+  if (bytes) bytes->resize(bytes->size() - missing);
+  return bytes;
+}
+
 class JsonDecoder {
  public:
   JsonDecoder(std::string_view text, const DecodeLimits& limits) : in_(text), left_(limits) {}
@@ -78,8 +90,8 @@ class JsonDecoder {
       const auto row = std::ranges::find_if(
           type.fields, [&](const Field& each) { return names_field(name, each.name); });
       if (row == type.fields.end()) return skip();
-      if (!row->repeated) return value(*row, row->add(out));
-      list([&] { value(*row, row->add(out)); });
+      if (!row->repeated) return value(*row, out);
+      list([&] { value(*row, out); });
     });
     ++left_.depth;
   }
@@ -133,20 +145,38 @@ class JsonDecoder {
     }
   }
 
-  void value(const Field& row, void* out) {
+  void value(const Field& row, void* parent) {
+    void* const out = row.add(parent);
     if (row.kind == FieldKind::kMessage) return message(*row.type, out);
     if (row.kind == FieldKind::kBool) {
       *static_cast<bool*>(out) = in_.boolean();
     } else if (!is_scalar(row.kind)) {
-      *static_cast<std::string*>(out) = row.kind == FieldKind::kText ? in_.string() : in_.base64();
+      *static_cast<std::string*>(out) = row.kind == FieldKind::kText ? in_.string() : bytes();
     } else {
       const std::string text = in_.at('"') ? in_.string() : std::string(in_.bare_number());
-      const auto number = number_for(row, text);
+      const auto number = number_for(row, text, parent);
       if (!number || !store_scalar(row, out, *number)) in_.complain(expectation(row));
     }
   }
 
-  static std::optional<std::uint64_t> number_for(const Field& row, std::string_view text) {
+  /// Encoders that know nothing of base64 write bytes as a list of numbers, and etcd takes that.
+  std::string bytes() {
+    std::optional<std::string> decoded = std::string();
+    const auto add_byte = [&] {
+      const std::uint64_t byte = in_.number();
+      byte <= UINT8_MAX ? decoded->push_back(static_cast<char>(byte))
+                        : in_.complain("expected a byte");
+    };
+    if (in_.at('['))
+      in_.array(add_byte, SIZE_MAX);
+    else
+      decoded = decode_loose_base64(in_.string());
+    if (!decoded) in_.complain("expected base64");
+    return std::move(decoded).value_or(std::string());
+  }
+
+  static std::optional<std::uint64_t> number_for(const Field& row, std::string_view text,
+                                                 void* parent) {
     if (const auto name = std::ranges::find(row.names, text); name != row.names.end())
       return static_cast<std::uint64_t>(name - row.names.begin());
     const auto number = read_whole_number(text);
@@ -157,8 +187,11 @@ class JsonDecoder {
       return 0 - number->magnitude;
     }
     if (is_signed && number->magnitude > INT64_MAX) return std::nullopt;
-    const bool is_rounded = row.may_be_rounded && number->has_exponent;
-    return is_rounded ? lowest_that_rounds_to(number->magnitude) : number->magnitude;
+    if (row.highest == nullptr || !number->has_exponent) return number->magnitude;
+    const auto [lowest, highest] = all_that_round_to(number->magnitude);
+    if (lowest != highest)
+      *row.highest(parent) = static_cast<std::int64_t>(std::min<std::uint64_t>(highest, INT64_MAX));
+    return lowest;
   }
 
   static std::string expectation(const Field& row) {

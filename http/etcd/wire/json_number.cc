@@ -22,6 +22,14 @@ std::optional<int> read_exponent(std::string_view text) {
   return negative ? -int{magnitude} : int{magnitude};
 }
 
+/// Returns the value of a number's 14th digit, or 1 if it has fewer.
+std::uint64_t rounding_step(std::uint64_t number) {
+  constexpr std::uint64_t kLowestOf15Digits = 100'000'000'000'000;
+  std::uint64_t step = 1;
+  for (; number >= kLowestOf15Digits; number /= 10) step *= 10;
+  return step;
+}
+
 }  // namespace
 
 std::optional<WholeNumber> read_whole_number(std::string_view text) {
@@ -55,13 +63,16 @@ std::optional<WholeNumber> read_whole_number(std::string_view text) {
   return number;
 }
 
-std::uint64_t lowest_that_rounds_to(std::uint64_t number) {
-  constexpr std::uint64_t kLowestOf15Digits = 100'000'000'000'000;
-  if (number == 0) return 0;
-  // The digits that count are those of the numbers below, which are fewer at a power of ten.
-  std::uint64_t step = 1;
-  for (std::uint64_t rest = number - 1; rest >= kLowestOf15Digits; rest /= 10) step *= 10;
-  return number % step == 0 ? number - step / 2 : number;
+std::pair<std::uint64_t, std::uint64_t> all_that_round_to(std::uint64_t number) {
+  if (number == 0 || number % rounding_step(number) != 0) return {number, number};
+  // At a power of ten the numbers below have a digit less.
+  return {number - rounding_step(number - 1) / 2, number + rounding_step(number) / 2};
+}
+
+std::uint64_t first_rounded_from(std::uint64_t floor) {
+  std::uint64_t number = floor - floor % rounding_step(floor);
+  while (all_that_round_to(number).first < floor) number += rounding_step(number);
+  return number;
 }
 
 }  // namespace cairn::http::etcd::wire

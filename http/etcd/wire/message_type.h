@@ -24,8 +24,9 @@ struct Field {
   const MessageType* type = nullptr;                             // of kMessage
   std::span<const std::string_view> names;                       // of kEnum, by number
   const EncodedList* (*encoded)(const void* message) = nullptr;  // further elements of a list
-  /// A JSON number with an exponent means the lowest whole number that rounds to it.
-  bool may_be_rounded = false;
+  /// Of a number that JSON may have rounded. The field gets the lowest value that can be meant, and
+  /// this member the highest.
+  std::int64_t* (*highest)(void* message) = nullptr;
 };
 
 struct MessageType {

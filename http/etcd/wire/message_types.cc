@@ -118,7 +118,8 @@ constexpr Field kEventFields[] = {
 constexpr Field kWatchCreateRequestFields[] = {
     field<&WatchCreateRequest::key>(1, "key"),
     field<&WatchCreateRequest::range_end>(2, "range_end"),
-    rounded(field<&WatchCreateRequest::start_revision>(3, "start_revision")),
+    rounded<&WatchCreateRequest::start_revision_max>(
+        field<&WatchCreateRequest::start_revision>(3, "start_revision")),
     field<&WatchCreateRequest::progress_notify>(4, "progress_notify"),
     field<&WatchCreateRequest::filters>(5, "filters", kWatchFilters),
     field<&WatchCreateRequest::prev_kv>(6, "prev_kv"),
@@ -287,6 +288,14 @@ constexpr Field kAuthenticateResponseFields[] = {
     field<&AuthenticateResponse::header>(1, "header"),
     text(field<&AuthenticateResponse::token>(2, "token")),
 };
+constexpr std::string_view kServingStatuses[] = {"UNKNOWN", "SERVING", "NOT_SERVING",
+                                                 "SERVICE_UNKNOWN"};
+constexpr Field kHealthCheckRequestFields[] = {
+    text(field<&HealthCheckRequest::service>(1, "service")),
+};
+constexpr Field kHealthCheckResponseFields[] = {
+    field<&HealthCheckResponse::status>(1, "status", kServingStatuses),
+};
 constexpr Field kAuthStatusResponseFields[] = {
     field<&AuthStatusResponse::header>(1, "header"),
     field<&AuthStatusResponse::enabled>(2, "enabled"),
@@ -349,5 +358,7 @@ const MessageType MoveLeaderRequest::kType{kMoveLeaderRequestFields};
 const MessageType AuthenticateRequest::kType{kAuthenticateRequestFields};
 const MessageType AuthenticateResponse::kType{kAuthenticateResponseFields};
 const MessageType AuthStatusResponse::kType{kAuthStatusResponseFields};
+const MessageType HealthCheckRequest::kType{kHealthCheckRequestFields};
+const MessageType HealthCheckResponse::kType{kHealthCheckResponseFields};
 
 }  // namespace cairn::http::etcd::wire

@@ -182,6 +182,9 @@ struct WatchCreateRequest {
   bool prev_kv = false;
   std::int64_t watch_id = 0;
   bool fragment = false;
+  /// If JSON's `start_revision` may have been rounded, that member holds the lowest revision that
+  /// the client can mean, and this one the highest. Otherwise it is 0.
+  std::int64_t start_revision_max = 0;
 };
 
 struct WatchCancelRequest {
@@ -434,6 +437,20 @@ struct AuthStatusResponse {
   ResponseHeader header;
   bool enabled = false;
   std::uint64_t auth_revision = 0;
+};
+
+// --- gRPC's health service --------------------------------------------------------------------
+
+enum class ServingStatus : std::int32_t { kUnknown, kServing, kNotServing, kServiceUnknown };
+
+struct HealthCheckRequest {
+  static const MessageType kType;
+  std::string service;
+};
+
+struct HealthCheckResponse {
+  static const MessageType kType;
+  ServingStatus status = ServingStatus::kUnknown;
 };
 
 }  // namespace cairn::http::etcd::wire

@@ -37,6 +37,8 @@ constexpr MethodInfo kMethods[] = {
      "maintenance/transfer-leadership"},
     {Method::kAuthenticate, "/etcdserverpb.Auth/Authenticate", "auth/authenticate"},
     {Method::kAuthStatus, "/etcdserverpb.Auth/AuthStatus", "auth/status"},
+    {Method::kHealthCheck, "/grpc.health.v1.Health/Check", "health/check"},
+    {Method::kHealthWatch, "/grpc.health.v1.Health/Watch", "health/watch", Streaming::kResponses},
 };
 
 const MethodInfo* find_method(std::string_view path, std::string_view MethodInfo::*column) {

@@ -35,6 +35,8 @@ enum class Method {
   kMoveLeader,
   kAuthenticate,
   kAuthStatus,
+  kHealthCheck,
+  kHealthWatch,
 };
 
 enum class Streaming { kNone, kResponses, kBothWays };
