@@ -132,9 +132,10 @@ class ExpiredEvents(Case):
         return responses
 
     def test_an_old_start_is_taken_only_if_no_event_is_missing(self):
-        self.start("--watch-window", "2s")
+        self.start("--watch-window", "2s", size=3)
         start = max(self.put(key) for key in ("k/500/quiet", "put", "deleted", "unwanted")) + 1
         self.watch("k/500/quiet", start)
+        lost, self.node = self.cluster.nodes[:2]  # The watch will resume at another node.
         self.put("put")
         self.put("unwanted")
         self.node.call("kv/deleterange", key=b64("deleted"))
@@ -147,6 +148,8 @@ class ExpiredEvents(Case):
         with killed(self.node):
             pass
         self.node.await_expiry(last)  # The replay of the log has brought the events back.
+        lost.kill()
+        self.cluster.wait_ready()
         for key in ("put", "deleted"):
             self.assertIn("compact_revision", next(self.watch(key, start)), key)
         watches = self.watch("k/500/quiet", start), self.watch("unwanted", start, filters=["NOPUT"])

@@ -67,6 +67,8 @@ class Stories:
         lock = pool.submit(node.call, "lock/lock", name=b64("job"), lease=waiter)
         wait_until(lambda: node.call("kv/range", **prefix("job"))["count"] == "2", 10, "it waits")
         watches = [self.watch(**key)]
+        leaders = self.closing(Json(node).stream("election/observe", [{"name": b64("job")}]))
+        self.assertEqual(next(leaders)["kv"]["lease"], holder)
         for other in self.others:
             other.kill()
 
@@ -85,6 +87,7 @@ class Stories:
         self.assertFalse(lock.done())
         node.call("lock/unlock", key=held)
         self.assertIn("key", lock.result(SECONDS_MAX))
+        self.assertEqual(next(leaders)["kv"]["lease"], waiter)
 
     def test_quiet_watchers_and_standbys_go_on_after_a_crash(self):
         def etcdctl(*words):

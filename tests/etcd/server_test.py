@@ -143,6 +143,19 @@ class Access(Case):
         return [json.loads(line) for line in self.node.log_text().split("\n")[:-1]
                 if '"action":"' in line]
 
+    def test_a_waiter_that_loses_its_rights_leaves_no_claim(self):
+        self.start()
+        self.node.call("lock/lock", name=b64("shop/job"))
+        self.add_ada()
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            lock = pool.submit(self.as_ada, "lock/lock", name=b64("shop/job"))
+            wait_until(lambda: next(self.as_ada("kv/range", **prefix("shop")))["count"] == "2", 10,
+                       "she waits")
+            self.kvctl("--token-file", self.admin_file, "auth", "user", "remove", "ada")
+            self.assertIn("invalid auth token", next(lock.result())["message"])
+        self.kvctl("--token-file", self.admin_file, "auth", "disable")
+        wait_until(lambda: len(self.node.items()) == 1, 10, "her claim has gone")
+
     def test_a_client_certificate_names_the_user_in_both_protocols(self):
         self.addCleanup(certificates.FOLDER.cleanup)
         certificates.make_good_ones()
