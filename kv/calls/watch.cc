@@ -6,6 +6,7 @@
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <stop_token>
 #include <string>
 #include <utility>
@@ -41,7 +42,7 @@ class Watch::State : public std::enable_shared_from_this<State> {
                                   done = std::move(done)](Result<EventBatch> batch) {
       if (!batch) return done(batch.error());
       if (!has_news(*batch))
-        self->options_.cursor = std::move(batch->cursor);
+        self->move_to(std::move(batch->cursor));
       else
         self->ready_ = std::make_shared<EventBatch>(std::move(*batch));
       done(Watch(self));
@@ -65,8 +66,10 @@ class Watch::State : public std::enable_shared_from_this<State> {
   }
 
   std::string cursor() const {
-    const std::lock_guard lock(mutex_);
-    return options_.cursor;
+    const std::lock_guard lock(cursor_mutex_);
+    if (!before_running_batch_) return options_.cursor;
+    const std::unique_lock in_callback(mutex_, std::try_to_lock);  // Only its own thread gets it.
+    return in_callback ? options_.cursor : *before_running_batch_;
   }
 
   void cancel() {
@@ -108,13 +111,26 @@ class Watch::State : public std::enable_shared_from_this<State> {
   };
   using PollPtr = std::shared_ptr<Poll>;
 
+  /// Returns the position before.
+  std::string move_to(std::string cursor) {
+    const std::lock_guard lock(cursor_mutex_);
+    return std::exchange(options_.cursor, std::move(cursor));
+  }
+
+  void note_running_batch(std::optional<std::string> cursor_before) {
+    const std::lock_guard lock(cursor_mutex_);
+    before_running_batch_ = std::move(cursor_before);
+  }
+
   void follow() {
     const std::lock_guard lock(mutex_);
     Callback<Offer> deliver = [self = shared_from_this()](const Result<Offer>& offer) {
       const std::lock_guard in_callback(self->mutex_);
       if (self->cancel_.stop_requested()) return;
       if (!offer) return self->on_batch_(offer.error());
+      self->note_running_batch(self->options_.cursor);
       const Result<void> ran = calls::guarded([&] { (*offer)(self->on_batch_); });
+      self->note_running_batch(std::nullopt);
       ran ? self->follow() : self->on_batch_(ran.error());
     };
     wait({}, for_program(std::move(deliver)));
@@ -180,7 +196,7 @@ class Watch::State : public std::enable_shared_from_this<State> {
     if (poll_.lock() != request) return;
     poll_.reset();
     if (batch && !has_news(*batch))
-      options_.cursor = batch->cursor;
+      move_to(batch->cursor);
     else if (batch)
       ready_ = std::make_shared<EventBatch>(std::exchange(*batch, {}));
     const Callback<EventBatch> tell_wait = std::move(request->tell_wait);
@@ -229,7 +245,7 @@ class Watch::State : public std::enable_shared_from_this<State> {
     }
     ready_.reset();
     const std::string behind = batch->cursor;
-    std::string before = std::exchange(options_.cursor, behind);
+    std::string before = move_to(behind);
     lock.unlock();
     try {
       take(std::move(*batch));
@@ -237,7 +253,7 @@ class Watch::State : public std::enable_shared_from_this<State> {
       lock.lock();
       // A callback that has asked for the next batch was done with this one.
       const bool went_on = waiting_ || ready_ || !poll_.expired() || options_.cursor != behind;
-      if (!went_on) options_.cursor = std::move(before);
+      if (!went_on) move_to(std::move(before));
       throw;
     }
   }
@@ -250,6 +266,10 @@ class Watch::State : public std::enable_shared_from_this<State> {
   std::shared_ptr<EventBatch> ready_;  // events that have come and are not handed out yet
   std::weak_ptr<Poll> poll_;           // there is none while a batch is ready
   bool waiting_ = false;
+  /// cursor() waits only for this one, since the callback may be waiting for its caller. A change
+  /// of the position takes both.
+  mutable std::mutex cursor_mutex_;
+  std::optional<std::string> before_running_batch_;  // while the watch's callback runs
 };
 
 Watch::Watch(std::shared_ptr<State> state) : state_(std::move(state)) {}

@@ -61,7 +61,8 @@ class Watch {
 
   /// Returns the position behind the batches handed out so far, for WatchOptions::cursor. It is
   /// empty while the watch is still at the position that its options gave. A batch whose callback
-  /// has thrown does not count as handed out.
+  /// has thrown does not count as handed out. Nor does one that the watch's callback is still
+  /// applying, except inside that callback. It never waits for the callback.
   [[nodiscard]] std::string cursor() const;
 
   /// Ends the watch. A waiting next() fails with kCancelled. The watch's callback is not called
