@@ -49,12 +49,20 @@ void refuse_lifetime(KeyValue& kv, Callback<T> done) {
   });
 }
 
+/// Such a batch needs no node. With a condition it goes there, and is refused.
+bool asks_nothing(const WriteBatch& batch, const WriteOptions& options) {
+  return batch.operations().empty() && batch.requirements().empty() && !options.if_absent &&
+         options.if_revision == 0 && !options.require_revision && !options.require_revision_in &&
+         !options.fence && !options.timeout.over();
+}
+
 /// The position of a walk among the pages of its range. `Visited` is Item or ScanResult.
 template <class Visited>
 struct PageWalk {
   ScanOptions options;
   std::function<bool(const Visited&)> visit;
   std::uint64_t visited = 0;
+  Revision moment = 0;  // of the last page; 0 if its items were read on the caller's thread
 
   [[nodiscard]] std::optional<Error> refusal() const {
     if (options.count_only) return Error(Errc::kBadRequest, "count_only has no items: use scan()");
@@ -62,8 +70,24 @@ struct PageWalk {
     return std::nullopt;
   }
 
+  /// Items do not tell their page's revision, so their visitor could not notice a second moment.
+  [[nodiscard]] std::optional<Error> refusal_of(const ScanResult& page) const {
+    const Consistency level = options.read.consistency;
+    const bool needs_one_moment =
+        std::is_same_v<Visited, Item> && !options.allow_changes && options.read.revision == 0 &&
+        (level == Consistency::kLinearizable || level == Consistency::kLease);
+    const bool same_moment = page.served.path == ReadPath::kPinned ||
+                             page.served.path == ReadPath::kHistory || page.revision == moment;
+    if (!needs_one_moment || visited == 0 || same_moment) return std::nullopt;
+    Error lost(Errc::kCompacted,
+               "the moment of this walk is no longer kept: begin again, or set allow_changes");
+    lost.revision = page.revision;
+    return lost;
+  }
+
   /// Visits a page or its items, and says whether another page is wanted.
   bool take(ScanResult& page) {
+    moment = page.revision;
     const auto goes_on = [this](const Visited& one) {
       ++visited;
       return visit(one);
@@ -91,6 +115,7 @@ Result<std::uint64_t> walk_pages(KeyValue& kv, ScanOptions options,
   for (;;) {
     Result<ScanResult> page = kv.scan(walk.options);
     if (!page) return page.error();
+    if (auto refused = walk.refusal_of(*page)) return std::move(*refused);
     if (!walk.take(*page)) return walk.visited;
   }
 }
@@ -105,6 +130,7 @@ void walk_on(KeyValue kv, const std::shared_ptr<AsyncPageWalk<Visited>>& walk) {
   if (auto refused = walk->refusal()) return walk->done(std::move(*refused));
   kv.async_scan(walk->options, [kv, walk](Result<ScanResult> page) {
     if (!page) return walk->done(page.error());
+    if (auto refused = walk->refusal_of(*page)) return walk->done(std::move(*refused));
     bool more = false;
     const Result<void> ran = calls::guarded([&] { more = walk->take(*page); });
     if (!ran) return walk->done(ran.error());
@@ -137,9 +163,8 @@ Result<RemoveResult> KeyValue::remove(std::string_view key, WriteOptions options
 }
 
 Result<BatchResult> KeyValue::write(const WriteBatch& batch, WriteOptions options) {
-  if (has_lifetime(options) && puts_nothing(batch)) return lifetime_without_put();
   return wait_for<BatchResult>(*driver_, [&](Callback<BatchResult>&& done) {
-    driver_->write(WriteBatch(batch), std::move(options), std::move(done));
+    async_write(batch, std::move(options), std::move(done));
   });
 }
 
@@ -220,6 +245,11 @@ void KeyValue::async_remove(std::string key, WriteOptions options, Callback<Remo
 }
 
 void KeyValue::async_write(WriteBatch batch, WriteOptions options, Callback<BatchResult> done) {
+  if (asks_nothing(batch, options)) {
+    return async_sleep({}, [done = or_dropped(std::move(done))](const Result<void>& runs) {
+      runs ? done(BatchResult()) : done(runs.error());
+    });
+  }
   if (has_lifetime(options) && puts_nothing(batch)) return refuse_lifetime(*this, std::move(done));
   driver_->write(std::move(batch), std::move(options), or_dropped(std::move(done)));
 }

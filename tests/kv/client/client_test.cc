@@ -144,7 +144,7 @@ TEST_F(ClientTest, BadRequests_AreRefusedWithTheirCode) {
   EXPECT_EQ(client.get("").error().code, Errc::kKeyEmpty);
   EXPECT_EQ(client.put(std::string(5000, 'k'), "1").error().code, Errc::kKeyTooLarge);
   EXPECT_EQ(client.put("k", std::string((1u << 20) + 1, 'v')).error().code, Errc::kTooLarge);
-  EXPECT_EQ(client.write(WriteBatch{}).error().code, Errc::kBadRequest);
+  EXPECT_EQ(client.write(WriteBatch().require_absent("k")).error().code, Errc::kBadRequest);
   ScanOptions none;
   none.limit = 0;
   EXPECT_EQ(client.scan(none).error().code, Errc::kBadRequest);

@@ -17,9 +17,8 @@ TEST_F(StoreBatchTest, Batch_PutsAndRemoves_AreOneRevision) {
   EXPECT_EQ(get("old"), "-");
 }
 
-TEST_F(StoreBatchTest, Batch_EmptyOrTooMany_IsRefused) {
+TEST_F(StoreBatchTest, Batch_OfTooMany_IsRefused) {
   open();
-  EXPECT_EQ(store().write(WriteBatch()).error().code, Errc::kBadRequest);
   WriteBatch many;
   for (int i = 0; i < 1025; ++i) many.put("k" + std::to_string(i), "v");
   EXPECT_EQ(store().write(many).error().code, Errc::kTooLarge);

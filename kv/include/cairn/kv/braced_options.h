@@ -88,9 +88,10 @@ struct BracedScanOptions {
   bool count_only = false;
   std::string_view cursor{};
   Read read{};
+  bool allow_changes = false;
   operator ScanOptions() const {  // NOLINT: converts
     return {std::string(prefix), std::string(start), std::string(end),    limit, reverse,
-            keys_only,           count_only,         std::string(cursor), read};
+            keys_only,           count_only,         std::string(cursor), read,  allow_changes};
   }
 };
 
@@ -100,8 +101,10 @@ struct BracedRemovePrefixOptions {
   Timeout timeout{};
   std::string_view idempotency_key{};
   bool explain = false;
+  BracedFence fence{};
   operator RemovePrefixOptions() const {  // NOLINT: converts
-    return {limit, std::string(cursor), timeout, std::string(idempotency_key), explain};
+    return {limit,   std::string(cursor), timeout, std::string(idempotency_key),
+            explain, fence.get()};
   }
 };
 

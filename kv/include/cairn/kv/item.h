@@ -248,6 +248,9 @@ struct ScanOptions {
   bool count_only = false;  // whole range, whatever the limit
   std::string cursor{};     // from ScanResult::next; same range and direction as then
   ReadOptions read{};
+  /// Lets for_each() go on at a newer moment where it would fail with kCompacted. A scan() and a
+  /// walk by pages always do, since each page tells its revision.
+  bool allow_changes = false;
 };
 
 struct ScanResult {
