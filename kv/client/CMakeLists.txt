@@ -15,7 +15,8 @@ cairn_library(client
   ../calls/transact.cc
   ../calls/watch.cc
   breaker.cc
-  holding.cc)
+  holding.cc
+  ../calls/follower.cc)
 target_include_directories(cairn_client PUBLIC
   $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/kv/include>
   $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)

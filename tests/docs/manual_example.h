@@ -8,6 +8,8 @@
 #include <cstdint>
 #include <functional>
 #include <iostream>
+#include <map>
+#include <mutex>
 #include <optional>
 #include <string>
 
@@ -38,7 +40,6 @@ class ManualExample : public testing::TestWithParam<std::uint32_t> {
   }
 
   static std::string one_less(const std::optional<Item>& /*stock*/) { return "6"; }
-  static void update_copy(const Event& event) { std::cout << event.item.key << '\n'; }
 
  private:
   KeyValue& start() {

@@ -24,6 +24,7 @@
 #include <variant>
 
 #include "cairn/kv/error.h"
+#include "cairn/kv/follower.h"
 #include "cairn/kv/item.h"
 #include "cairn/kv/lock.h"
 #include "cairn/kv/request.h"
@@ -54,7 +55,7 @@ class KeyValue {
                                       WriteOptions options = {});
   /// Deletes a key. It is no error if the key does not exist.
   [[nodiscard]] Result<RemoveResult> remove(std::string_view key, WriteOptions options = {});
-  /// Applies a batch as a whole.
+  /// Applies a batch as a whole. One without operations and conditions succeeds with revision 0.
   [[nodiscard]] Result<BatchResult> write(const WriteBatch& batch, WriteOptions options = {});
   /// Deletes some of the keys with a prefix, and says how to go on. An empty prefix means all keys.
   [[nodiscard]] Result<RemovePrefixResult> remove_prefix(std::string_view prefix,
@@ -70,7 +71,9 @@ class KeyValue {
   /// Returns one page of a range: ScanOptions::limit items and about 8 MiB at most.
   [[nodiscard]] Result<ScanResult> scan(ScanOptions options);
   /// Calls `visit` with each item of a range until it returns false, and returns how many it was
-  /// given. ScanOptions::limit is the size of the pages, and the timeout is that of each page.
+  /// given. ScanOptions::limit is the size of the pages, and the timeout is that of each page. A
+  /// linearizable walk shows one moment, or fails with kCompacted if that is lost on the way: drop
+  /// what it has visited then, and begin again. ScanOptions::allow_changes lets it go on instead.
   [[nodiscard]] Result<std::uint64_t> for_each(ScanOptions options,
                                                const std::function<bool(const Item&)>& visit);
   /// Likewise with each page, of which there is at least one, and returns how many pages it was
@@ -100,6 +103,9 @@ class KeyValue {
   /// Begins a watch that gives each batch with events to `on_batch`. An error, such as kCompacted
   /// or kShuttingDown, is the last thing that `on_batch` is given.
   [[nodiscard]] Result<Watch> watch(WatchOptions options, Callback<EventBatch> on_batch);
+  /// Loads a range of keys into the program's own state, and keeps that in step with them
+  /// (<cairn/kv/follower.h>). It returns when the load has begun; Follower::sync() waits for it.
+  [[nodiscard]] Result<Follower> follow(FollowOptions keys, FollowCallbacks callbacks);
   /// Makes a lease for any keys. Those in the partition of the key or {tag} `near` cost least.
   [[nodiscard]] Result<Lease> grant_lease(std::chrono::milliseconds ttl,
                                           std::string_view near = {});
@@ -169,7 +175,10 @@ class KeyValue {
     return narrow<typename Asked::Reply>(request(std::move(asked)));
   }
 
-  // The same calls with callbacks. An empty `done` drops the answer.
+  // The same calls with callbacks. An empty `done` drops the answer. Calls that are under way at
+  // the same time may take effect in any order, even those of one thread for one key: to order two
+  // writes, begin the second in the callback of the first, or put both in a batch. While too many
+  // calls wait, further ones free their arguments at once and are answered with kOverloaded.
 
   void async_put(std::string key, std::string value, WriteOptions options,
                  Callback<PutResult> done);
@@ -193,6 +202,7 @@ class KeyValue {
                     Callback<UpdateResult> done);
   /// With an empty `on_batch` the batches are taken with Watch::async_next().
   void async_watch(WatchOptions options, Callback<EventBatch> on_batch, Callback<Watch> done);
+  void async_follow(FollowOptions keys, FollowCallbacks callbacks, Callback<Follower> done);
   void async_grant_lease(std::chrono::milliseconds ttl, std::string near, Callback<Lease> done);
   void async_keep_alive(LeaseId lease, Callback<Lease> done);
   void async_inspect_lease(LeaseId lease, Callback<Lease> done);
