@@ -2,6 +2,7 @@
 
 #include <optional>
 #include <string_view>
+#include <utility>
 
 #include "kv/access/filters.h"
 #include "kv/access/needs.h"
@@ -32,6 +33,20 @@ class GuardedView final : public PartitionsView {
         [this](ScanOptions&& part, Callback<ScanResult>&& done) { done(view_->scan(part)); },
         [&page](Result<ScanResult> result) { page = std::move(result); });
     return page;
+  }
+
+  std::size_t partitions() const override { return view_->partitions(); }
+
+  Result<EngineView::Page> page(std::size_t partition, const ScanOptions& whole,
+                                const EngineView::Range& part) const override {
+    const Result<PrincipalPtr> reader = admit({.kind = Intent::Kind::kScan, .scan = &whole});
+    if (!reader) return reader.error();
+    Result<EngineView::Page> read = view_->page(partition, whole, part);
+    if (!read || (*reader)->unrestricted()) return read;
+    const PackedItems all = std::exchange(read->items, {});
+    for (std::size_t i = 0; i < all.size(); ++i)
+      if ((*reader)->readable.contains(all[i].key)) read->items.add(all[i]);
+    return read;
   }
 
  private:

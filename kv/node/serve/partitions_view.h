@@ -1,10 +1,12 @@
 // A frozen view of the partitions on this node, linearizable when taken. Any thread may read it.
 #pragma once
 
+#include <cstddef>
 #include <optional>
 #include <string_view>
 
 #include "cairn/kv/item.h"
+#include "kv/engine/engine.h"
 
 namespace cairn::kv {
 
@@ -13,6 +15,12 @@ class PartitionsView {
   virtual ~PartitionsView() = default;
   [[nodiscard]] virtual Result<std::optional<Item>> get(std::string_view key) const = 0;
   [[nodiscard]] virtual Result<ScanResult> scan(const ScanOptions& options) const = 0;
+
+  [[nodiscard]] virtual std::size_t partitions() const = 0;
+  /// Reads one partition's items in `part` of the range `whole`. A page may have more and no items.
+  [[nodiscard]] virtual Result<EngineView::Page> page(std::size_t partition,
+                                                      const ScanOptions& whole,
+                                                      const EngineView::Range& part) const = 0;
 };
 
 }  // namespace cairn::kv

@@ -70,6 +70,15 @@ class LocalView final : public PartitionsView {
     return merge_pages(options, pages);
   }
 
+  std::size_t partitions() const override { return map_.serving(); }
+
+  Result<EngineView::Page> page(std::size_t partition, const ScanOptions& /*whole*/,
+                                const EngineView::Range& part) const override {
+    auto read = view_->scan(map_.partitions()[partition].group, part);
+    if (!read) return Error(Errc::kIo, read.error().message());
+    return std::move(*read);
+  }
+
  private:
   std::shared_ptr<const EngineView> view_;
   PartitionMap map_;
