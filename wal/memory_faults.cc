@@ -47,6 +47,11 @@ void MemoryFileSystem::drop_on_failed_sync(bool drop) {
   drop_on_failed_sync_ = drop;
 }
 
+void MemoryFileSystem::skip_durable_copies() {
+  const std::lock_guard lock(mutex_);
+  keeps_durable_copies_ = false;
+}
+
 void MemoryFileSystem::set_capacity(std::uint64_t bytes) {
   const std::lock_guard lock(mutex_);
   capacity_ = bytes;

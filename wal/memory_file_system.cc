@@ -55,7 +55,7 @@ class MemoryFileSystem::MemoryFile final : public File {
       if (alive() && files_.drop_on_failed_sync_ && !power_goes) node_->drop_pending();
       return system_error(e);
     }
-    node_->sync();
+    if (files_.keeps_durable_copies_) node_->sync();
     return {};
   }
 

@@ -93,6 +93,9 @@ class MemoryFileSystem final : public FileSystem {
   /// False: a failed sync leaves its bytes pending instead of dropping them.
   void drop_on_failed_sync(bool drop);
 
+  /// For a disk that never crashes: a sync keeps no durable copy, so each byte is held once.
+  void skip_durable_copies();
+
   /// The sum of all file sizes may not grow past this: ENOSPC. 0 = no limit.
   void set_capacity(std::uint64_t bytes);
   std::uint64_t used_bytes() const;
@@ -164,6 +167,7 @@ class MemoryFileSystem final : public FileSystem {
   std::uint64_t changes_ = 0;
   std::uint64_t capacity_ = 0;
   bool drop_on_failed_sync_ = true;
+  bool keeps_durable_copies_ = true;
 };
 
 }  // namespace cairn::wal
