@@ -32,7 +32,10 @@ cairn_library(kv
   audit/audit_log.cc
   audit/auditor.cc
   host/audit_sinks.cc
-  host/audit_writer.cc)
+  host/audit_writer.cc
+  host/closing_hosts.cc
+  store_open.cc
+  store_snapshots.cc)
 target_include_directories(cairn_kv PUBLIC
   $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include>
   $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)

@@ -83,9 +83,24 @@ std::optional<Error> wrong_members(const Options& o) {
   return std::nullopt;
 }
 
-std::optional<Error> wrong_identity(const Options& o) {
+std::optional<Error> wrong_storage(const Options& o) {
+  if (o.storage == Storage::kMemory) {
+    if (!o.data_dir.empty()) return wrong("data_dir", "must be empty with Storage::kMemory");
+    if (!o.peer.empty() || !o.cluster.empty())
+      return wrong("storage", "must be kDurable with peers, who rely on what a member has stored");
+    if (o.storage_bytes_max < (16u << 20))
+      return wrong("storage_bytes_max", "must be at least 16 MiB");
+    return std::nullopt;
+  }
+  if (o.storage != Storage::kDurable) return wrong("storage", "must be kDurable or kMemory");
+  if (o.storage_bytes_max != Options().storage_bytes_max)
+    return wrong("storage_bytes_max", "needs Storage::kMemory");
   if (o.data_dir.empty()) return wrong("data_dir", "must not be empty");
   if (o.data_dir.find('\0') != std::string::npos) return wrong("data_dir", "has a zero byte");
+  return std::nullopt;
+}
+
+std::optional<Error> wrong_identity(const Options& o) {
   if (o.node_id > option_ranges::kNodeId.max)
     return wrong("node_id", "must be " + option_ranges::kNodeId.text());
   if (!o.cluster.empty()) {
@@ -170,6 +185,7 @@ std::optional<LogLine::Level> log_level_named(std::string_view name) {
 }
 
 Result<void> validate(const Options& options) {
+  if (auto error = wrong_storage(options)) return *error;
   if (auto error = wrong_identity(options)) return *error;
   if (auto error = wrong_tls_modes(options)) return *error;
   Options copy = options;  // Rows can write their fields.

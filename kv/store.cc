@@ -4,10 +4,11 @@
 #include <string>
 #include <utility>
 #include <variant>
+#include <vector>
 
 #include "kv/api/traits.h"
 #include "kv/host/store_impl.h"
-#include "wal/posix_file_system.h"
+#include "kv/replica/errors.h"
 
 namespace cairn::kv {
 
@@ -16,15 +17,16 @@ namespace {
 using std::chrono::microseconds;
 using std::chrono::milliseconds;
 
-// A node alone elects itself at once; what takes longer than this is no start.
-constexpr milliseconds kAloneReady{30'000};
 constexpr milliseconds kLookAgain{2};
+constexpr milliseconds kWaitLongest = std::chrono::years{100};
 
 /// Looks again and again, by timers of the loop, until the node is ready or the time is up.
 class ReadyWait : public std::enable_shared_from_this<ReadyWait> {
  public:
   ReadyWait(Host& host, milliseconds timeout, Callback<void> done)
-      : host_(host), deadline_(host.loop().monotonic() + timeout), done_(std::move(done)) {}
+      : host_(host),
+        deadline_(host.loop().monotonic() + std::clamp(timeout, {}, kWaitLongest)),
+        done_(std::move(done)) {}
 
   void look() {
     if (host_.stopped()) return done_(Error(Errc::kShuttingDown, "the store is stopping"));
@@ -53,10 +55,6 @@ class ReadyWait : public std::enable_shared_from_this<ReadyWait> {
   Callback<void> done_;
 };
 
-Error snapshot_moved_from() {
-  return {Errc::kBadRequest, "this Snapshot was moved from: use the one that it was moved to"};
-}
-
 bool is_plain_keep_alive(const LeaseRequest& request) {
   return request.action == LeaseRequest::Action::kKeepAlive && !request.timeout.over() &&
          milliseconds(request.timeout).count() == 0 && !request.explain &&
@@ -65,48 +63,28 @@ bool is_plain_keep_alive(const LeaseRequest& request) {
 
 }  // namespace
 
-// --- opening and ending ------------------------------------------------------------------------
+// --- moving and ending -------------------------------------------------------------------------
 
 Store::Store(std::shared_ptr<Impl> impl) : KeyValue(impl), impl_(std::move(impl)) {}
 
 Store::Store(Store&& other) noexcept : Store(other.impl_) {
-  moved_from_ = std::exchange(other.moved_from_, true);
+  owned_ = std::move(other.owned_);
 }
 
 Store::~Store() {
-  if (!moved_from_) impl_->close();
+  if (owned_) owned_->close();
 }
 
 Store& Store::operator=(Store&& other) noexcept {
-  if (this == &other) return *this;
-  if (!moved_from_) impl_->close();
+  if (owned_ && owned_->host != other.impl_->host) std::exchange(owned_, nullptr)->close();
   KeyValue::operator=(other);
   impl_ = other.impl_;
-  moved_from_ = std::exchange(other.moved_from_, true);
+  if (!owned_) owned_.swap(other.owned_);
   return *this;
 }
 
-Result<Store> Store::open(Options options) {
-  return StoreAccess::open(std::move(options), std::make_unique<wal::PosixFileSystem>());
-}
-
-Result<Store> StoreAccess::open(Options options, std::unique_ptr<wal::FileSystem> files) {
-  if (auto valid = validate(options); !valid) return valid.error();
-  const bool alone = options.cluster.empty() && options.peer.empty();
-  if (alone && options.node_id == 0) options.node_id = 1;
-  auto host = Host::open(std::move(options), std::move(files));
-  if (!host) return host.error();
-  Store store(std::make_shared<Store::Impl>(std::move(*host)));
-  if (alone) {
-    if (auto ready = store.wait_ready(kAloneReady); !ready) {
-      return Error(Errc::kIo, "opened, but does not serve: " + ready.error().detail);
-    }
-  }
-  return store;
-}
-
 void Store::stop() {
-  if (!moved_from_ && impl_->owns_host() && !impl_->host->left_behind()) impl_->stop();
+  if (owned_ && !owned_->host->left_behind()) owned_->stop();
 }
 
 void Store::Impl::stop() const {
@@ -127,9 +105,7 @@ Store Store::as(Credentials credentials) const {
 }
 
 Store Store::traced(const TraceParent& parent) const {
-  Store handle(std::static_pointer_cast<Impl>(impl_->traced(parent)));
-  handle.moved_from_ = true;  // so that it never stops the store
-  return handle;
+  return Store(std::static_pointer_cast<Impl>(impl_->traced(parent)));
 }
 
 Result<void> Store::permits(Permission permission) const {
@@ -163,15 +139,52 @@ Result<void> Store::wait_ready(milliseconds timeout) {
 
 namespace {
 
-/// Has the loop call `(node.*Method)(arguments..., done, who)`.
+std::size_t waiting_bytes(const std::string& text) {
+  return text.size();
+}
+
+template <class Part>
+std::size_t waiting_bytes(const std::vector<Part>& parts) {
+  std::size_t bytes = 0;
+  for (const Part& part : parts) {
+    bytes += sizeof part + part.key.size();
+    if constexpr (requires { part.value; }) bytes += part.value.size();
+  }
+  return bytes;
+}
+
+std::size_t waiting_bytes(const WriteBatch& batch) {
+  return waiting_bytes(batch.operations()) + waiting_bytes(batch.requirements());
+}
+
+std::size_t waiting_bytes(const Request& request) {
+  return std::holds_alternative<Txn>(request) ? payload_bytes(request) : 0;
+}
+
+/// Options have none.
+std::size_t waiting_bytes(const auto& /*options*/) {
+  return 0;
+}
+
+/// Has the loop call `(node.*Method)(arguments..., done, who)`. A plain call is never refused here,
+/// since its thread waits, nor is one without a payload, such as the renewal of a lock.
 template <auto Method, class T, class... Arguments>
 void call_node(const Store::Impl& store, Committed if_dropped, Callback<T>& done,
                Arguments&... arguments) {
-  store.async<T>(
-      if_dropped, std::move(done),
-      [who = store.who, ... kept = std::move(arguments)](Node& node, Callback<T> answer) mutable {
-        (node.*Method)(std::move(kept)..., std::move(answer), std::move(who));
-      });
+  const bool is_plain = PlainCallScope::active() || store.is_inner;
+  const std::size_t bytes = is_plain ? 0 : (waiting_bytes(arguments) + ...);
+  WaitingCalls& waiting = store.host->waiting_calls();
+  if (bytes != 0 && !waiting.admit(bytes)) {
+    return store.async<T>(Committed::kNo, std::move(done), [](Node&, const Callback<T>& answer) {
+      answer(overloaded("too many calls wait for the store: wait for answers before making more"));
+    });
+  }
+  store.async<T>(if_dropped, std::move(done),
+                 [&waiting, bytes, who = store.who, ... kept = std::move(arguments)](
+                     Node& node, Callback<T> answer) mutable {
+                   if (bytes != 0) waiting.leave(bytes);
+                   (node.*Method)(std::move(kept)..., std::move(answer), std::move(who));
+                 });
 }
 
 }  // namespace
@@ -302,46 +315,6 @@ void Store::reload_files() {
 
 LogLine::Level Store::log_level() const {
   return impl_->host->log_level();
-}
-
-// --- snapshots ---------------------------------------------------------------------------------
-
-struct Snapshot::Impl {
-  std::shared_ptr<RevocableView> view;
-};
-
-Snapshot::Snapshot(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
-Snapshot::~Snapshot() = default;
-Snapshot::Snapshot(Snapshot&&) noexcept = default;
-Snapshot& Snapshot::operator=(Snapshot&&) noexcept = default;
-
-Result<std::optional<Item>> Snapshot::get(std::string_view key) const {
-  if (!impl_) return snapshot_moved_from();
-  return impl_->view->get(key);
-}
-
-Result<ScanResult> Snapshot::scan(const ScanOptions& options) const {
-  if (!impl_) return snapshot_moved_from();
-  return impl_->view->scan(options);
-}
-
-Result<Snapshot> Store::snapshot(ReadOptions options) {
-  // Lent on the loop: a view that arrives while stop() runs is on the list that stop() takes back.
-  auto lent = impl_->wait<std::shared_ptr<RevocableView>>(
-      Committed::kNo, [this, h = impl_->host.get(), options](
-                          Node& node, Callback<std::shared_ptr<RevocableView>> done) {
-        node.view(
-            options,
-            [h, done](Result<std::shared_ptr<const PartitionsView>> view) {
-              if (!view) return done(view.error());
-              done(h->lend(std::move(*view)));
-            },
-            impl_->who);
-      });
-  if (!lent) return lent.error();
-  auto impl = std::make_unique<Snapshot::Impl>();
-  impl->view = std::move(*lent);
-  return Snapshot(std::move(impl));
 }
 
 }  // namespace cairn::kv

@@ -30,7 +30,7 @@ Result<void> Store::reconfigure(const Options& wanted) {
   if (impl_->host->stopped()) return Error(Errc::kShuttingDown, "the store has stopped");
   Options next = options();
   copy_live_options(wanted, next);
-  if (auto valid = validate(next); !valid) return valid;
+  if (auto valid = StoreAccess::validate_with_files(next); !valid) return valid;
   impl_->host->reconfigure([next](Options& in_force) { copy_live_options(next, in_force); });
   return {};
 }

@@ -98,6 +98,7 @@ class TemporaryDirectory {
 struct TestCluster::Impl {
   TemporaryDirectory directory;
   std::map<std::uint64_t, Options> options;
+  std::map<std::uint64_t, std::shared_ptr<wal::FileSystem>> memories;  // with Storage::kMemory
   std::map<std::uint64_t, std::optional<Store>> stores;  // after the directory: dies first
 
   [[nodiscard]] Result<void> prepare(std::size_t nodes,
@@ -117,13 +118,15 @@ struct TestCluster::Impl {
       o.cluster = members;
       o.client = "127.0.0.1:" + std::to_string(ports[nodes + member.id - 1]);
       if (adjust) adjust(o);
+      if (o.storage == Storage::kMemory) memories[member.id] = StoreAccess::memory_files(o);
       stores[member.id];
     }
     return {};
   }
 
   [[nodiscard]] Result<void> open(std::uint64_t id) {
-    auto store = Store::open(options.at(id));
+    auto store = memories.contains(id) ? StoreAccess::open(options.at(id), memories.at(id))
+                                       : Store::open(options.at(id));
     if (!store) return store.error();
     stores.at(id).emplace(std::move(*store));
     return {};
@@ -199,7 +202,8 @@ Result<void> TestCluster::wait_ready(std::chrono::milliseconds timeout) {
   for (auto& [id, store] : impl_->stores) {
     if (!store) continue;
     const auto now = StoreAccess::host(*store).loop().monotonic();
-    if (!deadline) deadline = now + timeout;
+    if (!deadline)
+      deadline = now + std::clamp<std::chrono::milliseconds>(timeout, {}, std::chrono::years{100});
     const auto left = std::chrono::duration_cast<std::chrono::milliseconds>(*deadline - now);
     if (auto ready = store->wait_ready(std::max(left, std::chrono::milliseconds{1})); !ready) {
       Error error = ready.error();

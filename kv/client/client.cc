@@ -9,6 +9,7 @@
 #include "kv/client/requests.h"
 #include "kv/client/surroundings.h"
 #include "kv/command/builders.h"
+#include "kv/host/lack_of_resources.h"
 #include "kv/host/one_answer.h"
 #include "kv/host/run_detached.h"
 #include "kv/host/stop_tasks.h"
@@ -219,8 +220,12 @@ Result<Client> client::connect(std::vector<std::string> endpoints, const ClientO
     if (!loaded) return Error(Errc::kConfiguration, "tls: " + loaded.error().message);
     tls = std::move(*loaded);
   }
-  return Client::Impl::await_first_node(std::make_shared<Client::Impl>(
-      std::move(endpoints), options, std::move(tls), std::move(surroundings)));
+  try {
+    return Client::Impl::await_first_node(std::make_shared<Client::Impl>(
+        std::move(endpoints), options, std::move(tls), std::move(surroundings)));
+  } catch (const std::exception& thrown) {
+    return lack_of_resources(thrown);
+  }
 }
 
 Result<Client> Client::connect(std::vector<std::string> endpoints, ClientOptions options) {

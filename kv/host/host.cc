@@ -5,12 +5,16 @@
 #include <algorithm>
 #include <chrono>
 #include <future>
+#include <system_error>
 #include <thread>
 #include <utility>
 
 #include "kv/cluster/identity/quarantine.h"
+#include "kv/host/closing_hosts.h"
+#include "kv/host/lack_of_resources.h"
 #include "kv/host/process.h"
 #include "kv/host/system_random.h"
+#include "wal/memory_file_system.h"
 
 namespace cairn::kv {
 
@@ -89,7 +93,7 @@ std::function<void(const LogLine&)> from_level(
 
 }  // namespace
 
-Host::Host(Options options, std::unique_ptr<wal::FileSystem> files)
+Host::Host(Options options, std::shared_ptr<wal::FileSystem> files)
     : options_(std::move(options)),
       files_(std::move(files)),
       loop_(thread_name("loop"), [this](std::exception_ptr e) { broken(std::move(e)); }),
@@ -116,16 +120,45 @@ std::string Host::thread_name(const char* what) const {
   return "cairn" + std::to_string(options_.node_id % 1000) + "-" + what;
 }
 
-Result<std::shared_ptr<Host>> Host::open(Options options, std::unique_ptr<wal::FileSystem> files) {
-  std::shared_ptr<Host> host(new Host(std::move(options), std::move(files)));
-  if (auto started = host->start(); !started) {
-    host->stopped_ = true;
-    host->loop_.start();  // so that what open() posted can end
-    host->tear_down();
-    return started.error();
+Result<std::shared_ptr<Host>> Host::open(Options options, std::shared_ptr<wal::FileSystem> files) {
+  std::shared_ptr<Host> host;
+  try {
+    host.reset(new Host(std::move(options), std::move(files)));
+  } catch (const std::exception& thrown) {
+    return lack_of_resources(thrown);
   }
-  host->loop_.start();
-  return host;
+  const Result<void> started = host->start();
+  host->stopped_ = !started;
+  const Result<void> runs = host->start_loop();  // after a failure too: what was posted can end
+  if (started && runs) return host;
+  const Error failure = started ? runs.error() : host->with_true_cause(started.error());
+  host->stopped_ = true;
+  host->tear_down();
+  return failure;
+}
+
+Result<void> Host::start_loop() {
+  try {
+    loop_.start();
+  } catch (const std::exception& thrown) {
+    return lack_of_resources(thrown);
+  }
+  loop_started_ = true;
+  return {};
+}
+
+/// The log and the database treat a lack of descriptors like a full disk, since both may pass.
+Error Host::with_true_cause(Error failure) const {
+  if (failure.code != Errc::kDiskFull || files_left() >= kFilesToBegin) return failure;
+  if (const auto left = space(); left && left->free < options_.segment_bytes) return failure;
+  return Error(Errc::kIo, options_.data_dir + ": too many open files: raise this process's limit");
+}
+
+std::optional<DiskSpace> Host::space() const {
+  if (options_.storage != Storage::kMemory) return disk_space(options_.data_dir);
+  const std::uint64_t total = options_.storage_bytes_max;
+  const std::uint64_t used = static_cast<const wal::MemoryFileSystem&>(*files_).used_bytes();
+  return DiskSpace{total - std::min(used, total), total};
 }
 
 Result<void> Host::start() {
@@ -149,6 +182,8 @@ Result<void> Host::start() {
     Result<void> started = node_->start();
     if (started) changes_.start();
     return started;
+  } catch (const std::system_error& thrown) {
+    return lack_of_resources(thrown);
   } catch (const std::exception& e) {  // this thread is the executor for now
     return Error(Errc::kInternal, e.what());
   }
@@ -188,6 +223,9 @@ std::vector<Sample> Host::metrics() const {
   watchdog_.add_metrics(samples);
   samples.push_back({"cairn_direct_reads_total", "", static_cast<double>(direct_reads_.answered()),
                      Sample::Type::kCounter, "gets and pages that ran on their caller's thread"});
+  samples.push_back({"cairn_calls_refused_total", "", static_cast<double>(waiting_calls_.refused()),
+                     Sample::Type::kCounter,
+                     "calls that were refused because too many waited for the event loop"});
   if (door_) door_->add_metrics(samples);
   return samples;
 }
@@ -222,7 +260,7 @@ NodeSeams Host::seams() {
   seams.scrub = &scrub_;
   seams.compact = &compact_;
   seams.background = &background_;
-  seams.disk_space = [directory = options_.data_dir] { return disk_space(directory); };
+  seams.disk_space = [this] { return space(); };
   seams.random = system_random;
   seams.keeps_last_policy = true;
   seams.direct_reads = &direct_reads_;
@@ -289,27 +327,28 @@ void Host::revoke_views(bool for_good) {
 // --- the end -----------------------------------------------------------------------------------
 
 void Host::stop() {
-  const bool first = !stopped_.exchange(true);
-  const bool on_loop = loop_.on_loop_thread();
   std::thread closer;
-  if (first) {
-    const wal::BlockedSignals for_the_thread;
-    closer = std::thread([self = shared_from_this()] {
+  if (!stopped_.exchange(true)) {
+    note_closing(shared_from_this());
+    closer = watchdog_.retire_to([self = shared_from_this()] {
+      self->closer_ = std::this_thread::get_id();
       self->stop_node();
       self->tear_down();
     });
   }
-  bool closed = false;
-  if (!on_loop) {
-    std::unique_lock lock(mutex_);
-    closed = closed_cv_.wait_for(lock, kStop, [this] { return closed_; });
-  }
-  if (!first) return;
+  const bool closed = await_closed(kStop);
+  if (!closer.joinable()) return;
   if (closed) {
     closer.join();
   } else {
     closer.detach();  // it owns us, and ends when what it waits for does
   }
+}
+
+bool Host::await_closed(milliseconds most) {
+  if (loop_.on_loop_thread() || closer_ == std::this_thread::get_id()) return false;
+  std::unique_lock lock(mutex_);
+  return closed_cv_.wait_for(lock, most, [this] { return closed_; });
 }
 
 void Host::stop_node() {
@@ -387,8 +426,8 @@ void Host::wait_for_space(const Error& full) {
   if (!std::exchange(waits_for_space_, true) && options_.log)
     options_.log({LogLine::Level::kError, "begins anew once there is space: " + full.message()});
   loop_.call_after(kSpaceRetry, [this, full] {
-    const auto space = disk_space(options_.data_dir);
-    const bool none = space && space->free < options_.segment_bytes;
+    const auto left = space();
+    const bool none = left && left->free < options_.segment_bytes;
     none || files_left() < kFilesToBegin ? wait_for_space(full) : open_anew();
   });
 }
@@ -412,7 +451,7 @@ void Host::tear_down() {
   background_.stop(wal::ThreadExecutor::Queued::kFinish);
   transport_.reset();
   // Completion handlers of the last answers were dispatched to a loop that had no thread any more.
-  call_out([this] { loop_.run_leftovers(); });
+  if (loop_started_) call_out([this] { loop_.run_leftovers(); });
   if (executor_) executor_->close();
   const std::lock_guard lock(mutex_);
   closed_ = true;

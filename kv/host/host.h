@@ -7,7 +7,9 @@
 #include <exception>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "cairn/kv/item.h"
@@ -21,6 +23,7 @@
 #include "kv/host/held_calls.h"
 #include "kv/host/loop_watchdog.h"
 #include "kv/host/revocable_view.h"
+#include "kv/host/waiting_calls.h"
 #include "kv/node/node.h"
 #include "kv/node/serve/direct_reads.h"
 #include "net/asio_loop.h"
@@ -35,7 +38,7 @@ class Host : public std::enable_shared_from_this<Host> {
  public:
   /// Opens and starts the node; its loop runs when this returns. `options` are valid.
   [[nodiscard]] static Result<std::shared_ptr<Host>> open(Options options,
-                                                          std::unique_ptr<wal::FileSystem> files);
+                                                          std::shared_ptr<wal::FileSystem> files);
   Host(const Host&) = delete;
   Host& operator=(const Host&) = delete;
   /// After stop(), or after a failed open().
@@ -119,6 +122,7 @@ class Host : public std::enable_shared_from_this<Host> {
     }
   }
   [[nodiscard]] DirectReads& direct_reads() { return direct_reads_; }
+  [[nodiscard]] WaitingCalls& waiting_calls() { return waiting_calls_; }
 
   /// What the node's threads have spent. Loop thread.
   void add_thread_metrics(std::vector<Sample>& out) const;
@@ -130,12 +134,18 @@ class Host : public std::enable_shared_from_this<Host> {
   /// waits for it is left to a thread of its own, and ends when the disk does. Called on the loop's
   /// thread it returns at once, and that thread does it all.
   void stop();
+  /// After stop(): says whether everything has ended within this time. The threads that the close
+  /// needs do not wait.
+  bool await_closed(std::chrono::milliseconds most);
   [[nodiscard]] bool stopped() const { return stopped_; }
 
  private:
-  Host(Options options, std::unique_ptr<wal::FileSystem> files);
+  Host(Options options, std::shared_ptr<wal::FileSystem> files);
 
   [[nodiscard]] Result<void> start();
+  [[nodiscard]] Result<void> start_loop();
+  [[nodiscard]] Error with_true_cause(Error failure) const;
+  [[nodiscard]] std::optional<DiskSpace> space() const;
   [[nodiscard]] NodeSeams seams();
   [[nodiscard]] Result<std::shared_ptr<Node>> open_node();
   [[nodiscard]] Result<void> open_door();
@@ -160,10 +170,11 @@ class Host : public std::enable_shared_from_this<Host> {
   Options options_;
   std::atomic<std::chrono::milliseconds> timeout_{options_.timeout};
   std::function<void(Options&)> edit_options_;  // loop thread
-  const std::unique_ptr<wal::FileSystem> files_;
+  const std::shared_ptr<wal::FileSystem> files_;
   Certificates certificates_;
   net::AsioLoop loop_;
   HeldCalls keep_alives_{loop_};
+  WaitingCalls waiting_calls_{options_.memory_bytes};
   DirectReads direct_reads_;
   std::shared_ptr<CallbackExecutor> executor_;  // null without Options::callback_executor
   LoopWatchdog watchdog_{loop_, options_};
@@ -178,11 +189,13 @@ class Host : public std::enable_shared_from_this<Host> {
   std::unique_ptr<net::AsioTransport> transport_;
   std::unique_ptr<door::DoorServer> door_;  // null without Options::client
   std::shared_ptr<Node> node_;
+  bool loop_started_ = false;
   int callbacks_on_stack_ = 0;    // loop thread
   bool waits_for_space_ = false;  // to open the node anew; loop thread
 
   std::atomic<bool> stopped_{false};  // stop() has begun
-  std::mutex mutex_;                  // guards the two below
+  std::atomic<std::thread::id> closer_{};
+  std::mutex mutex_;  // guards the two below
   std::condition_variable closed_cv_;
   bool closed_ = false;  // everything has ended
   std::mutex views_mutex_;

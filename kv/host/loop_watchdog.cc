@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <new>
+#include <utility>
 
 #include "wal/process.h"
 
@@ -18,7 +19,13 @@ constexpr std::chrono::seconds kHeldLogEvery{10};
 
 void LoopWatchdog::start(const std::string& thread_name) {
   const wal::BlockedSignals for_the_thread;
-  thread_ = std::thread([this] { run(); });
+  thread_ = std::thread([this] {
+    run();
+    std::unique_lock lock(mutex_);
+    const std::function<void()> last = std::exchange(last_, nullptr);
+    lock.unlock();
+    if (last) last();
+  });
   ::pthread_setname_np(thread_.native_handle(), thread_name.c_str());
 }
 
@@ -29,6 +36,14 @@ void LoopWatchdog::stop() {
   }
   changed_.notify_all();
   if (thread_.joinable()) thread_.join();
+}
+
+std::thread LoopWatchdog::retire_to(std::function<void()> last) {
+  const std::lock_guard lock(mutex_);
+  last_ = std::move(last);
+  stopping_ = true;
+  changed_.notify_all();
+  return std::move(thread_);
 }
 
 void LoopWatchdog::wake() noexcept {

@@ -9,6 +9,7 @@
 #include <chrono>
 #include <condition_variable>
 #include <cstdint>
+#include <functional>
 #include <mutex>
 #include <optional>
 #include <string>
@@ -31,6 +32,9 @@ class LoopWatchdog {
 
   void start(const std::string& thread_name);
   void stop();
+  /// Ends the watching, and hands over its thread, which runs `last` and ends. A close runs there,
+  /// since the system may refuse a new thread.
+  [[nodiscard]] std::thread retire_to(std::function<void()> last);
 
   /// The loop calls these around its outermost callback of the program.
   void callback_begins() noexcept {
@@ -57,9 +61,10 @@ class LoopWatchdog {
   std::atomic<std::uint64_t> holds_{0}, held_ms_{0};
   std::optional<std::chrono::microseconds> logged_at_;  // its own thread only
 
-  std::mutex mutex_;  // guards the two below
+  std::mutex mutex_;  // guards the fields below
   std::condition_variable changed_;
   bool sleeps_ = false, stopping_ = false;
+  std::function<void()> last_;
   std::thread thread_;
 };
 

@@ -15,7 +15,8 @@ namespace cairn::kv {
 /// Any thread. Readers share; revoke() waits for those that are inside.
 class RevocableView {
  public:
-  explicit RevocableView(std::shared_ptr<const PartitionsView> view) : view_(std::move(view)) {}
+  explicit RevocableView(std::shared_ptr<const PartitionsView> view)
+      : partitions_(view->partitions()), view_(std::move(view)) {}
   ~RevocableView() {
     if (made_here_.elsewhere()) wal::keep_for_good(std::move(view_));
   }
@@ -34,6 +35,14 @@ class RevocableView {
     if (!view_) return gone();
     return view_->scan(options);
   }
+  [[nodiscard]] std::size_t partitions() const { return partitions_; }
+  [[nodiscard]] Result<EngineView::Page> page(std::size_t partition, const ScanOptions& whole,
+                                              const EngineView::Range& part) const {
+    if (made_here_.elsewhere()) return gone();
+    const std::shared_lock lock(mutex_);
+    if (!view_) return gone();
+    return view_->page(partition, whole, part);
+  }
   void revoke() {
     const std::unique_lock lock(mutex_);
     view_.reset();
@@ -46,6 +55,7 @@ class RevocableView {
   }
 
   const wal::MadeHere made_here_;
+  const std::size_t partitions_;
   mutable std::shared_mutex mutex_;
   std::shared_ptr<const PartitionsView> view_;
 };

@@ -33,7 +33,6 @@ struct Store::Impl final : Driver {
 
   /// Stops the host, when the Store goes.
   void close() const {
-    if (!owns_host()) return;
     if (host->left_behind())
       wal::keep_for_good(host);
     else
@@ -147,16 +146,19 @@ struct Store::Impl final : Driver {
 
 /// For the doors that serve on a store's loop, and for tests that give it a disk of theirs.
 struct StoreAccess {
-  [[nodiscard]] static Result<Store> open(Options options, std::unique_ptr<wal::FileSystem> files);
+  /// With Storage::kMemory, `files` must come from memory_files(), and the options may have a
+  /// directory and peers.
+  [[nodiscard]] static Result<Store> open(Options options, std::shared_ptr<wal::FileSystem> files);
+  [[nodiscard]] static std::shared_ptr<wal::FileSystem> memory_files(const Options& options);
+  /// Validates options as open() takes them.
+  [[nodiscard]] static Result<void> validate_with_files(Options options);
   [[nodiscard]] static const Store::Impl& impl(const Store& store) { return *store.impl_; }
   [[nodiscard]] static Host& host(const Store& store) { return *store.impl_->host; }
   [[nodiscard]] static const Caller& caller(const Store& store) { return store.impl_->who; }
   [[nodiscard]] static Store on_terms(const Store& guest, CallTerms terms) {
     Caller who = guest.impl_->who;
     who.terms = terms;
-    Store handle(std::make_shared<Store::Impl>(*guest.impl_, std::move(who)));
-    handle.moved_from_ = true;  // so that it never stops the store
-    return handle;
+    return Store(std::make_shared<Store::Impl>(*guest.impl_, std::move(who)));
   }
 };
 

@@ -69,8 +69,15 @@ struct ClientDoorLimits {
   std::chrono::milliseconds write_timeout{30'000};
 };
 
+/// Where a store keeps its data.
+enum class Storage : std::uint8_t {
+  kDurable,  // in Options::data_dir, synced before a write is answered
+  kMemory,   // in memory, until the store stops; for a store without peers, and for a TestCluster
+};
+
 struct Options {
-  /// Made if absent. Everything of one node lives in it; one Store at a time.
+  /// Made if absent. Everything of one node lives in it; one Store at a time. Like all paths here,
+  /// a relative one is resolved once, by open().
   std::string data_dir{};
   /// This member's id. 0 with an empty `cluster`: a store of one node, without network (id 1).
   std::uint64_t node_id = 0;
@@ -116,7 +123,8 @@ struct Options {
   /// (64 KiB at least); they grow as it holds more.
   std::uint64_t segment_bytes = 64ull << 20;
   /// Memory for queues, caches and memtables. At most 64 MiB of it are blocks of
-  /// the database's tables: the system's page cache holds the rest of them.
+  /// the database's tables: the system's page cache holds the rest of them. It sizes each of these
+  /// parts and is no limit on the process: requests in progress and the log's buffers come on top.
   std::uint64_t memory_bytes = 256ull << 20;
   /// Bytes a second of the log and of the database's tables that are read again to find rot before
   /// they are needed. 0: none.
@@ -210,6 +218,11 @@ struct Options {
   /// Replicas are spread over the zones once every member has one. The cluster keeps a member's
   /// first zone; afterwards MemberChange::zones changes it.
   std::string zone{};
+  /// With Storage::kMemory, the most bytes of log, tables and events together; at least 16 MiB. As
+  /// on a disk of this size, writes get kDiskFull while there is still room to merge tables.
+  std::uint64_t storage_bytes_max = 1ull << 30;
+  /// Storage::kMemory takes no `data_dir`.
+  Storage storage = Storage::kDurable;
 };
 
 /// Checks ranges and consistency; the error's detail names the field.

@@ -39,6 +39,7 @@
 #include "cairn/kv/backup_stream.h"
 #include "cairn/kv/error.h"
 #include "cairn/kv/item.h"
+#include "cairn/kv/iterator.h"
 #include "cairn/kv/key_value.h"
 #include "cairn/kv/members.h"
 #include "cairn/kv/options.h"
@@ -54,6 +55,8 @@ class Snapshot {
  public:
   [[nodiscard]] Result<std::optional<Item>> get(std::string_view key) const;
   [[nodiscard]] Result<ScanResult> scan(const ScanOptions& options) const;
+  /// Returns an iterator (<cairn/kv/iterator.h>) that stands at the first item of the range.
+  [[nodiscard]] Iterator iterator(IteratorOptions options = {}) const;
   ~Snapshot();
   Snapshot(Snapshot&&) noexcept;
   Snapshot& operator=(Snapshot&&) noexcept;
@@ -71,12 +74,14 @@ class Store : public KeyValue {
  public:
   /// Opens or makes the store. Alone: returns when it serves. With `peer`: returns once it listens,
   /// before there is a leader; see wait_ready(). Errors: kConfiguration, kLocked,
-  /// kAddressInUse, kCorrupt, kNewerFormat, kForeign, kIo.
+  /// kAddressInUse, kCorrupt, kNewerFormat, kForeign, kDiskFull, and kIo, also for want of threads
+  /// or file descriptors. If this process is still closing the directory, it waits up to a minute.
   [[nodiscard]] static Result<Store> open(Options options);
   ~Store() override;  // stop()
   /// The store that is moved from becomes a handle of the same store: all its calls go on working,
   /// but its stop() and its destructor do nothing.
   Store(Store&&) noexcept;
+  /// Stops this store first, unless the other is a handle of it, as in `s = s.traced(parent)`.
   Store& operator=(Store&&) noexcept;
 
   /// Returns a handle whose calls have the rights and limits of whoever `credentials` name, where
@@ -144,8 +149,8 @@ class Store : public KeyValue {
  private:
   explicit Store(std::shared_ptr<Impl> impl);
   friend struct StoreAccess;
-  std::shared_ptr<Impl> impl_;  // never null
-  bool moved_from_ = false;
+  std::shared_ptr<Impl> impl_;   // never null
+  std::shared_ptr<Impl> owned_;  // what stop() and the destructor stop; null in a handle
 };
 
 }  // namespace cairn::kv

@@ -20,7 +20,8 @@ class Store;
 class TestCluster {
  public:
   /// Starts `nodes` (1 .. 7) durable members with ids 1 .. nodes and waits until they are ready.
-  /// `adjust` may change each one's options before it is opened.
+  /// `adjust` may change each one's options before it is opened. With Storage::kMemory a member
+  /// has its directory in memory, where that lasts as long as the cluster, also over a restart().
   [[nodiscard]] static Result<TestCluster> start(std::size_t nodes,
                                                  const std::function<void(Options&)>& adjust = {});
   ~TestCluster();  // stops all, removes the directory

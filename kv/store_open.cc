@@ -1,0 +1,110 @@
+// Opening a store: where its files are, and what must not be opened.
+#include <algorithm>
+#include <chrono>
+#include <filesystem>
+#include <memory>
+#include <optional>
+#include <string>
+#include <system_error>
+#include <utility>
+
+#include "cairn/kv/store.h"
+#include "kv/cluster/identity/identity.h"
+#include "kv/host/closing_hosts.h"
+#include "kv/host/store_impl.h"
+#include "wal/memory_file_system.h"
+#include "wal/posix_file_system.h"
+
+namespace cairn::kv {
+namespace {
+
+// A node alone elects itself at once; what takes longer than this is no start.
+constexpr std::chrono::milliseconds kAloneReady{30'000};
+
+/// The program may change its working directory later. The audit log resolves its own path.
+Result<void> resolve_paths(Options& o) {
+  for (std::string* path : {&o.data_dir, &o.peer_tls.cert, &o.peer_tls.key, &o.peer_tls.ca,
+                            &o.client_tls.cert, &o.client_tls.key, &o.client_tls.ca}) {
+    if (path->empty()) continue;
+    std::error_code failure;
+    std::string whole = std::filesystem::absolute(*path, failure).string();
+    if (failure)
+      return Error(Errc::kIo, *path + ": the working directory is unknown: " + failure.message());
+    *path = std::move(whole);
+  }
+  return {};
+}
+
+/// A store has its own database in a folder, so these files are another program's.
+std::optional<Error> refuse_leveldb(wal::FileSystem& files, const std::string& directory) {
+  const auto has = [&](const char* name) {
+    const auto there = files.exists(directory + "/" + name);
+    return there && *there;
+  };
+  if (!has("CURRENT") || has("identity")) return std::nullopt;
+  return Error(Errc::kForeign, directory + " holds a LevelDB database: open another directory, " +
+                                   "and copy the keys into it");
+}
+
+/// Without a network, a node whose groups have other voters would wait for them in vain.
+std::optional<Error> refuse_member(wal::FileSystem& files, const std::string& directory) {
+  const Result<Identity> identity = Identity::look(files, directory);
+  if (!identity) return std::nullopt;
+  const ClusterRecord& record = identity->cluster();
+  const auto is_voter = [](const ClusterNode& node) {
+    return node.state == ClusterNode::State::kActive && !node.learner;
+  };
+  const bool has_peers = record.epoch == 0 ? identity->founding().founders.size() > 1
+                                           : std::ranges::count_if(record.nodes, is_voter) > 1;
+  if (!has_peers) return std::nullopt;
+  return Error(Errc::kConfiguration, "peer: is needed with node_id, because " + directory +
+                                         " belongs to member " + std::to_string(identity->node()) +
+                                         " of a cluster of several nodes");
+}
+
+}  // namespace
+
+Result<Store> Store::open(Options options) {
+  if (auto valid = validate(options); !valid) return valid.error();
+  if (options.storage != Storage::kMemory)
+    return StoreAccess::open(std::move(options), std::make_shared<wal::PosixFileSystem>());
+  options.data_dir = "/(memory)";
+  auto files = StoreAccess::memory_files(options);
+  return StoreAccess::open(std::move(options), std::move(files));
+}
+
+std::shared_ptr<wal::FileSystem> StoreAccess::memory_files(const Options& options) {
+  auto files = std::make_shared<wal::MemoryFileSystem>();
+  files->skip_durable_copies();
+  files->set_capacity(options.storage_bytes_max);
+  return files;
+}
+
+Result<void> StoreAccess::validate_with_files(Options options) {
+  if (options.storage != Storage::kMemory) return validate(options);
+  const Options storage{.storage_bytes_max = options.storage_bytes_max, .storage = options.storage};
+  if (auto valid = validate(storage); !valid) return valid;
+  options.storage = Storage::kDurable;
+  options.storage_bytes_max = Options().storage_bytes_max;
+  return validate(options);
+}
+
+Result<Store> StoreAccess::open(Options options, std::shared_ptr<wal::FileSystem> files) {
+  if (auto valid = validate_with_files(options); !valid) return valid.error();
+  if (auto resolved = resolve_paths(options); !resolved) return resolved.error();
+  if (auto refused = refuse_leveldb(*files, options.data_dir)) return std::move(*refused);
+  const bool alone = options.cluster.empty() && options.peer.empty();
+  if (alone && options.node_id == 0) options.node_id = 1;
+  if (!alone || options.storage != Storage::kMemory) await_closing(options.data_dir);
+  auto host = Host::open(std::move(options), files);
+  if (!host) return host.error();
+  Store store(std::make_shared<Store::Impl>(std::move(*host)));
+  store.owned_ = store.impl_;
+  if (!alone) return store;
+  if (auto refused = refuse_member(*files, store.options().data_dir)) return std::move(*refused);
+  if (auto ready = store.wait_ready(kAloneReady); !ready)
+    return Error(Errc::kIo, "opened, but does not serve: " + ready.error().detail);
+  return store;
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,245 @@
+// Snapshots, and the iterator that merges the pages of their partitions.
+#include <algorithm>
+#include <cstddef>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "cairn/kv/iterator.h"
+#include "cairn/kv/store.h"
+#include "kv/command/range.h"
+#include "kv/host/store_impl.h"
+#include "kv/replica/scans.h"
+
+namespace cairn::kv {
+namespace {
+
+Error snapshot_moved_from() {
+  return {Errc::kBadRequest, "this Snapshot was moved from: use the one that it was moved to"};
+}
+
+}  // namespace
+
+// --- snapshots ---------------------------------------------------------------------------------
+
+struct Snapshot::Impl {
+  std::shared_ptr<RevocableView> view;
+};
+
+Snapshot::Snapshot(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
+Snapshot::~Snapshot() = default;
+Snapshot::Snapshot(Snapshot&&) noexcept = default;
+Snapshot& Snapshot::operator=(Snapshot&&) noexcept = default;
+
+Result<std::optional<Item>> Snapshot::get(std::string_view key) const {
+  if (!impl_) return snapshot_moved_from();
+  return impl_->view->get(key);
+}
+
+Result<ScanResult> Snapshot::scan(const ScanOptions& options) const {
+  if (!impl_) return snapshot_moved_from();
+  return impl_->view->scan(options);
+}
+
+Result<Snapshot> Store::snapshot(ReadOptions options) {
+  // Lent on the loop: a view that arrives while stop() runs is on the list that stop() takes back.
+  auto lent = impl_->wait<std::shared_ptr<RevocableView>>(
+      Committed::kNo, [this, h = impl_->host.get(), options](
+                          Node& node, Callback<std::shared_ptr<RevocableView>> done) {
+        node.view(
+            options,
+            [h, done](Result<std::shared_ptr<const PartitionsView>> view) {
+              if (!view) return done(view.error());
+              done(h->lend(std::move(*view)));
+            },
+            impl_->who);
+      });
+  if (!lent) return lent.error();
+  auto impl = std::make_unique<Snapshot::Impl>();
+  impl->view = std::move(*lent);
+  return Snapshot(std::move(impl));
+}
+
+// --- iterators ---------------------------------------------------------------------------------
+
+class Iterator::Impl {
+ public:
+  Impl(std::shared_ptr<RevocableView> view, IteratorOptions options)
+      : view_(std::move(view)),
+        whole_{.prefix = std::move(options.prefix),
+               .start = std::move(options.start),
+               .end = std::move(options.end),
+               .keys_only = options.keys_only} {
+    const Result<EngineView::Range> range = view_ ? range_of(whole_) : snapshot_moved_from();
+    if (!range) {
+      fail(range.error());
+      return;
+    }
+    bounds_ = *range;
+    lanes_.resize(view_->partitions());
+    bounds_.bytes_max = std::clamp(kBytesOfAllPages / lanes_.size(), kPageBytesMin, kPageBytesMax);
+    go_forward_from({});
+  }
+
+  [[nodiscard]] bool valid() const { return !heap_.empty(); }
+  [[nodiscard]] const Result<void>& status() const { return status_; }
+  [[nodiscard]] const PackedItems::View& current() const { return current_; }
+
+  void go_forward_from(std::string_view key) {
+    EngineView::Range rest = bounds_;
+    if (key > rest.start) rest.start = key;
+    load(rest);
+  }
+
+  /// An empty key stands for the end of the range.
+  void go_back_from_below(std::string_view key) {
+    EngineView::Range rest = bounds_;
+    rest.reverse = true;
+    if (!key.empty()) rest.end = key;
+    load(rest);
+  }
+
+  void step(bool reverse) {
+    if (!valid()) return;
+    if (reverse != reverse_)
+      return reverse ? go_back_from_below(current_.key) : go_forward_from(key_after(current_.key));
+    Lane& lane = *heap_.back();
+    if (++lane.position == lane.page.items.size() && lane.page.more && !read_page(lane)) return;
+    if (lane.position == lane.page.items.size())
+      heap_.pop_back();
+    else if (heap_.size() > 1)
+      std::ranges::push_heap(heap_, ComesLater{reverse_});
+    take_first();
+  }
+
+ private:
+  static constexpr std::size_t kBytesOfAllPages = 8u << 20;
+  static constexpr std::size_t kPageBytesMin = 16u << 10, kPageBytesMax = 256u << 10;
+  /// A seek reads little, in case it is for one item. A walk that goes on doubles its pages.
+  static constexpr std::uint64_t kPageItemsFirst = 8, kPageItemsMax = 1024;
+
+  /// Where the iterator stands in one partition.
+  struct Lane {
+    EngineView::Range rest;
+    EngineView::Page page;
+    std::size_t position = 0;
+    [[nodiscard]] PackedItems::View item() const { return page.items[position]; }
+  };
+  struct ComesLater {
+    bool reverse;
+    bool operator()(const Lane* a, const Lane* b) const {
+      return reverse ? a->item().key < b->item().key : a->item().key > b->item().key;
+    }
+  };
+
+  void load(const EngineView::Range& rest) {
+    if (!status_) return;
+    reverse_ = rest.reverse;
+    heap_.clear();
+    if (KeyRange{rest.start, rest.end}.empty()) return take_first();
+    for (Lane& lane : lanes_) {
+      lane.rest = rest;
+      lane.rest.limit = kPageItemsFirst;
+      if (!read_page(lane)) return;
+      if (!lane.page.items.empty()) heap_.push_back(&lane);
+    }
+    std::ranges::make_heap(heap_, ComesLater{reverse_});
+    take_first();
+  }
+
+  /// Reads on until the lane has an item or has ended. Returns false after an error.
+  bool read_page(Lane& lane) {
+    const auto partition = static_cast<std::size_t>(&lane - lanes_.data());
+    do {
+      Result<EngineView::Page> page = view_->page(partition, whole_, lane.rest);
+      if (!page) {
+        fail(page.error());
+        return false;
+      }
+      lane.page = std::move(*page);
+      if (reverse_)
+        lane.rest.end = lane.page.last_key;
+      else
+        lane.rest.start = key_after(lane.page.last_key);
+      lane.rest.limit = std::min(2 * lane.rest.limit, kPageItemsMax);
+    } while (lane.page.more && lane.page.items.empty());
+    lane.position = 0;
+    return true;
+  }
+
+  void take_first() {
+    if (heap_.size() > 1) std::ranges::pop_heap(heap_, ComesLater{reverse_});
+    current_ = valid() ? heap_.back()->item() : PackedItems::View();
+  }
+
+  void fail(const Error& error) {
+    status_ = error;
+    heap_.clear();
+    current_ = {};
+  }
+
+  const std::shared_ptr<RevocableView> view_;
+  const ScanOptions whole_;
+  EngineView::Range bounds_;
+  std::vector<Lane> lanes_;
+  std::vector<Lane*> heap_;  // those with items left; the last one has the current item
+  PackedItems::View current_;
+  bool reverse_ = false;
+  Result<void> status_;
+};
+
+Iterator Snapshot::iterator(IteratorOptions options) const {
+  return Iterator(
+      std::make_unique<Iterator::Impl>(impl_ ? impl_->view : nullptr, std::move(options)));
+}
+
+Iterator::Iterator(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
+Iterator::~Iterator() = default;
+Iterator::Iterator(Iterator&&) noexcept = default;
+Iterator& Iterator::operator=(Iterator&&) noexcept = default;
+
+bool Iterator::valid() const {
+  return impl_ && impl_->valid();
+}
+
+Result<void> Iterator::status() const {
+  if (impl_) return impl_->status();
+  return Error(Errc::kBadRequest, "this Iterator was moved from: use the one that it was moved to");
+}
+
+void Iterator::seek(std::string_view key) {
+  if (impl_) impl_->go_forward_from(key);
+}
+
+void Iterator::seek_first() {
+  seek({});
+}
+
+void Iterator::seek_last() {
+  if (impl_) impl_->go_back_from_below({});
+}
+
+void Iterator::next() {
+  if (impl_) impl_->step(false);
+}
+
+void Iterator::prev() {
+  if (impl_) impl_->step(true);
+}
+
+std::string_view Iterator::key() const {
+  return impl_ ? impl_->current().key : std::string_view();
+}
+
+std::string_view Iterator::value() const {
+  return impl_ ? impl_->current().value : std::string_view();
+}
+
+Item Iterator::item() const {
+  return valid() ? impl_->current().item() : Item();
+}
+
+}  // namespace cairn::kv
