@@ -1,53 +1,59 @@
-// A copy of the configuration that follows every change: read it once, then watch from the
-// revision of that read, so that nothing falls between the two.
-#include <cairn/kv/test_cluster.h>
+// A copy of the configuration that follows every change. The follower loads it, applies each
+// transaction whole, and loads it again if it falls too far behind.
+#include <cairn/kv/store.h>
 
 #include <iostream>
 #include <map>
+#include <mutex>
 #include <string>
 
 using namespace cairn::kv;
 
 class Configuration {
  public:
-  explicit Configuration(KeyValue& kv) : kv_(kv) { load(); }
+  using Settings = std::map<std::string, std::string>;
 
-  /// Waits for the next changes. Those of one transaction come together.
-  void follow() {
-    const Result<EventBatch> batch = watch_.next();
-    if (!batch && batch.error().code == Errc::kCompacted) return load();  // it fell too far behind
-    for (const Event& event : batch.value().events) {
-      if (event.kind == Event::Kind::kPut)
-        settings[event.item.key] = event.item.value;
-      else
-        settings.erase(event.item.key);
-    }
+  explicit Configuration(KeyValue& kv) {
+    follower_ = kv.follow({.prefix = "config/"},
+                          {.reset = [this] { loading_.clear(); },
+                           .apply = [this](const EventBatch& batch) { apply(batch); }})
+                    .value();
   }
 
-  std::map<std::string, std::string> settings;
+  /// Returns the settings with every change that was answered before this call.
+  Settings latest() {
+    follower_.sync().value();
+    const std::lock_guard lock(mutex_);
+    return settings_;
+  }
 
  private:
-  void load() {
-    const ScanResult all = kv_.scan({.prefix = "config/", .limit = 10'000}).value();
-    settings.clear();
-    for (const Item& item : all.items) settings[item.key] = item.value;
-    watch_ = kv_.watch({.prefix = "config/", .after = all.revision}).value();
+  /// A load goes into a second copy, so that readers never see a part of one.
+  void apply(const EventBatch& batch) {
+    const std::lock_guard lock(mutex_);
+    Settings& target = batch.initial ? loading_ : settings_;
+    for (const Event& event : batch.events) {
+      if (event.kind == Event::Kind::kPut)
+        target[event.item.key] = event.item.value;
+      else
+        target.erase(event.item.key);
+    }
+    if (batch.initial && !batch.more) settings_.swap(loading_);
   }
 
-  KeyValue& kv_;
-  Watch watch_;
+  std::mutex mutex_;
+  Settings settings_, loading_;
+  Follower follower_;  // It is the last member, so its callbacks end before the others go.
 };
 
 int main() {
-  auto cluster = TestCluster::start(1).value();
-  KeyValue& kv = cluster.node(1);
-  kv.write(WriteBatch().put("config/workers", "4").put("config/debug", "on")).value();
+  auto store = Store::open({.storage = Storage::kMemory}).value();
+  store.write(WriteBatch().put("config/workers", "4").put("config/debug", "on")).value();
 
-  Configuration configuration(kv);
-  kv.write(WriteBatch().put("config/workers", "8").remove("config/debug")).value();
-  configuration.follow();
+  Configuration configuration(store);
+  store.write(WriteBatch().put("config/workers", "8").remove("config/debug")).value();
 
-  for (const auto& [key, value] : configuration.settings) std::cout << key << '=' << value << '\n';
-  const std::map<std::string, std::string> expected{{"config/workers", "8"}};
-  return configuration.settings == expected ? 0 : 1;
+  const Configuration::Settings settings = configuration.latest();
+  for (const auto& [key, value] : settings) std::cout << key << '=' << value << '\n';
+  return settings == Configuration::Settings{{"config/workers", "8"}} ? 0 : 1;
 }
