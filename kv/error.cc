@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <iterator>
+#include <ostream>
 #include <utility>
 
 namespace cairn::kv {
@@ -78,6 +79,10 @@ const char* name(Errc e) noexcept {
   for (const auto& [code, text] : kErrcNames)
     if (code == e) return text;
   return "unknown";
+}
+
+std::ostream& operator<<(std::ostream& out, Errc e) {
+  return out << name(e);
 }
 
 bool retryable(Errc e) noexcept {

@@ -6,6 +6,7 @@
 #include <atomic>
 #include <fstream>
 #include <mutex>
+#include <sstream>
 #include <thread>
 
 #include "cairn/kv/braced_options.h"
@@ -219,6 +220,10 @@ TEST_F(SurprisesTest, EmptyBatch_SucceedsUnlessItHasACondition) {
   EXPECT_EQ(store().write(WriteBatch().require_absent("k")).error().code, Errc::kBadRequest);
   store().stop();
   EXPECT_EQ(store().write(WriteBatch()).error().code, Errc::kShuttingDown);
+}
+
+TEST(ErrorCode, InAStream_IsItsName) {
+  EXPECT_EQ((std::ostringstream() << Errc::kNoLeader).str(), "no_leader");
 }
 
 TEST(BracedOptions, OfAPrefixDelete_TakeAFence) {

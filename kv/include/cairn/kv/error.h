@@ -6,6 +6,7 @@
 #include <boost/system/result.hpp>
 #include <boost/version.hpp>
 #include <cstdint>
+#include <iosfwd>
 #include <stdexcept>
 #include <string>
 #include <utility>
@@ -84,6 +85,8 @@ inline constexpr Errc kErrcLast = Errc::kLeaseExists;
 [[nodiscard]] boost::system::error_code make_error_code(Errc e) noexcept;
 /// Stable lower-case name, e.g. "revision_mismatch".
 [[nodiscard]] const char* name(Errc e) noexcept;
+/// Writes that name.
+std::ostream& operator<<(std::ostream& out, Errc e);
 /// May the same request be sent again with a chance to succeed?
 [[nodiscard]] bool retryable(Errc e) noexcept;
 
