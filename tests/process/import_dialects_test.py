@@ -62,6 +62,12 @@ class EnvFiles(Reading):
             self.refused(given, saying="line 1: the value goes on behind its closing quote")
         self.refused("A=1\nport: 80\n", saying="line 2: expected NAME=VALUE; YAML and Java's")
 
+    def test_the_content_of_a_file_named_env_decides(self):
+        for given, expected in (('{"a": {"b": 1}}', {"a/b": "1"}), ("[a]=1", {"[a]": "1"}),
+                                ('[{"key": "a", "flags": 0, "value": "MQ=="}]', {"a": "1"})):
+            (self.folder / "f.env").write_text(given)
+            self.assertEqual(self.read("", "f.env"), expected)
+
     def test_a_properties_file_is_named(self):
         (self.folder / "app.properties").write_text("a.b=1\n")
         self.assertEqual(self.read("", "app.properties"), {"a.b": "1"})
@@ -94,6 +100,16 @@ class JsonFiles(Reading):
         self.assertEqual(self.read('{"items":[{"key":"a"}],"next":1}'),
                          {"items": '[{"key":"a"}]', "next": "1"})
         self.kvctl("del", "--prefix", "s/")
+
+    def test_an_answer_without_keys_gets_a_warning(self):
+        counted = self.kvctl("scan", "n/", "--count", "--output", "json")
+        self.assertEqual(list(self.read(counted, "--prefix", "n/", "--prune")),
+                         ["n/count", "n/revision"])
+        self.assertIn("warning: it looks like the output of kvctl scan --count", self.said)
+        self.read(self.node.ask("GET", "/v1/kv?limit=many").body)
+        self.assertIn("warning: it looks like a node's answer to a request that has", self.said)
+        self.read('{"count": 1, "revision": 2, "name": "mine"}')
+        self.assertNotIn("warning", self.said)
 
     def test_the_pairs_of_etcd_are_decoded_and_cairn_s_are_not(self):
         pair = {"key": encoded(b"/a"), "create_revision": 2, "mod_revision": 2, "version": 1,
@@ -129,6 +145,26 @@ class JsonFiles(Reading):
         self.refused(lines([("app/", "v")]), "--strip-prefix", "app/", saying="cannot be empty")
         self.read(json.dumps([answer[2] | {"Session": "adf4238a"}]))
         self.assertIn("a Consul session has locked", self.said)
+
+
+class Folders(Reading):
+    def test_a_key_that_loses_its_lease_gets_a_warning(self):
+        lease = self.lease()
+        for name in ("same", "changed"):
+            self.put(f"svc/{name}", b"up", f"?lease={lease}")
+        self.load(self.kvctl("export", "svc/"))
+        self.assertNotIn("warning", self.said)
+        self.kvctl("watch", "svc/", "--to-dir", "copy", "--once")
+        (self.folder / "copy/changed").write_text("down")
+        for flags in (("--dry-run",), ()):
+            self.assertEqual(self.load("", "copy", "--prefix", "svc/", *flags)["updated"], 2)
+            self.assertRegex(self.said, 'warning: .* off their lease.*: 2, such as "svc/changed"')
+
+    def test_the_list_of_a_synced_folder_within_is_no_key(self):
+        self.put("inner/a", b"1")
+        self.kvctl("watch", "inner/", "--to-dir", "outer/sub", "--once")
+        self.assertEqual(self.read("", "outer"), {"sub/a": "1"})
+        self.assertIn(".cairn-files of synced folders left out: 1", self.said)
 
 
 class Pruning(Transfer):

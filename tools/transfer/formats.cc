@@ -78,6 +78,10 @@ struct FirstObject {
   [[nodiscard]] bool is_etcd_v2_dump() const {
     return has("action") && member("node").start == '{';
   }
+  [[nodiscard]] bool is_count_of_scan() const {
+    return has("count") && has("revision") && members.size() == (has("filtered") ? 3u : 2u);
+  }
+  [[nodiscard]] bool is_refusal() const { return has("code") && has("detail") && has("retryable"); }
   [[nodiscard]] bool is_scan() const {
     if (items.empty()) return member("items").start == '[' && has("next") && has("revision");
     // A long value hides the members behind it.
@@ -101,15 +105,16 @@ Format format_of_list(JsonInput& json) {
 }
 
 Format detect_format(TextInput& input, std::string_view name, SourceReport& report) {
-  if (name.ends_with(".env")) return Format::kEnv;
+  const bool of_env = name.ends_with(".env");
   const bool of_lines = name.ends_with(".jsonl") || name.ends_with(".ndjson");
   TextInput text = TextInput::of(input.ahead(kSampleBytes).substr(0, kSampleBytes));
   JsonInput json(text, JsonInput::Syntax::kWithComments);
   const int start = json.peek();
+  if (of_env && start != '{' && start != '[') return Format::kEnv;
   if (start == JsonInput::kEnd || (of_lines && start != '{')) return Format::kJsonLines;
   if (start == '[') {
     text.skip(1);
-    return format_of_list(json);
+    return of_env && json.peek() != '{' ? Format::kEnv : format_of_list(json);
   }
   if (start != '{')
     return name.ends_with(".json") || name.ends_with(".jsonc") ? Format::kNestedJson : Format::kEnv;
@@ -120,6 +125,13 @@ Format detect_format(TextInput& input, std::string_view name, SourceReport& repo
   if (of_lines || first.has_key() || long_value) return Format::kJsonLines;
   if (first.is_etcd_dump()) return Format::kEtcd;
   if (first.is_scan()) return Format::kScan;
+  if (first.is_count_of_scan())
+    report.warnings.emplace_back(
+        "it looks like the output of kvctl scan --count, which has none of the keys and is read as "
+        "nested JSON. Scan without --count");
+  if (first.is_refusal())
+    report.warnings.emplace_back(
+        "it looks like a node's answer to a request that has failed, and is read as nested JSON");
   if (first.is_etcd_v2_dump())
     report.warnings.emplace_back(
         "it looks like a dump of etcd v2, which is read as nested JSON and not as its keys. "

@@ -98,6 +98,11 @@ class Planner {
     if (turned_into_ttls_ > 0)
       say("keys that had a lease, and get the time that it had left as their ttl: " +
           std::to_string(turned_into_ttls_));
+    if (off_lease_ > 0)
+      say("warning: keys that are taken off their lease, and so no longer go when their owner "
+          "does: " +
+          std::to_string(off_lease_) + ", such as " + in_quotes(first_off_lease_) +
+          ". To spare them, leave them out of the source");
     if (left_out_ > 0)
       say("keys that are kept because they are in .git or can have no file: " +
           std::to_string(left_out_));
@@ -190,6 +195,7 @@ class Planner {
       quotas_.add(record.key, exists ? 0 : 1, growth);
       change.grows = growth > 0;
       if (exists) change.removes = removal(record, *now);
+      if (change.removes == Removal::kLease && ++off_lease_ == 1) first_off_lease_ = record.key;
       if (record.lease != 0 && !moves_leases()) ++turned_into_ttls_;
     }
     change.record = std::move(record);
@@ -219,6 +225,8 @@ class Planner {
   std::uint64_t compared_bytes_ = 0;
   std::uint64_t turned_into_ttls_ = 0;
   std::uint64_t left_out_ = 0;
+  std::uint64_t off_lease_ = 0;
+  std::string first_off_lease_;
   std::optional<std::vector<std::string>> readable_;
 };
 

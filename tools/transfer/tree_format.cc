@@ -47,6 +47,9 @@ class TreeReader {
   void report_to(SourceReport& report) const {
     if (skipped_links_ > 0)
       report.warnings.push_back("symbolic links left out: " + std::to_string(skipped_links_));
+    if (skipped_manifests_ > 0)
+      report.warnings.push_back(std::string(kManifestFile) + " of synced folders left out: " +
+                                std::to_string(skipped_manifests_));
     if (skipped_git_) report.warnings.emplace_back(".git is left out");
   }
 
@@ -59,7 +62,8 @@ class TreeReader {
   void read_entry(int folder, const std::string& name, const std::string& path) {
     skipped_git_ = skipped_git_ || name == ".git";
     if (name == "." || name == ".." || name == ".git") return;
-    if (name == kScratchFile || (path.empty() && name == kManifestFile)) return;
+    if (name == kManifestFile && !path.empty()) ++skipped_manifests_;
+    if (name == kScratchFile || name == kManifestFile) return;
     const std::string shown = in_quotes(path + name);
     struct stat status {};
     const int how = symlinks_ == Symlinks::kFollow ? 0 : AT_SYMLINK_NOFOLLOW;
@@ -84,6 +88,7 @@ class TreeReader {
   const RecordSink& sink_;
   std::vector<std::pair<dev_t, ino_t>> above_;
   std::uint64_t skipped_links_ = 0;
+  std::uint64_t skipped_manifests_ = 0;  // below the root
   bool skipped_git_ = false;
 };
 
