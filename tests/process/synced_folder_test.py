@@ -186,6 +186,65 @@ class Sources(Transfer):
         self.kvctl("del", "other/x")
         self.assertEqual(self.sync("other/"), {})
 
+    def test_another_source_removes_most_files_only_with_a_flag(self):
+        self.load("app/a=1\napp/b=1\napp/db=1\nfew/a=2\nfew/x=2\nfew/y=2\nmost/a=3\nmost/b=3")
+        before = self.sync("app/")
+        for prefix in ("app/d", "few/"):
+            self.assertEqual(self.sync(prefix, status=1), before)
+            self.assertIn("would remove 2 of its 3 files", self.said)
+        self.assertEqual(self.sync("most/"), {"a": b"3", "b": b"3"})
+        self.assertIn("warning: the new source has removed 1 file\n", self.said)
+        self.assertEqual(self.sync("app/d", "--new-source"), {"db": b"1"})
+        self.assertIn("warning: the new source has removed 2 files\n", self.said)
+
+    def test_a_cluster_that_came_back_with_one_key_is_not_followed(self):
+        self.load("alive=1\ncert=1\nkey=1", "--prefix", "back/")
+        before = self.sync("back/")
+        self.node.stop()
+        shutil.rmtree(self.node.data_dir)
+        self.cluster.start()
+        self.put("back/alive", b"2")
+        self.assertEqual(self.sync("back/", status=1), before)
+
+    def test_it_ends_when_its_path_leads_to_another_folder(self):
+        def replace():
+            (self.folder / "copy").rename(self.folder / "old")
+            shutil.copytree(self.folder / "old", self.folder / "copy")
+
+        def repoint():
+            (self.folder / "new").symlink_to("old")
+            (self.folder / "new").replace(self.folder / "link")
+        self.put("moved/a", b"1")
+        (self.folder / "link").symlink_to("copy")
+        for path, change in (("copy", replace), ("link", repoint)):
+            with self.subTest(path=path):
+                watch = self.start("watch", "moved/", "--to-dir", path)
+                await_saying(watch, "in step")
+                change()
+                wait_until(watch.poll, 5, "it ends")
+                self.assertEqual(watch.returncode, 1)
+                self.assertIn(b"was moved, removed or replaced", watch.stderr.read())
+
+    def test_the_last_line_counts_the_keys_that_lack_their_file(self):
+        self.load(lines((f"way/{key}", "v") for key in
+                        ("file/a", "link/a", "folder", "both", "both/a", "no//path")))
+        copy = self.folder / "copy"
+        for name in ("folder", "both"):
+            (copy / name).mkdir(parents=True)
+        (copy / "file").write_text("mine")
+        (copy / "link").symlink_to("folder")
+        self.sync("way/")
+        self.assertIn('warning: "copy/folder" is a folder, so the value', self.said)
+        self.assertEqual(self.said.splitlines()[-1],
+                         "warning: copy is not in step: something else is in the way of 3 keys")
+        shutil.rmtree(copy / "folder")
+        for name in ("file", "link"):
+            (copy / name).unlink()
+        self.assertEqual(self.sync("way/")["folder"], b"v")
+        self.assertNotIn("is a folder", self.said)
+        self.assertEqual(self.said.splitlines()[-1],
+                         "copy is in step, except for 1 key that cannot be a path")
+
     def test_a_folder_of_the_last_release_has_no_source_and_gets_a_warning(self):
         (self.folder / "copy").mkdir()
         (self.folder / "copy/a").write_text("1")

@@ -35,6 +35,10 @@ std::string source_of_watch(const Context& context) {
          "\" of " + (id.empty() ? "an unknown cluster" : "the cluster " + printable(id));
 }
 
+std::string count_of(std::size_t count, const std::string& thing) {
+  return std::to_string(count) + ' ' + thing + (count == 1 ? "" : "s");
+}
+
 }  // namespace
 
 ReadRights::ReadRights(const Context& context)
@@ -80,74 +84,102 @@ bool FolderKeeper::take_hangup() {
 void FolderKeeper::begin_listing() {
   folder_.begin_listing();
   listing_ = true;
-  withheld_ = false;
   source_.clear();
 }
 
 void FolderKeeper::identify_source() {
   if (!source_.empty()) return;
   source_ = source_of_watch(context_);
-  doubted_ = !folder_.source().empty() && folder_.source() != source_ &&
-             !context_.settings.on("new-source") && folder_.has_any_file();
-  if (!doubted_) accept_source();
+  if (folder_.source().empty()) folder_.set_source(source_);
+  doubted_ = folder_.source() != source_ && trusted_ != source_ &&
+             !context_.settings.on("new-source") && folder_.presence().files > 0;
 }
 
-void FolderKeeper::accept_source() {
-  doubted_ = false;
-  if (folder_.source() == source_) return;
-  if (!folder_.source().empty())
-    say(shown_ + " has followed " + printable(folder_.source()) + ", and now follows " +
-        printable(source_));
-  folder_.set_source(source_);
+void FolderKeeper::trust_source_or_fail() {
+  const auto [files, unlisted] = folder_.presence();
+  if (2 * unlisted > files)
+    throw transfer::Failure(shown_ + " follows " + printable(folder_.source()) + ", and " +
+                            printable(source_) + " would remove " + std::to_string(unlisted) +
+                            " of its " + count_of(files, "file") +
+                            ". Nothing was changed; check the prefix and --endpoints, or give "
+                            "--new-source");
+  trusted_ = source_;
 }
 
-FolderKeeper::Outcome FolderKeeper::apply(const KeyChange& change) {
+bool FolderKeeper::apply(const KeyChange& change) {
+  check_path();
   identify_source();
   const bool puts = change.event == "put";
   if (doubted_) {
-    if (!puts || !folder_.has_file(change.key)) {
-      withheld_ = true;
-      return Outcome::kWithheld;
-    }
-    accept_source();
-    if (withheld_) return Outcome::kListAgain;
+    folder_.note_listed(change.key, puts);
+    return false;
   }
   puts ? folder_.put(change.key, change.value) : folder_.remove(change.key);
   if (folder_.owes_command(change.key)) owe(change.key, change.revision, &change.value);
-  return Outcome::kApplied;
+  return true;
 }
 
-void FolderKeeper::finish_listing(const std::string& revision, bool filtered) {
+bool FolderKeeper::finish_listing(const std::string& revision, bool filtered) {
+  check_path();
   identify_source();
-  if (doubted_)
-    throw transfer::Failure(shown_ + " follows " + printable(folder_.source()) + ", and " +
-                            printable(source_) +
-                            " has none of its files. Nothing was changed; check the prefix and "
-                            "--endpoints, or give --new-source to remove them all");
-  constexpr std::size_t kNamedKeysMax = 20;
-  const std::vector<std::string> unlisted = folder_.unlisted_keys();
-  const bool none_listed = unlisted.size() == folder_.files();
-  std::size_t kept = 0;
-  std::string names;
-  for (const std::string& key : unlisted) {
-    // A key that rights hide may still exist, so its file stays.
-    if (!filtered || rights_.is_surely_absent(key))
-      folder_.remove(key);
-    else if (++kept <= kNamedKeysMax)
-      names.append(" ").append(printable(key));
+  if (doubted_) {
+    trust_source_or_fail();
+    return false;
   }
-  if (none_listed && kept == 0 && !unlisted.empty())
-    say("warning: every file of " + shown_ + " was removed, since its key is gone");
+  const std::vector<std::string> stale = remove_unlisted(filtered);
   for (const std::string& key : folder_.keys_owed_a_command())
     if (!debts_.contains(key) || !folder_.has_file(key)) owe(key, revision, nullptr);
   listing_ = false;
   run_due_commands();
-  if (kept > kNamedKeysMax) names += " and " + std::to_string(kept - kNamedKeysMax) + " more";
-  if (kept == 0)
-    say(shown_ + " is in step");
-  else
+  check_path();
+  tell_state(stale);
+  return true;
+}
+
+std::vector<std::string> FolderKeeper::remove_unlisted(bool filtered) {
+  std::vector<std::string> stale;
+  std::size_t removed = 0;
+  for (std::string& key : folder_.unlisted_keys()) {
+    // A key that rights hide may still exist, so its file stays.
+    if (filtered && !rights_.is_surely_absent(key)) {
+      stale.push_back(std::move(key));
+      continue;
+    }
+    folder_.remove(key);
+    ++removed;
+  }
+  trusted_.clear();
+  if (folder_.source() != source_) {
+    say(shown_ + " has followed " + printable(folder_.source()) + ", and now follows " +
+        printable(source_));
+    if (removed > 0) say("warning: the new source has removed " + count_of(removed, "file"));
+    folder_.set_source(source_);
+  } else if (removed > 0 && folder_.files() == 0) {
+    say("warning: every file of " + shown_ + " was removed, since its key is gone");
+  }
+  return stale;
+}
+
+void FolderKeeper::tell_state(const std::vector<std::string>& stale) const {
+  using Lack = transfer::SyncedFolder::Lack;
+  constexpr std::size_t kNamedKeysMax = 20;
+  std::string names;
+  for (std::size_t i = 0; i < std::min(stale.size(), kNamedKeysMax); ++i)
+    names.append(" ").append(printable(stale[i]));
+  if (stale.size() > kNamedKeysMax)
+    names += " and " + std::to_string(stale.size() - kNamedKeysMax) + " more";
+  if (!stale.empty())
     say("warning: " + shown_ +
         " keeps files that may be stale, of keys that you cannot read:" + names);
+  const std::size_t blocked = folder_.keys_with(Lack::kPathTaken);
+  const std::size_t pathless = folder_.keys_with(Lack::kNoPath);
+  if (blocked > 0)
+    say("warning: " + shown_ + " is not in step: something else is in the way of " +
+        count_of(blocked, "key"));
+  else if (stale.empty() && pathless > 0)
+    say(shown_ + " is in step, except for " + count_of(pathless, "key") + " that cannot be a path");
+  else if (stale.empty())
+    say(shown_ + " is in step");
 }
 
 void FolderKeeper::owe(const std::string& key, const std::string& revision,

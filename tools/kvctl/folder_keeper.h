@@ -46,15 +46,13 @@ class FolderKeeper {
   /// Announces a put for each present key.
   void begin_listing();
   [[nodiscard]] bool is_listing() const { return listing_; }
-  /// Removes the files whose keys are gone. `filtered` says that rights have hidden keys.
-  void finish_listing(const std::string& revision, bool filtered);
+  /// Removes the files whose keys are gone. `filtered` says that rights have hidden keys. Returns
+  /// false if the listing was withheld and its source is no mistake, so that another is needed.
+  [[nodiscard]] bool finish_listing(const std::string& revision, bool filtered);
 
-  enum class Outcome {
-    kApplied,
-    kWithheld,   // The source has changed, and may turn out to be a mistake.
-    kListAgain,  // It is no mistake, so the changes that were withheld are needed.
-  };
-  [[nodiscard]] Outcome apply(const KeyChange& change);
+  /// Returns false if it withholds the change, because the source differs and may be a mistake.
+  [[nodiscard]] bool apply(const KeyChange& change);
+  void check_path() const { folder_.check_path(); }
 
   /// Runs the command for each changed file, and again for those where it failed a while ago.
   void run_due_commands();
@@ -68,7 +66,10 @@ class FolderKeeper {
   };
 
   void identify_source();
-  void accept_source();
+  void trust_source_or_fail();
+  /// Returns the keys whose files stay although they were not listed.
+  [[nodiscard]] std::vector<std::string> remove_unlisted(bool filtered);
+  void tell_state(const std::vector<std::string>& stale) const;
   void owe(const std::string& key, const std::string& revision, const std::string* value);
   void make_due(const std::string& key, Debt& debt);
   void forget_value(Debt& debt);
@@ -80,8 +81,8 @@ class FolderKeeper {
   ReadRights rights_;
   bool listing_ = true;
   std::string source_;    // of this listing; empty until its first event
-  bool doubted_ = false;  // It differs from the folder's, and has none of its files so far.
-  bool withheld_ = false;
+  std::string trusted_;   // a changed source whose listing has had the keys of enough files
+  bool doubted_ = false;  // This listing is withheld, and only shows which keys its source has.
   std::map<std::string, Debt> debts_;  // by key
   std::deque<std::string> due_;        // in the order of the changes
   std::size_t held_bytes_ = 0;         // of the debts' values

@@ -149,7 +149,8 @@ class WatchFollower {
       cursor_ = event->id;
       begun_ = true;
       if (!tell_unfinished()) return false;
-      if (progress && folder_ != nullptr && folder_->is_listing()) finish_listing(revision);
+      if (progress && folder_ != nullptr && folder_->is_listing() && !finish_listing(revision))
+        return read_again("the source has changed");
     }
     if (has_folder_in_step() && folder_->rights().is_due() && folder_->rights().refresh())
       return read_again("your rights have changed");
@@ -160,10 +161,7 @@ class WatchFollower {
     for (auto& [event, data] : std::exchange(unfinished_, {})) {
       const KeyChange change{event, json_bytes(data, "key").value_or(""),
                              json_bytes(data, "value").value_or(""), json_text(data, "revision")};
-      using Outcome = FolderKeeper::Outcome;
-      const Outcome outcome = folder_ != nullptr ? folder_->apply(change) : Outcome::kApplied;
-      if (outcome == Outcome::kListAgain) return read_again("the source has changed");
-      if (outcome == Outcome::kWithheld) continue;
+      if (folder_ != nullptr && !folder_->apply(change)) continue;
       if (const int status = tell(change, data); status != kDone) throw WatchEnded(status);
       if (--left_ > 0) continue;
       if (folder_ != nullptr) folder_->run_due_commands();
@@ -176,7 +174,9 @@ class WatchFollower {
 
   /// Does what is due without an event, and returns whether the stream goes on.
   bool attend_folder() {
-    if (folder_ != nullptr && FolderKeeper::take_hangup()) return read_again("SIGHUP has come");
+    if (folder_ == nullptr) return true;
+    folder_->check_path();
+    if (FolderKeeper::take_hangup()) return read_again("SIGHUP has come");
     if (has_folder_in_step()) folder_->run_due_commands();
     return true;
   }
@@ -196,10 +196,10 @@ class WatchFollower {
     return false;
   }
 
-  /// The first progress marks the end of the present items.
-  void finish_listing(const std::string& revision) {
-    folder_->finish_listing(revision, filtered_);
-    if (!context_.settings.on("once")) return;
+  /// The first progress marks the end of the present items. Returns false if they must come again.
+  bool finish_listing(const std::string& revision) {
+    if (!folder_->finish_listing(revision, filtered_)) return false;
+    if (!context_.settings.on("once")) return true;
     if (!folder_->owes_commands()) throw WatchEnded(kDone);
     throw transfer::Failure("the command of --exec has failed; the next run tries it again");
   }
@@ -304,7 +304,7 @@ Verb watch_verb() {
             .flag_only = true},
            switch_flag("once", "with --to-dir: end as soon as the folder is in step"),
            switch_flag("new-source",
-                       "with --to-dir: follow another prefix or cluster even if every file goes"),
+                       "with --to-dir: follow another prefix or cluster even if most files go"),
            {.name = "count",
             .kind = Setting::Kind::kNumber,
             .argument = "N",

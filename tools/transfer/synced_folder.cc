@@ -117,6 +117,15 @@ void SyncedFolder::read_manifest_entry(std::string_view entry) {
     listed_[std::string(entry)] = false;
 }
 
+void SyncedFolder::check_path() const {
+  struct stat named {};
+  struct stat opened {};
+  if (::stat(root_path_.c_str(), &named) != 0 || ::fstat(root_.number(), &opened) != 0 ||
+      named.st_dev != opened.st_dev || named.st_ino != opened.st_ino)
+    throw Failure(in_quotes(root_path_) +
+                  " was moved, removed or replaced; start kvctl again to follow that path");
+}
+
 void SyncedFolder::set_source(const std::string& source) {
   source_ = source;
   rewrite_manifest();
@@ -130,10 +139,19 @@ bool SyncedFolder::has_file(const std::string& key) const {
   return listed_.contains(path_of(key));
 }
 
-bool SyncedFolder::has_any_file() const {
-  return std::ranges::any_of(listed_, [this](const auto& file) {
-    return mode_of_entry(root_.number(), file.first.c_str()) != 0;
-  });
+bool SyncedFolder::has_files_below(const std::string& path) const {
+  const auto below = listed_.lower_bound(path + '/');
+  return below != listed_.end() && below->first.starts_with(path + '/');
+}
+
+SyncedFolder::Presence SyncedFolder::presence() const {
+  Presence found;
+  for (const auto& [path, listed] : listed_) {
+    if (mode_of_entry(root_.number(), path.c_str()) == 0) continue;
+    ++found.files;
+    if (!listed) ++found.unlisted;
+  }
+  return found;
 }
 
 std::optional<std::string> SyncedFolder::content(const std::string& key) {
@@ -174,6 +192,16 @@ std::string SyncedFolder::shown(const std::string& path) const {
 
 void SyncedFolder::begin_listing() {
   for (auto& [path, listed] : listed_) listed = false;
+  lacks_.clear();
+}
+
+void SyncedFolder::note_listed(const std::string& key, bool present) {
+  if (const auto file = listed_.find(path_of(key)); file != listed_.end()) file->second = present;
+}
+
+std::size_t SyncedFolder::keys_with(Lack lack) const {
+  return static_cast<std::size_t>(
+      std::ranges::count_if(lacks_, [lack](const auto& entry) { return entry.second == lack; }));
 }
 
 std::vector<std::string> SyncedFolder::unlisted_keys() const {
@@ -188,16 +216,26 @@ void SyncedFolder::put(const std::string& key, std::string_view value) {
   const std::vector<std::string> parts = safe_path_parts(path);
   if (parts.empty()) {
     say("warning: the key " + in_quotes(key) + " cannot be a path, and gets no file");
+    lacks_[path] = Lack::kNoPath;
     return;
   }
   const std::vector<Descriptor> folders = open_folders(parts, true);
   if (folders.size() < parts.size()) {
     say("warning: the key " + in_quotes(key) + " gets no file, because " +
         shown(first_parts(parts, folders.size())) + " is not a folder");
+    lacks_[path] = Lack::kPathTaken;
     return;
   }
   if (listed_.insert_or_assign(path, true).second) add_to_manifest(path);
   const Descriptor own_folder = open_subfolder(folders.back().number(), parts.back());
+  // The folders above it now hold a key's file, so they stand in nobody's way.
+  for (std::size_t depth = 1; depth <= parts.size(); ++depth)
+    lacks_.erase(first_parts(parts, depth));
+  if (own_folder.is_open() && !has_files_below(path)) {
+    say("warning: " + shown(path) + " is a folder, so the value of the key " + in_quotes(key) +
+        " goes to the file " + kFolderValueFile + " in it");
+    lacks_[path] = Lack::kPathTaken;
+  }
   const int folder = (own_folder.is_open() ? own_folder : folders.back()).number();
   const char* const name = own_folder.is_open() ? kFolderValueFile : parts.back().c_str();
   const Descriptor old = open_regular_file(folder, name);
@@ -241,9 +279,7 @@ void SyncedFolder::turn_file_into_folder(int parent, const std::string& name,
 
 bool SyncedFolder::tidy_folder(int parent, const std::string& name, const std::string& path) {
   if (::unlinkat(parent, name.c_str(), AT_REMOVEDIR) == 0) return true;
-  const auto below = listed_.lower_bound(path + '/');
-  if (!listed_.contains(path) || (below != listed_.end() && below->first.starts_with(path + '/')))
-    return false;
+  if (!listed_.contains(path) || has_files_below(path)) return false;
   const Descriptor folder = open_subfolder(parent, name);
   if (::renameat(folder.number(), kFolderValueFile, root_.number(), kScratchFile) != 0)
     return false;
@@ -258,6 +294,7 @@ bool SyncedFolder::tidy_folder(int parent, const std::string& name, const std::s
 void SyncedFolder::remove(const std::string& key) {
   const std::string path = path_of(key);
   const std::vector<std::string> parts = safe_path_parts(path);
+  lacks_.erase(path);
   if (!parts.empty() && listed_.contains(path)) owe_command(path);
   if (listed_.erase(path) == 0 || parts.empty()) return;
   const std::vector<Descriptor> folders = open_folders(parts, false);

@@ -35,6 +35,10 @@ class SyncedFolder {
   /// With `runs_commands` a key is owed a command from just before its file changes.
   SyncedFolder(const std::string& path, const std::string& prefix, bool runs_commands);
 
+  /// Fails if the path no longer leads to this folder. Its successor is not taken over, because
+  /// whoever makes it may still be copying old files into it.
+  void check_path() const;
+
   /// Says where the files come from, in the caller's words. It is empty if no run has said so.
   [[nodiscard]] const std::string& source() const { return source_; }
   void set_source(const std::string& source);
@@ -42,14 +46,24 @@ class SyncedFolder {
   /// These two count the files that were written, even if somebody has removed them.
   [[nodiscard]] std::size_t files() const { return listed_.size(); }
   [[nodiscard]] bool has_file(const std::string& key) const;
-  /// Says whether any of them is still there.
-  [[nodiscard]] bool has_any_file() const;
+  struct Presence {
+    std::size_t files = 0;     // that were written and are still there
+    std::size_t unlisted = 0;  // those of them that unlisted_keys() names
+  };
+  [[nodiscard]] Presence presence() const;
   [[nodiscard]] std::optional<std::string> content(const std::string& key);
 
   /// Announces a put() for each present key.
   void begin_listing();
   /// Returns the keys that have a file, but have not been put since begin_listing().
   [[nodiscard]] std::vector<std::string> unlisted_keys() const;
+
+  /// Lets a key count as present or absent in this listing, and leaves its file alone.
+  void note_listed(const std::string& key, bool present);
+  /// Why a key has no file at its path.
+  enum class Lack { kNoPath, kPathTaken };
+  /// Counts such keys since begin_listing().
+  [[nodiscard]] std::size_t keys_with(Lack lack) const;
 
   /// Replaces the file atomically. A key that cannot have one is skipped with a warning.
   /// A file that is right already stays untouched, so that nobody reloads it after a restart.
@@ -67,6 +81,7 @@ class SyncedFolder {
   /// else than a folder is there.
   [[nodiscard]] std::vector<Descriptor> open_folders(const std::vector<std::string>& parts,
                                                      bool create);
+  [[nodiscard]] bool has_files_below(const std::string& path) const;
   void turn_file_into_folder(int parent, const std::string& name, const std::string& path);
   /// Removes the folder if it is empty, or turns it back into its own key's file. Returns whether
   /// it is gone.
@@ -88,6 +103,7 @@ class SyncedFolder {
   std::size_t manifest_entries_ = 0;
   std::map<std::string, bool> listed_;  // by the path of each file that was written
   std::set<std::string> owed_;          // paths
+  std::map<std::string, Lack> lacks_;   // by path
 };
 
 }  // namespace cairn::tools::transfer
