@@ -110,6 +110,33 @@ class BenchTest(unittest.TestCase):
             self.assertEqual(process.wait(20 * PATIENCE), 128 + signal.SIGINT)
             self.assertEqual(items(), dict.fromkeys(theirs, "mine"))
 
+    def test_without_a_load_it_cleans_up_only_what_it_inserts(self):
+        with Cluster(1) as cluster:
+            node, = cluster.nodes
+            node.write("b/k000000000000003", "mine")
+            for workload in ("get", "ycsb-d"):
+                self.bench("--endpoints", f"http://{node.host}:{node.http_port}", "--prefix", "b/",
+                           "--keys", "20", "--clients", "2", "--ops", "200", "--warmup", "0",
+                           "--cleanup", "--no-load", "--workload", workload)
+                left = node.ask("GET", "/v1/kv").json()["items"]
+                self.assertEqual([item["key"] for item in left], ["b/k000000000000003"])
+
+    def test_it_cleans_up_after_a_hangup(self):
+        with Cluster(1) as cluster:
+            node, = cluster.nodes
+            process = self.enterContext(subprocess.Popen(
+                [KVBENCH, "--endpoints", f"http://{node.host}:{node.http_port}", "--prefix", "b/",
+                 "--keys", "20", "--clients", "2", "--cleanup", "--duration", "10m"],
+                stderr=subprocess.PIPE, env=self.environment,
+                preexec_fn=lambda: signal.signal(signal.SIGHUP, signal.SIG_DFL)))
+            self.addCleanup(process.kill)
+            wait_until(lambda: node.get("b/k000000000000019").status == 200, 20, "the load")
+            process.send_signal(signal.SIGHUP)
+            self.assertTrue(any(b"cleaning up" in line for line in process.stderr))
+            process.send_signal(signal.SIGHUP)  # as from a shell and then from its terminal
+            self.assertEqual(process.wait(20 * PATIENCE), 128 + signal.SIGHUP)
+            self.assertEqual(node.ask("GET", "/v1/kv").json()["items"], [])
+
     def test_clause_not_met_is_status_1(self):
         self.bench("--cluster", "1", "--keys", "50", "--duration", "500ms", "--warmup", "0",
                    "--slo", "p50<1us", status=1)

@@ -191,6 +191,15 @@ class KvbenchTest(DoorTest):
         self.assertEqual(status, 1)
         self.assertRegex(err, r"error: not met: p99<1us \([0-9.]+ [mu]s\)\n\Z")
 
+    def test_a_failed_step_names_the_clause_that_it_missed(self):
+        status, out, err = run(KVBENCH, "--endpoints", self.door.url, *SMALL[:-2],
+                               "--ramp", "10:30:10/300ms", "--slo", "rate>25")
+        self.assertEqual(status, 1)
+        self.assertIn("the first offers only 10 a second; let --ramp begin higher", err)
+        self.assertRegex(err, r"at 10 a second: not met: .*rate>25 \(")
+        self.assertNotIn("p99", err)
+        self.assertIn(b"no knee: the first step has failed", out)
+
     def test_ramp_finds_the_knee(self):
         report = self.report("--ramp", "50:150:50/300ms", "--slo", "p99<5s,errors=0")
         self.assertEqual([step["offered"] for step in report["ramp"]], [50, 100, 150])

@@ -34,6 +34,10 @@ class Interrupts {
     sigemptyset(&signals_);
     sigaddset(&signals_, SIGINT);
     sigaddset(&signals_, SIGTERM);
+    // Under nohup it stays ignored. A blocked signal would be delivered even so.
+    struct sigaction hangup {};
+    if (::sigaction(SIGHUP, nullptr, &hangup) == 0 && hangup.sa_handler != SIG_IGN)
+      sigaddset(&signals_, SIGHUP);
     ::pthread_sigmask(SIG_BLOCK, &signals_, nullptr);
   }
   ~Interrupts() { end(); }
@@ -49,7 +53,8 @@ class Interrupts {
       const timespec look{0, 100'000'000};
       while (!over_) {
         const int signal = ::sigtimedwait(&signals_, nullptr, &look);
-        if (signal <= 0) continue;
+        // A terminal that closes often sends SIGHUP twice.
+        if (signal <= 0 || (signal == SIGHUP && signal_ != 0)) continue;
         if (cleans_up && signal_.exchange(signal) == 0) {
           say("cleaning up; a second signal ends kvbench at once");
           session.interrupt();

@@ -42,7 +42,7 @@ Lane::Lane(const Work& work, const Phase& phase, std::uint64_t index, std::uint6
     : work_(work),
       phase_(phase),
       left_(share(all_of(work, phase), index, count)),
-      next_in_order_(index),
+      next_in_order_(phase.first_key + index),
       step_(count),
       start_(start),
       stop_(phase.duration == Clock::duration::max() ? Clock::time_point::max()

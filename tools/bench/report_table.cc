@@ -118,7 +118,7 @@ std::string ramp_text(const Report& report) {
                format_latency(static_cast<double>(tally.latency.max())),
                std::to_string(tally.errors), verdict});
   }
-  if (!report.knee) return table.text() + "no knee: the first rate was too much already\n";
+  if (!report.knee) return table.text() + "no knee: the first step has failed\n";
   const std::string rate = fixed(report.ramp[*report.knee].run.offered, 0) + " a second";
   if (report.found_knee()) return table.text() + "knee: " + rate + "\n";
   return table.text() + "no knee found: every rate up to " + rate +

@@ -3,6 +3,7 @@
 #include <sys/random.h>
 
 #include <algorithm>
+#include <array>
 #include <thread>
 
 #include "tools/bench/call_driver.h"
@@ -39,6 +40,32 @@ const char* name_of(Distribution distribution) {
       break;
   }
   return "latest";
+}
+
+/// Says whether it writes to the first --keys keys, and not only to those behind them.
+bool overwrites(const Mix& mix) {
+  return std::ranges::any_of(std::array{Kind::kPut, Kind::kModify, Kind::kTxn, Kind::kGuarded},
+                             [&mix](Kind kind) { return mix.share(kind) > 0; });
+}
+
+std::string outcome_of(const RampStep& step) {
+  const Tally& tally = step.run.tally;
+  if (step.met()) return "p99 " + format_latency(static_cast<double>(tally.latency.quantile(0.99)));
+  std::string failed = step.reached ? "" : "that rate (" + fixed(tally.per_second(), 0) + " done)";
+  for (const ClauseVerdict& clause : step.clauses)
+    if (!clause.met)
+      failed += (failed.empty() ? "" : ", ") + clause.text + " (" + clause.found + ")";
+  return "not met: " + failed;
+}
+
+void warn_of_low_start(const Ramp& ramp, const std::vector<Clause>& clauses) {
+  for (const Clause& clause : clauses) {
+    const bool is_floor =
+        clause.relation == Clause::Relation::kMore || clause.relation == Clause::Relation::kAtLeast;
+    if (clause.what == Clause::What::kRate && is_floor && clause.bound > ramp.rate(0))
+      say("warning: each step must meet " + clause.text + ", but the first offers only " +
+          fixed(ramp.rate(0), 0) + " a second; let --ramp begin higher");
+  }
 }
 
 bool on_loopback(const std::vector<Endpoint>& endpoints) {
@@ -161,8 +188,10 @@ void Session::announce_writes() const {
            key_of(work, work.keys - 1);
   if (work.mix->share(Kind::kInsert) + work.mix->share(Kind::kQueue) > 0)
     keys += " and those that follow";
+  if (!options_.load && !overwrites(*work.mix) && work.mix->share(Kind::kQueue) == 0)
+    keys = "the keys from " + key_of(work, work.keys) + " on";
   if (options_.cleanup)
-    return say("kvbench will overwrite " + keys + ", and delete what it writes");
+    return say("kvbench will overwrite " + keys + ", and delete them at the end");
   say("warning: kvbench will overwrite " + keys + ", and leave what it writes; see " +
       (work.prefix.empty() ? "--prefix and --cleanup" : "--cleanup"));
 }
@@ -173,6 +202,12 @@ std::optional<Trouble> Session::clean_up() {
   phase.what = Phase::What::kCleanup;
   phase.operations = std::max(keys_reached_, next_insert_);
   if (txns_ && keys_reached_ == options_.work.keys) phase.operations = txns_->key_count();
+  if (!options_.load && !overwrites(*options_.work.mix)) phase.first_key = options_.work.keys;
+  if (phase.operations <= phase.first_key) {
+    say("kvbench has written no keys, so it deletes none");
+    return std::nullopt;
+  }
+  phase.operations -= phase.first_key;
   std::string why;
   for (int i = 0; i < kCleanupTries; ++i) {
     if (i > 0) std::this_thread::sleep_for(kCleanupPause);
@@ -295,6 +330,7 @@ std::optional<Trouble> Session::climb() {
   std::erase_if(clauses, [](const Clause& clause) {
     return clause.what == Clause::What::kLinearizable || clause.what == Clause::What::kVerified;
   });
+  warn_of_low_start(ramp, clauses);
   for (std::size_t i = 0; i < ramp.steps(); ++i) {
     Phase phase = options_.phase;
     phase.duration = ramp.hold;
@@ -309,8 +345,7 @@ std::optional<Trouble> Session::climb() {
       step.clauses.push_back(bench::judge(clause, tally, {}));
     }
     const bool met = step.met();
-    say(label + ": p99 " + format_latency(static_cast<double>(tally.latency.quantile(0.99))) +
-        (met ? "" : ", too much"));
+    say(label + ": " + outcome_of(step));
     if (met) report_.knee = i;
     report_.ramp.push_back(std::move(step));
     if (!met) return std::nullopt;

@@ -100,7 +100,7 @@ std::optional<std::string> Session::complaint() const {
       failed += (failed.empty() ? "not met: " : ", ") + verdict.text + " (" + verdict.found + ")";
     }
     if (!failed.empty()) return failed;
-    if (options_.ramp && !report_.knee) return "the first rate of the ramp was too much";
+    if (options_.ramp && !report_.knee) return "the first step of the ramp has failed";
     return std::nullopt;
   }
   std::uint64_t errors = 0;

@@ -78,7 +78,7 @@ struct Phase {
     kMeasure,
     kLoad,     // put each key once, in order
     kVerify,   // get each of `keys` once, or each account
-    kCleanup,  // delete the first `operations` keys
+    kCleanup,  // delete `operations` keys from `first_key` on
   } what = What::kMeasure;
   std::uint64_t operations = UINT64_MAX;
   Clock::duration duration = Clock::duration::max();
@@ -87,6 +87,7 @@ struct Phase {
   std::uint64_t round = 0;         // makes the key choice of repeated phases differ
   std::uint64_t first_insert = 0;  // the first key that no phase before has inserted; 0: none has
   const std::vector<std::uint64_t>* keys = nullptr;
+  std::uint64_t first_key = 0;
 };
 
 /// A key's mod revision and value. The revision is 0 if it is absent.
