@@ -7,8 +7,10 @@
 #include <string>
 #include <system_error>
 #include <utility>
+#include <vector>
 
 #include "cairn/kv/store.h"
+#include "kv/audit/auditor.h"
 #include "kv/cluster/identity/identity.h"
 #include "kv/host/closing_hosts.h"
 #include "kv/host/store_impl.h"
@@ -62,6 +64,16 @@ std::optional<Error> refuse_member(wal::FileSystem& files, const std::string& di
                                          " of a cluster of several nodes");
 }
 
+/// A failing audit log does not hold up the start, since status and metrics must tell of it.
+Result<void> await_start(Store& store) {
+  constexpr std::chrono::milliseconds kStep{50};
+  for (auto left = kAloneReady;; left -= kStep) {
+    Result<void> ready = store.wait_ready(kStep);
+    if (ready || store.not_ready_reasons() == std::vector<std::string>{kAuditObstacle}) return {};
+    if (left <= kStep || ready.error().code != Errc::kTimeout) return ready;
+  }
+}
+
 }  // namespace
 
 Result<Store> Store::open(Options options) {
@@ -102,7 +114,7 @@ Result<Store> StoreAccess::open(Options options, std::shared_ptr<wal::FileSystem
   store.owned_ = store.impl_;
   if (!alone) return store;
   if (auto refused = refuse_member(*files, store.options().data_dir)) return std::move(*refused);
-  if (auto ready = store.wait_ready(kAloneReady); !ready)
+  if (auto ready = await_start(store); !ready)
     return Error(Errc::kIo, "opened, but does not serve: " + ready.error().detail);
   return store;
 }

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cctype>
 #include <cerrno>
 #include <climits>
 #include <cstdint>
@@ -363,13 +364,20 @@ std::optional<std::string> syslog_socket_of(std::string_view log) {
 }
 
 std::string doubt_about_audit_file(const std::string& log) {
-  std::string meant;
-  if (log == "stdout" || log == "STDOUT" || log == "console") meant = "for stdout give -";
-  if (log == "stderr" || log == "STDERR") meant = "for stderr give /dev/stderr";
-  if (log == "journal" || log == "journald") meant = "for the journal give - or syslog";
-  if (log == "off" || log == "none" || log == "false") meant = "to have none, leave it unset";
-  if (meant.empty()) return meant;
   std::error_code unknown;
+  if (syslog_socket_of(log) || log == "-") return "";
+  if (std::filesystem::canonical(log, unknown) == "/dev/null")
+    return "the audit log goes to /dev/null, so nothing is recorded; to have none, leave it unset";
+  std::string word = log;
+  for (char& c : word) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+  std::string meant;
+  if (word == "stdout" || word == "console") meant = "for stdout give -";
+  if (word == "stderr") meant = "for stderr give /dev/stderr";
+  if (word == "syslog" || word == "rsyslog") meant = "for syslog give syslog, in lower case";
+  if (word == "journal" || word == "journald") meant = "for the journal give - or syslog";
+  if (word == "off" || word == "none" || word == "false" || word == "no" || word == "null")
+    meant = "to have none, leave it unset";
+  if (meant.empty()) return meant;
   return "the audit log is the file " + std::filesystem::absolute(log, unknown).string() + "; " +
          meant + ", and for that file ./" + log;
 }

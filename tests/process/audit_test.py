@@ -1,4 +1,5 @@
 """The audit log of real nodes: in a file, on a disk that fills, and at a syslog of our own."""
+import contextlib
 import http.client
 import json
 import os
@@ -212,6 +213,34 @@ class Audit(unittest.TestCase):
                 self.assertEqual(f"is the file {folder}/stdout; for stdout give -"
                                  in node.log_text(), name == "stdout")
         self.assertEqual(os.listdir(folder), ["stdout"])
+
+    def test_a_log_that_most_likely_records_nothing_gets_a_warning(self):
+        for name, says in (("SYSLOG", "for syslog give syslog"), ("Off", "leave it unset"),
+                           ("/dev/null", "nothing is recorded")):
+            with self.subTest(name=name):
+                cluster = Cluster(size=1, flags=["--audit-log", name])
+                node = cluster.nodes[0]
+                program, *flags = node.command()
+                with open(node.log_path, "ab") as log:
+                    node.process = subprocess.Popen([os.path.abspath(program), *flags], stderr=log,
+                                                    cwd=cluster.dir)
+                with cluster:
+                    self.assertIn(says, node.log_text())
+
+    def test_a_lone_node_whose_log_fails_from_the_start_says_so_and_can_be_stopped(self):
+        for name in ("/dev/full", "-"):
+            with self.subTest(name=name), contextlib.ExitStack() as stack:
+                cluster = stack.push(Cluster(size=1))
+                node = cluster.nodes[0]
+                with open(node.log_path, "ab") as log, open("/dev/full", "wb") as full:
+                    node.process = subprocess.Popen(
+                        [node.command()[0], "--data-dir", node.data_dir, "--audit-log", name,
+                         "--http", f"{node.host}:{node.http_port}"], stdout=full, stderr=log)
+                wait_until(lambda: node.reasons() == ["the audit log cannot be written"], 5,
+                           "it says why it is not ready")
+                self.assertEqual(node.metric("cairn_audit_failing"), 1)
+                self.assertEqual(node.put("refused", b"v").status, 503)
+                self.assertEqual(node.stop(), 0)
 
     def test_stdout_may_be_a_socket_or_a_pipe_under_any_of_its_names(self):
         folder = self.enterContext(tempfile.TemporaryDirectory())
