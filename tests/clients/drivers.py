@@ -89,7 +89,9 @@ class AsyncioDriver:
 
     def _call(self, function, *arguments, **options):
         async def call():
-            result = function(*arguments, **options)
+            result = function(*arguments, **{
+                name: each.target if isinstance(each, Handle) else each
+                for name, each in options.items()})
             return await result if inspect.isawaitable(result) else result
         result = asyncio.run_coroutine_threadsafe(call(), self.loop).result()
         is_object = type(result).__name__.startswith("Async") or inspect.isasyncgen(result)

@@ -54,7 +54,33 @@ for (const [meant, call] of Object.entries({
 })) {
   await assert.rejects(async () => call(), new RegExp(`TypeError.*did you mean "${meant}"`));
 }
+
+// Other mistakes are told what to pass.
+for (const [advice, call] of [
+  [/did you mean "wait"/, () => client.lock("free", { timeoutMs: 5 })],
+  [/did you mean "wait"/, () => client.campaign("free", "me", { maxWait: 5 })],
+  [/did you mean "signal"/, async () => (await client.mirror("o/")).waitFor(0, { timeout: 5 })],
+  [/URLs of the nodes first/, () => new Client({ endpoints: [url] })],
+  [/URLs of the nodes first/, () => new Client([undefined])],
+  [/then must be an array/, () => client.txn({ then: { put: "o/k", value: "1" } })],
+  [/when must be an object/, () => client.txn({ when: ["o/k"] })],
+  [/ifRevision is null/, () => client.put("o/k", "1", { ifRevision: null })],
+  [/limit is null/, () => client.list("o/", { limit: null })],
+  [/ttl is null/, () => client.lock("free", { ttl: null })],
+]) {
+  await assert.rejects(async () => call(), { name: "TypeError", message: advice });
+}
 assert.deepEqual([await client.get("o/k"), warnings], [undefined, []]);
+
+// Null means none, where there can be none.
+for (const write of writes) {
+  await client.put("o/k", "1", { ttl: 600 });
+  await write({ ttl: null, lease: null });
+  assert.equal((await client.get("o/k")).ttl, undefined);
+}
+const plain = new Client(url, { token: null, timeoutMs: null });
+const none = { idempotencyKey: null, fence: null, signal: null };
+assert.deepEqual([await plain.add("o/n", 1, none), await plain.add("o/n", 1, none)], [1n, 2n]);
 
 // What only looks like a mistake keeps its meaning, and is told once.
 for (const [told, call] of Object.entries({

@@ -1,6 +1,7 @@
 """The scenarios with both Python clients, and what only Python has."""
 import asyncio
 import gc
+import pathlib
 import ssl
 import unittest
 from datetime import timedelta
@@ -10,7 +11,7 @@ from fork_and_exit import Exiting, Forking
 from lifecycle import Cancelling, OneNode, Reusing
 from scenarios import Scenarios
 from stage import Stage
-from support import Cluster, cairn, url_of, wait_until
+from support import Cluster, SecureCluster, cairn, certificates, url_of, wait_until
 
 
 class Blocking(Scenarios, Stage):
@@ -36,6 +37,50 @@ class Idioms(unittest.TestCase):
             with self.assertRaises(ValueError) as caught:
                 cairn.Client(endpoints, **options).get("k")
             self.assertNotIn("hush", str(caught.exception))
+
+    def test_AnArgumentOfAWrongType_IsToldWhatToPass(self):
+        client, put = self.client, {"put": "typed", "value": ""}
+        for advice, call in (
+                ("timeout is a number", lambda: cairn.Client(self.url, timeout=None)),
+                ("attempt_timeout is a", lambda: cairn.Client(self.url, attempt_timeout="6s")),
+                ("tls is an ssl.SSLContext", lambda: cairn.Client(self.url, tls={"ca": "ca.pem"})),
+                ("endpoints are URLs", lambda: cairn.Client(None)),
+                ("endpoints are URLs", lambda: cairn.Client([("127.0.0.1", 1)])),
+                ("a token is a str", lambda: cairn.Client(self.url, token=b"t").get("typed")),
+                ("then is a list of dicts", lambda: client.txn(then=put)),
+                ("when is a list of dicts", lambda: client.txn(when=None, then=[put])),
+                ("otherwise is a list of dicts", lambda: client.txn(otherwise=[("get", "k")])),
+                ("a lease or its id", lambda: client.put("typed", "", lease="7")),
+                ("if_revision is an int", lambda: client.put("typed", "", if_revision="0")),
+                ("key is a str", lambda: client.put("typed", "", idempotency_key=7)),
+                ("ttl is a number", lambda: client.lease(None)),
+                ("ttl is a number", lambda: client.lock("typed", ttl="10s")),
+                ("wait is a number", lambda: client.lock("typed", wait="1s")),
+                ("timeout is a number", lambda: client.watch("typed").poll("1s"))):
+            with self.subTest(advice):
+                self.assertRaisesRegex(TypeError, advice, call)
+        self.assertTrue(client.txn(when={}, then=iter([{"get": "typed"}])))
+        self.assertIsNone(client.get("typed"))
+
+    def test_APlainFunction_IsRefusedByAsyncio_AndWritesNothing(self):
+        async def story():
+            async with cairn.AsyncClient(self.url) as client:
+                for function in (lambda t: t.put("plain", ""), lambda t: t.get("plain").text):
+                    with self.assertRaisesRegex(TypeError, "async def"):
+                        await client.transact(function)
+                self.assertIsNone(await client.transact(lambda t: t.get("plain")))
+        with self.assertWarnsRegex(RuntimeWarning, "never awaited"):
+            asyncio.run(story())
+
+    def test_Tls_MayBeThePathOfTheAuthority(self):
+        urls = list(map(url_of, self.enterContext(SecureCluster()).nodes))
+        path = certificates.path("ours/ca.pem")
+        for tls in (path, pathlib.Path(path)):
+            with cairn.Client(urls, tls=tls) as client:
+                self.assertIsNone(client.get("k"))
+        with cairn.Client(urls, tls=certificates.path("foreign/ca.pem")) as client:
+            self.assertRaises(cairn.TlsError, client.get, "k")
+        self.assertRaisesRegex(ValueError, "PEM file", cairn.Client, urls, tls=path + ".absent")
 
     def test_Polling_LosesNoEvent_AndAMirrorIsAMapping(self):
         with self.client.watch("poll/") as watch, self.client.mirror("poll/") as mirror:

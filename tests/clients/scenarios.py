@@ -297,7 +297,7 @@ class Watches:
         node = self.enterContext(ScriptedNode(*[(200, progress)] * 100))
         with self.connect(node.url).watch("") as watch:
             self.assertTrue(watch.filtered)
-        node = self.enterContext(ScriptedNode((200, page), *[(200, progress)] * 100))
+        node = self.enterContext(ScriptedNode((404, ""), (200, page), *[(200, progress)] * 100))
         with self.connect(node.url).mirror("") as mirror:
             self.assertTrue(mirror.filtered)
 
@@ -365,6 +365,14 @@ class Coordination:
         self.assertTrue(old.wait_lost() and lease.wait_lost())
         self.fails(cairn.LockLostError, old.close)
         self.fails(cairn.LeaseLostError, lease.close)
+
+    def test_ALock_ServesAsItsFence(self):
+        with self.client.lock("own", ttl=600) as old:
+            self.client.put("k", "old", fence=old)
+        with self.client.lock("own", ttl=600) as new:
+            self.fails(cairn.StaleTokenError, self.client.delete_prefix, "k", fence=old)
+            self.assertEqual(self.client.transact(lambda t: t.get("k"), fence=new).value, b"old")
+        self.assertIn("lock", str(self.fails(TypeError, self.client.get, "k", fence=new.token)))
 
     def test_ALock_HasOneHolder_WhileEveryNodeIsKilled(self):
         done, tokens = threading.Event(), []
@@ -440,6 +448,41 @@ class Security:
         administer("DELETE", "tokens/" + made["tokens"][0]["id"])
         self.fails(cairn.UnauthenticatedError, mirror.wait_for, 2 ** 53 - 1)
         self.fails(cairn.UnauthenticatedError, mirror.get, "shop/k")
+
+    def test_AMirror_FollowsTheRightsOfItsUser(self):
+        node = self.enterContext(Cluster(1, ["--watch-heartbeat", "1s"])).nodes[0]
+        admin = {}
+
+        def administer(method, path, body=None):
+            answer = node.ask(method, "/v1/" + path, body and json.dumps(body), admin)
+            self.assertEqual(answer.status, 200)
+            return answer.json()
+
+        def allow(prefix):
+            administer("PUT", "auth/roles/r", {"grants": [{"prefix": prefix, "rights": ["read"]}]})
+
+        def await_mirror(names, filtered):
+            wait_until(lambda: (sorted(values(mirror)), mirror.filtered) == (names, filtered), 8,
+                       f"the mirror has {names}")
+        for name in ("c/a/1", "c/b/1"):
+            administer("PUT", "kv/" + name, 1)
+        allow("c/a/")
+        administer("PUT", "auth/users/ann", {"roles": ["r"]})
+        token = administer("POST", "auth/tokens", {"user": "ann"})["token"]
+        mirror = self.connect(url_of(node), token=token).mirror("c/")
+        await_mirror(["c/a/1", "c/b/1"], False)
+        admin["Authorization"] = "Bearer " + administer("POST", "auth/init")["token"]
+        administer("PUT", "kv/c/b/1", 2)
+        await_mirror(["c/a/1"], True)
+        allow("c/b/")  # No event tells of this change.
+        await_mirror(["c/b/1"], True)
+        allow("c/a/")  # This one is taken back before the mirror asks.
+        administer("DELETE", "kv/c/b/1")
+        administer("PUT", "kv/c/b/2", 1)
+        allow("c/b/")
+        await_mirror(["c/b/2"], True)
+        allow("c/")
+        await_mirror(["c/a/1", "c/b/2"], False)
 
 
 class Scenarios(Keys, Retries, Transactions, Watches, Coordination, Security):

@@ -3,8 +3,9 @@ import {
   CairnError, ClosedError, OutcomeUnknownError, TlsError, UnavailableError,
 } from "./errors.js";
 import { diagnose, errorOf, parseObject } from "./failures.js";
+import { isArray } from "./options.js";
 import { backoff, now, onAbort, sleep, Slots } from "./timing.js";
-import type { CallOptions, ClientOptions, Data, Fetch } from "./types.js";
+import type { CallOptions, ClientOptions, Data, Fence, Fetch } from "./types.js";
 import { escape } from "./wire.js";
 
 const CALLS_MAX = 64;
@@ -60,8 +61,8 @@ function headerValue(text: string, what: string): string {
 }
 
 /** Returns the idempotency key for all attempts of one write. */
-export function writeKey(given?: string): string {
-  if (given !== undefined) return headerValue(given, "an idempotency key");
+export function writeKey(given?: string | null): string {
+  if (given !== undefined && given !== null) return headerValue(given, "an idempotency key");
   const words = typeof crypto === "undefined" // Node 18 has no global crypto.
     ? [Date.now(), Math.random(), Math.random(), Math.random()]
     : [...crypto.getRandomValues(new Uint32Array(4))];
@@ -74,6 +75,15 @@ function parseEndpoint(text: string): string {
     throw new TypeError("an endpoint is http://HOST:PORT or https://HOST:PORT");
   }
   return new URL(text).href.replace(/\/+$/, "");
+}
+
+function fenceHeader(given: Fence | { readonly fence: Fence }): string {
+  const { name, token } =
+    (typeof given === "object" && "fence" in given ? given.fence : given) as Partial<Fence>;
+  if (name === undefined || token === undefined) {
+    throw new TypeError("fence must be a lock, or an object with its name and token");
+  }
+  return `${escape(name)}=${token}`;
 }
 
 function targetOf(path: string, query: Query): string {
@@ -125,6 +135,10 @@ export class Cluster {
 
   constructor(endpoints: string | readonly string[], options: ClientOptions) {
     const urls = typeof endpoints === "string" ? endpoints.split(",") : endpoints;
+    if (!isArray(urls) || urls.some((url) => typeof url !== "string")) {
+      throw new TypeError("Client() takes the URLs of the nodes first, as an array of strings or " +
+        "separated by commas, and then its options");
+    }
     this.#endpoints = [...new Set(urls.map(parseEndpoint))];
     const schemes = new Set(this.#endpoints.map((url) => url.split(":")[0]));
     if (schemes.size === 0) throw new TypeError("name at least one endpoint");
@@ -134,7 +148,7 @@ export class Cluster {
     if (![this.timeoutMs, this.attemptTimeoutMs].every((ms) => ms > 0 && ms < TIMER_MAX_MS / 2)) {
       throw new RangeError("a timeout must be above 0 and at most 12 days, in milliseconds");
     }
-    this.#token = options.token;
+    this.#token = options.token ?? undefined;
     this.#fetch = options.fetch ?? globalFetch;
   }
 
@@ -306,7 +320,7 @@ export class Cluster {
       headers.Authorization = "Bearer " + headerValue(token.trim(), "a token");
     }
     if (idempotencyKey !== undefined) headers["Idempotency-Key"] = idempotencyKey;
-    if (fence) headers["If-Fence"] = `${escape(fence.name)}=${fence.token}`;
+    if (fence) headers["If-Fence"] = fenceHeader(fence);
     return headers;
   }
 }

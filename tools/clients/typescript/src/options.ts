@@ -26,6 +26,13 @@ const OPTIONS = {
   "leader": ["signal"],
   "observe": ["signal"],
 };
+// Null means none in these. In `ifRevision` or `limit` it is more likely a value that went missing.
+const NULLABLE = [...WRITE, ...LIFETIME, "wait"];
+// A call that ignored one of these would wait without limit.
+const TIME_LIMIT = /timeout|deadline|wait/i;
+const TIME_LIMITED_BY: Partial<Record<keyof typeof OPTIONS, string>> = {
+  lock: "wait", waitFor: "signal",
+};
 const WARNINGS_MAX = 100;
 const warned = new Set<string>();
 
@@ -49,6 +56,11 @@ export function checkValue(name: string, value: unknown): void {
   if (typeof value === "function" || typeof value === "symbol") {
     throw new TypeError(`${name} must not be a ${typeof value}`);
   }
+}
+
+/** Unlike Array.isArray, it keeps the type of the members. */
+export function isArray(value: unknown): boolean {
+  return Array.isArray(value);
 }
 
 export function checkObject(what: string, value: unknown): void {
@@ -79,10 +91,16 @@ export function checkOptions(call: keyof typeof OPTIONS, options: object): void 
   const known = OPTIONS[call];
   for (const [name, value] of Object.entries(options)) {
     if (known.includes(name)) {
-      if (call !== "Client") checkValue(name, value);
+      if (call === "Client") continue;
+      checkValue(name, value);
+      if (value === null && (!NULLABLE.includes(name) || (call === "lock" && name === "ttl"))) {
+        throw new TypeError(`${name} is null: give a value, or leave it out`);
+      }
       continue;
     }
-    const meant = known.find((each) => !(each in options) && isTypo(stemOf(name), stemOf(each)));
+    const limit = TIME_LIMIT.test(name) ? TIME_LIMITED_BY[call] : undefined;
+    const meant = known.find((each) =>
+      !(each in options) && (each === limit || isTypo(stemOf(name), stemOf(each))));
     if (meant) throw new TypeError(`${call}() has no option "${name}": did you mean "${meant}"?`);
     if (value !== undefined) warn(`${call}() ignores "${name}": it takes ${known.join(", ")}`);
   }

@@ -2,7 +2,7 @@
 // moments, and the commit checks them all.
 import { type Cluster, writeKey } from "./cluster.js";
 import { BadRequestError, ClosedError, TooLargeError, TxnConflictError } from "./errors.js";
-import { checkObject, checkOptions, warn } from "./options.js";
+import { checkObject, checkOptions, isArray, warn } from "./options.js";
 import { backoff, sleep } from "./timing.js";
 import type {
   CallOptions, Condition, Data, Lifetime, Operation, OperationResult, Txn, TxnResult, WriteOptions,
@@ -56,6 +56,10 @@ export async function sendTxn(
   // Without its conditions a transaction would do harm, so a misspelt member is not ignored.
   const [misspelt] = Object.keys(unknown);
   if (misspelt) throw new TypeError(`a transaction has when, then and otherwise, not ${misspelt}`);
+  for (const [name, members] of Object.entries({ when, then, otherwise })) {
+    if (!isArray(members)) throw new TypeError(`${name} must be an array, even for one member`);
+    for (const each of members) checkObject(`each member of ${name}`, each);
+  }
   const body = {
     if: when.map(encodeCondition), then: then.map(encodeMembers),
     else: otherwise.map(encodeMembers),

@@ -38,7 +38,8 @@ export interface Abortable {
 }
 
 export interface CallOptions extends Abortable {
-  fence?: Fence;
+  /** A fence, or the lock that has it. */
+  fence?: Fence | { readonly fence: Fence };
 }
 
 export interface ReadOptions extends CallOptions {

@@ -1,6 +1,6 @@
 // Watches, and local copies that follow them.
 import type { Cluster, Query } from "./cluster.js";
-import { ClosedError, CompactedError, UnavailableError } from "./errors.js";
+import { CairnError, ClosedError, CompactedError, UnavailableError } from "./errors.js";
 import { type Batch, follow } from "./events.js";
 import { Listing } from "./listing.js";
 import { checkOptions, warn } from "./options.js";
@@ -8,6 +8,8 @@ import { Resource } from "./resource.js";
 import { backoff, onAbort, sleep, waitAmong } from "./timing.js";
 import type { Abortable, Data, WatchEvent, WatchOptions } from "./types.js";
 import { type Item, toKey } from "./wire.js";
+
+const RIGHTS_CHECK_PAUSE_MS = 5000;
 
 /** Events in revision order, of which none is lost or repeated. Leaving a loop closes it. */
 export class Watch extends Resource implements AsyncIterableIterator<WatchEvent> {
@@ -72,10 +74,34 @@ export class Watch extends Resource implements AsyncIterableIterator<WatchEvent>
   }
 }
 
+/**
+ * Returns what changes whenever the user's rights may have, or undefined without access control.
+ * Comparing the grants would miss a right that was taken and given back between two calls.
+ */
+async function rightsOf(cluster: Cluster, signal: AbortSignal): Promise<string | undefined> {
+  try {
+    const caller = await cluster.ask<{ enabled?: boolean; auth_revision: unknown; users: unknown }>(
+      { method: "GET", path: "/v1/auth/whoami", signal });
+    return caller.enabled ? JSON.stringify([caller.auth_revision, caller.users]) : undefined;
+  } catch (error) {
+    // An old release or a proxy may not serve the route.
+    if (error instanceof CairnError && [403, 404].includes(error.status ?? 0)) return undefined;
+    throw error;
+  }
+}
+
+/** Resolves when the rights are no longer these, and rejects only when the signal aborts. */
+async function changeOf(cluster: Cluster, rights: string, signal: AbortSignal): Promise<void> {
+  do await sleep(RIGHTS_CHECK_PAUSE_MS, signal);
+  // The stream decides which failures end the mirror.
+  while ((await rightsOf(cluster, signal).catch(() => rights)) === rights);
+}
+
 /** A local copy of a prefix. Reading it throws once it has stopped following the cluster. */
 export class Mirror extends Resource implements Iterable<[string, Item]> {
-  /** Whether the server has reported that it left out keys which the user may not read. */
+  /** Whether the copy leaves out keys which the user may not read. */
   filtered = false;
+  #begun = false;
   #revision = 0;
   #items = new Map<string, Item>();
   readonly #waiters = new Set<() => void>();
@@ -145,27 +171,47 @@ export class Mirror extends Resource implements Iterable<[string, Item]> {
   }
 
   async #run(prefix: Data, ready: () => void): Promise<never> {
-    let begun = false;
     for (let loads = 0; ; loads++) {
       if (loads > 0) await sleep(backoff(0, 200, 200), this.signal);
       try {
+        // A change during the load must show later, so the rights are asked for first.
+        const rights = await rightsOf(this.cluster, this.signal);
         if (!(await this.#load(prefix))) continue;
-        const query = { prefix, after: this.#revision };
-        const batches = follow(this.cluster, query, this.signal);
-        for await (const { events, revision, filtered } of batches) {
-          this.filtered ||= filtered;
-          for (const { key, item } of events) {
-            if (item) this.#items.set(key, item);
-            else this.#items.delete(key);
-          }
-          this.#reach(Math.max(this.#revision, revision));
-          if (!begun) ready();
-          begun = true;
-        }
+        await this.#followWhile(rights, prefix, ready);
       } catch (error) {
         const passes = error instanceof CompactedError || error instanceof UnavailableError;
-        if (!begun || !passes) throw error;
+        if (!this.#begun || !passes) throw error;
       }
+    }
+  }
+
+  /**
+   * Applies events, and returns when the rights are no longer these. No event brings the keys that
+   * new rights show, or removes those that they hide.
+   */
+  async #followWhile(rights: string | undefined, prefix: Data, ready: () => void): Promise<void> {
+    const following = new AbortController();
+    const { signal } = following;
+    const stop = () => { following.abort(); };
+    const unlink = onAbort(this.signal, stop);
+    if (rights !== undefined) changeOf(this.cluster, rights, signal).then(stop, stop);
+    try {
+      const batches = follow(this.cluster, { prefix, after: this.#revision }, signal);
+      for await (const { events, revision, filtered } of batches) {
+        if (events.length === 0 && filtered !== this.filtered) return; // Only progress has it.
+        for (const { key, item } of events) {
+          if (item) this.#items.set(key, item);
+          else this.#items.delete(key);
+        }
+        this.#reach(Math.max(this.#revision, revision));
+        if (!this.#begun) ready();
+        this.#begun = true;
+      }
+    } catch (error) {
+      if (!signal.aborted) throw error;
+    } finally {
+      unlink();
+      stop();
     }
   }
 

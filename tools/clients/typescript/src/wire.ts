@@ -94,8 +94,8 @@ export function pathOf(route: "kv" | "locks", name: Data): string {
   return `/v1/${route}/${segment}`;
 }
 
-export function leaseId(lease: Lifetime["lease"]): string | undefined {
-  if (typeof lease !== "object") return lease;
+export function leaseId(lease: Lifetime["lease"] | null): string | undefined {
+  if (typeof lease !== "object" || lease === null) return lease ?? undefined;
   if (!("id" in lease) || !lease.id) throw new TypeError("lease must be a lease or its id");
   return lease.id;
 }

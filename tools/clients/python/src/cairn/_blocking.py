@@ -2,7 +2,6 @@
 
 import functools
 import inspect
-import ssl
 import sys
 import threading
 import time
@@ -10,6 +9,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Generator, Itera
 from typing import Any, Concatenate, Generic, ParamSpec, Self, TypeVar
 
 from ._client import AsyncClient
+from ._cluster import Tls
 from ._errors import ClosedError
 from ._leases import AsyncLease
 from ._listing import AsyncListing
@@ -17,9 +17,9 @@ from ._locks import AsyncLock, AsyncObserver
 from ._resource import Resource
 from ._threads import Background
 from ._transaction import AsyncTransaction, runs
-from ._types import Data, Duration, Event, Fence, Holder, Item
+from ._types import Data, Duration, Event, Fence, Fencing, Holder, Item
 from ._watch import AsyncMirror, AsyncWatch, ItemMapping
-from ._wire import wait_seconds
+from ._wire import fence_of, wait_seconds
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -173,7 +173,7 @@ class Mirror(_Handle[AsyncMirror], ItemMapping):
 
     @property
     def filtered(self) -> bool:
-        """Whether the server has reported that it left out keys which the user may not read."""
+        """Whether the copy leaves out keys which the user may not read."""
         return self._following().filtered
 
     def wait_for(self, revision: int, timeout: Duration | None = None) -> bool:
@@ -282,13 +282,13 @@ class Transaction:
 class Client:
     """A client of one cluster, which threads may share. A time is in seconds, or a timedelta.
 
-    `token` is a token, or a function that returns the current one. `tls` has the authority to
-    trust and the certificate to show. A call tries one node after another for `timeout`, and gives
-    each of them `attempt_timeout` to answer.
+    `token` is a token, or a function that returns the current one. `tls` is the path of the
+    authority to trust, or an SSLContext, which can also show a certificate. A call tries one node
+    after another for `timeout`, and gives each of them `attempt_timeout` to answer.
     """
 
     def __init__(self, endpoints: str | Iterable[str], *,
-                 token: str | Callable[[], str] | None = None, tls: ssl.SSLContext | None = None,
+                 token: str | Callable[[], str] | None = None, tls: Tls | None = None,
                  timeout: Duration = 30, attempt_timeout: Duration = 6) -> None:
         self._inner = AsyncClient(endpoints, token=token, tls=tls, timeout=timeout,
                                   attempt_timeout=attempt_timeout)
@@ -325,12 +325,12 @@ class Client:
         return _Observer(AsyncObserver(self._inner._cluster, name))
 
     def transact(self, function: Callable[[Transaction], T], *, attempts: int = 100,
-                 fence: Fence | None = None) -> T:
+                 fence: Fencing | None = None) -> T:
         """Runs the function, commits its writes, and returns its result. After a conflict it runs
         again, so it should have no other effects. If it raises, nothing is written."""
         if inspect.iscoroutinefunction(function):
             raise TypeError("an async function needs AsyncClient.transact()")
-        each_run = runs(self._inner._cluster, fence, attempts)
+        each_run = runs(self._inner._cluster, fence_of(fence), attempts)
         while True:
             transaction, pause = next(each_run)
             try:

@@ -1,39 +1,56 @@
 """The client for asyncio."""
 
 import asyncio
-import ssl
+import inspect
 from collections.abc import AsyncGenerator, Awaitable, Callable, Iterable, Sequence
+from numbers import Integral
 from typing import Any, Self, TypeVar
 
 from ._arrow import to_arrow
-from ._cluster import Cluster, Request, write_key
+from ._cluster import Cluster, Request, Tls, write_key
 from ._errors import CairnError
 from ._leases import AsyncLease
 from ._listing import AsyncListing
 from ._locks import AsyncLock, AsyncObserver, holder_of
 from ._transaction import AsyncTransaction, runs, send_txn
-from ._types import (Condition, Consistency, Count, Data, DeleteResult, Duration, Fence,
+from ._types import (Condition, Consistency, Count, Data, DeleteResult, Duration, Fencing,
                      HasLeaseId, Holder, Item, Operation, PutResult, TxnResult)
 from ._watch import AsyncMirror, AsyncWatch
-from ._wire import escape, item_of, lease_id, optional_item, to_bytes
+from ._wire import escape, fence_of, item_of, lease_id, optional_item, to_bytes
 
 T = TypeVar("T")
 
 
 def _if_match(revision: int | None) -> dict[str, str]:
+    if revision is not None and not isinstance(revision, Integral):
+        raise TypeError(f"if_revision is an int, not {type(revision).__name__}")
     return {} if revision is None else {"If-Match": f'"{revision:d}"'}
+
+
+def _begin(function: Callable[[AsyncTransaction], Awaitable[T]],
+           transaction: AsyncTransaction) -> Awaitable[T]:
+    """A plain function would take its reads, which it cannot await, for their results."""
+    refusal = TypeError("AsyncClient.transact() takes an `async def` function of one argument, "
+                        "which awaits its reads")
+    try:
+        running = function(transaction)
+    except (AttributeError, TypeError) as cause:
+        raise refusal from cause
+    if not inspect.isawaitable(running):
+        raise refusal
+    return running
 
 
 class AsyncClient:
     """A client of one cluster, for one event loop. A time is in seconds, or a timedelta.
 
-    `token` is a token, or a function that returns the current one. `tls` has the authority to
-    trust and the certificate to show. A call tries one node after another for `timeout`, and gives
-    each of them `attempt_timeout` to answer.
+    `token` is a token, or a function that returns the current one. `tls` is the path of the
+    authority to trust, or an SSLContext, which can also show a certificate. A call tries one node
+    after another for `timeout`, and gives each of them `attempt_timeout` to answer.
     """
 
     def __init__(self, endpoints: str | Iterable[str], *,
-                 token: str | Callable[[], str] | None = None, tls: ssl.SSLContext | None = None,
+                 token: str | Callable[[], str] | None = None, tls: Tls | None = None,
                  timeout: Duration = 30, attempt_timeout: Duration = 6) -> None:
         self._cluster = Cluster(endpoints, token, tls, timeout, attempt_timeout)
 
@@ -48,16 +65,16 @@ class AsyncClient:
         await self._cluster.close()
 
     def _read(self, path: str, query: dict[str, Any], consistency: Consistency | None,
-              max_age: Duration | None, revision: int | None, fence: Fence | None) -> Request:
+              max_age: Duration | None, revision: int | None, fence: Fencing | None) -> Request:
         query = {**query, "consistency": consistency, "max_age": max_age, "revision": revision}
-        request = Request("GET", path, query, fence=fence)
+        request = Request("GET", path, query, fence=fence_of(fence))
         if consistency == "causal" and self._cluster.newest_revision:
             request.headers["Cairn-Min-Revision"] = str(self._cluster.newest_revision)
         return request
 
     async def get(self, key: Data, *, consistency: Consistency | None = None,
                   max_age: Duration | None = None, revision: int | None = None,
-                  fence: Fence | None = None) -> Item | None:
+                  fence: Fencing | None = None) -> Item | None:
         """Returns the item, or None if the key does not exist. `revision` reads the past."""
         request = self._read("/v1/kv/" + escape(key), {}, consistency, max_age, revision, fence)
         try:
@@ -69,29 +86,29 @@ class AsyncClient:
 
     async def put(self, key: Data, value: Data, *, ttl: Duration | None = None,
                   lease: int | HasLeaseId | None = None, if_revision: int | None = None,
-                  prev: bool = False, fence: Fence | None = None,
+                  prev: bool = False, fence: Fencing | None = None,
                   idempotency_key: str | None = None) -> PutResult:
         """Stores the value. `if_revision` is the mod revision that the key must have, or 0 if it
         must not exist. `prev` also returns the item that was replaced."""
         answer = await self._cluster.ask(Request(
             "PUT", "/v1/kv/" + escape(key), {"ttl": ttl, "lease": lease_id(lease), "prev": prev},
-            to_bytes(value), _if_match(if_revision), fence, write_key(idempotency_key)))
+            to_bytes(value), _if_match(if_revision), fence_of(fence), write_key(idempotency_key)))
         return PutResult(answer["revision"], int(answer["version"]), answer["created"],
                          optional_item(answer.get("prev")))
 
     async def delete(self, key: Data, *, if_revision: int | None = None, prev: bool = False,
-                     fence: Fence | None = None,
+                     fence: Fencing | None = None,
                      idempotency_key: str | None = None) -> DeleteResult:
         """Deletes the key if it exists."""
         answer = await self._cluster.ask(Request(
-            "DELETE", "/v1/kv/" + escape(key), {"prev": prev}, b"", _if_match(if_revision), fence,
-            write_key(idempotency_key)))
+            "DELETE", "/v1/kv/" + escape(key), {"prev": prev}, b"", _if_match(if_revision),
+            fence_of(fence), write_key(idempotency_key)))
         return DeleteResult(answer["revision"], bool(answer["deleted"]),
                             optional_item(answer.get("prev")))
 
-    async def delete_prefix(self, prefix: Data, *, fence: Fence | None = None) -> int:
+    async def delete_prefix(self, prefix: Data, *, fence: Fencing | None = None) -> int:
         """Deletes all keys with the prefix, in steps, and returns their number."""
-        deleted, query = 0, {"prefix": to_bytes(prefix)}
+        deleted, query, fence = 0, {"prefix": to_bytes(prefix)}, fence_of(fence)
         while True:
             try:
                 step = await self._cluster.ask(
@@ -106,7 +123,7 @@ class AsyncClient:
             query["cursor"] = step["next"]
 
     async def add(self, key: Data, by: int = 1, *, ttl: Duration | None = None,
-                  lease: int | HasLeaseId | None = None, fence: Fence | None = None,
+                  lease: int | HasLeaseId | None = None, fence: Fencing | None = None,
                   idempotency_key: str | None = None) -> int:
         """Adds to a decimal number, and returns the sum. A key that does not exist counts as 0."""
         operation: Operation = {"add": key, "by": by}
@@ -121,7 +138,7 @@ class AsyncClient:
              end: Data | None = None, limit: int | None = None, reverse: bool = False,
              keys_only: bool = False, page_size: int = 1000,
              consistency: Consistency | None = None, max_age: Duration | None = None,
-             revision: int | None = None, fence: Fence | None = None) -> AsyncListing:
+             revision: int | None = None, fence: Fencing | None = None) -> AsyncListing:
         """Iterates over a prefix, or from `start` up to but not including `end`. With `keys_only`
         the values are empty."""
         query = {"prefix": prefix, "start": start, "end": end, "reverse": reverse,
@@ -131,7 +148,7 @@ class AsyncClient:
 
     async def count(self, prefix: Data = "", *, consistency: Consistency | None = None,
                     max_age: Duration | None = None, revision: int | None = None,
-                    fence: Fence | None = None) -> Count:
+                    fence: Fencing | None = None) -> Count:
         """Returns the number of keys with the prefix."""
         answer = await self._cluster.ask(self._read(
             "/v1/kv", {"prefix": prefix, "count_only": True}, consistency, max_age, revision,
@@ -147,20 +164,21 @@ class AsyncClient:
         return await to_arrow(self._cluster, prefix, columns, revision, allow_partial)
 
     async def txn(self, *, when: Iterable[Condition] = (), then: Iterable[Operation] = (),
-                  otherwise: Iterable[Operation] = (), fence: Fence | None = None,
+                  otherwise: Iterable[Operation] = (), fence: Fencing | None = None,
                   idempotency_key: str | None = None) -> TxnResult:
         """Runs `then` if all conditions hold and `otherwise` if not, in one round trip."""
-        return await send_txn(self._cluster, when, then, otherwise, fence, idempotency_key)
+        return await send_txn(self._cluster, when, then, otherwise, fence_of(fence),
+                              idempotency_key)
 
     async def transact(self, function: Callable[[AsyncTransaction], Awaitable[T]], *,
-                       attempts: int = 100, fence: Fence | None = None) -> T:
+                       attempts: int = 100, fence: Fencing | None = None) -> T:
         """Runs the function, commits its writes, and returns its result. After a conflict it runs
         again, so it should have no other effects. If it raises, nothing is written."""
-        each_run = runs(self._cluster, fence, attempts)
+        each_run = runs(self._cluster, fence_of(fence), attempts)
         while True:
             transaction, pause = next(each_run)
             try:
-                result = await function(transaction)
+                result = await _begin(function, transaction)
             except Exception:
                 if not transaction._conflicted:
                     raise

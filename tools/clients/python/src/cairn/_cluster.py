@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import json
+import os
 import random
 import re
 import ssl
@@ -12,15 +13,16 @@ from collections.abc import Awaitable, Callable, Coroutine, Iterable
 from dataclasses import dataclass, field
 from datetime import timedelta
 from time import monotonic
-from typing import Any, TypeVar
+from typing import Any, TypeVar, cast
 
 from ._errors import (CairnError, ClosedError, OutcomeUnknownError, TlsError, UnavailableError,
                       error_of)
 from ._http import Connection, Endpoint
 from ._types import Duration, Fence
-from ._wire import Json, escape, seconds
+from ._wire import Json, checked_seconds, escape, seconds
 
 T = TypeVar("T")
+Tls = ssl.SSLContext | str | os.PathLike[str]
 _CALLS_MAX = 64
 # The store gives these refusals after it has looked up the idempotency key, so they also settle
 # what became of earlier attempts.
@@ -74,9 +76,31 @@ def backoff(failures: int, first: float, longest: float) -> float:
 
 
 def _header_value(text: str, what: str) -> str:
+    if not isinstance(text, str):
+        raise TypeError(f"{what} is a str, not {type(text).__name__}")
     if not re.fullmatch(r"[!-~]+", text):
         raise ValueError(f"{what} must consist of visible ASCII characters")
     return text
+
+
+def _endpoints_of(given: str | Iterable[str]) -> list[Endpoint]:
+    parts = given.split(",") if isinstance(given, str) else given
+    urls = list(parts) if isinstance(parts, Iterable) else None
+    if urls is None or not all(isinstance(url, str) for url in urls):
+        raise TypeError("endpoints are URLs, in a list of str or in one str with commas")
+    return [Endpoint(url) for url in urls]
+
+
+def _context_of(tls: Tls | bool | None) -> ssl.SSLContext | None:
+    if not tls or tls is True or hasattr(tls, "wrap_bio"):  # asyncio takes True for the defaults.
+        return cast(ssl.SSLContext | None, tls)
+    if not isinstance(tls, (str, os.PathLike)):
+        raise TypeError("tls is an ssl.SSLContext, or the path of the authority's certificate")
+    try:
+        return ssl.create_default_context(cafile=os.fspath(tls))
+    except OSError as cause:
+        # The message does not repeat the path, which may be the text of a key.
+        raise ValueError(f"tls must name the authority's PEM file: {cause}") from None
 
 
 def _parameter(value: Any) -> str:
@@ -107,10 +131,11 @@ class _Call:
 
 class Cluster:
     def __init__(self, endpoints: str | Iterable[str], token: str | Callable[[], str] | None,
-                 tls: ssl.SSLContext | None, timeout: Duration, attempt_timeout: Duration) -> None:
-        timeout, attempt_timeout = seconds(timeout), seconds(attempt_timeout)
-        urls = endpoints.split(",") if isinstance(endpoints, str) else endpoints
-        self._endpoints = [Endpoint(url) for url in urls]
+                 tls: Tls | None, timeout: Duration, attempt_timeout: Duration) -> None:
+        timeout = checked_seconds("timeout", timeout)
+        attempt_timeout = checked_seconds("attempt_timeout", attempt_timeout)
+        tls = _context_of(tls)
+        self._endpoints = _endpoints_of(endpoints)
         if not self._endpoints:
             raise ValueError("name at least one endpoint, such as http://localhost:8001")
         secure = [endpoint.secure for endpoint in self._endpoints]
@@ -323,7 +348,8 @@ class Cluster:
         headers = dict(request.headers)
         if self._token is not None:
             token = self._token() if callable(self._token) else self._token
-            headers["Authorization"] = "Bearer " + _header_value(token.strip(), "a token")
+            token = token.strip() if isinstance(token, str) else token
+            headers["Authorization"] = "Bearer " + _header_value(token, "a token")
         if request.idempotency_key is not None:
             headers["Idempotency-Key"] = request.idempotency_key
         if request.fence is not None:

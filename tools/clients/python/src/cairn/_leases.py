@@ -12,7 +12,7 @@ from ._cluster import Cluster, Request, write_key
 from ._errors import CairnError, LeaseLostError, LockHeldError, LockLostError
 from ._resource import Resource
 from ._types import Data, Duration
-from ._wire import Json, encode_members, escape, seconds
+from ._wire import Json, checked_seconds, encode_members, escape
 
 WAIT_MAX = 24 * 3600  # The server takes no longer wait in one request.
 _CLOCK_MARGIN = 0.999  # The leader's clock may run slightly faster than ours.
@@ -24,7 +24,7 @@ class Renewed(Resource):
 
     def __init__(self, cluster: Cluster, ttl: Duration) -> None:
         super().__init__(cluster)
-        self.ttl = seconds(ttl)
+        self.ttl = checked_seconds("ttl", ttl)
         self._unanswered: Request | None = None  # a request for a grant
         self._renewal: Request | None = None  # set by the grant
         self._valid_until = 0.0

@@ -12,7 +12,7 @@ from ._cluster import Cluster, Request
 from ._errors import LockHeldError, LockLostError
 from ._leases import WAIT_MAX, LockGrant
 from ._types import Data, Duration, Fence, Holder
-from ._wire import Json, bytes_of, escape, seconds, to_bytes
+from ._wire import Json, bytes_of, checked_seconds, escape, to_bytes
 
 
 class AsyncLock:
@@ -21,10 +21,10 @@ class AsyncLock:
 
     def __init__(self, cluster: Cluster, name: Data, value: Data, ttl: Duration,
                  wait: Duration | None) -> None:
-        self._wait = math.inf if wait is None else seconds(wait)
+        self._wait = math.inf if wait is None else checked_seconds("wait", wait)
         if not self._wait >= 0:
             raise ValueError("wait is a number of seconds, or None to wait without limit")
-        self.ttl = seconds(ttl)
+        self.ttl = checked_seconds("ttl", ttl)
         self._cluster = cluster
         self._name = name
         self._value = to_bytes(value)

@@ -5,7 +5,8 @@ import asyncio
 import json
 import re
 import warnings
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
+from typing import TypeVar
 
 from ._cluster import Cluster, Request, backoff, write_key
 from ._errors import BadRequestError, ClosedError, TooLargeError, TxnConflictError
@@ -15,6 +16,14 @@ from ._wire import Json, encode_members, lease_id, seconds, to_bytes, to_key, tx
 # The server visits at most 10,000 keys in a transaction, and a list is guarded by two conditions.
 _LIST_MAX = 5000
 Items = list[Item]
+M = TypeVar("M", Condition, Operation)
+
+
+def _dicts(name: str, given: Iterable[M]) -> list[M]:
+    dicts = list(given) if isinstance(given, Iterable) else None
+    if dicts is None or not all(isinstance(each, Mapping) for each in dicts):
+        raise TypeError(f"{name} is a list of dicts, even for one: {name}=[{{...}}]")
+    return dicts
 
 
 def _encode_condition(condition: Condition) -> Json:
@@ -29,8 +38,9 @@ def _encode_condition(condition: Condition) -> Json:
 async def send_txn(cluster: Cluster, when: Iterable[Condition], then: Iterable[Operation],
                    otherwise: Iterable[Operation], fence: Fence | None,
                    idempotency_key: str | None = None) -> TxnResult:
-    body = {"if": list(map(_encode_condition, when)), "then": list(map(encode_members, then)),
-            "else": list(map(encode_members, otherwise))}
+    body = {"if": list(map(_encode_condition, _dicts("when", when))),
+            "then": list(map(encode_members, _dicts("then", then))),
+            "else": list(map(encode_members, _dicts("otherwise", otherwise)))}
     # Without an idempotency key, a transaction that only reads needs no log entry.
     writes = any("get_base64" not in each and "list_base64" not in each
                  for each in body["then"] + body["else"])

@@ -56,6 +56,15 @@ class Fence(NamedTuple):
     token: int
 
 
+class HasFence(Protocol):
+    @property
+    def fence(self) -> Fence: ...
+
+
+Fencing = Fence | HasFence
+"""A fence, or a lock, which stands for the fence that it has when the call begins."""
+
+
 @dataclass(frozen=True)
 class Event:
     type: Literal["put", "delete"]

@@ -6,13 +6,13 @@ import json
 import threading
 from collections import deque
 from collections.abc import Awaitable, Callable, ItemsView, Iterator, Mapping, ValuesView
-from contextlib import AbstractContextManager
+from contextlib import AbstractContextManager, suppress
 from dataclasses import dataclass
 from time import monotonic
 from typing import Any, Self
 
 from ._cluster import Cluster, Request, backoff
-from ._errors import ClosedError, CompactedError, UnavailableError
+from ._errors import CairnError, ClosedError, CompactedError, UnavailableError
 from ._listing import AsyncListing
 from ._resource import Resource
 from ._types import Data, Duration, Event, Item
@@ -20,6 +20,7 @@ from ._wire import bytes_of, item_of, optional_item, to_key
 
 _SILENCE_MAX = 60  # An idle stream has a comment every 15 seconds by default.
 _EVENTS_AHEAD_MAX = 256
+_RIGHTS_CHECK_PAUSE = 5
 
 
 @dataclass
@@ -188,6 +189,22 @@ class ItemMapping(Mapping[str, Item]):
         return self.snapshot().values()
 
 
+class _RightsChanged(Exception):
+    """No event brings the keys that new rights show, or removes those that they hide."""
+
+
+async def _rights(cluster: Cluster) -> object:
+    """Returns what changes whenever the user's rights may have, or None without access control.
+    Comparing the grants would miss a right that was taken and given back between two calls."""
+    try:
+        caller = await cluster.ask(Request("GET", "/v1/auth/whoami"))
+    except CairnError as error:
+        if error.status in (403, 404):  # An old release or a proxy may not serve the route.
+            return None
+        raise
+    return (caller["auth_revision"], caller.get("users")) if caller.get("enabled") else None
+
+
 class AsyncMirror(Resource, ItemMapping):
     """A local copy of a prefix. Reading it raises once it has stopped following the cluster."""
 
@@ -196,7 +213,7 @@ class AsyncMirror(Resource, ItemMapping):
         self.revision = 0
         """The copy shows the prefix as it was at this revision."""
         self.filtered = False
-        """Whether the server has reported that it left out keys which the user may not read."""
+        """Whether the copy leaves out keys which the user may not read."""
         self._prefix = prefix
         self._items: dict[str, Item] = {}
         self._mutex = threading.Lock()  # The blocking client reads from other threads.
@@ -204,13 +221,31 @@ class AsyncMirror(Resource, ItemMapping):
     async def _run(self) -> None:
         while True:
             try:
+                rights = await _rights(self._cluster)  # A change during the load must show later.
                 if await self._load():
-                    query = {"prefix": self._prefix, "after": self.revision}
-                    await _follow(self._cluster, query, self._apply)
+                    await self._follow_while(rights)
             except (CompactedError, UnavailableError):
                 if not self._ready:
                     raise
             await asyncio.sleep(backoff(0, 0.2, 0.2))
+
+    async def _follow_while(self, rights: object) -> None:
+        """Applies events, and returns when the rights are no longer these."""
+        query = {"prefix": self._prefix, "after": self.revision}
+        with suppress(TimeoutError, _RightsChanged):
+            async with asyncio.timeout(None) as following:
+                checks = asyncio.create_task(self._check_rights(rights, following))
+                try:
+                    await _follow(self._cluster, query, self._apply)
+                finally:
+                    checks.cancel()
+
+    async def _check_rights(self, rights: object, following: asyncio.Timeout) -> None:
+        while rights is not None:
+            await asyncio.sleep(_RIGHTS_CHECK_PAUSE)
+            with suppress(Exception):  # The stream decides which failures end the mirror.
+                if await _rights(self._cluster) != rights:
+                    return following.reschedule(0)
 
     async def _load(self) -> bool:
         """Returns False if the pages were not all of one moment."""
@@ -229,6 +264,8 @@ class AsyncMirror(Resource, ItemMapping):
         return True
 
     async def _apply(self, batch: _Batch) -> None:
+        if not batch.events and batch.filtered != self.filtered:  # Only progress has the flag.
+            raise _RightsChanged
         with self._mutex:
             for event in batch.events:
                 if event.item:
@@ -236,7 +273,6 @@ class AsyncMirror(Resource, ItemMapping):
                 else:
                     self._items.pop(event.key, None)
             self.revision = max(self.revision, batch.revision)
-            self.filtered |= batch.filtered
         self._ready = True
         self._notify()
 

@@ -4,10 +4,11 @@ import base64
 import math
 from collections.abc import Mapping
 from datetime import timedelta
+from numbers import Real
 from typing import Any
 from urllib.parse import quote
 
-from ._types import Data, Duration, HasLeaseId, Item, OperationResult, TxnResult
+from ._types import Data, Duration, Fence, Fencing, HasLeaseId, Item, OperationResult, TxnResult
 
 Json = dict[str, Any]
 _DATA_MEMBERS = {"key", "prefix", "start", "end", "value", "put", "delete", "get", "list", "add",
@@ -36,15 +37,36 @@ def seconds(time: Duration) -> float:
     return time.total_seconds() if isinstance(time, timedelta) else time
 
 
+def checked_seconds(name: str, time: Duration) -> float:
+    """For a time that the client itself counts with. The server checks the others."""
+    if not isinstance(time, (Real, timedelta)):
+        raise TypeError(f"{name} is a number of seconds or a timedelta, not {type(time).__name__}")
+    return seconds(time)
+
+
 def wait_seconds(time: Duration | None) -> float | None:
     """Returns None for a wait without limit."""
-    if time is not None and math.isnan(seconds(time)):
+    if time is not None and math.isnan(checked_seconds("timeout", time)):
         raise ValueError("a time to wait is a number of seconds, a timedelta or None, but not NaN")
     return None if time is None or time == math.inf else seconds(time)
 
 
 def lease_id(lease: int | HasLeaseId | None) -> int | None:
-    return lease if lease is None or isinstance(lease, int) else lease.id
+    if lease is None or isinstance(lease, int):
+        return lease
+    if not hasattr(lease, "id"):
+        raise TypeError(f"lease is a lease or its id as an int, not {type(lease).__name__}")
+    return lease.id
+
+
+def fence_of(fencing: Fencing | None) -> Fence | None:
+    """Call it once for all requests of a call: a lock that is entered again has a newer token."""
+    fence: Any = getattr(fencing, "fence", fencing)
+    if fence is None:
+        return None
+    if not (hasattr(fence, "name") and hasattr(fence, "token")):
+        raise TypeError(f"fence is a lock or a Fence(name, token), not {type(fence).__name__}")
+    return Fence(fence.name, fence.token)
 
 
 def encode_members(members: Mapping[str, Any]) -> Json:
