@@ -1,8 +1,19 @@
-# What keeps a build short: batches of sources, precompiled headers, and no optimisation of code
+# What keeps a build short: batches of sources, precompiled headers, and little optimisation of code
 # whose speed does not matter. docs/building.md has the reasons and the figures.
 
+cmake_host_system_information(RESULT cairn_mebibytes QUERY TOTAL_PHYSICAL_MEMORY)
+cmake_host_system_information(RESULT cairn_cores QUERY NUMBER_OF_LOGICAL_CORES)
+math(EXPR cairn_mebibytes_a_core "${cairn_mebibytes} / ${cairn_cores}")
+
+# Each batch reads and instantiates the common headers again, so large ones cost the least processor
+# time. But they need more memory, and would leave many cores idle.
+set(cairn_batch_size 32)
+if(cairn_cores LESS_EQUAL 4 AND cairn_mebibytes_a_core GREATER 6000)
+  set(cairn_batch_size 128)
+endif()
 option(CAIRN_BATCHES "Compile several sources of a target as one" ON)
-set(CAIRN_BATCH_SIZE 32 CACHE STRING "The most sources in one batch")
+set(CAIRN_BATCH_SIZE ${cairn_batch_size} CACHE STRING "The most sources in one batch")
+option(CAIRN_LIGHT_COLD_CODE "In a plain release build, compile rarely run code with -Og" ON)
 # It is off unless a preset turns it on, because ccache must be told to accept such headers.
 option(CAIRN_PRECOMPILE "Precompile the headers of the standard library, Boost and GoogleTest" OFF)
 
@@ -30,10 +41,7 @@ endif()
 
 # gcc's garbage collector walks the whole precompiled header each time. Where there are 2 GiB for
 # each core, it need not run before 1 GiB is used.
-cmake_host_system_information(RESULT cairn_mebibytes QUERY TOTAL_PHYSICAL_MEMORY)
-cmake_host_system_information(RESULT cairn_cores QUERY NUMBER_OF_LOGICAL_CORES)
-math(EXPR cairn_mebibytes_wanted "${cairn_cores} * 2048")
-if(CAIRN_PRECOMPILE AND cairn_mebibytes GREATER cairn_mebibytes_wanted)
+if(CAIRN_PRECOMPILE AND cairn_mebibytes_a_core GREATER 2048)
   add_compile_options($<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=1048576>)
 endif()
 
@@ -45,6 +53,21 @@ add_compile_options($<$<CXX_COMPILER_ID:GNU>:--param=max-inline-recursive-depth-
 if(PROJECT_IS_TOP_LEVEL AND CMAKE_EXE_LINKER_FLAGS MATCHES "mold")
   string(REPLACE "<OBJECTS> -o <TARGET> <LINK_LIBRARIES>" "<LINK_LIBRARIES> <OBJECTS> -o <TARGET>"
                  CMAKE_CXX_LINK_EXECUTABLE "${CMAKE_CXX_LINK_EXECUTABLE}")
+endif()
+
+# The level of optimisation is ours to choose if the build type is none or Release, nobody has given
+# flags for it, and no tool needs all code to be compiled alike.
+get_directory_property(cairn_inherited_options COMPILE_OPTIONS)
+string(STRIP "${CMAKE_CXX_FLAGS_RELEASE_INIT}" cairn_usual_release_flags)
+set(cairn_chooses_optimisation OFF)
+set(cairn_lightens_cold_code OFF)
+if(NOT CMAKE_CONFIGURATION_TYPES AND NOT "${CMAKE_CXX_FLAGS};${cairn_inherited_options}" MATCHES "(^|[ ;:])-O"
+   AND (NOT CMAKE_BUILD_TYPE OR (CMAKE_BUILD_TYPE STREQUAL "Release"
+                                 AND CMAKE_CXX_FLAGS_RELEASE STREQUAL cairn_usual_release_flags)))
+  set(cairn_chooses_optimisation ON)
+  if(NOT (CAIRN_SANITIZE OR CAIRN_COVERAGE OR CAIRN_LTO OR CAIRN_PROFILE))
+    set(cairn_lightens_cold_code ${CAIRN_LIGHT_COLD_CODE})
+  endif()
 endif()
 
 # Compiles the target's sources in batches. Warnings that would take a batch for one file are left
@@ -68,10 +91,12 @@ endfunction()
 # Every target is of one kind, which decides its optimisation and its precompiled header:
 #
 #   core         What a simulated node runs. Tests spend their time here, so it is always optimised.
+#   cold         What hardly shows in a profile of requests, restores and the simulator.
 #   edge         Doors and programs. They are not optimised under sanitizers.
 #   test         Tests that leave the work to what they call. They are never optimised.
 #   busy_test    Tests that compute for seconds themselves.
 function(cairn_kind_of target result)
+  set(wholly_cold "cairn_(certificates|kv_identity|kv_offline|server|sim_tool)|kvctl|saga_demo")
   set(edges "bench_load|client|http|kv|kv_door.*|kv_offline|net_stream|net_tls|server|sim_tool|tools")
   if(target MATCHES "^(raft|raft_random|wal|kv_placement)_test$")
     set(${result} busy_test PARENT_SCOPE)
@@ -79,6 +104,8 @@ function(cairn_kind_of target result)
     set(${result} test PARENT_SCOPE)
   elseif(CAIRN_SANITIZE AND (NOT target MATCHES "^cairn_" OR target MATCHES "^cairn_(${edges})$"))
     set(${result} edge PARENT_SCOPE)
+  elseif(cairn_lightens_cold_code AND target MATCHES "^(${wholly_cold}|cairn_.*_cold)$")
+    set(${result} cold PARENT_SCOPE)
   else()
     set(${result} core PARENT_SCOPE)
   endif()
@@ -88,6 +115,9 @@ endfunction()
 function(cairn_options_of_kind target kind)
   if(kind STREQUAL "test" OR kind STREQUAL "edge")
     target_compile_options(${target} PRIVATE -O0)
+  elseif(kind STREQUAL "cold")
+    # Without the passes of -O2, gcc takes values in optionals and variants for uninitialised.
+    target_compile_options(${target} PRIVATE -Og $<$<CXX_COMPILER_ID:GNU>:-Wno-maybe-uninitialized>)
   elseif(kind STREQUAL "busy_test")
     target_compile_options(${target} PRIVATE $<$<CONFIG:Release>:-O1>)
   endif()

@@ -97,7 +97,7 @@ function(cairn_compile_settings target)
     target_compile_options(${target} PRIVATE -Werror)
   endif()
   # A program that has us in its tree and chose no build type would get a store several times slower.
-  if(NOT CMAKE_BUILD_TYPE AND NOT CMAKE_CONFIGURATION_TYPES AND NOT CMAKE_CXX_FLAGS MATCHES "-O")
+  if(NOT CMAKE_BUILD_TYPE AND cairn_chooses_optimisation)
     target_compile_options(${target} PRIVATE -O2)
   endif()
   cairn_shorten_build(${target})
@@ -111,11 +111,32 @@ function(cairn_includes_xxhash)
   endif()
 endfunction()
 
-# cairn_library(name sources...): the static library cairn_<name>, known as cairn::<name>. What lies
-# in the folder's include/ is public: installed, and compiled alone by the target
-# all_verify_interface_header_sets.
+# Adds sources to a library through a target of the kind "cold", which gets the library's include
+# paths, macros and dependencies. They come last in the archive, so that a linker that keeps the first
+# copy of an inline function keeps the optimised one.
+function(cairn_add_cold_sources library)
+  if(NOT cairn_lightens_cold_code)
+    target_sources(${library} PRIVATE ${ARGN})
+    return()
+  endif()
+  set(cold ${library}_cold)
+  add_library(${cold} OBJECT ${ARGN})
+  cairn_compile_settings(${cold})
+  target_include_directories(${cold} PRIVATE $<TARGET_PROPERTY:${library},INCLUDE_DIRECTORIES>)
+  target_compile_definitions(${cold} PRIVATE $<TARGET_PROPERTY:${library},COMPILE_DEFINITIONS>)
+  target_link_libraries(${cold} PRIVATE $<TARGET_PROPERTY:${library},LINK_LIBRARIES>)
+  target_sources(${library} PRIVATE $<TARGET_OBJECTS:${cold}>)
+endfunction()
+
+# cairn_library(name sources... [COLD sources...]): the static library cairn_<name>, known as
+# cairn::<name>. What lies in the folder's include/ is public: installed, and compiled alone by the
+# target all_verify_interface_header_sets.
 function(cairn_library name)
-  add_library(cairn_${name} STATIC ${ARGN})
+  cmake_parse_arguments(L "" "" COLD ${ARGN})
+  add_library(cairn_${name} STATIC ${L_UNPARSED_ARGUMENTS})
+  if(L_COLD)
+    cairn_add_cold_sources(cairn_${name} ${L_COLD})
+  endif()
   add_library(cairn::${name} ALIAS cairn_${name})
   set_target_properties(cairn_${name} PROPERTIES EXPORT_NAME ${name}
                                                  VERIFY_INTERFACE_HEADER_SETS ${CAIRN_TESTS})

@@ -1,25 +1,39 @@
 # cmake -DSOURCE=… -DBINARY=… -DCAIRN_SOURCE_DIR=… -DCXX=… -P optimised.cmake: a program that has
-# Cairn in its source tree and chose no build type gets an optimised library; its own files stay as
-# they are.
-execute_process(
-  COMMAND ${CMAKE_COMMAND} -S ${SOURCE} -B ${BINARY} -G Ninja -DCMAKE_EXPORT_COMPILE_COMMANDS=ON
-          -DCMAKE_CXX_COMPILER=${CXX} -DCMAKE_BUILD_TYPE= -DCAIRN_SOURCE_DIR=${CAIRN_SOURCE_DIR}
-  OUTPUT_QUIET COMMAND_ERROR_IS_FATAL ANY)
-file(READ ${BINARY}/compile_commands.json commands)
-string(JSON count LENGTH "${commands}")
-math(EXPR last "${count} - 1")
-set(ours 0)
-foreach(i RANGE ${last})
-  string(JSON command GET "${commands}" ${i} command)
-  if(command MATCHES "CMakeFiles/cairn_")
-    math(EXPR ours "${ours} + 1")
-    if(NOT command MATCHES " -O2 ")
-      message(FATAL_ERROR "compiled without optimisation: ${command}")
+# Cairn in its source tree and chose no flags gets an optimised library. Flags of its own hold, and
+# its own files stay as they are.
+
+# Configures with these arguments. The levels of optimisation that the library is compiled with must
+# be `of_library`, and that of the program `of_program`.
+function(expect_levels of_library of_program)
+  execute_process(
+    COMMAND ${CMAKE_COMMAND} -S ${SOURCE} -B ${BINARY} -G Ninja -DCMAKE_EXPORT_COMPILE_COMMANDS=ON
+            -DCMAKE_CXX_COMPILER=${CXX} -DCAIRN_SOURCE_DIR=${CAIRN_SOURCE_DIR} -DCMAKE_BUILD_TYPE=
+            -DCMAKE_CXX_FLAGS= -UCMAKE_CXX_FLAGS_RELEASE -UCAIRN_LIGHT_COLD_CODE ${ARGN}
+    OUTPUT_QUIET COMMAND_ERROR_IS_FATAL ANY)
+  file(STRINGS ${BINARY}/compile_commands.json commands REGEX "\"command\":")
+  foreach(command IN LISTS commands)
+    set(level none)
+    if(command MATCHES ".* (-O[^ ]*) ")
+      set(level ${CMAKE_MATCH_1})
     endif()
-  elseif(command MATCHES " -O")
-    message(FATAL_ERROR "the program's own files are its own matter: ${command}")
+    if(command MATCHES "CMakeFiles/cairn_")
+      list(APPEND library ${level})
+    else()
+      list(APPEND program ${level})
+    endif()
+  endforeach()
+  list(REMOVE_DUPLICATES library)
+  list(SORT library)
+  list(REMOVE_DUPLICATES program)
+  if(NOT library STREQUAL of_library OR NOT program STREQUAL of_program)
+    message(FATAL_ERROR "with '${ARGN}' the library has ${library}, and the program ${program}")
   endif()
-endforeach()
-if(ours EQUAL 0)
-  message(FATAL_ERROR "no file of the library is compiled")
-endif()
+endfunction()
+
+expect_levels("-O2;-Og" none)
+expect_levels("-O3;-Og" -O3 -DCMAKE_BUILD_TYPE=Release)
+expect_levels(-O3 -O3 -DCMAKE_BUILD_TYPE=Release -DCAIRN_LIGHT_COLD_CODE=OFF)
+expect_levels(-O1 -O1 -DCMAKE_CXX_FLAGS=-O1)
+expect_levels(-O2 -O2 -DCMAKE_BUILD_TYPE=Release -DCMAKE_CXX_FLAGS_RELEASE=-O2)
+expect_levels(-Os -Os -DCMAKE_BUILD_TYPE=MinSizeRel)
+expect_levels(none none -DCMAKE_BUILD_TYPE=Debug)
