@@ -2,10 +2,13 @@
 """Lints every file that is newer than the first release: clang-tidy, flake8, mypy, shellcheck.
 
 usage: lint.py BUILD_DIR JOBS [--all]
+       lint.py --changed
 
 BUILD_DIR is a configured tree with the tests; its flags and targets are used. With --all clang-tidy
 reads the older sources as well, but no older tests. mypy looks at Python under tools/, which is
 annotated. The compiler's own warnings are left to clang_syntax.py.
+
+With --changed only the changed scripts are read, by those of the three quick tools that are there.
 """
 
 import collections
@@ -18,7 +21,7 @@ import sys
 import tempfile
 from collections.abc import Callable, Iterable
 
-from sources import Source, new_files, shared_flags, sources_of
+from sources import Source, changed_files, new_files, shared_flags, sources_of
 
 # The compiler finds reserved names for free, where clang-tidy's check takes a fifth of its time.
 # Templates that nobody instantiates, nearly all of them foreign, need not be parsed.
@@ -115,28 +118,44 @@ def check(tool: str, files: Iterable[str], *options: str) -> tuple[int, int]:
     return len(names), 0 if run([tool, *options, *names]) else 1
 
 
-def main() -> int:
-    root = pathlib.Path.cwd()
-    build = root / sys.argv[1]
-    jobs = int(sys.argv[2])
-    new = new_files()
-    python = [name for name in new if is_python(name)]
-    fresh = set(new)
-    everything = "--all" in sys.argv[3:]
-
-    def is_tidied(name: str) -> bool:
-        return name in fresh or (everything and not name.startswith("tests/"))
-
-    sources = [source for source in sources_of(root, build) if is_tidied(str(source.path))]
-    results = {
-        "clang-tidy": tidy(sources, jobs),
-        "flake8": check("flake8", python, "--max-line-length=100"),
-        "mypy": check("mypy", (name for name in python if name.startswith("tools/")),
-                      "--disallow-untyped-defs", "--ignore-missing-imports",
-                      "--follow-imports=silent",  # a new file may import old ones
-                      "--no-error-summary", "--cache-dir=build/mypy", "--scripts-are-modules"),
-        "shellcheck": check("shellcheck", (name for name in new if is_shell(name)), "-x"),
+def script_checks(files: list[str]) -> dict[str, Callable[[], tuple[int, int]]]:
+    python = [name for name in files if is_python(name)]
+    return {
+        "flake8": lambda: check("flake8", python, "--max-line-length=100"),
+        "mypy": lambda: check("mypy", (name for name in python if name.startswith("tools/")),
+                              "--disallow-untyped-defs", "--ignore-missing-imports",
+                              "--follow-imports=silent",  # a new file may import old ones
+                              "--no-error-summary", "--cache-dir=build/mypy",
+                              "--scripts-are-modules"),
+        "shellcheck": lambda: check("shellcheck", (name for name in files if is_shell(name)), "-x"),
     }
+
+
+def tidied_sources(build: str, everything: bool) -> list[Source]:
+    root = pathlib.Path.cwd()
+    new = set(new_files())
+    sources = [source for source in sources_of(root, root / build) if str(source.path) in new
+               or (everything and source.path.parts[0] != "tests")]
+    unread = {name for name in new if re.fullmatch(r"benchmarks/.*\.cc", name)}
+    unread -= {str(source.path) for source in sources}
+    if unread:
+        sys.exit(f"{build} does not know {', '.join(sorted(unread))}: install Google Benchmark and "
+                 "LMDB, and configure it again")
+    return sources
+
+
+def main() -> int:
+    if sys.argv[1:] == ["--changed"]:
+        changed = changed_files()
+        checks = script_checks([name for name in new_files() if name in changed])
+        for tool in [tool for tool in checks if not shutil.which(tool)]:
+            print(f"{tool}: not installed")
+            del checks[tool]
+    else:
+        sources = tidied_sources(sys.argv[1], "--all" in sys.argv[3:])
+        checks = {"clang-tidy": lambda: tidy(sources, int(sys.argv[2])),
+                  **script_checks(new_files())}
+    results = {tool: run_check() for tool, run_check in checks.items()}
     for tool, (read, refused) in results.items():
         print(f"{tool}: {read} files, {'refused' if refused else 'ok'}")
     return 1 if any(refused for _, refused in results.values()) else 0

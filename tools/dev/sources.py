@@ -14,6 +14,7 @@ from typing import NamedTuple
 
 # Files that it had are not linted.
 FIRST_RELEASE = "6c6af68"
+NEWEST_RELEASE = "7eaad2bf"
 
 _PRECOMPILED = re.compile(r"-include (\S+/cmake_pch\.hxx) ")
 _BATCHED = re.compile(r'^#include "(/.+)"$', re.M)
@@ -86,3 +87,12 @@ def new_files() -> list[str]:
             old.add(after)
     here = _git("ls-files", "--cached", "--others", "--exclude-standard")
     return [name for name in here if name not in old and pathlib.Path(name).is_file()]
+
+
+def changed_files() -> set[str]:
+    """Files that differ from the upstream branch, or without one from the newest release."""
+    try:
+        base = _git("merge-base", "HEAD", "@{upstream}")[0]
+    except subprocess.CalledProcessError:
+        base = NEWEST_RELEASE
+    return {*_git("diff", "--name-only", base), *_git("ls-files", "--others", "--exclude-standard")}

@@ -17,7 +17,10 @@ packages_of() {
     style) echo clang clang-format ;;
     package) echo dpkg-dev file iproute2 python3-yaml ;;
     foreign | asan-process | tsan-process) echo git "${foreign[@]}" ;;
-    lint | lint-all) echo git clang clang-tidy libclang-14-dev llvm-14-dev flake8 mypy shellcheck ;;
+    lint | lint-all)
+      echo git clang clang-tidy libclang-14-dev llvm-14-dev flake8 mypy shellcheck
+      echo libbenchmark-dev liblmdb-dev
+      ;;
     asan-quick | asan-build | fuzz) echo ninja-build clang libclang-rt-14-dev ;;
     long | alone) echo git clang ;;
     upgrade | newest-*) echo git ;;
@@ -141,14 +144,17 @@ browser() {
   why=$(sed -n 's/^SKIPPED: //p' build/release/Testing/Temporary/LastTest.log | head -n 1)
   if [ -n "$why" ]; then skip "$why"; fi
 }
-lint() { run_linters "$jobs"; }
+lint() { lint_tree; }
+lint_changed() { run_linters --changed | show; }
+# The tree is configured again, so that it finds the libraries of the benchmarks.
+lint_tree() { cmake build/release >/dev/null && run_linters build/release "$jobs" "$@"; }
 # What is newer than the first release is linted; its history says which files are.
 run_linters() {
   if ! git rev-parse --quiet --verify 6c6af68 >/dev/null 2>&1; then
     skip "this is no clone with its history"
     return
   fi
-  with_huge_pages python3 -B tools/dev/lint.py build/release "$@"
+  with_huge_pages python3 -B tools/dev/lint.py "$@"
 }
 # An optimised build of everything with the sanitizers takes as long as all other checks together.
 # These tests read bytes from outside or end calls midway, and are quick without optimisation.
@@ -186,7 +192,7 @@ kubernetes() { run_etcd_clients kubernetes; }
 fresh_seeds() {
   local first=$((RANDOM * 32768 + RANDOM + 1000000)) count=${CAIRN_FRESH_SEEDS:-10000}
   echo "seeds $first..$((first + count - 1))"
-  build/release/bin/kvsim --seeds "$first..$((first + count - 1))" --jobs "$jobs"
+  build/release/bin/kvsim --seeds "$first..$((first + count - 1))" --jobs "$jobs" --profile all
 }
 # CTest runs these with a longer stride.
 sweeps() {
@@ -208,7 +214,7 @@ alone() {
   compile release all_verify_interface_header_sets &&
     with_huge_pages python3 -B tools/dev/clang_syntax.py build/release "$jobs" --all
 }
-lint_all() { run_linters "$jobs" --all; }
+lint_all() { lint_tree --all; }
 asan_build() { build_preset asan; }
 # These four take a third of the time, and mostly test the simulator and the lab themselves.
 asan_unit() {
