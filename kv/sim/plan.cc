@@ -273,7 +273,8 @@ class Draw {
 
 }  // namespace
 
-std::optional<Plan> draw_plan(const RunRequest& request) {
+std::optional<Plan> draw_plan(const RunRequest& asked) {
+  const RunRequest request = with_profile_drawn(asked);
   // A request that names its levels stays what it is, so that a kept seed can opt out.
   const bool partitioned = request.profile == "swarm" && !request.levels && request.seed % 6 == 2;
   const Profile* profile = profile_named(partitioned ? "partitions" : request.profile);

@@ -120,7 +120,10 @@ struct ProfileInfo {
 };
 [[nodiscard]] std::span<const ProfileInfo> profiles();
 
+/// Replaces the profile `all` by one that the seed draws; any other request stays as it is.
+[[nodiscard]] RunRequest with_profile_drawn(RunRequest request);
+
 /// nullopt: there is no such profile.
-[[nodiscard]] std::optional<Plan> draw_plan(const RunRequest& request);
+[[nodiscard]] std::optional<Plan> draw_plan(const RunRequest& asked);
 
 }  // namespace cairn::kv::sim

@@ -1,5 +1,7 @@
 #include "kv/sim/profiles.h"
 
+#include "kv/sim/random.h"
+
 namespace cairn::kv::sim {
 
 namespace {
@@ -327,7 +329,25 @@ const std::vector<Profile>& table() {
   return kAll;
 }
 
+/// Weighs a profile against the others of its half. A run of `hours` costs as much as many others.
+std::size_t weight_of(const Profile& p) {
+  if (p.info.name == "swarm") return 100;
+  return p.info.name == "hours" ? 1 : 5;
+}
+
 }  // namespace
+
+RunRequest with_profile_drawn(RunRequest request) {
+  if (request.profile != "all") return request;
+  raft::Random random = stream(request.seed, "profile");
+  const bool of_a_feature = chance(random, 500);
+  std::vector<std::string_view> names;
+  for (const Profile& p : table()) {
+    if (p.crowds.empty() != of_a_feature) names.insert(names.end(), weight_of(p), p.info.name);
+  }
+  request.profile = names[random.next() % names.size()];
+  return request;
+}
 
 const Profile* profile_named(std::string_view name) {
   for (const Profile& p : table()) {

@@ -144,7 +144,7 @@ int run_seeds(const SimOptions& options) {
         kv::sim::RunRequest request = options.request;
         request.seed = seed;
         more = seed++ < options.last;
-        return request;
+        return with_profile_drawn(request);
       },
       options.last - options.first + 1);
 }

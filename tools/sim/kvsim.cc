@@ -58,7 +58,7 @@ int run_one(const SimOptions& options) {
     std::fprintf(stderr, "error: %s cannot be written\n", options.trace.c_str());
     return 2;
   }
-  std::printf("%s\n", result.plan.c_str());
+  std::printf("%s: %s\n", options.request.profile.c_str(), result.plan.c_str());
   if (!result.failure.empty()) {
     std::printf("%s", result.log.c_str());
     for (const std::string& failure : result.failures) std::printf("%s\n", failure.c_str());
@@ -122,6 +122,7 @@ int main_of(int argc, const char* const* argv) {
   if (options.what != What::kMutants) plant(options.bug);
   switch (options.what) {
     case What::kRun:
+      options.request = with_profile_drawn(options.request);
       return run_one(options);
     case What::kSeeds:
       return run_seeds(options);

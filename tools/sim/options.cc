@@ -23,7 +23,8 @@ A seed is a run: the same seed gives the same run, to the last byte, on every ma
                   and exit status 1
   --seeds A..B    many runs, one process each; the last line is 'N seeds, F failed, R seeds/s'
   --jobs J        so many processes at a time (1)
-  --profile P     which runs the seed draws from (swarm)
+  --profile P     which runs the seed draws from (swarm); with 'all' the seed draws the profile
+                  too, and half of the runs are of the profiles of features
   --nodes K       1 to 7 nodes, whatever the seed says
   --minutes M     so long are faults made, in virtual minutes; 0.5 is half a minute
   --faults A,B    only these kinds of what the seed draws ('none': none)

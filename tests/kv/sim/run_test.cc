@@ -1,6 +1,7 @@
 // Requests, the plans drawn from them, and runs as kvsim makes them.
 #include <gmock/gmock.h>
 
+#include "kv/sim/profiles.h"
 #include "kv/sim/run.h"
 #include "tests/kv/sim/story.h"
 
@@ -69,6 +70,18 @@ TEST(SimPlan, Seeds_DrawEveryFaultSomeTime_AndNeverAll) {
   EXPECT_EQ(drawn.size(), fault_infos().size());
   EXPECT_GE(fault_infos().size(), 30u);
   EXPECT_GT(calm, 10);
+}
+
+TEST(SimPlan, ProfileAll_DrawsEveryProfile_AndThoseOfFeaturesInHalfOfTheRuns) {
+  std::set<std::string> drawn;
+  int of_features = 0;
+  for (std::uint64_t seed = 1; seed <= 4'000; ++seed) {
+    const std::string name = with_profile_drawn({.seed = seed, .profile = "all"}).profile;
+    drawn.insert(name);
+    of_features += profile_named(name)->crowds.empty() ? 0 : 1;
+  }
+  EXPECT_EQ(drawn.size(), profiles().size());
+  EXPECT_NEAR(of_features, 2'000, 120);
 }
 
 // --- runs ----------------------------------------------------------------------------------------
