@@ -9,8 +9,10 @@
 #include <string>
 #include <type_traits>
 #include <utility>
+#include <variant>
 
 #include "cairn/kv/driver.h"
+#include "kv/command/commit_command.h"
 #include "kv/sim/ledger.h"
 #include "kv/sim/nemesis.h"
 #include "kv/sim/plan.h"
@@ -83,6 +85,34 @@ ks::WorldOptions world_options(std::uint64_t seed, const Cluster::Settings& sett
   o.level = kv::kNewestLevel;
   return o;
 }
+
+/// A node opens a session before it forwards its first entry, also if that is a read's.
+bool may_be_of_a_read(const raft::Entry& entry) {
+  if (entry.kind != raft::EntryKind::kCommand || !entry.data) return false;
+  const auto split = kv::split_entry(*entry.data);
+  kv::Command command;
+  if (!split || !kv::decode_command(split->command, command)) return false;
+  if (command.kind == kv::CommandKind::kOpenSession) return true;
+  const std::optional<kv::CommitCommand> step = kv::commit_command_of(command);
+  const kv::Finish* finish = step ? std::get_if<kv::Finish>(&*step) : nullptr;
+  return finish != nullptr && finish->outcomes.empty() && finish->forget.empty();
+}
+
+/// Finds the entries that reads have left at the end of each log. To a program a read changes
+/// nothing, so they do not keep a cluster from having converged.
+struct ClosingEntries final : ks::Observer {
+  void on_committed(const ks::EntriesCommitted& event) override {
+    for (const raft::Entry& entry : event.entries) {
+      ks::World::Entries& tail = tails[event.group];
+      if (entry.index <= tail.last) continue;
+      if (entry.index != tail.last + 1 || tail.first == 0) tail.first = entry.index;
+      if (!may_be_of_a_read(entry)) tail.first = entry.index + 1;
+      tail.last = entry.index;
+    }
+  }
+
+  std::map<raft::GroupId, ks::World::Entries> tails;
+};
 
 }  // namespace
 
@@ -221,6 +251,7 @@ struct Cluster::Impl {
             DriverStage{&world, world.random("calls"), settings.time_max})) {
     world.observe(&ledger);
     world.observe(&nemesis);
+    world.observe(&closings);
   }
   ~Impl() { stage->world = nullptr; }
   Impl(const Impl&) = delete;
@@ -267,6 +298,7 @@ struct Cluster::Impl {
   ks::World world;
   ks::Nemesis nemesis;
   ks::Ledger ledger;
+  ClosingEntries closings;
   raft::Random random;
   std::shared_ptr<DriverStage> stage;
   std::map<std::uint64_t, kv::KeyValue> nodes;
@@ -439,7 +471,7 @@ kv::Result<kv::ScanResult> Cluster::scan(std::uint64_t node, kv::ScanOptions opt
 // --- what is seen
 
 bool Cluster::converged() {
-  return impl().world.converged();
+  return impl().world.converged_but_for(impl().closings.tails);
 }
 const std::vector<std::string>& Cluster::failures() const {
   return impl().world.failures();

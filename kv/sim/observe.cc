@@ -134,26 +134,31 @@ std::optional<World::State> World::state_of(NodeId id, raft::GroupId group) {
   return state;
 }
 
-bool World::converged() {
-  std::map<raft::GroupId, raft::Index> applied;
-  std::map<raft::GroupId, std::vector<NodeId>> members;
+bool World::converged_but_for(const std::map<raft::GroupId, Entries>& ignored) {
+  const auto counted = [&ignored](raft::GroupId group, raft::Index index) {
+    const auto found = ignored.find(group);
+    if (found == ignored.end() || index > found->second.last) return index;
+    return std::min(index, found->second.first - 1);
+  };
+  std::map<raft::GroupId, raft::Index> reached;
+  std::map<std::pair<raft::GroupId, raft::Index>, std::vector<NodeId>> at_index;
   for (const auto& [id, member] : members_) {
     if (!member.life) continue;
     const auto groups = member.life->node->groups();
     if (groups.empty() && member.life->node->cluster().epoch == 0) return false;
     for (const Node::GroupStatus& status : groups) {
-      const auto [known, first] = applied.emplace(status.group, status.applied);
-      if (known->second != status.applied || status.applied != status.commit ||
-          status.applied != status.last) {
-        return false;
-      }
-      members[status.group].push_back(id);
+      const raft::Index common =
+          reached.emplace(status.group, counted(status.group, status.applied)).first->second;
+      for (const raft::Index index : {status.applied, status.commit, status.last})
+        if (counted(status.group, index) != common) return false;
+      // The engine may be anywhere between these two.
+      if (status.applied == status.commit) at_index[{status.group, status.applied}].push_back(id);
     }
   }
-  for (const auto& [group, ids] : members) {
+  for (const auto& [place, ids] : at_index) {
     for (const NodeId id : ids) {
-      const std::string one = digest(id, group);
-      if (one.empty() || one != digest(ids.front(), group)) return false;
+      const std::string one = digest(id, place.first);
+      if (one.empty() || one != digest(ids.front(), place.first)) return false;
     }
   }
   return true;

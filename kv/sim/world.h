@@ -192,7 +192,13 @@ class World {
   /// Digest of a group on a running node, "" if it has none.
   [[nodiscard]] std::string digest(NodeId id, raft::GroupId group = 1);
   /// The running nodes have applied the same index of every group and their states are equal.
-  [[nodiscard]] bool converged();
+  [[nodiscard]] bool converged() { return converged_but_for({}); }
+  /// The entries from `first` to `last` of a group's log.
+  struct Entries {
+    raft::Index first = 0, last = 0;
+  };
+  /// Like converged(), but a node may lack these entries at the end of each group's log.
+  [[nodiscard]] bool converged_but_for(const std::map<raft::GroupId, Entries>& ignored);
   /// Broken promises seen so far: two leaders of a term, an answer twice or never, an exception, a
   /// node that outlives its life, on_failure while not allowed.
   [[nodiscard]] const std::vector<std::string>& failures() const { return failures_; }

@@ -41,6 +41,21 @@ TEST(SimProgram, TroubleIsOver_EachNodeItBeganWithServes) {
   }
 }
 
+TEST(SimProgram, ListOfSeveralPartitions_LeavesAQuietClusterConverged_AndAPutDoesNot) {
+  for (const std::uint64_t seed : kv::sim::seeds(5)) {
+    SCOPED_TRACE(kv::sim::replay(seed));
+    Cluster cluster(seed, {.adjust = [](kv::Options& options) { options.partitions = 2; }});
+    ASSERT_TRUE(cluster.start());
+    for (int i = 0; i < 8; ++i) ASSERT_TRUE(cluster.put(1, "k" + std::to_string(i), "v"));
+    EXPECT_FALSE(cluster.converged()) << "the followers have not heard of the last commit";
+    cluster.run_for(seconds{2});
+    for (int list = 0; list < 3; ++list) {
+      EXPECT_EQ(cluster.scan(2, {.prefix = "k"}).value().items.size(), 8u);
+      EXPECT_TRUE(cluster.converged());
+    }
+  }
+}
+
 /// Sends ten puts a second for `span`, and returns how many of a hundred succeeded within a second.
 int percent_served(Cluster& cluster, seconds span) {
   const auto served = std::make_shared<std::int64_t>(0);

@@ -133,7 +133,7 @@ class Cluster {
   kv::Result<kv::ScanResult> scan(std::uint64_t node, kv::ScanOptions options);
 
   // --- what is seen
-  /// All running nodes have applied the same, and their states are equal.
+  /// All running nodes have applied the same writes, and their states are equal.
   [[nodiscard]] bool converged();
   /// Broken promises of Cairn that were seen so far; empty unless Cairn has a bug: please report it
   /// with the seed.
