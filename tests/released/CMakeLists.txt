@@ -1,13 +1,17 @@
 # What was written for a released version goes on working: a program, and the flags, routes and
 # metrics of the tools.
-add_executable(released_program_test program.cc headers_3cf798d.cc)
-cairn_compile_alone(headers_3cf798d.cc)
+add_executable(released_program_test program.cc headers_3cf798d.cc headers_7eaad2bf.cc)
+cairn_compile_alone(headers_3cf798d.cc headers_7eaad2bf.cc)
 cairn_compile_settings(released_program_test)
 set_target_properties(released_program_test PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
-target_link_libraries(released_program_test PRIVATE cairn::kv cairn::http)
+target_include_directories(released_program_test PRIVATE ${PROJECT_SOURCE_DIR})
+target_link_libraries(released_program_test PRIVATE cairn::kv cairn::http cairn::sim)
 add_test(NAME released_program_test COMMAND released_program_test)
 
 add_test(NAME released_interface
          COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/interface_test.py)
 set_tests_properties(released_program_test released_interface PROPERTIES LABELS process TIMEOUT 120
                      ENVIRONMENT "CAIRN_BIN=$<TARGET_FILE_DIR:kvd>;CAIRN_PATIENCE=4")
+if(NOT CAIRN_HAS_ETCD)
+  set_property(TEST released_interface APPEND PROPERTY ENVIRONMENT CAIRN_WITHOUT_ETCD=1)
+endif()

@@ -30,22 +30,11 @@
 #include <cairn/kv/usage.h>
 #include <cairn/kv/watch.h>
 
-#include <initializer_list>
 #include <utility>
 
+#include "tests/released/record.h"
+
 namespace cairn::kv::released {
-
-/// Stands for an argument of this type; it is never called.
-template <class T>
-T a();
-
-template <class Enum>
-constexpr bool counts_from(int number, std::initializer_list<Enum> enumerators) {
-  for (const Enum enumerator : enumerators) {
-    if (static_cast<int>(enumerator) != number++) return false;
-  }
-  return true;
-}
 
 // clang-format off
 AuditOptions fields_of(AuditOptions& v) { return {v.log, v.on_failure, v.reads, v.file_bytes_max,

@@ -1,11 +1,14 @@
 #!/usr/bin/env python3
-"""The flags, verbs, routes, header fields, JSON, events and metrics of the releases still exist.
+"""The flags, verbs, routes, header fields, JSON, events and metrics of the releases still exist,
+and so do the public names of the Python client.
 
 interface.txt has a line for each topic, with the facts that the released programs showed about it.
 A build may show more, and never less. At a release, --record adds what this build shows.
 """
 
+import inspect
 import json
+import os
 import pathlib
 import re
 import subprocess
@@ -14,12 +17,14 @@ import urllib.request
 from collections.abc import Iterator
 
 HERE = pathlib.Path(__file__).resolve().parent
-sys.path.append(str(HERE.parent / "process"))
+sys.path += [str(HERE.parent / "process"), str(HERE.parents[1] / "tools/clients/python/src")]
 
+import cairn  # noqa: E402
 import certificates  # noqa: E402
 from cluster import BIN, Cluster, Node, free_ports, wait_until  # noqa: E402
 
 RECORD = HERE / "interface.txt"
+WITH_ETCD = "CAIRN_WITHOUT_ETCD" not in os.environ
 Topics = Iterator[tuple[str, set[str]]]
 
 # Each request is its method, its target and header fields, and its body.
@@ -108,6 +113,24 @@ LATER_REQUESTS = (
         "DELETE /v1/auth/tokens/$token_id", "DELETE /v1/auth/users/ann",
         "DELETE /v1/auth/roles/web", "POST /v1/auth/disable")),
 )
+# From 7eaad2bf on.
+THIRD_REQUESTS = (
+    ("POST /v1/txn?explain=true", json.dumps({"if": [{"key": "t/n", "value": {"ge": 1}}],
+                                              "then": [{"add": "t/n", "by": 1, "ttl": 60}]})),
+    ("GET /v1/kv/t/n traceparent:00-" + "1" * 32 + "-" + "2" * 16 + "-01", None),
+    ("POST /v1/leases?explain", '{"ttl":60}'),
+    ("GET /v1/leases?limit=5", None),
+    ("PUT /v1/locks/listed?ttl=60", "me"),
+    ("GET /v1/locks?prefix=l&limit=5", None),
+    ("POST /v1/config", '{"set":[{"name":"slow_request","value":"2s"}]}'),
+    ("GET /v1/config", None),
+    ("POST /v1/config?explain", '{"unset":["slow_request"]}'),
+    ("GET /v1/config/history", None),
+    ("POST /v1/config/rollback", '{"version":1}'),
+    ("POST /v1/cluster/partitions", '{"count":2,"dry_run":true}'),
+    ("POST /v1/cluster/nodes?explain", '{"zones":[{"id":1,"zone":"east"}],"dry_run":true}'),
+    ("GET /v1/backup?compress", None),
+)
 
 
 def help_of(command: str) -> str:
@@ -150,7 +173,7 @@ def remember(members: dict[str, object], answer: dict) -> None:
 
 def routes(node: Node) -> Topics:
     members: dict[str, object] = {}
-    for request, body in REQUESTS + LATER_REQUESTS:
+    for request, body in REQUESTS + LATER_REQUESTS + THIRD_REQUESTS:
         method, target, *fields = (re.sub(r"\$(\w+)", lambda name: str(members[name[1]]), word)
                                    for word in request.split())
         answer = node.ask(method, target, body, dict(field.split(":") for field in fields))
@@ -161,10 +184,49 @@ def routes(node: Node) -> Topics:
         yield request, facts
 
 
+def parameters(node: Node) -> Topics:
+    """The facts of an operation are the parameters and header fields that it takes."""
+    document = node.ask("GET", "/v1/openapi.json").json()
+    for path, operations in document["paths"].items():
+        for method, operation in operations.items():
+            names = (one.get("name") or one["$ref"].rpartition("/")[2]
+                     for one in operation.get("parameters", []))
+            yield f"openapi {method} {path}", {"exists", *names}
+
+
+def arguments_of(function: object) -> Iterator[str]:
+    """An argument that may be given by its position has that number."""
+    for place, argument in enumerate(inspect.signature(function).parameters.values()):
+        if argument.kind == argument.POSITIONAL_OR_KEYWORD:
+            yield f"{place}:{argument.name}"
+        elif argument.kind == argument.KEYWORD_ONLY:
+            yield argument.name
+
+
+def python_client() -> Topics:
+    """The facts of a class are its public members and bases; of a method, its arguments."""
+    yield "python", set(cairn.__all__)
+    for name, kind in inspect.getmembers(cairn, inspect.isclass):
+        members = {*getattr(kind, "__dataclass_fields__", ()), *getattr(kind, "_fields", ())}
+        for ours in (base for base in kind.__mro__ if base.__module__.startswith("cairn")):
+            members.update(vars(ours), getattr(ours, "__annotations__", ()))
+        members = {member for member in members if re.match(
+            r"[a-z]|__(a?(enter|exit|iter|next)|await|contains|getitem|init|len)__", member)}
+        bases = {"is:" + base.__name__ for base in kind.__mro__[1:-1]
+                 if base.__name__ in cairn.__all__ or base.__module__ == "builtins"}
+        yield f"python {name}", members | bases
+        made_by_users = name.endswith("Client") or hasattr(kind, "__match_args__")
+        for member in sorted(members):
+            function = getattr(kind, member, None)
+            if inspect.isfunction(function) and (member[0] != "_" or made_by_users):
+                yield f"python {name}.{member}", set(arguments_of(function))
+
+
 def events(node: Node) -> Topics:
     """The facts of a watch are the fields of its events, up to a delete or a note of progress."""
     node.put("w", b"1"), node.put("w", b"2"), node.ask("DELETE", "/v1/kv/w")
-    for target in ("/v1/watch?key=w&after=0&prev", "/v1/watch?prefix=none&filter=put&mode=latest"):
+    for target in ("/v1/watch?key=w&after=0&prev", "/v1/watch?prefix=none&filter=put&mode=latest",
+                   "/v1/watch?prefix=t/&initial"):
         with urllib.request.urlopen(f"http://{node.host}:{node.http_port}{target}") as stream:
             facts, event = {stream.headers.get_content_type()}, ""
             for line in stream:
@@ -181,13 +243,17 @@ def events(node: Node) -> Topics:
 
 
 def guarded_metrics() -> Topics:
-    """Those that a node has only with TLS, an audit log and limits."""
+    """Those that a node has only with TLS, an audit log, limits, backups, traces and the etcd API.
+    """
     certificates.make_good_ones()
     cluster = Cluster(size=1)
     cluster.flags = [
         "--tls-cert", certificates.path("ours/node1.pem"), "--tls-key",
         certificates.path("ours/node1.key"), "--tls-ca", certificates.path("ours/ca.pem"),
-        "--audit-log", cluster.dir + "/audit", "--user-requests-per-second", "1000"]
+        "--audit-log", cluster.dir + "/audit", "--user-requests-per-second", "1000",
+        "--backup-dir", cluster.dir + "/backups",
+        "--otlp-endpoint", f"http://127.0.0.1:{free_ports(1)[0]}",
+        *(["--etcd", f"127.0.0.1:{free_ports(1)[0]}"] if WITH_ETCD else [])]
     node = cluster.nodes[0]
 
     def page() -> str:
@@ -199,7 +265,8 @@ def guarded_metrics() -> Topics:
             return ""
     try:
         node.start()
-        wait_until(lambda: "cairn_disk_free_bytes" in page(), 10, "the metrics over TLS")
+        wait_until(lambda: "cairn_disk_free_bytes" in page() and "cairn_backup_age_s" in page(), 10,
+                   "the metrics over TLS")
         yield from metrics_in(page())
     finally:
         cluster.__exit__(None, None, None)
@@ -224,17 +291,18 @@ def observe() -> dict[str, set[str]]:
         wait_until(lambda: "cairn_disk_free_bytes" in dict(metrics(node)), 10,
                    "the node has looked at its disk, and shows cairn_disk_free_bytes")
         wait_until(lambda: node.ask("GET", "/v1/quotas").status == 200, 10, "the newest level")
-        return dict([*flags(), *routes(node), *events(node),
+        return dict([*flags(), *routes(node), *parameters(node), *events(node), *python_client(),
                      *guarded_metrics(), *metrics(node, *three.nodes)])
 
 
 def main() -> int:
     lines = (line.split(" -> ") for line in RECORD.read_text().splitlines())
-    released = {topic: set(facts.split()) for topic, facts in lines}
+    released = {topic: set(facts.split()) for topic, facts in lines
+                if WITH_ETCD or not topic.startswith("cairn_etcd")}
     shown = observe()
     lost = [f"{topic} has lost {' '.join(sorted(missing))}" for topic, facts in released.items()
             if (missing := facts - shown.get(topic, set()))]
-    if "--record" in sys.argv and not lost:
+    if "--record" in sys.argv and WITH_ETCD and not lost:
         RECORD.write_text("".join(f"{topic} -> {' '.join(sorted(facts))}\n"
                                   for topic, facts in shown.items()))
     print(*lost, f"Ran {len(released)} tests in {RECORD.name}, {len(lost)} failed", sep="\n")
