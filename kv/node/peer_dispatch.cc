@@ -50,6 +50,7 @@ void PeerDispatch::on_up(NodeNumber peer, net::Channel channel, const net::Hello
   asked_for_record_.erase(peer);
   if (channel != net::Channel::kControl) return;
   parts_.levels.connected(hello);
+  parts_.directory.note_level(parts_.levels.agreed());
   parts_.joining.on_up(hello);
   if (parts_.life.running()) parts_.gossip.send();
   fetch_record(

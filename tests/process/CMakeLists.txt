@@ -85,8 +85,10 @@ set_tests_properties(process_resharded_clients PROPERTIES LABELS full)
 if(NOT CAIRN_SANITIZE)
   add_test(NAME upgrade_from_6c6af68 COMMAND ${upgrade_test} FromFirstRelease)
   add_test(NAME upgrade_from_3cf798d COMMAND ${upgrade_test} FromSecondRelease)
+  add_test(NAME upgrade_from_7eaad2bf COMMAND ${upgrade_test} FromThirdRelease StartedByMistake)
   add_test(NAME resharded_clients_of_3cf798d COMMAND ${clients_test} OfSecondRelease)
-  set_tests_properties(upgrade_from_6c6af68 upgrade_from_3cf798d resharded_clients_of_3cf798d
+  set_tests_properties(upgrade_from_6c6af68 upgrade_from_3cf798d upgrade_from_7eaad2bf
+                       resharded_clients_of_3cf798d
     PROPERTIES LABELS upgrade TIMEOUT 3600 RUN_SERIAL ON
     ENVIRONMENT "CAIRN_BIN=$<TARGET_FILE_DIR:kvd>;CAIRN_PATIENCE=4")
 endif()

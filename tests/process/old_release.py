@@ -1,6 +1,9 @@
 """The releases that upgrades are tested against, and nodes that can run one of them or this build.
 
-usage: old_release.py COMMIT DIRECTORY   lets that release write the golden directories of a cluster
+usage: old_release.py COMMIT DIRECTORY [merged|handover]
+
+That lets the release write the golden directories of a cluster: as it was founded, after a split
+and a merge, or amid a handover.
 
 CAIRN_KVD_<COMMIT> names a release's kvd. Without that it is built from the repository's history,
 once, into CAIRN_OLD_BUILD (build/old-release).
@@ -16,7 +19,7 @@ import sys
 
 from cluster import HERE, Cluster, Node, wait_until
 
-FIRST, SECOND = "6c6af68", "3cf798d"
+FIRST, SECOND, THIRD = "6c6af68", "3cf798d", "7eaad2bf"
 ROOT = os.path.normpath(os.path.join(HERE, "..", ".."))
 
 
@@ -101,7 +104,24 @@ def fill_tables(node):
     return admin, ask("POST", "/v1/auth/tokens", {"user": "ann"})["token"]
 
 
-def write_golden(release, directory):
+def reshard(node, count, headers, wait=True):
+    answer = node.ask("POST", "/v1/cluster/partitions", json.dumps({"count": count}), headers)
+    assert answer.status in (200, 202), answer.body
+
+    def done():
+        view = node.ask("GET", "/v1/cluster", None, headers).json()
+        return len(view["partitions"]) == count and not view.get("resharding")
+    if wait:
+        wait_until(done, 30, f"{count} partitions")
+
+
+def is_amid_handover(node, headers):
+    """Tells whether one move of a change is done and another one is under way."""
+    change = node.ask("GET", "/v1/cluster", None, headers).json().get("resharding") or {}
+    return change.get("moves_done") and change.get("move")
+
+
+def write_golden(release, directory, when=None):
     """tests/kv/offline/golden_test.cc expects these items."""
     cluster = MixedCluster(release, ["--partitions", "2", "--segment-bytes", "64KiB"])
     for node in cluster.nodes:
@@ -114,12 +134,18 @@ def write_golden(release, directory):
         admin = {}
         if release != FIRST:
             admin["Authorization"] = "Bearer " + fill_tables(cluster.nodes[0])[0]
+        if when == "merged":
+            reshard(cluster.nodes[0], 4, admin)
+            reshard(cluster.nodes[0], 3, admin)
         for node in cluster.nodes:
             assert node.stop() == 0
         cluster.start()
         # These two are in the logs only.
         assert cluster.nodes[1].put("key4", "value 4", **admin).status == 200
         assert cluster.nodes[2].ask("DELETE", "/v1/kv/key3", None, admin).status == 200
+        if when == "handover":
+            reshard(cluster.nodes[0], 4, admin, wait=False)
+            wait_until(lambda: is_amid_handover(cluster.nodes[0], admin), 30, "a second handover")
         for node in cluster.nodes:
             node.kill()
         for node in cluster.nodes:
@@ -127,6 +153,6 @@ def write_golden(release, directory):
 
 
 if __name__ == "__main__":
-    if len(sys.argv) != 3:
+    if len(sys.argv) < 3 or sys.argv[3:] not in ([], ["merged"], ["handover"]):
         sys.exit(__doc__)
     write_golden(*sys.argv[1:])

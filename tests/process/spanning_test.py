@@ -263,7 +263,7 @@ class BelowLevelFive(unittest.TestCase):
         node.stop()
         cluster.flags = EIGHT
         cluster.start()
-        wait_until(lambda: node.metric("cairn_feature_level") == 5, 10, "the level rises")
+        wait_until(lambda: node.metric("cairn_feature_level") >= 5, 10, "the level rises")
         commit(node, *puts(keys[1:], lease=lease))
         self.assertEqual(len(read_all(node)), 8)
         self.assertEqual(node.ask("DELETE", f"/v1/leases/{lease}").status, 200)

@@ -1,14 +1,15 @@
-"""Feature levels with real processes. `Held` needs this build alone; `FromFirstRelease` and
-`FromSecondRelease` run a release beside it (old_release.py)."""
+"""Feature levels with real processes. `Held` needs this build alone; the other classes run a
+release beside it (old_release.py)."""
 import json
 import os
+import pathlib
 import shutil
 import subprocess
 import unittest
 
 from cluster import BIN, PATIENCE, Cluster, Writer, check_history, wait_until
 from events import Watch
-from old_release import FIRST, SECOND, MixedCluster, fill_tables, old_kvd
+from old_release import FIRST, SECOND, THIRD, MixedCluster, fill_tables, old_kvd
 
 HOLD = ("--feature-level", "1")
 NEWEST = 6
@@ -193,9 +194,10 @@ class Upgrade:
         self.fail(f"node {node.id} got no snapshot")
 
     def expect_waiting_for(self, holder, at):
-        answer = self.newer_write(at)
-        self.assertEqual(answer.status, 503, answer.body)
-        self.assertIn(f"node {holder.id} offers {self.level}", answer.json()["detail"])
+        if self.newer_write:
+            answer = self.newer_write(at)
+            self.assertEqual(answer.status, 503, answer.body)
+            self.assertIn(f"node {holder.id} offers {self.level}", answer.json()["detail"])
         self.assertEqual(at.metric("cairn_feature_level"), self.level)
 
     def expect_equal_states(self):
@@ -226,7 +228,7 @@ class Upgrade:
         for node in self.cluster.nodes:
             self.replace(node, old=False)
         wait_until(lambda: levels(self.cluster) == {NEWEST}, 30, "the newest level")
-        for node in self.cluster.nodes:
+        for node in self.cluster.nodes if self.newer_write else ():
             self.assertEqual(self.newer_write(node).status, 200)
         self.expect_no_way_back(three, peer=one)
         self.expect_equal_states()
@@ -245,7 +247,7 @@ class Upgrade:
 
         self.assertEqual(node.stop(), 0)
         node.old = True
-        self.assertRegex(refused_start(node), f"database (has format|is at feature level) {NEWEST}")
+        self.assertIn("identity: written by a newer version", refused_start(node))
 
         shutil.rmtree(node.data_dir)
         seen = len(node.log_text())
@@ -348,6 +350,75 @@ class FromSecondRelease(Upgrade, unittest.TestCase):
             self.assertEqual(lock["value"], "its holder")
         self.assertEqual(node.put("shop/b", b"1", **admin).status, 200)
         self.assertEqual(node.put("shop/c", b"1", **admin).json()["code"], "quota_exceeded")
+
+
+class FromThirdRelease(Upgrade, unittest.TestCase):
+    release, level, refusal = THIRD, 5, "feature level"
+    newer_write = None  # No request of /v1 needs level 6.
+
+
+class StartedByMistake(unittest.TestCase):
+    """A release is started on a cluster of this build that has been split and given zones."""
+
+    def split_cluster(self, *flags):
+        cluster = MixedCluster(None, list(flags))
+        for node in cluster.nodes:
+            node.old = False
+        self.enterContext(cluster)
+        cluster.nodes[0].write("key", b"value")
+        for command in (("partitions", "2"), ("member", "zone", "1=east")):
+            status, _, said = cluster.kvctl(*command)
+            self.assertEqual(status, 0, said)
+        wait_until(lambda: all(node.ask("GET", "/v1/cluster").json()["nodes"][0].get("zone")
+                               for node in cluster.nodes), 10, "all know the zone")
+        for node in cluster.nodes:
+            node.kill()
+        return cluster
+
+    def start(self, cluster, release):
+        cluster.release = release
+        for node in cluster.nodes:
+            node.old = release is not None
+            node.start()
+
+    def expect_to_serve(self, cluster, release=None):
+        self.start(cluster, release)
+        cluster.wait_ready()
+        self.assertEqual(cluster.nodes[0].get("key", "?raw").body, b"value")
+
+    def test_at_the_newest_level_every_release_stops_before_it_changes_anything(self):
+        cluster = self.split_cluster()
+        node = cluster.nodes[0]
+
+        def files():
+            found = pathlib.Path(node.data_dir).rglob("*")
+            return {path: path.is_file() and path.read_bytes() for path in found}
+        before = files()
+        node.old = True
+        for cluster.release in (FIRST, SECOND, THIRD):
+            self.assertIn("newer_format", refused_start(node))
+            self.assertEqual(files(), before)
+        self.expect_to_serve(cluster)
+
+    def test_held_at_level_5_the_third_release_serves(self):
+        self.expect_to_serve(self.split_cluster("--feature-level", "5"), THIRD)
+
+    def test_what_the_second_release_has_quarantined_comes_back_as_the_status_says(self):
+        cluster = self.split_cluster("--feature-level", "5")
+        self.start(cluster, SECOND)
+        for node in cluster.nodes:
+            wait_until(pathlib.Path(node.data_dir, "quarantine/1/identity").exists, 10, "the harm")
+            wait_until(node.reasons, 10, "it has begun anew")
+            node.kill()
+        cluster.flags = []
+        self.start(cluster, None)
+        wait_until(lambda: "make that folder its data directory" in cluster.kvctl("status")[1], 10,
+                   "the remedy")
+        for node in cluster.nodes:
+            self.assertEqual(node.stop(), 0)
+            os.rename(node.data_dir, node.data_dir + ".old")
+            os.rename(node.data_dir + ".old/quarantine/1", node.data_dir)
+        self.expect_to_serve(cluster)
 
 
 if __name__ == "__main__":

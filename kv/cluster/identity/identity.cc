@@ -10,7 +10,9 @@ namespace cairn::kv {
 namespace {
 
 constexpr SealedFileKind kIdentityFile{
-    .name = "identity", .number = 1, .version = 2, .payload_bytes_max = 1u << 20};
+    .name = "identity", .number = 1, .version = 3, .payload_bytes_max = 1u << 20};
+/// An identity that names no level keeps this version, so that the releases can still open it.
+constexpr std::uint16_t kIdentityVersionWithoutLevel = 2;
 constexpr SealedFileKind kPeersFile{
     .name = "peers", .number = 2, .version = 1, .payload_bytes_max = 1u << 20};
 
@@ -135,6 +137,10 @@ Result<void> Identity::load(bool& fresh) {
   if (fresh) return none_beside();
   std::uint64_t node = 0;
   if (!read_identity(**identity, node)) return Error(Errc::kCorrupt, "identity: bad content");
+  if (level_ > kNewestLevel) {
+    return Error(Errc::kNewerFormat, "identity: the directory is at feature level " +
+                                         std::to_string(level_) + ": run a newer version");
+  }
   if (node_ == 0) node_ = node;  // whoever it is
   if (node != node_) {
     return Error(Errc::kForeign, "identity: the directory belongs to node " + std::to_string(node) +
@@ -173,7 +179,8 @@ bool Identity::read_identity(std::string_view payload, std::uint64_t& node) {
     boot.nonce = in.le<std::uint64_t>();
   }
   const std::string_view record = in.sized();
-  has_log_ = !in.done() && in.le<std::uint8_t>() != 0;  // version 1 ends before it
+  has_log_ = !in.done() && in.le<std::uint8_t>() != 0;           // version 1 ends before it
+  level_ = in.done() ? FeatureLevel{0} : in.le<FeatureLevel>();  // and version 2 before this
   if (!in.done() || incarnation_ == 0 || !boots_fit(boots_)) return false;
   if (record.empty()) return true;
   auto founding = decode_founding_record(record);
@@ -284,7 +291,12 @@ Result<void> Identity::write_identity(const net::FoundingRecord& founding,
   append_le(payload, static_cast<std::uint32_t>(record.size()));
   payload += record;
   append_le(payload, static_cast<std::uint8_t>(has_log));
-  if (auto done = replace(kIdentityFile, payload); !done) return done;
+  SealedFileKind kind = kIdentityFile;
+  if (level_ == 0)
+    kind.version = kIdentityVersionWithoutLevel;
+  else
+    append_le(payload, level_);
+  if (auto done = replace(kind, payload); !done) return done;
   founding_ = founding;
   boots_ = boots;
   has_log_ = has_log;
@@ -293,6 +305,14 @@ Result<void> Identity::write_identity(const net::FoundingRecord& founding,
 
 Result<void> Identity::record_log() {
   return has_log_ ? Result<void>() : write_identity(founding_, boots_, true);
+}
+
+Result<void> Identity::record_level(FeatureLevel level) {
+  if (!lacks_level(level)) return {};
+  const FeatureLevel before = std::exchange(level_, level);
+  auto done = write_identity(founding_, boots_, has_log_);
+  if (!done) level_ = before;
+  return done;
 }
 
 Result<void> Identity::write_peers(const std::map<std::uint64_t, PeerTriple>& peers) {

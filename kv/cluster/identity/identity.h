@@ -16,6 +16,7 @@
 
 #include "cairn/kv/error.h"
 #include "kv/cluster/placement/cluster_record.h"
+#include "kv/command/feature_level.h"
 #include "net/wire.h"
 #include "wal/file_system.h"
 
@@ -25,6 +26,10 @@ struct SealedFileKind;
 
 /// 64 random bits. In kvd the system's generator; in the simulator the seed's.
 using Random64 = std::function<std::uint64_t()>;
+
+/// From this level on the identity names the cluster's level. Every version reads the identity
+/// first, so an older one stops there and cannot take a newer file for a damaged one.
+inline constexpr FeatureLevel kLevelInIdentityLevel = kSixthLevel;
 
 inline constexpr std::size_t kBootsKept = 1'000;
 inline constexpr std::size_t kPeersMax = 4'096;
@@ -89,6 +94,13 @@ class Identity {
   [[nodiscard]] Result<void> record_log();
   [[nodiscard]] bool has_log() const { return has_log_; }
 
+  /// Returns whether `level` is one that the identity must name, and does not name yet.
+  [[nodiscard]] bool lacks_level(FeatureLevel level) const {
+    return level >= kLevelInIdentityLevel && level > level_;
+  }
+  /// From here on, a version that does not know this level gets kNewerFormat from open().
+  [[nodiscard]] Result<void> record_level(FeatureLevel level);
+
   /// The newest cluster record that this directory has seen, and the generation in which its node
   /// took part last.
   /// Epoch 0: unfounded, or founded before the first record was kept.
@@ -139,6 +151,7 @@ class Identity {
   std::vector<net::BootNonce> boots_;
   net::FoundingRecord founding_;
   bool has_log_ = false;
+  FeatureLevel level_ = 0;  // 0: none is named
   std::map<std::uint64_t, PeerTriple> peers_;
   ClusterRecord cluster_;
   std::uint32_t generation_ = 0;

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "kv/cluster/identity/founding_record.h"
+#include "kv/cluster/identity/identity.h"
 #include "kv/cluster/identity/sealed_file.h"
 #include "kv/command/bytes.h"
 
@@ -239,6 +240,13 @@ Result<std::optional<FormerLife>> read_former_life(wal::FileSystem& files, const
   FormerLife unknown;
   unknown.why = life.error().detail;
   return std::optional<FormerLife>(std::move(unknown));
+}
+
+bool was_set_aside_by_mistake(wal::FileSystem& files, const std::string& dir,
+                              const FormerLife& life) {
+  if (life.record.epoch != 0 || life.founding.cluster_id == 0) return false;
+  const auto identity = Identity::look(files, folder_of(dir, life.folder));
+  return identity && identity->cluster().epoch != 0;
 }
 
 Result<std::string> set_engine_aside(wal::FileSystem& files, const std::string& dir,

@@ -42,6 +42,11 @@ struct FormerLife {
 [[nodiscard]] Result<std::optional<FormerLife>> read_former_life(wal::FileSystem& files,
                                                                  const std::string& dir);
 
+/// Returns whether that life ended only because an older version could not read its cluster record.
+/// Its folder of `quarantine` is then a whole data directory.
+[[nodiscard]] bool was_set_aside_by_mistake(wal::FileSystem& files, const std::string& dir,
+                                            const FormerLife& life);
+
 /// Moves the database alone aside: the log has all of it. The folder's path.
 [[nodiscard]] Result<std::string> set_engine_aside(wal::FileSystem& files, const std::string& dir,
                                                    const std::string& why, std::uint64_t wall_ms);

@@ -72,6 +72,13 @@ void NodeDirectory::change_identity(Change work, Callback<void> done) {
   if (changes_.size() == 1) begin_change();
 }
 
+void NodeDirectory::note_level(FeatureLevel level) {
+  if (!life_.running() || !identity_->lacks_level(level) || std::exchange(noting_level_, true))
+    return;
+  change_identity([level](Identity& identity) { return identity.record_level(level); },
+                  [this](const Result<void>&) { noting_level_ = false; });
+}
+
 void NodeDirectory::count_quarantines() {
   quarantined_ = quarantines(*runtime_.seams().files, runtime_.options().data_dir);
 }

@@ -34,6 +34,10 @@ class NodeDirectory {
   /// original.
   void change_identity(Change work, Callback<void> done);
 
+  /// Records in the identity that the cluster is at `level` or about to reach it. After a failure
+  /// the next call tries again.
+  void note_level(FeatureLevel level);
+
   void count_quarantines();
   /// The number of folders with data that were set aside.
   [[nodiscard]] std::size_t quarantined() const { return quarantined_; }
@@ -53,6 +57,7 @@ class NodeDirectory {
   std::shared_ptr<Identity> identity_;
   std::deque<QueuedChange> changes_;  // the first one is under way
   std::size_t quarantined_ = 0;
+  bool noting_level_ = false;
 };
 
 }  // namespace cairn::kv

@@ -13,6 +13,8 @@ Result<void> Joining::recall_former_life() {
   auto former = read_former_life(*runtime_.seams().files, runtime_.options().data_dir);
   if (!former) return former.error();
   former_ = std::move(*former);
+  former_is_whole_ = former_ && was_set_aside_by_mistake(*runtime_.seams().files,
+                                                         runtime_.options().data_dir, *former_);
   return {};
 }
 
@@ -129,6 +131,9 @@ std::string Joining::reason() const {
              " brings it back";
     if (verdict == Verdict::kWiped)
       return lost + "its peers refuse it while another directory of node " + id + " is connected";
+    if (former_ && former_is_whole_)
+      return lost + "they are whole, and an older version could not read them. If no majority " +
+             "takes this node back, stop it and make that folder its data directory";
     return lost +
            "it asks its peers to come back as a learner, which a majority of them must grant "
            "(after "

@@ -100,6 +100,7 @@ class Joining {
   ClusterRecord candidate_;
   bool rejoin_ = false;
   std::optional<FormerLife> former_;
+  bool former_is_whole_ = false;  // an older version has taken its data for damaged
 };
 
 }  // namespace cairn::kv

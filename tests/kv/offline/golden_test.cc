@@ -140,6 +140,40 @@ TEST(Golden, ClusterOfTheSecondRelease_KeepsEveryTable_AtItsLevelOrTheNewest) {
   }
 }
 
+/// Starts the directories that 7eaad2bf left after a split and a merge, or amid a split.
+void expect_third_release(const std::string& when, std::size_t partitions, FeatureLevel level) {
+  Story story(level, 3);
+  for (NodeId id = 1; id <= 3; ++id) {
+    story.world.disk(id).load(golden_node("cluster-7eaad2bf-" + when + "/" + std::to_string(id)));
+    story.world.offer_level(id, level);
+  }
+  story.world.start_all();
+  EXPECT_EQ(story.world.node(1).cluster().resharding.has_value(), when == "handover");
+  ASSERT_TRUE(story.ready());
+  const auto settled = [&] {
+    const ClusterView view = story.world.node(1).cluster();
+    return !view.resharding && view.partitions.size() == partitions;
+  };
+  ASSERT_TRUE(story.world.run_until(settled, seconds{30}) && story.at_level(level));
+  const auto items = all_items(story, 1);
+  for (const auto& [key, value] : kGoldenItems) EXPECT_EQ(items.at(key).value, value);
+  EXPECT_EQ(items.size(), kGoldenItems.size() + 7);
+  expect_coordination_of_second_release(story);
+  expect_history_and_policy_of_second_release(story);
+  story.converge();
+  // That release reads version 2 of the identity, and stops at a newer one.
+  for (NodeId id = 1; id <= 3; ++id)
+    EXPECT_EQ(story.world.disk(id).image().files.at("node/identity")[10],
+              level == kFifthLevel ? 2 : 3);
+}
+
+TEST(Golden, ReshardedClusterOfTheThirdRelease_KeepsEveryTable_AtItsLevelOrTheNewest) {
+  for (const FeatureLevel level : {kFifthLevel, kNewestLevel}) {
+    expect_third_release("merged", 3, level);
+    expect_third_release("handover", 4, level);
+  }
+}
+
 TEST(Golden, BackupOfVersion1_IsRestored) {
   Story story(2, 1);
   wal::MemoryFileSystem& disk = story.world.disk(1);
@@ -206,7 +240,7 @@ TEST(Golden, NewerLog_IsRefusedAndSaysSo) {
 TEST(Golden, NewerIdentity_IsRefusedAndSaysSo) {
   Image image = golden_node();
   std::string& identity = image.files.at("node/identity");
-  identity[10] = 3;
+  identity[10] = 4;
   seal(identity);
   expect_newer(image);
 }

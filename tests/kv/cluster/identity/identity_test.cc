@@ -57,6 +57,17 @@ TEST_F(Identity_Directory, Founding_OutlivesAPowerCut) {
   EXPECT_EQ(founding_of(Identity::remains(disk_, kDir).record), record) << "it is there twice";
 }
 
+TEST_F(Identity_Directory, LevelThatThisVersionLacks_StopsItBeforeItChangesAnything) {
+  ASSERT_TRUE(started().record_level(kNewestLevel).has_value());
+  cut_power();
+  Identity me = started();
+  EXPECT_FALSE(me.lacks_level(kNewestLevel));
+  ASSERT_TRUE(me.record_level(kNewestLevel + 1).has_value());
+  const auto before = disk_.image().files;
+  EXPECT_EQ(start_error(), Errc::kNewerFormat);
+  EXPECT_EQ(disk_.image().files, before);
+}
+
 TEST_F(Identity_Directory, Founding_HappensOnce) {
   Identity me = started();
   const auto record = record_with(me.incarnation());
