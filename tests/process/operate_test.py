@@ -6,6 +6,7 @@ import json
 import os
 import re
 import signal
+import subprocess
 import tempfile
 import time
 import unittest
@@ -71,6 +72,27 @@ class Operate(unittest.TestCase):
             self.assertIsNone(page["nodes"][2]["status"])
             dead.start()
             self.assertEqual(cluster.kvctl("status", "--wait")[0], 0)
+
+    def test_status_names_an_endpoint_of_another_cluster_or_of_none(self):
+        with Cluster(size=1) as ours, Cluster(size=1) as theirs:
+            def status(*nodes):
+                endpoints = ",".join(f"http://{node.host}:{node.http_port}" for node in nodes)
+                ran = subprocess.run([os.path.join(BIN, "kvctl"), "--endpoints", endpoints,
+                                      "status"], capture_output=True, text=True)
+                return ran.returncode, ran.stdout
+            other = theirs.nodes[0]
+            code, out = status(ours.nodes[0], other)
+            self.assertEqual(code, 1, out)
+            self.assertIn(f":{other.http_port} belongs to another cluster", out)
+
+            unfounded = Cluster(size=2)
+            self.addCleanup(unfounded.__exit__, None, None, None)
+            unfounded.nodes[0].start()
+            wait_until(unfounded.nodes[0].reasons, 10, "the node waits for the other founder")
+            code, out = status(unfounded.nodes[0], other)
+            self.assertEqual(code, 0, out)
+            self.assertIn(f":{unfounded.nodes[0].http_port} belongs to no cluster", out)
+            self.assertIn(other.ask("GET", "/v1/cluster").json()["cluster_id"], out)
 
     def test_drained_node_leads_nothing_and_no_write_fails(self):
         with Cluster(flags=["--partitions", "8"]) as cluster:

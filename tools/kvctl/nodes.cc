@@ -113,6 +113,53 @@ std::optional<Endpoint> ask_status(const Context& context, AskedNode& node, mill
   return ways.front();
 }
 
+/// What one of --endpoints says of its cluster. It is empty if that did not answer.
+struct EndpointView {
+  std::string url;
+  boost::json::object cluster;
+
+  /// Returns an empty text for a node that belongs to no cluster.
+  [[nodiscard]] std::string cluster_id() const {
+    std::string id = json_text(cluster, "cluster_id");
+    return id.find_first_not_of('0') == std::string::npos ? std::string() : id;
+  }
+};
+
+/// Returns `answered` and the views of all other endpoints.
+std::vector<EndpointView> views_of_endpoints(const Context& context, boost::json::object answered,
+                                             milliseconds timeout) {
+  std::vector<Endpoint> others = context.client.endpoints();
+  const std::string asked = context.client.current().url();
+  std::erase_if(others, [&asked](const Endpoint& one) { return one.url() == asked; });
+  std::vector<EndpointView> views(others.size() + 1);
+  views[0] = {asked, std::move(answered)};
+  std::vector<std::thread> threads;
+  for (std::size_t i = 0; i < others.size(); ++i) {
+    threads.emplace_back([&endpoint = others[i], &view = views[i + 1], timeout] {
+      const Exchange got =
+          HttpClient(endpoint).send({"GET", "/v1/cluster", {}, ""}, steady_clock::now() + timeout);
+      if (got.response && got.response->status == 200)
+        view = {endpoint.url(), json_object(got.response->body)};
+    });
+  }
+  for (std::thread& thread : threads) thread.join();
+  return views;
+}
+
+/// Names the endpoints that belong to another cluster than the page's, or to none.
+void judge_endpoints(const std::vector<EndpointView>& views, ClusterPage& page) {
+  for (const EndpointView& view : views) {
+    const std::string id = view.cluster_id();
+    if (view.cluster.empty() || id == page.cluster_id) continue;
+    if (id.empty())
+      page.notes.push_back("the endpoint " + view.url + " belongs to no cluster at present");
+    else
+      page.problems.insert(page.problems.begin(), "the endpoint " + view.url +
+                                                      " belongs to another cluster, " + id +
+                                                      ": clients of both see different data");
+  }
+}
+
 }  // namespace
 
 int look_at_cluster(const Context& context, ClusterPage& page) {
@@ -126,15 +173,19 @@ Answer ask_for_cluster(const Context& context) {
 int look_at_cluster(const Context& context, Answer answer, ClusterPage& page) {
   HttpResponse response;
   if (int status = accept_answer(std::move(answer), response)) return status;
-  const auto cluster = json_object(response.body);
-  std::vector<AskedNode> nodes = members_of(context, cluster);
   const milliseconds timeout = std::min(kStatusTimeout, context.settings.duration("timeout"));
+  const auto views = views_of_endpoints(context, json_object(response.body), timeout);
+  const auto member =
+      std::ranges::find_if(views, [](const auto& view) { return !view.cluster_id().empty(); });
+  const boost::json::object& cluster = (member == views.end() ? views[0] : *member).cluster;
+  std::vector<AskedNode> nodes = members_of(context, cluster);
   std::vector<std::thread> threads;
   threads.reserve(nodes.size());
   for (AskedNode& node : nodes)
     threads.emplace_back([&context, &node, timeout] { ask_status(context, node, timeout); });
   for (std::thread& thread : threads) thread.join();
   page = make_cluster_page(cluster, std::move(nodes));
+  judge_endpoints(views, page);
   return kDone;
 }
 

@@ -353,7 +353,8 @@ ClusterPage make_cluster_page(const json::object& cluster, std::vector<AskedNode
 }
 
 std::string page_text(const ClusterPage& page) {
-  std::string out = "cluster " + printable(page.cluster_id) + ": ";
+  const bool founded = page.cluster_id.find_first_not_of('0') != std::string::npos;
+  std::string out = founded ? "cluster " + printable(page.cluster_id) + ": " : "no cluster: ";
   out += page.healthy() ? "healthy" : std::to_string(page.problems.size()) + " to look at";
   out += "; " + std::to_string(page.partitions) +
          (page.partitions == 1 ? " partition, " : " partitions, ");
