@@ -133,6 +133,8 @@ bool decode(schema::Gossip::Reader from, const FrameHeader&, Gossip& to) {
     if (to.leads.back().term >= kOrdinalMax) return false;
   }
   to.record_epoch = from.getRecordEpoch();
+  to.handicap = from.getHandicap();
+  to.fastest_sync_us = from.getFastestSyncUs();
   return decode_word(from, to.founding) && decode_address(from.getHttp(), to.http) &&
          decode_address(from.getClient(), to.client) && decode_address(from.getEtcd(), to.etcd) &&
          decode_address(from.getZone(), to.zone);

@@ -166,6 +166,8 @@ void encode(const Gossip& m, const Envelope& e, std::string& out) {
     set_bytes(m.client, [&](auto data) { root.setClient(data); });
     set_bytes(m.etcd, [&](auto data) { root.setEtcd(data); });
     set_bytes(m.zone, [&](auto data) { root.setZone(data); });
+    root.setHandicap(m.handicap);
+    root.setFastestSyncUs(m.fastest_sync_us);
     fill(m.founding, root);
     if (m.leads.empty()) return;
     auto leads = root.initLeads(count(m.leads.size(), kLeadsMax));

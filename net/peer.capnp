@@ -159,6 +159,8 @@ struct Gossip {
   client @6 :Data;
   etcd @7 :Data;
   zone @8 :Data;
+  handicap @9 :UInt8;
+  fastestSyncUs @10 :UInt32;
 }
 
 struct FounderSeen {

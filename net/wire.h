@@ -161,6 +161,9 @@ struct Gossip {
   std::string client;  // as in Hello
   std::string etcd;    // as in Hello
   std::string zone{};  // as in Hello
+  /// These two say how well the sender could lead; 0 is nothing to report.
+  std::uint8_t handicap = 0;
+  std::uint32_t fastest_sync_us = 0;
 };
 
 /// A piece of a snapshot stream, on the bulk channel. `stream` is unique on the sender.

@@ -14,6 +14,7 @@
 #include "kv/api/admin_messages.h"
 #include "kv/cluster/placement/cluster_record.h"
 #include "kv/cluster/placement/move_planner.h"
+#include "kv/node/status_report.h"
 #include "kv/replica/replica.h"
 #include "kv/replica/routes.h"
 #include "kv/replica/rpc.h"
@@ -123,11 +124,21 @@ NodeView node_view(const NodeParts& parts, NodeNumber id) {
     view.etcd = facts->second.etcd;
     view.peer = facts->second.address;
   }
-  const bool up = parts.links.up(id);
+  const bool up = parts.links.answers(id);
   view.state = facts != parts.links.all().end() && facts->second.refused ? "refused"
                : up                                                      ? "up"
                                                                          : "down";
   return view;
+}
+
+/// Marks the replicas that could not help to commit, unless their node's state or their own already
+/// says why.
+void mark_stalled(const NodeParts& parts, const Replica& leader, PartitionView& view) {
+  for (const raft::NodeId member : unable_members(parts, leader))
+    for (ReplicaView& replica : view.replicas)
+      if (replica.node == node_of(member) && parts.links.up(replica.node) &&
+          replica.state != state_name(raft::PeerStatus::State::kSnapshot))
+        replica.state = "stalled";
 }
 
 PartitionView partition_view(const NodeParts& parts, std::uint32_t partition) {
@@ -150,6 +161,7 @@ PartitionView partition_view(const NodeParts& parts, std::uint32_t partition) {
     add_replicas(status.config, status, parts.membership.member(), view);
     for (ReplicaView& replica : view.replicas)
       replica.diverged = parts.states.diverged(group, replica.node);
+    if (here->leads()) mark_stalled(parts, *here, view);
   } else {
     for (const NodeNumber node : view.wanted)
       view.replicas.push_back({node, 0, node == view.leader ? "leader" : "unknown", "wanted"});
@@ -160,7 +172,7 @@ PartitionView partition_view(const NodeParts& parts, std::uint32_t partition) {
 /// A node without a replica goes on naming a dead leader until it hears of the next one.
 bool has_live_leader(const NodeParts& parts, raft::GroupId group) {
   const raft::NodeId leader = parts.routes.leader(group);
-  return leader != raft::kNobody && parts.links.reaches(node_of(leader));
+  return leader != raft::kNobody && parts.links.answers(node_of(leader));
 }
 
 ReshardingView resharding_view(const NodeParts& parts) {

@@ -74,6 +74,7 @@ void PeerDispatch::on_down(NodeNumber peer, net::Channel channel) {
 void PeerDispatch::on_message(NodeNumber from, net::Channel channel, net::PeerMessage message) {
   if (parts_.life.ended()) return;
   parts_.beats.heard(from, parts_.runtime.now());
+  parts_.links.heard(from);
   if (auto* batch = std::get_if<net::RaftBatch>(&message)) {
     on_raft(from, *batch);
   } else if (auto* request = std::get_if<net::Request>(&message)) {

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <utility>
 
+#include "cairn/kv/config.h"
 #include "kv/cluster/placement/cluster_record.h"
 #include "kv/engine/engine.h"
 #include "kv/replica/lifecycle.h"
@@ -12,6 +13,9 @@
 
 namespace cairn::kv {
 namespace {
+
+/// A replica that has lacked an entry for so long would hold up the writes that depend on it.
+constexpr Micros kBehindMax = std::chrono::seconds{5};
 
 /// How many more of these voters may fail; -1: no majority is up.
 template <class IsUp>
@@ -36,6 +40,34 @@ void add_zone_warning(const NodeParts& parts, std::vector<NodeWarning>& warnings
     warnings.push_back({"the cluster has it in zone " + me->zone +
                         ", against its --zone: kvctl member zone " + std::to_string(me->id) + "=" +
                         zone + " moves it"});
+}
+
+/// A node cannot tell whether the others have failed or its own links have.
+void add_cut_off_warning(const NodeParts& parts, std::vector<NodeWarning>& warnings) {
+  const std::vector<ClusterNode>& nodes = parts.membership.record().nodes;
+  const auto heard = static_cast<std::size_t>(std::ranges::count_if(
+      nodes, [&parts](const ClusterNode& node) { return parts.links.answers(node.id); }));
+  if (parts.life.running() && !parts.membership.removed() && heard * 2 < nodes.size())
+    warnings.push_back({"it hears only " + std::to_string(heard) + " of " +
+                            std::to_string(nodes.size()) +
+                            " nodes, and may be the one that is cut off: ask another node",
+                        true});
+}
+
+/// Adds the warnings, and the counts and the backup that some of them are about.
+void add_findings(const NodeParts& parts, const Principal* viewer, NodeStatus& status) {
+  const Options& options = parts.runtime.options();
+  add_cut_off_warning(parts, status.warnings);
+  parts.access.add_warnings(status.warnings);
+  add_zone_warning(parts, status.warnings);
+  if (options.idempotency_keys_max == 0)
+    status.warnings.push_back(
+        {"idempotency_keys_max is 0, so it refuses every write with an idempotency key, and kvctl "
+         "and the clients send one: raise that setting"});
+  parts.holdings.add_status(viewer, status);
+  parts.backup_ledger.add_status(status);
+  if (const auto& add = parts.runtime.seams().add_warnings) add(status.warnings);
+  if (options.config_handler) options.config_handler->add_warnings(status.warnings);
 }
 
 /// A cluster is founded without zones. Its second record has them, and its third ends the moves.
@@ -131,8 +163,6 @@ NodeStatus report_status(NodeParts& parts, const Caller& who) {
   }
   status.feature_level = parts.levels.reached();
   status.feature_level_offered = parts.levels.offered();
-  parts.access.add_warnings(status.warnings);
-  add_zone_warning(parts, status.warnings);
   status.under_way = work_under_way(parts);
   if (parts.storage.has_engine()) {
     const EngineMetrics engine = parts.storage.engine().metrics();
@@ -142,15 +172,33 @@ NodeStatus report_status(NodeParts& parts, const Caller& who) {
       if (parts.storage.engine().chores(group).serves_etcd) status.serves_etcd = true;
   }
   const auto viewer = who.is_outsider() ? parts.access.rights.principal_of(who) : nullptr;
-  parts.holdings.add_status(viewer.get(), status);
-  parts.backup_ledger.add_status(status);
-  if (const auto& add = parts.runtime.seams().add_warnings) add(status.warnings);
+  add_findings(parts, viewer.get(), status);
   return status;
+}
+
+std::vector<NodeWarning> report_warnings(const NodeParts& parts) {
+  NodeStatus status;
+  add_findings(parts, nullptr, status);
+  return std::move(status.warnings);
+}
+
+std::vector<raft::NodeId> unable_members(const NodeParts& parts, const Replica& replica) {
+  std::vector<raft::NodeId> unable;
+  for (const raft::PeerStatus& peer : replica.core().status().peers) {
+    if (peer.id == parts.membership.member()) continue;
+    const NodeNumber node = node_of(peer.id);
+    if (!parts.links.answers(node) || peer.state == raft::PeerStatus::State::kSnapshot ||
+        parts.links.fitness(node).handicap == Fitness::Handicap::kCannotWrite ||
+        replica.behind_since(peer.match) > kBehindMax)
+      unable.push_back(peer.id);
+  }
+  return unable;
 }
 
 LedPartition led_partition(const NodeParts& parts, const Replica& replica) {
   const raft::Status status = replica.core().status();
-  const auto up = [&parts](raft::NodeId member) { return parts.links.reaches(node_of(member)); };
+  const std::vector<raft::NodeId> unable = unable_members(parts, replica);
+  const auto up = [&unable](raft::NodeId member) { return !has_member(unable, member); };
   LedPartition led;
   led.metadata = replica.group() == kMetadataGroup;
   if (!led.metadata) led.partition = parts.routes.map().partition_of_group(replica.group());
@@ -162,7 +210,7 @@ LedPartition led_partition(const NodeParts& parts, const Replica& replica) {
   for (const raft::PeerStatus& peer : status.peers) {
     if (peer.id == parts.membership.member()) continue;
     const Micros behind = replica.behind_since(peer.match);
-    led.replicas.push_back({node_of(peer.id), !peer.learner, up(peer.id),
+    led.replicas.push_back({node_of(peer.id), !peer.learner, parts.links.answers(node_of(peer.id)),
                             status.last - std::min(status.last, peer.match),
                             std::chrono::duration_cast<std::chrono::milliseconds>(behind)});
   }

@@ -16,5 +16,10 @@ namespace cairn::kv {
 [[nodiscard]] NodeStatus report_status(NodeParts& parts, const Caller& who);
 /// Describes a group that this node leads.
 [[nodiscard]] LedPartition led_partition(const NodeParts& parts, const Replica& replica);
+/// Returns the members of a group led here that could not help to commit a write now. Every account
+/// of the failures that a group tolerates rests on this.
+[[nodiscard]] std::vector<raft::NodeId> unable_members(const NodeParts& parts,
+                                                       const Replica& replica);
+[[nodiscard]] std::vector<NodeWarning> report_warnings(const NodeParts& parts);
 
 }  // namespace cairn::kv

@@ -10,7 +10,7 @@ namespace cairn::kv {
 namespace {
 
 constexpr std::size_t kReadsMax = 65'536;  // in all states
-constexpr std::size_t kGrowthSamples = 256;
+constexpr std::size_t kGrowthSamples = 512;
 constexpr Micros kLate = std::chrono::milliseconds{25};  // a group that hangs holds back no other
 // Questions for a read index under way: the core joins them to rounds. More reads share the next
 // one.
@@ -376,7 +376,12 @@ void Replica::snapshot_installed(raft::NodeId from, const raft::SnapshotMeta& me
 void Replica::sample_growth() {
   const raft::Index last = core_.last_index();
   if (growth_.empty() || growth_.back().last < last) growth_.push_back({last, host_.now()});
-  if (growth_.size() > kGrowthSamples) growth_.pop_front();
+  if (growth_.size() <= kGrowthSamples) return;
+  // The older they are, the fewer stay, so a lag of any length is known to about a tenth.
+  std::deque<Grown> kept{growth_.front()};
+  for (const Grown& sample : growth_)
+    if ((sample.at - kept.back().at) * 16 > host_.now() - sample.at) kept.push_back(sample);
+  growth_ = std::move(kept);
 }
 
 Micros Replica::behind_since(raft::Index match) const {

@@ -174,6 +174,8 @@ inline Gossip random_gossip(Random& random) {
   m.founding.heard = random.number();
   for (std::size_t n = random.below(5), node = 0; n > 0; --n)
     m.founding.seen.push_back({node += 1 + random.below(9), random.number()});
+  m.handicap = static_cast<std::uint8_t>(random.next());
+  m.fastest_sync_us = static_cast<std::uint32_t>(random.next());
   return m;
 }
 
@@ -282,7 +284,8 @@ inline bool same(const Gossip& a, const Gossip& b) {
     return x.group == y.group && x.term == y.term;
   };
   return a.http == b.http && a.client == b.client && a.etcd == b.etcd &&
-         a.record_epoch == b.record_epoch && a.founding == b.founding &&
+         a.record_epoch == b.record_epoch && a.founding == b.founding && a.handicap == b.handicap &&
+         a.fastest_sync_us == b.fastest_sync_us &&
          std::equal(a.leads.begin(), a.leads.end(), b.leads.begin(), b.leads.end(), same_lead);
 }
 inline bool same(const SnapshotChunk& a, const SnapshotChunk& b) {

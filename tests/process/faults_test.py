@@ -40,6 +40,18 @@ class FaultyCluster(Cluster):
     node_class = FaultyNode
 
 
+class SlowLeader(unittest.TestCase):
+    def test_a_leader_whose_syncs_alone_are_slow_hands_over(self):
+        with FaultyCluster() as cluster:
+            slow = cluster.leader()
+            slow.fail("sync:1+:20ms" + LOG)
+
+            def handed_over():
+                slow.write("key", b"value")
+                return slow.lines("sync much faster") and cluster.leader() is not slow
+            wait_until(handed_over, 15, "a node with a faster disk leads")
+
+
 class Faults(unittest.TestCase):
     """One cluster for all: each test leaves it whole."""
 

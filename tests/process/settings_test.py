@@ -73,6 +73,22 @@ class Files(unittest.TestCase):
             self.assertIn(words, checked.stderr)
         self.assertFalse(data.exists())
 
+    def test_status_and_a_metric_show_what_makes_a_node_refuse_or_fail_to_start(self):
+        with Cluster(1, self.flags) as cluster:
+            node = cluster.nodes[0]
+
+            def expect_notice(words):
+                wait_until(lambda: node.metric("cairn_warnings") == bool(words), 10, "the metric")
+                status, out, _ = cluster.kvctl("status")
+                self.assertEqual(status, 0, out)
+                self.assertIn(words, out)
+            self.reload(node, "timeout = 1s", "no setting was changed")
+            expect_notice("and so will its next start")
+            self.reload(node, "")
+            expect_notice("")
+            self.reload(node, "idempotency_keys_max = 0")
+            expect_notice("refuses every write with an idempotency key")
+
     def test_sighup_applies_what_it_can_and_a_bad_file_changes_nothing(self):
         with Cluster(1, self.flags) as cluster:
             node = cluster.nodes[0]

@@ -110,15 +110,17 @@ std::optional<std::string> LiveSettings::lay_over(const kv::ConfigValue& value,
 Settings LiveSettings::compose(KvdOptions& options) {
   Settings all = with_etcd_defaults(own_);
   (void)read_valid_options(all, options);  // The node's own were checked when they were read.
+  cluster_warnings_.clear();
   for (const kv::ConfigValue& value : cluster_) {
     Settings more = all;
     auto wrong = lay_over(value, more);
     if (!wrong) wrong = read_valid_options(more, options);
-    if (wrong)
-      tell(LineLevel::kWarning, "a setting of the cluster is not applied here: " + *wrong,
-           "setting_refused");
-    else
+    if (!wrong) {
       all = std::move(more);
+      continue;
+    }
+    cluster_warnings_.push_back("a setting of the cluster is not applied here: " + *wrong);
+    tell(LineLevel::kWarning, cluster_warnings_.back(), "setting_refused");
   }
   return all;
 }
@@ -158,19 +160,26 @@ void LiveSettings::reload() {
   Settings fresh = own_;  // Only this thread changes it.
   const std::optional<std::string> wrong = read_files(fresh);
   const std::lock_guard lock(mutex_);
-  if (wrong)
+  own_warnings_.clear();
+  if (wrong) {
+    // The reason may quote the file, which not everybody who sees the status may read.
+    own_warnings_.emplace_back(
+        "a reload of its settings has failed, and so will its next start: its log says what to "
+        "correct; then send SIGHUP again");
     return tell(LineLevel::kError, "reload: no setting was changed: " + *wrong, "reload_failed");
+  }
   for (const Row& row : rows_) {
     const bool differs = fresh.text(row.flag) != own_.text(row.flag);
     if (row.details.live) own_.take(row.flag, fresh);
-    if (differs && !row.details.live)
-      tell(LineLevel::kWarning, "reload: the new value of " + row.key + " needs a restart",
-           "restart_needed");
-    else if (differs && in_force_.where(row.flag) == kClusterSource)
+    if (differs && !row.details.live) {
+      own_warnings_.push_back("the new value of " + row.key + " needs a restart");
+      tell(LineLevel::kWarning, "reload: " + own_warnings_.back(), "restart_needed");
+    } else if (differs && in_force_.where(row.flag) == kClusterSource) {
       tell(LineLevel::kWarning,
            "reload: the cluster's value of " + row.key + " holds until kvctl config unset " +
                row.key,
            "setting_overridden");
+    }
   }
   const std::size_t changed = put_into_force("reload");
   tell(LineLevel::kInfo, "reload: done; settings changed: " + std::to_string(changed), "reloaded");
@@ -212,6 +221,12 @@ std::vector<kv::EffectiveSetting> LiveSettings::effective(
       all.back() = {row.key, format_bytes(history.bytes_max), "stored"};
   }
   return all;
+}
+
+void LiveSettings::add_warnings(std::vector<kv::NodeWarning>& out) const {
+  const std::lock_guard lock(mutex_);
+  for (const std::string& text : own_warnings_) out.push_back({text});
+  for (const std::string& text : cluster_warnings_) out.push_back({without_secrets(text)});
 }
 
 void LiveSettings::save_copy() {

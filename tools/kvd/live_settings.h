@@ -37,6 +37,7 @@ class LiveSettings final : public kv::ConfigHandler {
   kv::Result<kv::HistorySettings> check(const std::vector<kv::ConfigValue>& values) override;
   void apply(const kv::ConfigVersion& version) override;
   std::vector<kv::EffectiveSetting> effective(const kv::HistorySettings& history) const override;
+  void add_warnings(std::vector<kv::NodeWarning>& out) const override;
 
  private:
   struct Row {
@@ -65,6 +66,8 @@ class LiveSettings final : public kv::ConfigHandler {
   KvdOptions options_;
   std::vector<kv::ConfigValue> cluster_;
   std::optional<std::vector<kv::ConfigValue>> saved_;  // nullopt if the copy cannot be read
+  std::vector<std::string> own_warnings_;              // of the last reload
+  std::vector<std::string> cluster_warnings_;          // of the values that are not applied
   std::vector<kv::LogLine> untold_;                    // before attach()
   Log log_;
   Enforce enforce_;

@@ -28,11 +28,16 @@ export const leaderOf = (partition, up) =>
 /** @param {Partition} partition */
 const votersOf = partition => partition.replicas.filter(replica => replica.role !== "learner");
 
+/** The leader says which replicas could not help to commit a write now.
+ * @param {Partition["replicas"][number]} replica @param {Set<number>} up */
+const takesWrites = (replica, up) =>
+  up.has(replica.node) && replica.state !== "snapshot" && replica.state !== "stalled";
+
 /** Returns how many more nodes may fail; it is negative without a majority.
  * @param {Partition} partition @param {Set<number>} up */
 export function failuresTolerated(partition, up) {
   const voters = votersOf(partition);
-  return voters.filter(voter => up.has(voter.node)).length - Math.floor(voters.length / 2) - 1;
+  return voters.filter(voter => takesWrites(voter, up)).length - Math.floor(voters.length / 2) - 1;
 }
 
 /** @param {Partition} partition @param {Set<number>} up @returns {{tone: Tone, word: string}} */
@@ -41,7 +46,9 @@ export function stateOf(partition, up) {
   if (failuresTolerated(partition, up) < 0) return { tone: "bad", word: "No majority" };
   if (leaderOf(partition, up) === null) return { tone: "bad", word: "No leader" };
   if (replicas.some(replica => replica.diverged)) return { tone: "bad", word: "Diverged" };
-  if (replicas.some(replica => !up.has(replica.node))) return { tone: "warn", word: "Degraded" };
+  if (replicas.some(replica => !up.has(replica.node) || replica.state === "stalled")) {
+    return { tone: "warn", word: "Degraded" };
+  }
   if (replicas.some(replica => replica.state === "snapshot")) {
     return { tone: "info", word: "Catching up" };
   }
@@ -73,7 +80,7 @@ function* partitionFindings(cluster) {
       advice: "They end once the partitions that decide them have a leader again." };
   }
   const exposed = partitions.filter((partition, i) =>
-    words[i] === "Degraded" && failuresTolerated(partition, up) === 0);
+    ["Degraded", "Catching up"].includes(words[i] ?? "") && failuresTolerated(partition, up) === 0);
   if (exposed.length > 0) {
     yield { tone: "warn", advice: "Do not stop or restart another node now.",
       title: `One more failure would stop ${partitionList(exposed.map(({ id }) => id))}` };

@@ -21,6 +21,8 @@ constexpr Micros kSpareRest = std::chrono::milliseconds{8};
 /// all.
 constexpr std::uint64_t kLogFilesBytes = 256ull << 20;
 
+constexpr unsigned kSyncsInSample = 64;
+
 constexpr std::uint64_t kEventMemoryMin = 4u << 10;
 constexpr std::uint64_t kEventMemoryMax = 8u << 20;
 
@@ -49,7 +51,7 @@ Result<void> NodeStorage::open_log(std::uint64_t cluster_id) {
   wal_options.total_bytes_max = std::max(kLogFilesBytes, 4 * options.segment_bytes);
   wal_options.chores = &runtime_.executor(Worker::kScrub);
   wal_options.now_us = [clock = seams.clock] { return std::uint64_t(clock->monotonic().count()); };
-  wal_options.synced = [this](Micros took) { syncs_.add(took); };
+  wal_options.synced = [this](Micros took) { count_sync(took); };
   wal_options.after_rest = [clock = seams.clock](wal::Task task) {
     clock->call_after(kSpareRest, std::move(task));
   };
@@ -62,6 +64,14 @@ Result<void> NodeStorage::open_log(std::uint64_t cluster_id) {
       LogCommits::Events{[this](bool full) { log_is_full(full); },
                          [this](boost::system::error_code code) { log_failed(code); }});
   return {};
+}
+
+void NodeStorage::count_sync(Micros took) {
+  syncs_.add(took);
+  fastest_of_sample_ = sampled_syncs_ == 0 ? took : std::min(fastest_of_sample_, took);
+  if (++sampled_syncs_ < kSyncsInSample) return;
+  sampled_syncs_ = 0;
+  fastest_sync_ = std::max(fastest_of_sample_, Micros{1});
 }
 
 Result<void> NodeStorage::open_engine(std::uint64_t cluster_id, FeatureLevel offered) {

@@ -63,6 +63,8 @@ class NodeStorage final : public LocalData {
   [[nodiscard]] wal::Wal& wal() const { return *wal_; }
   [[nodiscard]] LogCommits& commits() const { return *commits_; }
   [[nodiscard]] const Durations& syncs() const { return syncs_; }
+  /// Returns the shortest sync of the last full sample, or 0 before the first is complete.
+  [[nodiscard]] Micros fastest_sync() const { return fastest_sync_; }
   /// Calls `durable` once everything that was added to the log so far is on disk.
   void commit_log(std::function<void()> durable);
   /// Deals with a read of the log that failed for another reason than a trimmed range.
@@ -105,6 +107,7 @@ class NodeStorage final : public LocalData {
   bool has_room(raft::GroupId group, std::uint64_t bytes) override;
 
  private:
+  void count_sync(Micros took);
   [[nodiscard]] bool may_compress() const {
     return runtime_.seams().may_compress && runtime_.options().compress;
   }
@@ -125,6 +128,9 @@ class NodeStorage final : public LocalData {
   Events events_;
 
   Durations syncs_;
+  Micros fastest_sync_{0};
+  Micros fastest_of_sample_{0};
+  unsigned sampled_syncs_ = 0;
   std::unique_ptr<wal::Wal> wal_;
   std::shared_ptr<LogCommits> commits_;
   std::shared_ptr<EventLog> event_log_;

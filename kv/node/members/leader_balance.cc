@@ -6,8 +6,11 @@
 namespace cairn::kv {
 namespace {
 
+using Handicap = Fitness::Handicap;
+
 constexpr Micros kHandOverEvery = std::chrono::seconds{1};
 constexpr Micros kSettlesIn = std::chrono::seconds{10};
+constexpr Micros kSlowFor = std::chrono::seconds{5};  // before a slow disk costs the leadership
 constexpr unsigned kLeavingAttemptsMax = 3;
 constexpr raft::Index kTakesOverWithin = 64;  // entries
 
@@ -28,7 +31,8 @@ void LeaderBalance::ask_to_lead() {
     // A new leader of a giver would begin its copy again.
     const std::optional<Move>& move = membership_.record().resharding.move;
     if (here == nullptr || here->leads() || (move && move->from == partition) ||
-        membership_.record().groups[group].voters.front() != membership_.member())
+        membership_.record().groups[group].voters.front() != membership_.member() ||
+        is_fitter(links_.fitness(node_of(here->core().leader())), own_))
       continue;
     asks_to_lead_ = true;
     return admin_.move_leader({partition, runtime_.self()}, ticker_.deadline_of({}),
@@ -67,11 +71,43 @@ void LeaderBalance::drain(bool on) {
                  "drains: others lead its partitions until kvctl drain --undo, "
                  "or until it restarts");
     handed_over_.clear();
+    own_.handicap = std::max(own_.handicap, Handicap::kDraining);
     hand_leaders_over();
   } else {
     runtime_.log(LogLine::Level::kInfo, "drains no more: it asks for its partitions soon");
+    if (own_.handicap == Handicap::kDraining) own_.handicap = Handicap::kNone;
     ask_anew();
   }
+}
+
+void LeaderBalance::give_way_to_fitter(const Fitness& own) {
+  const Handicap before = std::exchange(own_, own).handicap;
+  if (own.handicap == Handicap::kNone && before != Handicap::kNone &&
+      before != Handicap::kDraining) {
+    ask_anew();
+    lead_after_ = runtime_.now() + kSettlesIn;
+  }
+  const bool outdone = std::ranges::any_of(links_.all(), [this](const auto& peer) {
+    return links_.answers(peer.first) && is_fitter(peer.second.fitness, own_);
+  });
+  if (!outdone) as_fit_as_all_at_ = runtime_.now();
+  const bool is_slow = runtime_.now() - as_fit_as_all_at_ >= kSlowFor;
+  if (outdone && (own.handicap != Handicap::kNone || is_slow)) hand_leaders_over();
+}
+
+std::vector<raft::NodeId> LeaderBalance::successors(const raft::Status& status) const {
+  std::vector<raft::NodeId> best;
+  Handicap least = own_.handicap;
+  for (const raft::PeerStatus& peer : status.peers) {
+    const Fitness fitness = links_.fitness(node_of(peer.id));
+    if (peer.id == membership_.member() || peer.learner || !links_.answers(node_of(peer.id)) ||
+        peer.match + kTakesOverWithin < status.last || !is_fitter(fitness, own_) ||
+        fitness.handicap > least)
+      continue;
+    if (std::exchange(least, fitness.handicap) != fitness.handicap) best.clear();
+    best.push_back(peer.id);
+  }
+  return best;
 }
 
 void LeaderBalance::hand_leaders_over() {
@@ -82,16 +118,17 @@ void LeaderBalance::hand_leaders_over() {
     if (status.transferee != raft::kNobody ||
         (last != Micros{0} && runtime_.now() - last < kHandOverEvery))
       continue;
-    std::vector<raft::NodeId> ready;
-    for (const raft::PeerStatus& peer : status.peers)
-      if (peer.id != membership_.member() && !peer.learner && links_.reaches(node_of(peer.id)) &&
-          peer.match + kTakesOverWithin >= status.last)
-        ready.push_back(peer.id);
+    const std::vector<raft::NodeId> ready = successors(status);
     if (ready.empty()) continue;
-    // The chosen node may drain or lack room as well, and hand the group back. So only a draining
-    // node's first choice is spread evenly, and all others are drawn.
+    // A node of an older version does not say that it drains or lacks room, and hands the group
+    // back. So only a draining node's first choice is spread evenly, and all others are drawn.
     const std::uint64_t choice = draining_ && last == Micros{0} ? group : runtime_.random();
     last = runtime_.now();
+    if (!draining_)
+      runtime_.log(LogLine::Level::kWarning,
+                   own_.handicap == Handicap::kNone
+                       ? "hands its partitions over, because other nodes' disks sync much faster"
+                       : "hands its partitions over, because other nodes' disks have more room");
     (void)r->transfer(ready[choice % ready.size()]);
   }
   driver_.schedule_ready();

@@ -1,5 +1,6 @@
-// Decides which groups this node should lead. It asks for those that the ring gives it, and gives
-// leadership away when it drains or leaves a group.
+// Decides which groups this node should lead. Fitness comes first: a leader gives way to a fitter
+// voter, and a node asks for no group whose leader is fitter. Among equals an operator's move
+// holds, and otherwise the ring decides.
 #pragma once
 
 #include <algorithm>
@@ -50,12 +51,15 @@ class LeaderBalance {
 
   void drain(bool on);
   [[nodiscard]] bool draining() const { return draining_; }
-  /// Spreads the groups led here over the voters that are up to date. A draining node repeats it,
-  /// because leadership can come back.
-  void hand_leaders_over();
+  /// Takes this node's present fitness, and spreads the groups led here over the fitter voters that
+  /// are up to date. It runs a few times a second.
+  void give_way_to_fitter(const Fitness& own);
 
  private:
   void ask_anew();
+  void hand_leaders_over();
+  /// Returns the voters that could take over now: those with the least handicap among the fitter.
+  [[nodiscard]] std::vector<raft::NodeId> successors(const raft::Status& status) const;
 
   NodeRuntime& runtime_;
   Ticker& ticker_;
@@ -67,6 +71,8 @@ class LeaderBalance {
   AdminCalls& admin_;
 
   bool draining_ = false;
+  Fitness own_;
+  Micros as_fit_as_all_at_{0};                   // when no peer was last found to be fitter
   std::map<raft::GroupId, Micros> handed_over_;  // the time of the last attempt
   /// The attempts of hand_over_first() under the record of `leaving_epoch_`.
   std::map<raft::GroupId, unsigned> leaving_attempts_;

@@ -33,8 +33,20 @@ void check_health(MemberParts& parts) {
   facts.clock_offset = parts.clocks.offset();
   facts.founded = !parts.life.joining() || parts.joining.cluster_id() != 0;
   parts.health.look(facts, parts.runtime.now());
-  // Without room it refuses all writes, so none would stall and make it step down.
-  if (parts.balance.draining() || parts.life.lacks_room()) parts.balance.hand_leaders_over();
+}
+
+Fitness::Handicap handicap_of(const MemberParts& parts) {
+  using enum Fitness::Handicap;
+  if (parts.life.withdrawn() || parts.life.lacks_room()) return kCannotWrite;
+  if (parts.balance.draining()) return kDraining;
+  return parts.disk.low() ? kDiskNearlyFull : kNone;
+}
+
+/// A leader without room refuses writes, so none would stall and make it step down.
+void compare_fitness(MemberParts& parts) {
+  const Fitness own{handicap_of(parts), parts.storage.fastest_sync()};
+  parts.gossip.announce(own);
+  if (parts.life.works()) parts.balance.give_way_to_fitter(own);
 }
 
 void propose_founding(MemberParts& parts) {
@@ -67,6 +79,7 @@ MemberParts::MemberParts(const NodeSeams& seams, Options options)
       .add(replica_manager, records, admin_service, balance, reconciler, joining, admission, health)
       .on_start([this] { start_replicas(*this); })
       .on(TickPhase::kHealth, [this] { check_health(*this); })
+      .on(TickPhase::kUpkeep, [this] { compare_fitness(*this); })
       .on(TickPhase::kLogs, [this] { propose_founding(*this); })
       .on(TickPhase::kProposals, [this] { follow_cluster_record(*this); })
       .on(TickPhase::kFounding, [this] { joining.announce(); })

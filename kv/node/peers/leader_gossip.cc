@@ -9,6 +9,7 @@ namespace cairn::kv {
 namespace {
 
 constexpr Micros kVoiceMax = std::chrono::seconds{3};
+constexpr Micros kSyncToldMax = std::chrono::hours{1};  // It fits 32 bits.
 
 }  // namespace
 
@@ -21,6 +22,9 @@ void LeaderGossip::send() {
   word.etcd = runtime_.options().etcd;
   word.zone = runtime_.options().zone;
   word.record_epoch = membership_.record().epoch;
+  word.handicap = static_cast<std::uint8_t>(fitness_.handicap);
+  word.fastest_sync_us =
+      static_cast<std::uint32_t>(std::min(fitness_.fastest_sync, kSyncToldMax).count());
   for (const auto& [group, r] : replicas_) {
     if (!r->leads()) continue;
     const Reached& reached = reached_[group];

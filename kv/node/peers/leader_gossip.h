@@ -39,6 +39,11 @@ class LeaderGossip {
   /// Whether there is news that should not wait for the next round.
   [[nodiscard]] bool due() const { return due_; }
   void heard(NodeNumber from, const net::Gossip& word);
+  /// Sets what is said of this node's own fitness.
+  void announce(const Fitness& fitness) {
+    due_ = due_ || fitness.handicap != fitness_.handicap;
+    fitness_ = fitness;
+  }
   void on_raft_event(const Replica& replica, const raft::Event& event);
 
   /// Notes the progress of a group that this node leads.
@@ -61,6 +66,7 @@ class LeaderGossip {
   Forwarder& forwarder_;
 
   std::vector<Reached> reached_;  // by group
+  Fitness fitness_;
   bool due_ = false;
   std::uint64_t metadata_voice_epoch_ = 0;
   Micros metadata_voice_at_{0};

@@ -15,6 +15,8 @@ namespace {
 constexpr std::size_t kBulkRoomBytes = 4u << 20;
 /// A removed node stays connected for so long, to learn of its removal and drop its replicas.
 constexpr Micros kGracePeriod = std::chrono::seconds{5};
+/// Every member gossips once a second.
+constexpr Micros kSilenceMax = std::chrono::seconds{5};
 
 /// Explains the transport's reason for the end of a connection to an operator.
 std::string trouble_text(const char* reason) {
@@ -91,6 +93,7 @@ void PeerLinks::connected(NodeNumber peer, const net::Hello& hello) {
   facts.refused = false;
   facts.incarnation = hello.incarnation;
   facts.founded = hello.founding.cluster_id != 0;
+  facts.heard_at = facts.founded ? std::optional(runtime_.now()) : std::nullopt;
 }
 
 void PeerLinks::heard(NodeNumber peer, const net::Gossip& word) {
@@ -99,6 +102,27 @@ void PeerLinks::heard(NodeNumber peer, const net::Gossip& word) {
   facts.client = word.client;
   facts.etcd = word.etcd;
   facts.zone = word.zone;
+  const auto handicap = static_cast<Fitness::Handicap>(word.handicap);
+  facts.fitness = {std::min(handicap, Fitness::Handicap::kCannotWrite),
+                   Micros{word.fastest_sync_us}};
+  if (word.record_epoch != 0) facts.heard_at = runtime_.now();
+}
+
+void PeerLinks::heard(NodeNumber peer) {
+  const auto facts = facts_.find(peer);
+  if (facts != facts_.end() && facts->second.heard_at) facts->second.heard_at = runtime_.now();
+}
+
+bool PeerLinks::answers(NodeNumber node) const {
+  const auto facts = facts_.find(node);
+  const bool silent = facts != facts_.end() && facts->second.heard_at &&
+                      runtime_.now() - *facts->second.heard_at > kSilenceMax;
+  return reaches(node) && !silent;
+}
+
+Fitness PeerLinks::fitness(NodeNumber peer) const {
+  const auto facts = facts_.find(peer);
+  return facts == facts_.end() ? Fitness() : facts->second.fitness;
 }
 
 bool PeerLinks::set_refused(NodeNumber peer, bool refused) {
@@ -124,8 +148,10 @@ std::vector<PeerStatus> PeerLinks::statuses() const {
   std::vector<PeerStatus> all;
   for (const auto& [node, facts] : facts_) {
     if (departed_.count(node) != 0) continue;
-    PeerStatus peer{node, facts.address, reaches(node), {}};
-    if (!peer.up && facts.too_old)
+    PeerStatus peer{node, facts.address, answers(node), {}};
+    if (!peer.up && up(node))
+      peer.trouble = "it is connected, but silent: it is frozen, or the network drops its packets";
+    else if (!peer.up && facts.too_old)
       peer.trouble =
           "refused: it does not offer the cluster's feature level; upgrade it, or lift its "
           "--feature-level";

@@ -5,12 +5,14 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "cairn/kv/status.h"
 #include "kv/cluster/membership.h"
 #include "kv/cluster/placement/cluster_record.h"
+#include "kv/node/peers/fitness.h"
 #include "kv/node/runtime/node_runtime.h"
 #include "net/peer_set.h"
 #include "net/wire.h"
@@ -23,6 +25,9 @@ struct PeerFacts {
   std::uint64_t incarnation = 0;  // of the directory that connected last
   bool founded = false;           // that directory belonged to a cluster when it said hello
   bool too_old = false;           // its last hello offered a lower feature level than is in force
+  Fitness fitness{};
+  /// When it last sent anything. It is empty for a node that is joining, which has nothing to say.
+  std::optional<Micros> heard_at{};
 };
 
 class PeerLinks {
@@ -52,6 +57,8 @@ class PeerLinks {
 
   void connected(NodeNumber peer, const net::Hello& hello);
   void heard(NodeNumber peer, const net::Gossip& word);
+  /// Notes a sign of life.
+  void heard(NodeNumber peer);
   /// Returns true if a known peer is refused now and was not before.
   bool set_refused(NodeNumber peer, bool refused);
   /// Notes whether a known peer is refused for its feature level.
@@ -63,6 +70,10 @@ class PeerLinks {
   }
   [[nodiscard]] bool any_up() const;
   [[nodiscard]] bool reaches(NodeNumber node) const { return node == runtime_.self() || up(node); }
+  /// Whether the node is connected and has spoken lately. A frozen process and a link that drops
+  /// all packets leave their connections open.
+  [[nodiscard]] bool answers(NodeNumber node) const;
+  [[nodiscard]] Fitness fitness(NodeNumber peer) const;
   /// Whether the very directory that the cluster record names is connected.
   [[nodiscard]] bool is_connected(const ClusterNode& node) const;
   [[nodiscard]] std::vector<PeerStatus> statuses() const;

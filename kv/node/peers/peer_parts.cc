@@ -61,7 +61,7 @@ void add_peer_metrics(const PeerParts& parts, Samples& out) {
             "own clock minus the median of all nodes'; positive: it is ahead",
             std::chrono::duration<double>(parts.clocks.offset()).count());
   for (const PeerStatus& peer : parts.links.statuses())
-    out.gauge("cairn_peer_up", "1 while this node is connected to the peer", peer.up,
+    out.gauge("cairn_peer_up", "1 while the peer is connected and not silent", peer.up,
               label("peer", peer.node));
   const net::PeerMetrics peers = parts.links.metrics();
   out.counter("cairn_peer_frames_sent_total", "frames sent to peers", peers.frames_sent);

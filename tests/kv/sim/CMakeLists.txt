@@ -12,7 +12,7 @@ cairn_test(kv_sim_test LIBS cairn::sim TIMEOUT 300 LABELS unit simulated
     partition_test.cc power_sweep_test.cc quiet_test.cc replay_test.cc retired_replica_test.cc
     snapshot_test.cc states_test.cc)
 cairn_test(kv_sim_half_broken_test LIBS cairn::sim LABELS unit simulated
-  SOURCES half_broken_test.cc)
+  SOURCES half_broken_test.cc health_test.cc)
 cairn_test(kv_sim_upgrade_test LIBS cairn::sim LABELS unit simulated SOURCES upgrade_test.cc)
 cairn_test(kv_sim_crowds_test LIBS cairn::sim TIMEOUT 300 LABELS unit simulated
   SOURCES crowds_test.cc)

@@ -70,6 +70,8 @@ class ConfigHandler {
   /// `history` is what holds now. A HistoryRequest may have set it without a version.
   [[nodiscard]] virtual std::vector<EffectiveSetting> effective(
       const HistorySettings& history) const = 0;
+  /// Adds to the node's status what is wrong with its settings.
+  virtual void add_warnings(std::vector<NodeWarning>& /*out*/) const {}
 };
 
 }  // namespace cairn::kv

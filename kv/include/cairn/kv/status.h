@@ -33,7 +33,8 @@ struct LedPartition {
   std::uint32_t partition = 0;
   bool metadata = false;  // the metadata group, which is no partition
   std::uint64_t term = 0;
-  /// Further nodes that may fail before it stops taking writes; -1: it has no majority now.
+  /// Further nodes that may fail before it stops taking writes; -1: it has no majority now. A voter
+  /// that is silent, cannot write or is far behind counts as failed.
   std::int64_t failures_tolerated = 0;
   std::vector<ReplicaStatus> replicas{};
 };
@@ -111,7 +112,7 @@ struct NodeStatus {
   std::vector<std::pair<std::string, std::uint64_t>> counts{};
   /// The feature level that this node's data have reached, and the highest that it offers.
   std::uint32_t feature_level = 0, feature_level_offered = 0;
-  /// Certificates, revocation lists and tokens that run out, and TLS files that cannot be used.
+  /// What makes the node refuse requests, or will: certificates that run out, for example.
   std::vector<NodeWarning> warnings{};
   Revision revision = 0;  // always 0; every reply has this member
   TimingPtr timing{};

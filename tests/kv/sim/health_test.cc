@@ -1,0 +1,116 @@
+// What a cluster says of its health is true, and a node that is unfit to lead gives way.
+#include <gmock/gmock.h>
+
+#include <algorithm>
+
+#include "tests/kv/sim/story.h"
+
+namespace cairn::kv::sim {
+namespace {
+
+using testing::HasSubstr;
+
+double metric(Story& story, NodeId node, std::string_view name) {
+  double sum = 0;
+  for (const Sample& sample : story.world.node(node).metrics())
+    if (sample.name == name) sum += sample.value;
+  return sum;
+}
+
+std::string replica_state(Story& story, NodeId at, NodeId node) {
+  const PartitionView partition = story.world.node(at).cluster().partitions.at(0);
+  return std::ranges::find(partition.replicas, node, &ReplicaView::node)->state;
+}
+
+void keep_writing(Story& story, NodeId at, seconds span) {
+  for (const Time end = story.world.now() + span; story.world.now() < end;) {
+    ASSERT_TRUE(story.put(at, "k", "v"));
+    story.world.run_for(milliseconds{5});
+  }
+}
+
+TEST(SimHealth, FrozenFollowerOfAnIdleCluster_IsNoSpare_UntilItRunsAgain) {
+  Story story(1);
+  ASSERT_TRUE(story.up());
+  story.world.run_for(seconds{15});
+  const NodeId leader = story.leader_up();
+  const NodeId frozen = story.other_than(leader);
+  EXPECT_EQ(metric(story, leader, "cairn_failures_tolerated"), 1);
+  story.world.pause(frozen, seconds{20});
+  story.world.run_for(seconds{7});
+  EXPECT_EQ(metric(story, leader, "cairn_failures_tolerated"), 0);
+  EXPECT_EQ(metric(story, leader, "cairn_replicas_missing"), 1);
+  EXPECT_EQ(story.world.node(leader).cluster().nodes.at(frozen - 1).state, "down");
+  story.world.run_for(seconds{15});
+  EXPECT_EQ(metric(story, story.leader_up(), "cairn_failures_tolerated"), 1);
+}
+
+TEST(SimHealth, FollowerWhoseDiskHangs_IsNoSpare_AndItsLagIsKnownUnderLoad) {
+  Story story(2);
+  ASSERT_TRUE(story.up());
+  story.world.run_for(seconds{15});
+  const NodeId leader = story.leader_up();
+  const NodeId stalled = story.other_than(leader);
+  story.world.hang_disk(stalled, seconds{40});
+  keep_writing(story, leader, seconds{30});
+  EXPECT_EQ(metric(story, leader, "cairn_failures_tolerated"), 0);
+  EXPECT_EQ(story.world.node(leader).cluster().nodes.at(stalled - 1).state, "up");
+  EXPECT_EQ(replica_state(story, leader, stalled), "stalled");
+  EXPECT_NEAR(metric(story, leader, "replication_lag_seconds"), 30, 4);
+  story.world.run_for(seconds{15});
+  EXPECT_EQ(replica_state(story, leader, stalled), "follower");
+}
+
+TEST(SimHealth, NodeThatIsCutOff_SaysThatItMayBeTheOne) {
+  Story story(3);
+  ASSERT_TRUE(story.up());
+  story.world.isolate(3);
+  story.world.run_for(seconds{7});
+  const NodeStatus status = story.world.node(3).status();
+  ASSERT_EQ(status.warnings.size(), 1u);
+  EXPECT_THAT(status.warnings[0].text, HasSubstr("1 of 3 nodes, and may be the one"));
+  EXPECT_EQ(metric(story, 3, "cairn_warnings"), 1);
+  EXPECT_EQ(metric(story, 1, "cairn_warnings"), 0);
+}
+
+class SimFitness : public testing::Test {
+ protected:
+  void SetUp() override {
+    for (NodeId id = 1; id <= 3; ++id) story_.world.set_disk_size(id, kAmple);
+    ASSERT_TRUE(story_.up());
+    story_.world.run_for(seconds{15});
+  }
+  /// Leaves less than the reserve free, but enough for the log to go on.
+  void nearly_fill(NodeId id) {
+    story_.world.set_disk_size(id, story_.world.disk(id).used_bytes() * 21 / 20);
+  }
+
+  static constexpr std::uint64_t kAmple = 1ull << 32;
+  Story story_{4, 3, [](Options& options) { options.segment_bytes = 1u << 20; }};
+};
+
+TEST_F(SimFitness, LeaderWhoseDiskIsNearlyFull_GivesWay_AndLeadsAgainOnceItHasRoom) {
+  const NodeId full = story_.leader_up();
+  nearly_fill(full);
+  story_.world.run_for(seconds{2});
+  ASSERT_TRUE(story_.world.node(full).status().disk.full);
+  const NodeId next = story_.leader_up();
+  EXPECT_NE(next, full);
+  keep_writing(story_, next, seconds{1});
+  story_.world.run_for(seconds{30});
+  EXPECT_EQ(story_.world.leader(), next);
+  story_.world.set_disk_size(full, kAmple);
+  EXPECT_TRUE(story_.world.run_until([&] { return story_.world.leader() == full; }, seconds{30}));
+}
+
+TEST_F(SimFitness, AllDisksAreNearlyFull_TheLeadershipStays) {
+  for (NodeId id = 1; id <= 3; ++id) nearly_fill(id);
+  story_.world.run_for(seconds{2});
+  const double changes = metric(story_, 1, "cairn_leader_changes_total");
+  story_.world.run_for(seconds{30});
+  EXPECT_EQ(metric(story_, 1, "cairn_disk_full"), 1);
+  EXPECT_EQ(metric(story_, 1, "cairn_leader_changes_total"), changes);
+}
+
+}  // namespace
+}  // namespace cairn::kv::sim
