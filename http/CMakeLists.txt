@@ -13,33 +13,34 @@ cairn_library(http
   server/http_metrics.cc
   wire/known_head.cc
   handlers/kv_handlers.cc
-  handlers/member_handlers.cc
-  handlers/node_handlers.cc
-  server/option_rows.cc
   routing/params.cc
   wire/problem.cc
-  text/prometheus.cc
   json/render.cc
   json/json_shape.cc
   wire/request_reader.cc
   wire/response.cc
   routing/router.cc
-  server/server.cc
-  server/server_impl.cc
   server/session.cc
   server/store_backend.cc
   wire/target.cc
   handlers/event_stream.cc
   json/event_text.cc
   handlers/item_wait.cc
-  handlers/lease_handlers.cc
-  handlers/lock_handlers.cc
-  handlers/report_handlers.cc
   handlers/txn_handlers.cc
   json/txn_json.cc
   handlers/watch_handlers.cc
-  handlers/auth_handlers.cc
   server/guest.cc
+  COLD
+  handlers/member_handlers.cc
+  handlers/node_handlers.cc
+  server/option_rows.cc
+  text/prometheus.cc
+  server/server.cc
+  server/server_impl.cc
+  handlers/lease_handlers.cc
+  handlers/lock_handlers.cc
+  handlers/report_handlers.cc
+  handlers/auth_handlers.cc
   handlers/quota_handlers.cc
   handlers/config_handlers.cc
   routing/openapi.cc)

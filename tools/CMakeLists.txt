@@ -3,6 +3,12 @@ add_compile_definitions(CAIRN_VERSION="${PROJECT_VERSION}")
 
 cairn_library(tools
   lib/base64.cc
+  lib/event_stream.cc
+  lib/http_client.cc
+  lib/http_message.cc
+  lib/json_view.cc
+  lib/plain_text.cc
+  COLD
   lib/child_process.cc
   lib/cluster_client.cc
   lib/cluster_page.cc
@@ -10,13 +16,8 @@ cairn_library(tools
   lib/console.cc
   lib/control_group.cc
   lib/environment.cc
-  lib/event_stream.cc
-  lib/http_client.cc
-  lib/http_message.cc
-  lib/json_view.cc
   lib/line_sink.cc
   lib/near_name.cc
-  lib/plain_text.cc
   lib/process_tree.cc
   lib/progress_line.cc
   lib/read_file.cc

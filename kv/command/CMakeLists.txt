@@ -8,10 +8,6 @@ cairn_library(kv_command
   ../error.cc
   ../secret.cc
   ../item.cc
-  ../metric_labels.cc
-  ../option_rows.cc
-  ../option_table.cc
-  ../options.cc
   ../tracing.cc
   ../txn.cc
   ../write_batch.cc
@@ -19,7 +15,6 @@ cairn_library(kv_command
   builders.cc
   command.cc
   commit_command.cc
-  config_records.cc
   entry.cc
   extended.cc
   footprint.cc
@@ -31,17 +26,22 @@ cairn_library(kv_command
   range.cc
   txn_codec.cc
   key_set.cc
+  ../api/range_rules.cc
+  ../api/traits.cc
+  COLD
+  ../metric_labels.cc
+  ../option_rows.cc
+  ../option_table.cc
+  ../options.cc
+  config_records.cc
   policy.cc
   quota_command.cc
   ../api/admin_messages.cc
   ../api/audit_record.cc
   ../api/range_requests.cc
-  ../api/range_rules.cc
   ../api/requests.cc
-  ../api/traits.cc
   ../api/codec.cc
-  ${command_schema_sources}
-)
+  ${command_schema_sources})
 set_source_files_properties(${command_schema_sources} PROPERTIES COMPILE_OPTIONS -w)
 target_include_directories(cairn_kv_command PUBLIC
   $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/kv/include>)

@@ -5,24 +5,21 @@ file(MAKE_DIRECTORY ${PROJECT_BINARY_DIR}/kv/replica)
 capnp_generate_cpp(rpc_schema_sources rpc_schema_headers ${PROJECT_SOURCE_DIR}/kv/replica/rpc.capnp)
 
 cairn_library(kv_node
+  ../access/needs.cc
+  ../access/principal.cc
+  ../access/rights.cc
   ../commit/coordinator.cc
-  ../commit/page.cc
-  ../commit/shares.cc
-  ../repair/damage.cc
-  ../repair/scrubber.cc
-  ../repair/state_repair.cc
-  ../repair/state_rpc.cc
-  ../repair/state_views.cc
+  ../limits/limiter.cc
   ../repair/state_watch.cc
-  ../repair/states.cc
   ../replica/apply_stage.cc
-  ../replica/fan_out.cc
+  ../replica/ask_partition.cc
   ../replica/batch_timings.cc
+  ../replica/fan_out.cc
   ../replica/forwarder.cc
-  ../replica/leader_calls.cc
   ../replica/lifecycle.cc
   ../replica/list_cursor.cc
   ../replica/pins.cc
+  ../replica/read_permit.cc
   ../replica/read_turns.cc
   ../replica/reads.cc
   ../replica/remote_reads.cc
@@ -31,141 +28,145 @@ cairn_library(kv_node
   ../replica/revision_clock.cc
   ../replica/routes.cc
   ../replica/rpc.cc
-  ../replica/writer_waits.cc
   ../replica/scans.cc
-  ../replica/snapshot_inbox.cc
-  ../replica/snapshot_outbox.cc
   ../replica/trace_context.cc
+  ../replica/writer_waits.cc
   ../watch/change_record.cc
   ../watch/event_files.cc
   ../watch/event_log.cc
-  ../watch/event_peers.cc
   ../watch/event_reader.cc
   ../watch/merged_watches.cc
   ../watch/poll.cc
   ../watch/watch_cursor.cc
   ../watch/watches.cc
   ../watch/watches_parked.cc
-  members/admin_calls.cc
-  members/admin_service.cc
-  members/peer_admission.cc
-  replication/backups.cc
-  serve/closed_revisions.cc
-  cluster_report.cc
-  replication/compaction.cc
-  disk/disk_parts.cc
-  disk/disk_monitor.cc
-  peers/feature_levels.cc
-  leases/fenced_queries.cc
-  serve/gate.cc
-  runtime/health_log.cc
-  serve/history_manager.cc
-  serve/initial_items.cc
-  members/joining.cc
-  leases/keep_alives.cc
-  members/leader_balance.cc
-  peers/leader_gossip.cc
-  members/leader_transfers.cc
-  leases/lease_calls.cc
-  serve/lease_checks.cc
-  leases/lease_service.cc
-  leases/lease_expiry.cc
-  serve/lease_lists.cc
-  leases/lease_parts.cc
-  serve/lists.cc
-  leases/lock_service.cc
-  leases/lock_waiters.cc
-  disk/log_commits.cc
-  members/member_parts.cc
-  metrics_report.cc
   node.cc
-  disk/node_directory.cc
-  runtime/node_log.cc
-  node_parts.cc
-  runtime/node_runtime.cc
-  disk/node_storage.cc
   peer_dispatch.cc
-  peer_server.cc
-  peers/peer_links.cc
-  peers/peer_parts.cc
-  peers/peer_requests.cc
-  serve/prefix_delete.cc
+  tick_schedule.cc
+  disk/log_commits.cc
+  disk/node_storage.cc
   leases/prerequisites.cc
-  serve/queries.cc
-  members/reconciler.cc
-  members/record_manager.cc
-  disk/recovery.cc
-  peers/refusals.cc
-  members/replica_manager.cc
-  replication/replication_parts.cc
-  ../replica/ask_partition.cc
-  requests.cc
+  peers/feature_levels.cc
+  peers/peer_links.cc
+  peers/peer_requests.cc
   peers/router.cc
-  runtime/runtime_parts.cc
-  serve/serve_parts.cc
+  replication/raft_driver.cc
+  runtime/node_runtime.cc
+  runtime/ticker.cc
+  runtime/timings.cc
+  serve/cut_view.cc
+  serve/direct_reads.cc
+  serve/gate.cc
+  serve/list_cuts.cc
+  serve/lists.cc
+  serve/queries.cc
+  serve/read_publisher.cc
+  serve/writes.cc
+  txn/transactions.cc
+  COLD
+  ../access/auth_service.cc
+  ../access/edits.cc
+  ../access/filters.cc
+  ../access/policy_copy.cc
+  ../access/sizes.cc
+  ../access/tokens.cc
+  ../access/waiting_reads.cc
+  ../commit/page.cc
+  ../commit/shares.cc
+  ../limits/accounts.cc
+  ../limits/quota_blocked_writes.cc
+  ../limits/quota_manager.cc
+  ../limits/quota_partitions.cc
+  ../limits/quota_round.cc
+  ../limits/quota_service.cc
+  ../limits/shares.cc
+  ../limits/wait_shares.cc
+  ../repair/damage.cc
+  ../repair/scrubber.cc
+  ../repair/state_repair.cc
+  ../repair/state_rpc.cc
+  ../repair/state_views.cc
+  ../repair/states.cc
+  ../replica/leader_calls.cc
+  ../replica/snapshot_inbox.cc
+  ../replica/snapshot_outbox.cc
+  ../watch/event_peers.cc
+  ../watch/event_summary.cc
+  ../watch/tenure.cc
+  ../watch/watches_moved.cc
+  cluster_report.cc
+  metrics_report.cc
+  node_calls.cc
+  node_parts.cc
+  peer_server.cc
+  requests.cc
+  reshard_call.cc
   shutdown.cc
   startup.cc
   status_report.cc
-  serve/all_partition_reads.cc
-  tick_schedule.cc
-  runtime/ticker.cc
-  serve/direct_reads.cc
-  serve/read_publisher.cc
-  ../replica/read_permit.cc
-  runtime/timings.cc
+  disk/disk_monitor.cc
+  disk/disk_parts.cc
+  disk/node_directory.cc
+  disk/recovery.cc
+  leases/fenced_queries.cc
+  leases/keep_alives.cc
+  leases/lease_branches.cc
+  leases/lease_calls.cc
+  leases/lease_expiry.cc
+  leases/lease_parts.cc
+  leases/lease_service.cc
+  leases/lock_service.cc
+  leases/lock_waiters.cc
+  members/admin_calls.cc
+  members/admin_service.cc
+  members/joining.cc
+  members/leader_balance.cc
+  members/leader_transfers.cc
+  members/member_parts.cc
+  members/peer_admission.cc
+  members/reconciler.cc
+  members/record_manager.cc
+  members/replica_manager.cc
+  peers/leader_gossip.cc
+  peers/peer_parts.cc
+  peers/refusals.cc
+  replication/backup_cuts.cc
+  replication/backups.cc
+  replication/compaction.cc
+  replication/garbage_manager.cc
+  replication/replication_parts.cc
+  replication/upkeep.cc
+  resharding/handover.cc
+  resharding/resharder.cc
+  resharding/resharding_parts.cc
+  runtime/health_log.cc
+  runtime/node_log.cc
+  runtime/runtime_parts.cc
   runtime/tracer.cc
-  txn/transactions.cc
+  serve/access_control.cc
+  serve/all_partition_reads.cc
+  serve/backup_ledger.cc
+  serve/closed_revisions.cc
+  serve/config_service.cc
+  serve/conflict_queue.cc
+  serve/guarded_view.cc
+  serve/history_manager.cc
+  serve/holdings_monitor.cc
+  serve/initial_items.cc
+  serve/lease_checks.cc
+  serve/lease_lists.cc
+  serve/moments.cc
+  serve/policy_stand_in.cc
+  serve/prefix_delete.cc
+  serve/serve_parts.cc
+  serve/session_opening.cc
+  serve/txn_checks.cc
   txn/commits.cc
   txn/double_read.cc
   txn/range_service.cc
   txn/resolver.cc
   txn/txn_parts.cc
-  leases/lease_branches.cc
-  replication/backup_cuts.cc
-  serve/conflict_queue.cc
-  serve/cut_view.cc
-  serve/list_cuts.cc
-  serve/moments.cc
-  replication/raft_driver.cc
-  serve/txn_checks.cc
-  replication/upkeep.cc
-  replication/garbage_manager.cc
-  serve/writes.cc
-  ../access/sizes.cc
-  ../limits/accounts.cc
-  ../limits/limiter.cc
-  ../limits/quota_service.cc
-  ../limits/quota_manager.cc
-  serve/holdings_monitor.cc
-  ../limits/wait_shares.cc
-  ../limits/quota_partitions.cc
-  ../limits/quota_round.cc
-  ../limits/shares.cc
-  ../limits/quota_blocked_writes.cc
-  ../access/auth_service.cc
-  ../access/edits.cc
-  ../access/filters.cc
-  ../access/needs.cc
-  ../access/policy_copy.cc
-  ../access/principal.cc
-  ../access/rights.cc
-  ../access/tokens.cc
-  ../access/waiting_reads.cc
-  serve/access_control.cc
-  serve/policy_stand_in.cc
-  serve/guarded_view.cc
-  serve/backup_ledger.cc
-  serve/config_service.cc
-  node_calls.cc
-  resharding/handover.cc
-  resharding/resharder.cc
-  resharding/resharding_parts.cc
-  ${rpc_schema_sources}
-  ../watch/tenure.cc
-  ../watch/watches_moved.cc
-  serve/session_opening.cc
-  reshard_call.cc
-  ../watch/event_summary.cc)
+  ${rpc_schema_sources})
 set_source_files_properties(${rpc_schema_sources} PROPERTIES COMPILE_OPTIONS -w)
 target_compile_definitions(cairn_kv_node PRIVATE CAIRN_VERSION="${PROJECT_VERSION}")
 target_include_directories(cairn_kv_node PUBLIC
