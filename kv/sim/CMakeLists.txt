@@ -64,7 +64,9 @@ cairn_library(sim
   config_changes.cc
   model_handovers.cc
   nemesis_handovers.cc
-  reshards.cc)
+  reshards.cc
+  availability.cc
+  outage.cc)
 target_include_directories(cairn_sim PUBLIC
   $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include>
   $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)

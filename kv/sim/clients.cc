@@ -3,6 +3,8 @@
 #include <cstdlib>
 #include <utility>
 
+#include "kv/sim/crowds/crowd.h"
+
 namespace cairn::kv::sim {
 
 namespace {
@@ -128,7 +130,7 @@ Clients::SeenPtr Clients::begin_call(std::size_t client, Kind kind, std::string 
   seen->who = "client " + std::to_string(client) + " at " + std::to_string(clients_[client].at);
   seen_.push_back(seen);
   numbers_[seen.get()] = seen_.size();
-  tell(*seen, seen_.size(), clients_[client].at, true, {});
+  tell(*seen, seen_.size(), clients_[client].at, true, std::nullopt);
   return seen;
 }
 
@@ -237,25 +239,33 @@ void Clients::ended(std::size_t client, const SeenPtr& seen, const std::optional
     seen->current = error->revision;
     ++succeeded_;
   } else {
+    if (!is_trouble(*error) && !blames_disk(*error))
+      world_.fail("REFUSAL: a " + std::string(word(seen->kind)) + " by " + seen->who +
+                  " ended in " + error->message());
     // Of a keyed operation an earlier attempt may have gone through, whatever the last one says.
     const bool no = error->committed == Committed::kNo && seen->idempotency_key.empty();
     seen->outcome = no ? Outcome::kNo : Outcome::kUnknown;
     clients_[client].at = pick_node(clients_[client].random);
   }
   const auto number = numbers_.find(seen.get());
-  tell(*seen, number->second, clients_[client].at, false, error ? name(error->code) : "");
+  tell(*seen, number->second, clients_[client].at, false, error);
   numbers_.erase(number);
   next(client, error && error->code != Errc::kRevisionMismatch);
 }
 
 void Clients::tell(const Seen& seen, std::uint64_t call, NodeId at, bool begin,
-                   std::string_view detail) {
+                   const std::optional<Error>& error) {
   using EventKind = ClientEvent::Kind;
   const EventKind kind = begin                               ? EventKind::kBegin
                          : seen.outcome == Outcome::kUnknown ? EventKind::kUnknown
                          : seen.outcome == Outcome::kOk      ? EventKind::kOk
                                                              : EventKind::kRefused;
-  const ClientEvent event{kind, world_.now(), call, at, word(seen.kind), seen.key, detail};
+  ClientEvent event{kind, world_.now(), call, at, word(seen.kind), seen.key};
+  if (error) event.detail = name(error->code);
+  if (seen.idempotency_key.empty()) {  // The others go from node to node.
+    event.error = error ? &*error : nullptr;
+    event.timeout = plan_.timeout;
+  }
   for (Observer* observer : world_.observers()) observer->on_client(event);
 }
 

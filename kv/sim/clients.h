@@ -81,7 +81,8 @@ class Clients {
   void remove_prefix(std::size_t client, const SeenPtr& seen);
   void scan(std::size_t client, const SeenPtr& seen);
   void ended(std::size_t client, const SeenPtr& seen, const std::optional<Error>& error);
-  void tell(const Seen& seen, std::uint64_t call, NodeId at, bool begin, std::string_view detail);
+  void tell(const Seen& seen, std::uint64_t call, NodeId at, bool begin,
+            const std::optional<Error>& error);
   [[nodiscard]] std::string pick_key(raft::Random& random) const;
   [[nodiscard]] std::string new_value(raft::Random& random);
   [[nodiscard]] NodeId pick_node(raft::Random& random) const;

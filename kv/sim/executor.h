@@ -67,6 +67,10 @@ class SimExecutor final : public wal::Executor {
   void stall_until(Time when) { busy_until_ = std::max(busy_until_, when); }
   /// Every task costs so many times as much.
   void slow_down(std::int64_t factor) { slowness_ = std::max<std::int64_t>(1, factor); }
+  /// Says whether its tasks cost more than usual, or wait longer than any usual stall.
+  [[nodiscard]] bool is_slowed() const {
+    return slowness_ > 1 || busy_until_ > queue_.now() + std::chrono::milliseconds{200};
+  }
   [[nodiscard]] const char* kind() const { return kind_; }
   /// The life is over: posts are dropped.
   void end() { ended_ = true; }

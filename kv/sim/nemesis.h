@@ -58,6 +58,11 @@ class Nemesis final : public Observer {
   /// Its directory is still the one whose member it speaks as: what it promised must be on it, or
   /// it must not speak, however damaged it is.
   [[nodiscard]] bool must_remember(NodeId node) const { return !lost_.contains(node); }
+  /// Its disk is full, or calls to it may fail just now.
+  [[nodiscard]] bool disk_troubled(NodeId node) const {
+    const auto at = disk_troubles_.find(node);
+    return at != disk_troubles_.end() && at->second > 0;
+  }
   /// It was removed, and switched off for good.
   [[nodiscard]] bool is_off(NodeId node) const { return off_.contains(node); }
   /// Nobody joins, leaves or comes back, and nobody has asked for it.
@@ -98,10 +103,6 @@ class Nemesis final : public Observer {
   /// Undoes a lasting fault after a while, unless heal() or a broken core came first.
   void undo_later(Fault fault, NodeId node, Time after, std::string_view detail,
                   std::function<void()> undo);
-  [[nodiscard]] bool disk_troubled(NodeId node) const {
-    const auto at = disk_troubles_.find(node);
-    return at != disk_troubles_.end() && at->second > 0;
-  }
   [[nodiscard]] bool spares(NodeId node) const { return !ended_ || core_.contains(node); }
 
   // nemesis_network.cc

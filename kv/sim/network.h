@@ -65,6 +65,10 @@ class Network {
   void heal(NodeId from, NodeId to);
   void heal_all();
   [[nodiscard]] bool is_cut(NodeId from, NodeId to) const { return cut_.contains({from, to}); }
+  /// Says whether the directed link is cut or clogged, or leads to a node that takes no connection.
+  [[nodiscard]] bool is_blocked(NodeId from, NodeId to) const {
+    return is_cut(from, to) || clogged_.contains({from, to}) || refusing_.contains(to);
+  }
   void set_corruption(std::uint64_t per_million) { law_.corrupt_per_million = per_million; }
   /// Adds a fixed delay to everything on the directed link, on top of what the law draws.
   void set_delay(NodeId from, NodeId to, Time delay) { delays_[{from, to}] = delay; }

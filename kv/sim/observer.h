@@ -107,11 +107,14 @@ struct ClientEvent {
   enum class Kind { kBegin, kOk, kRefused, kUnknown };
   Kind kind = Kind::kBegin;
   Time at{0};
-  std::uint64_t call = 0;  // unique in a run
-  NodeId node = 0;         // that it was made at
-  std::string_view what;   // "put", "get", ...
-  std::string_view key;
-  std::string_view detail;  // of a refusal
+  std::uint64_t call = 0;   // unique in a run
+  NodeId node = 0;          // that it was made at
+  std::string_view what{};  // "put", "get", ...
+  std::string_view key{};
+  std::string_view detail{};  // of a refusal
+  // At its end, if it was one attempt at one node:
+  const Error* error = nullptr;
+  Time timeout{0};
 };
 
 /// A fault, at its begin and at its end. What ends at once (a crash, a flipped bit) has a begin

@@ -265,6 +265,8 @@ class Draw {
     if (plan_.spans_partitions() || plan_.reshards()) plan_.heal_core_only = false;
     plan_.mishaps = profile_.mishaps;
     plan_.ghosts = profile_.ghosts;
+    plan_.outage = chance(r, 500) && plan_.nodes >= 3 && !plan_.calm && !plan_.heal_core_only &&
+                   !plan_.past_budget && !plan_.ghosts && !plan_.mishaps;
   }
 
   const Profile& profile_;
@@ -304,6 +306,7 @@ std::string Plan::describe() const {
   if (levels == Levels::kMixed) text = "mixed feature levels, " + text;
   for (const auto& [fault, mean] : faults) text += " " + std::string(name_of(fault));
   text += heal_core_only ? "; at the end a majority is healed" : "; at the end all is healed";
+  if (outage) text += ", and then a minority fails";
   return text;
 }
 

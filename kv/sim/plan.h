@@ -75,6 +75,8 @@ struct Plan {
   bool ghosts = false;
   /// Once all is judged, the cluster meets an operator's mishaps (mishaps.h).
   bool mishaps = false;
+  /// Once all is judged, a minority fails for good (outage.h).
+  bool outage = false;
   std::map<Fault, Time> faults;  // -> mean time between two
   /// Nodes that may be damaged: so few that every group keeps a majority of sound replicas, or,
   /// past that budget, all; then nobody need serve in the end.

@@ -4,6 +4,7 @@
 #include <cstdio>
 #include <stdexcept>
 
+#include "kv/sim/availability.h"
 #include "kv/sim/clients.h"
 #include "kv/sim/config_changes.h"
 #include "kv/sim/crowds/crowds.h"
@@ -13,6 +14,7 @@
 #include "kv/sim/liveness.h"
 #include "kv/sim/mishaps.h"
 #include "kv/sim/nemesis.h"
+#include "kv/sim/outage.h"
 #include "kv/sim/probes.h"
 #include "kv/sim/reshards.h"
 #include "kv/sim/upgrades.h"
@@ -77,6 +79,7 @@ class Run {
         ledger_(
             world_, [this](NodeId id) { return nemesis_.is_sound(id); },
             [this](NodeId id) { return nemesis_.must_remember(id); }),
+        availability_(world_, plan, ledger_, nemesis_),
         reshards_(world_, plan, ledger_),
         config_(world_, plan),
         clients_(world_, plan, ledger_),
@@ -84,8 +87,8 @@ class Run {
         crowds_(world_, plan, ledger_),
         liveness_(world_, plan, nemesis_, ledger_, clients_) {
     // Oracles first: what they say stands in the watchers' pictures at its moment.
-    for (Observer* o :
-         std::initializer_list<Observer*>{&reshards_, &ledger_, &upgrades_, &nemesis_, &probes_}) {
+    for (Observer* o : std::initializer_list<Observer*>{&reshards_, &ledger_, &upgrades_, &nemesis_,
+                                                        &availability_, &probes_}) {
       world_.observe(o);
     }
     for (Observer* o : watchers) world_.observe(o);
@@ -168,9 +171,11 @@ class Run {
 
   /// What the oracles know of a cluster ends with it; and nobody starts its nodes any more.
   void epilogue() {
+    world_.dismiss(&nemesis_);
+    outage_played_ = plan_.outage && play_outage(world_, plan_, availability_);
     world_.dismiss(&ledger_);
     world_.dismiss(&reshards_);
-    world_.dismiss(&nemesis_);
+    world_.dismiss(&availability_);
     if (plan_.ghosts) Ghosts(world_).haunt();
     if (plan_.mishaps) play_mishaps(world_);
   }
@@ -290,6 +295,8 @@ class Run {
     probes["oracle-entries"] = c.committed;
     probes["snapshots-installed"] = c.snapshots;
     probes["oracle-stability"] = liveness_.stood();
+    probes["oracle-availability"] = availability_.judged();
+    probes["minority-failed-for-good"] = outage_played_ ? 1 : 0;
     probes["lease-reads"] = probes["lease-reads-at-once"] = 0;
     probes["visitor-calls"] = visitors_.succeeded();
     probes["builds-replaced"] = upgrades_.replacements();
@@ -329,12 +336,14 @@ class Run {
   Nemesis nemesis_;
   Upgrades upgrades_;
   Ledger ledger_;
+  Availability availability_;
   Reshards reshards_;
   ConfigChanges config_;
   Clients clients_;
   Visitors visitors_;
   Crowds crowds_;
   Liveness liveness_;
+  bool outage_played_ = false;
 };
 
 }  // namespace

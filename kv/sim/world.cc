@@ -371,6 +371,17 @@ void World::slow_down(NodeId id, Part part, std::int64_t factor) {
   for (SimExecutor* e : {&life->home, &life->apply, &life->read}) e->slow_down(factor);
 }
 
+bool World::is_paused(NodeId id) const {
+  const Life* life = members_.at(id).life.get();
+  return life != nullptr && now() < life->paused_until;
+}
+
+bool World::is_slowed(NodeId id) const {
+  const Life* life = members_.at(id).life.get();
+  return life != nullptr && (life->home.is_slowed() || life->log.is_slowed() ||
+                             life->apply.is_slowed() || life->read.is_slowed());
+}
+
 // --- network -----------------------------------------------------------------------------------
 
 void World::isolate(NodeId id) {

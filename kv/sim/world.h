@@ -132,6 +132,9 @@ class World {
   void slow_down(NodeId id, Part part, std::int64_t factor);
   /// The executor of its log stands still for so long.
   void hang_disk(NodeId id, Time span);
+  [[nodiscard]] bool is_paused(NodeId id) const;
+  /// Says whether one of its executors is slowed down, or hangs.
+  [[nodiscard]] bool is_slowed(NodeId id) const;
   void set_wall_offset(NodeId id, std::int64_t ms);
   /// The monotonic clock runs too fast by `ppm` from now on, and jumps ahead.
   void set_clock_rate(NodeId id, std::int64_t ppm, Time ahead = Time(0));

@@ -158,7 +158,7 @@ std::string Crowd::new_value() {
 Span Crowd::open(const Actor& actor, const char* what, const KeyArea& area) {
   Span span{kFirstCrowdCall + ++scene_.calls, what, actor.at, area.group, world().now()};
   span.commit_at_begin = scene_.ledger.owed(area.group);
-  tell(span, ClientEvent::Kind::kBegin, {});
+  tell(span, ClientEvent::Kind::kBegin);
   return span;
 }
 
@@ -168,8 +168,8 @@ void Crowd::close(Actor& actor, Span& span, const std::optional<Error>& error,
   span.end = world().now();
   span.commit_at_begin = scene_.ledger.still_owed(span.group, span.begin, span.commit_at_begin);
   span.commit_at_end = scene_.ledger.commit(span.group);
-  if (!error) return tell(span, kOk, {});
-  tell(span, error->committed == Committed::kNo ? kRefused : kUnknown, error->message());
+  if (!error) return tell(span, kOk);
+  tell(span, error->committed == Committed::kNo ? kRefused : kUnknown, &*error);
   if (std::ranges::count(refusals, error->code) != 0) return;
   // Even a calm cluster takes a moment to reach its level, and may have no room for further keys.
   const bool in_calm = error->code == Errc::kUpgradePending || error->code == Errc::kOverloaded;
@@ -179,8 +179,10 @@ void Crowd::close(Actor& actor, Span& span, const std::optional<Error>& error,
   pick_node(actor);
 }
 
-void Crowd::tell(const Span& span, ClientEvent::Kind kind, std::string_view detail) {
-  const ClientEvent event{kind, world().now(), span.call, span.node, span.what, {}, detail};
+void Crowd::tell(const Span& span, ClientEvent::Kind kind, const Error* error) {
+  const std::string detail = error != nullptr ? error->message() : "";
+  const ClientEvent event{kind, world().now(), span.call, span.node,     span.what,
+                          {},   detail,        error,     plan().timeout};
   for (Observer* observer : world().observers()) observer->on_client(event);
 }
 

@@ -161,7 +161,7 @@ class Crowd {
   void close(Actor& actor, Span& span, const std::optional<Error>& error,
              const std::vector<Errc>& refusals);
   [[nodiscard]] Time delay_by_leaders(raft::GroupId group, Time from, Time until) const;
-  void tell(const Span& span, ClientEvent::Kind kind, std::string_view detail);
+  void tell(const Span& span, ClientEvent::Kind kind, const Error* error = nullptr);
   template <class T>
   void await_write(Actor& actor, const char* what, KeyArea& area, const CallPtr<T>& call);
 

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "kv/sim/run.h"
 #include "tests/kv/sim/story.h"
 
 namespace cairn::kv::sim {
@@ -165,6 +166,15 @@ TEST(HalfBrokenTest, Elections_EndNoWaitForALock_HoweverShortItsTimeout) {
   }
   s.world.run_for(seconds{4});
   EXPECT_FALSE(waiter->done());
+}
+
+TEST(HalfBrokenTest, RandomRuns_LoseAMinorityForGood_AndTheirCallsAreJudged) {
+  RunRequest request{.profile = "partitions", .nodes = 4, .length = milliseconds{500}};
+  while (!draw_plan(request).value().outage) ++request.seed;
+  const RunResult result = run(request);
+  EXPECT_EQ(result.failure, "");
+  EXPECT_EQ(result.probes.at("minority-failed-for-good"), 1u);
+  EXPECT_GE(result.probes.at("oracle-availability"), 20u);
 }
 
 }  // namespace

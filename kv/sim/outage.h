@@ -1,0 +1,15 @@
+// The last act of some runs: a minority fails for good while requests of every kind are under way.
+#pragma once
+
+#include "kv/sim/availability.h"
+#include "kv/sim/plan.h"
+#include "kv/sim/world.h"
+
+namespace cairn::kv::sim {
+
+/// Freezes, kills or cuts off as many nodes as every group can spare, a leader first. The calls
+/// have the default timeout, and `availability` judges them. Nobody may start nodes meanwhile.
+/// Returns false if the cluster can spare no node.
+bool play_outage(World& world, const Plan& plan, Availability& availability);
+
+}  // namespace cairn::kv::sim
