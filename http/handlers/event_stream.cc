@@ -104,17 +104,16 @@ std::string EventStream::tell_batch(const kv::EventBatch& batch) {
                       batch.events[i + 1].item.mod_revision == batch.events[i].item.mod_revision;
     append_event(out, batch.events[i], watch_.previous, more);
   }
-  if (batch.initial) {
-    if (!batch.more) {
-      append_progress(out, batch);
-      told_ = batch.revision;
-    }
-  } else if (!batch.events.empty()) {
-    told_ = batch.events.back().item.mod_revision;
-  } else {
-    if (told_ && !batch.more) append_comment(out, "idle");
-    if (told_ != batch.revision) append_progress(out, batch);
+  const bool idle = !batch.initial && batch.events.empty();
+  if (idle && told_ && !batch.more) append_comment(out, "idle");
+  // Only progress says whether rights hide keys, so a busy stream gets one when that changes.
+  const bool news = batch.filtered != told_filtered_ || (idle && told_ != batch.revision);
+  if (batch.initial ? !batch.more : news) {
+    append_progress(out, batch);
     told_ = batch.revision;
+    told_filtered_ = batch.filtered;
+  } else if (!batch.initial && !idle) {
+    told_ = batch.events.back().item.mod_revision;
   }
   watch_.cursor = batch.cursor;
   return out;

@@ -50,6 +50,7 @@ class EventStream final : public BodyStream, public std::enable_shared_from_this
   /// It belongs to the request that is under way, because it owns the connection, which owns this.
   std::weak_ptr<Wanted> wanted_;
   std::optional<kv::Revision> told_;  // the newest revision that the client has an id for
+  bool told_filtered_ = false;        // what the last progress said
   std::optional<std::chrono::steady_clock::time_point> failing_since_;
   bool pause_ = false;
   bool ended_ = false;

@@ -450,7 +450,7 @@ class Security:
         self.fails(cairn.UnauthenticatedError, mirror.get, "shop/k")
 
     def test_AMirror_FollowsTheRightsOfItsUser(self):
-        node = self.enterContext(Cluster(1, ["--watch-heartbeat", "1s"])).nodes[0]
+        node = self.enterContext(Cluster(1, ["--watch-heartbeat", "1m"])).nodes[0]
         admin = {}
 
         def administer(method, path, body=None):
@@ -473,6 +473,7 @@ class Security:
         await_mirror(["c/a/1", "c/b/1"], False)
         admin["Authorization"] = "Bearer " + administer("POST", "auth/init")["token"]
         administer("PUT", "kv/c/b/1", 2)
+        administer("PUT", "kv/c/a/1", 2)  # The prefix is not quiet, so no heartbeat comes.
         await_mirror(["c/a/1"], True)
         allow("c/b/")  # No event tells of this change.
         await_mirror(["c/b/1"], True)
