@@ -68,12 +68,12 @@ bool names_field(std::string_view given, std::string_view name) {
 /// etcd skips the line breaks that base64(1) writes, and the spare bits of the last character.
 std::optional<std::string> decode_loose_base64(std::string text) {
   std::erase_if(text, [](char c) { return c == '\n' || c == '\r'; });
-  if (text.size() % 4 == 0 && text.ends_with('='))
-    text.resize(text.size() - (text.ends_with("==") ? 2 : 1));
+  for (int padding = text.size() % 4 == 0 ? 2 : 0; padding > 0 && text.ends_with('='); --padding)
+    text.pop_back();
   if (text.size() % 4 == 1 || text.ends_with('=')) return std::nullopt;
   const std::size_t missing = (4 - text.size() % 4) % 4;
   std::optional<std::string> bytes = decode_base64(std::move(text.append(missing, 'A')));
-  if (bytes) bytes->resize(bytes->size() - missing);
+  if (bytes) bytes->erase(bytes->size() - missing);
   return bytes;
 }
 
