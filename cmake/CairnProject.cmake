@@ -111,31 +111,32 @@ function(cairn_includes_xxhash)
   endif()
 endfunction()
 
-# Adds sources to a library through a target of the kind "cold", which gets the library's include
-# paths, macros and dependencies. They come last in the archive, so that a linker that keeps the first
-# copy of an inline function keeps the optimised one.
-function(cairn_add_cold_sources library)
-  if(NOT cairn_lightens_cold_code)
-    target_sources(${library} PRIVATE ${ARGN})
-    return()
-  endif()
-  set(cold ${library}_cold)
-  add_library(${cold} OBJECT ${ARGN})
-  cairn_compile_settings(${cold})
-  target_include_directories(${cold} PRIVATE $<TARGET_PROPERTY:${library},INCLUDE_DIRECTORIES>)
-  target_compile_definitions(${cold} PRIVATE $<TARGET_PROPERTY:${library},COMPILE_DEFINITIONS>)
-  target_link_libraries(${cold} PRIVATE $<TARGET_PROPERTY:${library},LINK_LIBRARIES>)
-  target_sources(${library} PRIVATE $<TARGET_OBJECTS:${cold}>)
+# Adds optimised sources to a library of the kind "cold", through a target that gets the library's
+# include paths, macros and dependencies. CMake puts such objects first in the archive, so a linker
+# that keeps the first copy of an inline function keeps theirs.
+function(cairn_add_hot_sources library)
+  set(hot ${library}_hot)
+  add_library(${hot} OBJECT ${ARGN})
+  cairn_compile_settings(${hot})
+  target_include_directories(${hot} PRIVATE $<TARGET_PROPERTY:${library},INCLUDE_DIRECTORIES>)
+  target_compile_definitions(${hot} PRIVATE $<TARGET_PROPERTY:${library},COMPILE_DEFINITIONS>)
+  target_link_libraries(${hot} PRIVATE $<TARGET_PROPERTY:${library},LINK_LIBRARIES>)
+  target_sources(${library} PRIVATE $<TARGET_OBJECTS:${hot}>)
 endfunction()
 
 # cairn_library(name sources... [COLD sources...]): the static library cairn_<name>, known as
 # cairn::<name>. What lies in the folder's include/ is public: installed, and compiled alone by the
-# target all_verify_interface_header_sets.
+# target all_verify_interface_header_sets. A source that generates a header stands before COLD.
 function(cairn_library name)
   cmake_parse_arguments(L "" "" COLD ${ARGN})
-  add_library(cairn_${name} STATIC ${L_UNPARSED_ARGUMENTS})
-  if(L_COLD)
-    cairn_add_cold_sources(cairn_${name} ${L_COLD})
+  if(L_COLD AND cairn_lightens_cold_code)
+    add_library(cairn_${name} STATIC ${L_COLD})
+    set_target_properties(cairn_${name} PROPERTIES CAIRN_COLD ON)
+    if(L_UNPARSED_ARGUMENTS)
+      cairn_add_hot_sources(cairn_${name} ${L_UNPARSED_ARGUMENTS})
+    endif()
+  else()
+    add_library(cairn_${name} STATIC ${L_UNPARSED_ARGUMENTS} ${L_COLD})
   endif()
   add_library(cairn::${name} ALIAS cairn_${name})
   set_target_properties(cairn_${name} PROPERTIES EXPORT_NAME ${name}

@@ -37,7 +37,7 @@ cairn_compile_alone(lib/http_message.cc)  # the only one that includes Beast
 target_include_directories(cairn_tools SYSTEM PRIVATE ${CAIRN_TOMLPLUSPLUS_INCLUDE_DIR})
 target_link_libraries(cairn_tools PUBLIC cairn::net_tls Boost::headers Boost::json Threads::Threads)
 
-cairn_library(certificates lib/certificates.cc)
+cairn_library(certificates COLD lib/certificates.cc)
 target_link_libraries(cairn_certificates PRIVATE OpenSSL::Crypto)
 
 # What kvbench knows without a store: its tests need no more.
@@ -136,7 +136,7 @@ cairn_program(kvctl
     kvctl/health.cc kvctl/transfer.cc kvctl/config.cc kvctl/partitions.cc
     kvctl/folder_keeper.cc kvctl/watch_command.cc)
 # All of kvd but its main(), which a test replaces to give it a faulty disk.
-cairn_library(server
+cairn_library(server COLD
   kvd/kvd.cc kvd/log.cc kvd/options.cc kvd/admin_token.cc kvd/flags.cc kvd/live_settings.cc
   kvd/backup_files.cc kvd/backup_schedule.cc kvd/etcd.cc
   kvd/otlp_exporter.cc kvd/otlp_json.cc kvd/otlp_options.cc)

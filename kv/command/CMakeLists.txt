@@ -28,6 +28,7 @@ cairn_library(kv_command
   key_set.cc
   ../api/range_rules.cc
   ../api/traits.cc
+  ${command_schema_sources}
   COLD
   ../metric_labels.cc
   ../option_rows.cc
@@ -40,8 +41,7 @@ cairn_library(kv_command
   ../api/audit_record.cc
   ../api/range_requests.cc
   ../api/requests.cc
-  ../api/codec.cc
-  ${command_schema_sources})
+  ../api/codec.cc)
 set_source_files_properties(${command_schema_sources} PROPERTIES COMPILE_OPTIONS -w)
 target_include_directories(cairn_kv_command PUBLIC
   $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/kv/include>)

@@ -11,11 +11,13 @@ cairn_library(kv_node
   ../commit/coordinator.cc
   ../limits/limiter.cc
   ../repair/state_watch.cc
+  ../repair/states.cc
   ../replica/apply_stage.cc
   ../replica/ask_partition.cc
   ../replica/batch_timings.cc
   ../replica/fan_out.cc
   ../replica/forwarder.cc
+  ../replica/leader_calls.cc
   ../replica/lifecycle.cc
   ../replica/list_cursor.cc
   ../replica/pins.cc
@@ -41,6 +43,7 @@ cairn_library(kv_node
   ../watch/watches.cc
   ../watch/watches_parked.cc
   node.cc
+  node_calls.cc
   peer_dispatch.cc
   tick_schedule.cc
   disk/log_commits.cc
@@ -54,15 +57,21 @@ cairn_library(kv_node
   runtime/node_runtime.cc
   runtime/ticker.cc
   runtime/timings.cc
+  serve/conflict_queue.cc
   serve/cut_view.cc
   serve/direct_reads.cc
   serve/gate.cc
   serve/list_cuts.cc
   serve/lists.cc
+  serve/moments.cc
   serve/queries.cc
   serve/read_publisher.cc
   serve/writes.cc
+  txn/commits.cc
+  txn/range_service.cc
+  txn/resolver.cc
   txn/transactions.cc
+  ${rpc_schema_sources}
   COLD
   ../access/auth_service.cc
   ../access/edits.cc
@@ -86,8 +95,6 @@ cairn_library(kv_node
   ../repair/state_repair.cc
   ../repair/state_rpc.cc
   ../repair/state_views.cc
-  ../repair/states.cc
-  ../replica/leader_calls.cc
   ../replica/snapshot_inbox.cc
   ../replica/snapshot_outbox.cc
   ../watch/event_peers.cc
@@ -96,7 +103,6 @@ cairn_library(kv_node
   ../watch/watches_moved.cc
   cluster_report.cc
   metrics_report.cc
-  node_calls.cc
   node_parts.cc
   peer_server.cc
   requests.cc
@@ -148,25 +154,19 @@ cairn_library(kv_node
   serve/backup_ledger.cc
   serve/closed_revisions.cc
   serve/config_service.cc
-  serve/conflict_queue.cc
   serve/guarded_view.cc
   serve/history_manager.cc
   serve/holdings_monitor.cc
   serve/initial_items.cc
   serve/lease_checks.cc
   serve/lease_lists.cc
-  serve/moments.cc
   serve/policy_stand_in.cc
   serve/prefix_delete.cc
   serve/serve_parts.cc
   serve/session_opening.cc
   serve/txn_checks.cc
-  txn/commits.cc
   txn/double_read.cc
-  txn/range_service.cc
-  txn/resolver.cc
-  txn/txn_parts.cc
-  ${rpc_schema_sources})
+  txn/txn_parts.cc)
 set_source_files_properties(${rpc_schema_sources} PROPERTIES COMPILE_OPTIONS -w)
 target_compile_definitions(cairn_kv_node PRIVATE CAIRN_VERSION="${PROJECT_VERSION}")
 target_include_directories(cairn_kv_node PUBLIC

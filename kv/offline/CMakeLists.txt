@@ -1,5 +1,5 @@
 # What is done with data directories and backups while no node runs on them.
-cairn_library(kv_offline
+cairn_library(kv_offline COLD
   addresses.cc
   backup_file.cc
   lost_identity.cc

@@ -1,4 +1,4 @@
-cairn_library(kv_identity
+cairn_library(kv_identity COLD
   founding.cc
   founding_record.cc
   identity.cc
