@@ -110,7 +110,9 @@ void Pins::tend() {
   BufferBudget budget(*data_.shared_engine()->view(), bytes_max_);
   for (Queue* queue : {&active_, &spare_}) {
     for (auto pin = queue->begin(); pin != queue->end();) {
-      const bool stays = usable(*pin, now) && (!pin->moment.view || budget.take(*pin->moment.view));
+      const bool is_usable = usable(*pin, now);
+      const bool stays = is_usable && (!pin->moment.view || budget.take(*pin->moment.view));
+      if (is_usable && !stays) ++evicted_;
       pin = stays ? std::next(pin) : drop(pin);
     }
   }

@@ -62,6 +62,8 @@ class Pins {
   [[nodiscard]] std::size_t bytes() const { return bytes_; }
   /// Counts the pages that did not find their pin.
   [[nodiscard]] std::uint64_t missed() const { return missed_; }
+  /// Counts the pins that were dropped because they held too much memory.
+  [[nodiscard]] std::uint64_t evicted() const { return evicted_; }
 
  private:
   using Key = std::pair<std::uint64_t, raft::GroupId>;
@@ -91,6 +93,7 @@ class Pins {
   Micros tended_{0};
   std::size_t bytes_ = 0;
   std::uint64_t missed_ = 0;
+  std::uint64_t evicted_ = 0;
 };
 
 }  // namespace cairn::kv

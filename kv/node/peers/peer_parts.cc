@@ -49,6 +49,8 @@ void add_replica_metrics(const PeerParts& parts, Samples& out) {
             double(pins.size()));
   out.counter("cairn_list_pins_missed_total", "pages of partitions whose moment was no longer kept",
               pins.missed());
+  out.counter("cairn_list_pins_evicted_total", "moments that were dropped to free their memory",
+              pins.evicted());
   out.gauge("cairn_memory_bytes", "memory in use, by part", double(pins.bytes()),
             label("part", std::string("list_pins")));
 }

@@ -78,8 +78,16 @@ class ListCrowd final : public Crowd {
     const bool may_pin = plan().levels == Levels::kNewest && span.begin > std::chrono::seconds{3};
     const bool undisturbed =
         plan().calm || (world().nodes() == 1 && life == listing.life && world().all_ready());
-    if (later && !pinned && may_pin && undisturbed)
+    if (later && !pinned && may_pin && undisturbed && !has_evicted_pins())
       fail(span, "has given up the list's moment without a reason");
+  }
+
+  /// Says whether pins have met their bound of memory on some node.
+  [[nodiscard]] bool has_evicted_pins() {
+    for (const NodeId node : world().running())
+      for (const Sample& sample : world().node(node).metrics())
+        if (sample.name == "cairn_list_pins_evicted_total" && sample.value > 0) return true;
+    return false;
   }
 
   void expect_page(const ListingPtr& listing, const KeyArea& area, const Span& span,
