@@ -1,6 +1,6 @@
 // A copy of the configuration that follows every change. The follower loads it, applies each
 // transaction whole, and loads it again if it falls too far behind.
-#include <cairn/kv/store.h>
+#include <cairn/kv/test_cluster.h>
 
 #include <iostream>
 #include <map>
@@ -47,7 +47,8 @@ class Configuration {
 };
 
 int main() {
-  auto store = Store::open({.storage = Storage::kMemory}).value();
+  auto cluster = TestCluster::start(1).value();
+  KeyValue& store = cluster.node(1);
   store.write(WriteBatch().put("config/workers", "4").put("config/debug", "on")).value();
 
   Configuration configuration(store);
