@@ -24,7 +24,7 @@ struct ThreadExecutor::State {
   OnBroken on_broken;  // used on the thread only
   std::atomic<std::thread::id> id{};
   // Of the thread; asking it after the thread's end fails and does no harm.
-  std::atomic<clockid_t> cpu_clock{CLOCK_REALTIME};  // CLOCK_REALTIME: not known yet
+  std::atomic<clockid_t> cpu_clock{CLOCK_REALTIME};  // CLOCK_REALTIME: there is none
   std::atomic<std::int64_t> busy{0};                 // nanoseconds
   // Used on the thread only: its processor time at the last rest, and how long it rested in tasks.
   std::chrono::nanoseconds rested_at{0}, rested{0};
@@ -98,7 +98,10 @@ void ThreadExecutor::stop(Queued queued) {
     if (queued == Queued::kDrop) state_->dropping = true;
   }
   state_->wake.notify_one();
-  if (thread_.joinable() && !on_this_thread()) thread_.join();
+  if (!thread_.joinable() || on_this_thread()) return;
+  thread_.join();
+  // The clock of an ended thread answers for a moment longer, and may later be another thread's.
+  state_->cpu_clock = CLOCK_REALTIME;
 }
 
 void ThreadExecutor::run(const std::shared_ptr<State>& state) {
