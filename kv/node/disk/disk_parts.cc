@@ -89,6 +89,7 @@ DiskParts::DiskParts(const NodeSeams& seams, Options options)
   PartList<DiskParts, RuntimeParts>(*this)
       .add(disk, directory, storage, disk_monitor)
       .on_start([this] { record_log(directory); })
+      .on_start([this] { disk_monitor.look(); })  // A small disk can fill before the first tick.
       .on(TickPhase::kDiskSpace, [this] { disk_monitor.look(); })
       .on(TickPhase::kDirectory, [this] { directory.check_in_place(); })
       .metrics(add_disk_metrics)
