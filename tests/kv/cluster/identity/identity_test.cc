@@ -132,8 +132,8 @@ TEST_F(Identity_Directory, EveryBitFlipped_IsSeen) {
 
 TEST_F(Identity_Directory, NewerFormat_IsSaidSo) {
   (void)started();
-  // As version 3 would have sealed it: magic, kind 1, version 3, no payload.
-  std::string bytes("cairn-id\x01\0\x03\0\0\0\0\0\0\0\0\0\0\0\0\0", 24);
+  // As version 4 would have sealed it: magic, kind 1, version 4, no payload.
+  std::string bytes("cairn-id\x01\0\x04\0\0\0\0\0\0\0\0\0\0\0\0\0", 24);
   const std::uint64_t seal = hash_bytes({}, {.id = kHashXxh3, .seed = hash_bytes(bytes, {})});
   for (int i = 0; i < 8; ++i) bytes.push_back(static_cast<char>(seal >> (8 * i)));
   disk_.overwrite(kDir + "/identity", 0, bytes);
