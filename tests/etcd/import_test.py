@@ -185,6 +185,16 @@ class Story(unittest.TestCase):
         follower.wait_for("another cluster")
         self.assertNotEqual(follower.process.wait(SECONDS_MAX), 0)
 
+    def test_a_prune_stays_within_the_prefix_that_was_read(self):
+        put(self.source, "a/new")
+        for key in ("a/gone", "b/moved earlier"):
+            put(self.target, key)
+        flags = ("--source-prefix", "a/", "--prune")
+        refused = run_import(self.target, self.source.address, *flags, "--within", "")
+        self.assertEqual(refused.returncode, 2, refused.stderr)
+        self.imported(*flags)
+        self.assertEqual(set(state_of(self.target)[0]), {b64("a/new"), b64("b/moved earlier")})
+
     def test_one_prefix_of_a_shared_source_moves_with_its_own_leases(self):
         source = self.source
         for lease, key in ((1, "app/leased"), (2, "other/leased")):

@@ -112,8 +112,15 @@ std::optional<std::string> read_key_flags(const Settings& settings,
                                           transfer::StagingOptions& options) {
   options.prefix = settings.text("prefix");
   if (settings.given("strip-prefix")) options.strip_prefix = settings.text("strip-prefix");
-  options.within = settings.given("within") ? settings.text("within") : options.prefix;
+  // The source says nothing of keys outside of this, so they must not be pruned.
+  const std::string& read = settings.text("source-prefix");
+  const std::string covered =
+      options.prefix + read.substr(std::min(read.size(), settings.text("strip-prefix").size()));
+  options.within = settings.given("within") ? settings.text("within") : covered;
   options.last_wins = settings.on("last-wins");
+  if (settings.on("prune") && !read.empty() && !options.within.starts_with(covered))
+    return "--within would let --prune delete keys that --source-prefix does not read: leave it "
+           "out";
   if (settings.on("prune") && options.within.empty() && !settings.given("within"))
     return "--prune needs --prefix or --within to say where it may delete; --within '' is every "
            "key there is";
