@@ -87,14 +87,20 @@ void Liveness::heal_and_serve() {
   clients_.prefer({core_.begin(), core_.end()});
   const PartitionMap map = newest_map();
   for (raft::GroupId group = 1; group <= map.serving() && go_on(); ++group) serve(map, group);
-  for (int i = 0; i < 50 && clients_.succeeded() < kSucceededMin; ++i) world_.run_for(seconds{1});
+  await_some_successes();
   world_.run_for(seconds{1});
+}
+
+/// Faults may have let hardly a call through, and such a run would prove nothing.
+void Liveness::await_some_successes() {
+  for (int i = 0; i < 50 && clients_.succeeded() < kSucceededMin; ++i) world_.run_for(seconds{1});
 }
 
 void Liveness::serve_or_say_why() {
   nemesis_.end();
   for (NodeId id = 1; id <= world_.nodes(); ++id) core_.insert(id);
   nemesis_.heal(core_, true);
+  await_some_successes();
   clients_.stop();
   world_.run_for(kServesWithin);
   if (!clients_.idle()) return world_.fail("LIVENESS: a call has no answer");

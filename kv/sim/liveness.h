@@ -42,6 +42,7 @@ class Liveness {
  private:
   [[nodiscard]] bool go_on() const { return world_.failures().empty(); }
   void choose_core();
+  void await_some_successes();
   [[nodiscard]] bool has_majorities() const;
   [[nodiscard]] bool has_majority(const std::vector<raft::NodeId>& voters) const;
   [[nodiscard]] PartitionMap newest_map();

@@ -5,8 +5,23 @@
 
 #include "kv/engine/core/undecided.h"
 #include "kv/sim/crowds/spanning.h"
+#include "kv/sim/roster.h"
 
 namespace cairn::kv::sim {
+namespace {
+
+/// A damaged node is not started again, and an upgrade cannot end without it.
+bool level_waits_for_dead_member(World& world) {
+  const auto runs = [&world](NodeId id) { return id <= world.nodes() && world.running(id); };
+  const auto is_upgraded = [&world](NodeId id) {
+    return world.node(id).engine() != nullptr &&
+           world.node(id).engine()->highest_level() == kNewestLevel;
+  };
+  return !std::ranges::all_of(newest_roster(world).nodes, runs) &&
+         std::ranges::none_of(world.running(), is_upgraded);
+}
+
+}  // namespace
 
 Crowds::Crowds(World& world, const Plan& plan, Ledger& ledger) : scene_{world, plan, ledger} {
   // They stand in the order of CrowdKind.
@@ -42,7 +57,8 @@ void Crowds::begin() {
 void Crowds::serve_and_stop(const std::set<NodeId>& healed) {
   scene_.nodes.assign(healed.begin(), healed.end());
   scene_.healed_at = scene_.world.now();
-  await_all(&Crowd::served, "the feature does not work in a healed cluster");
+  if (!level_waits_for_dead_member(scene_.world))
+    await_all(&Crowd::served, "the feature does not work in a healed cluster");
   for (const auto& crowd : crowds_) crowd->stop();
   await_all(&Crowd::idle, "a client has not finished");
 }
