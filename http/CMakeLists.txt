@@ -45,6 +45,8 @@ cairn_library(http
   handlers/config_handlers.cc
   routing/openapi.cc)
 
+cairn_compile_alone(wire/problem.cc)  # Its `using enum` would reach the rest of a batch.
+
 include(console/embed.cmake)
 
 target_include_directories(cairn_http PUBLIC
