@@ -136,7 +136,7 @@ cairn_program(kvctl
     kvctl/health.cc kvctl/transfer.cc kvctl/config.cc kvctl/partitions.cc
     kvctl/folder_keeper.cc kvctl/watch_command.cc)
 # All of kvd but its main(), which a test replaces to give it a faulty disk.
-cairn_library(server COLD
+cairn_library(server
   kvd/kvd.cc kvd/log.cc kvd/options.cc kvd/admin_token.cc kvd/flags.cc kvd/live_settings.cc
   kvd/backup_files.cc kvd/backup_schedule.cc kvd/etcd.cc
   kvd/otlp_exporter.cc kvd/otlp_json.cc kvd/otlp_options.cc)
