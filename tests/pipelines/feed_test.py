@@ -19,6 +19,15 @@ class ChangeFeed(WithNodes):
         return self.start_example("change_feed", self.endpoints, "f/", "--nats", self.nats.address,
                                   *arguments)
 
+    def start_pipeline(self):
+        self.nats = self.start(engines.nats_server(self.folder))
+        clickhouse = self.start(engines.clickhouse_server(self.folder))
+        feed = self.start_feed("--checkpoint-seconds", "3600")
+        sink = self.start_example("clickhouse_sink", "--nats", self.nats.address,
+                                  "--clickhouse", clickhouse.address)
+        wait_until(self.stream_length, 20, "the first checkpoint")
+        return feed, sink, clickhouse
+
     def ask_stream(self, verb, body=None):
         with contextlib.closing(JetStream(self.nats.address)) as nats:
             return nats.request(f"$JS.API.STREAM.{verb}.cairn", body)
@@ -39,12 +48,7 @@ class ChangeFeed(WithNodes):
 
     def test_each_change_arrives_once_whatever_is_killed(self):
         self.begin(3)
-        self.nats = self.start(engines.nats_server(self.folder))
-        clickhouse = self.start(engines.clickhouse_server(self.folder))
-        feed = self.start_feed("--checkpoint-seconds", "3600")
-        sink = self.start_example("clickhouse_sink", "--nats", self.nats.address,
-                                  "--clickhouse", clickhouse.address)
-        wait_until(self.stream_length, 20, "the first checkpoint")
+        feed, sink, clickhouse = self.start_pipeline()
         expected = []
 
         def write_transaction(value):
@@ -96,12 +100,7 @@ class ChangeFeed(WithNodes):
 
     def test_the_sink_passes_dropped_checkpoints_but_no_dropped_change(self):
         self.begin()
-        self.nats = self.start(engines.nats_server(self.folder))
-        clickhouse = self.start(engines.clickhouse_server(self.folder))
-        feed = self.start_feed("--checkpoint-seconds", "3600")
-        sink = self.start_example("clickhouse_sink", "--nats", self.nats.address,
-                                  "--clickhouse", clickhouse.address)
-        wait_until(self.stream_length, 20, "the first checkpoint")
+        feed, sink, clickhouse = self.start_pipeline()
 
         def table_has(*keys):
             query = "SELECT key FROM changes FINAL ORDER BY revision"
