@@ -41,24 +41,9 @@ def is_real(file: pathlib.Path) -> bool:
     return "\n$ tools/demo " in file.read_text()
 
 
-def table_of_mistakes() -> str:
-    table = "| protocol | mistake | what is done wrong | breaks | within seeds | lesson |\n"
-    table += "| --- " * 6 + "|\n"
-    for protocol in re.findall(r"(?m)^(\S+) .* mistakes?$", run("kvlab --list")):
-        listed = run(f"kvlab --list {protocol}")
-        for name, *cells in re.findall(r"(?m)^  (\S+) +(.*) \(([A-Z-]+), (\d+)\)$", listed):
-            used = re.compile(rf"kvlab {protocol} .*--mistake {name}\s")
-            cells.append(", ".join(f"[{int(lesson.name[:2])}]({lesson.name})"
-                                   for lesson in LESSONS if used.search(lesson.read_text())))
-            table += f"| `{protocol}` | `{name}` | {' | '.join(cells)} |\n"
-    return table
-
-
 def up_to_date(file: pathlib.Path) -> str:
     if file == PICTURE:
         return pathlib.Path(PICTURE.name).read_text()  # A command of replication.md wrote it.
-    if file.name == "pitfalls.md":
-        return file.read_text().partition("| protocol |")[0] + table_of_mistakes()
     return COMMAND.sub(lambda found: f"$ {found[1]}\n{run(found[1])}", file.read_text())
 
 
