@@ -32,10 +32,12 @@ cairn_library(tools
   lib/units.cc
   lib/token_flags.cc
   lib/secrets.cc
-  lib/placement_notes.cc)
+  lib/placement_notes.cc
+  lib/status_json.cc)
 cairn_compile_alone(lib/http_message.cc)  # the only one that includes Beast
 target_include_directories(cairn_tools SYSTEM PRIVATE ${CAIRN_TOMLPLUSPLUS_INCLUDE_DIR})
-target_link_libraries(cairn_tools PUBLIC cairn::net_tls Boost::headers Boost::json Threads::Threads)
+target_link_libraries(cairn_tools PUBLIC cairn::net_tls Boost::headers Boost::json Threads::Threads
+                      PRIVATE cairn::kv_command)
 
 cairn_library(certificates COLD lib/certificates.cc)
 target_link_libraries(cairn_certificates PRIVATE OpenSSL::Crypto)

@@ -28,7 +28,7 @@ tests:
   - name: transactions come and go; then one stays undecided
     interval: 30s
     input_series:
-      - {series: 'cairn_txn_undecided_oldest_seconds{job="cairn",instance="n1"}', values: '0.01x20 30+30x20'}
+      - {series: 'cairn_problems{job="cairn",instance="n1",topic="transactions"}', values: '0x20 1x20'}
     alert_rule_test:
       - {alertname: CairnTransactionUndecided, eval_time: 10m}
       - alertname: CairnTransactionUndecided
@@ -128,7 +128,10 @@ tests:
       - {series: 'cairn_state_quarantined{job="cairn",instance="n1"}', values: '1x400'}
       - {series: 'cairn_state_divergence{job="cairn",instance="n1"}', values: '0x400'}
       - {series: 'cairn_clock_offset_seconds{job="cairn",instance="n1"}', values: '-3x400'}
-      - {series: 'replication_lag_seconds{job="cairn",instance="n1",shard="2",replica="3"}', values: '60x400'}
+      - {series: 'cairn_problems{job="cairn",instance="n1",topic="clock"}', values: '1x400'}
+      - {series: 'cairn_problems{job="cairn",instance="n1",topic="lag"}', values: '1x400'}
+      - {series: 'cairn_problems{job="cairn",instance="n1",topic="node"}', values: '1x400'}
+      - {series: 'cairn_warnings{job="cairn",instance="n1",urgent="false"}', values: '1x400'}
       - {series: 'cairn_wal_sync_duration_seconds_bucket{job="cairn",instance="n1",le="0.1"}', values: '0x400'}
       - {series: 'cairn_wal_sync_duration_seconds_bucket{job="cairn",instance="n1",le="0.5"}', values: '0+100x400'}
       - {series: 'cairn_wal_sync_duration_seconds_bucket{job="cairn",instance="n1",le="+Inf"}', values: '0+100x400'}
@@ -155,8 +158,18 @@ tests:
       - alertname: CairnReplicaBehind
         eval_time: 20m
         exp_alerts:
-          - exp_labels: {severity: ticket, job: cairn, shard: "2", replica: "3"}
-            exp_annotations: {summary: "Node 3 is behind in partition 2"}
+          - exp_labels: {severity: ticket, job: cairn, instance: n1, topic: lag}
+            exp_annotations: {summary: "A follower of n1 is behind: kvctl status names it"}
+      - alertname: CairnNeedsAttention
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: cairn, topic: node}
+            exp_annotations: {summary: "kvctl status shows a problem of the topic node"}
+      - alertname: CairnNodeWarns
+        eval_time: 70m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: cairn, instance: n1, urgent: "false"}
+            exp_annotations: {summary: "n1 has a warning, such as a failed reload: see kvctl status"}
       - alertname: CairnSlowDisk
         eval_time: 1h
         exp_alerts:

@@ -87,6 +87,19 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} is not ready; /readyz says why"
+      # Problems of the other topics have alerts of their own.
+      - alert: CairnNeedsAttention
+        expr: max by (job, topic) (cairn_problems{topic=~"node|warning|placement"}) > 0
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "kvctl status shows a problem of the topic {{ $labels.topic }}"
+      - alert: CairnNodeWarns
+        expr: cairn_warnings{urgent="false"} > 0
+        for: 1h
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} has a warning, such as a failed reload: see kvctl status"
       - alert: CairnDrainedForLong
         expr: cairn_draining == 1
         for: 2h
@@ -108,17 +121,17 @@ groups:
         annotations:
           summary: "The room for {{ $labels.kind }} is nearly full: kvctl status shows who holds it"
       - alert: CairnClockOff
-        expr: abs(cairn_clock_offset_seconds) > 1
+        expr: cairn_clock_offset_seconds and on (job, instance) cairn_problems{topic="clock"} > 0
         for: 5m
         labels: {severity: ticket}
         annotations:
           summary: "The clock of {{ $labels.instance }} is off by {{ $value }} s"
       - alert: CairnReplicaBehind
-        expr: max by (job, shard, replica) (replication_lag_seconds) > 10
+        expr: cairn_problems{topic="lag"} > 0
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: "Node {{ $labels.replica }} is behind in partition {{ $labels.shard }}"
+          summary: "A follower of {{ $labels.instance }} is behind: kvctl status names it"
       - alert: CairnSlowDisk
         expr: >
           histogram_quantile(0.99,
@@ -140,7 +153,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has nearly as many files open as it may"
       - alert: CairnTransactionUndecided
-        expr: max by (job, instance) (cairn_txn_undecided_oldest_seconds) > 30
+        expr: max by (job, instance) (cairn_problems{topic="transactions"}) > 0
         for: 2m
         labels: {severity: ticket}
         annotations:

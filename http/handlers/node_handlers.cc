@@ -12,11 +12,12 @@
 #include "http/routing/params.h"
 #include "http/text/prometheus.h"
 #include "kv/api/admin_requests.h"
+#include "kv/api/health.h"
 #include "kv/api/node_requests.h"
 
 namespace cairn::kv {
 
-// This report is no reply to a request, so it has only JSON.
+// These reports are no replies to a request, so they have only JSON.
 
 template <>
 struct FieldList<SlowRequest> : FieldListOf<SlowRequest> {
@@ -30,6 +31,40 @@ struct FieldList<SlowRequest> : FieldListOf<SlowRequest> {
     f.json("ms", x.timing.total);
     f.json("phases", x.timing.phases);
     f.json("trace_id", x.trace_id, style::kIfSet);
+  }
+};
+
+template <>
+struct FieldList<health::Finding> : FieldListOf<health::Finding> {
+  static constexpr std::string_view kName = "Finding";
+  static void list(auto& f, auto& x) {
+    f.json("severity", health::kSeverityNames.at(static_cast<std::size_t>(x.severity)));
+    f.json("topic", health::kTopicNames.at(static_cast<std::size_t>(x.topic)));
+    f.json("text", x.text);
+    f.json("advice", x.advice, style::kIfSet);
+    f.json("command", x.command, style::kIfSet);
+  }
+};
+
+template <>
+struct FieldList<health::Partition> : FieldListOf<health::Partition> {
+  static constexpr std::string_view kName = "PartitionHealth";
+  static void list(auto& f, auto& x) {
+    f.json("id", x.id);
+    f.json("state", health::kStateNames.at(static_cast<std::size_t>(x.state)));
+    f.json("failures_tolerated", x.failures_tolerated);
+  }
+};
+
+template <>
+struct FieldList<health::Report> : FieldListOf<health::Report> {
+  static constexpr std::string_view kName = "ClusterHealth";
+  static void list(auto& f, auto& x) {
+    f.json("healthy", x.healthy());
+    f.json("failures_tolerated", x.failures_tolerated);
+    f.json("zone_failures_tolerated", x.zone_failures_tolerated);
+    f.json("findings", x.findings);
+    f.json("partitions", x.partitions);
   }
 };
 
@@ -108,6 +143,13 @@ void get_slow_requests(HandlerContext& context, Call&& /*call*/, Responder&& res
 
 void get_status(HandlerContext& context, Call&& /*call*/, Responder&& respond) {
   answer_json(json_of(context.backend.status()), respond);
+}
+
+void get_cluster_health(HandlerContext& context, Call&& call, Responder&& respond) {
+  serve(context.backend, call, kv::ClusterRequest(), std::move(respond),
+        [status = context.backend.status()](const kv::ClusterView& cluster) {
+          return json_of(kv::health::assess(cluster, {&status, 1}));
+        });
 }
 
 /// Connections close once a load balancer has had the time to see that /readyz says 503.
@@ -227,6 +269,14 @@ std::vector<Route> node_routes() {
        .access = Access::kNothing,
        .handler = get_status,
        .answers = {status}},
+      {.method = Method::kGet,
+       .path = "/v1/cluster/health",
+       .id = "clusterHealth",
+       .summary = "Judge the cluster's health, as this node sees it",
+       .guard = Guard::kInspect,
+       .access = Access::kNothing,
+       .handler = get_cluster_health,
+       .answers = {{"What needs doing, if anything.", schema_of<kv::health::Report>}}},
       {.method = Method::kPost,
        .path = "/v1/node/drain",
        .id = "drain",

@@ -41,7 +41,8 @@ cairn_library(kv_command
   ../api/audit_record.cc
   ../api/range_requests.cc
   ../api/requests.cc
-  ../api/codec.cc)
+  ../api/codec.cc
+  ../api/health.cc)
 set_source_files_properties(${command_schema_sources} PROPERTIES COMPILE_OPTIONS -w)
 target_include_directories(cairn_kv_command PUBLIC
   $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/kv/include>)

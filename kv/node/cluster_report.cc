@@ -131,12 +131,12 @@ NodeView node_view(const NodeParts& parts, NodeNumber id) {
   return view;
 }
 
-/// Marks the replicas that could not help to commit, unless their node's state or their own already
-/// says why.
+/// Marks the replicas that could not help to commit, unless their own state already says why. The
+/// node that shows them may reach one that its leader does not.
 void mark_stalled(const NodeParts& parts, const Replica& leader, PartitionView& view) {
   for (const raft::NodeId member : unable_members(parts, leader))
     for (ReplicaView& replica : view.replicas)
-      if (replica.node == node_of(member) && parts.links.up(replica.node) &&
+      if (replica.node == node_of(member) &&
           replica.state != state_name(raft::PeerStatus::State::kSnapshot))
         replica.state = "stalled";
 }

@@ -136,7 +136,7 @@ std::vector<std::string> report_not_ready(const NodeParts& parts) {
   return reasons;
 }
 
-NodeStatus report_status(NodeParts& parts, const Caller& who) {
+NodeStatus report_status(const NodeParts& parts, const Principal* viewer) {
   NodeStatus status;
   status.node = parts.runtime.self();
   status.version = CAIRN_VERSION;
@@ -171,20 +171,22 @@ NodeStatus report_status(NodeParts& parts, const Caller& who) {
     for (const auto& [group, replica] : parts.replicas)
       if (parts.storage.engine().chores(group).serves_etcd) status.serves_etcd = true;
   }
-  const auto viewer = who.is_outsider() ? parts.access.rights.principal_of(who) : nullptr;
-  add_findings(parts, viewer.get(), status);
+  add_findings(parts, viewer, status);
   return status;
 }
 
-std::vector<NodeWarning> report_warnings(const NodeParts& parts) {
-  NodeStatus status;
-  add_findings(parts, nullptr, status);
-  return std::move(status.warnings);
+NodeStatus report_status(NodeParts& parts, const Caller& who) {
+  const auto viewer = who.is_outsider() ? parts.access.rights.principal_of(who) : nullptr;
+  return report_status(parts, viewer.get());
 }
 
 std::vector<raft::NodeId> unable_members(const NodeParts& parts, const Replica& replica) {
+  const raft::Status status = replica.core().status();
   std::vector<raft::NodeId> unable;
-  for (const raft::PeerStatus& peer : replica.core().status().peers) {
+  // A leader commits without its own disk, but then needs one follower more.
+  if (replica.behind_since(status.durable) > kBehindMax)
+    unable.push_back(parts.membership.member());
+  for (const raft::PeerStatus& peer : status.peers) {
     if (peer.id == parts.membership.member()) continue;
     const NodeNumber node = node_of(peer.id);
     if (!parts.links.answers(node) || peer.state == raft::PeerStatus::State::kSnapshot ||

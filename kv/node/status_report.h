@@ -14,12 +14,13 @@ namespace cairn::kv {
 [[nodiscard]] std::vector<std::string> report_not_ready(const NodeParts& parts);
 /// `who` must be allowed to inspect.
 [[nodiscard]] NodeStatus report_status(NodeParts& parts, const Caller& who);
+/// Without a viewer it shows everything.
+[[nodiscard]] NodeStatus report_status(const NodeParts& parts, const Principal* viewer);
 /// Describes a group that this node leads.
 [[nodiscard]] LedPartition led_partition(const NodeParts& parts, const Replica& replica);
 /// Returns the members of a group led here that could not help to commit a write now. Every account
 /// of the failures that a group tolerates rests on this.
 [[nodiscard]] std::vector<raft::NodeId> unable_members(const NodeParts& parts,
                                                        const Replica& replica);
-[[nodiscard]] std::vector<NodeWarning> report_warnings(const NodeParts& parts);
 
 }  // namespace cairn::kv

@@ -79,7 +79,8 @@ class Served(unittest.TestCase):
     def use_cluster(self, cluster):
         call = self.call
         for target in ("/health", "/livez", "/readyz", "/metrics", "/v1/cluster", "/v1/backup",
-                       "/v1/node", "/v1/node/log-level", "/v1/debug/slow", "/v1/openapi.json"):
+                       "/v1/node", "/v1/node/log-level", "/v1/debug/slow", "/v1/openapi.json",
+                       "/v1/cluster/health"):
             call("GET", target)
         follower = next(node.id for node in cluster.nodes if node is not cluster.leader())
         for verb in ("diff", "heal"):

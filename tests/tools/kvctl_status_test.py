@@ -37,7 +37,9 @@ class StatusTest(DoorTest):
             "nodes": [{"id": i + 1, "http": door.url[len("http://"):], "peer": f"db{i + 1}:9001",
                        "state": "up" if i else "self", "membership": "active"}
                       for i, door in enumerate(self.nodes)],
-            "partitions": [{"id": 0, "leader": 1}, {"id": 1, "leader": 2}]}
+            "partitions": [{"id": p, "leader": p + 1,
+                            "replicas": [{"node": n, "role": "voter", "state": "follower"}
+                                         for n in (1, 2, 3)]} for p in (0, 1)]}
         self.door.answers["/v1/cluster"] = self.cluster
 
     def say(self, node, **more):
@@ -104,6 +106,33 @@ class StatusTest(DoorTest):
         behind["leads"][0]["replicas"][0]["behind_ms"] = 61_000
         self.nodes[1].answers["/v1/node"] = behind
         self.problem("node 1 has been behind in partition 1 for 61 s")
+
+    def test_mere_advice_leaves_the_exit_status_alone(self):
+        disk = {"free_bytes": str(90 * GIB), "total_bytes": str(1000 * GIB), "full": False}
+        self.say(3, disk=disk, warnings=[{"text": "a reload has failed", "urgent": False}])
+        code, out = self.status("--wait")
+        self.assertEqual(code, 0, out)
+        self.assertIn("  - node 3's disk has only 90.0 GiB of 1000 GiB left", out)
+        self.assertIn("  - warning: node 3: a reload has failed", out)
+
+    def test_stalled_replica_is_no_spare_for_a_node_or_a_zone(self):
+        for node, zone in zip(self.cluster["nodes"], "abc"):
+            node["zone"] = zone
+        self.cluster["metadata_nodes"] = [1, 2, 3]
+        self.assertIn("1 more node may fail; 1 zone may fail", self.status()[1])
+        self.cluster["nodes"][1]["http"] = f"127.0.0.1:{free_port()}"  # So the view counts.
+        self.cluster["partitions"][1]["replicas"][2]["state"] = "stalled"
+        page = self.problem("one more failure would stop partition 1")
+        self.assertEqual((page["failures_tolerated"], page["zone_failures_tolerated"]), (0, 0))
+
+    def test_emptied_partition_counts_and_a_crowded_zone_is_named(self):
+        self.cluster["nodes"].append({"id": 4, "state": "down", "membership": "active"})
+        for node, zone in zip(self.cluster["nodes"], "aabc"):
+            node["zone"] = zone
+        replicas = [{"node": n, "role": "voter", "state": "follower"} for n in (2, 3, 4)]
+        self.cluster["emptied"] = [{"id": 2, "leader": 4, "replicas": replicas}]
+        page = self.problem("partition 2 has no leader")
+        self.assertIn("losing zone a would stop partitions 0, 1", page["notes"])
 
     def test_reasons_are_told(self):
         self.say(3, ready=False, reasons=["the disk is full"])

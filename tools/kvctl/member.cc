@@ -259,7 +259,7 @@ int list(const Context& context) {
   if (int status = exchange(context, {"GET", "/v1/cluster", {}, ""}, response)) return status;
   if (context.output != Output::kTable) return print(response.body + "\n") ? kDone : kRefused;
   const auto answer = json_object(response.body);
-  const bool zoned = zone_failures_tolerated(answer).has_value();
+  const bool zoned = has_zones(answer);
   const auto with_zone = [zoned](std::vector<std::string> row, const std::string& zone) {
     if (zoned) row.push_back(printable(zone));
     return row;

@@ -9,6 +9,7 @@
 #include "tools/lib/cluster_page.h"
 #include "tools/lib/json_view.h"
 #include "tools/lib/placement_notes.h"
+#include "tools/lib/status_json.h"
 #include "tools/lib/text_table.h"
 #include "tools/lib/units.h"
 
@@ -126,8 +127,9 @@ int await_partitions(const Context& context, std::uint64_t count, std::uint64_t 
       if (goal != count)
         return fail(kRefused, "somebody has asked for " + partitions_text(goal) + " instead");
       if (change.empty()) return kDone;
-      if (resharding_text(change) != told && now() >= told_at + kReshardToldEvery) {
-        told = resharding_text(change);
+      const std::string progress = kv::health::resharding_text(resharding_in(change));
+      if (progress != told && now() >= told_at + kReshardToldEvery) {
+        told = progress;
         told_at = now();
         say(printable(told));
       }

@@ -1,5 +1,5 @@
 // A whole cluster on one page: what /v1/cluster of one node and /v1/node of each say together, and
-// whether somebody has to do something. Pure.
+// what kv/api/health.h makes of it. Pure.
 #pragma once
 
 #include <boost/json.hpp>
@@ -7,6 +7,8 @@
 #include <optional>
 #include <string>
 #include <vector>
+
+#include "kv/api/health.h"
 
 namespace cairn::tools {
 
@@ -28,17 +30,15 @@ struct ClusterPage {
   std::vector<std::string> problems;  // somebody has to do something
   std::vector<std::string> notes;     // worth knowing: what is under way, versions that differ
   std::uint64_t undecided = 0;        // transactions, once for each partition where they hold locks
-  std::int64_t oldest_undecided_ms = 0;
+  std::uint64_t oldest_undecided_ms = 0;
   std::optional<std::uint64_t> zone_failures_tolerated;  // if there are zones
   boost::json::value resharding;                         // as in /v1/cluster
 
   [[nodiscard]] bool healthy() const { return problems.empty(); }
 };
 
-/// Rounds a size for people to read: "1.2 GiB".
-[[nodiscard]] std::string size_text(std::uint64_t bytes);
-/// Rounds a time likewise: "12 s", "3 min", "5 h", "9 d".
-[[nodiscard]] std::string age_text(std::int64_t ms);
+using kv::health::age_text;
+using kv::health::size_text;
 
 [[nodiscard]] ClusterPage make_cluster_page(const boost::json::object& cluster,
                                             std::vector<AskedNode> nodes);

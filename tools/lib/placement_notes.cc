@@ -4,7 +4,7 @@
 #include <map>
 #include <vector>
 
-#include "tools/lib/cluster_page.h"
+#include "kv/api/health.h"
 #include "tools/lib/json_view.h"
 
 namespace cairn::tools {
@@ -36,7 +36,7 @@ void add_voting_nodes(const json::object& object, std::string_view name, Replica
 std::string advice_for(ReplicasByNode held, const std::vector<NodeIds>& partitions,
                        const json::object& cluster) {
   // Zones of different sizes load their nodes unevenly with any number of partitions.
-  const bool zoned = zone_failures_tolerated(cluster).has_value();
+  const bool zoned = has_zones(cluster);
   const std::size_t advised = kAdvisedForEachNode * held.size();
   std::size_t most = 0, idle = 0, most_of_idle = 0;
   for (const NodeIds& voters : partitions)
@@ -54,44 +54,12 @@ std::string advice_for(ReplicasByNode held, const std::vector<NodeIds>& partitio
          std::to_string(advised) + " would use all nodes";
 }
 
-/// `zones` has the nodes that are up.
-std::uint64_t spare_zones(const NodeIds& voters,
-                          const std::map<std::uint64_t, std::string>& zones) {
-  std::map<std::string, std::size_t> votes;
-  for (const std::uint64_t node : voters)
-    if (zones.contains(node)) ++votes[zones.at(node)];
-  std::vector<std::size_t> sizes;
-  sizes.reserve(votes.size());
-  for (const auto& [zone, count] : votes) sizes.push_back(count);
-  std::ranges::sort(sizes);
-  // At worst the smallest zones are left.
-  std::size_t needed = 0;
-  for (std::size_t left = 0; needed < sizes.size() && 2 * left <= voters.size(); ++needed)
-    left += sizes[needed];
-  return sizes.size() - needed;
-}
-
 }  // namespace
 
-std::optional<std::uint64_t> zone_failures_tolerated(const json::object& cluster) {
-  std::map<std::uint64_t, std::string> zones;
-  bool zoned = false;
-  for (const json::object& node : json_objects(cluster, "nodes")) {
-    zoned = zoned || !json_text(node, "zone").empty();
-    if (const std::string state = json_text(node, "state"); state == "up" || state == "self")
-      zones[json_number(node, "id")] = json_text(node, "zone", "node " + json_text(node, "id"));
-  }
-  if (!zoned) return std::nullopt;
-  std::uint64_t least = spare_zones(ids_in(cluster, "metadata_nodes"), zones);
-  for (const char* const list : {"partitions", "emptied"}) {
-    for (const json::object& partition : json_objects(cluster, list)) {
-      NodeIds voters;
-      for (const json::object& replica : json_objects(partition, "replicas"))
-        if (json_text(replica, "role") != "learner") voters.push_back(json_number(replica, "node"));
-      least = std::min(least, spare_zones(voters, zones));
-    }
-  }
-  return least;
+bool has_zones(const json::object& cluster) {
+  return std::ranges::any_of(json_objects(cluster, "nodes"), [](const json::object& node) {
+    return !json_text(node, "zone").empty();
+  });
 }
 
 std::string advice_on_partitions(const json::object& cluster) {
@@ -118,27 +86,15 @@ std::string advice_on_partitions(const json::object& cluster, const json::object
 
 std::string warning_on_zones(const json::object& cluster, const json::object& change,
                              const json::object& plan) {
-  if (!change.contains("zones") && !zone_failures_tolerated(cluster)) return "";
+  if (!change.contains("zones") && !has_zones(cluster)) return "";
   std::map<std::uint64_t, std::string> zones;
   for (const auto& nodes : {json_objects(cluster, "nodes"), json_objects(change, "zones")})
     for (const json::object& node : nodes)
       zones[json_number(node, "id")] = json_text(node, "zone", "node " + json_text(node, "id"));
   for (const json::object& group : json_objects(plan, "partitions"))
-    if (spare_zones(ids_in(group, "voters_after"), zones) == 0)
+    if (kv::health::spare_zones(ids_in(group, "voters_after"), zones) == 0)
       return "the loss of one zone can stop the cluster: it takes three zones to survive that";
   return "";
-}
-
-std::string resharding_text(const json::object& resharding) {
-  std::string text = "the number of partitions changes to " + json_text(resharding, "to") + ": " +
-                     json_text(resharding, "percent") + " % done";
-  if (const json::object move = json_part(resharding, "move"); !move.empty()) {
-    text +=
-        "; keys move from partition " + json_text(move, "from") + " to " + json_text(move, "to");
-    if (const auto bytes = json_number(move, "bytes")) text += ", " + size_text(bytes) + " so far";
-  }
-  const std::string obstacle = json_text(resharding, "obstacle");
-  return obstacle.empty() ? text : text + "; it waits: " + obstacle;
 }
 
 }  // namespace cairn::tools

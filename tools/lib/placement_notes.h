@@ -1,17 +1,12 @@
-// What /v1/cluster says about zones, the load of nodes and a change of partitions. It is pure.
+// What /v1/cluster says about zones and the load of nodes. It is pure.
 #pragma once
 
 #include <boost/json.hpp>
-#include <cstdint>
-#include <optional>
 #include <string>
 
 namespace cairn::tools {
 
-/// Returns how many more zones may fail, whichever they are, before some group loses its majority.
-/// Returns nullopt for a cluster without zones.
-[[nodiscard]] std::optional<std::uint64_t> zone_failures_tolerated(
-    const boost::json::object& cluster);
+[[nodiscard]] bool has_zones(const boost::json::object& cluster);
 
 /// Names the nodes that hold little or nothing, and a number of partitions that would use them.
 /// Returns nothing if more partitions would not help.
@@ -26,8 +21,5 @@ namespace cairn::tools {
 [[nodiscard]] std::string warning_on_zones(const boost::json::object& cluster,
                                            const boost::json::object& change,
                                            const boost::json::object& plan);
-
-/// Describes the member "resharding" in one line.
-[[nodiscard]] std::string resharding_text(const boost::json::object& resharding);
 
 }  // namespace cairn::tools

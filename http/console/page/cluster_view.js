@@ -1,10 +1,10 @@
 // The cluster at a glance.
 /** @import { Monitor } from "./monitor.js" */
-/** @import { Cluster, Member, NodeStatus, Totals } from "./types.js" */
+/** @import { Cluster, Health, Member, NodeStatus, Totals } from "./types.js" */
 import { rateTiles } from "./charts.js";
 import { h, render } from "./dom.js";
 import { clock, count, duration, number, short, size } from "./format.js";
-import { failuresTolerated, isUp, leaderOf, neededPartitions, nodesUp, stateOf } from "./health.js";
+import { isUp, leaderOf, nodesUp, statesOf } from "./health.js";
 import { repeat } from "./pace.js";
 import { nodeChip, partitionTable, showPartition } from "./partitions.js";
 import { arcsOf, partitionAt, ring } from "./ring.js";
@@ -63,7 +63,7 @@ export class ClusterView {
       render(this.root, h("div.page-head", {}, h("h1", {}, "Cluster")), trouble);
       return;
     }
-    const { cluster, status } = latest;
+    const { cluster, status, health } = latest;
     const colourOf = this.#colours(cluster);
     render(this.root,
       h("div.page-head", {}, h("h1", {}, "Cluster"), h("p.summary", {}, [
@@ -76,9 +76,9 @@ export class ClusterView {
       h("div.stack", { class: error && "stale" },
         rateTiles(rates.points, status.node),
         h("div.overview", {},
-          this.#ringCard(cluster, colourOf),
+          this.#ringCard(cluster, health, colourOf),
           h("div.stack.members", {}, this.#nodesCard(cluster, colourOf), ownCard(status)),
-          h("div.stack.news", {}, this.#findingsCard(cluster), this.#activityCard())),
+          h("div.stack.news", {}, this.#findingsCard(), this.#activityCard())),
         partitionTable(this.monitor, colourOf, this.#firstRow, first => {
           this.#firstRow = first;
           this.show();
@@ -115,8 +115,9 @@ export class ClusterView {
     event.preventDefault();
   }
 
-  /** @param {Cluster} cluster @param {(node: number) => string} colourOf */
-  #ringCard(cluster, colourOf) {
+  /** @param {Cluster} cluster @param {Health} health
+   * @param {(node: number) => string} colourOf */
+  #ringCard(cluster, health, colourOf) {
     const arcs = arcsOf(cluster);
     const selected = cluster.partitions.find(({ id }) => id === this.#selected);
     const leader = selected && leaderOf(selected, nodesUp(cluster));
@@ -145,19 +146,19 @@ export class ClusterView {
           if (id !== undefined) showPartition(this.monitor, id, colourOf);
         },
         keydown: (/** @type {KeyboardEvent} */ event) => { this.#onRingKey(event, cluster); },
-      }, ring(scene, arcs), h("div.hub", {}, this.#hub(cluster, colourOf))),
+      }, ring(scene, arcs), h("div.hub", {}, this.#hub(cluster, health, colourOf))),
       h("ul.legend", {},
         ["Leader", "Follower", "Down", "Elected", ...cluster.resharding ? ["Moving"] : []]
           .map(name => h(`li.${name.toLowerCase()}`, {}, name.replace("Elected", "New leader")))));
   }
 
   /** What stands in the middle of the ring.
-   * @param {Cluster} cluster @param {(node: number) => string} colourOf */
-  #hub(cluster, colourOf) {
-    const up = nodesUp(cluster);
+   * @param {Cluster} cluster @param {Health} health @param {(node: number) => string} colourOf */
+  #hub(cluster, health, colourOf) {
+    const [up, stateOf] = [nodesUp(cluster), statesOf(health)];
     const partition = cluster.partitions.find(({ id }) => id === this.#selected);
     if (partition) {
-      const { tone, word } = stateOf(partition, up);
+      const { tone, word } = stateOf(partition);
       const leader = leaderOf(partition, up);
       const rate = this.monitor.rates.byPartition.get(partition.id) ?? 0;
       return [badge(tone, word), h("strong.name", {}, `Partition ${partition.id}`),
@@ -169,14 +170,13 @@ export class ClusterView {
       return [badge("info", "Resharding"), h("strong", {}, `${percent}%`),
         meter(percent / 100), h("span", {}, `to ${count(to, "partition")}`)];
     }
-    const serving = cluster.partitions.filter(one =>
-      leaderOf(one, up) !== null && failuresTolerated(one, up) >= 0).length;
-    const spare = Math.min(...neededPartitions(cluster).map(one => failuresTolerated(one, up)));
+    const serving = cluster.partitions.filter(one => stateOf(one).spare >= 0).length;
+    const spare = health.failures_tolerated;
     return [
       h("strong", {}, number(serving)),
       h("span", {}, `of ${count(cluster.partitions.length, "partition")} serving`),
       spare > 0 && serving > 0 ? badge("good", `Tolerates ${count(spare, "failure")}`)
-        : badge(spare < 0 ? "bad" : "warn", spare < 0 ? "Majority lost" : "Tolerates no failure"),
+        : badge(spare < 0 ? "bad" : "warn", spare < 0 ? "Writes fail" : "Tolerates no failure"),
     ];
   }
 
@@ -210,20 +210,15 @@ export class ClusterView {
         h("ul", {}, cluster.nodes.filter(node => (node.zone ?? "") === zone).map(row))))));
   }
 
-  /** @param {Cluster} cluster */
-  #findingsCard(cluster) {
+  #findingsCard() {
     const { findings } = this.monitor;
-    const move = cluster.resharding?.move;
     return card("What needs doing", null, h("div.findings", {},
       findings.slice(0, FINDINGS_MAX).map(({ tone, title, advice, command }) =>
         h(`div.notice.${tone}`, { "data-id": title }, icon(tone), h("div", {},
           h("strong", {}, title), h("p", {}, advice, " ", command && h("code", {}, command))))),
       findings.length > FINDINGS_MAX &&
         h("p.muted", {}, "There is more. Run ", h("code", {}, "kvctl status"), "."),
-      move && notice("info", h("strong", {}, "Keys are moving"), h("p", {},
-        `partition ${move.from} → ${move.to}`,
-        move.bytes !== "0" && `, ${size(Number(move.bytes))} so far`)),
-      findings.length === 0 && !move && notice("good", h("strong", {}, "Nothing"),
+      findings.every(({ tone }) => tone === "info") && notice("good", h("strong", {}, "Nothing"),
         h("p", {}, "All nodes are up, and every partition has a leader."))));
   }
 

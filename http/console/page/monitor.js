@@ -1,6 +1,6 @@
 // Looks at the cluster again and again, for the top bar and the cluster page.
 /** @import { Change, Finding } from "./health.js" */
-/** @import { Cluster, NodeStatus } from "./types.js" */
+/** @import { Cluster, Health, NodeStatus } from "./types.js" */
 /** @import { Tone } from "./widgets.js" */
 import { messageOf, request, requestText } from "./api.js";
 import { duration } from "./format.js";
@@ -14,7 +14,7 @@ const OVERDUE_MS = 3000;
 
 /** It fires "change" after each look, and every second while one is overdue. */
 export class Monitor extends EventTarget {
-  /** @type {{cluster: Cluster, status: NodeStatus, time: number} | undefined} */
+  /** @type {{cluster: Cluster, status: NodeStatus, health: Health, time: number} | undefined} */
   latest;
   /** Why the last look failed or has not ended. `latest` is then out of date. */
   error = "";
@@ -74,9 +74,10 @@ export class Monitor extends EventTarget {
   /** @param {AbortSignal} signal */
   async #look(signal) {
     try {
-      const [cluster, status, metrics] = await Promise.all([
+      const [cluster, status, health, metrics] = await Promise.all([
         /** @type {Promise<Cluster>} */ (request("v1/cluster", { signal })),
         /** @type {Promise<NodeStatus>} */ (request("v1/node", { signal })),
+        /** @type {Promise<Health>} */ (request("v1/cluster/health", { signal })),
         requestText("metrics", { signal }),
       ]);
       if (this.latest) this.#compare(this.latest.cluster, cluster);
@@ -84,8 +85,8 @@ export class Monitor extends EventTarget {
       // Behind a load balancer the counters may be another node's than before.
       if (this.latest?.status.node !== status.node) this.rates = new Rates();
       this.rates.add(metrics, cluster);
-      this.findings = findingsOf(cluster, status);
-      this.latest = { cluster, status, time: Date.now() };
+      this.findings = findingsOf(health);
+      this.latest = { cluster, status, health, time: Date.now() };
       this.error = "";
     } catch (error) {
       this.error = messageOf(error);

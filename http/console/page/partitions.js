@@ -4,7 +4,7 @@
 import { request } from "./api.js";
 import { fieldValue, h } from "./dom.js";
 import { count, number, short } from "./format.js";
-import { failuresTolerated, leaderOf, nodesUp, stateOf, urgency } from "./health.js";
+import { leaderOf, nodesUp, statesOf, urgency } from "./health.js";
 import { may } from "./session.js";
 import { Dialog, badge, card, facts, pager, table } from "./widgets.js";
 
@@ -36,18 +36,18 @@ export function showPartition(monitor, id, colourOf) {
     dialog.close(`Node ${to} leads partition ${id}.`);
   };
   const dialog = new Dialog(`Partition ${id}`, () => {
-    const cluster = monitor.latest?.cluster;
+    const { cluster, health } = monitor.latest ?? {};
     const partition = cluster?.partitions.find(one => one.id === id);
-    if (!cluster || !partition) return { content: ["This partition no longer exists."] };
+    if (!cluster || !health || !partition) return { content: ["This partition no longer exists."] };
     const up = nodesUp(cluster);
-    const state = stateOf(partition, up);
+    const state = statesOf(health)(partition);
     const candidates = partition.replicas.filter(({ node, role }) =>
       role === "voter" && up.has(node) && node !== partition.leader);
     const movable = may("admin", "") && candidates.length > 0 && leaderOf(partition, up) !== null;
     const content = [
       facts([
         ["State", badge(state.tone, state.word)],
-        ["Tolerates", count(Math.max(0, failuresTolerated(partition, up)), "failure")],
+        ["Tolerates", count(Math.max(0, state.spare), "failure")],
         ["Term", number(partition.term)],
         ["Commit index", number(partition.commit)],
         ["Undecided", count(partition.undecided ?? 0, "transaction")],
@@ -69,9 +69,9 @@ export function showPartition(monitor, id, colourOf) {
  */
 export function partitionTable(monitor, colourOf, wanted, turnTo) {
   if (!monitor.latest) return null;
-  const { cluster } = monitor.latest;
-  const up = nodesUp(cluster);
-  const all = cluster.partitions.map(partition => ({ partition, ...stateOf(partition, up) }))
+  const { cluster, health } = monitor.latest;
+  const [up, stateOf] = [nodesUp(cluster), statesOf(health)];
+  const all = cluster.partitions.map(partition => ({ partition, ...stateOf(partition) }))
     .sort((a, b) => urgency(b.tone) - urgency(a.tone));
   const first = wanted < all.length ? wanted : 0;
   const end = Math.min(all.length, first + PAGE_ROWS);

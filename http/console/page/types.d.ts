@@ -57,17 +57,14 @@ export interface Cluster {
 export interface NodeStatus {
   node: number;
   version: string;
-  ready: boolean;
-  reasons: string[];
-  draining: boolean;
   running_ms: number;
-  clock_offset_ms: number;
-  disk: Record<`${"free" | "total" | "database" | "log"}_bytes`, string> & { full: boolean };
-  peers: { node: number; trouble: string }[];
-  under_way: string[];
-  feature_level: number;
-  feature_level_offered: number;
-  warnings?: { text: string; urgent: boolean }[];
+  disk: Record<`${"free" | "total" | "database" | "log"}_bytes`, string>;
+}
+
+export interface Health {
+  failures_tolerated: number;
+  findings: { severity: string; text: string; advice?: string; command?: string }[];
+  partitions: { id: number; state: string; failures_tolerated: number }[];
 }
 
 export interface JsonItem {

@@ -62,6 +62,7 @@ const std::vector<RouteCase> kRouteCases{
     {kAdmin, "DELETE", "/v1/quotas?prefix=app/q"},
     {kAdmin, "GET", "/v1/debug/slow"},
     {kUser, "GET", "/v1/cluster"},
+    {kUser, "GET", "/v1/cluster/health"},
     {kAdmin, "POST", "/v1/cluster/nodes", R"({"remove":[9]})"},
     {kAdmin, "POST", "/v1/cluster/nodes/9/promote"},
     {kAdmin, "POST", "/v1/cluster/partitions", R"({"count":2,"dry_run":true})"},

@@ -66,21 +66,22 @@ function usage(query) {
 }
 
 const STATUS = {
-  node: 1, version: "0.3.0", ready: true, reasons: [], draining: false, clock_offset_ms: 0,
-  disk: { free_bytes: "9", total_bytes: "10", database_bytes: "1", log_bytes: "0", full: false },
-  running_ms: 1000, peers: [], under_way: [],
-  feature_level: 5, feature_level_offered: 5,
+  node: 1, version: "0.3.0", running_ms: 1000,
+  disk: { free_bytes: "9", total_bytes: "10", database_bytes: "1", log_bytes: "0" },
 };
 
-/** Answers the page's requests from `cluster`, which the test may change meanwhile. A watch
- * stays silent. Returns the list that the requests are noted in. */
-export async function mockApi(page, cluster) {
+/** Answers the page's requests from `cluster` and `health`, which the test may change meanwhile.
+ * A watch stays silent. Returns the list that the requests are noted in. */
+export async function mockApi(page, cluster, health = {}) {
   const asked = [];
   await page.route(/\/(v1\/|metrics$)/, route => {
     const { pathname, searchParams: query } = new URL(route.request().url());
     const answer = {
       "/v1/auth/whoami": () => ({ enabled: false }),
       "/v1/cluster": () => cluster,
+      "/v1/cluster/health": () => ({ failures_tolerated: 1, findings: [], ...health,
+        partitions: cluster.partitions.map(({ id }) =>
+          ({ id, state: "healthy", failures_tolerated: 1 })) }),
       "/v1/node": () => STATUS,
       "/v1/kv": () => list(query),
       "/v1/usage": () => usage(query),

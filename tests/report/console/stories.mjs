@@ -311,7 +311,7 @@ test("zones and a split are drawn from the cluster's answer", story(async page =
   cluster.partitions[1].intervals = [interval(8, 32)];
   await mockApi(page, cluster);
   await open(page, "cluster");
-  await see(page, "Losing zone east would stop partition 0");
+  await button(page, "Zones").waitFor();
   assert.deepEqual(await page.locator(".zone").allInnerTexts(), ["east", "north", "west"]);
   assert.equal(await page.locator("path.leader").count(), 2);
   await button(page, "Zones").click();
@@ -323,28 +323,26 @@ test("zones and a split are drawn from the cluster's answer", story(async page =
   await see(page.locator(".hub"), "Partition 1");
   await page.mouse.move(0, 0);
   const move = { from: 0, to: 2, intervals: [interval(48, 64)], bytes: "0" };
-  cluster.resharding = { to: 3, percent: 40, move, obstacle: "the disk of node 2 lacks room" };
-  await see(page, "The change to 3 partitions waits");
+  cluster.resharding = { to: 3, percent: 40, move };
   await see(page.locator(".hub"), "40%");
   await page.locator("path.moving").waitFor();
-  await see(page, "partition 0 → 2");
   cluster.partitions[0].intervals[1] = interval(32, 48);
   cluster.partitions.push({ ...cluster.partitions[1], id: 2, intervals: [interval(48, 64)] });
   cluster.resharding = null;
   await see(page, "Resharding ended with 3 partitions");
 }));
 
-test("an emptied partition counts for the cluster's health", story(async page => {
-  const cluster = clusterOf(5, 3);
-  cluster.emptied = cluster.partitions.splice(1).slice(1);  // It is on the nodes 3, 4 and 5.
-  await mockApi(page, cluster);
+test("the node's findings are shown, and only a problem needs attention", story(async page => {
+  const health = { findings: [{ severity: "notice", text: "node 1 is drained" }] };
+  await mockApi(page, clusterOf(3, 1), health);
   await open(page, "cluster");
-  await see(page, "Tolerates 1 failure");
-  cluster.nodes[3].state = "down";
-  await see(page, "One more failure would stop partition 2");
-  cluster.nodes[4].state = "down";
-  await see(page, "No majority for partition 2");
-  await see(page.locator(".hub"), "Majority lost");
+  await see(page, "Node 1 is drained");
+  await see(page.getByRole("status"), "Healthy");
+  health.findings = [{ severity: "problem", text: "node 2 is down", command: "kvctl member" }];
+  await see(page.locator(".findings code"), "kvctl member");
+  await see(page, "Needs attention");
+  health.failures_tolerated = -1;
+  await see(page.locator(".hub"), "Writes fail");
 }));
 
 test("1,024 partitions and a million keys take few requests and elements", story(async page => {

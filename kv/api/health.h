@@ -1,0 +1,95 @@
+// The one account of a cluster's health. `kvctl status`, the console, the metrics and the alerts
+// all show what assess() says; they differ only in how many nodes they have asked. It is pure.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "cairn/kv/members.h"
+#include "cairn/kv/status.h"
+
+namespace cairn::kv::health {
+
+enum class Severity {
+  kNotice,   // worth knowing, or mere advice; the cluster is healthy all the same
+  kProblem,  // somebody has to act
+  kFailure,  // requests fail already
+};
+inline constexpr std::array<std::string_view, 3> kSeverityNames{"notice", "problem", "failure"};
+
+/// What a finding is about. Metrics and alerts go by these names.
+enum class Topic {
+  kNode,
+  kReadiness,
+  kDisk,
+  kClock,
+  kWarning,
+  kLeader,
+  kSpare,
+  kLag,
+  kDivergence,
+  kTransactions,
+  kPlacement,
+  kWork,  // has only notices
+};
+inline constexpr std::array<std::string_view, 12> kTopicNames{
+    "node",  "readiness", "disk",       "clock",        "warning",   "leader",
+    "spare", "lag",       "divergence", "transactions", "placement", "work"};
+
+struct Finding {
+  Severity severity = Severity::kNotice;
+  Topic topic = Topic::kWork;
+  std::string text{};
+  std::string advice{};   // may be empty, and may lead up to `command`
+  std::string command{};  // may be empty
+};
+
+/// From the best to the worst.
+enum class State { kHealthy, kCatchingUp, kDegraded, kDiverged, kNoLeader, kNoMajority };
+inline constexpr std::array<std::string_view, 6> kStateNames{
+    "healthy", "catching_up", "degraded", "diverged", "no_leader", "no_majority"};
+
+struct Partition {
+  std::uint32_t id = 0;
+  State state = State::kHealthy;
+  std::int64_t failures_tolerated = 0;  // -1: it takes no writes now
+};
+
+struct Report {
+  std::vector<Finding> findings{};      // the most severe first
+  std::vector<Partition> partitions{};  // also the emptied ones
+  std::int64_t failures_tolerated = 0;  // the least of all groups; -1: one takes no writes now
+  std::optional<std::uint64_t> zone_failures_tolerated{};  // if there are zones
+  std::uint64_t undecided = 0;  // transactions, once for each partition where they hold locks
+  std::uint64_t oldest_undecided_ms = 0;
+
+  [[nodiscard]] bool healthy() const {
+    return findings.empty() || findings.front().severity == Severity::kNotice;
+  }
+};
+
+/// `statuses` are those of the nodes that were asked and have answered, and `errors` says by node
+/// why others have not. For all else the word of the node that gave `cluster` counts.
+[[nodiscard]] Report assess(const ClusterView& cluster, std::span<const NodeStatus> statuses,
+                            const std::map<std::uint64_t, std::string>& errors = {});
+
+/// Returns how many zones may fail, whichever they are, before these voters lose their majority.
+/// `zones` has the nodes that can take a write.
+[[nodiscard]] std::uint64_t spare_zones(std::span<const std::uint64_t> voters,
+                                        const std::map<std::uint64_t, std::string>& zones);
+
+/// Rounds a size for people to read: "1.2 GiB".
+[[nodiscard]] std::string size_text(std::uint64_t bytes);
+/// Rounds a time likewise: "12 s", "3 min", "5 h", "9 d".
+[[nodiscard]] std::string age_text(std::int64_t ms);
+/// Writes a clock's offset with its sign: "-4.2 s".
+[[nodiscard]] std::string clock_text(std::int64_t ms);
+[[nodiscard]] std::string resharding_text(const ReshardingView& change);
+
+}  // namespace cairn::kv::health
