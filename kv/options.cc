@@ -10,6 +10,7 @@
 
 #include "cairn/kv/option_ranges.h"
 #include "kv/cluster/placement/cluster_record.h"
+#include "kv/command/feature_level.h"
 #include "kv/option_table.h"
 #include "net/address.h"
 #include "net/ip_network.h"
@@ -84,15 +85,20 @@ std::optional<Error> wrong_members(const Options& o) {
 }
 
 std::optional<Error> wrong_storage(const Options& o) {
+  if (o.storage != Storage::kDurable && (!o.peer.empty() || !o.cluster.empty()))
+    return wrong("storage", "must be kDurable with peers, who rely on what a member has stored");
   if (o.storage == Storage::kMemory) {
     if (!o.data_dir.empty()) return wrong("data_dir", "must be empty with Storage::kMemory");
-    if (!o.peer.empty() || !o.cluster.empty())
-      return wrong("storage", "must be kDurable with peers, who rely on what a member has stored");
     if (o.storage_bytes_max < (16u << 20))
       return wrong("storage_bytes_max", "must be at least 16 MiB");
     return std::nullopt;
   }
-  if (o.storage != Storage::kDurable) return wrong("storage", "must be kDurable or kMemory");
+  if (o.storage > Storage::kBackgroundSync)
+    return wrong("storage", "must be kDurable, kMemory or kBackgroundSync");
+  // An earlier release would take the end of such a log for damage.
+  if (o.storage == Storage::kBackgroundSync && o.feature_level != 0 &&
+      o.feature_level < kSixthLevel)
+    return wrong("feature_level", "must be 0, or at least 6, with Storage::kBackgroundSync");
   if (o.storage_bytes_max != Options().storage_bytes_max)
     return wrong("storage_bytes_max", "needs Storage::kMemory");
   if (o.data_dir.empty()) return wrong("data_dir", "must not be empty");

@@ -135,6 +135,10 @@ Result<void> Store::wait_ready(milliseconds timeout) {
   return impl_->wait_ready(timeout);
 }
 
+Result<void> Store::flush() {
+  return impl_->host->left_behind() ? forked_away() : impl_->host->flush();
+}
+
 // --- the primitives of KeyValue ----------------------------------------------------------------
 
 namespace {
@@ -274,7 +278,7 @@ ClusterView Store::cluster() const {
 }
 
 void Store::async_cluster(milliseconds timeout, Callback<ClusterView> done) const {
-  KeyValue(*this).async_ask(ClusterRequest{std::max(timeout, milliseconds{0})}, std::move(done));
+  KeyValue(*this).async_ask(ClusterRequest{timeout}, std::move(done));
 }
 
 RingView Store::ring(std::string_view key) const {

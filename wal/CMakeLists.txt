@@ -18,7 +18,8 @@ cairn_library(wal
   wal_batches.cc
   wal_impl.cc
   wal_read.cc
-  wal_upkeep.cc)
+  wal_upkeep.cc
+  deferred_syncs.cc)
 # What a simulated node must not reach is looked for object by object (tests/sim/forbidden_calls.py).
 cairn_compile_alone(posix_file_system.cc process.cc thread_executor.cc)
 cairn_includes_xxhash(record_codec.cc)

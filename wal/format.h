@@ -81,6 +81,8 @@ struct LogReached {
   std::uint64_t batch = 0;
 };
 inline constexpr std::string_view kReachedName = "reached";
+/// An empty file, which says that batches were begun before the sync of the one before.
+inline constexpr std::string_view kUnsyncedName = "unsynced";
 inline constexpr std::string_view kReachedMagic = "CAIRNEND";
 inline constexpr std::size_t kReachedBytes = 64;
 

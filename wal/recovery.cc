@@ -34,10 +34,11 @@ class Recovery {
     if (auto sound = replay(&end); !sound) return sound.error();
     if (chain_.empty()) {
       if (auto made = begin_new_log(); !made) return made.error();
-      return std::move(log_);
+    } else {
+      if (auto ready = settle(end); !ready) return ready.error();
+      drop_what_is_not_needed();
     }
-    if (auto ready = settle(end); !ready) return ready.error();
-    drop_what_is_not_needed();
+    if (auto marked = store_.mark_unsynced(log_.may_lack_commits); !marked) return marked.error();
     return std::move(log_);
   }
 
@@ -138,6 +139,7 @@ Result<void> Recovery::find_segments() {
   const auto names = store_.files().list(store_.path_of(""));
   if (!names) return names.error();
   for (const std::string& name : *names) {
+    if (name == kUnsyncedName) log_.may_lack_commits = true;
     const auto sequence = parse_segment_name(name);
     if (!sequence) continue;
     if (*sequence == 0 || *sequence > kSegmentSequenceMax) {
@@ -169,7 +171,7 @@ Result<void> Recovery::replay(ScanEnd* end) {
     const Link* next = i + 1 < chain_.size() ? &chain_[i + 1] : nullptr;
     const auto scanned = next != nullptr ? scan.until(next->header.previous_end,
                                                       next->header.previous_check, visit, &fault)
-                                         : scan.to_tail(visit, &fault);
+                                         : scan.to_tail(visit, &fault, !log_.may_lack_commits);
     if (!scanned) {
       if (*fault.what == '\0') return scanned.error();
       return refuse(fault.error, segment_name(link.file->sequence), fault.offset, fault.what);
@@ -224,7 +226,7 @@ Result<void> Recovery::settle(const ScanEnd& end) {
   store_.goes_on_from(chain_.back().file->file_bytes);
   if (auto tidied = store_.tidy(); !tidied) return tidied;
   const bool taken_over = chain_.back().header.cluster_id != options_.cluster_id;
-  if (!end.clean || taken_over) return rewrite_newest(end.batch);
+  if (!end.clean || taken_over || log_.may_lack_commits) return rewrite_newest(end.batch);
   // The mark was written when all before it was durable. It may itself be nowhere but in the page
   // cache, so nothing is put behind it: the next batch takes its place and its number.
   const Link& newest = chain_.back();

@@ -37,6 +37,7 @@ struct RecoveredLog {
   GroupMap groups;
   SegmentMap segments;
   LogTail tail;
+  bool may_lack_commits = false;
 };
 
 /// Changes nothing on the disk unless all of the log was found sound.

@@ -120,7 +120,8 @@ Result<ScanEnd> SegmentScan::until(std::uint64_t end, std::uint64_t check,
   return at;
 }
 
-Result<ScanEnd> SegmentScan::to_tail(const RecordVisitor& visit, ScanFault* fault) {
+Result<ScanEnd> SegmentScan::to_tail(const RecordVisitor& visit, ScanFault* fault,
+                                     bool each_was_synced) {
   ScanEnd at = begin();
   for (;;) {
     const auto good = advance(visit, &at, fault);
@@ -131,6 +132,7 @@ Result<ScanEnd> SegmentScan::to_tail(const RecordVisitor& visit, ScanFault* faul
     return bad(WalError::kCorrupt, at.offset, "bad record in what the segment was born with",
                fault);
   }
+  if (!each_was_synced) return at;
   const auto follows = later_batch_follows(at);
   if (!follows) return follows.error();
   if (*follows) {

@@ -75,8 +75,9 @@ class SegmentScan {
                                   ScanFault* fault);
 
   /// Visits the records up to the first bad one, and makes sure that nothing valid of a later batch
-  /// follows it: for the newest segment.
-  [[nodiscard]] Result<ScanEnd> to_tail(const RecordVisitor& visit, ScanFault* fault);
+  /// follows it: for the newest segment. A later batch proves nothing unless each was synced.
+  [[nodiscard]] Result<ScanEnd> to_tail(const RecordVisitor& visit, ScanFault* fault,
+                                        bool each_was_synced = true);
 
  private:
   enum class Step { kGood, kBad, kTooLarge };

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "wal/deferred_syncs.h"
 #include "wal/record_codec.h"
 #include "wal/shortage.h"
 
@@ -49,7 +50,9 @@ SegmentStore::SegmentStore(FileSystem& files, std::string directory, const WalOp
       segment_bytes_(first_bytes_),
       spare_bytes_(first_bytes_),
       spares_wanted_(options.spare_segments),
-      now_us_(options.now_us) {}
+      now_us_(options.now_us),
+      segments_to_double_(options.segments_to_double),
+      deferred_(options.deferred_syncs) {}
 
 Result<void> SegmentStore::prepare_directory() {
   // The names of all directories that are made here have to be durable, up to one that was there.
@@ -70,9 +73,21 @@ Result<void> SegmentStore::prepare_directory() {
   return {};
 }
 
+Result<void> SegmentStore::mark_unsynced(bool is_marked) {
+  is_marked_unsynced_ = is_marked || deferred_ != nullptr;
+  if (deferred_ == nullptr) return {};
+  const auto made = files_.open(path_of(std::string(kUnsyncedName)), OpenMode::kCreate);
+  return made ? files_.sync_directory(directory_) : made.error();
+}
+
+bool SegmentStore::outgrows(std::uint64_t segment_bytes, std::uint64_t live_bytes) const {
+  return static_cast<double>(live_bytes) >=
+         segments_to_double_ * static_cast<double>(segment_bytes);
+}
+
 void SegmentStore::holds(std::uint64_t live_bytes) {
   const std::uint64_t now = segment_bytes_;
-  if (live_bytes >= now / 2) spare_bytes_ = std::min(2 * now, largest_bytes_);
+  if (outgrows(now, live_bytes)) spare_bytes_ = std::min(2 * now, largest_bytes_);
 }
 
 void SegmentStore::goes_on_from(std::uint64_t file_bytes) {
@@ -84,7 +99,7 @@ void SegmentStore::goes_on_from(std::uint64_t file_bytes) {
 
 std::uint64_t SegmentStore::segment_bytes_for(std::uint64_t live_bytes) const {
   std::uint64_t bytes = first_bytes_;
-  while (bytes < largest_bytes_ && live_bytes >= bytes / 2)
+  while (bytes < largest_bytes_ && outgrows(bytes, live_bytes))
     bytes = std::min(2 * bytes, largest_bytes_);
   return bytes;
 }
@@ -252,22 +267,43 @@ WriteOutcome SegmentStore::bear(const SegmentHeader& header, const Fill& fill) {
   return outcome;
 }
 
-WriteOutcome SegmentStore::write(SegmentFile& segment, std::uint64_t offset,
+WriteOutcome SegmentStore::write(const SegmentFilePtr& segment, std::uint64_t offset,
                                  std::span<const char> bytes, std::span<const char> mark,
                                  std::uint64_t batch) {
-  if (auto written = segment.file->write_at(offset, bytes); !written) {
+  if (auto written = segment->file->write_at(offset, bytes); !written) {
     return WriteOutcome::broken(written.error());
   }
+  const LogReached reached{cluster_id_, node_id_, segment->sequence, offset + bytes.size(), batch};
+  const bool closes = mark.empty();
   WriteOutcome outcome;
+  if (deferred_ != nullptr && !closes) {
+    const Result<void> deferred = defer_sync(segment, reached);
+    return deferred ? outcome : WriteOutcome::broken(deferred.error());
+  }
   const std::uint64_t before = now_us_ ? now_us_() : 0;
-  if (auto synced = segment.file->sync(); !synced) return WriteOutcome::broken(synced.error());
+  Result<void> synced = deferred_ != nullptr ? deferred_->sync() : Result<void>();
+  if (synced) synced = segment->file->sync();
+  if (!synced) return WriteOutcome::broken(synced.error());
   if (now_us_) outcome.sync_us = now_us_() - before;
-  if (mark.empty()) return outcome;
-  if (auto marked = segment.file->write_at(offset + bytes.size(), mark); !marked) {
+  if (closes) {
+    // If the file stays, the next open only takes the stop for a crash.
+    if (is_marked_unsynced_) (void)files_.remove(path_of(std::string(kUnsyncedName)));
+    return outcome;
+  }
+  if (auto marked = segment->file->write_at(offset + bytes.size(), mark); !marked) {
     return WriteOutcome::broken(marked.error());
   }
-  note({cluster_id_, node_id_, segment.sequence, offset + bytes.size(), batch});
+  note(reached);
   return outcome;
+}
+
+/// An older segment needs no sync any more, because this one got its name only after that.
+Result<void> SegmentStore::defer_sync(const SegmentFilePtr& segment, const LogReached& reached) {
+  return deferred_->defer([self = shared_from_this(), segment, reached] {
+    const Result<void> synced = segment->file->sync();
+    if (synced && !self->abandoned()) self->note(reached);
+    return synced;
+  });
 }
 
 /// Whatever fails here takes nothing from the log: less is known of it then.

@@ -38,7 +38,7 @@ struct WriteOutcome {
 /// gets a segment's name when header and birth are in it and synced. So a file with a segment's
 /// name is whole up to its birth's end, and only its name may be lost, until the directory is
 /// synced, which comes before the first batch.
-class SegmentStore {
+class SegmentStore : public std::enable_shared_from_this<SegmentStore> {
  public:
   SegmentStore(FileSystem& files, std::string directory, const WalOptions& options);
 
@@ -63,6 +63,9 @@ class SegmentStore {
   /// there, since the header's check, which seeds all others, tells two different births apart.
   [[nodiscard]] Result<void> tidy();
 
+  /// Makes the file kUnsyncedName durable if syncs are deferred. It stays until the log is closed.
+  [[nodiscard]] Result<void> mark_unsynced(bool is_marked);
+
   using Fill = std::function<Result<void>(File&)>;
   /// Makes the segment of `header`: takes a spare or makes one, lets `fill` write the birth, syncs,
   /// names it, syncs the directory.
@@ -71,7 +74,8 @@ class SegmentStore {
 
   /// One write and one sync. Then `mark` is written behind them, and not synced: what stands before
   /// it was durable, whoever finds it. So says, in a file of its own, the number of the batch.
-  [[nodiscard]] WriteOutcome write(SegmentFile& segment, std::uint64_t offset,
+  /// With deferred syncs it only writes the bytes, unless they close the log, which have no mark.
+  [[nodiscard]] WriteOutcome write(const SegmentFilePtr& segment, std::uint64_t offset,
                                    std::span<const char> bytes, std::span<const char> mark,
                                    std::uint64_t batch);
   /// How far this log is known to have been durable; nothing is known: nothing.
@@ -103,6 +107,8 @@ class SegmentStore {
     std::uint64_t filled = 0;  // so far
   };
 
+  [[nodiscard]] Result<void> defer_sync(const SegmentFilePtr& segment, const LogReached& reached);
+  [[nodiscard]] bool outgrows(std::uint64_t segment_bytes, std::uint64_t live_bytes) const;
   bool wants_spare() const;
   void keep_largest_spares();
   /// One more than is made: a birth then leaves one, and while segments go as fast as they come no
@@ -129,7 +135,10 @@ class SegmentStore {
   const std::size_t spares_wanted_;
   std::atomic<unsigned> extra_spares_{0};
   const std::function<std::uint64_t()> now_us_;
-  std::unique_ptr<File> reached_;
+  const double segments_to_double_;
+  DeferredSyncs* const deferred_;
+  bool is_marked_unsynced_ = false;
+  std::unique_ptr<File> reached_;  // With deferred syncs only those use it, one at a time.
   // Guards the three below. Held for a whole step of a chore: a batch that begins a segment takes
   // over what is half done.
   std::mutex spares_mutex_;

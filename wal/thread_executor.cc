@@ -9,42 +9,81 @@
 #include <condition_variable>
 #include <deque>
 #include <mutex>
+#include <optional>
+#include <system_error>
+#include <thread>
 #include <utility>
 
 #include "wal/process.h"
 
 namespace cairn::wal {
 
+namespace {
+
+constexpr std::chrono::seconds kIdleThreadLife{2};
+
+}  // namespace
+
 struct ThreadExecutor::State {
-  std::mutex mutex;
+  /// Returns the processor time of the present thread and of those before it. The mutex is held.
+  [[nodiscard]] std::chrono::nanoseconds cpu() const {
+    timespec now{};
+    if (!cpu_clock || ::clock_gettime(*cpu_clock, &now) != 0) return former_cpu;
+    return former_cpu + std::chrono::seconds(now.tv_sec) + std::chrono::nanoseconds(now.tv_nsec);
+  }
+
+  std::string name;
+  OnBroken on_broken;
+  Priority priority = Priority::kNormal;
+  Executor* standby = nullptr;
+
+  std::mutex mutex;  // guards the fields up to `former_cpu`
   std::condition_variable wake;
-  std::deque<Task> queue;  // guarded by mutex, as are the two below
+  std::deque<Task> queue;
   bool stopping = false;
   bool dropping = false;
-  OnBroken on_broken;  // used on the thread only
+  bool running = false;  // The thread or the standby will look at the queue again.
+  std::thread thread;
+  std::optional<clockid_t> cpu_clock;
+  std::chrono::nanoseconds former_cpu{0};
+
   std::atomic<std::thread::id> id{};
-  // Of the thread; asking it after the thread's end fails and does no harm.
-  std::atomic<clockid_t> cpu_clock{CLOCK_REALTIME};  // CLOCK_REALTIME: there is none
-  std::atomic<std::int64_t> busy{0};                 // nanoseconds
-  // Used on the thread only: its processor time at the last rest, and how long it rested in tasks.
+  std::atomic<std::int64_t> busy{0};  // nanoseconds
+  // Used in tasks only: the processor time at the last rest, and how long they have rested.
   std::chrono::nanoseconds rested_at{0}, rested{0};
 };
 
-ThreadExecutor::ThreadExecutor(std::string name, OnBroken on_broken, Priority priority)
+ThreadExecutor::ThreadExecutor(std::string name, OnBroken on_broken, Priority priority,
+                               Executor* standby)
     : state_(std::make_shared<State>()) {
-  state_->on_broken = std::move(on_broken);
   constexpr std::size_t kNameBytesMax = 15;
+  name.resize(std::min(name.size(), kNameBytesMax));
+  state_->name = std::move(name);
+  state_->on_broken = std::move(on_broken);
+  state_->priority = priority;
+  state_->standby = standby;
+  const std::lock_guard lock(state_->mutex);
+  if (standby == nullptr) start(state_);
+}
+
+/// The mutex is held. A former thread has released it for the last time, so it ends at once.
+void ThreadExecutor::start(const std::shared_ptr<State>& state) {
   constexpr int kBackgroundNice = 10;
+  if (state->thread.joinable()) state->thread.join();
   const BlockedSignals for_the_thread;
-  thread_ = std::thread([state = state_, name = name.substr(0, kNameBytesMax), priority] {
+  state->thread = std::thread([state] {
     // Linux: of this thread alone. Refused, it is as fast as the others.
-    if (priority == Priority::kBackground) (void)::setpriority(PRIO_PROCESS, 0, kBackgroundNice);
+    if (state->priority == Priority::kBackground)
+      (void)::setpriority(PRIO_PROCESS, 0, kBackgroundNice);
     state->id = std::this_thread::get_id();
-    clockid_t clock = CLOCK_REALTIME;
-    if (::pthread_getcpuclockid(::pthread_self(), &clock) == 0) state->cpu_clock = clock;
-    pthread_setname_np(pthread_self(), name.c_str());
-    run(state);
+    pthread_setname_np(pthread_self(), state->name.c_str());
+    if (clockid_t clock{}; ::pthread_getcpuclockid(::pthread_self(), &clock) == 0) {
+      const std::lock_guard lock(state->mutex);
+      state->cpu_clock = clock;
+    }
+    run(*state, true);
   });
+  state->running = true;
 }
 
 bool ThreadExecutor::on_this_thread() const noexcept {
@@ -54,17 +93,15 @@ bool ThreadExecutor::on_this_thread() const noexcept {
 ThreadExecutor::Usage ThreadExecutor::usage() const noexcept {
   Usage usage;
   usage.busy = std::chrono::nanoseconds(state_->busy.load(std::memory_order_relaxed));
-  timespec cpu{};
-  const clockid_t clock = state_->cpu_clock;
-  if (clock != CLOCK_REALTIME && ::clock_gettime(clock, &cpu) == 0) {
-    usage.cpu = std::chrono::seconds(cpu.tv_sec) + std::chrono::nanoseconds(cpu.tv_nsec);
-  }
+  const std::lock_guard lock(state_->mutex);
+  usage.cpu = state_->cpu();
   return usage;
 }
 
 void ThreadExecutor::rest(double share) {
   constexpr std::chrono::nanoseconds kWorkMax = std::chrono::milliseconds{50};
   State& state = *state_;
+  if (!on_this_thread()) return;  // A standby has work of its own.
   const std::chrono::nanoseconds cpu = usage().cpu;
   const auto worked = std::min(cpu - std::exchange(state.rested_at, cpu), kWorkMax);
   if (share <= 0 || worked.count() <= 0) return;
@@ -77,7 +114,7 @@ void ThreadExecutor::rest(double share) {
 
 ThreadExecutor::~ThreadExecutor() {
   stop(Queued::kDrop);
-  if (thread_.joinable()) thread_.detach();  // destroyed by a task of its own
+  if (state_->thread.joinable()) state_->thread.detach();  // destroyed by a task of its own
 }
 
 void ThreadExecutor::post(Task task) {
@@ -86,49 +123,66 @@ void ThreadExecutor::post(Task task) {
     const std::lock_guard lock(state->mutex);
     if (state->stopping) return;
     state->queue.push_back(std::move(task));
+    if (!state->running) {
+      try {
+        start(state);
+      } catch (const std::system_error&) {
+        state->standby->post([state] { run(*state, false); });
+        state->running = true;
+      }
+      return;
+    }
     if (state->queue.size() > 1) return;  // awake already, or about to be
   }
   state->wake.notify_one();
 }
 
 void ThreadExecutor::stop(Queued queued) {
-  {
-    const std::lock_guard lock(state_->mutex);
-    state_->stopping = true;
-    if (queued == Queued::kDrop) state_->dropping = true;
-  }
-  state_->wake.notify_one();
-  if (!thread_.joinable() || on_this_thread()) return;
-  thread_.join();
-  // The clock of an ended thread answers for a moment longer, and may later be another thread's.
-  state_->cpu_clock = CLOCK_REALTIME;
+  std::unique_lock lock(state_->mutex);
+  state_->stopping = true;
+  if (queued == Queued::kDrop) state_->dropping = true;
+  state_->wake.notify_all();
+  if (on_this_thread()) return;
+  state_->wake.wait(lock, [this] { return !state_->running; });
+  if (state_->thread.joinable()) state_->thread.join();
 }
 
-void ThreadExecutor::run(const std::shared_ptr<State>& state) {
+void ThreadExecutor::run(State& state, bool on_own_thread) {
   std::deque<Task> batch;
   for (;;) {
     {
-      std::unique_lock lock(state->mutex);
-      state->wake.wait(lock, [&] { return state->stopping || !state->queue.empty(); });
-      batch.swap(state->queue);
-      if (batch.empty()) return;  // stopping, and nothing more can come
+      std::unique_lock lock(state.mutex);
+      const auto has_work = [&] { return state.stopping || !state.queue.empty(); };
+      if (state.standby == nullptr)
+        state.wake.wait(lock, has_work);
+      else if (on_own_thread)
+        state.wake.wait_for(lock, kIdleThreadLife, has_work);
+      batch.swap(state.queue);
+      if (batch.empty()) {
+        // The clock and the id of an ended thread may later be another thread's.
+        state.former_cpu = state.cpu();
+        state.cpu_clock.reset();
+        state.id = std::thread::id();
+        state.running = false;
+        return state.wake.notify_all();
+      }
     }
     const auto begin = std::chrono::steady_clock::now();
     while (!batch.empty()) {
       const Task task = std::move(batch.front());
       batch.pop_front();
       {
-        const std::lock_guard lock(state->mutex);
-        if (state->dropping) continue;
+        const std::lock_guard lock(state.mutex);
+        if (state.dropping) continue;
       }
       try {
         task();
       } catch (...) {
-        if (state->on_broken) state->on_broken(std::current_exception());
+        if (state.on_broken) state.on_broken(std::current_exception());
       }
     }
     const std::chrono::nanoseconds all = std::chrono::steady_clock::now() - begin;
-    state->busy += (all - std::exchange(state->rested, {})).count();
+    state.busy += (all - std::exchange(state.rested, {})).count();
   }
 }
 

@@ -12,8 +12,8 @@
 
 namespace cairn::wal {
 
-/// Owns one thread, started by the constructor, that runs tasks in the order posted. Its queue is
-/// not bounded: those who post bound what they have under way.
+/// Owns one thread, usually started by the constructor, that runs tasks in the order posted. Its
+/// queue is not bounded: those who post bound what they have under way.
 ///
 /// What a task throws goes to `on_broken` (on that thread; it must not throw), and the next task
 /// runs: the owner decides what a broken invariant ends.
@@ -26,8 +26,11 @@ class ThreadExecutor final : public Executor {
   enum class Priority { kNormal, kBackground };
 
   /// `name` is the thread's, cut to the 15 bytes that the system shows.
+  ///
+  /// With a `standby` the thread is started by post(), and ends when it has been idle for a while.
+  /// Should the system refuse it, the tasks run on the standby, which must be stopped after this.
   explicit ThreadExecutor(std::string name, OnBroken on_broken = nullptr,
-                          Priority priority = Priority::kNormal);
+                          Priority priority = Priority::kNormal, Executor* standby = nullptr);
   ThreadExecutor(const ThreadExecutor&) = delete;
   ThreadExecutor& operator=(const ThreadExecutor&) = delete;
   /// stop(Queued::kDrop)
@@ -58,10 +61,10 @@ class ThreadExecutor final : public Executor {
  private:
   struct State;  // shared with the thread: it may outlive this object when stopped from a task
 
-  static void run(const std::shared_ptr<State>& state);
+  static void start(const std::shared_ptr<State>& state);
+  static void run(State& state, bool on_own_thread);
 
   std::shared_ptr<State> state_;
-  std::thread thread_;
 };
 
 }  // namespace cairn::wal

@@ -45,6 +45,7 @@ const char* fault_in(const WalOptions& o) {
     return "segment_bytes";
   }
   if (o.first_segment_share == 0) return "first_segment_share";
+  if (!(o.segments_to_double > 0)) return "segments_to_double";
   if (o.record_bytes_max == 0 || o.record_bytes_max > kRecordBytesMax) return "record_bytes_max";
   if (o.batch_bytes_max == 0 || o.batch_bytes_max > kSegmentBytesMax) return "batch_bytes_max";
   return nullptr;

@@ -22,6 +22,8 @@ namespace cairn::wal {
 
 using GroupId = std::uint32_t;
 
+class DeferredSyncs;
+
 struct WalOptions {
   std::uint64_t cluster_id = 0;  // both are bound into every header
   std::uint64_t node_id = 0;
@@ -44,6 +46,11 @@ struct WalOptions {
   // A log of another cluster becomes one of `cluster_id`: its node goes on there (kvctl recover).
   bool takes_over = false;
   std::function<void(std::chrono::microseconds)> synced;  // how long one took; home executor
+  // Segments double while the live entries would fill so many of them.
+  double segments_to_double = 0.5;
+  // If set, it must be the log's file system. A commit then ends when its records are written, and
+  // they are durable with the next DeferredSyncs::sync().
+  DeferredSyncs* deferred_syncs = nullptr;
 };
 
 /// One entry as the log keeps it; `kind` and `data` are opaque here.
@@ -124,6 +131,10 @@ class Wal {
 
   /// As found by open(), sorted by group.
   [[nodiscard]] virtual const std::vector<RecoveredGroup>& recovered() const = 0;
+
+  /// Says whether open() found a log with deferred syncs that was not closed. It may lack records
+  /// whose commits had ended.
+  [[nodiscard]] virtual bool may_lack_commits() const = 0;
 
   // What follows adds records to the pending batch; nothing is durable before commit()'s Done.
   virtual void append(GroupId group, std::uint64_t index, std::uint64_t term, std::uint8_t kind,

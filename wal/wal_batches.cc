@@ -60,8 +60,8 @@ void WalImpl::kick() {
     if (write->birth) outcome = store->bear(*write->birth, write->birth_bytes);
     if (outcome.kind == WriteOutcome::Kind::kDurable && !write->bytes.empty()) {
       SegmentFilePtr born = std::move(outcome.born);
-      outcome = store->write(born ? *born : *write->segment, write->offset, write->bytes,
-                             write->mark, write->number);
+      outcome = store->write(born ? born : write->segment, write->offset, write->bytes, write->mark,
+                             write->number);
       outcome.born = std::move(born);
     }
     write->segment.reset();

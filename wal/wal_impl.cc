@@ -24,6 +24,7 @@ WalImpl::WalImpl(std::shared_ptr<SegmentStore> store, RecoveredLog log, const Wa
       home_(home),
       disk_(disk),
       chores_(options.chores != nullptr ? *options.chores : disk),
+      may_lack_commits_(log.may_lack_commits),
       groups_(std::move(log.groups)),
       segments_(std::move(log.segments)),
       tail_(log.tail),

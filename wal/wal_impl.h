@@ -31,6 +31,7 @@ class WalImpl final : public Wal {
   ~WalImpl() override;
 
   const std::vector<RecoveredGroup>& recovered() const override { return recovered_; }
+  bool may_lack_commits() const override { return may_lack_commits_; }
   void append(GroupId group, std::uint64_t index, std::uint64_t term, std::uint8_t kind,
               std::string_view data) override;
   void set_hard_state(GroupId group, const LogHardState& state) override;
@@ -129,6 +130,7 @@ class WalImpl final : public Wal {
   Executor& disk_;
   Executor& chores_;
   std::vector<RecoveredGroup> recovered_;
+  const bool may_lack_commits_;
 
   GroupMap groups_;
   SegmentMap segments_;

@@ -161,6 +161,11 @@ class EngineImpl final : public Engine {
     return known != nullptr ? known->published.revision.load(std::memory_order_acquire) : 0;
   }
 
+  Revision last_removal(raft::GroupId group) const override {
+    const Group* const known = groups_.find(group);
+    return known != nullptr ? known->published.last_removal.load(std::memory_order_acquire) : 0;
+  }
+
   Revision last_change(raft::GroupId group) const override {
     const Group* const known = groups_.find(group);
     return known != nullptr ? known->published.last_change.load(std::memory_order_acquire) : 0;
@@ -185,10 +190,10 @@ class EngineImpl final : public Engine {
     return source;
   }
 
-  boost::system::result<void> open_gap(raft::GroupId group, Revision known,
-                                       Revision resumed) override {
+  boost::system::result<void> open_gap(raft::GroupId group, Revision known, Revision resumed,
+                                       Revision until) override {
     if (database_->failed()) return EngineError::kFailed;
-    return gaps_.open(*database_, group, {known, resumed});
+    return gaps_.open(*database_, group, {known, resumed, until});
   }
 
   bool in_gap(raft::GroupId group, Revision asked) const override {

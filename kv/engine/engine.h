@@ -352,6 +352,8 @@ class Engine {
   [[nodiscard]] virtual Revision revision(raft::GroupId group) const = 0;
   /// No item has changed between this revision and any that revision() has returned before.
   [[nodiscard]] virtual Revision last_change(raft::GroupId group) const = 0;
+  /// Returns a revision since which every key that is absent now has been absent.
+  [[nodiscard]] virtual Revision last_removal(raft::GroupId group) const = 0;
   /// Returns the group's unfinished transactions (kv/engine/core/undecided.h). The object lives as
   /// long as the engine, and is empty for a group that is not here.
   [[nodiscard]] virtual const UndecidedTxns& undecided(raft::GroupId group) const = 0;
@@ -364,9 +366,10 @@ class Engine {
   [[nodiscard]] virtual std::shared_ptr<HandoverSource> copy_out(raft::GroupId group,
                                                                  const HashedKeys& moving) = 0;
   /// Notes that the group's past lacks what a former cluster did after `known`, and that it goes on
-  /// from `resumed` (kv/engine/history/revision_gaps.h). The group need not exist yet. Apply.
+  /// from `resumed` (kv/engine/history/revision_gaps.h). The group need not exist yet. Without
+  /// `until`, the next command ends the gap. Apply.
   [[nodiscard]] virtual boost::system::result<void> open_gap(raft::GroupId group, Revision known,
-                                                             Revision resumed) = 0;
+                                                             Revision resumed, Revision until) = 0;
   /// Says whether the revision is in a gap that was noted here. Of a revision that the group has
   /// not reached, that is certain only after a read index.
   [[nodiscard]] virtual bool in_gap(raft::GroupId group, Revision revision) const = 0;

@@ -21,6 +21,7 @@ namespace cairn::kv {
 namespace {
 
 using std::chrono::milliseconds;
+using Priority = wal::ThreadExecutor::Priority;
 
 // The node promises about two seconds; what is left is for joining.
 constexpr milliseconds kNodeStop{2'300};
@@ -95,20 +96,17 @@ std::function<void(const LogLine&)> from_level(
 
 Host::Host(Options options, std::shared_ptr<wal::FileSystem> files)
     : options_(std::move(options)),
-      files_(std::move(files)),
+      deferred_syncs_(options_.storage == Storage::kBackgroundSync
+                          ? std::make_shared<wal::DeferredSyncs>(files, options_.data_dir + "/wal")
+                          : nullptr),
+      files_(deferred_syncs_ ? deferred_syncs_ : std::move(files)),
       loop_(thread_name("loop"), [this](std::exception_ptr e) { broken(std::move(e)); }),
-      log_(thread_name("log"), [this](std::exception_ptr e) { broken(std::move(e)); }),
-      background_(
-          thread_name("ldb"), [this](std::exception_ptr e) { broken(std::move(e)); },
-          wal::ThreadExecutor::Priority::kBackground),
-      apply_(thread_name("apply"), [this](std::exception_ptr e) { broken(std::move(e)); }),
-      read_(thread_name("read"), [this](std::exception_ptr e) { broken(std::move(e)); }),
-      scrub_(
-          thread_name("scrub"), [this](std::exception_ptr e) { broken(std::move(e)); },
-          wal::ThreadExecutor::Priority::kBackground),
-      compact_(
-          thread_name("compact"), [this](std::exception_ptr e) { broken(std::move(e)); },
-          wal::ThreadExecutor::Priority::kBackground) {
+      log_(make_worker("log", Priority::kNormal, true)),
+      background_(make_worker("ldb", Priority::kBackground, true)),
+      apply_(make_worker("apply", Priority::kNormal, false)),
+      read_(make_worker("read", Priority::kNormal, false)),
+      scrub_(make_worker("scrub", Priority::kBackground, false)),
+      compact_(make_worker("compact", Priority::kBackground, false)) {
   options_.log = from_level(harmless(std::move(options_.log)), log_level_);
   options_.on_failure = once(std::move(options_.on_failure));
   if (options_.callback_executor) executor_ = std::make_shared<CallbackExecutor>(options_);
@@ -118,6 +116,14 @@ Host::~Host() = default;
 
 std::string Host::thread_name(const char* what) const {
   return "cairn" + std::to_string(options_.node_id % 1000) + "-" + what;
+}
+
+/// A store without peers keeps only the threads that others wait for. The log's thread stands in
+/// for the rest if the system refuses one.
+wal::ThreadExecutor Host::make_worker(const char* name, Priority priority, bool lasts) {
+  return wal::ThreadExecutor(
+      thread_name(name), [this](std::exception_ptr e) { broken(std::move(e)); }, priority,
+      lasts || !options_.peer.empty() ? nullptr : &log_);
 }
 
 Result<std::shared_ptr<Host>> Host::open(Options options, std::shared_ptr<wal::FileSystem> files) {
@@ -192,6 +198,7 @@ Result<void> Host::start() {
 Result<std::shared_ptr<Node>> Host::open_node() {
   Options in_force = options_;
   if (edit_options_) edit_options_(in_force);
+  if (deferred_syncs_) deferred_syncs_->forget_failure();
   auto node = Node::open(seams(), std::move(in_force));
   if (!node) return node;
   if (audit_.observer() != nullptr) (*node)->observe(*audit_.observer());
@@ -238,6 +245,16 @@ void Host::reload_files() {
   });
 }
 
+Result<void> Host::flush() {
+  const wal::Result<void> synced = deferred_syncs_ ? deferred_syncs_->sync() : wal::Result<void>();
+  if (synced) return {};
+  return Error(Errc::kIo,
+               options_.data_dir +
+                   ": the log could not be synced, so its last writes may be lost: " +
+                   synced.error().message(),
+               Committed::kUnknown);
+}
+
 void Host::reconfigure(std::function<void(Options&)> edit) {
   Options edited = options_;
   edit(edited);
@@ -251,6 +268,7 @@ void Host::reconfigure(std::function<void(Options&)> edit) {
 NodeSeams Host::seams() {
   NodeSeams seams;
   seams.files = files_.get();
+  seams.deferred_syncs = deferred_syncs_.get();
   seams.clock = &loop_;
   seams.transport = transport_.get();
   seams.loop = &loop_;
@@ -446,6 +464,7 @@ void Host::tear_down() {
   compact_.stop(wal::ThreadExecutor::Queued::kDrop);
   apply_.stop(wal::ThreadExecutor::Queued::kDrop);
   log_.stop(wal::ThreadExecutor::Queued::kDrop);
+  if (deferred_syncs_) (void)deferred_syncs_->sync();  // in case the log was not closed
   node_.reset();
   door_.reset();  // after the node: its callbacks point there
   background_.stop(wal::ThreadExecutor::Queued::kFinish);

@@ -28,6 +28,7 @@
 #include "kv/node/serve/direct_reads.h"
 #include "net/asio_loop.h"
 #include "net/asio_transport.h"
+#include "wal/deferred_syncs.h"
 #include "wal/file_system.h"
 #include "wal/process.h"
 #include "wal/thread_executor.h"
@@ -58,6 +59,7 @@ class Host : public std::enable_shared_from_this<Host> {
   /// Any thread.
   void set_log_level(LogLine::Level least) { *log_level_ = least; }
   void reload_files();
+  [[nodiscard]] Result<void> flush();
   /// Edits the options of the node, and of one that is opened anew. It replaces the last edit.
   void reconfigure(std::function<void(Options&)> edit);
   /// Returns the default timeout of calls, with the last edit.
@@ -151,6 +153,8 @@ class Host : public std::enable_shared_from_this<Host> {
   [[nodiscard]] Result<void> open_door();
   void make_transport();
   [[nodiscard]] std::string thread_name(const char* what) const;
+  [[nodiscard]] wal::ThreadExecutor make_worker(const char* name,
+                                                wal::ThreadExecutor::Priority priority, bool lasts);
   void broken(std::exception_ptr what) noexcept;
   void log_error(const char* what) noexcept;
   void stop_node();
@@ -169,7 +173,8 @@ class Host : public std::enable_shared_from_this<Host> {
       std::make_shared<std::atomic<LogLine::Level>>(LogLine::Level::kInfo);
   Options options_;
   std::atomic<std::chrono::milliseconds> timeout_{options_.timeout};
-  std::function<void(Options&)> edit_options_;  // loop thread
+  std::function<void(Options&)> edit_options_;                // loop thread
+  const std::shared_ptr<wal::DeferredSyncs> deferred_syncs_;  // null unless syncs are deferred
   const std::shared_ptr<wal::FileSystem> files_;
   Certificates certificates_;
   net::AsioLoop loop_;

@@ -13,13 +13,21 @@ namespace {
 constexpr std::uint64_t kTicksPerExpiry = 2;
 constexpr std::uint64_t kTicksPerLeaseLook = 10;
 constexpr std::uint64_t kTicksPerUpkeep = 20;
-constexpr std::uint64_t kTicksPerIdleUpkeep = 100;  // on a node alone that gets no requests
+constexpr std::uint64_t kTicksUntilUnused = 100;  // on a node alone that gets no requests
+constexpr std::uint64_t kTicksPerIdleUpkeep = 200;
+constexpr std::uint64_t kTicksPerIdleLook = 800;  // at the disk and the directory
 constexpr std::uint64_t kTicksPerGossip = 100;
 constexpr std::uint64_t kTicksPerDiskLook = 5;
 constexpr std::uint64_t kTicksPerDirectoryLook = 40;
 
 std::uint64_t ticks_per_beat(const Options& options) {
   return std::max<std::uint64_t>(1, options.heartbeat / Ticks::kLength);
+}
+
+/// A node whose disk is nearly full keeps its usual pace, to notice when there is room again.
+bool is_unused(NodeParts& parts) {
+  return !parts.links.networked() && parts.ticker.ticks_since_request() > kTicksUntilUnused &&
+         !parts.disk.low();
 }
 
 }  // namespace
@@ -47,8 +55,9 @@ void TickSchedule::tick() {
   if (comes(kTicksPerLeaseLook)) duties.tick(TickPhase::kLeases);
   // A node that has slept has written nothing, so it looks at its disk less often.
   const std::uint64_t look = now - before > 1 ? kTicksPerUpkeep : kTicksPerDiskLook;
-  if (life.running() && comes(look)) duties.tick(TickPhase::kDiskSpace);
-  if (life.running() && comes(kTicksPerDirectoryLook)) duties.tick(TickPhase::kDirectory);
+  const bool looks = life.running() && (!is_unused(parts_) || comes(kTicksPerIdleLook));
+  if (looks && comes(look)) duties.tick(TickPhase::kDiskSpace);
+  if (looks && comes(kTicksPerDirectoryLook)) duties.tick(TickPhase::kDirectory);
   if (comes(kTicksPerUpkeep) && (life.works() || life.joining())) duties.tick(TickPhase::kHealth);
   if (life.running() && comes(kTicksPerUpkeep)) {
     duties.tick(TickPhase::kUpkeep);
@@ -73,9 +82,7 @@ std::uint64_t TickSchedule::idle_ticks() {
   const auto before = [now = parts_.ticker.ticks()](std::uint64_t every) {
     return every - 1 - now % every;
   };
-  const bool unused =
-      !parts_.links.networked() && parts_.ticker.ticks_since_request() > kTicksPerIdleUpkeep;
-  std::uint64_t idle = before(unused ? kTicksPerIdleUpkeep : kTicksPerUpkeep);
+  std::uint64_t idle = before(is_unused(parts_) ? kTicksPerIdleUpkeep : kTicksPerUpkeep);
   if (parts_.links.networked())
     idle = std::min(idle, before(ticks_per_beat(parts_.runtime.options())));
   if (duties.waited_for(TickPhase::kLeases)) idle = std::min(idle, before(kTicksPerLeaseLook));

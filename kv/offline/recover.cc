@@ -328,7 +328,7 @@ class Recoverer {
     for (const auto& [group, parts] : parts_) {
       const Revision last = tails_.at(group).revision;
       for (const Part& part : parts)
-        if (group != kMetadataGroup && !part.survivor->engine->open_gap(group, last, last))
+        if (group != kMetadataGroup && !part.survivor->engine->open_gap(group, last, last, 0))
           return Error(Errc::kIo, part.survivor->dir + "/engine could not be written");
     }
     for (const auto& survivor : survivors_)

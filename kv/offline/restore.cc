@@ -120,7 +120,7 @@ class Installer final : public BackupVisitor {
     fresh_ = record->applied == 0;
     // However long a partition had been idle, the backup has all of it up to its own beginning.
     const Revision known = options_.at != 0 ? options_.at : std::max(record->last_revision, begun_);
-    if (auto noted = engine_.open_gap(group, known, fresh_ ? 0 : revision_); !noted)
+    if (auto noted = engine_.open_gap(group, known, fresh_ ? 0 : revision_, 0); !noted)
       return failed(noted.error());
     if (fresh_) return true;
     record->last_revision = record->ceiling = revision_;

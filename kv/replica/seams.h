@@ -22,6 +22,10 @@
 #include "wal/executor.h"
 #include "wal/file_system.h"
 
+namespace cairn::wal {
+class DeferredSyncs;
+}
+
 namespace cairn::kv {
 
 class DirectReads;
@@ -100,6 +104,8 @@ struct NodeSeams {
   std::size_t handover_chunk_bytes = 256U << 10;
   /// A transaction that needs much of other partitions gets it in pages of this size.
   std::size_t commit_page_bytes = kCommitPageBytes;
+  /// With Storage::kBackgroundSync it is `files`, and otherwise null.
+  wal::DeferredSyncs* deferred_syncs = nullptr;
 };
 
 }  // namespace cairn::kv

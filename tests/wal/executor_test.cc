@@ -218,8 +218,7 @@ TEST(ThreadExecutor, Usage_CountsTheTimeInTasks) {
   const auto usage = executor.usage();
   EXPECT_GE(usage.busy, std::chrono::milliseconds(1));
   EXPECT_LE(usage.busy, std::chrono::steady_clock::now() - begin);
-  // The thread has gone: nothing is told of its processor time, and nothing breaks.
-  EXPECT_EQ(usage.cpu.count(), 0);
+  EXPECT_GE(usage.cpu, std::chrono::milliseconds(2));  // though its thread has gone
 }
 
 void work(const ThreadExecutor& executor, std::chrono::milliseconds span) {

@@ -81,6 +81,7 @@ void Group::publish() {
   published.generation.store(record.generation, std::memory_order_release);
   late_in_batch.clear();
   published.last_change.store(record.change_bound(), std::memory_order_release);
+  published.last_removal.store(removal_bound(), std::memory_order_release);
   published.revision.store(record.last_revision, std::memory_order_release);
   published.level.store(record.level, std::memory_order_relaxed);
   published.sessions.store(record.counts.of(Space::kSession), std::memory_order_relaxed);

@@ -70,13 +70,16 @@ struct Group {
   /// whoever adds items without the ItemStore must reset them.
   std::optional<std::string> greatest_key;  // no item has a greater key; none if that is unknown
   bool began_empty = false;                 // every item has passed through the metadata table
+  /// No item was removed after `last_removal`. That is known only while the record's last change
+  /// is `last_noted_change`: a start, a snapshot or a handover may have removed any.
+  Revision last_removal = 0, last_noted_change = 0;
   bool touched = false;  // its record is to be written with the batch that is being built
 
   // Any thread: as of the last write.
   struct Published {
     std::atomic<std::uint64_t> generation{0};
     std::atomic<Revision> revision{0};
-    std::atomic<Revision> last_change{0};  // it is stored first
+    std::atomic<Revision> last_change{0}, last_removal{0};  // they are stored first
     std::atomic<FeatureLevel> level{kFirstLevel};
     std::atomic<std::uint32_t> sessions{0};
     std::atomic<std::uint32_t> idempotency_records{0};
@@ -94,6 +97,9 @@ struct Group {
 
   [[nodiscard]] bool owns(std::string_view key) const {
     return !ownership || ownership->owned.contains(key);
+  }
+  [[nodiscard]] Revision removal_bound() const {
+    return last_noted_change == record.change_bound() ? last_removal : record.change_bound();
   }
   /// Returns null if the group has no table with that space.
   [[nodiscard]] Table* table_of(Space space) const;

@@ -224,7 +224,10 @@ void ItemStore::transfer(Group& group, std::string_view key, std::string_view re
 }
 
 void ItemStore::tell(Group& group, ItemUpdate update, std::string_view record) {
-  if (!update.transferred) group.record.last_change = group.record.last_revision;
+  if (!update.transferred) {
+    group.last_removal = record.empty() ? group.record.last_revision : group.removal_bound();
+    group.last_noted_change = group.record.last_change = group.record.last_revision;
+  }
   MetadataTable::Name name;
   if (group.needs_replaced) {
     name = name_of(group, update.key);

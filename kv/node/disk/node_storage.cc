@@ -5,6 +5,7 @@
 #include <limits>
 #include <optional>
 
+#include "kv/node/disk/background_sync.h"
 #include "kv/node/disk/recovery.h"
 #include "kv/replica/seams.h"
 #include "kv/storage/table_check.h"
@@ -47,7 +48,11 @@ Result<void> NodeStorage::open_log(std::uint64_t cluster_id) {
   wal_options.cluster_id = cluster_id;
   wal_options.node_id = runtime_.self();
   wal_options.segment_bytes = options.segment_bytes;
-  wal_options.first_segment_share = 64;  // a small store gets a small log
+  // A small store gets a small log. A member's grows early, since it is trimmed late.
+  const bool alone = seams.transport == nullptr;
+  wal_options.first_segment_share = alone ? 1024 : 64;
+  if (alone) wal_options.segments_to_double = 8;
+  wal_options.deferred_syncs = seams.deferred_syncs;
   wal_options.total_bytes_max = std::max(kLogFilesBytes, 4 * options.segment_bytes);
   wal_options.chores = &runtime_.executor(Worker::kScrub);
   wal_options.now_us = [clock = seams.clock] { return std::uint64_t(clock->monotonic().count()); };
@@ -55,15 +60,33 @@ Result<void> NodeStorage::open_log(std::uint64_t cluster_id) {
   wal_options.after_rest = [clock = seams.clock](wal::Task task) {
     clock->call_after(kSpareRest, std::move(task));
   };
+  // A write that waits for no sync costs less than waking another thread.
+  wal::Executor& writer = options.storage == Storage::kDurable || !alone ? *seams.log : *seams.loop;
   auto log = wal::Wal::open(*seams.files, options.data_dir + "/wal", wal_options, *seams.loop,
-                            *seams.log, &detail);
+                            writer, &detail);
   if (!log) return data_error(log.error(), detail);
   wal_ = std::move(*log);
   commits_ = std::make_shared<LogCommits>(
       *wal_, *seams.clock,
       LogCommits::Events{[this](bool full) { log_is_full(full); },
                          [this](boost::system::error_code code) { log_failed(code); }});
+  if (seams.deferred_syncs != nullptr)
+    background_sync_ = std::make_shared<BackgroundSync>(
+        runtime_, *seams.deferred_syncs, std::bind_front(&NodeStorage::log_failed, this));
   return {};
+}
+
+bool NodeStorage::may_apply(std::span<const raft::Entry> entries) {
+  return !background_sync_ || background_sync_->admit(entries);
+}
+
+Result<Revision> NodeStorage::skip_lost_revisions(Revision newest) {
+  if (!wal_->may_lack_commits() || newest == 0) return newest;
+  const Revision last = newest + kUnsyncedRevisions;
+  for (const raft::GroupId group : map_.groups())
+    if (auto noted = engine_->open_gap(group, newest, newest, last); !noted)
+      return data_error(noted.error(), "");
+  return last;
 }
 
 void NodeStorage::count_sync(Micros took) {

@@ -8,6 +8,7 @@
 #include <map>
 #include <memory>
 #include <set>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -28,6 +29,8 @@
 #include "wal/wal.h"
 
 namespace cairn::kv {
+
+class BackgroundSync;
 
 [[nodiscard]] std::size_t write_buffer_bytes(const Options& options);
 
@@ -67,6 +70,12 @@ class NodeStorage final : public LocalData {
   [[nodiscard]] Micros fastest_sync() const { return fastest_sync_; }
   /// Calls `durable` once everything that was added to the log so far is on disk.
   void commit_log(std::function<void()> durable);
+  /// Says whether committed entries may be applied. If not, the log has failed.
+  [[nodiscard]] bool may_apply(std::span<const raft::Entry> entries);
+  /// After a crash with background syncs: notes in all partitions that the revisions behind
+  /// `newest` may have been given to lost writes, and returns the last of them. Otherwise it
+  /// returns `newest`.
+  [[nodiscard]] Result<Revision> skip_lost_revisions(Revision newest);
   /// Deals with a read of the log that failed for another reason than a trimmed range.
   void log_read_failed(const boost::system::error_code& code);
 
@@ -133,6 +142,7 @@ class NodeStorage final : public LocalData {
   unsigned sampled_syncs_ = 0;
   std::unique_ptr<wal::Wal> wal_;
   std::shared_ptr<LogCommits> commits_;
+  std::shared_ptr<BackgroundSync> background_sync_;  // null unless syncs are deferred
   std::shared_ptr<EventLog> event_log_;
   std::shared_ptr<Engine> engine_;
   std::shared_ptr<ApplyStage> apply_;

@@ -41,9 +41,14 @@ Result<void> ReplicaManager::recover() {
     adopt_replica(state.group, std::move(*restored), state);
   }
   // Before this start, a list may have shown any of these revisions without an entry to close it.
-  for (const auto& [group, replica] : replicas_)
-    if (routes_.partitions() > 1 && group != kMetadataGroup && replica->alone())
-      replica->promise_closed(newest);
+  const Result<Revision> given = storage_.skip_lost_revisions(newest);
+  if (!given) return given.error();
+  const bool skips = *given != newest;
+  for (const auto& [group, replica] : replicas_) {
+    if (skips) replica->stamp_from(*given + 1);
+    if ((skips || routes_.partitions() > 1) && group != kMetadataGroup && replica->alone())
+      replica->promise_closed(*given);
+  }
   return {};
 }
 

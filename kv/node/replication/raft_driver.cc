@@ -103,7 +103,7 @@ void RaftDriver::write_log(raft::GroupId group, const raft::Persist& persist) {
 
 void RaftDriver::apply(raft::GroupId group, std::vector<raft::Entry> entries) {
   if (runtime_.seams().witness != nullptr) runtime_.seams().witness->committed(group, entries);
-  storage_.apply().add(group, std::move(entries));
+  if (storage_.may_apply(entries)) storage_.apply().add(group, std::move(entries));
 }
 
 void RaftDriver::read_log(Replica& replica, const raft::LogRead& read) {

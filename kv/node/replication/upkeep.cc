@@ -103,10 +103,21 @@ Compaction::Needs Upkeep::compaction_needs() {
 
 void Upkeep::remove_old_states() {
   if (maintenance_under_way_) return;
+  // An idle store without peers should not need its apply thread.
+  constexpr Micros kIdleMaintenanceEvery = std::chrono::minutes{1};
+  const EngineMetrics metrics = storage_.engine().metrics();
+  const std::pair work(metrics.written_bytes, metrics.unflushed_bytes);
+  if (runtime_.seams().transport == nullptr && tidy_with_ == work &&
+      runtime_.now() < tidy_at_ + kIdleMaintenanceEvery)
+    return;
   maintenance_under_way_ = true;
   storage_.apply().run<boost::system::result<bool>>(
       [](Engine& engine) { return engine.maintain(); },
-      [this](boost::system::result<bool>) { maintenance_under_way_ = false; });
+      [this, work](const boost::system::result<bool>& more) {
+        maintenance_under_way_ = false;
+        tidy_at_ = runtime_.now();
+        tidy_with_ = more && !*more ? std::optional(work) : std::nullopt;
+      });
 }
 
 bool Upkeep::flush_is_due(const EngineMetrics& metrics) {

@@ -1,6 +1,10 @@
 // Keeps the disk tidy: cuts the log, flushes the engine, and removes replaced data.
 #pragma once
 
+#include <cstdint>
+#include <optional>
+#include <utility>
+
 #include "kv/cluster/membership.h"
 #include "kv/engine/engine.h"
 #include "kv/node/disk/disk_guard.h"
@@ -50,6 +54,9 @@ class Upkeep {
   FlushTurns flush_turns_;
   GarbageManager garbage_{life_, runtime_, disk_, storage_};
   bool maintenance_under_way_ = false;
+  /// When the engine last had nothing to remove, and how much it had written and flushed by then.
+  Micros tidy_at_{0};
+  std::optional<std::pair<std::uint64_t, std::uint64_t>> tidy_with_;
 };
 
 }  // namespace cairn::kv

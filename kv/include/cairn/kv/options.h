@@ -73,6 +73,10 @@ struct ClientDoorLimits {
 enum class Storage : std::uint8_t {
   kDurable,  // in Options::data_dir, synced before a write is answered
   kMemory,   // in memory, until the store stops; for a store without peers, and for a TestCluster
+  /// Like kDurable for a store without peers, but a write is answered before it is synced, which
+  /// follows within about 100 ms. A power cut keeps the writes up to some point, each of them
+  /// whole.
+  kBackgroundSync,
 };
 
 struct Options {
@@ -119,8 +123,8 @@ struct Options {
   /// again before the node serves, some 300,000 a second; after a power cut 60,000, where there are
   /// a million keys. Fewer cost writing: what is put again and again reaches tables more often.
   std::uint64_t unflushed_entries_max = 400'000;
-  /// Largest segment of the log. A new log begins with two files of a 64th of it
-  /// (64 KiB at least); they grow as it holds more.
+  /// Largest segment of the log. A new log begins with two files of a 64th of it, or without peers
+  /// of a 1024th (64 KiB at least); they grow as it holds more.
   std::uint64_t segment_bytes = 64ull << 20;
   /// Memory for queues, caches and memtables. At most 64 MiB of it are blocks of
   /// the database's tables: the system's page cache holds the rest of them. It sizes each of these

@@ -22,8 +22,9 @@
 // the child fails at once with kBadRequest, and destroying the store there does nothing: open it
 // after the fork. A program that is started by exec inherits none of its files and sockets.
 //
-// Guarantees: writes are durable on a quorum before they are answered; reads are linearizable
-// unless asked otherwise; an error says whether the write took effect (Error::committed).
+// Guarantees: by default writes are durable on a quorum before they are answered; reads are
+// linearizable unless asked otherwise; an error says whether the write took effect
+// (Error::committed).
 #pragma once
 
 #include <chrono>
@@ -54,6 +55,7 @@ namespace cairn::kv {
 class Snapshot {
  public:
   [[nodiscard]] Result<std::optional<Item>> get(std::string_view key) const;
+  /// It is as fresh as snapshot() was asked for, whatever `consistency` and `max_age` say here.
   [[nodiscard]] Result<ScanResult> scan(const ScanOptions& options) const;
   /// Returns an iterator (<cairn/kv/iterator.h>) that stands at the first item of the range.
   [[nodiscard]] Iterator iterator(IteratorOptions options = {}) const;
@@ -96,6 +98,11 @@ class Store : public KeyValue {
 
   /// A view that is linearizable when taken. kBadRequest if a partition has no replica here.
   [[nodiscard]] Result<Snapshot> snapshot(ReadOptions options = {});
+
+  /// Returns when every write that was answered is durable. Only with Storage::kBackgroundSync is
+  /// there anything to wait for, and with kMemory nothing ever becomes durable. After kIo the last
+  /// writes may be lost. It waits for the disk on this thread.
+  [[nodiscard]] Result<void> flush();
 
   using KeyValue::backup;
   /// Like KeyValue::backup(), and can compress.

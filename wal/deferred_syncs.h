@@ -1,0 +1,62 @@
+// A disk on which the log may put its syncs off. Everything else that is written follows from the
+// log, so it must never be durable before it: each change outside the log's directory, and each
+// change of a name, first waits for the sync that is owed. Any thread may use it.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <utility>
+
+#include "wal/file_system.h"
+
+namespace cairn::wal {
+
+class DeferredSyncs final : public FileSystem {
+ public:
+  using Sync = std::function<Result<void>()>;
+
+  DeferredSyncs(std::shared_ptr<FileSystem> below, std::string log_directory)
+      : below_(std::move(below)), log_directory_(std::move(log_directory) + "/") {}
+
+  /// `sync` replaces the one that was owed, and must cover it. The error is that of an earlier one.
+  [[nodiscard]] Result<void> defer(Sync sync) noexcept;
+  /// Returns when all that was deferred is durable. After a failure every call fails alike.
+  [[nodiscard]] Result<void> sync() noexcept;
+  /// For a log that is about to be recovered from its files.
+  void forget_failure() noexcept;
+
+  Result<std::unique_ptr<File>> open(const std::string& path, OpenMode mode) noexcept override;
+  Result<void> rename(const std::string& from, const std::string& to) noexcept override;
+  Result<void> remove(const std::string& path) noexcept override;
+  Result<void> create_directories(const std::string& path) noexcept override {
+    return below_->create_directories(path);
+  }
+  Result<void> remove_directory(const std::string& path) noexcept override {
+    return below_->remove_directory(path);
+  }
+  Result<void> sync_directory(const std::string& path) noexcept override {
+    return below_->sync_directory(path);
+  }
+  Result<std::vector<std::string>> list(const std::string& path) noexcept override {
+    return below_->list(path);
+  }
+  Result<bool> exists(const std::string& path) noexcept override { return below_->exists(path); }
+  Result<std::uint64_t> file_size(const std::string& path) noexcept override {
+    return below_->file_size(path);
+  }
+  Result<std::unique_ptr<FileLock>> lock(const std::string& path) noexcept override {
+    return below_->lock(path);
+  }
+
+ private:
+  const std::shared_ptr<FileSystem> below_;
+  const std::string log_directory_;
+  std::mutex syncing_;  // held for a whole sync, which defer() does not wait for
+  std::mutex mutex_;    // guards the two below
+  Sync owed_;
+  Result<void> outcome_;
+};
+
+}  // namespace cairn::wal
