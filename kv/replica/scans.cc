@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 #include <chrono>
+#include <cmath>
 #include <memory>
 #include <numeric>
 #include <utility>
@@ -226,30 +227,104 @@ ScanResult merge_pages(const ScanOptions& options, const std::vector<PageReply>&
   return result;
 }
 
+namespace {
+
+/// One page of a list: the groups that it asks, and what it asks each of them.
+struct PageJob {
+  ScanOptions options;
+  EngineView::Range range;
+  std::vector<raft::GroupId> groups{};
+  std::vector<PageReply> pages{};
+};
+
+/// Returns how many items to ask of each group. Keys are spread by their hash, so a group seldom
+/// has more of a page than its share and three standard deviations.
+std::uint64_t items_of_each(std::uint32_t limit, std::size_t groups) {
+  const double share = static_cast<double>(limit) / static_cast<double>(groups);
+  return std::min<std::uint64_t>(limit,
+                                 static_cast<std::uint64_t>(share + 3 * std::sqrt(share) + 2));
+}
+
+/// Returns how many more items of each group the page may need.
+std::vector<std::uint64_t> items_lacking(const PageJob& job) {
+  std::vector<std::uint64_t> lacking(job.pages.size());
+  std::vector<std::string_view> keys;
+  for (const PageReply& reply : job.pages)
+    for (std::size_t i = 0; i < reply.page.items.size(); ++i)
+      keys.push_back(reply.page.items[i].key);
+  const auto before = [&job](std::string_view a, std::string_view b) {
+    return job.options.reverse ? b < a : a < b;
+  };
+  const std::size_t limit = job.options.limit;
+  if (keys.size() >= limit) std::ranges::nth_element(keys, keys.begin() + (limit - 1), before);
+  for (std::size_t p = 0; p < lacking.size(); ++p) {
+    const EngineView::Page& page = job.pages[p].page;
+    if (!page.more || page.items.size() < job.range.limit) continue;  // It has no more, or no room.
+    if (keys.size() >= limit && !before(page.last_key, keys[limit - 1])) continue;
+    const auto is_known = [&](std::string_view key) { return !before(page.last_key, key); };
+    lacking[p] = limit - std::min<std::size_t>(limit, std::ranges::count_if(keys, is_known));
+  }
+  return lacking;
+}
+
+/// Reads on in the groups that have more than their share. If that fails, the page ends early.
+void fill_page(const PartitionMap& map, const std::shared_ptr<PageJob>& job,
+               const PageSource& same_moment, const std::function<void()>& done) {
+  auto read_on = [job, same_moment, lacking = items_lacking(*job)](
+                     std::size_t index, raft::GroupId group, const Callback<void>& ended) {
+    if (lacking[index] == 0) return ended({});
+    const EngineView::Page& page = job->pages[index].page;
+    EngineView::Range rest = job->range;
+    rest.limit = lacking[index];
+    for (std::size_t i = 0; i < page.items.size(); ++i)
+      rest.bytes_max -=
+          std::min(rest.bytes_max, page.items[i].key.size() + page.items[i].value.size());
+    (rest.reverse ? rest.end : rest.start) =
+        rest.reverse ? page.last_key : key_after(page.last_key);
+    same_moment(index, group, rest, [job, index, rest, ended](Result<PageReply> more) mutable {
+      if (more) extend_page(more->page, rest, job->pages[index].page);
+      ended({});
+    });
+  };
+  visit_partitions(
+      map, [job](const PartitionMap&) { return job->groups; }, std::move(read_on),
+      [done](const Result<void>&) { done(); }, {.attempts_max = 1});
+}
+
+}  // namespace
+
 void scan_groups(const PartitionMap& map, SelectGroups select, ScanOptions options,
-                 PageSource source, Callback<ScanResult> done, SecondRound second_round) {
+                 PageSource source, Callback<ScanResult> done, SecondRound second_round,
+                 PageSource same_moment) {
   auto whole = range_of(options);
   if (!whole) return done(whole.error());
-  const auto range = std::make_shared<EngineView::Range>(std::move(*whole));
+  const bool shares = same_moment && !options.count_only;
+  const auto job = std::make_shared<PageJob>(PageJob{std::move(options), std::move(*whole)});
   // What all partitions may answer together is bounded, however many there are.
-  auto select_and_share = [range, most = range->bytes_max,
+  auto select_and_share = [job, shares, most = job->range.bytes_max,
                            select = std::move(select)](const PartitionMap& current) {
-    std::vector<raft::GroupId> groups = select(current);
-    const std::size_t share = 2 * kResultBytesMax / std::max<std::size_t>(groups.size(), 1);
-    range->bytes_max = std::clamp<std::size_t>(share, kPageBytesMin, most);
-    return groups;
+    job->groups = select(current);
+    const std::size_t groups = std::max<std::size_t>(job->groups.size(), 1);
+    job->range.bytes_max =
+        std::clamp<std::size_t>(2 * kResultBytesMax / groups, kPageBytesMin, most);
+    if (shares) job->range.limit = items_of_each(job->options.limit, groups);
+    return job->groups;
   };
-  auto read = [range, source = std::move(source)](std::size_t index, raft::GroupId group,
-                                                  Callback<PageReply> page) {
-    source(index, group, *range, std::move(page));
+  auto read = [job, source = std::move(source)](std::size_t index, raft::GroupId group,
+                                                Callback<PageReply> page) {
+    source(index, group, job->range, std::move(page));
   };
-  auto merge = [options = std::move(options),
-                done = std::move(done)](const Result<std::vector<PageReply>>& pages) {
-    pages ? done(merge_pages(options, *pages)) : done(pages.error());
+  auto merge = [&map, job, same_moment = std::move(same_moment),
+                done = std::move(done)](Result<std::vector<PageReply>> pages) {
+    if (!pages) return done(pages.error());
+    if (job->range.limit == job->options.limit) return done(merge_pages(job->options, *pages));
+    job->pages = std::move(*pages);
+    fill_page(map, job, same_moment, [job, done] { done(merge_pages(job->options, job->pages)); });
   };
-  auto gathered = [range, second_round = std::move(second_round),
+  auto gathered = [job, second_round = std::move(second_round),
                    merge = std::move(merge)](Result<std::vector<PageReply>> pages) {
-    pages&& second_round ? second_round(*range, std::move(*pages), merge) : merge(pages);
+    if (!pages || !second_round) return merge(std::move(pages));
+    second_round(job->range, std::move(*pages), merge);
   };
   gather_partitions<PageReply>(map, std::move(select_and_share), std::move(read),
                                std::move(gathered));

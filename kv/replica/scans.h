@@ -72,7 +72,10 @@ using PageSource =
 /// Takes the pages of all groups before they are merged, and may read some of them again.
 using SecondRound = std::function<void(const EngineView::Range&, std::vector<PageReply>,
                                        Callback<std::vector<PageReply>>)>;
+/// `same_moment` reads a group again as `source` has shown it. With it each group is first asked
+/// for little more than its share of the page, so that a page costs as much as its items.
 void scan_groups(const PartitionMap& map, SelectGroups select, ScanOptions options,
-                 PageSource source, Callback<ScanResult> done, SecondRound second_round = {});
+                 PageSource source, Callback<ScanResult> done, SecondRound second_round = {},
+                 PageSource same_moment = {});
 
 }  // namespace cairn::kv

@@ -255,9 +255,10 @@ std::optional<ScanResult> DirectReads::scan(const ScanOptions& options, const Ca
   };
   std::optional<ScanResult> result;
   const auto granted = [&groups](const PartitionMap& /*map*/) { return groups; };
-  scan_groups(source->map, granted, options, read_page, [&result](Result<ScanResult> merged) {
+  const auto take = [&result](Result<ScanResult> merged) {
     if (merged) result = std::move(*merged);
-  });
+  };
+  scan_groups(source->map, granted, options, read_page, take, {}, read_page);
   if (!result || !reader.all_hold(grants)) return std::nullopt;
 
   if (cut) result->revision = *closed;

@@ -100,9 +100,15 @@ void Lists::begin_moment(const JobPtr& job) {
       });
     };
   }
+  PageSource same_moment;
+  if (levels_.agreed() >= kCoordinationLevel)
+    same_moment = [this, job](auto&&... page) {
+      // The rest of a page is worth only a part of the time, since the page can do without it.
+      pinned_pages(job, runtime_.now() + (job->deadline - runtime_.now()) / 2)(page...);
+    };
   scan_groups(routes_.map(), renew_moment, std::move(first),
               std::bind_front(&Lists::read_first_page, this, job), std::move(was_read),
-              std::bind_front(&Lists::cut_at_one_revision, this, job));
+              std::bind_front(&Lists::cut_at_one_revision, this, job), std::move(same_moment));
 }
 
 void Lists::read_first_page(const JobPtr& job, std::size_t index, raft::GroupId group,
@@ -171,19 +177,22 @@ void Lists::cut_at_one_revision(const JobPtr& job, const EngineView::Range& rang
       {.attempts_max = 1});
 }
 
-void Lists::read_pins(const JobPtr& job, Micros patience, Callback<ScanResult> done) {
+PageSource Lists::pinned_pages(const JobPtr& job, Micros patience) {
   const Freshness fresh{.revision = job->options.read.revision};
   // One failure begins a new moment at once, while the other partitions are still being asked.
-  const auto source = [=, this, moment = job->moment](std::size_t index, raft::GroupId group,
-                                                      EngineView::Range range,
-                                                      Callback<PageReply> page) {
+  return [=, this, moment = job->moment](std::size_t index, raft::GroupId group,
+                                         EngineView::Range range, Callback<PageReply> page) {
     const NodeNumber holder = elsewhere(moment.holders[index]);
     reads_.pinned_page(holder, {group, std::move(range), fresh, {moment.list}},
                        holder == raft::kNobody ? job->deadline : patience, std::move(page));
   };
+}
+
+void Lists::read_pins(const JobPtr& job, Micros patience, Callback<ScanResult> done) {
+  const PageSource source = pinned_pages(job, patience);
   const auto pinned = [job](const PartitionMap&) { return job->groups; };
   const auto read = [=, this](ScanOptions&& options, Callback<ScanResult>&& was_read) {
-    scan_groups(routes_.map(), pinned, std::move(options), source, std::move(was_read));
+    scan_groups(routes_.map(), pinned, std::move(options), source, std::move(was_read), {}, source);
   };
   if (!job->readable) return read(ScanOptions(job->options), std::move(done));
   scan_readable(*job->readable, ScanOptions(job->options), read, std::move(done));

@@ -21,6 +21,7 @@
 #include "kv/replica/reads.h"
 #include "kv/replica/routes.h"
 #include "kv/replica/rpc.h"
+#include "kv/replica/scans.h"
 
 namespace cairn::kv {
 
@@ -55,6 +56,7 @@ class Lists {
   void cut_at_one_revision(const JobPtr& job, const EngineView::Range& range,
                            std::vector<PageReply> pages, Callback<std::vector<PageReply>> done);
   void resume_moment(const JobPtr& job);
+  [[nodiscard]] PageSource pinned_pages(const JobPtr& job, Micros patience);
   void read_pins(const JobPtr& job, Micros patience, Callback<ScanResult> done);
   void answer(Job& job, ScanResult result);
   void finish(const Job& job);
