@@ -51,14 +51,15 @@ struct FieldList<PartitionProgress> : FieldListOf<PartitionProgress> {
     f(2, x.last_change);
     f(3, x.level);
     f(4, x.epoch);
+    f(5, x.last_removal);
   }
 };
 
 Revision common_moment(const std::vector<PartitionProgress>& partitions) {
   Revision changed = 0, reached = UINT64_MAX;
-  for (const auto& [revision, last_change, level, epoch] : partitions) {
-    changed = std::max(changed, last_change);
-    reached = std::min(reached, revision);
+  for (const PartitionProgress& partition : partitions) {
+    changed = std::max(changed, partition.last_change);
+    reached = std::min(reached, partition.revision);
   }
   return std::max(changed, reached);
 }
@@ -112,7 +113,8 @@ void Moments::read_here(raft::GroupId group, Micros deadline, Callback<Partition
         const std::shared_ptr<Engine> engine = needs_.data.shared_engine();
         const Revision revision = engine->revision(group);
         done(PartitionProgress{revision, engine->last_change(group), engine->level(group),
-                               epoch_of(engine->ownership(group))});
+                               epoch_of(engine->ownership(group)),
+                               std::max<Revision>(engine->last_removal(group), 1)});
       });
 }
 

@@ -26,6 +26,7 @@ struct PartitionProgress {
   Revision last_change = 0;
   FeatureLevel level = kFifthLevel;
   std::uint32_t epoch = PartitionMap::kFoundingEpoch;  // of its last handover
+  Revision last_removal = 0;  // at least 1; a peer of an earlier release does not say
 };
 
 /// Returns a revision that has every change of these partitions, and that as many of them as
@@ -50,6 +51,8 @@ class Moments {
 
   /// Asks every partition, linearizably. It fails with keys_moved() if the map lacks a handover.
   void survey(Micros deadline, Callback<Survey> done);
+  /// Asks one partition, linearizably.
+  void ask(raft::GroupId group, Micros deadline, Callback<PartitionProgress> done);
   /// Closes a revision that some partition has reached. It fails with kDiskFull if the group can
   /// commit nothing.
   void close(raft::GroupId group, Revision revision, Micros deadline, Callback<void> done);
@@ -86,7 +89,6 @@ class Moments {
   };
 
   void begin_survey();
-  void ask(raft::GroupId group, Micros deadline, Callback<PartitionProgress> done);
   void read_here(raft::GroupId group, Micros deadline, Callback<PartitionProgress> done);
   [[nodiscard]] bool cannot_write(const Replica* here) const;
   [[nodiscard]] bool promise(raft::GroupId group, Revision revision);

@@ -37,23 +37,23 @@ class TwiceReadItems final : public TxnSource {
   std::map<std::string, Item, std::less<>> items;
 };
 
-/// Returns a revision at which all partitions had what they have answered twice, if one is known.
-std::optional<Revision> revision_of_both(const std::vector<TxnResult>& first,
-                                         const std::vector<TxnResult>& second) {
-  Revision from = 0, upto = UINT64_MAX;
-  for (std::size_t p = 0; p < first.size(); ++p) {
-    if (first[p].results.size() != second[p].results.size()) return std::nullopt;
-    upto = std::min(upto, second[p].revision);
-    for (std::size_t i = 0; i < first[p].results.size(); ++i) {
-      const std::optional<Item>&was = first[p].results[i].item, &is = second[p].results[i].item;
-      // An absent key may have come and gone, unless its partition has stood still.
-      const bool same = was && is ? was->mod_revision == is->mod_revision
-                                  : !was && !is && first[p].revision == second[p].revision;
-      if (!same) return std::nullopt;
-      from = std::max(from, is ? is->mod_revision : second[p].revision);
-    }
+/// The revisions at which one partition had what it has answered twice.
+struct UnchangedSpan {
+  Revision from = 0;  // of the keys that are present
+  Revision first_read = 0, upto = 0;
+  bool has_absent_keys = false;
+};
+
+std::optional<UnchangedSpan> unchanged_span(const TxnResult& first, const TxnResult& second) {
+  if (first.results.size() != second.results.size()) return std::nullopt;
+  UnchangedSpan span{.first_read = first.revision, .upto = second.revision};
+  for (std::size_t i = 0; i < first.results.size(); ++i) {
+    const std::optional<Item>&was = first.results[i].item, &is = second.results[i].item;
+    if (was && is ? was->mod_revision != is->mod_revision : was || is) return std::nullopt;
+    span.from = std::max(span.from, is ? is->mod_revision : 0);
+    span.has_absent_keys = span.has_absent_keys || !is;
   }
-  return from <= upto ? std::optional(upto) : std::nullopt;
+  return span;
 }
 
 Result<std::optional<TxnResult>> answer_from(const TxnBody& txn, std::vector<TxnResult>&& read,
@@ -69,42 +69,129 @@ Result<std::optional<TxnResult>> answer_from(const TxnBody& txn, std::vector<Txn
   return std::optional(std::move(*result));
 }
 
+class DoubleRead : public std::enable_shared_from_this<DoubleRead> {
+ public:
+  DoubleRead(DoubleReadNeeds needs, TxnBody txn, std::vector<raft::GroupId> groups,
+             std::vector<TxnBody> gets, Callback<std::optional<TxnResult>> done)
+      : needs_(std::move(needs)),
+        txn_(std::move(txn)),
+        groups_(std::move(groups)),
+        gets_(std::move(gets)),
+        done_(std::move(done)) {}
+
+  void start() {
+    read_all([this](std::vector<TxnResult>&& first) {
+      read_all([this, first = std::move(first)](std::vector<TxnResult>&& second) {
+        compare(first, std::move(second));
+      });
+    });
+  }
+
+ private:
+  void take_locks() const { done_(std::optional<TxnResult>()); }
+  [[nodiscard]] SelectGroups own_groups() const {
+    return [groups = groups_](const PartitionMap&) { return groups; };
+  }
+
+  void read_all(std::function<void(std::vector<TxnResult>&&)> then) {
+    const auto self = shared_from_this();
+    gather_partitions<TxnResult>(
+        needs_.map, own_groups(),
+        [self](std::size_t index, raft::GroupId group, Callback<TxnResult> was_read) {
+          self->needs_.read(group, self->gets_[index], std::move(was_read));
+        },
+        [self, then = std::move(then)](Result<std::vector<TxnResult>> all) {
+          if (all) return then(std::move(*all));
+          const Errc code = all.error().code;
+          const bool locks_help = code == Errc::kTxnConflict || code == Errc::kTooLarge;
+          locks_help ? self->take_locks() : self->done_(all.error());
+        },
+        {.attempts_max = 1});
+  }
+
+  void compare(const std::vector<TxnResult>& first, std::vector<TxnResult>&& second) {
+    spans_.clear();
+    for (std::size_t p = 0; p < groups_.size(); ++p) {
+      const std::optional<UnchangedSpan> span = unchanged_span(first[p], second[p]);
+      if (!span) return take_locks();
+      spans_.push_back(*span);
+    }
+    read_ = std::move(second);
+    upto_ = std::ranges::min(spans_, {}, &UnchangedSpan::upto).upto;
+    visit_all(&DoubleRead::date_absent_keys, &DoubleRead::conclude);
+  }
+
+  /// An absent key may have come and gone, unless its partition has removed nothing meanwhile.
+  void date_absent_keys(std::size_t index, const Callback<void>& done) {
+    UnchangedSpan& span = spans_[index];
+    if (!span.has_absent_keys || (span.first_read == upto_ && span.upto == upto_)) return done({});
+    needs_.moments.ask(groups_[index], needs_.deadline,
+                       [self = shared_from_this(), &span, done](Result<PartitionProgress> now) {
+                         if (!now) return done(now.error());
+                         const Revision since =
+                             now->last_removal != 0 ? now->last_removal : now->last_change;
+                         if (since > span.first_read) return done(Error(Errc::kTxnConflict));
+                         span.from = std::max(span.from, since);
+                         done({});
+                       });
+  }
+
+  void conclude() {
+    from_ = std::ranges::max(spans_, {}, &UnchangedSpan::from).from;
+    if (from_ <= upto_) return done_(answer_from(txn_, std::move(read_), upto_));
+    if (std::exchange(has_closed_, true)) return take_locks();
+    visit_all(&DoubleRead::close_last_change, &DoubleRead::start);
+  }
+
+  void close_last_change(std::size_t index, const Callback<void>& done) {
+    if (spans_[index].upto >= from_) return done({});
+    needs_.moments.close(groups_[index], from_, needs_.deadline, done);
+  }
+
+  /// Takes a step in each partition, and goes on with `then`.
+  void visit_all(void (DoubleRead::*step)(std::size_t, const Callback<void>&),
+                 void (DoubleRead::*then)()) {
+    const auto self = shared_from_this();
+    visit_partitions(
+        needs_.map, own_groups(),
+        [self, step](std::size_t index, raft::GroupId, const Callback<void>& ended) {
+          (*self.*step)(index, ended);
+        },
+        [self, then](const Result<void>& all) {
+          if (all) return (*self.*then)();
+          all.error().code == Errc::kTxnConflict ? self->take_locks() : self->done_(all.error());
+        },
+        {.attempts_max = 1});
+  }
+
+  const DoubleReadNeeds needs_;
+  const TxnBody txn_;
+  const std::vector<raft::GroupId> groups_;
+  const std::vector<TxnBody> gets_;  // for each group
+  const Callback<std::optional<TxnResult>> done_;
+  std::vector<TxnResult> read_;
+  std::vector<UnchangedSpan> spans_;
+  Revision from_ = 0, upto_ = 0;  // All partitions had these items at the revisions in between.
+  bool has_closed_ = false;
+};
+
 }  // namespace
 
-void read_twice(const Command& command, const PartitionMap& map, const ReadInGroup& read,
+void read_twice(const Command& command, const DoubleReadNeeds& needs,
                 Callback<std::optional<TxnResult>> done) {
-  using Round = Result<std::vector<TxnResult>>;
   std::vector<raft::GroupId> groups;
-  const auto gets = std::make_shared<std::vector<TxnBody>>();
-  for (const auto& [group, share] : shares_of(command, map)) {
+  std::vector<TxnBody> gets;
+  for (const auto& [group, share] : shares_of(command, needs.map)) {
     groups.push_back(group);
-    TxnBody& body = gets->emplace_back();
+    TxnBody& body = gets.emplace_back();
     for (const WantedRead& wanted : share.reads) {
       if (wanted.limit != 0) return done(std::optional<TxnResult>());
       body.then.push_back(TxnOp::get(wanted.range.start));
     }
   }
-  const auto round = [&map, groups, gets, read](Callback<std::vector<TxnResult>> then) {
-    gather_partitions<TxnResult>(
-        map, [groups](const PartitionMap&) { return groups; },
-        [gets, read](std::size_t index, raft::GroupId group, Callback<TxnResult> was_read) {
-          read(group, (*gets)[index], std::move(was_read));
-        },
-        std::move(then), {.attempts_max = 1});
-  };
-  const auto failed = [done](const Error& error) {
-    const bool locks_help = error.code == Errc::kTxnConflict || error.code == Errc::kTooLarge;
-    locks_help ? done(std::optional<TxnResult>()) : done(error);
-  };
-  round([round, failed, done, txn = command.txn](Round first) {
-    if (!first) return failed(first.error());
-    round([failed, done, txn, first = std::move(*first)](Round second) {
-      if (!second) return failed(second.error());
-      const std::optional<Revision> revision = revision_of_both(first, *second);
-      if (!revision) return done(std::optional<TxnResult>());
-      done(answer_from(txn, std::move(*second), *revision));
-    });
-  });
+  std::make_shared<DoubleRead>(needs, command.txn, std::move(groups), std::move(gets),
+                               std::move(done))
+      ->start();
 }
 
 }  // namespace cairn::kv

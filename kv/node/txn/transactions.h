@@ -9,6 +9,7 @@
 #include "kv/command/command.h"
 #include "kv/node/leases/prerequisites.h"
 #include "kv/node/peers/feature_levels.h"
+#include "kv/node/serve/moments.h"
 #include "kv/node/txn/commits.h"
 #include "kv/replica/reads.h"
 #include "kv/replica/routes.h"
@@ -17,11 +18,12 @@ namespace cairn::kv {
 
 class Transactions {
  public:
-  Transactions(const Routes& routes, const FeatureLevels& levels, Reads& reads,
+  Transactions(const Routes& routes, const FeatureLevels& levels, Reads& reads, Moments& moments,
                Prerequisites& prerequisites, Commits& commits)
       : routes_(routes),
         levels_(levels),
         reads_(reads),
+        moments_(moments),
         prerequisites_(prerequisites),
         commits_(commits) {}
 
@@ -40,6 +42,7 @@ class Transactions {
   const Routes& routes_;
   const FeatureLevels& levels_;
   Reads& reads_;
+  Moments& moments_;
   Prerequisites& prerequisites_;
   Commits& commits_;
 };

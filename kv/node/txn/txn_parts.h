@@ -15,7 +15,7 @@ struct TxnParts : LeaseParts {
   Commits commits{life,    runtime, routes,        router,
                   history, writes,  prerequisites, runtime.seams().commit_page_bytes};
   Resolver resolver{life, runtime, routes, replicas, storage, writes};
-  Transactions transactions{routes, levels, reads, prerequisites, commits};
+  Transactions transactions{routes, levels, reads, moments, prerequisites, commits};
   RangeService ranges{runtime, routes, levels, reads, writes};
 };
 
