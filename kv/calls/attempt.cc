@@ -142,6 +142,12 @@ bool Attempt::guards_can_recover() const {
   });
 }
 
+std::string Attempt::updated_key() const {
+  for (const auto& [key, operation] : writes_)
+    if (items_.contains(key)) return key;
+  return {};
+}
+
 std::vector<TxnOp> Attempt::writes() const {
   std::vector<TxnOp> operations;
   operations.reserve(writes_.size());

@@ -38,6 +38,9 @@ class Attempt {
   /// Says whether the guards can fail and later hold again, as when a key comes and goes.
   [[nodiscard]] bool guards_can_recover() const;
   [[nodiscard]] std::vector<TxnOp> writes() const;
+  /// Returns the first key that it has read and writes too, or an empty one. Two attempts that
+  /// overlap cannot both commit if they have that in common.
+  [[nodiscard]] std::string updated_key() const;
 
  private:
   struct Listing {

@@ -16,7 +16,8 @@ cairn_library(client
   ../calls/watch.cc
   breaker.cc
   holding.cc
-  ../calls/follower.cc)
+  ../calls/follower.cc
+  ../calls/pinned_reads.cc)
 target_include_directories(cairn_client PUBLIC
   $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/kv/include>
   $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)

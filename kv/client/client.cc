@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "cairn/kv/driver.h"
+#include "kv/calls/retry_turns.h"
 #include "kv/client/core.h"
 #include "kv/client/requests.h"
 #include "kv/client/surroundings.h"
@@ -103,7 +104,7 @@ struct Client::Impl final : Driver {
     core->start();
   }
   Impl(const Impl& other, const TraceParent& parent)
-      : core(other.core), stop_tasks(other.stop_tasks), trace(parent) {}
+      : core(other.core), stop_tasks(other.stop_tasks), turns(other.turns), trace(parent) {}
 
   /// Returns the Client that owns `impl`, once a first node has answered.
   static Result<Client> await_first_node(const std::shared_ptr<Impl>& impl) {
@@ -170,6 +171,7 @@ struct Client::Impl final : Driver {
   }
   std::chrono::microseconds now() const override { return core->now(); }
   std::uint64_t random() override { return core->random(); }
+  std::shared_ptr<RetryTurns> retry_turns() override { return turns; }
   milliseconds timeout() const override { return core->options().timeout; }
 
   Result<void> wait(const std::function<void(Wake)>& begin) override {
@@ -201,6 +203,7 @@ struct Client::Impl final : Driver {
 
   const std::shared_ptr<client::Core> core;
   const std::shared_ptr<StopTasks> stop_tasks = std::make_shared<StopTasks>();
+  const std::shared_ptr<RetryTurns> turns = std::make_shared<RetryTurns>();
   const TraceParent trace{};
   bool stopped_in_callback = false;  // the client's thread only
 };

@@ -35,7 +35,9 @@ std::uint32_t partition_for(const Request& request, const ClusterMap& map) {
     return command->requirements.empty() ? 0
                                          : partition_of_key(command->requirements.front().key, map);
   }
-  if (const auto* get = std::get_if<Get>(&request.body)) return partition_of_key(get->key, map);
+  // A get of the past goes where lists go, since one of them may have pinned its revision there.
+  if (const auto* get = std::get_if<Get>(&request.body))
+    return get->read.revision == 0 ? partition_of_key(get->key, map) : 0;
   if (const auto* open = std::get_if<OpenSession>(&request.body)) return open->partition;
   return 0;
 }

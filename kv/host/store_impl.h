@@ -11,6 +11,7 @@
 
 #include "cairn/kv/driver.h"
 #include "cairn/kv/store.h"
+#include "kv/calls/retry_turns.h"
 #include "kv/host/host.h"
 #include "kv/host/one_answer.h"
 #include "kv/host/stop_tasks.h"
@@ -25,6 +26,7 @@ struct Store::Impl final : Driver {
   Impl(const Impl& store, Caller guest, bool inner_driver = false)
       : host(store.host),
         stop_tasks(store.stop_tasks),
+        turns(store.turns),
         who(std::move(guest)),
         is_inner(inner_driver) {}
 
@@ -71,6 +73,7 @@ struct Store::Impl final : Driver {
     within.trace = parent.empty() ? TraceParent() : parent;
     return std::make_shared<Impl>(*this, std::move(within), is_inner);
   }
+  std::shared_ptr<RetryTurns> retry_turns() override { return turns; }
   /// Only the loop makes spans, so such a read does not run on its caller's thread.
   [[nodiscard]] bool is_sampled() const {
     return who.trace.sampled && host->options().tracing.on_spans;
@@ -140,6 +143,7 @@ struct Store::Impl final : Driver {
 
   std::shared_ptr<Host> host;
   const std::shared_ptr<StopTasks> stop_tasks;
+  const std::shared_ptr<RetryTurns> turns = std::make_shared<RetryTurns>();
   const Caller who{};
   const bool is_inner = false;  // Its callbacks stay on the loop; see Driver::inner().
 };

@@ -1,7 +1,10 @@
 #include "kv/replica/pins.h"
 
+#include <algorithm>
 #include <iterator>
 #include <set>
+
+#include "kv/engine/core/ownership.h"
 
 namespace cairn::kv {
 namespace {
@@ -76,6 +79,23 @@ std::optional<Pins::Moment> Pins::find(std::uint64_t list, raft::GroupId group) 
       !usable(*found->second, runtime_.now()))
     return std::nullopt;
   return found->second->moment;
+}
+
+std::shared_ptr<const EngineView> Pins::view_at(raft::GroupId group, Revision revision) {
+  const auto shows = [&](const Pin& pin) {
+    const auto& [view, as_of, settled, has_all_keys] = pin.moment;
+    return pin.key.second == group && has_all_keys && view && revision <= settled &&
+           view->last_change(group).value_or(settled) <= revision && usable(pin, runtime_.now());
+  };
+  for (const Queue* queue : {&active_, &spare_}) {
+    const auto pin = std::ranges::find_if(*queue, shows);
+    if (pin == queue->end()) continue;
+    // Keys that are handed over may have changed at their new owner.
+    const OwnershipPtr now = data_.shared_engine()->ownership(group);
+    if ((now && now->frozen()) || epoch_of(now) != pin->moment.view->epoch(group)) return nullptr;
+    return resume(pin->key.first, group).value_or(Moment()).view;
+  }
+  return nullptr;
 }
 
 bool Pins::replace(std::uint64_t list, raft::GroupId group,

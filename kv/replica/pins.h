@@ -31,6 +31,7 @@ class Pins {
     std::optional<Micros> as_of;
     /// It has every change of the list's range up to here, which is at most the view's revision.
     Revision settled = UINT64_MAX;
+    bool has_all_keys = false;  // It is a list of the present, and of all keys.
   };
 
   Pins(const Runtime& runtime, const LocalReplicas& replicas, const LocalData& data,
@@ -43,6 +44,9 @@ class Pins {
   [[nodiscard]] std::optional<Moment> resume(std::uint64_t list, raft::GroupId group);
   /// Does the same for the second round of a first page, which does not continue the list.
   [[nodiscard]] std::optional<Moment> find(std::uint64_t list, raft::GroupId group) const;
+  /// Returns the view of a list of all keys that shows the group at this revision, or null. So a
+  /// revision can be read without history for as long as such a list is pinned.
+  [[nodiscard]] std::shared_ptr<const EngineView> view_at(raft::GroupId group, Revision revision);
   /// Puts another view in the place of `old`. Returns false if the pin no longer has that.
   [[nodiscard]] bool replace(std::uint64_t list, raft::GroupId group,
                              const std::weak_ptr<const EngineView>& old,

@@ -233,6 +233,8 @@ void Reads::read_item_later(raft::GroupId group, std::string key, const Served& 
 
 void Reads::freeze_settled(raft::GroupId group, const KeyRange& range, const Freshness& fresh,
                            std::optional<Revision> upto, Micros deadline, const Settled& done) {
+  if (View pinned = fresh.revision != 0 ? pins_.view_at(group, fresh.revision) : nullptr)
+    return done(std::pair(std::move(pinned), fresh.revision));
   View view = freeze();
   const Revision applied = view->revision(group);
   const auto writer = data_.shared_engine()->undecided(group).writer_of(range, applied);
@@ -317,13 +319,16 @@ void Reads::page_here(ScanRequest request, Micros deadline, Callback<PageReply> 
   const Freshness fresh = request.fresh;
   if (const Replica* here = replicas_.find(group); here != nullptr && request.pin.list != 0) {
     done = [this, group, pin = request.pin, asked = here->clock(),
+            has_all_keys =
+                fresh.revision == 0 && request.range.start.empty() && request.range.end.empty(),
             done = std::move(done)](Result<PageReply> reply) {
       if (reply &&
           (pin.use == PinRequest::Use::kKeep || reply->page.more ||
            (reply->served.path != ReadPath::kHistory && reply->last_change > reply->revision))) {
         const auto age = reply->served.age;
         const auto as_of = age ? std::optional<Micros>(asked - *age) : std::nullopt;
-        reply->pinned = pins_.keep(pin.list, group, {reply->view.lock(), as_of, reply->revision});
+        reply->pinned =
+            pins_.keep(pin.list, group, {reply->view.lock(), as_of, reply->revision, has_all_keys});
       }
       done(std::move(reply));
     };

@@ -116,10 +116,12 @@ void RemoteReads::begin(const PartitionRead& read, RequestKind kind, std::string
   if (size() >= kRemotesMax) return done(overloaded("too many requests wait for other nodes"));
   Micros quarter = (read.deadline - runtime_.now() - read.wait) / 4;
   if (kind == RequestKind::kRead) quarter = std::min(quarter, kGetAttemptTimeoutMax);
+  // A revision that only a list has pinned can be read at the leader, which that list has asked.
+  const bool any_replica = read.fresh.eventual && read.fresh.revision == 0;
   start(std::make_shared<Call>(Call{.group = read.group,
                                     .kind = kind,
                                     .body = std::move(body),
-                                    .any_replica = read.fresh.eventual,
+                                    .any_replica = any_replica,
                                     .deadline = read.deadline,
                                     .overlap_after = read.wait + std::max(quarter, kOverlapPause),
                                     .done = std::move(done)}));

@@ -12,6 +12,7 @@
 #include <variant>
 
 #include "cairn/kv/driver.h"
+#include "kv/calls/retry_turns.h"
 #include "kv/command/commit_command.h"
 #include "kv/sim/ledger.h"
 #include "kv/sim/nemesis.h"
@@ -24,8 +25,7 @@ namespace {
 
 namespace ks = kv::sim;
 
-constexpr Duration kCallMax =
-    std::chrono::minutes{11};  // above every timeout that may be asked for
+constexpr Duration kCallMax = std::chrono::hours{25};  // above every timeout that may be asked for
 constexpr Duration kCalmWaitMax = std::chrono::hours{25};
 /// Longer spans are refused, so that adding them to the time cannot overflow.
 constexpr Duration kTroubleSpanMax = std::chrono::years{1000};
@@ -57,6 +57,8 @@ kv::Error time_is_over(kv::Committed committed) {
 }
 
 ks::Plan plan_of(std::uint64_t seed, const Cluster::Settings& settings) {
+  if (settings.nodes < 1 || settings.nodes > 7)
+    throw kv::Exception({kv::Errc::kConfiguration, "nodes: must be from 1 to 7"});
   ks::RunRequest request;
   request.seed = seed;
   request.nodes = settings.nodes;
@@ -191,6 +193,7 @@ class NodeDriver final : public kv::Driver {
   }
   Duration now() const override { return stage_->world ? stage_->world->now() : kAfterTheEnd; }
   std::uint64_t random() override { return stage_->random.next(); }
+  std::shared_ptr<kv::RetryTurns> retry_turns() override { return turns_; }
   std::chrono::milliseconds timeout() const override {
     return exists() ? stage_->world->options_of(id_).timeout : kv::Options().timeout;
   }
@@ -205,7 +208,7 @@ class NodeDriver final : public kv::Driver {
     begin([woken] { *woken = true; });
     const Duration slept = std::min(stage_->longest_timer, kTroubleSpanMax);
     const bool troubled = stage_->trouble.has_value();
-    const Duration bound = troubled ? stage_->trouble->wait_max + slept : kCalmWaitMax;
+    const Duration bound = (troubled ? stage_->trouble->wait_max : kCalmWaitMax) + slept;
     if (stage_->run_until([&] { return *woken; }, bound)) return {};
     if (stage_->out_of_time()) return time_is_over(kv::Committed::kUnknown);
     return kv::Error(kv::Errc::kTimeout,
@@ -237,6 +240,7 @@ class NodeDriver final : public kv::Driver {
   const std::shared_ptr<DriverStage> stage_;
   const ks::NodeId id_;
   const kv::Caller who_;
+  const std::shared_ptr<kv::RetryTurns> turns_ = std::make_shared<kv::RetryTurns>();
 };
 
 struct Cluster::Impl {
@@ -373,7 +377,7 @@ void Cluster::restart(std::uint64_t node) {
   }
 }
 void Cluster::pause(std::uint64_t node, Duration span) {
-  impl().world.pause(node, span);
+  impl().world.pause(node, std::clamp(span, Duration(0), kTroubleSpanMax));
 }
 
 // --- network
@@ -433,11 +437,11 @@ void Cluster::async_put(std::uint64_t node, std::string key, std::string value,
 }
 void Cluster::async_remove(std::uint64_t node, std::string key, kv::WriteOptions options,
                            kv::Callback<kv::RemoveResult> done) {
-  impl().then(impl().world.remove(node, std::move(key), std::move(options)), std::move(done));
+  this->node(node).async_remove(std::move(key), std::move(options), std::move(done));
 }
 void Cluster::async_write(std::uint64_t node, kv::WriteBatch batch, kv::WriteOptions options,
                           kv::Callback<kv::BatchResult> done) {
-  impl().then(impl().world.write(node, std::move(batch), std::move(options)), std::move(done));
+  this->node(node).async_write(std::move(batch), std::move(options), std::move(done));
 }
 void Cluster::async_get(std::uint64_t node, std::string key, kv::ReadOptions options,
                         kv::Callback<kv::ReadResult> done) {
@@ -454,11 +458,11 @@ kv::Result<kv::PutResult> Cluster::put(std::uint64_t node, std::string key, std:
 }
 kv::Result<kv::RemoveResult> Cluster::remove(std::uint64_t node, std::string key,
                                              kv::WriteOptions options) {
-  return impl().wait(impl().world.remove(node, std::move(key), std::move(options)));
+  return this->node(node).remove(key, std::move(options));
 }
 kv::Result<kv::BatchResult> Cluster::write(std::uint64_t node, kv::WriteBatch batch,
                                            kv::WriteOptions options) {
-  return impl().wait(impl().world.write(node, std::move(batch), std::move(options)));
+  return this->node(node).write(batch, std::move(options));
 }
 kv::Result<kv::ReadResult> Cluster::get(std::uint64_t node, std::string key,
                                         kv::ReadOptions options) {

@@ -76,9 +76,11 @@ boost::system::result<std::optional<Item>> CutView::get(raft::GroupId group,
 
 boost::system::result<EngineView::Page> CutView::scan(raft::GroupId group,
                                                       const Range& range) const {
+  Range wider = range;
+  if (range.revision == revision_) wider.revision = 0;
   const auto own = changes_.find(group);
-  if (own == changes_.end()) return below_->scan(group, range);
-  Range wider = range;  // The page is still full after the removed keys are left out.
+  if (own == changes_.end()) return below_->scan(group, wider);
+  // The page is still full after the removed keys are left out.
   if (range.limit != 0 && !range.count_only)
     for (const ChangedKey change : changes_within(own->second, {range.start, range.end}))
       wider.limit += change->second.item ? 0 : 1;

@@ -20,7 +20,7 @@ struct LaterChange {
 };
 using LaterChanges = std::map<std::string, LaterChange, std::less<>>;
 
-/// It shows only the present: what reads the past or the usage goes to the view below.
+/// It shows only its own revision: what reads another one or the usage goes to the view below.
 class CutView final : public EngineView {
  public:
   CutView(std::shared_ptr<const EngineView> below, Revision revision,
@@ -35,7 +35,7 @@ class CutView final : public EngineView {
 
   [[nodiscard]] boost::system::result<std::optional<Item>> get_at(
       raft::GroupId group, std::string_view key, Revision revision) const override {
-    return below_->get_at(group, key, revision);
+    return revision == revision_ ? get(group, key) : below_->get_at(group, key, revision);
   }
   [[nodiscard]] std::uint32_t epoch(raft::GroupId group) const override {
     return below_->epoch(group);

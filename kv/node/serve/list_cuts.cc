@@ -90,13 +90,15 @@ void ListCuts::advance(ScanRequest request, Micros deadline, Callback<PageReply>
   changes_upto(frozen, revision, deadline,
                [=, this, below = std::weak_ptr(pin->view)](Result<LaterChanges> changes) {
                  if (!changes) return done(changes.error());
-                 if (changes->empty()) return done(PageReply{.pinned = true, .unchanged = true});
+                 const bool unchanged = changes->empty();
                  std::map<raft::GroupId, LaterChanges> by_group;
-                 by_group[request.group] = std::move(*changes);
+                 if (!unchanged) by_group[request.group] = std::move(*changes);
                  const auto view =
                      std::make_shared<const CutView>(below.lock(), revision, std::move(by_group));
-                 if (!reads_.pins().replace(request.pin.list, request.group, below, view))
-                   return done(pin_is_gone());
+                 const bool replaced =
+                     reads_.pins().replace(request.pin.list, request.group, below, view);
+                 if (unchanged) return done(PageReply{.pinned = true, .unchanged = true});
+                 if (!replaced) return done(pin_is_gone());
                  reads_.page_of(view, request, deadline, done);
                });
 }

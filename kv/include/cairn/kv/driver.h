@@ -17,6 +17,8 @@
 
 namespace cairn::kv {
 
+class RetryTurns;
+
 /// Every callback runs once, on the driver's one thread. It runs inside the call only if the call
 /// is refused at once. A driver outlives its store, and then answers with kShuttingDown.
 class Driver {
@@ -86,6 +88,10 @@ class Driver {
   [[nodiscard]] virtual std::shared_ptr<Driver> traced(const TraceParent& /*parent*/) {
     return nullptr;
   }
+
+  /// Returns the queues in which its conflicting transactions take turns. Without them each pauses
+  /// at random. A driver that wraps another should pass the call on.
+  [[nodiscard]] virtual std::shared_ptr<RetryTurns> retry_turns() { return nullptr; }
 };
 
 }  // namespace cairn::kv

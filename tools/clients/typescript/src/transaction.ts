@@ -1,14 +1,17 @@
 // Optimistic transactions. Each read checks the reads before it, so that a function never sees two
-// moments, and the commit checks them all.
-import { type Cluster, writeKey } from "./cluster.js";
-import { BadRequestError, ClosedError, TooLargeError, TxnConflictError } from "./errors.js";
+// moments, and the commit checks them all. A run that writers keep from reading is repeated at a
+// pinned revision.
+import { type Cluster, type Query, writeKey } from "./cluster.js";
+import {
+  BadRequestError, CairnError, ClosedError, TooLargeError, TxnConflictError,
+} from "./errors.js";
 import { checkObject, checkOptions, isArray, warn } from "./options.js";
 import { backoff, sleep } from "./timing.js";
 import type {
   CallOptions, Condition, Data, Lifetime, Operation, OperationResult, Txn, TxnResult, WriteOptions,
 } from "./types.js";
 import {
-  encodeMembers, Item, itemOf, leaseId, optionalItem, toBinary, toBytes, toJson, toKey,
+  encodeMembers, Item, itemOf, leaseId, optionalItem, pathOf, toBinary, toBytes, toJson, toKey,
   type WireItem,
 } from "./wire.js";
 
@@ -25,6 +28,12 @@ interface WireResult {
   created?: boolean;
   deleted?: number;
   prev?: WireItem | null;
+}
+
+interface WirePage {
+  items: WireItem[];
+  next: string | null;
+  filtered?: boolean;
 }
 
 function resultOf(wire: WireResult): OperationResult {
@@ -82,22 +91,29 @@ export class Transaction {
   #reading: Promise<unknown> = Promise.resolve();
   #conflicted = false;
   #ended = false;
+  #pinned = 0;
 
-  private constructor(private readonly cluster: Cluster, private readonly options: CallOptions) {}
+  private constructor(
+    private readonly cluster: Cluster, private readonly options: CallOptions,
+    private readonly pins: boolean,
+  ) {}
 
   static async run<T>(
     cluster: Cluster, body: (transaction: Transaction) => T | Promise<T>,
     { attempts = 100, fence, signal }: CallOptions & { attempts?: number },
   ): Promise<T> {
     if (!(attempts >= 1)) throw new RangeError("attempts must be at least 1");
+    let [pins, hasWritten] = [false, false];
     for (let conflicts = 0; conflicts < attempts; conflicts++) {
-      const transaction = new Transaction(cluster, { fence, signal });
+      const transaction = new Transaction(cluster, { fence, signal }, pins);
       try {
         const result = await body(transaction);
         if (await transaction.#commit()) return result;
       } catch (error) {
         if (!transaction.#conflicted || transaction.#ended) throw error;
       }
+      hasWritten ||= transaction.#writes.size > 0; // A commit needs the present.
+      pins = !hasWritten && !pins;
       await sleep(backoff(conflicts, 2, 100), signal);
     }
     const message = `other writes were in the way of ${attempts} attempts`;
@@ -109,7 +125,7 @@ export class Transaction {
     return this.#inTurn(async () => {
       const name = toBinary(key);
       if (!this.#seen.has(name)) {
-        const item = (await this.#read({ get: key })).results[0]?.item;
+        const item = await this.#get(key);
         this.#guards.set("key " + name, { key, modRevision: item?.modRevision ?? 0 });
         if (!this.#seen.has(name)) this.#seen.set(name, item);
       }
@@ -132,12 +148,12 @@ export class Transaction {
   list(prefix: Data): Promise<Item[]> {
     return this.#inTurn(async () => {
       const start = toBinary(prefix);
-      const { results: [found], revision } = await this.#read({ list: prefix, limit: LIST_MAX });
-      if (!found || found.more) {
+      const found = await this.#list(prefix);
+      if (found.more) {
         throw new TooLargeError("the list is too long for a transaction: use a longer prefix");
       }
-      this.#guards.set(
-        "prefix " + start, { prefix, count: found.items.length, modRevision: { le: revision } });
+      const modRevision = { le: found.revision };
+      this.#guards.set("prefix " + start, { prefix, count: found.items.length, modRevision });
       const items = new Map<string, Item | undefined>(
         found.items.map((item) => [toBinary(item.key), item]));
       for (const name of this.#writes.keys()) {
@@ -179,11 +195,54 @@ export class Transaction {
     return sendTxn(this.cluster, { when: [...this.#guards.values()], then }, this.options);
   }
 
+  async #get(key: Data): Promise<Item | undefined> {
+    if (!this.pins) return (await this.#read({ get: key })).results[0]?.item;
+    return optionalItem(await this.#readPinned<WireItem>(pathOf("kv", key), {}));
+  }
+
+  async #list(prefix: Data): Promise<{ items: Item[]; more: boolean; revision: number }> {
+    if (!this.pins) {
+      const { results: [found], revision } = await this.#read({ list: prefix, limit: LIST_MAX });
+      return { items: found?.items ?? [], more: found?.more ?? true, revision };
+    }
+    const items: Item[] = [];
+    for (const query: Query = { prefix: toBytes(prefix), limit: LIST_MAX + 1 }; ;) {
+      const page = await this.#readPinned<WirePage>("/v1/kv", query);
+      if (!page || page.filtered) throw this.#conflict();
+      items.push(...page.items.map(itemOf));
+      const more = items.length > LIST_MAX;
+      if (page.next === null || more) return { items, more, revision: this.#pinned };
+      query.cursor = page.next;
+    }
+  }
+
   async #read(operation: Operation): Promise<TxnResult> {
     const answer = await this.#send([operation]);
     if (answer.succeeded) return answer;
+    throw this.#conflict();
+  }
+
+  /**
+   * A list of all keys pins its revision for about a minute, also without history. After a failure
+   * the next run reads the present, and meets the error itself if that lasts.
+   */
+  async #readPinned<T>(path: string, query: Query): Promise<T | undefined> {
+    const get = { method: "GET", ...this.options } as const;
+    try {
+      this.#pinned ||= (await this.cluster.ask<{ revision: number }>(
+        { ...get, path: "/v1/kv", query: { limit: 1, keys_only: true } })).revision;
+      const pinned = { ...query, revision: this.#pinned };
+      return await this.cluster.ask<T>({ ...get, path, query: pinned });
+    } catch (error) {
+      if (!(error instanceof CairnError)) throw error;
+      if (error.code === "key_not_found") return undefined;
+      throw this.#conflict();
+    }
+  }
+
+  #conflict(): TxnConflictError {
     this.#conflicted = true;
-    throw new TxnConflictError("another write came between; the function will run again");
+    return new TxnConflictError("another write came between; the function will run again");
   }
 
   /** The function runs again only after a commit has failed for certain. */

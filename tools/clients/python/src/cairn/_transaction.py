@@ -1,5 +1,6 @@
 """Optimistic transactions. Each read checks the reads before it, so that a function never sees
-two moments, and the commit checks them all."""
+two moments, and the commit checks them all. A run that writers keep from reading is repeated at a
+pinned revision."""
 
 import asyncio
 import json
@@ -9,9 +10,10 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import TypeVar
 
 from ._cluster import Cluster, Request, backoff, write_key
-from ._errors import BadRequestError, ClosedError, TooLargeError, TxnConflictError
+from ._errors import BadRequestError, CairnError, ClosedError, TooLargeError, TxnConflictError
 from ._types import Condition, Data, Duration, Fence, HasLeaseId, Item, Operation, TxnResult
-from ._wire import Json, encode_members, lease_id, seconds, to_bytes, to_key, txn_result_of
+from ._wire import (Json, encode_members, escape, item_of, lease_id, seconds, to_bytes, to_key,
+                    txn_result_of)
 
 # The server visits at most 10,000 keys in a transaction, and a list is guarded by two conditions.
 _LIST_MAX = 5000
@@ -52,9 +54,11 @@ async def send_txn(cluster: Cluster, when: Iterable[Condition], then: Iterable[O
 class AsyncTransaction:
     """One run of a transaction function. It reads at one moment, and sees its own writes."""
 
-    def __init__(self, cluster: Cluster, fence: Fence | None) -> None:
+    def __init__(self, cluster: Cluster, fence: Fence | None, pins: bool = False) -> None:
         self._cluster = cluster
         self._fence = fence
+        self._pins = pins
+        self._pinned = 0
         self._guards: dict[tuple[str, bytes], Condition] = {}
         self._seen: dict[bytes, Item | None] = {}
         self._writes: dict[bytes, Operation] = {}
@@ -67,7 +71,7 @@ class AsyncTransaction:
         name = to_bytes(key)
         async with self._reading:
             if name not in self._seen:
-                item = (await self._read({"get": name})).results[0].item
+                item = await self._get(name)
                 self._guards["key", name] = {"key": name,
                                              "mod_revision": item.mod_revision if item else 0}
                 self._seen.setdefault(name, item)
@@ -85,13 +89,12 @@ class AsyncTransaction:
         """Returns the items in key order. The run commits only if none came, changed or went."""
         start = to_bytes(prefix)
         async with self._reading:
-            answer = await self._read({"list": start, "limit": _LIST_MAX})
-            found = answer.results[0]
-            if found.more:
+            found, more, revision = await self._list(start)
+            if more:
                 raise TooLargeError("the list is too long for a transaction: use a longer prefix")
-            self._guards["prefix", start] = {"prefix": start, "count": len(found.items),
-                                             "mod_revision": {"le": answer.revision}}
-        items: dict[bytes, Item | None] = {to_bytes(item.key): item for item in found.items}
+            self._guards["prefix", start] = {"prefix": start, "count": len(found),
+                                             "mod_revision": {"le": revision}}
+        items: dict[bytes, Item | None] = {to_bytes(item.key): item for item in found}
         items.update((name, self._seen[name]) for name in self._writes if name.startswith(start))
         return [item for name in sorted(items) if (item := items[name])]
 
@@ -116,12 +119,51 @@ class AsyncTransaction:
             raise ClosedError("the transaction has ended: write before its function returns")
         self._writes[name], self._seen[name] = operation, item
 
+    async def _get(self, name: bytes) -> Item | None:
+        if not self._pins:
+            return (await self._read({"get": name})).results[0].item
+        answer = await self._read_pinned("/v1/kv/" + escape(name), {})
+        return item_of(answer) if answer else None
+
+    async def _list(self, prefix: bytes) -> tuple[Items, bool, int]:
+        """Returns the items, whether there are too many, and their revision."""
+        if not self._pins:
+            answer = await self._read({"list": prefix, "limit": _LIST_MAX})
+            return list(answer.results[0].items), answer.results[0].more, answer.revision
+        items: Items = []
+        query = {"prefix": prefix, "limit": _LIST_MAX + 1}
+        while True:
+            page = await self._read_pinned("/v1/kv", query)
+            if page.get("filtered"):
+                raise self._conflict()
+            items += map(item_of, page["items"])
+            if page["next"] is None or len(items) > _LIST_MAX:
+                return items, len(items) > _LIST_MAX, self._pinned
+            query["cursor"] = page["next"]
+
     async def _read(self, operation: Operation) -> TxnResult:
         answer = await send_txn(self._cluster, self._guards.values(), [operation], [], self._fence)
         if not answer.succeeded:
-            self._conflicted = True
-            raise TxnConflictError("another write came between; the function will run again")
+            raise self._conflict()
         return answer
+
+    async def _read_pinned(self, path: str, query: Json) -> Json:
+        """A list of all keys pins its revision for about a minute, also without history. After a
+        failure the next run reads the present, and meets the error itself if that lasts."""
+        try:
+            if not self._pinned:
+                pin = Request("GET", "/v1/kv", {"limit": 1, "keys_only": True}, fence=self._fence)
+                self._pinned = (await self._cluster.ask(pin))["revision"]
+            return await self._cluster.ask(
+                Request("GET", path, {**query, "revision": self._pinned}, fence=self._fence))
+        except CairnError as error:
+            if error.code == "key_not_found":
+                return {}
+            raise self._conflict() from error
+
+    def _conflict(self) -> TxnConflictError:
+        self._conflicted = True
+        return TxnConflictError("another write came between; the function will run again")
 
     async def _commit(self) -> bool:
         """The function runs again only after a commit has failed for certain."""
@@ -137,7 +179,11 @@ def runs(cluster: Cluster, fence: Fence | None,
     """Yields each run with the pause that follows its conflict, and raises after the last."""
     if attempts < 1:
         raise ValueError("attempts must be at least 1")
+    pins = has_written = False
     for conflicts in range(attempts):
-        yield AsyncTransaction(cluster, fence), backoff(conflicts, 0.002, 0.1)
+        run = AsyncTransaction(cluster, fence, pins)
+        yield run, backoff(conflicts, 0.002, 0.1)
+        has_written = has_written or bool(run._writes)  # A commit needs the present.
+        pins = not has_written and not pins
     raise TxnConflictError(f"other writes were in the way of {attempts} attempts",
                            {"committed": "no"})

@@ -1,0 +1,51 @@
+// The transactions of one store or client that conflict over a key take turns at it, so that they
+// do not undo each other's work. It only saves attempts: the commit's conditions still decide. Any
+// thread may call it.
+#pragma once
+
+#include <deque>
+#include <functional>
+#include <map>
+#include <mutex>
+#include <stop_token>
+#include <string>
+
+namespace cairn::kv {
+
+class RetryTurns {
+ public:
+  /// A place in a key's queue. Its stop is requested when its turn has come.
+  using Place = std::stop_source;
+
+  [[nodiscard]] bool has_queue(const std::string& key) const {
+    const std::lock_guard lock(mutex_);
+    return queues_.contains(key);
+  }
+
+  /// Returns the place that has the turn now.
+  Place join(const std::string& key, Place place) {
+    const std::lock_guard lock(mutex_);
+    std::deque<Place>& queue = queues_[key];
+    if (queue.empty()) place.request_stop();
+    queue.push_back(std::move(place));
+    return queue.front();
+  }
+
+  /// Does nothing if the place has left the queue already.
+  void leave(const std::string& key, const Place& place) {
+    std::unique_lock lock(mutex_);
+    const auto queue = queues_.find(key);
+    if (queue == queues_.end()) return;
+    std::erase(queue->second, place);
+    if (queue->second.empty()) return (void)queues_.erase(queue);
+    Place next = queue->second.front();
+    lock.unlock();  // Its callback may come back here.
+    next.request_stop();
+  }
+
+ private:
+  mutable std::mutex mutex_;
+  std::map<std::string, std::deque<Place>, std::less<>> queues_;
+};
+
+}  // namespace cairn::kv
