@@ -35,11 +35,14 @@ cairn_library(kv
   host/audit_writer.cc
   host/closing_hosts.cc
   store_open.cc
-  store_snapshots.cc)
+  store_snapshots.cc
+  restore.cc)
+# A program that restores nothing then links nothing of kv/offline.
+cairn_compile_alone(restore.cc)
 target_include_directories(cairn_kv PUBLIC
   $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include>
   $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)
 target_link_libraries(cairn_kv PUBLIC Boost::headers Threads::Threads
-  PRIVATE cairn::client cairn::kv_door cairn::kv_node cairn::net cairn::wal)
+  PRIVATE cairn::client cairn::kv_door cairn::kv_node cairn::kv_offline cairn::net cairn::wal)
 
 add_subdirectory(sim)

@@ -1,18 +1,15 @@
 // A backup that lies in a file.
 #pragma once
 
-#include <functional>
 #include <memory>
 #include <string>
 
 #include "cairn/kv/error.h"
+#include "cairn/kv/restore.h"
 #include "kv/backup/backup_format.h"
 #include "wal/file_system.h"
 
 namespace cairn::kv {
-
-/// Bytes read so far, of how many; 0: that is not known.
-using Progress = std::function<void(std::uint64_t done, std::uint64_t total)>;
 
 class BackupFile {
  public:

@@ -9,6 +9,7 @@
 #include <string_view>
 
 #include "cairn/kv/error.h"
+#include "cairn/kv/restore.h"
 #include "kv/backup/backup_format.h"
 #include "kv/cluster/placement/partition_map.h"
 #include "kv/command/quota_command.h"
@@ -42,11 +43,6 @@ class HistoryCensus final : public BackupVisitor {
 /// Returns the value of a record such that it does not. `scratch` may hold the bytes.
 [[nodiscard]] std::string_view with_endless_history(std::string_view key, std::string_view value,
                                                     std::string& scratch);
-
-struct RewindLosses {
-  std::uint64_t of_ended_leases = 0;  // keys that stay away
-  std::uint64_t of_unknown_ttl = 0;   // keys that are back, and have no ttl even if they had one
-};
 
 /// The group has no prepared transactions. Its history begins anew with the settings that it had,
 /// and it owns what `map` gives it.

@@ -1,0 +1,113 @@
+// Restoring a backup, and checking a backup or the directory of a store that is not open. The calls
+// do their work on the caller's thread, as `kvctl restore` and `kvctl verify` do.
+//
+//   cairn::kv::restore({.backup = "monday.cairn", .data_dir = "new"}).value();
+//   auto store = cairn::kv::Store::open({.data_dir = "new"}).value();
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "cairn/kv/error.h"
+#include "cairn/kv/item.h"
+#include "cairn/kv/options.h"
+
+namespace cairn::kv {
+
+/// Bytes read so far, of how many; 0: that is not known.
+using Progress = std::function<void(std::uint64_t done, std::uint64_t total)>;
+
+struct RestoreOptions {
+  std::string backup{};           // the file
+  std::string data_dir{};         // absent or empty, but for the lost+found of a fresh disk
+  std::uint64_t node_id = 0;      // 0 with an empty `cluster`: a store of one node
+  std::vector<Member> cluster{};  // the new cluster's members; the same list for each of them
+  std::uint32_t replicas = 3;
+  /// Two restores of the same backup to the same members are two clusters if this differs.
+  std::string token{};
+  /// New revisions are above this one too; for clocks that were wrong.
+  Revision revisions_past = 0;
+  /// Frees all locks and makes their tokens stale. Like `token`, it is the same for all members.
+  bool end_locks = false;
+  /// Items are as they were at this revision of its history; 0 is the moment of the backup.
+  Revision at = 0;
+  /// Leaves out users and tokens. Roles stay, and so does access control if it was on.
+  bool without_users = false;
+  /// The new cluster changes to this number of partitions when it starts; 0 keeps that of the
+  /// backup.
+  std::uint32_t partitions = 0;
+};
+
+/// What going back to RestoreOptions::at could not bring back.
+struct RewindLosses {
+  std::uint64_t of_ended_leases = 0;  // keys that stay away
+  std::uint64_t of_unknown_ttl = 0;   // keys that are back, and have no ttl even if they had one
+};
+
+struct Restored {
+  std::uint64_t cluster_id = 0;
+  std::uint32_t partitions = 0;           // of the cluster
+  std::uint32_t partitions_here = 0;      // with a replica in this directory
+  std::uint64_t items = 0;                // in those
+  Revision revision = 0;                  // every new write gets a higher one
+  std::uint64_t locks_held = 0;           // in all partitions, when the backup was taken
+  std::vector<std::string> lock_names{};  // of the first few of them
+  RewindLosses losses{};                  // in the partitions here
+};
+
+/// Makes the directory of a new store, or of one member of a new cluster, from a backup. Items keep
+/// their revisions. It checks the whole backup before it writes, and a restore that fails leaves no
+/// directory that opens. Errors: kConfiguration, kLocked, kCorrupt, kNewerFormat and kIo.
+[[nodiscard]] Result<Restored> restore(const RestoreOptions& options,
+                                       const Progress& progress = {});
+
+/// What a whole backup holds.
+struct BackupReport {
+  std::uint64_t cluster_id = 0;
+  std::uint64_t backup_id = 0;
+  std::uint32_t partitions = 0;
+  std::uint64_t items = 0;
+  std::uint64_t bytes = 0;
+  Revision revision = 0;    // of all partitions; 0 if each was read at its own
+  bool has_copies = false;  // Keys were moving between partitions, so `items` may count some twice.
+};
+
+/// Reads all of a backup. Errors: kCorrupt, which names the offset, kNewerFormat and kIo.
+[[nodiscard]] Result<BackupReport> verify_backup(const std::string& file,
+                                                 const Progress& progress = {});
+
+/// Damage in a data directory, and what to do about it.
+struct Finding {
+  std::string file;
+  std::optional<std::uint64_t> offset;  // none: `what` says it, or the whole file is meant
+  std::string what;
+  std::string advice;
+};
+
+struct VerifiedGroup {
+  std::uint32_t group = 0;
+  std::uint64_t applied = 0;
+  std::uint64_t last = 0;     // of its log
+  std::uint64_t entries = 0;  // records of all spaces
+  std::string digest;
+};
+
+struct DirectoryReport {
+  std::uint64_t node = 0;
+  std::uint64_t cluster = 0;  // 0: not founded yet
+  std::uint64_t tables = 0;
+  std::uint64_t bytes = 0;  // of tables and manifests read
+  std::vector<VerifiedGroup> groups;
+  std::vector<std::string> notes;  // not wrong, worth knowing
+  std::vector<Finding> findings;   // empty: all is well
+};
+
+/// Reads all of a data directory, and changes nothing. Damage is no error, but stands in the
+/// report's findings. Errors: kLocked (a store has it open), kForeign (it is no data directory),
+/// kIo.
+[[nodiscard]] Result<DirectoryReport> verify_directory(const std::string& directory);
+
+}  // namespace cairn::kv

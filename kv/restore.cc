@@ -1,0 +1,49 @@
+// Puts what kv/offline does on the real disk.
+#include "cairn/kv/restore.h"
+
+#include <string>
+
+#include "kv/host/system_random.h"
+#include "kv/offline/backup_file.h"
+#include "kv/offline/restore.h"
+#include "kv/offline/verify.h"
+#include "wal/posix_file_system.h"
+
+namespace cairn::kv {
+
+Result<Restored> restore(const RestoreOptions& options, const Progress& progress) {
+  // What the store is going to be opened with follows the same rules.
+  Options opened{.data_dir = options.data_dir,
+                 .node_id = options.node_id,
+                 .cluster = options.cluster,
+                 .partitions = options.partitions,
+                 .replicas = options.replicas,
+                 .insecure = true};
+  if (!options.cluster.empty()) opened.peer = options.cluster.front().peer;
+  if (auto valid = validate(opened); !valid) return valid.error();
+  if (options.revisions_past >= Revision{1} << 53 || options.at >= Revision{1} << 53)
+    return Error(Errc::kConfiguration, "revisions_past and at: must be revisions, below 2^53");
+  wal::PosixFileSystem files;
+  return restore_backup(files, options, system_random, progress);
+}
+
+Result<BackupReport> verify_backup(const std::string& file, const Progress& progress) {
+  wal::PosixFileSystem files;
+  const Result<BackupFile> backup = BackupFile::open(files, file);
+  const Result<BackupSummary> whole = backup ? backup->check(progress) : backup.error();
+  if (!whole) return whole.error();
+  return BackupReport{.cluster_id = whole->header.cluster,
+                      .backup_id = whole->header.id,
+                      .partitions = whole->serving,
+                      .items = whole->items,
+                      .bytes = whole->bytes,
+                      .revision = whole->header.moment,
+                      .has_copies = whole->has_copies};
+}
+
+Result<DirectoryReport> verify_directory(const std::string& directory) {
+  wal::PosixFileSystem files;
+  return verify_directory(files, directory);
+}
+
+}  // namespace cairn::kv
