@@ -7,10 +7,8 @@
 #include <string>
 #include <system_error>
 #include <utility>
-#include <vector>
 
 #include "cairn/kv/store.h"
-#include "kv/audit/auditor.h"
 #include "kv/cluster/identity/identity.h"
 #include "kv/host/closing_hosts.h"
 #include "kv/host/store_impl.h"
@@ -64,13 +62,17 @@ std::optional<Error> refuse_member(wal::FileSystem& files, const std::string& di
                                          " of a cluster of several nodes");
 }
 
-/// A failing audit log does not hold up the start, since status and metrics must tell of it.
+/// What lasts, such as a full disk or a failing audit log, does not hold up the start: the store
+/// serves what it can, and its status tells of it.
 Result<void> await_start(Store& store) {
   constexpr std::chrono::milliseconds kStep{50};
   for (auto left = kAloneReady;; left -= kStep) {
     Result<void> ready = store.wait_ready(kStep);
-    if (ready || store.not_ready_reasons() == std::vector<std::string>{kAuditObstacle}) return {};
-    if (left <= kStep || ready.error().code != Errc::kTimeout) return ready;
+    if (ready || ready.error().code != Errc::kTimeout) return ready;
+    const auto started = StoreAccess::impl(store).wait<bool>(
+        Committed::kNo, [](Node& node, const Callback<bool>& done) { done(node.has_started()); });
+    if (started && *started) return {};
+    if (!started || left <= kStep) return ready;
   }
 }
 

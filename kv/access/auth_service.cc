@@ -14,6 +14,19 @@
 namespace cairn::kv {
 namespace {
 
+/// These fields narrow what is given or taken, so an action that ignored them would do too much.
+std::optional<Error> refuse_unused_fields(const AuthRequest& asked) {
+  using enum AuthRequest::Action;
+  const auto is = [&asked](auto... actions) { return ((asked.action == actions) || ...); };
+  if ((!asked.roles.empty() && !is(kPutUser, kAssignRoles, kUnassignRoles)) ||
+      (!asked.grants.empty() && !is(kPutRole, kGrant, kRevoke)) ||
+      (asked.ttl.count() != 0 && !makes_token(asked.action)))
+    return Error(Errc::kBadRequest, "this action takes no such roles, grants or ttl");
+  if (is(kRevokeToken) && asked.token_id == 0)
+    return Error(Errc::kBadRequest, "revoking a token needs its token_id");
+  return std::nullopt;
+}
+
 constexpr std::size_t kAuthChangesMax = 1024;
 /// The rest of the queue is kept for administrators, so that no user can hold up its own removal.
 constexpr std::size_t kAuthChangesOfUsersMax = 16;
@@ -46,6 +59,7 @@ void AuthService::answer(AuthRequest&& asked, const Caller& who, Micros deadline
                          Callback<AuthState> done) {
   if (asked.action == AuthRequest::Action::kRestoreAdmin && who.is_outsider())
     return done(Error(Errc::kForbidden, "only the program that runs a node may do this"));
+  if (auto refused = refuse_unused_fields(asked)) return done(std::move(*refused));
   Job job{std::move(asked), who, deadline, std::move(done)};
   if (!is_change(job.asked.action))
     return copy_.confirm([this, job = std::move(job)] { read(job); });

@@ -79,7 +79,7 @@ void Auditor::finish(AuditRecord& record, bool only_if_refused, const ResponseIn
 }
 
 std::string Auditor::obstacle() const {
-  return log_.refuses() ? kAuditObstacle : "";
+  return log_.refuses() ? "the audit log cannot be written" : "";
 }
 
 }  // namespace cairn::kv

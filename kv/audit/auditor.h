@@ -12,9 +12,6 @@
 
 namespace cairn::kv {
 
-/// Among the reasons why a node is not ready, this one stands for a log that refuses requests.
-inline constexpr const char* kAuditObstacle = "the audit log cannot be written";
-
 class Auditor final : public RequestObserver {
  public:
   Auditor(AuditLog& log, const Options& options);

@@ -43,10 +43,9 @@ Error lifetime_without_put() {
 
 /// Refuses on the thread of the callbacks, as the driver would.
 template <class T>
-void refuse_lifetime(KeyValue& kv, Callback<T> done) {
-  kv.async_sleep({}, [done = or_dropped(std::move(done))](const Result<void>&) {
-    done(lifetime_without_put());
-  });
+void refuse_soon(KeyValue& kv, const Error& error, Callback<T> done) {
+  kv.async_sleep({},
+                 [error, done = or_dropped(std::move(done))](const Result<void>&) { done(error); });
 }
 
 /// Such a batch needs no node. With a condition it goes there, and is refused.
@@ -240,17 +239,21 @@ void KeyValue::async_put(std::string key, std::string value, WriteOptions option
 }
 
 void KeyValue::async_remove(std::string key, WriteOptions options, Callback<RemoveResult> done) {
-  if (has_lifetime(options)) return refuse_lifetime(*this, std::move(done));
+  if (has_lifetime(options)) return refuse_soon(*this, lifetime_without_put(), std::move(done));
   driver_->remove(std::move(key), std::move(options), or_dropped(std::move(done)));
 }
 
 void KeyValue::async_write(WriteBatch batch, WriteOptions options, Callback<BatchResult> done) {
+  if (has_lifetime(options) && puts_nothing(batch))
+    return refuse_soon(*this, lifetime_without_put(), std::move(done));
+  if (options.return_previous)
+    return refuse_soon(*this, {Errc::kBadRequest, "a batch returns no previous items: use txn()"},
+                       std::move(done));
   if (asks_nothing(batch, options)) {
     return async_sleep({}, [done = or_dropped(std::move(done))](const Result<void>& runs) {
       runs ? done(BatchResult()) : done(runs.error());
     });
   }
-  if (has_lifetime(options) && puts_nothing(batch)) return refuse_lifetime(*this, std::move(done));
   driver_->write(std::move(batch), std::move(options), or_dropped(std::move(done)));
 }
 

@@ -39,6 +39,8 @@ void QuotaService::answer(const QuotaRequest& asked, Micros deadline, Callback<Q
   if (limit != kAnyVolume)
     return done(Error(Errc::kBadRequest, "keys_max and bytes_max are for setting a quota"));
   if (asked.action == Action::kList) return list(asked.prefix, deadline, std::move(done));
+  if (asked.action != Action::kRemove)
+    return done(Error(Errc::kBadRequest, "there is no such action on a quota"));
   change({QuotaCommand::Kind::kRemove, asked.prefix}, deadline, std::move(done));
 }
 

@@ -303,6 +303,10 @@ std::vector<std::string> Node::not_ready_reasons(Caller who) const {
   return report_not_ready(*parts_);
 }
 
+Result<bool> Node::has_started() const {
+  return kv::has_started(*parts_);
+}
+
 ClusterView Node::cluster(Caller who) const {
   return may_inspect(who) ? report_cluster(*parts_) : ClusterView();
 }

@@ -103,6 +103,8 @@ class Node {
                    Caller who = {});
 
   [[nodiscard]] std::vector<std::string> not_ready_reasons(Caller who = {}) const;
+  /// For a node alone: whether its start is over, even if it is not ready. It fails after a fault.
+  [[nodiscard]] Result<bool> has_started() const;
   [[nodiscard]] ClusterView cluster(Caller who = {}) const;
   /// Returns the gate's refusal of a report or a switch, if any. Observers see the question.
   [[nodiscard]] std::optional<Error> permits(Permission permission, const Caller& who) const;

@@ -140,4 +140,15 @@ Result<void> start_parts(NodeParts& parts, net::PeerEvents& events) {
   return {};
 }
 
+Result<bool> has_started(const NodeParts& parts) {
+  if (parts.life.withdrawn() && !parts.life.lacks_room())
+    return Error(Errc::kIo, parts.life.fault_reason());
+  for (raft::GroupId group = 0; group <= parts.routes.partitions(); ++group) {
+    const Replica* const replica = parts.replicas.find(group);
+    if (replica == nullptr || replica->core().leader() == raft::kNobody || !replica->caught_up())
+      return false;
+  }
+  return true;
+}
+
 }  // namespace cairn::kv

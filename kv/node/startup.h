@@ -13,5 +13,7 @@ namespace cairn::kv {
 [[nodiscard]] Result<void> open_data(NodeParts& parts);
 /// Begins to listen, dial and tick.
 [[nodiscard]] Result<void> start_parts(NodeParts& parts, net::PeerEvents& events);
+/// Says whether all its partitions have a leader and have caught up. It fails if they never will.
+[[nodiscard]] Result<bool> has_started(const NodeParts& parts);
 
 }  // namespace cairn::kv

@@ -215,7 +215,16 @@ void States::counted(raft::GroupId group, const StateView& moment, const StateBu
 // --- comparing key by key -----------------------------------------------------------------------
 
 void States::compare(const StateComparison& wish, WireForm form, Callback<StateReport> done) {
-  if (wish.node == self_) return compare_here(wish, std::move(done));
+  if (wish.node == self_) {
+    const auto once = std::make_shared<Callback<StateReport>>(std::move(done));
+    const auto answer = [once](Result<StateReport> report) {
+      if (*once) std::exchange(*once, nullptr)(std::move(report));
+    };
+    runtime_.after(wish.timeout.or_else(kCompareTimeout), [answer] {
+      answer(Error(Errc::kTimeout, "the comparison did not end in time: compare again"));
+    });
+    return compare_here(wish, answer);
+  }
   const Result<std::string> asked = AdminCodec<StateComparison>::encode(wish, form);
   if (!asked) return done(asked.error());
   const std::string who = "node " + std::to_string(wish.node);

@@ -45,6 +45,9 @@ Saga::Saga(SagaDatabase database, std::string kind, std::vector<SagaStep> steps,
       steps_(std::move(steps)),
       options_(std::move(options)) {
   options_.attempts_max = std::clamp(options_.attempts_max, 1u, 1000u);
+  constexpr std::chrono::milliseconds kLongest = std::chrono::years{100};  // fits microseconds
+  for (auto* time : {&options_.pause_min, &options_.pause_max, &options_.abandoned_after})
+    *time = std::clamp(*time, {}, kLongest);
 }
 
 Result<std::string> Saga::key_of(std::string_view id) const {

@@ -93,6 +93,7 @@ std::optional<Error> Gate::admit(const Intent& what, const Caller& who) {
     case Kind::kCoordinate:
       break;  // these are needed most when the node is unwell
   }
+  if (what.timeout.over()) return no_time_left();
   return std::nullopt;
 }
 

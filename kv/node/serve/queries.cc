@@ -38,6 +38,10 @@ Error view_of_the_past() {
   return Error(Errc::kBadRequest, "a snapshot is of the present: give `revision` to get or scan");
 }
 
+Error view_explained() {
+  return Error(Errc::kBadRequest, "a snapshot has no timing: give `explain` to get or scan");
+}
+
 bool has_each_key_once(const EngineView& view, const PartitionMap& map) {
   return std::ranges::all_of(map.partitions().first(map.serving()), [&view](const auto& partition) {
     return view.epoch(partition.group) == partition.epoch;
@@ -59,6 +63,8 @@ class LocalView final : public PartitionsView {
     if (options.read.revision != 0) return view_of_the_past();
     if (options.read.fence)
       return Error(Errc::kBadRequest, "a snapshot takes no fence: give it to a get or a list");
+    if (options.read.explain) return view_explained();
+    if (options.read.timeout.over()) return no_time_left();
     auto range = range_of(options);
     if (!range) return range.error();
     std::vector<PageReply> pages;
@@ -67,7 +73,9 @@ class LocalView final : public PartitionsView {
       if (!page) return Error(Errc::kIo, page.error().message());
       pages.push_back({std::move(*page), view_->revision(group), {ReadPath::kPinned}});
     }
-    return merge_pages(options, pages);
+    ScanResult merged = merge_pages(options, pages);
+    if (merged.revision >= options.read.min_revision) return merged;
+    return Error(Errc::kBadRequest, "the snapshot is older than min_revision: take a new one");
   }
 
   std::size_t partitions() const override { return map_.serving(); }
@@ -182,6 +190,7 @@ void Queries::page(ScanRequest request, Micros deadline, Callback<PageReply> don
 void Queries::view(ReadOptions options, Callback<std::shared_ptr<const PartitionsView>> done) {
   if (auto bad = check_max_age(options)) return done(std::move(*bad));
   if (options.revision != 0) return done(view_of_the_past());
+  if (options.explain) return done(view_explained());
   // A lease would save a long-lived view little, so it asks a quorum.
   if (options.consistency == Consistency::kLease) options.consistency = Consistency::kLinearizable;
   const Freshness fresh = freshness_of(options);

@@ -4,8 +4,9 @@ cairn_test(kv_store_test LIBS cairn::kv
 cairn_test(kv_store_threads_test LIBS cairn::kv cairn::kv_backup cairn::wal
   SOURCES callbacks_test.cc compression_test.cc direct_reads_test.cc)
 cairn_test(kv_store_stop_test LIBS cairn::kv SOURCES stop_test.cc)
-cairn_test(kv_store_embedding_test LIBS cairn::kv cairn::wal
-  SOURCES follower_test.cc iterator_test.cc surprises_test.cc)
+cairn_test(kv_store_embedding_test LIBS cairn::kv cairn::kv_node cairn::wal
+  SOURCES follower_test.cc iterator_test.cc surprises_test.cc background_sync_test.cc
+    cost_test.cc restore_test.cc)
 cairn_test(kv_held_calls_test LIBS cairn::kv cairn::net SOURCES held_calls_test.cc)
 cairn_test(kv_test_cluster_test LIBS cairn::kv SOURCES test_cluster_test.cc tracing_test.cc)
 cairn_test(kv_store_process_test LABELS process LIBS cairn::kv cairn::http SOURCES process_test.cc)

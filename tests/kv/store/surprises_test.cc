@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <atomic>
+#include <cmath>
 #include <fstream>
 #include <mutex>
 #include <sstream>
@@ -220,6 +221,29 @@ TEST_F(SurprisesTest, EmptyBatch_SucceedsUnlessItHasACondition) {
   EXPECT_EQ(store().write(WriteBatch().require_absent("k")).error().code, Errc::kBadRequest);
   store().stop();
   EXPECT_EQ(store().write(WriteBatch()).error().code, Errc::kShuttingDown);
+}
+
+TEST(Timeouts, OfNarrowTypes_KeepTheirLength) {
+  using std::chrono::duration;
+  EXPECT_EQ(milliseconds(Timeout(duration<std::int32_t, std::micro>(600'000'000))), seconds{600});
+  EXPECT_EQ(milliseconds(Timeout(duration<std::int8_t>(3))), seconds{3});
+  EXPECT_EQ(milliseconds(Timeout(std::chrono::hours::max())), std::chrono::hours{24});
+  EXPECT_TRUE(Timeout(duration<double>(std::nan(""))).over());
+}
+
+TEST_F(SurprisesTest, Snapshot_ThatIsOlderThanAScanAsks_RefusesIt) {
+  const Snapshot before = open().snapshot().value();
+  const Revision written = store().put("k", "v").value().revision;
+  EXPECT_EQ(before.scan({.read = {.min_revision = written}}).error().code, Errc::kBadRequest);
+  EXPECT_TRUE(store().snapshot().value().scan({.read = {.min_revision = written}}));
+}
+
+TEST_F(SurprisesTest, NoThreadLeft_AnOpenStoreServesOnThoseItHas) {
+  open();
+  const NoMoreThreads limit;
+  put("k", "v");
+  EXPECT_EQ(store().scan({.count_only = true}).value().count, 1u);
+  EXPECT_TRUE(store().compact());
 }
 
 TEST(ErrorCode, InAStream_IsItsName) {

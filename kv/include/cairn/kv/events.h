@@ -42,7 +42,7 @@ struct WatchOptions {
   bool previous = false;              // fill Event::previous
   std::optional<Event::Kind> only{};  // leave out the other kind
   bool latest = false;                // leave out events that the same batch would replace
-  /// A batch ends with the revision that takes it past this many bytes.
+  /// A batch ends with the revision that takes it past this many bytes, or past 4 MiB.
   std::size_t bytes_max = 256u << 10;
   /// Begin with the present items as puts, in batches that have EventBatch::initial. It excludes
   /// `after`. With a cursor the watch goes on where that stands, among these items or behind them.
@@ -70,7 +70,8 @@ struct EventsRequest {
   using Reply = EventBatch;
 
   WatchOptions watch{};
-  /// If there is no event for so long, the answer is an empty batch with a newer position.
+  /// If there is no event for so long, or for 24 h, the answer is an empty batch with a newer
+  /// position.
   std::chrono::milliseconds wait{0};
   Timeout timeout{};  // beyond `wait`
   /// A stop ends the wait with kCancelled.

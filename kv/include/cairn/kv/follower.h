@@ -21,7 +21,7 @@ struct FollowOptions {
   std::string prefix{};
   std::string start{};
   std::string end{};
-  /// A batch ends with the revision that takes it past this many bytes.
+  /// A batch ends with the revision that takes it past this many bytes, or past 4 MiB.
   std::size_t bytes_max = 256u << 10;
 };
 

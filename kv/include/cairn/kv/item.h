@@ -86,13 +86,10 @@ class Timeout {
  public:
   constexpr Timeout() = default;
   template <class Rep, class Period>
-  constexpr Timeout(std::chrono::duration<Rep, Period> left) {  // NOLINT: converts
-    using Given = std::chrono::duration<Rep, Period>;
-    over_ = left < Given::zero();
-    if (left >= std::chrono::ceil<Given>(kMost))
-      time_ = kMost;
-    else if (!over_)
-      time_ = std::chrono::ceil<std::chrono::milliseconds>(left);
+  constexpr Timeout(std::chrono::duration<Rep, Period> left) {    // NOLINT: converts
+    const std::chrono::duration<double, std::milli> wide = left;  // holds every duration
+    over_ = !(wide.count() >= 0);                                 // or it is no number
+    if (!over_) time_ = wide < kMost ? std::chrono::ceil<std::chrono::milliseconds>(left) : kMost;
   }
   /// The deadline has passed.
   [[nodiscard]] constexpr bool over() const { return over_; }
@@ -116,8 +113,10 @@ struct ReadOptions {
   /// How old the answer to a kBounded read may be. kEventual and kCausal refuse it.
   std::chrono::milliseconds max_age{0};
   /// Read the state as it was at this revision; 0 reads the present. It fails with kCompacted
-  /// beyond the history that is kept, and with kBadRequest for a revision of the future.
+  /// beyond the history that is kept, and with kBadRequest for a revision of the future. That state
+  /// never changes, so `consistency`, `min_revision` and `max_age` do not apply to it.
   Revision revision = 0;
+  /// A read with a fence is linearizable, whatever `consistency` says.
   std::optional<Fence> fence{};
   /// Return with the answer where its time went.
   bool explain = false;
@@ -146,7 +145,7 @@ struct WriteOptions {
   /// Only if the key's mod revision is this one. 0 is no condition: where the key may be absent use
   /// `require_revision`.
   Revision if_revision = 0;
-  /// Return the item as it was before.
+  /// Return the item as it was before. A batch refuses it.
   bool return_previous = false;
   /// A retry with the same key within Options::idempotency_window gets the first answer. At most
   /// 256 bytes. Empty: none.
@@ -246,7 +245,7 @@ struct ScanOptions {
   bool reverse = false;
   bool keys_only = false;
   bool count_only = false;  // whole range, whatever the limit
-  std::string cursor{};     // from ScanResult::next; same range and direction as then
+  std::string cursor{};     // from ScanResult::next; same range, direction and revision
   ReadOptions read{};
   /// Lets for_each() go on at a newer moment where it would fail with kCompacted. A scan() and a
   /// walk by pages always do, since each page tells its revision.

@@ -104,7 +104,8 @@ struct SagaEvent {
 
 struct SagaOptions {
   /// Calls of one step that end with kAgain before it is given up: then it is undone like those
-  /// before it. A step that cannot be undone after as many is stuck. 1 .. 1,000.
+  /// before it. A step that cannot be undone after as many is stuck. 0 counts as 1, and more than
+  /// 1,000 as 1,000.
   std::uint32_t attempts_max = 10;
   /// Pause before a call is made again; it doubles each time, up to the second one.
   std::chrono::milliseconds pause_min{100};
