@@ -1,7 +1,8 @@
 # One embedded node beside plain LevelDB, and beside RocksDB and LMDB where they are installed. It
 # needs no Google Benchmark, and is built only when it is named: --target embedded_bench.
 add_executable(embedded_bench
-  cairn_contender.cc dataset.cc embedded_bench.cc level_contenders.cc measure.cc report.cc)
+  cairn_contender.cc dataset.cc embedded_bench.cc level_contenders.cc measure.cc report.cc
+  footprint.cc)
 cairn_compile_settings(embedded_bench)
 target_include_directories(embedded_bench PRIVATE ${PROJECT_SOURCE_DIR})
 target_link_libraries(embedded_bench PRIVATE cairn::kv leveldb::leveldb)

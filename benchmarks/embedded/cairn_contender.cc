@@ -29,6 +29,11 @@ class CairnContender final : public Contender {
   }
   std::uint64_t scan() override {
     std::uint64_t sum = 0;
+    for (const auto [key, value] : store_.snapshot().value().iterator()) sum += checksum_of(value);
+    return sum;
+  }
+  std::uint64_t scan_by_callback() override {
+    std::uint64_t sum = 0;
     const auto visit = [&sum](const kv::Item& item) {
       sum += checksum_of(item.value);
       return true;
@@ -51,14 +56,20 @@ class CairnContender final : public Contender {
   kv::Store store_;
 };
 
-}  // namespace
-
-ContenderPtr open_cairn(const std::string& directory) {
-  return std::make_unique<CairnContender>(kv::Options{.data_dir = directory});
+kv::Storage storage_of(Sync sync) {
+  return sync == Sync::kLater ? kv::Storage::kBackgroundSync : kv::Storage::kDurable;
 }
 
-ContenderPtr open_cairn_uncompressed(const std::string& directory) {
-  return std::make_unique<CairnContender>(kv::Options{.data_dir = directory, .compress = false});
+}  // namespace
+
+ContenderPtr open_cairn(const std::string& directory, Sync sync) {
+  return std::make_unique<CairnContender>(
+      kv::Options{.data_dir = directory, .storage = storage_of(sync)});
+}
+
+ContenderPtr open_cairn_uncompressed(const std::string& directory, Sync sync) {
+  return std::make_unique<CairnContender>(
+      kv::Options{.data_dir = directory, .compress = false, .storage = storage_of(sync)});
 }
 
 }  // namespace cairn::embedded

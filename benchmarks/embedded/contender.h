@@ -1,5 +1,4 @@
-// A store under measurement. Every write is synced before it returns, a get copies its value out,
-// and a failure throws.
+// A store under measurement. A get copies its value out, and a failure throws.
 #pragma once
 
 #include <cstddef>
@@ -16,6 +15,9 @@ namespace cairn::embedded {
 /// Of LevelDB and RocksDB. It is what Cairn takes by default.
 inline constexpr std::size_t kCacheBytes = 64u << 20;
 
+/// When a write is synced.
+enum class Sync : std::uint8_t { kBeforeItReturns, kLater };
+
 class Contender {
  public:
   virtual ~Contender() = default;
@@ -24,8 +26,10 @@ class Contender {
   virtual void put(std::string_view key, std::string_view value) = 0;
   [[nodiscard]] virtual std::string get(std::string_view key) = 0;
   virtual void write_batch(std::span<const Record* const> records) = 0;
-  /// Visits all values in key order, and returns the sum of their checksum_of().
+  /// Visits all values in key order with an iterator, and returns the sum of their checksum_of().
   [[nodiscard]] virtual std::uint64_t scan() = 0;
+  /// The same with a callback for each item, for a store that has such a call.
+  [[nodiscard]] virtual std::uint64_t scan_by_callback() { return scan(); }
   /// The same by pages of 1,000, for a store that has such a call.
   [[nodiscard]] virtual std::uint64_t scan_in_pages() { return scan(); }
   /// Returns when all data are compacted.
@@ -34,10 +38,10 @@ class Contender {
 
 using ContenderPtr = std::unique_ptr<Contender>;
 
-[[nodiscard]] ContenderPtr open_cairn(const std::string& directory);
-[[nodiscard]] ContenderPtr open_cairn_uncompressed(const std::string& directory);
-[[nodiscard]] ContenderPtr open_leveldb(const std::string& directory);
-[[nodiscard]] ContenderPtr open_rocksdb(const std::string& directory);
-[[nodiscard]] ContenderPtr open_lmdb(const std::string& directory);
+[[nodiscard]] ContenderPtr open_cairn(const std::string& directory, Sync sync);
+[[nodiscard]] ContenderPtr open_cairn_uncompressed(const std::string& directory, Sync sync);
+[[nodiscard]] ContenderPtr open_leveldb(const std::string& directory, Sync sync);
+[[nodiscard]] ContenderPtr open_rocksdb(const std::string& directory, Sync sync);
+[[nodiscard]] ContenderPtr open_lmdb(const std::string& directory, Sync sync);
 
 }  // namespace cairn::embedded

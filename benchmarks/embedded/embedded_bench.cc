@@ -13,10 +13,10 @@ namespace cairn::embedded {
 namespace {
 
 constexpr const char* kUsage = R"(usage: embedded_bench [OPTION VALUE]...
-Measures below TMPDIR, which should be on a real disk, and prints a table. It takes about a minute.
+Measures below TMPDIR, which should be on a real disk, and prints a table. It takes two minutes.
   --json FILE      also write the results there, with each round and the processor time
   --stores LIST    of cairn,cairn-uncompressed,rocksdb,lmdb; LevelDB always takes part
-  --sections LIST  of batches,gets,scans,sizes,puts (all)
+  --sections LIST  of footprint,batches,gets,scans,sizes,puts (all)
   --keys N         how many values of 250 bytes (200000)
   --rounds N       how often each rate is measured (3)
   --slice-ms N     how long one store gets or puts in a round (600)

@@ -24,8 +24,10 @@ void require_ok(const Status& status) {
 template <class Db, class WriteOptions, class ReadOptions, class WriteBatch>
 class LevelContender : public Contender {
  public:
+  explicit LevelContender(Sync sync) { writing_.sync = sync == Sync::kBeforeItReturns; }
+
   void put(std::string_view key, std::string_view value) override {
-    require_ok(db_->Put(synced(), {key.data(), key.size()}, {value.data(), value.size()}));
+    require_ok(db_->Put(writing_, {key.data(), key.size()}, {value.data(), value.size()}));
   }
   std::string get(std::string_view key) override {
     std::string value;
@@ -35,7 +37,7 @@ class LevelContender : public Contender {
   void write_batch(std::span<const Record* const> records) override {
     WriteBatch batch;
     for (const Record* record : records) batch.Put(record->key, record->value);
-    require_ok(db_->Write(synced(), &batch));
+    require_ok(db_->Write(writing_, &batch));
   }
   std::uint64_t scan() override {
     std::uint64_t sum = 0;
@@ -54,19 +56,14 @@ class LevelContender : public Contender {
   std::unique_ptr<Db> db_;
 
  private:
-  static WriteOptions synced() {
-    WriteOptions options;
-    options.sync = true;
-    return options;
-  }
-
+  WriteOptions writing_{};
   const ReadOptions reading_{};
 };
 
 class LevelDbContender final : public LevelContender<leveldb::DB, leveldb::WriteOptions,
                                                      leveldb::ReadOptions, leveldb::WriteBatch> {
  public:
-  explicit LevelDbContender(const std::string& directory) {
+  LevelDbContender(const std::string& directory, Sync sync) : LevelContender(sync) {
     const std::shared_ptr<leveldb::Cache> cache(leveldb::NewLRUCache(kCacheBytes));
     cache_ = cache;
     leveldb::Options options;
@@ -84,7 +81,7 @@ class LevelDbContender final : public LevelContender<leveldb::DB, leveldb::Write
 class RocksDbContender final : public LevelContender<rocksdb::DB, rocksdb::WriteOptions,
                                                      rocksdb::ReadOptions, rocksdb::WriteBatch> {
  public:
-  explicit RocksDbContender(const std::string& directory) {
+  RocksDbContender(const std::string& directory, Sync sync) : LevelContender(sync) {
     rocksdb::BlockBasedTableOptions table;
     table.block_cache = rocksdb::NewLRUCache(kCacheBytes);
     rocksdb::Options options;
@@ -103,13 +100,13 @@ class RocksDbContender final : public LevelContender<rocksdb::DB, rocksdb::Write
 
 }  // namespace
 
-ContenderPtr open_leveldb(const std::string& directory) {
-  return std::make_unique<LevelDbContender>(directory);
+ContenderPtr open_leveldb(const std::string& directory, Sync sync) {
+  return std::make_unique<LevelDbContender>(directory, sync);
 }
 
 #ifdef CAIRN_WITH_ROCKSDB
-ContenderPtr open_rocksdb(const std::string& directory) {
-  return std::make_unique<RocksDbContender>(directory);
+ContenderPtr open_rocksdb(const std::string& directory, Sync sync) {
+  return std::make_unique<RocksDbContender>(directory, sync);
 }
 #endif
 

@@ -23,14 +23,15 @@ std::string_view view_of(const MDB_val& bytes) {
 
 class LmdbContender final : public Contender {
  public:
-  explicit LmdbContender(const std::string& directory) {
+  LmdbContender(const std::string& directory, Sync sync) {
     constexpr std::size_t kMapBytes = std::size_t{16} << 30;
     std::filesystem::create_directories(directory);
     MDB_env* env = nullptr;
     require_success(::mdb_env_create(&env));
     env_.reset(env);
     require_success(::mdb_env_set_mapsize(env, kMapBytes));
-    require_success(::mdb_env_open(env, directory.c_str(), 0, 0600));
+    require_success(
+        ::mdb_env_open(env, directory.c_str(), sync == Sync::kLater ? MDB_NOSYNC : 0, 0600));
     Transaction transaction = begin(0);
     require_success(::mdb_dbi_open(transaction.get(), nullptr, 0, &table_));
     require_success(::mdb_txn_commit(transaction.release()));
@@ -84,8 +85,8 @@ class LmdbContender final : public Contender {
 
 }  // namespace
 
-ContenderPtr open_lmdb(const std::string& directory) {
-  return std::make_unique<LmdbContender>(directory);
+ContenderPtr open_lmdb(const std::string& directory, Sync sync) {
+  return std::make_unique<LmdbContender>(directory, sync);
 }
 
 }  // namespace cairn::embedded

@@ -1,5 +1,6 @@
 #include "benchmarks/embedded/measure.h"
 
+#include <algorithm>
 #include <ctime>
 #include <filesystem>
 #include <functional>
@@ -9,6 +10,7 @@
 #include <stdexcept>
 #include <thread>
 
+#include "benchmarks/embedded/footprint.h"
 #include "benchmarks/scratch.h"
 
 namespace cairn::embedded {
@@ -72,16 +74,21 @@ class Run {
   Run(const Plan& plan, const Dataset& data) : plan_(plan), data_(data) {}
 
   std::vector<Row> all() {
+    if (plan_.sections.contains("footprint")) rows_ = measure_footprint(plan_.stores);
     if (plan_.sections.contains("batches")) {
       batches("batches_in_order", "batches of 1,000, keys in order", data_.in_order);
       batches("batches_shuffled", "batches of 1,000, keys shuffled", data_.shuffled);
-      if (plan_.sections.size() == 1) return std::move(rows_);
     }
+    const auto needs_no_data = [](const auto& name) {
+      return name == "footprint" || name == "batches";
+    };
+    if (std::ranges::all_of(plan_.sections, needs_no_data)) return std::move(rows_);
     fill_and_compact();
     const Clock::time_point written = Clock::now();
     if (plan_.sections.contains("gets")) gets();
     if (plan_.sections.contains("scans")) {
-      scans("scan", "scan of all keys", &Contender::scan);
+      scans("scan_iterator", "scan of all keys, by an iterator", &Contender::scan);
+      scans("scan", "scan of all keys, by for_each", &Contender::scan_by_callback);
       scans("scan_pages", "scan of all keys, in pages of 1,000", &Contender::scan_in_pages);
     }
     if (plan_.sections.contains("sizes")) {
@@ -92,6 +99,8 @@ class Run {
     if (plan_.sections.contains("puts")) {
       puts("put_1", "durable put, 1 thread", 1);
       puts("put_8", "durable put, 8 threads", 8);
+      reopen(Sync::kLater);
+      puts("put_synced_later", "put that is synced later, 1 thread", 1);
     }
     return std::move(rows_);
   }
@@ -102,7 +111,7 @@ class Run {
     std::cerr << row.title << " ...\n";
     const std::size_t count = plan_.stores.size();
     row.stores.resize(count);
-    for (std::size_t round = 0; round < (row.is_size ? 1 : plan_.rounds); ++round)
+    for (std::size_t round = 0; round < (row.unit == Unit::kBytes ? 1 : plan_.rounds); ++round)
       for (std::size_t turn = 0; turn < count; ++turn)
         row.stores[(round + turn) % count].push_back(once((round + turn) % count));
     rows_.push_back(std::move(row));
@@ -112,18 +121,25 @@ class Run {
   void batches(const char* id, const char* title, const std::vector<const Record*>& records) {
     add({id, title}, [&](std::size_t store) {
       const Scratch directory;
-      const ContenderPtr empty = plan_.stores[store].open(directory / "store");
+      const ContenderPtr empty =
+          plan_.stores[store].open(directory / "store", Sync::kBeforeItReturns);
       return timed([&] { return load(*empty, records); });
     });
   }
 
   void fill_and_compact() {
     std::cerr << "loading ...\n";
-    for (const Entrant& entrant : plan_.stores) {
-      stores_.push_back(entrant.open(scratch_ / entrant.name));
-      load(*stores_.back(), data_.in_order);
-      stores_.back()->compact();
+    reopen(Sync::kBeforeItReturns);
+    for (const ContenderPtr& store : stores_) {
+      load(*store, data_.in_order);
+      store->compact();
     }
+  }
+
+  void reopen(Sync sync) {
+    stores_.clear();
+    for (const Entrant& entrant : plan_.stores)
+      stores_.push_back(entrant.open(scratch_ / entrant.name, sync));
   }
 
   /// A first pass checks every value, and warms the caches.
@@ -157,7 +173,7 @@ class Run {
   }
 
   void size(const char* id, const char* title, bool tables_only) {
-    add({id, title, true}, [&](std::size_t store) {
+    add({id, title, Unit::kBytes}, [&](std::size_t store) {
       return Measurement{bytes_in(scratch_ / plan_.stores[store].name, tables_only)};
     });
   }

@@ -4,6 +4,7 @@
 
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
 #include <set>
 #include <string>
 #include <vector>
@@ -14,12 +15,12 @@ namespace cairn::embedded {
 
 struct Entrant {
   std::string name;
-  ContenderPtr (*open)(const std::string& directory) = nullptr;
+  ContenderPtr (*open)(const std::string& directory, Sync sync) = nullptr;
 };
 
 struct Plan {
   std::vector<Entrant> stores;  // The first is LevelDB, which the ratios refer to.
-  std::set<std::string> sections{"batches", "gets", "scans", "sizes", "puts"};
+  std::set<std::string> sections{"footprint", "batches", "gets", "scans", "sizes", "puts"};
   std::size_t keys = 200'000;
   std::size_t rounds = 3;
   std::chrono::milliseconds slice{600};  // of one store in one round of gets or puts
@@ -27,13 +28,15 @@ struct Plan {
 };
 
 struct Measurement {
-  double value = 0;   // items a second, or bytes
+  double value = 0;   // in the unit of its row
   double cpu_us = 0;  // of the whole process, for each item
 };
 
+enum class Unit : std::uint8_t { kItemsPerSecond, kBytes, kNumber };
+
 struct Row {
   std::string id, title;
-  bool is_size = false;
+  Unit unit = Unit::kItemsPerSecond;
   std::vector<std::vector<Measurement>> stores{};  // by store, then by round
 };
 

@@ -1,6 +1,7 @@
 #include "benchmarks/embedded/report.h"
 
 #include <algorithm>
+#include <array>
 #include <iomanip>
 #include <sstream>
 #include <string>
@@ -8,6 +9,8 @@
 
 namespace cairn::embedded {
 namespace {
+
+constexpr std::array kUnitNames{"items/s", "bytes", "number"};
 
 double median(std::vector<double> values) {
   std::sort(values.begin(), values.end());
@@ -24,7 +27,8 @@ Summary summary_of(const Row& row, std::size_t store) {
     const Measurement& one = row.stores[store][round];
     values.push_back(one.value);
     cpu_us.push_back(one.cpu_us);
-    ratios.push_back(one.value / row.stores.front()[round].value);
+    const double first = row.stores.front()[round].value;
+    ratios.push_back(first != 0 ? one.value / first : 0);
   }
   return {median(std::move(values)), median(std::move(cpu_us)), median(std::move(ratios))};
 }
@@ -33,11 +37,16 @@ std::string cell_of(const Row& row, std::size_t store) {
   const Summary summary = summary_of(row, store);
   std::ostringstream cell;
   cell << std::fixed << std::setprecision(1);
-  if (row.is_size)
-    cell << summary.value / 1e6 << " MB";
-  else
+  if (row.unit == Unit::kNumber)
+    cell << summary.value;
+  else if (row.unit == Unit::kItemsPerSecond)
     cell << summary.value / 1e3 << " k/s";
-  if (store != 0) cell << " (" << std::setprecision(2) << summary.ratio << ')';
+  else if (summary.value < 1e6)
+    cell << summary.value / 1e3 << " kB";
+  else
+    cell << summary.value / 1e6 << " MB";
+  if (store != 0 && row.unit != Unit::kNumber)
+    cell << " (" << std::setprecision(2) << summary.ratio << ')';
   return cell.str();
 }
 
@@ -63,12 +72,12 @@ void write_json(std::ostream& out, const Plan& plan, const Dataset& data,
       << R"(,"rows":[)";
   for (const Row& row : rows) {
     out << (&row == rows.data() ? "\n" : ",\n") << R"({"id":")" << row.id << R"(","unit":")"
-        << (row.is_size ? "bytes" : "items/s") << R"(","stores":{)";
+        << kUnitNames.at(static_cast<std::size_t>(row.unit)) << R"(","stores":{)";
     for (std::size_t store = 0; store < plan.stores.size(); ++store) {
       const Summary summary = summary_of(row, store);
       out << (store == 0 ? "\n \"" : ",\n \"") << plan.stores[store].name << R"(":{"value":)"
           << summary.value << R"(,"ratio":)" << summary.ratio;
-      if (!row.is_size) out << R"(,"cpu_us":)" << summary.cpu_us;
+      if (row.unit == Unit::kItemsPerSecond) out << R"(,"cpu_us":)" << summary.cpu_us;
       const char* separator = R"(,"rounds":[)";
       for (const Measurement& one : row.stores[store])
         out << std::exchange(separator, ",") << one.value;
