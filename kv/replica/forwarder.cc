@@ -21,6 +21,9 @@ constexpr std::uint64_t kWindow = 512;
 constexpr std::size_t kQueueBytesMax = 32u << 20;
 constexpr std::size_t kQueueMax = 16'384;
 
+/// A group forgets a session after ten idle minutes, so one that has rested half as long is
+/// replaced.
+constexpr Micros kSessionRestMax = std::chrono::minutes{5};
 constexpr Micros kFullFor = std::chrono::milliseconds{200};
 
 Error no_session_free() {
@@ -53,16 +56,29 @@ bool is_aborted(const Answer& answer) {
 
 }  // namespace
 
-void Forwarder::submit(raft::GroupId group, Command command, Micros deadline, Done done) {
+bool is_repeatable(const Command& command) {
+  if (!command.decide.empty()) return false;
+  const bool writes = command.kind == CommandKind::kWrite || command.kind == CommandKind::kTxn;
+  return writes ? !command.idempotency_key.empty() : ends_transactions(command);
+}
+
+void Forwarder::submit(raft::GroupId group, Command command, Micros deadline, Done done,
+                       bool maybe_done) {
   Session& session = sessions_[group];
   const std::size_t bytes = bytes_of(command);
-  if (session.bytes + bytes > kQueueBytesMax || session.unnumbered.size() >= kQueueMax) {
+  const Micros now = runtime_.now();
+  if (now > std::exchange(session.used_at, now) + kSessionRestMax && session.open &&
+      session.calls.empty())
+    session_lost(group, session);
+  // A call that may be done must not be told "no", and has passed its leader's bounds already.
+  if (!maybe_done &&
+      (session.bytes + bytes > kQueueBytesMax || session.unnumbered.size() >= kQueueMax)) {
     Error full(Errc::kOverloaded, "too many writes wait for another node");
     full.retry_after_ms = 100;
     done(std::move(full));
     return;
   }
-  if (runtime_.now() < session.full_until) {
+  if (!maybe_done && now < session.full_until) {
     done(no_session_free());
     return;
   }
@@ -71,6 +87,7 @@ void Forwarder::submit(raft::GroupId group, Command command, Micros deadline, Do
   // After a handover a group treats a node's session differently from a client's.
   if (call->command.epoch > PartitionMap::kFoundingEpoch) call->command.node_session = true;
   call->deadline = deadline;
+  call->maybe_done = maybe_done;
   call->done = std::move(done);
   call->bytes = bytes;
   session.bytes += bytes;
@@ -133,7 +150,9 @@ void Forwarder::opened(raft::GroupId group, std::uint64_t epoch, Result<Answer> 
 }
 
 void Forwarder::refuse_waiting(Session& session, const Error& why) {
-  for (const auto& call : std::exchange(session.unnumbered, {})) end(session, call, why);
+  for (const auto& call : std::exchange(session.unnumbered, {}))
+    end(session, call,
+        call->maybe_done ? Error(Errc::kOutcomeUnknown, why.detail, Committed::kUnknown) : why);
 }
 
 void Forwarder::number_waiting(raft::GroupId group, Session& session) {
@@ -178,12 +197,19 @@ void Forwarder::answered(raft::GroupId group, const std::shared_ptr<Call>& call,
                          std::uint64_t attempt_id, Result<Answer> answer, raft::NodeId from) {
   Session& session = sessions_[group];
   const auto found = session.calls.find(call->sequence);
-  if (found == session.calls.end() || found->second != call) return;  // ended
+  const bool stranded = found == session.calls.end() || found->second != call;
+  if (stranded && std::ranges::count(session.stranded, call) == 0) return;  // ended
   // What was done under this number is the answer, whichever attempt it came by. Anything else that
   // an earlier attempt met says nothing of the newest one.
   const bool final = answer && !answer->session_unknown && !unrecorded(*answer);
   if (!final && call->attempt_id != attempt_id) return;
   call->under_way = false;
+  if (stranded) {
+    std::erase(session.stranded, call);
+    if (final) return end(session, call, std::move(answer));
+    if (!answer && answer.error().committed == Committed::kUnknown) call->maybe_done = true;
+    return begin_anew(group, session, call);
+  }
   if (answer && answer->session_unknown) {
     session_lost(group, session);
     return;
@@ -238,32 +264,42 @@ void Forwarder::wake_resting(Session& session, Micros now) {
   }
 }
 
+/// Only its own answer shows whether a call that is under way came before the session's end.
 void Forwarder::session_lost(raft::GroupId group, Session& session) {
-  // Expired, or never opened there: this session's calls were not executed, but for those whose
-  // earlier attempts may have been.
-  const std::vector<std::pair<std::uint64_t, std::shared_ptr<Call>>> calls(session.calls.begin(),
-                                                                           session.calls.end());
-  session.calls.clear();
+  const auto calls = std::exchange(session.calls, {});
   session.open = false;
   session.opening = false;
   session.client = 0;
   ++session.epoch;
-  std::vector<std::shared_ptr<Call>> unknown;
   for (auto it = calls.rbegin(); it != calls.rend(); ++it) {
-    const std::shared_ptr<Call>& c = it->second;
-    if (c->maybe_done || c->under_way) {
-      unknown.push_back(c);
-    } else {
-      c->sequence = 0;
-      ++c->attempt_id;
-      session.unnumbered.push_front(c);
-    }
+    if (it->second->under_way)
+      session.stranded.push_back(it->second);
+    else
+      begin_anew(group, session, it->second);
   }
-  for (const auto& c : unknown)
-    end(session, c,
-        Error(Errc::kOutcomeUnknown, "the session expired before the outcome was known",
-              Committed::kUnknown));
-  if (!session.open && !session.unnumbered.empty()) open(group, session);
+}
+
+void Forwarder::begin_anew(raft::GroupId group, Session& session,
+                           const std::shared_ptr<Call>& call) {
+  if (call->maybe_done && !is_repeatable(call->command))
+    return end(session, call,
+               Error(Errc::kOutcomeUnknown, "the session expired before the outcome was known",
+                     Committed::kUnknown));
+  call->sequence = 0;
+  call->under_way = false;
+  ++call->attempt_id;
+  session.unnumbered.push_front(call);
+  session.open ? number_waiting(group, session) : open(group, session);
+}
+
+void Forwarder::give_up_stranded(raft::GroupId group, Session& session, Micros now) {
+  for (const auto& call : std::vector(session.stranded)) {
+    if (now < std::min(call->sent_at + kReplyTimeout, call->deadline) ||
+        std::erase(session.stranded, call) == 0)
+      continue;
+    call->maybe_done = true;
+    begin_anew(group, session, call);
+  }
 }
 
 void Forwarder::end(Session& session, const std::shared_ptr<Call>& call, Result<Answer> result) {
@@ -326,6 +362,7 @@ void Forwarder::tick() {
     }
     for (const auto& call : late) give_up(group, session, call, now);
     wake_resting(session, now);
+    give_up_stranded(group, session, now);
     std::vector<std::shared_ptr<Call>> late_unnumbered;
     std::erase_if(session.unnumbered, [&](const std::shared_ptr<Call>& call) {
       if (call->deadline > now) return false;
@@ -354,6 +391,8 @@ void Forwarder::end_all(const Error& error) {
     for (const auto& [sequence, call] : session.calls) calls.push_back(call);
     calls.insert(calls.end(), session.unnumbered.begin(), session.unnumbered.end());
     calls.insert(calls.end(), session.resting.begin(), session.resting.end());
+    calls.insert(calls.end(), session.stranded.begin(), session.stranded.end());
+    session.stranded.clear();
     session.calls.clear();
     session.unnumbered.clear();
     session.resting.clear();

@@ -22,13 +22,18 @@
 
 namespace cairn::kv {
 
+/// Says whether a command may be proposed twice even without a session.
+[[nodiscard]] bool is_repeatable(const Command& command);
+
 class Forwarder {
  public:
   using Done = std::function<void(Result<Answer>)>;
 
   Forwarder(Runtime& runtime, Leaders& leaders) : runtime_(runtime), leaders_(leaders) {}
 
-  void submit(raft::GroupId group, Command command, Micros deadline, Done done);
+  /// `maybe_done` says that the command was proposed before, so it must be is_repeatable().
+  void submit(raft::GroupId group, Command command, Micros deadline, Done done,
+              bool maybe_done = false);
   /// A leader became known: what waits for one goes on.
   void leader_known(raft::GroupId group);
   /// Sends again what had no reply, or no leader; ends what is past its deadline.
@@ -67,6 +72,8 @@ class Forwarder {
     std::map<std::uint64_t, std::shared_ptr<Call>> calls;  // numbered, not ended
     std::deque<std::shared_ptr<Call>> unnumbered;          // wait for the session, or for room
     std::vector<std::shared_ptr<Call>> resting;            // have met a lock, and have no number
+    std::vector<std::shared_ptr<Call>> stranded;  // await an answer in a session that has expired
+    Micros used_at{0};
     std::size_t bytes = 0;
   };
 
@@ -79,6 +86,9 @@ class Forwarder {
   void rest(Session& session, const std::shared_ptr<Call>& call, const Conflict& conflict);
   void wake_resting(Session& session, Micros now);
   void session_lost(raft::GroupId group, Session& session);
+  /// Has a call of an expired session numbered anew, unless that could execute it twice.
+  void begin_anew(raft::GroupId group, Session& session, const std::shared_ptr<Call>& call);
+  void give_up_stranded(raft::GroupId group, Session& session, Micros now);
   /// Ends a call that is in no queue any more; once, whatever the callbacks before it did.
   void end(Session& session, const std::shared_ptr<Call>& call, Result<Answer> result);
   void finish(Session& session, const std::shared_ptr<Call>& call, Result<Answer> result);

@@ -368,7 +368,8 @@ void Replica::snapshot_installed(raft::NodeId from, const raft::SnapshotMeta& me
     return true;
   });
   tell_batcher();
-  for (Pending& p : covered) p.done({ProposeResult::Kind::kUnknown, {}, core_.leader(), {}});
+  for (Pending& p : covered)
+    p.done({ProposeResult::Kind::kUnknown, {}, core_.leader(), p.payload->substr(kEntryHeadBytes)});
   finish_reads();
   host_.mark_dirty(*this);
 }
@@ -435,9 +436,9 @@ void Replica::expire() {
 void Replica::end_all(ReadIndexResult reads) {
   refuse_gathered(ProposeResult::Kind::kNotProposed);
   for (Pending& p : std::exchange(pending_, {}))
-    p.done({ProposeResult::Kind::kUnknown, {}, raft::kNobody, {}});
+    p.done({ProposeResult::Kind::kUnknown, {}, raft::kNobody, p.payload->substr(kEntryHeadBytes)});
   for (Pending& p : std::exchange(orphans_, {}))
-    p.done({ProposeResult::Kind::kUnknown, {}, raft::kNobody, {}});
+    p.done({ProposeResult::Kind::kUnknown, {}, raft::kNobody, p.payload->substr(kEntryHeadBytes)});
   std::vector<Waiter> waiters = std::exchange(reads_gathered_, {});
   for (Round& round : std::exchange(rounds_, {}))
     std::move(round.waiters.begin(), round.waiters.end(), std::back_inserter(waiters));

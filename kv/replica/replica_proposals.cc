@@ -160,7 +160,7 @@ void Replica::tell(const Pending& pending, ProposeResult&& result, Micros now) {
 void Replica::resolve_orphans(const ApplyResult& result) {
   std::vector<Pending> resolved;
   std::erase_if(orphans_, [&](Pending& p) {
-    if (p.index > result.index) return false;
+    if (p.index > result.index && p.term >= result.term) return false;
     resolved.push_back(std::move(p));
     return true;
   });
@@ -187,7 +187,7 @@ void Replica::resolve(Pending pending, const ApplyResult& result) {
     tell(pending, std::move(outcome), now);
     return;
   }
-  if (pending.index != result.index) {
+  if (pending.index < result.index) {
     pending.done({ProposeResult::Kind::kUnknown, {}, core_.leader(), {}});
     return;
   }
@@ -203,7 +203,9 @@ void Replica::was_applied(const ApplyResult& result) {
   applied_ = result.index;
   applied_term_ = result.term;
   if (!orphans_.empty()) resolve_orphans(result);
-  while (!pending_.empty() && pending_.front().index <= result.index) {
+  // Terms only rise along a log, so no later entry of an earlier term is ever committed.
+  while (!pending_.empty() &&
+         (pending_.front().index <= result.index || pending_.front().term < result.term)) {
     Pending p = std::move(pending_.front());
     pending_.pop_front();
     resolve(std::move(p), result);

@@ -127,14 +127,17 @@ void Writes::not_proposed(raft::GroupId group, Micros deadline, const ProposeRes
     done(overloaded("too many writes are under way in this partition"));
     return;
   }
+  auto again = decode_command(result.command);
   if (result.kind == ProposeResult::Kind::kUnknown) {
+    if (again && again->session.client == 0 && is_repeatable(*again) && runtime_.now() < deadline &&
+        !refuse_changes(life_, membership_))
+      return forwarder_.submit(group, std::move(*again), deadline, done, /*maybe_done=*/true);
     done(router_.naming(
         group, Error(Errc::kOutcomeUnknown, "leadership was lost, or no quorum answered in time",
                      Committed::kUnknown)));
     return;
   }
   // It never takes effect as proposed, so it may be sent again, to whoever leads now.
-  auto again = decode_command(result.command);
   if (auto refused = refuse_changes(life_, membership_))
     done(std::move(*refused));
   else if (deadline <= runtime_.now() || !again || again->session.client != 0)

@@ -36,6 +36,7 @@ class ForwarderTest : public ::testing::Test, protected test::FakeRoles {
               std::function<void()> then = {}) {
     Command command;
     command.operations.push_back({Operation::Kind::kPut, key, "v"});
+    command.idempotency_key = idempotency_key_;
     auto outcome = std::make_shared<Outcome>();
     forwarder_.submit(kGroup, std::move(command), now_ + timeout,
                       [outcome, then = std::move(then)](Result<Answer> r) {
@@ -96,6 +97,7 @@ class ForwarderTest : public ::testing::Test, protected test::FakeRoles {
   raft::NodeId leader_ = 2;
   std::vector<raft::NodeId> members_{2, 3};
   bool reachable_ = true;
+  std::string idempotency_key_;
   std::optional<Error> inline_refusal_;
   int inline_refusals_ = 0;
   std::vector<Sent> sent_;
@@ -351,6 +353,39 @@ TEST_F(ForwarderTest, SessionUnknown_MaybeDoneBefore_IsUnknown_AndNeverSentAnew)
   ASSERT_TRUE(a->ended());
   EXPECT_EQ(a->committed(), Committed::kUnknown);
   EXPECT_TRUE(sent_.empty());
+}
+
+TEST_F(ForwarderTest, SessionUnknown_OthersUnderWay_EachGoesByItsOwnAnswer) {
+  open_session();
+  const Write done = write("done"), first = write("first"), second = write("second");
+  const Sent in_time = take(), late = take(), later = take();
+  const Answer expired{.error = Errc::kBadRequest, .session_unknown = true};
+  answer(late, expired);
+  answer(take());  // A new session is open.
+  answer(later, expired);
+  answer(in_time);
+  ASSERT_EQ(sent_.size(), 2u);
+  while (!sent_.empty()) answer(take());
+  EXPECT_TRUE(done->yes() && first->yes() && second->yes());
+}
+
+TEST_F(ForwarderTest, SessionUnknown_MaybeDoneBefore_IsSentAnewUnderItsIdempotencyKey) {
+  open_session();
+  idempotency_key_ = "once";
+  const Write a = write("a");
+  (void)take();
+  pass(milliseconds(1100));
+  answer(take(), {.error = Errc::kBadRequest, .session_unknown = true});
+  answer(take());  // A new session is open.
+  answer(take());
+  EXPECT_TRUE(a->yes());
+}
+
+TEST_F(ForwarderTest, SessionThatHasRestedLong_IsReplacedBeforeItExpires) {
+  open_session();
+  now_ += milliseconds(EngineOptions().session_idle_ms) - seconds(30);
+  (void)write("a");
+  EXPECT_EQ(take().command.kind, CommandKind::kOpenSession);
 }
 
 TEST_F(ForwarderTest, LeaderKnown_WhatWaitsGoesOn) {
