@@ -22,4 +22,5 @@ cairn_library(raft
   term_map.cc
   transfer.cc
   validate.cc
+  slow_links.cc
 )

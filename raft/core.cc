@@ -179,6 +179,12 @@ TransferOutcome Core::transfer_leadership(NodeId to) {
 ReadOutcome Core::read_index(std::uint64_t request) {
   return impl_->read_index(request);
 }
+bool Core::gathers_reads() const {
+  return impl_->gathers_reads();
+}
+void Core::start_read_round() {
+  impl_->start_read_round();
+}
 void Core::persisted(PersistToken token) {
   impl_->persisted(token);
 }
@@ -202,6 +208,12 @@ void Core::snapshot_sent(NodeId peer, bool ok, Index index) {
 }
 void Core::unreachable(NodeId peer) {
   impl_->unreachable(peer);
+}
+void Core::bytes_arriving(NodeId peer) {
+  impl_->bytes_arriving(peer);
+}
+void Core::set_round_trip(int ticks) {
+  impl_->round_trip_ticks_ = std::clamp(ticks, 0, impl_->options_.election_ticks_min);
 }
 void Core::campaign() {
   impl_->wake();

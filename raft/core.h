@@ -179,6 +179,11 @@ class Core {
   /// Asks for an index to read at, linearizable with respect to now. Leader: shares the next
   /// heartbeat round with all reads that wait. Follower: asks the leader. `request` must be new.
   [[nodiscard]] ReadOutcome read_index(std::uint64_t request);
+  /// Says whether reads wait for their round, or at a follower for their question to the leader.
+  [[nodiscard]] bool gathers_reads() const;
+  /// Lets them go now, although earlier ones are under way. The core alone keeps two under way,
+  /// which is too few on a long link.
+  void start_read_round();
 
   /// The index to read at while a quorum's promises keep any other leader away; none when that is
   /// not sure: ask read_index. `now_us` is read after the question arrived.
@@ -214,6 +219,13 @@ class Core {
   /// The transport lost `peer`: what was in flight may be gone. A follower that loses its leader so
   /// asks for votes soon; with leases on not before its promise has ended.
   void unreachable(NodeId peer);
+
+  /// Bulk data is arriving from `peer`, and its messages may be stuck behind that. For a bounded
+  /// time this puts an election off, on both sides. It confirms no read and renews no lease.
+  void bytes_arriving(NodeId peer);
+
+  /// Sets the round trip to the farthest member. It spaces candidates, and no timeout follows it.
+  void set_round_trip(int ticks);
 
   /// Start an election now, whatever the timers say (founding: the ring's first replica).
   void campaign();

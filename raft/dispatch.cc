@@ -48,6 +48,8 @@ bool Core::Impl::admit(const Message& message) {
     // Learners answer too: one may have been made a voter by an entry that it does not hold yet.
     // A member without a configuration has no say at all: it never held anything.
     if (is_empty(config_)) return false;
+    // It leads no more, so nothing that arrives from it hides a heartbeat.
+    if (message.from == leader_ && message.term > term_) excused_ = bulk_ticks_max();
     // While a leader is heard nobody else is wanted (dissertation 4.2.3 and 9.6): this is what
     // keeps a returning, or half-deaf, member from deposing a good leader.
     if (message.term > term_ && !request->leader_transfer && hears_leader()) return false;

@@ -16,6 +16,7 @@ void Core::Impl::tick_election() {
 /// connection alone unseats nobody.
 void Core::Impl::leader_unreachable() {
   hurried_ = kHurriedTries;
+  excused_ = bulk_ticks_max();
   // With leases a promise was given: then only the draw beyond it is cut short.
   if (!options_.lease) election_elapsed_ = std::max(election_elapsed_, options_.election_ticks_min);
   const int due = std::max(election_elapsed_, options_.election_ticks_min) + turn() + reluctance();
@@ -29,9 +30,9 @@ int Core::Impl::turn() const {
                   std::max(1, options_.election_ticks_min / 2));
 }
 
-/// Long enough for the rounds of an election where members are near each other.
+/// Long enough for the first candidate's pre-vote to be over before the next one's arrives.
 int Core::Impl::turn_gap() const {
-  return std::max(1, options_.election_ticks_min / 10);
+  return std::max(round_trip_ticks_ + 1, options_.election_ticks_min / 10);
 }
 
 int Core::Impl::place_among_heirs(NodeId id) const {
@@ -136,8 +137,9 @@ void Core::Impl::on_vote_request(const Message& message, const VoteRequest& requ
   if (request.pre_vote) {
     if (message.term > term_ && up_to_date) {
       send_as(message.from, message.term, VoteReply{true, true});
-      // Both asking at once: one gives way, before two votes are cast.
-      if (role_ == Role::kPreCandidate && hurried_ > 0 &&
+      // Both asking at once: one gives way, before two votes are cast. On a long link that happens
+      // even with timeouts that are drawn at random.
+      if (role_ == Role::kPreCandidate && (hurried_ > 0 || round_trip_ticks_ > 0) &&
           place_among_heirs(message.from) < place_among_heirs(id_))
         become_follower(term_, kNobody);
     } else {

@@ -20,6 +20,7 @@ bool Core::Impl::follow(NodeId from) {
   if (wanted_ == Wanted::kCampaign) wanted_ = Wanted::kNone;
   needed_ = false;
   heard_ = now_;
+  excused_ = 0;
   return true;
 }
 

@@ -35,6 +35,7 @@ struct ReadRound {
 /// Follower: reads that share one question to the leader.
 struct ReadBatch {
   std::uint64_t id = 0;
+  std::uint64_t began = 0;  // tick
   std::vector<WaitingRead> reads;
 };
 
@@ -86,6 +87,12 @@ struct Core::Impl {
   void resign(bool forever);
   void step_down();
   NodeId best_successor() const;
+
+  // --- slow_links.cc
+  std::uint64_t bulk_ticks_max() const;
+  void bytes_arriving(NodeId id);
+  void excuse_leader();
+  bool ask_about_pipeline(Progress& peer);
 
   // --- membership.cc
   Changed change_membership(Configuration wanted);
@@ -162,6 +169,9 @@ struct Core::Impl {
   // --- reads.cc
   ReadOutcome read_index(std::uint64_t request);
   void start_reads();
+  std::uint64_t read_patience() const;
+  bool gathers_reads() const;
+  void start_read_round();
   void start_round();
   void ask_quorum();
   Progress* quickest_unasked();
@@ -244,6 +254,8 @@ struct Core::Impl {
   static constexpr int kHurriedTries = 8;
   int hurried_ =
       0;  // tries left at short intervals: the transport lost the leader, nobody leads yet
+  int round_trip_ticks_ = 0;
+  std::uint64_t excused_ = 0;     // ticks of the leader's silence that bulk data has excused
   std::uint64_t phase_ = 0;       // as now_, but never stops: heartbeats of all groups in step
   std::uint64_t disk_since_ = 0;  // when the disk last got on, while something is being written
 

@@ -91,7 +91,8 @@ Ready Core::Impl::take_ready() {
   Ready ready = std::exchange(out_, Ready{});
   if (wants_persist()) take_persist(ready);
   if (can_hand_to_apply()) take_committed(ready);
-  log_.trim_tail(options_.tail_bytes_max);
+  // What is not committed would have to be read back for each follower, and again to be applied.
+  log_.trim_tail(options_.tail_bytes_max + uncommitted_bytes_);
   return ready;
 }
 

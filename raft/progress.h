@@ -67,6 +67,7 @@ struct Progress {
   std::uint64_t waited = 0;   // ticks without the answer that the state waits for
 
   std::uint64_t last_active = 0;   // tick of the last message in our term
+  std::uint64_t excused = 0;       // ticks of its silence that bulk data has excused
   Index commit_told = 0;           // highest commit index that it can know from us
   Index commit_wanted = 0;         // a read of its waits for this commit index
   std::uint64_t round_asked = 0;   // newest read round it was told

@@ -14,30 +14,51 @@ namespace {
 // one does not hold up the next. A leader's second round leaves only when the first is late, by a
 // tick: fewer and larger ones cost less.
 constexpr std::size_t kReadsInFlight = 2;
+// As many may be under way if the host starts them.
+constexpr std::size_t kPacedReadsInFlight = 64;
 
 // Ticks until a round that nobody confirmed is told to those who were spared.
 constexpr std::uint64_t kRoundPatience = 2;
 
 }  // namespace
 
+/// With check quorum a lost leadership ends the reads, so they can wait for answers that are stuck
+/// behind bulk data. Asking anew would only put them at the end of the same queue.
+std::uint64_t Core::Impl::read_patience() const {
+  return options_.check_quorum ? bulk_ticks_max()
+                               : static_cast<std::uint64_t>(options_.election_ticks_max);
+}
+
 ReadOutcome Core::Impl::read_index(std::uint64_t request) {
   if (stopped_ || leader_ == kNobody) return ReadOutcome::kNoLeader;
   if (reads_pending_ >= options_.pending_reads_max) return ReadOutcome::kOverloaded;
   wake();
   ++reads_pending_;
-  const auto patience = static_cast<std::uint64_t>(options_.election_ticks_max);
+  const std::uint64_t patience = read_patience();
   reads_.push_back(WaitingRead{request, kNobody, now_ + patience});
   return ReadOutcome::kAccepted;
 }
 
-bool Core::Impl::can_start_reads() const {
+bool Core::Impl::gathers_reads() const {
   if (stopped_ || reads_.empty()) return false;
-  if (role_ == Role::kLeader) {
-    if (!rounds_.empty() && rounds_.back().began == now_) return false;
-    // Until an entry of its own term is committed a leader does not know what is (Q2, Q6).
-    return commit_ >= own_first_ && rounds_.size() < kReadsInFlight;
-  }
-  return leader_ != kNobody && batches_.size() < kReadsInFlight;
+  // Until an entry of its own term is committed a leader does not know what is (Q2, Q6).
+  if (role_ == Role::kLeader) return commit_ >= own_first_ && rounds_.size() < kPacedReadsInFlight;
+  return leader_ != kNobody && batches_.size() < kPacedReadsInFlight;
+}
+
+bool Core::Impl::can_start_reads() const {
+  if (!gathers_reads()) return false;
+  if (role_ != Role::kLeader) return batches_.size() < kReadsInFlight;
+  return rounds_.empty() || (rounds_.back().began != now_ && rounds_.size() < kReadsInFlight);
+}
+
+/// All voters are asked: with several rounds under way each owes an answer, so that the quickest
+/// cannot be told from the others.
+void Core::Impl::start_read_round() {
+  if (!gathers_reads()) return;
+  if (role_ != Role::kLeader) return ask_leader();
+  start_round();
+  ask_everybody();
 }
 
 void Core::Impl::start_reads() {
@@ -91,7 +112,7 @@ void Core::Impl::ask_everybody() {
 }
 
 void Core::Impl::ask_leader() {
-  batches_.push_back(ReadBatch{++batch_, std::move(reads_)});
+  batches_.push_back(ReadBatch{++batch_, now_, std::move(reads_)});
   reads_.clear();
   send(leader_, ReadIndexRequest{batch_});
 }
@@ -156,6 +177,8 @@ void Core::Impl::expire_reads() {
   for (ReadBatch& batch : batches_) expire(batch.reads);
   while (!batches_.empty() && batches_.front().reads.empty()) batches_.pop_front();
   expire(reads_);
+  const auto lost_after = static_cast<std::uint64_t>(options_.election_ticks_max);
+  if (!batches_.empty() && now_ - batches_.back().began >= lost_after) ask_leader();
 }
 
 void Core::Impl::on_read_request(const Message& message, const ReadIndexRequest& request) {
@@ -168,7 +191,7 @@ void Core::Impl::on_read_request(const Message& message, const ReadIndexRequest&
   peer.last_active = now_;
   peer.quiet = false;  // who asks is awake
   ++reads_pending_;
-  const auto patience = static_cast<std::uint64_t>(options_.election_ticks_max);
+  const std::uint64_t patience = read_patience();
   reads_.push_back(WaitingRead{request.request, message.from, now_ + patience});
 }
 
@@ -177,15 +200,12 @@ void Core::Impl::on_read_reply(const Message& message, const ReadIndexReply& rep
   auto batch = std::find_if(batches_.begin(), batches_.end(),
                             [&](const ReadBatch& b) { return b.id == reply.request; });
   if (batch == batches_.end()) return;
-  ReadBatch answered = std::move(*batch);
-  batches_.erase(batch);
-  for (const WaitingRead& read : answered.reads) {
-    if (reply.index == 0) {
-      fail_read(read);
-    } else {
-      answer_read(read, reply.index);
-    }
+  // The reads of earlier batches had arrived before this question left, so its answer is theirs.
+  for (auto answered = batches_.begin(); answered <= batch; ++answered) {
+    for (const WaitingRead& read : answered->reads)
+      reply.index == 0 ? fail_read(read) : answer_read(read, reply.index);
   }
+  batches_.erase(batches_.begin(), batch + 1);
 }
 
 }  // namespace cairn::raft

@@ -111,7 +111,8 @@ void Core::Impl::tick_followers() {
     } else {
       if (peer.waited < answer_patience) continue;
       const bool probing = peer.state == Progress::State::kProbe;
-      peer.become_probe(probing ? peer.next : peer.match + 1, /*bare=*/true);
+      if (!ask_about_pipeline(peer))
+        peer.become_probe(probing ? peer.next : peer.match + 1, /*bare=*/true);
     }
     feed_due_ = true;
   }
@@ -193,6 +194,7 @@ void Core::Impl::on_heartbeat_reply(const Message& message, const HeartbeatReply
   }
   Progress& peer = *progress_of(message.from);
   peer.last_active = now_;
+  peer.excused = 0;
   if (std::exchange(peer.beat_unanswered, false)) {
     peer.answered_after = static_cast<std::size_t>(
         std::count_if(followers_.begin(), followers_.end(),

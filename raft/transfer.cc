@@ -1,5 +1,6 @@
 // Handing leadership over (3.10): the target is fed until it holds the whole log, then told to
-// stand at once. Proposals wait outside meanwhile, for one election timeout at most (hazard R13).
+// stand at once. Proposals wait outside meanwhile, for one election timeout and two round trips at
+// most (hazard R13).
 #include "raft/impl.h"
 
 namespace cairn::raft {
@@ -12,7 +13,8 @@ TransferOutcome Core::Impl::transfer_leadership(NodeId to) {
   if (transferee_ != kNobody) return TransferOutcome::kUnderWay;
   wake();
   transferee_ = to;
-  transfer_deadline_ = now_ + static_cast<std::uint64_t>(options_.election_ticks_min);
+  transfer_deadline_ =
+      now_ + static_cast<std::uint64_t>(options_.election_ticks_min + 2 * round_trip_ticks_);
   urge_transferee();
   return TransferOutcome::kStarted;
 }

@@ -19,6 +19,7 @@ cairn_test(raft_test
     reads_test.cc
     snapshot_test.cc
     transfer_test.cc
+    slow_links_test.cc
 )
 
 # One test a file of scenarios/; CAIRN_REWRITE=1 writes the present output into them.

@@ -174,7 +174,7 @@ TEST_F(RaftQuiet, AMemberAnswersAndLacksSomething_NobodySleeps) {
     }
   }
   EXPECT_FALSE(world.core(1).quiet());
-  ASSERT_TRUE(world.run(5));
+  ASSERT_TRUE(world.run(CoreOptions().election_ticks_min));
   EXPECT_EQ(world.applied(3).size(), 1u);
   fall_asleep();
 }

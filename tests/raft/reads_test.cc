@@ -219,7 +219,7 @@ TEST_F(RaftReads, WhoDidNotAnswerIsRemoved_AnsweredAtOnce) {
   EXPECT_EQ(two.member(1).reads.size(), 1u);
 }
 
-TEST_F(RaftReads, QuestionLost_FailsAfterAnElectionTimeout) {
+TEST_F(RaftReads, QuestionLost_IsAskedAgainAfterAnElectionTimeout) {
   ASSERT_EQ(world.elect(1), 1u);
   (void)world.read(2, 1);
   world.network.clear();
@@ -227,7 +227,7 @@ TEST_F(RaftReads, QuestionLost_FailsAfterAnElectionTimeout) {
     world.tick_all();
     world.settle();
   }
-  EXPECT_EQ(failed(2), Requests{1});
+  EXPECT_EQ(world.member(2).reads.size(), 1u);
 }
 
 TEST_F(RaftReads, AnswerToAQuestionBeforeARestart_IsNotTakenForALaterOne) {
