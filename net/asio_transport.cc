@@ -102,6 +102,11 @@ class AsioTransport::Impl : public std::enable_shared_from_this<Impl> {
     void on_frame(const FrameView& frame) override {
       transport.callbacks_.on_frame(id, frame.bytes);
     }
+    void on_read_end() override {
+      if (stream->bytes_read() < progress_told + kProgressBytes) return;
+      progress_told = stream->bytes_read();
+      if (transport.callbacks_.on_progress) transport.callbacks_.on_progress(id);
+    }
     void on_bad_frame(const char* reason) override { transport.fail(id, reason); }
     void on_closed(const char* reason) override { transport.fail(id, reason); }
 
@@ -109,6 +114,7 @@ class AsioTransport::Impl : public std::enable_shared_from_this<Impl> {
     const ConnectionId id;
     const bool dialled;
     bool trusted = false;
+    std::uint64_t progress_told = 0;
     std::string host;  // where an accepted connection comes from
     const std::shared_ptr<FrameStream> stream;
   };

@@ -128,13 +128,14 @@ bool decode(schema::Gossip::Reader from, const FrameHeader&, Gossip& to) {
   if (leads.size() > kLeadsMax) return false;
   to.leads.reserve(leads.size());
   for (const schema::Lead::Reader reader : leads) {
-    to.leads.push_back(
-        {reader.getGroup(), reader.getTerm(), reader.getReached(), reader.getBytes()});
+    to.leads.push_back({reader.getGroup(), reader.getTerm(), reader.getReached(), reader.getBytes(),
+                        reader.getMoved()});
     if (to.leads.back().term >= kOrdinalMax) return false;
   }
   to.record_epoch = from.getRecordEpoch();
   to.handicap = from.getHandicap();
   to.fastest_sync_us = from.getFastestSyncUs();
+  to.preference = from.getPreference();
   return decode_word(from, to.founding) && decode_address(from.getHttp(), to.http) &&
          decode_address(from.getClient(), to.client) && decode_address(from.getEtcd(), to.etcd) &&
          decode_address(from.getZone(), to.zone);
@@ -159,6 +160,8 @@ bool decode(schema::SnapshotChunk::Reader from, const FrameHeader&, SnapshotChun
   to.meta.index = from.getMetaIndex();
   to.meta.term = from.getMetaTerm();
   to.sequence = from.getSequence();
+  to.plain_bytes = from.getPlainBytes();
+  if (to.plain_bytes > kFrameBytesMax) return false;
   if (to.term >= kOrdinalMax || to.meta.index >= kOrdinalMax || to.meta.term > to.term) {
     return false;
   }

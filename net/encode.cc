@@ -168,6 +168,7 @@ void encode(const Gossip& m, const Envelope& e, std::string& out) {
     set_bytes(m.zone, [&](auto data) { root.setZone(data); });
     root.setHandicap(m.handicap);
     root.setFastestSyncUs(m.fastest_sync_us);
+    root.setPreference(m.preference);
     fill(m.founding, root);
     if (m.leads.empty()) return;
     auto leads = root.initLeads(count(m.leads.size(), kLeadsMax));
@@ -178,6 +179,7 @@ void encode(const Gossip& m, const Envelope& e, std::string& out) {
       builder.setTerm(lead.term);
       builder.setReached(lead.reached);
       builder.setBytes(lead.bytes);
+      builder.setMoved(lead.moved);
     }
   });
 }
@@ -198,6 +200,7 @@ void encode(const SnapshotChunk& m, const Envelope& e, std::string& out) {
     root.setMetaIndex(m.meta.index);
     root.setMetaTerm(m.meta.term);
     root.setSequence(m.sequence);
+    root.setPlainBytes(m.plain_bytes);
     auto config = root.initConfig();
     fill_members(m.meta.config.voters, [&](capnp::uint n) { return config.initVoters(n); });
     fill_members(m.meta.config.voters_outgoing,

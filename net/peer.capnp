@@ -161,6 +161,7 @@ struct Gossip {
   zone @8 :Data;
   handicap @9 :UInt8;
   fastestSyncUs @10 :UInt32;
+  preference @11 :UInt8;
 }
 
 struct FounderSeen {
@@ -173,6 +174,7 @@ struct Lead {
   group @1 :UInt32;
   reached @2 :UInt64;
   bytes @3 :UInt64;
+  moved @4 :Bool;
 }
 
 struct Configuration {
@@ -191,6 +193,7 @@ struct SnapshotChunk {
   sequence @6 :UInt64;
   config @7 :Configuration;
   bytes @8 :Data;
+  plainBytes @9 :UInt32;  # 0: not compressed
 }
 
 struct SnapshotAck {

@@ -47,6 +47,8 @@ class PeerEvents {
   virtual void on_up(raft::NodeId peer, Channel channel, const Hello& hello) = 0;
   virtual void on_down(raft::NodeId peer, Channel channel) = 0;
   virtual void on_message(raft::NodeId from, Channel channel, PeerMessage message) = 0;
+  /// Another kProgressBytes have arrived on a channel that is up.
+  virtual void on_progress(raft::NodeId /*from*/, Channel /*channel*/) {}
 };
 
 struct PeerSetOptions {

@@ -28,6 +28,9 @@ boost::system::result<void> PeerSet::Impl::start() {
   callbacks.on_close = [weak = weak_from_this()](ConnectionId id, const char* reason) {
     if (const auto self = weak.lock()) self->on_close(id, reason);
   };
+  callbacks.on_progress = [weak = weak_from_this()](ConnectionId id) {
+    if (const auto self = weak.lock()) self->on_progress(id);
+  };
   if (auto listening = transport.start(std::move(callbacks)); !listening) return listening;
   started = true;
   for (const auto& [id, peer] : peers) begin_dialling(id);
@@ -173,6 +176,16 @@ void PeerSet::Impl::on_close(ConnectionId id, const char* reason) {
     if (const auto peer = peers.find(link->peer); peer != peers.end())
       peer->second.trouble = reason;
   drop(id);
+  drain();
+}
+
+void PeerSet::Impl::on_progress(ConnectionId id) {
+  const Link* const link = find(id);
+  if (stopped || link == nullptr || link->state != Link::State::kUp) return;
+  drain_due = true;
+  emit([from = link->peer, channel = link->channel](PeerEvents& e) {
+    e.on_progress(from, channel);
+  });
   drain();
 }
 

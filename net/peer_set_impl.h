@@ -70,6 +70,7 @@ struct PeerSet::Impl : std::enable_shared_from_this<PeerSet::Impl> {
   void on_open(ConnectionId id, bool dialled);
   void on_frame(ConnectionId id, std::string_view frame);
   void on_close(ConnectionId id, const char* reason);
+  void on_progress(ConnectionId id);
   void close_if_slow(ConnectionId id);
   /// Forgets a link, tells the node if it was up, and plans the next dial if it is ours to make.
   void drop(ConnectionId id);

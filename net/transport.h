@@ -16,6 +16,10 @@ namespace cairn::net {
 /// One direction-less connection; never reused within a process. 0 is none.
 using ConnectionId = std::uint64_t;
 
+/// How often a connection tells of its progress. A peer that sends less in an election timeout is
+/// as good as silent.
+inline constexpr std::size_t kProgressBytes = 16u << 10;
+
 /// All calls and callbacks happen on the home executor; no callback runs inside a call.
 class Transport {
  public:
@@ -30,6 +34,8 @@ class Transport {
     /// "timeout" "garbage" "too_large" "checksum" "version" "wrong_door" "overflow"). Last callback
     /// of this connection.
     std::function<void(ConnectionId, const char* reason)> on_close;
+    /// Another kProgressBytes have arrived, whether or not they end a frame. It may be empty.
+    std::function<void(ConnectionId)> on_progress{};
   };
   virtual ~Transport() = default;
 

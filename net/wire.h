@@ -153,6 +153,7 @@ struct Gossip {
     raft::Term term = 0;
     std::uint64_t reached = 0;  // epoch of the cluster record whose wish for it is fulfilled; or 0
     std::uint64_t bytes = 0;    // about the size of its state
+    bool moved = false;         // An operator has moved the leadership here.
   };
   std::vector<Lead> leads;
   std::string http;
@@ -161,9 +162,10 @@ struct Gossip {
   std::string client;  // as in Hello
   std::string etcd;    // as in Hello
   std::string zone{};  // as in Hello
-  /// These two say how well the sender could lead; 0 is nothing to report.
+  /// These three say how well the sender could lead; 0 is nothing to report.
   std::uint8_t handicap = 0;
   std::uint32_t fastest_sync_us = 0;
+  std::uint8_t preference = 0;
 };
 
 /// A piece of a snapshot stream, on the bulk channel. `stream` is unique on the sender.
@@ -175,6 +177,9 @@ struct SnapshotChunk {
   std::uint64_t sequence = 0;
   bool last = false;
   std::string bytes;  // carries its own chained checksum (kv/FORMAT.md)
+  /// Unless this is 0, `bytes` are compressed with Snappy, and were so many before. Only a peer
+  /// that offers feature level 6 is sent such chunks.
+  std::uint32_t plain_bytes = 0;
 };
 
 /// Flow control: the receiver has taken chunks below `next`, or gives up.

@@ -93,6 +93,14 @@ TEST(AsioTransport, Bytes_OneAtATime_MakeFrames) {
   EXPECT_EQ(b.received(), (std::vector<std::string>{frame_with(5), frame_with(9)}));
 }
 
+TEST(AsioTransport, PartOfALargeFrame_IsToldAsProgress) {
+  TcpEnd b;
+  RawClient client(b);
+  client.write(frame_with(3 * kProgressBytes).substr(0, 2 * kProgressBytes));
+  EXPECT_TRUE(b.progress.wait("progress"));
+  EXPECT_TRUE(b.received().empty());
+}
+
 TEST(AsioTransport, Garbage_ClosesWithItsReason) {
   TcpEnd b;
   const auto closes = [&](std::string bytes, const char* reason) {

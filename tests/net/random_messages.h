@@ -158,6 +158,7 @@ inline SnapshotChunk random_chunk(Random& random) {
   m.sequence = random.number();
   m.last = random.flip();
   m.bytes = random.bytes(5000);
+  m.plain_bytes = static_cast<std::uint32_t>(random.below(kFrameBytesMax));
   return m;
 }
 
@@ -165,6 +166,7 @@ inline Gossip random_gossip(Random& random) {
   Gossip m;
   for (std::size_t n = random.below(50); n > 0; --n) {
     m.leads.push_back({static_cast<raft::GroupId>(random.next()), random.ordinal()});
+    m.leads.back().moved = random.flip();
   }
   m.http = random.address();
   m.client = random.address();
@@ -175,6 +177,7 @@ inline Gossip random_gossip(Random& random) {
   for (std::size_t n = random.below(5), node = 0; n > 0; --n)
     m.founding.seen.push_back({node += 1 + random.below(9), random.number()});
   m.handicap = static_cast<std::uint8_t>(random.next());
+  m.preference = static_cast<std::uint8_t>(random.next());
   m.fastest_sync_us = static_cast<std::uint32_t>(random.next());
   return m;
 }
@@ -281,16 +284,17 @@ inline bool same(const Reply& a, const Reply& b) {
 }
 inline bool same(const Gossip& a, const Gossip& b) {
   const auto same_lead = [](const Gossip::Lead& x, const Gossip::Lead& y) {
-    return x.group == y.group && x.term == y.term;
+    return x.group == y.group && x.term == y.term && x.moved == y.moved;
   };
   return a.http == b.http && a.client == b.client && a.etcd == b.etcd &&
          a.record_epoch == b.record_epoch && a.founding == b.founding && a.handicap == b.handicap &&
-         a.fastest_sync_us == b.fastest_sync_us &&
+         a.fastest_sync_us == b.fastest_sync_us && a.preference == b.preference &&
          std::equal(a.leads.begin(), a.leads.end(), b.leads.begin(), b.leads.end(), same_lead);
 }
 inline bool same(const SnapshotChunk& a, const SnapshotChunk& b) {
   return a.group == b.group && a.stream == b.stream && a.term == b.term && a.meta == b.meta &&
-         a.sequence == b.sequence && a.last == b.last && a.bytes == b.bytes;
+         a.sequence == b.sequence && a.last == b.last && a.bytes == b.bytes &&
+         a.plain_bytes == b.plain_bytes;
 }
 inline bool same(const SnapshotAck& a, const SnapshotAck& b) {
   return a.group == b.group && a.stream == b.stream && a.next == b.next && a.done == b.done &&

@@ -51,7 +51,7 @@ class TcpEnd {
     return on_loop(loop, [&] { return frames; });
   }
 
-  Told told;
+  Told told, progress;
   AsioLoop loop{"tcp-end", broken_to(told)};
   std::unique_ptr<AsioTransport> transport;
   boost::system::result<void> started;
@@ -75,6 +75,7 @@ class TcpEnd {
     c.on_close = [this](ConnectionId, const char* reason) {
       told.add(std::string("close ") + reason);
     };
+    c.on_progress = [this](ConnectionId) { progress.add("progress"); };
     return c;
   }
 
