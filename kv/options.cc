@@ -127,6 +127,7 @@ std::optional<Error> wrong_identity(const Options& o) {
     return wrong("require_client_certificate", "needs TLS, and the authority of the certificates");
   if (!o.http.empty() && !net::parse_dialable(o.http)) return wrong("http", kAddressForm);
   if (!valid_zone(o.zone)) return wrong("zone", kZoneForm);
+  if (!valid_zone(o.leader_zone)) return wrong("leader_zone", kZoneForm);
   if (!o.etcd.empty() && !net::parse_dialable(o.etcd)) return wrong("etcd", kAddressForm);
   if (!o.client.empty()) {
     const auto address = net::parse_dialable(o.client);

@@ -13,6 +13,8 @@ struct FieldList<PeerStatus> : FieldListOf<PeerStatus> {
     f(2, "address", x.address);
     f(3, "up", x.up);
     f(4, "trouble", x.trouble);
+    f(5, x.round_trip);
+    f.json("round_trip_ms", x.round_trip, style::only_if(x.round_trip.count() != 0));
   }
 };
 

@@ -27,6 +27,14 @@ PartitionGlance glance_at(const Store& store) {
   return loop_runs(store) ? StoreAccess::host(store).node().glance() : PartitionGlance();
 }
 
+LeaderHint leader_hint(const Store& store, std::optional<std::string_view> key) {
+  return loop_runs(store) ? StoreAccess::host(store).node().leader_hint(key) : LeaderHint();
+}
+
+bool leads_a_partition(const Store& store) {
+  return loop_runs(store) && StoreAccess::host(store).node().leads_a_partition();
+}
+
 void catch_up(const Store& store, Timeout timeout, std::function<void()> done) {
   loop_runs(store) ? StoreAccess::host(store).node().catch_up(timeout, std::move(done)) : done();
 }

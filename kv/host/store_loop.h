@@ -24,6 +24,9 @@ namespace cairn::kv {
 [[nodiscard]] std::uint64_t user_of(const Store& store);
 /// It is cheap enough for every request. Only the loop's thread may call it.
 [[nodiscard]] PartitionGlance glance_at(const Store& store);
+/// These two are as cheap, and have the same rule.
+[[nodiscard]] LeaderHint leader_hint(const Store& store, std::optional<std::string_view> key);
+[[nodiscard]] bool leads_a_partition(const Store& store);
 /// Calls `done` once this node has applied what the first partition had committed, or has given up
 /// on that. Only the loop's thread may call it.
 void catch_up(const Store& store, Timeout timeout, std::function<void()> done);

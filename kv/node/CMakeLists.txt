@@ -167,7 +167,9 @@ cairn_library(kv_node
   serve/txn_checks.cc
   txn/double_read.cc
   txn/txn_parts.cc
-  disk/background_sync.cc)
+  disk/background_sync.cc
+  network_warnings.cc
+  peers/round_trips.cc)
 set_source_files_properties(${rpc_schema_sources} PROPERTIES COMPILE_OPTIONS -w)
 target_compile_definitions(cairn_kv_node PRIVATE CAIRN_VERSION="${PROJECT_VERSION}")
 target_include_directories(cairn_kv_node PUBLIC

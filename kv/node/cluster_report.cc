@@ -250,6 +250,24 @@ PartitionGlance report_glance(const NodeParts& parts) {
   return glance;
 }
 
+LeaderHint report_leader(const NodeParts& parts, std::optional<std::string_view> key) {
+  const PartitionMap& map = parts.routes.map();
+  if (parts.routes.partitions() == 0 || (map.serving() > 1 && !key)) return {};
+  const raft::GroupId group =
+      map.size() == 1 ? map.group_of_partition(0) : parts.routes.group_of(key.value_or(""));
+  LeaderHint hint{.node = parts.routes.leader(group)};
+  hint.is_here = hint.node == parts.runtime.self();
+  if (map.serving() > 1) hint.partition = map.partition_of_group(group);
+  const auto facts = hint.is_here ? parts.links.all().end() : parts.links.all().find(hint.node);
+  if (facts == parts.links.all().end()) return hint;
+  hint.http = facts->second.http;
+  // A node that listens everywhere is reached under the host that its peers know.
+  const std::string& peer = facts->second.address;
+  if (hint.http.starts_with("0.0.0.0:") || hint.http.starts_with("[::]:"))
+    hint.http.replace(0, hint.http.rfind(':'), peer, 0, peer.rfind(':'));
+  return hint;
+}
+
 void survey_cluster(NodeParts& parts, std::chrono::milliseconds timeout,
                     Callback<ClusterView> done) {
   auto views = std::make_shared<PeerViews>();

@@ -284,6 +284,17 @@ PartitionGlance Node::glance() const {
   return report_glance(*parts_);
 }
 
+LeaderHint Node::leader_hint(std::optional<std::string_view> key) const {
+  return report_leader(*parts_, key);
+}
+
+bool Node::leads_a_partition() const {
+  const PartitionMap& map = parts_->routes.map();
+  return std::ranges::any_of(parts_->replicas, [&map](const auto& replica) {
+    return replica.second->serves() && map.partition_of_group(replica.first) < map.serving();
+  });
+}
+
 void Node::catch_up(Timeout timeout, std::function<void()> done) {
   if (!parts_->life.serves_reads() || parts_->routes.partitions() == 0) return done();
   const raft::GroupId group = parts_->routes.map().group_of_partition(0);

@@ -115,6 +115,9 @@ class Node {
   /// Returns the id of the user whom the caller's credentials name, or 0 if they name none.
   [[nodiscard]] std::uint64_t user_of(const Caller& who) const;
   [[nodiscard]] PartitionGlance glance() const;
+  /// Without a key it names a leader only if there is one partition.
+  [[nodiscard]] LeaderHint leader_hint(std::optional<std::string_view> key) const;
+  [[nodiscard]] bool leads_a_partition() const;
   /// Calls `done` once the first partition's replica here has reached a read index, or cannot.
   void catch_up(Timeout timeout, std::function<void()> done);
   /// The native door keeps one map for all its clients, and asks may_inspect() for each.

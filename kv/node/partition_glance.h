@@ -1,7 +1,9 @@
-// What a node knows of the first partition without asking anybody.
+// What a node knows of its partitions without asking anybody.
 #pragma once
 
 #include <cstdint>
+#include <optional>
+#include <string>
 
 #include "cairn/kv/item.h"
 
@@ -19,6 +21,14 @@ struct PartitionGlance {
   Revision compacted = 0;  // see HistoryState
   std::uint64_t commit_index = 0;
   std::uint64_t applied_index = 0;
+};
+
+/// Who leads the partition of a request, as far as this node knows.
+struct LeaderHint {
+  bool is_here = false;
+  std::uint64_t node = 0;                    // 0: none is known
+  std::string http{};                        // of another node; it may be empty
+  std::optional<std::uint32_t> partition{};  // if the cluster has several
 };
 
 }  // namespace cairn::kv

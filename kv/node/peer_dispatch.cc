@@ -91,8 +91,22 @@ void PeerDispatch::on_message(NodeNumber from, net::Channel channel, net::PeerMe
   }
 }
 
+void PeerDispatch::on_progress(NodeNumber from, net::Channel channel) {
+  if (parts_.life.ended()) return;
+  const Micros now = parts_.runtime.now();
+  parts_.beats.heard(from, now);
+  parts_.links.heard(from);
+  const raft::NodeId member = parts_.membership.member_of(from);
+  if (channel != net::Channel::kControl || member == raft::kNobody || parts_.life.withdrawn() ||
+      !parts_.beats.is_held_up(from, now, parts_.runtime.options().heartbeat))
+    return;
+  for (auto& [group, r] : parts_.replicas) r->bytes_arriving(member);
+}
+
 void PeerDispatch::on_raft(NodeNumber from, net::RaftBatch& batch) {
   parts_.clocks.heard(from, batch.wall_ms);
+  parts_.beats.stamped(from, batch.wall_ms, parts_.runtime.now(),
+                       parts_.runtime.options().heartbeat);
   const raft::NodeId member = parts_.membership.member_of(from);
   for (net::GroupMessage& m : batch.messages) {
     Replica* r = parts_.replicas.find(m.group);

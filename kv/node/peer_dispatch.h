@@ -25,6 +25,7 @@ class PeerDispatch final : public net::PeerEvents {
   void on_up(NodeNumber peer, net::Channel channel, const net::Hello& hello) override;
   void on_down(NodeNumber peer, net::Channel channel) override;
   void on_message(NodeNumber from, net::Channel channel, net::PeerMessage message) override;
+  void on_progress(NodeNumber from, net::Channel channel) override;
 
  private:
   void on_raft(NodeNumber from, net::RaftBatch& batch);

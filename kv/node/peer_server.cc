@@ -14,6 +14,7 @@
 #include "kv/cluster/placement/cluster_record.h"
 #include "kv/command/bytes.h"
 #include "kv/command/command.h"
+#include "kv/command/plain_form.h"
 #include "kv/engine/core/ownership.h"
 #include "kv/node/cluster_report.h"
 #include "kv/node/peers/peer_links.h"
@@ -237,6 +238,15 @@ bool serve_admin(NodeParts& parts, const PeerRequest& asked, Intent::Kind intent
   return parts.admin_service.serve(asked.kind, asked.body, asked.deadline, asked.reply);
 }
 
+bool serve_keep_lead(NodeParts& parts, const PeerRequest& asked) {
+  const auto group = from_plain_form<raft::GroupId>(asked.body);
+  if (!group) return false;
+  if (turned_away(parts, asked, {Intent::Kind::kAdmin})) return true;
+  parts.balance.keep_lead(*group);
+  asked.reply(AdminReply{});
+  return true;
+}
+
 bool serve_by_kind(NodeParts& parts, const PeerRequest& asked) {
   switch (asked.kind) {
     case RequestKind::kWrite:
@@ -248,6 +258,11 @@ bool serve_by_kind(NodeParts& parts, const PeerRequest& asked) {
     case RequestKind::kPolicy:
       serve_policy(parts, asked);
       return true;
+    case RequestKind::kPing:
+      asked.reply(AdminReply{});
+      return true;
+    case RequestKind::kKeepLead:
+      return serve_keep_lead(parts, asked);
     case RequestKind::kRead:
       return serve_get(parts, asked);
     case RequestKind::kScan:

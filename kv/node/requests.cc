@@ -167,7 +167,7 @@ void answer(NodeParts& parts, MoveLeaderRequest&& asked, Callback<PartitionLeade
                 done = std::move(done)](const Result<std::uint64_t>& leader) {
     leader ? done(PartitionLeader{partition, *leader}) : done(leader.error());
   };
-  parts.admin.move_leader(asked, parts.ticker.deadline_of(asked.timeout), std::move(moved));
+  parts.balance.move(asked, parts.ticker.deadline_of(asked.timeout), std::move(moved));
 }
 
 void answer(NodeParts& parts, StateComparison&& asked, Callback<StateReport> done) {

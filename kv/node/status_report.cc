@@ -8,6 +8,7 @@
 #include "cairn/kv/config.h"
 #include "kv/cluster/placement/cluster_record.h"
 #include "kv/engine/engine.h"
+#include "kv/node/network_warnings.h"
 #include "kv/replica/lifecycle.h"
 #include "kv/replica/routes.h"
 
@@ -60,6 +61,7 @@ void add_findings(const NodeParts& parts, const Principal* viewer, NodeStatus& s
   add_cut_off_warning(parts, status.warnings);
   parts.access.add_warnings(status.warnings);
   add_zone_warning(parts, status.warnings);
+  add_network_warnings(parts, status.warnings);
   if (options.idempotency_keys_max == 0)
     status.warnings.push_back(
         {"idempotency_keys_max is 0, so it refuses every write with an idempotency key, and kvctl "

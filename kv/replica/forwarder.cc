@@ -5,6 +5,7 @@
 
 #include "kv/cluster/placement/partition_map.h"
 #include "kv/command/builders.h"
+#include "kv/command/wide_sessions.h"
 #include "kv/replica/errors.h"
 #include "kv/replica/trace_context.h"
 
@@ -12,6 +13,9 @@ namespace cairn::kv {
 namespace {
 
 constexpr Micros kReplyTimeout = std::chrono::milliseconds{1000};
+/// While the leader stays the same, each byte that waits adds this to the timeout. That suits a
+/// link of 1 Mbit/s, where a repeat would only queue behind the first attempt.
+constexpr Micros kReplyTimeoutPerByte{8};
 constexpr Micros kRetryAfter = std::chrono::milliseconds{20};
 constexpr Micros kStalledRetryAfter = std::chrono::milliseconds{200};
 constexpr unsigned kRedirectsMax = 3;
@@ -159,7 +163,10 @@ void Forwarder::number_waiting(raft::GroupId group, Session& session) {
   if (session.numbering) return;
   session.numbering = true;
   const auto room = [&] {
-    return session.calls.empty() || session.next_sequence - session.calls.begin()->first < kWindow;
+    if (session.calls.empty()) return true;
+    const std::uint64_t ahead = session.next_sequence - session.calls.begin()->first;
+    return ahead < kWindow ||
+           (ahead < kWindow * kWideSessionFactor && leaders_.take_wide_sessions());
   };
   // No more than wait now: a callback that submits again at once must not keep this turn for ever.
   for (std::size_t left = session.unnumbered.size(); left > 0 && session.open; --left) {
@@ -168,6 +175,7 @@ void Forwarder::number_waiting(raft::GroupId group, Session& session) {
     session.unnumbered.pop_front();
     call->sequence = session.next_sequence++;
     session.calls.emplace(call->sequence, call);
+    if (call->sequence - session.calls.begin()->first >= kWindow) call->command.node_session = true;
     attempt(group, session, call);
   }
   session.numbering = false;
@@ -352,10 +360,13 @@ void Forwarder::tick() {
   const Micros now = runtime_.now();
   for (auto& [group, session] : sessions_) {
     std::vector<std::shared_ptr<Call>> late, again;
+    const Micros queueing = kReplyTimeoutPerByte * static_cast<std::int64_t>(session.bytes);
     for (const auto& [sequence, call] : session.calls) {
+      const bool same_leader = call->under_way && call->sent_to == leaders_.leader_of(group);
+      const Micros timeout = same_leader ? kReplyTimeout + queueing : kReplyTimeout;
       if (call->deadline <= now) {
         late.push_back(call);
-      } else if (call->under_way ? call->sent_at + kReplyTimeout <= now
+      } else if (call->under_way ? call->sent_at + timeout <= now
                                  : call->sent_at + kRetryAfter <= now) {
         again.push_back(call);
       }

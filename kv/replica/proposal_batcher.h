@@ -4,7 +4,8 @@
 // answer. It leaves when all are back, when nobody new comes, or along with what a peer wants
 // written here: one sync for both, and the leaders of several groups fall into step. Among a few,
 // nobody waits, and never for long: clients that write when it suits them, and not when they are
-// answered, always bring somebody new. Pure.
+// answered, always bring somebody new. On long links a batch also leaves by the clock
+// (round_pace.h). Pure.
 #pragma once
 
 #include <algorithm>
@@ -33,9 +34,11 @@ class ProposalBatcher {
     if (now.under_way < before.under_way && left_ > 0) crowd_ = std::exchange(left_, 0) + gathered_;
   }
 
-  /// Decides for a turn of the node. The groups whose writes had stayed and may leave now.
-  [[nodiscard]] std::set<raft::GroupId> begin_turn() {
-    open_ = under_way_ > 0
+  /// Decides for a turn of the node. The groups whose writes had stayed and may leave now. If
+  /// a batch is `due`, it leaves whatever is under way.
+  [[nodiscard]] std::set<raft::GroupId> begin_turn(bool due = false) {
+    open_ = due ? true
+            : under_way_ > 0
                 ? under_way_ <= kFew && gathered_ >= under_way_
                 : along_ || gathered_ >= crowd_ || quiet_looks_ >= kQuietLooks || looks_ >= kLooks;
     along_ = false;
@@ -48,6 +51,8 @@ class ProposalBatcher {
   [[nodiscard]] bool open() const { return open_; }
   /// They may not, and this group has some.
   void stays(raft::GroupId group) { stayed_.insert(group); }
+  [[nodiscard]] bool gathers() const { return gathered_ > 0; }
+  [[nodiscard]] bool holds_back() const { return gathers() && !stayed_.empty(); }
 
   /// The coming turn writes the log anyway, for a peer.
   void goes_along() { along_ = true; }
@@ -55,7 +60,7 @@ class ProposalBatcher {
   /// Nothing is under way, and yet somebody waits: looked() is wanted after a moment(). Says so
   /// once. (Who stayed may have left since, with more bytes than are held back.)
   [[nodiscard]] bool looks_again() {
-    return gathered_ > 0 && !stayed_.empty() && under_way_ == 0 && !std::exchange(looking_, true);
+    return holds_back() && under_way_ == 0 && !std::exchange(looking_, true);
   }
   /// Under load all takes longer, a client's way back as well.
   [[nodiscard]] std::chrono::microseconds moment() const {

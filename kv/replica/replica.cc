@@ -13,8 +13,8 @@ constexpr std::size_t kReadsMax = 65'536;  // in all states
 constexpr std::size_t kGrowthSamples = 512;
 constexpr Micros kLate = std::chrono::milliseconds{25};  // a group that hangs holds back no other
 // Questions for a read index under way: the core joins them to rounds. More reads share the next
-// one.
-constexpr std::size_t kRoundsMax = 64;
+// one. Each turn may add one, for a whole round trip.
+constexpr std::size_t kRoundsMax = 4096;
 
 }  // namespace
 
@@ -81,6 +81,12 @@ void Replica::step(raft::Message message) {
 
 void Replica::unreachable(raft::NodeId peer) {
   awake().unreachable(peer);
+  host_.mark_dirty(*this);
+}
+
+void Replica::bytes_arriving(raft::NodeId peer) {
+  if (frozen_) return;
+  awake().bytes_arriving(peer);
   host_.mark_dirty(*this);
 }
 
@@ -211,6 +217,18 @@ void Replica::ask_read_index() {
   rounds_.push_back({request, std::exchange(reads_gathered_, {}), clock(), host_.now()});
 }
 
+void Replica::pace_reads() {
+  const Micros interval = core_.gathers_reads() ? host_.read_interval(*this) : Micros{0};
+  if (interval.count() == 0) return;
+  const Micros now = host_.now();
+  if (read_pace_.is_due(now, interval)) {
+    read_pace_.left(now);
+    core_.start_read_round();
+  } else if (const auto delay = read_pace_.timer(now, interval)) {
+    host_.mark_dirty_after(*this, *delay);
+  }
+}
+
 void Replica::read_state(std::uint64_t request, raft::Index index) {
   for (auto round = rounds_.begin(); round != rounds_.end(); ++round) {
     if (round->request != request) continue;
@@ -270,6 +288,7 @@ void Replica::pump(std::vector<PersistUnderWay>& persists) {
   propose_gathered();
   seek_readiness();
   ask_read_index();
+  pace_reads();
   while (core_.has_ready()) carry_out(core_.take_ready(), persists);
   finish_reads();
   update_read_permit();

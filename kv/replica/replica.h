@@ -23,6 +23,7 @@
 #include "kv/replica/proposal_batcher.h"
 #include "kv/replica/read_permit.h"
 #include "kv/replica/revision_clock.h"
+#include "kv/replica/round_pace.h"
 #include "kv/replica/trace_context.h"
 #include "raft/core.h"
 
@@ -77,6 +78,10 @@ class ReplicaHost {
   virtual void hurry_apply() {}
   /// Decides when the gathered writes of all groups are proposed. It outlives the replicas.
   [[nodiscard]] virtual ProposalBatcher& proposal_batcher() = 0;
+  /// Returns the round_interval() of the replica's reads.
+  [[nodiscard]] virtual Micros read_interval(const Replica& /*replica*/) const { return {}; }
+  /// Calls mark_dirty() after this time.
+  virtual void mark_dirty_after(Replica& /*replica*/, Micros /*delay*/) {}
   /// Answers with Replica::log_was_read.
   virtual void read_log(Replica& replica, const raft::LogRead& read) = 0;
   virtual void send_snapshot(raft::GroupId group, raft::NodeId peer, raft::Term term) = 0;
@@ -158,6 +163,8 @@ class Replica {
   [[nodiscard]] bool waited_for() const { return waiting() + reads_ > 0; }
   void step(raft::Message message);
   void unreachable(raft::NodeId peer);
+  void bytes_arriving(raft::NodeId peer);
+  void set_round_trip(int ticks) { core_.set_round_trip(ticks); }
   void campaign();
   [[nodiscard]] raft::Changed change_membership(const raft::Configuration& wanted);
   [[nodiscard]] raft::TransferOutcome transfer(raft::NodeId to);
@@ -279,6 +286,7 @@ class Replica {
   void update_read_permit();
   void tell_clock();
   void ask_read_index();
+  void pace_reads();
   void read_state(std::uint64_t request, raft::Index index);
   void read_failed(std::uint64_t request);
   void finish_reads();
@@ -338,6 +346,7 @@ class Replica {
   std::deque<Round> rounds_;                         // asked, no index yet
   std::multimap<raft::Index, Round> reads_waiting_;  // for apply
   std::uint64_t last_request_ = 0;
+  RoundPace read_pace_;
   std::optional<Micros> confirmed_at_;
   const std::shared_ptr<ReadPermit> read_permit_ = std::make_shared<ReadPermit>();
 };

@@ -46,6 +46,12 @@ class Runtime {
   TraceContext trace_;
 };
 
+/// What a stream to a peer should suit.
+struct LinkFacts {
+  Micros round_trip{0};     // 0: not known
+  bool compresses = false;  // This node may compress, and the peer reads that.
+};
+
 /// Requests and streams to other nodes.
 class PeerCalls {
  public:
@@ -63,6 +69,7 @@ class PeerCalls {
   }
   virtual bool send_bulk(raft::NodeId member, const net::PeerMessage& message) = 0;
   [[nodiscard]] virtual bool bulk_has_room(raft::NodeId member) const = 0;
+  [[nodiscard]] virtual LinkFacts link_to(NodeNumber /*peer*/) const { return {}; }
   /// Whether the very directory that the cluster record names is connected.
   [[nodiscard]] virtual bool is_connected(const ClusterNode& node) const = 0;
 };
@@ -85,6 +92,8 @@ class Leaders {
   [[nodiscard]] virtual bool left_behind(raft::GroupId group) const = 0;
   /// Returns "partition 3", or nothing if there is no other partition to tell it from.
   [[nodiscard]] virtual std::string name_of(raft::GroupId /*group*/) const { return {}; }
+  /// Says whether the groups have kWideSessionsLevel, or get it ahead of the next command.
+  [[nodiscard]] virtual bool take_wide_sessions() const { return false; }
   /// Makes an error say which partition it is about.
   [[nodiscard]] Error naming(raft::GroupId group, Error error) const {
     if (const std::string name = name_of(group); !name.empty())

@@ -43,6 +43,9 @@ enum class RequestKind : std::uint16_t {
   kBackupCut = 32,     // keeps a group's state at a revision: kv/node/replication/backup_cuts.h
   kLeaseDetails = 33,  // one lease in one partition: kv/node/leases/lease_branches.h
   kRoom = 34,          // RoomRequest -> nothing, or kDiskFull: kv/node/resharding/handover.h
+  // An older node refuses these two, which does no harm.
+  kPing = 40,      // nothing -> nothing, at once: kv/node/peers/round_trips.h
+  kKeepLead = 41,  // a group whose leadership an operator has moved to the receiver -> nothing
 };
 
 struct WriteRequest {

@@ -3,6 +3,7 @@
 #include <vector>
 
 #include "kv/replica/snapshot_streams.h"
+#include "kv/storage/compression.h"
 
 namespace cairn::kv {
 namespace {
@@ -22,7 +23,7 @@ void SnapshotInbox::acknowledge(const Install& install, bool done) {
   net::SnapshotAck ack;
   ack.group = install.group;
   ack.stream = install.stream;
-  ack.next = install.next;
+  ack.next = install.stored;  // so the sender's window bounds what waits for the engine
   ack.done = done;
   peers_.send_bulk(install.from, net::PeerMessage(ack));
 }
@@ -62,13 +63,14 @@ void SnapshotInbox::on_chunk(raft::NodeId from, net::SnapshotChunk chunk) {
     fail(install);
     return;
   }
-  install->bytes += chunk.bytes.size();
-  if (!data_.has_room(chunk.group, chunk.bytes.size())) {
+  const std::uint64_t bytes = std::max<std::uint64_t>(chunk.bytes.size(), chunk.plain_bytes);
+  install->bytes += bytes;
+  if (!data_.has_room(chunk.group, bytes)) {
     outgrown_[chunk.group] = install->bytes;
     fail(install, true);
     return;
   }
-  add(install, std::move(chunk.bytes), chunk.last);
+  add(install, std::move(chunk));
 }
 
 bool SnapshotInbox::begin(raft::NodeId from, const net::SnapshotChunk& chunk) {
@@ -100,14 +102,20 @@ bool SnapshotInbox::begin(raft::NodeId from, const net::SnapshotChunk& chunk) {
   return true;
 }
 
-void SnapshotInbox::add(const std::shared_ptr<Install>& install, std::string bytes, bool last) {
+void SnapshotInbox::add(const std::shared_ptr<Install>& install, net::SnapshotChunk&& chunk) {
   on_apply(
-      [install, bytes = std::move(bytes)](Engine&) {
+      [install, bytes = std::move(chunk.bytes), plain_bytes = chunk.plain_bytes](Engine&) {
         if (*install->error || !install->sink) return;
-        if (const auto added = install->sink->add(bytes); !added) *install->error = added.error();
+        // The sink refuses the empty chunk that stands for a damaged one.
+        const auto added =
+            plain_bytes == 0
+                ? install->sink->add(bytes)
+                : install->sink->add(uncompress_block(bytes, plain_bytes).value_or(""));
+        if (!added) *install->error = added.error();
       },
-      [this, install, last] {
+      [this, install, last = chunk.last] {
         if (!current(install)) return;
+        ++install->stored;
         if (*install->error) {
           fail(install);
         } else if (last) {

@@ -2,23 +2,32 @@
 #include <utility>
 #include <vector>
 
+#include "kv/cluster/placement/member.h"
 #include "kv/replica/snapshot_streams.h"
+#include "kv/storage/compression.h"
 
 namespace cairn::kv {
 namespace {
 
-constexpr std::size_t kSnapshotChunkBytes = 256u << 10;
-constexpr std::uint64_t kWindowChunks = 8;
+constexpr std::uint64_t kSnapshotChunkBytesMin = 4u << 10, kSnapshotChunkBytes = 256u << 10;
+constexpr std::uint64_t kWindowChunksMin = 8, kWindowChunksMax = 64;
 constexpr std::size_t kStreamsMax = 4;
 /// What timers that ring late lose may be caught up.
 constexpr Micros kSlack = std::chrono::milliseconds{10};
 constexpr Micros kOutboxStandstill = std::chrono::seconds{10};
+/// Neither side may take a low rate for a standstill, and begin again for ever.
+constexpr Micros kChunkAtLeastEvery = std::chrono::seconds{5};
+/// A stream that rests looks so often whether the rate has changed.
+constexpr Micros kRestMax = std::chrono::milliseconds{250};
 
 }  // namespace
 
+void SnapshotOutbox::set_rate(std::uint64_t bytes_per_second) {
+  if (std::exchange(bytes_per_second_, bytes_per_second) != bytes_per_second) next_due_ = {};
+}
+
 void SnapshotOutbox::start(raft::GroupId group, raft::NodeId peer, raft::Term term) {
-  for (const auto& [id, stream] : streams_)
-    if (stream->group == group && stream->peer == peer) return;
+  if (find(group, peer) != nullptr) return;
   Replica* replica = replicas_.find(group);
   if (replica == nullptr) return;
   if (streams_.size() >= kStreamsMax || !peers_.bulk_has_room(peer)) {
@@ -56,17 +65,43 @@ void SnapshotOutbox::open(const std::shared_ptr<Stream>& stream) {
       });
 }
 
+/// The least window keeps both engines busy, and the rest is what the link holds at the rate.
+std::uint64_t SnapshotOutbox::window(Micros round_trip) const {
+  constexpr double kRateWithoutLimit = 1e9;
+  const double rate = bytes_per_second_ != 0 ? double(bytes_per_second_) : kRateWithoutLimit;
+  const double chunks =
+      rate * std::chrono::duration<double>(round_trip).count() / kSnapshotChunkBytes;
+  return std::min(kWindowChunksMin + static_cast<std::uint64_t>(chunks), kWindowChunksMax);
+}
+
+SnapshotOutbox::Read SnapshotOutbox::read(SnapshotSource& source, std::size_t bytes,
+                                          bool compresses) {
+  auto chunk = source.next(bytes);
+  if (!chunk) return chunk.error();
+  if (!*chunk) return std::optional<Piece>();
+  std::optional<std::string> packed = compresses ? compress_block(**chunk) : std::nullopt;
+  if (!packed) return std::optional(Piece{std::move(**chunk)});
+  return std::optional(Piece{std::move(*packed), static_cast<std::uint32_t>((*chunk)->size())});
+}
+
 void SnapshotOutbox::advance(const std::shared_ptr<Stream>& stream) {
   if (stream->reading || stream->ended || !stream->source) return;
-  if (stream->next >= stream->acknowledged + kWindowChunks || !peers_.bulk_has_room(stream->peer))
+  const LinkFacts link = peers_.link_to(node_of(stream->peer));
+  if (stream->next >= stream->acknowledged + window(link.round_trip) ||
+      !peers_.bulk_has_room(stream->peer))
     return;
   if (rests(stream)) return;
   stream->reading = true;
-  using Chunk = boost::system::result<std::optional<std::string>>;
-  auto chunk = std::make_shared<Chunk>(std::optional<std::string>{});
+  const std::size_t bytes =
+      bytes_per_second_ == 0
+          ? kSnapshotChunkBytes
+          : std::clamp(bytes_per_second_, kSnapshotChunkBytesMin, kSnapshotChunkBytes);
+  auto chunk = std::make_shared<Read>(std::optional<Piece>());
   runtime_.run(
       Worker::kScrub,
-      [source = stream->source, chunk] { *chunk = source->next(kSnapshotChunkBytes); },
+      [source = stream->source, chunk, bytes, link] {
+        *chunk = read(*source, bytes, link.compresses);
+      },
       [this, stream, chunk] {
         stream->reading = false;
         if (streams_.count(stream->id) != 0) was_read(stream, std::move(*chunk));
@@ -77,26 +112,24 @@ bool SnapshotOutbox::rests(const std::shared_ptr<Stream>& stream) {
   const Micros rest = next_due_ - runtime_.now();
   if (rest <= Micros{0}) return false;
   if (std::exchange(stream->rests, true)) return true;
-  runtime_.after(rest, [this, stream] {
+  runtime_.after(std::min(rest, kRestMax), [this, stream] {
     stream->rests = false;
     if (streams_.count(stream->id) != 0) advance(stream);
   });
   return true;
 }
 
-void SnapshotOutbox::was_read(const std::shared_ptr<Stream>& stream,
-                              boost::system::result<std::optional<std::string>> chunk) {
+void SnapshotOutbox::was_read(const std::shared_ptr<Stream>& stream, Read chunk) {
   if (!chunk) {
     end(stream, false);
     return;
   }
   stream->ended = !chunk->has_value();
-  if (stream->has_held && !send(*stream, stream->ended)) {
+  if (stream->held && !send(*stream, stream->ended)) {
     end(stream, false);
     return;
   }
-  stream->has_held = chunk->has_value();
-  if (chunk->has_value()) stream->held = std::move(**chunk);
+  stream->held = std::move(*chunk);
   advance(stream);
 }
 
@@ -108,11 +141,15 @@ bool SnapshotOutbox::send(Stream& stream, bool last) {
   chunk.meta = stream.source->meta();
   chunk.sequence = stream.next++;
   chunk.last = last;
-  chunk.bytes = std::exchange(stream.held, {});
+  Piece piece = std::move(stream.held).value_or(Piece());
+  chunk.bytes = std::move(piece.bytes);
+  chunk.plain_bytes = piece.plain_bytes;
+  stream.bytes += chunk.bytes.size();
   stream.progress = runtime_.now();
   if (bytes_per_second_ != 0) {
     const Micros worth(chunk.bytes.size() * 1'000'000 / bytes_per_second_);
     next_due_ = std::max(next_due_, runtime_.now() - kSlack) + worth;
+    next_due_ = std::min(next_due_, runtime_.now() + kChunkAtLeastEvery);
   }
   return peers_.send_bulk(stream.peer, net::PeerMessage(std::move(chunk)));
 }
@@ -172,14 +209,21 @@ void SnapshotOutbox::tick() {
   }
 }
 
-std::optional<raft::Index> SnapshotOutbox::pinned(raft::GroupId group) const {
-  std::optional<raft::Index> lowest;
-  for (const auto& [id, stream] : streams_) {
-    if (stream->group != group) continue;
-    const raft::Index index = stream->source ? stream->source->meta().index : stream->floor;
-    if (!lowest || index < *lowest) lowest = index;
-  }
-  return lowest;
+const SnapshotOutbox::Stream* SnapshotOutbox::find(raft::GroupId group, raft::NodeId peer) const {
+  for (const auto& [id, stream] : streams_)
+    if (stream->group == group && stream->peer == peer) return stream.get();
+  return nullptr;
+}
+
+std::optional<raft::Index> SnapshotOutbox::pinned(raft::GroupId group, raft::NodeId peer) const {
+  const Stream* const stream = find(group, peer);
+  if (stream == nullptr) return std::nullopt;
+  return stream->source ? stream->source->meta().index : stream->floor;
+}
+
+std::uint64_t SnapshotOutbox::bytes_sent(raft::GroupId group, raft::NodeId peer) const {
+  const Stream* const stream = find(group, peer);
+  return stream == nullptr ? 0 : stream->bytes;
 }
 
 std::vector<std::pair<raft::GroupId, raft::NodeId>> SnapshotOutbox::under_way() const {

@@ -37,7 +37,8 @@ class SnapshotOutbox {
         replicas_(replicas),
         data_(data),
         bytes_per_second_(bytes_per_second) {}
-  void set_rate(std::uint64_t bytes_per_second) { bytes_per_second_ = bytes_per_second; }
+  /// It applies to the streams under way too.
+  void set_rate(std::uint64_t bytes_per_second);
   void start(raft::GroupId group, raft::NodeId peer, raft::Term term);
   void on_ack(raft::NodeId from, const net::SnapshotAck& ack);
   void peer_down(raft::NodeId peer);
@@ -45,14 +46,22 @@ class SnapshotOutbox {
   void keep_members(raft::GroupId group, const raft::Configuration& config);
   /// Sends on where there is room; gives up streams that stand still.
   void tick();
-  /// Lowest index that a stream under way of this group will leave its follower at.
-  [[nodiscard]] std::optional<raft::Index> pinned(raft::GroupId group) const;
+  /// Returns the lowest index that the stream under way to this member may leave it at.
+  [[nodiscard]] std::optional<raft::Index> pinned(raft::GroupId group, raft::NodeId peer) const;
+  /// Returns how many bytes the stream under way to this member has sent, or 0.
+  [[nodiscard]] std::uint64_t bytes_sent(raft::GroupId group, raft::NodeId peer) const;
   [[nodiscard]] const SnapshotCounters& counters() const { return counters_; }
   /// Groups and who gets them.
   [[nodiscard]] std::vector<std::pair<raft::GroupId, raft::NodeId>> under_way() const;
   void stop() { streams_.clear(); }
 
  private:
+  /// A chunk as it is sent (net::SnapshotChunk).
+  struct Piece {
+    std::string bytes;
+    std::uint32_t plain_bytes = 0;
+  };
+  using Read = boost::system::result<std::optional<Piece>>;
   struct Stream {
     std::uint64_t id = 0;
     raft::GroupId group = 0;
@@ -60,22 +69,25 @@ class SnapshotOutbox {
     raft::Term term = 0;
     raft::Index floor = 0;  // applied as it began: the snapshot will not be older
     std::shared_ptr<SnapshotSource> source;
-    std::string held;  // read, waits to learn whether it is the last
-    bool has_held = false;
-    bool ended = false;  // source has no more
+    std::optional<Piece> held;  // read, waits to learn whether it is the last
+    bool ended = false;         // source has no more
     bool reading = false;
     bool rests = false;      // until its turn comes
     std::uint64_t next = 0;  // sequence to send
     std::uint64_t acknowledged = 0;
+    std::uint64_t bytes = 0;  // that were sent
     Micros progress{0};
   };
   using Streams = std::map<std::uint64_t, std::shared_ptr<Stream>>;
+  [[nodiscard]] const Stream* find(raft::GroupId group, raft::NodeId peer) const;
   void open(const std::shared_ptr<Stream>& stream);
   void advance(const std::shared_ptr<Stream>& stream);
   /// It is too early for the next chunk: the stream goes on when it is time.
   [[nodiscard]] bool rests(const std::shared_ptr<Stream>& stream);
-  void was_read(const std::shared_ptr<Stream>& stream,
-                boost::system::result<std::optional<std::string>> chunk);
+  /// Returns how many chunks may be unacknowledged.
+  [[nodiscard]] std::uint64_t window(Micros round_trip) const;
+  [[nodiscard]] static Read read(SnapshotSource& source, std::size_t bytes, bool compresses);
+  void was_read(const std::shared_ptr<Stream>& stream, Read chunk);
   /// False: not queued, the stream cannot go on.
   [[nodiscard]] bool send(Stream& stream, bool last);
   void end(const std::shared_ptr<Stream>& stream, bool ok);
@@ -124,8 +136,9 @@ class SnapshotInbox {
     std::uint64_t stream = 0;
     raft::Term term = 0;
     raft::SnapshotMeta meta;
-    std::uint64_t next = 0;   // sequence awaited
-    std::uint64_t bytes = 0;  // that have come
+    std::uint64_t next = 0;    // sequence awaited
+    std::uint64_t stored = 0;  // chunks that the engine has taken
+    std::uint64_t bytes = 0;   // that have come
     bool finishing = false;
     Micros progress{0};
     std::shared_ptr<SnapshotSink> sink;                // touched on the apply executor only
@@ -133,7 +146,7 @@ class SnapshotInbox {
   };
   [[nodiscard]] bool may_fit(raft::GroupId group) const;
   bool begin(raft::NodeId from, const net::SnapshotChunk& chunk);
-  void add(const std::shared_ptr<Install>& install, std::string bytes, bool last);
+  void add(const std::shared_ptr<Install>& install, net::SnapshotChunk&& chunk);
   void finish(const std::shared_ptr<Install>& install);
   void flipped(const std::shared_ptr<Install>& install, const EngineGroup& state);
   void fail(const std::shared_ptr<Install>& install, bool no_room = false);

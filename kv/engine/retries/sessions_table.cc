@@ -12,6 +12,7 @@
 #include "kv/command/bytes.h"
 #include "kv/command/footprint.h"
 #include "kv/command/lease_command.h"
+#include "kv/command/wide_sessions.h"
 #include "kv/engine/core/groups.h"
 #include "kv/engine/core/table.h"
 #include "kv/engine/retries/session_copies.h"
@@ -84,8 +85,8 @@ class Sessions final : public Table {
   std::optional<HoldingBound> make_room(std::uint64_t principal, std::uint64_t now_ms,
                                         Changes& changes);
   /// Judges a stamped command and notes the client as active and what it acknowledged.
-  Verdict check(const SessionStamp& stamp, std::uint64_t principal, std::uint64_t now_ms,
-                Changes& changes);
+  Verdict check(const SessionStamp& stamp, std::uint64_t principal, std::uint64_t window,
+                std::uint64_t now_ms, Changes& changes);
   /// Stores the answer of a command that check() called new.
   void record(const SessionStamp& stamp, std::string answer, Changes& changes);
   EngineResult<Answer> stored_answer(const Applying& entry) const;
@@ -201,7 +202,9 @@ EngineResult<Answer> Sessions::apply(Applying& entry) {
 EngineResult<Answer> Sessions::apply_numbered(Applying& entry) {
   const SessionStamp& stamp = entry.command.session;
   const std::uint64_t owner = entry.command.node_session ? 0 : entry.command.principal;
-  switch (check(stamp, owner, entry.now_ms, entry.changes)) {
+  const bool wide = entry.command.node_session && entry.group.record.level >= kWideSessionsLevel;
+  const std::uint64_t window = options_.session_answers_max * (wide ? kWideSessionFactor : 1);
+  switch (check(stamp, owner, window, entry.now_ms, entry.changes)) {
     case Verdict::kNew:
       break;
     case Verdict::kReplay:
@@ -343,7 +346,7 @@ Sessions::Map::iterator Sessions::add(std::uint64_t client, SessionRecord head) 
 }
 
 Sessions::Verdict Sessions::check(const SessionStamp& stamp, std::uint64_t principal,
-                                  std::uint64_t now_ms, Changes& changes) {
+                                  std::uint64_t window, std::uint64_t now_ms, Changes& changes) {
   const auto at = sessions_.find(stamp.client);
   if (at == sessions_.end() || idle(at->second, now_ms)) return Verdict::kUnknown;
   if (at->second.head.principal != principal) return Verdict::kUnknown;
@@ -357,7 +360,7 @@ Sessions::Verdict Sessions::check(const SessionStamp& stamp, std::uint64_t princ
   if (later != session.answers.begin() && std::prev(later)->sequence == stamp.sequence) {
     return Verdict::kReplay;
   }
-  if (stamp.sequence - session.head.acknowledged > options_.session_answers_max) {
+  if (stamp.sequence - session.head.acknowledged > window) {
     return Verdict::kBeyondWindow;
   }
   return Verdict::kNew;

@@ -3,16 +3,22 @@
 #include <chrono>
 #include <utility>
 
+#include "kv/command/plain_form.h"
+
 namespace cairn::kv {
 namespace {
 
 using Handicap = Fitness::Handicap;
+using Preference = Fitness::Preference;
 
 constexpr Micros kHandOverEvery = std::chrono::seconds{1};
 constexpr Micros kSettlesIn = std::chrono::seconds{10};
 constexpr Micros kSlowFor = std::chrono::seconds{5};  // before a slow disk costs the leadership
 constexpr unsigned kLeavingAttemptsMax = 3;
 constexpr raft::Index kTakesOverWithin = 64;  // entries
+/// A node is preferred once it has been ready for so long. A new leader also stays for so long, to
+/// hear whether an operator has chosen it.
+constexpr Micros kPreferenceAfter = std::chrono::seconds{2};
 
 }  // namespace
 
@@ -28,15 +34,71 @@ void LeaderBalance::ask_to_lead() {
     const std::uint32_t partition = lead_next_++;
     const raft::GroupId group = map_.group_of_partition(partition);
     const Replica* here = replicas_.find(group);
-    // A new leader of a giver would begin its copy again.
-    const std::optional<Move>& move = membership_.record().resharding.move;
-    if (here == nullptr || here->leads() || (move && move->from == partition) ||
-        membership_.record().groups[group].voters.front() != membership_.member() ||
+    if (here == nullptr || here->leads() || gives_keys(group) || gossip_.was_moved(*here) ||
+        favourite(group) != membership_.member() ||
         is_fitter(links_.fitness(node_of(here->core().leader())), own_))
       continue;
     asks_to_lead_ = true;
     return admin_.move_leader({partition, runtime_.self()}, ticker_.deadline_of({}),
                               [this](const Result<std::uint64_t>&) { asks_to_lead_ = false; });
+  }
+}
+
+bool LeaderBalance::gives_keys(raft::GroupId group) const {
+  const std::optional<Move>& move = membership_.record().resharding.move;
+  return move && move->giver() == group;
+}
+
+raft::NodeId LeaderBalance::favourite(raft::GroupId group) const {
+  const auto preference_of = [this](raft::NodeId member) {
+    const Fitness fitness = member == membership_.member() ? own_ : links_.fitness(node_of(member));
+    const bool could_lead = links_.answers(node_of(member)) && fitness.handicap == Handicap::kNone;
+    return could_lead ? fitness.preference : Preference::kNone;
+  };
+  return *std::ranges::max_element(membership_.record().groups[group].voters, {}, preference_of);
+}
+
+void LeaderBalance::move(const MoveLeaderRequest& request, Micros deadline,
+                         Callback<std::uint64_t> done) {
+  auto moved = [this, to = request.to, group = map_.group_of_partition(request.partition), deadline,
+                done = std::move(done)](const Result<std::uint64_t>& leader) {
+    if (!leader && leader.error().code != Errc::kUnchanged) return done(leader);
+    if (to == runtime_.self())
+      keep_lead(group);
+    else
+      peers_.request(to, net::Channel::kControl, RequestKind::kKeepLead, to_plain_form(group),
+                     deadline, [](const std::optional<RpcReply>&) {});
+    done(leader);
+  };
+  admin_.move_leader(request, deadline, std::move(moved));
+}
+
+void LeaderBalance::keep_lead(raft::GroupId group) {
+  follow_preference();  // A change that came before this move must not end it.
+  const Replica* const here = replicas_.find(group);
+  if (here != nullptr && here->leads()) gossip_.announce_moved(group, here->core().term());
+}
+
+Preference LeaderBalance::preference() const {
+  const Options& options = runtime_.options();
+  const ClusterNode* const me = membership_.record().node(runtime_.self());
+  if (me == nullptr || !ready_since_ || runtime_.now() - *ready_since_ < kPreferenceAfter)
+    return Preference::kNone;
+  if (options.leader_node == me->id) return Preference::kNode;
+  return !me->zone.empty() && me->zone == options.leader_zone ? Preference::kZone
+                                                              : Preference::kNone;
+}
+
+void LeaderBalance::follow_preference() {
+  const auto has_caught_up = [](const auto& replica) { return replica.second->caught_up(); };
+  if (!ready_since_ && std::ranges::all_of(replicas_, has_caught_up)) ready_since_ = runtime_.now();
+  const std::pair preferred{runtime_.options().leader_node, runtime_.options().leader_zone};
+  const bool changed = std::exchange(preferred_, preferred) != preferred;
+  for (const auto& [group, replica] : replicas_) {
+    if (!replica->leads())
+      followed_at_[group] = runtime_.now();
+    else if (changed)
+      gossip_.announce_moved(group, 0);
   }
 }
 
@@ -72,6 +134,7 @@ void LeaderBalance::drain(bool on) {
                  "or until it restarts");
     handed_over_.clear();
     own_.handicap = std::max(own_.handicap, Handicap::kDraining);
+    is_unfit_ = true;
     hand_leaders_over();
   } else {
     runtime_.log(LogLine::Level::kInfo, "drains no more: it asks for its partitions soon");
@@ -92,22 +155,40 @@ void LeaderBalance::give_way_to_fitter(const Fitness& own) {
   });
   if (!outdone) as_fit_as_all_at_ = runtime_.now();
   const bool is_slow = runtime_.now() - as_fit_as_all_at_ >= kSlowFor;
-  if (outdone && (own.handicap != Handicap::kNone || is_slow)) hand_leaders_over();
+  is_unfit_ = outdone && (own.handicap != Handicap::kNone || is_slow);
+  follow_preference();
+  const bool another_is_preferred = std::ranges::any_of(links_.all(), [this](const auto& peer) {
+    return peer.second.fitness.preference > own_.preference;
+  });
+  if (is_unfit_ || another_is_preferred) hand_leaders_over();
 }
 
-std::vector<raft::NodeId> LeaderBalance::successors(const raft::Status& status) const {
-  std::vector<raft::NodeId> best;
-  Handicap least = own_.handicap;
+bool LeaderBalance::goes_before(const Fitness& other, const Replica& led) const {
+  if (is_unfit_) return is_fitter(other, own_);
+  if (is_fitter(own_, other) || gossip_.was_moved(led) || gives_keys(led.group())) return false;
+  const auto followed = followed_at_.find(led.group());
+  return other.preference > own_.preference &&
+         (followed == followed_at_.end() || runtime_.now() - followed->second >= kPreferenceAfter);
+}
+
+std::vector<raft::NodeId> LeaderBalance::successors(const Replica& led,
+                                                    const raft::Status& status) const {
+  // On a long link many entries are always under way.
+  const auto is_up_to_date = [&](const raft::PeerStatus& peer) {
+    return peer.match + kTakesOverWithin >= status.last ||
+           (peer.state == raft::PeerStatus::State::kReplicate && peer.next > status.last &&
+            led.behind_since(peer.match) < runtime_.options().election_timeout);
+  };
+  std::map<std::pair<Handicap, int>, std::vector<raft::NodeId>> by_rank;
   for (const raft::PeerStatus& peer : status.peers) {
     const Fitness fitness = links_.fitness(node_of(peer.id));
-    if (peer.id == membership_.member() || peer.learner || !links_.answers(node_of(peer.id)) ||
-        peer.match + kTakesOverWithin < status.last || !is_fitter(fitness, own_) ||
-        fitness.handicap > least)
-      continue;
-    if (std::exchange(least, fitness.handicap) != fitness.handicap) best.clear();
-    best.push_back(peer.id);
+    // A voter that is to leave the group would only hand it on.
+    const bool stays = is_unfit_ || membership_.record().wants(led.group(), peer.id);
+    if (!peer.learner && stays && links_.answers(node_of(peer.id)) && is_up_to_date(peer) &&
+        goes_before(fitness, led))
+      by_rank[{fitness.handicap, -static_cast<int>(fitness.preference)}].push_back(peer.id);
   }
-  return best;
+  return by_rank.empty() ? std::vector<raft::NodeId>() : by_rank.begin()->second;
 }
 
 void LeaderBalance::hand_leaders_over() {
@@ -115,16 +196,18 @@ void LeaderBalance::hand_leaders_over() {
     if (!r->leads()) continue;
     const raft::Status status = r->core().status();
     Micros& last = handed_over_[group];
-    if (status.transferee != raft::kNobody ||
-        (last != Micros{0} && runtime_.now() - last < kHandOverEvery))
+    // An attempt that fails holds writes up, which a mere preference is seldom worth.
+    const Micros pause = is_unfit_ ? kHandOverEvery : kSettlesIn;
+    if (status.transferee != raft::kNobody || (last != Micros{0} && runtime_.now() - last < pause))
       continue;
-    const std::vector<raft::NodeId> ready = successors(status);
+    const std::vector<raft::NodeId> ready = successors(*r, status);
     if (ready.empty()) continue;
     // A node of an older version does not say that it drains or lacks room, and hands the group
-    // back. So only a draining node's first choice is spread evenly, and all others are drawn.
-    const std::uint64_t choice = draining_ && last == Micros{0} ? group : runtime_.random();
+    // back. So of an unfit node's choices only a draining one's first is spread evenly.
+    const bool spreads = !is_unfit_ || (draining_ && last == Micros{0});
+    const std::uint64_t choice = spreads ? group : runtime_.random();
     last = runtime_.now();
-    if (!draining_)
+    if (is_unfit_ && !draining_)
       runtime_.log(LogLine::Level::kWarning,
                    own_.handicap == Handicap::kNone
                        ? "hands its partitions over, because other nodes' disks sync much faster"

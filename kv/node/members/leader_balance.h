@@ -1,17 +1,21 @@
-// Decides which groups this node should lead. Fitness comes first: a leader gives way to a fitter
-// voter, and a node asks for no group whose leader is fitter. Among equals an operator's move
-// holds, and otherwise the ring decides.
+// Decides which groups this node should lead. Draining and fitness come first: a leader gives way
+// to a fitter voter, and a node asks for no group whose leader is fitter. Among equals an
+// operator's move holds, then the preferred node or zone leads, and otherwise the ring decides.
 #pragma once
 
 #include <algorithm>
 #include <cstdint>
 #include <map>
+#include <optional>
+#include <string>
+#include <utility>
 #include <vector>
 
 #include "kv/cluster/membership.h"
 #include "kv/cluster/placement/cluster_record.h"
 #include "kv/cluster/placement/partition_map.h"
 #include "kv/node/members/admin_calls.h"
+#include "kv/node/peers/leader_gossip.h"
 #include "kv/node/peers/peer_links.h"
 #include "kv/node/peers/replica_set.h"
 #include "kv/node/replication/raft_driver.h"
@@ -30,19 +34,26 @@ class LeaderBalance {
  public:
   LeaderBalance(NodeRuntime& runtime, Ticker& ticker, const Membership& membership,
                 const PartitionMap& map, const ReplicaSet& replicas, const PeerLinks& links,
-                RaftDriver& driver, AdminCalls& admin)
+                PeerCalls& peers, LeaderGossip& gossip, RaftDriver& driver, AdminCalls& admin)
       : runtime_(runtime),
         ticker_(ticker),
         membership_(membership),
         map_(map),
         replicas_(replicas),
         links_(links),
+        peers_(peers),
+        gossip_(gossip),
         driver_(driver),
         admin_(admin) {}
 
   /// Asks for this node's partitions once it has caught up and the record has stood for a while. It
-  /// asks for each only once, so what an operator moves afterwards stays where it is.
+  /// asks for each only once.
   void ask_to_lead();
+  /// Carries out an operator's move, and tells the new leader to keep the partition.
+  void move(const MoveLeaderRequest& request, Micros deadline, Callback<std::uint64_t> done);
+  /// Neither the preference nor the ring takes the group away, for as long as this leadership lasts
+  /// and the preference is not changed.
+  void keep_lead(raft::GroupId group);
   /// Lets a voter that stays lead a group which this node is to leave. Returns true while that is
   /// under way. After a few attempts it gives up, and this node changes the members itself: the
   /// others may hand the leadership back every time, because they drain or lack room.
@@ -51,15 +62,25 @@ class LeaderBalance {
 
   void drain(bool on);
   [[nodiscard]] bool draining() const { return draining_; }
-  /// Takes this node's present fitness, and spreads the groups led here over the fitter voters that
-  /// are up to date. It runs a few times a second.
+  /// Returns what the settings say of this node, once it has been ready for a moment.
+  [[nodiscard]] Fitness::Preference preference() const;
+  /// Takes this node's present fitness, and spreads the groups led here over the voters that go
+  /// before it and are up to date. It runs a few times a second.
   void give_way_to_fitter(const Fitness& own);
 
  private:
   void ask_anew();
+  void follow_preference();
   void hand_leaders_over();
-  /// Returns the voters that could take over now: those with the least handicap among the fitter.
-  [[nodiscard]] std::vector<raft::NodeId> successors(const raft::Status& status) const;
+  /// Returns the first of the most preferred voters, in the order of the ring.
+  [[nodiscard]] raft::NodeId favourite(raft::GroupId group) const;
+  /// A new leader of a giver would begin its copy again.
+  [[nodiscard]] bool gives_keys(raft::GroupId group) const;
+  /// Says whether a voter should lead the group instead of this node.
+  [[nodiscard]] bool goes_before(const Fitness& other, const Replica& led) const;
+  /// Returns the best of those voters that could take over now.
+  [[nodiscard]] std::vector<raft::NodeId> successors(const Replica& led,
+                                                     const raft::Status& status) const;
 
   NodeRuntime& runtime_;
   Ticker& ticker_;
@@ -67,13 +88,19 @@ class LeaderBalance {
   const PartitionMap& map_;
   const ReplicaSet& replicas_;
   const PeerLinks& links_;
+  PeerCalls& peers_;
+  LeaderGossip& gossip_;
   RaftDriver& driver_;
   AdminCalls& admin_;
 
   bool draining_ = false;
   Fitness own_;
-  Micros as_fit_as_all_at_{0};                   // when no peer was last found to be fitter
-  std::map<raft::GroupId, Micros> handed_over_;  // the time of the last attempt
+  bool is_unfit_ = false;                            // It has to give way to fitter nodes.
+  std::optional<Micros> ready_since_;                // when all its replicas had first caught up
+  std::pair<std::uint64_t, std::string> preferred_;  // the node and the zone, as last seen
+  std::map<raft::GroupId, Micros> followed_at_;      // when this node last did not lead the group
+  Micros as_fit_as_all_at_{0};                       // when no peer was last found to be fitter
+  std::map<raft::GroupId, Micros> handed_over_;      // the time of the last attempt
   /// The attempts of hand_over_first() under the record of `leaving_epoch_`.
   std::map<raft::GroupId, unsigned> leaving_attempts_;
   std::uint64_t leaving_epoch_ = 0;

@@ -44,7 +44,7 @@ Fitness::Handicap handicap_of(const MemberParts& parts) {
 
 /// A leader without room refuses writes, so none would stall and make it step down.
 void compare_fitness(MemberParts& parts) {
-  const Fitness own{handicap_of(parts), parts.storage.fastest_sync()};
+  const Fitness own{handicap_of(parts), parts.storage.fastest_sync(), parts.balance.preference()};
   parts.gossip.announce(own);
   if (parts.life.works()) parts.balance.give_way_to_fitter(own);
 }

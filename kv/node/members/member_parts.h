@@ -29,7 +29,8 @@ struct MemberParts : ServeParts {
                              gossip, replica_manager, records, transfers};
   AdminCalls admin{runtime,  life,   membership, routes.map(), replicas,
                    requests, router, levels,     admin_service};
-  LeaderBalance balance{runtime, ticker, membership, routes.map(), replicas, links, driver, admin};
+  LeaderBalance balance{runtime, ticker,   membership, routes.map(), replicas,
+                        links,   requests, gossip,     driver,       admin};
   Reconciler reconciler{membership, gossip, replica_manager, records, balance};
   Joining joining{life, runtime, membership, refusals, directory, links};
   PeerAdmission admission{life,  runtime, membership, refusals, directory, storage,

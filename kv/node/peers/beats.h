@@ -14,8 +14,31 @@ class Beats {
  public:
   using Micros = std::chrono::microseconds;
 
-  void heard(std::uint64_t node, Micros now) { heard_[node] = {now}; }
+  void heard(std::uint64_t node, Micros now) {
+    Heard& last = heard_[node];
+    last.at = now;
+    last.reported = false;
+  }
   void lost(std::uint64_t node) { heard_.erase(node); }
+
+  /// Notes a batch of Raft messages that its sender has stamped with `wall_ms`.
+  void stamped(std::uint64_t node, std::uint64_t wall_ms, Micros now, Micros heartbeat) {
+    Heard& last = heard_[node];
+    const auto step_ms = static_cast<std::uint64_t>(heartbeat.count()) * 4 / 5'000;
+    if (wall_ms >= last.stamp_ms && wall_ms - last.stamp_ms < step_ms) return;
+    last.stamp_ms = wall_ms;
+    last.stamp_came = now;
+  }
+
+  /// Says whether what arrives from a node falls behind its clock, so that its next heartbeats are
+  /// stuck. While it keeps up, a group's silence is real. It says so twice a heartbeat at most.
+  [[nodiscard]] bool is_held_up(std::uint64_t node, Micros now, Micros heartbeat) {
+    Heard& last = heard_[node];
+    if (now - last.stamp_came < heartbeat * 3 / 2 || now - last.held_up_at < heartbeat / 2)
+      return false;
+    last.held_up_at = now;
+    return true;
+  }
 
   /// Who was heard once, but not for `patience`; said once, until heard again.
   [[nodiscard]] std::vector<std::uint64_t> gone_silent(Micros now, Micros patience) {
@@ -35,7 +58,10 @@ class Beats {
  private:
   struct Heard {
     Micros at{0};
-    bool reported = false;  // by gone_silent()
+    bool reported = false;       // by gone_silent()
+    std::uint64_t stamp_ms = 0;  // It moves in steps of about a heartbeat.
+    Micros stamp_came{0};
+    Micros held_up_at{0};
   };
   std::map<std::uint64_t, Heard> heard_;
 };

@@ -9,10 +9,15 @@ namespace cairn::kv {
 struct Fitness {
   /// From the least to the worst. Gossip carries these numbers, and an older version sends 0.
   enum class Handicap : std::uint8_t { kNone, kDiskNearlyFull, kDraining, kCannotWrite };
+  /// Whether the settings name it as the leader, by its zone or by its id. Gossip carries these
+  /// too.
+  enum class Preference : std::uint8_t { kNone, kZone, kNode };
 
   Handicap handicap = Handicap::kNone;
   /// The shortest of the log's recent syncs, which a passing stall does not raise. 0: not known.
   std::chrono::microseconds fastest_sync{0};
+  /// It counts only between nodes of which neither is fitter.
+  Preference preference = Preference::kNone;
 };
 
 /// Says whether `one` should lead instead of `other`. Disks of about the same speed are equal, so

@@ -23,14 +23,15 @@ void LeaderGossip::send() {
   word.zone = runtime_.options().zone;
   word.record_epoch = membership_.record().epoch;
   word.handicap = static_cast<std::uint8_t>(fitness_.handicap);
+  word.preference = static_cast<std::uint8_t>(fitness_.preference);
   word.fastest_sync_us =
       static_cast<std::uint32_t>(std::min(fitness_.fastest_sync, kSyncToldMax).count());
   for (const auto& [group, r] : replicas_) {
     if (!r->leads()) continue;
     const Reached& reached = reached_[group];
     const bool mine = reached.term == r->core().term();
-    word.leads.push_back(
-        {group, r->core().term(), mine ? reached.epoch : 0, mine ? reached.bytes : 0});
+    word.leads.push_back({group, r->core().term(), mine ? reached.epoch : 0,
+                          mine ? reached.bytes : 0, was_moved(*r)});
   }
   links_.send_to_all(net::PeerMessage(std::move(word)));
 }
@@ -41,7 +42,11 @@ void LeaderGossip::heard(NodeNumber from, const net::Gossip& word) {
     routes_.leads(lead.group, lead.term, from);
     forwarder_.leader_known(lead.group);
     Reached& reached = reached_[lead.group];
-    if (lead.term >= reached.term) reached = {lead.reached, lead.term, lead.bytes};
+    if (lead.term >= reached.term) {
+      reached = {lead.reached, lead.term, lead.bytes};
+      raft::Term& moved_in = moved_in_[lead.group];
+      if (lead.term >= moved_in) moved_in = lead.moved ? lead.term : 0;
+    }
     if (lead.group != kMetadataGroup) continue;
     metadata_voice_epoch_ = word.record_epoch;
     metadata_voice_at_ = runtime_.now();

@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <vector>
 
 #include "kv/cluster/membership.h"
@@ -41,10 +42,22 @@ class LeaderGossip {
   void heard(NodeNumber from, const net::Gossip& word);
   /// Sets what is said of this node's own fitness.
   void announce(const Fitness& fitness) {
-    due_ = due_ || fitness.handicap != fitness_.handicap;
+    due_ =
+        due_ || fitness.handicap != fitness_.handicap || fitness.preference != fitness_.preference;
     fitness_ = fitness;
   }
   void on_raft_event(const Replica& replica, const raft::Event& event);
+
+  /// Notes that an operator has moved the group's leadership of this term here. 0 takes that back.
+  void announce_moved(raft::GroupId group, raft::Term term) {
+    moved_in_[group] = term;
+    due_ = true;
+  }
+  /// Says whether the replica's present leader is an operator's choice.
+  [[nodiscard]] bool was_moved(const Replica& replica) const {
+    const auto moved = moved_in_.find(replica.group());
+    return moved != moved_in_.end() && moved->second == replica.core().term();
+  }
 
   /// Notes the progress of a group that this node leads.
   void announce(raft::GroupId group, const Reached& reached) {
@@ -66,6 +79,7 @@ class LeaderGossip {
   Forwarder& forwarder_;
 
   std::vector<Reached> reached_;  // by group
+  std::map<raft::GroupId, raft::Term> moved_in_;
   Fitness fitness_;
   bool due_ = false;
   std::uint64_t metadata_voice_epoch_ = 0;

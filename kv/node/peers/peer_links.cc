@@ -6,12 +6,14 @@
 #include <cstring>
 #include <utility>
 
+#include "kv/command/feature_level.h"
 #include "kv/replica/seams.h"
 #include "net/tls_failures.h"
 
 namespace cairn::kv {
 namespace {
 
+constexpr FeatureLevel kCompressedChunksLevel = kSixthLevel;
 constexpr std::size_t kBulkRoomBytes = 4u << 20;
 /// A removed node stays connected for so long, to learn of its removal and drop its replicas.
 constexpr Micros kGracePeriod = std::chrono::seconds{5};
@@ -92,6 +94,8 @@ void PeerLinks::connected(NodeNumber peer, const net::Hello& hello) {
   facts.zone = hello.zone;
   facts.refused = false;
   facts.incarnation = hello.incarnation;
+  facts.level = hello.feature_level;
+  facts.fitness.preference = Fitness::Preference::kNone;  // It may have restarted.
   facts.founded = hello.founding.cluster_id != 0;
   facts.heard_at = facts.founded ? std::optional(runtime_.now()) : std::nullopt;
 }
@@ -103,8 +107,9 @@ void PeerLinks::heard(NodeNumber peer, const net::Gossip& word) {
   facts.etcd = word.etcd;
   facts.zone = word.zone;
   const auto handicap = static_cast<Fitness::Handicap>(word.handicap);
-  facts.fitness = {std::min(handicap, Fitness::Handicap::kCannotWrite),
-                   Micros{word.fastest_sync_us}};
+  facts.fitness = {
+      std::min(handicap, Fitness::Handicap::kCannotWrite), Micros{word.fastest_sync_us},
+      std::min(static_cast<Fitness::Preference>(word.preference), Fitness::Preference::kNode)};
   if (word.record_epoch != 0) facts.heard_at = runtime_.now();
 }
 
@@ -123,6 +128,18 @@ bool PeerLinks::answers(NodeNumber node) const {
 Fitness PeerLinks::fitness(NodeNumber peer) const {
   const auto facts = facts_.find(peer);
   return facts == facts_.end() ? Fitness() : facts->second.fitness;
+}
+
+LinkFacts PeerLinks::link_to(NodeNumber peer) const {
+  const auto facts = facts_.find(peer);
+  if (facts == facts_.end()) return {};
+  const bool may_compress = runtime_.seams().may_compress && runtime_.options().compress;
+  return {facts->second.round_trip, may_compress && facts->second.level >= kCompressedChunksLevel};
+}
+
+void PeerLinks::set_round_trip(NodeNumber peer, Micros round_trip) {
+  if (const auto facts = facts_.find(peer); facts != facts_.end())
+    facts->second.round_trip = round_trip;
 }
 
 bool PeerLinks::set_refused(NodeNumber peer, bool refused) {
@@ -149,6 +166,7 @@ std::vector<PeerStatus> PeerLinks::statuses() const {
   for (const auto& [node, facts] : facts_) {
     if (departed_.count(node) != 0) continue;
     PeerStatus peer{node, facts.address, answers(node), {}};
+    if (peer.up) peer.round_trip = facts.round_trip;
     if (!peer.up && up(node))
       peer.trouble = "it is connected, but silent: it is frozen, or the network drops its packets";
     else if (!peer.up && facts.too_old)

@@ -28,6 +28,8 @@ struct PeerFacts {
   Fitness fitness{};
   /// When it last sent anything. It is empty for a node that is joining, which has nothing to say.
   std::optional<Micros> heard_at{};
+  std::uint32_t level = 0;  // the feature level that its last hello offered
+  Micros round_trip{0};     // 0: not known
 };
 
 class PeerLinks {
@@ -63,6 +65,7 @@ class PeerLinks {
   bool set_refused(NodeNumber peer, bool refused);
   /// Notes whether a known peer is refused for its feature level.
   void set_too_old(NodeNumber peer, bool too_old);
+  void set_round_trip(NodeNumber peer, Micros round_trip);
 
   [[nodiscard]] const std::map<NodeNumber, PeerFacts>& all() const { return facts_; }
   [[nodiscard]] bool up(NodeNumber peer) const {
@@ -74,6 +77,7 @@ class PeerLinks {
   /// all packets leave their connections open.
   [[nodiscard]] bool answers(NodeNumber node) const;
   [[nodiscard]] Fitness fitness(NodeNumber peer) const;
+  [[nodiscard]] LinkFacts link_to(NodeNumber peer) const;
   /// Whether the very directory that the cluster record names is connected.
   [[nodiscard]] bool is_connected(const ClusterNode& node) const;
   [[nodiscard]] std::vector<PeerStatus> statuses() const;

@@ -65,6 +65,10 @@ void add_peer_metrics(const PeerParts& parts, Samples& out) {
   for (const PeerStatus& peer : parts.links.statuses())
     out.gauge("cairn_peer_up", "1 while the peer is connected and not silent", peer.up,
               label("peer", peer.node));
+  for (const PeerStatus& peer : parts.links.statuses())
+    if (peer.round_trip.count() != 0)
+      out.gauge("cairn_peer_round_trip_seconds", "the shortest round trip of the last half minute",
+                std::chrono::duration<double>(peer.round_trip).count(), label("peer", peer.node));
   const net::PeerMetrics peers = parts.links.metrics();
   out.counter("cairn_peer_frames_sent_total", "frames sent to peers", peers.frames_sent);
   out.counter("cairn_peer_frames_received_total", "frames received from peers",
@@ -85,6 +89,11 @@ void tick_raft(PeerParts& parts) {
   if (parts.storage.has_engine()) parts.storage.apply().kick(true);
 }
 
+void space_candidates(PeerParts& parts) {
+  const auto ticks = static_cast<int>(parts.round_trips.to_farthest() / Ticks::kLength);
+  for (const auto& [group, replica] : parts.replicas) replica->set_round_trip(ticks);
+}
+
 }  // namespace
 
 PeerParts::PeerParts(const NodeSeams& seams, Options options)
@@ -95,6 +104,8 @@ PeerParts::PeerParts(const NodeSeams& seams, Options options)
       .add<TickPhase::kDeadlines, StopPhase::kReads>(reads)
       .add<TickPhase::kDeadlines, StopPhase::kPeerRequests>(requests)
       .add<StopPhase::kStreams>(map_waits)
+      .add<TickPhase::kUpkeep>(round_trips)
+      .on(TickPhase::kUpkeep, [this] { space_candidates(*this); })
       .add(clocks, beats, refusals, links, levels, router, gossip)
       .on(TickPhase::kRaft, [this] { tick_raft(*this); })
       .wake_for(TickPhase::kRaft, [this] { return storage.apply().gathers(); })

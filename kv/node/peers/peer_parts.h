@@ -11,6 +11,7 @@
 #include "kv/node/peers/peer_requests.h"
 #include "kv/node/peers/refusals.h"
 #include "kv/node/peers/replica_set.h"
+#include "kv/node/peers/round_trips.h"
 #include "kv/node/peers/router.h"
 #include "kv/replica/forwarder.h"
 #include "kv/replica/map_waits.h"
@@ -28,6 +29,7 @@ struct PeerParts : DiskParts {
   Refusals refusals;
   PeerLinks links{runtime, membership};
   PeerRequests requests{runtime, ticker, links, beats};
+  RoundTrips round_trips{runtime, membership, links, requests};
   FeatureLevels levels = FeatureLevels(
       runtime.self(), runtime.options().feature_level, membership.record(),
       std::bind_front(&PeerLinks::is_connected, &links), *runtime.seams().clock, runtime.lines());

@@ -36,6 +36,7 @@ class PeerRequests final : public PeerCalls {
     return links_.send_bulk(member, message);
   }
   bool bulk_has_room(raft::NodeId member) const override { return links_.bulk_has_room(member); }
+  LinkFacts link_to(NodeNumber peer) const override { return links_.link_to(peer); }
   bool is_connected(const ClusterNode& node) const override { return links_.is_connected(node); }
 
   /// Has `heard` told of the auth revision in a reply, before the reply itself is given.

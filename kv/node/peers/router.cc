@@ -8,6 +8,7 @@
 
 #include "cairn/kv/error.h"
 #include "kv/command/command.h"
+#include "kv/command/wide_sessions.h"
 #include "kv/replica/replica.h"
 #include "kv/replica/rpc.h"
 #include "net/wire.h"
@@ -45,6 +46,11 @@ std::string Router::name_of(raft::GroupId group) const {
   const PartitionMap& map = routes_.map();
   const bool one_of_several = map.size() > 1 && map.partition_of_group(group) != kNoPartition;
   return one_of_several ? map.group_name(group) : std::string();
+}
+
+/// A node without replicas sees no level in force.
+bool Router::take_wide_sessions() const {
+  return levels_.reached() >= kWideSessionsLevel || levels_.agreed() >= kWideSessionsLevel;
 }
 
 bool Router::send_write(NodeNumber to, raft::GroupId group, const std::string& command,

@@ -29,6 +29,7 @@ class Router final : public Leaders {
   void redirected(raft::GroupId group, NodeNumber node, NodeNumber leader) override;
   bool left_behind(raft::GroupId group) const override;
   [[nodiscard]] std::string name_of(raft::GroupId group) const override;
+  [[nodiscard]] bool take_wide_sessions() const override;
   bool send_write(NodeNumber to, raft::GroupId group, const std::string& command, Micros deadline,
                   Written done) override;
 

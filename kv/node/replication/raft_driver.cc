@@ -1,5 +1,6 @@
 #include "kv/node/replication/raft_driver.h"
 
+#include <algorithm>
 #include <iterator>
 #include <memory>
 #include <string>
@@ -24,8 +25,9 @@ std::vector<raft::Entry> raft_entries(std::vector<wal::LogEntry> stored) {
 void RaftDriver::process_ready() {
   if (life_.ended()) return;
   pump_scheduled_ = true;  // what becomes dirty meanwhile is a further pass, not a further task
-  for (const raft::GroupId group : proposal_batcher_.begin_turn())
-    if (Replica* const stayed = replicas_.find(group)) mark_dirty(*stayed);
+  const Micros interval = round_interval(round_trips_.to_quorum(), storage_.fastest_sync());
+  const bool paced = interval.count() != 0;
+  release_writes(interval);
   std::vector<PersistUnderWay> persists;
   for (int pass = 0; pass < kPassesMax && !dirty_.empty(); ++pass) {
     for (Replica* replica : std::exchange(dirty_, {})) {
@@ -36,14 +38,43 @@ void RaftDriver::process_ready() {
   pump_scheduled_ = false;
   if (!dirty_.empty()) schedule_ready();
   if (proposal_batcher_.looks_again()) await_writers();
+  if (paced && proposal_batcher_.holds_back()) await_next_round(interval);
   std::move(persists.begin(), persists.end(), std::back_inserter(written_));
-  if (log_batcher_.complete(written_.size()))
+  // Leaders whose batches leave by the clock are not in step, so none is waited for.
+  if (paced || log_batcher_.complete(written_.size()))
     commit_written();
   else if (log_batcher_.begins_to_wait())
     await_peers();
   links_.flush();
   if (storage_.has_engine()) storage_.apply().kick(std::exchange(apply_hurried_, false));
   ticker_.reconsider();
+}
+
+void RaftDriver::release_writes(Micros interval) {
+  const bool paced = interval.count() != 0 && proposal_batcher_.gathers();
+  const bool due = paced && write_pace_.is_due(runtime_.now(), interval);
+  for (const raft::GroupId group : proposal_batcher_.begin_turn(due))
+    if (Replica* const stayed = replicas_.find(group)) mark_dirty(*stayed);
+  if (paced && proposal_batcher_.open()) write_pace_.left(runtime_.now());
+}
+
+void RaftDriver::await_next_round(Micros interval) {
+  if (const auto delay = write_pace_.timer(runtime_.now(), interval))
+    runtime_.set_timer(*delay, [this] { process_ready(); });
+}
+
+/// A follower's question goes to the leader, which then asks a quorum.
+Micros RaftDriver::read_interval(const Replica& replica) const {
+  Micros trip = round_trips_.to_quorum();
+  if (!replica.leads())
+    trip = std::max(trip, links_.link_to(node_of(replica.core().leader())).round_trip);
+  return round_interval(trip, Micros{0});
+}
+
+void RaftDriver::mark_dirty_after(Replica& replica, Micros delay) {
+  runtime_.after(delay, [this, group = replica.group()] {
+    if (Replica* const still = replicas_.find(group)) mark_dirty(*still);
+  });
 }
 
 void RaftDriver::schedule_ready() {

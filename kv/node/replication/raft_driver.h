@@ -13,6 +13,7 @@
 #include "kv/node/peers/leader_gossip.h"
 #include "kv/node/peers/peer_links.h"
 #include "kv/node/peers/replica_set.h"
+#include "kv/node/peers/round_trips.h"
 #include "kv/node/replication/lease_time.h"
 #include "kv/node/replication/log_write_batcher.h"
 #include "kv/node/runtime/node_runtime.h"
@@ -31,7 +32,7 @@ class RaftDriver final : public ReplicaHost {
  public:
   RaftDriver(const Lifecycle& life, NodeRuntime& runtime, Ticker& ticker, const PeerClocks& clocks,
              NodeStorage& storage, const ReplicaSet& replicas, PeerLinks& links,
-             SnapshotOutbox& outbox, LeaderGossip& gossip)
+             const RoundTrips& round_trips, SnapshotOutbox& outbox, LeaderGossip& gossip)
       : life_(life),
         runtime_(runtime),
         ticker_(ticker),
@@ -39,6 +40,7 @@ class RaftDriver final : public ReplicaHost {
         storage_(storage),
         replicas_(replicas),
         links_(links),
+        round_trips_(round_trips),
         outbox_(outbox),
         gossip_(gossip) {}
   void set_groups(std::size_t count) { is_dirty_.resize(count); }
@@ -77,6 +79,8 @@ class RaftDriver final : public ReplicaHost {
   void apply(raft::GroupId group, std::vector<raft::Entry> entries) override;
   void hurry_apply() override { apply_hurried_ = true; }
   ProposalBatcher& proposal_batcher() override { return proposal_batcher_; }
+  Micros read_interval(const Replica& replica) const override;
+  void mark_dirty_after(Replica& replica, Micros delay) override;
   void read_log(Replica& replica, const raft::LogRead& read) override;
   void send_snapshot(raft::GroupId group, raft::NodeId peer, raft::Term term) override;
   void on_raft_event(Replica& replica, const raft::Event& event) override;
@@ -92,6 +96,9 @@ class RaftDriver final : public ReplicaHost {
   RevisionClock* shared_revisions() override { return &shared_revisions_; }
   std::uint64_t bounded_wall_ms(const std::vector<raft::NodeId>& voters) const override;
 
+  /// Decides whether the gathered writes leave in this turn. `interval` is their round_interval().
+  void release_writes(Micros interval);
+  void await_next_round(Micros interval);
   /// Waits a moment for the next writes of the clients that were just answered. It uses a timer,
   /// because a busy loop would take the processor from them.
   void await_writers();
@@ -106,6 +113,7 @@ class RaftDriver final : public ReplicaHost {
   NodeStorage& storage_;
   const ReplicaSet& replicas_;
   PeerLinks& links_;
+  const RoundTrips& round_trips_;
   SnapshotOutbox& outbox_;
   LeaderGossip& gossip_;
 
@@ -113,6 +121,7 @@ class RaftDriver final : public ReplicaHost {
   LeaseTime lease_time_;
   RevisionClock shared_revisions_;
   ProposalBatcher proposal_batcher_;
+  RoundPace write_pace_;
   LogWriteBatcher log_batcher_;
   std::vector<Replica*> dirty_;           // those with work for the next turn
   std::vector<char> is_dirty_;            // by group

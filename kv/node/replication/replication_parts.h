@@ -27,7 +27,8 @@ struct ReplicationParts : PeerParts {
   Damage damage =
       Damage(runtime, requests, replicas, storage, life, membership, states, runtime.seams(),
              runtime.options(), std::bind_front(&NodeDirectory::change_identity, &directory));
-  RaftDriver driver{life, runtime, ticker, clocks, storage, replicas, links, outbox, gossip};
+  RaftDriver driver{life,     runtime, ticker,      clocks, storage,
+                    replicas, links,   round_trips, outbox, gossip};
   Upkeep upkeep{life, runtime, membership, disk, storage, disk_monitor, replicas, outbox};
   Compaction compaction{upkeep.compaction_needs()};
 

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <cstdint>
 #include <functional>
-#include <limits>
 #include <memory>
 #include <optional>
 #include <string>
@@ -19,8 +18,11 @@ constexpr std::uint64_t kEntriesKeptWhenLow = 100;
 constexpr std::uint64_t kCompactionStepBytes = 32u << 20;
 /// With the two that a log always keeps, these are the segments that one flush lets go.
 constexpr unsigned kExtraSpares = 2;
-/// A slow follower may pin so many times `log_bytes_kept`.
+/// Any follower that is heard may pin so many times `log_bytes_kept`.
 constexpr std::uint64_t kPinnedLogFactor = 4;
+/// The log's index takes this much memory for each entry.
+constexpr std::uint64_t kIndexBytesPerEntry = 24;
+constexpr Micros kStragglesAfter = std::chrono::seconds{5};
 /// At most so much of the log is applied again after a crash.
 constexpr std::uint64_t kUnflushedBytesMax = 128ull << 20;
 /// A node without a network has no follower to keep a log for. It keeps a short one all the same,
@@ -31,13 +33,13 @@ FlushTurns::Amount most_unflushed(const Options& options) {
   return {write_buffer_bytes(options) * 3 / 4, kUnflushedBytesMax, options.unflushed_entries_max};
 }
 
-/// Returns the lowest index held by an active follower that can still be served from the log.
-raft::Index needed_by_heard(const raft::Status& leader) {
-  raft::Index needed = std::numeric_limits<raft::Index>::max();
-  for (const raft::PeerStatus& peer : leader.peers) {
-    if (peer.recently_active && peer.match >= leader.start) needed = std::min(needed, peer.match);
-  }
-  return needed;
+/// Returns the index after which an active follower needs the log, if it can be served from there.
+/// One that has just installed a snapshot is probed before its match says so.
+std::optional<raft::Index> served_from(const raft::PeerStatus& peer, raft::Index start) {
+  if (!peer.recently_active) return std::nullopt;
+  if (peer.match >= start) return peer.match;
+  if (peer.state == raft::PeerStatus::State::kProbe && peer.next > start) return peer.next - 1;
+  return std::nullopt;
 }
 
 }  // namespace
@@ -65,6 +67,7 @@ bool Upkeep::storage_is_sound() {
 
 void Upkeep::trim_and_flush() {
   const EngineMetrics metrics = storage_.engine().metrics();
+  std::erase_if(followers_, [this](const auto& led) { return !replicas_.find(led.first); });
   for (const auto& [group, replica] : replicas_) trim(*replica);
   if (!storage_.flush_under_way() && flush_is_due(metrics)) storage_.start_flush();
   garbage_.tend(metrics);
@@ -135,21 +138,74 @@ void Upkeep::trim(Replica& replica) {
   if (disk_.low()) keep = std::min(keep, kEntriesKeptWhenLow);
   const std::uint64_t entries = status.last - storage_.wal().start(replica.group());
   const std::uint64_t bytes = storage_.wal().live_bytes(replica.group());
+  follow_followers(replica, status, bytes / std::max<std::uint64_t>(entries, 1));
   if (bytes > options.log_bytes_kept && entries > 0)
     keep = std::min(keep, options.log_bytes_kept / (bytes / entries + 1));
   const bool alone = runtime_.seams().transport == nullptr;
   if (alone && bytes > kIdleLogBytesMax && flush_turns_.is_calm(runtime_.now()))
     keep = std::min<std::uint64_t>(keep, 1);
   if (applied <= keep) return;
-  raft::Index to = applied - keep;
-  // The entries that a snapshot receiver or an active follower still needs are kept, or a slow one
-  // would get snapshot after snapshot. A bound keeps the disk from filling (hazard Z11).
-  if (bytes <= kPinnedLogFactor * options.log_bytes_kept)
-    to = std::min({to, outbox_.pinned(replica.group()).value_or(to), needed_by_heard(status)});
+  const raft::Index to = spare_followers(replica.group(), status, applied - keep,
+                                         bytes > kPinnedLogFactor * options.log_bytes_kept,
+                                         has_room_for_log(entries, bytes));
   // A tenth of slack: small, frequent cuts would only make work.
   if (to > status.start + keep / 10)
     if (const auto term = storage_.wal().term_at(replica.group(), to)) replica.compacted(to, *term);
   trim_on_disk(replica);
+}
+
+void Upkeep::follow_followers(const Replica& replica, const raft::Status& status,
+                              std::uint64_t entry_bytes) {
+  Followers& followers = followers_[replica.group()];
+  std::erase_if(followers, [&status](const auto& follower) {
+    return std::ranges::count(status.peers, follower.first, &raft::PeerStatus::id) == 0;
+  });
+  for (const raft::PeerStatus& peer : status.peers) {
+    Follower& follower = followers[peer.id];
+    const std::uint64_t sent = outbox_.bytes_sent(replica.group(), peer.id);
+    follower.catch_up.see({runtime_.now(), status.last, peer.match, sent, entry_bytes,
+                           sent != 0 || peer.state == raft::PeerStatus::State::kSnapshot});
+    const bool is_behind = replica.behind_since(peer.match) > kStragglesAfter;
+    follower.is_behind = is_behind && peer.recently_active;
+    if (!is_behind) follower.lacks_room = false;
+  }
+}
+
+/// The margin lets the log be cut before writes are refused, although the line rises until the next
+/// flush. Free space that is not known is none.
+bool Upkeep::has_room_for_log(std::uint64_t entries, std::uint64_t bytes) const {
+  const Options& options = runtime_.options();
+  return disk_monitor_.space() && disk_.lets_grow(bytes / 4 + disk_.line()) &&
+         entries * kIndexBytesPerEntry <= options.memory_bytes;
+}
+
+/// Without its entries a follower would get snapshot after snapshot (hazard Z11).
+raft::Index Upkeep::spare_followers(raft::GroupId group, const raft::Status& status, raft::Index to,
+                                    bool is_long, bool has_room) {
+  raft::Index spared = to;
+  for (const raft::PeerStatus& peer : status.peers) {
+    Follower& follower = followers_[group][peer.id];
+    const raft::Index needed =
+        outbox_.pinned(group, peer.id).value_or(served_from(peer, status.start).value_or(to));
+    if (needed >= to || (is_long && !follower.catch_up.advances(runtime_.now()))) continue;
+    if (is_long && !has_room)
+      follower.lacks_room = true;
+    else if (needed >= status.start)
+      spared = std::min(spared, needed);
+  }
+  return spared;
+}
+
+std::vector<Upkeep::Straggler> Upkeep::stragglers() const {
+  std::vector<Straggler> all;
+  for (const auto& [group, followers] : followers_) {
+    for (const auto& [member, follower] : followers) {
+      const CatchUp::Rates& rates = follower.catch_up.rates();
+      if (follower.is_behind && (follower.lacks_room || rates.taken < rates.written))
+        all.push_back({group, member, rates, follower.lacks_room});
+    }
+  }
+  return all;
 }
 
 void Upkeep::trim_on_disk(Replica& replica) {

@@ -2,8 +2,10 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include "kv/cluster/membership.h"
 #include "kv/engine/engine.h"
@@ -11,6 +13,7 @@
 #include "kv/node/disk/disk_monitor.h"
 #include "kv/node/disk/node_storage.h"
 #include "kv/node/peers/replica_set.h"
+#include "kv/node/replication/catch_up.h"
 #include "kv/node/replication/compaction.h"
 #include "kv/node/replication/flush_turns.h"
 #include "kv/node/replication/garbage_manager.h"
@@ -35,7 +38,31 @@ class Upkeep {
   /// Takes one bounded step of removing the states that snapshots have replaced.
   void remove_old_states();
 
+  /// A follower that does not catch up as things stand.
+  struct Straggler {
+    raft::GroupId group = 0;
+    raft::NodeId member = raft::kNobody;
+    CatchUp::Rates rates;
+    bool lacks_room = false;  // The log that it needs had to be cut.
+  };
+  [[nodiscard]] std::vector<Straggler> stragglers() const;
+
  private:
+  struct Follower {
+    CatchUp catch_up;
+    bool is_behind = false;
+    bool lacks_room = false;
+  };
+  using Followers = std::map<raft::NodeId, Follower>;
+
+  void follow_followers(const Replica& replica, const raft::Status& status,
+                        std::uint64_t entry_bytes);
+  /// Says whether a log that is already long may go on growing.
+  [[nodiscard]] bool has_room_for_log(std::uint64_t entries, std::uint64_t bytes) const;
+  /// Returns the highest index up to `to` that no follower needs any more. A long log is kept only
+  /// for those who advance, and while there is room.
+  [[nodiscard]] raft::Index spare_followers(raft::GroupId group, const raft::Status& status,
+                                            raft::Index to, bool is_long, bool has_room);
   [[nodiscard]] bool flush_is_due(const EngineMetrics& metrics);
   /// Cuts the core's log down to what followers may still ask for.
   void trim(Replica& replica);
@@ -52,6 +79,7 @@ class Upkeep {
   SnapshotOutbox& outbox_;
 
   FlushTurns flush_turns_;
+  std::map<raft::GroupId, Followers> followers_;  // of the groups that are led here
   GarbageManager garbage_{life_, runtime_, disk_, storage_};
   bool maintenance_under_way_ = false;
   /// When the engine last had nothing to remove, and how much it had written and flushed by then.

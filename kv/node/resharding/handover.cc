@@ -49,7 +49,8 @@ void Handover::end(Result<Revision> outcome) {
   std::exchange(done_, nullptr)(std::move(outcome));
 }
 
-void Handover::send(std::uint32_t partition, HandoverCommand command, Answered answered) {
+void Handover::send(std::uint32_t partition, HandoverCommand command, Answered answered,
+                    bool may_overtake) {
   const bool to_giver = partition == move_.from;
   command.epoch = epoch();
   command.attempt = attempt_;
@@ -63,19 +64,25 @@ void Handover::send(std::uint32_t partition, HandoverCommand command, Answered a
   needs_.writes.submit(
       to_giver ? move_.giver() : move_.receiver(), std::move(carrier),
       needs_.runtime.now() + kHandoverStepWithin,
-      while_running([this, partition, command = std::move(command),
+      while_running([this, partition, may_overtake, command = std::move(command),
                      answered = std::move(answered)](const Result<Answer>& answer) {
         // A busy log must not cost all that has been copied, unless keys are frozen for long.
         const Micros now = needs_.runtime.now();
         if (!answer && answer.error().code == Errc::kOverloaded &&
             now < freezing_since_.value_or(now) + kFrozenWaitMax)
-          return needs_.runtime.after(
-              kBusyLogPause, while_running([=, this] { send(partition, command, answered); }));
+          return needs_.runtime.after(kBusyLogPause, while_running([=, this] {
+                                        send(partition, command, answered, may_overtake);
+                                      }));
         if (!answer) return end(answer.error());
         auto standing = from_plain_form<HandoverStanding>(answer->record);
         if (!answer->error && standing) return answered(std::move(*standing), answer->revision);
         if (answer->error && answer->error != Errc::kRevisionMismatch)
           return end(refusal_of(*answer));
+        if (may_overtake) {
+          unstored_[command.chunk] = command;
+          window_.reset();
+          return go_on();
+        }
         end(no_leader("another leader has taken the handover over"));
       }));
 }
@@ -233,25 +240,53 @@ void Handover::send_chunk(HandoverSource::Chunk&& chunk) {
     chunk.caught_up = true;
   // The summaries and a large value might not fit into one entry.
   const bool last = frozen_at_ != 0 && chunk.caught_up && chunk.bytes <= kAcceptedChunkBytesMax;
-  if (!last && chunk.records.empty()) return chunk_stored(chunk.caught_up, false);
+  if (!last) last_sent_ = {chunk.caught_up, chunk.may_rest && !chunk.records.empty()};
+  if (!last && chunk.records.empty()) return go_on();
   copied_bytes_ += chunk.bytes;
   HandoverCommand command{.kind = last ? Kind::kAccept : Kind::kCopy,
                           .at_least = chunk.revision + 1,
                           .chunk = chunks_++,
                           .giver_lease_ms = needs_.driver.lease_time_ms(*giver),
                           .records = std::move(chunk.records)};
-  if (last) command.summaries = std::move(summaries_);
+  if (!last) {
+    send_copy(std::move(command));
+    return go_on();
+  }
+  command.summaries = std::move(summaries_);
   send(move_.to, std::move(command),
-       [this, caught_up = chunk.caught_up, busy = chunk.may_rest](const HandoverStanding& receiver,
-                                                                  Revision) {
-         receiver.phase >= HandoverPhase::kDone ? conclude(receiver)
-                                                : chunk_stored(caught_up, busy);
-       });
+       [this](const HandoverStanding& receiver, Revision) { conclude(receiver); });
+}
+
+/// The receiver takes chunks only in the order of their numbers.
+void Handover::send_copy(HandoverCommand command) {
+  const std::uint64_t number = command.chunk;
+  unstored_[number].reset();
+  auto stored = [this, number, sent = needs_.runtime.now()](const HandoverStanding& receiver,
+                                                            Revision) {
+    if (receiver.phase >= HandoverPhase::kDone)
+      return end(no_leader("another leader has ended the handover"));
+    unstored_.erase(number);
+    window_.stored(needs_.runtime.now() - sent, needs_.round_trips.to_quorum());
+    go_on();
+  };
+  send(move_.to, std::move(command), std::move(stored), unstored_.begin()->first != number);
+}
+
+/// The keys are frozen, and then accepted, only when all earlier chunks are stored.
+void Handover::go_on() {
+  if (!done_) return;
+  if (!unstored_.empty())
+    if (auto& first = unstored_.begin()->second) return send_copy(std::move(*first));
+  if (!last_sent_) return;
+  const SentChunk sent = *last_sent_;
+  if (unstored_.size() >= (sent.caught_up || frozen_at_ != 0 ? 1 : window_.chunks())) return;
+  last_sent_.reset();
+  step_after_chunk(sent.caught_up, sent.busy);
 }
 
 /// While clients write, the copy rests as long as it works. It does not wait for room while the
 /// giver refuses transactions on the keys.
-void Handover::chunk_stored(bool caught_up, bool busy) {
+void Handover::step_after_chunk(bool caught_up, bool busy) {
   if (frozen_at_ != 0) return read_chunk();
   if (caught_up) return freeze();
   const bool goes_on = copied_bytes_ < room_until_ || freezing_since_;

@@ -4,7 +4,9 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 
@@ -14,6 +16,7 @@
 #include "kv/node/disk/disk_guard.h"
 #include "kv/node/leases/lease_service.h"
 #include "kv/node/replication/raft_driver.h"
+#include "kv/node/resharding/copy_window.h"
 #include "kv/node/serve/writes.h"
 #include "kv/replica/lifecycle.h"
 #include "kv/replica/roles.h"
@@ -35,6 +38,7 @@ class Handover : public std::enable_shared_from_this<Handover> {
     Writes& writes;
     LeaseService& leases;
     std::size_t chunk_bytes;
+    const RoundTrips& round_trips;
   };
 
   /// `done` gets the revision at which the receiver accepted the keys, or 0 if the handover is
@@ -60,7 +64,9 @@ class Handover : public std::enable_shared_from_this<Handover> {
   template <class Step>
   auto while_running(Step step);
   void after(Micros pause, void (Handover::*step)());
-  void send(std::uint32_t partition, HandoverCommand command, Answered answered);
+  /// With `may_overtake`, a chunk that is refused may only have come before an earlier one.
+  void send(std::uint32_t partition, HandoverCommand command, Answered answered,
+            bool may_overtake = false);
   void end(Result<Revision> outcome);
 
   void offer();
@@ -72,7 +78,10 @@ class Handover : public std::enable_shared_from_this<Handover> {
   void branch_leases(const std::shared_ptr<HandoverSource::Chunk>& chunk);
   void branch_lease(LeaseId id, bool may_repeat, const Callback<void>& done);
   void send_chunk(HandoverSource::Chunk&& chunk);
-  void chunk_stored(bool caught_up, bool busy);
+  void send_copy(HandoverCommand command);
+  /// Repeats a chunk whose turn has come, or takes the next step if the window has room for it.
+  void go_on();
+  void step_after_chunk(bool caught_up, bool busy);
   void freeze();
   void conclude(const HandoverStanding& receiver);
 
@@ -88,6 +97,13 @@ class Handover : public std::enable_shared_from_this<Handover> {
   std::set<LeaseId> branched_;
   unsigned freezes_put_off_ = 0, catch_up_rounds_ = 0;
   Micros chunk_began_{0};
+  /// The chunks that are not stored yet, by number. One that came out of turn waits here for it.
+  std::map<std::uint64_t, std::optional<HandoverCommand>> unstored_;
+  CopyWindow window_;
+  struct SentChunk {
+    bool caught_up = false, busy = false;
+  };
+  std::optional<SentChunk> last_sent_;  // while the step after it waits for the window
   std::optional<Micros> freezing_since_;
   Revision frozen_at_ = 0;
   std::vector<TableSummary> summaries_;

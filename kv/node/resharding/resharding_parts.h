@@ -10,7 +10,7 @@ struct ReshardingParts : TxnParts {
   ReshardingParts(const NodeSeams& seams, Options options);
 
   Resharder resharder{{runtime.self(), life, runtime, routes, replicas, storage, disk, requests,
-                       driver, writes, leases, runtime.seams().handover_chunk_bytes},
+                       driver, writes, leases, runtime.seams().handover_chunk_bytes, round_trips},
                       runtime,
                       membership,
                       records};

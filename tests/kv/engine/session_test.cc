@@ -86,6 +86,21 @@ TEST_F(SessionTest, Window_Full_IsOverloadedUntilTheClientAcknowledges) {
   EXPECT_EQ(value("k"), "9");
 }
 
+TEST_F(SessionTest, Window_OfANodesSession_IsWiderFromItsLevelOn) {
+  const auto forwarded = [](std::uint64_t number) {
+    Command command = with_session(put("k", "v"), 7, number);
+    command.node_session = true;
+    return command;
+  };
+  Command opening = open_session(7);
+  opening.node_session = true;
+  run(opening);
+  EXPECT_EQ(run(forwarded(9)).error, Errc::kOverloaded);
+  run(raise_level());
+  EXPECT_FALSE(run(forwarded(64)).error);
+  EXPECT_EQ(run(forwarded(65)).error, Errc::kOverloaded);
+}
+
 TEST_F(SessionTest, Numbers_ThatContradict_AreRefused) {
   run(open_session(7));
   EXPECT_EQ(run(with_session(put("k", "1"), 7, 0)).error, Errc::kBadRequest);

@@ -25,6 +25,7 @@ class Side : public test::FakeRoles {
     return sendable;
   }
   bool bulk_has_room(raft::NodeId) const override { return room; }
+  LinkFacts link_to(NodeNumber) const override { return link; }
   void run(Worker, std::function<void()> work, std::function<void()> done) override {
     work();
     home.push_back(std::move(done));
@@ -64,6 +65,7 @@ class Side : public test::FakeRoles {
   }
 
   Micros time = seconds(3);
+  LinkFacts link;
   test::SmallEngine engine;
   test::QuietReplica quiet;
   std::uint64_t disk = 1ull << 40;
@@ -131,12 +133,13 @@ TEST_F(SnapshotStreams, SmallState_OneChunkIsFirstAndLast) {
 TEST_F(SnapshotStreams, UnderWay_PinsTheLog_UntilItEnds) {
   fill(60);
   start();
-  EXPECT_EQ(outbox_.pinned(kGroup), leader_.quiet.replica->applied()) << "while it is opened";
+  EXPECT_EQ(outbox_.pinned(kGroup, 2), leader_.quiet.replica->applied()) << "while it is opened";
   leader_.run_home();
-  EXPECT_EQ(outbox_.pinned(kGroup), 60u);
-  EXPECT_EQ(outbox_.pinned(kGroup + 1), std::nullopt);
+  EXPECT_EQ(outbox_.pinned(kGroup, 2), 60u);
+  EXPECT_EQ(outbox_.pinned(kGroup + 1, 2), std::nullopt);
+  EXPECT_EQ(outbox_.pinned(kGroup, 3), std::nullopt);
   carry();
-  EXPECT_EQ(outbox_.pinned(kGroup), std::nullopt);
+  EXPECT_EQ(outbox_.pinned(kGroup, 2), std::nullopt);
 }
 
 TEST_F(SnapshotStreams, NoAcks_TheWindowIsBounded) {
@@ -144,6 +147,38 @@ TEST_F(SnapshotStreams, NoAcks_TheWindowIsBounded) {
   start();
   leader_.run_home();
   EXPECT_EQ(leader_.sent.size(), 8u);
+}
+
+TEST_F(SnapshotStreams, NoAcksOnALongLink_TheWindowAddsWhatTheLinkHolds) {
+  fill(200);
+  leader_.link.round_trip = std::chrono::milliseconds{3};
+  start();
+  leader_.run_home();
+  EXPECT_EQ(leader_.sent.size(), 8u + 11u);
+}
+
+TEST_F(SnapshotStreams, APeerThatReadsCompressedChunks_GetsFewerBytes_AndTheSameState) {
+  fill(60);
+  leader_.link.compresses = true;
+  start();
+  std::size_t bytes = 0;
+  carry([&bytes](const net::SnapshotChunk& chunk) {
+    bytes += chunk.bytes.size();
+    return false;
+  });
+  EXPECT_LT(bytes, 60u * 40'000 / 10);
+  EXPECT_EQ(digest(leader_), digest(follower_));
+}
+
+TEST_F(SnapshotStreams, ACompressedChunkOfAnotherSize_IsNotInstalled) {
+  fill(60);
+  leader_.link.compresses = true;
+  start();
+  carry([](net::SnapshotChunk& chunk) {
+    if (chunk.sequence == 3) --chunk.plain_bytes;
+    return false;
+  });
+  EXPECT_EQ(inbox_.counters().installed, 0u);
 }
 
 TEST_F(SnapshotStreams, AsManyBytesASecond_AsAreAllowed) {
@@ -191,7 +226,7 @@ TEST_F(SnapshotStreams, ChunkCannotBeSent_TheStreamEndsAtOnce) {
   start();
   leader_.run_home();
   EXPECT_EQ(outbox_.counters().send_failed, 1u);
-  EXPECT_EQ(outbox_.pinned(kGroup), std::nullopt);
+  EXPECT_EQ(outbox_.pinned(kGroup, 2), std::nullopt);
 }
 
 TEST_F(SnapshotStreams, SenderStartsAnew_WithTheSameNumber_IsNotTakenForTheOldStream) {
@@ -314,7 +349,7 @@ TEST_F(SnapshotStreams, MemberLeft_ItsStreamEnds_OthersGoOn) {
   carry();
   EXPECT_EQ(outbox_.counters().sent, 1u);
   EXPECT_EQ(inbox_.counters().installed, 1u);
-  EXPECT_FALSE(outbox_.pinned(kGroup));
+  EXPECT_FALSE(outbox_.pinned(kGroup, 2));
 }
 
 TEST_F(SnapshotStreams, LeaderNoMore_TheStreamEnds) {
@@ -323,7 +358,7 @@ TEST_F(SnapshotStreams, LeaderNoMore_TheStreamEnds) {
   leader_.run_home();
   outbox_.tick();  // this replica does not lead
   EXPECT_EQ(outbox_.counters().send_failed, 1u);
-  EXPECT_EQ(outbox_.pinned(kGroup), std::nullopt);
+  EXPECT_EQ(outbox_.pinned(kGroup, 2), std::nullopt);
 }
 
 TEST_F(SnapshotStreams, AcksOfStrangersAndOfTheFuture_AreIgnored) {

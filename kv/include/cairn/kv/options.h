@@ -135,7 +135,7 @@ struct Options {
   std::uint64_t scrub_bytes_per_second = 4ull << 20;
   /// Bytes a second of snapshots that a node sends to followers which lack more than the log has.
   /// 0: as fast as they are taken.
-  std::uint64_t snapshot_bytes_per_second = 60ull << 20;
+  std::uint64_t snapshot_bytes_per_second = 120ull << 20;
   /// Limits of a request: the bytes of a key, a value and a batch, and a batch's operations.
   std::size_t key_bytes_max = 4096;
   std::size_t value_bytes_max = 1u << 20;
@@ -227,6 +227,10 @@ struct Options {
   std::uint64_t storage_bytes_max = 1ull << 30;
   /// Storage::kMemory takes no `data_dir`.
   Storage storage = Storage::kDurable;
+  /// The node that should lead, and the zone whose nodes should lead otherwise; 0 and "" name none.
+  /// Draining, fitness and an operator's move go first. Each node looks only whether it is meant.
+  std::uint64_t leader_node = 0;
+  std::string leader_zone{};
 };
 
 /// Checks ranges and consistency; the error's detail names the field.

@@ -17,6 +17,7 @@ struct PeerStatus {
   std::string address{};  // "host:port" that is dialled
   bool up = false;
   std::string trouble{};  // why it is not: "connection refused"; empty: up, or nothing known yet
+  std::chrono::microseconds round_trip{0};  // the shortest of the last half minute; 0: not known
 };
 
 /// A replica as its partition's leader sees it.

@@ -1,0 +1,16 @@
+// A node's session carries all the writes that it forwards to a partition, and on a long link
+// thousands of them are under way.
+#pragma once
+
+#include <cstdint>
+
+#include "kv/command/feature_level.h"
+
+namespace cairn::kv {
+
+/// From this level on, a command with Command::node_session may be kWideSessionFactor times as far
+/// ahead of what its session has acknowledged.
+inline constexpr FeatureLevel kWideSessionsLevel = kSixthLevel;
+inline constexpr std::uint64_t kWideSessionFactor = 8;
+
+}  // namespace cairn::kv

@@ -1,0 +1,46 @@
+// Turns the times of pings into a link's round trip. Load and queues only add to a ping, so the
+// shortest recent one counts. Pure.
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <deque>
+
+namespace cairn::kv {
+
+class RoundTripFilter {
+ public:
+  using Time = std::chrono::microseconds;
+
+  /// Several pings that agree on a much longer time mean another path, and replace the older ones.
+  void add(Time ping) {
+    long_pings_ = ping >= kJumpMin && ping >= value() * 3 / 2 ? long_pings_ + 1 : 0;
+    pings_.push_back(std::max(ping, Time{1}));
+    if (pings_.size() > kKept) pings_.pop_front();
+    if (long_pings_ < kAgreeing) return;
+    const auto first = pings_.end() - kAgreeing;
+    const auto [least, most] = std::minmax_element(first, pings_.end());
+    if (*most - *least > *least / 4) return;
+    pings_.erase(pings_.begin(), first);
+    long_pings_ = 0;
+  }
+
+  /// Returns 0 before the first ping.
+  [[nodiscard]] Time value() const { return pings_.empty() ? Time{0} : std::ranges::min(pings_); }
+  /// Says whether the path may have changed, so that the next ping should follow at once.
+  [[nodiscard]] bool is_in_doubt() const { return long_pings_ > 0 && long_pings_ < kAgreeing; }
+  /// Says whether there were enough pings to blame the link for the value.
+  [[nodiscard]] bool is_settled() const { return std::ssize(pings_) >= kAgreeing; }
+
+ private:
+  static constexpr std::size_t kKept = 30;
+  static constexpr std::ptrdiff_t kAgreeing = 4;
+  /// Busy nodes on one machine may take nearly so long, ping after ping.
+  static constexpr Time kJumpMin = std::chrono::milliseconds{4};
+
+  std::deque<Time> pings_;
+  std::ptrdiff_t long_pings_ = 0;  // in a row
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,50 @@
+// Measures the round trip to each peer, by a ping a second. The pings take turns on the two
+// channels, so that bulk data on one of them does not count as distance.
+#pragma once
+
+#include <map>
+#include <vector>
+
+#include "cairn/kv/status.h"
+#include "kv/cluster/membership.h"
+#include "kv/node/peers/peer_links.h"
+#include "kv/node/peers/round_trip_filter.h"
+#include "kv/node/runtime/node_runtime.h"
+#include "kv/replica/roles.h"
+
+namespace cairn::kv {
+
+class RoundTrips {
+ public:
+  RoundTrips(NodeRuntime& runtime, const Membership& membership, PeerLinks& links, PeerCalls& peers)
+      : runtime_(runtime), membership_(membership), links_(links), calls_(peers) {}
+
+  void tick();
+
+  /// Returns the time in which a majority of the cluster's voting nodes answers this one.
+  [[nodiscard]] Micros to_quorum() const { return to_quorum_; }
+  [[nodiscard]] Micros to_farthest() const { return to_farthest_; }
+  /// Warns of a round trip that is too long for the timeouts, and names timeouts that fit.
+  void add_warnings(std::vector<NodeWarning>& warnings) const;
+
+ private:
+  struct Peer {
+    RoundTripFilter filter;
+    Micros next_ping{0};
+    bool under_way = false;
+    bool on_bulk = true;  // the last ping
+  };
+  void ping(NodeNumber node, Peer& peer);
+  void answered(NodeNumber node, std::optional<Micros> took);
+  void sum_up();
+
+  NodeRuntime& runtime_;
+  const Membership& membership_;
+  PeerLinks& links_;
+  PeerCalls& calls_;
+
+  std::map<NodeNumber, Peer> peers_;
+  Micros to_quorum_{0}, to_farthest_{0};
+};
+
+}  // namespace cairn::kv

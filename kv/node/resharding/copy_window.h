@@ -1,0 +1,33 @@
+// How many chunks of a handover may be under way. It grows while they only cross a long link, and
+// shrinks once they queue, since the clients' writes would wait behind them. Pure.
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+
+#include "kv/replica/round_pace.h"
+
+namespace cairn::kv {
+
+class CopyWindow {
+ public:
+  using Time = std::chrono::microseconds;
+
+  [[nodiscard]] std::size_t chunks() const { return chunks_; }
+  /// A chunk was committed so long after it was sent.
+  void stored(Time took, Time round_trip) {
+    fastest_ = std::min(fastest_, took);
+    const bool has_queued = round_trip < kLongRoundTrip || took - fastest_ > round_trip / 2;
+    chunks_ = std::clamp<std::size_t>(has_queued ? chunks_ - 1 : chunks_ + 1, 1, kChunksMax);
+  }
+  void reset() { chunks_ = 1; }
+
+ private:
+  static constexpr std::size_t kChunksMax = 16;
+
+  std::size_t chunks_ = 1;
+  Time fastest_ = Time::max();
+};
+
+}  // namespace cairn::kv

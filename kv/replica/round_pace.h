@@ -1,0 +1,44 @@
+// When the next round of writes or reads may leave, although earlier ones are under way. Between
+// near nodes it pays to wait for their answers, because larger rounds cost less. On a long link
+// that would add up to a whole round trip to each request. Pure.
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <optional>
+
+namespace cairn::kv {
+
+/// A shorter round trip is mostly the time that the two nodes take to answer.
+inline constexpr std::chrono::microseconds kLongRoundTrip = std::chrono::milliseconds{1};
+
+/// Returns the time between two rounds that each need a sync of this length, or 0 if a round should
+/// wait for the answers to the one before.
+[[nodiscard]] inline std::chrono::microseconds round_interval(std::chrono::microseconds round_trip,
+                                                              std::chrono::microseconds sync) {
+  constexpr std::chrono::microseconds kIntervalMin{250};
+  constexpr int kRoundsPerTrip = 8;
+  if (round_trip < kLongRoundTrip || round_trip <= sync) return {};
+  return std::max({sync, round_trip / kRoundsPerTrip, kIntervalMin});
+}
+
+class RoundPace {
+ public:
+  using Time = std::chrono::microseconds;
+
+  [[nodiscard]] bool is_due(Time now, Time interval) const { return now >= left_at_ + interval; }
+  void left(Time now) { left_at_ = now; }
+  /// Returns the delay of a timer for the next round, unless one is set that rings by then.
+  [[nodiscard]] std::optional<Time> timer(Time now, Time interval) {
+    const Time due = std::max(left_at_ + interval, now + Time{1});
+    if (rings_at_ > now && rings_at_ <= due) return std::nullopt;
+    rings_at_ = due;
+    return due - now;
+  }
+
+ private:
+  Time left_at_{0};
+  Time rings_at_{0};
+};
+
+}  // namespace cairn::kv
