@@ -66,7 +66,8 @@ cairn_library(sim
   nemesis_handovers.cc
   reshards.cc
   availability.cc
-  outage.cc)
+  outage.cc
+  network_rates.cc)
 target_include_directories(cairn_sim PUBLIC
   $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include>
   $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)

@@ -197,7 +197,10 @@ void Network::enqueue(Number number, std::size_t to_side, Item item) {
   const std::size_t bytes = item.bytes.size();
   to.coming_bytes += bytes;
   to.coming.push_back(std::move(item));
-  schedule_arrival(number, to_side, bytes);
+  if (link_to(number, to_side).shape.bytes_per_second == 0 && to.unsent.empty())
+    return schedule_arrival(number, to_side, bytes);
+  to.unsent.push_back(bytes);
+  if (to.unsent.size() == 1) carry_slice(number, to_side);
 }
 
 // Arrivals carry nothing: each takes the head of the queue, so the order holds whatever happens.
@@ -265,9 +268,7 @@ void Network::deliver(Number number, std::size_t to_side, std::string bytes) {
 }
 
 Time Network::latency(Number number, std::size_t to_side, std::size_t bytes) {
-  const auto& sides = connections_.at(number).sides;
-  const auto link = delays_.find({sides[1 - to_side].node, sides[to_side].node});
-  const Time distance = link == delays_.end() ? Time(0) : link->second;
+  const Time distance = link_to(number, to_side).shape.delay;
   const Cost cost{law_.latency_min, law_.latency_max, law_.spike_per_mille, law_.spike};
   return distance + cost.draw(random_) +
          Time(bytes / std::max<std::uint64_t>(1, law_.bytes_per_microsecond));
@@ -343,6 +344,12 @@ void SimTransport::tell_open(net::ConnectionId id, bool dialled) {
 void SimTransport::tell_frame(net::ConnectionId id, std::string frame) {
   home_.post([this, id, frame = std::move(frame)]() mutable {
     if (!stopped_ && told_.contains(id)) callbacks_.on_frame(id, std::move(frame));
+  });
+}
+
+void SimTransport::tell_progress(net::ConnectionId id) {
+  home_.post([this, id] {
+    if (!stopped_ && told_.contains(id) && callbacks_.on_progress) callbacks_.on_progress(id);
   });
 }
 

@@ -45,6 +45,12 @@ struct NetworkLaw {
   std::size_t queue_bytes_max = 64u << 20;
 };
 
+/// What a directed link adds to the law. Its connections share the rate in turns.
+struct LinkShape {
+  Time delay{0};
+  std::uint64_t bytes_per_second = 0;  // 0: no limit
+};
+
 class SimTransport;
 
 class Network {
@@ -65,15 +71,26 @@ class Network {
   void heal(NodeId from, NodeId to);
   void heal_all();
   [[nodiscard]] bool is_cut(NodeId from, NodeId to) const { return cut_.contains({from, to}); }
-  /// Says whether the directed link is cut or clogged, or leads to a node that takes no connection.
+  /// Says whether the directed link is cut, clogged or overloaded, or leads to a node that takes no
+  /// connection.
   [[nodiscard]] bool is_blocked(NodeId from, NodeId to) const {
-    return is_cut(from, to) || clogged_.contains({from, to}) || refusing_.contains(to);
+    return is_cut(from, to) || clogged_.contains({from, to}) || refusing_.contains(to) ||
+           is_overloaded(from, to);
   }
   void set_corruption(std::uint64_t per_million) { law_.corrupt_per_million = per_million; }
   /// Adds a fixed delay to everything on the directed link, on top of what the law draws.
-  void set_delay(NodeId from, NodeId to, Time delay) { delays_[{from, to}] = delay; }
+  void set_delay(NodeId from, NodeId to, Time delay) { link(from, to).shape.delay = delay; }
+  void set_rate(NodeId from, NodeId to, std::uint64_t bytes_per_second) {
+    link(from, to).shape.bytes_per_second = bytes_per_second;
+  }
   /// What holds from now on; also for connections that are open.
   [[nodiscard]] NetworkLaw& law() { return law_; }
+
+  // --- network_rates.cc
+  /// Gives all links this shape, also those of nodes that are added later.
+  void set_links(const LinkShape& shape);
+  /// Says whether more waits for the directed link than it carries in a second.
+  [[nodiscard]] bool is_overloaded(NodeId from, NodeId to) const;
 
   // --- network_faults.cc
   /// Holds up the directed link, for as long as it takes: no connection dies of it.
@@ -116,7 +133,9 @@ class Network {
     bool trusted = false;
     std::deque<Item> coming;
     std::size_t coming_bytes = 0;
-    std::size_t stalled = 0;  // arrivals that the cut link held up
+    std::deque<std::size_t> unsent;  // of each of the last items, what the link has not carried yet
+    std::size_t untold_bytes = 0;    // carried since the last on_progress
+    std::size_t stalled = 0;         // arrivals that the cut link held up
     Time last_arrival{0};
     Time held_until{0};  // nothing arrives before
     /// Writes that came and are to come again -> whether their answer, on record, has come back.
@@ -126,6 +145,10 @@ class Network {
     std::array<Side, 2> sides;  // 0 dialled
   };
   using Number = std::uint64_t;
+  struct Link {
+    LinkShape shape;
+    Time free_at{0};  // when it has carried all that it was given
+  };
 
   static Number number_of(net::ConnectionId id) { return id / 2; }
   static std::size_t side_of(net::ConnectionId id) { return id % 2; }
@@ -149,6 +172,12 @@ class Network {
   void deliver(Number number, std::size_t to_side, std::string bytes);
   void release(Number number, std::size_t side);
   [[nodiscard]] bool is_held(const Side& to, NodeId from) const;
+
+  // --- network_rates.cc
+  [[nodiscard]] Link& link(NodeId from, NodeId to);
+  [[nodiscard]] Link& link_to(Number number, std::size_t to_side);
+  void carry_slice(Number number, std::size_t to_side);
+  void slice_carried(Number number, std::size_t to_side, std::size_t bytes);
 
   // --- network_faults.cc
   void repeat_write(Number number, std::size_t to_side, const net::FrameHeader& header,
@@ -176,7 +205,8 @@ class Network {
   std::map<std::string, SimTransport*> listeners_;
   std::map<std::pair<NodeId, NodeId>, std::uint64_t> cut_;  // -> which cut it was
   std::set<std::pair<NodeId, NodeId>> clogged_;
-  std::map<std::pair<NodeId, NodeId>, Time> delays_;
+  LinkShape usual_link_;
+  std::map<std::pair<NodeId, NodeId>, Link> links_;
   std::set<NodeId> refusing_;
   const std::vector<Observer*>* observers_ = nullptr;
   std::uint64_t last_frame_ = 0;
@@ -205,6 +235,7 @@ class SimTransport final : public net::Transport {
   void tell_open(net::ConnectionId id, bool dialled);
   void tell_frame(net::ConnectionId id, std::string frame);
   void tell_close(net::ConnectionId id, const char* reason);
+  void tell_progress(net::ConnectionId id);
 
   Network& network_;
   NodeId node_;

@@ -40,6 +40,7 @@ class Draw {
     ample_logs();
     clients();
     crowds();
+    links();
     end();
     return plan_;
   }
@@ -176,6 +177,20 @@ class Draw {
                    Time(20'000)};
   }
 
+  /// The round trips fit the default timeouts. In the wide area the largest value takes up to a
+  /// second, which is longer than any election timeout.
+  void links() {
+    raft::Random r = random("plan-links");
+    if (profile_.wide_area) {
+      plan_.link.delay = log_uniform(r, Time(1'000), Time(30'000));
+      plan_.link.bytes_per_second =
+          std::max<std::uint64_t>(plan_.value_bytes * log_uniform(r, 1, 16), 128u << 10);
+      plan_.timeout = std::chrono::seconds{5};
+    } else if (chance(r, 100) && plan_.request.profile != "hours" && !plan_.request.levels) {
+      plan_.link = {log_uniform(r, Time(500), Time(8'000)), log_uniform(r, 8u << 20, 128u << 20)};
+    }
+  }
+
   void limits() {
     raft::Random r = random("plan-limits");
     Options& o = plan_.options;
@@ -303,6 +318,9 @@ std::string Plan::describe() const {
            std::to_string((shift + rest).count() / 1'000'000) + " s, " + text;
   if (drift != 0) text = "leases within " + std::to_string(drift) + " ppm, " + text;
   if (reshards()) text = "resharding up to " + std::to_string(partitions_max) + ", " + text;
+  if (link.bytes_per_second != 0)
+    text = "links of " + std::to_string(link.bytes_per_second >> 10) + " KiB/s and " +
+           std::to_string(link.delay.count()) + " us one way, " + text;
   if (levels == Levels::kMixed) text = "mixed feature levels, " + text;
   for (const auto& [fault, mean] : faults) text += " " + std::string(name_of(fault));
   text += heal_core_only ? "; at the end a majority is healed" : "; at the end all is healed";

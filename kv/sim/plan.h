@@ -92,6 +92,7 @@ struct Plan {
   std::size_t commit_page_bytes = 0;
 
   NetworkLaw network;
+  LinkShape link;  // of all links
   Cost log, apply;
   Options options;  // limits and timeouts; the rest is the world's
   /// Of these nodes the logs are never cut: they can give by entries what others give by snapshots.

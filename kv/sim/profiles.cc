@@ -196,6 +196,28 @@ std::vector<Profile> by_hazard() {
   };
 }
 
+Profile wide_area_profile() {
+  using enum Fault;
+  Profile p = with_levels(
+      std::nullopt,
+      of_any_size(directed("wide-area", "long and thin links, and values that fill them",
+                           {kKill, kPowerCut, kIsolate, kCutOneWay, kReset, kPause, kLeaderMove,
+                            kDuplicate, kReorder})));
+  p.wide_area = true;
+  p.small = false;
+  p.sometimes_calm = true;
+  p.length_min = Time(8'000'000);
+  p.length_max = Time(16'000'000);
+  p.fault_every_min = Time(4'000'000);
+  p.fault_every_max = Time(30'000'000);
+  p.think_min = Time(400'000);
+  p.think_max = Time(3'000'000);
+  p.keys_max = 4;
+  p.value_min = 2'000;
+  p.value_max = 200'000;
+  return p;
+}
+
 /// What operators do, and what their machines do to them.
 std::vector<Profile> by_operation() {
   using enum Fault;
@@ -210,7 +232,7 @@ std::vector<Profile> by_operation() {
       "bad-week", "wrong and removed directories, new addresses, full disks, half a restore",
       {kNoRoomToOverwrite, kDrain, kPowerCut});
   week.mishaps = true;
-  return {replicas, week,
+  return {replicas, week, wide_area_profile(),
           with_leases(directed("q4-paused-machines", "leases on virtual machines that are paused",
                                {kMachinePause, kIsolate, kClog}))};
 }

@@ -120,6 +120,7 @@ class Run {
   [[nodiscard]] bool go_on() const { return world_.failures().empty(); }
 
   bool found() {
+    world_.network().set_links(plan_.link);
     nemesis_.prepare();
     world_.start_all();
     if (!world_.run_until([&] { return world_.all_ready(); }, seconds{30})) {

@@ -12,8 +12,8 @@ TEST(SimQuiet, ManyIdleGroups_CostAFrameAHeartbeatForAll) {
     const Network::Counters before = story.world.network().counters();
     story.world.run_for(seconds{10});
     const Network::Counters after = story.world.network().counters();
-    // Six pairs, twenty heartbeats a second, and the gossip of each second.
-    EXPECT_LE(after.frames - before.frames, 6u * (200 + 10) + 100);
+    // Six pairs, twenty heartbeats a second, and the gossip, ping and reply of each second.
+    EXPECT_LE(after.frames - before.frames, 6u * (200 + 30) + 100);
     EXPECT_LE(after.bytes - before.bytes, 6u * 200 * 150 + 6u * 10 * 2'000);
     ASSERT_TRUE(story.put(2, "k", "v"));
     EXPECT_EQ(story.get(3, "k"), "v");
