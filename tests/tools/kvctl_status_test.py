@@ -58,6 +58,12 @@ class StatusTest(DoorTest):
         self.assertRegex(out, r"1 +ready +1 +0 s +50.0 GiB +3.0 MiB +0 s +2 h +0.1.0")
         self.assertNotIn("!", out)
 
+    def test_round_trips_are_listed_once_and_the_longest_first(self):
+        self.say(1, leads=["metadata", 0], peers=[{"node": 2, "up": True, "round_trip_ms": 0.25},
+                                                  {"node": 3, "up": True, "round_trip_ms": 61}])
+        self.say(3, peers=[{"node": 1, "up": True, "round_trip_ms": 60.2}, {"node": 2, "up": True}])
+        self.assertIn("\nround trips between nodes: 1-3 60.2 ms, 1-2 0.3 ms\n", self.status()[1])
+
     def problem(self, text):
         """The page says so, and a script can tell."""
         code, out = self.status()

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <functional>
 #include <map>
 #include <utility>
 
@@ -50,6 +51,32 @@ std::vector<std::string> row_of(const AskedNode& node, const std::string& lag) {
           age_text(status.running_for.count()),
           printable(status.version),
           std::to_string(status.feature_level)};
+}
+
+/// Lists the longest round trips, each as the quicker of its two ends has measured it.
+std::string round_trips_text(const std::vector<kv::NodeStatus>& statuses) {
+  constexpr std::size_t kListedMax = 10;
+  std::map<std::pair<std::uint64_t, std::uint64_t>, std::chrono::microseconds> links;
+  for (const kv::NodeStatus& status : statuses) {
+    for (const kv::PeerStatus& peer : status.peers) {
+      if (!peer.up || peer.round_trip.count() <= 0) continue;
+      auto& known =
+          links.try_emplace(std::minmax(status.node, peer.node), peer.round_trip).first->second;
+      known = std::min(known, peer.round_trip);
+    }
+  }
+  std::multimap<std::chrono::microseconds, std::string, std::greater<>> longest;
+  for (const auto& [ends, trip] : links)
+    longest.emplace(trip, std::to_string(ends.first) + "-" + std::to_string(ends.second));
+  std::string text;
+  std::size_t listed = 0;
+  for (const auto& [trip, ends] : longest) {
+    if (listed++ == kListedMax) return text + ", and shorter ones\n";
+    const auto tenths = (trip.count() + 99) / 100;
+    text += (text.empty() ? "\nround trips between nodes: " : ", ") + ends + " " +
+            std::to_string(tenths / 10) + "." + std::to_string(tenths % 10) + " ms";
+  }
+  return text.empty() ? text : text + "\n";
 }
 
 /// Lists what users hold, each by the node that holds most of it. It is empty without users.
@@ -119,7 +146,7 @@ std::string page_text(const ClusterPage& page) {
                    "VERSION", "LEVEL"});
   const std::vector<kv::NodeStatus> statuses = statuses_of(page.nodes);
   for (const AskedNode& node : page.nodes) table.add(row_of(node, lag_of(node.id, statuses)));
-  return out + "\n" + table.text() + holdings_text(page.nodes);
+  return out + "\n" + table.text() + round_trips_text(statuses) + holdings_text(page.nodes);
 }
 
 json::object page_json(const ClusterPage& page) {

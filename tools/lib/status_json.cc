@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cmath>
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -25,6 +26,14 @@ std::uint32_t small_member(const JsonObject& object, std::string_view name) {
 
 std::chrono::milliseconds time_member(const JsonObject& object, std::string_view name) {
   return std::chrono::milliseconds{signed_member(object, name)};
+}
+
+/// Reads milliseconds that may have a fraction.
+std::chrono::microseconds fine_time_member(const JsonObject& object, std::string_view name) {
+  constexpr double kMillisecondsMax = 1e9;
+  const boost::json::value* const value = object.if_contains(name);
+  const double ms = value != nullptr && value->is_number() ? value->to_number<double>() : 0;
+  return std::chrono::microseconds{std::llround(std::clamp(ms, 0.0, kMillisecondsMax) * 1000)};
 }
 
 bool flag_member(const JsonObject& object, std::string_view name) {
@@ -107,7 +116,8 @@ kv::NodeStatus status_in(const JsonObject& answer) {
   for (const JsonObject& peer : json_objects(answer, "peers"))
     status.peers.push_back({.node = json_number(peer, "node"),
                             .up = flag_member(peer, "up"),
-                            .trouble = json_text(peer, "trouble")});
+                            .trouble = json_text(peer, "trouble"),
+                            .round_trip = fine_time_member(peer, "round_trip_ms")});
   for (const JsonObject& led : json_objects(answer, "leads")) status.leads.push_back(led_in(led));
   for (const JsonObject& warning : json_objects(answer, "warnings"))
     status.warnings.push_back({json_text(warning, "text"), flag_member(warning, "urgent")});

@@ -14,17 +14,26 @@ import { badge, card, choice, facts, icon, meter, notice } from "./widgets.js";
 
 const COLOURS = 9;
 const FINDINGS_MAX = 8;
+const ROUND_TRIPS_MAX = 6;
 
 /** @param {Cluster} cluster */
 const zonesOf = cluster => [...new Set(cluster.nodes.map(node => node.zone ?? ""))].sort();
 
+/** Shows the longest ones. @param {NodeStatus["peers"]} peers */
+function roundTrips(peers) {
+  const known = peers.flatMap(({ node, up, round_trip_ms: ms }) => up && ms ? [{ node, ms }] : []);
+  const longest = known.sort((a, b) => b.ms - a.ms).slice(0, ROUND_TRIPS_MAX);
+  return known.length > 0 && facts(longest.sort((a, b) => a.node - b.node)
+    .map(({ node, ms }) => [`Round trip to ${node}`, `${ms.toFixed(1)} ms`]));
+}
+
 /** The other nodes tell such things only in their own consoles. @param {NodeStatus} status */
-function ownCard({ node, running_ms: running, disk }) {
+function ownCard({ node, running_ms: running, disk, peers }) {
   const [free, total] = [Number(disk.free_bytes), Number(disk.total_bytes)];
   return card("This node", h("span.muted.small", {}, `node ${node}, up for ${duration(running)}`),
     facts([["Database", size(Number(disk.database_bytes))], ["Log", size(Number(disk.log_bytes))],
       ["Disk free", size(free)]]),
-    meter(1 - free / total));
+    meter(1 - free / total), roundTrips(peers));
 }
 
 export class ClusterView {

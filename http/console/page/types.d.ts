@@ -59,6 +59,7 @@ export interface NodeStatus {
   version: string;
   running_ms: number;
   disk: Record<`${"free" | "total" | "database" | "log"}_bytes`, string>;
+  peers: { node: number; up: boolean; round_trip_ms?: number }[];
 }
 
 export interface Health {

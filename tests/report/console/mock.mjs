@@ -68,6 +68,7 @@ function usage(query) {
 const STATUS = {
   node: 1, version: "0.3.0", running_ms: 1000,
   disk: { free_bytes: "9", total_bytes: "10", database_bytes: "1", log_bytes: "0" },
+  peers: [{ node: 2, up: true, round_trip_ms: 60.24 }, { node: 3, up: true }],
 };
 
 /** Answers the page's requests from `cluster` and `health`, which the test may change meanwhile.

@@ -337,6 +337,7 @@ test("the node's findings are shown, and only a problem needs attention", story(
   await mockApi(page, clusterOf(3, 1), health);
   await open(page, "cluster");
   await see(page, "Node 1 is drained");
+  await see(page, "60.2 ms");
   await see(page.getByRole("status"), "Healthy");
   health.findings = [{ severity: "problem", text: "node 2 is down", command: "kvctl member" }];
   await see(page.locator(".findings code"), "kvctl member");
