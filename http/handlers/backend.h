@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -15,6 +16,7 @@
 #include "cairn/kv/options.h"
 #include "cairn/kv/request.h"
 #include "cairn/kv/status.h"
+#include "kv/host/store_loop.h"
 #include "net/asio_loop.h"
 #include "net/tls_context.h"
 
@@ -44,6 +46,11 @@ class Backend {
   }
   /// Returns the id of the user whose rights this backend has, or 0 if it knows of none.
   [[nodiscard]] virtual std::uint64_t user() const { return 0; }
+  /// These two ask for no rights. Without a key only the leader of a sole partition is named.
+  [[nodiscard]] virtual kv::LeaderHint leader_hint(std::optional<std::string_view> /*key*/) const {
+    return {};
+  }
+  [[nodiscard]] virtual bool leads_a_partition() const { return false; }
   /// Returns the refusal of the calls that have no error of their own.
   [[nodiscard]] virtual kv::Result<void> permits(kv::Permission permission) const = 0;
 

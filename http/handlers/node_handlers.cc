@@ -119,6 +119,16 @@ void get_readiness(HandlerContext& context, Call&& call, Responder&& respond) {
   respond(std::move(r));
 }
 
+void get_leadership(HandlerContext& context, Call&& call, Responder&& respond) {
+  if (context.backend.leads_a_partition())
+    return get_readiness(context, std::move(call), std::move(respond));
+  Response r;
+  r.body = json_as<NotReadyShape>(std::vector<std::string>{"this node leads no partition"});
+  r.status = 503;
+  r.retry_after = 1;
+  respond(std::move(r));
+}
+
 void get_metrics(HandlerContext& context, Call&& /*call*/, Responder&& respond) {
   std::vector<kv::Sample> samples = context.backend.metrics();
   const auto append = [&samples](std::vector<kv::Sample> more) {
@@ -193,6 +203,20 @@ void compact(HandlerContext& context, Call&& call, Responder&& respond) {
   });
 }
 
+/// A load balancer asks this to find the leader.
+Route leader_route() {
+  return {.method = Method::kGet,
+          .path = "/leaderz",
+          .id = "leads",
+          .summary = "Tell whether the node serves and leads a partition",
+          .guard = Guard::kNobody,
+          .access = Access::kNothing,
+          .handler = get_leadership,
+          .parameters = {parameter::kAnyTag},
+          .answers = {{"It does.", schema_as<HealthShape>},
+                      {"It does not.", schema_as<NotReadyShape>, 503}}};
+}
+
 void add_probe_routes(std::vector<Route>& routes) {
   using namespace parameter;
   const SchemaOf any_object = [](Schemas&) { return std::string(R"({"type":"object"})"); };
@@ -226,6 +250,7 @@ void add_probe_routes(std::vector<Route>& routes) {
         .parameters = {kAnyTag},
         .answers = {{"It serves.", schema_as<HealthShape>},
                     {"It does not.", schema_as<NotReadyShape>, 503}}},
+       leader_route(),
        {.method = Method::kGet,
         .path = "/metrics",
         .id = "metrics",

@@ -39,7 +39,9 @@ constexpr std::string_view kOpenApiHeaders =
     R"("Retry-After":{"description":"The seconds to wait before another try.",)"
     R"("schema":{"type":"integer"}},"Cairn-Read-Path":{"description":"How the read was served.",)"
     R"("schema":{"type":"string"}},"Cairn-Max-Age":{"description":"The most that the data are )"
-    R"(behind, in milliseconds, if that is known.","schema":{"type":"integer"}}})";
+    R"(behind, in milliseconds, if that is known.","schema":{"type":"integer"}},)"
+    R"("Cairn-Leader":{"description":"Who leads, if this node does not: its node, its http )"
+    R"(address, and the partition if there are several.","schema":{"type":"string"}}})";
 
 constexpr std::string_view kWatchEventSchema =
     R"({"type":"object","description":"A server-sent event. Its data is one line of JSON.",)"
@@ -289,6 +291,7 @@ class OpenApiWriter {
   static std::string headers(const Route& route) {
     std::vector<std::string> names;
     if (route.access != Access::kNothing) names.emplace_back("Cairn-Revision");
+    if (route.access != Access::kNothing && !route.streams) names.emplace_back("Cairn-Leader");
     if (route.method == Method::kGet && takes_parameter(route, Parameter::Type::kIfNoneMatch))
       names.emplace_back("ETag");
     if (route.method == Method::kGet && std::string_view(route.path).starts_with("/v1/kv"))

@@ -11,6 +11,7 @@
 
 #include "http/handlers/handlers.h"
 #include "http/server/door.h"
+#include "http/server/leader_field.h"
 
 namespace cairn::http {
 
@@ -25,6 +26,7 @@ struct Exchange {
   bool resumes_watch = false;
   bool waited = false;  // Its duration was the client's choice, and says nothing about the server.
   Clock::time_point began;
+  std::optional<Forwarded> forwarded;
   Response response;
 };
 

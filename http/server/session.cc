@@ -186,6 +186,7 @@ void Session::begin_call(Call&& call) {
   exchange.explain = call.explain;
   exchange.resumes_watch = resumes_watch(call);
   exchange.began = Clock::now();
+  exchange.forwarded = Forwarded::of(call, door_->handlers().backend);
   const std::uint64_t id = exchanges_.push(std::move(exchange));
   guest_ = Guest::showing(call.token, std::move(guest_), door_->handlers(), stream_);
   const kv::TraceParent trace = call.fields.trace.value_or(kv::TraceParent());
@@ -238,6 +239,7 @@ void Session::answer(std::uint64_t id, Response&& response) {
     door_->metrics().refused(HttpMetrics::Refused::kMemory);
     response = problem_response({.code = Code::kOverloaded});
   }
+  if (e->forwarded) e->forwarded->name_leader(door_->handlers().backend, response);
   if (e->resumes_watch) tell_passing_refusal_in_stream(response);
   // A watch keeps its place among the waiting requests until the connection closes.
   e->waited = !waits_.empty() && !response.stream && waits_.end(id);

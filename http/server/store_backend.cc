@@ -25,6 +25,10 @@ class StoreBackend final : public Backend {
     return std::make_shared<StoreBackend>(kv::on_terms(store_, terms));
   }
   std::uint64_t user() const override { return kv::user_of(store_); }
+  kv::LeaderHint leader_hint(std::optional<std::string_view> key) const override {
+    return kv::leader_hint(store_, key);
+  }
+  bool leads_a_partition() const override { return kv::leads_a_partition(store_); }
   kv::Result<void> permits(kv::Permission permission) const override {
     return store_.permits(permission);
   }

@@ -95,7 +95,7 @@ void append_page_fields(std::string& out, const Response& r) {
   out +=
       "\r\nAccess-Control-Expose-Headers: "
       "Cairn-Revision, ETag, Idempotency-Replayed, Retry-After, Cairn-Read-Path, Cairn-Max-Age, "
-      "Server-Timing, WWW-Authenticate\r\n";
+      "Server-Timing, WWW-Authenticate, Cairn-Leader\r\n";
   // An EventSource can show only a cookie or a certificate, and needs this field for them.
   if (r.type == ContentType::kEvents) out += "Access-Control-Allow-Credentials: true\r\n";
   if (r.took) out += "Timing-Allow-Origin: " + r.origin + "\r\n";
@@ -175,6 +175,11 @@ void append_response(std::string& out, const Response& r, std::string_view date,
     out += "\r\n"sv;
   }
   if (r.served) append_served(out, *r.served);
+  if (!r.leader.empty()) {
+    out += "Cairn-Leader: "sv;
+    out += r.leader;
+    out += "\r\n"sv;
+  }
   if (r.took) append_server_timing(out, r.timing.get(), *r.took);
   if (r.status == 401) out += "WWW-Authenticate: Bearer realm=\"cairn\"\r\n"sv;
   if (r.replayed) out += "Idempotency-Replayed: true\r\n"sv;

@@ -44,6 +44,7 @@ struct Response {
   std::optional<std::chrono::microseconds> took{};
   /// Whole header lines that replace those of `type`. They must outlive the response.
   std::string_view own_fields{};
+  std::string leader{};  // Cairn-Leader; empty: none
 };
 
 /// Appends head and body to `out`. `head_only`: the answer to HEAD (its Content-Length is that of

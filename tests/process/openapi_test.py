@@ -82,6 +82,7 @@ class Served(unittest.TestCase):
                        "/v1/node", "/v1/node/log-level", "/v1/debug/slow", "/v1/openapi.json",
                        "/v1/cluster/health"):
             call("GET", target)
+        self.assertEqual(cluster.leader().ask("GET", "/leaderz").status, 200)
         follower = next(node.id for node in cluster.nodes if node is not cluster.leader())
         for verb in ("diff", "heal"):
             call("POST", f"/v1/cluster/partitions/0/{verb}", {"node": follower})

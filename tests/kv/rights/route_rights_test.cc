@@ -84,6 +84,7 @@ const std::vector<RouteCase> kRouteCases{
     {kNothing, "GET", "/health"},
     {kNothing, "GET", "/livez"},
     {kNothing, "GET", "/readyz"},
+    {kNothing, "GET", "/leaderz"},
     {kNothing, "GET", "/v1/openapi.json"},
     {kUser, "GET", "/metrics"},
     {kNothing, "GET", "/v1/auth/status"},
