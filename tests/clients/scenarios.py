@@ -3,6 +3,7 @@ import json
 import signal
 import threading
 
+from leaders import Leaders
 from stage import TTL, take
 from support import (PATIENCE, Cluster, LossyProxy, ScriptedNode, SecureCluster, cairn,
                      certificates, free_ports, url_of, wait_until)
@@ -426,5 +427,5 @@ class Security:
         await_mirror(["c/a/1", "c/b/2"], False)
 
 
-class Scenarios(Keys, Retries, Transactions, Watches, Coordination, Security):
+class Scenarios(Keys, Retries, Leaders, Transactions, Watches, Coordination, Security):
     pass

@@ -3,6 +3,7 @@ import {
   CairnError, ClosedError, OutcomeUnknownError, TlsError, UnavailableError,
 } from "./errors.js";
 import { diagnose, errorOf, parseObject } from "./failures.js";
+import { Leader } from "./leader.js";
 import { isArray } from "./options.js";
 import { backoff, now, onAbort, sleep, Slots } from "./timing.js";
 import type { CallOptions, ClientOptions, Data, Fence, Fetch } from "./types.js";
@@ -125,6 +126,7 @@ export class Cluster {
   readonly resources = new Set<{ close(): Promise<void> }>();
   newestRevision = 0;
   readonly #endpoints: string[];
+  readonly #leader: Leader;
   readonly #token: ClientOptions["token"];
   readonly #fetch: Fetch;
   readonly #slots = new Slots(CALLS_MAX);
@@ -140,6 +142,7 @@ export class Cluster {
         "separated by commas, and then its options");
     }
     this.#endpoints = [...new Set(urls.map(parseEndpoint))];
+    this.#leader = new Leader(this.#endpoints);
     const schemes = new Set(this.#endpoints.map((url) => url.split(":")[0]));
     if (schemes.size === 0) throw new TypeError("name at least one endpoint");
     if (schemes.size > 1) throw new TypeError("with TLS, every endpoint must begin with https://");
@@ -174,6 +177,7 @@ export class Cluster {
 
   /** Moves on to the next node, unless another call has done so already. */
   avoid(endpoint: string): void {
+    this.#leader.failed(endpoint);
     if (this.#endpoints[this.#current] === endpoint) {
       this.#current = (this.#current + 1) % this.#endpoints.length;
     }
@@ -212,7 +216,9 @@ export class Cluster {
     // An attempt with less time than this would only make the outcome uncertain.
     const shortestMs = (call.deadline - now()) / 10;
     for (let failures = 1; !this.#refuses(call.request); failures++) {
-      const endpoint = this.#endpoints[this.#current] ?? "";
+      const { stream, query } = call.request;
+      const leader = stream ? undefined : this.#leader.serving(query?.consistency);
+      const endpoint = leader ?? this.#endpoints[this.#current] ?? "";
       const began = now();
       const outcome = await this.#attempt(endpoint, call);
       if (!("error" in outcome)) return outcome;
@@ -254,6 +260,7 @@ export class Cluster {
     }
     const { status, headers: fields } = reply.response;
     this.newestRevision = Math.max(this.newestRevision, Number(fields.get("cairn-revision")));
+    this.#leader.heard(fields.get("cairn-leader"));
     if (status === 200 || status === 304) return reply;
     const error = errorOf(endpoint, status, reply.text);
     if (error instanceof UnavailableError && status !== 408 && status !== 429) {

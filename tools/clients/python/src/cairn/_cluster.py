@@ -18,6 +18,7 @@ from typing import Any, TypeVar, cast
 from ._errors import (CairnError, ClosedError, OutcomeUnknownError, TlsError, UnavailableError,
                       error_of)
 from ._http import Connection, Endpoint
+from ._leader import Leader
 from ._types import Duration, Fence
 from ._wire import Json, checked_seconds, escape, seconds
 
@@ -146,6 +147,7 @@ class Cluster:
         self._tls = tls or (ssl.create_default_context() if all(secure) else None)
         self._token = token
         self._current = 0
+        self._leader = Leader(self._endpoints)
         self._pools: dict[asyncio.AbstractEventLoop, _Pool] = {}
         self._closers: dict[int, Callable[[], Awaitable[None]]] = {}
         self._closed = False
@@ -205,6 +207,7 @@ class Cluster:
 
     def avoid(self, endpoint: Endpoint) -> None:
         """Moves on to the next node, unless another call has done so already."""
+        self._leader.failed(endpoint)
         if self._endpoints[self._current] is endpoint:
             self._current = (self._current + 1) % len(self._endpoints)
 
@@ -233,7 +236,8 @@ class Cluster:
         # An attempt with less time than this would only make the outcome uncertain.
         shortest = (call.deadline - monotonic()) / 10
         while not self._closed:
-            endpoint, began, pause = self._endpoints[self._current], monotonic(), 0.0
+            leader = None if call.request.stream else self._leader.serving(call.request.query)
+            endpoint, began, pause = leader or self._endpoints[self._current], monotonic(), 0.0
             try:
                 response = await self._attempt(endpoint, call)
             except OSError as cause:
@@ -246,6 +250,7 @@ class Cluster:
                 error.__cause__ = cause
                 call.uncertain |= call.sent
             else:
+                self._leader.heard(response.headers.get("cairn-leader"))
                 if response.status in (200, 304):
                     return response
                 error = response.error()
