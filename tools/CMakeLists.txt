@@ -149,6 +149,11 @@ cairn_program(kvbench
   LIBS cairn_heap cairn::bench_load cairn::kv
   SOURCES bench/kvbench.cc bench/session.cc bench/session_verdict.cc bench/native_target.cc
     bench/store_target.cc)
+# For tools/bench-peers.
+add_executable(link_relay EXCLUDE_FROM_ALL bench/link_relay.cc)
+cairn_compile_settings(link_relay)
+target_include_directories(link_relay PRIVATE ${PROJECT_SOURCE_DIR})
+target_link_libraries(link_relay PRIVATE cairn::bench_load)
 
 cairn_library(sim_tool
   sim/alone.cc

@@ -64,6 +64,14 @@ class BenchTest(unittest.TestCase):
         self.assertEqual({stage["stage"] for stage in report["stages"]} & {"loop", "log"},
                          {"loop", "log"})
 
+    def test_a_link_has_its_round_trip_and_its_rate(self):
+        puts = ("--cluster", "3", "--workload", "put", "--keys", "10", "--no-load", "--warmup", "0")
+        far = self.bench(*puts, "--link", "40ms", "--clients", "1", "--ops", "10")
+        self.assertGreater(far["latency_us"]["p50"], 39_000)
+        thin = self.bench(*puts, "--link-rate", "8Mbit", "--value-size", "100000", "--clients", "2",
+                          "--ops", "10")
+        self.assertLess(thin["ops_per_second"], 12)
+
     def test_transfers_across_partitions_stay_serializable_under_chaos(self):
         report = self.bench(
             "--cluster", "3", "--node-flags", "--partitions 8", "--workload", "txn",

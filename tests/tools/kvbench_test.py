@@ -274,6 +274,7 @@ class KvbenchTest(DoorTest):
         self.assertTrue(err.startswith(f"error: {dead}: "), err)
         for arguments in (["--workload", "frob"], ["--frob"], ["compare", "a.json", "b.json"],
                           ["--slo", "p99"], ["--chaos", "cut@1s"], ["--check", "x"],
+                          ["--link", "10ms"], ["--link-rate", "10Mbit"],
                           ["--cleanup"], ["--prefix", 'a"b'], ["--prefix", "p" * 4090]):
             status, out, err = self.bench(*arguments)
             self.assertEqual((status, out), (2, b""))

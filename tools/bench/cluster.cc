@@ -145,6 +145,7 @@ std::string Cluster::prepare() {
   }
   if (!plan_.relayed) return "";
   relay_ = std::make_unique<Relay>(std::move(routes));
+  relay_->set_shape(plan_.link);
   return relay_->start();
 }
 

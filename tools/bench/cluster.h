@@ -22,6 +22,7 @@ class Cluster {
     std::vector<std::string> flags;
     /// Peers reach each other through a relay of this process, so that cut() can be.
     bool relayed = false;
+    LinkShape link{};  // Any but a plain one needs the relay.
   };
   explicit Cluster(Plan plan);
   ~Cluster();

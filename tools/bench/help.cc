@@ -20,6 +20,7 @@ constexpr const char* kBegin =
     "  kvbench --prefix bench/ --cleanup   # on a cluster that is in use\n"
     "  kvbench --cluster 3 --workload ycsb-a --duration 30s --report report.html\n"
     "  kvbench --endpoints embedded:bench-data --workload get --rate 20000\n"
+    "  kvbench --cluster 3 --link 10ms --link-rate 100Mbit   # as across sites\n"
     "  kvbench --cluster 3 --workload txn --distribution zipfian --check serializable\n"
     "  kvbench --ramp 1000:20000:1000/10s --slo 'p99<5ms,errors=0'\n"
     "  kvbench --cluster 3 --workload mixed --keys 1000 --duration 40s \\\n"

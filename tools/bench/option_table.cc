@@ -57,6 +57,10 @@ void add_target(std::vector<Setting>& all) {
                        7));
   all.push_back(text("node-flags", "FLAGS", "", "further flags of the nodes of --cluster",
                      Setting::Kind::kText));
+  all.push_back(duration("link", "", "the round trip between the nodes of --cluster"));
+  all.push_back(text("link-rate", "RATE", "",
+                     "what each link between them carries in each direction: a size a second, "
+                     "such as 10MiB, or bits, such as 100Mbit"));
   all.push_back(flag("sessions",
                      "over the native door: writes whose answer is lost are sent again, and take "
                      "effect once"));

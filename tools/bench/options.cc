@@ -11,6 +11,7 @@
 #include "tools/lib/text_table.h"
 #include "tools/lib/tls_flags.h"
 #include "tools/lib/token_flags.h"
+#include "tools/lib/units.h"
 
 namespace cairn::tools::bench {
 namespace {
@@ -43,6 +44,39 @@ Wrong read_credentials(const Settings& settings, Options& options) {
     auto door = parse_endpoint(address);
     if (door && options.tls.ca.empty()) entrust(*door, options.token);
   }
+  return std::nullopt;
+}
+
+/// Returns bytes a second.
+std::optional<std::uint64_t> parse_rate(std::string_view text) {
+  if (text.ends_with("/s")) text.remove_suffix(2);
+  constexpr std::array<std::pair<std::string_view, std::uint64_t>, 4> kUnits{
+      {{"kbit", 125}, {"Kbit", 125}, {"Mbit", 125'000}, {"Gbit", 125'000'000}}};
+  for (const auto& [unit, bytes] : kUnits) {
+    if (!text.ends_with(unit)) continue;
+    const auto count = parse_number(text.substr(0, text.size() - unit.size()));
+    return count && *count <= UINT32_MAX ? std::optional(*count * bytes) : std::nullopt;
+  }
+  return parse_bytes(text);
+}
+
+Wrong read_link(const Settings& settings, Options& options) {
+  constexpr std::uint64_t kRateMin = 12'500;
+  if (!settings.given("link") && !settings.given("link-rate")) return std::nullopt;
+  if (options.nodes < 2) return "--link and --link-rate need --cluster 2 or more";
+  if (settings.given("link")) {
+    options.link.round_trip = settings.duration("link");
+    options.link_text = ", " + settings.text("link") + " apart";
+  }
+  if (options.link.round_trip > std::chrono::seconds{1})
+    return settings.where("link") +
+           ": must be 1s at most, or the nodes could not shake hands in time";
+  if (!settings.given("link-rate")) return std::nullopt;
+  const auto rate = parse_rate(settings.text("link-rate"));
+  if (!rate || *rate < kRateMin)
+    return bad_choice(settings, "link-rate", "a rate of 100kbit or more, such as 100Mbit or 10MiB");
+  options.link.bytes_per_second = *rate;
+  options.link_text += ", linked at " + settings.text("link-rate");
   return std::nullopt;
 }
 
@@ -79,6 +113,7 @@ Wrong read_target(const Settings& settings, Options& options) {
   if (options.etcd && options.endpoints.empty())
     return "--target " + target + " needs HTTP endpoints";
   if (settings.given("node-flags") && options.nodes == 0) return "--node-flags needs --cluster";
+  if (auto wrong = read_link(settings, options)) return wrong;
   std::istringstream flags(settings.text("node-flags"));
   for (std::string word; flags >> word;) options.node_flags.push_back(word);
   return read_credentials(settings, options);

@@ -8,6 +8,7 @@
 #include "net/tls_context.h"
 #include "tools/bench/chaos_plan.h"
 #include "tools/bench/driver.h"
+#include "tools/bench/relay.h"
 #include "tools/bench/slo.h"
 #include "tools/bench/work.h"
 #include "tools/lib/http_message.h"
@@ -27,7 +28,9 @@ struct Options {
   std::string embedded;             // or a store in this directory
   std::size_t nodes = 0;            // or processes of kvd, started here
   std::vector<std::string> node_flags;
-  bool etcd = false;  // etcd's API, by its JSON gateway unless `grpc` is set
+  LinkShape link;
+  std::string link_text;  // as it was given, for the report
+  bool etcd = false;      // etcd's API, by its JSON gateway unless `grpc` is set
   bool grpc = false;
   Work work;
   Concurrency concurrency;

@@ -5,6 +5,7 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
+#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -20,6 +21,12 @@ namespace cairn::tools::bench {
 namespace {
 
 constexpr std::size_t kPiece = 64 << 10;
+constexpr std::size_t kPacketBytes = 1500;
+constexpr std::size_t kPiecesPerSecond = 200;  // at a low rate
+/// Like the window of TCP, this bounds what is under way.
+constexpr std::size_t kWindowBytes = 16 << 20;
+/// A link is given its next piece a little early, so that it never stands idle.
+constexpr std::chrono::milliseconds kReadAhead{2};
 
 sockaddr_in loopback(std::uint16_t port) {
   sockaddr_in address{};
@@ -108,6 +115,11 @@ void Relay::set_process(std::size_t node, pid_t pid) {
   processes_[node] = pid;
 }
 
+void Relay::set_shape(const LinkShape& shape) {
+  const std::lock_guard lock(mutex_);
+  shape_ = shape;
+}
+
 void Relay::cut(std::size_t node) {
   {
     const std::lock_guard lock(mutex_);
@@ -131,7 +143,7 @@ void Relay::wake() {
 
 bool Relay::silent(const Link& link) {
   const std::lock_guard lock(mutex_);
-  return cut_[link.to] || (link.from < cut_.size() && cut_[link.from]);
+  return cut_[link.target.node] || (link.dialler.node < cut_.size() && cut_[link.dialler.node]);
 }
 
 std::size_t Relay::who_dialled(std::uint16_t port) {
@@ -159,8 +171,8 @@ void Relay::accept(std::size_t route) {
   ::setsockopt(dialler, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
   Link link;
   link.dialler.socket = dialler;
-  link.from = who_dialled(ntohs(from.sin_port));
-  link.to = route;
+  link.dialler.node = who_dialled(ntohs(from.sin_port));
+  link.target.node = route;
   link.target.socket = new_socket();
   const sockaddr_in to = loopback(routes_[route].forward);
   // A node that is down refuses: so shall this connection.
@@ -172,26 +184,50 @@ void Relay::accept(std::size_t route) {
   links_.push_back(std::move(link));
 }
 
+/// Writes what is due. Returns false at the end of the connection.
 bool Relay::flush(Half& half) {
-  while (half.out_at < half.out.size()) {
-    const auto n = ::send(half.socket, half.out.data() + half.out_at, half.out.size() - half.out_at,
-                          MSG_NOSIGNAL);
+  while (!half.out.empty() && half.out.front().due <= Clock::now()) {
+    Piece& piece = half.out.front();
+    if (piece.bytes.empty()) return false;
+    const auto n = ::send(half.socket, piece.bytes.data() + piece.written,
+                          piece.bytes.size() - piece.written, MSG_NOSIGNAL);
     if (n < 0) return errno == EAGAIN || errno == EINTR || errno == ENOTCONN;
-    half.out_at += static_cast<std::size_t>(n);
+    piece.written += static_cast<std::size_t>(n);
+    half.out_bytes -= static_cast<std::size_t>(n);
+    if (piece.written == piece.bytes.size()) half.out.pop_front();
   }
-  half.out.clear();
-  half.out_at = 0;
   return true;
 }
 
-// What has come from one end goes to the other; read only once all before is written.
-bool Relay::pump(Half& from, Half& to) {
-  if (!to.out.empty()) return flush(to);
-  const auto n = ::recv(from.socket, piece_.data(), piece_.size(), 0);
-  if (n == 0) return false;
-  if (n < 0) return errno == EAGAIN || errno == EINTR || errno == ENOTCONN;
-  to.out.assign(piece_.begin(), piece_.begin() + n);
-  return flush(to);
+void Relay::receive(Half& from, Half& to) {
+  std::unique_lock lock(mutex_);
+  const LinkShape shape = shape_;
+  lock.unlock();
+  const std::uint64_t rate = shape.bytes_per_second;
+  const std::size_t most =
+      rate == 0 ? kPiece : std::clamp<std::size_t>(rate / kPiecesPerSecond, kPacketBytes, kPiece);
+  const auto n = ::recv(from.socket, piece_.data(), most, 0);
+  if (n < 0 && (errno == EAGAIN || errno == EINTR || errno == ENOTCONN)) return;
+  from.ended = n <= 0;
+  const std::size_t bytes = from.ended ? 0 : static_cast<std::size_t>(n);
+  Clock::time_point& free_at = free_at_[{from.node, to.node}];
+  free_at = std::max(free_at, Clock::now()) +
+            std::chrono::nanoseconds(rate == 0 ? 0 : bytes * 1'000'000'000 / rate);
+  to.out.push_back({free_at + std::chrono::microseconds(shape.round_trip) / 2,
+                    std::string(piece_.data(), bytes)});
+  to.out_bytes += bytes;
+}
+
+pollfd Relay::interest(const Half& own, const Half& other, Clock::time_point& wake) {
+  const auto has_come = [&wake, now = Clock::now()](Clock::time_point time) {
+    if (time > now) wake = std::min(wake, time);
+    return time <= now;
+  };
+  const bool writes = !own.out.empty() && has_come(own.out.front().due);
+  const bool reads = !own.ended && other.out_bytes < kWindowBytes &&
+                     has_come(free_at_[{own.node, other.node}] - kReadAhead);
+  const auto events = static_cast<short>((writes ? POLLOUT : 0) | (reads ? POLLIN : 0));
+  return {events == 0 ? -1 : own.socket, events, 0};
 }
 
 void Relay::close(Link& link) {
@@ -203,27 +239,23 @@ void Relay::close(Link& link) {
 }
 
 void Relay::run() {
+  ::prctl(PR_SET_TIMERSLACK, 1000);
   std::vector<pollfd> polled;
   while (!stopping_) {
     polled.clear();
     polled.push_back({wake_pipe_[0], POLLIN, 0});
     for (const int socket : listeners_) polled.push_back({socket, POLLIN, 0});
     const std::size_t links = links_.size();
+    Clock::time_point wake_at = Clock::now() + std::chrono::milliseconds(900);
     for (const Link& link : links_) {
-      const bool still = silent(link);
-      const auto events = [still](const Half& own, const Half& other) {
-        // Written to first, then read from the other: a full end stops its reader.
-        return static_cast<short>((own.out.empty() ? 0 : POLLOUT) |
-                                  (other.out.empty() ? POLLIN : 0)) *
-               (still ? 0 : 1);
-      };
       // A negative descriptor is not looked at: a cut link shows not even its end.
-      polled.push_back({still ? -1 : link.dialler.socket,
-                        static_cast<short>(events(link.dialler, link.target)), 0});
-      polled.push_back({still ? -1 : link.target.socket,
-                        static_cast<short>(events(link.target, link.dialler)), 0});
+      const bool still = silent(link);
+      polled.push_back(still ? pollfd{-1, 0, 0} : interest(link.dialler, link.target, wake_at));
+      polled.push_back(still ? pollfd{-1, 0, 0} : interest(link.target, link.dialler, wake_at));
     }
-    if (::poll(polled.data(), polled.size(), 1000) <= 0) continue;
+    const timespec rest{
+        0, std::max<long>(0, std::chrono::nanoseconds(wake_at - Clock::now()).count())};
+    if (::ppoll(polled.data(), polled.size(), &rest, nullptr) < 0) continue;
     std::array<char, 64> bytes;
     while (::read(wake_pipe_[0], bytes.data(), bytes.size()) > 0) {
     }
@@ -231,8 +263,11 @@ void Relay::run() {
       Link& link = links_[i];
       const auto& dialler = polled[1 + listeners_.size() + 2 * i];
       const auto& target = polled[2 + listeners_.size() + 2 * i];
-      if (dialler.revents == 0 && target.revents == 0) continue;
-      if (!pump(link.dialler, link.target) || !pump(link.target, link.dialler)) close(link);
+      if (silent(link)) continue;
+      if (dialler.revents != 0 && (dialler.events & POLLIN) != 0)
+        receive(link.dialler, link.target);
+      if (target.revents != 0 && (target.events & POLLIN) != 0) receive(link.target, link.dialler);
+      if (!flush(link.dialler) || !flush(link.target)) close(link);
     }
     std::erase_if(links_, [](const Link& link) { return link.dead; });
     for (std::size_t i = 0; i < listeners_.size(); ++i) {

@@ -81,7 +81,8 @@ Session::Session(Options options) : options_(std::move(options)) {
   if (options_.nodes > 0) {
     const bool cuts = std::any_of(options_.chaos.begin(), options_.chaos.end(),
                                   [](const auto& s) { return s.what == ChaosStep::What::kCut; });
-    cluster_ = std::make_unique<Cluster>(Cluster::Plan{options_.nodes, options_.node_flags, cuts});
+    cluster_ = std::make_unique<Cluster>(Cluster::Plan{
+        options_.nodes, options_.node_flags, cuts || !options_.link.is_plain(), options_.link});
   }
 }
 
@@ -157,9 +158,10 @@ void Session::describe() {
   report_.open_loop = options_.phase.rate > 0 || options_.ramp;
   report_.pipeline = options_.concurrency.pipeline;
   report_.threads = options_.concurrency.threads;
-  report_.target = options_.grpc              ? "gRPC"
-                   : options_.etcd            ? "etcd"
-                   : cluster_                 ? "a cluster of " + std::to_string(options_.nodes)
+  report_.target = options_.grpc   ? "gRPC"
+                   : options_.etcd ? "etcd"
+                   : cluster_
+                       ? "a cluster of " + std::to_string(options_.nodes) + options_.link_text
                    : over_http()              ? "HTTP"
                    : !options_.native.empty() ? "native"
                                               : "an embedded store";

@@ -18,6 +18,7 @@ from etcd_api import etcd_api
 from failover import failover
 from growth import growth, many_keys, scans
 from machine import environment
+from networks import networks
 from result import Results
 from security import audit_log, handshakes, https, native_tls, peer_tls, rights, stalls
 from sharding import sharding_follower, sharding_nodes, sharding_partitions
@@ -36,9 +37,11 @@ FULL = {**QUICK, "embedded": embedded, "mixes": mixes, "growth": growth, "scans"
         "audit-log": audit_log, "spanning-txn": spanning_txn, "spanning-etcd": spanning_etcd,
         "spanning-watch": spanning_watch, "spanning-baseline": spanning_baseline,
         "sharding-partitions": sharding_partitions, "sharding-follower": sharding_follower,
-        "sharding-nodes": sharding_nodes, "split": split, "tracing": tracing}
+        "sharding-nodes": sharding_nodes, "split": split, "tracing": tracing,
+        "networks": networks}
 README, PICTURE = "benchmarks/README.md", "docs/images/peers.svg"
-ETCD_PICTURE = "docs/images/etcd-api.svg"
+# These sections have tables of their own, so that they can be measured without all the rest.
+OWN_PICTURES = {"etcd-api": "docs/images/etcd-api.svg", "networks": "docs/images/networks.svg"}
 
 
 def options():
@@ -146,9 +149,9 @@ def into_readme(out):
         results = Results.read(os.path.join(out, "peers.json"))
     except OSError as why:
         return refuse(f"no results yet: {why}")
-    # The etcd API has a table of its own, so that it can be measured without all the rest.
-    for is_etcd_api, table, path in ((False, "this", PICTURE), (True, "etcd-api", ETCD_PICTURE)):
-        rows = [row for row in results.measured() if (row.section == "etcd-api") == is_etcd_api]
+    for table, path in {"this": PICTURE, **OWN_PICTURES}.items():
+        rows = [row for row in results.measured()
+                if (row.section if row.section in OWN_PICTURES else "this") == table]
         if rows:
             publish(dataclasses.replace(results, rows=rows), table, path)
     return 0

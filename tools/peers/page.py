@@ -30,6 +30,8 @@ def figure(value, unit):
         return f"{value / 1000:.2f} ms"
     if unit == "1/s":
         return f"{value:,.0f}/s"
+    if unit == "round trips":
+        return f"{value:.2f} round trips"
     if unit == "s":
         return f"{value * 1000:.0f} ms" if value < 10 else f"{value:.1f} s"
     return f"{value:,.1f} {unit}"

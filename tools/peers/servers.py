@@ -50,6 +50,7 @@ class Cluster:
         self.processes = {}
         self.http = [0] + free_ports(nodes)
         self.peer = [0] + free_ports(nodes)
+        self.listed = self.peer  # where the others reach a node
 
     def directory(self, node):
         return os.path.join(self.base, f"node{node}")
@@ -114,7 +115,7 @@ class Cairn(Cluster):
                    "--http", f"127.0.0.1:{self.http[node]}",
                    "--client", f"127.0.0.1:{self.native[node]}"]
         if self.nodes > 1:
-            members = ",".join(f"{n}=127.0.0.1:{self.peer[n]}" for n in range(1, self.nodes + 1))
+            members = ",".join(f"{n}=127.0.0.1:{port}" for n, port in enumerate(self.listed[1:], 1))
             command += ["--peer", f"127.0.0.1:{self.peer[node]}", "--cluster", members]
         return command + self.flags
 
@@ -187,10 +188,11 @@ class Etcd(Cluster):
         client = f"http://127.0.0.1:{self.http[node]}"
         peer = f"http://127.0.0.1:{self.peer[node]}"
         members = ",".join(f"m{n}=http://127.0.0.1:{port}"
-                           for n, port in enumerate(self.peer[1:], 1))
+                           for n, port in enumerate(self.listed[1:], 1))
         return ["etcd", "--name", f"m{node}", "--data-dir", self.directory(node),
                 "--listen-client-urls", client, "--advertise-client-urls", client,
-                "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
+                "--listen-peer-urls", peer,
+                "--initial-advertise-peer-urls", f"http://127.0.0.1:{self.listed[node]}",
                 "--initial-cluster", members, "--initial-cluster-token", "bench-peers",
                 "--initial-cluster-state", "new", "--quota-backend-bytes", str(8 << 30),
                 "--logger", "zap", "--log-level", "error"]
