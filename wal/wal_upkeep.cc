@@ -189,8 +189,17 @@ std::uint64_t WalImpl::all_live_bytes() const {
 
 void WalImpl::shrink() {
   if (preparing_spare_ || fenced_ || closed_ || !queue_.empty() || groups_.empty()) return;
-  const std::uint64_t bytes = store_->segment_bytes_for(all_live_bytes());
-  if (bytes > tail_.file_bytes / kShrinkFactorMin) return;
+  const std::uint64_t live = all_live_bytes();
+  const std::uint64_t bytes = store_->segment_bytes_for(live);
+  if (bytes > tail_.file_bytes / kShrinkFactorMin) {
+    // A few entries of an idle group in the oldest segment keep all later ones, however dead.
+    std::uint64_t older_bytes = 0;
+    for (const auto& [sequence, info] : segments_)
+      if (sequence != tail_.segment) older_bytes += info.file_bytes;
+    if (segments_.size() <= 2 || live > older_bytes / kShrinkFactorMin) return;
+    shrunk_segment_ = tail_.segment;
+    return upkeep();
+  }
   preparing_spare_ = true;
   chores_.post([store = store_, bytes, home = &home_, alive = Weak(alive_)] {
     if (store->abandoned()) return;

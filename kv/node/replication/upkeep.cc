@@ -15,6 +15,7 @@ namespace cairn::kv {
 namespace {
 
 constexpr std::uint64_t kEntriesKeptWhenLow = 100;
+constexpr std::uint64_t kLogBytesKeptWhenLow = 64u << 10;
 constexpr std::uint64_t kCompactionStepBytes = 32u << 20;
 /// With the two that a log always keeps, these are the segments that one flush lets go.
 constexpr unsigned kExtraSpares = 2;
@@ -74,7 +75,8 @@ void Upkeep::trim_and_flush() {
   const bool has_room = disk_monitor_.space() && DiskGuard::ample(*disk_monitor_.space());
   const bool busy = !flush_turns_.is_calm(runtime_.now());
   storage_.wal().keep_extra_spares(has_room && busy ? kExtraSpares : 0);
-  if (has_room && !busy && !disk_.low()) storage_.wal().shrink();
+  // Shrinking also lets go of dead segments, for which a full disk would wait in vain.
+  if (disk_.low() ? disk_.lets_merge() : has_room && !busy) storage_.wal().shrink();
   // Deleted keys free their room only in a merge, which LevelDB would put off until the next write.
   if (disk_.low() && disk_.lets_merge())
     storage_.apply().post([engine = storage_.shared_engine()] { engine->reclaim(); });
@@ -139,8 +141,10 @@ void Upkeep::trim(Replica& replica) {
   const std::uint64_t entries = status.last - storage_.wal().start(replica.group());
   const std::uint64_t bytes = storage_.wal().live_bytes(replica.group());
   follow_followers(replica, status, bytes / std::max<std::uint64_t>(entries, 1));
-  if (bytes > options.log_bytes_kept && entries > 0)
-    keep = std::min(keep, options.log_bytes_kept / (bytes / entries + 1));
+  // A full disk takes no entries that would push the large ones out, which have filled it.
+  const std::uint64_t bytes_kept =
+      disk_.low() ? std::min(options.log_bytes_kept, kLogBytesKeptWhenLow) : options.log_bytes_kept;
+  if (bytes > bytes_kept && entries > 0) keep = std::min(keep, bytes_kept / (bytes / entries + 1));
   const bool alone = runtime_.seams().transport == nullptr;
   if (alone && bytes > kIdleLogBytesMax && flush_turns_.is_calm(runtime_.now()))
     keep = std::min<std::uint64_t>(keep, 1);
