@@ -121,7 +121,7 @@ groups:
         annotations:
           summary: "The room for {{ $labels.kind }} is nearly full: kvctl status shows who holds it"
       - alert: CairnClockOff
-        expr: cairn_clock_offset_seconds and on (job, instance) cairn_problems{topic="clock"} > 0
+        expr: abs(cairn_clock_offset_seconds) and on (job, instance) cairn_problems{topic="clock"} > 0
         for: 5m
         labels: {severity: ticket}
         annotations:

@@ -191,7 +191,11 @@ std::vector<raft::NodeId> unable_members(const NodeParts& parts, const Replica& 
   for (const raft::PeerStatus& peer : status.peers) {
     if (peer.id == parts.membership.member()) continue;
     const NodeNumber node = node_of(peer.id);
-    if (!parts.links.answers(node) || peer.state == raft::PeerStatus::State::kSnapshot ||
+    // A new leader does not know for how long a replica has been behind.
+    const bool has_followed =
+        parts.storage.wal().term_at(replica.group(), peer.match) == status.term;
+    if (!has_followed || !parts.links.answers(node) ||
+        peer.state == raft::PeerStatus::State::kSnapshot ||
         parts.links.fitness(node).handicap == Fitness::Handicap::kCannotWrite ||
         replica.behind_since(peer.match) > kBehindMax)
       unable.push_back(peer.id);

@@ -61,6 +61,21 @@ TEST(SimHealth, FollowerWhoseDiskHangs_IsNoSpare_AndItsLagIsKnownUnderLoad) {
   EXPECT_EQ(replica_state(story, leader, stalled), "follower");
 }
 
+TEST(SimHealth, FollowerWhoseDiskHangs_IsNoSpareForANewLeaderEither) {
+  Story story(Story::newest(2));
+  ASSERT_TRUE(story.up());
+  story.world.run_for(seconds{15});
+  const NodeId leader = story.leader_up();
+  const NodeId stalled = story.other_than(leader), next = 6 - leader - stalled;
+  story.world.hang_disk(stalled, seconds{40});
+  keep_writing(story, leader, seconds{1});
+  story.world.run_for(seconds{1});
+  ASSERT_TRUE(story.ask(leader, MoveLeaderRequest{.to = next}));
+  story.world.run_for(seconds{1});
+  EXPECT_EQ(metric(story, next, "cairn_failures_tolerated"), 0);
+  EXPECT_EQ(metric(story, next, "cairn_problems"), 1) << "one more failure would stop it";
+}
+
 TEST(SimHealth, NodeThatIsCutOff_SaysThatItMayBeTheOne) {
   Story story(3);
   ASSERT_TRUE(story.up());
