@@ -45,16 +45,6 @@ void append_operand(std::string& body, std::string_view name, std::string_view b
   body.append(1, '"').append(name).append("_base64\":\"").append(base64_encode(bytes)) += '"';
 }
 
-/// A refusal's detail begins with the operation at fault, as in "then[7]".
-std::string place_of_refusal(const Answer& answer, std::span<const Change> changes) {
-  if (answer.kind != Answer::Kind::kResponse) return "";
-  if (changes.size() == 1) return place_of(changes[0].record);
-  const std::string detail = parse_problem(answer.response).detail;
-  if (!detail.starts_with("then[")) return "";
-  const auto index = parse_number(detail.substr(5, detail.find(']') - 5));
-  return index && *index < changes.size() ? place_of(changes[*index].record) : "";
-}
-
 /// Sends one transaction and returns its revision. Its branch "else" is checked, but never runs.
 std::uint64_t send_transaction(Session& session, std::span<const Change> changes,
                                const std::string& branch = "then") {
@@ -79,12 +69,17 @@ std::uint64_t send_transaction(Session& session, std::span<const Change> changes
          std::move(body)});
     return json_number(json_object(answer), "revision");
   } catch (const RequestFailure& failure) {
-    throw RequestFailure(failure.answer, place_of_refusal(failure.answer, changes));
+    const bool is_to_blame = failure.answer.kind == Answer::Kind::kResponse && changes.size() == 1;
+    throw RequestFailure(failure.answer, is_to_blame ? place_of(changes[0].record) : "");
   }
 }
 
+/// That also finds the one change which is to blame for a refusal.
 bool needs_smaller_transactions(const RequestFailure& failure) {
-  return failure.code() == "cross_partition" || failure.code() == "too_large";
+  const std::string code = failure.code();
+  return code == "cross_partition" || code == "too_large" || code == "forbidden" ||
+         code == "bad_request" || code == "key_too_large" || code == "key_empty" ||
+         code == "lease_not_found";
 }
 
 /// Halves a batch until the cluster takes it, since its limits and placement are only assumed.
