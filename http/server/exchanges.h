@@ -79,7 +79,7 @@ class Exchanges {
   }
   void pop() {
     waiting_bytes_ -= at(0).response.body.size();
-    at(0) = Exchange();  // what it holds goes now
+    (void)std::exchange(at(0), Exchange());  // An assignment would keep the body's buffer.
     begin_ = (begin_ + 1) & (slots_.size() - 1);
     --size_;
     ++first_;

@@ -97,7 +97,6 @@ cairn_library(kv_node
   ../repair/state_views.cc
   ../replica/snapshot_inbox.cc
   ../replica/snapshot_outbox.cc
-  ../watch/event_peers.cc
   ../watch/event_summary.cc
   ../watch/tenure.cc
   ../watch/watches_moved.cc
@@ -169,7 +168,9 @@ cairn_library(kv_node
   txn/txn_parts.cc
   disk/background_sync.cc
   network_warnings.cc
-  peers/round_trips.cc)
+  peers/round_trips.cc
+  ../replica/read_budget.cc
+  ../watch/watches_remote.cc)
 set_source_files_properties(${rpc_schema_sources} PROPERTIES COMPILE_OPTIONS -w)
 target_compile_definitions(cairn_kv_node PRIVATE CAIRN_VERSION="${PROJECT_VERSION}")
 target_include_directories(cairn_kv_node PUBLIC

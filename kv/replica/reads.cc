@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "kv/command/limits.h"
 #include "kv/engine/core/undecided.h"
 #include "kv/replica/errors.h"
 #include "kv/replica/read_errors.h"
@@ -20,6 +21,8 @@ constexpr Micros kLoopGetMax{200};
 /// A single get that took longer counts for no more: its thread may just have lost the processor.
 constexpr Micros kGetCostMax = 4 * kLoopGetMax;
 constexpr std::size_t kLocalsMax = 65'536;
+/// With less, a few ordinary reads would have to wait for each other.
+constexpr std::size_t kReadBudgetMin = 32u << 20;
 
 /// A transaction that only reads waits so often, and then takes its turn through the log.
 constexpr int kTxnReadWaitsMax = 2;
@@ -187,6 +190,20 @@ void Reads::read_aside(raft::GroupId group, Micros deadline, View view, Step<T> 
       });
 }
 
+ReadBudget Reads::budget_in(std::size_t memory_bytes) const {
+  return {runtime_, std::max(memory_bytes / 2, kReadBudgetMin)};
+}
+
+template <class T>
+void Reads::read_large(raft::GroupId group, std::size_t bytes, Micros deadline, View view,
+                       Step<T> step, Callback<T> done) {
+  auto read = [=, this, view = std::move(view),
+               step = std::move(step)](Callback<T> answer) mutable {
+    read_aside<T>(group, deadline, std::move(view), std::move(step), std::move(answer));
+  };
+  budget(Large::kPages).run(bytes, deadline, std::move(read), std::move(done));
+}
+
 void Reads::run_aside(raft::GroupId group, Micros deadline, std::function<Result<void>()> work,
                       Callback<void> done) {
   read_aside<void>(group, deadline, nullptr, std::move(work), std::move(done));
@@ -284,7 +301,10 @@ void Reads::read_page(const View& view, const ScanRequest& request, const Served
                      .epoch = view->epoch(group),
                      .view = view};
   };
-  read_aside<PageReply>(request.group, deadline, view, std::move(read), std::move(done));
+  if (request.range.count_only)
+    return read_aside<PageReply>(request.group, deadline, view, std::move(read), std::move(done));
+  read_large<PageReply>(request.group, request.range.bytes_max, deadline, view, std::move(read),
+                        std::move(done));
 }
 
 // --- gets and pages ----------------------------------------------------------------------------
@@ -396,9 +416,9 @@ void Reads::read_txn(raft::GroupId group, const std::function<KeySet()>& keys, i
       read_txn(group, keys, waits_left - 1, deadline, read, done);
     });
   }
-  read_aside<TxnResult>(
-      group, deadline, nullptr, [view = std::move(view), read] { return read(*view); },
-      std::move(done));
+  read_large<TxnResult>(
+      group, kAnswerRecordBytesMax, deadline, nullptr,
+      [view = std::move(view), read] { return read(*view); }, std::move(done));
 }
 
 void Reads::usage(raft::GroupId group, UsageRequest asked, Micros deadline, Callback<Usage> done) {
@@ -443,6 +463,7 @@ void Reads::tick() {
   remotes_.tick();
   writers_.tick();
   pins_.tend();
+  for (ReadBudget& budget : budgets_) budget.tick();
   const Micros now = runtime_.now();
   std::vector<std::function<void(Error)>> overdue;
   for (auto& [id, local] : locals_)
@@ -452,6 +473,7 @@ void Reads::tick() {
 }
 
 void Reads::end_all(const Error& error) {
+  for (ReadBudget& budget : budgets_) budget.end_all(error);
   remotes_.end_all(error);
   writers_.end_all(error);
   for (const auto& [id, local] : std::exchange(locals_, {}))

@@ -3,6 +3,8 @@
 // executor only.
 #pragma once
 
+#include <algorithm>
+#include <array>
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
@@ -18,6 +20,7 @@
 #include "kv/command/moved.h"
 #include "kv/replica/lifecycle.h"
 #include "kv/replica/pins.h"
+#include "kv/replica/read_budget.h"
 #include "kv/replica/read_turns.h"
 #include "kv/replica/remote_reads.h"
 #include "kv/replica/replica.h"
@@ -30,9 +33,13 @@ namespace cairn::kv {
 
 class Reads {
  public:
-  /// Pins may keep `pinned_bytes_max` of write buffers that the engine is done with.
+  /// Each has a ReadBudget of its own, because a list waits for pages, and a range may take long.
+  enum class Large { kLists, kPages, kRanges };
+
+  /// Pins may keep a quarter of `memory_bytes` in write buffers that the engine is done with, and
+  /// each kind of large read may reserve half of it.
   Reads(Runtime& runtime, PeerCalls& peers, Leaders& leaders, const LocalReplicas& replicas,
-        LocalData& data, const Lifecycle& life, std::size_t pinned_bytes_max)
+        LocalData& data, const Lifecycle& life, std::size_t memory_bytes)
       : runtime_(runtime),
         leaders_(leaders),
         replicas_(replicas),
@@ -41,7 +48,8 @@ class Reads {
         remotes_(runtime, peers, leaders, replicas),
         turns_(runtime),
         writers_(runtime, leaders, replicas, data),
-        pins_(runtime, replicas, data, pinned_bytes_max) {}
+        pins_(runtime, replicas, data, memory_bytes / 4),
+        budgets_{budget_in(memory_bytes), budget_in(memory_bytes), budget_in(memory_bytes)} {}
 
   /// A revision that the partition has not reached is kBadRequest; closing it is the caller's job.
   void get(raft::GroupId group, std::string key, Freshness fresh, Micros deadline,
@@ -103,8 +111,13 @@ class Reads {
   void tick();
   void end_all(const Error& error);
   [[nodiscard]] bool waited_for() const {
-    return remotes_.size() > 0 || !locals_.empty() || writers_.size() > 0;
+    return remotes_.size() > 0 || !locals_.empty() || writers_.size() > 0 ||
+           std::ranges::any_of(budgets_, &ReadBudget::waiting);
   }
+  [[nodiscard]] ReadBudget& budget(Large kind) {
+    return budgets_.at(static_cast<std::size_t>(kind));
+  }
+  [[nodiscard]] const std::array<ReadBudget, 3>& budgets() const { return budgets_; }
   [[nodiscard]] const ReadTurns& turns() const { return turns_; }
   [[nodiscard]] Pins& pins() { return pins_; }
   [[nodiscard]] const Pins& pins() const { return pins_; }
@@ -127,6 +140,7 @@ class Reads {
   [[nodiscard]] bool may_ask_again(const PartitionRead& read, const Error& error) const;
   [[nodiscard]] bool has_other_epoch(const PartitionRead& read) const;
   [[nodiscard]] static Error not_serving();
+  [[nodiscard]] ReadBudget budget_in(std::size_t memory_bytes) const;
 
   /// Reads the state that is applied now, and answers with `Served` as it is given.
   template <class T>
@@ -168,6 +182,10 @@ class Reads {
   /// Takes the steps on the read executor, for as long as somebody waits for the answer.
   template <class T>
   void read_aside(raft::GroupId group, Micros deadline, View view, Step<T> step, Callback<T> done);
+  /// Likewise, once there is memory for an answer of so many bytes.
+  template <class T>
+  void read_large(raft::GroupId group, std::size_t bytes, Micros deadline, View view, Step<T> step,
+                  Callback<T> done);
 
   /// A read on the read executor. Once ended it is not begun there any more.
   struct Local {
@@ -186,6 +204,7 @@ class Reads {
   ReadTurns turns_;
   WriterWaits writers_;
   Pins pins_;
+  std::array<ReadBudget, 3> budgets_;      // by Large
   std::map<std::uint64_t, Local> locals_;  // by id
   std::uint64_t last_local_ = 0;
   Micros get_cost_{0};  // moving average of a point get on the loop

@@ -48,7 +48,7 @@ Error RemoteReads::unreadable_answer() {
   return Error(Errc::kTimeout, "a peer gave an answer of another kind");
 }
 
-std::optional<Reply> RemoteReads::decode_relayed_reply(std::string_view bytes) {
+std::optional<Reply> decode_relayed_reply(std::string_view bytes) {
   Result<Reply> reply = reply_from(bytes);
   return reply ? std::optional(std::move(*reply)) : std::nullopt;
 }
@@ -82,8 +82,28 @@ void RemoteReads::ask(const PartitionRead& read, const ScanRequest& request,
   begin(read, RequestKind::kScan, encode_request(request), expecting(read.fresh, std::move(done)));
 }
 
+void RemoteReads::ask(const PartitionRead& read, PeerErrand errand, Callback<NodeNumber> done) {
+  relay(read, errand.kind, std::move(errand.body),
+        [done = std::move(done)](const Result<AdminReply>& reply) {
+          reply ? done(reply->from) : done(reply.error());
+        });
+}
+
+void RemoteReads::relay_to(NodeNumber node, Micros deadline, RequestKind kind, std::string body,
+                           Callback<AdminReply> done) {
+  peers_.request(node, net::Channel::kBulk, kind, std::move(body), deadline,
+                 [done = std::move(done)](std::optional<RpcReply> reply) {
+                   if (!reply)
+                     return done(no_leader("no replica of the partition answered in time"));
+                   if (auto* bytes = std::get_if<AdminReply>(&*reply))
+                     return done(std::move(*bytes));
+                   const auto* const refusal = std::get_if<Refusal>(&*reply);
+                   done(refusal != nullptr ? refusal->error : unreadable_answer());
+                 });
+}
+
 void RemoteReads::relay(const PartitionRead& read, RequestKind kind, std::string body,
-                        Callback<std::string> done) {
+                        Callback<AdminReply> done) {
   trace_step(runtime_, "relay", read.group, done);
   begin(read, kind, std::move(body),
         [epoch = read.epoch, done = std::move(done)](Result<RpcReply> reply) {
@@ -91,7 +111,7 @@ void RemoteReads::relay(const PartitionRead& read, RequestKind kind, std::string
           auto* const bytes = std::get_if<AdminReply>(&*reply);
           if (bytes == nullptr) return done(unreadable_answer());
           if (epoch != 0 && bytes->epoch != epoch) return done(keys_moved());
-          done(std::move(bytes->body));
+          done(std::move(*bytes));
         });
 }
 
@@ -153,6 +173,7 @@ void RemoteReads::answered(Call& call, NodeNumber from, std::optional<RpcReply> 
   attempt_ended(call, from);
   if (call.ended()) return;
   if (auto* page = reply ? std::get_if<PageReply>(&*reply) : nullptr) page->from = from;
+  if (auto* bytes = reply ? std::get_if<AdminReply>(&*reply) : nullptr) bytes->from = from;
   const auto* refusal = reply ? std::get_if<Refusal>(&*reply) : nullptr;
   if (reply && refusal == nullptr) return call.end(std::move(*reply));
   if (refusal != nullptr) {

@@ -37,6 +37,24 @@ struct PeerQuery {
 
 /// Returns the body of a RequestKind::kRelayed.
 [[nodiscard]] std::string encode_relayed(raft::GroupId group, const Request& request);
+[[nodiscard]] std::optional<Reply> decode_relayed_reply(std::string_view bytes);
+
+/// `Asked` is an alternative of Request.
+template <class Asked, class T = typename Asked::Reply>
+[[nodiscard]] PeerQuery<T> relayed_query(raft::GroupId group, Asked asked) {
+  const auto decode = [](std::string_view bytes) -> std::optional<T> {
+    std::optional<Reply> reply = decode_relayed_reply(bytes);
+    T* const answer = reply ? std::get_if<T>(&*reply) : nullptr;
+    return answer != nullptr ? std::optional(std::move(*answer)) : std::nullopt;
+  };
+  return {RequestKind::kRelayed, encode_relayed(group, std::move(asked)), decode};
+}
+
+/// A request for which a replica keeps something. Its answer is the node that does.
+struct PeerErrand {
+  RequestKind kind = RequestKind::kRelayed;
+  std::string body;
+};
 
 /// The leader is asked first, or any replica for an eventual read. A further node is asked after a
 /// loss or a refusal that concerns only the asked node, when another node becomes the leader, and
@@ -48,25 +66,19 @@ class RemoteReads final : public LeaderCalls {
   /// Each ask() ends early with kNoLeader if the replica here has become the leader meanwhile.
   void ask(const PartitionRead& read, const ReadRequest& request, Callback<ReadResult> done);
   void ask(const PartitionRead& read, const ScanRequest& request, Callback<PageReply> done);
+  void ask(const PartitionRead& read, PeerErrand errand, Callback<NodeNumber> done);
   template <class T>
   void ask(const PartitionRead& read, PeerQuery<T> query, Callback<T> done) {
-    relay(read, query.kind, std::move(query.body),
-          [decode = query.decode, done = std::move(done)](const Result<std::string>& bytes) {
-            if (!bytes) return done(bytes.error());
-            std::optional<T> answer = decode(*bytes);
-            answer ? done(std::move(*answer)) : done(unreadable_answer());
-          });
+    relay(read, query.kind, std::move(query.body), decoding(query, std::move(done)));
   }
-  /// `Asked` is an alternative of Request.
   template <class Asked, class T = typename Asked::Reply>
   void ask(const PartitionRead& read, Asked asked, Callback<T> done) {
-    const auto decode = [](std::string_view bytes) -> std::optional<T> {
-      std::optional<Reply> reply = decode_relayed_reply(bytes);
-      T* const answer = reply ? std::get_if<T>(&*reply) : nullptr;
-      return answer != nullptr ? std::optional(std::move(*answer)) : std::nullopt;
-    };
-    std::string body = encode_relayed(read.group, std::move(asked));
-    ask(read, PeerQuery<T>{RequestKind::kRelayed, std::move(body), decode}, std::move(done));
+    ask(read, relayed_query(read.group, std::move(asked)), std::move(done));
+  }
+  /// Asks this node, once. A loss is kNoLeader.
+  template <class T>
+  void ask_node(NodeNumber node, Micros deadline, PeerQuery<T> query, Callback<T> done) {
+    relay_to(node, deadline, query.kind, std::move(query.body), decoding(query, std::move(done)));
   }
 
   /// Asks the node that has the pin, once. A page that does not come is a pin that is gone.
@@ -77,11 +89,20 @@ class RemoteReads final : public LeaderCalls {
 
  private:
   [[nodiscard]] static Error unreadable_answer();
-  [[nodiscard]] static std::optional<Reply> decode_relayed_reply(std::string_view bytes);
+  template <class T>
+  [[nodiscard]] static Callback<AdminReply> decoding(const PeerQuery<T>& query, Callback<T> done) {
+    return [decode = query.decode, done = std::move(done)](const Result<AdminReply>& reply) {
+      if (!reply) return done(reply.error());
+      std::optional<T> answer = decode(reply->body);
+      answer ? done(std::move(*answer)) : done(unreadable_answer());
+    };
+  }
   template <class T>
   [[nodiscard]] static Callback<RpcReply> expecting(const Freshness& fresh, Callback<T> done);
   void relay(const PartitionRead& read, RequestKind kind, std::string body,
-             Callback<std::string> done);
+             Callback<AdminReply> done);
+  void relay_to(NodeNumber node, Micros deadline, RequestKind kind, std::string body,
+                Callback<AdminReply> done);
   void begin(const PartitionRead& read, RequestKind kind, std::string body,
              Callback<RpcReply> done);
   void answered(Call& call, NodeNumber from, std::optional<RpcReply> reply);

@@ -114,6 +114,7 @@ struct BackupChunk {
 struct AdminReply {
   std::string body;
   std::uint32_t epoch = 1;  // of a relayed request: Ownership::epoch, after the group was read
+  raft::NodeId from = raft::kNobody;  // who has answered; it is not sent
 };
 
 using RpcReply = std::variant<Refusal, Answer, ReadResult, PageReply, BackupChunk, AdminReply>;

@@ -19,6 +19,8 @@ namespace {
 constexpr std::uint32_t kListMax = 10'000;
 constexpr std::size_t kResultBytesMax = 8u << 20;  // of one answer, whatever its limit says
 constexpr std::size_t kPageBytesMin = 64u << 10;   // of one partition's part of it
+constexpr std::size_t kSmallListBytes = 256u << 10;
+constexpr std::size_t kSmallPageBytesMin = 2u << 10;
 constexpr std::size_t kCursorMax = 16u << 10;
 constexpr std::uint32_t kCursorPartitionMax = 999'999;
 constexpr char kCursorVersion = '1';
@@ -71,7 +73,36 @@ bool extend_page(const EngineView::Page& part, EngineView::Range& range, EngineV
   return range.limit == 0;
 }
 
+/// What all partitions may answer together is bounded, however many there are.
+std::size_t page_bytes_max(std::size_t groups, ListSize size) {
+  groups = std::max<std::size_t>(groups, 1);
+  if (size == ListSize::kSmall) return std::max(kSmallListBytes / groups, kSmallPageBytesMin);
+  return std::clamp(2 * kResultBytesMax / groups, kPageBytesMin, EngineView::Range().bytes_max);
+}
+
+Callback<ScanResult> refusing_cut_short(std::uint32_t limit, Callback<ScanResult> done) {
+  return [limit, done = std::move(done)](Result<ScanResult> result) {
+    const bool is_cut_short = result && result->next && result->items.size() < limit;
+    is_cut_short ? done(Error(Errc::kTooLarge)) : done(std::move(result));
+  };
+}
+
+/// A page ends only after the item that passes its bound, and that may be a large one.
+Callback<PageReply> dropping_large(std::size_t bytes_max, Callback<PageReply> done) {
+  return [bytes_max, done = std::move(done)](Result<PageReply> reply) {
+    std::size_t bytes = 0;
+    for (std::size_t i = 0; reply && i < reply->page.items.size(); ++i)
+      bytes += reply->page.items[i].key.size() + reply->page.items[i].value.size();
+    bytes > 2 * bytes_max ? done(Error(Errc::kTooLarge)) : done(std::move(reply));
+  };
+}
+
 }  // namespace
+
+std::size_t list_bytes_max(std::size_t groups, std::size_t item_bytes_max) {
+  const std::size_t pages = groups * (page_bytes_max(groups, ListSize::kLarge) + item_bytes_max);
+  return pages + 2 * std::min(pages, kResultBytesMax + item_bytes_max);
+}
 
 std::string encode_cursor(const ScanCursor& cursor) {
   std::string text(1, kCursorVersion);
@@ -295,23 +326,23 @@ void fill_page(const PartitionMap& map, const std::shared_ptr<PageJob>& job,
 
 void scan_groups(const PartitionMap& map, SelectGroups select, ScanOptions options,
                  PageSource source, Callback<ScanResult> done, SecondRound second_round,
-                 PageSource same_moment) {
+                 PageSource same_moment, ListSize size) {
   auto whole = range_of(options);
   if (!whole) return done(whole.error());
   const bool shares = same_moment && !options.count_only;
   const auto job = std::make_shared<PageJob>(PageJob{std::move(options), std::move(*whole)});
-  // What all partitions may answer together is bounded, however many there are.
-  auto select_and_share = [job, shares, most = job->range.bytes_max,
+  if (size == ListSize::kSmall) done = refusing_cut_short(job->options.limit, std::move(done));
+  auto select_and_share = [job, shares, size,
                            select = std::move(select)](const PartitionMap& current) {
     job->groups = select(current);
     const std::size_t groups = std::max<std::size_t>(job->groups.size(), 1);
-    job->range.bytes_max =
-        std::clamp<std::size_t>(2 * kResultBytesMax / groups, kPageBytesMin, most);
+    job->range.bytes_max = page_bytes_max(groups, size);
     if (shares) job->range.limit = items_of_each(job->options.limit, groups);
     return job->groups;
   };
-  auto read = [job, source = std::move(source)](std::size_t index, raft::GroupId group,
-                                                Callback<PageReply> page) {
+  auto read = [job, size, source = std::move(source)](std::size_t index, raft::GroupId group,
+                                                      Callback<PageReply> page) {
+    if (size == ListSize::kSmall) page = dropping_large(job->range.bytes_max, std::move(page));
     source(index, group, job->range, std::move(page));
   };
   auto merge = [&map, job, same_moment = std::move(same_moment),

@@ -72,10 +72,15 @@ using PageSource =
 /// Takes the pages of all groups before they are merged, and may read some of them again.
 using SecondRound = std::function<void(const EngineView::Range&, std::vector<PageReply>,
                                        Callback<std::vector<PageReply>>)>;
+/// A small list holds so little that it needs no memory reserved. It fails with kTooLarge where
+/// a large one would have given more.
+enum class ListSize { kSmall, kLarge };
 /// `same_moment` reads a group again as `source` has shown it. With it each group is first asked
 /// for little more than its share of the page, so that a page costs as much as its items.
 void scan_groups(const PartitionMap& map, SelectGroups select, ScanOptions options,
                  PageSource source, Callback<ScanResult> done, SecondRound second_round = {},
-                 PageSource same_moment = {});
+                 PageSource same_moment = {}, ListSize size = ListSize::kLarge);
+/// Returns the most memory that a large list takes: its pages, their merger, and that as text.
+[[nodiscard]] std::size_t list_bytes_max(std::size_t groups, std::size_t item_bytes_max);
 
 }  // namespace cairn::kv

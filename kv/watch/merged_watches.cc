@@ -14,7 +14,6 @@ namespace cairn::kv {
 namespace {
 
 constexpr Micros kLaneWait = std::chrono::seconds{10};
-constexpr Micros kMovingKeysPause = std::chrono::milliseconds{20};
 constexpr Micros kUnusedFeedKept = std::chrono::seconds{2};
 /// What all lanes of a feed read at once, and the least that one of them does.
 constexpr std::size_t kFeedReadBytes = 1u << 20;
@@ -56,16 +55,13 @@ void MergedWatches::note_previous(const PollPtr& poll) {
       [this, poll](const Result<void>& all) { all ? locate(poll) : host_.end(poll, all.error()); });
 }
 
-/// Waits for keys that are moving. Any other failure ends the poll.
+/// A failure ends the poll.
 void MergedWatches::close_everywhere(const PollPtr& poll, std::optional<Revision> wanted,
                                      Micros deadline, const std::function<void(Revision)>& done) {
   if (poll->ended()) return;
   close_everywhere_(wanted, deadline, [=, this](const Result<Revision>& closed) {
     if (poll->filter.group != kAllPartitions) return;
-    if (closed) return done(*closed);
-    if (!is_moved(closed) || runtime_.now() + kMovingKeysPause >= deadline)
-      return host_.end(poll, closed.error());
-    runtime_.after(kMovingKeysPause, [=, this] { close_everywhere(poll, wanted, deadline, done); });
+    closed ? done(*closed) : host_.end(poll, closed.error());
   });
 }
 

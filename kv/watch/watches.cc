@@ -16,15 +16,12 @@ using ReadEnd = EventsRead::End;
 /// One step on the read executor, which scans and slow gets share.
 constexpr std::size_t kSlowReadBytes = 4u << 20;
 constexpr std::chrono::milliseconds kPollWaitMax = std::chrono::hours{24};
-/// A peer holds a poll no longer than this, since it does not hear of a cancellation.
-constexpr Micros kRelayedWaitMax = std::chrono::seconds{10};
 constexpr Micros kPollRetryAfter = std::chrono::milliseconds{50};
 
 }  // namespace
 
 Watches::Watches(Needs needs)
     : needs_(std::move(needs)),
-      peers_(needs_.runtime, needs_.peers, needs_.membership, needs_.routes),
       merged_(*this, needs_.runtime, needs_.routes, needs_.options, needs_.close,
               needs_.close_everywhere) {}
 
@@ -79,11 +76,6 @@ void Watches::begin_lane_poll(const PollPtr& poll) {
   advance(poll);
 }
 
-bool Watches::serves_here(raft::GroupId group) const {
-  const Replica* replica = needs_.replicas.find(group);
-  return replica != nullptr && replica->may_show() && !needs_.leaders.left_behind(group);
-}
-
 Revision Watches::head_of(raft::GroupId group) const {
   return needs_.data.shared_engine()->revision(group);
 }
@@ -101,7 +93,7 @@ void Watches::advance(const PollPtr& poll) {
   if (poll->ended() || poll->filter.group == kAllPartitions) return;
   if (poll->filter.previous && !previous_is_noted(poll)) return;
   const raft::GroupId group = poll->filter.group;
-  if (!serves_here(group)) return former_bounds_of(*poll) ? read_slowly(poll) : pass_on(poll);
+  if (!reads_here(group)) return former_bounds_of(*poll) ? read_slowly(poll) : pass_on(poll);
   if (is_behind_map(*poll)) return poll->confirmed ? follow_keys(poll) : confirm(poll);
   const Revision head = head_of(group);
   if (const Revision limit = limit_of(*poll, head);
@@ -194,7 +186,7 @@ void Watches::note_watched(const Poll& poll) {
       !needs_.log->note_watched(filter.group, filter.range) || poll.for_peer)
     return;
   const WatchOptions watch{.start = filter.range.start, .end = filter.range.end};
-  peers_.tell_replicas(filter.group, {.watch = watch}, poll.timeout);
+  tell_replicas(poll, watch);
 }
 
 /// Has this node, and the others where the watch may resume, keep the items that changes replace.
@@ -207,7 +199,7 @@ bool Watches::previous_is_noted(const PollPtr& poll) {
   if (!poll->for_peer && now >= entry.announce_at) {
     entry.announce_at = now + kRenewPreviousEvery;
     const WatchOptions watch{.start = entry.range.start, .end = entry.range.end, .previous = true};
-    peers_.tell_replicas(group, {.watch = watch}, poll->timeout);
+    tell_replicas(*poll, watch);
   }
   if (entry.in_force || needs_.log == nullptr) return true;
   // Entries that are being applied just now may have missed it, so "now" must come after them.
@@ -310,7 +302,7 @@ void Watches::start_slow_read() {
 }
 
 void Watches::lacks_events(const PollPtr& poll, const EventsRead& read) {
-  if (read.end == ReadEnd::kGap && serves_here(poll->filter.group) &&
+  if (read.end == ReadEnd::kGap && reads_here(poll->filter.group) &&
       (skips_summarised_time(*poll) || skips_foreign_time(*poll) || skips_quiet_time(*poll)))
     return advance(poll);
   // The asker goes on from here, with a replica that has what this one lacks.
@@ -322,74 +314,19 @@ void Watches::lacks_events(const PollPtr& poll, const EventsRead& read) {
                    : events_gone("the events behind that position are no longer kept",
                                  needs_.log->oldest(group, head_of(group)));
   if (poll->for_peer) return end(poll, std::move(gone));
-  ask_peers(poll, std::move(gone));
+  search_peers(poll, std::move(gone));
 }
 
-/// `compacted` is this node's own answer, if it has a replica.
-void Watches::ask_peers(const PollPtr& poll, std::optional<Error> compacted) {
-  ++counters_.relayed;
-  // "Now" is fixed by an answer of its own, so that it stays fixed if the peer fails. A poll
-  // in trouble needs such an answer too, to learn that the trouble is over.
-  const bool waits = !compacted && poll->position && !poll->troubled_since;
-  const Micros wait =
-      std::clamp(poll->wait_until - needs_.runtime.now(), Micros{0}, kRelayedWaitMax);
-  const Micros patience = poll->timeout / 2;
-  const EventsRequest request{
-      .watch = options_of(*poll, needs_.routes, needs_.membership.record().cluster_id),
-      .wait = std::chrono::ceil<std::chrono::milliseconds>(waits ? wait : Micros{0}),
-      .timeout = patience};
-  // A further node is asked only while its answer can still come before the poll's deadline.
-  const Micros latest = poll->wait_until + poll->timeout - request.wait - patience / 2;
-  const auto wanted = [this, poll, latest] {
-    return !poll->ended() && needs_.runtime.now() < latest;
-  };
-  peers_.ask(poll->filter.group, request, patience, wanted, poll->terms,
-             [this, poll, group = poll->filter.group,
-              own = std::move(compacted)](EventPeers::Outcome outcome) {
-               if (own && (!outcome.compacted || own->revision <= outcome.compacted->revision))
-                 outcome.compacted = own;
-               if (!poll->ended() && poll->filter.group == group)
-                 peers_answered(poll, std::move(outcome));
-             });
-}
-
-void Watches::peers_answered(const PollPtr& poll, EventPeers::Outcome outcome) {
-  if (outcome.refusal) return fail(poll, std::move(*outcome.refusal));
-  if (outcome.batch) {
-    poll->confirmed = false;  // the peer may be ahead of the replica here
-    EventBatch& batch = *outcome.batch;
-    const bool progress = batch.revision > poll->position;
-    poll->position = std::max(poll->position.value_or(0), batch.revision);
-    poll->moved = true;
-    poll->troubled_since.reset();
-    const bool over = batch.more ? out_of_time(*poll) : needs_.runtime.now() >= poll->wait_until;
-    if (batch.events.empty() && !over && !(progress && poll->terms.ends_at_progress))
-      return advance(poll);
-    return answer(poll, std::move(batch.events), batch.more);
-  }
-  if (!outcome.compacted) {
-    if (!retries(poll, poll->timeout))
-      end(poll, needs_.leaders.naming(poll->filter.group,
-                                      no_leader("no replica of the partition answered in time")));
-    return;
-  }
-  if (poll->from_oldest && outcome.compacted->revision > *poll->position) {
-    poll->position = outcome.compacted->revision;
-    poll->confirmed = false;
-    return advance(poll);
-  }
-  // A replica that is silent just now may have the events, so it gets some time.
-  if (outcome.incomplete && retries(poll, poll->timeout / 2)) return;
-  ++counters_.compacted;
-  end(poll, std::move(*outcome.compacted));
+/// Notes that the poll is in trouble, and returns until when it may go on trying.
+Micros Watches::trouble_ends_by(Poll& poll, Micros timeout) const {
+  if (!poll.troubled_since) poll.troubled_since = needs_.runtime.now();
+  return std::min(*poll.troubled_since + timeout, poll.wait_until + poll.timeout);
 }
 
 /// Has the poll try again soon, unless it has been trying for `patience`.
 bool Watches::retries(const PollPtr& poll, Micros patience) {
-  const Micros now = needs_.runtime.now();
-  if (!poll->troubled_since) poll->troubled_since = now;
-  const Micros limit = std::min(*poll->troubled_since + patience, poll->wait_until + poll->timeout);
-  if (now + kPollRetryAfter >= limit || !needs_.life.works()) return false;
+  const Micros limit = trouble_ends_by(*poll, patience);
+  if (needs_.runtime.now() + kPollRetryAfter >= limit || !needs_.life.works()) return false;
   needs_.runtime.after(kPollRetryAfter, [this, poll] { advance(poll); });
   return true;
 }

@@ -34,11 +34,11 @@
 #include "cairn/kv/options.h"
 #include "kv/cluster/membership.h"
 #include "kv/replica/lifecycle.h"
+#include "kv/replica/map_waits.h"
 #include "kv/replica/reads.h"
 #include "kv/replica/roles.h"
 #include "kv/replica/routes.h"
 #include "kv/watch/event_log.h"
-#include "kv/watch/event_peers.h"
 #include "kv/watch/merged_watches.h"
 #include "kv/watch/poll.h"
 #include "kv/watch/previous_ranges.h"
@@ -57,7 +57,7 @@ class Watches final : private PollHost {
     const Routes& routes;
     const LocalReplicas& replicas;
     LocalData& data;
-    PeerCalls& peers;
+    MapWaits& map_waits;
     const Leaders& leaders;
     Reads& reads;
     /// It is null until the node has its data.
@@ -121,6 +121,12 @@ class Watches final : private PollHost {
     Revision head = 0;
     std::shared_ptr<const Ownership> ownership;
   };
+  struct Search {
+    raft::GroupId group = 0;
+    std::vector<NodeNumber> nodes;  // yet to be asked, the last one first
+    Error refusal;                  // of all kCompacted, the one with the oldest revision
+    bool incomplete = false;        // A node that should have a replica gave no answer.
+  };
   struct Matches {
     std::vector<PollPtr> polls;
     std::size_t count = 0;                // of pairs of a poll and a change
@@ -128,7 +134,9 @@ class Watches final : private PollHost {
   };
 
   // watches.cc: the way of one poll.
-  [[nodiscard]] bool serves_here(raft::GroupId group) const;
+  [[nodiscard]] bool reads_here(raft::GroupId group) const {
+    return needs_.reads.reads_here(group);
+  }
   [[nodiscard]] Revision head_of(raft::GroupId group) const;
   [[nodiscard]] ReadBounds bounds_of(const Poll& poll, Revision head) const;
   void begin_lane_poll(const PollPtr& poll) override;
@@ -145,8 +153,7 @@ class Watches final : private PollHost {
   void read_slowly(const PollPtr& poll);
   void start_slow_read();
   void lacks_events(const PollPtr& poll, const EventsRead& read);
-  void ask_peers(const PollPtr& poll, std::optional<Error> compacted);
-  void peers_answered(const PollPtr& poll, EventPeers::Outcome outcome);
+  [[nodiscard]] Micros trouble_ends_by(Poll& poll, Micros timeout) const;
   [[nodiscard]] bool retries(const PollPtr& poll, Micros patience);
   [[nodiscard]] bool out_of_time(const Poll& poll) const;
   [[nodiscard]] std::string cursor_at(const Poll& poll, Revision position,
@@ -156,6 +163,17 @@ class Watches final : private PollHost {
                                     Revision upto) const;
   void answer(const PollPtr& poll, std::vector<Event> events, bool more) override;
   void end(const PollPtr& poll, Result<EventBatch> result) override;
+
+  // watches_remote.cc: polls that other nodes answer.
+  [[nodiscard]] PeerQuery<EventBatch> query_of(const Poll& poll, Micros wait) const;
+  void ask_peer(const PollPtr& poll);
+  void search_peers(const PollPtr& poll, Error refusal);
+  [[nodiscard]] bool should_have_replica(raft::GroupId group, NodeNumber node) const;
+  void ask_next(const PollPtr& poll, Search search);
+  void search_failed(const PollPtr& poll, Search search);
+  void peer_answered(const PollPtr& poll, Result<EventBatch> batch);
+  /// Sends the watch to every other replica, and ignores the answers.
+  void tell_replicas(const Poll& poll, const WatchOptions& watch);
 
   // watches_moved.cc: polls whose keys or replicas move.
   void route(const PollPtr& poll, raft::GroupId group) override;
@@ -188,7 +206,6 @@ class Watches final : private PollHost {
   void probe(raft::GroupId group);
 
   const Needs needs_;
-  EventPeers peers_;
   MergedWatches merged_;
   std::map<std::uint64_t, PollPtr> polls_;  // by id
   std::size_t lane_polls_ = 0;              // among them

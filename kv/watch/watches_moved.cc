@@ -79,8 +79,11 @@ void Watches::follow_keys(const PollPtr& poll) {
     }
   }
   poll->confirmed = false;
-  if (!retries(poll, poll->timeout))
-    end(poll, no_leader("the watched keys have not arrived in their next partition in time"));
+  needs_.map_waits.wait(
+      map.epoch(), trouble_ends_by(*poll, poll->timeout), [this, poll](bool again) {
+        if (again && needs_.life.works()) return advance(poll);
+        end(poll, no_leader("the watched keys have not arrived in their next partition in time"));
+      });
 }
 
 void Watches::fail(const PollPtr& poll, Error error) {
@@ -108,7 +111,7 @@ void Watches::replica_leaves(raft::GroupId group) {
 std::optional<ReadBounds> Watches::former_bounds_of(const Poll& poll) const {
   const raft::GroupId group = poll.filter.group;
   const auto found = former_replicas_.find(group);
-  if (found == former_replicas_.end() || !poll.position || serves_here(group)) return std::nullopt;
+  if (found == former_replicas_.end() || !poll.position || reads_here(group)) return std::nullopt;
   const auto& [head, ownership] = found->second;
   const Revision position = *poll.position;
   Revision limit = head;
@@ -130,13 +133,13 @@ std::optional<ReadBounds> Watches::former_bounds_of(const Poll& poll) const {
 void Watches::was_read_as_former(const PollPtr& poll, EventsRead read) {
   if (read.upto <= *poll->position) return pass_on(poll);
   EventBatch batch{.events = std::move(read.events), .revision = read.upto, .more = true};
-  peers_answered(poll, {.batch = std::move(batch), .refusal = {}, .compacted = {}});
+  peer_answered(poll, std::move(batch));
 }
 
 /// Leaves the poll to other nodes, since this one has no replica that may answer it.
 void Watches::pass_on(const PollPtr& poll) {
   const bool has_progress = poll->terms.ends_at_progress && poll->moved;
-  if (!poll->for_peer && !has_progress) return ask_peers(poll, {});
+  if (!poll->for_peer && !has_progress) return ask_peer(poll);
   poll->moved ? answer(poll, {}, true) : end(poll, no_leader());
 }
 

@@ -94,7 +94,7 @@ void Watches::hurry(std::uint64_t id) {
   const PollPtr poll = found->second;
   poll->hurried = true;
   poll->wait_until = std::min(poll->wait_until, needs_.runtime.now());
-  const bool waits = poll->parking || (poll->position && !serves_here(poll->filter.group));
+  const bool waits = poll->parking || (poll->position && !reads_here(poll->filter.group));
   if (poll->parking) unpark(*poll);
   if (waits) advance(poll);
 }
@@ -156,7 +156,7 @@ void Watches::offer_postponed() {
 
 void Watches::offer_progress(raft::GroupId group) {
   const Revision head = head_of(group);
-  const bool serves = serves_here(group);
+  const bool serves = reads_here(group);
   std::vector<PollPtr> woken;
   for (const auto& [id, poll] : partitions_[group].awaiting_progress) {
     const ReadBounds bounds = bounds_of(*poll, head);
@@ -183,7 +183,7 @@ void Watches::offer_changes(raft::GroupId group) {
   if (known->second.parked.empty()) return;
   const Revision head = head_of(group);
   Matches matches;
-  if (!serves_here(group) || !find_matches(group, head, matches)) {
+  if (!reads_here(group) || !find_matches(group, head, matches)) {
     for (const PollPtr& poll : matches.polls) poll->waking.clear();
     for (const PollPtr& poll : unpark_all(group)) advance(poll);
     return;

@@ -1,26 +1,49 @@
-"""A node that has become quiet gives its free memory back, whichever heap it was linked with."""
+"""A node bounds the memory of large answers, and gives its free memory back when it is quiet."""
+import concurrent.futures
+import http.client
 import os
 import unittest
 
 from cluster import Cluster, wait_until
 
 
-def anonymous_mib(node):
+def memory_mib(node, kind="RssAnon"):
     """Asks the kernel, because a node that is asked for its metrics all the time is not quiet."""
     with open(f"/proc/{node.process.pid}/status") as status:
-        return next(int(line.split()[1]) for line in status if line.startswith("RssAnon")) / 1024
+        return next(int(line.split()[1]) for line in status if line.startswith(kind)) / 1024
 
 
 class Heap(unittest.TestCase):
     def test_memory_of_large_writes_goes_back_when_the_node_is_quiet(self):
         with Cluster(1) as cluster:
             node = cluster.nodes[0]
-            idle = busy = anonymous_mib(node)
+            idle = busy = memory_mib(node)
             for i in range(600):
                 node.write(f"k{i % 300}", os.urandom(256 << 10))
-                busy = max(busy, anonymous_mib(node))
+                busy = max(busy, memory_mib(node))
             self.assertGreater(busy, idle + 100)
-            wait_until(lambda: anonymous_mib(node) < idle + 35, 60, "a heap that has shrunk")
+            wait_until(lambda: memory_mib(node) < idle + 35, 60, "a heap that has shrunk")
+
+    def test_many_large_lists_at_once_take_turns_in_little_memory(self):
+        with Cluster(1, ["--memory=64MiB", "--partitions=12", "--timeout=60s"]) as cluster:
+            node = cluster.nodes[0]
+            for i in range(200):
+                node.write(f"k{i}", os.urandom(50_000).hex())
+            before = memory_mib(node, "VmHWM")
+            readers = [http.client.HTTPConnection(node.host, node.http_port) for _ in range(32)]
+
+            def read(reader):
+                reader.request("GET", "/v1/kv?prefix=k")
+                answer = reader.getresponse()
+                return answer.status, len(answer.read())
+
+            with concurrent.futures.ThreadPoolExecutor(len(readers)) as pool:
+                answers = list(pool.map(read, readers))  # The connections stay open.
+            self.assertLess(memory_mib(node, "VmHWM"), before + 200)
+            self.assertLessEqual({status for status, _ in answers}, {200, 429})
+            self.assertGreater(max(size for _, size in answers), 8 << 20)
+            for reader in readers:
+                reader.close()
 
 
 if __name__ == "__main__":

@@ -55,6 +55,20 @@ void add_replica_metrics(const PeerParts& parts, Samples& out) {
             label("part", std::string("list_pins")));
 }
 
+void add_read_budget_metrics(const PeerParts& parts, Samples& out) {
+  std::uint64_t reserved = 0, waiting = 0, refused = 0;
+  for (const ReadBudget& budget : parts.reads.budgets()) {
+    reserved += budget.reserved();
+    waiting += budget.waiting();
+    refused += budget.refused();
+  }
+  out.gauge("cairn_memory_bytes", "memory in use, by part", double(reserved),
+            label("part", std::string("large_reads")));
+  out.gauge("cairn_large_reads_waiting", "reads that wait for memory", double(waiting));
+  out.counter("cairn_queue_refused_total", "requests refused because a queue was full, by queue",
+              refused, label("queue", std::string("large_reads")));
+}
+
 void add_peer_metrics(const PeerParts& parts, Samples& out) {
   out.gauge("cairn_feature_level", "the feature level of this node's data", parts.levels.reached());
   out.gauge("cairn_feature_level_offered", "the highest feature level that this node offers",
@@ -115,6 +129,7 @@ PeerParts::PeerParts(const NodeSeams& seams, Options options)
       .on(TickPhase::kGossip, [this] { gossip.send(); })
       .wake_for(TickPhase::kGossip, [this] { return gossip.due(); })
       .metrics(add_replica_metrics)
+      .metrics(add_read_budget_metrics)
       .metrics(add_peer_metrics)
       .complete();
 }

@@ -36,8 +36,7 @@ struct PeerParts : DiskParts {
   Router router{membership, routes, replicas, links, requests, levels};
   MapWaits map_waits{runtime, routes};
   Forwarder forwarder{runtime, router};
-  Reads reads{
-      runtime, requests, router, replicas, storage, life, runtime.options().memory_bytes / 4};
+  Reads reads{runtime, requests, router, replicas, storage, life, runtime.options().memory_bytes};
   LeaderGossip gossip{runtime, membership, routes, replicas, links, forwarder};
 };
 

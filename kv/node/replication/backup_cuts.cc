@@ -79,23 +79,25 @@ void BackupCuts::attempt(const TakingPtr& taking) {
 }
 
 void BackupCuts::mark(const TakingPtr& taking, const std::shared_ptr<Cut>& cut) {
-  for (const raft::GroupId group : map_.groups()) {
-    const Replica* const here = replicas_.find(group);
-    const bool is_here = here != nullptr && here->may_show() && !leaders_.left_behind(group);
-    cut->holders[group] =
-        is_here ? raft::kNobody : leaders_.any_member(group, taking->attempts - 1);
-  }
   owned_.push_back({cut, *cut, runtime_.now()});
-  const auto keep = [this, cut](std::size_t, raft::GroupId group, Callback<void> kept) {
-    const NodeNumber holder = cut->holders[group];
-    if (holder == raft::kNobody) return keep_here(cut->name, group, cut->revision, std::move(kept));
-    peers_.request(holder, net::Channel::kBulk, RequestKind::kBackupCut,
-                   encode_peer_message(CutRequest{cut->name, group, cut->revision}),
-                   runtime_.now() + kCutStepWithin,
-                   [this, group, kept = std::move(kept)](const std::optional<RpcReply>& reply) {
-                     if (reply && std::holds_alternative<AdminReply>(*reply)) return kept({});
-                     kept(leaders_.naming(group, no_leader("no replica could keep its state")));
-                   });
+  const auto keep = [this, cut, deadline = runtime_.now() + kSurveyWithin](
+                        std::size_t, raft::GroupId group, Callback<void> kept) {
+    const auto here = [this, cut, group](const PeerErrand&, Callback<NodeNumber> done) {
+      keep_here(cut->name, group, cut->revision, [done = std::move(done)](const Result<void>& own) {
+        own ? done(raft::kNobody) : done(own.error());
+      });
+    };
+    PeerErrand errand{RequestKind::kBackupCut,
+                      encode_peer_message(CutRequest{cut->name, group, cut->revision})};
+    reads_.ask_partition<NodeNumber>(
+        {group, deadline}, std::move(errand), here,
+        [this, cut, group, kept = std::move(kept)](const Result<NodeNumber>& holder) {
+          if (!holder) return kept(holder.error());
+          cut->holders[group] = *holder;
+          for (Owned& owned : owned_)
+            if (owned.copy.name == cut->name) owned.copy.holders[group] = *holder;
+          kept({});
+        });
   };
   visit_partitions(
       map_, [groups = map_.groups()](const PartitionMap&) { return groups; }, keep,
@@ -104,7 +106,8 @@ void BackupCuts::mark(const TakingPtr& taking, const std::shared_ptr<Cut>& cut) 
         // Closing it before the clocks have come so far would misdate the next writes.
         if (kept)
           return runtime_.after(taking->lead(), [this, taking, cut] { close(taking, cut); });
-        if (taking->attempts >= kCutAttemptsMax) return end(taking, kept.error());
+        const bool has_no_leader = kept.error().code == Errc::kNoLeader && !is_moved(kept);
+        if (has_no_leader || taking->attempts >= kCutAttemptsMax) return end(taking, kept.error());
         taking->without_lead = false;
         attempt(taking);
       });

@@ -14,6 +14,7 @@
 
 #include "kv/cluster/placement/partition_map.h"
 #include "kv/engine/engine.h"
+#include "kv/replica/reads.h"
 #include "kv/replica/roles.h"
 
 namespace cairn::kv {
@@ -41,13 +42,14 @@ class BackupCuts {
   };
 
   BackupCuts(Runtime& runtime, const PartitionMap& map, PeerCalls& peers, const Leaders& leaders,
-             const LocalReplicas& replicas, LocalData& data)
+             const LocalReplicas& replicas, LocalData& data, Reads& reads)
       : runtime_(runtime),
         map_(map),
         peers_(peers),
         leaders_(leaders),
         replicas_(replicas),
-        data_(data) {}
+        data_(data),
+        reads_(reads) {}
   void connect(Cluster cluster) { cluster_ = std::move(cluster); }
 
   /// Gives null if each partition is to be read at a moment of its own.
@@ -84,6 +86,7 @@ class BackupCuts {
   const Leaders& leaders_;
   const LocalReplicas& replicas_;
   LocalData& data_;
+  Reads& reads_;
   Cluster cluster_;
   std::vector<TakingPtr> takings_;
   std::vector<Owned> owned_;

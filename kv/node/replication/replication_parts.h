@@ -20,7 +20,7 @@ struct ReplicationParts : PeerParts {
   SnapshotOutbox outbox{runtime, requests, replicas, storage,
                         runtime.options().snapshot_bytes_per_second};
   SnapshotInbox inbox{runtime, requests, replicas, storage, before_install()};
-  BackupCuts backup_cuts{runtime, routes.map(), requests, router, replicas, storage};
+  BackupCuts backup_cuts{runtime, routes.map(), requests, router, replicas, storage, reads};
   Backups backups{runtime, routes.map(), requests, router, replicas, storage, reads, backup_cuts};
   States states{runtime, routes.map(),   requests,       replicas,
                 storage, runtime.self(), on_quarantine()};

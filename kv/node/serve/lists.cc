@@ -12,12 +12,12 @@
 #include "kv/replica/list_cursor.h"
 #include "kv/replica/read_errors.h"
 #include "kv/replica/read_routing.h"
-#include "kv/replica/scans.h"
 
 namespace cairn::kv {
 
 struct Lists::Job {
   ScanOptions options;
+  ListSize size = ListSize::kLarge;
   Readable readable;
   std::vector<raft::GroupId> groups;
   ListMoment moment;  // with a holder for each group, or nobody
@@ -34,9 +34,31 @@ bool Lists::pins_parts(const ScanOptions& options, const KeySet& readable) const
          !decode_list_cursor(options.cursor).value_or(ListCursor{}).moment.past;
 }
 
+/// Nobody knows beforehand how large a list is, and most are small. So one that finds no memory
+/// free is first tried as a small one, and waits only if it is not.
 void Lists::scan(ScanOptions&& options, Micros deadline, Callback<ScanResult>&& done,
                  Readable readable) {
   if (const auto range = range_of(options); !range) return done(range.error());
+  if (options.count_only)
+    return start(std::move(options), ListSize::kLarge, deadline, readable, std::move(done));
+  const Options& limits = runtime_.options();
+  const std::size_t bytes =
+      list_bytes_max(groups_of_scan(options, routes_.map()).size(),
+                     limits.key_bytes_max + (options.keys_only ? 0 : limits.value_bytes_max));
+  ReadBudget& budget = reads_.budget(Reads::Large::kLists);
+  auto large = [=, this](Callback<ScanResult> answer) mutable {
+    start(std::move(options), ListSize::kLarge, deadline, readable, std::move(answer));
+  };
+  if (budget.has_room(bytes)) return budget.run(bytes, deadline, std::move(large), std::move(done));
+  start(std::move(options), ListSize::kSmall, deadline, readable,
+        [=, &budget, large = std::move(large), done = std::move(done)](Result<ScanResult> small) {
+          if (small || small.error().code != Errc::kTooLarge) return done(std::move(small));
+          budget.run(bytes, deadline, large, done);
+        });
+}
+
+void Lists::start(ScanOptions&& options, ListSize size, Micros deadline, Readable readable,
+                  Callback<ScanResult>&& done) {
   const auto job = std::make_shared<Job>();
   job->moment = decode_list_cursor(options.cursor).value_or(ListCursor{}).moment;
   std::vector<NodeNumber>& holders = job->moment.holders;
@@ -54,6 +76,7 @@ void Lists::scan(ScanOptions&& options, Micros deadline, Callback<ScanResult>&& 
                        (job->moment.past || (options.read.revision == 0 &&
                                              options.read.min_revision <= job->moment.revision));
   job->options = std::move(options);
+  job->size = size;
   job->readable = std::move(readable);
   job->deadline = deadline;
   job->done = std::move(done);
@@ -85,7 +108,7 @@ void Lists::begin_moment(const JobPtr& job) {
         runtime_.now() < job->deadline)
       return begin_moment(job);
     finish(*job);
-    job->done(std::move(result));
+    std::exchange(job->done, nullptr)(std::move(result));
   };
   ScanOptions first = job->options;
   if (job->readable) {  // The first page may have hidden keys, so it only makes the pins.
@@ -108,7 +131,8 @@ void Lists::begin_moment(const JobPtr& job) {
     };
   scan_groups(routes_.map(), renew_moment, std::move(first),
               std::bind_front(&Lists::read_first_page, this, job), std::move(was_read),
-              std::bind_front(&Lists::cut_at_one_revision, this, job), std::move(same_moment));
+              std::bind_front(&Lists::cut_at_one_revision, this, job), std::move(same_moment),
+              job->size);
 }
 
 void Lists::read_first_page(const JobPtr& job, std::size_t index, raft::GroupId group,
@@ -122,8 +146,10 @@ void Lists::read_first_page(const JobPtr& job, std::size_t index, raft::GroupId 
                        may_be_whole ? PinRequest::Use::kKeepIfMore : PinRequest::Use::kKeep};
   auto was_read = [this, job, index, known, done = std::move(done)](Result<PageReply> reply) {
     if (!reply) return done(std::move(reply));
-    if (reply->pinned)
-      job->moment.holders[index] = reply->from != 0 ? reply->from : runtime_.self();
+    const NodeNumber holder = reply->from != 0 ? reply->from : runtime_.self();
+    if (reply->pinned) job->moment.holders[index] = holder;
+    // The list has failed in another partition meanwhile.
+    if (reply->pinned && !job->done) reads_.finish_list(elsewhere(holder), job->moment.list);
     // Every replica knows what it owned in the past, but an old map may lack who had the rest.
     const bool fits = job->moment.past ? reply->epoch <= known.epoch : reply->epoch == known.epoch;
     fits ? done(std::move(reply)) : done(keys_moved());
@@ -192,7 +218,8 @@ void Lists::read_pins(const JobPtr& job, Micros patience, Callback<ScanResult> d
   const PageSource source = pinned_pages(job, patience);
   const auto pinned = [job](const PartitionMap&) { return job->groups; };
   const auto read = [=, this](ScanOptions&& options, Callback<ScanResult>&& was_read) {
-    scan_groups(routes_.map(), pinned, std::move(options), source, std::move(was_read), {}, source);
+    scan_groups(routes_.map(), pinned, std::move(options), source, std::move(was_read), {}, source,
+                job->size);
   };
   if (!job->readable) return read(ScanOptions(job->options), std::move(done));
   scan_readable(*job->readable, ScanOptions(job->options), read, std::move(done));
@@ -204,7 +231,8 @@ void Lists::resume_moment(const JobPtr& job) {
   read_pins(job, patience, [this, job](Result<ScanResult> result) {
     if (result) return answer(*job, std::move(*result));
     const Errc code = result.error().code;
-    if (code == Errc::kOverloaded || code == Errc::kShuttingDown || runtime_.now() >= job->deadline)
+    if (code == Errc::kOverloaded || code == Errc::kShuttingDown || code == Errc::kTooLarge ||
+        runtime_.now() >= job->deadline)
       return job->done(std::move(result));
     begin_moment(job);
   });

@@ -50,6 +50,8 @@ class Lists {
   struct Job;
   using JobPtr = std::shared_ptr<Job>;
 
+  void start(ScanOptions&& options, ListSize size, Micros deadline, Readable readable,
+             Callback<ScanResult>&& done);
   void begin_moment(const JobPtr& job);
   void read_first_page(const JobPtr& job, std::size_t index, raft::GroupId group,
                        EngineView::Range range, Callback<PageReply> done);

@@ -109,14 +109,18 @@ Watches::Needs ServeParts::watches_needs() {
           routes,
           replicas,
           storage,
-          requests,
+          map_waits,
           router,
           reads,
           storage.event_log(),
           [this](wal::Task task) -> wal::Task { return runtime.back_home(std::move(task)); },
           std::bind_front(&FeatureLevels::allows_spanning, &levels),
           std::bind_front(&Moments::close, &moments),
-          std::bind_front(&Moments::close_everywhere, &moments)};
+          [this](std::optional<Revision> wanted, Micros deadline, Callback<Revision> done) {
+            map_waits.repeat<Revision>(
+                deadline, std::bind_front(&Moments::close_everywhere, &moments, wanted, deadline),
+                std::move(done));
+          }};
 }
 
 void ServeParts::find_newest_revision(Micros deadline, Callback<Revision> done) {

@@ -12,8 +12,6 @@ namespace cairn::kv {
 namespace {
 
 constexpr std::size_t kCountedRestsMax = 512;
-constexpr std::size_t kRunningRangesMax = 16;
-constexpr std::size_t kQueuedRangesMax = 16'384;
 
 Freshness freshness_of_range(const RangeRead& asked) {
   return {.eventual = asked.eventual, .min_revision = asked.query.revision};
@@ -64,48 +62,18 @@ void RangeService::answer(RangeTxn&& txn, Warrant warrant, Micros deadline,
 
 void RangeService::run_steps(const Freshness& fresh, Micros deadline, Reads::ViewStep step,
                              Callback<void> done) {
-  auto caught_up = [this, deadline, step = std::move(step),
+  auto read = [this, deadline, step = std::move(step)](Callback<void> ended) mutable {
+    if (!reads_.reads_here(group(), {.eventual = true}))
+      return ended(no_leader("the replica went away while the read waited"));
+    reads_.step_aside(group(), deadline, std::move(step), std::move(ended));
+  };
+  auto caught_up = [this, deadline, read = std::move(read),
                     done = std::move(done)](std::optional<Error> error) mutable {
     if (error) return done(std::move(*error));
-    if (queued_.size() >= kQueuedRangesMax)
-      return done(overloaded("too many ranges wait to be read"));
-    queued_.push_back({deadline, std::move(step), std::move(done)});
-    start_queued();
+    reads_.budget(Reads::Large::kRanges)
+        .run(kAnswerRecordBytesMax, deadline, std::move(read), std::move(done));
   };
   reads_.await(group(), fresh, deadline, std::move(caught_up));
-}
-
-void RangeService::start_queued() {
-  while (running_ < kRunningRangesMax && !queued_.empty()) {
-    QueuedRead next = std::move(queued_.front());
-    queued_.pop_front();
-    if (!reads_.reads_here(group(), {.eventual = true})) {
-      next.done(no_leader("the replica went away while the read waited"));
-      continue;
-    }
-    ++running_;
-    auto ended = [this, done = std::move(next.done)](const Result<void>& read) {
-      --running_;
-      // A failure may mean that the node stops, so the next read is then left to tick().
-      if (read) start_queued();
-      done(read);
-    };
-    reads_.step_aside(group(), next.deadline, std::move(next.step), std::move(ended));
-  }
-}
-
-void RangeService::tick() {
-  if (queued_.empty()) return;
-  const Micros now = runtime_.now();
-  std::deque<QueuedRead> overdue;
-  for (QueuedRead& read : std::exchange(queued_, {}))
-    (read.deadline <= now ? overdue : queued_).push_back(std::move(read));
-  for (const QueuedRead& read : overdue) read.done(read_too_slow());
-  start_queued();
-}
-
-void RangeService::end_all(const Error& error) {
-  for (const QueuedRead& read : std::exchange(queued_, {})) read.done(error);
 }
 
 std::optional<CountedRange> RangeService::counted_around(const RangeRead& asked) const {

@@ -16,9 +16,8 @@ namespace cairn::kv {
 
 class RangeService {
  public:
-  RangeService(const Runtime& runtime, const Routes& routes, FeatureLevels& levels, Reads& reads,
-               Writes& writes)
-      : runtime_(runtime), routes_(routes), levels_(levels), reads_(reads), writes_(writes) {}
+  RangeService(const Routes& routes, FeatureLevels& levels, Reads& reads, Writes& writes)
+      : routes_(routes), levels_(levels), reads_(reads), writes_(writes) {}
 
   void answer(RangeRead&& asked, Micros deadline, Callback<RangePage> done);
   void answer(RangeTxn&& txn, Warrant warrant, Micros deadline, Callback<RangeTxnResult> done);
@@ -26,19 +25,7 @@ class RangeService {
   void read_here(const RangeRead& asked, Micros deadline, Callback<RangePage> done);
   void read_here(RangeTxn&& txn, Micros deadline, Callback<RangeTxnResult> done);
 
-  void tick();
-  void end_all(const Error& error);
-  [[nodiscard]] bool waited_for() const { return !queued_.empty(); }
-
  private:
-  /// A read whose replica is fresh enough. It may hold megabytes once it runs, so only a few do.
-  struct QueuedRead {
-    Micros deadline{0};
-    Reads::ViewStep step;
-    Callback<void> done;
-  };
-
-  void start_queued();
   [[nodiscard]] raft::GroupId group() const { return routes_.map().group_of_partition(0); }
   [[nodiscard]] std::optional<Error> refuse_cluster() const;
   template <class Asked>
@@ -48,13 +35,10 @@ class RangeService {
                  Callback<void> done);
   [[nodiscard]] std::optional<CountedRange> counted_around(const RangeRead& asked) const;
 
-  const Runtime& runtime_;
   const Routes& routes_;
   FeatureLevels& levels_;
   Reads& reads_;
   Writes& writes_;
-  std::deque<QueuedRead> queued_;
-  std::size_t running_ = 0;
   /// What was left behind the last pages. A later page counts only the keys that its list has
   /// passed since, perhaps at other nodes, so a paged list takes time in proportion to its length.
   std::deque<CountedRange> rests_;

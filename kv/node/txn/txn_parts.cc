@@ -24,8 +24,7 @@ TxnParts::TxnParts(const NodeSeams& seams, Options options)
   PartList<TxnParts, LeaseParts>(*this)
       .add<StopPhase::kReads>(commits)
       .add<TickPhase::kUpkeep>(resolver)
-      .add(transactions)
-      .add<TickPhase::kDeadlines, StopPhase::kReads>(ranges)
+      .add(transactions, ranges)
       .metrics(add_conflict_metrics)
       .complete();
 }

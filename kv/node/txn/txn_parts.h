@@ -16,7 +16,7 @@ struct TxnParts : LeaseParts {
                   history, writes,  prerequisites, runtime.seams().commit_page_bytes};
   Resolver resolver{life, runtime, routes, replicas, storage, writes};
   Transactions transactions{routes, levels, reads, moments, prerequisites, commits};
-  RangeService ranges{runtime, routes, levels, reads, writes};
+  RangeService ranges{routes, levels, reads, writes};
 };
 
 }  // namespace cairn::kv

@@ -114,7 +114,7 @@ class ReadsTest : public ::testing::Test, protected test::FakeRoles {
   std::deque<Asked> asked_;
   test::SmallEngine engine_{{1}};
   std::unique_ptr<test::QuietReplica> here_;
-  Reads reads_{*this, *this, *this, *this, *this, life_, 1u << 20};
+  Reads reads_{*this, *this, *this, *this, *this, life_, 4u << 20};
 };
 
 TEST_F(ReadsTest, Get_Here_AfterAReadIndex) {
