@@ -375,6 +375,10 @@ Engine* Node::engine() {
   return parts_->storage.has_engine() ? &parts_->storage.engine() : nullptr;
 }
 
+const EventLog* Node::event_log() const {
+  return parts_->storage.event_log().get();
+}
+
 std::vector<Node::GroupStatus> Node::groups() const {
   std::vector<GroupStatus> all;
   for (const auto& [group, r] : parts_->replicas) {

@@ -38,6 +38,7 @@ namespace cairn::kv {
 
 class BackupLedger;
 struct ClusterRecord;
+class EventLog;
 struct NodeParts;
 class PeerDispatch;
 class RequestObserver;
@@ -148,7 +149,8 @@ class Node {
   // For tests and the simulator's oracles.
   void set_gate_rule(GateRule rule);
   void observe(RequestObserver& observer);
-  [[nodiscard]] Engine* engine();  // null while unfounded
+  [[nodiscard]] Engine* engine();                   // null while unfounded
+  [[nodiscard]] const EventLog* event_log() const;  // likewise
   [[nodiscard]] const ClusterRecord& record() const;
   struct GroupStatus {
     raft::GroupId group = 0;

@@ -67,7 +67,9 @@ cairn_library(sim
   reshards.cc
   availability.cc
   outage.cc
-  network_rates.cc)
+  network_rates.cc
+  spares.cc
+  crowds/quotas.cc)
 target_include_directories(cairn_sim PUBLIC
   $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include>
   $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)

@@ -12,6 +12,8 @@ namespace cairn::kv::sim {
 namespace {
 
 constexpr Time kLookAtNodesEvery{100'000};
+/// A node sends a write again after a second, by a clock that may run fast.
+constexpr Time kAnswerLostAfter{800'000};
 /// A cluster that has been steady for kAvailableWithin must also answer calls that wait so briefly.
 constexpr Time kSteadyAnswersWithin = std::chrono::seconds{1};
 
@@ -51,22 +53,32 @@ std::set<NodeId> Availability::sound_and_connected() {
 }
 
 bool Availability::are_majority(const std::set<NodeId>& nodes) const {
-  const auto suffice = [&nodes](const std::vector<raft::NodeId>& voters) {
-    const auto is_there = [&nodes](raft::NodeId voter) { return nodes.contains(node_of(voter)); };
+  const ClusterRecord& record = newest_record(world_);
+  // A node that has come back with an empty directory is another member.
+  const auto is_there = [&](raft::NodeId voter) {
+    const ClusterNode* const node = record.node(node_of(voter));
+    return node != nullptr && node->member() == voter && nodes.contains(node->id);
+  };
+  const auto suffice = [&is_there](const std::vector<raft::NodeId>& voters) {
     return voters.empty() || 2 * std::ranges::count_if(voters, is_there) > std::ssize(voters);
   };
-  const std::size_t groups = newest_record(world_).groups.size();
-  return std::ranges::all_of(ledger_.configurations(), [&](const auto& group) {
+  const auto& groups = record.groups;
+  const auto as_it_is = [&](const auto& group) {
     const auto& [number, config] = group;
-    return number >= groups || (suffice(config.voters) && suffice(config.voters_outgoing));
-  });
+    return number >= groups.size() || (suffice(config.voters) && suffice(config.voters_outgoing));
+  };
+  const auto as_it_will_be = [&](const auto& wanted) { return suffice(wanted.voters); };
+  return std::ranges::all_of(ledger_.configurations(), as_it_is) &&
+         std::ranges::all_of(groups, as_it_will_be);
 }
 
-/// Nobody replaces a leader that is slow, or that some of its followers still hear.
+/// A leader that is slow or lacks some links stays, as long as some of these nodes may follow it.
 bool Availability::has_half_broken_leader(const std::set<NodeId>& sound) {
   for (const NodeId node : world_.running()) {
-    const auto hears_it = [&](NodeId other) { return !world_.network().is_cut(node, other); };
-    if (sound.contains(node) || world_.is_paused(node) || std::ranges::none_of(sound, hears_it))
+    const auto follows_it = [&](NodeId other) {
+      return !world_.network().is_cut(node, other) && !world_.network().is_cut(other, node);
+    };
+    if (sound.contains(node) || world_.is_paused(node) || std::ranges::none_of(sound, follows_it))
       continue;
     world_.node(node).glance(glances_);
     if (std::ranges::count(glances_, raft::Role::kLeader, &Node::GroupGlance::role) != 0)
@@ -79,10 +91,10 @@ const std::set<NodeId>& Availability::serving() {
   looked_at_ = world_.now();
   std::set<NodeId> nodes = sound_and_connected();
   const ClusterRecord& record = newest_record(world_);
-  const bool is_changing = std::exchange(record_epoch_, record.epoch) != record.epoch ||
-                           record.resharding.wanted != 0 || !record.settled();
-  if (is_changing || !are_majority(nodes) || has_half_broken_leader(nodes)) nodes.clear();
-  if (nodes != serving_) changed_at_ = world_.now();
+  record_changes_ = record.resharding.wanted != 0 || !record.settled();
+  if (!are_majority(nodes) || has_half_broken_leader(nodes)) nodes.clear();
+  if (std::exchange(record_epoch_, record.epoch) != record.epoch || nodes != serving_)
+    changed_at_ = world_.now();
   if (!std::ranges::includes(serving_, nodes)) serving_since_ = world_.now();
   return serving_ = std::move(nodes);
 }
@@ -109,8 +121,11 @@ void Availability::on_ended(const FrameEnded& event) {
 }
 
 void Availability::on_applied(const EntriesApplied& event) {
-  for (const ApplyResult& result : event.results)
+  for (const ApplyResult& result : event.results) {
     if (result.answer && result.answer->session_unknown) session_missed_at_ = event.at;
+    const std::optional<Errc> refusal = result.answer ? result.answer->error : std::nullopt;
+    if (refusal == Errc::kOverloaded || refusal == Errc::kQuotaExceeded) table_full_at_ = event.at;
+  }
 }
 
 void Availability::on_fault(const FaultEvent& event) {
@@ -131,6 +146,7 @@ void Availability::on_client(const ClientEvent& event) {
   auto call = begun_.extract(event.call);
   if (call.empty()) return;
   call.mapped().what = event.what;
+  call.mapped().repeatable = event.repeatable;
   if (event.error != nullptr || event.at >= looked_at_ + kLookAtNodesEvery) (void)serving();
   const bool owed = is_owed(call.mapped(), event.timeout);
   judged_ += owed ? 1 : 0;
@@ -142,17 +158,28 @@ bool Availability::is_owed(const ClientEvent& begin, Time timeout) const {
   if (!serving_.contains(begin.node)) return false;
   if (timeout >= kAvailableWithin)
     return serving_since_ <= std::max(begin.at, world_.now() - kAvailableWithin);
-  // Transactions across partitions wait for each other, which may take longer than that.
-  return timeout >= kSteadyAnswersWithin && !plan_.spans_partitions() &&
+  // Transactions across partitions wait for each other, and calls for keys or replicas that move,
+  // which may take longer than that.
+  return timeout >= kSteadyAnswersWithin && !plan_.spans_partitions() && !record_changes_ &&
          changed_at_ + kAvailableWithin <= begin.at;
 }
 
-/// Only a session makes it safe to repeat a write, and a leader's own proposals have none. Reads
-/// may take such a step too, to close a revision.
+/// Without an idempotency key, only a session makes it safe to repeat a write whose answer is lost.
+/// A leader's own proposals have none, and a jump of the clocks may end one at any time.
 bool Availability::may_have_lost_write(const ClientEvent& begin) const {
+  // A repeat that meets a limit does not show what became of the first attempt.
+  if (table_full_at_ >= begin.at) return true;
+  if (begin.repeatable) return false;
   const auto deposed = deposed_at_.find(begin.node);
-  return session_missed_at_ >= begin.at ||
-         (deposed != deposed_at_.end() && deposed->second >= begin.at);
+  if (deposed != deposed_at_.end() && deposed->second >= begin.at) return true;
+  const bool answer_is_lost =
+      changed_at_ >= begin.at || world_.now() >= begin.at + kAnswerLostAfter;
+  return answer_is_lost && session_missed_at_ >= begin.at;
+}
+
+/// No run asks more than its nodes can do, but those that have just returned have work left over.
+bool Availability::may_be_overloaded(const ClientEvent& begin) const {
+  return table_full_at_ >= begin.at || world_.now() < serving_since_ + kAvailableWithin;
 }
 
 void Availability::judge(const ClientEvent& begin, const Error& error, bool owed) {
@@ -165,9 +192,10 @@ void Availability::judge(const ClientEvent& begin, const Error& error, bool owed
   if ((code == Errc::kCorrupt || code == Errc::kIo || code == Errc::kInternal) &&
       !disk_or_memory_failed_)
     return fail("no disk has failed and no node has run out of memory");
-  if (owed && code >= Errc::kNoLeader && code <= Errc::kOutcomeUnknown &&
-      !may_have_lost_write(begin))
-    fail("its node and a majority were sound and connected since " + in_ms(serving_since_));
+  if (!owed || code < Errc::kOverloaded || code > Errc::kOutcomeUnknown) return;
+  if (code == Errc::kOverloaded && may_be_overloaded(begin)) return;
+  if (error.committed != Committed::kNo && may_have_lost_write(begin)) return;
+  fail("its node and a majority were sound and connected since " + in_ms(serving_since_));
 }
 
 }  // namespace cairn::kv::sim

@@ -45,6 +45,7 @@ class Availability final : public Observer {
   [[nodiscard]] bool has_half_broken_leader(const std::set<NodeId>& sound);
   [[nodiscard]] bool is_owed(const ClientEvent& begin, Time timeout) const;
   [[nodiscard]] bool may_have_lost_write(const ClientEvent& begin) const;
+  [[nodiscard]] bool may_be_overloaded(const ClientEvent& begin) const;
   void judge(const ClientEvent& begin, const Error& error, bool owed);
 
   World& world_;
@@ -57,9 +58,11 @@ class Availability final : public Observer {
   Time changed_at_{0};     // of the last fault, election or change of any of these
   Time looked_at_{0};
   std::uint64_t record_epoch_ = 0;
+  bool record_changes_ = false;
   bool disk_or_memory_failed_ = false;
   std::map<NodeId, Time> deposed_at_;
-  Time session_missed_at_{0};                   // when a write last found its session expired
+  Time table_full_at_{0};      // when an entry was last refused for want of room in a table
+  Time session_missed_at_{0};  // when a write last found its session expired
   std::map<std::uint64_t, ClientEvent> begun_;  // by call, without their texts
   std::vector<Node::GroupGlance> glances_;      // reused
   std::uint64_t judged_ = 0;

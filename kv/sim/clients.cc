@@ -129,9 +129,12 @@ Clients::SeenPtr Clients::begin_call(std::size_t client, Kind kind, std::string 
   seen->commit_at_begin = ledger_.owed(seen->group);
   seen->who = "client " + std::to_string(client) + " at " + std::to_string(clients_[client].at);
   seen_.push_back(seen);
-  numbers_[seen.get()] = seen_.size();
-  tell(*seen, seen_.size(), clients_[client].at, true, std::nullopt);
+  begin_attempt(*seen, clients_[client].at);
   return seen;
+}
+
+void Clients::begin_attempt(const Seen& seen, NodeId at) {
+  tell(seen, numbers_[&seen] = ++attempts_, at, true, std::nullopt);
 }
 
 void Clients::read(std::size_t client, const SeenPtr& seen, bool eventual) {
@@ -176,9 +179,12 @@ void Clients::put(std::size_t client, const SeenPtr& seen, int attempts) {
     } else if (attempts > 0 && done.answer->error().code != Errc::kRevisionMismatch && !stopped_) {
       // Under the same key it is the same operation, wherever it is sent again.
       if (done.answer->error().committed != Committed::kNo) seen->outcome = Outcome::kUnknown;
+      tell(*seen, numbers_.at(seen.get()), done.at, false, done.answer->error());
       clients_[client].at = pick_node(clients_[client].random);
-      world_.at(world_.now() + Time(30'000),
-                [this, client, seen, attempts] { put(client, seen, attempts - 1); });
+      world_.at(world_.now() + Time(30'000), [this, client, seen, attempts] {
+        begin_attempt(*seen, clients_[client].at);
+        put(client, seen, attempts - 1);
+      });
       return;
     }
     ended(client, seen, error_in(done));
@@ -262,10 +268,9 @@ void Clients::tell(const Seen& seen, std::uint64_t call, NodeId at, bool begin,
                                                              : EventKind::kRefused;
   ClientEvent event{kind, world_.now(), call, at, word(seen.kind), seen.key};
   if (error) event.detail = name(error->code);
-  if (seen.idempotency_key.empty()) {  // The others go from node to node.
-    event.error = error ? &*error : nullptr;
-    event.timeout = plan_.timeout;
-  }
+  event.error = error ? &*error : nullptr;
+  event.timeout = plan_.timeout;
+  event.repeatable = !seen.idempotency_key.empty();
   for (Observer* observer : world_.observers()) observer->on_client(event);
 }
 

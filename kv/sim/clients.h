@@ -75,6 +75,7 @@ class Clients {
   void next(std::size_t client, bool failed);
   void act(std::size_t client);
   SeenPtr begin_call(std::size_t client, Seen::Kind kind, std::string key);
+  void begin_attempt(const Seen& seen, NodeId at);
   void read(std::size_t client, const SeenPtr& seen, bool eventual);
   void put(std::size_t client, const SeenPtr& seen, int attempts);
   void remove(std::size_t client, const SeenPtr& seen);
@@ -96,6 +97,7 @@ class Clients {
   std::map<const Seen*, std::uint64_t> numbers_;
   std::map<std::string, raft::GroupId> groups_;
   std::uint64_t values_ = 0;
+  std::uint64_t attempts_ = 0;
   std::uint64_t succeeded_ = 0;
   int under_way_ = 0;
   bool stopped_ = false;

@@ -59,6 +59,8 @@ void Liveness::choose_core() {
   if (!plan_.heal_core_only || !nemesis_.members_settled()) return;
   core_only_ = true;
   for (std::uint64_t tries = 2 * world_.nodes(); tries > 0; --tries) {
+    // A partition that is yet to be founded can spare one node, whichever it is.
+    if (plan_.reshards() && core_.size() < world_.nodes()) break;
     const NodeId one = random.between(1, world_.nodes());
     if (core_.erase(one) == 1 && !has_majorities()) core_.insert(one);
   }

@@ -42,6 +42,7 @@ void Nemesis::begin() {
     return damages(f) || f == Fault::kReadFails || is_operators(f);
   };
   if (any(concerns_members)) watch_members();
+  if (plan_.zones != 0) assign_zones();
 }
 
 void Nemesis::set_strength(double strength) {
@@ -154,11 +155,12 @@ void Nemesis::heal(const std::set<NodeId>& core, bool all_links) {
 
 bool Nemesis::break_for_good(const std::set<NodeId>& core) {
   raft::Random random = world_.random("plight");
-  const bool uniform = chance(random, 500);
+  // Two leaders that are kept apart for good could not finish their transactions or handovers.
+  const bool uniform = chance(random, 500) || plan_.couples_groups();
   for (NodeId id = 1; id <= world_.nodes(); ++id) {
     if (core.contains(id)) continue;
     // Some links of it work, some only one way; it may shout and not hear, or hear and not speak.
-    const bool mute = chance(random, 500);
+    const bool mute = chance(random, 500) || plan_.couples_groups();
     const bool deaf = chance(random, 500);
     for (const NodeId other : core) {
       if (uniform) {

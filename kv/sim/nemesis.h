@@ -146,6 +146,7 @@ class Nemesis final : public Observer {
   [[nodiscard]] std::size_t fewest_members() const;
   NodeId newcomer(const Roster& roster);
   bool add_or_remove(Fault fault, const Roster& roster, raft::Random& random);
+  void assign_zones();
   bool change_replicas(raft::Random& random);
   bool promote(const Roster& roster, raft::Random& random);
   bool give_up(const Roster& roster, raft::Random& random);

@@ -77,6 +77,15 @@ bool Nemesis::change_replicas(raft::Random& random) {
   return true;
 }
 
+void Nemesis::assign_zones() {
+  raft::Random random = world_.random("zones");
+  MemberChange change;
+  for (NodeId id = 1; id <= plan_.nodes; ++id)
+    change.zones.push_back({id, "z" + std::to_string(id % plan_.zones)});
+  const Time when = world_.now() + span(random, Time(1'000), plan_.length / 2);
+  world_.at(when, [this, change, random]() mutable { ask_for_change(change, random); });
+}
+
 /// A learner gets its votes.
 bool Nemesis::promote(const Roster& roster, raft::Random& random) {
   if (roster.learners.empty()) return false;

@@ -112,9 +112,10 @@ struct ClientEvent {
   std::string_view what{};  // "put", "get", ...
   std::string_view key{};
   std::string_view detail{};  // of a refusal
-  // At its end, if it was one attempt at one node:
+  // At its end:
   const Error* error = nullptr;
   Time timeout{0};
+  bool repeatable = false;  // a write with an idempotency key
 };
 
 /// A fault, at its begin and at its end. What ends at once (a crash, a flipped bit) has a begin

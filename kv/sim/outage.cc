@@ -17,6 +17,7 @@ constexpr std::uint64_t kFirstOutageCall = 2'000'000'000;
 constexpr Time kOutageStrikesWithin{150'000};
 /// Calls begin for so long after it has struck, which outlasts the elections.
 constexpr Time kOutageCallsFor{1'200'000};
+constexpr Time kOutageReshardsFor{400'000};
 constexpr int kOutageCallsPerNode = 10;
 constexpr const char* kOutagePrefix = "outage/";
 
@@ -29,6 +30,7 @@ class Outage {
     const std::set<NodeId> nodes = availability_.serving();
     const std::vector<NodeId> victims = choose_victims(nodes);
     if (victims.empty()) return false;
+    if (all_features_ && plan_.reshards() && chance(random_, 500)) reshard(*nodes.begin());
     const Time strikes = world_.now() + kOutageStrikesWithin;
     if (all_features_ && chance(random_, 300)) set_quota(*nodes.begin());
     for (const NodeId node : nodes) {
@@ -80,10 +82,20 @@ class Outage {
   }
 
   void strike(NodeId node) {
-    const std::uint64_t way = random_.between(1, 6);
+    const std::uint64_t way = random_.between(1, 8);
     if (way <= 3) return world_.pause(node, std::chrono::hours{1});
     if (way == 4) return world_.isolate(node);
-    world_.crash(node, way == 5 ? CrashKind::kProcess : CrashKind::kPower);
+    if (way <= 6) return world_.crash(node, way == 5 ? CrashKind::kProcess : CrashKind::kPower);
+    for (const NodeId other : world_.running())  // It is deaf or mute.
+      if (other != node)
+        way == 7 ? world_.network().cut(other, node) : world_.network().cut(node, other);
+  }
+
+  /// The keys of the calls then move while the minority fails.
+  void reshard(NodeId at) {
+    const auto count = static_cast<std::uint32_t>(random_.between(1, plan_.partitions_max));
+    (void)world_.request(at, ReshardRequest{.count = count});
+    world_.run_for(between(random_, Time(0), kOutageReshardsFor));
   }
 
   /// The partitions then have to agree on their shares of it while keys are written.
@@ -98,7 +110,12 @@ class Outage {
   void call_anything(NodeId at) {
     const std::string key = any_key(), other = any_key() + "b";
     const ReadOptions eventual{.consistency = Consistency::kEventual};
-    switch (random_.between(1, all_features_ ? 16 : 6)) {
+    switch (random_.between(0, all_features_ ? 16 : 6)) {
+      case 0:
+        return await(
+            "keyed put",
+            world_.put(at, key, "v", {.idempotency_key = "outage-" + std::to_string(last_call_)}),
+            /*repeatable=*/true);
       case 1:
         return await("get", world_.get(at, key));
       case 2:
@@ -143,9 +160,12 @@ class Outage {
   }
 
   template <class T>
-  void await(const char* what, const CallPtr<T>& call) {
-    const ClientEvent begin{
-        .at = world_.now(), .call = ++last_call_, .node = call->at, .what = what};
+  void await(const char* what, const CallPtr<T>& call, bool repeatable = false) {
+    const ClientEvent begin{.at = world_.now(),
+                            .call = ++last_call_,
+                            .node = call->at,
+                            .what = what,
+                            .repeatable = repeatable};
     tell(begin);
     waiting_at_.insert(call->at);
     call->then = [this, over = over_, begin](const Call<T>& done) {

@@ -7,9 +7,9 @@
 
 namespace cairn::kv::sim {
 
-/// Freezes, kills or cuts off as many nodes as every group can spare, a leader first. The calls
-/// have the default timeout, and `availability` judges them. Nobody may start nodes meanwhile.
-/// Returns false if the cluster can spare no node.
+/// Freezes, kills, or cuts off one or both ways, as many nodes as every group can spare, a leader
+/// first. The calls have the default timeout, and `availability` judges them. Nobody may start
+/// nodes meanwhile. Returns false if the cluster can spare no node.
 bool play_outage(World& world, const Plan& plan, Availability& availability);
 
 }  // namespace cairn::kv::sim

@@ -42,6 +42,7 @@ class Draw {
     crowds();
     links();
     end();
+    zones();
     return plan_;
   }
 
@@ -276,12 +277,23 @@ class Draw {
         chance(r, 500) && plan_.nodes >= 3 && !plan_.calm && !profile_.ghosts && !profile_.mishaps;
     // A member that stays away would keep the level down that the crowds need.
     if (!plan_.crowds.empty() && plan_.levels == Levels::kMixed) plan_.heal_core_only = false;
-    // Two leaders that are kept apart for good cannot finish their transactions or handovers.
-    if (plan_.spans_partitions() || plan_.reshards()) plan_.heal_core_only = false;
     plan_.mishaps = profile_.mishaps;
     plan_.ghosts = profile_.ghosts;
-    plan_.outage = chance(r, 500) && plan_.nodes >= 3 && !plan_.calm && !plan_.heal_core_only &&
-                   !plan_.past_budget && !plan_.ghosts && !plan_.mishaps;
+    const bool has_last_act = plan_.nodes >= 3 && !plan_.calm && !plan_.heal_core_only &&
+                              !plan_.past_budget && !plan_.ghosts && !plan_.mishaps;
+    plan_.outage = chance(r, 500) && has_last_act;
+    plan_.kills_spares = chance(r, 400) && has_last_act && !plan_.outage;
+  }
+
+  /// The operator of the members makes one change at a time, so these runs have none.
+  void zones() {
+    raft::Random r = random("plan-zones");
+    const auto is_operated = [](const auto& fault) {
+      return is_operators(fault.first) && fault.first != Fault::kLeaderMove;
+    };
+    if (chance(r, 250) && plan_.nodes >= 3 && !plan_.calm && plan_.levels == Levels::kNewest &&
+        !plan_.request.faults && std::ranges::none_of(plan_.faults, is_operated))
+      plan_.zones = chance(r, 800) ? 3 : 2;
   }
 
   const Profile& profile_;
@@ -321,10 +333,12 @@ std::string Plan::describe() const {
   if (link.bytes_per_second != 0)
     text = "links of " + std::to_string(link.bytes_per_second >> 10) + " KiB/s and " +
            std::to_string(link.delay.count()) + " us one way, " + text;
+  if (zones != 0) text = std::to_string(zones) + " zones, " + text;
   if (levels == Levels::kMixed) text = "mixed feature levels, " + text;
   for (const auto& [fault, mean] : faults) text += " " + std::string(name_of(fault));
   text += heal_core_only ? "; at the end a majority is healed" : "; at the end all is healed";
   if (outage) text += ", and then a minority fails";
+  if (kills_spares) text += ", and then the spares are killed";
   return text;
 }
 

@@ -32,6 +32,7 @@ enum class CrowdKind {
   kLocks,
   kAccess,
   kRanges,
+  kQuotas,
   // These use keys of all partitions in one request (crowds/spanning.h).
   kSpanningTransactions,
   kSpanningReads,
@@ -77,6 +78,10 @@ struct Plan {
   bool mishaps = false;
   /// Once all is judged, a minority fails for good (outage.h).
   bool outage = false;
+  /// Once all is judged, as many nodes die as the cluster says that it can spare (spares.h).
+  bool kills_spares = false;
+  /// An operator puts the nodes into so many zones while the faults strike; 0: nobody does.
+  std::uint64_t zones = 0;
   std::map<Fault, Time> faults;  // -> mean time between two
   /// Nodes that may be damaged: so few that every group keeps a majority of sound replicas, or,
   /// past that budget, all; then nobody need serve in the end.
@@ -111,6 +116,10 @@ struct Plan {
   /// Says whether some crowd's requests span partitions.
   [[nodiscard]] bool spans_partitions() const {
     return crowds.lower_bound(CrowdKind::kSpanningTransactions) != crowds.end();
+  }
+  /// Says whether a request may need the leaders of two groups to reach each other.
+  [[nodiscard]] bool couples_groups() const {
+    return spans_partitions() || reshards() || crowds.contains(CrowdKind::kQuotas);
   }
   /// The first moment of work that is not before `when`.
   [[nodiscard]] Time at_work(Time when) const;

@@ -212,8 +212,11 @@ std::string unfinished_resharding(World& world, const std::set<NodeId>& healed) 
   if (state.move)
     return "group " + std::to_string(state.move->giver()) + " still hands over to group " +
            std::to_string(state.move->receiver()) + " (" + state.move->obstacle + ")";
-  // It waits for a change of members, which may wait for a node that is damaged for good.
-  if (state.wanted != 0) return record.settled() ? "no handover has begun" : "";
+  // New partitions wait for all nodes. So may a change of members, which goes first.
+  const auto is_healed = [&healed](const ClusterNode& node) { return healed.contains(node.id); };
+  const bool may_wait = !record.settled() || (state.wanted >= record.groups.size() &&
+                                              !std::ranges::all_of(record.nodes, is_healed));
+  if (state.wanted != 0) return may_wait ? "" : "no handover has begun";
   for (const auto& partition : state.map->partitions().first(state.map->serving()))
     if (std::abs(share_of(partition.intervals) * state.map->serving() - 1) > 0.25)
       return "group " + std::to_string(partition.group) + " is more than 25 % off its share";

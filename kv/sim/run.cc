@@ -17,6 +17,7 @@
 #include "kv/sim/outage.h"
 #include "kv/sim/probes.h"
 #include "kv/sim/reshards.h"
+#include "kv/sim/spares.h"
 #include "kv/sim/upgrades.h"
 #include "kv/sim/visitors.h"
 #include "kv/sim/witness.h"
@@ -174,6 +175,7 @@ class Run {
   void epilogue() {
     world_.dismiss(&nemesis_);
     outage_played_ = plan_.outage && play_outage(world_, plan_, availability_);
+    if (plan_.kills_spares) spares_killed_ = kill_spares(world_, availability_);
     world_.dismiss(&ledger_);
     world_.dismiss(&reshards_);
     world_.dismiss(&availability_);
@@ -298,6 +300,7 @@ class Run {
     probes["oracle-stability"] = liveness_.stood();
     probes["oracle-availability"] = availability_.judged();
     probes["minority-failed-for-good"] = outage_played_ ? 1 : 0;
+    probes["spares-killed"] = spares_killed_;
     probes["lease-reads"] = probes["lease-reads-at-once"] = 0;
     probes["visitor-calls"] = visitors_.succeeded();
     probes["builds-replaced"] = upgrades_.replacements();
@@ -345,6 +348,7 @@ class Run {
   Crowds crowds_;
   Liveness liveness_;
   bool outage_played_ = false;
+  std::size_t spares_killed_ = 0;
 };
 
 }  // namespace

@@ -1,11 +1,13 @@
 // An administrator who makes tokens and ends them, and users who write and read with tokens that
 // may just be ending. Once the end of a token has been answered, nothing that was sent with it is
 // committed, no linearizable read with it begins and succeeds, and no read with it at all sees what
-// was committed later (hazard A5). Showing no token counts as one that `auth init` ends.
+// was committed later (hazard A5). Showing no token counts as one that `auth init` ends. Every
+// second user has rights on only two parts of each area, which cut its lists into ranges.
 #include <algorithm>
 #include <array>
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -23,7 +25,7 @@ class AccessCrowd final : public Crowd {
   explicit AccessCrowd(Scene& scene)
       : Crowd(scene, "ACCESS", "access", 5,
               {"access-tokens-ended", "access-writes", "access-reads", "access-refusals",
-               "access-ended-during-a-call", "access-entries-refused"}) {
+               "access-ended-during-a-call", "access-entries-refused", "access-partial-lists"}) {
     badges_.push_back({.who = {.kind = Caller::Kind::kGuest}, .usable = true});
   }
 
@@ -37,6 +39,13 @@ class AccessCrowd final : public Crowd {
     bool usable = false;
     std::optional<Time> ending{};  // when its end was first asked for
     std::optional<Time> ended{};   // when that was answered
+    std::vector<Grant> grants{};
+    std::map<LifeId, Time> known{};  // when each life of a node first took a write with it
+
+    [[nodiscard]] bool covers(const std::string& key) const {
+      const auto has_key = [&key](const Grant& grant) { return key.starts_with(grant.prefix); };
+      return grants.empty() || std::ranges::any_of(grants, has_key);
+    }
   };
 
   void act(Actor& actor) override {
@@ -46,7 +55,7 @@ class AccessCrowd final : public Crowd {
     // Half of the calls show the token that is the next to end, or the one that has just ended.
     const std::size_t back = chance(actor.random, 500) ? actor.random.between(1, 2) : 0;
     const std::size_t oldest = chance(actor.random, 100) ? 0 : next_to_end_ + 1;
-    const Badge& badge = badges_[std::min(oldest - std::min(back, oldest), badges_.size() - 1)];
+    Badge& badge = badges_[std::min(oldest - std::min(back, oldest), badges_.size() - 1)];
     if (!badge.usable) return rest(actor);
     chance(actor.random, 500) ? write(actor, area, badge) : read(actor, area, badge);
   }
@@ -58,12 +67,21 @@ class AccessCrowd final : public Crowd {
       return end_badge(actor, badges_[next_to_end_]);
     if (badges_.back().usable) badges_.push_back({.name = "u" + std::to_string(badges_.size())});
     Badge& badge = badges_.back();
-    const Grant grant{.prefix = "access/", .read = true, .write = true};
-    const AuthRequest role{.action = Action::kPutRole, .name = badge.name, .grants = {grant}};
+    badge.grants = grants_of(badges_.size());
+    const AuthRequest role{.action = Action::kPutRole, .name = badge.name, .grants = badge.grants};
     change(actor, role, [this, &actor, &badge](const AuthState&) {
       const AuthRequest user{.action = Action::kPutUser, .name = badge.name, .roles = {badge.name}};
       change(actor, user, [this, &actor, &badge](const AuthState&) { issue(actor, badge); });
     });
+  }
+
+  std::vector<Grant> grants_of(std::size_t number) {
+    if (number % 2 == 0) return {{.prefix = "access/", .read = true, .write = true}};
+    std::vector<Grant> grants;
+    for (const KeyArea& area : areas())
+      for (const char* const part : {"k2", "x/"})
+        grants.push_back({.prefix = area.prefix + part, .read = true, .write = true});
+    return grants;
   }
 
   void issue(Actor& actor, Badge& badge) {
@@ -102,22 +120,28 @@ class AccessCrowd final : public Crowd {
 
   // --- the users
 
-  /// Notes a refusal. While the cluster is calm, every refusal must have a reason.
+  /// A valid token may be refused only by a node that has not heard of it, and so not in a calm
+  /// run.
   template <class T>
   void judge_refusal(const Span& span, const Badge& badge, const Result<T>& result) {
     if (badge.ended && *badge.ended > span.begin) reached("access-ended-during-a-call");
     if (!refused_with(result, Errc::kUnauthenticated) && !refused_with(result, Errc::kForbidden))
       return;
     reached("access-refusals");
-    if (plan().calm && !badge.ending) fail(span, "a valid token was refused");
+    const auto known = badge.known.find(world().life_of(span.node));
+    const bool has_heard = known != badge.known.end() && known->second < span.begin;
+    if ((plan().calm || has_heard) && !badge.ending) fail(span, "a valid token was refused");
   }
 
-  void write(Actor& actor, KeyArea& area, const Badge& badge) {
+  void write(Actor& actor, KeyArea& area, Badge& badge) {
     const std::string key = pick_key(actor, area), value = new_value();
-    const auto then = [this, &actor, &area, &badge, value](const Span& span,
-                                                           const Result<PutResult>& result) {
+    const auto then = [this, &actor, &area, &badge, value, allowed = badge.covers(key),
+                       life = world().life_of(actor.at)](const Span& span,
+                                                         const Result<PutResult>& result) {
       rest(actor);
-      judge_refusal(span, badge, result);
+      if (allowed) judge_refusal(span, badge, result);
+      if (result && !allowed) fail(span, "wrote a key on which its user has no right");
+      if (result && life != 0) badge.known.emplace(life, span.end);
       if (result) reached("access-writes");
       if (result && badge.token_id != 0) worked(area);
       expect(span, [this, span, &badge, value, result](const Model& model) -> std::string {
@@ -138,10 +162,11 @@ class AccessCrowd final : public Crowd {
     const ReadOptions options{
         .consistency = strong ? Consistency::kLinearizable : Consistency::kEventual,
         .timeout = plan().timeout};
-    const auto then = [this, &actor, &badge, strong](const Span& span,
-                                                     const Result<ScanResult>& result) {
+    const auto then = [this, &actor, &area, &badge, strong](const Span& span,
+                                                            const Result<ScanResult>& result) {
       rest(actor);
       judge_refusal(span, badge, result);
+      if (result && strong && !badge.ending) expect_readable(span, area, badge, result->items);
       // A list of one who may read nothing is empty, and no refusal.
       if (!result || result->items.empty()) return;
       reached("access-reads");
@@ -156,6 +181,18 @@ class AccessCrowd final : public Crowd {
     await(actor, "list with a token", area,
           world().scan(actor.at, {.prefix = area.prefix, .read = options}, badge.who), then,
           {Errc::kUnauthenticated, Errc::kForbidden});
+  }
+
+  void expect_readable(const Span& span, const KeyArea& area, const Badge& badge,
+                       const std::vector<Item>& seen) {
+    if (badge.grants.size() > 1) reached("access-partial-lists");
+    expect(span, [span, &area, &badge, seen](const Model& model) {
+      return check_some_moment(span, [&](raft::Index index) {
+        std::vector<Item> readable = model.at_prefix(area.prefix, index);
+        std::erase_if(readable, [&badge](const Item& item) { return !badge.covers(item.key); });
+        return check_items(seen, readable);
+      });
+    });
   }
 
   std::string check_before_end(const Badge& badge, raft::GroupId group, raft::Index index,

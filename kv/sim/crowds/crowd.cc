@@ -5,6 +5,7 @@
 
 #include "kv/sim/roster.h"
 #include "kv/sim/witness.h"
+#include "kv/watch/event_log.h"
 
 namespace cairn::kv::sim {
 
@@ -155,9 +156,24 @@ std::string Crowd::new_value() {
   return "<value " + std::to_string(++scene_.values) + ">";
 }
 
+bool Crowd::may_span_at(NodeId node) {
+  const auto is_upgraded = [this](NodeId id) {
+    Engine* const engine = world().running(id) ? world().node(id).engine() : nullptr;
+    if (engine == nullptr || engine->highest_level() < kFifthLevel) return false;
+    return scene_.has_spanning_level ||
+           std::ranges::all_of(world().node(id).groups(), [engine](const Node::GroupStatus& one) {
+             return engine->level(one.group) >= kFifthLevel;
+           });
+  };
+  if (!scene_.has_spanning_level)
+    scene_.has_spanning_level = std::ranges::all_of(scene_.nodes, is_upgraded);
+  return scene_.has_spanning_level && is_upgraded(node);
+}
+
 Span Crowd::open(const Actor& actor, const char* what, const KeyArea& area) {
   Span span{kFirstCrowdCall + ++scene_.calls, what, actor.at, area.group, world().now()};
   span.commit_at_begin = scene_.ledger.owed(area.group);
+  span.may_span = plan().spans_partitions() && may_span_at(actor.at);
   tell(span, ClientEvent::Kind::kBegin);
   return span;
 }
@@ -265,8 +281,20 @@ bool Crowd::events_may_be_gone() const {
          clocks_may_jump() || scene_.ledger.counts().snapshots != 0;
 }
 
+/// A log that has met a failing disk may learn only from a read that it has a gap.
+bool Crowd::holds_events(NodeId node, raft::GroupId group, Revision position) {
+  if (disks_may_fail() || node > world().nodes() || !world().running(node)) return false;
+  Node& holder = world().node(node);
+  const auto is_it = [group, &holder](const Node::GroupStatus& replica) {
+    return replica.group == group && holder.record().wants(group, replica.member);
+  };
+  if (holder.event_log() == nullptr || std::ranges::none_of(holder.groups(), is_it)) return false;
+  const Revision head = holder.engine()->revision(group);
+  return position < head && holder.event_log()->oldest(group, head) <= position;
+}
+
 bool Crowd::excuses(const Span& /*span*/, const Error& error) const {
-  return blames_disk(error) && (disks_may_fail() || plan().faults.contains(Fault::kOutOfMemory));
+  return blames_disk(error);  // Availability asks whether one has failed.
 }
 
 bool blames_disk(const Error& error) {

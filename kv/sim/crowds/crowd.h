@@ -28,6 +28,7 @@ struct Scene {
   Ledger& ledger;
   std::vector<NodeId> nodes{};      // that clients may ask
   std::optional<Time> healed_at{};  // when the faults ended
+  bool has_spanning_level = false;  // All groups have been seen with it.
   std::uint64_t values = 0, calls = 0;
   std::map<std::string, std::uint64_t> probes{};
 };
@@ -53,6 +54,7 @@ struct Span {
   raft::GroupId group = 0;
   Time begin{0}, end{0};
   raft::Index commit_at_begin = 0, commit_at_end = 0;
+  bool may_span = false;  // At its begin its node, and once all groups, had the level for that.
 
   /// Returns this span as the last attempt of an operation that began with `first`.
   [[nodiscard]] Span since(const Span& first) const;
@@ -147,6 +149,8 @@ class Crowd {
   /// Events may be gone only if the nodes keep few of them, if a snapshot has replaced a log, or
   /// after trouble with a clock or a disk.
   [[nodiscard]] bool events_may_be_gone() const;
+  /// Says whether the node is a replica that holds all of the group's events behind `position`.
+  [[nodiscard]] bool holds_events(NodeId node, raft::GroupId group, Revision position);
 
   [[nodiscard]] World& world() { return scene_.world; }
   [[nodiscard]] const Plan& plan() const { return scene_.plan; }
@@ -155,6 +159,7 @@ class Crowd {
   [[nodiscard]] bool stopped() const { return stopped_; }
 
  private:
+  [[nodiscard]] bool may_span_at(NodeId node);
   void follow_areas();
   void place_areas();
   Span open(const Actor& actor, const char* what, const KeyArea& area);
@@ -217,5 +222,6 @@ std::unique_ptr<Crowd> make_lease_crowd(Scene& scene);
 std::unique_ptr<Crowd> make_lock_crowd(Scene& scene);
 std::unique_ptr<Crowd> make_access_crowd(Scene& scene);
 std::unique_ptr<Crowd> make_range_crowd(Scene& scene);
+std::unique_ptr<Crowd> make_quota_crowd(Scene& scene);
 
 }  // namespace cairn::kv::sim

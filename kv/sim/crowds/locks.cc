@@ -251,7 +251,8 @@ class LockCrowd final : public Crowd {
     for (raft::Index index = claim.asked.commit_at_begin + 1; index <= model.last(); ++index) {
       const CommittedEntry& committed = scene().ledger.entry(claim.area.group, index);
       const auto& data = committed.entry.data;
-      if (committed.answer && committed.answer->wrong_epoch) continue;
+      if (committed.answer && (committed.answer->wrong_epoch || committed.answer->session_unknown))
+        continue;
       if (data && data->find(claim.value) != std::string::npos) return index;
     }
     return 0;

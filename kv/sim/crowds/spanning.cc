@@ -15,7 +15,7 @@ SpanningCrowd::SpanningCrowd(Scene& scene, const char* oracle, const std::string
 bool SpanningCrowd::excuses(const Span& span, const Error& error) const {
   // A calm cluster reaches its level in far less time. Any other must serve once it is healed.
   if (error.code == Errc::kCrossPartition)
-    return !plan().calm || span.begin < std::chrono::seconds{3};
+    return !span.may_span && (!plan().calm || span.begin < std::chrono::seconds{3});
   return (!plan().calm && error.code == Errc::kTxnConflict) || Crowd::excuses(span, error);
 }
 

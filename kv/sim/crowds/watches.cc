@@ -200,7 +200,20 @@ class WatchCrowd final : public Crowd {
     reached("watch-compacted");
     if (!watcher.position) fail(span, "a watch from now on is told that its events are gone");
     if (!events_may_be_gone()) fail(span, "is told that events are gone which every replica keeps");
+    if (const NodeId holder = overlooked_holder(watcher, span))
+      fail(span, "is told that events are gone which " + of_node(holder) + " has");
     watcher = {};
+  }
+
+  /// A node waits for a silent replica, so an early refusal says that all of them have answered.
+  NodeId overlooked_holder(const Watcher& watcher, const Span& span) {
+    if (plan().reshards() || watcher.options.previous || !watcher.position) return 0;
+    std::vector<NodeId> asked{span.node};
+    if (span.end - span.begin < plan().timeout / 4 && world().running(span.node))
+      asked = world().node(span.node).ring(watcher.area->prefix).nodes;
+    for (const NodeId node : asked)
+      if (holds_events(node, span.group, *watcher.position)) return node;
+    return 0;
   }
 
   std::array<Watcher, kWatchers> watchers_;

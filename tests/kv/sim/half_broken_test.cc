@@ -113,6 +113,51 @@ TEST(HalfBrokenTest, DecideIsHeldUpUntilItIsAborted_TheTransactionIsTriedAgain) 
   }
 }
 
+TEST(HalfBrokenTest, LeaderIsDeposedWithWritesInItsLog_TheyGoToTheNextOne) {
+  HalfBrokenStory s(1);
+  ASSERT_TRUE(s.prepare());
+  const NodeId leader = s.leader_up();
+  s.world.isolate(leader);
+  for (int i = 0; i < 20; ++i) {  // More than the next leader writes.
+    s.expect_soon("put", s.world.put(leader, "k" + std::to_string(i), "v"));
+    s.world.run_for(milliseconds{2});
+  }
+  s.world.run_for(milliseconds{1000});
+  s.world.rejoin(leader);
+  EXPECT_TRUE(s.all_answered());
+}
+
+TEST(HalfBrokenTest, SessionHasExpired_AllWritesUnderWayAreDoneInANewOne) {
+  HalfBrokenStory s(1);
+  ASSERT_TRUE(s.prepare());
+  ASSERT_TRUE(s.put(s.outsider, "k", "opens a session"));
+  for (const NodeId node : s.world.running()) s.world.set_wall_offset(node, 3'600'000);
+  s.world.run_for(seconds{3});
+  for (int i = 0; i < 5; ++i) s.expect_soon("put", s.world.put(s.outsider, "k", "v"));
+  EXPECT_TRUE(s.all_answered());
+}
+
+TEST(HalfBrokenTest, StuckListsHoldTheMemory_LargeOnesWaitOrAreRefused_SmallOnesPass) {
+  Story s(Story::newest(1));
+  ASSERT_TRUE(s.up() && s.at_level() && s.put(1, "small", "v"));
+  for (int i = 0; i < 12; ++i)
+    ASSERT_TRUE(s.put(1, "big/" + std::to_string(i), std::string(50'000, 'v')));
+  s.converge();
+  s.world.isolate(1);
+  for (int i = 0; i < 2; ++i) (void)s.world.scan(1, {.prefix = "big/"});
+  const auto list = [&s](const char* prefix, seconds timeout) {
+    return s.world.scan(
+        1, {.prefix = prefix, .read = {.consistency = Consistency::kEventual, .timeout = timeout}});
+  };
+  const auto patient = list("big/", seconds{20});
+  EXPECT_EQ(s.finish(list("small", seconds{1})).value().items.size(), 1u);
+  EXPECT_EQ(s.finish(list("big/", seconds{1})).error().code, Errc::kOverloaded);
+  EXPECT_FALSE(patient->done());
+  EXPECT_EQ(s.finish(patient).value().items.size(), 12u);
+  const std::vector<Sample> all = s.world.node(1).metrics();
+  EXPECT_EQ(std::ranges::find(all, "cairn_list_pins", &Sample::name)->value, 0);
+}
+
 LockRequest waiting_for(const std::string& name) {
   return {.action = LockRequest::Action::kAcquire,
           .name = name,
