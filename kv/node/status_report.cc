@@ -153,9 +153,7 @@ NodeStatus report_status(const NodeParts& parts, const Principal* viewer) {
   }
   status.disk.full = parts.disk.low() || parts.life.lacks_room();
   status.disk.database_bytes = parts.disk_monitor.database_bytes();
-  if (parts.storage.has_log())
-    status.disk.log_bytes =
-        parts.storage.wal().metrics().segments * parts.runtime.options().segment_bytes;
+  status.disk.log_bytes = parts.disk_monitor.log_bytes();
   status.peers = parts.links.statuses();
   for (const auto& [group, r] : parts.replicas) {
     if (is_spare(parts, group)) continue;

@@ -28,19 +28,23 @@ void DiskMonitor::look() {
   if (!seams.disk_space || !storage_.has_engine() || std::exchange(looking_, true)) return;
   const bool measure = measured_at_ == Micros{0} || runtime_.now() - measured_at_ >= kMeasureEvery;
   if (measure) measured_at_ = runtime_.now();
-  auto finish = runtime_.back_home(
-      [this](std::optional<DiskSpace> space, std::optional<std::uint64_t> tables) {
+  auto finish =
+      runtime_.back_home([this](std::optional<DiskSpace> space, std::optional<std::uint64_t> tables,
+                                std::optional<std::uint64_t> log) {
         looking_ = false;
         space_ = space;
         if (tables) database_bytes_ = *tables;
+        if (log) log_bytes_ = *log;
         if (space && life_.serves_reads()) seen(*space, tables.value_or(0));
       });
   seams.log->post([files = seams.files, disk_space = seams.disk_space,
-                   engine = runtime_.options().data_dir + "/engine", measure, finish] {
+                   directory = runtime_.options().data_dir, measure, finish] {
     const auto space = disk_space();
-    std::optional<std::uint64_t> tables;
-    if (measure || (space && !DiskGuard::ample(*space))) tables = bytes_in(*files, engine);
-    finish(space, tables);
+    std::optional<std::uint64_t> tables, log;
+    if (measure || (space && !DiskGuard::ample(*space)))
+      tables = bytes_in(*files, directory + "/engine");
+    if (measure) log = bytes_in(*files, directory + "/wal");
+    finish(space, tables, log);
   });
 }
 

@@ -1,4 +1,4 @@
-// Measures the free space and the database's size on the log executor, and feeds the DiskGuard.
+// Measures the free space, the database and the log on the log executor, and feeds the DiskGuard.
 #pragma once
 
 #include <cstdint>
@@ -23,6 +23,7 @@ class DiskMonitor {
   void forget_size() { measured_at_ = {}; }
   [[nodiscard]] const std::optional<DiskSpace>& space() const { return space_; }
   [[nodiscard]] std::uint64_t database_bytes() const { return database_bytes_; }
+  [[nodiscard]] std::uint64_t log_bytes() const { return log_bytes_; }
 
  private:
   void seen(const DiskSpace& space, std::uint64_t table_bytes);
@@ -33,7 +34,7 @@ class DiskMonitor {
   NodeStorage& storage_;
 
   std::optional<DiskSpace> space_;
-  std::uint64_t database_bytes_ = 0;
+  std::uint64_t database_bytes_ = 0, log_bytes_ = 0;
   Micros measured_at_{0};
   bool looking_ = false;
   bool was_low_ = false;

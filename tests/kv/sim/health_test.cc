@@ -118,6 +118,14 @@ TEST_F(SimFitness, LeaderWhoseDiskIsNearlyFull_GivesWay_AndLeadsAgainOnceItHasRo
   EXPECT_TRUE(story_.world.run_until([&] { return story_.world.leader() == full; }, seconds{30}));
 }
 
+TEST_F(SimFitness, SizeOfTheLog_IsThatOfItsFiles) {
+  wal::MemoryFileSystem& disk = story_.world.disk(1);
+  const std::vector<std::string> names = disk.list("node/wal").value();
+  std::uint64_t bytes = 0;
+  for (const std::string& name : names) bytes += disk.file_size("node/wal/" + name).value();
+  EXPECT_EQ(story_.world.node(1).status().disk.log_bytes, bytes);
+}
+
 TEST_F(SimFitness, AllDisksAreNearlyFull_TheLeadershipStays) {
   for (NodeId id = 1; id <= 3; ++id) nearly_fill(id);
   story_.world.run_for(seconds{2});
