@@ -247,8 +247,9 @@ class Run {
     const auto need = [this](bool something, const char* what) {
       if (!something) world_.fail(std::string("VACUOUS: ") + what);
     };
-    need(clients_.succeeded() >= kSucceededMin, "hardly a call succeeded");
-    need(witness.judged > 0, "no call was judged");
+    // Past the budget a majority may rot at once, and then nobody has to serve.
+    need(plan_.past_budget || clients_.succeeded() >= kSucceededMin, "hardly a call succeeded");
+    need(plan_.past_budget || witness.judged > 0, "no call was judged");
     const bool struck = !nemesis_.fired().empty() || upgrades_.replacements() > 0;
     need(plan_.calm || plan_.faults.empty() || struck, "no fault struck");
     need(ledger_.counts().committed > 0, "nothing was committed");
