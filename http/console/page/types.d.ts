@@ -58,6 +58,7 @@ export interface NodeStatus {
   node: number;
   version: string;
   running_ms: number;
+  feature_level: number;
   disk: Record<`${"free" | "total" | "database" | "log"}_bytes`, string>;
   peers: { node: number; up: boolean; round_trip_ms?: number }[];
 }
