@@ -14,15 +14,19 @@ namespace {
 
 constexpr std::size_t kRoundWaitersMax = 16'384;
 
+bool is_led_elsewhere(raft::GroupId group, const Leaders& leaders, const LocalReplicas& replicas) {
+  const Replica* const here = replicas.find(group);
+  return leaders.leader_of(group) != raft::kNobody && (here == nullptr || !here->leads());
+}
+
 }  // namespace
 
 void QuotaManager::settle(const std::string& prefix, raft::GroupId group, const Volume& growth,
                           Micros deadline, Callback<QuotaRecords> done) {
   const QuotaAsk ask{QuotaAsk::Kind::kSettle, group, prefix, growth};
   const raft::GroupId home = partitions_.home_of(prefix);
-  const Replica* const here = replicas_.find(home);
   // A round is right on any node, so none waits for an election.
-  if (leaders_.leader_of(home) == raft::kNobody || (here != nullptr && here->leads()))
+  if (!is_led_elsewhere(home, leaders_, replicas_))
     return settle_here(ask, deadline, std::move(done));
   partitions_.ask_peer(
       home, ask, deadline, [=, this, done = std::move(done)](Result<QuotaRecords> settled) {
@@ -71,14 +75,18 @@ void QuotaManager::run_round(const std::string& prefix) {
 void QuotaManager::round_ended(const std::string& prefix, const Result<QuotaRecords>& total) {
   Queue& queue = queues_.at(prefix);
   // A change of the quota or of the map has overtaken the round, so its waiters get the next one.
-  if (!total && total.error().code == Errc::kTxnConflict)
+  const bool overtaken = !total && total.error().code == Errc::kTxnConflict;
+  if (overtaken)
     queue.next.insert(queue.next.begin(), queue.served.begin(), queue.served.end());
   else
     for (const Waiter& waiter : std::exchange(queue.served, {})) waiter.done(total);
-  if (queue.next.empty())
-    queues_.erase(prefix);
-  else
-    run_round(prefix);
+  // The rounds of two nodes could overtake each other for ever, so the home's leader runs the next.
+  const bool yields =
+      overtaken && is_led_elsewhere(partitions_.home_of(prefix), leaders_, replicas_);
+  if (!yields && !queue.next.empty()) return run_round(prefix);
+  const auto left = queues_.extract(prefix);
+  for (const Waiter& waiter : left.mapped().next)
+    settle(left.key(), waiter.group, waiter.growth, waiter.deadline, waiter.done);
 }
 
 void QuotaManager::tick() {

@@ -180,6 +180,22 @@ TEST(SimLongLinks, LeaderDies_TheNextIsElectedInOneTerm) {
   }
 }
 
+TEST(SimLongLinks, LeaderDiesWhileAQuotaIsSet_TwoNodesDoNotOvertakeEachOtherForEver) {
+  for (std::uint64_t seed = 131; seed <= 142; ++seed) {
+    Story story(Story::newest(seed, 3, [](Options& o) { o.partitions = 8; }));
+    story.world.network().set_links({milliseconds{4}});
+    ASSERT_TRUE(story.up());
+    story.world.run_for(seconds{1});
+    const NodeId dying = seed % 3 + 1;
+    const auto call = story.world.request(
+        (dying + seed % 2) % 3 + 1,
+        QuotaRequest{.action = QuotaRequest::Action::kSet, .prefix = "q/", .keys_max = 100});
+    story.world.run_for(milliseconds{40 + seed * 7 % 130});
+    story.world.crash(dying, CrashKind::kPower);
+    EXPECT_TRUE(story.finish(call));
+  }
+}
+
 TEST(SimLongLinks, Split_KeepsSeveralChunksUnderWay) {
   const auto time_of_split = [](milliseconds round_trip) {
     WorldOptions options = Story::newest(1);
