@@ -136,6 +136,7 @@ bool decode(schema::Gossip::Reader from, const FrameHeader&, Gossip& to) {
   to.handicap = from.getHandicap();
   to.fastest_sync_us = from.getFastestSyncUs();
   to.preference = from.getPreference();
+  to.time = {from.getWallMs(), from.getAgreedMs(), from.getNewestRevision()};
   return decode_word(from, to.founding) && decode_address(from.getHttp(), to.http) &&
          decode_address(from.getClient(), to.client) && decode_address(from.getEtcd(), to.etcd) &&
          decode_address(from.getZone(), to.zone);

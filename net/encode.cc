@@ -169,6 +169,9 @@ void encode(const Gossip& m, const Envelope& e, std::string& out) {
     root.setHandicap(m.handicap);
     root.setFastestSyncUs(m.fastest_sync_us);
     root.setPreference(m.preference);
+    root.setWallMs(m.time.wall_ms);
+    root.setAgreedMs(m.time.agreed_ms);
+    root.setNewestRevision(m.time.newest_revision);
     fill(m.founding, root);
     if (m.leads.empty()) return;
     auto leads = root.initLeads(count(m.leads.size(), kLeadsMax));

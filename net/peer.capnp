@@ -162,6 +162,9 @@ struct Gossip {
   handicap @9 :UInt8;
   fastestSyncUs @10 :UInt32;
   preference @11 :UInt8;
+  wallMs @12 :UInt64;
+  agreedMs @13 :UInt64;
+  newestRevision @14 :UInt64;
 }
 
 struct FounderSeen {

@@ -116,7 +116,7 @@ struct GroupMessage {
 /// Raft messages of many groups to one peer; heartbeats of all groups travel together.
 struct RaftBatch {
   std::vector<GroupMessage> messages;
-  std::uint64_t wall_ms = 0;  // sender's clock, for the median that bounds revisions; 0: unheard
+  std::uint64_t wall_ms = 0;  // sender's clock, for the cluster's date; 0: unheard
 };
 
 /// A call on the peer; `body` belongs to kv. Answered by a Reply with the same id, or not at all
@@ -155,6 +155,12 @@ struct Gossip {
     std::uint64_t bytes = 0;    // about the size of its state
     bool moved = false;         // An operator has moved the leadership here.
   };
+  /// See kv/replica/cluster_clock.h. 0 says nothing.
+  struct Time {
+    std::uint64_t wall_ms = 0;
+    std::uint64_t agreed_ms = 0;
+    std::uint64_t newest_revision = 0;
+  };
   std::vector<Lead> leads;
   std::string http;
   std::uint64_t record_epoch = 0;  // of the newest cluster record that the sender has
@@ -166,6 +172,7 @@ struct Gossip {
   std::uint8_t handicap = 0;
   std::uint32_t fastest_sync_us = 0;
   std::uint8_t preference = 0;
+  Time time{};
 };
 
 /// A piece of a snapshot stream, on the bulk channel. `stream` is unique on the sender.

@@ -81,7 +81,7 @@ kv::Callback<kv::ReadResult> answer_read(Conditions conditions, bool raw, bool w
 void get_item(HandlerContext& context, Call&& call, Responder&& respond) {
   Params params(call.query, call.fields);
   const bool raw = params.flag("raw");
-  kv::ReadOptions options = params.read_options();
+  kv::ReadOptions options = params.read_options([&] { return context.backend.date_ms(); });
   options.explain = call.explain;
   Conditions conditions = params.conditions();
   const std::chrono::milliseconds wait = params.wait_for_change();
@@ -174,7 +174,7 @@ void list(HandlerContext& context, Call&& call, Responder&& respond) {
   options.reverse = params.flag("reverse");
   options.keys_only = params.flag("keys_only");
   options.count_only = params.flag("count_only");
-  options.read = params.read_options();
+  options.read = params.read_options([&] { return context.backend.date_ms(); });
   options.read.explain = call.explain;
   options.cursor = params.cursor();
   if (auto complaint = params.complaint()) {
@@ -317,7 +317,7 @@ std::vector<Route> kv_routes() {
        .access = Access::kWriteKey,
        .handler = put_item,
        .parameters = {kKey, kPrevious, kLease, kTtl, kIfNoneMatch, kIfMatch, kIdempotencyKey,
-                      kFence},
+                      kAfterRevision, kFence},
        .body = {RouteBody::Kind::kBytes},
        .answers = {{"The value is stored.", schema_as<PutShape>}},
        .errors = {Code::kRevisionMismatch, Code::kLeaseNotFound, Code::kCrossPartition,
@@ -329,7 +329,8 @@ std::vector<Route> kv_routes() {
        .guard = Guard::kStore,
        .access = Access::kWriteKey,
        .handler = delete_item,
-       .parameters = {kKey, kPrevious, kIfNoneMatch, kIfMatch, kIdempotencyKey, kFence},
+       .parameters = {kKey, kPrevious, kIfNoneMatch, kIfMatch, kIdempotencyKey, kAfterRevision,
+                      kFence},
        .body = {RouteBody::Kind::kRefused},
        .answers = {{"The key is gone.", schema_as<DeleteShape>}},
        .errors = {Code::kRevisionMismatch}},
@@ -352,7 +353,7 @@ std::vector<Route> kv_routes() {
        .guard = Guard::kStore,
        .access = Access::kWriteMany,
        .handler = delete_prefix,
-       .parameters = {kDeletedPrefix, kLimit, kCursor, kIdempotencyKey, kFence},
+       .parameters = {kDeletedPrefix, kLimit, kCursor, kIdempotencyKey, kAfterRevision, kFence},
        .body = {RouteBody::Kind::kRefused},
        .answers = {{"More may remain while `next` is not null.", schema_as<PrefixDeleteShape>}}},
   };

@@ -207,7 +207,7 @@ std::vector<Route> lock_routes() {
        .guard = Guard::kStore,
        .access = Access::kWriteMany,
        .handler = put_lock,
-       .parameters = {kLockName, kLockTtl, kWaitForTurn, kRenewed, kIdempotencyKey},
+       .parameters = {kLockName, kLockTtl, kWaitForTurn, kRenewed, kIdempotencyKey, kAfterRevision},
        .body = {RouteBody::Kind::kBytes},
        .answers = {{"The caller holds the lock.", schema_as<GrantedLock>}},
        .errors = {Code::kLockHeld, Code::kLockLost}},
@@ -218,7 +218,7 @@ std::vector<Route> lock_routes() {
        .guard = Guard::kStore,
        .access = Access::kWriteMany,
        .handler = delete_lock,
-       .parameters = {kLockName, kReleased, kIdempotencyKey},
+       .parameters = {kLockName, kReleased, kIdempotencyKey, kAfterRevision},
        .answers = {{"The lock is released.", schema_as<ReleasedLock>}},
        .errors = {Code::kLockLost}},
   };

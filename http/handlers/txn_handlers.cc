@@ -93,7 +93,7 @@ std::vector<Route> txn_routes() {
        .guard = Guard::kStore,
        .access = Access::kWriteMany,
        .handler = handle_txn,
-       .parameters = {kIdempotencyKey, kFence},
+       .parameters = {kIdempotencyKey, kAfterRevision, kFence},
        .body = {RouteBody::Kind::kJson, txn_schema},
        .answers = {{"The results of the branch that ran.", txn_result_schema}},
        .errors = {Code::kCrossPartition, Code::kDuplicateKey, Code::kNotANumber, Code::kOutOfRange,

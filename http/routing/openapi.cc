@@ -32,7 +32,9 @@ constexpr std::string_view kOpenApiSecurity =
 
 constexpr std::string_view kOpenApiHeaders =
     R"("headers":{"Cairn-Revision":{"description":"The revision of the answer, if it has one.",)"
-    R"("schema":{"type":"integer"}},"ETag":{"description":"The item's revision or the lock's )"
+    R"("schema":{"type":"integer"}},"Cairn-Ordered-Writes":{"description":"Writes take )"
+    R"(Cairn-Min-Revision.","schema":{"type":"string","enum":["true"]}},)"
+    R"("ETag":{"description":"The item's revision or the lock's )"
     R"(token in quotes; 0 if there is none.","schema":{"type":"string"}},)"
     R"("Idempotency-Replayed":{"description":"The answer is the stored one of an earlier request )"
     R"(with this Idempotency-Key.","schema":{"type":"string","enum":["true"]}},)"
@@ -100,7 +102,8 @@ std::string problem_headers(const std::vector<Code>& codes) {
   for (const Code code : codes) {
     if (problem_row(code).retry_after) names.emplace_back("Retry-After");
     if (code == Code::kKeyNotFound)
-      names.insert(names.end(), {"ETag", "Cairn-Revision", "Cairn-Read-Path", "Cairn-Max-Age"});
+      names.insert(names.end(), {"ETag", "Cairn-Revision", "Cairn-Ordered-Writes",
+                                 "Cairn-Read-Path", "Cairn-Max-Age"});
   }
   return headers_member(names);
 }
@@ -169,6 +172,8 @@ std::set<Code> errors_of(const Route& route) {
   if (takes_parameter(route, Parameter::Type::kKey)) codes.insert({kKeyEmpty, kKeyTooLarge});
   if (takes_parameter(route, Parameter::Type::kIdempotencyKey)) codes.insert(kIdempotencyMismatch);
   if (takes_parameter(route, Parameter::Type::kFence)) codes.insert(kStaleToken);
+  if (route.method != Method::kGet && takes_parameter(route, Parameter::Type::kMinRevision))
+    codes.insert(kFutureRevision);
   return codes;
 }
 
@@ -290,7 +295,7 @@ class OpenApiWriter {
 
   static std::string headers(const Route& route) {
     std::vector<std::string> names;
-    if (route.access != Access::kNothing) names.emplace_back("Cairn-Revision");
+    if (route.access != Access::kNothing) names = {"Cairn-Revision", "Cairn-Ordered-Writes"};
     if (route.access != Access::kNothing && !route.streams) names.emplace_back("Cairn-Leader");
     if (route.method == Method::kGet && takes_parameter(route, Parameter::Type::kIfNoneMatch))
       names.emplace_back("ETag");

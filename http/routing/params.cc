@@ -174,24 +174,24 @@ kv::LeaseId Params::lease() {
 }
 
 // Returns the revision that ?revision= or ?at= names, or 0 for the present.
-kv::Revision Params::moment() {
+kv::Revision Params::moment(std::uint64_t date_ms) {
   using namespace std::chrono;
   const kv::Revision named = revision("revision");
   const auto at = text("at");
   if (!at) return named;
   if (named != 0) complain("the parameters revision and at exclude each other");
-  const WallTime now = floor<milliseconds>(system_clock::now());
+  const WallTime now{milliseconds(date_ms)};
   const auto time = parse_time(*at, now);
   if (!time) {
     complain("the parameter at is neither a time such as 2026-12-20T10:00:00Z nor one like -10m");
     return 0;
   }
   // The store judges the near future by its own clock. The bounds keep the arithmetic in range.
-  if (*time > now + days(1)) complain("the parameter at is a time in the future");
+  if (date_ms != 0 && *time > now + days(1)) complain("the parameter at is a time in the future");
   return std::max<kv::Revision>(kv::revision_of(std::clamp(*time, WallTime(), now + days(1))), 1);
 }
 
-kv::ReadOptions Params::read_options() {
+kv::ReadOptions Params::read_options(const std::function<std::uint64_t()>& date_ms) {
   kv::ReadOptions options;
   if (!query_.empty()) {
     options.consistency = consistency();
@@ -199,7 +199,8 @@ kv::ReadOptions Params::read_options() {
     if (max_age.has_value() != (options.consistency == kv::Consistency::kBounded))
       complain("the parameter max_age and consistency=bounded need each other");
     if (max_age) options.max_age = *max_age;
-    options.revision = moment();
+    options.by_time = text("at").has_value();
+    options.revision = moment(options.by_time ? date_ms() : 0);
   }
   options.fence = fence();
   options.min_revision = min_revision();
@@ -293,7 +294,7 @@ void Params::check_value(const Parameter& parameter, std::uint32_t page_size_max
   if (type == Type::kDuration) duration(name);
   if (type == Type::kTtl) ttl();
   if (type == Type::kWait) wait();
-  if (type == Type::kTime) moment();
+  if (type == Type::kTime) moment(0);
   if (type == Type::kCursor) cursor();
   if (type == Type::kConsistency) consistency();
   if (type != Type::kChoice) return;
@@ -310,7 +311,7 @@ void Params::check_fields(std::span<const Parameter> known) {
     return std::ranges::find(known, type, &Parameter::type) == known.end();
   };
   if (fields_.min_revision && lacks(Type::kMinRevision))
-    complain("Cairn-Min-Revision is not known here: it belongs to reads");
+    complain("Cairn-Min-Revision is not known here");
   if (fields_.if_none_match && lacks(Type::kIfNoneMatch) &&
       (lacks(Type::kAnyTag) || fields_.if_match || fields_.if_none_match == "*"))
     complain("If-None-Match is not known here");
@@ -320,7 +321,8 @@ void Params::check_fields(std::span<const Parameter> known) {
   if (fields_.if_fence && lacks(Type::kFence)) complain("If-Fence is not known here");
   if (fields_.last_event_id && lacks(Type::kLastEventId))
     complain("Last-Event-ID is not known here: it belongs to a watch");
-  // Conditions and Cairn-Min-Revision are checked when they are read, which is done only once.
+  // Conditions are checked when they are read, which is done only once.
+  min_revision();
   idempotency_key();
   fence();
 }

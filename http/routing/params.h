@@ -4,6 +4,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <span>
 #include <string>
@@ -51,6 +52,10 @@ inline constexpr Parameter kIdempotencyKey{
     .name = "Idempotency-Key",
     .type = Type::kIdempotencyKey,
     .help = "A repeat with the same key gets the first answer."};
+inline constexpr Parameter kAfterRevision{
+    .name = "Cairn-Min-Revision",
+    .type = Type::kMinRevision,
+    .help = "What is written gets a higher revision than this."};
 inline constexpr Parameter kFence{.name = "If-Fence",
                                   .type = Type::kFence,
                                   .help = "NAME=TOKEN: only if this lock has had no newer holder."};
@@ -84,7 +89,8 @@ class Params {
   /// Reads If-Fence.
   std::optional<kv::Fence> fence();
   /// Reads the consistency, the moment to read at, Cairn-Min-Revision and If-Fence.
-  kv::ReadOptions read_options();
+  /// `date_ms` is asked for the present if ?at= needs it.
+  kv::ReadOptions read_options(const std::function<std::uint64_t()>& date_ms);
   /// Idempotency-Key; empty: none.
   std::string idempotency_key();
   /// If-Match and If-None-Match.
@@ -113,7 +119,7 @@ class Params {
   kv::Consistency consistency();
   kv::Revision min_revision();
   kv::LeaseId lease();
-  kv::Revision moment();
+  kv::Revision moment(std::uint64_t date_ms);
 
   const Query& query_;
   const Fields& fields_;

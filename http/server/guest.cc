@@ -5,6 +5,8 @@
 #include <string_view>
 #include <utility>
 
+#include "http/routing/params.h"
+#include "kv/host/store_loop.h"
 #include "net/tls_session.h"
 
 namespace cairn::http {
@@ -53,6 +55,15 @@ std::shared_ptr<Guest> Guest::showing(const kv::Secret& token, std::shared_ptr<G
   kv::Credentials shown = last ? last->credentials_ : credentials_of(stream);
   shown.token = token;
   return std::make_shared<Guest>(server, shown, server.backend.as(shown));
+}
+
+std::shared_ptr<Guest> Guest::making(const Call& call, const std::shared_ptr<Guest>& guest,
+                                     const HandlerContext& server) {
+  if (!call.fields.min_revision || !call.is_write()) return guest;
+  const kv::Revision named = parse_revision(*call.fields.min_revision).value_or(0);
+  std::shared_ptr<Backend> backend = guest->backend_->on_terms({.min_revision = named});
+  if (!backend) return guest;
+  return std::make_shared<Guest>(server, guest->credentials_, std::move(backend), guest->trace_);
 }
 
 std::shared_ptr<Guest> Guest::traced(const kv::TraceParent& parent, std::shared_ptr<Guest> last,

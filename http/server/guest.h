@@ -28,6 +28,10 @@ class Guest {
   [[nodiscard]] static std::shared_ptr<Guest> traced(const kv::TraceParent& parent,
                                                      std::shared_ptr<Guest> last,
                                                      const HandlerContext& server);
+  /// Returns the guest for this call alone, which differs if it is a write with Cairn-Min-Revision.
+  [[nodiscard]] static std::shared_ptr<Guest> making(const Call& call,
+                                                     const std::shared_ptr<Guest>& guest,
+                                                     const HandlerContext& server);
 
   [[nodiscard]] HandlerContext& context() { return context_; }
   [[nodiscard]] const std::string& address() const { return credentials_.address; }

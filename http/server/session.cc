@@ -192,7 +192,9 @@ void Session::begin_call(Call&& call) {
   const kv::TraceParent trace = call.fields.trace.value_or(kv::TraceParent());
   if (call.fields.trace && trace.empty()) door_->metrics().ignored_traceparent();
   guest_ = Guest::traced(trace, std::move(guest_), door_->handlers());
-  handle(guest_->context(), std::move(call), Responder(shared_from_this(), id, guest_));
+  std::shared_ptr<Guest> guest = Guest::making(call, guest_, door_->handlers());
+  HandlerContext& context = guest->context();
+  handle(context, std::move(call), Responder(shared_from_this(), id, std::move(guest)));
 }
 
 void Session::refuse(const Refusal& refusal) {
@@ -241,6 +243,7 @@ void Session::answer(std::uint64_t id, Response&& response) {
   }
   if (e->forwarded) e->forwarded->name_leader(door_->handlers().backend, response);
   if (e->resumes_watch) tell_passing_refusal_in_stream(response);
+  response.orders_writes = response.revision != 0 && door_->handlers().backend.orders_writes();
   // A watch keeps its place among the waiting requests until the connection closes.
   e->waited = !waits_.empty() && !response.stream && waits_.end(id);
   if (e->waited) set_long_lived(!waits_.empty());

@@ -29,6 +29,8 @@ class StoreBackend final : public Backend {
     return kv::leader_hint(store_, key);
   }
   bool leads_a_partition() const override { return kv::leads_a_partition(store_); }
+  bool orders_writes() const override { return kv::orders_writes(store_); }
+  std::uint64_t date_ms() const override { return kv::date_ms_of(store_); }
   kv::Result<void> permits(kv::Permission permission) const override {
     return store_.permits(permission);
   }

@@ -95,7 +95,7 @@ void append_page_fields(std::string& out, const Response& r) {
   out +=
       "\r\nAccess-Control-Expose-Headers: "
       "Cairn-Revision, ETag, Idempotency-Replayed, Retry-After, Cairn-Read-Path, Cairn-Max-Age, "
-      "Server-Timing, WWW-Authenticate, Cairn-Leader\r\n";
+      "Cairn-Ordered-Writes, Server-Timing, WWW-Authenticate, Cairn-Leader\r\n";
   // An EventSource can show only a cookie or a certificate, and needs this field for them.
   if (r.type == ContentType::kEvents) out += "Access-Control-Allow-Credentials: true\r\n";
   if (r.took) out += "Timing-Allow-Origin: " + r.origin + "\r\n";
@@ -174,6 +174,7 @@ void append_response(std::string& out, const Response& r, std::string_view date,
     append_number(out, r.revision);
     out += "\r\n"sv;
   }
+  if (r.orders_writes) out += "Cairn-Ordered-Writes: true\r\n"sv;
   if (r.served) append_served(out, *r.served);
   if (!r.leader.empty()) {
     out += "Cairn-Leader: "sv;

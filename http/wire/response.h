@@ -33,6 +33,7 @@ struct Response {
   std::string origin;      // of the page that may read this; empty: no page asked
   bool preflight = false;  // says what such a page may send
   bool replayed = false;
+  bool orders_writes = false;  // Cairn-Ordered-Writes
   /// The body comes from here, of a length that is not known; `body` is empty then. An error of the
   /// stream ends the connection without the end of the body, so that nobody takes it for whole.
   std::shared_ptr<BodyStream> stream;

@@ -107,7 +107,7 @@ void AuthService::propose() {
     return finish(Error(Errc::kTimeout, "rights were not changed in time"));
   const Result<const Principal*> user = user_of(job);
   if (!user) return finish(user.error());
-  Editor editor{*user, needs_.rights.wall_ms()};
+  Editor editor{*user, needs_.rights.date_ms()};
   if (makes_token(job.asked.action))
     editor.fresh_token = make_token([this] { return needs_.runtime.random(); });
   Result<Edited> edited = edit_policy(copy_.policy(), job.asked, editor);

@@ -29,6 +29,8 @@ struct CallTerms {
   bool is_admitted = false;
   /// Events, or a lease's keys, that the user may see only in part are refused and not filtered.
   bool all_or_nothing = false;
+  /// What the request writes is stamped above this revision, as with WriteOptions::min_revision.
+  std::uint64_t min_revision = 0;
 };
 
 struct Caller {

@@ -28,8 +28,8 @@ class Rights {
     std::uint64_t judged_again = 0;
   };
 
-  Rights(PolicyCopy& copy, std::function<std::uint64_t()> wall_ms)
-      : copy_(copy), wall_ms_(std::move(wall_ms)) {}
+  Rights(PolicyCopy& copy, std::function<std::uint64_t()> date_ms)
+      : copy_(copy), date_ms_(std::move(date_ms)) {}
 
   using Judge = std::function<std::optional<Error>(const Intent&, const Caller&)>;
   /// Has `judge` decide about outsiders for as long as the copy is empty.
@@ -38,7 +38,7 @@ class Rights {
   /// Returns who an outsider is. The reference lasts until the next call.
   [[nodiscard]] const std::shared_ptr<const Principal>& principal_of(const Caller& who);
   [[nodiscard]] Standing standing_of(const Principal& principal) const {
-    return principal.token_id != 0 ? principal.standing_at(wall_ms_()) : principal.standing;
+    return principal.token_id != 0 ? principal.standing_at(date_ms_()) : principal.standing;
   }
   [[nodiscard]] bool shows_wrong_credentials(const Caller& who) {
     return who.is_outsider() && standing_of(*principal_of(who)) > Standing::kMissing;
@@ -51,11 +51,11 @@ class Rights {
 
   [[nodiscard]] const Counters& counters() const { return counters_; }
   [[nodiscard]] PolicyCopy& copy() { return copy_; }
-  [[nodiscard]] std::uint64_t wall_ms() const { return wall_ms_(); }
+  [[nodiscard]] std::uint64_t date_ms() const { return date_ms_(); }
 
  private:
   PolicyCopy& copy_;
-  const std::function<std::uint64_t()> wall_ms_;
+  const std::function<std::uint64_t()> date_ms_;
   Judge stand_in_;
   Login nobody_{Credentials()};  // for callers without a login
   Counters counters_;

@@ -55,6 +55,7 @@ struct FieldList<TxnOp> : FieldListOf<TxnOp, 8> {
 
 template <>
 struct FieldList<Txn> : FieldListOf<Txn, 8> {
+  static constexpr std::size_t kLocalMembers = 1;  // min_revision travels beside the request
   static void list(auto& f, auto& x) {
     f(1, x.conditions);
     f(2, x.then);

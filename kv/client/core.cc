@@ -111,6 +111,10 @@ void Core::begin(const CallPtr& call) {
     if (scan == nullptr || scan->cursor.empty())
       read->min_revision = std::max(read->min_revision, newest_);
   }
+  if (call->min_revision != 0 && routes_.mapped() && !routes_.orders_writes())
+    return end(call, Error(Errc::kUpgradePending, "min_revision on a write needs feature level 6"));
+  const bool follows = call->is_write() && !call->internal && routes_.orders_writes();
+  call->request.min_revision = std::max(call->min_revision, follows ? newest_ : 0);
   if (call->general && call->general->stop.stop_possible()) {
     if (call->general->stop.stop_requested()) return cancel(call);
     call->general->on_stop.emplace(call->general->stop, [this, weak = std::weak_ptr(call)] {

@@ -85,6 +85,7 @@ class Core final : private LinkHost, private NumberingHost {
   void succeeded(const CallPtr& call, door::Reply& reply);
   void session_over(const CallPtr& call);
   void fate_unknown(const CallPtr& call, const std::string& why);
+  [[nodiscard]] bool withdraws_revision(Call& call, const Error& error);
   void failed(Link& link, const CallPtr& call, door::Failure failure);
   void no_leader(Link& link, const CallPtr& call, const door::Failure& failure);
   void overloaded(const CallPtr& call, Error error);
@@ -156,7 +157,7 @@ class Core final : private LinkHost, private NumberingHost {
   };
   std::vector<FirstNode> first_node_;
   std::optional<Error> not_let_in_;  // what a node said of the credentials, while there is no map
-  Revision newest_ = 0;              // that any answer has told, for causal reads
+  Revision newest_ = 0;              // that any answer has told, for causal reads and for writes
   bool tick_due_ = false;
   bool stopping_ = false;
   ClientStats stats_;

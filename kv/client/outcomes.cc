@@ -145,6 +145,18 @@ void Core::final_failure(const CallPtr& call, Error error) {
   end(call, std::move(error));
 }
 
+/// A revision that the client has named by itself must not make a write fail. The node may not know
+/// of the feature level yet, or the revision is gone with a recovery from a minority.
+bool Core::withdraws_revision(Call& call, const Error& error) {
+  const Revision named = call.request.min_revision;
+  if (named <= call.min_revision || error.committed != Committed::kNo) return false;
+  const bool is_unknown = error.code == Errc::kFutureRevision && error.revision == named;
+  if (!is_unknown && error.code != Errc::kUpgradePending) return false;
+  if (is_unknown && newest_ == named) newest_ = 0;
+  call.request.min_revision = call.min_revision;
+  return true;
+}
+
 void Core::failed(Link& link, const CallPtr& call, door::Failure failure) {
   if (failure.session_unknown && call->numbered) {
     // If the key has moved, the session may still be good for its other calls.
@@ -153,6 +165,7 @@ void Core::failed(Link& link, const CallPtr& call, door::Failure failure) {
   }
   Error& error = failure.error;
   call->last_error = error;
+  if (withdraws_revision(*call, error)) return again(call, Micros{0});
   const bool left_waiting = error.code == Errc::kNoLeader && error.committed == Committed::kUnknown;
   if (error.committed == Committed::kPartial || left_waiting) {
     if (!call->repeatable()) return end(call, std::move(error));

@@ -43,6 +43,7 @@ CallPtr write_call(Command command, const WriteOptions& options) {
   call->asked = options.timeout;
   call->effect = effect_under(command.idempotency_key);
   call->request.explain = options.explain;
+  call->min_revision = options.min_revision;
   call->request.body = std::move(command);
   return call;
 }
@@ -53,6 +54,7 @@ CallPtr remove_prefix_call(std::string prefix, RemovePrefixOptions options) {
   call->asked = options.timeout;
   call->effect = effect_under(options.idempotency_key);
   call->request.explain = options.explain;
+  call->min_revision = options.min_revision;
   call->request.body = door::RemovePrefix{std::move(prefix), std::move(options)};
   return call;
 }
@@ -94,7 +96,10 @@ CallPtr request_call(Request request) {
     call->wait = job_timeout_of(request);
   call->bytes =
       call->request.body.emplace<door::Coded>(door::Coded{encode_tagged(request)}).bytes.size();
-  if (auto* txn = std::get_if<Txn>(&request)) keep_first_member(*txn);
+  if (auto* txn = std::get_if<Txn>(&request)) {
+    call->min_revision = txn->min_revision;
+    keep_first_member(*txn);
+  }
   call->general->request = std::move(request);
   return call;
 }

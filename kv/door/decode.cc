@@ -60,6 +60,7 @@ bool read_map(wire::ClusterMap::Reader from, ClusterMap& to) {
   to.epoch = from.getEpoch();
   const HashParams hash{from.getHashId(), from.getHashSeed()};
   if (partitions.size() > 0 && hash.id != kHashXxh3) return false;
+  to.orders_writes = from.getOrdersWrites();
   to.partition_map = PartitionMap::founding(partitions.size(), hash);
   if (from.hasOwnership() && !read_intervals(from.getOwnership(), to.partition_map)) return false;
   NodeNumber last = 0;
@@ -113,6 +114,7 @@ const char* read_options(Reader from, ReadOptions& to) {
   const auto extras = from.getExtras();
   to.max_age = std::chrono::milliseconds{extras.getMaxAgeMs()};
   to.revision = extras.getRevision();
+  to.by_time = extras.getByTime();
   if (extras.hasFence()) to.fence = fence_of(extras.getFence());
   return nullptr;
 }
@@ -411,6 +413,7 @@ bool decode_request(std::string_view payload, Request& to, const char*& refused)
     to.id = from.getId();
     to.deadline_ms = from.getDeadlineMs();
     to.explain = from.getExplain();
+    to.min_revision = from.getMinRevision();
     refused = read_request(from, to);
     to.trace = {};
     if (from.hasTraceparent()) {

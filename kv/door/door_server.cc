@@ -95,6 +95,7 @@ void DoorServer::begin(std::shared_ptr<DoorConnection> connection, Request&& req
   const Ticket ticket =
       enter({std::move(connection), request.id, bytes, partition_for(request, map_), 0});
   pending_[ticket.place].trace = request.trace;
+  pending_[ticket.place].min_revision = request.min_revision;
   try {
     begin_on_node(ticket, request);
   } catch (...) {
@@ -105,6 +106,7 @@ void DoorServer::begin(std::shared_ptr<DoorConnection> connection, Request&& req
 Caller DoorServer::caller_of(const Ticket& ticket) const {
   Caller who = pending_[ticket.place].connection->caller();
   who.trace = pending_[ticket.place].trace;
+  who.terms.min_revision = pending_[ticket.place].min_revision;
   return who;
 }
 

@@ -78,6 +78,7 @@ class DoorServer {
     std::uint32_t generation = 0;
     CommandKind command = CommandKind::kWrite;  // what was submitted, if it is a command
     TraceParent trace{};
+    Revision min_revision = 0;
   };
   struct Ticket {
     DoorServer* server;

@@ -155,6 +155,7 @@ std::size_t words(const Reply& reply) {
 
 void fill(const ClusterMap& m, wire::ClusterMap::Builder to) {
   to.setEpoch(m.epoch);
+  to.setOrdersWrites(m.orders_writes);
   to.setHashId(m.partition_map.hash().id);
   to.setHashSeed(m.partition_map.hash().seed);
   if (intervals_to_tell(m.partition_map) > 0) fill_intervals(m.partition_map, to.initOwnership());
@@ -233,6 +234,7 @@ void fill_read(const ReadOptions& from, Builder to) {
   auto extras = to.initExtras();
   extras.setMaxAgeMs(from.max_age.count());
   extras.setRevision(from.revision);
+  extras.setByTime(from.by_time);
   if (from.fence) fill(*from.fence, extras.initFence());
 }
 
@@ -426,6 +428,7 @@ void encode(const Request& request, const Envelope& envelope, std::string& out) 
                                      root.setId(request.id);
                                      root.setDeadlineMs(request.deadline_ms);
                                      root.setExplain(request.explain);
+                                     root.setMinRevision(request.min_revision);
                                      if (!request.trace.empty())
                                        root.setTraceparent(as_data(request.trace.text()));
                                      std::visit(BodyOfRequest{root}, request.body);

@@ -102,6 +102,7 @@ struct Request {
   std::variant<Command, Get, ScanOptions, OpenSession, RemovePrefix, Coded, Cancel, Ping> body;
   bool explain = false;
   TraceParent trace{};
+  Revision min_revision = 0;  // of a write
 };
 
 /// Returns the options of a get or a scan, else null.

@@ -26,6 +26,7 @@ ClusterMap as_founded(const ClusterMap& map) {
     // The client believes the highest term, and that of a new owner may be lower.
     founded.partitions.back().term += std::uint64_t{now.epoch()} << 32;
   }
+  founded.orders_writes = map.orders_writes;
   return founded;
 }
 

@@ -75,6 +75,7 @@ cairn_library(kv_engine
   core/ownership.cc
   newest.cc
   leases/moving_records.cc
+  core/timeline.cc
 )
 
 # The replicated tables, in the order in which a command passes them. NAME_table.cc defines

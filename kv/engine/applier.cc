@@ -192,7 +192,8 @@ EngineResult<void> Applier::apply_entry(Group& group, const raft::Entry& entry,
     }
   } else if (entry.kind == raft::EntryKind::kCommand) {
     if (decoded.readable) {
-      EngineResult<Answer> answer = apply_command(group, decoded.stamp, decoded.command);
+      EngineResult<Answer> answer =
+          apply_command(group, entry.term, decoded.stamp, decoded.command);
       if (!answer) return answer.error();
       if (items_.failure()) return items_.failure();
       result.answer = std::move(*answer);
@@ -209,16 +210,23 @@ EngineResult<void> Applier::apply_entry(Group& group, const raft::Entry& entry,
   return {};
 }
 
-EngineResult<Answer> Applier::apply_command(Group& group, const Stamp& stamp,
+EngineResult<Answer> Applier::apply_command(Group& group, raft::Term term, const Stamp& stamp,
                                             const Command& command) {
   if (command.kind == CommandKind::kRaiseLevel) return raise_level(group, command.level);
   GroupRecord& record = group.record;
   gaps_.pass(group.id, record.last_revision, stamp.revision, changes_);
+  const Timeline::Position before{record.last_revision, record.lease_elapsed};
   record.last_revision = std::max(record.last_revision, stamp.revision);
   record.ceiling = std::max(record.ceiling, stamp.ceiling);
   record.lease_elapsed = std::max(record.lease_elapsed, stamp.lease_elapsed);
-  const std::uint64_t now_ms = record.last_revision >> kRevisionCounterBits;
-  Applying entry{group, command, stamp.revision, now_ms, database_, changes_, items_};
+  if (record.level >= kTimelineLevel)
+    record.timeline.pass({before,
+                          {record.last_revision, record.lease_elapsed},
+                          stamp.ceiling,
+                          term,
+                          record.last_change,
+                          group.history_window_ms});
+  Applying entry{group, command, stamp.revision, record.log_time_ms(), database_, changes_, items_};
   for (const auto& [type, table] : group.tables) table->expire(entry);
   if (command.level > record.level) return refused_with(Errc::kUpgradePending);
   if (command.kind == CommandKind::kEmpty) return entry.applied();

@@ -61,7 +61,8 @@ class Applier {
                                    std::vector<ApplyResult>& results);
   EngineResult<void> apply_entry(Group& group, const raft::Entry& entry, const Decoded& decoded,
                                  ApplyResult& result);
-  EngineResult<Answer> apply_command(Group& group, const Stamp& stamp, const Command& command);
+  EngineResult<Answer> apply_command(Group& group, raft::Term term, const Stamp& stamp,
+                                     const Command& command);
   EngineResult<Answer> raise_level(Group& group, FeatureLevel level);
   /// Makes LevelDB know everything that this entry reads there.
   EngineResult<void> settle_before(Group& group, const Decoded& decoded);

@@ -165,15 +165,28 @@ class EngineView {
   [[nodiscard]] virtual std::array<Buffer, 2> buffers() const { return {}; }
 };
 
+/// What a group's timeline says (kv/engine/core/timeline.h). Times are log time.
+struct GroupTime {
+  bool has_timeline = false;  // Without one, log time is the date of a revision.
+  std::uint64_t lead_ms = 0;  // of log time over lease time
+  std::uint64_t last_entry_ms = 0;
+  std::uint64_t last_handover_ms = 0;
+  Revision date = 0;  // of the leader that made the last entry
+  Revision misdated_until = 0;
+  Revision misdated_from = 0;
+};
+
 /// What a group's leader must know to keep history and usage in order.
 struct GroupChores {
   HistorySettings history{};
-  bool history_chosen = false;    // by a request, and not by the nodes' options
-  Revision history_due = 0;       // from here on an entry would remove old items; 0: there are none
+  bool history_chosen = false;  // by a request, and not by the nodes' options
+  /// From this log time on an entry would remove old items. It is 0 if there are none.
+  std::uint64_t history_due_ms = 0;
   bool usage_incomplete = false;  // some items are older than the counters and not yet counted
   bool quotas_pending = false;    // the change of some quota has not reached all its partitions
   bool serves_etcd = false;
   Revision compacted = 0;  // see HistoryState
+  GroupTime time{};
 };
 
 /// A group's state at one moment as a stream of checksummed chunks. One user at a time, any thread.

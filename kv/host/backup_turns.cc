@@ -18,6 +18,17 @@ BackupStatus backup_status_of(const Store& store) {
                                        [](Node& node) { return node.backup_ledger().status(); });
 }
 
+bool last_backup_is_older(const Store& store, std::chrono::milliseconds than) {
+  return StoreAccess::impl(store).look(
+      false, [than](Node& node) { return node.backup_ledger().is_older_than(than); });
+}
+
+std::chrono::milliseconds time_since(const Store& store, std::uint64_t date_ms) {
+  return StoreAccess::impl(store).look(std::chrono::milliseconds(), [date_ms](Node& node) {
+    return std::chrono::milliseconds(node.date_ms() - date_ms);
+  });
+}
+
 Result<void> replace_backup_status(const Store& store, const BackupStatus& next) {
   return StoreAccess::impl(store).wait<void>(Committed::kUnknown,
                                              [next](Node& node, Callback<void> done) {

@@ -13,6 +13,9 @@ namespace cairn::kv {
 void report_backup_schedule(const Store& store, std::chrono::milliseconds every,
                             std::uint64_t failures, const std::string& failure);
 [[nodiscard]] BackupStatus backup_status_of(const Store& store);
+[[nodiscard]] bool last_backup_is_older(const Store& store, std::chrono::milliseconds than);
+/// Returns how long ago a date was by the cluster's clock. It is negative for one of the future.
+[[nodiscard]] std::chrono::milliseconds time_since(const Store& store, std::uint64_t date_ms);
 [[nodiscard]] Result<void> replace_backup_status(const Store& store, const BackupStatus& next);
 
 }  // namespace cairn::kv

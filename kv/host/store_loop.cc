@@ -35,6 +35,14 @@ bool leads_a_partition(const Store& store) {
   return loop_runs(store) && StoreAccess::host(store).node().leads_a_partition();
 }
 
+bool orders_writes(const Store& store) {
+  return loop_runs(store) && StoreAccess::host(store).node().orders_writes();
+}
+
+std::uint64_t date_ms_of(const Store& store) {
+  return loop_runs(store) ? StoreAccess::host(store).node().date_ms() : 0;
+}
+
 void catch_up(const Store& store, Timeout timeout, std::function<void()> done) {
   loop_runs(store) ? StoreAccess::host(store).node().catch_up(timeout, std::move(done)) : done();
 }

@@ -27,6 +27,9 @@ namespace cairn::kv {
 /// These two are as cheap, and have the same rule.
 [[nodiscard]] LeaderHint leader_hint(const Store& store, std::optional<std::string_view> key);
 [[nodiscard]] bool leads_a_partition(const Store& store);
+/// These two are Node's. Only the loop's thread may call them.
+[[nodiscard]] bool orders_writes(const Store& store);
+[[nodiscard]] std::uint64_t date_ms_of(const Store& store);
 /// Calls `done` once this node has applied what the first partition had committed, or has given up
 /// on that. Only the loop's thread may call it.
 void catch_up(const Store& store, Timeout timeout, std::function<void()> done);

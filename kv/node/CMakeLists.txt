@@ -170,7 +170,9 @@ cairn_library(kv_node
   network_warnings.cc
   peers/round_trips.cc
   ../replica/read_budget.cc
-  ../watch/watches_remote.cc)
+  ../watch/watches_remote.cc
+  ../replica/cluster_clock.cc
+  serve/named_revisions.cc)
 set_source_files_properties(${rpc_schema_sources} PROPERTIES COMPILE_OPTIONS -w)
 target_compile_definitions(cairn_kv_node PRIVATE CAIRN_VERSION="${PROJECT_VERSION}")
 target_include_directories(cairn_kv_node PUBLIC

@@ -40,6 +40,12 @@ template <class T>
   return std::move(verdict.refusal);
 }
 
+/// Gives a call that has not begun the time until `deadline`, beyond what it asks to wait.
+template <class Call>
+void allow_until(Call& call, Micros deadline, Micros now) {
+  call.allow(call.wait_left(), std::max<Micros>(deadline - now, std::chrono::milliseconds{1}));
+}
+
 /// An outsider's request. The callback of its next step keeps it alive. It stays in one place,
 /// because moving a call costs more than the allocation.
 template <class Call>
@@ -90,11 +96,22 @@ class AuthorizedCall : public std::enable_shared_from_this<AuthorizedCall<Call>>
   }
 
   void admit() {
-    std::optional<Error> refused = parts_.gate.admit(call_.intent(), who_);
-    if (!refused) return run();
+    const Intent what = call_.intent();
+    std::optional<Error> refused = parts_.gate.admit(what, who_);
+    if (!refused) return parts_.named_revisions.accepts(what, who_) ? run() : await_named(what);
     if (refused->code == Errc::kForbidden && !confirmed_)
       return confirm_then(&AuthorizedCall::admit);
     refuse(std::move(*refused));
+  }
+
+  void await_named(const Intent& what) {
+    const Micros until = deadline() - call_.wait_left();
+    parts_.named_revisions.await(
+        what, who_, until, [self = this->shared_from_this(), until](const Result<void>& known) {
+          if (!known) return self->done_(known.error());
+          allow_until(self->call_, until, self->parts_.runtime.now());
+          self->admit();
+        });
   }
 
   void refuse(Error error) {
@@ -185,6 +202,21 @@ class AuthorizedCall : public std::enable_shared_from_this<AuthorizedCall<Call>>
   std::shared_ptr<const Principal> judged_;
 };
 
+/// Runs a call of the program once the revision that it names is known.
+template <class Call>
+void run_when_named(NodeParts& parts, const std::shared_ptr<Call>& call, const Caller& who,
+                    Callback<typename Call::Value> done) {
+  const Micros deadline = parts.ticker.deadline_of(call->intent().timeout);
+  parts.named_revisions.await(call->intent(), who, deadline,
+                              [=, &parts](const Result<void>& known) mutable {
+                                if (!known) return done(known.error());
+                                allow_until(*call, deadline, parts.runtime.now());
+                                if (auto refused = parts.gate.admit(call->intent(), who))
+                                  return done(std::move(*refused));
+                                run_routed(parts, *call, {who}, std::move(done));
+                              });
+}
+
 /// Takes a call past the observers and the gate to its part.
 template <class Call>
 void pass_gate(NodeParts& parts, Call&& call, Caller&& who, Callback<typename Call::Value>&& done) {
@@ -196,6 +228,9 @@ void pass_gate(NodeParts& parts, Call&& call, Caller&& who, Callback<typename Ca
   std::optional<Error> refused = show_to_observers(parts.gate, what, who, done);
   if (!refused) refused = parts.gate.admit(what, who);
   if (refused) return done(std::move(*refused));
+  if (!parts.named_revisions.accepts(what, who))
+    return run_when_named(parts, std::make_shared<Call>(std::forward<Call>(call)), who,
+                          std::move(done));
   run_routed(parts, call, {who}, std::move(done));
 }
 

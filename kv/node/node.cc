@@ -65,6 +65,10 @@ std::optional<Error> pass_at_once(NodeParts& parts, const Intent& what, const Ca
   return refused;
 }
 
+void name_revision(Caller& who, Revision revision) {
+  who.terms.min_revision = std::max(who.terms.min_revision, revision);
+}
+
 /// The request must pass the gate while the result lives.
 template <class T>
 TraceContext::Working time_and_trace(NodeParts& parts, Timed what, Caller& who, Callback<T>& done) {
@@ -137,6 +141,7 @@ void Node::write_command(Command&& command, const WriteOptions& options, Callbac
     if (answer->error) return done(refusal_of(*answer));
     give_result(done, *answer);
   };
+  name_revision(who, options.min_revision);
   submit(std::move(command), 0, options.timeout, std::move(answered), std::move(who));
 }
 
@@ -184,6 +189,7 @@ void Node::remove_prefix(std::string prefix, RemovePrefixOptions options,
   // One of a newer map may name a group that this node has not heard of.
   if (cursor.pass.epoch > parts_->routes.epoch() && cursor.partition >= parts_->routes.groups())
     return done(keys_moved());
+  name_revision(who, options.min_revision);
   Command first = remove_prefix_command(std::move(prefix), std::move(cursor.key), options);
   pass_gate(*parts_,
             PrefixCall{{{}, std::move(first), cursor.partition, options.timeout}, cursor.pass},
@@ -199,6 +205,7 @@ void Node::request(Request request, Callback<Reply> done, Caller who) {
   // The gate refuses a longer wait for a lock, and one for events is cut to a day.
   const auto wait =
       std::clamp<std::chrono::milliseconds>(wait_of(request), {}, std::chrono::hours{24});
+  if (const auto* txn = std::get_if<Txn>(&request)) name_revision(who, txn->min_revision);
   pass_gate(*parts_, RequestCall{{}, std::move(request), wait}, std::move(who), std::move(done));
 }
 
@@ -335,7 +342,17 @@ NodeStatus Node::status(Caller who) const {
 }
 
 ClusterMap Node::cluster_map() const {
-  return report_map(*parts_);
+  ClusterMap map = report_map(*parts_);
+  map.orders_writes = orders_writes();
+  return map;
+}
+
+bool Node::orders_writes() const {
+  return parts_->named_revisions.orders_writes();
+}
+
+std::uint64_t Node::date_ms() const {
+  return parts_->runtime.cluster_clock().earliest_date_ms();
 }
 
 const ClusterRecord& Node::record() const {

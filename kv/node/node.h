@@ -123,6 +123,10 @@ class Node {
   void catch_up(Timeout timeout, std::function<void()> done);
   /// The native door keeps one map for all its clients, and asks may_inspect() for each.
   [[nodiscard]] ClusterMap cluster_map() const;
+  /// Says whether a write may name a min_revision.
+  [[nodiscard]] bool orders_writes() const;
+  /// Returns the cluster's date, in milliseconds since 1970.
+  [[nodiscard]] std::uint64_t date_ms() const;
   /// Of a partition, as far as this node knows; 0: it does not.
   [[nodiscard]] raft::NodeId leader_of_partition(std::uint32_t partition) const;
   [[nodiscard]] RingView ring(std::string_view key, Caller who = {}) const;

@@ -46,7 +46,8 @@ void PeerDispatch::on_up(NodeNumber peer, net::Channel channel, const net::Hello
   parts_.links.connected(peer, hello);
   parts_.admission.on_up(peer);
   parts_.beats.heard(peer, parts_.runtime.now());
-  parts_.clocks.heard(peer, hello.wall_ms);
+  parts_.runtime.cluster_clock().heard_vote(peer, hello.wall_ms);
+  parts_.adjust_date();
   asked_for_record_.erase(peer);
   if (channel != net::Channel::kControl) return;
   parts_.levels.connected(hello);
@@ -104,7 +105,7 @@ void PeerDispatch::on_progress(NodeNumber from, net::Channel channel) {
 }
 
 void PeerDispatch::on_raft(NodeNumber from, net::RaftBatch& batch) {
-  parts_.clocks.heard(from, batch.wall_ms);
+  parts_.runtime.cluster_clock().heard_vote(from, batch.wall_ms);
   parts_.beats.stamped(from, batch.wall_ms, parts_.runtime.now(),
                        parts_.runtime.options().heartbeat);
   const raft::NodeId member = parts_.membership.member_of(from);

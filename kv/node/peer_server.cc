@@ -36,6 +36,7 @@ struct ReplyTo {
   const TraceContext* trace;
   Micros arrived;
   const PolicyCopy* policy;
+  const ClusterClock* clock;
   raft::GroupId group_read = PolicyCopy::kAllGroups;
 
   [[nodiscard]] ReplyTo after_reading(raft::GroupId group) const {
@@ -45,7 +46,8 @@ struct ReplyTo {
   }
   void operator()(const RpcReply& reply) const {
     const PhaseSpans spans = trace->since(arrived);
-    std::string body = encode_reply(reply, &spans, policy->newest_known(group_read));
+    std::string body =
+        encode_reply(reply, &spans, policy->newest_known(group_read), clock->newest_revision());
     links->send(peer, channel, net::PeerMessage(net::Reply{id, std::move(body)}));
   }
   template <class T>
@@ -305,8 +307,14 @@ void serve_peer_request(NodeParts& parts, NodeNumber from, net::Channel channel,
   const Micros timeout =
       std::min<Micros>(std::chrono::milliseconds(request.deadline_ms), kRequestTimeoutMax);
   const Micros now = parts.runtime.now();
-  const ReplyTo reply{&parts.links,           from, channel,           request.id,
-                      &parts.runtime.trace(), now,  &parts.access.copy};
+  const ReplyTo reply{&parts.links,
+                      from,
+                      channel,
+                      request.id,
+                      &parts.runtime.trace(),
+                      now,
+                      &parts.access.copy,
+                      &parts.runtime.cluster_clock()};
   const PeerRequest asked{static_cast<RequestKind>(request.kind), request.body, now + timeout,
                           reply};
   if (!serve_by_kind(parts, asked)) reply(not_leading(raft::kNobody));

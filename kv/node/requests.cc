@@ -216,8 +216,8 @@ void answer(NodeParts& parts, LogLevelRequest&& asked, const Callback<LogLevelRe
 // Backups.
 
 void answer(NodeParts& parts, BeginBackupRequest&& /*asked*/, const Callback<BackupHandle>& done) {
-  const Result<std::uint64_t> handle =
-      parts.backups.begin(parts.directory.identity().founding(), parts.runtime.wall_ms());
+  const Result<std::uint64_t> handle = parts.backups.begin(
+      parts.directory.identity().founding(), parts.runtime.cluster_clock().earliest_date_ms());
   handle ? done(BackupHandle{parts.runtime.self(), *handle}) : done(handle.error());
 }
 

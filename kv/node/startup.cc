@@ -39,7 +39,7 @@ Result<void> rebuild_engine(NodeParts& parts, const std::string& why) {
   const NodeSeams& seams = parts.runtime.seams();
   if (seams.witness != nullptr) seams.witness->distrusts(Distrust::kRebuilds, why);
   const auto folder = set_engine_aside(*seams.files, parts.runtime.options().data_dir, why,
-                                       parts.runtime.wall_ms());
+                                       parts.runtime.date_ms());
   if (!folder) return folder.error();
   parts.directory.count_quarantines();
   parts.runtime.log(LogLine::Level::kError, "its database is damaged (" + why + "), was moved to " +

@@ -68,6 +68,7 @@ void add_findings(const NodeParts& parts, const Principal* viewer, NodeStatus& s
          "and the clients send one: raise that setting"});
   parts.holdings.add_status(viewer, status);
   parts.backup_ledger.add_status(status);
+  parts.history.add_status(status);
   if (const auto& add = parts.runtime.seams().add_warnings) add(status.warnings);
   if (options.config_handler) options.config_handler->add_warnings(status.warnings);
 }
@@ -146,7 +147,7 @@ NodeStatus report_status(const NodeParts& parts, const Principal* viewer) {
   status.draining = parts.balance.draining();
   status.running_for =
       std::chrono::duration_cast<std::chrono::milliseconds>(parts.runtime.running_for());
-  status.clock_offset = parts.clocks.offset();
+  status.clock_offset = parts.runtime.cluster_clock().offset();
   if (parts.disk_monitor.space()) {
     status.disk.free_bytes = parts.disk_monitor.space()->free;
     status.disk.total_bytes = parts.disk_monitor.space()->total;

@@ -58,6 +58,7 @@ void TickSchedule::tick() {
   const bool looks = life.running() && (!is_unused(parts_) || comes(kTicksPerIdleLook));
   if (looks && comes(look)) duties.tick(TickPhase::kDiskSpace);
   if (looks && comes(kTicksPerDirectoryLook)) duties.tick(TickPhase::kDirectory);
+  if (comes(kTicksPerUpkeep)) duties.tick(TickPhase::kDate);
   if (comes(kTicksPerUpkeep) && (life.works() || life.joining())) duties.tick(TickPhase::kHealth);
   if (life.running() && comes(kTicksPerUpkeep)) {
     duties.tick(TickPhase::kUpkeep);

@@ -358,7 +358,8 @@ Result<Restored> restore_backup(wal::FileSystem& files, const BackupFile& backup
   HistoryCensus history;
   if (options.at != 0) {
     if (const auto walked = backup.walk(history); !walked) return walked.error();
-    if (const auto covered = history.covers(options.at); !covered) return covered.error();
+    if (const auto covered = history.covers(options.at, options.by_time); !covered)
+      return covered.error();
   }
   const auto record = new_cluster(options, summary->header, random);
   if (!record) return record.error();

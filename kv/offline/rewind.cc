@@ -22,6 +22,8 @@ namespace cairn::kv {
 namespace {
 
 constexpr std::size_t kRewindChunkBytes = 256u << 10;
+/// A restore puts the revisions a minute ahead.
+constexpr Revision kAheadOfBackupMax = Revision{90'000} << kRevisionCounterBits;
 
 std::string key_in(Space space, std::string_view key) {
   return std::string(1, static_cast<char>(space)).append(key);
@@ -194,7 +196,8 @@ class GroupRewind {
     else
       record_.counts.set(Space::kTimer, record_.counts.of(Space::kTimer) + 1);
     const auto ttl_ms = static_cast<std::uint64_t>(ttl_in_word(item.lease).count());
-    const std::uint64_t lived_ms = (revision_ - item.mod_revision) >> kRevisionCounterBits;
+    const std::uint64_t lived_ms =
+        record_.log_time_of(revision_) - record_.log_time_of(item.mod_revision);
     life.deadline_ms = life.timer_ms =
         record_.lease_elapsed + ttl_ms - std::min(ttl_ms, lived_ms) + kLifeGraceMs;
     life.mod_revision = item.mod_revision;
@@ -251,14 +254,25 @@ class GroupRewind {
 }  // namespace
 
 bool HistoryCensus::header(const BackupHeader& header) {
-  newest_ = std::max(header.moment, revision_at(header.wall_ms));
+  date_ = revision_at(header.wall_ms);
+  newest_ = std::max(header.moment, date_);
+  has_one_moment_ = header.moment != 0;
   return true;
 }
 
 bool HistoryCensus::partition_begin(std::uint32_t partition, const StreamHead& head) {
   const std::optional<GroupRecord> record = decode_replicated(head.replicated);
-  if (record) oldest_[partition] = record->change_bound();
-  return record.has_value();
+  if (!record) return false;
+  const Misdated& noted = misdated_.emplace_back(record->timeline.misdated());
+  // Revisions are ahead of the backup's date, and the timeline does not say since when. Without one
+  // moment, later partitions were read later.
+  const Revision late = date_ + kAheadOfBackupMax;
+  if ((has_one_moment_ || oldest_.empty()) && record->last_revision > late &&
+      (record->last_revision > noted.until || record->timeline.date() > late))
+    misdated_.push_back({0, record->last_revision});
+  oldest_[partition] = record->change_bound();
+  newest_ = std::max(newest_, has_one_moment_ || oldest_.size() > 1 ? 0 : record->last_revision);
+  return true;
 }
 
 bool HistoryCensus::entry(std::uint32_t partition, std::string_view key, std::string_view value) {
@@ -271,7 +285,13 @@ bool HistoryCensus::entry(std::uint32_t partition, std::string_view key, std::st
   return true;
 }
 
-Result<void> HistoryCensus::covers(Revision revision) const {
+Result<void> HistoryCensus::covers(Revision revision, bool by_time) const {
+  const auto is_there = [revision](const Misdated& span) { return span.contains(revision); };
+  if (by_time && std::ranges::any_of(misdated_, is_there))
+    return Error(
+        Errc::kConfiguration,
+        "the revisions of that time do not tell when they were made, because the cluster's "
+        "clock was wrong: give --at a revision, or an earlier time");
   if (revision >> kRevisionCounterBits > newest_ >> kRevisionCounterBits)
     return Error(Errc::kConfiguration, "--at is after this backup, which was taken at " +
                                            revision_time_text(newest_) + ": use a later one");

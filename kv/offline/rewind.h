@@ -7,12 +7,14 @@
 #include <map>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "cairn/kv/error.h"
 #include "cairn/kv/restore.h"
 #include "kv/backup/backup_format.h"
 #include "kv/cluster/placement/partition_map.h"
 #include "kv/command/quota_command.h"
+#include "kv/engine/core/timeline.h"
 #include "kv/engine/engine.h"
 #include "kv/engine/history/history_records.h"
 #include "kv/storage/database.h"
@@ -27,7 +29,7 @@ class HistoryCensus final : public BackupVisitor {
   bool entry(std::uint32_t partition, std::string_view key, std::string_view value) override;
 
   /// Fails with kConfiguration unless all partitions can be read at the revision.
-  [[nodiscard]] Result<void> covers(Revision revision) const;
+  [[nodiscard]] Result<void> covers(Revision revision, bool by_time) const;
   [[nodiscard]] HistorySettings settings_of(std::uint32_t partition) const;
   /// Returns the quotas of all partitions, since one may have moved with its keys.
   [[nodiscard]] const QuotaRecords& quotas() const { return quotas_; }
@@ -35,6 +37,9 @@ class HistoryCensus final : public BackupVisitor {
  private:
   QuotaRecords quotas_;
   Revision newest_ = 0;
+  Revision date_ = 0;  // when it was begun
+  bool has_one_moment_ = false;
+  std::vector<Misdated> misdated_;
   std::map<std::uint32_t, Revision> oldest_;
   std::map<std::uint32_t, HistorySettings> settings_;
 };

@@ -20,6 +20,7 @@ struct Freshness {
   std::chrono::milliseconds max_age{0};
   /// The read is of the past at this revision; 0 reads the present.
   Revision revision = 0;
+  bool by_time = false;  // as in ReadOptions
 
   /// Returns the newest Prepare that the read must wait for, if it finds the state `applied`. A
   /// transaction's revision is above those of its Prepares.
@@ -36,7 +37,10 @@ struct Freshness {
 [[nodiscard]] inline Freshness freshness_of(const ReadOptions& options) {
   // The state at a revision never changes, so every replica that has reached it says the same.
   if (options.revision != 0)
-    return {.eventual = true, .min_revision = options.revision, .revision = options.revision};
+    return {.eventual = true,
+            .min_revision = options.revision,
+            .revision = options.revision,
+            .by_time = options.by_time};
   const Consistency level = options.consistency;
   constexpr std::chrono::milliseconds kNone{0};
   return {.eventual = level == Consistency::kEventual || level == Consistency::kCausal,

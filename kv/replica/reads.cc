@@ -8,6 +8,7 @@
 #include "kv/command/limits.h"
 #include "kv/engine/core/undecided.h"
 #include "kv/replica/errors.h"
+#include "kv/replica/misdated.h"
 #include "kv/replica/read_errors.h"
 #include "kv/replica/request_trace.h"
 #include "kv/replica/scans.h"
@@ -29,23 +30,35 @@ constexpr int kTxnReadWaitsMax = 2;
 
 constexpr Served kFromHistory{ReadPath::kHistory};
 
-/// The engine publishes its revision after the write that carries it: the item may be newer.
-/// It fails with kTxnConflict, and the revision to wait for, if the read must wait.
+/// Returns up to where a key is settled in the state at `revision`. It fails with kTxnConflict, and
+/// the revision to wait for, if the read must wait.
+Result<Revision> settled_upto(const Engine& engine, raft::GroupId group, const std::string& key,
+                              Revision revision, Revision upto) {
+  const auto writer = engine.undecided(group).writer_of(key, revision);
+  if (!writer) return revision;
+  if (writer->prepared > upto) return writer->prepared;
+  Error undecided(Errc::kTxnConflict);
+  undecided.revision = std::min(upto, revision);
+  return undecided;
+}
+
+/// The engine publishes its revision after the write that carries it, so what is read may be newer.
+/// An item then tells its revision. For an absent key only a view does.
 Result<ReadResult> read_present(const Engine& engine, raft::GroupId group, const std::string& key,
                                 const Served& served, Revision upto) {
-  Revision revision = engine.revision(group);
-  if (const auto writer = engine.undecided(group).writer_of(key, revision)) {
-    if (writer->prepared <= upto) {
-      Error undecided(Errc::kTxnConflict);
-      undecided.revision = std::min(upto, revision);
-      return undecided;
-    }
-    revision = writer->prepared;
-  }
+  const Revision applied = engine.revision(group);
+  Result<Revision> revision = settled_upto(engine, group, key, applied, upto);
+  if (!revision) return revision.error();
   auto item = engine.get(group, key);
+  if (item && !*item && engine.undecided(group).known_upto() != applied) {
+    const std::unique_ptr<EngineView> view = engine.view();
+    revision = settled_upto(engine, group, key, view->revision(group), upto);
+    if (!revision) return revision.error();
+    item = view->get(group, key);
+  }
   if (!item) return engine_error(item.error());
-  if (*item) revision = std::max(revision, (*item)->mod_revision);
-  return ReadResult{std::move(*item), revision, served};
+  if (*item) revision = std::max(*revision, (*item)->mod_revision);
+  return ReadResult{std::move(*item), *revision, served};
 }
 
 template <class T>
@@ -312,6 +325,7 @@ void Reads::read_page(const View& view, const ScanRequest& request, const Served
 void Reads::get_here(raft::GroupId group, std::string key, Freshness fresh, Micros deadline,
                      Callback<ReadResult> done) {
   const Revision upto = fresh.awaits_prepared_upto(UINT64_MAX);
+  if (fresh.by_time) refuse_if_misdated(data_, runtime_, group, fresh.revision, done);
   if (fresh.lease || fresh.revision != 0) {
     auto read = [this, group, key = std::move(key), revision = fresh.revision, upto, deadline](
                     const Served& served, Callback<ReadResult> answer) {
@@ -337,6 +351,7 @@ void Reads::page_here(ScanRequest request, Micros deadline, Callback<PageReply> 
     return resume_page(request, deadline, std::move(done));
   const raft::GroupId group = request.group;
   const Freshness fresh = request.fresh;
+  if (fresh.by_time) refuse_if_misdated(data_, runtime_, group, fresh.revision, done);
   if (const Replica* here = replicas_.find(group); here != nullptr && request.pin.list != 0) {
     done = [this, group, pin = request.pin, asked = here->clock(),
             has_all_keys =

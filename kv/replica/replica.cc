@@ -25,7 +25,6 @@ Replica::Replica(ReplicaHost& host, raft::GroupId group, const raft::CoreOptions
       leases_(options.lease),
       drift_ppm_(options.drift_ppm),
       core_(options, std::move(restored)),
-      voters_(core_.config().voters),
       applied_(state.applied),
       applied_term_(state.applied_term),
       told_core_(state.applied),
@@ -280,6 +279,7 @@ void Replica::note_stamps(const std::vector<raft::Entry>& entries) {
       newest_ceiling_ = std::max(newest_ceiling_, view->stamp.ceiling);
     }
   }
+  host_.newest_revision(newest_revision_);
 }
 
 void Replica::pump(std::vector<PersistUnderWay>& persists) {
@@ -323,7 +323,6 @@ void Replica::carry_out(raft::Ready ready, std::vector<PersistUnderWay>& persist
   for (const raft::SnapshotNeeded& need : ready.snapshots)
     host_.send_snapshot(group_, need.peer, core_.term());
   for (const raft::Event& event : ready.events) {
-    if (event.kind == raft::Event::Kind::kConfigChanged) voters_ = core_.config().voters;
     host_.on_raft_event(*this, event);
   }
 }
@@ -372,6 +371,7 @@ void Replica::snapshot_installed(raft::NodeId from, const raft::SnapshotMeta& me
   applied_term_ = state.applied_term;
   told_core_ = applied_;
   newest_revision_ = std::max(newest_revision_, state.last_revision);
+  host_.newest_revision(newest_revision_);
   newest_ceiling_ = std::max(newest_ceiling_, state.ceiling);
   set_diverged(state.odd_at);
   awake().snapshot_installed(from, meta);

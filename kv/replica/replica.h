@@ -94,6 +94,8 @@ class ReplicaHost {
   /// The lease time that a replica which serves stamps into its entries
   /// (kv/node/replication/lease_time.h).
   [[nodiscard]] virtual std::uint64_t lease_time_ms(const Replica& /*leader*/) { return 0; }
+  /// The log time that an entry of a replica which serves would have (kv/engine/core/timeline.h).
+  [[nodiscard]] virtual std::uint64_t log_time_ms(const Replica& /*leader*/) { return 0; }
   /// Ticks this node has counted since it started.
   [[nodiscard]] virtual std::uint64_t ticks() = 0;
   /// A proposal was applied this long after it was proposed.
@@ -110,9 +112,10 @@ class ReplicaHost {
   /// The clock that the groups share of which this node is the only member. Their stamps then rise
   /// along the node's log, so what a full log holds back is above all that it has taken.
   [[nodiscard]] virtual RevisionClock* shared_revisions() { return nullptr; }
-  /// min(own clock, median + 10 s) of these voters, in wall milliseconds.
-  [[nodiscard]] virtual std::uint64_t bounded_wall_ms(
-      const std::vector<raft::NodeId>& voters) const = 0;
+  /// The date for stamps, in milliseconds since 1970 (cluster_clock.h).
+  [[nodiscard]] virtual std::uint64_t date_ms() const = 0;
+  /// Notes a revision that is committed, and returns the newest that the node has heard of.
+  virtual Revision newest_revision(Revision /*committed*/) { return 0; }
 };
 
 enum class ReadIndexResult { kOk, kNoLeader, kTimeout, kOverloaded };
@@ -307,7 +310,6 @@ class Replica {
     Revision lowest = 0;
   };
   std::deque<StampedBatch> unapplied_;  // kept even when their proposers have given up
-  std::vector<raft::NodeId> voters_;
 
   raft::Index applied_ = 0;
   raft::Term applied_term_ = 0;

@@ -70,7 +70,8 @@ void Replica::propose_gathered() {
   }
   std::vector<std::shared_ptr<const std::string>> payloads;
   payloads.reserve(gathered_.size());
-  const std::uint64_t wall_ms = host_.bounded_wall_ms(voters_);
+  revisions_.start_from(host_.newest_revision(newest_revision_), 0);
+  const std::uint64_t date_ms = host_.date_ms();
   const std::uint64_t lease_ms = host_.lease_time_ms(*this);
   const bool several = host_.has_several_partitions();
   RevisionClock* const shared = several && alone() ? host_.shared_revisions() : nullptr;
@@ -80,7 +81,7 @@ void Replica::propose_gathered() {
     StampWish wish;
     if (several) wish = stamp_wish_of(std::string_view(g.entry).substr(kEntryHeadBytes));
     if (several && wish.modulus == 0) wish.modulus = 2;
-    Stamp stamp = revisions_.next(wall_ms, wish);
+    Stamp stamp = revisions_.next(date_ms, wish);
     if (lowest == 0) lowest = stamp.revision;
     stamp.lease_elapsed = lease_ms;
     stamp_entry(stamp, g.entry);

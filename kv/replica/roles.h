@@ -36,6 +36,8 @@ class Runtime {
  public:
   virtual ~Runtime() = default;
   [[nodiscard]] virtual Micros now() const = 0;
+  /// See ClusterClock. It is for judging dates, and not for measuring time.
+  [[nodiscard]] virtual std::uint64_t earliest_date_ms() const { return 0; }
   [[nodiscard]] virtual std::uint64_t random() = 0;
   virtual void log(LogLine::Level level, std::string text) = 0;
   virtual void after(Micros delay, std::function<void()> done) = 0;

@@ -7,6 +7,8 @@ $Cxx.namespace("cairn::kv::wire");
 struct WriteRequest {
   group @0 :UInt32;
   command @1 :Data;
+  after @2 :UInt64;
+  # The leader stamps the command above this revision.
 }
 
 struct ReadRequest {
@@ -19,6 +21,7 @@ struct ReadRequest {
   # A node that does not know it asks a quorum, which is never too old.
   revision @6 :UInt64;
   # The asker takes the answer only if it says that it is of the past.
+  byTime @7 :Bool;
 }
 
 struct ScanRequest {
@@ -38,6 +41,7 @@ struct ScanRequest {
   revision @12 :UInt64;
   list @13 :UInt64;
   pinUse @14 :UInt8;
+  byTime @15 :Bool;
 }
 
 struct BackupRequest {
@@ -116,4 +120,6 @@ struct Reply {
   unchanged @21 :Bool;
   epoch @22 :UInt32 = 1;
   # Of a page or a relayed answer: the epoch of the group's last handover.
+  newestRevision @23 :UInt64;
+  # At least every revision in this reply; 0 if the node does not say.
 }

@@ -97,12 +97,14 @@ void write_freshness(const Freshness& from, Builder to) {
   to.setLease(from.lease);
   to.setMaxAgeMs(static_cast<std::uint64_t>(from.max_age.count()));
   to.setRevision(from.revision);
+  to.setByTime(from.by_time);
 }
 
 template <class Reader>
 Freshness read_freshness(Reader from) {
   const std::chrono::milliseconds max_age(static_cast<std::int64_t>(from.getMaxAgeMs()));
-  return {from.getEventual(), from.getMinRevision(), from.getLease(), max_age, from.getRevision()};
+  return {from.getEventual(), from.getMinRevision(), from.getLease(), max_age,
+          from.getRevision(), from.getByTime()};
 }
 
 void write_served(const Served& from, wire::Reply::Builder to) {
@@ -270,11 +272,12 @@ std::optional<RpcReply> read_reply(wire::Reply::Reader reply) {
 
 }  // namespace
 
-std::string encode_write_request(raft::GroupId group, std::string_view command) {
+std::string encode_write_request(raft::GroupId group, std::string_view command, Revision after) {
   capnp::MallocMessageBuilder message(static_cast<unsigned>(command.size() / 8 + 32));
   auto to = message.initRoot<wire::WriteRequest>();
   to.setGroup(group);
   to.setCommand(data_of(command));
+  to.setAfter(after);
   return flatten(message);
 }
 
@@ -328,7 +331,7 @@ std::optional<std::uint64_t> decode_list_name(std::string_view bytes) {
 std::optional<WriteRequest> decode_write_request(std::string_view bytes) {
   return with_message(bytes, [](capnp::MessageReader& message) -> std::optional<WriteRequest> {
     auto from = message.getRoot<wire::WriteRequest>();
-    return WriteRequest{from.getGroup(), string_of(from.getCommand())};
+    return WriteRequest{from.getGroup(), string_of(from.getCommand()), from.getAfter()};
   });
 }
 
@@ -367,21 +370,23 @@ std::optional<BackupRequest> decode_backup_request(std::string_view bytes) {
 }
 
 std::string encode_reply(const RpcReply& reply, const PhaseSpans* spans,
-                         std::uint64_t auth_revision) {
+                         std::uint64_t auth_revision, Revision newest) {
   capnp::MallocMessageBuilder message(kFirstWords);
   auto to = message.initRoot<wire::Reply>();
   std::visit(ReplyWriter{to}, reply);
   to.setAuthRevision(auth_revision);
+  to.setNewestRevision(newest);
   if (spans != nullptr && !spans->all().empty()) write_spans(*spans, to);
   return flatten(message);
 }
 
 std::optional<RpcReply> decode_reply(std::string_view bytes, PhaseSpans* spans,
-                                     std::uint64_t* auth_revision) {
+                                     std::uint64_t* auth_revision, Revision* newest) {
   return with_message(bytes, [=](capnp::MessageReader& message) -> std::optional<RpcReply> {
     const auto from = message.getRoot<wire::Reply>();
     if (spans != nullptr) read_spans(from, *spans);
     if (auth_revision != nullptr) *auth_revision = from.getAuthRevision();
+    if (newest != nullptr) *newest = from.getNewestRevision();
     return read_reply(from);
   });
 }

@@ -51,6 +51,7 @@ enum class RequestKind : std::uint16_t {
 struct WriteRequest {
   raft::GroupId group = 0;
   std::string command;
+  Revision after = 0;  // It is stamped above this.
 };
 
 struct ReadRequest {
@@ -119,7 +120,8 @@ struct AdminReply {
 
 using RpcReply = std::variant<Refusal, Answer, ReadResult, PageReply, BackupChunk, AdminReply>;
 
-[[nodiscard]] std::string encode_write_request(raft::GroupId group, std::string_view command);
+[[nodiscard]] std::string encode_write_request(raft::GroupId group, std::string_view command,
+                                               Revision after = 0);
 [[nodiscard]] std::string encode_request(const ReadRequest& request);
 [[nodiscard]] std::string encode_request(const ScanRequest& request);
 [[nodiscard]] std::string encode_request(const BackupRequest& request);
@@ -133,9 +135,10 @@ using RpcReply = std::variant<Refusal, Answer, ReadResult, PageReply, BackupChun
 /// A reply may carry the spans that its request took on the answering node. A read whose peer does
 /// not say how it was served counts as local and of unknown age.
 [[nodiscard]] std::string encode_reply(const RpcReply& reply, const PhaseSpans* spans = nullptr,
-                                       std::uint64_t auth_revision = 0);
+                                       std::uint64_t auth_revision = 0, Revision newest = 0);
 [[nodiscard]] std::optional<RpcReply> decode_reply(std::string_view bytes,
                                                    PhaseSpans* spans = nullptr,
-                                                   std::uint64_t* auth_revision = nullptr);
+                                                   std::uint64_t* auth_revision = nullptr,
+                                                   Revision* newest = nullptr);
 
 }  // namespace cairn::kv

@@ -69,7 +69,10 @@ cairn_library(sim
   outage.cc
   network_rates.cc
   spares.cc
-  crowds/quotas.cc)
+  crowds/quotas.cc
+  crowds/clocks.cc
+  crowds/order.cc
+  nemesis_clocks.cc)
 target_include_directories(cairn_sim PUBLIC
   $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include>
   $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)

@@ -197,6 +197,9 @@ bool Model::executes(const Stamp& stamp, const Command& command,
   const std::pair session(command.session.client, command.session.sequence);
   const bool numbered = session.first != 0 && command.kind != CommandKind::kOpenSession;
   const bool again = numbered && executed_.contains(session);
+  if (const auto kept = keyed_.find(command.idempotency_key);
+      kept != keyed_.end() && kept->second <= stamp.lease_elapsed)
+    keyed_.erase(kept);
   // The record of its first time may have come with the keys.
   const bool inherited = handover_.epoch != 0 && answer && answer->replayed;
   const bool keyed_again =
@@ -221,7 +224,7 @@ bool Model::executes(const Stamp& stamp, const Command& command,
   }
   if (numbered && (executed || !met)) executed_.emplace(session, index);
   if (!command.idempotency_key.empty() && (executed || !met))
-    keyed_.insert(command.idempotency_key);
+    keyed_.emplace(command.idempotency_key, stamp.lease_elapsed + command.idempotency_window_ms);
   return executed;
 }
 

@@ -159,7 +159,7 @@ class Model {
   std::map<raft::Index, Revision> commands_;
   std::map<std::string, std::vector<raft::Index>> writes_;
   std::map<std::pair<std::uint64_t, std::uint64_t>, raft::Index> executed_;  // (client, sequence)
-  std::set<std::string> keyed_;                                              // idempotency keys
+  std::map<std::string, std::uint64_t> keyed_;  // idempotency keys, until this lease time
   std::map<raft::Index, std::vector<Change>> changes_;
   std::map<std::uint64_t, Locks> prepared_;  // by nonce
   /// The items of other partitions that the present entry carries. An absent one has version 0.

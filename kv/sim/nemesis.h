@@ -119,6 +119,8 @@ class Nemesis final : public Observer {
   // nemesis_process.cc
   [[nodiscard]] bool strike_process(Fault fault, raft::Random& random);
   [[nodiscard]] bool strike_clock(Fault fault, raft::Random& random);
+  [[nodiscard]] bool jump_wall_clock(NodeId node, raft::Random& random);
+  void set_wall_clocks(std::int64_t ms);
   void crash(NodeId node, CrashKind kind, raft::Random& random);
   void start_later(NodeId node, Time after);
   void start(NodeId node);
@@ -180,6 +182,7 @@ class Nemesis final : public Observer {
   std::uint64_t last_fault_ = 0;
   std::optional<Ambush> ambush_;
   bool begun_ = false;
+  Time clocks_rest_until_{0};
   bool ended_ = false;
   std::set<NodeId> core_;
   std::set<NodeId> damaged_;

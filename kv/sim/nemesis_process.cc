@@ -162,12 +162,8 @@ bool Nemesis::strike_clock(Fault fault, raft::Random& random) {
       told(fault, node, "its monotonic clock stands still too");
       return true;
     }
-    case Fault::kWallJump: {
-      const auto ms = static_cast<std::int64_t>(random.between(0, 40'000'000)) - 20'000'000;
-      world_.set_wall_offset(node, chance(random, 500) ? ms : ms / 1'000);
-      told(fault, node, "by up to hours");
-      return true;
-    }
+    case Fault::kWallJump:
+      return jump_wall_clock(node, random);
     default: {
       told(Fault::kWallStrobe, node, "to and fro");
       const Time every = span(random, Time(3'000), Time(100'000));

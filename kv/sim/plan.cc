@@ -43,6 +43,7 @@ class Draw {
     links();
     end();
     zones();
+    clocks();
     return plan_;
   }
 
@@ -294,6 +295,28 @@ class Draw {
     if (chance(r, 250) && plan_.nodes >= 3 && !plan_.calm && plan_.levels == Levels::kNewest &&
         !plan_.request.faults && std::ranges::none_of(plan_.faults, is_operated))
       plan_.zones = chance(r, 800) ? 3 : 2;
+  }
+
+  void clocks() {
+    // No key must expire under its client's hands, unless the crowd expects that.
+    plan_.options.idempotency_window = std::chrono::hours{24 * 30};
+    raft::Random r = random("plan-clocks");
+    // Each node then stamps by its own clock, so revisions differ most from leader to leader.
+    if (chance(r, plan_.crowds.contains(CrowdKind::kOrder) ? 800 : 500))
+      plan_.wall_offset_ms_max = 240;
+    if (!plan_.crowds.contains(CrowdKind::kClocks)) return;
+    plan_.options.idempotency_window = std::chrono::milliseconds{r.between(2'000, 8'000)};
+    plan_.options.history = plan_.options.idempotency_window;
+    if (chance(r, 500)) plan_.options.history = std::chrono::minutes{10};
+    plan_.heal_core_only = plan_.outage = false;
+    if (plan_.calm) return;
+    const std::uint64_t which = r.between(1, 6);
+    if (which <= 2 && plan_.nodes >= 3) plan_.wrong_clocks = WrongClocks::kMinority;
+    if (which == 3) {  // A node that starts believes what the clocks say then.
+      plan_.wrong_clocks = WrongClocks::kBriefly;
+      plan_.faults.clear();
+    }
+    take(fault_infos()[static_cast<std::size_t>(Fault::kWallJump)], Time(2'000'000));
   }
 
   const Profile& profile_;

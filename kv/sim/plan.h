@@ -20,6 +20,9 @@ namespace cairn::kv::sim {
 /// newest.
 enum class Levels { kOldest, kMixed, kNewest };
 
+/// Which wall clocks Fault::kWallJump sets wrong. A brief jump of all is undone within seconds.
+enum class WrongClocks { kAny, kMinority, kBriefly };
+
 /// The features that have clients and an oracle of their own (crowds/).
 enum class CrowdKind {
   kTransactions,
@@ -33,11 +36,13 @@ enum class CrowdKind {
   kAccess,
   kRanges,
   kQuotas,
+  kClocks,
   // These use keys of all partitions in one request (crowds/spanning.h).
   kSpanningTransactions,
   kSpanningReads,
   kSpanningWatches,
   kSpanningLeases,
+  kOrder,
 };
 
 /// What is asked for. Beyond seed and profile all is for shrinking and for the curious.
@@ -68,6 +73,8 @@ struct Plan {
   FeatureLevel old_level = kFirstLevel;  // that the old ones of mixed nodes offer
   /// Monotonic clocks drift by no more than this and never jump; 0: they may do anything.
   std::uint32_t drift_ppm_max = 0;
+  WrongClocks wrong_clocks = WrongClocks::kAny;
+  std::int64_t wall_offset_ms_max = WorldOptions().wall_offset_ms_max;  // before any fault
   /// Clients and faults come for a shift, and stay away for a rest; 0: they never do.
   Time shift{0}, rest{0};
   /// At the end only a fully connected majority is healed, and the rest stays broken for good.
@@ -113,6 +120,8 @@ struct Plan {
   std::set<CrowdKind> crowds;
 
   [[nodiscard]] bool reshards() const { return reshard_every != Time(0); }
+  /// Says whether the cluster must keep the true date.
+  [[nodiscard]] bool dates_hold() const { return calm || wrong_clocks != WrongClocks::kAny; }
   /// Says whether some crowd's requests span partitions.
   [[nodiscard]] bool spans_partitions() const {
     return crowds.lower_bound(CrowdKind::kSpanningTransactions) != crowds.end();

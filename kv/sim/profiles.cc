@@ -308,6 +308,31 @@ Profile ranges_profile() {
   return p;
 }
 
+/// A step of the clocks counts only after ten seconds, so these runs are long and their clients
+/// slow.
+Profile wrong_clocks_profile() {
+  using enum CrowdKind;
+  Profile p = crowded("wrong-clocks", "clocks that are off by up to a year, and short windows",
+                      {kClocks, kConsistency}, {Fault::kPowerCutAll, Fault::kCutOneWay});
+  p.length_min = Time(12'000'000);
+  p.length_max = Time(23'999'000);
+  p.fault_every_min = Time(5'000'000);
+  p.fault_every_max = Time(39'000'000);
+  p.think_min = Time(600'000);
+  p.think_max = Time(1'199'000);
+  return with_levels(Levels::kNewest, p);
+}
+
+Profile order_profile() {
+  using enum Fault;
+  Profile p = crowded("order", "writes that follow from what was seen in another partition",
+                      {CrowdKind::kOrder}, {kWallJump, kClog, kCutOneWay, kSlowNode});
+  p.partitioned = true;
+  p.length_min = Time(1'500'000);
+  p.length_max = Time(2'999'000);
+  return with_levels(Levels::kNewest, p);
+}
+
 std::vector<Profile> by_feature() {
   using enum Fault;
   using enum CrowdKind;
@@ -330,6 +355,8 @@ std::vector<Profile> by_feature() {
               {kAccess, kQuotas},
               {kStop, kClog, kCutOneWay, kSlowNode, kMemberReplace, kPowerCutAll}),
       ranges_profile(),
+      wrong_clocks_profile(),
+      order_profile(),
       partitions_profile(),
       resharding_profile(),
       unhurried(Time(350'000), crowded("features", "all of these at once, while members change",

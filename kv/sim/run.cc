@@ -37,6 +37,7 @@ WorldOptions world_options(const Plan& plan, ConfigChanges* config) {
   o.nodes = plan.nodes;
   o.unchecked_options = true;
   o.level = plan.levels == Levels::kOldest ? kFirstLevel : kNewestLevel;
+  o.wall_offset_ms_max = plan.wall_offset_ms_max;
   o.network = plan.network;
   o.log = plan.log;
   o.apply = plan.apply;
@@ -64,8 +65,7 @@ WorldOptions world_options(const Plan& plan, ConfigChanges* config) {
     options.watch_bytes_max = plan.options.watch_bytes_max;
     options.watch_window = plan.options.watch_window;
     options.config_handler = config->new_handler(options.node_id);
-    // By log time, and clocks jump by hours: a key must not expire under its client's hands.
-    options.idempotency_window = std::chrono::hours{24 * 30};
+    options.idempotency_window = plan.options.idempotency_window;
   };
   return o;
 }

@@ -59,7 +59,6 @@ EventLog::EventLog(wal::FileSystem& files, std::string directory, std::uint64_t 
       files_(files, std::move(directory), cluster_id),
       room_(limits.file_bytes),
       wall_ms_(now.wall_ms) {
-  const auto window_ms = static_cast<std::uint64_t>(limits.window.count() / 1000);
   for (const EventFiles::Found& found : files_.load()) {
     GroupEvents& events = events_of(found.head.group);
     BlockHead& next = events.open.head;
@@ -67,9 +66,8 @@ EventLog::EventLog(wal::FileSystem& files, std::string directory, std::uint64_t 
     if (found.head.after < next.upto) continue;  // a write that seemed to fail left it twice
     next.after = next.upto = found.head.upto;
     next.undecided_from = found.head.undecided_from;
-    const std::chrono::milliseconds age(
-        std::min(window_ms, now.wall_ms - std::min(now.wall_ms, found.written_ms)));
-    blocks_.push_back({found.head, found.place, nullptr, {}, now.monotonic - age});
+    // Its age counts from now, since the date may be wrong at a start.
+    blocks_.push_back({found.head, found.place, nullptr, {}, now.monotonic});
     events.sealed.push_back(&blocks_.back());
   }
   first_in_memory_ = first_unwritten_ = end();

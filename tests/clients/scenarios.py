@@ -104,6 +104,16 @@ class Keys:
 
 
 class Retries:
+    def test_AWrite_NamesTheNewestRevision_OnlyWhereThatIsTaken(self):
+        def stored(revision, ordered=True):
+            return (200, json.dumps({"revision": revision, "version": "1", "created": True}),
+                    f"Cairn-Revision: {revision}", *["Cairn-Ordered-Writes: true"] * ordered)
+        unknown = json.dumps({"code": "future_revision", "detail": "min_revision is far ahead"})
+        node = ScriptedNode(stored(7, False), stored(8), (400, unknown), stored(3))
+        put = self.connect(self.enterContext(node).url).put
+        self.assertEqual(([put("k", "v").revision for _ in range(4)], node.named),
+                         ([7, 8, 3, 3], [None, None, "8", None, "3"]))
+
     def test_AWriteWhoseAnswerIsLost_TakesEffectOnce(self):
         proxy = self.enterContext(LossyProxy(self.follower))
         client = self.connect(proxy.url)

@@ -136,11 +136,12 @@ class LossyProxy(LocalServer):
 
 
 class ScriptedNode(LocalServer):
-    """Gives the answers in turn, each a status and a body, and repeats the last one."""
+    """Gives the answers in turn, each a status, a body and any fields, and repeats the last one."""
 
     def __init__(self, *answers):
         self.answers = list(answers)
         self.requests = []
+        self.named = []  # as Cairn-Min-Revision
         super().__init__()
 
     def converse(self, client):
@@ -148,7 +149,10 @@ class ScriptedNode(LocalServer):
             line = reader.readline().decode()
             if not line:
                 return
-            reader.read(int(http.client.parse_headers(reader).get("Content-Length", 0)))
+            fields = http.client.parse_headers(reader)
+            reader.read(int(fields.get("Content-Length", 0)))
         self.requests.append(line)
-        status, body = self.answers.pop(0) if len(self.answers) > 1 else self.answers[0]
-        client.sendall(f"HTTP/1.1 {status} -\r\nConnection: close\r\n\r\n{body}".encode())
+        self.named.append(fields.get("Cairn-Min-Revision"))
+        status, body, *more = self.answers.pop(0) if len(self.answers) > 1 else self.answers[0]
+        head = "\r\n".join([f"HTTP/1.1 {status} -", "Connection: close", *more])
+        client.sendall(f"{head}\r\n\r\n{body}".encode())

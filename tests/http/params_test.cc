@@ -80,11 +80,12 @@ TEST_F(ParamsTest, Numbers_OutOfRange_AreRefused) {
 }
 
 TEST_F(ParamsTest, Consistency_ThatIsNotKnown_IsNamed) {
-  EXPECT_EQ(params("consistency=eventual").read_options().consistency, kv::Consistency::kEventual);
-  EXPECT_EQ(params("consistency=lease").read_options().consistency, kv::Consistency::kLease);
+  EXPECT_EQ(params("consistency=eventual").read_options(nullptr).consistency,
+            kv::Consistency::kEventual);
+  EXPECT_EQ(params("consistency=lease").read_options(nullptr).consistency, kv::Consistency::kLease);
   for (const char* level : {"strong", "", "Eventual"}) {
     Params p = params(std::string("consistency=") + level);
-    (void)p.read_options();
+    (void)p.read_options(nullptr);
     const auto complaint = p.complaint();
     ASSERT_TRUE(complaint) << level;
     EXPECT_NE(complaint->find(std::string("\"") + level + "\""), std::string::npos) << *complaint;
@@ -173,10 +174,10 @@ TEST_F(ParamsTest, IdempotencyKey_AndMinRevision_AreChecked) {
   EXPECT_EQ(params("").write_terms(true).options.idempotency_key.size(), 256u);
   fields_.idempotency_key.reset();
   fields_.min_revision = "9007199254740991";
-  EXPECT_EQ(params("").read_options().min_revision, 9007199254740991u);
+  EXPECT_EQ(params("").read_options(nullptr).min_revision, 9007199254740991u);
   fields_.min_revision = "9007199254740992";
   Params p = params("");
-  (void)p.read_options();
+  (void)p.read_options(nullptr);
   EXPECT_TRUE(p.complaint());
 }
 

@@ -280,7 +280,7 @@ TEST_F(Routes, WrongParameters_AreNamedNeverIgnored) {
     EXPECT_EQ(member(write, "committed"), "no");
   }
   EXPECT_EQ(code_of(get("/v1/cluster?x=1")), "bad_request");
-  EXPECT_EQ(code_of(put("k", "v", "Cairn-Min-Revision: 5\r\n")), "bad_request");
+  EXPECT_EQ(code_of(put("k", "v", "Cairn-Min-Revision: x\r\n")), "bad_request");
   EXPECT_EQ(code_of(get("/v1/kv/k", "Last-Event-ID: 5\r\n")), "bad_request");
   EXPECT_EQ(code_of(remove("/v1/kv?prefix=k", "If-Match: \"5\"\r\n")), "bad_request");
   EXPECT_TRUE(calls().empty());

@@ -179,6 +179,7 @@ inline Gossip random_gossip(Random& random) {
   m.handicap = static_cast<std::uint8_t>(random.next());
   m.preference = static_cast<std::uint8_t>(random.next());
   m.fastest_sync_us = static_cast<std::uint32_t>(random.next());
+  m.time = {random.next(), random.next(), random.next()};
   return m;
 }
 
@@ -289,6 +290,8 @@ inline bool same(const Gossip& a, const Gossip& b) {
   return a.http == b.http && a.client == b.client && a.etcd == b.etcd &&
          a.record_epoch == b.record_epoch && a.founding == b.founding && a.handicap == b.handicap &&
          a.fastest_sync_us == b.fastest_sync_us && a.preference == b.preference &&
+         a.time.wall_ms == b.time.wall_ms && a.time.agreed_ms == b.time.agreed_ms &&
+         a.time.newest_revision == b.time.newest_revision &&
          std::equal(a.leads.begin(), a.leads.end(), b.leads.begin(), b.leads.end(), same_lead);
 }
 inline bool same(const SnapshotChunk& a, const SnapshotChunk& b) {

@@ -34,6 +34,16 @@ _OPEN_ENDS = re.compile(r"TO" r"DO|FIX" r"ME|HA" r"CK|\bX" r"XX\b|not impl" r"em
 # simulator as well.
 _HOST = re.compile(r"^(?:kv/host|wal/[a-z_]*executor|wal/posix|net/asio|net/[a-z_]*clock)")
 
+_WALL_CLOCK = re.compile(r"(?:\.|->)(?:wall|wall_ms|own_vote_ms)\s*\(\)|\bsystem_clock::now\b")
+# These tell the peers of the machine's clock, notice that the machine has slept, or write for
+# people and programs that go by that clock.
+_READS_WALL_CLOCK = re.compile(
+    r"^(?:kv/(?:sim/|audit/|host/certificates|repair/damage"
+    r"|replica/(?:cluster_clock|leader_lease_clock|read_permit)"
+    r"|node/(?:members/peer_admission|peers/leader_gossip|replication/replication_parts"
+    r"|runtime/tracer))|tools/kvd/kvd)"
+)
+
 
 def _each(source, pattern, what, text=None):
     for match in pattern.finditer(source.code if text is None else text):
@@ -59,6 +69,14 @@ def check_determinism(source):
     if source.folder in ("raft", "wal", "kv") and not _HOST.match(source.path):
         yield from _each(source, _THREADS, "no thread below the host")
         yield from _each(source, _CLOCKS, "no clock below the host: time is passed in")
+
+
+def check_dates(source):
+    """A node's wall clock may be wrong (docs/decisions/0022-dates-and-time.md)."""
+    in_a_node = source.path.startswith(("kv/", "http/", "tools/kvd/"))
+    if source.is_cpp and in_a_node and not _READS_WALL_CLOCK.match(source.path):
+        what = "take the date from ClusterClock, and an age from the monotonic clock or log time"
+        yield from _each(source, _WALL_CLOCK, what)
 
 
 def check_tests_do_not_sleep(source):
@@ -154,6 +172,7 @@ def check_words(source):
 ALL = (
     check_library_manners,
     check_determinism,
+    check_dates,
     check_tests_do_not_sleep,
     check_co_await,
     check_size,

@@ -130,6 +130,13 @@ class Planted(unittest.TestCase):
         self.allowed(check, "tools/kvd/kvd.cc", "std::exit(1);")
         self.allowed(check, "wal/process.cc", "::pthread_sigmask(SIG_BLOCK, &all, &before);")
 
+    def test_dates(self):
+        check = rules.check_dates
+        self.refused(check, "kv/node/serve/a.cc", "x = seams.clock->wall_ms();", "ClusterClock")
+        self.refused(check, "tools/kvd/a.cc", "x = system_clock::now();", "ClusterClock")
+        self.allowed(check, "kv/node/serve/a.cc", "x = runtime.date_ms() - header.wall_ms;")
+        self.allowed(check, "kv/audit/audit_log.cc", "x = seams.clock->wall_ms();")
+
     def test_determinism(self):
         check = rules.check_determinism
         self.refused(check, "kv/node/node.cc", "std::jthread t;", "thread")

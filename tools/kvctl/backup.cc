@@ -293,6 +293,9 @@ std::optional<std::string> read_restore_options(const Settings& settings,
   options.end_locks = settings.on("end-locks");
   options.without_users = settings.on("without-users");
   if (!settings.given("at")) return std::nullopt;
+  options.at = parse_number(settings.text("at")).value_or(0);
+  options.by_time = options.at == 0;
+  if (!options.by_time) return std::nullopt;
   if (settings.text("at").starts_with('-') && options.cluster.size() > 1)
     return "--at must be the same for all members: give a time such as 2026-12-20T10:00:00Z";
   const auto now = std::chrono::floor<std::chrono::milliseconds>(std::chrono::system_clock::now());
@@ -465,7 +468,8 @@ Verb restore_verb() {
         .kind = Kind::kSwitch,
         .help = "free all locks and make their tokens stale; say it for every member or for none",
         .flag_only = true},
-       text_flag("at", "TIME", "go back in the backup's history, to 2026-12-20T10:00:00Z or -10m"),
+       text_flag("at", "TIME",
+                 "go back in its history, to 2026-12-20T10:00:00Z, -10m or a revision"),
        switch_flag("without-users", "leave out users and tokens, so that the copy refuses them"),
        {.name = "partitions",
         .kind = Kind::kNumber,

@@ -162,6 +162,10 @@ int change_partitions(const Context& context) {
         partitions_text(earlier) + " that is under way");
   const json::object plan = json_object(response.body);
   if (!print(for_people ? reshard_plan_text(plan) : response.body)) return kRefused;
+  if (*count > json_number(plan, "from"))
+    say("note: a fence stops a former holder in another partition only once the new holder has "
+        "used its token there; give a lock and its keys a common {tag}, or read with the fence "
+        "first");
   if (dry_run) return end_with("dry run: nothing is changed");
   if (context.settings.on("detach")) return end_with("under way: kvctl status shows how far it is");
   if (int status = await_partitions(context, *count, json_number(plan, "change"))) return status;

@@ -182,8 +182,11 @@ std::optional<kv::BackupStatus> find_backup(kv::Store& store, const BackupPlan& 
 kv::Result<void> prune_backups(const std::string& newest, std::uint32_t keep) {
   const std::filesystem::path dir = std::filesystem::path(newest).parent_path();
   wal::PosixFileSystem files;
-  const auto names = backups_beside(files, dir, std::filesystem::path(newest).filename());
+  const std::string own = std::filesystem::path(newest).filename();
+  auto names = backups_beside(files, dir, own);
   if (!names) return backup_io_error("list " + dir.string(), names.error());
+  // Files with later dates than the newest were made before a clock went back.
+  std::ranges::rotate(*names, std::ranges::upper_bound(*names, own));
   for (std::size_t i = 0; i + keep <= names->size(); ++i)
     if (const auto removed = files.remove(dir / (*names)[i]); !removed)
       return backup_io_error("remove " + (dir / (*names)[i]).string(), removed.error());

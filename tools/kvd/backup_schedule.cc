@@ -19,14 +19,9 @@ constexpr milliseconds kClaimLife{10'000};
 constexpr milliseconds kWriterHeadStart{3000};
 constexpr milliseconds kRestAfterFailure{60'000};
 constexpr milliseconds kScheduleLookMax{1000};
-/// A backup from further in the future was stamped by a wrong clock, and must not delay the next.
+/// A file from further in the future was dated by a wrong clock.
 constexpr milliseconds kBackupClockSlack{60'000};
 constexpr int kEndTurnAttempts = 10;
-
-milliseconds time_since(std::uint64_t unix_ms) {
-  const auto now = std::chrono::floor<milliseconds>(std::chrono::system_clock::now());
-  return now.time_since_epoch() - milliseconds(unix_ms);
-}
 
 }  // namespace
 
@@ -58,7 +53,8 @@ void BackupSchedule::run(const std::stop_token& stop) {
       kv::report_backup_schedule(store_, on ? plan.every : milliseconds{0}, failures_, failure_);
       const kv::BackupStatus status = kv::backup_status_of(store_);
       // Once others do the work, this node may never get the turn that would clear its failure.
-      if (status.taken_ms > failed_ms_ + static_cast<std::uint64_t>(plan.every.count()))
+      if (std::exchange(seen_taken_ms_, status.taken_ms) != status.taken_ms &&
+          Clock::now() > failed_at_ + plan.every)
         failure_.clear();
       if (on && is_own_turn(status, plan)) take_turn(status, plan, stop);
     } catch (const std::exception& error) {  // A lack of memory or threads must not end the node.
@@ -76,9 +72,8 @@ bool BackupSchedule::is_own_turn(const kv::BackupStatus& status, const BackupPla
   };
   if (now < rests_until_ || (is_other(status.writer) && now < seen_since_ + kClaimLife))
     return false;
-  const milliseconds age = time_since(status.taken_ms);
-  return age < -kBackupClockSlack ||
-         age >= plan.every + (is_other(status.node) ? kWriterHeadStart : milliseconds{0});
+  return kv::last_backup_is_older(
+      store_, plan.every + (is_other(status.node) ? kWriterHeadStart : milliseconds{0}));
 }
 
 void BackupSchedule::take_turn(kv::BackupStatus status, const BackupPlan& plan,
@@ -91,6 +86,7 @@ void BackupSchedule::take_turn(kv::BackupStatus status, const BackupPlan& plan,
            "backup_left_to_leader");
     return;
   }
+  const Clock::time_point begun = Clock::now();
   auto work = std::async(std::launch::async, [&] { return produce(plan, stop); });
   while (work.wait_for(kClaimRenewal) != std::future_status::ready) {
     status = kv::backup_status_of(store_);
@@ -99,6 +95,8 @@ void BackupSchedule::take_turn(kv::BackupStatus status, const BackupPlan& plan,
   const kv::Result<kv::BackupStatus> made = work.get();
   if (made) {
     failure_.clear();
+    // Whatever the dates say, no node fills its directory faster than by the plan.
+    rests_until_ = begun + plan.every;
     tell(kv::LogLine::Level::kInfo,
          "the backup " + made->file + " is written and verified" +
              (plan.ship.empty() ? "" : ", and shipped"),
@@ -106,7 +104,7 @@ void BackupSchedule::take_turn(kv::BackupStatus status, const BackupPlan& plan,
   } else if (!stop.stop_requested()) {
     ++failures_;
     failure_ = made.error().detail;
-    failed_ms_ = static_cast<std::uint64_t>(time_since(0).count());
+    failed_at_ = Clock::now();
     // The rest gives other nodes the turn.
     rests_until_ = Clock::now() + std::min(plan.every, kRestAfterFailure);
     tell(kv::LogLine::Level::kError, "the scheduled backup failed: " + failure_, "backup_failed");
@@ -120,8 +118,8 @@ kv::Result<kv::BackupStatus> BackupSchedule::produce(const BackupPlan& plan,
                                                      const std::stop_token& stop) {
   kv::BackupStatus made;
   const auto unshipped = find_backup(store_, plan, kv::backup_status_of(store_).taken_ms, stop);
-  if (unshipped && time_since(unshipped->taken_ms) < plan.every &&
-      time_since(unshipped->taken_ms) >= -kBackupClockSlack) {
+  const milliseconds age = unshipped ? kv::time_since(store_, unshipped->taken_ms) : plan.every;
+  if (age < plan.every && age >= -kBackupClockSlack) {
     made = *unshipped;
   } else {
     kv::Result<kv::BackupStatus> written = write_backup(store_, plan, stop);

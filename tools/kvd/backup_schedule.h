@@ -47,7 +47,8 @@ class BackupSchedule {
   Clock::time_point rests_until_{};
   std::uint64_t failures_ = 0;
   std::string failure_;
-  std::uint64_t failed_ms_ = 0;
+  Clock::time_point failed_at_{};
+  std::uint64_t seen_taken_ms_ = 0;
   bool told_of_level_ = false;
 
   std::mutex mutex_;  // guards plan_

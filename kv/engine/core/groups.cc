@@ -16,6 +16,7 @@ EngineResult<void> Group::adopt(const GroupRecord& head, const StateHash& state,
   began_empty = false;
   observers.clear();
   needs_replaced = false;
+  history_window_ms = 0;
   quota_check = nullptr;
   tables.clear();
   holdings.reset();
@@ -62,11 +63,18 @@ GroupChores Group::chores() const {
   return {.history = {std::chrono::milliseconds(published.history_window_ms),
                       published.history_bytes_max},
           .history_chosen = published.history_chosen,
-          .history_due = published.history_due,
+          .history_due_ms = published.history_due_ms,
           .usage_incomplete = published.usage_incomplete,
           .quotas_pending = published.quotas_pending,
           .serves_etcd = published.serves_etcd,
-          .compacted = published.history_compacted};
+          .compacted = published.history_compacted,
+          .time = {.has_timeline = published.has_timeline,
+                   .lead_ms = published.time_lead_ms,
+                   .last_entry_ms = published.last_entry_ms,
+                   .last_handover_ms = published.last_handover_ms,
+                   .date = published.date,
+                   .misdated_until = published.misdated_until,
+                   .misdated_from = published.misdated_from}};
 }
 
 Table* Group::table_of(Space space) const {
@@ -75,7 +83,22 @@ Table* Group::table_of(Space space) const {
   return nullptr;
 }
 
+void Group::publish_time() {
+  constexpr auto kRelease = std::memory_order_release;
+  const Timeline& timeline = record.timeline;
+  const bool has_changes = ownership && !ownership->changes.empty();
+  published.time_lead_ms.store(timeline.time_at(0), kRelease);
+  published.last_entry_ms.store(record.log_time_ms(), kRelease);
+  published.last_handover_ms.store(
+      has_changes ? record.log_time_of(ownership->changes.back().revision) : 0, kRelease);
+  published.date.store(timeline.date(), kRelease);
+  published.misdated_from.store(timeline.misdated().from, kRelease);
+  published.misdated_until.store(timeline.misdated().until, kRelease);
+  published.has_timeline.store(timeline.begun(), kRelease);
+}
+
 void Group::publish() {
+  publish_time();
   published.ownership.set(ownership);  // Whoever sees the revision of a freeze must see the freeze.
   // Whoever sees the revision at which keys came must read the generation that has them.
   published.generation.store(record.generation, std::memory_order_release);

@@ -52,6 +52,7 @@ struct Group {
   std::vector<ItemObserver*> observers;  // among them
   bool needs_replaced = false;           // one of these wants ItemUpdate::replaced
   QuotaCheck* quota_check = nullptr;     // among them too; null while there are no quotas
+  std::uint64_t history_window_ms = 0;   // the table of history sets it
   StateHash hash;
   StateMarks marks;
   Timers timers;
@@ -86,13 +87,18 @@ struct Group {
     // The tables of history and usage set these.
     std::atomic<std::int64_t> history_window_ms{0};
     std::atomic<std::uint64_t> history_bytes_max{0}, history_bytes{0};
-    std::atomic<Revision> history_due{0}, history_compacted{0};
+    std::atomic<std::uint64_t> history_due_ms{0};
+    std::atomic<Revision> history_compacted{0};
     std::atomic<bool> history_chosen{false}, usage_incomplete{false}, serves_etcd{false};
     // The tables of access and quotas set these.
     std::atomic<std::uint64_t> auth_floor{0};
     std::atomic<bool> quotas_pending{false};
     std::atomic<bool> has_gaps{false};  // the table of gaps sets it
     PublishedOwnership ownership;
+    // These are the fields of GroupTime.
+    std::atomic<bool> has_timeline{false};
+    std::atomic<std::uint64_t> time_lead_ms{0}, last_entry_ms{0}, last_handover_ms{0};
+    std::atomic<Revision> date{0}, misdated_from{0}, misdated_until{0};
   } published;
 
   [[nodiscard]] bool owns(std::string_view key) const {
@@ -115,6 +121,7 @@ struct Group {
   /// Ends a batch: the tables write what is left, and the head takes their counts.
   void save_tables(Changes& changes);
   void publish();
+  void publish_time();
   /// Returns what the keys of a space begin with in the database.
   [[nodiscard]] std::string prefix(Space space) const {
     return space_prefix(id, record.generation, space);

@@ -1,6 +1,8 @@
 #include "kv/engine/core/handover_source.h"
 
+#include "kv/command/limits.h"
 #include "kv/engine/core/digest.h"
+#include "kv/engine/core/ownership.h"
 
 namespace cairn::kv {
 namespace {
@@ -68,9 +70,26 @@ EngineResult<HandoverSource::Chunk> HandoverSource::next(std::size_t bytes) {
     if (!rest) return rest.error();
     scan_from_ = std::move(*rest);
   }
+  if (auto done = retime(moment, *head, chunk); !done) return done.error();
   chunk.scanned_all = !scan_from_;
   chunk.caught_up = !scan_from_ && to_read_.empty();
   return chunk;
+}
+
+/// The receiver has another log time. It takes the date of the attempt for the giver's present.
+EngineResult<void> HandoverSource::retime(const Moment& moment, const GroupRecord& head,
+                                          Chunk& chunk) const {
+  if (!head.timeline.begun()) return {};
+  const EngineResult<OwnershipPtr> ownership = read_ownership(database_, moment, group_, head);
+  if (!ownership) return ownership.error();
+  if (!*ownership) return {};
+  const std::uint64_t attempt_ms = (*ownership)->handover.attempt >> kRevisionCounterBits;
+  for (CopiedRecord& record : chunk.records) {
+    const Space space{record.space};
+    if (const auto retime = schema_.owner(space)->retime; retime != nullptr && record.value)
+      retime(space, record.key, *record.value, attempt_ms - head.log_time_ms());
+  }
+  return {};
 }
 
 /// It goes round the keys, so that those which change all the time do not keep others waiting.

@@ -49,6 +49,7 @@ class HandoverSource {
  private:
   void note(std::string_view full_key, std::string_view value);
   EngineResult<void> read_changed(const Moment& moment, Chunk& chunk);
+  EngineResult<void> retime(const Moment& moment, const GroupRecord& head, Chunk& chunk) const;
 
   const Database& database_;
   const Schema& schema_;

@@ -1,7 +1,9 @@
 #include "kv/engine/core/keyspace.h"
 
+#include <algorithm>
 #include "kv/command/bytes.h"
 #include "kv/command/lifetime_word.h"
+#include "kv/command/limits.h"
 #include "raft/core.h"
 
 namespace cairn::kv {
@@ -12,7 +14,7 @@ constexpr char kGroupArea = 1;
 constexpr std::uint8_t kItemForm = 1;
 constexpr std::uint8_t kFirstHeadForm = 1;  // of a group at the first level
 constexpr std::uint8_t kLevelledHeadForm = 2;
-constexpr std::size_t kUsualHeadBytes = 192;
+constexpr std::size_t kUsualHeadBytes = 384;
 
 std::string engine_key(char kind) {
   return {kEngineArea, kind};
@@ -137,6 +139,20 @@ std::optional<EngineIdentity> decode_identity(std::string_view bytes) {
   return identity;
 }
 
+std::uint64_t GroupRecord::log_time_ms() const {
+  return timeline.begun() ? timeline.time_at(lease_elapsed) : last_revision >> kRevisionCounterBits;
+}
+
+std::uint64_t GroupRecord::log_time_of(Revision revision) const {
+  if (!timeline.begun()) return revision >> kRevisionCounterBits;
+  return timeline.time_of(revision, {last_revision, lease_elapsed});
+}
+
+Revision GroupRecord::revision_ago(std::uint64_t ms) const {
+  if (timeline.begun()) return timeline.revision_ago(ms, {last_revision, lease_elapsed});
+  return last_revision - std::min(last_revision, ms << kRevisionCounterBits);
+}
+
 std::string encode_replicated(const GroupRecord& record) {
   std::string out;
   out.reserve(kUsualHeadBytes);
@@ -151,9 +167,11 @@ std::string encode_replicated(const GroupRecord& record) {
   append_level_and_counts(out, record);
   append_sized(out, raft::encode_configuration(record.config));
   if (record.level < kFifthLevel) return out;
-  if (record.ttls_unknown_until != 0 || record.forgotten_token != 0)
+  const bool has_timeline = record.level >= kTimelineLevel && record.timeline.begun();
+  if (record.ttls_unknown_until != 0 || record.forgotten_token != 0 || has_timeline)
     append_le(out, record.ttls_unknown_until);
-  if (record.forgotten_token != 0) append_le(out, record.forgotten_token);
+  if (record.forgotten_token != 0 || has_timeline) append_le(out, record.forgotten_token);
+  if (has_timeline) record.timeline.append_to(out);
   return out;
 }
 
@@ -173,7 +191,8 @@ std::optional<GroupRecord> decode_replicated(std::string_view bytes) {
   if (record.level >= kFifthLevel && in.ok() && !in.done()) {
     Revision last = record.ttls_unknown_until = in.le<Revision>();
     if (!in.done()) last = record.forgotten_token = in.le<Revision>();
-    if (last == 0) return std::nullopt;
+    const bool has_timeline = record.level >= kTimelineLevel && in.ok() && !in.done();
+    if (has_timeline ? !record.timeline.read_from(in) : last == 0) return std::nullopt;
   }
   if (!in.done() || !config) return std::nullopt;
   record.config = *config;

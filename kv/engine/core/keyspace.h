@@ -10,6 +10,7 @@
 
 #include "cairn/kv/item.h"
 #include "kv/command/feature_level.h"
+#include "kv/engine/core/timeline.h"
 #include "kv/storage/hash.h"
 #include "raft/types.h"
 
@@ -114,6 +115,7 @@ struct GroupRecord {
   Revision ttls_unknown_until = 0;
   /// From level 5 on, the highest fencing token that this group or a giver of keys has forgotten.
   Revision forgotten_token = 0;
+  Timeline timeline;  // It begins with the first command at kTimelineLevel.
   // Local.
   std::uint64_t generation = 0;
   raft::Index installed_index = 0;
@@ -123,6 +125,12 @@ struct GroupRecord {
   [[nodiscard]] Revision change_bound() const {
     return level < kCoordinationLevel ? last_revision : last_change;
   }
+  /// Returns the log time of the last entry. Every window is measured in it.
+  [[nodiscard]] std::uint64_t log_time_ms() const;
+  /// Returns a log time by which the revision had been made.
+  [[nodiscard]] std::uint64_t log_time_of(Revision revision) const;
+  /// Returns a revision up to which every entry is at least `ms` older than the last one.
+  [[nodiscard]] Revision revision_ago(std::uint64_t ms) const;
 };
 [[nodiscard]] std::string encode_replicated(const GroupRecord& record);
 [[nodiscard]] std::optional<GroupRecord> decode_replicated(std::string_view bytes);

@@ -154,6 +154,9 @@ struct TableType {
   /// Records of the first space whose keys begin with `later_keys` need the level `later_since`.
   std::string_view later_keys{};
   FeatureLevel later_since = kFirstLevel;
+  /// Adds `by_ms`, modulo 2^64, to the log times in a record that leaves for another log time. The
+  /// order of the keys stays. It is null if the table has no such times to keep.
+  void (*retime)(Space space, std::string& key, std::string& value, std::uint64_t by_ms) = nullptr;
 };
 
 /// The usual TableType::make.

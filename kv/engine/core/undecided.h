@@ -65,6 +65,8 @@ class UndecidedTxns {
   }
   /// Says whether there is a prepared transaction or a decision.
   [[nodiscard]] bool any() const { return any_; }
+  /// No state that can be read is newer than this.
+  [[nodiscard]] Revision known_upto() const { return known_upto_; }
   [[nodiscard]] bool is_prepared(Revision prepared) const;
   [[nodiscard]] Prepared copy_prepared() const;
   /// Returns the decisions whose revisions are above `after`.

@@ -24,15 +24,13 @@ constexpr std::size_t kOldItemHeadBytes = sizeof(Revision) + sizeof(std::uint16_
 
 }  // namespace
 
-Revision HistoryHead::window_start(Revision newest) const {
-  const Revision window = static_cast<Revision>(settings.window.count()) << kRevisionCounterBits;
-  return newest - std::min(newest, window);
+Revision HistoryHead::window_start(const GroupRecord& group, std::uint64_t slack_ms) const {
+  return group.revision_ago(static_cast<std::uint64_t>(settings.window.count()) + slack_ms);
 }
 
 Revision HistoryHead::oldest(const GroupRecord& group) const {
   if (!on()) return group.last_change;
-  return std::min(group.last_change,
-                  std::max({floor, compacted, window_start(group.last_revision)}));
+  return std::min(group.last_change, std::max({floor, compacted, window_start(group)}));
 }
 
 void append_history_head(std::string& out, const HistoryHead& head) {

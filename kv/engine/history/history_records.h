@@ -41,8 +41,8 @@ struct HistoryHead {
   [[nodiscard]] bool on() const { return settings.window.count() > 0; }
   [[nodiscard]] bool empty() const { return first == next; }
   [[nodiscard]] bool needs_fifth_level() const { return compacted != 0 || serves_etcd; }
-  /// Returns where the window begins when `newest` is the group's last revision.
-  [[nodiscard]] Revision window_start(Revision newest) const;
+  /// Returns where the window begins, if it were longer by `slack_ms`.
+  [[nodiscard]] Revision window_start(const GroupRecord& group, std::uint64_t slack_ms = 0) const;
   /// Returns the oldest revision that can be read in a group with this head.
   [[nodiscard]] Revision oldest(const GroupRecord& group) const;
 };

@@ -33,7 +33,7 @@ constexpr std::size_t kLongExpiryStep = 16 * kExpiryStep;
 constexpr std::uint64_t kExpiryStepBytes = 32u << 20;
 /// A step reads the database and so ends a batch. To make that rare, clients' entries take one only
 /// when it is overdue by this much, and it frees up to this many bytes more than it must.
-constexpr Revision kExpirySlack = Revision{1000} << kRevisionCounterBits;
+constexpr std::uint64_t kExpirySlackMs = 1000;
 constexpr std::uint64_t kSpareBytesMax = 256u << 10;
 /// An entry is one batch in memory. If it replaces more than this, history begins again after it.
 constexpr std::uint64_t kKeptPerEntryBytesMax = 64u << 20;
@@ -85,7 +85,7 @@ class HistoryTable final : public Table, public ItemObserver {
   bool reads_database(const Command* next, ItemStore& /*items*/) const override {
     if (next == nullptr) return false;
     if (next->kind == CommandKind::kTable && next->table == kHistoryTable) return true;
-    return !head_.empty() && (over_bytes() || due() + kExpirySlack <= group_.record.last_revision);
+    return !head_.empty() && (over_bytes() || is_due(kExpirySlackMs));
   }
   EngineResult<void> prepare(const Database& /*database*/) override {
     settled_at_ = group_.record.applied;
@@ -112,7 +112,11 @@ class HistoryTable final : public Table, public ItemObserver {
 
  private:
   bool over_bytes() const { return head_.bytes > head_.settings.bytes_max; }
-  Revision due() const;
+  bool is_urgent() const {
+    return !head_.on() || over_bytes() || head_.first_replaced <= head_.floor;
+  }
+  bool is_due(std::uint64_t for_ms = 0) const;
+  void tell_group();
   EngineResult<Answer> obey(Applying& entry);
   std::optional<Answer> refusal(const HistoryCommand& command, Revision now) const;
   void configure(const HistorySettings& settings);
@@ -128,6 +132,7 @@ class HistoryTable final : public Table, public ItemObserver {
   std::uint64_t head_word();
   void head_changed();
   void publish();
+  void publish_due();
 
   Group& group_;
   const std::string items_prefix_;
@@ -155,16 +160,20 @@ EngineResult<void> HistoryTable::load(const Database& database, std::uint32_t /*
     const auto found = database.get(items_prefix_ + std::string(kOpenBlockKey), &open_);
     if (!found) return found.error();
   }
-  group_.needs_replaced = head_.on();
+  tell_group();
   publish();
   return {};
 }
 
-/// Returns the revision from which on the first old item is no longer needed, if there is one.
-Revision HistoryTable::due() const {
-  if (!head_.on() || over_bytes() || head_.first_replaced <= head_.floor) return 1;
-  const auto window_ms = static_cast<Revision>(head_.settings.window.count());
-  return head_.first_replaced + (window_ms << kRevisionCounterBits);
+/// Says whether the first old item, if there is one, has not been needed for so long.
+bool HistoryTable::is_due(std::uint64_t for_ms) const {
+  if (is_urgent()) return group_.record.last_revision > for_ms << kRevisionCounterBits;
+  return head_.first_replaced <= head_.window_start(group_.record, for_ms);
+}
+
+void HistoryTable::tell_group() {
+  group_.needs_replaced = head_.on();
+  group_.history_window_ms = static_cast<std::uint64_t>(head_.settings.window.count());
 }
 
 EngineResult<Answer> HistoryTable::apply(Applying& entry) {
@@ -213,7 +222,7 @@ EngineResult<Answer> HistoryTable::obey(Applying& entry) {
   }
   if (auto done = expire_some(entry); !done) return done.error();
   Answer answer = entry.applied();
-  answer.more = !head_.empty() && due() <= group_.record.last_revision;
+  answer.more = !head_.empty() && is_due();
   return answer;
 }
 
@@ -221,8 +230,8 @@ EngineResult<Answer> HistoryTable::obey(Applying& entry) {
 void HistoryTable::configure(const HistorySettings& settings) {
   const Revision readable = head_.oldest(group_.record);
   head_.settings = settings;
-  head_.floor = std::max({head_.floor, readable, head_.window_start(group_.record.last_revision)});
-  group_.needs_replaced = head_.on();
+  head_.floor = std::max({head_.floor, readable, head_.window_start(group_.record)});
+  tell_group();
   head_changed();
 }
 
@@ -290,7 +299,7 @@ void HistoryTable::keep_in_block(const OldItem& item, std::uint64_t sequence, bo
 }
 
 EngineResult<void> HistoryTable::expire_some(Applying& entry) {
-  if (head_.empty() || due() > group_.record.last_revision) return {};
+  if (head_.empty() || !is_due()) return {};
   const std::uint64_t bytes_max = head_.settings.bytes_max;
   const bool hurry = over_bytes();
   const std::uint64_t bytes_left =
@@ -308,7 +317,7 @@ EngineResult<void> HistoryTable::expire_some(Applying& entry) {
     OldItemReader reader(cursor.key(), cursor.value());
     while (!stopped && reader.next()) {
       head_.first_replaced = reader.item().replaced;
-      const bool needed = due() > group_.record.last_revision && head_.bytes <= bytes_left;
+      const bool needed = !is_due() && head_.bytes <= bytes_left;
       stopped = needed || moved || head_.first == end || removed_bytes >= kExpiryStepBytes;
       if (!stopped) remove_first(reader, entry.changes);
       removed_bytes += reader.stored().size();
@@ -388,7 +397,7 @@ void HistoryTable::head_changed() {
 }
 
 void HistoryTable::save(Changes& changes) {
-  if (!unsaved_) return;
+  if (!unsaved_) return publish_due();
   unsaved_ = false;
   value_.clear();
   append_history_head(value_, head_);
@@ -409,7 +418,14 @@ void HistoryTable::publish() {
   published.serves_etcd.store(head_.serves_etcd, kRelaxed);
   published.history_compacted.store(head_.compacted, kRelaxed);
   published.history_bytes.store(head_.bytes, kRelaxed);
-  published.history_due.store(head_.empty() ? 0 : due(), kRelaxed);
+  publish_due();
+}
+
+void HistoryTable::publish_due() {
+  std::uint64_t due_ms = head_.empty() ? 0 : 1;
+  if (!head_.empty() && !is_urgent())
+    due_ms += group_.record.log_time_of(head_.first_replaced) + group_.history_window_ms;
+  group_.published.history_due_ms.store(due_ms, std::memory_order_relaxed);
 }
 
 bool is_history_head(const TableRecord& record) {

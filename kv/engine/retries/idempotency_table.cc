@@ -352,7 +352,9 @@ EngineResult<void> IdempotencyTable::take_copy(Applying& entry, const CopiedReco
   const std::uint64_t giver_ms = handover.attempt >> kRevisionCounterBits;  // or later
   std::optional<IdempotencyRecord> record = decode_idempotency(copy.value.value_or(""));
   if (!record || record->expiry_ms <= giver_ms) return {};
-  record->expiry_ms += entry.now_ms - std::min(giver_ms, entry.now_ms);
+  // Without a timeline, log time may be about to catch up with the giver's.
+  const bool has_timeline = entry.group.record.timeline.begun();
+  record->expiry_ms += (has_timeline ? entry.now_ms : std::max(entry.now_ms, giver_ms)) - giver_ms;
   if (record->origin == 0) record->origin = handover.peer;
   if (record->origin == entry.group.id) record->origin = 0;
   auto chain = read_chain(record->chain.empty() ? copy.key : record->chain, entry);
@@ -395,6 +397,17 @@ bool accepts_idempotency(const TableRecord& record) {
   return record.key.size() > 16 && record.value.empty();
 }
 
+void retime_idempotency(Space space, std::string& key, std::string& value, std::uint64_t by_ms) {
+  if (space == Space::kIdempotencyExpiry) {
+    ByteReader in(key);
+    const auto expiry_ms = in.be<std::uint64_t>();
+    if (in.ok()) key = expiry_suffix(expiry_ms + by_ms, in.rest());
+  } else if (std::optional<IdempotencyRecord> record = decode_idempotency(value)) {
+    record->expiry_ms += by_ms;
+    value = encode_idempotency(*record);
+  }
+}
+
 }  // namespace
 
 std::optional<std::string> answer_in_idempotency_record(std::string_view record) {
@@ -410,7 +423,8 @@ TableType idempotency_table() {
           .accepts = accepts_idempotency,
           .hash = hash_whole_record,
           .copied = {Space::kIdempotency},
-          .copies = repeat_may_follow};
+          .copies = repeat_may_follow,
+          .retime = retime_idempotency};
 }
 
 }  // namespace cairn::kv

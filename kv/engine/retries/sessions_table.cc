@@ -247,7 +247,11 @@ EngineResult<void> Sessions::inherit(Applying& entry, std::string_view giver_tim
   }
   const std::uint64_t giver_ms = from_plain_form<std::uint64_t>(giver_time).value_or(entry.now_ms);
   for (auto& [client, session] : *given) {
-    session.head.active_ms += entry.now_ms - std::min(giver_ms, entry.now_ms);
+    std::uint64_t& active_ms = session.head.active_ms;
+    if (entry.group.record.timeline.begun())
+      active_ms = entry.now_ms - std::min(entry.now_ms, giver_ms - std::min(giver_ms, active_ms));
+    else
+      active_ms += entry.now_ms - std::min(giver_ms, entry.now_ms);
     merge(client, std::move(session), entry.changes);
   }
   return {};

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <utility>
 
+#include "kv/command/limits.h"
 #include "kv/command/policy.h"
 #include "kv/command/txn_codec.h"
 #include "kv/engine/core/cut_point.h"
@@ -44,9 +45,7 @@ class LoweredSnapshot final : public SnapshotSource {
       if (!more) return more.error();
       if (!*more) break;
       if (!schema_.has_table_for(level_, reader_.key())) continue;
-      ++entries_;
-      digest_->add(reader_.key(), reader_.value());
-      writer_.add(reader_.key(), reader_.value());
+      add_retimed(reader_.key(), reader_.value());
     }
     std::optional<StreamTail> tail = reader_.tail();
     if (tail) tail = StreamTail{entries_, digest_->value()};
@@ -54,9 +53,26 @@ class LoweredSnapshot final : public SnapshotSource {
   }
 
  private:
+  void add(std::string_view key, std::string_view value) {
+    ++entries_;
+    digest_->add(key, value);
+    writer_.add(key, value);
+  }
+
+  void add_retimed(std::string_view key, std::string_view value) {
+    const auto space = static_cast<Space>(key.front());
+    const auto retime = schema_.owner(space)->retime;
+    if (retime == nullptr || later_by_ms_ == 0) return add(key, value);
+    std::string rest(key.substr(1)), changed(value);
+    retime(space, rest, changed, later_by_ms_);
+    add(key.front() + rest, changed);
+  }
+
   EngineResult<void> begin(StreamHead head) {
     auto record = decode_replicated(head.replicated);
     if (!record) return EngineError::kCorrupt;
+    // Below kTimelineLevel, the date of the last revision is the log time.
+    later_by_ms_ = (record->last_revision >> kRevisionCounterBits) - record->log_time_ms();
     head.level = record->level = level_;
     head.replicated = encode_replicated(*record);
     writer_.begin(head);
@@ -68,6 +84,7 @@ class LoweredSnapshot final : public SnapshotSource {
   const Schema& schema_;
   const FeatureLevel level_;
   std::uint64_t entries_ = 0;
+  std::uint64_t later_by_ms_ = 0;
   ChunkReader reader_;
   ChunkWriter writer_;
   std::optional<StateDigest> digest_;  // empty before the first chunk
@@ -132,6 +149,8 @@ EngineResult<FeatureLevel> level_needed(const Database& database, const Moment& 
       read_history_head(database, moment, space_prefix(group, record.generation, Space::kOldItem));
   if (!history) return history.error();
   if (*history && (*history)->needs_fifth_level()) needed = std::max(needed, kFifthLevel);
+  // A restore to a time must know which times the revisions cannot tell.
+  if (*history && (*history)->on() && record.timeline.misdated().until != 0) return kTimelineLevel;
   // From level 5 on a lease may name its granter, and an item with a ttl records that.
   for (const Space timed : {Space::kLease, Space::kKeyLife}) {
     if (record.level < kFifthLevel) break;

@@ -37,7 +37,7 @@ constexpr std::size_t kPreparedRecordBytesMax = kCommandBytesMax - (1u << 20);
 constexpr std::size_t kDecisionsMax = 65'536;
 constexpr std::size_t kUnfinishedBytesMax = 128u << 20;  // of both kinds of records
 constexpr std::size_t kAbortedMax = 4096;
-constexpr Revision kAttemptsKept = Revision{60'000} << kRevisionCounterBits;
+constexpr std::uint64_t kAttemptsKeptMs = 60'000;
 
 class CommitTable final : public Table {
  public:
@@ -270,11 +270,13 @@ void CommitTable::drop_pages(std::uint64_t nonce, Changes& changes) {
 
 /// An entry adds at most one page or aborted attempt, so dropping one of each keeps up.
 void CommitTable::expire(Applying& entry) {
-  if (!staged_.empty() && staged_.begin()->first + kAttemptsKept <= entry.revision)
+  if (staged_.empty() && aborted_.empty()) return;
+  const Revision old = group_.record.revision_ago(kAttemptsKeptMs);
+  if (!staged_.empty() && staged_.begin()->first <= old)
     drop_pages(staged_.begin()->second.nonce, entry.changes);
   if (aborted_.empty()) return;
   const auto [id, revision] = *aborted_.begin();
-  if (aborted_.size() < kAbortedMax && entry.revision < revision + kAttemptsKept) return;
+  if (aborted_.size() < kAbortedMax && old < revision) return;
   aborted_.erase(id);
   erase(Space::kAttempt, aborted_key(id), entry.changes);
   aborted_upto_ = std::max(aborted_upto_, id.begun);

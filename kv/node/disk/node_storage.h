@@ -121,7 +121,7 @@ class NodeStorage final : public LocalData {
     return runtime_.seams().may_compress && runtime_.options().compress;
   }
   void open_event_log(std::uint64_t cluster_id);
-  [[nodiscard]] EventLog::Time event_time() const { return {runtime_.now(), runtime_.wall_ms()}; }
+  [[nodiscard]] EventLog::Time event_time() const { return {runtime_.now(), runtime_.date_ms()}; }
   void trim_events();
   void start_apply_stage();
   /// A copy-on-write file system needs room even to overwrite the log. The failed write is never

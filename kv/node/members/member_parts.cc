@@ -30,7 +30,7 @@ void check_health(MemberParts& parts) {
     if (r->leads()) facts.leads.push_back(group);
     if (r->has_state() && r->core().leader() == raft::kNobody) facts.leaderless.push_back(group);
   }
-  facts.clock_offset = parts.clocks.offset();
+  facts.clock_offset = parts.runtime.cluster_clock().offset();
   facts.founded = !parts.life.joining() || parts.joining.cluster_id() != 0;
   parts.health.look(facts, parts.runtime.now());
 }

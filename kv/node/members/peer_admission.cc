@@ -40,7 +40,7 @@ net::Hello PeerAdmission::make_hello(NodeNumber to, net::Channel channel) const 
   hello.client = runtime_.options().client;
   hello.etcd = runtime_.options().etcd;
   hello.zone = runtime_.options().zone;
-  hello.wall_ms = runtime_.wall_ms();
+  hello.wall_ms = runtime_.cluster_clock().own_vote_ms();
   hello.record_epoch = membership_.record().epoch;
   joining_.describe(hello);
   return hello;

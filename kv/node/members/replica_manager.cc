@@ -40,6 +40,7 @@ Result<void> ReplicaManager::recover() {
     promises_.erase(state.group);
     adopt_replica(state.group, std::move(*restored), state);
   }
+  runtime_.cluster_clock().saw(newest);
   // Before this start, a list may have shown any of these revisions without an entry to close it.
   const Result<Revision> given = storage_.skip_lost_revisions(newest);
   if (!given) return given.error();

@@ -26,6 +26,8 @@ void LeaderGossip::send() {
   word.preference = static_cast<std::uint8_t>(fitness_.preference);
   word.fastest_sync_us =
       static_cast<std::uint32_t>(std::min(fitness_.fastest_sync, kSyncToldMax).count());
+  const ClusterClock& clock = runtime_.cluster_clock();
+  word.time = {clock.own_vote_ms(), clock.agreed_date_ms(), clock.newest_revision()};
   for (const auto& [group, r] : replicas_) {
     if (!r->leads()) continue;
     const Reached& reached = reached_[group];
@@ -37,6 +39,10 @@ void LeaderGossip::send() {
 }
 
 void LeaderGossip::heard(NodeNumber from, const net::Gossip& word) {
+  ClusterClock& clock = runtime_.cluster_clock();
+  clock.heard_vote(from, word.time.wall_ms);
+  clock.heard_agreed(from, word.time.agreed_ms);
+  clock.saw(word.time.newest_revision);
   for (const net::Gossip::Lead& lead : word.leads) {
     if (!routes_.known(lead.group)) continue;
     routes_.leads(lead.group, lead.term, from);

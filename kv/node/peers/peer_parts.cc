@@ -75,7 +75,7 @@ void add_peer_metrics(const PeerParts& parts, Samples& out) {
             parts.levels.offered());
   out.gauge("cairn_clock_offset_seconds",
             "own clock minus the median of all nodes'; positive: it is ahead",
-            std::chrono::duration<double>(parts.clocks.offset()).count());
+            std::chrono::duration<double>(parts.runtime.cluster_clock().offset()).count());
   for (const PeerStatus& peer : parts.links.statuses())
     out.gauge("cairn_peer_up", "1 while the peer is connected and not silent", peer.up,
               label("peer", peer.node));
@@ -120,7 +120,9 @@ PeerParts::PeerParts(const NodeSeams& seams, Options options)
       .add<StopPhase::kStreams>(map_waits)
       .add<TickPhase::kUpkeep>(round_trips)
       .on(TickPhase::kUpkeep, [this] { space_candidates(*this); })
-      .add(clocks, beats, refusals, links, levels, router, gossip)
+      .add(beats, refusals, links, levels, router, gossip)
+      .on_start([this] { adjust_date(); })
+      .on(TickPhase::kDate, [this] { adjust_date(); })
       .on(TickPhase::kRaft, [this] { tick_raft(*this); })
       .wake_for(TickPhase::kRaft, [this] { return storage.apply().gathers(); })
       .on_start([this] { directory.note_level(levels.agreed()); })

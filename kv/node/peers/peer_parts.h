@@ -16,15 +16,14 @@
 #include "kv/replica/forwarder.h"
 #include "kv/replica/map_waits.h"
 #include "kv/replica/reads.h"
-#include "kv/replica/revision_clock.h"
 
 namespace cairn::kv {
 
 struct PeerParts : DiskParts {
   PeerParts(const NodeSeams& seams, Options options);
+  void adjust_date() { runtime.cluster_clock().adjust(membership.record().nodes.size()); }
 
   ReplicaSet replicas;
-  PeerClocks clocks{*runtime.seams().clock};
   Beats beats;
   Refusals refusals;
   PeerLinks links{runtime, membership};

@@ -46,7 +46,9 @@ void PeerRequests::on_reply(NodeNumber from, const net::Reply& message) {
   open_.erase(it);
   PhaseSpans there;
   std::uint64_t auth_revision = 0;
-  std::optional<RpcReply> reply = decode_reply(message.body, &there, &auth_revision);
+  Revision newest = 0;
+  std::optional<RpcReply> reply = decode_reply(message.body, &there, &auth_revision, &newest);
+  runtime_.cluster_clock().saw(newest);
   if (auth_revision != 0 && heard_) heard_(from, auth_revision);
   end(open, std::move(reply), &there);
 }

@@ -43,6 +43,9 @@ class PeerRequests final : public PeerCalls {
   void on_auth_revision(std::function<void(NodeNumber, std::uint64_t)> heard) {
     heard_ = std::move(heard);
   }
+  [[nodiscard]] Revision newest_revision() const {
+    return runtime_.cluster_clock().newest_revision();
+  }
   void on_reply(NodeNumber from, const net::Reply& message);
   [[nodiscard]] bool is_silent(NodeNumber peer) const {
     return beats_.is_silent(peer, runtime_.now());

@@ -57,8 +57,9 @@ bool Router::send_write(NodeNumber to, raft::GroupId group, const std::string& c
                         Micros deadline, Written done) {
   if (to == membership_.self()) return propose_here(group, command, deadline, std::move(done));
   return requests_.try_request(
-      to, net::Channel::kControl, RequestKind::kWrite, encode_write_request(group, command),
-      deadline, [this, group, to, done = std::move(done)](std::optional<RpcReply>&& reply) {
+      to, net::Channel::kControl, RequestKind::kWrite,
+      encode_write_request(group, command, requests_.newest_revision()), deadline,
+      [this, group, to, done = std::move(done)](std::optional<RpcReply>&& reply) {
         if (!reply) {
           done(Error(Errc::kOutcomeUnknown, "the connection to the leader was lost",
                      Committed::kUnknown),

@@ -167,11 +167,10 @@ void RaftDriver::round_took(Micros duration) {
   proposal_batcher_.took(duration);
 }
 
-std::uint64_t RaftDriver::bounded_wall_ms(const std::vector<raft::NodeId>& voters) const {
-  std::vector<raft::NodeId> nodes;
-  nodes.reserve(voters.size());
-  for (const raft::NodeId member : voters) nodes.push_back(node_of(member));
-  return clocks_.bounded_now(runtime_.self(), nodes);
+std::uint64_t RaftDriver::log_time_ms(const Replica& leader) {
+  const GroupTime time = storage_.engine().chores(leader.group()).time;
+  if (time.has_timeline) return lease_time_ms(leader) + time.lead_ms;
+  return std::max(time.last_entry_ms, revision_at(date_ms()) >> kRevisionCounterBits);
 }
 
 void RaftDriver::await_writers() {

@@ -30,13 +30,12 @@ namespace cairn::kv {
 
 class RaftDriver final : public ReplicaHost {
  public:
-  RaftDriver(const Lifecycle& life, NodeRuntime& runtime, Ticker& ticker, const PeerClocks& clocks,
-             NodeStorage& storage, const ReplicaSet& replicas, PeerLinks& links,
-             const RoundTrips& round_trips, SnapshotOutbox& outbox, LeaderGossip& gossip)
+  RaftDriver(const Lifecycle& life, NodeRuntime& runtime, Ticker& ticker, NodeStorage& storage,
+             const ReplicaSet& replicas, PeerLinks& links, const RoundTrips& round_trips,
+             SnapshotOutbox& outbox, LeaderGossip& gossip)
       : life_(life),
         runtime_(runtime),
         ticker_(ticker),
-        clocks_(clocks),
         storage_(storage),
         replicas_(replicas),
         links_(links),
@@ -69,6 +68,7 @@ class RaftDriver final : public ReplicaHost {
   std::uint64_t lease_time_ms(const Replica& leader) override {
     return lease_time_.now_ms(leader, storage_.engine(), runtime_.now());
   }
+  std::uint64_t log_time_ms(const Replica& leader) override;
 
  private:
   void mark_dirty(Replica& replica) override;
@@ -94,7 +94,11 @@ class RaftDriver final : public ReplicaHost {
   /// One of the groups holds the metadata.
   bool has_several_partitions() const override { return is_dirty_.size() > 2; }
   RevisionClock* shared_revisions() override { return &shared_revisions_; }
-  std::uint64_t bounded_wall_ms(const std::vector<raft::NodeId>& voters) const override;
+  std::uint64_t date_ms() const override { return runtime_.date_ms(); }
+  Revision newest_revision(Revision committed) override {
+    runtime_.cluster_clock().saw(committed);
+    return runtime_.cluster_clock().newest_revision();
+  }
 
   /// Decides whether the gathered writes leave in this turn. `interval` is their round_interval().
   void release_writes(Micros interval);
@@ -109,7 +113,6 @@ class RaftDriver final : public ReplicaHost {
   const Lifecycle& life_;
   NodeRuntime& runtime_;
   Ticker& ticker_;
-  const PeerClocks& clocks_;
   NodeStorage& storage_;
   const ReplicaSet& replicas_;
   PeerLinks& links_;

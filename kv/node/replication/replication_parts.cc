@@ -40,7 +40,7 @@ void send_heartbeats(ReplicationParts& parts) {
                                  [](const auto& r) { return r.second->core().quiet(); });
   if (quiet) {
     net::RaftBatch here;
-    here.wall_ms = parts.runtime.wall_ms();
+    here.wall_ms = parts.runtime.cluster_clock().own_vote_ms();
     parts.links.send_to_all(net::PeerMessage(std::move(here)));
   }
   for (const NodeNumber peer :

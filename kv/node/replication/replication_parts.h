@@ -27,8 +27,7 @@ struct ReplicationParts : PeerParts {
   Damage damage =
       Damage(runtime, requests, replicas, storage, life, membership, states, runtime.seams(),
              runtime.options(), std::bind_front(&NodeDirectory::change_identity, &directory));
-  RaftDriver driver{life,     runtime, ticker,      clocks, storage,
-                    replicas, links,   round_trips, outbox, gossip};
+  RaftDriver driver{life, runtime, ticker, storage, replicas, links, round_trips, outbox, gossip};
   Upkeep upkeep{life, runtime, membership, disk, storage, disk_monitor, replicas, outbox};
   Compaction compaction{upkeep.compaction_needs()};
 

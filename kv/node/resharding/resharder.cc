@@ -144,18 +144,20 @@ void Resharder::clean_up(raft::GroupId group) {
 }
 
 /// A partition without keys stays in the map while it has leases, decisions, or a past to be read.
-bool Resharder::is_last_partition_unused() const {
+bool Resharder::is_last_partition_unused() {
   const PartitionMap::Partition& last = needs_.routes.map().partitions().back();
+  if (last_changed_.first != last.changed_at) last_changed_ = {last.changed_at, runtime_.now()};
   if (!last.intervals.empty() || waited_for() || !leads(last.group)) return false;
   const std::shared_ptr<Engine> engine = needs_.data.shared_engine();
   const OwnershipPtr ownership = engine->ownership(last.group);
   if (!ownership || ownership->has_leftovers || engine->undecided(last.group).any() ||
       engine->leases().timers(last.group).count != 0)
     return false;
-  const auto kept = std::max<std::chrono::milliseconds>(engine->chores(last.group).history.window,
-                                                        runtime_.options().watch_window);
-  return revision_at(runtime_.wall_ms() - static_cast<std::uint64_t>(kept.count())) >
-         last.changed_at;
+  const GroupChores chores = engine->chores(last.group);
+  const auto window_ms = static_cast<std::uint64_t>(chores.history.window.count());
+  return runtime_.now() > last_changed_.second + runtime_.options().watch_window &&
+         needs_.driver.log_time_ms(*needs_.replicas.find(last.group)) >
+             chores.time.last_handover_ms + window_ms;
 }
 
 Result<std::string> Resharder::serve_room(std::string_view body) {

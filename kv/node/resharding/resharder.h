@@ -39,7 +39,7 @@ class Resharder {
   /// Proposes a successor of this node's record. It has no effect if another one comes first.
   void propose(const ClusterRecord& next);
   void clean_up(raft::GroupId group);
-  [[nodiscard]] bool is_last_partition_unused() const;
+  [[nodiscard]] bool is_last_partition_unused();
 
   const Handover::Needs needs_;
   const NodeRuntime& runtime_;
@@ -49,6 +49,8 @@ class Resharder {
   std::shared_ptr<Handover> handover_;
   /// The epoch of the handover that has ended last, and when it was accepted.
   std::pair<std::uint32_t, Revision> ended_{};
+  /// When the last partition's keys changed, and when this node heard of that.
+  std::pair<Revision, Micros> last_changed_{};
   std::string failure_;           // of the last attempt
   std::uint32_t seen_epoch_ = 0;  // of the last handover that this node was to make
   Micros next_attempt_{0}, next_report_{0}, next_proposal_{0};

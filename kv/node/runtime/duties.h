@@ -25,6 +25,7 @@ enum class TickPhase {
   kLeases,
   kDiskSpace,
   kDirectory,
+  kDate,
   kHealth,
   kUpkeep,       // needs no working disk, unlike the next three
   kLogs,         // trims the logs, and begins the metadata group's

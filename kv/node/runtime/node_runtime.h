@@ -10,6 +10,7 @@
 
 #include "cairn/kv/options.h"
 #include "kv/node/runtime/node_log.h"
+#include "kv/replica/cluster_clock.h"
 #include "kv/replica/lifecycle.h"
 #include "kv/replica/roles.h"
 #include "kv/replica/seams.h"
@@ -29,12 +30,16 @@ class NodeRuntime final : public Runtime {
   /// `edit` changes only fields that no other thread reads.
   void edit_options(const std::function<void(Options&)>& edit) { edit(options_); }
   [[nodiscard]] NodeNumber self() const { return options_.node_id == 0 ? 1 : options_.node_id; }
-  [[nodiscard]] std::uint64_t wall_ms() const { return seams_.clock->wall_ms(); }
+  /// It is the cluster's date. Ages and timeouts go by now().
+  [[nodiscard]] std::uint64_t date_ms() const { return cluster_clock_.date_ms(); }
+  [[nodiscard]] ClusterClock& cluster_clock() { return cluster_clock_; }
+  [[nodiscard]] const ClusterClock& cluster_clock() const { return cluster_clock_; }
   [[nodiscard]] wal::Executor& executor(Worker worker) const;
   [[nodiscard]] NodeLog& lines() { return log_; }
   void write(LogLine line) { log_.write(std::move(line)); }
 
   Micros now() const override { return seams_.clock->monotonic(); }
+  std::uint64_t earliest_date_ms() const override { return cluster_clock_.earliest_date_ms(); }
   std::uint64_t random() override { return seams_.random(); }
   void log(LogLine::Level level, std::string text) override { write({level, std::move(text)}); }
   void after(Micros delay, std::function<void()> done) override;
@@ -66,6 +71,7 @@ class NodeRuntime final : public Runtime {
   Options options_;
   const Lifecycle& life_;
   NodeLog log_;
+  ClusterClock cluster_clock_{*seams_.clock};
   std::weak_ptr<const void> owner_;
   Micros started_at_{0};
 };

@@ -75,7 +75,7 @@ TimingPtr Timings::conclude(const Timed& what, Micros begun, Micros took,
                             std::optional<Errc> failure) {
   const PhaseSpans spans = runtime_.trace().since(begun);
   if (slow_after_.count() > 0 && (what.waits ? working_time(spans) : took) > slow_after_)
-    keep({what, runtime_.wall_ms(), failure, spans, took});
+    keep({what, runtime_.date_ms(), failure, spans, took});
   if (!what.explain) return nullptr;
   return std::make_shared<const Timing>(timing_of(spans, took, what.waits));
 }
@@ -83,7 +83,7 @@ TimingPtr Timings::conclude(const Timed& what, Micros begun, Micros took,
 void Timings::note_slow_read(const Timed& what, ReadPath path, Micros took) {
   PhaseSpans spans;
   spans.add({.kind = PhaseSpan::Kind::kRead, .path = path, .took = took});
-  keep({what, runtime_.wall_ms(), std::nullopt, spans, took});
+  keep({what, runtime_.date_ms(), std::nullopt, spans, took});
 }
 
 void Timings::keep(const Slow& request) {

@@ -16,7 +16,7 @@ namespace cairn::kv {
 AccessControl::AccessControl(NodeRuntime& runtime, const PolicyCopy::Needs& needs, Submit submit)
     : copy(needs),
       stand_in(runtime, needs),
-      rights(copy, std::bind_front(&NodeRuntime::wall_ms, &runtime)),
+      rights(copy, std::bind_front(&NodeRuntime::date_ms, &runtime)),
       service({runtime, needs.routes, needs.replicas, needs.data, rights, std::move(submit)}),
       runtime_(runtime),
       life_(needs.life) {
@@ -29,7 +29,7 @@ AccessControl::AccessControl(NodeRuntime& runtime, const PolicyCopy::Needs& need
 }
 
 void AccessControl::publish() {
-  published->publish({copy.shared(), runtime_.wall_ms()});
+  published->publish({copy.shared(), runtime_.date_ms()});
 }
 
 void AccessControl::tick() {
@@ -47,7 +47,7 @@ std::optional<std::chrono::milliseconds> AccessControl::admin_token_left() const
   const Policy& policy = *copy.shared();
   const std::uint64_t end_ms = policy.enabled ? administrators_end_ms(policy, 0) : 0;
   if (end_ms == 0) return std::nullopt;
-  return std::chrono::milliseconds(end_ms) - std::chrono::milliseconds(runtime_.wall_ms());
+  return std::chrono::milliseconds(end_ms) - std::chrono::milliseconds(runtime_.date_ms());
 }
 
 void AccessControl::add_warnings(std::vector<NodeWarning>& out) const {
@@ -60,7 +60,7 @@ void AccessControl::add_warnings(std::vector<NodeWarning>& out) const {
 
 void AccessControl::add_metrics(Samples& out) const {
   const Policy& policy = *copy.shared();
-  const std::uint64_t now_ms = runtime_.wall_ms();
+  const std::uint64_t now_ms = runtime_.date_ms();
   out.gauge("cairn_access_enabled", "1 while access control is on", policy.enabled ? 1 : 0);
   out.gauge("cairn_auth_revision", "the revision of this node's copy of users, roles and tokens",
             static_cast<double>(policy.revision));

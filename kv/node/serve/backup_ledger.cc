@@ -8,12 +8,14 @@ namespace {
 
 /// A backup is overdue after two intervals and this time, which covers a failover of its writer.
 constexpr std::chrono::minutes kBackupOverdueGrace{1};
+/// A backup from further in the future was dated by a wrong clock, and must not delay the next.
+constexpr std::chrono::minutes kBackupDateSlack{1};
 
 }  // namespace
 
 void BackupLedger::set_schedule(std::chrono::milliseconds every, std::uint64_t failures,
                                 std::string failure) {
-  if (std::exchange(every_, every).count() == 0) scheduled_ms_ = runtime_.wall_ms();
+  if (std::exchange(every_, every).count() == 0) scheduled_at_ = runtime_.now();
   failures_ = failures;
   failure_ = std::move(failure);
 }
@@ -45,13 +47,33 @@ bool BackupLedger::is_informed() const {
 
 std::uint64_t BackupLedger::first_due_ms() const {
   const std::uint64_t recorded = config_.backup_status().first_due_ms;
-  return recorded != 0 ? recorded : scheduled_ms_;
+  const auto waited_ms =
+      static_cast<std::uint64_t>((runtime_.now() - scheduled_at_).count() / 1000);
+  return recorded != 0 ? recorded : runtime_.date_ms() - waited_ms;
+}
+
+std::chrono::milliseconds BackupLedger::time_since(std::uint64_t date_ms) const {
+  using std::chrono::milliseconds;
+  if (dated_ && dated_->first == date_ms)
+    return std::chrono::floor<milliseconds>(runtime_.now() - dated_->second);
+  constexpr milliseconds kCentury = std::chrono::years{100};
+  const milliseconds since =
+      std::clamp(milliseconds(runtime_.date_ms() - date_ms), -kCentury, kCentury);
+  if (runtime_.cluster_clock().is_settled()) dated_ = {date_ms, runtime_.now() - since};
+  return since;
 }
 
 std::chrono::milliseconds BackupLedger::age() const {
-  const std::uint64_t taken_ms = status().taken_ms, now_ms = runtime_.wall_ms();
-  const std::uint64_t since_ms = std::min(taken_ms != 0 ? taken_ms : first_due_ms(), now_ms);
-  return std::chrono::milliseconds(now_ms - since_ms);
+  const std::uint64_t taken_ms = status().taken_ms;
+  return std::max(time_since(taken_ms != 0 ? taken_ms : first_due_ms()), {});
+}
+
+bool BackupLedger::is_older_than(std::chrono::milliseconds time) const {
+  if (!runtime_.cluster_clock().is_settled()) return false;
+  const std::uint64_t taken_ms = status().taken_ms;
+  if (taken_ms == 0) return true;
+  const std::chrono::milliseconds since = time_since(taken_ms);
+  return since >= time || since < -kBackupDateSlack;
 }
 
 void BackupLedger::add_status(NodeStatus& out) const {

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "cairn/kv/status.h"
 #include "kv/node/runtime/samples.h"
@@ -25,6 +26,9 @@ class BackupLedger {
   /// `every` is 0 without a schedule. `failure` is empty unless this node's last attempt failed.
   void set_schedule(std::chrono::milliseconds every, std::uint64_t failures, std::string failure);
   [[nodiscard]] BackupStatus status() const;
+  /// Says whether the last backup is at least so old, or there is none. While the date is in doubt
+  /// the answer is no.
+  [[nodiscard]] bool is_older_than(std::chrono::milliseconds time) const;
   /// `next.version` is that of the status which it replaces. Fails with kRevisionMismatch if
   /// another node came first.
   void replace(const BackupStatus& next, Callback<void> done);
@@ -40,13 +44,17 @@ class BackupLedger {
   [[nodiscard]] std::uint64_t first_due_ms() const;
   /// Before the first backup it counts from first_due_ms().
   [[nodiscard]] std::chrono::milliseconds age() const;
+  /// It is negative for a date of the future.
+  [[nodiscard]] std::chrono::milliseconds time_since(std::uint64_t date_ms) const;
 
   const Lifecycle& life_;
   const NodeRuntime& runtime_;
   ConfigService& config_;
   std::optional<BackupStatus> unshared_;
   std::chrono::milliseconds every_{0};
-  std::uint64_t scheduled_ms_ = 0;
+  Micros scheduled_at_{0};
+  /// A date is compared with the cluster's only once. From then on the monotonic clock counts.
+  mutable std::optional<std::pair<std::uint64_t, Micros>> dated_;
   std::uint64_t failures_ = 0;
   std::string failure_;
 };

@@ -195,7 +195,7 @@ void ConfigService::propose(const ChangePtr& change, const ConfigState& state) {
   if (!history) return change->done(history.error());
   const ConfigVersion before = state.versions.front();
   if (*values == before.values) return conclude(change, before, before, *history);
-  const ConfigVersion after{before.version + 1, needs_.runtime.wall_ms(), change->author, *values};
+  const ConfigVersion after{before.version + 1, needs_.runtime.date_ms(), change->author, *values};
   const auto store = [=, this] {
     submit(config_command(after), change->deadline, [=, this](const Result<void>& stored) {
       if (stored) return conclude(change, before, after, *history);

@@ -155,7 +155,7 @@ class DirectReads::Reader {
     guest_ = slot_->principal.get();
     // A token while access control is off may mean that this node has yet to hear of it.
     if (guest_->unrestricted()) return who.login->credentials.token.empty();
-    return guest_->standing_at(source.clock->wall_ms()) == Standing::kUser;
+    return guest_->standing_at(source.cluster_clock->date_ms()) == Standing::kUser;
   }
 
   [[nodiscard]] bool is_restricted() const { return guest_ != nullptr && !guest_->unrestricted(); }
@@ -215,6 +215,8 @@ std::optional<ReadResult> DirectReads::get(std::string_view key, const ReadOptio
   if (source->engine->undecided(group).writer_of(key, revision)) return std::nullopt;
   auto item = source->engine->get(group, key, handover.epoch);
   if (!item || !permit->holds(*grant) || !reader.rights_hold(group)) return std::nullopt;
+  // The key may have been removed after `revision`, which the loop finds out.
+  if (!*item && source->engine->undecided(group).known_upto() != revision) return std::nullopt;
   // The engine publishes its revision after the write that carries it, so the item may be newer.
   if (*item) revision = std::max(revision, (*item)->mod_revision);
   reader.count("get", group, grant->served.path);

@@ -29,6 +29,7 @@
 #include "kv/cluster/placement/partition_map.h"
 #include "kv/command/range.h"
 #include "kv/engine/engine.h"
+#include "kv/replica/cluster_clock.h"
 #include "kv/replica/read_permit.h"
 #include "net/clock.h"
 #include "wal/process.h"
@@ -64,6 +65,7 @@ struct ReadSource {
   std::vector<std::shared_ptr<const ReadPermit>> permits;  // by group; null without a replica
   std::shared_ptr<const Policy> policy;
   const net::Clock* clock = nullptr;
+  const ClusterClock* cluster_clock = nullptr;
   NodeNumber self = 0;
   std::size_t key_bytes_max = 0;
   std::chrono::microseconds slow_after{0};

@@ -19,7 +19,6 @@
 #include "kv/node/serve/lease_checks.h"
 #include "kv/node/serve/txn_checks.h"
 #include "kv/replica/errors.h"
-#include "kv/replica/revision_clock.h"
 
 namespace cairn::kv {
 namespace {
@@ -252,18 +251,8 @@ std::optional<Error> Gate::check_read(const Intent& what) const {
   if (what.kind == Intent::Kind::kGet)
     if (auto bad = check_key(what.key)) return bad;
   if (what.timeout.over()) return no_time_left();
-  if (what.min_revision != 0 && is_far_ahead(what.min_revision))
-    return Error(Errc::kBadRequest, "min_revision is further ahead than any clock here");
   if (!life_.serves_reads()) return refuse_changes(life_, membership_);
   return std::nullopt;
-}
-
-bool Gate::is_far_ahead(Revision revision) const {
-  if (revision <= revision_at(runtime_.wall_ms() + kMinRevisionLeadMs)) return false;
-  Revision newest = 0;
-  for (const auto& [group, replica] : replicas_)
-    newest = std::max(newest, storage_.engine().revision(group));
-  return revision > newest + (kMinRevisionLeadMs << kRevisionCounterBits);
 }
 
 std::optional<Error> Gate::check_admin(const Intent& what) const {

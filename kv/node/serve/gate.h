@@ -16,8 +16,6 @@
 #include "kv/cluster/membership.h"
 #include "kv/command/command.h"
 #include "kv/node/disk/disk_guard.h"
-#include "kv/node/disk/node_storage.h"
-#include "kv/node/peers/replica_set.h"
 #include "kv/node/runtime/node_runtime.h"
 #include "kv/replica/lifecycle.h"
 #include "kv/replica/routes.h"
@@ -27,15 +25,12 @@ namespace cairn::kv {
 class Gate {
  public:
   Gate(const Lifecycle& life, NodeRuntime& runtime, const Membership& membership,
-       const Routes& routes, DiskGuard& disk, NodeStorage& storage, const ReplicaSet& replicas,
-       Rights& rights)
+       const Routes& routes, DiskGuard& disk, Rights& rights)
       : life_(life),
         runtime_(runtime),
         membership_(membership),
         routes_(routes),
         disk_(disk),
-        storage_(storage),
-        replicas_(replicas),
         rights_(rights) {}
 
   /// Returns the refusal, or nullopt if the request may go on.
@@ -79,7 +74,6 @@ class Gate {
                                                   std::uint32_t partition) const;
   [[nodiscard]] std::optional<Error> check_key(std::string_view key) const;
   [[nodiscard]] std::optional<Error> check_read(const Intent& what) const;
-  [[nodiscard]] bool is_far_ahead(Revision revision) const;
   [[nodiscard]] std::optional<Error> check_admin(const Intent& what) const;
 
   const Lifecycle& life_;
@@ -87,8 +81,6 @@ class Gate {
   const Membership& membership_;
   const Routes& routes_;
   DiskGuard& disk_;
-  NodeStorage& storage_;
-  const ReplicaSet& replicas_;
   Rights& rights_;
 
   GateRule rule_;

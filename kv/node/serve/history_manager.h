@@ -4,13 +4,17 @@
 // that are to be closed. It tends the table of holdings likewise.
 #pragma once
 
+#include <chrono>
 #include <map>
+#include <optional>
 
+#include "cairn/kv/status.h"
 #include "kv/command/command.h"
 #include "kv/node/disk/node_storage.h"
 #include "kv/node/peers/feature_levels.h"
 #include "kv/node/peers/replica_set.h"
 #include "kv/node/runtime/node_runtime.h"
+#include "kv/node/runtime/samples.h"
 #include "kv/replica/lifecycle.h"
 #include "kv/replica/replica.h"
 #include "kv/replica/routes.h"
@@ -21,7 +25,8 @@ namespace cairn::kv {
 class HistoryManager {
  public:
   HistoryManager(const Lifecycle& life, NodeRuntime& runtime, const Routes& routes,
-                 NodeStorage& storage, const ReplicaSet& replicas, FeatureLevels& levels);
+                 NodeStorage& storage, const ReplicaSet& replicas, FeatureLevels& levels,
+                 ReplicaHost& driver);
 
   /// Runs a few times a second.
   void tick();
@@ -29,8 +34,10 @@ class HistoryManager {
     for (auto& [group, duty] : duties_) duty.suggested_in = duty.limits_in = 0;
   }
   /// Returns the highest revision that this node knows not to be of the future: the end of the
-  /// present millisecond, or the newest that any group has applied here.
+  /// present millisecond, or the newest that it has heard of.
   [[nodiscard]] Revision present() const;
+  void add_status(NodeStatus& out) const;
+  void add_metrics(Samples& out) const;
 
  private:
   struct Duty {
@@ -40,11 +47,13 @@ class HistoryManager {
     Micros rests_until{0};
   };
 
+  [[nodiscard]] std::chrono::milliseconds revisions_ahead() const;
   void before_proposal(Replica& leader, const Command& command);
   void suggest_settings(Replica& leader);
   void propose_limits(Replica& leader);
   /// Proposes the command, and sets `done_in` back to 0 if it does not take effect.
   void propose_ahead(Replica& leader, Command command, raft::Term& done_in);
+  [[nodiscard]] std::optional<Command> next_chore(const Replica& leader);
   void propose_chore(raft::GroupId group, Command command);
 
   const Lifecycle& life_;
@@ -53,6 +62,7 @@ class HistoryManager {
   NodeStorage& storage_;
   const ReplicaSet& replicas_;
   FeatureLevels& levels_;
+  ReplicaHost& driver_;
   std::map<raft::GroupId, Duty> duties_;
 };
 

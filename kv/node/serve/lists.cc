@@ -27,6 +27,27 @@ struct Lists::Job {
   bool met_transactions = false;  // A partition has shown that the cluster is at feature level 5.
 };
 
+namespace {
+
+/// Such a list is of one revision: it has every change up to that, and no later one.
+bool is_cut(const ReadOptions& read, std::size_t groups) {
+  if (freshness_of(read).is_linearizable()) return true;
+  return groups == 1 && read.revision == 0 && read.consistency != Consistency::kEventual;
+}
+
+/// A page names the revision before an undecided transaction, though it may show later changes.
+/// Whoever asks for at least the list's revision must see those again.
+void name_newest_change(ListMoment& moment, const std::vector<PageReply>& pages) {
+  const auto shows_more = [](const PageReply& page) { return page.last_change > page.revision; };
+  if (std::ranges::none_of(pages, shows_more)) return;
+  moment.cut = true;
+  moment.revision = 0;
+  for (const PageReply& page : pages)
+    moment.revision = std::max({moment.revision, page.revision, page.last_change.value_or(0)});
+}
+
+}  // namespace
+
 bool Lists::pins_parts(const ScanOptions& options, const KeySet& readable) const {
   return (options.read.fence || freshness_of(options.read).is_linearizable()) &&
          options.read.revision == 0 && levels_.agreed() >= kCoordinationLevel &&
@@ -90,7 +111,7 @@ void Lists::begin_moment(const JobPtr& job) {
     job->groups = groups_of_scan(job->options, map);
     // A member of an earlier release neither pins nor knows the cursor.
     const Freshness fresh = freshness_of(job->options.read);
-    const bool cuts = fresh.is_linearizable() && map.size() > 1 &&
+    const bool cuts = is_cut(job->options.read, job->groups.size()) && map.size() > 1 &&
                       (job->met_transactions || levels_.allows_spanning());
     const bool pins = cuts || job->readable ||
                       (!job->options.count_only && levels_.agreed() >= kCoordinationLevel);
@@ -163,9 +184,12 @@ void Lists::cut_at_one_revision(const JobPtr& job, const EngineView::Range& rang
   const auto knows_transactions = [](const PageReply& page) {
     return page.last_change.has_value();
   };
-  if (routes_.partitions() == 1 || !freshness_of(job->options.read).is_linearizable() ||
-      std::ranges::none_of(pages, knows_transactions))
+  if (routes_.partitions() == 1 || std::ranges::none_of(pages, knows_transactions))
     return done(std::move(pages));
+  if (!is_cut(job->options.read, pages.size())) {
+    if (pages.size() > 1 && !job->moment.past) name_newest_change(job->moment, pages);
+    return done(std::move(pages));
+  }
   job->met_transactions = true;
   // This node had not heard of the new level, so it has pinned nothing and must begin again.
   if (job->moment.list == 0) return done(pin_is_gone());

@@ -78,6 +78,7 @@ std::shared_ptr<const ReadSource> ReadPublisher::make_source() {
   }
   source->policy = needs_.policy.shared();
   source->clock = runtime.seams().clock;
+  source->cluster_clock = &runtime.cluster_clock();
   source->self = runtime.self();
   source->key_bytes_max = runtime.options().key_bytes_max;
   source->slow_after = runtime.options().slow_request;

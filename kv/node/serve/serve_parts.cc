@@ -6,6 +6,8 @@
 #include <string>
 #include <utility>
 #include "kv/command/moved.h"
+#include "kv/replica/errors.h"
+#include "kv/replica/fan_out.h"
 
 namespace cairn::kv {
 namespace {
@@ -68,7 +70,7 @@ ServeParts::ServeParts(const NodeSeams& seams, Options options)
       .add<TickPhase::kAccess, StopPhase::kPeerRequests>(access)
       .add<TickPhase::kUpkeep, StopPhase::kReads>(watches)
       .on(TickPhase::kUpkeep, [this] { storage.tend_events(); })
-      .add<TickPhase::kDeadlines, StopPhase::kReads>(all_partition_reads, moments)
+      .add<TickPhase::kDeadlines, StopPhase::kReads>(all_partition_reads, moments, named_revisions)
       .add<TickPhase::kDeadlines, StopPhase::kProposals>(conflicts)
       .add<TickPhase::kProposals>(history)
       .add<TickPhase::kProposals, StopPhase::kProposals>(quota_blocked_writes, quota_manager)
@@ -133,6 +135,27 @@ void ServeParts::find_newest_revision(Micros deadline, Callback<Revision> done) 
           return done(Error(Errc::kUpgradePending));
         done(std::ranges::max(*all, {}, &PartitionProgress::revision).revision);
       });
+}
+
+void ServeParts::find_newest_given(Micros deadline, Callback<Revision> done) {
+  ticker.wake_after(1);
+  if (auto refused = refuse_changes(life, membership)) return done(std::move(*refused));
+  // The nodes of older releases know no survey, but any read tells a partition's revision.
+  const auto read_each = [this, deadline, done] {
+    const auto read = [this, deadline](std::size_t, raft::GroupId group, Callback<ReadResult> one) {
+      reads.get(group, std::string(1, '\0'), {}, deadline, std::move(one));
+    };
+    gather_partitions<ReadResult>(
+        routes.map(), &PartitionMap::groups, read,
+        [done](const Result<std::vector<ReadResult>>& all) {
+          if (!all) return done(all.error());
+          done(std::ranges::max(*all, {}, &ReadResult::revision).revision);
+        });
+  };
+  if (!levels.others_may_span()) return read_each();
+  find_newest_revision(deadline, [read_each, done](const Result<Revision>& newest) {
+    !newest&& newest.error().code == Errc::kUpgradePending ? read_each() : done(newest);
+  });
 }
 
 BackupCuts::Cluster ServeParts::cluster_for_backups() {

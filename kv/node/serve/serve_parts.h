@@ -13,6 +13,7 @@
 #include "kv/node/serve/closed_revisions.h"
 #include "kv/node/serve/gate.h"
 #include "kv/node/serve/history_manager.h"
+#include "kv/node/serve/named_revisions.h"
 #include "kv/node/serve/queries.h"
 #include "kv/node/serve/read_publisher.h"
 #include "kv/node/serve/writes.h"
@@ -26,16 +27,18 @@ struct ServeParts : ReplicationParts {
   void options_changed();
 
   AccessControl access{runtime, policy_needs(), policy_submit()};
-  Gate gate{life, runtime, membership, routes, disk, storage, replicas, access.rights};
+  Gate gate{life, runtime, membership, routes, disk, access.rights};
   ConflictQueue conflicts{runtime, replicas, storage};
   Writes writes{life,  runtime, membership, routes,    storage,   replicas,
                 links, levels,  router,     forwarder, conflicts, map_waits};
   Moments moments{{life, runtime, routes, replicas, storage, router, reads, writes}};
   ListCuts list_cuts{storage, storage.event_log(), reads, moments};
-  HistoryManager history{life, runtime, routes, storage, replicas, levels};
+  HistoryManager history{life, runtime, routes, storage, replicas, levels, driver};
   AllPartitionReads all_partition_reads{runtime,  ticker, routes, storage,
                                         replicas, reads,  gate,   writes};
   ClosedRevisions closed_revisions{storage, history, all_partition_reads, levels, moments};
+  NamedRevisions named_revisions{runtime, directory, levels,
+                                 std::bind_front(&ServeParts::find_newest_given, this)};
   Queries queries{runtime, ticker, routes,           storage,  replicas,
                   levels,  reads,  closed_revisions, list_cuts};
   Watches watches{watches_needs()};
@@ -55,6 +58,7 @@ struct ServeParts : ReplicationParts {
   QuotaPartitions::Needs quota_needs();
   Watches::Needs watches_needs();
   void find_newest_revision(Micros deadline, Callback<Revision> done);
+  void find_newest_given(Micros deadline, Callback<Revision> done);
   BackupCuts::Cluster cluster_for_backups();
   PolicyCopy::Needs policy_needs();
   AccessControl::Submit policy_submit();

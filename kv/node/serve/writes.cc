@@ -77,6 +77,7 @@ void Writes::repeat_if_moved(raft::GroupId group, const Command& command, Micros
 
 void Writes::serve_peer(NodeNumber from, std::uint64_t id, const WriteRequest& write,
                         const Command& command, Micros deadline) {
+  runtime_.cluster_clock().saw(write.after);
   Replica* r = replicas_.find(write.group);
   if (r == nullptr || !r->leads())
     return reply(
@@ -182,8 +183,8 @@ void Writes::relay(raft::GroupId group, const Command& command, Micros deadline,
 
 void Writes::reply(NodeNumber to, std::uint64_t id, const RpcReply& answer,
                    const PhaseSpans* spans) {
-  links_.send(to, net::Channel::kControl,
-              net::PeerMessage(net::Reply{id, encode_reply(answer, spans)}));
+  std::string body = encode_reply(answer, spans, 0, runtime_.cluster_clock().newest_revision());
+  links_.send(to, net::Channel::kControl, net::PeerMessage(net::Reply{id, std::move(body)}));
 }
 
 }  // namespace cairn::kv

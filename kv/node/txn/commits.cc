@@ -2,11 +2,15 @@
 
 #include <chrono>
 #include <optional>
+#include <set>
 #include <utility>
 #include <variant>
 
+#include "kv/cluster/placement/hash.h"
+#include "kv/command/footprint.h"
 #include "kv/command/moved.h"
 #include "kv/replica/errors.h"
+#include "kv/replica/fan_out.h"
 
 namespace cairn::kv {
 namespace {
@@ -19,6 +23,15 @@ std::size_t coordinated_bytes(const Command& command) {
   std::size_t bytes = command.txn.bytes();
   for (const Operation& op : command.operations) bytes += op.key.size() + op.value.size();
   return bytes;
+}
+
+std::set<raft::GroupId> groups_of_tags(const Command& command, const PartitionMap& map) {
+  std::set<raft::GroupId> groups;
+  for_each_key_use(command, [&](const KeyUse& use) {
+    const std::string_view key = use.range != nullptr ? use.range->start : use.key;
+    if (hashed_part(key).size() != key.size()) groups.insert(map.group_of(key));
+  });
+  return groups;
 }
 
 /// A transaction whose pages have used up its time looks as if a leader had not answered.
@@ -34,6 +47,7 @@ Error with_hint_at_size(Error error) {
 struct Commits::Run {
   std::uint64_t id = 0;
   std::size_t bytes = 0;
+  std::set<raft::GroupId> tagged;
   Coordinator coordinator;
   Micros deadline{0};
   Callback<Answer> done;
@@ -53,6 +67,7 @@ void Commits::submit(Command&& command, Micros deadline, Callback<Answer> done) 
   begin_attempt(std::make_shared<Run>(
       Run{++last_run_,
           bytes,
+          groups_of_tags(command, routes_.map()),
           {std::move(command), routes_.map(), deadline, runtime_.random(), page_bytes_},
           deadline,
           std::move(done)}));
@@ -131,7 +146,31 @@ void Commits::take(const RunPtr& run, Coordinator::End&& ended) {
     for (const PhaseSpan& span : deciding.all()) spans.add(span);
   }
   const TraceContext::Scope shown(&runtime_.trace(), &spans);
-  end(run, std::move(ended.answer));
+  run->tagged.erase(run->coordinator.decider());
+  if (run->tagged.empty() || !ended.answer || ended.answer->error)
+    return end(run, std::move(ended.answer));
+  close_tags(run, std::move(*ended.answer));
+}
+
+/// Whatever is written under one of the tags after the answer must get a higher revision. The locks
+/// see to that only for the transaction's own keys.
+void Commits::close_tags(const RunPtr& run, Answer answer) {
+  const auto close = [this, run, revision = answer.revision](std::size_t, raft::GroupId group,
+                                                             Callback<void> closed) {
+    moments_.close_or_promise(group, revision, run->deadline, std::move(closed));
+  };
+  const auto tagged = [run](const PartitionMap&) {
+    return std::vector(run->tagged.begin(), run->tagged.end());
+  };
+  visit_partitions(
+      routes_.map(), tagged, close,
+      [this, run, answer = std::move(answer)](const Result<void>& closed) {
+        if (closed) return end(run, answer);
+        end(run, Error(Errc::kOutcomeUnknown,
+                       "a partition has not confirmed the transaction: " + closed.error().detail,
+                       Committed::kUnknown));
+      },
+      {.attempts_max = 1});
 }
 
 void Commits::take(const RunPtr& run, Coordinator::GiveUp&& give_up) {

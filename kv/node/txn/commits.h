@@ -13,6 +13,7 @@
 #include "kv/node/runtime/node_runtime.h"
 #include "kv/node/runtime/samples.h"
 #include "kv/node/serve/history_manager.h"
+#include "kv/node/serve/moments.h"
 #include "kv/node/serve/writes.h"
 #include "kv/replica/lifecycle.h"
 #include "kv/replica/roles.h"
@@ -24,7 +25,7 @@ class Commits {
  public:
   Commits(const Lifecycle& life, NodeRuntime& runtime, const Routes& routes, const Leaders& leaders,
           const HistoryManager& history, Writes& writes, Prerequisites& prerequisites,
-          std::size_t page_bytes)
+          Moments& moments, std::size_t page_bytes)
       : life_(life),
         runtime_(runtime),
         routes_(routes),
@@ -32,6 +33,7 @@ class Commits {
         history_(history),
         writes_(writes),
         prerequisites_(prerequisites),
+        moments_(moments),
         page_bytes_(page_bytes) {}
 
   /// Takes a write or a transaction that spans partitions. The answer is as if one had it all.
@@ -52,6 +54,7 @@ class Commits {
   void take(const RunPtr& run, Coordinator::Pause&& pause);
   void take(const RunPtr& run, Coordinator::End&& end);
   void take(const RunPtr& run, Coordinator::GiveUp&& give_up);
+  void close_tags(const RunPtr& run, Answer answer);
   void end(const RunPtr& run, Result<Answer> answer);
 
   const Lifecycle& life_;
@@ -61,6 +64,7 @@ class Commits {
   const HistoryManager& history_;
   Writes& writes_;
   Prerequisites& prerequisites_;
+  Moments& moments_;
   const std::size_t page_bytes_;
 
   std::map<std::uint64_t, RunPtr> pausing_;

@@ -12,8 +12,9 @@ namespace cairn::kv {
 struct TxnParts : LeaseParts {
   TxnParts(const NodeSeams& seams, Options options);
 
-  Commits commits{life,    runtime, routes,        router,
-                  history, writes,  prerequisites, runtime.seams().commit_page_bytes};
+  Commits commits{life,          runtime, routes,
+                  router,        history, writes,
+                  prerequisites, moments, runtime.seams().commit_page_bytes};
   Resolver resolver{life, runtime, routes, replicas, storage, writes};
   Transactions transactions{routes, levels, reads, moments, prerequisites, commits};
   RangeService ranges{routes, levels, reads, writes};

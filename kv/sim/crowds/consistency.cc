@@ -28,7 +28,7 @@ class ConsistencyCrowd final : public Crowd {
         return check_item(seen.item, model.at(key, model.index_at(seen.revision)));
       });
     };
-    await(actor, "get", area, world().get(actor.at, key, options), then, refusals());
+    await(actor, "get", area, world().get(actor.at, key, options), then);
   }
 
   void list(Actor& actor, KeyArea& area, const ReadOptions& options) {
@@ -41,13 +41,7 @@ class ConsistencyCrowd final : public Crowd {
       });
     };
     await(actor, "list", area, world().scan(actor.at, {.prefix = area.prefix, .read = options}),
-          then, refusals());
-  }
-
-  /// A node whose clock and replica are both far behind takes a true revision for a mistake.
-  [[nodiscard]] std::vector<Errc> refusals() const {
-    if (clocks_may_jump()) return {Errc::kBadRequest};
-    return {};
+          then);
   }
 
   [[nodiscard]] ReadOptions any_level(Actor& actor, const KeyArea& area) const {

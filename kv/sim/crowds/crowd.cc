@@ -110,6 +110,7 @@ template <class T>
 void Crowd::await_write(Actor& actor, const char* what, KeyArea& area, const CallPtr<T>& call) {
   await(actor, what, area, call, [this, &actor, &area](const Span& span, const Result<T>& result) {
     if (result) area.answered.emplace_back(span.end, result->revision);
+    if (result) area.begun.emplace(result->revision, span.begin);
     rest(actor);
   });
 }
@@ -264,12 +265,6 @@ Time Crowd::delay_by_leaders(raft::GroupId group, Time from, Time until) const {
   return delay;
 }
 
-bool Crowd::clocks_may_jump() const {
-  const auto& faults = plan().faults;
-  return faults.contains(Fault::kWallJump) || faults.contains(Fault::kWallStrobe) ||
-         faults.contains(Fault::kClockEdge) || faults.contains(Fault::kSuspend);
-}
-
 bool Crowd::disks_may_fail() const {
   return plan().faults.lower_bound(Fault::kDiskFull) != plan().faults.upper_bound(Fault::kWiped);
 }
@@ -278,7 +273,7 @@ bool Crowd::events_may_be_gone() const {
   const Options ample;
   return plan().options.watch_bytes_max != ample.watch_bytes_max ||
          plan().options.watch_window != ample.watch_window || disks_may_fail() ||
-         clocks_may_jump() || scene_.ledger.counts().snapshots != 0;
+         scene_.ledger.counts().snapshots != 0;
 }
 
 /// A log that has met a failing disk may learn only from a read that it has a gap.

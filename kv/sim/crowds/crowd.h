@@ -40,6 +40,7 @@ struct KeyArea {
   raft::GroupId group = 0;
   /// The revision of each write that was answered, with the time of the answer.
   std::vector<std::pair<Time, Revision>> answered{};
+  std::map<Revision, Time> begun{};  // when those of scribble() were asked for
 
   /// Returns the newest revision of the writes that were answered before `time`.
   [[nodiscard]] Revision newest_before(Time time) const;
@@ -144,10 +145,9 @@ class Crowd {
   /// given the leaders that the group had until `until`.
   [[nodiscard]] Time latest_end(raft::GroupId group, Time from, Time ttl, Time until) const;
 
-  [[nodiscard]] bool clocks_may_jump() const;
   [[nodiscard]] bool disks_may_fail() const;
   /// Events may be gone only if the nodes keep few of them, if a snapshot has replaced a log, or
-  /// after trouble with a clock or a disk.
+  /// after trouble with a disk.
   [[nodiscard]] bool events_may_be_gone() const;
   /// Says whether the node is a replica that holds all of the group's events behind `position`.
   [[nodiscard]] bool holds_events(NodeId node, raft::GroupId group, Revision position);
@@ -223,5 +223,7 @@ std::unique_ptr<Crowd> make_lock_crowd(Scene& scene);
 std::unique_ptr<Crowd> make_access_crowd(Scene& scene);
 std::unique_ptr<Crowd> make_range_crowd(Scene& scene);
 std::unique_ptr<Crowd> make_quota_crowd(Scene& scene);
+std::unique_ptr<Crowd> make_clock_crowd(Scene& scene);
+std::unique_ptr<Crowd> make_order_crowd(Scene& scene);
 
 }  // namespace cairn::kv::sim

@@ -25,12 +25,23 @@ bool level_waits_for_dead_member(World& world) {
 
 Crowds::Crowds(World& world, const Plan& plan, Ledger& ledger) : scene_{world, plan, ledger} {
   // They stand in the order of CrowdKind.
-  static constexpr std::array kMakers{
-      make_transaction_crowd,   make_past_crowd,           make_list_crowd,
-      make_consistency_crowd,   make_usage_crowd,          make_watch_crowd,
-      make_lease_crowd,         make_lock_crowd,           make_access_crowd,
-      make_range_crowd,         make_quota_crowd,          make_spanning_transaction_crowd,
-      make_spanning_read_crowd, make_spanning_watch_crowd, make_spanning_lease_crowd};
+  static constexpr std::array kMakers{make_transaction_crowd,
+                                      make_past_crowd,
+                                      make_list_crowd,
+                                      make_consistency_crowd,
+                                      make_usage_crowd,
+                                      make_watch_crowd,
+                                      make_lease_crowd,
+                                      make_lock_crowd,
+                                      make_access_crowd,
+                                      make_range_crowd,
+                                      make_quota_crowd,
+                                      make_clock_crowd,
+                                      make_spanning_transaction_crowd,
+                                      make_spanning_read_crowd,
+                                      make_spanning_watch_crowd,
+                                      make_spanning_lease_crowd,
+                                      make_order_crowd};
   for (NodeId id = 1; id <= plan.nodes; ++id) scene_.nodes.push_back(id);
   for (const CrowdKind kind : plan.crowds)
     crowds_.push_back(kMakers.at(static_cast<std::size_t>(kind))(scene_));

@@ -49,7 +49,7 @@ class PastCrowd final : public Crowd {
     const std::string key = pick_key(actor, area);
     const auto then = [=, this, &actor, &area, promise = promise_](
                           const Span& span, const Result<ReadResult>& result) {
-      if (!result) return refused(actor, span, options.revision, promise, result.error());
+      if (!result) return refused(actor, area, span, options.revision, promise, result.error());
       reached("past-gets");
       worked(area);
       expect(span, [=, this, item = result->item](const Model& model) {
@@ -68,9 +68,9 @@ class PastCrowd final : public Crowd {
     scan.limit = static_cast<std::uint32_t>(actor.random.between(1, 10));
     scan.reverse = chance(actor.random, 300);
     scan.count_only = chance(actor.random, 150);
-    const auto then = [=, this, &actor, promise = promise_](const Span& span,
-                                                            const Result<ScanResult>& result) {
-      if (!result) return refused(actor, span, options.revision, promise, result.error());
+    const auto then = [=, this, &actor, &area, promise = promise_](
+                          const Span& span, const Result<ScanResult>& result) {
+      if (!result) return refused(actor, area, span, options.revision, promise, result.error());
       reached("past-lists");
       expect(span, [scan, seen = *result](const Model& model) -> std::string {
         std::vector<Item> items = model.at_prefix(scan.prefix, model.index_at(scan.read.revision));
@@ -110,7 +110,7 @@ class PastCrowd final : public Crowd {
           {Errc::kCompacted, Errc::kBadRequest});
   }
 
-  void refused(Actor& actor, const Span& span, Revision revision,
+  void refused(Actor& actor, const KeyArea& area, const Span& span, Revision revision,
                const std::optional<Promise>& promise, const Error& error) {
     rest(actor);
     if (error.code != Errc::kCompacted) return;
@@ -118,16 +118,16 @@ class PastCrowd final : public Crowd {
     if (error.revision != 0 && error.revision <= revision)
       fail(span, "is refused, though the oldest revision that it names is not newer");
     if (!promise || promise->changes != changes_ || revision < promise->oldest) return;
-    // A former owner keeps the past by its own leader's clock, which may be the fastest one.
-    if (plan().reshards()) {
-      const std::chrono::system_clock::time_point fastest(
-          std::chrono::milliseconds{SimClock::kWallStartMs} +
-          std::chrono::milliseconds{WorldOptions().wall_offset_ms_max} + span.end);
-      if (clocks_may_jump() || fastest - time_of(revision) >= promise->window) return;
-    }
+    // The revision is that of a write, or just beside it. A clock may run a little fast.
+    const Time lasted = span.end - area.begun.lower_bound(revision - 1)->second;
+    const Time left = promise->window - lasted - lasted / 1000 - std::chrono::milliseconds{2};
+    if (left <= Time(0)) return;
+    if (plan().levels == Levels::kNewest) return fail(span, "is refused within the window");
+    // Before the newest level, revisions count as time: those of a former owner too.
+    if (plan().reshards()) return;
     expect(span, [=](const Model& model) {
       const auto age = time_of(model.revision_at(span.commit_at_end)) - time_of(revision);
-      return age < promise->window ? "is refused within the window" : "";
+      return age < left ? "is refused within the window" : "";
     });
   }
 

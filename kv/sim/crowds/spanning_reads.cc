@@ -79,8 +79,8 @@ class SpanningReadCrowd final : public SpanningCrowd {
     };
     std::vector<Errc> refusals;
     if (past != 0) refusals.push_back(Errc::kCompacted);
-    // The revision may come from a leader whose clock is hours ahead, and so lie in the future.
-    if (past != 0 && (clocks_may_jump() || !has_spanned())) refusals.push_back(Errc::kBadRequest);
+    // Below feature level 5, a leader closes no revision that is far ahead of its own.
+    if (past != 0 && !has_spanned()) refusals.push_back(Errc::kBadRequest);
     await(actor, past != 0 ? "list of the past" : "list", area(),
           world().scan(actor.at, listing.options), then, refusals);
   }

@@ -196,11 +196,8 @@ class SpanningTransactionCrowd final : public SpanningCrowd {
         return wrong.empty() ? wrong : at + wrong;
       });
     };
-    std::vector<Errc> refusals;
-    if (options.min_revision != 0 && clocks_may_jump()) refusals = {Errc::kBadRequest};
     const bool weak = options.consistency != Consistency::kLinearizable;
-    await(actor, weak ? "weak get" : "get", area(), world().get(actor.at, key, options), then,
-          refusals);
+    await(actor, weak ? "weak get" : "get", area(), world().get(actor.at, key, options), then);
   }
 
   /// Reads a key at once and mostly elsewhere, while its partition may not have finished the write.

@@ -85,6 +85,20 @@ TEST(Revocation, ACutOffNode_ShowsNothingNewerThanItsRights_AndStillEndsTokens) 
   EXPECT_THAT(story.get_as(ann, 3, "k", kEventually), refused("unauthenticated", "expired"));
 }
 
+TEST(Revocation, AWrongClock_NeitherEndsATokenNorKeepsItAlive) {
+  constexpr std::int64_t kDayMs = 86'400'000;
+  GuardedStory story(1);
+  ASSERT_TRUE(story.open());
+  const Caller ann = story.add_user("ann", {on("", "r")}, seconds{40});
+  story.world.set_wall_offset(3, kDayMs);
+  story.world.run_for(seconds{20});
+  EXPECT_EQ(story.get_as(ann, 3, "k"), "-");
+  story.world.set_wall_offset(3, -kDayMs);
+  story.world.isolate(3);
+  story.world.run_for(seconds{25});
+  EXPECT_THAT(story.get_as(ann, 3, "k", kEventually), refused("unauthenticated", "expired"));
+}
+
 TEST(Revocation, ACutOffNode_DoesNotSayThatANewUserIsMissing) {
   GuardedStory story(2);
   ASSERT_TRUE(story.open());

@@ -33,6 +33,26 @@ TEST_F(ClientTest, AdminCalls_ReachTheCluster_AndTheNodeThatTheyName) {
   EXPECT_EQ(client.ask(DrainRequest{.node = 9}).error().code, Errc::kUnknownNode);
 }
 
+TEST_F(ClientTest, Writes_FollowWhatTheClientHasSeen_AndWhatTheyName) {
+  start(3, [](Options& options) { options.partitions = 6; });
+  Client client = connect();
+  Revision last = client.put("k", "v").value().revision;
+  for (int i = 0; i < 20; ++i) {
+    // Only the node that this write passes knows that its revision is ahead of the clocks.
+    const Revision ahead =
+        revision_of(std::chrono::system_clock::now() + std::chrono::milliseconds{300});
+    const auto cause = client.put("a" + std::to_string(i), "v", {.min_revision = ahead});
+    EXPECT_GT(cause.value().revision, std::max(last, ahead));
+    last = client.put("b" + std::to_string(i), "v").value().revision;
+    EXPECT_GT(last, cause->revision);
+  }
+  const Revision far = revision_of(time_of(last) + std::chrono::hours{1});
+  EXPECT_EQ(client.put("k", "w", {.min_revision = far}).error().code, Errc::kFutureRevision);
+  EXPECT_EQ(client.txn({.then = {TxnOp::put("k", "w")}, .min_revision = far}).error().code,
+            Errc::kFutureRevision);
+  EXPECT_EQ(client.get("k").value()->value, "v");
+}
+
 TEST_F(ClientTest, StatusAndLogLevel_AreThoseOfTheNamedNode) {
   start(3);
   Client client = connect();

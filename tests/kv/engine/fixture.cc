@@ -25,6 +25,7 @@ std::shared_ptr<const std::string> entry_bytes(Revision revision, const Command&
   Stamp stamp;
   stamp.revision = revision;
   stamp.ceiling = revision + (3000u << 13);
+  stamp.lease_elapsed = revision >> 13;
   return make_entry(stamp, encode_command(command));
 }
 

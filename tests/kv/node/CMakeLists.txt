@@ -12,6 +12,7 @@ cairn_test(kv_node_test
     ../replica/reads_test.cc
     ../replica/replica_test.cc
     ../replica/revision_clock_test.cc
+    ../replica/cluster_clock_test.cc
     ../replica/routes_test.cc
     ../replica/rpc_test.cc
     ../replica/scans_test.cc

@@ -86,10 +86,11 @@ TEST(HistoryStory, ReadAtARevision_IsRepeatable_WhenTheLeadersClockIsBehind) {
   PastStory story(4, 3, 1, seconds{600});
   ASSERT_TRUE(story.up() && story.at_level());
   const NodeId leader = story.leader_up(), reader = story.other_than(leader);
-  for (const NodeId id : {1, 2, 3}) story.world.set_wall_offset(id, id == reader ? 9000 : 3000);
-  story.world.run_for(seconds{5});
+  for (const NodeId id : {1, 2, 3})
+    story.world.set_wall_offset(id, id == reader ? 3200 : id == leader ? 2800 : 3000);
+  story.world.run_for(seconds{15});
   // The reader's clock has passed this revision, and the leader's has not.
-  const Revision then = story.write(leader, "k", "before") + 4 * kOneSecond;
+  const Revision then = story.write(leader, "k", "before") + kOneSecond / 3;
   EXPECT_EQ(story.get_at(reader, "k", then), "before");
   EXPECT_GT(story.write(leader, "k", "after"), then);
   story.world.crash(leader, CrashKind::kPower);

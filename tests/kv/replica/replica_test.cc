@@ -113,7 +113,7 @@ class ReplicaTest : public ::testing::Test, protected test::QuietHost {
 
   void send_raft(raft::GroupId, raft::Message message) override { sent_.push_back(message); }
   void round_took(Micros) override { ++rounds_; }
-  std::uint64_t bounded_wall_ms(const std::vector<raft::NodeId>&) const override { return wall_; }
+  std::uint64_t date_ms() const override { return wall_; }
 
   std::uint64_t wall_ = kRevisionEpochMs + 77'000'000;
   std::vector<PersistUnderWay> persists_;

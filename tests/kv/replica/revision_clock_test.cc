@@ -1,81 +1,12 @@
-// Stamps: bounded by the voters' clocks, strictly rising, whatever the clocks say.
+// Stamps: strictly rising, whatever the clocks say.
 #include "kv/replica/revision_clock.h"
 
 #include <gtest/gtest.h>
 
-#include "tests/kv/replica/manual_clock.h"
-
 namespace cairn::kv {
 namespace {
 
-using std::chrono::seconds;
-
 constexpr std::uint64_t kNow = kRevisionEpochMs + 1'000'000'000;
-
-class PeerClocksTest : public ::testing::Test {
- protected:
-  std::uint64_t of(std::vector<raft::NodeId> voters) { return clocks_.bounded_now(1, voters); }
-
-  ManualClock clock_;
-  PeerClocks clocks_{clock_};
-};
-
-TEST_F(PeerClocksTest, Bounded_NobodyHeard_IsTheOwnClock) {
-  EXPECT_EQ(of({1, 2, 3}), kNow);
-}
-
-TEST_F(PeerClocksTest, Bounded_OwnClockFarAhead_IsTenSecondsOverTheMedian) {
-  clocks_.heard(2, kNow);
-  clocks_.heard(3, kNow + 5);
-  clock_.wall = kNow + 3'600'000;
-  EXPECT_EQ(of({1, 2, 3}), kNow + 5 + kClockLeadMsMax);
-}
-
-TEST_F(PeerClocksTest, Bounded_OnePeerFarAhead_ChangesNothing) {
-  clocks_.heard(2, kNow + 3'600'000);
-  clocks_.heard(3, kNow);
-  EXPECT_EQ(of({1, 2, 3}), kNow);
-}
-
-TEST_F(PeerClocksTest, Bounded_EvenNumber_TheLowerMiddleCounts) {
-  clocks_.heard(2, kNow - 60'000);
-  EXPECT_EQ(of({1, 2}), kNow - 60'000 + kClockLeadMsMax);
-}
-
-TEST_F(PeerClocksTest, Bounded_PeerHeardAWhileAgo_ItsClockHasGoneOn) {
-  clocks_.heard(2, kNow - 60'000);
-  clock_.since += seconds(5);
-  clock_.wall += 5'000;
-  EXPECT_EQ(of({1, 2}), kNow - 60'000 + 5'000 + kClockLeadMsMax);
-}
-
-TEST_F(PeerClocksTest, Offset_IsToTheMedianOfAll) {
-  EXPECT_EQ(clocks_.offset().count(), 0) << "nobody is heard";
-  clocks_.heard(2, kNow - 5'000);
-  EXPECT_EQ(clocks_.offset().count(), 5'000) << "of two nobody can tell whose is wrong";
-  clocks_.heard(3, kNow);
-  EXPECT_EQ(clocks_.offset().count(), 0) << "node 2 is behind, not this one";
-  clock_.wall = kNow + 7'000;
-  EXPECT_EQ(clocks_.offset().count(), 7'000);
-  clock_.since += seconds(11);
-  EXPECT_EQ(clocks_.offset().count(), 0) << "heard too long ago";
-}
-
-TEST_F(PeerClocksTest, Bounded_PeerNotHeardLately_IsLeftOut) {
-  clocks_.heard(2, kNow - 60'000);
-  clock_.since += seconds(11);
-  EXPECT_EQ(of({1, 2}), kNow);
-}
-
-TEST_F(PeerClocksTest, Bounded_StrangerHeard_IsNoVoter) {
-  clocks_.heard(9, kNow - 60'000);
-  EXPECT_EQ(of({1, 2}), kNow);
-}
-
-TEST_F(PeerClocksTest, Heard_ZeroIsNoClock) {
-  clocks_.heard(2, 0);
-  EXPECT_EQ(of({1, 2}), kNow);
-}
 
 TEST(RevisionClock, Next_ClockStandsOrGoesBack_RisesByOne) {
   RevisionClock clock;

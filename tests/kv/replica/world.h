@@ -86,7 +86,7 @@ class QuietHost : public ReplicaHost {
   std::uint64_t ticks() override { return ticks_; }
   void pass_tick() { ++ticks_; }
   void round_took(Micros) override {}
-  std::uint64_t bounded_wall_ms(const std::vector<raft::NodeId>&) const override { return 0; }
+  std::uint64_t date_ms() const override { return 0; }
 
   ProposalBatcher proposal_batcher_;
   bool dirty_ = false;

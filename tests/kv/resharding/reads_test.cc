@@ -179,7 +179,7 @@ TEST(ReshardedReadsTest, CleanUp_PushesNoHistoryOut) {
   s.await_clean_up(0);
   s.world.run_for(seconds{3});
   EXPECT_EQ(s.list(2, {.read = {.revision = revision}}), then);
-  const auto expired = [&s] { return s.world.node(1).engine()->chores(1).history_due == 0; };
+  const auto expired = [&s] { return s.world.node(1).engine()->chores(1).history_due_ms == 0; };
   ASSERT_TRUE(s.world.run_until(expired, seconds{30}));
   EXPECT_EQ(s.ask(1, HistoryRequest{}).value().bytes, 0U);
   s.converge();

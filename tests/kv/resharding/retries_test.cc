@@ -126,7 +126,7 @@ TEST(ReshardedRetryTest, SessionThatExpiredOnOneSide_RunsNothingAgainAfterTheMer
   for (const std::uint64_t client : {7U, 8U}) s.open_as_founded(client);
   ASSERT_FALSE(s.numbered_put(7, 1, s.moving).error || s.numbered_put(8, 1, s.staying).error);
   for (const std::uint32_t sequence : {2U, 3U}) {
-    s.world.set_wall_offset(1, std::int64_t{400'000} * (sequence - 1));
+    s.world.run_for(seconds{400});
     ASSERT_FALSE(s.numbered_put(7, sequence, s.staying).error);
     ASSERT_FALSE(s.numbered_put(8, sequence, s.moving).error);
   }
@@ -134,6 +134,17 @@ TEST(ReshardedRetryTest, SessionThatExpiredOnOneSide_RunsNothingAgainAfterTheMer
   EXPECT_TRUE(s.numbered_put(7, 1, s.moving).session_unknown);
   EXPECT_TRUE(s.numbered_put(8, 1, s.staying).session_unknown);
   EXPECT_FALSE(s.numbered_put(7, 4, s.staying).error || s.numbered_put(8, 4, s.moving).error);
+}
+
+TEST(ReshardedRetryTest, AKeyThatMovesAfterAJumpOfTheClock_KeepsItsWindow) {
+  RetryStory s(4, 1, 1, [](Options& options) { options.idempotency_window = seconds{60}; });
+  ASSERT_TRUE(s.put_once(s.staying, "first"));
+  s.world.set_wall_offset(1, 86'400'000);
+  s.world.run_for(seconds{15});
+  ASSERT_TRUE(s.put_once(s.moving, "once") && s.reshard(2));
+  EXPECT_TRUE(s.put_once(s.moving, "once").value().replayed);
+  s.world.run_for(seconds{65});
+  EXPECT_FALSE(s.put_once(s.moving, "once").value().replayed);
 }
 
 TEST(ReshardedRetryTest, RepeatedPrefixDelete_GetsItsFirstAnswerAndSparesNewKeys) {

@@ -5,6 +5,7 @@
 #include <deque>
 #include <fstream>
 #include <mutex>
+#include <set>
 #include <thread>
 #include <vector>
 
@@ -108,6 +109,24 @@ class DirectReadsTest : public StoreFixture {
     return direct_reads(store()) > before;
   }
 };
+
+TEST_F(DirectReadsTest, AnAbsentKey_NamesARevisionAtWhichItWasAbsent) {
+  Store& one = store();
+  std::set<Revision> absent_at;
+  std::vector<std::pair<Revision, Revision>> lives;
+  {
+    const std::jthread reader = repeating([&] {
+      if (const auto read = one.read("k"); read && !read->item) absent_at.insert(read->revision);
+    });
+    for (int i = 0; i < 1000; ++i) {
+      const Revision put = one.put("k", "v").value().revision;
+      lives.emplace_back(put, one.remove("k").value().revision);
+    }
+  }
+  for (const auto& [put, removed] : lives)
+    ASSERT_EQ(absent_at.lower_bound(put), absent_at.lower_bound(removed))
+        << "it existed at " << put;
+}
 
 TEST_F(DirectReadsTest, NodeAlone_AnswersReadsWhileItsLoopIsHeld) {
   open();

@@ -209,7 +209,7 @@ TEST(Spanning, AWatchOfOneKey_CanBeginAtARevisionOfAnotherPartition) {
   EXPECT_EQ(bank.read(1, watch), Lines{bank.bob + "=2"});
 }
 
-TEST(Spanning, UnderSkewedClocks_AWatchMayReverseUnrelatedWrites_ButAListMissesNone) {
+TEST(Spanning, UnderSkewedClocks_WritesThroughOneNodeKeepTheirOrder) {
   Bank bank(1, 3, 3, 1);
   ASSERT_TRUE(bank.open());
   const WatchOptions watch = bank.begin(1, {.prefix = "bank/"});
@@ -218,7 +218,7 @@ TEST(Spanning, UnderSkewedClocks_AWatchMayReverseUnrelatedWrites_ButAListMissesN
   EXPECT_EQ(bank.accounts(2).value().items.size(), 2u);
   ASSERT_TRUE(bank.put(1, bank.bob, "after the list"));
   EXPECT_EQ(bank.read(3, watch),
-            (Lines{bank.bob + "=second", bank.alice + "=first", bank.bob + "=after the list"}));
+            (Lines{bank.alice + "=first", bank.bob + "=second", bank.bob + "=after the list"}));
 }
 
 TEST(Spanning, InAnIdleCluster_EventsDoNotWaitForHeartbeats) {
@@ -299,6 +299,7 @@ TEST(Spanning, WhenTheLogCannotGrowAtAll_ACountAndABackupNeedNoEntry) {
 Revision list_on_a_failed_disk_and_restart(Bank& bank) {
   bank.world.allow_failure(1);
   bank.world.set_wall_offset(1, 600'000);
+  bank.world.run_for(seconds{12});
   EXPECT_TRUE(bank.put(1, bank.alice, "listed"));
   bank.world.set_wall_offset(1, 0);
   bank.world.disk(1).fail_changes(1, EIO);

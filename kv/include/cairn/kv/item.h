@@ -120,6 +120,9 @@ struct ReadOptions {
   std::optional<Fence> fence{};
   /// Return with the answer where its time went.
   bool explain = false;
+  /// `revision` comes from revision_of(). The read then fails with kBadRequest if a wrong clock has
+  /// dated the revisions of that time.
+  bool by_time = false;
 };
 
 /// A set of mod revisions, in which 0 stands for a key that does not exist.
@@ -169,6 +172,10 @@ struct WriteOptions {
   std::optional<Fence> fence{};
   /// Return with the answer where its time went.
   bool explain = false;
+  /// The write gets a higher revision than this one, which comes from an earlier answer. A Store
+  /// and a Client see to that for their own answers. It needs feature level 6, and one that the
+  /// cluster has not given may fail with kFutureRevision.
+  Revision min_revision = 0;
 };
 
 struct PutResult {
@@ -273,6 +280,7 @@ struct RemovePrefixOptions {
   bool explain = false;
   /// Each step is refused if its partition has heard of a newer token.
   std::optional<Fence> fence{};
+  Revision min_revision = 0;  // as in WriteOptions
 };
 
 /// A part of a prefix delete: one atomic step in each partition that was reached.

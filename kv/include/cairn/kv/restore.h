@@ -39,6 +39,9 @@ struct RestoreOptions {
   /// The new cluster changes to this number of partitions when it starts; 0 keeps that of the
   /// backup.
   std::uint32_t partitions = 0;
+  /// `at` comes from revision_of(). It is then refused if a wrong clock has dated the revisions of
+  /// that time.
+  bool by_time = false;
 };
 
 /// What going back to RestoreOptions::at could not bring back.

@@ -162,6 +162,7 @@ struct Txn {
   /// key keeps only an answer whose conditions held, and gives it to every later attempt.
   bool attempt = false;
   bool explain = false;
+  Revision min_revision = 0;  // as in WriteOptions
 };
 
 }  // namespace cairn::kv

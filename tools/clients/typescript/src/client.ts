@@ -186,10 +186,9 @@ export class Client implements AsyncDisposable {
 
   #read(path: string, query: Query, options: ReadOptions): Request {
     const { consistency, maxAge, revision, fence, signal } = options;
-    const newest = consistency === "causal" ? this.#cluster.newestRevision : 0;
     return {
       method: "GET", path, query: { ...query, consistency, max_age: maxAge, revision }, fence,
-      signal, headers: newest ? { "Cairn-Min-Revision": String(newest) } : {},
+      signal, causal: consistency === "causal",
     };
   }
 

@@ -14,6 +14,7 @@ const TIMER_MAX_MS = 2 ** 31 - 1;
 // The store gives these refusals after it has looked up the idempotency key, so they also settle
 // what became of earlier attempts.
 const SETTLING_STATUSES = [404, 409, 412, 422];
+const REVISION_REFUSALS = ["bad_request", "future_revision", "upgrade_pending"];
 
 export type Query = Record<string, Data | number | boolean | undefined>;
 
@@ -28,6 +29,7 @@ export interface Request extends CallOptions {
   /** How long the server may hold it back. */
   waitMs?: number;
   stream?: boolean;
+  causal?: boolean;
   /** It gives something back, so it is sent even after the client has been closed. */
   cleansUp?: boolean;
   timeoutMs?: number;
@@ -54,6 +56,8 @@ interface Call {
   /** Whether any attempt may have taken effect. */
   uncertain: boolean;
   refusedTls: Set<string>;
+  /** What it names as Cairn-Min-Revision, or 0. */
+  named: number;
 }
 
 function headerValue(text: string, what: string): string {
@@ -134,6 +138,7 @@ export class Cluster {
   readonly #unfinished = new Set<Promise<unknown>>();
   #current = 0;
   #closed = false;
+  #ordersWrites = false;
 
   constructor(endpoints: string | readonly string[], options: ClientOptions) {
     const urls = typeof endpoints === "string" ? endpoints.split(",") : endpoints;
@@ -189,9 +194,10 @@ export class Cluster {
 
   async send(request: Request): Promise<Reply> {
     const timeoutMs = request.timeoutMs ?? this.timeoutMs;
+    const follows = request.idempotencyKey === undefined ? request.causal : this.#ordersWrites;
     const call: Call = {
       request, deadline: now() + timeoutMs, waitsUntil: now() + (request.waitMs ?? 0),
-      uncertain: false, refusedTls: new Set(),
+      uncertain: false, refusedTls: new Set(), named: follows ? this.newestRevision : 0,
     };
     // Waits take no slot, and renewals need none.
     if (request.waitMs || request.stream || request.timeoutMs !== undefined) {
@@ -222,6 +228,7 @@ export class Cluster {
       const began = now();
       const outcome = await this.#attempt(endpoint, call);
       if (!("error" in outcome)) return outcome;
+      if (this.#withdrawsRevision(call, outcome.error)) continue;
       if (!(outcome.error instanceof UnavailableError)) throw finalError(call, outcome.error);
       this.avoid(endpoint);
       // The time in which the server was asked to wait does not count against the timeout.
@@ -234,6 +241,17 @@ export class Cluster {
     throw finalError(call, new ClosedError("the client is closed"));
   }
 
+  /** The cluster may have been replaced, by an older release or by one from a backup. */
+  #withdrawsRevision(call: Call, { code, problem }: CairnError): boolean {
+    const detail = problem.detail ?? "";
+    if (!call.named || !REVISION_REFUSALS.includes(code) || !/min.revision/i.test(detail)) {
+      return false;
+    }
+    if (code !== "upgrade_pending" && this.newestRevision === call.named) this.newestRevision = 0;
+    call.named = 0;
+    return true;
+  }
+
   async #attempt(
     endpoint: string, call: Call,
   ): Promise<Reply | { error: CairnError; pauseMs?: number }> {
@@ -243,6 +261,7 @@ export class Cluster {
       this.attemptTimeoutMs, request.attemptTimeoutMs ?? Infinity, call.deadline - now());
     const target = targetOf(request.path, { ...request.query, wait: waitMs > 0 && `${waitMs}ms` });
     const headers = await this.#headers(request);
+    if (call.named) headers["Cairn-Min-Revision"] = String(call.named);
     if (this.#refuses(request)) return { error: new ClosedError("the client is closed") };
     let reply: Reply;
     try {
@@ -259,7 +278,9 @@ export class Cluster {
       return { error };
     }
     const { status, headers: fields } = reply.response;
-    this.newestRevision = Math.max(this.newestRevision, Number(fields.get("cairn-revision")));
+    const revision = Number(fields.get("cairn-revision"));
+    this.newestRevision = Math.max(this.newestRevision, revision);
+    if (revision) this.#ordersWrites = fields.get("cairn-ordered-writes") === "true";
     this.#leader.heard(fields.get("cairn-leader"));
     if (status === 200 || status === 304) return reply;
     const error = errorOf(endpoint, status, reply.text);

@@ -67,10 +67,7 @@ class AsyncClient:
     def _read(self, path: str, query: dict[str, Any], consistency: Consistency | None,
               max_age: Duration | None, revision: int | None, fence: Fencing | None) -> Request:
         query = {**query, "consistency": consistency, "max_age": max_age, "revision": revision}
-        request = Request("GET", path, query, fence=fence_of(fence))
-        if consistency == "causal" and self._cluster.newest_revision:
-            request.headers["Cairn-Min-Revision"] = str(self._cluster.newest_revision)
-        return request
+        return Request("GET", path, query, fence=fence_of(fence), causal=consistency == "causal")
 
     async def get(self, key: Data, *, consistency: Consistency | None = None,
                   max_age: Duration | None = None, revision: int | None = None,

@@ -28,6 +28,7 @@ _CALLS_MAX = 64
 # The store gives these refusals after it has looked up the idempotency key, so they also settle
 # what became of earlier attempts.
 _SETTLING_STATUSES = (404, 409, 412, 422)
+_REVISION_REFUSALS = ("bad_request", "future_revision", "upgrade_pending")
 
 
 @dataclass
@@ -41,6 +42,7 @@ class Request:
     idempotency_key: str | None = None  # A request is a write if it has one.
     wait: float = 0  # how long the server may hold it back
     stream: bool = False
+    causal: bool = False
     timeout: float | None = None
     attempt_timeout: float | None = None
 
@@ -128,6 +130,7 @@ class _Call:
     waits_until: float
     sent: bool = False  # by the latest attempt
     uncertain: bool = False  # whether any attempt may have taken effect
+    named: int = 0  # as Cairn-Min-Revision
 
 
 class Cluster:
@@ -155,6 +158,7 @@ class Cluster:
         self.timeout = timeout
         self.attempt_timeout = attempt_timeout
         self.newest_revision = 0
+        self._orders_writes = False
 
     @property
     def pool(self) -> _Pool:
@@ -217,6 +221,8 @@ class Cluster:
     async def send(self, request: Request) -> Response:
         timeout = self.timeout if request.timeout is None else request.timeout
         call = _Call(request, monotonic() + timeout, monotonic() + request.wait)
+        if request.causal or (request.idempotency_key is not None and self._orders_writes):
+            call.named = self.newest_revision
         if request.wait or request.stream or request.timeout is not None:
             return await self._retry(call)  # Waits take no slot, and renewals need none.
         slots = self.pool.slots
@@ -254,6 +260,8 @@ class Cluster:
                 if response.status in (200, 304):
                     return response
                 error = response.error()
+                if self._withdraws_revision(call, error):
+                    continue
                 if isinstance(error, UnavailableError) and error.status not in (408, 429):
                     call.uncertain |= error.committed != "no"
                 if error.status == 429 and response.headers.get("retry-after", "").isdecimal():
@@ -270,6 +278,16 @@ class Cluster:
                 raise self._final(call, error)
             await asyncio.sleep(pause)
         raise self._final(call, ClosedError("the client is closed"))
+
+    def _withdraws_revision(self, call: _Call, error: CairnError) -> bool:
+        """The cluster may have been replaced, by an older release or by one from a backup."""
+        detail = str(error.problem.get("detail", "")).lower().replace("-", "_")
+        if not call.named or "min_revision" not in detail or error.code not in _REVISION_REFUSALS:
+            return False
+        if error.code != "upgrade_pending" and self.newest_revision == call.named:
+            self.newest_revision = 0
+        call.named = 0
+        return True
 
     @staticmethod
     def _final(call: _Call, error: CairnError) -> CairnError:
@@ -316,6 +334,8 @@ class Cluster:
                          if value is not None and value is not False)
         target = endpoint.path + request.path + (query and "?" + query)
         headers = {"Host": endpoint.authority, **self._headers(request)}
+        if call.named:
+            headers["Cairn-Min-Revision"] = str(call.named)
         connection = await self._connect(endpoint)
         try:
             call.sent = True
@@ -334,7 +354,9 @@ class Cluster:
             pool.idle[endpoint].append(connection)
         else:
             self.discard(connection)
-        self.newest_revision = max(self.newest_revision, int(fields.get("cairn-revision", 0)))
+        if "cairn-revision" in fields:
+            self.newest_revision = max(self.newest_revision, int(fields["cairn-revision"]))
+            self._orders_writes = "cairn-ordered-writes" in fields
         response.body = b"".join(pieces)
         return response
 

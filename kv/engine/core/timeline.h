@@ -1,0 +1,86 @@
+// A group's log time, by which its windows end, and when its recent revisions were made.
+//
+// Log time is lease time (kv/node/replication/lease_time.h) plus a constant, so no wall clock moves
+// it. Revisions keep pace with it while the clocks are right. A mark notes where they did not.
+// kv/FORMAT.md has the rules; replicas must agree on them.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "cairn/kv/item.h"
+#include "kv/command/bytes.h"
+#include "kv/command/feature_level.h"
+#include "raft/types.h"
+
+namespace cairn::kv {
+
+/// Below it, a revision's date stands for log time.
+inline constexpr FeatureLevel kTimelineLevel = kSixthLevel;
+
+/// The revisions from `from` to `until` do not tell when they were made. It is empty if both are 0.
+struct Misdated {
+  Revision from = 0;
+  Revision until = 0;
+
+  [[nodiscard]] bool contains(Revision revision) const {
+    return until != 0 && from <= revision && revision <= until;
+  }
+};
+
+class Timeline {
+ public:
+  /// Where a group stands after an entry.
+  struct Position {
+    Revision revision = 0;
+    std::uint64_t lease_ms = 0;
+  };
+  struct Step {
+    Position before, after;
+    Revision date = 0;  // of the leader's clock; 0 if it has none
+    raft::Term term = 0;
+    Revision last_change = 0;
+    std::uint64_t window_ms = 0;  // of the history
+  };
+
+  [[nodiscard]] bool begun() const { return !marks_.empty(); }
+  void pass(const Step& step);
+
+  // The rest is for a timeline that has begun.
+
+  [[nodiscard]] std::uint64_t time_at(std::uint64_t lease_ms) const { return lease_ms + lead_ms_; }
+  /// Returns a revision up to which every entry was made at least `ms` before `now`.
+  [[nodiscard]] Revision revision_ago(std::uint64_t ms, const Position& now) const;
+  /// Returns a log time by which the revision had been made.
+  [[nodiscard]] std::uint64_t time_of(Revision revision, const Position& now) const;
+  [[nodiscard]] Revision date() const { return date_; }
+  [[nodiscard]] const Misdated& misdated() const { return misdated_; }
+
+  void append_to(std::string& out) const;
+  [[nodiscard]] bool read_from(ByteReader& in);
+
+ private:
+  /// Up to the next mark, revisions and log time advance alike, or log time by `slack_ms` more.
+  struct Mark {
+    Revision revision = 0;
+    std::uint64_t time_ms = 0;
+    std::uint64_t slack_ms = 0;
+    Revision before = 0;  // of the entry before it
+
+    [[nodiscard]] std::uint64_t expected_time_of(Revision later) const;
+  };
+
+  void judge_date(const Step& step);
+  [[nodiscard]] Revision first_misdated(const Step& step, std::uint64_t back_ms) const;
+  void doubt(Revision from, Revision until);
+  void merge_shortest();
+
+  std::uint64_t lead_ms_ = 0;  // over lease time, modulo 2^64
+  Revision date_ = 0;          // These two are the last entry's.
+  raft::Term term_ = 0;
+  Misdated misdated_;
+  std::vector<Mark> marks_;
+};
+
+}  // namespace cairn::kv

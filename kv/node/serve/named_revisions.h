@@ -1,0 +1,73 @@
+// Judges the revision that a request names as one that its sender has seen. A write is
+// then stamped above it, and a read waits for it.
+//
+// A revision that is far ahead of all that this node knows may be invented, or another cluster's.
+// Stamping above it would misdate every later write, so the partitions are asked first.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <vector>
+
+#include "kv/access/intent.h"
+#include "kv/node/disk/node_directory.h"
+#include "kv/node/peers/feature_levels.h"
+#include "kv/node/runtime/node_runtime.h"
+
+namespace cairn::kv {
+
+/// An older leader would ignore the revision that a forwarded write names.
+inline constexpr FeatureLevel kOrderedWritesLevel = kSixthLevel;
+
+/// Only the event loop uses it.
+class NamedRevisions {
+ public:
+  /// Finds a revision that is at least every one that was given before.
+  using FindNewest = std::function<void(Micros deadline, Callback<Revision>)>;
+
+  NamedRevisions(NodeRuntime& runtime, const NodeDirectory& directory, FeatureLevels& levels,
+                 FindNewest find_newest)
+      : runtime_(runtime),
+        directory_(directory),
+        levels_(levels),
+        find_newest_(std::move(find_newest)) {}
+
+  /// Says whether the request may go on at once.
+  [[nodiscard]] bool accepts(const Intent& what, const Caller& who) {
+    return (what.min_revision == 0 && who.terms.min_revision == 0) || take(named_by(what, who));
+  }
+  /// Ends without an error once accepts() would say yes.
+  void await(const Intent& what, const Caller& who, Micros deadline, Callback<void> done);
+  /// Says whether the cluster is known to be at kOrderedWritesLevel.
+  [[nodiscard]] bool orders_writes();
+
+  void tick();
+  void end_all(const Error& error);
+  [[nodiscard]] bool waited_for() const { return !waiting_.empty(); }
+
+ private:
+  struct Named {
+    Revision revision = 0;
+    bool by_write = false;
+  };
+  struct Waiter {
+    Named named;
+    Micros deadline{0};
+    Callback<void> done;  // null once it was called
+  };
+
+  [[nodiscard]] static Named named_by(const Intent& what, const Caller& who) {
+    return what.min_revision != 0 ? Named{what.min_revision} : Named{who.terms.min_revision, true};
+  }
+  [[nodiscard]] bool take(const Named& named);
+  void surveyed(Waiter& waiter, const Result<Revision>& newest);
+
+  NodeRuntime& runtime_;
+  const NodeDirectory& directory_;
+  FeatureLevels& levels_;
+  const FindNewest find_newest_;
+  bool orders_writes_ = false;
+  std::vector<std::shared_ptr<Waiter>> waiting_;
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,48 @@
+// Refuses a read by time where the revisions do not tell when they were made.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "cairn/kv/error.h"
+#include "kv/engine/core/timeline.h"
+#include "kv/engine/engine.h"
+#include "kv/replica/revision_clock.h"
+#include "kv/replica/roles.h"
+
+namespace cairn::kv {
+
+[[nodiscard]] inline std::optional<Error> refuse_misdated(const Engine& engine, raft::GroupId group,
+                                                          Revision revision,
+                                                          std::uint64_t date_ms) {
+  constexpr std::uint64_t kAheadMs = 2000;
+  const Revision newest = engine.revision(group);
+  const GroupTime time = engine.chores(group).time;
+  // Until an entry has told the timeline of the date, nobody knows since when revisions are ahead.
+  const bool is_unnoted =
+      newest > revision_at(date_ms + kAheadMs) &&
+      (newest > time.misdated_until || time.date > revision_at(date_ms + kAheadMs));
+  if (!is_unnoted && !Misdated{time.misdated_from, time.misdated_until}.contains(revision))
+    return std::nullopt;
+  return Error(Errc::kBadRequest,
+               "the revisions of that time do not tell when they were made, because the cluster's "
+               "clock was wrong: name a revision, or an earlier time");
+}
+
+/// Has `done` judge after the read, when the replica has come as far as the revision.
+template <class T>
+void refuse_if_misdated(const LocalData& data, const Runtime& runtime, raft::GroupId group,
+                        Revision revision, Callback<T>& done) {
+  done = [&data, &runtime, group, revision, done = std::move(done)](Result<T> result) {
+    const std::shared_ptr<Engine> engine = data.shared_engine();
+    if (!engine || (!result && result.error().code != Errc::kCompacted))
+      return done(std::move(result));
+    if (auto refused = refuse_misdated(*engine, group, revision, runtime.earliest_date_ms()))
+      return done(std::move(*refused));
+    done(std::move(result));
+  };
+}
+
+}  // namespace cairn::kv
