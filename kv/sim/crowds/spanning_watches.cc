@@ -86,6 +86,8 @@ class SpanningWatchCrowd final : public SpanningCrowd {
   void act(Actor& actor) override {
     if (actor.number >= kWatchers) return write_anywhere(actor);
     Watcher& watcher = watchers_.at(actor.number);
+    // Tiny batches could not carry a long backlog in the time that is left.
+    if (stopped()) watcher.options.bytes_max = WatchOptions().bytes_max;
     if (watcher.watching && (stopped() || !chance(actor.random, 100))) return poll(actor, watcher);
     choose_watch(actor, watcher);
     const std::uint64_t beginning = actor.random.between(1, 3);

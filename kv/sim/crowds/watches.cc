@@ -98,6 +98,8 @@ class WatchCrowd final : public Crowd {
     if (actor.number >= kWatchers) return scribble(actor, pick_area(actor));
     Watcher& watcher = watchers_.at(actor.number);
     if (!watcher.area || (!stopped() && chance(actor.random, 80))) watch_anew(actor, watcher);
+    // Tiny batches could not carry a long backlog in the time that is left.
+    if (stopped()) watcher.options.bytes_max = WatchOptions().bytes_max;
     // A slow watcher falls behind what nodes hold in memory.
     if (actor.number == 0 && !scene().healed_at && chance(actor.random, 100))
       return after(between(actor.random, Time(0), Time(2'000'000)),
