@@ -124,6 +124,8 @@ class Spares {
 }  // namespace
 
 std::size_t kill_spares(World& world, Availability& availability) {
+  // The end of an earlier fault of the links would heal a part of the impairment.
+  world.run_for(std::chrono::seconds{3});
   const std::set<NodeId> sound = availability.serving();
   // A change of members may make a spare a voter that is needed.
   if (sound.empty() || !newest_record(world).settled()) return 0;
