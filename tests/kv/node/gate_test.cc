@@ -5,6 +5,8 @@
 #include <vector>
 
 #include "kv/command/builders.h"
+#include "kv/node/disk/node_storage.h"
+#include "kv/node/peers/replica_set.h"
 #include "kv/node/serve/gate.h"
 #include "tests/kv/node/bench.h"
 #include "tests/kv/replica/fake_roles.h"
@@ -37,7 +39,7 @@ class GateTest : public test::Bench {
   Reads reads{runtime, roles, roles, replicas, storage, life, 0};
   PolicyCopy policy{{life, runtime, membership, routes, replicas, storage, roles, reads}};
   Rights rights{policy, [] { return std::uint64_t{0}; }};
-  Gate gate{life, runtime, membership, routes, disk, storage, replicas, rights};
+  Gate gate{life, runtime, membership, routes, disk, rights};
 
   WriteOptions plain;
   Command put = put_command("k", "v", plain);
