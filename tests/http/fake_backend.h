@@ -23,6 +23,7 @@ class FakeBackend final : public Backend {
     return {std::shared_ptr<void>(), this};
   }
   kv::Result<void> permits(kv::Permission) const override { return {}; }
+  std::uint64_t date_ms() const override { return loop_.wall_ms(); }
 
   enum class Answers { kAtOnce, kPosted, kHeld };
 

@@ -175,7 +175,7 @@ TEST(Revocation, RacingWithWritesAndFaults_ReachesEveryPathOfTheSimulator_A5) {
     for (const auto& [probe, times] : result.probes)
       if (probe.starts_with("access-")) reached[probe] += times;
   }
-  EXPECT_THAT(reached, testing::AllOf(testing::SizeIs(6),
+  EXPECT_THAT(reached, testing::AllOf(testing::SizeIs(7),
                                       testing::Each(testing::Pair(testing::_, testing::Gt(0u)))));
 }
 

@@ -111,7 +111,7 @@ class DirectReadsTest : public StoreFixture {
 };
 
 TEST_F(DirectReadsTest, AnAbsentKey_NamesARevisionAtWhichItWasAbsent) {
-  Store& one = store();
+  Store& one = open();
   std::set<Revision> absent_at;
   std::vector<std::pair<Revision, Revision>> lives;
   {

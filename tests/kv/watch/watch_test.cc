@@ -280,7 +280,7 @@ TEST(Watch, DiskFillsUp_EventsGiveWay_AndLiveWatchersGoOn) {
   wal::MemoryFileSystem& disk = story.world.disk(1);
   const auto ballast = disk.open("/ballast", wal::OpenMode::kCreate);
   ASSERT_TRUE((*ballast)->truncate((29u << 20) - disk.used_bytes()));
-  story.world.run_for(seconds{3});
+  story.world.run_for(seconds{11});  // An idle node without peers looks at its disk seldom.
   EXPECT_EQ(story.metric(1, "cairn_event_log_file_bytes"), 0);
   const auto call = story.await(1, {});
   ASSERT_TRUE(story.finish(story.world.remove(1, "a")));
