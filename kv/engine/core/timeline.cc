@@ -118,6 +118,8 @@ Revision Timeline::revision_ago(std::uint64_t ms, const Position& now) const {
     if (age >= ms) return std::min(last, mark->revision + span_of(minus(age - ms, mark->slack_ms)));
     last = mark->before;
   }
+  // A window does not reach further back because the group had no entry before its first mark.
+  if (last == 0 && begun()) last = marks_.front().revision;
   return minus(last, span_of(ms - age));
 }
 

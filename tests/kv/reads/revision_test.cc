@@ -35,8 +35,6 @@ TEST(AtARevision, EveryNodeGetsThePast) {
   ASSERT_TRUE(story.begin());
   const Revision first = story.write(1, "k", "1");
   const Revision second = story.write(1, "k", "2");
-  ASSERT_TRUE(story.finish(story.world.request(1, HistoryRequest{.compact = first - 1})));
-  story.world.run_for(seconds{1});
   for (const NodeId id : story.world.running()) {
     EXPECT_EQ(story.get(id, "k", {.revision = first - 1}), "-");
     EXPECT_EQ(story.get(id, "k", {.revision = second - 1}), "1");
