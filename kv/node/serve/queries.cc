@@ -168,7 +168,12 @@ void Queries::get_past(raft::GroupId group, const std::string& key, const Freshn
   auto read = [this, group, key, fresh, deadline](Callback<ReadResult> answer) {
     reads_.get(group, key, fresh, deadline, std::move(answer));
   };
-  read_past<ReadResult>(group, fresh.revision, deadline, std::move(read), std::move(done));
+  // A watch that begins at the answer's revision must get every change since the item.
+  auto answer = [then = fresh.revision, done = std::move(done)](Result<ReadResult> result) {
+    if (result) result->revision = then;
+    done(std::move(result));
+  };
+  read_past<ReadResult>(group, fresh.revision, deadline, std::move(read), std::move(answer));
 }
 
 void Queries::scan(ScanOptions&& options, Callback<ScanResult>&& done, Lists::Readable readable) {

@@ -38,6 +38,7 @@ TEST(AtARevision, EveryNodeGetsThePast) {
   for (const NodeId id : story.world.running()) {
     EXPECT_EQ(story.get(id, "k", {.revision = first - 1}), "-");
     EXPECT_EQ(story.get(id, "k", {.revision = second - 1}), "1");
+    EXPECT_EQ(story.finish(story.world.get(id, "k", {.revision = first})).value().revision, first);
     const ReadResult got = story.finish(story.world.get(id, "k", {.revision = second})).value();
     EXPECT_EQ(got.item.value().value, "2");
     EXPECT_EQ(got.served.path, ReadPath::kHistory);
