@@ -151,7 +151,7 @@ class Run {
       world_.run_for(std::min(left, kDigestsEvery));
       ledger_.compare_digests();
     }
-    visitors_.stop();
+    if (!visitors_lack_answer() || plan_.past_budget) visitors_.stop();
     reshards_.stop();
     config_.stop();
     if (go_on()) nemesis_.make_sure();
@@ -161,8 +161,16 @@ class Run {
                   " leaders were replaced, and nothing had happened to them");
   }
 
+  [[nodiscard]] bool visitors_lack_answer() const {
+    return plan_.visitors && !plan_.reshards() && visitors_.succeeded() == 0;
+  }
+
   /// Lives must also end in a cluster to which nobody writes.
   void end_crowds() {
+    // The faults may have left no moment in which a visitor could be served.
+    if (visitors_lack_answer())
+      world_.run_until([&] { return !visitors_lack_answer(); }, seconds{30});
+    visitors_.stop();
     crowds_.serve_and_stop(liveness_.core());
     clients_.stop();
     crowds_.await_aftermath();
@@ -254,8 +262,7 @@ class Run {
     need(plan_.calm || plan_.faults.empty() || struck, "no fault struck");
     need(ledger_.counts().committed > 0, "nothing was committed");
     need(ledger_.counts().answers > 0, "nothing was applied");
-    need(!plan_.visitors || plan_.reshards() || visitors_.succeeded() > 0,
-         "no visitor got an answer");
+    need(!visitors_lack_answer(), "no visitor got an answer");
     if (plan_.nodes == 1) return;
     need(ledger_.counts().leaders > 0, "nobody was elected");
     need(ledger_.counts().votes > 0 && ledger_.counts().acks > 0, "nobody voted or acknowledged");
