@@ -69,8 +69,9 @@ void Watches::search_peers(const PollPtr& poll, Error refusal) {
   std::vector<NodeNumber> nodes;
   for (const ClusterNode& node : needs_.membership.record().nodes)
     if (node.id != needs_.membership.self()) nodes.push_back(node.id);
-  std::ranges::stable_partition(
-      nodes, [&](NodeNumber node) { return !should_have_replica(poll->filter.group, node); });
+  std::stable_partition(nodes.begin(), nodes.end(), [&](NodeNumber node) {
+    return !should_have_replica(poll->filter.group, node);
+  });
   ask_next(poll, {poll->filter.group, std::move(nodes), std::move(refusal)});
 }
 

@@ -186,7 +186,7 @@ kv::Result<void> prune_backups(const std::string& newest, std::uint32_t keep) {
   auto names = backups_beside(files, dir, own);
   if (!names) return backup_io_error("list " + dir.string(), names.error());
   // Files with later dates than the newest were made before a clock went back.
-  std::ranges::rotate(*names, std::ranges::upper_bound(*names, own));
+  std::rotate(names->begin(), std::ranges::upper_bound(*names, own), names->end());
   for (std::size_t i = 0; i + keep <= names->size(); ++i)
     if (const auto removed = files.remove(dir / (*names)[i]); !removed)
       return backup_io_error("remove " + (dir / (*names)[i]).string(), removed.error());
