@@ -99,9 +99,9 @@ class Packages(unittest.TestCase):
             workers = set()
             wait_until(lambda: workers_that_say(color, workers) >= 3, 30, f"workers say {color}")
 
-    def check_example(self, language, name, *command, **options):
+    def check_example(self, name, *command, **options):
         """The example adds to a counter, and must find a node although its first one is dead."""
-        (self.folder / name).write_text(examples("docs/clients.md", language, self.cluster)[0])
+        (self.folder / name).write_text((CLIENTS / "examples" / name).read_text())
         self.cluster.nodes[1].write("visits", "41")
         self.cluster.nodes[0].kill()
         self.addCleanup(self.cluster.start)
@@ -111,12 +111,12 @@ class Packages(unittest.TestCase):
     def test_TheGoExample_FailsOver(self):
         need("go")
         cache = os.environ.get("GOCACHE", str(self.folder / "cache"))
-        self.check_example("go", "visits.go", "go", "run",
+        self.check_example("visits.go", "go", "run",
                            env={**os.environ, "GOCACHE": cache, "GOFLAGS": ""})
 
     def test_TheJavaExample_FailsOver(self):
         need("javac")
-        self.check_example("java", "Visits.java", "java", "-XX:TieredStopAtLevel=1")
+        self.check_example("Visits.java", "java", "-XX:TieredStopAtLevel=1")
 
 
 if __name__ == "__main__":
