@@ -130,7 +130,9 @@ void Shutdown::on_report(const Error& error) {
 void Shutdown::reopen_with_room() {
   parts_.runtime.after(kRoomLook, [this] {
     if (parts_.life.stop_requested()) return;
-    parts_.disk.lets_start() ? parts_.runtime.seams().reopen() : reopen_with_room();
+    if (parts_.disk.lets_start()) return parts_.runtime.seams().reopen();
+    if (parts_.life.lacks_room()) parts_.upkeep.drop_flushed_log();
+    reopen_with_room();
   });
 }
 

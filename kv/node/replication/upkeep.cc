@@ -70,16 +70,29 @@ void Upkeep::trim_and_flush() {
   const EngineMetrics metrics = storage_.engine().metrics();
   std::erase_if(followers_, [this](const auto& led) { return !replicas_.find(led.first); });
   for (const auto& [group, replica] : replicas_) trim(*replica);
-  if (!storage_.flush_under_way() && flush_is_due(metrics)) storage_.start_flush();
+  if (!storage_.flush_under_way() && flush_is_due(metrics)) {
+    written_at_flush_ = metrics.written_bytes;
+    storage_.start_flush();
+  }
   garbage_.tend(metrics);
   const bool has_room = disk_monitor_.space() && DiskGuard::ample(*disk_monitor_.space());
   const bool busy = !flush_turns_.is_calm(runtime_.now());
   storage_.wal().keep_extra_spares(has_room && busy ? kExtraSpares : 0);
   // Shrinking also lets go of dead segments, for which a full disk would wait in vain.
-  if (disk_.low() ? disk_.lets_merge() : has_room && !busy) storage_.wal().shrink();
+  // It needs at most the room of a segment, and may make the room that a merge lacks.
+  const bool lets_shrink = disk_.lets_merge() || disk_.lets_start();
+  if (disk_.low() ? lets_shrink : has_room && !busy) storage_.wal().shrink();
   // Deleted keys free their room only in a merge, which LevelDB would put off until the next write.
   if (disk_.low() && disk_.lets_merge())
     storage_.apply().post([engine = storage_.shared_engine()] { engine->reclaim(); });
+}
+
+void Upkeep::drop_flushed_log() {
+  for (const auto& [group, replica] : replicas_) {
+    // The database may hold a snapshot that has not replaced the log yet.
+    const raft::Index to = std::min(storage_.flushed(group), replica->core().status().applied);
+    if (const auto term = storage_.wal().term_at(group, to)) storage_.wal().trim(group, to, *term);
+  }
 }
 
 Compaction::Needs Upkeep::compaction_needs() {
@@ -127,9 +140,15 @@ void Upkeep::remove_old_states() {
 
 bool Upkeep::flush_is_due(const EngineMetrics& metrics) {
   const Micros now = runtime_.now();
+  // The engine flushes a full buffer by itself, but the log is cut only behind a flush that was
+  // asked for. Where room may run out, that one must be recent.
+  const bool is_tight = disk_monitor_.space() && !DiskGuard::ample(*disk_monitor_.space());
+  const bool log_waits = is_tight && metrics.written_bytes - written_at_flush_ >
+                                         write_buffer_bytes(runtime_.options());
   return flush_turns_.due({metrics.buffered_bytes, metrics.written_bytes, metrics.applied_entries},
                           now) ||
-         disk_.wants_flush() || (disk_.low() && disk_.deletes_wait(metrics.deletes, now));
+         log_waits || disk_.wants_flush() ||
+         (disk_.low() && disk_.deletes_wait(metrics.deletes, now));
 }
 
 void Upkeep::trim(Replica& replica) {

@@ -33,6 +33,9 @@ class Upkeep {
   /// Whether the storage can be worked on. A failure that it finds is dealt with.
   [[nodiscard]] bool storage_is_sound();
   void trim_and_flush();
+  /// Cuts all that is flushed from the log of a node whose database has failed for lack of room.
+  /// That node applies no deletes, so it would otherwise wait for room that it holds itself.
+  void drop_flushed_log();
   /// Supplies the steps of a compaction on demand.
   [[nodiscard]] Compaction::Needs compaction_needs();
   /// Takes one bounded step of removing the states that snapshots have replaced.
@@ -79,6 +82,7 @@ class Upkeep {
   SnapshotOutbox& outbox_;
 
   FlushTurns flush_turns_;
+  std::uint64_t written_at_flush_ = 0;            // by the engine, when a flush was last due
   std::map<raft::GroupId, Followers> followers_;  // of the groups that are led here
   GarbageManager garbage_{life_, runtime_, disk_, storage_};
   bool maintenance_under_way_ = false;

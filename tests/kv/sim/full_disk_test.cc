@@ -129,5 +129,69 @@ TEST(SimFullDisk, CopyOnWriteDiskRefusesTheLog_TheNodeHealsWithoutARestart) {
   }
 }
 
+/// Node 3 has a disk of its own size. It holds the ballast in its tables and again in its log,
+/// behind a few entries of the metadata group.
+class BallastStory : public Story {
+ public:
+  static constexpr NodeId kSmall = 3;
+
+  BallastStory(std::uint64_t seed, std::uint64_t memory) : Story(with_memory(seed, memory)) {
+    world.set_disk_size(kSmall, 64u << 20);
+    up();
+    for (int i = 0; i < 50; ++i) add_ballast();
+    world.run_for(seconds{1});
+  }
+  /// Every table has keys from all over, so that LevelDB merges it with all others.
+  void add_ballast() {
+    const std::string key = "ballast/" + std::to_string(count_ % 2) + std::to_string(count_);
+    ++count_;
+    put_until_ok(1, key, std::string(40'000, 'v'));
+  }
+  void leave_room(std::uint64_t bytes) {
+    world.set_disk_size(kSmall, world.disk(kSmall).used_bytes() + bytes);
+  }
+  void expect_cure_by_deleting() {
+    const auto deleted = [this] { return finish(world.remove_prefix(1, "ballast/")).has_value(); };
+    ASSERT_TRUE(deleted() || deleted());
+    ASSERT_TRUE(ready(seconds{30}));
+    EXPECT_TRUE(put_until_ok(kSmall, "after", "v"));
+    converge();
+  }
+
+ private:
+  static WorldOptions with_memory(std::uint64_t seed, std::uint64_t memory) {
+    WorldOptions o = options(seed, 3, [memory](Options& node) {
+      node.memory_bytes = memory;
+      node.watch_bytes_max = 0;  // Events would give way first.
+    });
+    o.unchecked_options = true;
+    return o;
+  }
+
+  int count_ = 0;
+};
+
+TEST(SimFullDisk, NoRoomToMergeTables_TheLogGivesItsRoomBack) {
+  for (const std::uint64_t seed : seeds(1)) {
+    BallastStory story(seed, 32u << 20);
+    ASSERT_TRUE(story.world.stop(BallastStory::kSmall) && story.up());  // It has one table now.
+    story.leave_room(1u << 20);
+    story.world.run_for(seconds{1});
+    story.expect_cure_by_deleting();
+  }
+}
+
+TEST(SimFullDisk, MergeOfTablesTakesTheLastByte_TheLogGivesItsRoomBack) {
+  for (const std::uint64_t seed : seeds(1)) {
+    BallastStory story(seed, 512u << 10);
+    story.leave_room(1u << 20);
+    Node& small = story.world.node(BallastStory::kSmall);
+    for (int i = 0; i < 20 && !small.engine()->metrics().failed; ++i) story.add_ballast();
+    story.world.run_for(milliseconds{300});
+    ASSERT_NE(story.reasons().find("the engine"), std::string::npos) << story.reasons();
+    story.expect_cure_by_deleting();
+  }
+}
+
 }  // namespace
 }  // namespace cairn::kv::sim
