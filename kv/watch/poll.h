@@ -90,6 +90,8 @@ struct Poll : std::enable_shared_from_this<Poll> {
   Micros timeout{0};
   /// Since when it has been looking in vain for a replica that can answer.
   std::optional<Micros> troubled_since;
+  /// The position behind which it has asked every replica for the events.
+  std::optional<Revision> searched_from;
   Callback<EventBatch> done;  // empty once it has ended
   /// If it is set, it is offered the batches of a parked poll; see EventsRequest::take.
   std::function<bool(const EventBatch&)> take;

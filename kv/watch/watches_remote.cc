@@ -107,8 +107,15 @@ void Watches::search_failed(const PollPtr& poll, Search search) {
     poll->confirmed = false;
     return advance(poll);
   }
+  const auto is_replica = [&](NodeNumber node) { return should_have_replica(search.group, node); };
+  if (std::none_of(search.nodes.begin(), search.nodes.end(), is_replica))
+    poll->searched_from = poll->position;
   // A replica that is silent just now may have the events, so it gets some time.
   if ((search.incomplete || !search.nodes.empty()) && retries(poll, poll->timeout / 2)) return;
+  if (gone && poll->searched_from != poll->position)
+    return end(poll, Error(Errc::kTimeout,
+                           "this node lacks the events, and had no time left to ask the other "
+                           "replicas: watch again from the same position"));
   counters_.compacted += gone ? 1 : 0;
   end(poll, std::move(search.refusal));
 }

@@ -222,5 +222,32 @@ TEST(HalfBrokenTest, RandomRuns_LoseAMinorityForGood_AndTheirCallsAreJudged) {
   EXPECT_GE(result.probes.at("oracle-availability"), 20u);
 }
 
+TEST(HalfBrokenTest, NodeThawsTooLateToAskItsPeers_ItsWatcherIsNotToldThatEventsAreGone) {
+  Story story(Story::newest(1, 3, [](Options& o) { o.log_entries_kept = 100; }));
+  World& world = story.world;
+  ASSERT_TRUE(story.up() && story.at_level() && story.put(1, "other", "v"));
+  const NodeId leader = story.leader_up();
+  const NodeId frozen = story.other_than(leader);
+  const auto listed = story.finish(world.scan(frozen, {}));
+  ASSERT_TRUE(listed);
+  const EventsRequest request{
+      .watch = {.key = "k", .after = listed->revision}, .wait = seconds{1}, .timeout = seconds{2}};
+  const auto poll = world.request(frozen, request);
+  world.run_for(milliseconds{100});
+
+  world.isolate(frozen);
+  world.pause(frozen, seconds{5});
+  for (int i = 0; i < 200; ++i) ASSERT_TRUE(story.put(leader, "k", std::to_string(i)));
+  world.run_for(seconds{4});
+  world.rejoin(frozen);  // It gets a snapshot, and so none of the events.
+  const auto late = story.finish(poll);
+  ASSERT_FALSE(late);
+  EXPECT_EQ(late.error().code, Errc::kTimeout) << late.error().message();
+
+  const auto again = story.finish(world.request(frozen, request));
+  ASSERT_TRUE(again) << again.error().message();
+  EXPECT_EQ(again->events.size(), 200u);
+}
+
 }  // namespace
 }  // namespace cairn::kv::sim
