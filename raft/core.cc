@@ -94,7 +94,7 @@ std::uint64_t Core::Impl::idle_ticks() const {
   if (stopped_ || quiet_) return kForever;
   if (has_ready() || reads_pending_ > 0 || apply_read_ || term_read_) return 0;
   if (role_ == Role::kLeader) return idle_ticks_of_leader();
-  if (options_.priority == 0 || !promotable()) return kForever;
+  if (leader_ == kNobody && (options_.priority == 0 || !promotable())) return kForever;
   return static_cast<std::uint64_t>(std::max(0, election_timeout_ - election_elapsed_ - 1));
 }
 

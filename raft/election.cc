@@ -7,8 +7,14 @@ namespace cairn::raft {
 
 void Core::Impl::tick_election() {
   ++election_elapsed_;
-  if (options_.priority == 0 || election_elapsed_ < election_timeout_) return;
-  if (promotable()) want_campaign(/*transfer=*/false);
+  if (election_elapsed_ < election_timeout_) return;
+  if (options_.priority != 0 && promotable()) return want_campaign(/*transfer=*/false);
+  if (leader_ == kNobody) return;
+  // A member that cannot campaign must not report a silent leader for ever. If that one is only
+  // quiet, no request for votes would wake it, so this does.
+  send(leader_, HeartbeatReply{});
+  fail_reads();
+  set_leader(kNobody);
 }
 
 /// The transport lost the leader: it may well be gone, so this member stops counting on having

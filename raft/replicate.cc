@@ -240,7 +240,7 @@ void Core::Impl::advance_commit() {
 
 void Core::Impl::unreachable(NodeId id) {
   if (stopped_) return;
-  if (role_ == Role::kFollower && id == leader_) {
+  if (role_ != Role::kLeader && id == leader_) {
     wake();
     leader_unreachable();
     return;

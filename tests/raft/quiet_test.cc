@@ -114,6 +114,20 @@ TEST_F(RaftQuiet, WhoIsCutFromTheLeader_WakesAFollower_AndThatTheLeader) {
   EXPECT_EQ(world.core(1).term(), term);
 }
 
+TEST(RaftQuietLearner, MissesALeaderThatOnlySleeps_WakesItAndFollowsAgain) {
+  Cluster world{3, 1, quiet_options()};
+  ASSERT_EQ(world.elect(1), 1u);
+  ASSERT_TRUE(world.run(20));
+  ASSERT_TRUE(world.core(4).quiet());
+  const Term term = world.core(1).term();
+  world.core(4).unreachable(1);
+  EXPECT_FALSE(world.core(4).quiet());
+  ASSERT_TRUE(world.run(100));
+  EXPECT_EQ(world.core(4).leader(), 1u);
+  EXPECT_EQ(world.core(1).term(), term);
+  EXPECT_TRUE(world.core(4).quiet());
+}
+
 TEST_F(RaftQuiet, AFollowerRestarts_FindsItsLeaderAndUnseatsNobody) {
   fall_asleep();
   const Term term = world.core(1).term();

@@ -3,7 +3,7 @@
 
 #include <algorithm>
 
-#include "tests/kv/sim/story.h"
+#include "tests/kv/sim/member_story.h"
 
 namespace cairn::kv::sim {
 namespace {
@@ -133,6 +133,29 @@ TEST_F(SimFitness, AllDisksAreNearlyFull_TheLeadershipStays) {
   story_.world.run_for(seconds{30});
   EXPECT_EQ(metric(story_, 1, "cairn_disk_full"), 1);
   EXPECT_EQ(metric(story_, 1, "cairn_leader_changes_total"), changes);
+}
+
+TEST(SimHealth, LearnerThatLosesItsLeader_IsNotReady_UntilThereIsOneAgain) {
+  for (const seconds idle : {seconds{0}, seconds{5}}) {  // An idle group stops its timers.
+    MemberStory story(1);
+    World& world = story.world;
+    ASSERT_TRUE(story.up());
+    const NodeId learner = world.add_node();
+    MemberChange change = adding(learner);
+    change.add.front().learner = true;
+    story.change_for_sure(1, change);
+    ASSERT_TRUE(story.up() && story.settled(3) && story.put(learner, "k", "v"));
+    world.run_for(idle);
+
+    const NodeId leader = story.leader_up();
+    world.crash(leader, CrashKind::kProcess);
+    world.crash(story.other_than(leader), CrashKind::kProcess);
+    world.run_for(seconds{2});
+    EXPECT_THAT(world.node(learner).not_ready_reasons(),
+                testing::Contains("partition 0 has no leader"));
+    EXPECT_EQ(metric(story, learner, "cairn_has_leader"), 0);
+    EXPECT_TRUE(story.up());
+  }
 }
 
 }  // namespace
