@@ -14,6 +14,7 @@
 #include "kv/api/admin_messages.h"
 #include "kv/cluster/placement/cluster_record.h"
 #include "kv/cluster/placement/move_planner.h"
+#include "kv/node/peers/known_leader.h"
 #include "kv/node/status_report.h"
 #include "kv/replica/replica.h"
 #include "kv/replica/routes.h"
@@ -150,7 +151,7 @@ PartitionView partition_view(const NodeParts& parts, std::uint32_t partition) {
   const Replica* here = parts.replicas.find(group);
   if (here != nullptr && here->has_state()) {
     const raft::Status status = here->core().status();
-    view.leader = node_of(status.leader);
+    view.leader = known_leader(parts.router, *here);
     view.term = status.term;
     view.commit = here->commit();
     view.applied = here->applied();
@@ -241,7 +242,7 @@ PartitionGlance report_glance(const NodeParts& parts) {
   glance.term = parts.routes.term(group);
   const Replica* const here = parts.replicas.find(group);
   if (here == nullptr || !here->has_state() || !parts.storage.has_engine()) return glance;
-  glance.leader = node_of(here->core().leader());
+  glance.leader = known_leader(parts.router, *here);
   glance.term = here->core().term();
   glance.revision = parts.storage.engine().revision(group);
   glance.compacted = parts.storage.engine().chores(group).compacted;
@@ -310,7 +311,7 @@ RingView report_ring(const NodeParts& parts, std::string_view key) {
   const raft::GroupId group = parts.routes.group_of(key);
   view.partition = parts.routes.map().partition_of_group(group);
   const Replica* here = parts.replicas.find(group);
-  view.leader = here != nullptr && here->has_state() ? node_of(here->core().leader())
+  view.leader = here != nullptr && here->has_state() ? known_leader(parts.router, *here)
                                                      : parts.routes.leader(group);
   view.nodes = parts.routes.members(group);
   return view;

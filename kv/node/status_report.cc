@@ -9,6 +9,7 @@
 #include "kv/cluster/placement/cluster_record.h"
 #include "kv/engine/engine.h"
 #include "kv/node/network_warnings.h"
+#include "kv/node/peers/known_leader.h"
 #include "kv/replica/lifecycle.h"
 #include "kv/replica/routes.h"
 
@@ -131,9 +132,9 @@ std::vector<std::string> report_not_ready(const NodeParts& parts) {
   for (const auto& [group, r] : parts.replicas) {
     if (is_spare(parts, group)) continue;
     const std::string name = parts.routes.map().group_name(group);
-    if (r->core().leader() == raft::kNobody)
+    if (known_leader(parts.router, *r) == raft::kNobody)
       reasons.push_back(name + " has no leader");
-    else if (!r->caught_up())
+    else if (!r->caught_up() && !parts.router.left_behind(group))
       reasons.push_back(name + " has not caught up");
   }
   return reasons;
@@ -159,7 +160,7 @@ NodeStatus report_status(const NodeParts& parts, const Principal* viewer) {
   for (const auto& [group, r] : parts.replicas) {
     if (is_spare(parts, group)) continue;
     if (r->leads()) status.leads.push_back(led_partition(parts, *r));
-    if (r->core().leader() == raft::kNobody && group != kMetadataGroup)
+    if (known_leader(parts.router, *r) == raft::kNobody && group != kMetadataGroup)
       status.leaderless.push_back(parts.routes.map().partition_of_group(group));
   }
   status.feature_level = parts.levels.reached();

@@ -294,7 +294,7 @@ bool Liveness::converged() {
     }
     for (const Node::GroupStatus& g : groups) {
       // In a larger cluster the metadata group leaves nodes behind as a partition does.
-      const bool wanted = g.group == 0 ? roster.nodes.size() <= kMetadataMembersMax
+      const bool wanted = g.group == 0 ? newest_record(world_).wants(0, g.member)
                                        : roster.wanted[g.group - 1].contains(id);
       if (!wanted && has_left(g.group, g.member)) continue;
       const auto [at, first] = applied.emplace(g.group, g.applied);

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "kv/node/peers/known_leader.h"
+
 namespace cairn::kv {
 namespace {
 
@@ -28,7 +30,8 @@ void check_health(MemberParts& parts) {
   for (const auto& [group, r] : parts.replicas) {
     if (group > parts.routes.partitions()) continue;  // It is outside the map.
     if (r->leads()) facts.leads.push_back(group);
-    if (r->has_state() && r->core().leader() == raft::kNobody) facts.leaderless.push_back(group);
+    if (r->has_state() && known_leader(parts.router, *r) == raft::kNobody)
+      facts.leaderless.push_back(group);
   }
   facts.clock_offset = parts.runtime.cluster_clock().offset();
   facts.founded = !parts.life.joining() || parts.joining.cluster_id() != 0;

@@ -6,6 +6,8 @@
 #include <string>
 #include <utility>
 
+#include "kv/node/peers/known_leader.h"
+
 namespace cairn::kv {
 namespace {
 
@@ -32,7 +34,7 @@ void add_replica_metrics(const PeerParts& parts, Samples& out) {
     if (number == kNoPartition) continue;
     const auto partition = label("partition", number);
     out.gauge("cairn_has_leader", "1 while this node knows a leader of the partition",
-              r->core().leader() != raft::kNobody, partition);
+              known_leader(parts.router, *r) != raft::kNobody, partition);
     out.gauge("cairn_is_leader", "1 where this node leads the partition", r->leads(), partition);
     out.gauge("cairn_applied_index", "newest applied entry, by partition", double(r->applied()),
               partition);

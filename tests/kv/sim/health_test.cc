@@ -158,5 +158,39 @@ TEST(SimHealth, LearnerThatLosesItsLeader_IsNotReady_UntilThereIsOneAgain) {
   }
 }
 
+TEST(SimHealth, ReplicaThatItsGroupHasLeftBehind_DoesNotMakeItsNodeUnready) {
+  MemberStory story(Story::newest(1));
+  World& world = story.world;
+  ASSERT_TRUE(story.up() && story.at_level() && story.put(1, "k", "v"));
+  const std::vector<NodeId> wanted = world.node(1).cluster().partitions.at(0).wanted;
+  const NodeId staying = wanted.front(), left = wanted.back();
+  world.isolate(left);
+  story.change_for_sure(staying, {.replicas = 2});
+  ASSERT_TRUE(world.run_until(
+      [&] {
+        return world.leader() != left && world.leader() != 0 &&
+               story.replicas(world.leader()).size() == 2;
+      },
+      seconds{10}));
+  // The replica is retired only when the group is complete, and that now waits for a dead node.
+  MemberChange change = adding(99);
+  change.add.front().learner = true;
+  story.change_for_sure(staying, change);
+  world.run_for(seconds{1});
+  world.rejoin(left);
+  world.run_for(seconds{5});
+
+  ASSERT_EQ(world.node(left).groups().size(), 2u);
+  EXPECT_EQ(story.get(left, "k"), "v");
+  EXPECT_THAT(world.node(left).not_ready_reasons(), testing::IsEmpty());
+  EXPECT_EQ(metric(story, left, "cairn_has_leader"), 1);
+  EXPECT_EQ(world.node(left).ring("k").leader, world.leader());
+
+  world.crash(staying, CrashKind::kProcess);
+  world.crash(wanted.at(1), CrashKind::kProcess);
+  world.run_for(seconds{2});
+  EXPECT_THAT(world.node(left).not_ready_reasons(), testing::Contains("partition 0 has no leader"));
+}
+
 }  // namespace
 }  // namespace cairn::kv::sim

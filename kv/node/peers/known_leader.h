@@ -1,0 +1,19 @@
+// The leader that a node reports for a group of which it has a replica.
+#pragma once
+
+#include "kv/cluster/placement/member.h"
+#include "kv/replica/replica.h"
+#include "kv/replica/roles.h"
+
+namespace cairn::kv {
+
+/// A replica that its group has left behind hears from no leader, and may wait long to be retired.
+/// Its node passes requests on meanwhile, and so goes by the leader's gossip. Returns kNobody if
+/// no leader is known.
+[[nodiscard]] inline NodeNumber known_leader(const Leaders& leaders, const Replica& replica) {
+  const NodeNumber heard = node_of(replica.core().leader());
+  const bool goes_by_gossip = heard == raft::kNobody && leaders.left_behind(replica.group());
+  return goes_by_gossip ? leaders.leader_of(replica.group()) : heard;
+}
+
+}  // namespace cairn::kv
