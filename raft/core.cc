@@ -212,6 +212,9 @@ void Core::unreachable(NodeId peer) {
 void Core::bytes_arriving(NodeId peer) {
   impl_->bytes_arriving(peer);
 }
+void Core::announce_commit(NodeId peer) {
+  impl_->announce_commit(peer, impl_->commit_);
+}
 void Core::set_round_trip(int ticks) {
   impl_->round_trip_ticks_ = std::clamp(ticks, 0, impl_->options_.election_ticks_min);
 }

@@ -224,6 +224,9 @@ class Core {
   /// time this puts an election off, on both sides. It confirms no read and renews no lease.
   void bytes_arriving(NodeId peer);
 
+  /// Has a leader tell `peer` the present commit index without waiting for a heartbeat.
+  void announce_commit(NodeId peer);
+
   /// Sets the round trip to the farthest member. It spaces candidates, and no timeout follows it.
   void set_round_trip(int ticks);
 

@@ -179,6 +179,7 @@ struct Core::Impl {
   void ask_leader();
   void settle_rounds();
   void answer_read(const WaitingRead& read, Index index);
+  void announce_commit(NodeId to, Index index);
   void fail_read(const WaitingRead& read);
   void fail_reads();
   void expire_reads();

@@ -136,10 +136,14 @@ void Core::Impl::answer_read(const WaitingRead& read, Index index) {
     return;
   }
   send(read.from, ReadIndexReply{read.request, index});
-  if (Progress* peer = progress_of(read.from)) {
-    peer->commit_wanted = std::max(peer->commit_wanted, index);
-    if (peer->commit_wanted > peer->commit_told) feed_due_ = true;
-  }
+  announce_commit(read.from, index);
+}
+
+void Core::Impl::announce_commit(NodeId to, Index index) {
+  Progress* const peer = progress_of(to);
+  if (peer == nullptr) return;
+  peer->commit_wanted = std::max(peer->commit_wanted, index);
+  if (peer->commit_wanted > peer->commit_told) feed_due_ = true;
 }
 
 void Core::Impl::fail_read(const WaitingRead& read) {

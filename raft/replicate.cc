@@ -39,8 +39,8 @@ void Core::Impl::feed_followers() {
   feed_due_ = false;
   for (Progress& peer : followers_) {
     feed(peer);
-    // A read of this follower waits for a commit index that nothing has told it yet: do not let it
-    // wait for the next heartbeat.
+    // This follower waits for a commit index that nothing has told it yet: do not let it wait for
+    // the next heartbeat.
     if (peer.commit_wanted > peer.commit_told && std::min(peer.match, commit_) > peer.commit_told) {
       send_heartbeat(peer);
     }

@@ -43,8 +43,9 @@ std::uint64_t date_ms_of(const Store& store) {
   return loop_runs(store) ? StoreAccess::host(store).node().date_ms() : 0;
 }
 
-void catch_up(const Store& store, Timeout timeout, std::function<void()> done) {
-  loop_runs(store) ? StoreAccess::host(store).node().catch_up(timeout, std::move(done)) : done();
+void catch_up(const Store& store, Revision written, Timeout timeout, std::function<void()> done) {
+  if (!loop_runs(store)) return done();
+  StoreAccess::host(store).node().catch_up(written, timeout, std::move(done));
 }
 
 Store on_terms(const Store& store, CallTerms terms) {

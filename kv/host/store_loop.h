@@ -30,9 +30,9 @@ namespace cairn::kv {
 /// These two are Node's. Only the loop's thread may call them.
 [[nodiscard]] bool orders_writes(const Store& store);
 [[nodiscard]] std::uint64_t date_ms_of(const Store& store);
-/// Calls `done` once this node has applied what the first partition had committed, or has given up
-/// on that. Only the loop's thread may call it.
-void catch_up(const Store& store, Timeout timeout, std::function<void()> done);
+/// Calls `done` once this node has applied a write that it made in the first partition, or has
+/// given up on that. Only the loop's thread may call it.
+void catch_up(const Store& store, Revision written, Timeout timeout, std::function<void()> done);
 /// Returns a handle for the same caller.
 [[nodiscard]] Store on_terms(const Store& store, CallTerms terms);
 

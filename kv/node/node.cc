@@ -78,6 +78,20 @@ TraceContext::Working time_and_trace(NodeParts& parts, Timed what, Caller& who, 
   return parts.tracer.follow(std::move(trace), done);
 }
 
+/// Calls `done` when the replica here has applied a committed revision, or cannot.
+void await_revision(NodeParts& parts, raft::GroupId group, Revision revision, Micros deadline,
+                    std::function<void()> done) {
+  Replica* const replica = parts.replicas.find(group);
+  const std::shared_ptr<Engine> engine = parts.storage.shared_engine();
+  if (replica == nullptr || !engine || engine->revision(group) >= revision) return done();
+  auto applied = [=, &parts, done = std::move(done)](ReadIndexResult result) mutable {
+    if (result != ReadIndexResult::kOk) return done();
+    await_revision(parts, group, revision, deadline, std::move(done));
+  };
+  if (!replica->caught_up()) return replica->await_read_index(deadline, std::move(applied));
+  replica->await_applied(replica->applied() + 1, deadline, std::move(applied));
+}
+
 }  // namespace
 
 // --- beginning and end -------------------------------------------------------------------------
@@ -302,11 +316,14 @@ bool Node::leads_a_partition() const {
   });
 }
 
-void Node::catch_up(Timeout timeout, std::function<void()> done) {
+void Node::catch_up(Revision written, Timeout timeout, std::function<void()> done) {
   if (!parts_->life.serves_reads() || parts_->routes.partitions() == 0) return done();
   const raft::GroupId group = parts_->routes.map().group_of_partition(0);
   if (!parts_->reads.reads_here(group, {})) return done();
-  parts_->reads.await(group, {}, parts_->ticker.deadline_of(timeout),
+  const Micros deadline = parts_->ticker.deadline_of(timeout);
+  // An older leader would tell of the commit only with its next heartbeat.
+  if (orders_writes()) return await_revision(*parts_, group, written, deadline, std::move(done));
+  parts_->reads.await(group, {}, deadline,
                       [done = std::move(done)](const std::optional<Error>&) { done(); });
 }
 

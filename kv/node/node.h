@@ -119,8 +119,9 @@ class Node {
   /// Without a key it names a leader only if there is one partition.
   [[nodiscard]] LeaderHint leader_hint(std::optional<std::string_view> key) const;
   [[nodiscard]] bool leads_a_partition() const;
-  /// Calls `done` once the first partition's replica here has reached a read index, or cannot.
-  void catch_up(Timeout timeout, std::function<void()> done);
+  /// Calls `done` once the first partition's replica here has applied the revision of a write that
+  /// this node has made, or cannot.
+  void catch_up(Revision written, Timeout timeout, std::function<void()> done);
   /// The native door keeps one map for all its clients, and asks may_inspect() for each.
   [[nodiscard]] ClusterMap cluster_map() const;
   /// Says whether a write may name a min_revision.

@@ -89,6 +89,12 @@ void Replica::bytes_arriving(raft::NodeId peer) {
   host_.mark_dirty(*this);
 }
 
+void Replica::announce_commit(std::uint64_t node) {
+  for (const raft::NodeId member : core_.config().voters)
+    if (node_of(member) == node) awake().announce_commit(member);
+  host_.mark_dirty(*this);
+}
+
 void Replica::campaign() {
   if (frozen_) return;
   awake().campaign();

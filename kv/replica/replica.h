@@ -167,6 +167,8 @@ class Replica {
   void step(raft::Message message);
   void unreachable(raft::NodeId peer);
   void bytes_arriving(raft::NodeId peer);
+  /// Has a leader tell that node at once what is committed.
+  void announce_commit(std::uint64_t node);
   void set_round_trip(int ticks) { core_.set_round_trip(ticks); }
   void campaign();
   [[nodiscard]] raft::Changed change_membership(const raft::Configuration& wanted);

@@ -78,7 +78,7 @@ bool Call::may_read_locally() const {
 }
 
 void Call::await_applied(kv::Revision revision, std::function<void()> then) {
-  kv::catch_up(context_->store, timeout_,
+  kv::catch_up(context_->store, revision, timeout_,
                [this, self = shared_from_this(), revision, then = std::move(then)] {
                  if (!lags_behind(revision)) return then();
                  // Without a leader, serializable reads could not be sent elsewhere.

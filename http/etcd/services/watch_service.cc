@@ -110,8 +110,9 @@ void move_revision_on(const CallPtr& call, std::function<void(kv::Revision)> the
   call->context().door->handlers().backend.request(
       std::move(nothing), [call, then = std::move(then)](const kv::Result<kv::Reply>& reply) {
         if (!reply) return then(0);
-        kv::catch_up(call->context().store, kPresentWaitMax,
-                     std::bind_front(then, std::get<kv::RangeTxnResult>(*reply).revision));
+        const kv::Revision written = std::get<kv::RangeTxnResult>(*reply).revision;
+        kv::catch_up(call->context().store, written, kPresentWaitMax,
+                     std::bind_front(then, written));
       });
 }
 

@@ -92,11 +92,14 @@ void Writes::serve_peer(NodeNumber from, std::uint64_t id, const WriteRequest& w
     return reply(from, id, Refusal{Error(Errc::kOverloaded, "the log is behind"), 0});
   }
   r->propose(
-      write.command, deadline, [this, from, id, arrived = runtime_.now()](ProposeResult&& result) {
+      write.command, deadline,
+      [this, from, id, group = write.group, arrived = runtime_.now()](ProposeResult&& result) {
         RpcReply answer{Refusal{}};
         switch (result.kind) {
           case ProposeResult::Kind::kAnswer:
             answer = std::move(result.answer);
+            // The asking node may wait until it has applied the write too.
+            if (Replica* const leader = replicas_.find(group)) leader->announce_commit(from);
             break;
           case ProposeResult::Kind::kNotProposed:
             answer = not_leading(result.leader == membership_.member() ? raft::kNobody

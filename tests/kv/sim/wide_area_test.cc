@@ -130,6 +130,22 @@ TEST(SimLongLinks, ScheduledPuts_TakeOneRoundTrip_AndTwoAtAFollower) {
   EXPECT_LT(in_trips(sites.puts(sites.follower, 500, seconds{1}), trip), 2.2);
 }
 
+TEST(SimLongLinks, APutAtAFollower_IsAppliedThereAsItsAnswerArrives) {
+  Sites sites(1);
+  const milliseconds trip{10};
+  sites.link(trip);
+  Node& follower = sites.world.node(sites.follower);
+  for (int round = 0; round < 10; ++round) {
+    const auto put = sites.world.put(sites.follower, "k", "v");
+    ASSERT_TRUE(sites.finish(put));
+    const Revision written = put->answer->value().revision;
+    bool applied = false;
+    follower.catch_up(written, seconds{1}, [&applied] { applied = true; });
+    ASSERT_TRUE(sites.world.run_until([&] { return applied; }, trip / 4)) << round;
+    EXPECT_GE(follower.glance().revision, written);
+  }
+}
+
 TEST(SimLongLinks, ScheduledGets_TakeOneRoundTrip_AndTwoAtAFollower) {
   Sites sites(1);
   const milliseconds trip{60};
