@@ -16,6 +16,7 @@ cairn_library(kv_engine
   ../storage/manifest.cc
   ../storage/memtable.cc
   ../storage/read_ahead.cc
+  ../storage/record_cache.cc
   ../storage/reopenable_db.cc
   ../storage/run_finder.cc
   ../storage/table_check.cc

@@ -353,6 +353,7 @@ class EngineImpl final : public Engine {
     out.metadata_table_bytes = table_.bytes();
     out.recent_records_bytes = applier_.recent_records_bytes();
     out.block_cache_bytes = database_->cached_bytes();
+    out.record_cache_bytes = database_->cached_record_bytes();
     out.flushes = database_->flusher().flushes();
     out.written_bytes = database_->flusher().written_bytes();
     out.buffered_bytes = database_->flusher().buffered_bytes();

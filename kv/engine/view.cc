@@ -78,7 +78,8 @@ EngineResult<std::optional<Item>> read_item_at(const Database& database, const M
   std::string full_key = space_prefix(group, generation, Space::kCurrent);
   full_key.append(key);
   std::string record;
-  const EngineResult<bool> found = database.get(full_key, &record, moment);
+  const EngineResult<bool> found =
+      moment ? database.get(full_key, &record, moment) : database.get_cached(full_key, &record);
   if (!found) return found.error();
   if (!*found) return std::optional<Item>();
   std::optional<Item> item = to_item(key, std::move(record));

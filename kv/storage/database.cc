@@ -4,6 +4,7 @@
 #include <charconv>
 
 #include "kv/command/range.h"
+#include "kv/storage/compression.h"
 #include "kv/storage/leveldb_slice.h"
 #include "kv/storage/manifest.h"
 #include "kv/storage/reopenable_db.h"
@@ -54,6 +55,7 @@ Database::Database(wal::FileSystem& files, const std::string& directory,
     : env_(std::make_unique<LevelDbEnv>(
           files, directory, background, [this] { flusher_.item_ended(); },
           [this] { return flusher_.ease(); })),
+      records_(options.record_cache_bytes),
       garbage_(*this, GapHints(files, directory)),
       flusher_(*env_, buffer_, options.write_buffer_bytes),
       cache_(counting_blocks(
@@ -72,6 +74,10 @@ EngineResult<std::unique_ptr<Database>> Database::open(wal::FileSystem& files,
                                                        const EngineOptions& options,
                                                        wal::Executor* background,
                                                        std::string* detail) {
+  if (auto why = refuse_leveldb_without_snappy()) {
+    *detail = std::move(*why);
+    return EngineError::kFailed;
+  }
   for (const auto& done :
        {files.create_directories(directory), files.sync_directory(parent_of(directory))}) {
     if (done) continue;
@@ -169,6 +175,21 @@ EngineResult<bool> Database::get(std::string_view key, std::string* value,
                                  const Moment& moment) const {
   const WriteBuffer::Found found = buffer_.get(key, value, moment ? &moment->buffer : nullptr);
   if (found != WriteBuffer::Found::kUnknown) return found == WriteBuffer::Found::kPresent;
+  return get_from_tables(key, value, moment);
+}
+
+EngineResult<bool> Database::get_cached(std::string_view key, std::string* value) const {
+  const RecordCache::Era era = records_.era();
+  const WriteBuffer::Found found = buffer_.get(key, value, nullptr);
+  if (found != WriteBuffer::Found::kUnknown) return found == WriteBuffer::Found::kPresent;
+  if (records_.find(key, value)) return true;
+  const EngineResult<bool> there = get_from_tables(key, value, nullptr);
+  if (there && *there) records_.keep(key, *value, era);
+  return there;
+}
+
+EngineResult<bool> Database::get_from_tables(std::string_view key, std::string* value,
+                                             const Moment& moment) const {
   leveldb::ReadOptions options;
   options.verify_checksums = true;
   if (moment) options.snapshot = moment->tables;

@@ -133,10 +133,13 @@ class Database {
   /// False: no such key. `*value` is replaced.
   EngineResult<bool> get(std::string_view key, std::string* value,
                          const Moment& moment = nullptr) const;
+  /// Reads the newest record as get() does, but through the record cache. It is for clients' gets.
+  EngineResult<bool> get_cached(std::string_view key, std::string* value) const;
   Moment moment() const;
   std::size_t buffer_bytes(const Memtable& table) const { return buffer_.bytes_of(table); }
   int level0_files() const;
   std::uint64_t cached_bytes() const { return cache_->TotalCharge(); }
+  std::uint64_t cached_record_bytes() const { return records_.bytes(); }
   /// True while the cache has room, and then for one scan in sixteen. What is read often gets into
   /// the cache all the same; what is not costs more to put in, and to push out, than to read again.
   bool next_scan_fills_cache() const noexcept;
@@ -161,12 +164,15 @@ class Database {
   Database(wal::FileSystem& files, const std::string& directory, const EngineOptions& options,
            wal::Executor* background);
   EngineError failure(const leveldb::Status& status) const noexcept;
+  EngineResult<bool> get_from_tables(std::string_view key, std::string* value,
+                                     const Moment& moment) const;
   void reopen_once_compression_is_allowed(leveldb::Options options, const std::string& directory);
   /// Without an executor: LevelDB's work is done now, that no later call waits for it.
   void settle() const { env_->drain(); }
 
   std::unique_ptr<LevelDbEnv> env_;
-  mutable WriteBuffer buffer_;
+  mutable RecordCache records_;
+  mutable WriteBuffer buffer_{records_};
   mutable GarbageCollector garbage_;
   Flusher flusher_;
   std::unique_ptr<leveldb::Cache> cache_;

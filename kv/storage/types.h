@@ -21,6 +21,7 @@ enum class TableCompression {
 struct EngineOptions {
   std::size_t write_buffer_bytes = 32u << 20;
   std::size_t block_cache_bytes = 32u << 20;
+  std::size_t record_cache_bytes = 8u << 20;
   std::size_t metadata_table_bytes = 32u << 20;  // 0: none, every lookup reads LevelDB
   std::uint32_t sessions_max = 4096;             // per group; replicated limits, same on all nodes
   std::uint32_t session_answers_max = 1024;      // per session, unacknowledged

@@ -64,6 +64,7 @@ void WriteBuffer::seal() {
   moving_ = std::exchange(filling_, std::move(fresh));
   filling_filter_ = 1 - filling_filter_;
   next_ = moving_->end();
+  cache_.end_era();
 }
 
 bool WriteBuffer::next(std::size_t bytes_max, leveldb::WriteBatch& out) {
@@ -79,6 +80,7 @@ bool WriteBuffer::next(std::size_t bytes_max, leveldb::WriteBatch& out) {
     --next_;
     const Memtable::Value* const value = next_->newest;
     if (value == nullptr) continue;
+    cache_.forget(next_->key());
     if (value->removed) {
       out.Delete(slice(next_->key()));
     } else {

@@ -17,6 +17,7 @@
 
 #include "kv/storage/key_filter.h"
 #include "kv/storage/memtable.h"
+#include "kv/storage/record_cache.h"
 
 namespace cairn::kv {
 
@@ -30,7 +31,9 @@ class WriteBuffer {
     Table moving;   // null: none moved
   };
 
-  WriteBuffer() : filling_(std::make_shared<Memtable>()) {}
+  /// It tells `cache` of the keys that move.
+  explicit WriteBuffer(RecordCache& cache)
+      : cache_(cache), filling_(std::make_shared<Memtable>()) {}
 
   // --- apply thread
   /// All of it is seen at once.
@@ -96,6 +99,7 @@ class WriteBuffer {
  private:
   class Reader;
 
+  RecordCache& cache_;
   mutable std::mutex mutex_;
   std::shared_ptr<Memtable> filling_;  // changed by the apply thread alone, under the lock
   std::shared_ptr<Memtable> moving_;

@@ -46,6 +46,8 @@ void add_engine_metrics(const EngineMetrics& engine, Samples& out) {
             label("part", std::string("metadata_table")));
   out.gauge("cairn_memory_bytes", "memory in use, by part", double(engine.block_cache_bytes),
             label("part", std::string("block_cache")));
+  out.gauge("cairn_memory_bytes", "memory in use, by part", double(engine.record_cache_bytes),
+            label("part", std::string("record_cache")));
   out.gauge("cairn_memory_bytes", "memory in use, by part", double(engine.recent_records_bytes),
             label("part", std::string("history_cache")));
   out.gauge("cairn_memory_bytes", "memory in use, by part", double(engine.unflushed_bytes),

@@ -104,6 +104,7 @@ Result<void> NodeStorage::open_engine(std::uint64_t cluster_id, FeatureLevel off
   EngineOptions engine_options;
   engine_options.write_buffer_bytes = write_buffer_bytes(options);
   engine_options.block_cache_bytes = std::min(options.memory_bytes / 4, kBlockCacheMax);
+  engine_options.record_cache_bytes = engine_options.block_cache_bytes;
   engine_options.metadata_table_bytes = options.memory_bytes / 8;
   engine_options.feature_level = offered;
   if (may_compress()) engine_options.compression = TableCompression::kOnceAllowed;

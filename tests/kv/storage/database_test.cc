@@ -30,6 +30,7 @@ class World {
     std::string detail;
     EngineOptions options = small_options();
     options.write_buffer_bytes = buffer_bytes_;
+    options.record_cache_bytes = 40'000 << random_.below(6);
     database_ = *Database::open(disk_, "d", options, &background_, &detail);
   }
   ~World() {
@@ -94,6 +95,12 @@ class World {
       ASSERT_EQ(value, expected->second);
     }
 
+    for (int i = 0; i < 20; ++i) {
+      const std::string any = some_key();
+      if (!database_->get_cached(any, &value).value()) value = "absent";
+      ASSERT_EQ(value, model_.contains(any) ? model_[any] : "absent") << any;
+    }
+
     const std::string prefix = random_.one_in(3) ? "" : std::string(1, "abcd"[random_.below(4)]);
     const std::string from = random_.one_in(3) ? "" : std::to_string(random_.below(80));
     Cursor cursor(*database_, prefix, moment, true);
@@ -156,6 +163,40 @@ void play(std::uint64_t seed) {
 TEST(Database, RandomChanges_AllMoments_AreAnOrderedMap) {
   if (const char* seed = std::getenv("CAIRN_SEED")) return play(std::strtoull(seed, nullptr, 10));
   for (std::uint64_t seed = 1; seed <= 25; ++seed) play(seed);
+}
+
+TEST(RecordCache, ARecordThatWasReadBeforeItsKeyMoved_IsNotKept) {
+  RecordCache cache(1u << 20);
+  std::string value;
+  const RecordCache::Era slow_reader = cache.era();
+  cache.end_era();
+  cache.forget("k");
+  cache.keep("k", "old", slow_reader);
+  EXPECT_FALSE(cache.find("k", &value));
+
+  cache.keep("k", "new", cache.era());
+  ASSERT_TRUE(cache.find("k", &value));
+  EXPECT_EQ(value, "new");
+}
+
+TEST(RecordCache, MoreIsReadThanFits_ItKeepsItsBound_AndNeverMixesRecordsUp) {
+  constexpr std::size_t kBytes = 1u << 20;
+  RecordCache cache(kBytes);
+  EXPECT_EQ(cache.bytes(), 0u);
+  const auto value_of = [](int i) { return std::string(i % 700, 'v') + std::to_string(i); };
+  int hits = 0;
+  std::string value;
+  for (int read = 0; read < 100'000; ++read) {
+    const int i = read * 7919 % 10'007;
+    if (!cache.find(std::to_string(i), &value)) {
+      cache.keep(std::to_string(i), value_of(i), cache.era());
+      continue;
+    }
+    ++hits;
+    ASSERT_EQ(value, value_of(i));
+  }
+  EXPECT_GT(hits, 10'000);
+  EXPECT_LE(cache.bytes(), kBytes);
 }
 
 TEST(Database, TooManyFilesOpen_FailsThatReadAlone) {
