@@ -12,6 +12,7 @@
 #include "kv/cluster/identity/identity.h"
 #include "kv/host/closing_hosts.h"
 #include "kv/host/store_impl.h"
+#include "kv/storage/compression.h"
 #include "wal/memory_file_system.h"
 #include "wal/posix_file_system.h"
 
@@ -80,6 +81,7 @@ Result<void> await_start(Store& store) {
 
 Result<Store> Store::open(Options options) {
   if (auto valid = validate(options); !valid) return valid.error();
+  if (auto why = refuse_leveldb_without_snappy()) return Error(Errc::kConfiguration, *why);
   if (options.storage != Storage::kMemory)
     return StoreAccess::open(std::move(options), std::make_shared<wal::PosixFileSystem>());
   options.data_dir = "/(memory)";

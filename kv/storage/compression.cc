@@ -1,10 +1,36 @@
 #include "kv/storage/compression.h"
 
+#include <leveldb/env.h>
+#include <leveldb/table_builder.h>
 #include <snappy-c.h>
 
 #include <memory>
+#include <new>
 
 namespace cairn::kv {
+namespace {
+
+struct DiscardingFile final : leveldb::WritableFile {
+  leveldb::Status Append(const leveldb::Slice& /*bytes*/) override { return {}; }
+  leveldb::Status Close() override { return {}; }
+  leveldb::Status Flush() override { return {}; }
+  leveldb::Status Sync() override { return {}; }
+};
+
+bool leveldb_compresses() {
+  const std::string zeros(1024, '\0');
+  DiscardingFile file;
+  leveldb::Options options;
+  options.compression = leveldb::kSnappyCompression;
+  leveldb::TableBuilder table(options, &file);
+  const auto abandon = [](leveldb::TableBuilder* unfinished) { unfinished->Abandon(); };
+  const std::unique_ptr<leveldb::TableBuilder, decltype(abandon)> at_the_end(&table, abandon);
+  table.Add("key", zeros);
+  table.Flush();
+  return table.FileSize() < zeros.size();
+}
+
+}  // namespace
 
 std::optional<std::string> compress_block(std::string_view bytes) {
   std::size_t size = snappy_max_compressed_length(bytes.size());
@@ -23,6 +49,15 @@ std::optional<std::string> uncompress_block(std::string_view bytes, std::size_t 
   if (snappy_uncompress(bytes.data(), bytes.size(), out.data(), &size) != SNAPPY_OK)
     return std::nullopt;
   return out;
+}
+
+std::optional<std::string> refuse_leveldb_without_snappy() try {
+  static const bool kCompresses = leveldb_compresses();
+  if (kCompresses) return std::nullopt;
+  return "the LevelDB in this program was built without Snappy, and would take compressed tables "
+         "for damaged ones: link one that has it";
+} catch (const std::bad_alloc&) {
+  return std::nullopt;  // What follows reports that, and the next call looks again.
 }
 
 }  // namespace cairn::kv

@@ -15,4 +15,8 @@ namespace cairn::kv {
 [[nodiscard]] std::optional<std::string> uncompress_block(std::string_view bytes,
                                                           std::size_t size_max);
 
+/// LevelDB can be built without Snappy, and then calls every compressed table corrupt. Returns what
+/// to tell the user if the one in this process is such a one.
+[[nodiscard]] std::optional<std::string> refuse_leveldb_without_snappy();
+
 }  // namespace cairn::kv

@@ -162,6 +162,18 @@ class StartTest(Started):
         self.assertIn("link is a link to /nowhere/at/all", self.refused("--data-dir", "link"))
         self.assertEqual(os.listdir(self.dir), ["link"])
 
+    def test_a_leveldb_without_snappy_is_refused_before_any_file_is_touched(self):
+        saves_nothing = """#include <cstddef>
+            namespace snappy {
+            void RawCompress(const char*, std::size_t n, char*, std::size_t* out) { *out = n; }
+            }"""
+        library = os.path.join(self.dir, "plain.so")
+        subprocess.run(["c++", "-shared", "-fPIC", "-xc++", "-", "-o", library], check=True,
+                       text=True, input=saves_nothing)
+        refusal = self.refused(LD_PRELOAD=library, ASAN_OPTIONS="verify_asan_link_order=0")
+        self.assertIn("built without Snappy", refusal)
+        self.assertEqual(os.listdir(self.dir), ["plain.so"])
+
     def test_a_fresh_disk_as_data_directory(self):
         os.makedirs(os.path.join(self.dir, "disk", "lost+found"))
         self.log_until_ready(self.start("--data-dir", "disk"))
