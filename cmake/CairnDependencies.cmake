@@ -1,7 +1,14 @@
 # What the build needs; docs/dependencies.md says what each is for.
 
-if(NOT CMAKE_SYSTEM_NAME STREQUAL "Linux")
-  message(FATAL_ERROR "Cairn is for Linux only")
+if(NOT LINUX AND NOT APPLE)
+  message(FATAL_ERROR "Cairn is for Linux, and can be compiled for macOS")
+elseif(APPLE AND NOT CAIRN_PORTABLE)
+  message(FATAL_ERROR "On macOS Cairn needs -DCAIRN_PORTABLE=ON")
+elseif(APPLE AND (CAIRN_TESTS OR CAIRN_BENCHMARKS))
+  message(FATAL_ERROR "The tests and benchmarks need Linux: turn CAIRN_TESTS and CAIRN_BENCHMARKS off")
+elseif(APPLE)
+  message(WARNING "Cairn compiles for macOS, but has never run there. Only the libraries and kvd "
+                  "are built; docs/building.md says more.")
 endif()
 if((CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 12) OR
    (CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 14))

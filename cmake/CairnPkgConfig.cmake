@@ -4,7 +4,9 @@
 set(cairn_pc_libraries ${cairn_installed})
 list(TRANSFORM cairn_pc_libraries PREPEND -l)
 list(JOIN cairn_installed ".a:lib" cairn_archives)
-list(PREPEND cairn_pc_libraries -Wl,--exclude-libs=lib${cairn_archives}.a)
+if(NOT APPLE)
+  list(PREPEND cairn_pc_libraries -Wl,--exclude-libs=lib${cairn_archives}.a)
+endif()
 
 foreach(target leveldb::leveldb CairnSnappy::snappy CapnProto::capnp CapnProto::kj OpenSSL::SSL
                OpenSSL::Crypto)
@@ -20,6 +22,10 @@ list(REMOVE_DUPLICATES cairn_pc_libraries)
 list(JOIN cairn_pc_libraries " " cairn_pc_libraries)
 
 set(cairn_pc_flags -D${cairn_boost_definition})
+if(CAIRN_PORTABLE)
+  list(JOIN cairn_portable_definitions " -D" cairn_pc_definitions)
+  string(APPEND cairn_pc_flags " -D${cairn_pc_definitions}")
+endif()
 get_target_property(cairn_boost_headers Boost::headers INTERFACE_INCLUDE_DIRECTORIES)
 list(REMOVE_ITEM cairn_boost_headers /usr/include)
 foreach(folder IN LISTS cairn_boost_headers)

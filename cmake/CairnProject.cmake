@@ -4,7 +4,7 @@
 include(GNUInstallDirs)
 include(${CMAKE_CURRENT_LIST_DIR}/CairnBuildTime.cmake)
 
-if(NOT DEFINED CAIRN_TESTS AND PROJECT_IS_TOP_LEVEL)
+if(NOT DEFINED CAIRN_TESTS AND PROJECT_IS_TOP_LEVEL AND LINUX)
   # Nobody has asked for the tests, so they are built only if they can be.
   find_package(GTest CONFIG QUIET)
   find_package(Python3 3.11 QUIET COMPONENTS Interpreter)
@@ -20,6 +20,7 @@ option(CAIRN_INSTALL "Make the install target" ${PROJECT_IS_TOP_LEVEL})
 option(CAIRN_BENCHMARKS "Build the benchmarks" OFF)
 option(CAIRN_FUZZ "Build the libFuzzer programs (clang)" OFF)
 option(CAIRN_COVERAGE "Count which lines of the product are run (gcc)" OFF)
+option(CAIRN_PORTABLE "Use plain POSIX calls in place of those that only Linux has" OFF)
 option(CAIRN_WERROR "Treat warnings as errors" OFF)
 set(CAIRN_SANITIZE "" CACHE STRING "Sanitizers, as -fsanitize= takes them (address,undefined or thread)")
 
@@ -73,6 +74,12 @@ if(CAIRN_SANITIZE)
   endif()
 endif()
 
+set(cairn_portable_definitions BOOST_ASIO_DISABLE_EPOLL BOOST_ASIO_DISABLE_EVENTFD)
+# Fused multiplications round differently, and a seed must be the same run on every processor.
+if(NOT CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|AMD64")
+  add_compile_options(-ffp-contract=off)
+endif()
+
 if(CAIRN_COVERAGE)
   add_link_options(--coverage)
 endif()
@@ -92,6 +99,10 @@ function(cairn_compile_settings target)
   target_compile_options(${target} PRIVATE -Wall -Wextra -Wno-missing-field-initializers)
   if(CMAKE_CXX_COMPILER_ID MATCHES "Clang")
     target_compile_options(${target} PRIVATE -Wthread-safety)
+  endif()
+  # A program must agree with us on the reactor of the Asio that both contain.
+  if(CAIRN_PORTABLE)
+    target_compile_definitions(${target} PUBLIC ${cairn_portable_definitions})
   endif()
   if(CAIRN_WERROR)
     target_compile_options(${target} PRIVATE -Werror)
@@ -148,8 +159,10 @@ function(cairn_library name)
   # visibility would not do: it would also hide the Asio that a program shares with its libraries.
   set(type $<TARGET_PROPERTY:TYPE>)
   set(is_shared $<OR:$<STREQUAL:${type},SHARED_LIBRARY>,$<STREQUAL:${type},MODULE_LIBRARY>>)
-  target_link_options(cairn_${name} INTERFACE
-                      $<${is_shared}:LINKER:--exclude-libs=libcairn_${name}.a>)
+  if(NOT APPLE)  # Its linker has no such option.
+    target_link_options(cairn_${name} INTERFACE
+                        $<${is_shared}:LINKER:--exclude-libs=libcairn_${name}.a>)
+  endif()
   set(include_dir ${CMAKE_CURRENT_SOURCE_DIR}/include)
   if(IS_DIRECTORY ${include_dir})
     file(GLOB_RECURSE headers CONFIGURE_DEPENDS ${include_dir}/*.h)
@@ -184,7 +197,7 @@ function(cairn_test name)
   if(NOT T_TIMEOUT)
     set(T_TIMEOUT 120)
   endif()
-  if(CAIRN_SANITIZE)
+  if(CAIRN_SANITIZE OR CMAKE_CROSSCOMPILING)
     math(EXPR T_TIMEOUT "${T_TIMEOUT} * 6")
   endif()
   # One process a test program: starting hundreds of processes costs more than the tests.

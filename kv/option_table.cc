@@ -13,7 +13,8 @@ std::string alternatives_text(const std::vector<std::string>& words) {
 }
 
 std::optional<std::uint64_t> OptionRow::amount() const {
-  if (const auto* wide = std::get_if<std::uint64_t*>(&field)) return **wide;
+  if (const auto* wide = std::get_if<unsigned long*>(&field)) return **wide;
+  if (const auto* wide = std::get_if<unsigned long long*>(&field)) return **wide;
   if (const auto* narrow = std::get_if<std::uint32_t*>(&field)) return **narrow;
   if (const auto* time = std::get_if<std::chrono::milliseconds*>(&field))
     return static_cast<std::uint64_t>((*time)->count());

@@ -93,9 +93,11 @@ enum class OptionTopic : std::uint8_t {
 
 /// A row points into one object of options, and must not outlive it.
 struct OptionRow {
-  using Field = std::variant<std::uint64_t*, std::uint32_t*, std::chrono::milliseconds*, bool*,
-                             std::string*, std::vector<std::string>*, std::vector<Member>*,
-                             PathField, NegatedField, WordField>;
+  /// On macOS std::size_t is the first of these, and std::uint64_t the second.
+  using Field =
+      std::variant<unsigned long*, unsigned long long*, std::uint32_t*, std::chrono::milliseconds*,
+                   bool*, std::string*, std::vector<std::string>*, std::vector<Member>*, PathField,
+                   NegatedField, WordField>;
 
   std::string name;  // as a program writes the field: "client_limits.bytes_max"
   Field field;

@@ -3,10 +3,10 @@
 
 #include <string>
 
-#include "kv/host/system_random.h"
 #include "kv/offline/backup_file.h"
 #include "kv/offline/restore.h"
 #include "kv/offline/verify.h"
+#include "wal/port/system.h"
 #include "wal/posix_file_system.h"
 
 namespace cairn::kv {
@@ -24,7 +24,7 @@ Result<Restored> restore(const RestoreOptions& options, const Progress& progress
   if (options.revisions_past >= Revision{1} << 53 || options.at >= Revision{1} << 53)
     return Error(Errc::kConfiguration, "revisions_past and at: must be revisions, below 2^53");
   wal::PosixFileSystem files;
-  return restore_backup(files, options, system_random, progress);
+  return restore_backup(files, options, port::system_random, progress);
 }
 
 Result<BackupReport> verify_backup(const std::string& file, const Progress& progress) {

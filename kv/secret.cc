@@ -1,7 +1,5 @@
 #include "cairn/kv/secret.h"
 
-#include <string.h>  // NOLINT(modernize-deprecated-headers): explicit_bzero is not in <cstring>.
-
 #include <algorithm>
 
 namespace cairn::kv {
@@ -9,7 +7,8 @@ namespace cairn::kv {
 Secret::Secret(std::string_view text) : size_(text.size()) {
   if (text.empty()) return;
   const std::shared_ptr<char> bytes(new char[size_], [size = size_](char* ending) {
-    explicit_bzero(ending, size);
+    volatile char* const wiped = ending;  // so that the compiler keeps the stores
+    for (std::size_t i = 0; i < size; ++i) wiped[i] = 0;
     delete[] ending;
   });
   std::ranges::copy(text, bytes.get());

@@ -16,7 +16,7 @@ std::optional<ReadResult> Store::Impl::try_get(std::string_view key, const ReadO
 std::optional<ScanResult> Store::Impl::try_scan(const ScanOptions& options) {
   if (is_sampled()) return std::nullopt;
   return host->read_directly(
-      [&] { return host->direct_reads().scan(options, who, system_random); });
+      [&] { return host->direct_reads().scan(options, who, port::system_random); });
 }
 
 bool Store::Impl::try_for_each(ScanOptions& options, const std::function<bool(const Item&)>& visit,

@@ -3,7 +3,6 @@
 #include <arpa/inet.h>
 #include <netinet/in.h>
 #include <stdlib.h>
-#include <sys/random.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -21,6 +20,8 @@
 #include <vector>
 
 #include "kv/host/store_impl.h"
+#include "wal/port/sockets.h"
+#include "wal/port/system.h"
 #include "wal/process.h"
 
 namespace cairn::kv {
@@ -37,7 +38,7 @@ constexpr std::uint32_t kPortMin = 10'000;
 constexpr std::uint32_t kPortMax = 32'000;
 
 bool is_free(std::uint16_t port) {
-  const int fd = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  const int fd = port::open_socket(AF_INET, SOCK_STREAM);
   if (fd < 0) return false;
   sockaddr_in address{};
   address.sin_family = AF_INET;
@@ -51,8 +52,7 @@ bool is_free(std::uint16_t port) {
 std::vector<std::uint16_t> free_ports(std::size_t count) {
   std::set<std::uint16_t> ports;
   for (int attempt = 0; attempt < 10'000 && ports.size() < count; ++attempt) {
-    std::uint32_t chance = 0;
-    if (::getrandom(&chance, sizeof chance, 0) != sizeof chance) continue;
+    const std::uint64_t chance = port::system_random();
     const auto port = static_cast<std::uint16_t>(kPortMin + chance % (kPortMax - kPortMin));
     if (is_free(port)) ports.insert(port);
   }

@@ -1,8 +1,5 @@
 #include "net/asio_loop.h"
 
-#include <pthread.h>
-#include <time.h>
-
 #include <algorithm>
 #include <array>
 #include <atomic>
@@ -12,7 +9,6 @@
 #include <boost/asio/posix/stream_descriptor.hpp>
 #include <boost/asio/post.hpp>
 #include <boost/asio/steady_timer.hpp>
-#include <boost/asio/thread_pool.hpp>
 #include <mutex>
 #include <optional>
 #include <stdexcept>
@@ -23,7 +19,9 @@
 #include "net/address.h"
 #include "net/poller.h"
 #include "net/socket.h"
-#include "wal/process.h"
+#include "wal/port/system.h"
+#include "wal/port/threads.h"
+#include "wal/thread_executor.h"
 
 namespace cairn::net {
 namespace {
@@ -32,10 +30,7 @@ namespace asio = boost::asio;
 using std::chrono::microseconds;
 
 microseconds read_clock(clockid_t id) {
-  timespec now{};
-  ::clock_gettime(id, &now);
-  return std::chrono::seconds(now.tv_sec) +
-         std::chrono::duration_cast<microseconds>(std::chrono::nanoseconds(now.tv_nsec));
+  return std::chrono::duration_cast<microseconds>(port::read_clock(id));
 }
 
 /// Tasks from any thread, taken out in batches: one wake-up of the loop serves all that came while
@@ -111,8 +106,8 @@ struct AsioLoop::Impl {
   std::uint64_t timers_made = 0;
   microseconds alarm_at = microseconds::max();
   std::atomic<std::thread::id> thread_id{};
-  std::thread thread;
-  std::array<std::optional<asio::thread_pool>, 2> lanes;
+  port::Thread thread;
+  std::array<std::optional<wal::ThreadExecutor>, 2> lanes;
 
   void run() {
     thread_id = std::this_thread::get_id();
@@ -193,7 +188,7 @@ struct AsioLoop::Impl {
   }
 
   void fire() {
-    const microseconds now = read_clock(CLOCK_BOOTTIME);  // once: a task that asks for 0 waits
+    const microseconds now = read_clock(port::kBootClock);  // once: a task that asks for 0 waits
     while (!timers.empty() && timers.front().due <= now) {
       std::pop_heap(timers.begin(), timers.end(), later);
       wal::Task task = std::move(timers.back().task);
@@ -215,9 +210,7 @@ AsioLoop::~AsioLoop() {
 
 void AsioLoop::start() {
   if (impl_->thread.joinable()) throw std::logic_error("the loop was started before");
-  const wal::BlockedSignals for_the_thread;
-  impl_->thread = std::thread([impl = impl_.get()] { impl->run(); });
-  ::pthread_setname_np(impl_->thread.native_handle(), impl_->name.c_str());
+  impl_->thread = port::Thread(impl_->name, [impl = impl_.get()] { impl->run(); });
 }
 
 void AsioLoop::stop() {
@@ -260,7 +253,7 @@ void AsioLoop::post(wal::Task task) {
 }
 
 microseconds AsioLoop::monotonic() const {
-  return read_clock(CLOCK_BOOTTIME);
+  return read_clock(port::kBootClock);
 }
 
 std::uint64_t AsioLoop::wall_ms() const {
@@ -280,9 +273,9 @@ void AsioLoop::call_after(microseconds delay, wal::Task task) {
 }
 
 void AsioLoop::run_aside(Lane lane, wal::Task work) {
-  std::optional<asio::thread_pool>& pool = impl_->lanes[static_cast<std::size_t>(lane)];
-  if (!pool) pool.emplace(1);  // Its thread inherits the blocked signals.
-  asio::post(*pool, [this, work = std::move(work)]() mutable {
+  std::optional<wal::ThreadExecutor>& thread = impl_->lanes[static_cast<std::size_t>(lane)];
+  if (!thread) thread.emplace("cairn-tls");
+  thread->post([this, work = std::move(work)]() mutable {
     try {
       work();
     } catch (...) {

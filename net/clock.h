@@ -11,7 +11,7 @@ namespace cairn::net {
 class Clock {
  public:
   virtual ~Clock() = default;
-  /// Never goes back; runs on while the machine sleeps (CLOCK_BOOTTIME), so that timeouts and
+  /// Never goes back; runs on while the machine sleeps, so that timeouts and
   /// leases see suspended time. Any thread.
   [[nodiscard]] virtual std::chrono::microseconds monotonic() const = 0;
   /// Milliseconds since 1970 UTC; may jump. Only revisions use it; safety never rests on it. Any

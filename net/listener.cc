@@ -51,7 +51,9 @@ class Listener::Acceptor final : public Poller::Watcher,
     if (connection) {
       accept_soon();  // This comes first, because the callback may throw.
       accepted_(std::move(*connection));
-    } else if (connection.error().value() != EAGAIN) {
+    } else if (connection.error().value() == EAGAIN) {
+      poller_.await(socket_.descriptor(), {.read = true});
+    } else {
       pause();
     }
   }

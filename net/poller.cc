@@ -1,31 +1,19 @@
 #include "net/poller.h"
 
-#include <sys/epoll.h>
-#include <unistd.h>
-
 #include <algorithm>
 #include <array>
-#include <cerrno>
-#include <cstdint>
 #include <span>
-#include <system_error>
 #include <utility>
 
 namespace cairn::net {
 namespace {
 
-constexpr int kEventsPerTurn = 128;
 // Larger batches save little, and all their clients would wait until the last one is served.
 constexpr std::size_t kCallsPerBatch = 8;
 // A turn reads no further batch of clients after this many calls or bytes. The others keep their
 // place for the next turn.
 constexpr std::size_t kClientReadsPerTurn = 128;
 constexpr std::size_t kClientBytesPerTurn = 256u << 10;
-
-Poller::Ready ready_of(std::uint32_t events) {
-  const bool end = (events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0;
-  return {end || (events & EPOLLIN) != 0, end || (events & EPOLLOUT) != 0, end};
-}
 
 template <class T>
 void erase_first(std::vector<T>& items, std::size_t count) {
@@ -36,15 +24,7 @@ void erase_first(std::vector<T>& items, std::size_t count) {
 
 Poller::Poller(std::function<void()> request_turn,
                std::function<void(std::exception_ptr)> on_broken)
-    : request_turn_(std::move(request_turn)),
-      on_broken_(std::move(on_broken)),
-      epoll_(::epoll_create1(EPOLL_CLOEXEC)) {
-  if (epoll_ < 0) throw std::system_error(errno, std::system_category(), "epoll_create1");
-}
-
-Poller::~Poller() {
-  ::close(epoll_);
-}
+    : request_turn_(std::move(request_turn)), on_broken_(std::move(on_broken)) {}
 
 bool Poller::add(int socket, std::shared_ptr<Watcher> watcher) {
   const auto index = static_cast<std::size_t>(socket);
@@ -52,10 +32,7 @@ bool Poller::add(int socket, std::shared_ptr<Watcher> watcher) {
   is_prioritised_.resize(watchers_.size());
   // Destructors call remove(), so it must find its memory ready.
   removed_.reserve(removed_.size() + watchers_.capacity());
-  epoll_event event{};
-  event.events = EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET;
-  event.data.fd = socket;
-  if (::epoll_ctl(epoll_, EPOLL_CTL_ADD, socket, &event) != 0) return false;
+  if (!readiness_.add(socket)) return false;
   watchers_[index] = std::move(watcher);
   return true;
 }
@@ -70,6 +47,7 @@ bool Poller::is_prioritised(int socket) const {
 }
 
 void Poller::remove(int socket) noexcept {
+  readiness_.remove(socket);
   // The descriptor's number may soon belong to another socket.
   for (Queue* queue : {&receives_, &sends_})
     for (SocketCall& call : queue->calls)
@@ -110,19 +88,17 @@ void Poller::tell(int socket, Tell what) {
 }
 
 void Poller::dispatch_events() {
-  std::array<epoll_event, kEventsPerTurn> events;
-  const int count = ::epoll_wait(epoll_, events.data(), kEventsPerTurn, 0);
+  std::array<port::Readiness::Event, port::Readiness::kEventsMax> events;
+  const std::size_t count = readiness_.take(events);
   // A watcher must know that its write fell short before it hears that there is room again.
   report_results(sends_);
-  if (count == kEventsPerTurn) {
+  if (count == events.size()) {
     // Their events may be far back in the kernel's queue, so they try their luck.
     for (const int socket : std::vector(prioritised_))
       tell(socket, [](Watcher& watcher) { watcher.on_ready({.read = true, .write = true}); });
   }
-  for (int i = 0; i < count; ++i) {
-    const epoll_event event = events[static_cast<std::size_t>(i)];
-    tell(event.data.fd, [&event](Watcher& watcher) { watcher.on_ready(ready_of(event.events)); });
-  }
+  for (const auto& event : std::span(events).first(count))
+    tell(event.socket, [&event](Watcher& watcher) { watcher.on_ready(event.ready); });
 }
 
 bool Poller::has_work() const {

@@ -1,4 +1,4 @@
-// All sockets of one loop: an edge-triggered epoll set says which are ready, and their reads and
+// All sockets of one loop: the system says which have become ready, and their reads and
 // writes are made in batches (net/socket_calls.h), because system calls are most of what a request
 // costs. Stream and Listener are its users. It belongs to the loop's thread.
 //
@@ -15,17 +15,13 @@
 #include <vector>
 
 #include "net/socket_calls.h"
+#include "wal/port/readiness.h"
 
 namespace cairn::net {
 
 class Poller {
  public:
-  /// What may have become possible on a socket. It is a hint: the call can still find nothing.
-  struct Ready {
-    bool read = false;
-    bool write = false;
-    bool end = false;  // The input ends behind the bytes that are waiting.
-  };
+  using Ready = port::Ready;
 
   /// Hears about one socket, and never from inside one of its own calls to the poller.
   class Watcher {
@@ -43,7 +39,6 @@ class Poller {
   /// `request_turn` asks the loop for another turn. `on_broken` gets what a watcher throws. Throws
   /// std::system_error if the process has no descriptor left.
   Poller(std::function<void()> request_turn, std::function<void(std::exception_ptr)> on_broken);
-  ~Poller();
   Poller(const Poller&) = delete;
   Poller& operator=(const Poller&) = delete;
 
@@ -53,6 +48,9 @@ class Poller {
   /// Has the socket served first in every turn, even while more are ready than one turn takes.
   /// This is for the few connections to peers, whose heartbeats must not wait behind clients.
   void prioritise(int socket);
+  /// Says that the socket has nothing more to read, or no more room. Without this call, on_ready()
+  /// need not come again for that direction.
+  void await(int socket, Ready directions) { readiness_.await(socket, directions); }
   /// Cancels the socket's calls. The socket must be closed right afterwards.
   void remove(int socket) noexcept;
   /// Queues a call. Its memory must stay until the result is reported or the socket is removed.
@@ -63,7 +61,7 @@ class Poller {
   // The rest is for the loop.
 
   /// The descriptor is readable when dispatch_events() has something to do.
-  [[nodiscard]] int descriptor() const { return epoll_; }
+  [[nodiscard]] int descriptor() const { return readiness_.descriptor(); }
   void begin_turn() { in_turn_ = true; }
   void dispatch_events();
   void end_turn();
@@ -89,7 +87,7 @@ class Poller {
 
   const std::function<void()> request_turn_;
   const std::function<void(std::exception_ptr)> on_broken_;
-  const int epoll_;
+  port::Readiness readiness_;
   SocketCalls system_;
   Queue receives_;
   Queue sends_;

@@ -11,6 +11,7 @@
 #include <cstring>
 #include <utility>
 
+#include "wal/port/sockets.h"
 #include "wal/process.h"
 
 namespace cairn::net {
@@ -19,7 +20,6 @@ namespace {
 using boost::system::error_code;
 using boost::system::result;
 
-constexpr int kSocketFlags = SOCK_CLOEXEC | SOCK_NONBLOCK;
 constexpr int kBacklog = 4096;
 
 error_code system_code(int number) {
@@ -110,7 +110,7 @@ result<Socket> Socket::own(int descriptor) {
 }
 
 result<Socket> Socket::listen(const SocketAddress& address) {
-  auto socket = own(::socket(address.storage_.ss_family, SOCK_STREAM | kSocketFlags, 0));
+  auto socket = own(port::open_socket(address.storage_.ss_family, SOCK_STREAM));
   if (!socket) return socket;
   socket->set(SOL_SOCKET, SO_REUSEADDR, 1);
   if (::bind(socket->descriptor_, address.data(), address.size_) != 0 ||
@@ -123,13 +123,13 @@ result<Socket> Socket::listen(const SocketAddress& address) {
 result<Socket> Socket::accept() const {
   int accepted = -1;
   do {
-    accepted = ::accept4(descriptor_, nullptr, nullptr, kSocketFlags);
+    accepted = port::accept_socket(descriptor_);
   } while (accepted < 0 && (errno == EINTR || errno == ECONNABORTED));
   return own(accepted);
 }
 
 result<Socket> Socket::connect(const SocketAddress& address) {
-  auto socket = own(::socket(address.storage_.ss_family, SOCK_STREAM | kSocketFlags, 0));
+  auto socket = own(port::open_socket(address.storage_.ss_family, SOCK_STREAM));
   if (!socket) return socket;
   if (::connect(socket->descriptor_, address.data(), address.size_) != 0 && errno != EINPROGRESS)
     return system_code(errno);
@@ -173,11 +173,7 @@ void Socket::set_keep_alive() const {
 }
 
 void Socket::set_dead_peer_timeout(std::chrono::milliseconds timeout) const {
-  const int half_in_seconds = std::max(1, static_cast<int>(timeout.count() / 2000));
-  set(IPPROTO_TCP, TCP_USER_TIMEOUT, static_cast<int>(timeout.count()));
-  set(IPPROTO_TCP, TCP_KEEPIDLE, half_in_seconds);
-  set(IPPROTO_TCP, TCP_KEEPINTVL, 1);
-  set(IPPROTO_TCP, TCP_KEEPCNT, half_in_seconds);
+  port::set_dead_peer_timeout(descriptor_, timeout);
 }
 
 void Socket::set_reset_on_close() const {

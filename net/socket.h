@@ -80,7 +80,7 @@ class Socket {
   void close();
 
  private:
-  /// Takes what socket() or accept4() has just returned.
+  /// Takes a descriptor that was just opened or accepted, or -1 with errno set.
   static boost::system::result<Socket> own(int descriptor);
   void set(int level, int option, int value) const;
 

@@ -1,34 +1,19 @@
 #include "net/socket_calls.h"
 
-#include <linux/io_uring.h>
-#include <sys/mman.h>
 #include <sys/socket.h>
-#include <sys/syscall.h>
-#include <unistd.h>
 
 #include <algorithm>
-#include <atomic>
 #include <cerrno>
-#include <cstdint>
-#include <cstring>
 
 namespace cairn::net {
 namespace {
-
-constexpr unsigned kTogetherMax = 128;  // more make several system calls
-constexpr int kSendFlags = MSG_DONTWAIT | MSG_NOSIGNAL;
 
 ssize_t call_directly(const SocketCall& call) {
   if (call.kind == SocketCall::Kind::kReceive)
     return ::recv(call.socket, call.data, call.size, MSG_DONTWAIT);
   if (call.kind == SocketCall::Kind::kSend)
-    return ::send(call.socket, call.data, call.size, kSendFlags);
-  return ::sendmsg(call.socket, reinterpret_cast<const msghdr*>(call.data), kSendFlags);
-}
-
-std::uint8_t ring_opcode(SocketCall::Kind kind) {
-  if (kind == SocketCall::Kind::kReceive) return IORING_OP_RECV;
-  return kind == SocketCall::Kind::kSend ? IORING_OP_SEND : IORING_OP_SENDMSG;
+    return ::send(call.socket, call.data, call.size, port::kSendFlags);
+  return ::sendmsg(call.socket, reinterpret_cast<const msghdr*>(call.data), port::kSendFlags);
 }
 
 void perform_one(SocketCall& call) {
@@ -39,113 +24,7 @@ void perform_one(SocketCall& call) {
   call.result = n < 0 ? -errno : static_cast<int>(n);
 }
 
-/// Memory shared with the kernel.
-class Mapping {
- public:
-  Mapping(int file, std::size_t size, std::uint64_t part)
-      : size_(size),
-        at_(::mmap(nullptr, size, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_POPULATE, file,
-                   static_cast<off_t>(part))) {}
-  ~Mapping() {
-    if (valid()) ::munmap(at_, size_);
-  }
-  Mapping(const Mapping&) = delete;
-  Mapping& operator=(const Mapping&) = delete;
-
-  bool valid() const { return at_ != MAP_FAILED; }
-  template <class T>
-  T* at(std::size_t offset) const {
-    return reinterpret_cast<T*>(static_cast<char*>(at_) + offset);
-  }
-
- private:
-  const std::size_t size_;
-  void* const at_;
-};
-
 }  // namespace
-
-/// io_uring: a queue of what is asked for and one of what became of it.
-class SocketCalls::Ring {
- public:
-  /// None if the kernel refuses.
-  static std::unique_ptr<Ring> make() {
-    io_uring_params params{};
-    const auto file = static_cast<int>(::syscall(__NR_io_uring_setup, kTogetherMax, &params));
-    if (file < 0) return nullptr;
-    std::unique_ptr<Ring> ring(new Ring(file, params));
-    if (!ring->asked_.valid() || !ring->entries_.valid() || !ring->told_.valid()) return nullptr;
-    auto* const order = ring->asked_.at<unsigned>(params.sq_off.array);
-    for (unsigned i = 0; i < params.sq_entries; ++i) order[i] = i;
-    return ring;
-  }
-  ~Ring() { ::close(file_); }
-  Ring(const Ring&) = delete;
-  Ring& operator=(const Ring&) = delete;
-
-  /// At most kTogetherMax. False: the ring is of no further use; -EINVAL says who was not served.
-  bool perform(std::span<SocketCall> calls) {
-    ask(calls);
-    std::size_t to_take = calls.size();
-    std::size_t missing = calls.size();
-    while (missing > 0) {
-      const long taken = ::syscall(__NR_io_uring_enter, file_, to_take, missing,
-                                   IORING_ENTER_GETEVENTS, nullptr, 0);
-      if (taken < 0 && errno != EINTR && errno != EAGAIN && errno != EBUSY) return false;
-      if (taken > 0) to_take -= static_cast<std::size_t>(taken);
-      missing -= hear(calls);
-    }
-    return std::none_of(calls.begin(), calls.end(),
-                        [](const SocketCall& call) { return call.result == -EINVAL; });
-  }
-
- private:
-  Ring(int file, const io_uring_params& p)
-      : file_(file),
-        asked_(file, p.sq_off.array + p.sq_entries * sizeof(unsigned), IORING_OFF_SQ_RING),
-        told_(file, p.cq_off.cqes + p.cq_entries * sizeof(io_uring_cqe), IORING_OFF_CQ_RING),
-        entries_(file, p.sq_entries * sizeof(io_uring_sqe), IORING_OFF_SQES),
-        places_(p) {}
-
-  void ask(std::span<SocketCall> calls) {
-    auto* const entries = entries_.at<io_uring_sqe>(0);
-    const std::atomic_ref tail(*asked_.at<unsigned>(places_.sq_off.tail));
-    unsigned next = tail.load(std::memory_order_relaxed);
-    for (std::size_t i = 0; i < calls.size(); ++i) {
-      SocketCall& call = calls[i];
-      call.result = -EINVAL;
-      const bool sends = call.kind != SocketCall::Kind::kReceive;
-      io_uring_sqe& entry = entries[next++ & (places_.sq_entries - 1)];
-      std::memset(&entry, 0, sizeof entry);
-      entry.opcode = ring_opcode(call.kind);
-      entry.fd = call.socket;
-      entry.addr = reinterpret_cast<std::uintptr_t>(call.data);
-      entry.len = static_cast<std::uint32_t>(std::min<std::size_t>(call.size, 1u << 30));
-      entry.msg_flags = sends ? kSendFlags : MSG_DONTWAIT;
-      entry.user_data = i;
-    }
-    tail.store(next, std::memory_order_release);
-  }
-
-  /// How many have ended.
-  std::size_t hear(std::span<SocketCall> calls) {
-    const auto* const results = told_.at<io_uring_cqe>(places_.cq_off.cqes);
-    const std::atomic_ref head(*told_.at<unsigned>(places_.cq_off.head));
-    const std::atomic_ref tail(*told_.at<unsigned>(places_.cq_off.tail));
-    const unsigned first = head.load(std::memory_order_relaxed);
-    const unsigned end = tail.load(std::memory_order_acquire);
-    for (unsigned i = first; i != end; ++i) {
-      const io_uring_cqe& result = results[i & (places_.cq_entries - 1)];
-      calls[result.user_data].result = result.res;
-    }
-    head.store(end, std::memory_order_release);
-    return end - first;
-  }
-
-  const int file_;
-  const Mapping asked_, told_, entries_;
-  const io_uring_params places_;
-};
 
 SocketCalls::SocketCalls(Way way) : may_have_ring_(way == Way::kTogether) {}
 
@@ -155,11 +34,11 @@ void SocketCalls::perform(std::span<SocketCall> calls) {
   // Made here and not with this object: when a ring goes, the kernel interrupts whatever the thread
   // that made it waits for, and that may be somebody else's.
   if (may_have_ring_ && calls.size() > 1) {
-    ring_ = Ring::make();
+    ring_ = port::SocketRing::make();
     may_have_ring_ = false;
   }
   while (ring_ && calls.size() > 1) {
-    const auto part = calls.first(std::min<std::size_t>(calls.size(), kTogetherMax));
+    const auto part = calls.first(std::min<std::size_t>(calls.size(), port::SocketRing::kCallsMax));
     calls = calls.subspan(part.size());
     if (ring_->perform(part)) continue;
     // A kernel that knows rings but not these calls, or none for this process any more.

@@ -1,30 +1,18 @@
-// Reads and writes of many sockets in one system call, by io_uring. Where the kernel has none, or a
+// Reads and writes of many sockets in one system call. Where the system has none for that, or a
 // sandbox forbids it, they are made one by one: slower, but the same.
 //
 // Nothing is under way when perform() returns. Each call takes or gives what its socket does at
 // once, so the memory it names is touched in here alone.
 #pragma once
 
-#include <sys/socket.h>
-
-#include <cstddef>
 #include <memory>
 #include <span>
 
+#include "wal/port/socket_ring.h"
+
 namespace cairn::net {
 
-struct SocketCall {
-  enum class Kind { kReceive, kSend, kSendMessage } kind = Kind::kReceive;
-  int socket = -1;
-  char* data = nullptr;  // is only read from by a send
-  std::size_t size = 0;
-  int result = 0;  // bytes, or the negative of an errno; -EAGAIN: not now
-
-  /// Makes a call that sends the pieces of `message`, as sendmsg() does.
-  [[nodiscard]] static SocketCall send_message(int to, msghdr& message) {
-    return {Kind::kSendMessage, to, reinterpret_cast<char*>(&message), 1};
-  }
-};
+using port::SocketCall;
 
 class SocketCalls {
  public:
@@ -39,8 +27,7 @@ class SocketCalls {
   void perform(std::span<SocketCall> calls);
 
  private:
-  class Ring;
-  std::unique_ptr<Ring> ring_;  // none: one by one
+  std::unique_ptr<port::SocketRing> ring_;  // none: one by one
   bool may_have_ring_;
 };
 

@@ -100,7 +100,7 @@ void Stream::connect_to_next(boost::system::error_code last_error) {
 
 void Stream::finish_connect() {
   const auto outcome = socket_.connect_outcome();
-  if (!outcome) return;
+  if (!outcome) return poller_.await(socket_.descriptor(), {.write = true});
   if (outcome->failed()) return connect_to_next(*outcome);
   dial_.reset();
   if (!tls_) return announce_connected();
@@ -117,10 +117,7 @@ void Stream::announce_connected() {
 void Stream::choose_by_first_byte() {
   char first = 0;
   const ssize_t got = ::recv(socket_.descriptor(), &first, 1, MSG_PEEK | MSG_DONTWAIT);
-  if (got < 0 && errno == EAGAIN) {
-    readable_ = end_seen_ = false;
-    return;
-  }
+  if (got < 0 && errno == EAGAIN) return await_input();
   may_be_plain_ = false;
   if (got == 1 && first != kTlsHandshakeRecord) std::exchange(tls_, nullptr)->step_aside();
 }
@@ -152,16 +149,18 @@ void Stream::submit_receive() {
   poller_.submit({SocketCall::Kind::kReceive, socket_.descriptor(), space_.data(), space_.size()});
 }
 
+void Stream::await_input() {
+  readable_ = end_seen_ = false;
+  poller_.await(socket_.descriptor(), {.read = true});
+}
+
 void Stream::on_receive_result(int result) {
   receive_submitted_ = false;
-  if (result == -EAGAIN) {
-    readable_ = end_seen_ = false;
-    return;
-  }
+  if (result == -EAGAIN) return await_input();
   if (result < 0) return fail("closed");
   const auto bytes = static_cast<std::size_t>(result);
   // A short read has emptied the socket, and the next bytes will bring a new event.
-  readable_ = bytes == space_.size() || end_seen_;
+  if (bytes < space_.size() && !end_seen_) await_input();
   space_ = {};
   tls_ ? tls_->on_received(bytes) : owner_.on_received(bytes);
 }
@@ -203,7 +202,7 @@ void Stream::submit_send() {
     offered_ += pieces_[i].size();
   }
   gather_->message.msg_iov = gather_->parts.data();
-  gather_->message.msg_iovlen = count;
+  gather_->message.msg_iovlen = static_cast<decltype(msghdr::msg_iovlen)>(count);
   poller_.submit(SocketCall::send_message(socket_.descriptor(), gather_->message));
 }
 
@@ -219,6 +218,7 @@ void Stream::on_send_result(int result) {
     pieces_ = pieces_.subspan(1);
   }
   awaits_room_ = bytes < offered_;
+  if (awaits_room_) poller_.await(socket_.descriptor(), {.write = true});
   if (unsent_ > 0 && !awaits_room_) submit_send();
   tls_ ? tls_->on_sent() : owner_.on_sent();
 }

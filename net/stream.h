@@ -115,6 +115,7 @@ class Stream final : private Poller::Watcher {
   void request_turn_end();
   [[nodiscard]] std::size_t unsent_through_tls() const;
   void submit_receive();
+  void await_input();
   void submit_send();
   void fail(const char* reason);
   void fail_soon(const char* reason);

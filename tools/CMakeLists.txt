@@ -9,7 +9,6 @@ cairn_library(tools
   lib/json_view.cc
   lib/plain_text.cc
   COLD
-  lib/child_process.cc
   lib/cluster_client.cc
   lib/cluster_page.cc
   lib/completion.cc
@@ -18,13 +17,11 @@ cairn_library(tools
   lib/environment.cc
   lib/line_sink.cc
   lib/near_name.cc
-  lib/process_tree.cc
   lib/progress_line.cc
   lib/read_file.cc
   lib/service_manager.cc
   lib/setting_values.cc
   lib/settings.cc
-  lib/supervisor.cc
   lib/text_table.cc
   lib/tls_flags.cc
   lib/toml_file.cc
@@ -37,7 +34,22 @@ cairn_library(tools
 cairn_compile_alone(lib/http_message.cc)  # the only one that includes Beast
 target_include_directories(cairn_tools SYSTEM PRIVATE ${CAIRN_TOMLPLUSPLUS_INCLUDE_DIR})
 target_link_libraries(cairn_tools PUBLIC cairn::net_tls Boost::headers Boost::json Threads::Threads
-                      PRIVATE cairn::kv_command)
+                      PRIVATE cairn::kv_command cairn::wal)
+
+# All of kvd but its main(), which a test replaces to give it a faulty disk.
+cairn_library(server
+  kvd/kvd.cc kvd/log.cc kvd/options.cc kvd/admin_token.cc kvd/flags.cc kvd/live_settings.cc
+  kvd/backup_files.cc kvd/backup_schedule.cc kvd/etcd.cc
+  kvd/otlp_exporter.cc kvd/otlp_json.cc kvd/otlp_options.cc kvd/events.cc)
+target_link_libraries(cairn_server PUBLIC cairn::tools cairn::http cairn::kv
+                      PRIVATE cairn::etcd_server cairn::http_text cairn::kv_offline)
+cairn_program(kvd LIBS cairn_heap cairn::server SOURCES kvd/start.cc)
+
+# The other programs need Linux.
+if(NOT LINUX)
+  return()
+endif()
+target_sources(cairn_tools PRIVATE lib/child_process.cc lib/process_tree.cc lib/supervisor.cc)
 
 cairn_library(certificates COLD lib/certificates.cc)
 target_link_libraries(cairn_certificates PRIVATE OpenSSL::Crypto)
@@ -137,14 +149,6 @@ cairn_program(kvctl
     kvctl/undo.cc kvctl/usage.cc kvctl/watch.cc kvctl/auth.cc kvctl/quota.cc
     kvctl/health.cc kvctl/transfer.cc kvctl/config.cc kvctl/partitions.cc
     kvctl/folder_keeper.cc kvctl/watch_command.cc)
-# All of kvd but its main(), which a test replaces to give it a faulty disk.
-cairn_library(server
-  kvd/kvd.cc kvd/log.cc kvd/options.cc kvd/admin_token.cc kvd/flags.cc kvd/live_settings.cc
-  kvd/backup_files.cc kvd/backup_schedule.cc kvd/etcd.cc
-  kvd/otlp_exporter.cc kvd/otlp_json.cc kvd/otlp_options.cc)
-target_link_libraries(cairn_server PUBLIC cairn::tools cairn::http cairn::kv
-                      PRIVATE cairn::etcd_server cairn::http_text cairn::kv_offline)
-cairn_program(kvd LIBS cairn_heap cairn::server SOURCES kvd/start.cc)
 cairn_program(kvbench
   LIBS cairn_heap cairn::bench_load cairn::kv
   SOURCES bench/kvbench.cc bench/session.cc bench/session_verdict.cc bench/native_target.cc

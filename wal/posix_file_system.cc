@@ -2,12 +2,8 @@
 
 #include <dirent.h>
 #include <fcntl.h>
-#include <linux/fs.h>
-#include <linux/magic.h>
 #include <sys/file.h>
-#include <sys/ioctl.h>
 #include <sys/stat.h>
-#include <sys/vfs.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -19,6 +15,7 @@
 #include <new>
 #include <string_view>
 
+#include "wal/port/files.h"
 #include "wal/process.h"
 
 namespace cairn::wal {
@@ -160,7 +157,7 @@ class PosixFile final : public File {
   }
 
   Result<void> sync() noexcept override {
-    if (uninterrupted([&] { return ::fdatasync(fd_.get()); }) != 0) return last_error();
+    if (uninterrupted([&] { return port::sync_data(fd_.get()); }) != 0) return last_error();
     return {};
   }
 
@@ -185,9 +182,9 @@ class PosixFile final : public File {
 
   /// A file system may refuse the flag or the write, and then gets the bytes in the usual way.
   Result<void> write_direct(std::uint64_t offset, std::span<const char> pages) noexcept {
-    if (takes_direct_ && ::fcntl(fd_.get(), F_SETFL, O_DIRECT) == 0) {
+    if (takes_direct_ && port::bypass_cache(fd_.get(), true) == 0) {
       const Result<void> written = write_at(offset, pages);
-      if (::fcntl(fd_.get(), F_SETFL, 0) != 0) return last_error();
+      if (port::bypass_cache(fd_.get(), false) != 0) return last_error();
       if (written || written.error() != system_error(EINVAL)) return written;
     }
     takes_direct_ = false;
@@ -253,18 +250,6 @@ bool cannot_sync_directories(int error) noexcept {
   return error == EINVAL || error == EOPNOTSUPP || error == ENOSYS;
 }
 
-/// btrfs writes elsewhere what is written over, so a file that has all of its room finds none on a
-/// full disk. It can be told not to while the file is empty; others write in place anyway, or
-/// always elsewhere.
-void write_in_place(const Descriptor& fd) noexcept {
-  struct statfs kind {};
-  if (::fstatfs(fd.get(), &kind) != 0 || kind.f_type != BTRFS_SUPER_MAGIC) return;
-  int flags = 0;
-  if (::ioctl(fd.get(), FS_IOC_GETFLAGS, &flags) != 0) return;
-  flags |= FS_NOCOW_FL;
-  (void)::ioctl(fd.get(), FS_IOC_SETFLAGS, &flags);
-}
-
 /// Gives back the room of a file without a name piece by piece. Where the file system tells the
 /// disk what it no longer needs (mount -o discard), 64 MiB at once hold up everybody's syncs for 20
 /// ms and more; between two pieces theirs have their turn.
@@ -272,10 +257,8 @@ void give_back_room(const Descriptor& fd) noexcept {
   constexpr off_t kStepBytes = 2 << 20;
   struct stat st {};
   if (::fstat(fd.get(), &st) != 0 || st.st_nlink != 0 || st.st_size <= kStepBytes) return;
-  // Granted when nobody else has it open: who still reads it must find all of it. Nobody can open
-  // it any more, so the answer stays true, and the lease, which could bring a signal, goes at once.
-  if (::fcntl(fd.get(), F_SETLEASE, F_WRLCK) != 0) return;
-  (void)::fcntl(fd.get(), F_SETLEASE, F_UNLCK);
+  // Who still reads it must find all of it. Nobody can open it any more, so the answer stays true.
+  if (!port::is_open_only_here(fd.get())) return;
   for (off_t left = st.st_size - kStepBytes; left > 0; left -= kStepBytes)
     if (::ftruncate(fd.get(), left) != 0) return;
 }
@@ -286,7 +269,8 @@ Result<std::unique_ptr<File>> PosixFileSystem::open(const std::string& path,
                                                     OpenMode mode) noexcept {
   Descriptor fd = open_descriptor(path, open_flags(mode));
   if (!fd.valid()) return last_error();
-  if (mode == OpenMode::kCreateInPlace) write_in_place(fd);
+  // Otherwise a file that has all of its room may find none on a full disk.
+  if (mode == OpenMode::kCreateInPlace) port::write_in_place(fd.get());
   auto* file = new (std::nothrow) PosixFile(std::move(fd));
   if (file == nullptr) return system_error(ENOMEM);
   return std::unique_ptr<File>(file);
@@ -326,10 +310,10 @@ Result<void> PosixFileSystem::remove_directory(const std::string& path) noexcept
 Result<void> PosixFileSystem::sync_directory(const std::string& path) noexcept {
   const Descriptor fd = open_descriptor(path, O_RDONLY | O_DIRECTORY);
   if (!fd.valid()) return last_error();
-  if (uninterrupted([&] { return ::fsync(fd.get()); }) == 0) return {};
+  if (uninterrupted([&] { return port::sync_all(fd.get()); }) == 0) return {};
   if (!cannot_sync_directories(errno)) return last_error();
   // All of it, then; where nothing can be written that is nothing.
-  if (uninterrupted([&] { return ::syncfs(fd.get()); }) != 0) return last_error();
+  if (uninterrupted([&] { return port::sync_file_system(fd.get()); }) != 0) return last_error();
   return {};
 }
 

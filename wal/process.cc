@@ -49,9 +49,9 @@ void watch_forks() noexcept {
 
 BlockedSignals::BlockedSignals() noexcept {
   sigset_t blocked;
-  ::sigfillset(&blocked);
+  sigfillset(&blocked);
   for (const int left : {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGSYS, SIGABRT, SIGPROF})
-    ::sigdelset(&blocked, left);
+    sigdelset(&blocked, left);
   ::pthread_sigmask(SIG_BLOCK, &blocked, &before_);
 }
 

@@ -1,9 +1,5 @@
 #include "wal/thread_executor.h"
 
-#include <pthread.h>
-#include <sys/resource.h>
-#include <time.h>
-
 #include <algorithm>
 #include <atomic>
 #include <condition_variable>
@@ -14,7 +10,7 @@
 #include <thread>
 #include <utility>
 
-#include "wal/process.h"
+#include "wal/port/threads.h"
 
 namespace cairn::wal {
 
@@ -27,9 +23,7 @@ constexpr std::chrono::seconds kIdleThreadLife{2};
 struct ThreadExecutor::State {
   /// Returns the processor time of the present thread and of those before it. The mutex is held.
   [[nodiscard]] std::chrono::nanoseconds cpu() const {
-    timespec now{};
-    if (!cpu_clock || ::clock_gettime(*cpu_clock, &now) != 0) return former_cpu;
-    return former_cpu + std::chrono::seconds(now.tv_sec) + std::chrono::nanoseconds(now.tv_nsec);
+    return cpu_clock ? former_cpu + cpu_clock->now() : former_cpu;
   }
 
   std::string name;
@@ -43,8 +37,8 @@ struct ThreadExecutor::State {
   bool stopping = false;
   bool dropping = false;
   bool running = false;  // The thread or the standby will look at the queue again.
-  std::thread thread;
-  std::optional<clockid_t> cpu_clock;
+  port::Thread thread;
+  std::optional<port::ThreadClock> cpu_clock;
   std::chrono::nanoseconds former_cpu{0};
 
   std::atomic<std::thread::id> id{};
@@ -56,8 +50,6 @@ struct ThreadExecutor::State {
 ThreadExecutor::ThreadExecutor(std::string name, OnBroken on_broken, Priority priority,
                                Executor* standby)
     : state_(std::make_shared<State>()) {
-  constexpr std::size_t kNameBytesMax = 15;
-  name.resize(std::min(name.size(), kNameBytesMax));
   state_->name = std::move(name);
   state_->on_broken = std::move(on_broken);
   state_->priority = priority;
@@ -68,18 +60,13 @@ ThreadExecutor::ThreadExecutor(std::string name, OnBroken on_broken, Priority pr
 
 /// The mutex is held. A former thread has released it for the last time, so it ends at once.
 void ThreadExecutor::start(const std::shared_ptr<State>& state) {
-  constexpr int kBackgroundNice = 10;
-  if (state->thread.joinable()) state->thread.join();
-  const BlockedSignals for_the_thread;
-  state->thread = std::thread([state] {
-    // Linux: of this thread alone. Refused, it is as fast as the others.
-    if (state->priority == Priority::kBackground)
-      (void)::setpriority(PRIO_PROCESS, 0, kBackgroundNice);
+  state->thread.join();
+  state->thread = port::Thread(state->name, [state] {
+    if (state->priority == Priority::kBackground) port::lower_priority_of_this_thread();
     state->id = std::this_thread::get_id();
-    pthread_setname_np(pthread_self(), state->name.c_str());
-    if (clockid_t clock{}; ::pthread_getcpuclockid(::pthread_self(), &clock) == 0) {
+    {
       const std::lock_guard lock(state->mutex);
-      state->cpu_clock = clock;
+      state->cpu_clock = port::ThreadClock::of_this_thread();
     }
     run(*state, true);
   });
@@ -114,7 +101,7 @@ void ThreadExecutor::rest(double share) {
 
 ThreadExecutor::~ThreadExecutor() {
   stop(Queued::kDrop);
-  if (state_->thread.joinable()) state_->thread.detach();  // destroyed by a task of its own
+  state_->thread.detach();  // destroyed by a task of its own
 }
 
 void ThreadExecutor::post(Task task) {
@@ -144,7 +131,7 @@ void ThreadExecutor::stop(Queued queued) {
   state_->wake.notify_all();
   if (on_this_thread()) return;
   state_->wake.wait(lock, [this] { return !state_->running; });
-  if (state_->thread.joinable()) state_->thread.join();
+  state_->thread.join();
 }
 
 void ThreadExecutor::run(State& state, bool on_own_thread) {

@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "wal/port/system.h"
+
 namespace cairn::http {
 
 namespace {
@@ -65,7 +67,7 @@ Door::Door(std::shared_ptr<Backend> backend, ServerOptions options)
 
 const std::string& Door::date() {
   timespec now{};
-  clock_gettime(CLOCK_REALTIME_COARSE, &now);
+  clock_gettime(port::kCoarseWallClock, &now);
   if (now.tv_sec != date_second_) {
     date_second_ = now.tv_sec;
     date_ = imf_date(now.tv_sec);

@@ -14,9 +14,9 @@
 #include "kv/host/one_answer.h"
 #include "kv/host/run_detached.h"
 #include "kv/host/stop_tasks.h"
-#include "kv/host/system_random.h"
 #include "net/address.h"
 #include "net/tls_context.h"
+#include "wal/port/system.h"
 
 namespace cairn::kv {
 namespace {
@@ -232,7 +232,7 @@ Result<Client> client::connect(std::vector<std::string> endpoints, const ClientO
 }
 
 Result<Client> Client::connect(std::vector<std::string> endpoints, ClientOptions options) {
-  return client::connect(std::move(endpoints), options, {.random = system_random});
+  return client::connect(std::move(endpoints), options, {.random = port::system_random});
 }
 
 Client::Client(std::shared_ptr<Impl> impl) : KeyValue(impl), impl_(std::move(impl)) {}

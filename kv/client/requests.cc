@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "kv/api/codec.h"
-#include "kv/host/system_random.h"
+#include "wal/port/system.h"
 
 namespace cairn::kv::client {
 namespace {
@@ -83,7 +83,8 @@ CallPtr request_call(Request request) {
   // Under a key, a repeat keeps its place in the queue or learns of its grant.
   if (auto* lock = std::get_if<LockRequest>(&request);
       lock && lock->action == LockRequest::Action::kAcquire && lock->idempotency_key.empty())
-    lock->idempotency_key = std::to_string(system_random()) + std::to_string(system_random());
+    lock->idempotency_key =
+        std::to_string(port::system_random()) + std::to_string(port::system_random());
   if (const RoutingKey to = routing_key_of(request); to.kind == RoutingKey::Kind::kNode)
     call->general->node = to.id;
   call->asked = timeout_of(request);

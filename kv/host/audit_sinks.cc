@@ -17,6 +17,8 @@
 #include <system_error>
 #include <utility>
 
+#include "wal/port/files.h"
+#include "wal/port/sockets.h"
 #include "wal/process.h"
 
 namespace cairn::kv {
@@ -53,6 +55,7 @@ class SinkAtPath : public AuditSink {
     close();
     descriptor_ = opened;
     wal::close_in_children(opened);
+    port::suppress_sigpipe(opened);
     return true;
   }
   void close() {
@@ -112,7 +115,7 @@ class AuditFile final : public SinkAtPath {
  private:
   [[nodiscard]] std::uint64_t size() const { return static_cast<std::uint64_t>(file_.st_size); }
   [[nodiscard]] bool is_regular() const { return S_ISREG(file_.st_mode); }
-  [[nodiscard]] bool flush() const { return !is_regular() || ::fdatasync(descriptor()) == 0; }
+  [[nodiscard]] bool flush() const { return !is_regular() || port::sync_data(descriptor()) == 0; }
 
   /// A link such as /dev/stdout is never renamed, whatever it leads to.
   [[nodiscard]] bool rotates() const {
@@ -223,7 +226,7 @@ class AuditStream final : public SinkAtPath {
   }
 
   std::string sync() override {
-    return !S_ISREG(file_.st_mode) || ::fdatasync(descriptor()) == 0 ? "" : failure();
+    return !S_ISREG(file_.st_mode) || port::sync_data(descriptor()) == 0 ? "" : failure();
   }
 
  private:
@@ -311,7 +314,7 @@ class AuditSyslog final : public SinkAtPath {
     if (path().size() >= sizeof address.sun_path) return false;
     path().copy(address.sun_path, path().size());
     is_stream_ = kind == SOCK_STREAM;
-    if (adopt(::socket(AF_UNIX, kind | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)) &&
+    if (adopt(port::open_socket(AF_UNIX, kind)) &&
         ::connect(descriptor(), reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0)
       return true;
     close();

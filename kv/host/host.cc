@@ -13,8 +13,8 @@
 #include "kv/host/closing_hosts.h"
 #include "kv/host/lack_of_resources.h"
 #include "kv/host/process.h"
-#include "kv/host/system_random.h"
 #include "wal/memory_file_system.h"
+#include "wal/port/system.h"
 
 namespace cairn::kv {
 
@@ -279,7 +279,7 @@ NodeSeams Host::seams() {
   seams.compact = &compact_;
   seams.background = &background_;
   seams.disk_space = [this] { return space(); };
-  seams.random = system_random;
+  seams.random = port::system_random;
   seams.keeps_last_policy = true;
   seams.direct_reads = &direct_reads_;
   seams.may_compress = true;
@@ -345,7 +345,7 @@ void Host::revoke_views(bool for_good) {
 // --- the end -----------------------------------------------------------------------------------
 
 void Host::stop() {
-  std::thread closer;
+  port::Thread closer;
   if (!stopped_.exchange(true)) {
     note_closing(shared_from_this());
     closer = watchdog_.retire_to([self = shared_from_this()] {

@@ -1,12 +1,8 @@
 #include "kv/host/loop_watchdog.h"
 
-#include <pthread.h>
-
 #include <algorithm>
 #include <new>
 #include <utility>
-
-#include "wal/process.h"
 
 namespace cairn::kv {
 namespace {
@@ -18,15 +14,13 @@ constexpr std::chrono::seconds kHeldLogEvery{10};
 }  // namespace
 
 void LoopWatchdog::start(const std::string& thread_name) {
-  const wal::BlockedSignals for_the_thread;
-  thread_ = std::thread([this] {
+  thread_ = port::Thread(thread_name, [this] {
     run();
     std::unique_lock lock(mutex_);
     const std::function<void()> last = std::exchange(last_, nullptr);
     lock.unlock();
     if (last) last();
   });
-  ::pthread_setname_np(thread_.native_handle(), thread_name.c_str());
 }
 
 void LoopWatchdog::stop() {
@@ -35,10 +29,10 @@ void LoopWatchdog::stop() {
     stopping_ = true;
   }
   changed_.notify_all();
-  if (thread_.joinable()) thread_.join();
+  thread_.join();
 }
 
-std::thread LoopWatchdog::retire_to(std::function<void()> last) {
+port::Thread LoopWatchdog::retire_to(std::function<void()> last) {
   const std::lock_guard lock(mutex_);
   last_ = std::move(last);
   stopping_ = true;

@@ -13,12 +13,12 @@
 #include <mutex>
 #include <optional>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "cairn/kv/members.h"
 #include "cairn/kv/options.h"
 #include "net/asio_loop.h"
+#include "wal/port/threads.h"
 
 namespace cairn::kv {
 
@@ -34,7 +34,7 @@ class LoopWatchdog {
   void stop();
   /// Ends the watching, and hands over its thread, which runs `last` and ends. A close runs there,
   /// since the system may refuse a new thread.
-  [[nodiscard]] std::thread retire_to(std::function<void()> last);
+  [[nodiscard]] port::Thread retire_to(std::function<void()> last);
 
   /// The loop calls these around its outermost callback of the program.
   void callback_begins() noexcept {
@@ -65,7 +65,7 @@ class LoopWatchdog {
   std::condition_variable changed_;
   bool sleeps_ = false, stopping_ = false;
   std::function<void()> last_;
-  std::thread thread_;
+  port::Thread thread_;
 };
 
 }  // namespace cairn::kv

@@ -2,14 +2,13 @@
 // exception. The promise is kept by a destructor.
 #pragma once
 
-#include <semaphore.h>
-
 #include <memory>
 #include <optional>
 #include <utility>
 
 #include "cairn/kv/item.h"
 #include "kv/host/host.h"
+#include "wal/port/threads.h"
 
 namespace cairn::kv {
 
@@ -61,28 +60,21 @@ class OneAnswer {
   bool begun_ = false;
 };
 
-/// Where a plain call waits. Lives on the caller's stack. A semaphore: who is woken finds no lock
-/// that its waker still holds.
+/// Where a plain call waits. Lives on the caller's stack.
 template <class T>
 class Latch {
  public:
-  Latch() { ::sem_init(&set_, 0, 0); }
-  ~Latch() { ::sem_destroy(&set_); }
-  Latch(const Latch&) = delete;
-  Latch& operator=(const Latch&) = delete;
-
   void set(T value) {
     value_.emplace(std::move(value));
-    ::sem_post(&set_);  // the waiter may be gone before this returns
+    set_.post();  // the waiter may be gone before this returns
   }
   [[nodiscard]] T wait() {
-    while (::sem_wait(&set_) != 0) {  // a signal came
-    }
+    set_.wait();
     return std::move(*value_);
   }
 
  private:
-  sem_t set_;
+  port::Semaphore set_;
   std::optional<T> value_;
 };
 

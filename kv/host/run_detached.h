@@ -3,17 +3,15 @@
 
 #include <exception>
 #include <functional>
-#include <thread>
 
-#include "wal/process.h"
+#include "wal/port/threads.h"
 
 namespace cairn::kv {
 
 /// Runs `work` on a thread that nobody joins. Returns false if no thread could be started.
 [[nodiscard]] inline bool run_detached(const std::function<void()>& work) noexcept {
   try {
-    const wal::BlockedSignals for_the_thread;
-    std::thread(work).detach();
+    port::Thread("cairn-close", work).detach();
     return true;
   } catch (const std::exception&) {
     return false;

@@ -15,7 +15,7 @@
 #include "kv/host/host.h"
 #include "kv/host/one_answer.h"
 #include "kv/host/stop_tasks.h"
-#include "kv/host/system_random.h"
+#include "wal/port/system.h"
 
 namespace cairn::kv {
 
@@ -53,7 +53,7 @@ struct Store::Impl final : Driver {
   void request(Request&& request, Callback<Reply>&& done) override;
   void after(std::chrono::microseconds delay, Callback<void>&& done) override;
   std::chrono::microseconds now() const override { return host->loop().monotonic(); }
-  std::uint64_t random() override { return system_random(); }
+  std::uint64_t random() override { return port::system_random(); }
   std::chrono::milliseconds timeout() const override { return host->timeout(); }
   Result<void> wait(const std::function<void(Wake)>& begin) override;
   std::shared_ptr<void> before_stop(const std::function<void()>& task) override {

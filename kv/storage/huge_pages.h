@@ -3,10 +3,10 @@
 // of all.
 #pragma once
 
-#include <sys/mman.h>
-
 #include <cstddef>
 #include <memory>
+
+#include "wal/port/system.h"
 
 namespace cairn::kv {
 
@@ -18,7 +18,7 @@ inline char* in_huge_pages(char* block, std::size_t bytes) noexcept {
   void* begin = block;
   std::size_t room = bytes + kHugePageBytes;
   begin = std::align(kHugePageBytes, bytes, begin, room);
-  (void)::madvise(begin, bytes, MADV_HUGEPAGE);
+  port::prefer_huge_pages(begin, bytes);
   return static_cast<char*>(begin);
 }
 

@@ -33,7 +33,7 @@ __pread64_chk
 CXX_FUNCTIONS = re.compile(
     r"std::(chrono::(_V2::)?(system|steady|high_resolution)_clock::now"
     r"|random_device::|thread::_M_start_thread|this_thread::|condition_variable(_any)?::wait_"
-    r"|basic_[io]?fstream<|basic_filebuf<|filesystem::)")
+    r"|basic_[io]?fstream<|basic_filebuf<|filesystem::)|cairn::port::(?!prefer_huge_pages)")
 
 # Where it is allowed: what the real world is made of, each with a twin in the simulator.
 ALLOWED = {
@@ -41,6 +41,7 @@ ALLOWED = {
     ("wal", "thread_executor.cc"): "threads; kv/sim/executor.h",
     ("wal", "process.cc"): "descriptors of a process that has forked; a simulated node never does",
 }
+PORT = {path.name for path in (pathlib.Path(__file__).parents[2] / "wal/port").rglob("*.cc")}
 
 
 def is_forbidden(symbol):
@@ -76,6 +77,8 @@ def findings_in(library, archive):
     for member, symbol in undefined_in(archive):
         count += 1
         if not is_forbidden(symbol) or (symbol == "pthread_self" and member in stoppable):
+            continue
+        if library == "wal" and member in PORT:
             continue
         if (library, member) in ALLOWED:
             allowed.add(member)

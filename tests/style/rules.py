@@ -22,9 +22,10 @@ _SLEEPS = re.compile(r"\b(?:sleep_(?:for|until)|usleep|nanosleep)\b|(?<![\w.>:])
 _SCRIPT_SLEEPS = re.compile(
     r"^(?!.*# between two looks).*(?:\btime\.sleep\b|import sleep\b|^\s*sleep\s+[\d$])", re.M
 )
-_THREADS = re.compile(r"\bstd::j?thread\b|\bstd::async\b|\bpthread_create\b")
+_THREADS = re.compile(r"\bport::Thread\b|\bstd::j?thread\b|\bstd::async\b|\bpthread_create\b")
 _CLOCKS = re.compile(
     r"\b(?:steady|system|high_resolution)_clock::now\b|\bclock_gettime\b|\bgettimeofday\b"
+    r"|\bport::read_clock\b"
 )
 _CHANCE = re.compile(r"\bstd::\w+_distribution\b|\bstd::random_device\b|(?<![\w.>:])s?rand\s*\(")
 _GLOBAL_ALIAS = re.compile(r"^namespace (?:net|http|kv|wal|raft)\b", re.M)
@@ -32,7 +33,7 @@ _OPEN_ENDS = re.compile(r"TO" r"DO|FIX" r"ME|HA" r"CK|\bX" r"XX\b|not impl" r"em
 
 # Where the real clock and the real threads live; everything else in these folders runs in the
 # simulator as well.
-_HOST = re.compile(r"^(?:kv/host|wal/[a-z_]*executor|wal/posix|net/asio|net/[a-z_]*clock)")
+_HOST = re.compile(r"^(?:kv/host|wal/[a-z_]*executor|wal/po(?:six|rt/)|net/asio|net/[a-z_]*clock)")
 
 _WALL_CLOCK = re.compile(r"(?:\.|->)(?:wall|wall_ms|own_vote_ms)\s*\(\)|\bsystem_clock::now\b")
 # These tell the peers of the machine's clock, notice that the machine has slept, or write for
@@ -42,6 +43,12 @@ _READS_WALL_CLOCK = re.compile(
     r"|replica/(?:cluster_clock|leader_lease_clock|read_permit)"
     r"|node/(?:members/peer_admission|peers/leader_gossip|replication/replication_parts"
     r"|runtime/tracer))|tools/kvd/kvd)"
+)
+
+_LINUX_ONLY = re.compile(
+    r"<linux/|<sys/(?:epoll|eventfd|prctl|random|signalfd|timerfd|vfs)\.h>|<malloc\.h>|\"/proc/"
+    r"|\b(?:O_DIRECT|SOCK_CLOEXEC|CLOCK_BOOTTIME|pthread_\w+_np|sched_[gs]etaffinity)\b"
+    r"|::(?:accept4|f(?:data)?sync|pipe2|sem_init|setpriority)\("
 )
 
 
@@ -77,6 +84,13 @@ def check_dates(source):
     if source.is_cpp and in_a_node and not _READS_WALL_CLOCK.match(source.path):
         what = "take the date from ClusterClock, and an age from the monotonic clock or log time"
         yield from _each(source, _WALL_CLOCK, what)
+
+
+def check_portability(source):
+    """Some of these do compile for macOS, and are wrong there."""
+    is_ported = source.folder in LIBRARIES or source.path.startswith("tools/kvd/")
+    if source.is_cpp and is_ported and not source.path.startswith("wal/port/"):
+        yield from _each(source, _LINUX_ONLY, "this belongs in wal/port", source.text)
 
 
 def check_tests_do_not_sleep(source):
@@ -173,6 +187,7 @@ ALL = (
     check_library_manners,
     check_determinism,
     check_dates,
+    check_portability,
     check_tests_do_not_sleep,
     check_co_await,
     check_size,

@@ -137,6 +137,13 @@ class Planted(unittest.TestCase):
         self.allowed(check, "kv/node/serve/a.cc", "x = runtime.date_ms() - header.wall_ms;")
         self.allowed(check, "kv/audit/audit_log.cc", "x = seams.clock->wall_ms();")
 
+    def test_portability(self):
+        check = rules.check_portability
+        self.refused(check, "kv/host/a.cc", "::fsync(file);", "wal/port")
+        self.refused(check, "tools/kvd/a.cc", 'read("/proc/self/stat");', "wal/port")
+        self.allowed(check, "wal/port/linux/a.cc", "::fsync(file);")
+        self.allowed(check, "tools/bench/a.cc", "#include <sys/epoll.h>")
+
     def test_determinism(self):
         check = rules.check_determinism
         self.refused(check, "kv/node/node.cc", "std::jthread t;", "thread")

@@ -9,4 +9,5 @@ cairn_test(wal_test
     log_crash_test.cc
     log_model.cc
     log_segments_test.cc
+    port_test.cc
     wal_test.cc)

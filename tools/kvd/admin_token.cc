@@ -15,6 +15,7 @@
 
 #include "tools/lib/read_file.h"
 #include "tools/lib/units.h"
+#include "wal/port/files.h"
 
 namespace cairn::tools {
 namespace {
@@ -33,7 +34,7 @@ kv::Error cannot_write_token(const std::string& file) {
 
 bool write_token_line(int descriptor, std::string_view token) {
   return ::write(descriptor, token.data(), token.size()) == static_cast<ssize_t>(token.size()) &&
-         ::write(descriptor, "\n", 1) == 1 && ::fsync(descriptor) == 0;
+         ::write(descriptor, "\n", 1) == 1 && port::sync_all(descriptor) == 0;
 }
 
 /// Returns the file's text without blanks around it, which is empty if there is no file. Returns

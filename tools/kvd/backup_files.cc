@@ -16,6 +16,8 @@
 #include "http/text/times.h"
 #include "kv/offline/backup_file.h"
 #include "tools/lib/units.h"
+#include "wal/port/files.h"
+#include "wal/port/system.h"
 #include "wal/posix_file_system.h"
 
 namespace cairn::tools {
@@ -107,7 +109,8 @@ int spawn_ship_command(std::string command, std::string file, int output, pid_t&
   std::string shell = "/bin/sh", flag = "-c", name = "backup-ship";
   const std::array<char*, 6> words{shell.data(), flag.data(), command.data(), name.data(),
                                    file.data()};
-  const int error = posix_spawn(&child, words[0], &streams, &attributes, words.data(), environ);
+  const int error =
+      posix_spawn(&child, words[0], &streams, &attributes, words.data(), port::environment());
   posix_spawnattr_destroy(&attributes);
   posix_spawn_file_actions_destroy(&streams);
   return error;
@@ -196,7 +199,7 @@ kv::Result<void> prune_backups(const std::string& newest, std::uint32_t keep) {
 kv::Result<void> ship_backup(const BackupPlan& plan, const std::string& file,
                              const std::stop_token& stop, std::string& output) {
   std::array<int, 2> ends{};
-  if (::pipe2(ends.data(), O_CLOEXEC) != 0)
+  if (port::open_pipe(ends) != 0)
     return backup_io_error("run --backup-ship", wal::system_error(errno));
   pid_t child = 0;
   const int error = spawn_ship_command(plan.ship, file, ends[1], child);

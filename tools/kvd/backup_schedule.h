@@ -10,10 +10,10 @@
 #include <mutex>
 #include <optional>
 #include <string>
-#include <thread>
 #include <utility>
 
 #include "tools/kvd/backup_files.h"
+#include "wal/port/threads.h"
 
 namespace cairn::tools {
 
@@ -22,12 +22,13 @@ class BackupSchedule {
   BackupSchedule(kv::Store& store, BackupPlan plan)
       : store_(store),
         plan_(std::move(plan)),
-        thread_(std::bind_front(&BackupSchedule::run, this)) {}
+        thread_("cairn-backups", [this] { run(stop_.get_token()); }) {}
+  ~BackupSchedule() { request_stop(); }
 
   /// Any thread may call it. A backup that is under way keeps its plan.
   void set_plan(const BackupPlan& plan);
   /// Gives up what is under way. The destructor waits for that.
-  void request_stop() { thread_.request_stop(); }
+  void request_stop() { stop_.request_stop(); }
 
  private:
   using Clock = std::chrono::steady_clock;
@@ -54,7 +55,8 @@ class BackupSchedule {
   std::mutex mutex_;  // guards plan_
   std::condition_variable_any changed_;
   BackupPlan plan_;
-  std::jthread thread_;  // last, so that it ends first
+  std::stop_source stop_;
+  port::Thread thread_;  // last, so that it ends first
 };
 
 }  // namespace cairn::tools

@@ -1,6 +1,8 @@
 #include "tools/kvd/flags.h"
 
 #include <algorithm>
+#include <concepts>
+#include <limits>
 #include <utility>
 #include <variant>
 
@@ -15,16 +17,13 @@ using std::chrono::milliseconds;
 struct FieldDescriber {
   using Kind = Setting::Kind;
 
-  void operator()(const std::uint64_t* amount) const {
+  template <std::unsigned_integral Amount>
+  void operator()(const Amount* amount) const {
     if (unit == kv::OptionRange::Unit::kBytes)
       describe(Kind::kBytes, format_bytes(*amount), "SIZE");
     else
       describe(Kind::kNumber, std::to_string(*amount), "N");
-  }
-  void operator()(const std::uint32_t* amount) const {
-    const std::uint64_t wide = *amount;
-    (*this)(&wide);
-    setting.max = std::min<std::uint64_t>(setting.max, UINT32_MAX);
+    setting.max = std::min<std::uint64_t>(setting.max, std::numeric_limits<Amount>::max());
   }
   void operator()(const milliseconds* time) const {
     describe(Kind::kDuration, format_duration(*time), "TIME");
@@ -55,9 +54,9 @@ struct FieldDescriber {
 
 /// Writes a flag's value to a field. Settings has checked its form and its range.
 struct FieldWriter {
-  void operator()(std::uint64_t* amount) { *amount = settings.number(flag); }
-  void operator()(std::uint32_t* amount) {
-    *amount = static_cast<std::uint32_t>(settings.number(flag));
+  template <std::unsigned_integral Amount>
+  void operator()(Amount* amount) {
+    *amount = static_cast<Amount>(settings.number(flag));
   }
   void operator()(milliseconds* time) { *time = settings.duration(flag); }
   void operator()(bool* on) { *on = settings.on(flag); }

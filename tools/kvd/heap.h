@@ -3,16 +3,12 @@
 // library never does this.
 #pragma once
 
-#include <malloc.h>
 #include <sys/resource.h>
 
-#include <cstddef>
 #include <ctime>
 #include <utility>
 
-// This is null unless jemalloc is the program's heap, by linking or by LD_PRELOAD.
-extern "C" [[gnu::weak]] int mallctl(const char* name, void* old_value, std::size_t* old_size,
-                                     void* new_value, std::size_t new_size);
+#include "wal/port/system.h"
 
 namespace cairn::tools {
 
@@ -28,14 +24,10 @@ class HeapTrimmer {
     if (!quiet || ::getrusage(RUSAGE_SELF, &usage) != 0) return;
     if (usage.ru_minflt - page_faults_ < kPageFaultsMin) return;
     page_faults_ = usage.ru_minflt;
-    if (::mallctl != nullptr)
-      ::mallctl(kPurgeAllArenas, nullptr, nullptr, nullptr, 0);
-    else
-      ::malloc_trim(0);
+    port::trim_heap();
   }
 
  private:
-  static constexpr const char* kPurgeAllArenas = "arena.4096.purge";
   static constexpr std::clock_t kQuietProcessorTime = CLOCKS_PER_SEC / 5;
   static constexpr long kPageFaultsMin = 256;
 

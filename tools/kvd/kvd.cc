@@ -3,25 +3,20 @@
 #include "tools/kvd/kvd.h"
 
 #include <fcntl.h>
-#include <poll.h>
-#include <sys/eventfd.h>
-#include <sys/resource.h>
-#include <sys/signalfd.h>
 #include <unistd.h>
 
-#include <array>
 #include <atomic>
 #include <csignal>
 #include <cstdint>
 #include <cstdio>
 #include <filesystem>
-#include <mutex>
 #include <utility>
 
 #include "cairn/kv/store.h"
 #include "tools/kvd/admin_token.h"
 #include "tools/kvd/backup_schedule.h"
 #include "tools/kvd/etcd.h"
+#include "tools/kvd/events.h"
 #include "tools/kvd/heap.h"
 #include "tools/kvd/live_settings.h"
 #include "tools/kvd/log.h"
@@ -31,6 +26,7 @@
 #include "tools/lib/secrets.h"
 #include "tools/lib/service_manager.h"
 #include "tools/lib/setting_values.h"
+#include "wal/port/system.h"
 
 namespace cairn::tools {
 namespace {
@@ -84,14 +80,6 @@ std::vector<kv::Sample> log_metrics() {
            .help = "Log lines that were dropped because nobody took them from stderr"}};
 }
 
-// How many files may be open then.
-std::size_t raise_file_limit() {
-  rlimit limit{};
-  if (getrlimit(RLIMIT_NOFILE, &limit) != 0) return SIZE_MAX;
-  const rlimit highest{limit.rlim_max, limit.rlim_max};
-  return setrlimit(RLIMIT_NOFILE, &highest) == 0 ? highest.rlim_cur : limit.rlim_cur;
-}
-
 // Once a process has threads, each doubling of the kernel's table of descriptors stops the thread
 // that needs it for a grace period. A burst of connections would do that to the loop several times.
 void grow_descriptor_table(std::size_t file_limit) {
@@ -99,92 +87,6 @@ void grow_descriptor_table(std::size_t file_limit) {
   const int highest = static_cast<int>(std::min(file_limit, kDescriptorsMax)) - 1;
   if (const int copy = fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, highest); copy >= 0) close(copy);
 }
-
-sigset_t ending_signals() {
-  sigset_t set;
-  sigemptyset(&set);
-  sigaddset(&set, SIGINT);
-  sigaddset(&set, SIGTERM);
-  return set;
-}
-
-/// Keeps SIGHUP pending until somebody reads it, and returns the set that holds it.
-sigset_t block_reload_signal() {
-  sigset_t set;
-  sigemptyset(&set);
-  sigaddset(&set, SIGHUP);
-  pthread_sigmask(SIG_BLOCK, &set, nullptr);
-  return set;
-}
-
-// What the main thread waits for: a signal, or the store's word that it cannot go on.
-class Events {
- public:
-  // Before any thread is made: they all inherit the mask, and only the descriptor tells of signals.
-  Events() {
-    sigset_t set = ending_signals();
-    pthread_sigmask(SIG_BLOCK, &set, nullptr);
-    signals_ = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
-    set = block_reload_signal();
-    reloads_ = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
-    failures_ = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-  }
-  ~Events() {
-    ::close(signals_);
-    ::close(reloads_);
-    ::close(failures_);
-  }
-  Events(const Events&) = delete;
-  Events& operator=(const Events&) = delete;
-
-  // On a thread of the store.
-  void store_failed(const kv::Error& error) {
-    // Its disk failed, as the log says. Others lead from now on; some reads are still answered.
-    if (error.code == kv::Errc::kFenced) return;
-    {
-      std::lock_guard lock(mutex_);
-      failure_ = error.message();
-    }
-    const std::uint64_t one = 1;
-    [[maybe_unused]] auto written = ::write(failures_, &one, sizeof one);
-  }
-
-  enum class Kind { kNothing, kSignal, kFailure, kReload };
-  Kind wait(int timeout_ms) {
-    std::array<pollfd, 3> waits{
-        {{signals_, POLLIN, 0}, {failures_, POLLIN, 0}, {reloads_, POLLIN, 0}}};
-    if (::poll(waits.data(), waits.size(), timeout_ms) <= 0) return Kind::kNothing;
-    if (waits[1].revents != 0) return Kind::kFailure;
-    if (waits[0].revents != 0) return Kind::kSignal;
-    signalfd_siginfo taken{};
-    [[maybe_unused]] auto got = ::read(reloads_, &taken, sizeof taken);
-    return Kind::kReload;
-  }
-  std::string failure() {
-    std::lock_guard lock(mutex_);
-    return failure_;
-  }
-
-  // From here on a further signal ends the process at once.
-  void next_signal_ends_at_once() {
-    ::close(std::exchange(reloads_, -1));  // SIGHUP must not cut the draining short.
-    signalfd_siginfo first{};
-    [[maybe_unused]] auto got = ::read(signals_, &first, sizeof first);
-    struct sigaction action {};
-    action.sa_handler = [](int) { _exit(kCannotGoOn); };
-    sigaction(SIGINT, &action, nullptr);
-    sigaction(SIGTERM, &action, nullptr);
-    sigset_t set = ending_signals();
-    pthread_sigmask(SIG_UNBLOCK, &set, nullptr);
-  }
-
- private:
-  int signals_ = -1;
-  int reloads_ = -1;
-  int failures_ = -1;
-  std::mutex mutex_;  // guards failure_
-  std::string failure_;
-};
 
 // A flag that was read when the cluster was made is not passed over in silence.
 void look_at_replicas(const kv::Store& store, std::uint32_t asked, const Log& log) {
@@ -301,7 +203,7 @@ int run(KvdOptions options, const OpenStore& open, Log& log, LiveSettings& live)
   const bool failed = event == Events::Kind::kFailure;
   if (failed) fail(kCannotGoOn, events.failure());
   tell_service_manager("STOPPING=1\nSTATUS=" + (failed ? events.failure() : "stopping"));
-  events.next_signal_ends_at_once();
+  events.next_signal_ends_at_once(kCannotGoOn);
   if (event == Events::Kind::kSignal && options.drain_time.count() > 0) {
     store->drain(true);  // and /readyz says so, while all is served as before
     (void)events.wait(static_cast<int>(options.drain_time.count()));
@@ -328,7 +230,7 @@ constexpr const char* kUsage =
 }  // namespace
 
 int kvd_main(const std::vector<std::string>& arguments, const OpenStore& open) {
-  block_reload_signal();  // first, because reading the settings may take any time
+  Events::block_reload_signal();  // first, because reading the settings may take any time
   open_missing_streams();
   Settings settings(kvd_settings());
   if (auto error = settings.load(arguments, Settings::process_environment())) {
@@ -345,7 +247,7 @@ int kvd_main(const std::vector<std::string>& arguments, const OpenStore& open) {
   options = live->options();
   options.store.config_handler = live;
   if (!options.core_dumps) forbid_core_dumps();
-  const std::size_t file_limit = raise_file_limit();
+  const std::size_t file_limit = port::raise_file_limit();
   grow_descriptor_table(file_limit);  // before the log makes the first thread
   using Level = kv::LogLine::Level;
   Log log(options.log_format, options.log_level);

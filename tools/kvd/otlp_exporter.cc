@@ -166,7 +166,7 @@ std::optional<std::string> OtlpExporter::start(KvdOptions& options) {
     queue->add_metrics(kv::Samples(samples));
     return samples;
   };
-  sender_ = std::thread(&Queue::send_until_stopped, queue_);
+  sender_ = port::Thread("cairn-traces", std::bind_front(&Queue::send_until_stopped, queue_));
   return std::nullopt;
 }
 

@@ -5,9 +5,9 @@
 #include <memory>
 #include <optional>
 #include <string>
-#include <thread>
 
 #include "tools/kvd/kvd.h"
+#include "wal/port/threads.h"
 
 namespace cairn::tools {
 
@@ -26,7 +26,7 @@ class OtlpExporter {
  private:
   class Queue;
   std::shared_ptr<Queue> queue_;
-  std::thread sender_;
+  port::Thread sender_;
 };
 
 }  // namespace cairn::tools

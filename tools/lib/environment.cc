@@ -1,12 +1,11 @@
 #include "tools/lib/environment.h"
 
-#include <unistd.h>
-
 #include <algorithm>
 #include <cctype>
 #include <string_view>
 
 #include "tools/lib/near_name.h"
+#include "wal/port/system.h"
 
 namespace cairn::tools {
 namespace {
@@ -24,7 +23,7 @@ bool made_by_kubernetes(std::string_view name, std::string_view value) {
 
 std::vector<std::string> process_variables() {
   std::vector<std::string> all;
-  for (char** entry = environ; entry != nullptr && *entry != nullptr; ++entry)
+  for (char** entry = port::environment(); entry != nullptr && *entry != nullptr; ++entry)
     all.emplace_back(*entry);
   return all;
 }

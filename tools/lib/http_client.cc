@@ -15,6 +15,8 @@
 #include <stdexcept>
 #include <utility>
 
+#include "wal/port/sockets.h"
+
 namespace cairn::tools {
 namespace {
 
@@ -71,8 +73,7 @@ int begin_connect(const Endpoint& endpoint, std::string& error) {
 
 int begin_connect(const addrinfo* addresses, std::string& error) {
   for (const addrinfo* to = addresses; to != nullptr; to = to->ai_next) {
-    const int flags = SOCK_NONBLOCK | SOCK_CLOEXEC;
-    const int socket = ::socket(to->ai_family, to->ai_socktype | flags, to->ai_protocol);
+    const int socket = port::open_socket(to->ai_family, to->ai_socktype, to->ai_protocol);
     if (socket < 0) {
       error = error_text(errno);
       continue;

@@ -9,6 +9,8 @@
 #include <fstream>
 #include <system_error>
 
+#include "wal/port/system.h"
+
 namespace cairn::tools {
 namespace {
 
@@ -56,8 +58,7 @@ void forbid_core_dumps() {
     limit.rlim_cur = std::min<rlim_t>(1, limit.rlim_max);
     ::setrlimit(RLIMIT_CORE, &limit);
   }
-  // A core that is made all the same, as by gcore, then has none of the memory.
-  std::ofstream("/proc/self/coredump_filter") << "0";
+  port::leave_memory_out_of_core_files();
 }
 
 std::string credential_path(const std::string& name) {

@@ -1,5 +1,6 @@
 #include "tools/lib/service_manager.h"
 
+#include <fcntl.h>
 #include <sys/socket.h>
 #include <sys/time.h>
 #include <sys/un.h>
@@ -8,6 +9,8 @@
 #include <cstddef>
 #include <cstdlib>
 #include <cstring>
+
+#include "wal/port/sockets.h"
 
 namespace cairn::tools {
 
@@ -21,8 +24,9 @@ bool tell_service_manager(const std::string& lines) {
   std::memcpy(address.sun_path, name, length);
   if (name[0] == '@') address.sun_path[0] = '\0';  // a name that no file has
 
-  const int socket = ::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+  const int socket = port::open_socket(AF_UNIX, SOCK_DGRAM);
   if (socket < 0) return false;
+  ::fcntl(socket, F_SETFL, 0);  // It blocks, up to its timeout.
   const timeval patience{1, 0};
   ::setsockopt(socket, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof patience);
   const auto size = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + length);

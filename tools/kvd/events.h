@@ -1,0 +1,47 @@
+// What kvd's main thread waits for: a signal, or the store's word that it cannot go on.
+#pragma once
+
+#include <condition_variable>
+#include <mutex>
+#include <optional>
+#include <string>
+
+#include "cairn/kv/error.h"
+#include "wal/port/threads.h"
+
+namespace cairn::tools {
+
+class Events {
+ public:
+  enum class Kind { kNothing, kSignal, kFailure, kReload };
+
+  /// Keeps SIGHUP pending until an Events takes it.
+  static void block_reload_signal();
+
+  /// All other threads must block SIGINT, SIGTERM and SIGHUP. This one does so from now on.
+  Events();
+  ~Events();
+  Events(const Events&) = delete;
+  Events& operator=(const Events&) = delete;
+
+  /// Any thread may call it.
+  void store_failed(const kv::Error& error);
+  [[nodiscard]] Kind wait(int timeout_ms);
+  [[nodiscard]] std::string failure();
+  /// From now on SIGINT and SIGTERM end the process with this status, and SIGHUP does nothing.
+  void next_signal_ends_at_once(int status);
+
+ private:
+  void take_signals();
+
+  std::mutex mutex_;  // guards all but the thread
+  std::condition_variable changed_;
+  std::optional<std::string> failure_;
+  std::optional<int> exit_status_;
+  bool signalled_ = false;
+  bool reload_wanted_ = false;
+  bool closing_ = false;
+  port::Thread thread_;
+};
+
+}  // namespace cairn::tools

@@ -1,0 +1,29 @@
+// Calls on open files that differ between systems. Those that return an int return 0, or -1 with
+// errno set.
+#pragma once
+
+#include <array>
+
+namespace cairn::port {
+
+/// Makes a file's bytes and its size survive a loss of power.
+[[nodiscard]] int sync_data(int file) noexcept;
+/// Does the same with all of a file's or a directory's metadata.
+[[nodiscard]] int sync_all(int file) noexcept;
+/// Syncs the whole file system that holds the file.
+[[nodiscard]] int sync_file_system(int file) noexcept;
+
+/// Makes writes of whole, aligned pages go past the page cache, or through it again. It fails where
+/// the system or the file system cannot do that.
+[[nodiscard]] int bypass_cache(int file, bool bypass) noexcept;
+/// Asks a file system that copies on write not to do so for this file, which must still be empty.
+void write_in_place(int file) noexcept;
+/// Returns true only if it is certain that nobody else has the file open.
+[[nodiscard]] bool is_open_only_here(int file) noexcept;
+
+/// Opens a blocking pipe that started programs do not inherit.
+[[nodiscard]] int open_pipe(std::array<int, 2>& ends) noexcept;
+/// Keeps a write to a broken pipe from killing the process, if the writing thread blocks signals.
+void suppress_sigpipe(int file) noexcept;
+
+}  // namespace cairn::port

@@ -1,0 +1,52 @@
+#include "wal/port/files.h"
+
+#include <fcntl.h>
+#include <linux/fs.h>
+#include <linux/magic.h>
+#include <sys/ioctl.h>
+#include <sys/vfs.h>
+#include <unistd.h>
+
+namespace cairn::port {
+
+int sync_data(int file) noexcept {
+  return ::fdatasync(file);
+}
+
+int sync_all(int file) noexcept {
+  return ::fsync(file);
+}
+
+int sync_file_system(int file) noexcept {
+  return ::syncfs(file);
+}
+
+int bypass_cache(int file, bool bypass) noexcept {
+  return ::fcntl(file, F_SETFL, bypass ? O_DIRECT : 0);
+}
+
+/// Only btrfs has the choice. Other file systems write in place anyway, or always elsewhere.
+void write_in_place(int file) noexcept {
+  struct statfs kind {};
+  if (::fstatfs(file, &kind) != 0 || kind.f_type != BTRFS_SUPER_MAGIC) return;
+  int flags = 0;
+  if (::ioctl(file, FS_IOC_GETFLAGS, &flags) != 0) return;
+  flags |= FS_NOCOW_FL;
+  (void)::ioctl(file, FS_IOC_SETFLAGS, &flags);
+}
+
+/// A write lease is granted only then. It could bring a signal, so it is given back at once.
+bool is_open_only_here(int file) noexcept {
+  if (::fcntl(file, F_SETLEASE, F_WRLCK) != 0) return false;
+  (void)::fcntl(file, F_SETLEASE, F_UNLCK);
+  return true;
+}
+
+int open_pipe(std::array<int, 2>& ends) noexcept {
+  return ::pipe2(ends.data(), O_CLOEXEC);
+}
+
+/// Linux sends the signal to the thread that writes.
+void suppress_sigpipe(int /*file*/) noexcept {}
+
+}  // namespace cairn::port

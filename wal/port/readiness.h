@@ -1,0 +1,49 @@
+// Says which of many sockets have become ready. It belongs to one thread.
+//
+// A socket is reported once for each direction, and need not be again until its user has found
+// nothing more to read, or no more room, and has said so with await().
+#pragma once
+
+#include <cstddef>
+#include <memory>
+#include <span>
+
+namespace cairn::port {
+
+/// What may have become possible on a socket. It is a hint: the call can still find nothing.
+struct Ready {
+  bool read = false;
+  bool write = false;
+  bool end = false;  // The input ends behind the bytes that are waiting.
+};
+
+class Readiness {
+ public:
+  static constexpr std::size_t kEventsMax = 128;
+  struct Event {
+    int socket = -1;
+    Ready ready;
+  };
+
+  /// Throws std::system_error if the process has no descriptor or thread left.
+  Readiness();
+  ~Readiness();
+  Readiness(const Readiness&) = delete;
+  Readiness& operator=(const Readiness&) = delete;
+
+  /// The descriptor is readable when take() has something to return.
+  [[nodiscard]] int descriptor() const;
+  /// Awaits both directions. Returns false if the system refuses.
+  [[nodiscard]] bool add(int socket);
+  void await(int socket, Ready directions) noexcept;
+  /// The socket must be closed right afterwards.
+  void remove(int socket) noexcept;
+  /// Never waits. Returns how many events it has stored; any others stay for the next call.
+  [[nodiscard]] std::size_t take(std::span<Event, kEventsMax> events);
+
+ private:
+  struct State;
+  const std::unique_ptr<State> state_;
+};
+
+}  // namespace cairn::port
