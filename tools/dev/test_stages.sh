@@ -26,6 +26,9 @@ packages_of() {
     upgrade | newest-*) echo git ;;
     debian-13) echo git debootstrap ;;
     planted-bugs | stretched-bugs | toy-request | tsan-build) echo ninja-build ;;
+    aarch64) echo ninja-build g++-12-aarch64-linux-gnu qemu-user-static ;;
+    portable) echo ninja-build strace ;;
+    cross-compile) echo ninja-build ;;
     coverage) echo ninja-build gcovr ;;
   esac
 }

@@ -1,0 +1,104 @@
+# shellcheck shell=bash
+# The stages of tools/test --full for other processors, C libraries and operating systems.
+
+arm_root=$PWD/build/arm64-root
+arm_includes="-isystem $arm_root/usr/include -isystem $arm_root/usr/include/aarch64-linux-gnu"
+arm_packages=(
+  libboost1.81-dev libboost-json1.81-dev libboost-json1.81.0 libboost-container1.81-dev
+  libboost-container1.81.0 libleveldb-dev libleveldb1d libsnappy-dev libsnappy1v5 libcapnp-dev
+  libcapnp-0.9.2 libxxhash-dev libssl-dev libssl3 zlib1g zlib1g-dev libtomlplusplus-dev
+  libnghttp2-dev libnghttp2-14 libprotozero-dev libgtest-dev libgmock-dev
+)
+
+# Unpacks Debian's packages for arm64, with lists of their own, so that the system stays as it is.
+unpack_arm_packages() (
+  [ ! -e "$arm_root/.complete" ] || exit 0
+  mkdir -p "$arm_root"/{apt/lists/partial,usr/bin} && cd "$arm_root/apt" || exit 1
+  apt=(apt-get -qq -o APT::Architecture=arm64 -o APT::Architectures=arm64 -o Dir::Cache="$PWD"
+    -o Dir::State="$PWD" -o Dir::State::status=/dev/null -o APT::Sandbox::User=root)
+  "${apt[@]}" update && "${apt[@]}" download "${arm_packages[@]}" || exit 1
+  for package in *.deb; do dpkg-deb -x "$package" .. || exit 1; done
+  ln -sf /usr/bin/capnp* ../usr/bin && rm ./*.deb && touch ../.complete  # It runs on this machine.
+)
+
+# configure_for_arm TREE SYSTEM CMAKE-ARGUMENTS...
+configure_for_arm() {
+  local tree=$1 system=$2
+  shift 2
+  cmake --preset release -B "build/$tree" -DCMAKE_SYSTEM_NAME="$system" \
+    -DCMAKE_SYSTEM_PROCESSOR=aarch64 -DCMAKE_LIBRARY_ARCHITECTURE=aarch64-linux-gnu \
+    -DCMAKE_FIND_ROOT_PATH="$arm_root" -DCMAKE_PREFIX_PATH=/usr -DCAIRN_ACCELERATE=OFF \
+    -DCMAKE_FIND_ROOT_PATH_MODE_{INCLUDE,LIBRARY,PACKAGE}=ONLY \
+    -DCMAKE_FIND_ROOT_PATH_MODE_PROGRAM=NEVER \
+    -DCMAKE_CXX_FLAGS="$arm_includes" "$@"
+}
+
+# compiled_unit_tests TREE: those that are C++ programs and simulate no cluster, one a line.
+compiled_unit_tests() {
+  comm -12 <(ctest --test-dir "build/$1" -N -LE "${other_labels:?}|simulated" |
+    sed -n 's/^ *Test *#[0-9]*: //p' | sort) \
+    <(ninja -C "build/$1" -t targets all | sed -n 's|^bin/\([a-z_]*\):.*|\1|p' | sort)
+}
+
+# beside_this_build DIRECTORY TESTS...: the programs there with those of the release build.
+beside_this_build() {
+  CAIRN_OTHER_BIN=$PWD/$1 CAIRN_PATIENCE=4 python3 -B tests/process/other_build_test.py "${@:2}"
+}
+
+aarch64() {
+  local libraries=$arm_root/usr/lib/aarch64-linux-gnu:$arm_root/lib/aarch64-linux-gnu program tests
+  local qemu=(qemu-aarch64-static -L /usr/aarch64-linux-gnu -E "LD_LIBRARY_PATH=$libraries")
+  unpack_arm_packages && configure_for_arm aarch64 Linux -DCAIRN_TESTS=ON \
+    -DCMAKE_C_COMPILER=aarch64-linux-gnu-gcc-12 -DCMAKE_CXX_COMPILER=aarch64-linux-gnu-g++-12 \
+    -DCMAKE_EXE_LINKER_FLAGS="-Wl,-rpath-link,$libraries" \
+    -DCMAKE_CROSSCOMPILING_EMULATOR="$(IFS=';' && echo "${qemu[*]}")" || return
+  mapfile -t tests < <(compiled_unit_tests aarch64)
+  compile aarch64 kvd kvctl kvsim "${tests[@]}" && mkdir -p build/aarch64/emulated || return
+  for program in kvd kvctl kvsim; do
+    printf '#!/usr/bin/env bash\nexec %s "$@"\n' \
+      "$(printf '%q ' "${qemu[@]}" "$PWD/build/aarch64/bin/$program")" |
+      install /dev/stdin "build/aarch64/emulated/$program" || return
+  done
+  CAIRN_SEEDS_PERCENT=10 run_tests aarch64 -R "^($(IFS='|' && echo "${tests[*]}"))\$" &&
+    QEMU_PAGESIZE=16384 "${qemu[@]}" build/aarch64/bin/wal_test --gtest_filter='*FileSystem*' &&
+    QEMU_PAGESIZE=65536 "${qemu[@]}" build/aarch64/bin/wal_test --gtest_filter='*FileSystem*' &&
+    python3 -B tests/sim/same_hash.py build/release/bin/kvsim build/aarch64/emulated/kvsim &&
+    QEMU_PAGESIZE=65536 beside_this_build build/aarch64/emulated Mixed
+}
+
+# Simulated clusters are left out, since they never reach the system.
+portable() {
+  cmake --preset release -B build/portable -DCAIRN_TESTS=ON -DCAIRN_PORTABLE=ON &&
+    compile portable all && run_tests portable -LE "$other_labels|simulated" &&
+    run_tests portable -L embed &&
+    run_tests portable -R '^process_(crash|hostile|manners|tls)$' &&
+    beside_this_build build/portable/bin Mixed Portable
+}
+
+# compile_with_zig TARGET SYSTEM CMAKE-ARGUMENTS...: makes every object of the installed libraries
+# and of kvd. Nothing is linked, because there are only the headers of what they depend on.
+compile_with_zig() {
+  local tree=build/$1 language objects
+  mkdir -p "$tree" || return
+  for language in cc c++; do
+    printf '#!/usr/bin/env bash\nZIG_GLOBAL_CACHE_DIR=%q exec %q %s -target %s -c "$@"\n' \
+      "$PWD/$tree/zig-cache" "$PWD/build/zig/bin/zig" "$language" "$1" |
+      install /dev/stdin "$tree/$language" || return
+  done
+  PKG_CONFIG_PATH=$PWD/build/zig/lib/pkgconfig configure_for_arm "$@" \
+    -DCMAKE_C_COMPILER="$PWD/$tree/cc" -DCMAKE_CXX_COMPILER="$PWD/$tree/c++" \
+    -DCMAKE_TRY_COMPILE_TARGET_TYPE=STATIC_LIBRARY -DCMAKE_INSTALL_NAME_TOOL=false \
+    -DCMAKE_BUILD_TYPE=Debug -DCMAKE_CXX_FLAGS_DEBUG='-O0 -g0 -fno-sanitize=undefined' \
+    -DCMAKE_CXX_FLAGS="-isystem $PWD/build/zig/include $arm_includes" \
+    -DCapnProto_DIR="$PWD/build/zig/lib/cmake/CapnProto" -DCAIRN_PRECOMPILE=OFF -DCAIRN_TESTS=OFF || return
+  mapfile -t objects < <(ninja -C "$tree" -t inputs kvd cairn_sim | grep '\.o$')
+  [ "${#objects[@]}" -gt 0 ] && compile "$1" "${objects[@]}"
+}
+
+# Debian 12's Cap'n Proto is too old for zig's clang.
+cross_compile() {
+  conda_program >/dev/null || { skip "neither micromamba, mamba nor conda is on the PATH"; return; }
+  unpack_arm_packages && conda_packages "$PWD/build/zig" 'zig>=0.15' capnproto &&
+    compile_with_zig aarch64-macos Darwin -DCAIRN_PORTABLE=ON &&
+    compile_with_zig aarch64-linux-musl Linux
+}
