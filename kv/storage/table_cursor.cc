@@ -41,30 +41,51 @@ std::unique_ptr<leveldb::Cache> counting_blocks(std::unique_ptr<leveldb::Cache> 
   return std::make_unique<BlockCountingCache>(std::move(cache));
 }
 
+/// Returns true if the move has passed a long gap.
 template <class Move>
-void TableCursor::measure(bool up, Move move) {
+bool TableCursor::measure(bool up, Move move) {
   const std::uint64_t before = blocks_read_by_thread;
   valid_ = move() && iterator_->Valid();
   const std::uint64_t blocks = blocks_read_by_thread - before;
   blocks_read_ += blocks;
-  if (blocks < kUnknownGapBlocks) return;
+  if (blocks < kUnknownGapBlocks) return false;
   if (up)
     unknown_gap_ = valid_ ? key() : kPastAllKeys;
   else
     unknown_gap_ = key_after(valid_ ? key() : std::string_view());
+  return true;
+}
+
+/// A reader of the past seeks once for each key, and must not pass the same gap each time. Finding
+/// the gap's other end costs one more pass, so a cursor that seeks only once is spared that.
+void TableCursor::learn_gap(bool up) {
+  if (!std::exchange(has_sought_far_, true) || !iterator_->status().ok()) return;
+  const std::string here(valid_ ? key() : std::string_view());
+  if (up)
+    step_back_from_seek();
+  else
+    valid_ ? iterator_->Next() : iterator_->SeekToFirst();
+  const std::string other(iterator_->Valid() ? key() : std::string_view());
+  if (iterator_->status().ok()) {
+    own_gaps_ = union_of_gaps(*gaps_, {up ? TableGap{other, here} : TableGap{here, other}});
+    gaps_ = &own_gaps_;
+  }
+  if (valid_) iterator_->Seek(here);
+  valid_ = valid_ && iterator_->Valid();
 }
 
 void TableCursor::seek(std::string_view key) {
-  measure(true, [&] {
+  const bool is_far = measure(true, [&] {
     const TableGap* const gap = gap_above(key);
     if (gap != nullptr && gap->below != key) return jump_up(*gap);
     iterator_->Seek(slice(key));
     return true;
   });
+  if (is_far) learn_gap(true);
 }
 
 void TableCursor::seek_below(std::string_view bound) {
-  measure(false, [&] {
+  const bool is_far = measure(false, [&] {
     if (const TableGap* const gap = gap_below(bound)) return jump_down(*gap);
     if (bound.empty()) {
       iterator_->SeekToLast();
@@ -74,11 +95,12 @@ void TableCursor::seek_below(std::string_view bound) {
     }
     return true;
   });
+  if (is_far) learn_gap(false);
 }
 
 void TableCursor::next() {
   measure(true, [this] {
-    if (const TableGap* const gap = gaps_.empty() ? nullptr : gap_above(key()))
+    if (const TableGap* const gap = gaps_->empty() ? nullptr : gap_above(key()))
       return jump_up(*gap);
     iterator_->Next();
     return true;
@@ -95,16 +117,17 @@ void TableCursor::prev() {
 }
 
 const TableGap* TableCursor::gap_above(std::string_view key) const {
-  const auto later = std::partition_point(gaps_.begin(), gaps_.end(),
+  const auto later = std::partition_point(gaps_->begin(), gaps_->end(),
                                           [key](const TableGap& gap) { return gap.below <= key; });
-  return later != gaps_.begin() && std::prev(later)->ends_after(key) ? &*std::prev(later) : nullptr;
+  return later != gaps_->begin() && std::prev(later)->ends_after(key) ? &*std::prev(later)
+                                                                      : nullptr;
 }
 
 const TableGap* TableCursor::gap_below(std::string_view bound) const {
-  const auto later = std::partition_point(gaps_.begin(), gaps_.end(), [bound](const TableGap& gap) {
-    return bound.empty() || gap.below < bound;
-  });
-  if (later == gaps_.begin()) return nullptr;
+  const auto later = std::partition_point(
+      gaps_->begin(), gaps_->end(),
+      [bound](const TableGap& gap) { return bound.empty() || gap.below < bound; });
+  if (later == gaps_->begin()) return nullptr;
   const TableGap& gap = *std::prev(later);
   return gap.above.empty() || (!bound.empty() && bound <= gap.above) ? &gap : nullptr;
 }

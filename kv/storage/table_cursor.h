@@ -1,6 +1,7 @@
 // LevelDB's iterator passes deleted keys inside one call, however many there are and wherever the
 // caller's range ends. This cursor jumps over the gaps that are known, and notices unknown ones by
-// the number of blocks that a call has read.
+// the number of blocks that a call has read. What LevelDB got after the iterator's snapshot is such
+// a gap too, and only this cursor has it.
 #pragma once
 
 #include <leveldb/cache.h>
@@ -30,7 +31,7 @@ class TableCursor {
  public:
   /// `gaps` must hold for the iterator's snapshot, and outlive the cursor.
   TableCursor(std::unique_ptr<leveldb::Iterator> iterator, const TableGaps& gaps)
-      : iterator_(std::move(iterator)), gaps_(gaps) {}
+      : iterator_(std::move(iterator)), gaps_(&gaps) {}
 
   void seek(std::string_view key);
   /// Moves to the last key below `bound`, or to the last of all if that is empty.
@@ -57,10 +58,14 @@ class TableCursor {
   bool jump_down(const TableGap& gap);
   void step_back_from_seek();
   template <class Move>
-  void measure(bool up, Move move);
+  bool measure(bool up, Move move);
+  /// Follows a seek that has passed a long gap.
+  void learn_gap(bool up);
 
   const std::unique_ptr<leveldb::Iterator> iterator_;
-  const TableGaps& gaps_;
+  const TableGaps* gaps_;  // the given ones, or `own_gaps_`
+  TableGaps own_gaps_;
+  bool has_sought_far_ = false;
   bool valid_ = false;
   std::uint64_t blocks_read_ = 0;
   std::optional<std::string> unknown_gap_;

@@ -142,6 +142,29 @@ TEST_F(HistoryBlocksTest, LargeEntry_IndexesWhatAReaderWouldSearchLongFor) {
   expect_the_past();
 }
 
+/// LevelDB has the flushed records but hides them from the view, so each search passes over them.
+TEST_F(HistoryBlocksTest, FlushUnderAView_TheListOfThePastStillCostsInProportion) {
+  constexpr std::uint64_t kKeys = 8000;
+  begin_at(kHistoryBlocksLevel);
+  std::vector<Command> puts, removes;
+  for (std::uint64_t i = 0; i < kKeys; ++i) {
+    const std::string key = std::to_string(i * 7919 % kKeys) + std::string(60, 'k');
+    puts.push_back(put(key, "v"));
+    removes.push_back(remove(key));
+  }
+  for (const Command& command : puts) run(command);
+  const Revision then = engine_->revision(kGroup);
+  for (const Command& command : removes) run(command);
+  const auto view = engine_->view();
+  engine_->flush([](const auto& point) { EXPECT_TRUE(point); });
+  for (const bool reverse : {false, true}) {
+    const std::uint64_t before = engine_->metrics().garbage.blocks_read;
+    const auto page = view->scan(kGroup, {.reverse = reverse, .revision = then}).value();
+    EXPECT_EQ(page.items.size(), kKeys);
+    EXPECT_LT(engine_->metrics().garbage.blocks_read - before, 4 * kKeys) << reverse;
+  }
+}
+
 TEST_F(HistoryBlocksTest, Block_IsRefused_BelowItsLevel_OrUnderAnotherKey_OrCut) {
   begin_at(kHistoryBlocksLevel);
   put_versions(20);
