@@ -19,9 +19,8 @@ constexpr std::uint32_t kRunMagic = 0x31564543;  // "CEV1"
 /// Each entry of such a run ends with the size at which its block is stored.
 constexpr std::uint32_t kCompressedRunMagic = 0x32564543;  // "CEV2"
 /// Each entry of such a run has that size too, and then what its block says of late changes.
-constexpr std::uint32_t kLateRunMagic = 0x33564543;  // "CEV3"
-constexpr const char* kSummaryFile = "/summary";
-constexpr std::uint32_t kSummaryMagic = 0x31534543;  // "CES1"
+constexpr std::uint32_t kLateRunMagic = 0x33564543;    // "CEV3"
+constexpr std::uint32_t kWholeFileMagic = 0x31534543;  // "CES1"
 constexpr std::size_t kRunHeadBytes = 16;
 constexpr std::size_t kRunEntryBytes = 40;
 constexpr std::size_t kRunCheckBytes = 8;
@@ -160,25 +159,25 @@ wal::Result<void> EventFiles::make_directory() {
   return files_.sync_directory(directory_.substr(0, directory_.rfind('/')));
 }
 
-std::string EventFiles::load_summaries() const {
-  const auto file = files_.open(directory_ + kSummaryFile, wal::OpenMode::kRead);
+std::string EventFiles::load_whole(const char* name) const {
+  const auto file = files_.open(directory_ + name, wal::OpenMode::kRead);
   const auto size = file ? (*file)->size() : file.error();
   const auto bytes = size ? read_exactly(**file, 0, *size) : size.error();
   if (!bytes) return {};
   ByteReader in(*bytes);
   const auto magic = in.le<std::uint32_t>();
   const auto hash = in.le<std::uint64_t>();
-  const bool is_sound = magic == kSummaryMagic && hash == hash64(in.rest(), cluster_id_);
+  const bool is_sound = magic == kWholeFileMagic && hash == hash64(in.rest(), cluster_id_);
   return is_sound ? std::string(in.rest()) : std::string();
 }
 
-wal::Result<void> EventFiles::save_summaries(std::string_view bytes) {
+wal::Result<void> EventFiles::save_whole(const char* name, std::string_view bytes) {
   if (auto made = make_directory(); !made) return made;
-  const std::string path = directory_ + kSummaryFile;
+  const std::string path = directory_ + name;
   const auto file = files_.open(path + ".new", wal::OpenMode::kCreateTruncate);
   if (!file) return file.error();
   std::string whole;
-  append_le(whole, kSummaryMagic);
+  append_le(whole, kWholeFileMagic);
   append_le(whole, hash64(bytes, cluster_id_));
   wal::Result<void> done = (*file)->write_at(0, whole.append(bytes));
   if (done) done = (*file)->sync();

@@ -66,10 +66,13 @@ class EventFiles {
   void close_newest() { newest_.reset(); }
   void remove_oldest();
 
-  /// Returns what save_summaries() was given last, or nothing if that is missing or damaged.
-  [[nodiscard]] std::string load_summaries() const;
-  /// Replaces them at once, and syncs.
-  [[nodiscard]] wal::Result<void> save_summaries(std::string_view bytes);
+  /// The small files beside the runs.
+  static constexpr const char* kSummaries = "/summary";
+  static constexpr const char* kFormerReplicas = "/former-replicas";
+  /// Returns what save_whole() was given last, or nothing if that is missing or damaged.
+  [[nodiscard]] std::string load_whole(const char* name) const;
+  /// Replaces the file at once, and syncs.
+  [[nodiscard]] wal::Result<void> save_whole(const char* name, std::string_view bytes);
 
   /// Any thread may call this. Bytes that do not match their hash are errc::bad_message.
   [[nodiscard]] wal::Result<std::string> read(const BlockPlace& place, std::uint32_t size) const;

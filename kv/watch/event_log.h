@@ -34,6 +34,7 @@
 #include "kv/engine/core/change_sink.h"
 #include "kv/watch/event_files.h"
 #include "kv/watch/event_summary.h"
+#include "kv/watch/former_replicas.h"
 
 namespace cairn::kv {
 
@@ -84,6 +85,11 @@ class EventLog final : public ChangeSink {
                                     std::optional<Event::Kind> only, Revision position) const;
   /// Keeps the summary exact for this range. Returns false if it was told so a short while ago.
   bool note_watched(raft::GroupId group, const KeyRange& range);
+
+  /// Notes that the group's replica leaves, or with nullopt that its events are of no more use.
+  /// That is durable before the database forgets the group.
+  void note_former_replica(raft::GroupId group, std::optional<FormerReplica> replica);
+  [[nodiscard]] std::optional<FormerReplica> former_replica(raft::GroupId group) const;
 
   /// From now on the changes of these keys carry the item that they replace.
   void note_previous_of(raft::GroupId group, std::vector<KeyRange> ranges);
@@ -148,6 +154,7 @@ class EventLog final : public ChangeSink {
   void remove_files();
   void summarise(std::uint64_t before);
   void drop_expired();
+  void save_former_replicas();
 
   Limits limits_;  // guarded by mutex_
   const std::size_t block_bytes_;
@@ -180,6 +187,8 @@ class EventLog final : public ChangeSink {
   /// The group, start and end of each range that was watched since the summaries were last made.
   std::set<std::tuple<raft::GroupId, std::string, std::string>> watched_;
   std::size_t watched_bytes_ = 0;
+  FormerReplicas former_replicas_;
+  bool former_replicas_unsaved_ = false;
 };
 
 }  // namespace cairn::kv

@@ -95,7 +95,7 @@ class Watches final : private PollHost {
 
   [[nodiscard]] std::size_t size() const { return polls_.size() - lane_polls_; }
   [[nodiscard]] bool had_replica(raft::GroupId group) const {
-    return former_replicas_.contains(group);
+    return needs_.log != nullptr && needs_.log->former_replica(group);
   }
   [[nodiscard]] bool may_span() const {
     return needs_.routes.epoch() > PartitionMap::kFoundingEpoch || needs_.may_span();
@@ -116,10 +116,6 @@ class Watches final : private PollHost {
     PreviousRanges previous;
 
     [[nodiscard]] bool has_parked() const { return !parked.empty() || !awaiting_progress.empty(); }
-  };
-  struct FormerReplica {
-    Revision head = 0;
-    std::shared_ptr<const Ownership> ownership;
   };
   struct Search {
     raft::GroupId group = 0;
@@ -211,7 +207,6 @@ class Watches final : private PollHost {
   std::size_t lane_polls_ = 0;              // among them
   std::uint64_t last_id_ = 0;
   std::map<raft::GroupId, Partition> partitions_;
-  std::map<raft::GroupId, FormerReplica> former_replicas_;
   std::multimap<Micros, Poll*> wake_times_;  // of the parked polls
   std::optional<Micros> alarm_;
   std::set<raft::GroupId> postponed_;  // whose newest changes wait for a lull

@@ -100,25 +100,28 @@ void Watches::offer_handover(raft::GroupId group) {
 }
 
 void Watches::replica_leaves(raft::GroupId group) {
-  former_replicas_.erase(group);
-  if (!needs_.replicas.find(group)->may_show()) return;
+  if (needs_.log == nullptr) return;
+  if (!needs_.replicas.find(group)->may_show()) return needs_.log->note_former_replica(group, {});
   const Revision head = head_of(group);  // The ownership must be at least as new.
-  former_replicas_[group] = {head, needs_.data.shared_engine()->ownership(group)};
+  const OwnershipPtr ownership = needs_.data.shared_engine()->ownership(group);
+  needs_.log->note_former_replica(
+      group, FormerReplica{head, ownership ? encode_ownership(*ownership) : std::string()});
 }
 
 /// Returns how far a replica that has left this node had the poll's events, if that is any further.
 /// The new replicas began with a snapshot, so they lack the events before it.
 std::optional<ReadBounds> Watches::former_bounds_of(const Poll& poll) const {
   const raft::GroupId group = poll.filter.group;
-  const auto found = former_replicas_.find(group);
-  if (found == former_replicas_.end() || !poll.position || reads_here(group)) return std::nullopt;
-  const auto& [head, ownership] = found->second;
+  if (needs_.log == nullptr || !poll.position || reads_here(group)) return std::nullopt;
+  const std::optional<FormerReplica> former = needs_.log->former_replica(group);
+  if (!former) return std::nullopt;
+  const std::optional<Ownership> ownership = decode_ownership(former->ownership);
   const Revision position = *poll.position;
-  Revision limit = head;
+  Revision limit = former->head;
   if (poll.terms.is_merged) {
-    if (epoch_of(ownership) > poll.terms.epoch) return std::nullopt;
+    if (ownership && ownership->epoch > poll.terms.epoch) return std::nullopt;
   } else if (ownership) {
-    limit = std::min(head, owns_all_until(*ownership, poll.filter.range, position));
+    limit = std::min(limit, owns_all_until(*ownership, poll.filter.range, position));
   } else if (group_of_range(needs_.routes.founding_map(), poll.filter.range) != group) {
     return std::nullopt;
   }

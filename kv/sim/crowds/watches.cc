@@ -6,6 +6,7 @@
 #include <array>
 
 #include "kv/sim/crowds/crowd.h"
+#include "kv/watch/event_log.h"
 
 namespace cairn::kv::sim {
 
@@ -215,6 +216,26 @@ class WatchCrowd final : public Crowd {
       asked = world().node(span.node).ring(watcher.area->prefix).nodes;
     for (const NodeId node : asked)
       if (holds_events(node, span.group, *watcher.position)) return node;
+    const Time reconnected_since = span.begin - std::chrono::seconds{2};
+    const bool all_can_answer = scene().healed_at.value_or(Time::max()) < reconnected_since;
+    return all_can_answer && !disks_may_fail() ? former_holder(span.group, *watcher.position) : 0;
+  }
+
+  /// Returns a member whose replica has retired, and whose events reach those of a present one.
+  NodeId former_holder(raft::GroupId group, Revision position) {
+    Revision kept_from = UINT64_MAX;
+    std::vector<NodeId> others;
+    for (const NodeId id : world().running()) {
+      Node& node = world().node(id);
+      if (node.event_log() == nullptr || node.record().node(id) == nullptr) continue;
+      const auto replicas = node.groups();
+      if (std::ranges::count(replicas, group, &Node::GroupStatus::group) == 0)
+        others.push_back(id);
+      else if (const Revision head = node.engine()->revision(group); head > position)
+        kept_from = std::min(kept_from, node.event_log()->oldest(group, head));
+    }
+    for (const NodeId id : others)
+      if (world().node(id).event_log()->oldest(group, kept_from) <= position) return id;
     return 0;
   }
 

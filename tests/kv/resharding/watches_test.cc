@@ -115,6 +115,23 @@ TEST(ReshardedWatchTest, AllReplicasMoveToOtherNodes_TheFormerOnesGiveTheEarlier
   }
 }
 
+TEST(ReshardedWatchTest, FormerReplicasRestart_AndStillGiveTheEarlierEvents) {
+  for (const std::uint32_t count : {6U, 9U}) {
+    WatchedReshard s(8, 6, 2, [](Options& options) { options.replicas = 1; });
+    const WatchOptions watch = s.begin(1, {.prefix = "k"});
+    s.put_many(1, 0, 20);
+    ASSERT_TRUE(count == 6 || s.reshard(count));
+    const NodeId added = s.world.add_node();
+    const std::uint64_t epoch = s.world.node(1).cluster().epoch;
+    ASSERT_TRUE(s.world.start(added) && s.change(1, adding(added)) && s.settled(epoch + 1));
+    s.world.run_for(seconds{3});  // The replicas that are no longer wanted have gone by then.
+    ASSERT_TRUE(s.world.stop(1));
+    s.world.crash(2, CrashKind::kPower);
+    ASSERT_TRUE(s.up());
+    for (const NodeId at : s.world.running()) EXPECT_THAT(s.read(at, watch), testing::SizeIs(20));
+  }
+}
+
 TEST(ReshardedWatchTest, NodeThatMissedTheSplit_ReportsNoProgressPastTheMovedKey) {
   WatchedReshard s(3);
   const std::string key = s.key_that(true);
