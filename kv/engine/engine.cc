@@ -99,6 +99,9 @@ class EngineImpl final : public Engine {
 
   boost::system::result<void> remove_group(raft::GroupId group) override {
     if (database_->failed()) return EngineError::kFailed;
+    if (const Group* const known = groups_.find(group))
+      for (const auto& weak : known->cut_points)
+        if (const auto cut = weak.lock(); cut && cut->is_complete()) cut->pass(database_->moment());
     return installs_.remove(group);
   }
 

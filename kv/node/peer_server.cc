@@ -210,7 +210,9 @@ bool serve_quota(NodeParts& parts, const PeerRequest& asked) {
 
 bool serve_backup(NodeParts& parts, const PeerRequest& asked) {
   const auto backup = decode_backup_request(asked.body);
-  if (!backup || !can_read(parts, backup->group)) return false;
+  if (!backup || !parts.life.serves_reads()) return false;
+  // A cut, and a stream that has begun, outlive their replica.
+  if (backup->cut == 0 && backup->sequence == 0 && !can_read(parts, backup->group)) return false;
   if (turned_away(parts, asked, {Intent::Kind::kBackupPiece})) return true;
   parts.backups.serve(asked.reply.peer, *backup, asked.reply);
   return true;

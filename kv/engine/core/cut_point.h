@@ -2,6 +2,7 @@
 // every partition, at the same revision, and so shows one moment of the whole cluster.
 #pragma once
 
+#include <atomic>
 #include <mutex>
 #include <utility>
 
@@ -18,15 +19,20 @@ class CutPoint {
   /// The apply thread calls this before it writes anything of a later entry.
   void pass(Moment moment) {
     const std::lock_guard lock(mutex_);
-    moment_ = std::move(moment);
+    if (!moment_) moment_ = std::move(moment);
   }
   /// Returns null until then.
   [[nodiscard]] Moment moment() const {
     const std::lock_guard lock(mutex_);
     return moment_;
   }
+  /// Notes that the group has applied all entries up to the revision. The point then also passes
+  /// when the group is removed, so it outlives its replica.
+  void set_complete() { complete_ = true; }
+  [[nodiscard]] bool is_complete() const { return complete_; }
 
  private:
+  std::atomic<bool> complete_{false};
   const Revision revision_;
   mutable std::mutex mutex_;
   Moment moment_;

@@ -9,6 +9,7 @@
 #include "kv/api/peer_message.h"
 #include "kv/command/limits.h"
 #include "kv/command/moved.h"
+#include "kv/engine/core/cut_point.h"
 #include "kv/replica/errors.h"
 #include "kv/replica/fan_out.h"
 
@@ -33,6 +34,7 @@ struct CutRequest {
   raft::GroupId group = kMetadataGroup;
   Revision revision = 0;
   bool keeps = true;
+  bool completes = false;  // The revision is closed, and the holder answers once it has all of it.
 };
 
 }  // namespace
@@ -44,6 +46,7 @@ struct FieldList<CutRequest> : FieldListOf<CutRequest> {
     f(2, x.group);
     f(3, x.revision);
     f(4, x.keeps);
+    f(5, "completes", x.completes, style::kHint);
   }
 };
 
@@ -121,12 +124,35 @@ void BackupCuts::close(const TakingPtr& taking, const CutPtr& cut) {
   };
   visit_partitions(map_, &PartitionMap::groups, pass,
                    [this, taking, cut](const Result<void>& closed) {
-                     if (closed) return confirm(taking, cut);
+                     if (closed) return complete(taking, cut);
                      if (closed.error().code != Errc::kDiskFull || !taking->done ||
                          std::exchange(taking->without_lead, true))
                        return end(taking, closed.error());
                      attempt(taking);
                    });
+}
+
+/// A replica may retire long before its turn comes, so each holder catches up with the cut now. If
+/// one has retired already, the cut is taken anew.
+void BackupCuts::complete(const TakingPtr& taking, const CutPtr& cut) {
+  if (!taking->done) return;
+  const auto ask = [this, cut](std::size_t, raft::GroupId group, Callback<void> done) {
+    const auto holder = cut->holders.find(group);
+    if (holder == cut->holders.end()) return done({});
+    if (holder->second == raft::kNobody) return complete_here(cut->name, group, std::move(done));
+    const CutRequest request{cut->name, group, cut->revision, true, true};
+    peers_.request(holder->second, net::Channel::kBulk, RequestKind::kBackupCut,
+                   encode_peer_message(request), runtime_.now() + kSurveyWithin,
+                   [done = std::move(done)](const std::optional<RpcReply>& reply) {
+                     if (reply && !std::holds_alternative<Refusal>(*reply)) return done({});
+                     done(no_leader("a replica that was to keep its state has gone"));
+                   });
+  };
+  visit_partitions(map_, &PartitionMap::groups, ask, [=, this](const Result<void>& completed) {
+    if (completed) return confirm(taking, cut);
+    if (!taking->done || taking->attempts >= kCutAttemptsMax) return end(taking, completed.error());
+    attempt(taking);
+  });
 }
 
 /// A partition that this node did not know may have taken keys over before the cut. A survey
@@ -169,6 +195,17 @@ void BackupCuts::keep_here(std::uint64_t name, raft::GroupId group, Revision rev
                   });
 }
 
+void BackupCuts::complete_here(std::uint64_t name, raft::GroupId group, Callback<void> done) {
+  reads_.await(group, {}, runtime_.now() + kSurveyWithin,
+               [=, this, done = std::move(done)](std::optional<Error> error) {
+                 if (error) return done(std::move(*error));
+                 const auto kept = kept_.find({name, group});
+                 if (kept == kept_.end()) return done(no_leader());
+                 kept->second.point->set_complete();
+                 done({});
+               });
+}
+
 BackupCuts::Kept BackupCuts::claim(std::uint64_t name, raft::GroupId group) {
   auto kept = kept_.extract({name, group});
   return kept ? std::move(kept.mapped()) : Kept();
@@ -181,10 +218,11 @@ void BackupCuts::serve_peer(std::string_view body, Callback<std::string> done) {
     renew_here(request->name, request->keeps);
     return done(std::string());
   }
-  keep_here(request->name, request->group, request->revision,
-            [done = std::move(done)](const Result<void>& kept) {
-              kept ? done(std::string()) : done(kept.error());
-            });
+  auto answer = [done = std::move(done)](const Result<void>& kept) {
+    kept ? done(std::string()) : done(kept.error());
+  };
+  if (request->completes) return complete_here(request->name, request->group, std::move(answer));
+  keep_here(request->name, request->group, request->revision, std::move(answer));
 }
 
 void BackupCuts::renew_here(std::uint64_t name, bool keeps) {

@@ -74,9 +74,11 @@ class BackupCuts {
   void attempt(const TakingPtr& taking);
   void mark(const TakingPtr& taking, const std::shared_ptr<Cut>& cut);
   void close(const TakingPtr& taking, const CutPtr& cut);
+  void complete(const TakingPtr& taking, const CutPtr& cut);
   void confirm(const TakingPtr& taking, const CutPtr& cut);
   void end(const TakingPtr& taking, Result<CutPtr> result);
   void keep_here(std::uint64_t name, raft::GroupId group, Revision revision, Callback<void> done);
+  void complete_here(std::uint64_t name, raft::GroupId group, Callback<void> done);
   void renew_here(std::uint64_t name, bool keeps);
   void tell_holders(const Cut& cut, bool keeps);
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <vector>
 
+#include "kv/engine/core/cut_point.h"
 #include "kv/replica/errors.h"
 
 namespace cairn::kv {
@@ -33,26 +34,28 @@ Error no_replica(std::uint32_t partition) {
 void PartitionStream::next(const std::shared_ptr<PartitionStream>& self,
                            Callback<std::optional<std::string>> done) {
   if (self->source_) return read(self, std::move(done));
-  self->reads_.await(
-      self->group_, Freshness{}, self->runtime_.now() + kFreshWithin,
-      [self, done = std::move(done)](std::optional<Error> error) {
-        if (error) return done(std::move(*error));
-        using Opened = boost::system::result<std::unique_ptr<SnapshotSource>>;
-        auto opened = std::make_shared<Opened>(boost::system::error_code(EngineError::kNoGroup));
-        self->runtime_.run(
-            Worker::kScrub,
-            [engine = self->data_.shared_engine(), group = self->group_, opened,
-             cut = std::exchange(self->cut_, {})] {
-              *opened = engine->backup(group, cut.point.get());
-            },
-            [self, opened, done] {
-              if (!*opened && opened->error() == EngineError::kSuperseded) return done(gone());
-              if (!*opened)
-                return done(
-                    Error(Errc::kIo, "the engine could not be read: " + opened->error().message()));
-              self->source_ = std::move(**opened);
-              read(self, done);
-            });
+  if (self->cut_.point && self->cut_.point->is_complete()) return open(self, std::move(done));
+  self->reads_.await(self->group_, Freshness{}, self->runtime_.now() + kFreshWithin,
+                     [self, done = std::move(done)](std::optional<Error> error) {
+                       error ? done(std::move(*error)) : open(self, done);
+                     });
+}
+
+void PartitionStream::open(const std::shared_ptr<PartitionStream>& self,
+                           Callback<std::optional<std::string>> done) {
+  using Opened = boost::system::result<std::unique_ptr<SnapshotSource>>;
+  auto opened = std::make_shared<Opened>(boost::system::error_code(EngineError::kNoGroup));
+  self->runtime_.run(
+      Worker::kScrub,
+      [engine = self->data_.shared_engine(), group = self->group_, opened,
+       cut = std::exchange(self->cut_, {})] { *opened = engine->backup(group, cut.point.get()); },
+      [self, opened, done = std::move(done)] {
+        if (!*opened && opened->error() == EngineError::kSuperseded) return done(gone());
+        if (!*opened)
+          return done(
+              Error(Errc::kIo, "the engine could not be read: " + opened->error().message()));
+        self->source_ = std::move(**opened);
+        read(self, done);
       });
 }
 
@@ -162,7 +165,14 @@ void Backups::advance_here(const JobPtr& job, Callback<std::optional<std::string
   if (!job->stream) return done(gone());
   PartitionStream::next(
       job->stream, [this, job, done = std::move(done)](Result<std::optional<std::string>> chunk) {
-        if (!chunk || !current(job)) return done(chunk ? gone() : chunk.error());
+        if (!current(job)) return done(gone());
+        const bool has_retired = replicas_.find(job->group()) == nullptr;
+        if (!chunk && has_retired && !job->cut && job->sequence == 0) {
+          job->stream.reset();
+          return advance_there(job, done);
+        }
+        if (!chunk) return done(chunk.error());
+        ++job->sequence;
         got_chunk(job, std::move(*chunk), done);
       });
 }

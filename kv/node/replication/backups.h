@@ -38,6 +38,8 @@ class PartitionStream {
   [[nodiscard]] raft::GroupId group() const { return group_; }
 
  private:
+  static void open(const std::shared_ptr<PartitionStream>& self,
+                   Callback<std::optional<std::string>> done);
   static void read(const std::shared_ptr<PartitionStream>& self,
                    Callback<std::optional<std::string>> done);
 
