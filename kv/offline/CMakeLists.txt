@@ -11,6 +11,12 @@ cairn_library(kv_offline COLD
   rewind.cc
   survivor.cc
   verify.cc
-  wal_dump.cc)
+  wal_dump.cc
+  cluster_tables.cc
+  forced_group.cc
+  key_owners.cc
+  partition_repair.cc
+  salvage.cc
+  surviving_logs.cc)
 target_link_libraries(cairn_kv_offline
   PUBLIC cairn::kv_backup cairn::kv_identity cairn::kv_node cairn::wal Boost::headers)

@@ -3,16 +3,19 @@
 #include <algorithm>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
-#include <tuple>
+#include <span>
 #include <utility>
 
 #include "kv/cluster/identity/founding_record.h"
 #include "kv/cluster/identity/identity.h"
 #include "kv/cluster/placement/partition_map.h"
 #include "kv/engine/engine.h"
+#include "kv/node/disk/recovery.h"
 #include "kv/offline/lost_identity.h"
-#include "kv/offline/recovered_handovers.h"
+#include "kv/offline/partition_repair.h"
+#include "kv/offline/surviving_logs.h"
 #include "kv/offline/survivor.h"
 #include "raft/core.h"
 
@@ -21,67 +24,84 @@ namespace {
 
 /// No election that the dead may have held reaches so far ahead.
 constexpr std::uint64_t kTermsAhead = 1'000;
-constexpr std::size_t kTailBytes = 4u << 20;
 constexpr std::size_t kKeysTold = 3;
 
-/// What a survivor has of a group.
-struct Part {
-  Survivor* survivor = nullptr;
-  wal::RecoveredGroup log;
-  EngineGroup state;
+/// What the look at the directories has found, for the run that changes them.
+struct RepairPlan {
+  bool is_needed = false;
+  RecoveryLosses losses;
+  std::optional<FillingBackup> backup;
 };
 
-/// What the log's end adds to the state of the metadata group.
-struct Tail {
-  std::vector<std::uint64_t> predecessors;
-  std::optional<net::FoundingRecord> founding;
-  std::optional<ClusterRecord> record;
-  Revision revision = 0, ceiling = 0;
-  std::vector<std::string> keys;  // newest last
-  bool has_handover = false;
-};
-
-/// Adds the keys that a command may have written. Which branch a transaction took is not in the
-/// log.
-void note_keys(const Command& command, std::vector<std::string>& keys) {
-  for (const Operation& operation : command.operations) keys.push_back(operation.key);
-  for (const auto* branch : {&command.txn.otherwise, &command.txn.then})
-    for (const TxnOp& op : *branch)
-      if (op.kind != TxnOp::Kind::kGet && op.kind != TxnOp::Kind::kList) keys.push_back(op.key);
+Error refusal_of_loss(const RecoveryLosses& losses) {
+  std::vector<std::uint32_t> lost;
+  for (const RecoveryLosses::Partition& partition : losses.partitions)
+    if (partition.lost_share > 0) lost.push_back(partition.number);
+  std::string names = lost.size() == 1 ? "partition" : "partitions";
+  for (const std::uint32_t number : lost)
+    names += (number == lost.front() ? " " : ", ") + std::to_string(number);
+  return {
+      Errc::kConfiguration,
+      "these directories lack keys of " + names +
+          ": name another survivor too, take them from a backup with --fill-from FILE, or go on "
+          "without them with --give-up"};
 }
 
 class Recoverer {
  public:
-  Recoverer(wal::FileSystem& files, bool carry_out) : files_(files), carry_out_(carry_out) {}
+  Recoverer(wal::FileSystem& files, const RecoveryOptions& options, RepairPlan& repair,
+            bool carry_out)
+      : files_(files), options_(options), repair_(repair), carry_out_(carry_out) {}
 
   Result<Recovery> run(const std::vector<std::string>& dirs) {
     if (dirs.empty()) return Error(Errc::kConfiguration, "name a surviving directory");
     for (const std::string& dir : dirs)
       if (auto opened = open(dir); !opened) return opened.error();
-    if (auto found = find_parts(); !found) return found.error();
+    auto found = find_surviving_logs(survivors_);
+    if (!found) return found.error();
+    parts_ = std::move(*found);
     if (auto named = name_the_lost(); !named) return named.error();
     if (auto made = make_record(); !made) return made.error();
-    if (carry_out_)
-      if (auto done = carry_out(); !done) return done.error();
-    return report();
+    Recovery recovery = report();
+    if (auto done = carry_out_ ? carry_out() : plan_repair(); !done) return done.error();
+    recovery.losses = repair_.losses;
+    if (repair_.backup) recovery.backup_ms = repair_.backup->summary.header.wall_ms;
+    return recovery;
   }
 
  private:
   /// The identities first: cut off at any later moment, no survivor starts before this is done once
   /// more. Never could one lead by its new log under the old cluster's id, beside those given up.
+  /// The metadata group comes last, so a repeat sees there that the repair may be unfinished.
   Result<void> carry_out() {
     // Only the gaps come before, because a repeat no longer knows that somebody was given up.
-    if (auto noted = note_gaps(); !noted) return noted;
+    Result<void> done = note_gaps();
+    if (done) done = write_identities();
+    for (auto& [group, parts] : parts_)
+      if (done && group != kMetadataGroup) done = force(group, parts);
+    if (done) done = fence_others([](raft::GroupId group) { return group != kMetadataGroup; });
+    if (done && repair_.is_needed) done = repair();
+    if (done) done = force(kMetadataGroup, parts_.at(kMetadataGroup));
+    if (done) append_new_records();
+    if (done) done = fence_others([](raft::GroupId group) { return group == kMetadataGroup; });
+    for (const auto& survivor : survivors_)
+      if (done) done = survivor->close();
+    return done;
+  }
+
+  Result<void> write_identities() {
     for (const auto& survivor : survivors_) {
       const std::uint32_t generation = next_.node(survivor->identity->node())->generation;
       if (auto recorded = survivor->identity->record_recovery(founding_, next_, generation);
           !recorded)
         return recorded;
     }
-    for (const auto& [group, parts] : parts_)
-      if (auto written = force(group, parts); !written) return written;
+    return {};
+  }
+
+  Result<void> commit_logs() {
     for (const auto& survivor : survivors_)
-      if (auto closed = survivor->close(); !closed) return closed;
+      if (auto durable = survivor->commit_log(); !durable) return durable;
     return {};
   }
 
@@ -96,103 +116,6 @@ class Recoverer {
     }
     survivors_.push_back(std::move(*survivor));
     return {};
-  }
-
-  /// Of each group, all that survivors have; the best log first, a sound state before an odd one.
-  Result<void> find_parts() {
-    for (const auto& s : survivors_) {
-      std::map<raft::GroupId, wal::RecoveredGroup> logs;
-      for (const wal::RecoveredGroup& log : s->log->recovered()) logs[log.group] = log;
-      // A state that was never flushed is made again from the log when the node starts.
-      for (const auto& [group, log] : logs)
-        if (log.start_index == 0 && raft::decode_configuration(log.config))
-          s->states.try_emplace(group, EngineGroup{.group = group});
-      for (const auto& [group, state] : s->states) {
-        wal::RecoveredGroup log = logs[group];
-        log.group = group;
-        const bool installed = state.installed_index == state.applied && state.applied > 0;
-        const bool replaced = installed && state.applied > log.start_index &&
-                              state.applied <= log.last_index &&
-                              s->log->term_at(group, state.applied) != state.applied_term;
-        if (state.applied > log.last_index || replaced) {
-          if (!installed)
-            return Error(Errc::kCorrupt, s->dir + ": the database is ahead of the log");
-          // An installed snapshot took the log's place; its reset is made up for.
-          log.last_index = state.applied;
-          log.last_term = state.applied_term;
-          s->log->reset(group, state.applied, state.applied_term,
-                        raft::encode_configuration(state.config));
-        }
-        if (log.last_index > 0) parts_[group].push_back({s.get(), log, state});
-      }
-    }
-    for (auto& [group, parts] : parts_)
-      std::stable_sort(parts.begin(), parts.end(), [](const Part& a, const Part& b) {
-        const auto rank = [](const Part& p) {
-          return std::tuple(p.log.last_term, p.log.last_index, p.state.odd_at == 0);
-        };
-        return rank(a) > rank(b);
-      });
-    return {};
-  }
-
-  /// The entries that the state lacks, and, for people, what they wrote.
-  static Result<Tail> read_tail(const Part& part) {
-    Tail tail;
-    tail.revision = part.state.last_revision;
-    tail.ceiling = part.state.ceiling;
-    if (part.log.group == kMetadataGroup) {
-      const auto item = part.survivor->engine->get(kMetadataGroup, kClusterKey);
-      if (!item && item.error() != EngineError::kNoGroup)
-        return Error(Errc::kCorrupt, part.survivor->dir + ": the cluster record cannot be read");
-      if (item && item->has_value())
-        if (const auto record = decode_cluster_record((**item).value)) tail.record = *record;
-      const auto founding = part.survivor->engine->get(kMetadataGroup, kFoundingKey);
-      if (founding && founding->has_value())
-        if (auto record = decode_founding_record((**founding).value)) tail.founding = *record;
-      const auto before = part.survivor->engine->get(kMetadataGroup, kPredecessorsKey);
-      if (before && before->has_value()) tail.predecessors = decode_predecessors((**before).value);
-    }
-    constexpr std::uint64_t kLook = 64;  // for the last keys
-    const std::uint64_t last = part.log.last_index;
-    const std::uint64_t look = last > kLook ? last - kLook : 0;
-    const std::uint64_t first = std::max(part.log.start_index, std::min(part.state.applied, look));
-    for (std::uint64_t next = first + 1; next <= last;) {
-      const auto entries = part.survivor->log->read_now(part.log.group, next, last, kTailBytes);
-      if (!entries || entries->empty()) break;  // a snapshot's reset: there is no tail
-      for (const wal::LogEntry& entry : *entries) note_entry(part, entry, tail);
-      next = entries->back().index + 1;
-    }
-    return tail;
-  }
-
-  static void note_entry(const Part& part, const wal::LogEntry& entry, Tail& tail) {
-    if (static_cast<raft::EntryKind>(entry.kind) != raft::EntryKind::kCommand) return;
-    const auto split = split_entry(entry.data);
-    const auto command = split ? decode_command(split->command)
-                               : boost::system::result<Command>(CommandError::kMalformed);
-    if (!command) return;
-    const bool metadata = part.log.group == kMetadataGroup;
-    if (!metadata) note_keys(*command, tail.keys);
-    // The stamp of a rise in level is not applied.
-    if (entry.index <= part.state.applied || command->kind == CommandKind::kRaiseLevel) return;
-    tail.has_handover = tail.has_handover || is_handover_command(*command);
-    tail.revision = std::max(tail.revision, split->stamp.revision);
-    tail.ceiling = std::max(tail.ceiling, split->stamp.ceiling);
-    if (command->kind == CommandKind::kFound && !tail.founding)
-      if (auto founding = decode_founding_record(command->record)) tail.founding = *founding;
-    for (const Operation& o : command->operations) {
-      if (!metadata) break;
-      if (o.key == kPredecessorsKey) tail.predecessors = decode_predecessors(o.value);
-      if (o.key == kFoundingKey)
-        if (auto founding = decode_founding_record(o.value)) tail.founding = *founding;
-      if (o.key == kClusterKey)
-        if (const auto record = decode_cluster_record(o.value)) tail.record = *record;
-    }
-    if (command->kind != CommandKind::kSetCluster) return;
-    const auto record = decode_cluster_record(command->record);
-    const std::uint64_t epoch = tail.record ? tail.record->epoch : 1;
-    if (record && record->epoch == epoch + 1) tail.record = *record;
   }
 
   /// Whose identity is damaged gets one again, by what can be read of it, of the others', and of
@@ -249,13 +172,6 @@ class Recoverer {
       tails_[group] = std::move(*tail);
     }
     found_unused_groups();
-    for (raft::GroupId group = 0; group < next_.groups.size(); ++group)
-      if (parts_.count(group) == 0)
-        return Error(Errc::kConfiguration,
-                     next_.partition_map().group_name(group) +
-                         " has no replica in these directories: name another survivor too");
-    if (!carry_out_)
-      if (auto whole = look_at_handovers(); !whole) return whole;
     std::set<NodeNumber> alive;
     for (const auto& s : survivors_) {
       const ClusterNode* known = next_.node(s->identity->node());
@@ -282,44 +198,87 @@ class Recoverer {
     return {};
   }
 
-  /// Only applying a step tells what it did, so this changes the survivors' overlays.
-  Result<void> look_at_handovers() {
-    std::map<raft::GroupId, HandoversReached> reached;
-    for (const auto& [group, parts] : parts_) {
-      const Part& best = parts.front();
-      if (tails_.at(group).has_handover && !apply_tail(best))
-        return Error(Errc::kCorrupt, best.survivor->dir + ": the end of its log cannot be applied");
-      if (const OwnershipPtr owned = best.survivor->engine->ownership(group))
-        reached[group].note(*owned);
-    }
-    return check_handovers(next_, reached);
-  }
-
-  static bool apply_tail(const Part& part) {
-    const raft::GroupId group = part.log.group;
-    Engine& engine = *part.survivor->engine;
-    if (!engine.create_group(group, {}, PartitionMap::kFoundingEpoch)) return false;
-    for (raft::Index next = part.state.applied + 1; next <= part.log.last_index;) {
-      auto entries = part.survivor->log->read_now(group, next, part.log.last_index, kTailBytes);
-      if (!entries || entries->empty()) return false;
-      std::vector<ApplyItem> items;
-      for (wal::LogEntry& entry : *entries)
-        items.push_back({group,
-                         {next++, entry.term, static_cast<raft::EntryKind>(entry.kind),
-                          std::make_shared<const std::string>(std::move(entry.data))}});
-      if (!engine.apply(items)) return false;
-    }
-    return true;
-  }
-
-  /// A group outside the map holds nothing, so it may begin again at any survivor.
+  /// A group outside the map holds nothing, and the metadata group only what the identities know
+  /// too. So they may begin again at any survivor.
   void found_unused_groups() {
-    for (raft::GroupId group = next_.partition_map().size() + 1; group < next_.groups.size();
-         ++group) {
-      if (!tails_.try_emplace(group).second) continue;
+    const std::uint32_t partitions = next_.partition_map().size();
+    for (raft::GroupId group = 0; group < next_.groups.size(); ++group) {
+      if ((group != kMetadataGroup && group <= partitions) || !tails_.try_emplace(group).second)
+        continue;
       parts_[group].push_back({survivors_.front().get(), {}, {.group = group}});
       parts_[group].back().log.group = group;
     }
+  }
+
+  /// Applies the best logs of the partitions to their ends. Only that tells what a step did.
+  Result<GroupHomes> apply_tails(bool only_handovers) {
+    GroupHomes homes;
+    for (auto& [group, parts] : parts_) {
+      SurvivingLog& best = parts.front();
+      if (group == kMetadataGroup || best.log.last_index == 0) continue;
+      homes[group] = best.survivor;
+      if (only_handovers && !tails_.at(group).has_handover) continue;
+      const raft::Index applied = std::exchange(best.state.applied, best.log.last_index);
+      if (auto done = best.survivor->apply_log(group, applied, best.log.last_index); !done)
+        return done.error();
+    }
+    return homes;
+  }
+
+  /// It changes the survivors' overlays.
+  Result<void> plan_repair() {
+    Result<GroupHomes> homes = apply_tails(true);
+    if (!homes) return homes.error();
+    if (homes->empty())
+      return Error(Errc::kConfiguration,
+                   "no partition has a replica in these directories: name another survivor too, or "
+                   "restore a backup");
+    Ownerships states;
+    for (const auto& [group, home] : *homes) states[group] = home->engine->ownership(group);
+    const std::optional<net::FoundingRecord>& founding = tails_.at(kMetadataGroup).founding;
+    const bool may_be_unfinished = founding ? founding->cluster_id != former_
+                                            : parts_.at(kMetadataGroup).front().log.last_index == 0;
+    const auto survives = [&](raft::GroupId group) { return homes->contains(group); };
+    repair_.is_needed = may_be_unfinished || !handovers_agree(next_, states) ||
+                        !std::ranges::all_of(next_.partition_map().groups(), survives);
+    if (!repair_.is_needed) return {};
+    homes = apply_tails(false);
+    auto losses = homes ? survey_losses(next_, *homes) : homes.error();
+    if (!losses) return losses.error();
+    repair_.losses = std::move(*losses);
+    if (!options_.backup.empty()) return open_backup();
+    return repair_.losses.has_lost_keys() && !options_.gives_up ? refusal_of_loss(repair_.losses)
+                                                                : Result<void>();
+  }
+
+  /// After an attempt that was cut off, the identities have another id than the logs.
+  Result<void> open_backup() {
+    auto backup = FillingBackup::open(files_, options_.backup);
+    if (!backup) return backup.error();
+    const LogTail& tail = tails_.at(kMetadataGroup);
+    std::set<std::uint64_t> own(tail.predecessors.begin(), tail.predecessors.end());
+    own.insert({former_, tail.founding.value_or(founding_).cluster_id});
+    for (const auto& survivor : survivors_)
+      own.insert(owner_of_log(files_, survivor->dir).value_or(survivor->owner).cluster);
+    if (const std::uint64_t cluster = backup->summary.header.cluster; !own.contains(cluster))
+      return Error(Errc::kForeign, options_.backup + " is a backup of cluster " +
+                                       cluster_text(cluster) + ", and the survivors are of " +
+                                       cluster_text(former_));
+    repair_.backup = std::move(*backup);
+    return {};
+  }
+
+  Result<void> repair() {
+    Result<GroupHomes> homes = apply_tails(false);
+    if (!homes) return homes.error();
+    raft::Term term = 0;
+    for (const auto& survivor : survivors_)
+      for (const wal::RecoveredGroup& log : survivor->log->recovered())
+        term = std::max<raft::Term>(term, log.hard_state.term);
+    const Result<void> done =
+        repair_partitions(survivors_, std::move(*homes),
+                          repair_.backup ? &*repair_.backup : nullptr, term + kTermsAhead, next_);
+    return done ? write_identities() : done;
   }
 
   /// Those who are given up may have written revisions above the end of the best log.
@@ -327,7 +286,7 @@ class Recoverer {
     if (dead_.empty()) return {};
     for (const auto& [group, parts] : parts_) {
       const Revision last = tails_.at(group).revision;
-      for (const Part& part : parts)
+      for (const SurvivingLog& part : parts)
         if (group != kMetadataGroup && !part.survivor->engine->open_gap(group, last, last, 0))
           return Error(Errc::kIo, part.survivor->dir + "/engine could not be written");
     }
@@ -337,7 +296,7 @@ class Recoverer {
   }
 
   /// An odd replica stands aside, and nobody else could lead with what its log has.
-  static Result<void> trust_state(const Part& part) {
+  static Result<void> trust_state(const SurvivingLog& part) {
     Engine& engine = *part.survivor->engine;
     bool flushed = false;
     if (engine.mark_odd(part.log.group, 0))
@@ -347,7 +306,8 @@ class Recoverer {
   }
 
   /// All survivors get the same first entry, so that none goes by the founders of before.
-  Result<void> found_again(raft::GroupId group, const raft::Configuration& config) {
+  Result<void> found_again(wal::RecoveredGroup& best, const raft::Configuration& config) {
+    const raft::GroupId group = best.group;
     raft::Term term = kTermsAhead;
     for (const auto& survivor : survivors_)
       for (const wal::RecoveredGroup& log : survivor->log->recovered())
@@ -360,35 +320,71 @@ class Recoverer {
       survivor->log->append(group, 1, term, static_cast<std::uint8_t>(raft::EntryKind::kConfig),
                             voters);
     }
+    best.last_index = 1;
+    best.last_term = term;
     return {};
+  }
+
+  [[nodiscard]] raft::NodeId member_of(const SurvivingLog& part) const {
+    return next_.node(part.survivor->identity->node())->member();
   }
 
   /// One more entry at the end of the best log: with it the survivors that have the group are all
   /// of its voters.
-  Result<void> force(raft::GroupId group, const std::vector<Part>& parts) {
+  Result<void> force(raft::GroupId group, std::vector<SurvivingLog>& parts) {
     raft::Configuration config;
     raft::Term term = 0;
-    for (const Part& part : parts) {
-      config.voters.push_back(next_.node(part.survivor->identity->node())->member());
+    for (const SurvivingLog& part : parts) {
+      config.voters.push_back(member_of(part));
       term = std::max({term, raft::Term{part.log.hard_state.term}, raft::Term{part.log.last_term}});
     }
     std::sort(config.voters.begin(), config.voters.end());
     term += kTermsAhead;
-    const Part& best = parts.front();
+    SurvivingLog& best = parts.front();
     if (best.state.odd_at != 0)
       if (auto trusted = trust_state(best); !trusted) return trusted;
     wal::Wal& log = *best.survivor->log;
-    std::uint64_t index = best.log.last_index;
-    if (index == 0) return found_again(group, config);
+    if (best.log.last_index == 0) return found_again(best.log, config);
+    // A replica that had begun to retire would go on with that when its node starts.
+    if (best.log.config == kRetiredConfig)
+      log.set_config(group, raft::encode_configuration(best.state.config));
     log.set_hard_state(
         group, {term, raft::kNobody, std::max(best.log.hard_state.commit, best.state.applied)});
-    log.append(group, ++index, term, static_cast<std::uint8_t>(raft::EntryKind::kConfig),
+    log.append(group, ++best.log.last_index, best.log.last_term = term,
+               static_cast<std::uint8_t>(raft::EntryKind::kConfig),
                raft::encode_configuration(config));
-    if (group != kMetadataGroup) return {};
-    const Tail& tail = tails_.at(group);
-    log.append(group, ++index, term, static_cast<std::uint8_t>(raft::EntryKind::kCommand),
-               *make_entry({tail.revision + 1, tail.ceiling, 0}, encode_command(new_records())));
     return {};
+  }
+
+  /// Survivors that are a majority of the old members could elect one of their own, and commit
+  /// writes that the forced log then replaces. So each gets an entry by which it is only a learner.
+  /// The forced logs are durable first, and have the higher term, so they stay the best ones.
+  Result<void> fence_others(bool (*is_due)(raft::GroupId)) {
+    if (auto durable = commit_logs(); !durable) return durable;
+    for (const auto& [group, parts] : parts_) {
+      if (!is_due(group)) continue;
+      const raft::Term term = parts.front().log.last_term - 1;
+      for (const SurvivingLog& other : std::span(parts).subspan(1)) {
+        const raft::Configuration config{.voters = {member_of(parts.front())},
+                                         .learners = {member_of(other)}};
+        wal::Wal& log = *other.survivor->log;
+        log.set_hard_state(group, {term, raft::kNobody,
+                                   std::max(other.log.hard_state.commit, other.state.applied)});
+        log.append(group, other.log.last_index + 1, term,
+                   static_cast<std::uint8_t>(raft::EntryKind::kConfig),
+                   raft::encode_configuration(config));
+      }
+    }
+    return commit_logs();
+  }
+
+  void append_new_records() {
+    const SurvivingLog& best = parts_.at(kMetadataGroup).front();
+    const LogTail& tail = tails_.at(kMetadataGroup);
+    best.survivor->log->append(
+        kMetadataGroup, best.log.last_index + 1, best.log.last_term,
+        static_cast<std::uint8_t>(raft::EntryKind::kCommand),
+        *make_entry({tail.revision + 1, tail.ceiling, 0}, encode_command(new_records())));
   }
 
   /// What the metadata group is to hold of the new cluster. By plain puts: a cluster record that is
@@ -417,7 +413,7 @@ class Recoverer {
     const PartitionMap map = next_.partition_map();
     for (const auto& [group, parts] : parts_) {
       if (group > map.size()) break;
-      const Part& best = parts.front();
+      const SurvivingLog& best = parts.front();
       RecoveredPart part;
       part.group = group;
       part.partition = map.partition_of_group(group);
@@ -436,10 +432,12 @@ class Recoverer {
   }
 
   wal::FileSystem& files_;
+  const RecoveryOptions& options_;
+  RepairPlan& repair_;
   const bool carry_out_;
   std::vector<std::unique_ptr<Survivor>> survivors_;
-  std::map<raft::GroupId, std::vector<Part>> parts_;
-  std::map<raft::GroupId, Tail> tails_;
+  SurvivingLogs parts_;
+  std::map<raft::GroupId, LogTail> tails_;
   ClusterRecord next_;
   net::FoundingRecord founding_;  // of the new cluster
   std::uint64_t former_ = 0;      // the cluster that was
@@ -449,10 +447,11 @@ class Recoverer {
 }  // namespace
 
 Result<Recovery> recover(wal::FileSystem& files, const std::vector<std::string>& dirs,
-                         bool carry_out) {
-  Result<Recovery> looked = Recoverer(files, false).run(dirs);
+                         bool carry_out, const RecoveryOptions& options) {
+  RepairPlan repair;
+  Result<Recovery> looked = Recoverer(files, options, repair, false).run(dirs);
   if (!looked || !carry_out) return looked;
-  return Recoverer(files, true).run(dirs);
+  return Recoverer(files, options, repair, true).run(dirs);
 }
 
 }  // namespace cairn::kv

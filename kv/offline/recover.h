@@ -7,6 +7,7 @@
 // are told so, and neither lead nor serve any more (Admission::superseded).
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <string>
 #include <vector>
@@ -30,18 +31,44 @@ struct RecoveredPart {
   std::uint32_t partition = kNoPartition;  // the metadata group has none
 };
 
+/// What the survivors lack beyond the ends of their logs.
+struct RecoveryLosses {
+  struct Partition {
+    std::uint32_t number = 0;
+    bool has_replica = false;  // Without one, its leases and locks are lost too.
+    double lost_share = 0;     // of its keys, which no survivor has
+    /// The partitions that have some of its keys, as they were before or after a move.
+    std::vector<std::uint32_t> taken_from{};
+  };
+  std::vector<Partition> partitions;
+  /// These are held in surviving partitions, and were decided or granted in lost ones.
+  std::uint64_t transactions = 0, leases = 0;
+
+  [[nodiscard]] bool has_lost_keys() const {
+    return std::ranges::any_of(partitions, [](const Partition& one) { return one.lost_share > 0; });
+  }
+};
+
+/// What becomes of keys that no survivor has. Without either, the recovery is refused.
+struct RecoveryOptions {
+  bool gives_up = false;
+  std::string backup{};  // the file that they are taken from
+};
+
 struct Recovery {
   std::uint64_t cluster = 0;  // that goes on
   std::uint64_t former = 0;   // in this one's place
   std::vector<NodeNumber> survivors, dead;
   std::uint64_t epoch = 0;           // of the cluster record that leaves the dead out
   std::vector<RecoveredPart> parts;  // by group
+  RecoveryLosses losses;
+  std::uint64_t backup_ms = 0;  // when the backup was taken, if one is needed
 };
 
 /// `carry_out` false: nothing is changed. The directories are those of stopped nodes; all their
-/// locks are held meanwhile. kForeign (of several clusters, or no member's), kConfiguration (a
-/// partition has no replica in any of them), kLocked, kCorrupt, kIo. May be repeated after a crash.
+/// locks are held meanwhile. kForeign (of several clusters, or no member's), kConfiguration (some
+/// keys are in none of them), kLocked, kCorrupt, kIo. May be repeated after a crash.
 [[nodiscard]] Result<Recovery> recover(wal::FileSystem& files, const std::vector<std::string>& dirs,
-                                       bool carry_out);
+                                       bool carry_out, const RecoveryOptions& options = {});
 
 }  // namespace cairn::kv

@@ -14,6 +14,7 @@
 #include "kv/engine/engine.h"
 #include "kv/engine/snapshot/snapshot_chunk.h"
 #include "kv/offline/restored_locks.h"
+#include "kv/offline/state_installer.h"
 #include "kv/replica/revision_clock.h"
 #include "raft/core.h"
 #include "wal/manual_executor.h"
@@ -22,7 +23,6 @@
 namespace cairn::kv {
 namespace {
 
-constexpr std::size_t kChunkBytes = 256u << 10;
 constexpr std::uint64_t kSegmentBytes = 64u << 10;  // the node makes its own
 /// The old cluster's leaders may have stamped this far beyond what they had closed.
 constexpr Revision kRevisionLead = Revision{60'000} << kRevisionCounterBits;
@@ -125,16 +125,7 @@ class Installer final : public BackupVisitor {
     if (fresh_) return true;
     record->last_revision = record->ceiling = revision_;
     if (ending_ != nullptr) ending_->uncount_waiters(partition, record->counts);
-    const StreamHead head{cluster_, group, encode_replicated(*record), record->level};
-    writer_ = ChunkWriter();
-    writer_.begin(head);
-    digest_.emplace(head.replicated);
-    entries_ = 0;
-    auto sink =
-        engine_.install(head.group, {record->applied, record->applied_term, record->config});
-    if (!sink) return failed(sink.error());
-    sink_ = std::move(*sink);
-    return true;
+    return succeeded(state_.begin(engine_, cluster_, group, *record));
   }
 
   bool entry(std::uint32_t, std::string_view key, std::string_view value) override {
@@ -148,20 +139,13 @@ class Installer final : public BackupVisitor {
       if (!kept) return true;
       value = *kept;
     }
-    digest_->add(key, value);
-    writer_.add(key, value);
-    ++entries_;
-    return writer_.bytes() < kChunkBytes || flush(std::nullopt);
+    return succeeded(state_.add(key, value));
   }
 
   bool partition_end(std::uint32_t partition) override {
     if (!here_) return true;
     if (partition < map_.serving()) ++partitions_;
-    if (fresh_) return true;
-    if (!flush(StreamTail{entries_, digest_->value()})) return false;
-    const auto done = sink_->finish();
-    sink_.reset();
-    return done ? true : failed(done.error());
+    return fresh_ || succeeded(state_.finish());
   }
 
   void progress(std::uint64_t bytes) override {
@@ -177,10 +161,7 @@ class Installer final : public BackupVisitor {
     error_ = code;
     return false;
   }
-  bool flush(const std::optional<StreamTail>& tail) {
-    const auto done = sink_->add(writer_.take(tail));
-    return done ? true : failed(done.error());
-  }
+  bool succeeded(const EngineResult<void>& done) { return done || failed(done.error()); }
 
   Engine& engine_;
   const RestoreOptions& options_;
@@ -196,10 +177,7 @@ class Installer final : public BackupVisitor {
   std::string scratch_;
   bool here_ = false;
   bool fresh_ = false;
-  ChunkWriter writer_;
-  std::optional<StateDigest> digest_;
-  std::unique_ptr<SnapshotSink> sink_;
-  std::uint64_t entries_ = 0;
+  StateInstaller state_;
   std::uint64_t items_ = 0;
   std::uint32_t partitions_ = 0;
   std::optional<boost::system::error_code> error_;
@@ -358,8 +336,16 @@ Result<Restored> restore_backup(wal::FileSystem& files, const BackupFile& backup
   HistoryCensus history;
   if (options.at != 0) {
     if (const auto walked = backup.walk(history); !walked) return walked.error();
-    if (const auto covered = history.covers(options.at, options.by_time); !covered)
-      return covered.error();
+    const Result<void> covered = history.covers(options.at, options.by_time);
+    // The time in a backup's name is a moment before its revision, and stands for that.
+    if (!covered && options.by_time &&
+        revision_at(summary->header.wall_ms) >> kRevisionCounterBits ==
+            options.at >> kRevisionCounterBits) {
+      RestoreOptions whole = options;
+      whole.at = 0;
+      return restore_backup(files, backup, whole, random, progress);
+    }
+    if (!covered) return covered.error();
   }
   const auto record = new_cluster(options, summary->header, random);
   if (!record) return record.error();

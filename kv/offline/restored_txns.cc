@@ -1,6 +1,5 @@
 #include "kv/offline/restored_txns.h"
 
-#include <cstddef>
 #include <optional>
 #include <span>
 #include <vector>
@@ -55,11 +54,8 @@ boost::system::result<void> end_handover(Engine& engine, EngineGroup& group, con
 void RestoredTxns::note(std::uint32_t partition, std::string_view key, std::string_view value) {
   map_.note(partition, key, value);
   if (!key.starts_with(static_cast<char>(Space::kDecision))) return;
-  const std::optional<Decision> decision = decode_decision(value);
-  for (std::size_t i = 0; decision && i < decision->groups.size(); ++i) {
-    const Revision prepared = decision->outcomes[i].prepared;
-    outcomes_[{decision->groups[i], prepared}] = decision->whole_outcome(i);
-  }
+  if (const std::optional<Decision> decision = decode_decision(value))
+    note_outcomes(*decision, outcomes_);
 }
 
 boost::system::result<void> RestoredTxns::finish_in(Engine& engine,

@@ -4,13 +4,12 @@
 
 #include <boost/system/result.hpp>
 #include <cstdint>
-#include <map>
 #include <string_view>
-#include <utility>
 
 #include "kv/backup/backup_map.h"
 #include "kv/command/commit_command.h"
 #include "kv/engine/engine.h"
+#include "kv/offline/forced_group.h"
 
 namespace cairn::kv {
 
@@ -24,10 +23,11 @@ class RestoredTxns {
                                                       const PartitionMap& restored) const;
   /// finish_in() ends the handovers that were under way too, as this map has it.
   [[nodiscard]] const BackupMap& map() const { return map_; }
+  [[nodiscard]] const DecidedOutcomes& outcomes() const { return outcomes_; }
 
  private:
   BackupMap map_;
-  std::map<std::pair<raft::GroupId, Revision>, Outcome> outcomes_;  // by their Prepare
+  DecidedOutcomes outcomes_;
 };
 
 }  // namespace cairn::kv

@@ -16,6 +16,7 @@
 #include "kv/engine/snapshot/snapshot_chunk.h"
 #include "kv/engine/usage/usage_records.h"
 #include "kv/offline/restored_locks.h"
+#include "kv/offline/state_installer.h"
 #include "kv/replica/revision_clock.h"
 
 namespace cairn::kv {
@@ -211,29 +212,15 @@ class GroupRewind {
     append_item_trailer(record,
                         {item.create_revision, item.mod_revision, item.version, item.lease,
                          static_cast<std::uint32_t>(item.value.size()), hash128(item.value)});
-    return write(key_in(Space::kCurrent, item.key), record);
-  }
-
-  EngineResult<void> write(std::string_view key, std::string_view value) {
-    digest_->add(key, value);
-    writer_.add(key, value);
-    ++entries_;
-    if (writer_.bytes() < kRewindChunkBytes) return {};
-    return sink_->add(writer_.take(std::nullopt));
+    return state_.add(key_in(Space::kCurrent, item.key), record);
   }
 
   EngineResult<void> install() {
-    auto sink = engine_.install(group_, {record_.applied, record_.applied_term, record_.config});
-    if (!sink) return sink.error();
-    sink_ = std::move(*sink);
-    head_.replicated = encode_replicated(record_);
-    writer_.begin(head_);
-    digest_ = std::make_unique<StateDigest>(head_.replicated);
-    EngineResult<void> done = for_each_item(&GroupRewind::write_item);
+    EngineResult<void> done = state_.begin(engine_, head_.cluster, group_, record_);
+    if (done) done = for_each_item(&GroupRewind::write_item);
     for (const auto& [key, value] : records_)
-      if (done) done = write(key, value);
-    if (done) done = sink_->add(writer_.take(StreamTail{entries_, digest_->value()}));
-    return done ? sink_->finish() : done;
+      if (done) done = state_.add(key, value);
+    return done ? state_.finish() : done;
   }
 
   Engine& engine_;
@@ -245,10 +232,7 @@ class GroupRewind {
   GroupRecord record_;
   std::map<std::string, std::string> records_;  // Their keys begin with the space.
   std::map<std::string, QuotaRecord> quotas_;   // by prefix
-  ChunkWriter writer_;
-  std::unique_ptr<StateDigest> digest_;
-  std::unique_ptr<SnapshotSink> sink_;
-  std::uint64_t entries_ = 0;
+  StateInstaller state_;
 };
 
 }  // namespace
@@ -295,11 +279,20 @@ Result<void> HistoryCensus::covers(Revision revision, bool by_time) const {
   if (revision >> kRevisionCounterBits > newest_ >> kRevisionCounterBits)
     return Error(Errc::kConfiguration, "--at is after this backup, which was taken at " +
                                            revision_time_text(newest_) + ": use a later one");
+  if (revision >= oldest()) return {};
+  return Error(Errc::kConfiguration, "--at is before this backup's history, which begins at " +
+                                         revision_time_text(oldest()) + ": use an earlier backup");
+}
+
+Revision HistoryCensus::oldest() const {
   Revision oldest = 0;
   for (const auto& [partition, own] : oldest_) oldest = std::max(oldest, own);
-  if (revision >= oldest) return {};
-  return Error(Errc::kConfiguration, "--at is before this backup's history, which begins at " +
-                                         revision_time_text(oldest) + ": use an earlier backup");
+  return oldest;
+}
+
+bool HistoryCensus::has_history() const {
+  return std::ranges::any_of(settings_,
+                             [](const auto& one) { return one.second.window.count() > 0; });
 }
 
 HistorySettings HistoryCensus::settings_of(std::uint32_t partition) const {

@@ -22,7 +22,7 @@
 namespace cairn::kv {
 
 /// What a walk over a backup finds of its history.
-class HistoryCensus final : public BackupVisitor {
+class HistoryCensus : public BackupVisitor {
  public:
   bool header(const BackupHeader& header) override;
   bool partition_begin(std::uint32_t partition, const StreamHead& head) override;
@@ -30,6 +30,10 @@ class HistoryCensus final : public BackupVisitor {
 
   /// Fails with kConfiguration unless all partitions can be read at the revision.
   [[nodiscard]] Result<void> covers(Revision revision, bool by_time) const;
+  /// These two are the bounds of what it covers.
+  [[nodiscard]] Revision oldest() const;
+  [[nodiscard]] Revision newest() const { return newest_; }
+  [[nodiscard]] bool has_history() const;
   [[nodiscard]] HistorySettings settings_of(std::uint32_t partition) const;
   /// Returns the quotas of all partitions, since one may have moved with its keys.
   [[nodiscard]] const QuotaRecords& quotas() const { return quotas_; }

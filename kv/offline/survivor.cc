@@ -1,11 +1,14 @@
 #include "kv/offline/survivor.h"
 
 #include <utility>
+#include <vector>
 
 #include "kv/offline/overlay_file_system.h"
 
 namespace cairn::kv {
 namespace {
+
+constexpr std::size_t kAppliedAtOnceBytes = 4u << 20;
 
 bool names(const ClusterRecord& record, const Identity& who) {
   const ClusterNode* const node = record.node(who.node());
@@ -70,6 +73,11 @@ std::uint64_t Survivor::segment_bytes() const {
 /// Whatever cluster they were of: the identity decides, and of a recover() that was cut off it may
 /// be ahead.
 Result<void> Survivor::open_data(std::uint64_t cluster) {
+  const Result<void> opened = open_log(cluster);
+  return opened ? open_engine(cluster, dir + "/engine") : opened;
+}
+
+Result<void> Survivor::open_log(std::uint64_t cluster) {
   wal::WalOptions log_options;
   log_options.cluster_id = cluster;
   log_options.node_id = owner.node;
@@ -79,26 +87,53 @@ Result<void> Survivor::open_data(std::uint64_t cluster) {
   auto opened = wal::Wal::open(*files, dir + "/wal", log_options, home, disk, &detail);
   if (!opened) return Error(Errc::kCorrupt, detail.empty() ? opened.error().message() : detail);
   log = std::move(*opened);
+  return {};
+}
+
+Result<void> Survivor::open_engine(std::uint64_t cluster, const std::string& path) {
+  std::string detail;
   EngineOptions engine_options;
   engine_options.takes_over = true;
-  auto database =
-      Engine::open(*files, dir + "/engine", cluster, owner.node, engine_options, nullptr, &detail);
-  if (!database) return Error(Errc::kCorrupt, dir + "/engine: " + detail);
+  auto database = Engine::open(*files, path, cluster, owner.node, engine_options, nullptr, &detail);
+  if (!database)
+    return Error(
+        database.error() == EngineError::kNewerFormat ? Errc::kNewerFormat : Errc::kCorrupt,
+        path + ": " + detail);
   engine = std::move(*database);
   return {};
 }
 
-Result<void> Survivor::close_log() {
-  boost::system::error_code error;
-  const auto note = [&error](const wal::Result<void>& done) {
-    if (!done) error = done.error();
-  };
-  log->commit(note);
-  wal::run_until_idle(home, disk);
-  if (!error) log->close(note);
-  wal::run_until_idle(home, disk);
-  if (error) return Error(Errc::kIo, dir + "/wal could not be written: " + error.message());
+Result<void> Survivor::apply_log(raft::GroupId group, raft::Index applied, raft::Index last) {
+  const Error failure(Errc::kCorrupt, dir + ": the end of its log cannot be applied");
+  if (!engine->create_group(group, {}, PartitionMap::kFoundingEpoch)) return failure;
+  for (raft::Index next = applied + 1; next <= last;) {
+    auto entries = log->read_now(group, next, last, kAppliedAtOnceBytes);
+    if (!entries || entries->empty()) return failure;
+    std::vector<ApplyItem> items;
+    for (wal::LogEntry& entry : *entries)
+      items.push_back({group,
+                       {next++, entry.term, static_cast<raft::EntryKind>(entry.kind),
+                        std::make_shared<const std::string>(std::move(entry.data))}});
+    if (!engine->apply(items)) return failure;
+  }
   return {};
+}
+
+Result<void> Survivor::await_log(void (wal::Wal::*step)(wal::Wal::Done)) {
+  wal::Result<void> done = wal::make_error_code(wal::WalError::kClosed);
+  (*log.*step)([&done](const wal::Result<void>& result) { done = result; });
+  wal::run_until_idle(home, disk);
+  if (!done) return Error(Errc::kIo, dir + "/wal could not be written: " + done.error().message());
+  return {};
+}
+
+Result<void> Survivor::commit_log() {
+  return await_log(&wal::Wal::commit);
+}
+
+Result<void> Survivor::close_log() {
+  const Result<void> committed = commit_log();
+  return committed ? await_log(&wal::Wal::close) : committed;
 }
 
 Result<void> Survivor::close() {

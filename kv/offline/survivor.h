@@ -36,10 +36,18 @@ struct Survivor {
   /// identity names by now. Nothing of it can be used afterwards.
   [[nodiscard]] Result<void> close();
   [[nodiscard]] Result<void> flush_engine();
+  /// Makes what was added to the log durable.
+  [[nodiscard]] Result<void> commit_log();
+  /// Applies the group's entries after `applied` and up to `last`, committed or not.
+  [[nodiscard]] Result<void> apply_log(raft::GroupId group, raft::Index applied, raft::Index last);
+  /// These two are steps of open(). They make log and database that cluster's.
+  [[nodiscard]] Result<void> open_log(std::uint64_t cluster);
+  [[nodiscard]] Result<void> open_engine(std::uint64_t cluster, const std::string& path);
 
  private:
   [[nodiscard]] Result<void> look();
   [[nodiscard]] Result<void> open_data(std::uint64_t cluster);
+  [[nodiscard]] Result<void> await_log(void (wal::Wal::*step)(wal::Wal::Done));
   [[nodiscard]] Result<void> close_log();
   [[nodiscard]] std::uint64_t segment_bytes() const;
 };

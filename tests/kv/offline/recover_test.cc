@@ -2,63 +2,14 @@
 #include "kv/offline/recover.h"
 
 #include <algorithm>
-#include <cerrno>
 
 #include "kv/cluster/identity/identity.h"
 #include "tests/kv/offline/disk_tools.h"
+#include "tests/kv/offline/workbench.h"
 #include "tests/kv/sim/damage_story.h"
 
 namespace cairn::kv::sim {
 namespace {
-
-using Image = wal::MemoryFileSystem::Image;
-
-std::string moved(const std::string& path, const std::string& from, const std::string& to) {
-  return path.starts_with(from) ? to + path.substr(from.size()) : path;
-}
-
-/// The nodes' directories on one machine, as an operator gathers them, and back.
-class Workbench {
- public:
-  void take(World& world, NodeId id) {
-    const Image image = world.disk(id).image();
-    for (const std::string& path : image.directories)
-      all_.directories.push_back(moved(path, "node", name(id)));
-    for (const auto& [path, bytes] : image.files) all_.files[moved(path, "node", name(id))] = bytes;
-    dirs_.push_back(name(id));
-  }
-  /// `cut_at`: at which change of the disk the power goes; 0: it stays.
-  Result<Recovery> recover(bool carry_out, std::uint64_t cut_at = 0) {
-    wal::MemoryFileSystem disk;
-    disk.load(all_);
-    if (cut_at != 0) disk.fail_changes(cut_at, EIO);
-    auto result = kv::recover(disk, dirs_, carry_out);
-    if (cut_at != 0) disk.crash(wal::MemoryFileSystem::Crash::kLoseUnsynced);
-    const Image after = disk.image();
-    for (const auto& [path, bytes] : all_.files) {
-      const auto now = after.files.find(path);
-      changed_ = changed_ || now == after.files.end() || now->second != bytes;
-    }
-    all_ = after;
-    return result;
-  }
-  void give_back(World& world, NodeId id) {
-    Image image;
-    for (const std::string& path : all_.directories)
-      if (path == name(id) || path.starts_with(name(id) + "/"))
-        image.directories.push_back(moved(path, name(id), "node"));
-    for (const auto& [path, bytes] : all_.files)
-      if (path.starts_with(name(id) + "/")) image.files[moved(path, name(id), "node")] = bytes;
-    world.disk(id).load(image);
-  }
-  [[nodiscard]] bool changed() const { return changed_; }
-
- private:
-  static std::string name(NodeId id) { return "n" + std::to_string(id); }
-  Image all_;
-  std::vector<std::string> dirs_;
-  bool changed_ = false;
-};
 
 TEST(Recover, TwoOfFive_GoOnTogether_WithTheBetterLog) {
   for (const std::uint64_t seed : seeds(5)) {
@@ -114,6 +65,28 @@ TEST(Recover, TwoOfFive_GoOnTogether_WithTheBetterLog) {
     story.world.run_for(seconds{3});
     EXPECT_FALSE(story.finish(story.world.put(5, "k", "w")));
   }
+}
+
+TEST(Recover, SurvivorsThatWereAMajority_AnswerNoWriteThatTheForcedLogReplaces) {
+  Story story(11, 4, [](Options& o) { o.replicas = 4; });
+  ASSERT_TRUE(story.up() && story.put_until_ok(1, "k", "v"));
+  story.converge();
+  Workbench bench;
+  for (NodeId id = 1; id <= 4; ++id) {
+    story.world.crash(id, CrashKind::kPower);
+    bench.take(story.world, id);
+  }
+  const NodeId best = bench.recover(true).value().parts.at(1).survivor;
+  for (NodeId id = 1; id <= 4; ++id) {
+    bench.give_back(story.world, id);
+    if (id != best) story.world.start(id).value();
+  }
+  story.world.run_for(seconds{5});
+  const bool answered = story.finish(story.world.put(story.other_than(best), "k", "w")).has_value();
+  ASSERT_TRUE(story.world.start(best) && story.ready());
+  EXPECT_TRUE(!answered || story.get(best, "k") == "w");
+  ASSERT_TRUE(story.put_until_ok(best, "after", "v"));
+  story.converge();
 }
 
 TEST(Recover, DeadMembersThatComeBack_AreHeardByNobody) {

@@ -1,6 +1,5 @@
 // Backups, restores and recoveries of a cluster whose partitions change.
 #include "kv/offline/recover.h"
-#include "kv/offline/recovered_handovers.h"
 #include "kv/offline/restore.h"
 #include "tests/kv/offline/disk_tools.h"
 #include "tests/kv/resharding/resharding.h"
@@ -114,16 +113,6 @@ TEST(ReshardedRecoveryTest, OneSurvivorInTheMiddleOfAHandover_FinishesTheChange)
   s.world.forget_leaders();
   ASSERT_TRUE(s.world.start(survivor) && s.ready() && s.resharded(3));
   s.expect_all(survivor, 20);
-}
-
-TEST(ReshardedRecoveryTest, SurvivorsWithOnlyOneSideOfAHandover_AreRefused) {
-  ClusterRecord record;
-  record.resharding.map = PartitionMap::founding(2, {});
-  record.resharding.move = Move{1, 0};
-  const HandoversReached frozen{2, 2, 1}, done{2, 2, 2};
-  EXPECT_TRUE(check_handovers(record, {{2, frozen}, {1, done}}));
-  EXPECT_FALSE(check_handovers(record, {{2, done}})) << "nobody has the keys";
-  EXPECT_FALSE(check_handovers(record, {{1, done}})) << "both serve them";
 }
 
 }  // namespace

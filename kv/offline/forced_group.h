@@ -1,0 +1,78 @@
+// A group of a stopped node, which is given commands as if it led and had committed them. So all of
+// its tables stay in agreement, and the other replicas get the same entries later.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "kv/cluster/placement/handover_command.h"
+#include "kv/command/commit_command.h"
+#include "kv/engine/core/ownership.h"
+#include "kv/offline/survivor.h"
+
+namespace cairn::kv {
+
+/// How decided transactions end, by the participant and the revision of its Prepare.
+using DecidedOutcomes = std::map<std::pair<raft::GroupId, Revision>, Outcome>;
+void note_outcomes(const Decision& decision, DecidedOutcomes& outcomes);
+
+template <class T>
+[[nodiscard]] Result<void> without_value(const Result<T>& result) {
+  return result ? Result<void>() : result.error();
+}
+
+class ForcedGroup {
+ public:
+  enum class Logged : std::uint8_t { kNo, kYes };
+
+  /// The engine has applied the whole log, if that is to be written. All groups share `clock`, the
+  /// highest revision so far.
+  ForcedGroup(Survivor& home, const EngineGroup& state, Revision& clock, Logged logged)
+      : home_(home),
+        id_(state.group),
+        index_(state.applied),
+        term_(state.applied_term),
+        clock_(clock),
+        logged_(logged) {}
+
+  [[nodiscard]] raft::GroupId id() const { return id_; }
+  [[nodiscard]] Engine& engine() const { return *home_.engine; }
+  [[nodiscard]] OwnershipPtr ownership() const { return engine().ownership(id_); }
+
+  /// A refusal of any of them is an error.
+  [[nodiscard]] Result<std::vector<Answer>> submit(const std::vector<Command>& commands);
+  /// Commits the prepared transactions that have an outcome, and aborts the others.
+  [[nodiscard]] Result<void> finish_prepared(const DecidedOutcomes& outcomes);
+  [[nodiscard]] Result<void> raise_level(FeatureLevel level);
+  /// Undoes a handover that is under way. A group that has had none owns `owned` afterwards.
+  [[nodiscard]] Result<void> settle_ownership(const HashedKeys& owned);
+
+  /// These three make one handover with this epoch. The ownership must be settled, and no
+  /// transaction prepared. drop() and take() have no other side, so the keys are lost.
+  [[nodiscard]] Result<void> give(ForcedGroup& receiver, const HashRanges& ranges,
+                                  std::uint32_t epoch);
+  [[nodiscard]] Result<void> drop(const HashRanges& ranges, std::uint32_t epoch);
+  [[nodiscard]] Result<void> take(const HashRanges& ranges, std::uint32_t epoch);
+
+ private:
+  Result<HandoverStanding> step(HandoverCommand command);
+  Result<void> expect(const HashRanges& ranges, std::uint32_t epoch, raft::GroupId peer);
+  Result<HandoverStanding> freeze(const HashRanges& ranges, std::uint32_t epoch,
+                                  raft::GroupId peer);
+  Result<void> branch_leases(const ForcedGroup& giver, const std::vector<CopiedRecord>& records);
+  [[nodiscard]] Error failure(const std::string& why) const;
+
+  Survivor& home_;
+  const raft::GroupId id_;
+  raft::Index index_;
+  const raft::Term term_;
+  Revision& clock_;
+  const Logged logged_;
+};
+
+using ForcedGroups = std::map<raft::GroupId, ForcedGroup>;
+
+}  // namespace cairn::kv

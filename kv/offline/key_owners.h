@@ -1,0 +1,28 @@
+// Says which group has which keys, when the groups' states are of different moments. A recovery may
+// keep one side of a handover and lose the other, so keys may have two owners or none.
+#pragma once
+
+#include <map>
+
+#include "kv/cluster/placement/cluster_record.h"
+#include "kv/engine/core/ownership.h"
+
+namespace cairn::kv {
+
+/// The ownership is null for a group that has had no handover.
+using Ownerships = std::map<raft::GroupId, OwnershipPtr>;
+using RangesByGroup = std::map<raft::GroupId, HashRanges>;
+
+/// Returns the ranges of which a group has all keys. Frozen ones count.
+[[nodiscard]] HashRanges ranges_held(const ClusterRecord& record, raft::GroupId group,
+                                     const OwnershipPtr& ownership);
+/// Gives each range that some group holds to the group with the newest state of it.
+[[nodiscard]] RangesByGroup newest_holders(const ClusterRecord& record, const Ownerships& groups);
+/// Says whether the groups can go on under the record as they are.
+[[nodiscard]] bool handovers_agree(const ClusterRecord& record, const Ownerships& groups);
+
+[[nodiscard]] inline HashRanges common_ranges(const HashRanges& a, const HashRanges& b) {
+  return without(a, without(a, b));
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,283 @@
+#include "kv/offline/salvage.h"
+
+#include <algorithm>
+#include <cmath>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <utility>
+
+#include "kv/cluster/identity/founding_record.h"
+#include "kv/cluster/identity/quarantine.h"
+#include "kv/command/lease_command.h"
+#include "kv/command/lease_id.h"
+#include "kv/command/lifetime_word.h"
+#include "kv/command/range.h"
+#include "kv/engine/core/undecided.h"
+#include "kv/engine/leases/lease_reader.h"
+#include "kv/offline/forced_group.h"
+#include "kv/offline/key_owners.h"
+#include "kv/offline/overlay_file_system.h"
+#include "kv/offline/survivor.h"
+#include "kv/offline/wal_dump.h"
+#include "wal/format.h"
+
+namespace cairn::kv {
+namespace {
+
+bool is_there(wal::FileSystem& files, const std::string& path) {
+  const wal::Result<bool> there = files.exists(path);
+  return there && *there;
+}
+
+class Salvager {
+ public:
+  Salvager(wal::FileSystem& files, const std::string& dir) {
+    node_.dir = dir;
+    node_.overlay = std::make_unique<OverlayFileSystem>(files);
+    node_.files = node_.overlay.get();
+  }
+
+  Result<Salvage> run(const std::string& prefix, const std::function<void(Item&&)>& take) {
+    if (auto known = identify(); !known) return known.error();
+    open_log();
+    if (auto opened = open_engine(); !opened) return opened.error();
+    apply_logs();
+    read_record();
+    if (record_.epoch == 0)
+      return Error(Errc::kCorrupt, node_.dir + ": nothing in it says what its partitions are");
+    finish_transactions();
+    Ownerships states;
+    for (const EngineGroup& state : node_.engine->groups())
+      if (is_partition(state)) states[state.group] = node_.engine->ownership(state.group);
+    HashRanges lacking{{0, UINT64_MAX}};
+    for (const auto& [group, held] : newest_holders(record_, states)) {
+      if (held.empty()) continue;
+      read_group({group, {record_.hash, held}, take}, range_of_prefix(prefix));
+      lacking = without(lacking, held);
+    }
+    note_lacking(lacking, prefix);
+    return std::move(out_);
+  }
+
+ private:
+  struct Reading {
+    raft::GroupId group = 0;
+    HashedKeys keys;
+    const std::function<void(Item&&)>& take;
+  };
+
+  static bool is_partition(const EngineGroup& state) {
+    return state.group != kMetadataGroup && state.group <= kPartitionsMax && state.applied > 0;
+  }
+  static std::string name_of(raft::GroupId group) {
+    return "partition " + std::to_string(partition_in(group));
+  }
+  void hear_of(const net::FoundingRecord& founding, const ClusterRecord& record) {
+    if (record_.epoch == 0 && founding.cluster_id != 0) record_ = first_cluster_record(founding);
+    if (record.epoch > record_.epoch) record_ = record;
+  }
+
+  /// A quarantine folder with nothing but a database belongs to the directory around it.
+  Result<void> identify() {
+    wal::FileSystem& files = *node_.files;
+    const bool is_bare = !is_there(files, node_.dir + "/identity") &&
+                         !is_there(files, node_.dir + "/wal") &&
+                         is_there(files, node_.dir + "/engine");
+    const std::string home = is_bare ? node_.dir + "/../.." : node_.dir;
+    const Identity::Remains left = Identity::remains(files, home);
+    hear_of(left.founding, left.record);
+    std::optional<LogOwner> owner = owner_of_log(files, home);
+    if (const auto identity = Identity::look(files, home); identity && identity->founded())
+      owner = LogOwner{identity->founding().cluster_id, identity->node()};
+    const bool has_quarantine = quarantines(files, node_.dir) > 0;
+    const std::string hint = "data that were set aside are in " + node_.dir + "/quarantine/N";
+    if (!owner)
+      return Error(Errc::kForeign,
+                   node_.dir + " holds no data of a node" + (has_quarantine ? "; " + hint : ""));
+    if (has_quarantine) out_.lacks.push_back(hint + ", and are not read");
+    node_.owner = *owner;
+    return {};
+  }
+
+  /// A log that is damaged is cut off there, in the overlay.
+  void open_log() {
+    wal::FileSystem& files = *node_.files;
+    if (owner_of_log(files, node_.dir) && node_.open_log(node_.owner.cluster)) return;
+    std::optional<WalLine> damage;
+    std::set<std::string> later;
+    (void)dump_wal(files, node_.dir, [&](const WalLine& line) {
+      if (damage && line.file != damage->file) later.insert(line.file);
+      if (!damage && line.kind == "bad") damage = line;
+    });
+    if (damage) {
+      later.insert(node_.dir + "/wal/" + std::string(wal::kReachedName));
+      for (const std::string& path : later) (void)files.remove(path);
+      const auto file = files.open(damage->file, wal::OpenMode::kReadWrite);
+      if (const auto size = file ? (*file)->size() : file.error(); size && *size > damage->offset)
+        (void)(*file)->write_at(damage->offset, std::string(*size - damage->offset, '\0'));
+      // A segment whose beginning is damaged goes as a whole.
+      if (node_.open_log(node_.owner.cluster) ||
+          (files.remove(damage->file) && node_.open_log(node_.owner.cluster)))
+        return out_.lacks.push_back(damage->file + " is damaged at " +
+                                    std::to_string(damage->offset) +
+                                    ", so the writes after that may be missing");
+    }
+    out_.lacks.emplace_back("there is no log that can be read, so the latest writes are missing");
+  }
+
+  /// Without the database, a log that was never trimmed still has everything.
+  Result<void> open_engine() {
+    const Result<void> opened = node_.open_engine(node_.owner.cluster, node_.dir + "/engine");
+    if (opened || !node_.log || opened.error().code == Errc::kNewerFormat) return opened;
+    out_.lacks.push_back("the database cannot be opened, so only the log is read: " +
+                         opened.error().detail);
+    return node_.open_engine(node_.owner.cluster, node_.dir + "/no-engine");
+  }
+
+  void apply_logs() {
+    if (!node_.log) return;
+    std::map<raft::GroupId, EngineGroup> states;
+    for (const EngineGroup& state : node_.engine->groups()) states[state.group] = state;
+    for (const wal::RecoveredGroup& log : node_.log->recovered()) {
+      const EngineGroup& state = states[log.group];
+      if (state.applied >= log.last_index || state.applied < log.start_index) continue;
+      // A log of an older leader may reach past the snapshot that took its place.
+      if (state.applied > log.start_index &&
+          node_.log->term_at(log.group, state.applied) != state.applied_term)
+        continue;
+      if (!node_.apply_log(log.group, state.applied, log.last_index) && log.group != kMetadataGroup)
+        out_.lacks.push_back("the end of the log of " + name_of(log.group) + " cannot be applied");
+    }
+  }
+
+  void read_record() {
+    const auto value_of = [this](std::string_view key) {
+      const auto item = node_.engine->get(kMetadataGroup, key);
+      return item && *item ? (*item)->value : std::string();
+    };
+    if (const auto founding = decode_founding_record(value_of(kFoundingKey)))
+      hear_of(*founding, {});
+    if (const auto record = decode_cluster_record(value_of(kClusterKey))) hear_of({}, *record);
+  }
+
+  /// A frozen giver shows its keys again too, and newest_holders() knows whether they count.
+  void finish_transactions() {
+    const Engine& engine = *node_.engine;
+    const std::vector<EngineGroup> states = engine.groups();
+    DecidedOutcomes outcomes;
+    Revision clock = 0;
+    for (const EngineGroup& state : states) {
+      clock = std::max(clock, state.last_revision);
+      for (const auto& [revision, decision] : engine.undecided(state.group).copy_decisions(0))
+        note_outcomes(*decision, outcomes);
+    }
+    std::set<TxnId> undecided;
+    for (const EngineGroup& state : states) {
+      if (!is_partition(state)) continue;
+      revisions_[state.group] = state.last_revision;
+      if (state.odd_at != 0)
+        out_.lacks.push_back("a majority had found " + name_of(state.group) +
+                             " to differ from their replicas, so some of its items are wrong");
+      for (const auto& [prepared, txn] : engine.undecided(state.group).copy_prepared())
+        if (!outcomes.contains({state.group, prepared})) undecided.insert(txn->id);
+      ForcedGroup group(node_, state, clock, ForcedGroup::Logged::kNo);
+      Result<void> done = group.finish_prepared(outcomes);
+      if (done && group.ownership()) done = group.settle_ownership({});
+      if (!done) out_.lacks.push_back(done.error().detail);
+    }
+    if (!undecided.empty())
+      out_.lacks.push_back("transactions that were undecided here, and whose writes are missing: " +
+                           std::to_string(undecided.size()));
+  }
+
+  /// After damage it reads from the other end, so only what lies between is lost.
+  void read_group(const Reading& reading, const KeyRange& keys) {
+    out_.partitions.push_back({partition_in(reading.group), revisions_[reading.group]});
+    EngineView::Range range{.start = keys.start, .end = keys.end};
+    if (read_range(reading, range)) return;
+    range.reverse = true;
+    if (read_range(reading, range)) return;
+    const auto quoted = [](const std::string& key) {
+      return '"' + key.substr(0, key.find('\0')) + '"';
+    };
+    out_.lacks.push_back(
+        name_of(reading.group) + " is damaged, so its keys after " + quoted(range.start) +
+        (range.end.empty() ? "" : " and before " + quoted(range.end)) + " are missing");
+  }
+
+  /// Narrows the range to what is left. Returns false at the first key that cannot be read.
+  bool read_range(const Reading& reading, EngineView::Range& range) {
+    const std::unique_ptr<EngineView> view = node_.engine->view();
+    for (range.limit = 1024; range.limit > 0;) {
+      const auto page = view->scan(reading.group, range);
+      if (!page) {
+        range.limit /= 2;
+        continue;
+      }
+      for (std::size_t i = 0; i < page->items.size(); ++i) take_item(reading, page->items[i]);
+      if (!page->more) return true;
+      (range.reverse ? range.end : range.start) =
+          range.reverse ? page->last_key : page->last_key + '\0';
+    }
+    return false;
+  }
+
+  void take_item(const Reading& reading, const PackedItems::View& stored) {
+    if (!reading.keys.contains(stored.key)) return;
+    Item item{std::string(stored.key),  std::string(stored.value),
+              stored.create_revision,   stored.mod_revision,
+              stored.version,           lease_in_word(stored.lease),
+              ttl_in_word(stored.lease)};
+    if (item.lease != 0) item.ttl = time_left_of(item.lease, reading.group);
+    reading.take(std::move(item));
+  }
+
+  /// Only its home knows that. A branch gives the whole ttl.
+  std::chrono::milliseconds time_left_of(LeaseId id, raft::GroupId group) const {
+    const LeaseReader leases = node_.engine->leases();
+    std::uint32_t left_ms = 0;
+    if (const auto home = leases.lease(partition_group(home_of(id)), id, 0);
+        home && !home->leases.front().ended())
+      left_ms = home->leases.front().remaining_ms;
+    else if (const auto branch = leases.lease(group, id, 0); branch)
+      left_ms = branch->leases.front().ended() ? 0 : branch->leases.front().ttl_ms;
+    return std::chrono::milliseconds(std::max(left_ms, 1U));
+  }
+
+  void note_lacking(const HashRanges& lacking, const std::string& prefix) {
+    if (lacking.empty() || !HashedKeys{record_.hash, lacking}.contains_any(range_of_prefix(prefix)))
+      return;
+    const PartitionMap map = record_.partition_map();
+    std::vector<std::string> names;
+    for (const PartitionMap::Partition& partition : map.partitions())
+      if (!common_ranges(partition.intervals, lacking).empty())
+        names.push_back(std::to_string(partition_in(partition.group)));
+    std::string text = "about " + std::to_string(std::lround(std::ceil(100 * share_of(lacking)))) +
+                       " % of all keys are not in this directory: those of partition";
+    for (std::size_t i = 0; i < names.size(); ++i)
+      text += (i > 0 ? ", " : names.size() > 1 ? "s " : " ") + names[i];
+    out_.lacks.push_back(std::move(text));
+  }
+
+  Survivor node_;
+  ClusterRecord record_;
+  std::map<raft::GroupId, Revision> revisions_;  // before any forced command
+  Salvage out_;
+};
+
+}  // namespace
+
+/// A directory on a disk that can only be read has no lock, and no node either.
+Result<Salvage> salvage(wal::FileSystem& files, const std::string& dir, const std::string& prefix,
+                        const std::function<void(Item&&)>& take) {
+  if (!is_there(files, dir)) return Error(Errc::kIo, dir + ": there is no such directory");
+  wal::Result<std::unique_ptr<wal::FileLock>> lock;
+  if (is_there(files, dir + "/LOCK")) lock = files.lock(dir + "/LOCK");
+  if (!lock && lock.error() == boost::system::errc::resource_unavailable_try_again)
+    return Error(Errc::kLocked, dir + " is open in another process: stop that node first");
+  return Salvager(files, dir).run(prefix, take);
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,33 @@
+// Reads the keys that one stopped node has, whatever state its directory is in, and says what they
+// lack. It changes nothing on the disk.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "cairn/kv/error.h"
+#include "cairn/kv/item.h"
+#include "wal/file_system.h"
+
+namespace cairn::kv {
+
+struct Salvage {
+  struct Partition {
+    std::uint32_t number = 0;
+    Revision revision = 0;  // It has no later write.
+  };
+  std::vector<Partition> partitions;  // whose keys were read
+  /// One sentence for each thing that the keys lack, apart from later writes.
+  std::vector<std::string> lacks;
+};
+
+/// `dir` is a data directory, or a folder of its quarantine. `take` gets each item once, partition
+/// by partition. The ttl of an item with a lease is what that had left. Errors: kLocked, kForeign
+/// (there are no data), kNewerFormat, kCorrupt (nothing can be read), kIo.
+[[nodiscard]] Result<Salvage> salvage(wal::FileSystem& files, const std::string& dir,
+                                      const std::string& prefix,
+                                      const std::function<void(Item&&)>& take);
+
+}  // namespace cairn::kv
