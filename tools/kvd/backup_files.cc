@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <spawn.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -14,7 +15,9 @@
 #include <vector>
 
 #include "http/text/times.h"
+#include "kv/host/backup_turns.h"
 #include "kv/offline/backup_file.h"
+#include "tools/lib/cluster_page.h"
 #include "tools/lib/units.h"
 #include "wal/port/files.h"
 #include "wal/port/system.h"
@@ -39,9 +42,9 @@ std::string backup_name(const std::string& cluster, std::uint64_t wall_ms) {
   return "cairn-" + cluster + "-" + time + ".cairn";
 }
 
-/// Lists the other backups of the cluster that `own` is named for, oldest first.
-wal::Result<std::vector<std::string>> backups_beside(wal::FileSystem& files, const std::string& dir,
-                                                     const std::string& own) {
+/// Lists the backups of the cluster that `own` is named for, oldest first.
+wal::Result<std::vector<std::string>> backups_like(wal::FileSystem& files, const std::string& dir,
+                                                   const std::string& own) {
   const std::string stem = own.substr(0, own.rfind('-') + 1);
   auto names = files.list(dir);
   if (!names) return names;
@@ -49,11 +52,44 @@ wal::Result<std::vector<std::string>> backups_beside(wal::FileSystem& files, con
     return form == '0' ? c >= '0' && c <= '9' : c == form;
   };
   std::erase_if(*names, [&](std::string_view name) {
-    return name == own || !name.starts_with(stem) ||
+    return !name.starts_with(stem) ||
            !std::ranges::equal(name.substr(stem.size()), kBackupNameEnd, fits);
   });
   return names;
 }
+
+/// Keeps a backup on the disk of the node's data away from the space that the node needs.
+class BackupRoom {
+ public:
+  BackupRoom(const kv::Store& store, std::string dir) : dir_(std::move(dir)) {
+    struct stat backups {
+    }, data{};
+    if (::stat(dir_.c_str(), &backups) != 0 ||
+        ::stat(store.options().data_dir.c_str(), &data) != 0 || backups.st_dev != data.st_dev)
+      return;
+    // Half as much again is left for what clients write until the next backup.
+    for (const kv::Sample& sample : store.metrics())
+      if (sample.name == "cairn_disk_full_below_bytes")
+        reserve_ = static_cast<std::uint64_t>(sample.value * 1.5);
+  }
+
+  [[nodiscard]] bool takes(std::uint64_t bytes) const {
+    std::error_code unknown;
+    const std::uintmax_t free = std::filesystem::space(dir_, unknown).available;
+    return unknown || free >= reserve_ + bytes;
+  }
+  [[nodiscard]] kv::Error refusal() const {
+    return {
+        kv::Errc::kDiskFull,
+        dir_ + " has no room for another backup" +
+            (reserve_ != 0 ? " beside the " + size_text(reserve_) + " that the node needs" : "") +
+            ": lower backup_keep, or move backup_dir to another disk"};
+  }
+
+ private:
+  const std::string dir_;
+  std::uint64_t reserve_ = 0;
+};
 
 struct StoppableCheck final : kv::BackupVisitor {
   explicit StoppableCheck(const std::stop_token& token) : stop(token) {}
@@ -73,17 +109,21 @@ kv::Result<kv::BackupSummary> verify_backup_file(wal::FileSystem& files, const s
 }
 
 kv::Result<kv::BackupSummary> write_and_verify(kv::Store& store, wal::FileSystem& files,
-                                               const std::string& path,
+                                               const std::string& path, const BackupRoom& room,
                                                const std::stop_token& stop) {
   const auto file = files.open(path, wal::OpenMode::kCreateTruncate);
   if (!file) return backup_io_error("create " + path, file.error());
   std::uint64_t size = 0;
   wal::Result<void> written;
+  bool fits = true;
   const kv::Result<void> taken = store.backup([&](std::string_view piece) {
+    fits = room.takes(piece.size());
+    if (!fits) return false;
     written = (*file)->write_at(size, piece);
     size += piece.size();
     return written && !stop.stop_requested();
   });
+  if (!fits) return room.refusal();
   if (written && taken) written = (*file)->sync();
   if (!written) return backup_io_error("write " + path, written.error());
   if (!taken) return taken.error();
@@ -157,7 +197,13 @@ kv::Result<kv::BackupStatus> write_backup(kv::Store& store, const BackupPlan& pl
   // The next attempt writes over what a crash has left.
   const std::string part = dir / (".cairn-" + store.cluster().cluster_id + "-node" +
                                   std::to_string(store.node_id()) + ".part");
-  const auto summary = write_and_verify(store, files, part, stop);
+  const BackupRoom room(store, dir);
+  auto summary = write_and_verify(store, files, part, room, stop);
+  // The oldest backup would go after this one anyway, and its room may be enough.
+  if (!summary && summary.error().code == kv::Errc::kDiskFull && files.remove(part)) {
+    const kv::Result<std::size_t> removed = prune_backups(store, dir, plan.keep - 1);
+    if (removed && *removed > 0) summary = write_and_verify(store, files, part, room, stop);
+  }
   if (!summary) {
     (void)files.remove(part);
     return summary.error();
@@ -174,26 +220,35 @@ std::optional<kv::BackupStatus> find_backup(kv::Store& store, const BackupPlan& 
                                             std::uint64_t after_ms, const std::stop_token& stop) {
   wal::PosixFileSystem files;
   const std::string earlier = backup_name(store.cluster().cluster_id, after_ms);
-  const auto names = backups_beside(files, plan.dir, earlier);
-  if (!names || names->empty() || names->back() < earlier) return std::nullopt;
+  const auto names = backups_like(files, plan.dir, earlier);
+  if (!names || names->empty() || names->back() <= earlier) return std::nullopt;
   const std::string path = std::filesystem::canonical(plan.dir) / names->back();
   const auto summary = verify_backup_file(files, path, stop);
   if (!summary) return std::nullopt;
   return kv::BackupStatus{summary->header.wall_ms, store.node_id(), path, summary->bytes};
 }
 
-kv::Result<void> prune_backups(const std::string& newest, std::uint32_t keep) {
-  const std::filesystem::path dir = std::filesystem::path(newest).parent_path();
+kv::Result<std::size_t> prune_backups(kv::Store& store, const std::string& dir, std::uint32_t keep,
+                                      std::uint64_t newest_ms) {
   wal::PosixFileSystem files;
-  const std::string own = std::filesystem::path(newest).filename();
-  auto names = backups_beside(files, dir, own);
-  if (!names) return backup_io_error("list " + dir.string(), names.error());
-  // Files with later dates than the newest were made before a clock went back.
-  std::rotate(names->begin(), std::ranges::upper_bound(*names, own), names->end());
-  for (std::size_t i = 0; i + keep <= names->size(); ++i)
-    if (const auto removed = files.remove(dir / (*names)[i]); !removed)
-      return backup_io_error("remove " + (dir / (*names)[i]).string(), removed.error());
-  return {};
+  const auto now_ms =
+      std::max(newest_ms, static_cast<std::uint64_t>(kv::time_since(store, 0).count()));
+  const std::string now = backup_name(store.cluster().cluster_id, now_ms);
+  auto names = backups_like(files, dir, now);
+  if (!names && names.error() == boost::system::errc::no_such_file_or_directory) return 0;
+  if (!names) return backup_io_error("list " + dir, names.error());
+  // Files with dates of the future were made before a clock went back.
+  std::rotate(names->begin(), std::ranges::upper_bound(*names, now), names->end());
+  const std::string good = std::filesystem::path(kv::backup_status_of(store).file).filename();
+  std::size_t removed = 0;
+  for (std::size_t i = 0; i + std::max(keep, 1U) < names->size(); ++i) {
+    if ((*names)[i] == good) continue;
+    const std::string path = dir + '/' + (*names)[i];
+    if (const auto gone = files.remove(path); !gone)
+      return backup_io_error("remove " + path, gone.error());
+    ++removed;
+  }
+  return removed;
 }
 
 kv::Result<void> ship_backup(const BackupPlan& plan, const std::string& file,

@@ -45,13 +45,19 @@ void BackupSchedule::run(const std::stop_token& stop) {
     {
       std::unique_lock lock(mutex_);
       if (plan.dir.empty()) changed_.wait(lock, stop, [this] { return !plan_.dir.empty(); });
-      if (std::exchange(plan, plan_) != plan_) rests_until_ = {};
+      if (std::exchange(plan, plan_) != plan_) {
+        rests_until_ = {};
+        must_prune_ = true;
+      }
     }
     if (stop.stop_requested()) return;
     try {
       const bool on = !plan.dir.empty();
       kv::report_backup_schedule(store_, on ? plan.every : milliseconds{0}, failures_, failure_);
       const kv::BackupStatus status = kv::backup_status_of(store_);
+      // It needs no turn, since a full disk would refuse the claim.
+      must_prune_ = must_prune_ || seen_taken_ms_ != status.taken_ms;
+      if (on && status.taken_ms != 0 && std::exchange(must_prune_, false)) prune(plan, 0);
       // Once others do the work, this node may never get the turn that would clear its failure.
       if (std::exchange(seen_taken_ms_, status.taken_ms) != status.taken_ms &&
           Clock::now() > failed_at_ + plan.every)
@@ -124,8 +130,7 @@ kv::Result<kv::BackupStatus> BackupSchedule::produce(const BackupPlan& plan,
   } else {
     kv::Result<kv::BackupStatus> written = write_backup(store_, plan, stop);
     if (!written) return written;
-    if (const auto pruned = prune_backups(written->file, plan.keep); !pruned)
-      tell(kv::LogLine::Level::kWarning, pruned.error().detail, "backup_not_pruned");
+    prune(plan, written->taken_ms);
     made = std::move(*written);
   }
   std::string output;
@@ -136,6 +141,11 @@ kv::Result<kv::BackupStatus> BackupSchedule::produce(const BackupPlan& plan,
          "--backup-ship printed: " + printable(output), "backup_ship_output");
   if (!shipped) return shipped.error();
   return made;
+}
+
+void BackupSchedule::prune(const BackupPlan& plan, std::uint64_t newest_ms) const {
+  if (const auto pruned = prune_backups(store_, plan.dir, plan.keep, newest_ms); !pruned)
+    tell(kv::LogLine::Level::kWarning, pruned.error().detail, "backup_not_pruned");
 }
 
 /// If the outcome cannot be recorded, the claim runs out and the backup is made again.

@@ -38,6 +38,7 @@ class BackupSchedule {
   void take_turn(kv::BackupStatus status, const BackupPlan& plan, const std::stop_token& stop);
   [[nodiscard]] kv::Result<kv::BackupStatus> produce(const BackupPlan& plan,
                                                      const std::stop_token& stop);
+  void prune(const BackupPlan& plan, std::uint64_t newest_ms) const;
   void end_turn(const kv::Result<kv::BackupStatus>& made, const std::stop_token& stop);
   void pause(std::chrono::milliseconds time, const std::stop_token& stop);
   void tell(kv::LogLine::Level level, std::string text, const char* event) const;
@@ -50,6 +51,7 @@ class BackupSchedule {
   std::string failure_;
   Clock::time_point failed_at_{};
   std::uint64_t seen_taken_ms_ = 0;
+  bool must_prune_ = false;  // The plan or the last good backup has changed.
   bool told_of_level_ = false;
 
   std::mutex mutex_;  // guards plan_
