@@ -148,7 +148,7 @@ cairn_program(kvctl
     kvctl/offline.cc kvctl/operate.cc kvctl/recover.cc kvctl/states.cc kvctl/status.cc kvctl/txn.cc
     kvctl/undo.cc kvctl/usage.cc kvctl/watch.cc kvctl/auth.cc kvctl/quota.cc
     kvctl/health.cc kvctl/transfer.cc kvctl/config.cc kvctl/partitions.cc
-    kvctl/folder_keeper.cc kvctl/watch_command.cc)
+    kvctl/folder_keeper.cc kvctl/watch_command.cc kvctl/backup_summary.cc)
 cairn_program(kvbench
   LIBS cairn_heap cairn::bench_load cairn::kv
   SOURCES bench/kvbench.cc bench/session.cc bench/session_verdict.cc bench/native_target.cc

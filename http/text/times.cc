@@ -24,11 +24,16 @@ class TimeScanner {
     text_.remove_prefix(1);
     return true;
   }
+  bool takes_word(std::string_view word) {
+    if (!text_.starts_with(word)) return false;
+    text_.remove_prefix(word.size());
+    return true;
+  }
   void needs(std::string_view choices) { fine_ = takes(choices) && fine_; }
 
   /// Takes a field of a date or a time, which has exactly `width` digits.
   int field(std::size_t width, int max) {
-    const std::string_view run = digits();
+    const std::string_view run = digits(width);
     fine_ = fine_ && run.size() == width && value_of(run) <= max;
     return fine_ ? static_cast<int>(value_of(run)) : 0;
   }
@@ -45,8 +50,9 @@ class TimeScanner {
   [[nodiscard]] std::string_view rest() const { return text_; }
 
  private:
-  std::string_view digits() {
-    const std::string_view run = text_.substr(0, text_.find_first_not_of("0123456789"));
+  std::string_view digits(std::size_t count_max = SIZE_MAX) {
+    const std::string_view run =
+        text_.substr(0, std::min(count_max, text_.find_first_not_of("0123456789")));
     text_.remove_prefix(run.size());
     fine_ = fine_ && !run.empty();
     return run;
@@ -62,12 +68,13 @@ class TimeScanner {
 };
 
 chrono::minutes take_offset(TimeScanner& in) {
-  if (in.takes("Zz")) return {};
+  const bool has_blank = in.takes(" ");
+  if (in.takes("Zz") || in.takes_word("UTC") || in.takes_word("utc") || in.takes_word("GMT"))
+    return {};
   const bool west = in.takes("-");
-  if (!west) in.needs("+ ");
+  if (!west && !in.takes("+ ") && !has_blank) in.needs("+");
   chrono::minutes offset = chrono::hours(in.field(2, 23));
-  in.needs(":");
-  offset += chrono::minutes(in.field(2, 59));
+  if (in.takes(":") || !in.rest().empty()) offset += chrono::minutes(in.field(2, 59));
   return west ? -offset : offset;
 }
 
@@ -96,15 +103,18 @@ std::optional<WallTime> parse_time(std::string_view text, WallTime now) {
   }
   TimeScanner in(text);
   const chrono::year year(in.field(4, 9999));
-  in.needs("-");
+  const bool has_separators = in.takes("-");
+  const auto separator = [&in, has_separators](std::string_view sign) {
+    if (has_separators) in.needs(sign);
+  };
   const int month = in.field(2, 12);
-  in.needs("-");
+  separator("-");
   const chrono::year_month_day date = year / month / in.field(2, 31);
   in.needs("Tt ");
   chrono::milliseconds time = chrono::hours(in.field(2, 23));
-  in.needs(":");
+  separator(":");
   time += chrono::minutes(in.field(2, 59));
-  in.needs(":");
+  separator(":");
   time += chrono::seconds(in.field(2, 60));
   time += chrono::milliseconds(in.fraction() / 1'000'000);
   time -= take_offset(in);

@@ -15,7 +15,8 @@ using WallTime = std::chrono::sys_time<std::chrono::milliseconds>;
 [[nodiscard]] std::optional<std::chrono::milliseconds> parse_duration(std::string_view text);
 
 /// Reads a time of RFC 3339, or a duration before `now` such as "-10m". A blank before the offset
-/// stands for "+", because that is what an unescaped "+" becomes in a query.
+/// stands for "+", because that is what an unescaped "+" becomes in a query. The offset may also be
+/// "+0100", "+01" or "UTC", and the time may lack its separators, as in "20261220T100000Z".
 [[nodiscard]] std::optional<WallTime> parse_time(std::string_view text, WallTime now);
 
 /// Appends a number of seconds, with decimals only where it needs them.

@@ -5,6 +5,7 @@
 Work is what the node counts, never a time, so the verdict is the same on a busy machine.
 """
 import concurrent.futures
+import functools
 import json
 import os
 import random
@@ -139,6 +140,47 @@ def expired_keys(node, size):
     return {**figures, "memory after ttls": memory_of(node)}
 
 
+def bytes_read_by_children():
+    with open("/proc/self/io", encoding="ascii") as counters:
+        return int(re.search(r"rchar: (\d+)", counters.read()).group(1))
+
+
+def kvctl(node, *words):
+    ran = subprocess.run(
+        [os.path.join(BIN, "kvctl"), "--endpoints", f"http://{node.host}:{node.http_port}",
+         "--timeout", "2m", *words],
+        capture_output=True, text=True, timeout=600 * PATIENCE, check=False)
+    assert ran.returncode == 0, ran.stderr
+    return ran.stdout
+
+
+def the_past(node, size):
+    """Reads all keys as they were before a delete of all."""
+    kvctl(node, "history", "2h")
+    fill(node, "q/", size)
+    then = str(must(node, "GET", "/v1/kv?prefix=q/&limit=1")["revision"])
+    while count(node, "q/") > 0:
+        must(node, "DELETE", "/v1/kv?prefix=q/&limit=10000")
+    figures = {}
+    verbs = {"export --at": ["export", "q/", "--at", then],
+             "undo": ["undo", "q/", "--to", then, "--dry-run", "--output", "raw"]}
+    for what, words in verbs.items():
+        before = scan_work(node)
+        assert kvctl(node, *words).count("\n") == size
+        figures[f"work of {what} for ten keys"] = 10 * (scan_work(node) - before) / size
+    for order in ("", "&reverse"):
+        page = f"/v1/kv?prefix=q/&revision={then}&limit=10{order}"
+        figures[f"work of a page of the past{order}"] = work_of(
+            node, functools.partial(must, node, "GET", page))
+    backup = os.path.join(node.cluster.dir, "backup")
+    kvctl(node, "backup", backup)
+    before = bytes_read_by_children()
+    restored = kvctl(node, "restore", backup, "--data-dir", backup + ".d", "--at", then)
+    assert f" {size} keys" in restored
+    reads = (bytes_read_by_children() - before) / os.path.getsize(backup)
+    return {**figures, "work of restore --at, in reads of the backup": reads}
+
+
 def running_queue(node, size):
     operations = size // 5  # Each is three requests.
     before = scan_work(node)
@@ -148,7 +190,7 @@ def running_queue(node, size):
 
 def measure(size):
     figures = {}
-    for workload in (keyed_writes, deleted_keys, expired_keys, running_queue):
+    for workload in (keyed_writes, deleted_keys, expired_keys, the_past, running_queue):
         with Cluster(size=1, flags=FLAGS + ["--idempotency-window", "2h"], on_disk=True) as cluster:
             node = cluster.nodes[0]
             figures.update(workload(node, size))

@@ -1,6 +1,7 @@
 """Two of three nodes are given up: the third goes on alone, and they stay out until added."""
 import json
 import os
+import pathlib
 import subprocess
 import unittest
 
@@ -15,6 +16,46 @@ def kvctl(*arguments):
     ran = subprocess.run([os.path.join(processes.BIN, "kvctl"), *arguments], capture_output=True,
                          text=True, timeout=60 * processes.PATIENCE)
     return ran.returncode, ran.stdout + ran.stderr
+
+
+def export(cluster, directory):
+    """Returns the keys and values of a stopped node, and what kvctl said."""
+    _, out, said = cluster.kvctl("export", "", "--data-dir", directory, node=cluster.nodes[0])
+    return {item["key"]: item["value"] for item in map(json.loads, out.splitlines())}, said
+
+
+def damage(path, text):
+    """Flips a bit where the file has this text."""
+    content = bytearray(path.read_bytes())
+    content[content.index(text)] ^= 1
+    path.write_bytes(content)
+
+
+class Export(unittest.TestCase):
+    def test_DamagedDirectory_GivesTheRest_AndSaysWhatIsMissing(self):
+        items = {f"k{i:03}": os.urandom(500).hex() for i in range(COUNT)}
+        for part in ("wal", "engine"):
+            with self.subTest(part), Cluster(size=1, flags=["--segment-bytes", "1MiB"]) as cluster:
+                node = cluster.nodes[0]
+                for key, value in items.items():
+                    node.write(key, value.encode())
+                self.assertIn("stop that node", export(cluster, node.data_dir)[1])
+                node.kill() if part == "wal" else node.stop()
+                found, said = export(cluster, node.data_dir)
+                self.assertEqual(list(found.items()), list(items.items()))
+                self.assertNotIn("warning", said)
+
+                files = [path for path in pathlib.Path(node.data_dir).rglob("*") if path.is_file()]
+                text = items["k200"][:12].encode()
+                for path in files:
+                    if path.parent.name == part and text in path.read_bytes():
+                        damage(path, text)
+                before = [path.read_bytes() for path in files]
+                found, said = export(cluster, node.data_dir)
+                self.assertIn("is damaged", said)
+                self.assertLess(found.items(), items.items())
+                self.assertGreaterEqual(len(found), 200 if part == "wal" else COUNT - 20)
+                self.assertEqual([path.read_bytes() for path in files], before)
 
 
 class Recover(unittest.TestCase):
@@ -39,7 +80,8 @@ class Recover(unittest.TestCase):
             self.assertIn("open in another process", said)
             three.kill()
 
-            status, said = kvctl("recover", "--survivor", three.data_dir, "--output", "json")
+            status, said, _ = cluster.kvctl("recover", "--survivor", three.data_dir,
+                                            "--output", "json", node=three)
             self.assertEqual(status, 0, said)
             plan = json.loads(said)
             self.assertEqual((plan["done"], plan["survivors"], plan["dead"]), (False, [3], [1, 2]))
@@ -47,6 +89,7 @@ class Recover(unittest.TestCase):
             told = [k for p in plan["partitions"] for k in p["last_keys"]]
             self.assertIn(f"k{COUNT - 1}", told)
             self.assertIn("may survive in part", kvctl("recover", "--survivor", three.data_dir)[1])
+            self.assertIn("two clusters", kvctl("recover", "--survivor", three.data_dir)[1])
             three.start()  # nothing was changed
             wait_until(lambda: three.reasons(), 10, "it still waits")
             three.kill()
@@ -74,6 +117,7 @@ class Recover(unittest.TestCase):
                 self.assertNotEqual(node.put("after", b"ghost").status, 200)
                 self.assertIn(successor, node.log_text())
                 self.assertTrue(os.path.isdir(os.path.join(node.data_dir, "quarantine/1/engine")))
+                self.assertEqual(len(export(cluster, node.data_dir + "/quarantine/1")[0]), COUNT)
             three.write("after", b"2")
             self.assertTrue(three.ready())
 
@@ -85,6 +129,34 @@ class Recover(unittest.TestCase):
                 wait_until(node.ready, 20, "it is a member again")
                 wait_until(lambda node=node: len(read_all(node)) == COUNT + 1, 10, "with all data")
                 self.assertEqual(node.get("after").json()["value"], "2")
+
+    def test_PartitionsWithoutAReplica_AreNamed_AndFilledFromABackup(self):
+        with Cluster(size=2, flags=["--partitions", "8", "--replicas", "1"]) as cluster:
+            survivor, lost = cluster.nodes
+            backup = os.path.join(cluster.dir, "backup")
+            for value in (b"old", b"new"):
+                for i in range(30):
+                    survivor.write(f"k{i}", value)
+                if value == b"old":
+                    self.assertEqual(cluster.kvctl("backup", backup)[0], 0)
+            lost.kill()
+            for verb in (["backup", backup + "2"], ["export", ""]):
+                self.assertIn("kvctl recover", cluster.kvctl(*verb, "--timeout", "8s")[2])
+            survivor.kill()
+            kept, said = export(cluster, survivor.data_dir)
+            self.assertIn("of all keys are not in this directory: those of partition", said)
+
+            recover = ("recover", "--survivor", survivor.data_dir)
+            status, said = kvctl(*recover, "--yes")
+            self.assertEqual((status, "--fill-from" in said), (1, True), said)
+            self.assertIn("all of its keys are LOST\n", kvctl(*recover, "--give-up")[1])
+            status, said = kvctl(*recover, "--fill-from", backup, "--yes")
+            self.assertEqual((status, "go back to the backup of" in said), (0, True), said)
+            survivor.start()
+            wait_until(survivor.ready, 20, "it serves alone")
+            self.assertEqual(read_all(survivor),
+                             {f"k{i}": "new" if f"k{i}" in kept else "old" for i in range(30)})
+            self.assertEqual(cluster.kvctl("backup", backup + "2")[0], 0)
 
     def test_SurvivorThatJoinedLater_TakesTheFoundersBack_AndKnowsWhatItLost(self):
         with Cluster(size=2, flags=["--replicas", "3"]) as cluster:

@@ -1,6 +1,7 @@
 """Backups on a schedule, the right to take one, and restores to a time or without users."""
 import datetime
 import json
+import os
 import pathlib
 import signal
 import tempfile
@@ -8,6 +9,7 @@ import time
 import unittest
 
 from cluster import Cluster, Node, wait_until
+from disk_full_test import SmallDisk
 from settings_test import await_line, change, must
 
 
@@ -110,6 +112,38 @@ class Schedule(WithFolder):
             self.assertEqual(len(node.files()), 1)
             wait_until(lambda: "failed" not in cluster.kvctl("status")[1], 10, "no warning")
 
+    def test_the_last_good_one_outlasts_newer_ones_that_are_not_shipped(self):
+        flags = ["--backup-every", "1s", "--backup-keep", "1",
+                 "--backup-ship", f"mkdir {self.dir}/shipped"]
+        with Scheduled(1, flags) as cluster:
+            node = cluster.nodes[0]
+            good = pathlib.Path(wait_until(lambda: last_backup(node), 20, "a backup")["file"])
+            wait_until(lambda: node.metric("cairn_backup_failures_total") >= 2, 20, "two failures")
+            self.assertEqual(node.stop(), 0)
+            self.assertEqual((node.files()[0], len(node.files())), (good, 2))
+
+    def test_they_leave_the_nodes_reserve_free_and_a_lower_keep_frees_space(self):
+        disk = SmallDisk(size_mib=96)
+        self.addCleanup(disk.close)
+        if not disk.mounted:
+            self.skipTest(f"no mounting here: {disk.why}")
+        cluster = Scheduled(1, ["--segment-bytes", "1MiB", "--backup-keep", "100"])
+        self.addCleanup(cluster.__exit__, None, None, None)
+        node = cluster.nodes[0]
+        node.data_dir = os.path.join(disk.path, "data")
+        os.mkdir(os.path.join(disk.path, "backups"))
+        node.backups.symlink_to(os.path.join(disk.path, "backups"))
+        cluster.start()
+        for i in range(8):
+            node.write(f"k{i}", os.urandom(1_000_000))
+        change(node, backup_every="1s")
+        wait_until(lambda: "lower backup_keep" in node.log_text(), 60, "a backup finds no room")
+        self.assertEqual(node.put("k", b"v").status, 200)
+        self.assertGreater(len(node.files()), 2)
+        change(node, backup_every="1h", backup_keep="1")
+        wait_until(lambda: [str(file.resolve()) for file in node.files()]
+                   == [last_backup(node)["file"]], 20, "only the newest is left")
+
 
 class Restore(WithFolder):
     def restore(self, size, *flags):
@@ -186,6 +220,38 @@ class Restore(WithFolder):
             must(old, "backup", str(self.dir / "backup"))
         self.assertIn("had no keys at that time", self.restore(1, "--at", before)[1])
         self.assertNotIn("had no keys", self.restore(1, "--at", after)[1])
+
+    def test_every_verb_takes_every_form_of_a_moment(self):
+        with Scheduled(1, ["--history", "1h"]) as old:
+            node = old.nodes[0]
+            wait_until(lambda: last_backup(node), 20, "the first backup")
+            node.write("k", b"then")
+            revision, written = str(node.get("k").json()["mod_revision"]), moment()
+            change(node, backup_every="1s")
+            utc = datetime.datetime.fromisoformat(written)
+            name = wait_until(lambda: [file for file in node.files() if file.name[-26:]
+                                       > utc.strftime("%Y%m%dT%H%M%S.%f")], 20, "a later backup")[0]
+            node.write("k", b"now")
+            east = utc.astimezone(datetime.timezone(datetime.timedelta(hours=1)))
+            forms = [revision, str(name), name.name[-26:-6], f"{utc:%F %T.%f} UTC",
+                     f"{east:%F %T.%f %z}", f"{east:%FT%T.%f%z}"]
+            must(old, "backup", str(self.dir / "backup"))
+            for form in forms:
+                self.assertEqual(must(old, "get", "k", "--at", form, "--output", "raw"), "then")
+                self.assertIn("then", must(old, "export", "k", "--at", form))
+                self.assertIn("revert", must(old, "undo", "k", "--to", form, "--dry-run"))
+                self.assertEqual(self.restore(1, "--at", form)[1], "")
+            moment()
+            for ago in ("1ms", "-1ms"):
+                self.assertEqual(must(old, "get", "k", "--at", ago, "--output", "raw"), "now")
+            verified = must(old, "verify", str(self.dir / "backup"), "--output", "json")
+            span = json.loads(verified)["history"]
+            self.assertIn(f"with history from {span['from']} to {span['to']}",
+                          must(old, "verify", str(self.dir / "backup")))
+            for bound in span.values():
+                self.assertNotIn("this backup", self.restore(1, "--at", str(bound))[1])
+            self.assertIn("before this backup's history",
+                          self.restore(1, "--at", str(span["from_revision"] - 1))[1])
 
     def test_the_right_backup_and_a_copy_without_users(self):
         with Cluster(1, ["--partitions", "2"]) as old:

@@ -14,6 +14,7 @@
 #include "http/text/times.h"
 #include "kv/offline/backup_file.h"
 #include "kv/offline/restore.h"
+#include "tools/kvctl/backup_summary.h"
 #include "tools/kvctl/flags.h"
 #include "tools/kvctl/kvctl.h"
 #include "tools/lib/progress_line.h"
@@ -102,39 +103,14 @@ class PipeFile final : public wal::File {
   mutable std::uint64_t at_ = 0;
 };
 
-/// On stdout; on stderr where the backup itself is on stdout.
-int print_summary(const Context& context, const std::string& name, const kv::BackupSummary& summary,
-                  bool on_stderr = false) {
-  if (summary.has_copies) say("keys were moving between partitions, so some are counted twice");
-  const std::uint64_t moment = summary.header.moment;
-  std::string text;
-  if (context.output == Output::kTable) {
-    text = name + ": whole; cluster " + format_id(summary.header.cluster) + ", " +
-           std::to_string(summary.serving) + " partitions, " + std::to_string(summary.items) +
-           " keys, " + std::to_string(summary.bytes) + " bytes";
-    if (moment != 0) text += ", all at revision " + std::to_string(moment);
-  } else {
-    text = boost::json::serialize(boost::json::object{
-        {"file", name},
-        {"whole", true},
-        {"cluster_id", format_id(summary.header.cluster)},
-        {"backup_id", format_id(summary.header.id)},
-        {"partitions", summary.serving},
-        {"keys", std::to_string(summary.items)},
-        {"bytes", std::to_string(summary.bytes)},
-        {"revision", moment != 0 ? boost::json::value(moment) : boost::json::value()}});
-  }
-  if (!on_stderr) return print(text + "\n") ? kDone : kRefused;
-  say(text);
-  return kDone;
-}
-
 const char* backup_target(const Context& context) {
   return context.settings.on("compress") ? "/v1/backup?compress" : "/v1/backup";
 }
 
 int download_failed(const DownloadFailure& failure) {
-  return fail(failure.unreachable ? kUnreachable : kRefused, failure.text);
+  const int status = fail(failure.unreachable ? kUnreachable : kRefused, failure.text);
+  if (failure.code == "no_leader") say(kAdviceOnLostPartitions);
+  return status;
 }
 
 /// Writes the backup to `file` as it comes; somebody else may have read it before its end is
@@ -145,10 +121,10 @@ int backup_to_stream(const Context& context, int file, const std::string& name) 
   std::array<int, 2> ends{};
   if (::pipe2(ends.data(), O_CLOEXEC) != 0) return fail(kRefused, "no pipe: " + reason(errno));
   Descriptor to_check(ends[1]);
-  std::optional<kv::Result<kv::BackupSummary>> checked;
+  std::optional<kv::Result<CheckedBackup>> checked;
   std::thread checker([&checked, &name, from = ends[0]] {
     const Descriptor closed_at_end(from);
-    checked = kv::BackupFile::of(name, std::make_shared<PipeFile>(from), 0).check(nullptr);
+    checked = check_backup(kv::BackupFile::of(name, std::make_shared<PipeFile>(from), 0), nullptr);
   });
   std::string trouble;
   const auto error = context.client.download(backup_target(context), [&](std::string_view piece) {
@@ -191,7 +167,7 @@ int backup_to_file(const Context& context, const std::string& path) {
   }
   wal::PosixFileSystem files;
   const auto opened = kv::BackupFile::open(files, part);
-  const auto summary = opened ? opened->check(nullptr) : opened.error();
+  const auto summary = opened ? check_backup(*opened, nullptr) : opened.error();
   if (!summary) {
     ::unlink(part.c_str());
     return fail(kRefused, "the backup is not whole, try again: " + summary.error().message());
@@ -293,14 +269,17 @@ std::optional<std::string> read_restore_options(const Settings& settings,
   options.end_locks = settings.on("end-locks");
   options.without_users = settings.on("without-users");
   if (!settings.given("at")) return std::nullopt;
-  options.at = parse_number(settings.text("at")).value_or(0);
-  options.by_time = options.at == 0;
-  if (!options.by_time) return std::nullopt;
-  if (settings.text("at").starts_with('-') && options.cluster.size() > 1)
+  const auto [kind, value] = past_named(settings.text("at"));
+  options.by_time = kind == "at";
+  if (!options.by_time) {
+    options.at = parse_number(value).value_or(0);
+    return options.at != 0 ? std::nullopt : std::optional<std::string>("--at: 0 is no revision");
+  }
+  if (value.starts_with('-') && options.cluster.size() > 1)
     return "--at must be the same for all members: give a time such as 2026-12-20T10:00:00Z";
   const auto now = std::chrono::floor<std::chrono::milliseconds>(std::chrono::system_clock::now());
-  const auto time = http::parse_time(settings.text("at"), now);
-  if (!time) return "--at is neither a time such as 2026-12-20T10:00:00Z nor one like -10m";
+  const auto time = http::parse_time(value, now);
+  if (!time) return "--at is neither a time such as 2026-12-20T10:00:00Z or 10m, nor a revision";
   if (*time > now + std::chrono::days{1}) return "--at is a time in the future";
   options.at = std::max<kv::Revision>(kv::revision_of(std::max(*time, http::WallTime())), 1);
   return std::nullopt;
@@ -398,7 +377,7 @@ int verify_backup(const Context& context) {
   if (!opened) return fail(kRefused, opened.error().message());
   ProgressLine line("verify:");
   const auto summary =
-      opened->check([&](std::uint64_t done, std::uint64_t all) { line.show(done, all); });
+      check_backup(*opened, [&](std::uint64_t done, std::uint64_t all) { line.show(done, all); });
   if (summary) return print_summary(context, stream_name(path), *summary);
   const std::string message = summary.error().message();
   const bool may_be_whole = summary.error().code == kv::Errc::kNewerFormat ||
@@ -469,7 +448,7 @@ Verb restore_verb() {
         .help = "free all locks and make their tokens stale; say it for every member or for none",
         .flag_only = true},
        text_flag("at", "TIME",
-                 "go back in its history, to 2026-12-20T10:00:00Z, -10m or a revision"),
+                 "go back in its history, to 2026-12-20T10:00:00Z, 10m ago, or a revision"),
        switch_flag("without-users", "leave out users and tokens, so that the copy refuses them"),
        {.name = "partitions",
         .kind = Kind::kNumber,

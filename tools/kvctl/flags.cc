@@ -6,6 +6,7 @@
 #include <sstream>
 #include <utility>
 
+#include "http/text/times.h"
 #include "tools/lib/json_view.h"
 #include "tools/lib/plain_text.h"
 #include "tools/lib/units.h"
@@ -37,19 +38,24 @@ std::vector<Setting> with_read_flags(std::vector<Setting> own) {
   Setting consistency =
       text_flag("consistency", "LEVEL", "linearizable, lease, causal, bounded or eventual");
   consistency.fallback_comment = "linearizable";
-  own.insert(own.end(),
-             {consistency, time_flag("max-age", "", "how old a bounded read may be"),
-              text_flag("min-revision", "REV", "see at least this revision"),
-              text_flag("revision", "REV", "read the past at this revision"),
-              text_flag("at", "TIME", "read the past at 2026-12-20T10:00:00Z, or -10m from now"),
-              fence_flag()});
+  own.insert(own.end(), {consistency, time_flag("max-age", "", "how old a bounded read may be"),
+                         text_flag("min-revision", "REV", "see at least this revision"),
+                         text_flag("revision", "REV", "read the past at this revision"),
+                         text_flag("at", "TIME",
+                                   "read the past at 2026-12-20T10:00:00Z, 10m ago, or a revision"),
+                         fence_flag()});
   return own;
 }
 
 HttpRequest read_request(const Context& context, Target target) {
   const Settings& settings = context.settings;
-  for (const char* name : {"consistency", "revision", "at"})
+  for (const char* name : {"consistency", "revision"})
     if (settings.given(name)) target.with(name, settings.text(name));
+  if (settings.given("at")) {
+    // Beside --revision it stays as it is, so that the node refuses the two.
+    const auto [name, value] = past_named(settings.text("at"));
+    target.with(settings.given("revision") ? "at" : name, value);
+  }
   if (settings.given("max-age")) {
     if (!settings.given("consistency")) target.with("consistency", "bounded");
     target.with("max_age", time_parameter(settings.duration("max-age")));
@@ -75,6 +81,23 @@ void add_fence(const Context& context, HttpRequest& request) {
   request.fields.emplace_back(
       "If-Fence", percent_encode(fence.substr(0, token)) +
                       (token == std::string::npos ? "" : printable(fence.substr(token))));
+}
+
+/// A date is sent in the one form that every release reads.
+PastParameter past_named(const std::string& text) {
+  if (parse_number(text)) return {"revision", text};
+  std::string_view time = text;
+  if (time.ends_with(" ago")) time.remove_suffix(4);
+  if (const auto ago = parse_duration(std::string(time.substr(time.starts_with('-') ? 1 : 0))))
+    return {"at", "-" + time_parameter(*ago)};
+  if (constexpr std::string_view kEnding = ".cairn"; time.ends_with(kEnding)) {
+    time.remove_suffix(kEnding.size());
+    time.remove_prefix(time.rfind('-') + 1);
+  }
+  const auto date = time.starts_with('-') ? std::nullopt : http::parse_time(time, {});
+  std::string written;
+  if (date) http::append_time(written, *date);
+  return {"at", date ? written : text};
 }
 
 std::string time_parameter(std::chrono::milliseconds time) {

@@ -4,12 +4,19 @@
 
 #include <boost/json/object.hpp>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "tools/kvctl/kvctl.h"
 #include "tools/lib/text_table.h"
 
 namespace cairn::tools::ctl {
+
+/// Follows the refusal of a verb that needs every partition.
+inline constexpr const char* kAdviceOnLostPartitions =
+    "if a partition has lost its majority for good, stop the nodes: kvctl recover goes on with "
+    "what "
+    "they have, and kvctl export --data-dir DIR reads one of them";
 
 [[nodiscard]] Setting switch_flag(const char* name, const char* help);
 [[nodiscard]] Setting text_flag(const char* name, const char* argument, const char* help);
@@ -25,6 +32,11 @@ namespace cairn::tools::ctl {
 /// Adds what fence_flag() asks for.
 void add_fence(const Context& context, HttpRequest& request);
 
+/// The query parameter that names a moment of the past: `revision` or `at`, and its value.
+using PastParameter = std::pair<std::string, std::string>;
+/// Reads a revision, a time ago with or without a minus, a date and time, or a backup's name. Other
+/// text is left for the node to refuse.
+[[nodiscard]] PastParameter past_named(const std::string& text);
 /// Returns a time as the HTTP API reads it.
 [[nodiscard]] std::string time_parameter(std::chrono::milliseconds time);
 /// Returns a member that holds seconds, for people.

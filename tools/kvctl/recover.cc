@@ -1,9 +1,13 @@
 // kvctl recover: a cluster whose quorum is lost for good goes on with what survived.
 #include <boost/json.hpp>
+#include <chrono>
 #include <cinttypes>
+#include <cmath>
 #include <cstdio>
 
+#include "http/text/times.h"
 #include "kv/offline/recover.h"
+#include "tools/kvctl/flags.h"
 #include "tools/kvctl/kvctl.h"
 #include "tools/lib/text_table.h"
 #include "wal/posix_file_system.h"
@@ -13,9 +17,9 @@ namespace {
 
 using Kind = Setting::Kind;
 
-std::string joined(const std::vector<kv::NodeNumber>& nodes) {
+std::string joined(const auto& numbers) {
   std::string text;
-  for (const kv::NodeNumber node : nodes) text += (text.empty() ? "" : ", ") + std::to_string(node);
+  for (const auto number : numbers) text += (text.empty() ? "" : ", ") + std::to_string(number);
   return text.empty() ? "none" : text;
 }
 
@@ -28,6 +32,63 @@ std::string keys_of(const kv::RecoveredPart& part) {
   for (const std::string& key : part.last_keys)
     text += (text.empty() ? "" : " ") + boost::json::serialize(boost::json::string(key));
   return text;
+}
+
+std::string backup_date(const kv::Recovery& recovery) {
+  std::string text;
+  http::append_time(text, http::WallTime(std::chrono::milliseconds(recovery.backup_ms)));
+  return text;
+}
+
+boost::json::object losses_json(const kv::Recovery& recovery) {
+  boost::json::array partitions;
+  for (const kv::RecoveryLosses::Partition& p : recovery.losses.partitions)
+    partitions.push_back(boost::json::object{
+        {"partition", p.number},
+        {"has_replica", p.has_replica},
+        {"lost_share", p.lost_share},
+        {"taken_from", boost::json::array(p.taken_from.begin(), p.taken_from.end())}});
+  return {{"partitions", std::move(partitions)},
+          {"transactions", recovery.losses.transactions},
+          {"leases", recovery.losses.leases},
+          {"backup_taken",
+           recovery.backup_ms != 0 ? boost::json::value(backup_date(recovery)) : nullptr}};
+}
+
+std::string losses_text(const kv::Recovery& recovery) {
+  const bool has_backup = recovery.backup_ms != 0;
+  std::string text;
+  for (const kv::RecoveryLosses::Partition& p : recovery.losses.partitions) {
+    const std::string name = "partition " + std::to_string(p.number) + ": ";
+    if (!p.taken_from.empty())
+      text += name + "its side of a move is missing, so keys are taken from partition" +
+              (p.taken_from.size() == 1 ? " " : "s ") + joined(p.taken_from) + "\n";
+    const long percent = std::lround(std::ceil(100 * p.lost_share));
+    if (percent > 0)
+      text += name + (percent >= 100 ? "all" : "about " + std::to_string(percent) + " %") +
+              " of its keys are LOST" +
+              (has_backup ? ", and go back to the backup of " + backup_date(recovery) : "") + "\n";
+    if (!p.has_replica)
+      text += name + "no replica is left, so its locks end, and its leases" +
+              (p.number == 0 ? ", the cluster's settings" : "") + " and quotas on its {tags} are " +
+              (has_backup ? "as in the backup\n" : "gone\n");
+  }
+  if (const std::uint64_t count = recovery.losses.transactions)
+    text += "transactions that a lost partition was to decide, and that may survive in part: " +
+            std::to_string(count) + "\n";
+  if (const std::uint64_t count = recovery.losses.leases)
+    text += std::string("leases of a lost partition that end with their keys in the others") +
+            (has_backup ? ", unless the backup has them: " : ": ") + std::to_string(count) + "\n";
+  return text;
+}
+
+/// Nothing in a directory tells that another one is being recovered too.
+std::string warning_of_two_clusters(const kv::Recovery& recovery) {
+  return "warning: only the directories that are named here form the new cluster, without node" +
+         std::string(recovery.dead.size() == 1 ? " " : "s ") + joined(recovery.dead) +
+         ". Running recover on each survivor's machine makes two clusters or more, which never "
+         "join. If another node has survived, copy its directory here and name all in one "
+         "--survivor; or start it empty afterwards, and add it with kvctl member add";
 }
 
 std::string as_json(const kv::Recovery& recovery, bool done) {
@@ -53,6 +114,7 @@ std::string as_json(const kv::Recovery& recovery, bool done) {
   out["survivors"] = std::move(survivors);
   out["dead"] = std::move(dead);
   out["partitions"] = std::move(parts);
+  out["losses"] = losses_json(recovery);
   return boost::json::serialize(out) + "\n";
 }
 
@@ -66,6 +128,7 @@ std::string as_text(const kv::Recovery& recovery, bool done) {
     if (p.odd)
       text += "partition " + part_name(p) +
               ": a majority had found this state to differ from theirs; it is taken as it is\n";
+  text += losses_text(recovery);
   text +=
       "survivors: " + joined(recovery.survivors) + "; given up: " + joined(recovery.dead) + "\n";
   text +=
@@ -96,8 +159,17 @@ int recover(const Context& context) {
   const bool yes = context.settings.on("yes");
   const auto dirs = context.settings.list("survivor");
   if (dirs.empty()) return fail(kUsage, "--survivor DIR is missing; see kvctl recover --help");
+  const kv::RecoveryOptions options{context.settings.on("give-up"),
+                                    context.settings.text("fill-from")};
+  if (options.gives_up && !options.backup.empty())
+    return fail(kUsage, "give --give-up or --fill-from, not both");
   wal::PosixFileSystem files;
-  const auto recovery = kv::recover(files, dirs, yes);
+  auto recovery = kv::recover(files, dirs, false, options);
+  if (recovery && !recovery->dead.empty()) say(warning_of_two_clusters(*recovery));
+  if (recovery && !recovery->losses.has_lost_keys() &&
+      (options.gives_up || !options.backup.empty()))
+    say("the survivors have the keys of all partitions, so none are given up");
+  if (recovery && yes) recovery = kv::recover(files, dirs, true, options);
   if (!recovery) return fail(kRefused, recovery.error().message());
   const bool written =
       print(context.output == Output::kTable ? as_text(*recovery, yes) : as_json(*recovery, yes));
@@ -110,7 +182,8 @@ Verb recover_verb() {
   return {"recover",
           "",
           "go on without members that are lost for good",
-          "kvctl recover --survivor n3",
+          "kvctl recover --survivor n3\n  kvctl recover --survivor n4,n5 --fill-from monday.cairn "
+          "--yes",
           0,
           0,
           {{.name = "survivor",
@@ -121,6 +194,12 @@ Verb recover_verb() {
            {.name = "yes",
             .kind = Kind::kSwitch,
             .help = "do it; without, only say what may be lost",
+            .flag_only = true},
+           switch_flag("give-up", "go on without the keys of partitions that no survivor has"),
+           {.name = "fill-from",
+            .kind = Kind::kPath,
+            .argument = "FILE",
+            .help = "take the keys of such partitions from this backup",
             .flag_only = true}},
           recover};
 }

@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "kv/offline/salvage.h"
 #include "tools/kvctl/etcd_source.h"
 #include "tools/kvctl/flags.h"
 #include "tools/kvctl/kvctl.h"
@@ -19,7 +20,9 @@
 #include "tools/lib/units.h"
 #include "tools/transfer/export.h"
 #include "tools/transfer/formats.h"
+#include "tools/transfer/sorter.h"
 #include "tools/transfer/writer.h"
+#include "wal/posix_file_system.h"
 
 namespace cairn::tools::ctl {
 namespace {
@@ -34,16 +37,19 @@ transfer::SessionOptions session_options(const Context& context) {
   return options;
 }
 
-/// Runs the work, and turns its failure into a message and an exit status.
+/// Runs the work, and turns its failure into a message and an exit status. The advice is for a
+/// partition without a leader.
 template <class Work>
-int status_of_transfer(Work work) {
+int status_of_transfer(Work work, const char* advice = nullptr) {
   try {
     return work();
   } catch (const transfer::RequestFailure& failure) {
     const std::string place = failure.what();
     if (!place.empty()) return fail(kRefused, place + ": " + refusal_text(failure.answer.response));
     HttpResponse unused;
-    return accept_answer(failure.answer, unused);
+    const int status = accept_answer(failure.answer, unused);
+    if (advice != nullptr && failure.code() == "no_leader") say(advice);
+    return status;
   } catch (const transfer::Failure& failure) {
     return fail(kRefused, failure.what());
   }
@@ -51,6 +57,35 @@ int status_of_transfer(Work work) {
 
 void print_or_throw(std::string_view text) {
   if (!print(text)) throw transfer::Failure("the output could not be written");
+}
+
+void print_lines(const transfer::Export& result) {
+  for (transfer::SpoolReader lines(result.lines); lines.left() > 0;)
+    print_or_throw(lines.bytes(std::min<std::uint64_t>(lines.left(), 1u << 20)));
+}
+
+/// Without a key it fails if something is lacking, so that no script takes that for an empty store.
+int export_directory(const std::string& dir, const std::string& prefix) {
+  wal::PosixFileSystem files;
+  transfer::Sorter sorter;
+  const auto found = kv::salvage(files, dir, prefix, [&sorter](kv::Item&& item) {
+    sorter.add({std::move(item.key), std::move(item.value),
+                static_cast<std::uint64_t>(item.ttl.count()), item.lease});
+  });
+  if (!found) return fail(kRefused, found.error().message());
+  transfer::Export result;
+  for (std::string line; const auto record = sorter.next(); line.clear(), ++result.keys) {
+    transfer::append_export_line(line, *record);
+    result.lines.append(line);
+  }
+  print_lines(result);
+  for (const kv::Salvage::Partition& partition : found->partitions)
+    say("partition " + std::to_string(partition.number) + " is as of revision " +
+        std::to_string(partition.revision));
+  for (const std::string& lack : found->lacks) say("warning: " + printable(lack));
+  say("exported " + std::to_string(result.keys) + (result.keys == 1 ? " key" : " keys") + " from " +
+      dir + ". Other nodes may have later writes, and its last ones may never have been answered");
+  return result.keys == 0 && !found->lacks.empty() ? kRefused : kDone;
 }
 
 int export_prefix(const Context& context) {
@@ -61,13 +96,20 @@ int export_prefix(const Context& context) {
     return fail(kUsage, "an export is always JSON lines; kvctl scan shows a table");
   transfer::ExportOptions options{.prefix = context.arguments[0],
                                   .allow_partial = settings.on("allow-partial")};
-  for (const char* name : {"at", "revision"})
-    if (settings.given(name)) options.past = name + ('=' + percent_encode(settings.text(name)));
-  return status_of_transfer([&] {
+  if (settings.given("at") || settings.given("revision")) {
+    const auto [name, value] = settings.given("at")
+                                   ? past_named(settings.text("at"))
+                                   : PastParameter("revision", settings.text("revision"));
+    options.past = name + '=' + percent_encode(value);
+  }
+  if (settings.given("data-dir") && !options.past.empty())
+    return fail(kUsage, "--data-dir reads the present of a node: leave out --at and --revision");
+  const auto export_all = [&]() -> int {
+    if (settings.given("data-dir"))
+      return export_directory(settings.text("data-dir"), options.prefix);
     transfer::Session session(session_options(context));
     const transfer::Export result = transfer::read_export(session, options);
-    for (transfer::SpoolReader lines(result.lines); lines.left() > 0;)
-      print_or_throw(lines.bytes(std::min<std::uint64_t>(lines.left(), 1u << 20)));
+    print_lines(result);
     if (result.unknown_ttls > 0)
       say("warning: keys that were put below feature level 5, and are exported without a ttl even "
           "if they have one: " +
@@ -75,7 +117,8 @@ int export_prefix(const Context& context) {
     say("exported " + std::to_string(result.keys) + (result.keys == 1 ? " key" : " keys") +
         " at revision " + std::to_string(result.revision));
     return kDone;
-  });
+  };
+  return status_of_transfer(export_all, kAdviceOnLostPartitions);
 }
 
 struct ImportRequest {
@@ -349,7 +392,12 @@ Verb export_verb() {
       1,
       1,
       {text_flag("revision", "REV", "export the past at this revision"),
-       text_flag("at", "TIME", "export the past at 2026-12-20T10:00:00Z, or -10m from now"),
+       text_flag("at", "TIME", "export the past at 2026-12-20T10:00:00Z, 10m ago, or a revision"),
+       {.name = "data-dir",
+        .kind = Setting::Kind::kPath,
+        .argument = "DIR",
+        .help = "read a stopped node's directory, or a folder of its quarantine",
+        .flag_only = true},
        switch_flag("allow-partial", "leave out keys that you may not read, in place of failing")},
       export_prefix};
 }

@@ -35,7 +35,7 @@ struct Version {
 class Listing {
  public:
   /// `moment` is the query parameter that names the past, or has an empty name for the present.
-  Listing(const Context& context, std::pair<std::string, std::string> moment)
+  Listing(const Context& context, PastParameter moment)
       : context_(context), moment_(std::move(moment)) {}
 
   /// Moves to the next key, and returns the exit status.
@@ -75,7 +75,7 @@ class Listing {
   }
 
   const Context& context_;
-  std::pair<std::string, std::string> moment_;
+  PastParameter moment_;
   boost::json::array page_;
   std::size_t at_ = 0;
   std::string cursor_;
@@ -106,14 +106,8 @@ struct Difference {
 
 using Step = std::vector<const Difference*>;
 
-std::pair<std::string, std::string> moment_named(const std::string& to) {
-  if (parse_number(to)) return {"revision", to};
-  const auto ago = parse_duration(to.starts_with('-') ? to.substr(1) : to);
-  return {"at", ago ? "-" + time_parameter(*ago) : to};
-}
-
 int find_differences(const Context& context, std::vector<Difference>& found) {
-  Listing past(context, moment_named(context.settings.text("to")));
+  Listing past(context, past_named(context.settings.text("to")));
   Listing present(context, {});
   if (int status = past.advance()) return status;
   if (int status = present.advance()) return status;

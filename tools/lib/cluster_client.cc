@@ -193,7 +193,8 @@ std::optional<DownloadFailure> ClusterClient::download(const std::string& target
     if (exchange.response && exchange.response->status < 300) return {};
     if (exchange.response) {
       const Problem problem = parse_problem(*exchange.response);
-      error = {problem.code + (problem.detail.empty() ? "" : ": " + problem.detail)};
+      error = {problem.code + (problem.detail.empty() ? "" : ": " + problem.detail), false,
+               problem.code};
       if (!problem.retryable) return error;
     } else if (begun) {
       error = {client.endpoint().url() + ": the answer broke off: " + exchange.error};

@@ -38,6 +38,7 @@ struct Answer {
 struct DownloadFailure {
   std::string text;
   bool unreachable = false;  // no node has answered at all
+  std::string code{};        // of a node's refusal
 };
 
 class ClusterClient {
