@@ -4,11 +4,12 @@ import json
 import os
 import pathlib
 import signal
+import subprocess
 import tempfile
 import time
 import unittest
 
-from cluster import Cluster, Node, wait_until
+from cluster import BIN, PATIENCE, Cluster, Node, wait_until
 from disk_full_test import SmallDisk
 from settings_test import await_line, change, must
 
@@ -143,6 +144,27 @@ class Schedule(WithFolder):
         change(node, backup_every="1h", backup_keep="1")
         wait_until(lambda: [str(file.resolve()) for file in node.files()]
                    == [last_backup(node)["file"]], 20, "only the newest is left")
+
+
+class Members(WithFolder):
+    def test_a_backup_outlasts_the_removal_of_a_node_that_it_reads(self):
+        with Cluster(2, ["--partitions", "8", "--replicas", "1"]) as cluster:
+            node = cluster.nodes[0]
+            for i in range(40):
+                node.write(f"k{i}", os.urandom(1_000_000))
+            part = self.dir / "backup.part"
+            command = [os.path.join(BIN, "kvctl"), "backup", str(self.dir / "backup"), "--timeout",
+                       "2m", "--endpoints", f"http://{node.host}:{node.http_port}"]
+            with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as kvctl:
+                while kvctl.poll() is None and not (part.exists() and part.stat().st_size):
+                    pass
+                kvctl.send_signal(signal.SIGSTOP)
+                try:
+                    must(cluster, "member", "remove", "2", "--wait")
+                    cluster.nodes[1].kill()
+                finally:
+                    kvctl.send_signal(signal.SIGCONT)
+                self.assertIn(" 40 keys", kvctl.communicate(timeout=60 * PATIENCE)[0])
 
 
 class Restore(WithFolder):

@@ -140,8 +140,10 @@ int backup_to_stream(const Context& context, int file, const std::string& name) 
   return print_summary(context, name, **checked, true);
 }
 
-/// Downloads into `part`, durably.
-std::optional<DownloadFailure> download(const Context& context, const std::string& part) {
+/// Downloads into `part`, durably. A backup breaks off when a node that it reads leaves the cluster
+/// or dies, and a new one then reads other replicas.
+std::optional<DownloadFailure> download(const Context& context, const std::string& part,
+                                        int attempts = 3) {
   const Descriptor file(::open(part.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
   if (!file.open()) return DownloadFailure{"cannot create " + part + ": " + reason(errno)};
   ProgressLine progress("backup:");
@@ -153,6 +155,10 @@ std::optional<DownloadFailure> download(const Context& context, const std::strin
     progress.show(written, 0);
     return trouble.empty();
   });
+  if (trouble.empty() && error && written > 0 && attempts > 1) {
+    say(error->text + "; beginning again");
+    return download(context, part, attempts - 1);
+  }
   if (trouble.empty() && !error && ::fsync(file.number()) != 0)
     trouble = "cannot sync " + part + ": " + reason(errno);
   return trouble.empty() ? error : DownloadFailure{trouble};

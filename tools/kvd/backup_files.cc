@@ -110,7 +110,7 @@ kv::Result<kv::BackupSummary> verify_backup_file(wal::FileSystem& files, const s
 
 kv::Result<kv::BackupSummary> write_and_verify(kv::Store& store, wal::FileSystem& files,
                                                const std::string& path, const BackupRoom& room,
-                                               const std::stop_token& stop) {
+                                               const std::stop_token& stop, int attempts = 3) {
   const auto file = files.open(path, wal::OpenMode::kCreateTruncate);
   if (!file) return backup_io_error("create " + path, file.error());
   std::uint64_t size = 0;
@@ -126,6 +126,9 @@ kv::Result<kv::BackupSummary> write_and_verify(kv::Store& store, wal::FileSystem
   if (!fits) return room.refusal();
   if (written && taken) written = (*file)->sync();
   if (!written) return backup_io_error("write " + path, written.error());
+  // A node that it read has left the cluster or died, and a new backup reads other replicas.
+  if (!taken && taken.error().code == kv::Errc::kNoLeader && size > 0 && attempts > 1)
+    return write_and_verify(store, files, path, room, stop, attempts - 1);
   if (!taken) return taken.error();
   return verify_backup_file(files, path, stop);
 }
