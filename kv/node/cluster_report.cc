@@ -256,6 +256,11 @@ LeaderHint report_leader(const NodeParts& parts, std::optional<std::string_view>
   if (parts.routes.partitions() == 0 || (map.serving() > 1 && !key)) return {};
   const raft::GroupId group =
       map.size() == 1 ? map.group_of_partition(0) : parts.routes.group_of(key.value_or(""));
+  return report_leader_of(parts, group);
+}
+
+LeaderHint report_leader_of(const NodeParts& parts, raft::GroupId group) {
+  const PartitionMap& map = parts.routes.map();
   LeaderHint hint{.node = parts.routes.leader(group)};
   hint.is_here = hint.node == parts.runtime.self();
   if (map.serving() > 1) hint.partition = map.partition_of_group(group);

@@ -309,6 +309,21 @@ LeaderHint Node::leader_hint(std::optional<std::string_view> key) const {
   return report_leader(*parts_, key);
 }
 
+LeaderHint Node::leader_hint_of(raft::GroupId group) const {
+  return report_leader_of(*parts_, group);
+}
+
+const PartitionMap& Node::partition_map() const {
+  return parts_->routes.map();
+}
+
+void Node::await_read_index(raft::GroupId group, Timeout timeout, std::function<void(bool)> done) {
+  if (!parts_->life.serves_reads() || !parts_->reads.reads_here(group, {})) return done(false);
+  parts_->reads.await(
+      group, {}, parts_->ticker.deadline_of(timeout),
+      [done = std::move(done)](const std::optional<Error>& error) { done(!error); });
+}
+
 bool Node::leads_a_partition() const {
   const PartitionMap& map = parts_->routes.map();
   return std::ranges::any_of(parts_->replicas, [&map](const auto& replica) {
@@ -320,11 +335,10 @@ void Node::catch_up(Revision written, Timeout timeout, std::function<void()> don
   if (!parts_->life.serves_reads() || parts_->routes.partitions() == 0) return done();
   const raft::GroupId group = parts_->routes.map().group_of_partition(0);
   if (!parts_->reads.reads_here(group, {})) return done();
-  const Micros deadline = parts_->ticker.deadline_of(timeout);
   // An older leader would tell of the commit only with its next heartbeat.
-  if (orders_writes()) return await_revision(*parts_, group, written, deadline, std::move(done));
-  parts_->reads.await(group, {}, deadline,
-                      [done = std::move(done)](const std::optional<Error>&) { done(); });
+  if (!orders_writes())
+    return await_read_index(group, timeout, [done = std::move(done)](bool /*reached*/) { done(); });
+  await_revision(*parts_, group, written, parts_->ticker.deadline_of(timeout), std::move(done));
 }
 
 std::uint64_t Node::user_of(const Caller& who) const {

@@ -40,6 +40,7 @@ class BackupLedger;
 struct ClusterRecord;
 class EventLog;
 struct NodeParts;
+class PartitionMap;
 class PeerDispatch;
 class RequestObserver;
 class Shutdown;
@@ -118,6 +119,10 @@ class Node {
   [[nodiscard]] PartitionGlance glance() const;
   /// Without a key it names a leader only if there is one partition.
   [[nodiscard]] LeaderHint leader_hint(std::optional<std::string_view> key) const;
+  [[nodiscard]] LeaderHint leader_hint_of(raft::GroupId group) const;
+  [[nodiscard]] const PartitionMap& partition_map() const;
+  /// Tells `done` whether the group's replica here has reached a read index that was asked for now.
+  void await_read_index(raft::GroupId group, Timeout timeout, std::function<void(bool)> done);
   [[nodiscard]] bool leads_a_partition() const;
   /// Calls `done` once the first partition's replica here has applied the revision of a write that
   /// this node has made, or cannot.

@@ -21,6 +21,8 @@ struct PartitionGlance {
   Revision compacted = 0;  // see HistoryState
   std::uint64_t commit_index = 0;
   std::uint64_t applied_index = 0;
+
+  friend bool operator==(const PartitionGlance&, const PartitionGlance&) = default;
 };
 
 /// Who leads the partition of a request, as far as this node knows.

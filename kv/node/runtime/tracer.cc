@@ -125,8 +125,9 @@ std::uint64_t Tracer::draw() {
   return std::max<std::uint64_t>(n ^ (n >> 31), 1);
 }
 
+/// An I/O thread that has drawn a request itself marks it as sampled, without any ids.
 bool Tracer::chooses(const TraceParent& parent) {
-  if (!parent.empty()) return parent.sampled;
+  if (!parent.empty() || parent.sampled) return parent.sampled;
   return static_cast<double>(draw() >> 11) * 0x1p-53 < runtime_.options().tracing.sample;
 }
 

@@ -55,15 +55,21 @@ std::optional<Revision> closed_in_all(const EngineView& view,
 /// One read's stay in a slot. It has no source if the read belongs on the loop.
 class DirectReads::Reader {
  public:
-  Reader(DirectReads& reads, const Caller& who) : reads_(reads), who_(who) {
-    if (reads.disabled_ || reads.made_here_.elsewhere() || !take_slot()) return;
-    const ReadSource* const source = slot_->source.get();
+  Reader(DirectReads& reads, const Caller& who, KnownGuest* known = nullptr,
+         std::optional<std::chrono::microseconds> begun = std::nullopt)
+      : reads_(reads), who_(who) {
+    slot_ = reads.take_slot(lock_);
+    const ReadSource* const source = slot_ != nullptr ? slot_->source.get() : nullptr;
     if (source == nullptr) return;
-    if (!(who.is_outsider() ? admits_guest(*source, who) : source->terms.serves_program)) return;
+    const bool is_served =
+        who.is_outsider() ? admits_guest(*source, known != nullptr ? *known : last_guest_of_slot())
+                          : source->terms.serves_program;
+    if (!is_served) return;
     source_ = source;
-    begun_ = source->clock->monotonic();
+    begun_ = begun ? *begun : source->clock->monotonic();
   }
 
+  [[nodiscard]] std::uint64_t version() const { return slot_->version; }
   [[nodiscard]] const ReadSource* source() const { return source_; }
   [[nodiscard]] std::chrono::microseconds begun() const { return begun_; }
 
@@ -118,6 +124,25 @@ class DirectReads::Reader {
     });
   }
 
+  [[nodiscard]] std::optional<ReadResult> get(raft::GroupId group, const ReadPermit::Grant& grant,
+                                              std::string_view key,
+                                              const ReadOptions& options) const {
+    const Engine& engine = *source_->engine;
+    Revision revision = engine.revision(group);
+    if (revision < options.min_revision) return std::nullopt;
+    const LastHandover handover = last_handover(source_->map, group);
+    if (revision < handover.revision) return std::nullopt;
+    if (engine.undecided(group).writer_of(key, revision)) return std::nullopt;
+    auto item = engine.get(group, key, handover.epoch);
+    if (!item || !permit(group)->holds(grant) || !rights_hold(group)) return std::nullopt;
+    // The key may have been removed after `revision`, which the loop finds out.
+    if (!*item && engine.undecided(group).known_upto() != revision) return std::nullopt;
+    // The engine publishes its revision after the write that carries it, so the item may be newer.
+    if (*item) revision = std::max(revision, (*item)->mod_revision);
+    count("get", group, grant.served.path);
+    return ReadResult{std::move(*item), revision, grant.served};
+  }
+
   void count(const char* kind, raft::GroupId group, ReadPath path) const {
     constexpr auto kRelaxed = std::memory_order_relaxed;
     slot_->answered.store(slot_->answered.load(kRelaxed) + 1, kRelaxed);
@@ -127,34 +152,22 @@ class DirectReads::Reader {
   }
 
  private:
-  bool take_slot() {
-    const std::size_t first = number_of_this_thread();
-    for (std::size_t i = 0; i < kSlots && !lock_; ++i) {
-      slot_ = &reads_.slots_[(first + i) % kSlots];
-      lock_ = std::unique_lock(slot_->mutex, std::try_to_lock);
-    }
-    if (!lock_) return false;
-    if (slot_->version != reads_.version_) {
-      const std::lock_guard lock(reads_.mutex_);
-      slot_->version = reads_.version_;
-      slot_->source = reads_.source_;
+  KnownGuest& last_guest_of_slot() {
+    if (slot_->login.owner_before(who_.login) || who_.login.owner_before(slot_->login)) {
       slot_->principal.reset();
+      slot_->login = who_.login;
     }
-    return true;
+    return slot_->principal;
   }
 
-  bool admits_guest(const ReadSource& source, const Caller& who) {
-    if (!source.terms.serves_guests || !who.login) return false;
-    const bool is_known =
-        !slot_->login.owner_before(who.login) && !who.login.owner_before(slot_->login);
-    if (!slot_->principal || !is_known) {
-      slot_->principal = std::make_unique<const Principal>(
-          resolve_principal(*source.policy, who.login->credentials));
-      slot_->login = who.login;
-    }
-    guest_ = slot_->principal.get();
+  bool admits_guest(const ReadSource& source, KnownGuest& known) {
+    if (!source.terms.serves_guests || !who_.login) return false;
+    if (!known || known->auth_revision != source.policy->revision)
+      known =
+          std::make_shared<Principal>(resolve_principal(*source.policy, who_.login->credentials));
+    guest_ = known.get();
     // A token while access control is off may mean that this node has yet to hear of it.
-    if (guest_->unrestricted()) return who.login->credentials.token.empty();
+    if (guest_->unrestricted()) return who_.login->credentials.token.empty();
     return guest_->standing_at(source.cluster_clock->date_ms()) == Standing::kUser;
   }
 
@@ -168,6 +181,24 @@ class DirectReads::Reader {
   const Principal* guest_ = nullptr;  // null for the program
   std::chrono::microseconds begun_{0};
 };
+
+DirectReads::Slot* DirectReads::take_slot(std::unique_lock<std::mutex>& lock) {
+  if (disabled_ || made_here_.elsewhere()) return nullptr;
+  const std::size_t first = number_of_this_thread();
+  Slot* slot = nullptr;
+  for (std::size_t i = 0; i < kSlots && !lock; ++i) {
+    slot = &slots_[(first + i) % kSlots];
+    lock = std::unique_lock(slot->mutex, std::try_to_lock);
+  }
+  if (!lock) return nullptr;
+  if (slot->version != version_) {
+    const std::lock_guard source_lock(mutex_);
+    slot->version = version_;
+    slot->source = source_;
+    slot->principal.reset();
+  }
+  return slot;
+}
 
 // --- the node's side ---------------------------------------------------------------------------
 
@@ -207,20 +238,40 @@ std::optional<ReadResult> DirectReads::get(std::string_view key, const ReadOptio
   const raft::GroupId group = source->map.group_of(key);
   const ReadPermit* const permit = reader.permit(group);
   const auto grant = permit != nullptr ? permit->grant(freshness_of(options)) : std::nullopt;
-  if (!grant) return std::nullopt;
-  Revision revision = source->engine->revision(group);
-  if (revision < options.min_revision) return std::nullopt;
-  const LastHandover handover = last_handover(source->map, group);
-  if (revision < handover.revision) return std::nullopt;
-  if (source->engine->undecided(group).writer_of(key, revision)) return std::nullopt;
-  auto item = source->engine->get(group, key, handover.epoch);
-  if (!item || !permit->holds(*grant) || !reader.rights_hold(group)) return std::nullopt;
-  // The key may have been removed after `revision`, which the loop finds out.
-  if (!*item && source->engine->undecided(group).known_upto() != revision) return std::nullopt;
-  // The engine publishes its revision after the write that carries it, so the item may be newer.
-  if (*item) revision = std::max(revision, (*item)->mod_revision);
-  reader.count("get", group, grant->served.path);
-  return ReadResult{std::move(*item), revision, grant->served};
+  return grant ? reader.get(group, *grant, key, options) : std::nullopt;
+}
+
+/// A grant that is taken before the read index, and still holds after the read, shows that the
+/// replica which was confirmed is the one that was read.
+std::optional<DirectReads::GetPlan> DirectReads::plan_get(std::string_view key,
+                                                          const ReadOptions& options,
+                                                          const Caller& who, KnownGuest& known) {
+  if (!is_plain_read(options)) return std::nullopt;
+  const Reader reader(*this, who, &known);
+  if (reader.source() == nullptr || !reader.may_get(key)) return std::nullopt;
+  const raft::GroupId group = reader.source()->map.group_of(key);
+  const ReadPermit* const permit = reader.permit(group);
+  if (permit == nullptr) return std::nullopt;
+  if (const auto grant = permit->grant(freshness_of(options)))
+    return GetPlan{reader.version(), group, *grant, reader.begun(), false};
+  auto grant = permit->grant({.eventual = true});
+  if (!grant || options.consistency != Consistency::kLinearizable) return std::nullopt;
+  grant->served = {ReadPath::kReadIndex, std::chrono::milliseconds{0}};
+  return GetPlan{reader.version(), group, *grant, reader.begun(), true};
+}
+
+std::optional<ReadResult> DirectReads::get(const GetPlan& plan, std::string_view key,
+                                           const ReadOptions& options, const Caller& who,
+                                           KnownGuest& known) {
+  const Reader reader(*this, who, &known, plan.begun);
+  if (reader.source() == nullptr || reader.version() != plan.source) return std::nullopt;
+  return reader.get(plan.group, plan.grant, key, options);
+}
+
+Revision DirectReads::revision(raft::GroupId group) {
+  std::unique_lock<std::mutex> lock;
+  const Slot* const slot = take_slot(lock);
+  return slot != nullptr && slot->source ? slot->source->engine->revision(group) : 0;
 }
 
 std::optional<ScanResult> DirectReads::scan(const ScanOptions& options, const Caller& who,

@@ -89,6 +89,26 @@ class DirectReads {
 
   [[nodiscard]] std::optional<ReadResult> get(std::string_view key, const ReadOptions& options,
                                               const Caller& who);
+
+  /// A get in two steps, for a caller that can have the loop ask for a read index in between.
+  struct GetPlan {
+    std::uint64_t source = 0;  // its version
+    raft::GroupId group = 0;
+    ReadPermit::Grant grant;
+    std::chrono::microseconds begun{0};
+    /// The group's replica must first reach a read index that is asked for after plan_get().
+    bool needs_read_index = false;
+  };
+  /// Who a guest was last found to be. One who serves many guests keeps this for each.
+  using KnownGuest = std::shared_ptr<const Principal>;
+  [[nodiscard]] std::optional<GetPlan> plan_get(std::string_view key, const ReadOptions& options,
+                                                const Caller& who, KnownGuest& known);
+  [[nodiscard]] std::optional<ReadResult> get(const GetPlan& plan, std::string_view key,
+                                              const ReadOptions& options, const Caller& who,
+                                              KnownGuest& known);
+  /// Returns the revision that the group has applied here, or 0 while there is no source.
+  [[nodiscard]] Revision revision(raft::GroupId group);
+
   /// Reads the first page of a list. `random` is asked for a name if the list needs pins.
   [[nodiscard]] std::optional<ScanResult> scan(const ScanOptions& options, const Caller& who,
                                                std::uint64_t (*random)());
@@ -139,6 +159,10 @@ class DirectReads {
 
  private:
   class Reader;
+  struct Slot;
+  /// Returns a free slot with the present source, locked by `lock`, or null if all are taken.
+  [[nodiscard]] Slot* take_slot(std::unique_lock<std::mutex>& lock);
+
   static constexpr std::size_t kSlots = 64;
   /// Two cache lines, because processors fetch them in pairs.
   struct alignas(128) Slot {
@@ -146,7 +170,7 @@ class DirectReads {
     std::uint64_t version = 0;
     std::shared_ptr<const ReadSource> source;
     std::weak_ptr<const Login> login;  // the last guest, and who that was found to be
-    std::unique_ptr<const Principal> principal;
+    KnownGuest principal;
     std::atomic<std::uint64_t> answered{0};  // may be read without the mutex
   };
 
