@@ -36,6 +36,10 @@ cairn_library(kv
   host/closing_hosts.cc
   store_open.cc
   store_snapshots.cc
+  host/glance_board.cc
+  host/io_thread.cc
+  host/io_threads.cc
+  host/thread_gets.cc
   restore.cc)
 # A program that restores nothing then links nothing of kv/offline.
 cairn_compile_alone(restore.cc)

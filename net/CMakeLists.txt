@@ -20,7 +20,8 @@ cairn_library(net_stream
   socket.cc
   socket_calls.cc
   stream.cc
-  tls_layer.cc)
+  tls_layer.cc
+  server_port.cc)
 target_link_libraries(cairn_net_stream
   PUBLIC cairn::net_frame cairn::net_tls cairn::wal Threads::Threads)
 

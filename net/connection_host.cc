@@ -9,8 +9,6 @@ namespace {
 constexpr std::chrono::microseconds kRoundMin = std::chrono::milliseconds{5};
 // A round over more connections is made in parts. Thousands at once would hold up requests.
 constexpr std::size_t kConnectionsPerTick = 256;
-// Connections over the limit that are told so at the same time.
-constexpr std::size_t kRefusalsMax = 64;
 
 ConnectionLimits::Timeout timeout_of(HostedConnection::Phase phase, const ConnectionLimits& l) {
   using Phase = HostedConnection::Phase;
@@ -48,28 +46,31 @@ std::chrono::microseconds round_of(const ConnectionLimits& l) {
 
 HostedConnection::HostedConnection(std::shared_ptr<ConnectionHost> host)
     : host_(std::move(host)), account_(host_->bytes_.data()) {
+  // A drain whose time came while nobody was here is not meant for this one.
+  if (host_->all_.empty() && made_ >= host_->drain_at_) host_->drain_at_ = Time::max();
   host_->all_.push_back(*this);
   host_->newcomers_.push_back(*this);
   host_->schedule_tick();
   ++host_->count_;
+  ++host_->places_taken_;
 }
 
 void HostedConnection::use_budget(Budget budget) {
   if (account_ == nullptr) return;
-  *account_ -= charged_;
+  account_->replace(charged_, 0);
   account_ = &host_->bytes_[static_cast<std::size_t>(budget)];
-  *account_ += charged_;
+  account_->replace(0, charged_);
 }
 
 void HostedConnection::set_long_lived(bool long_lived) {
   if (account_ == nullptr || std::exchange(long_lived_, long_lived) == long_lived) return;
-  long_lived ? ++host_->long_lived_ : --host_->long_lived_;
+  long_lived ? --host_->places_taken_ : ++host_->places_taken_;
 }
 
 void HostedConnection::leave_host() {
   if (account_ == nullptr) return;
   charge(0);
-  set_long_lived(false);
+  if (!long_lived_) --host_->places_taken_;
   account_ = nullptr;
   in_all_.unlink();
   in_newcomers_.unlink();
@@ -77,33 +78,23 @@ void HostedConnection::leave_host() {
   host_->finish_if_empty();
 }
 
-// --- accepting ---------------------------------------------------------------------------------
+// --- newcomers ---------------------------------------------------------------------------------
 
-ConnectionHost::ConnectionHost(AsioLoop& loop, const ConnectionLimits& limits)
-    : loop_(loop), limits_(limits), round_(round_of(limits)), listener_(loop) {}
+ConnectionHost::ConnectionHost(AsioLoop& loop, const ConnectionLimits& limits,
+                               std::shared_ptr<SharedBudgets> budgets)
+    : loop_(loop),
+      limits_(limits),
+      round_(round_of(limits)),
+      budgets_(std::move(budgets)),
+      bytes_{ByteAccount((*budgets_)[0]), ByteAccount((*budgets_)[1])} {}
 
-void ConnectionHost::start(Accepted accepted, std::function<void()> on_round) {
-  on_round_ = std::move(on_round);
-  listener_.start([this, accepted = std::move(accepted)](Socket socket) {
-    accepted(std::move(socket), admit());
-  });
+std::optional<ConnectionHost::Time> ConnectionHost::oldest_newcomer() {
+  while (!newcomers_.empty() && newcomers_.front().established()) newcomers_.pop_front();
+  return newcomers_.empty() ? std::nullopt : std::optional(newcomers_.front().made_);
 }
 
-ConnectionHost::Admission ConnectionHost::admit() {
-  const std::size_t max = limits_.connections_max;
-  if (count_ - long_lived_ >= max) evict_oldest_newcomer();
-  const std::size_t counted = count_ - long_lived_;
-  if (counted < max) return Admission::kServe;
-  return counted < max + std::min(max, kRefusalsMax) ? Admission::kRefuse : Admission::kDrop;
-}
-
-/// Neither strangers nor handshakes that stall may keep anybody out (hazard H3).
 void ConnectionHost::evict_oldest_newcomer() {
-  while (!newcomers_.empty()) {
-    HostedConnection& oldest = newcomers_.front();
-    newcomers_.pop_front();
-    if (!oldest.established()) return oldest.abort(HostedConnection::AbortCause::kEvicted);
-  }
+  if (oldest_newcomer()) newcomers_.front().abort(HostedConnection::AbortCause::kEvicted);
 }
 
 // --- deadlines ---------------------------------------------------------------------------------
@@ -119,7 +110,7 @@ void ConnectionHost::visit_next(std::size_t count,
 /// The timer runs only while there are connections, so an idle server does not wake up.
 void ConnectionHost::schedule_tick() {
   if (tick_scheduled_ || all_.empty()) return;
-  const std::size_t parts = 1 + count_ / kConnectionsPerTick;
+  const std::size_t parts = 1 + connections() / kConnectionsPerTick;
   loop_.call_after(round_ / parts, [self = shared_from_this(), parts] { self->tick(parts); });
   tick_scheduled_ = true;
 }
@@ -127,13 +118,13 @@ void ConnectionHost::schedule_tick() {
 void ConnectionHost::tick(std::size_t parts) {
   tick_scheduled_ = false;
   schedule_tick();  // This comes first, because a connection may throw.
-  if (count_ == 0) return;
+  if (all_.empty()) return;
   const Time moment = now();
   if (on_round_ && (parts == 1 || moment >= next_round_)) {
     next_round_ = moment + round_;
     on_round_();
   }
-  visit_next((count_ + parts - 1) / parts,
+  visit_next((connections() + parts - 1) / parts,
              [this, moment](HostedConnection& c) { check_deadlines(c, moment); });
   if (moment >= drain_at_) {
     drain_at_ = Time::max();
@@ -158,8 +149,7 @@ void ConnectionHost::drain_after(std::optional<std::chrono::milliseconds> delay)
 }
 
 void ConnectionHost::shut_down(std::function<void()> done) {
-  if (std::exchange(shutting_down_, true)) return;
-  stop_accepting();
+  shutting_down_ = true;
   if (limits_.shutdown_timeout) abort_at_ = now() + *limits_.shutdown_timeout;
   for_each(&HostedConnection::drain);
   on_shut_down_ = std::move(done);
@@ -167,7 +157,7 @@ void ConnectionHost::shut_down(std::function<void()> done) {
 }
 
 void ConnectionHost::finish_if_empty() {
-  if (count_ == 0 && on_shut_down_) std::exchange(on_shut_down_, nullptr)();
+  if (all_.empty() && on_shut_down_) std::exchange(on_shut_down_, nullptr)();
 }
 
 }  // namespace cairn::net

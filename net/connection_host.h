@@ -1,11 +1,13 @@
-// What every server does for its connections, whatever protocol they speak: it accepts them, limits
-// their number and their memory, enforces their deadlines, and drains them. The host never sees a
-// request, so a connection may carry one at a time, a pipeline, or many streams.
+// What every server does for the connections of one loop, whatever protocol they speak: it counts
+// them and their memory, enforces their deadlines, and drains them. The host never sees a request,
+// so a connection may carry one at a time, a pipeline, or many streams.
 //
-// It is made by std::make_shared and belongs to the loop's thread. Its connections keep it alive.
+// A ServerPort (net/server_port.h) makes it. It belongs to its loop's thread, but any thread may
+// read its numbers. Its connections keep it alive.
 #pragma once
 
 #include <array>
+#include <atomic>
 #include <boost/intrusive/list.hpp>
 #include <chrono>
 #include <cstddef>
@@ -13,14 +15,40 @@
 #include <functional>
 #include <memory>
 #include <optional>
-#include <string>
+#include <utility>
 
 #include "net/asio_loop.h"
-#include "net/listener.h"
+#include "net/tally.h"
 
 namespace cairn::net {
 
 class ConnectionHost;
+
+/// The bytes that all hosts of a port hold, in each budget. Any thread may use it.
+using SharedBudgets = std::array<std::atomic<std::size_t>, 2>;
+
+/// One host's part of a budget. It tells the others only of whole steps, so that small requests
+/// write to no memory that threads share. Each host may therefore hold up to a step unseen.
+class ByteAccount {
+ public:
+  explicit ByteAccount(std::atomic<std::size_t>& shared) : shared_(shared) {}
+
+  void replace(std::size_t before, std::size_t now) {
+    const std::size_t own = own_.value() - before + now;
+    own_.set(own);
+    const std::size_t steps = own - own % kStep;
+    if (steps != told_) shared_ += steps - std::exchange(told_, steps);
+  }
+  [[nodiscard]] std::size_t own() const { return own_.value(); }
+  [[nodiscard]] std::size_t of_all_hosts() const { return shared_ - told_ + own(); }
+
+ private:
+  static constexpr std::size_t kStep = 32u << 10;
+
+  std::atomic<std::size_t>& shared_;
+  Tally own_;
+  std::size_t told_ = 0;
+};
 
 /// The part of a server's connection that the host works with. It counts from its construction
 /// until leave_host() or its destruction. The host does not own it.
@@ -84,7 +112,8 @@ class HostedConnection {
   const std::shared_ptr<ConnectionHost> host_;
   Hook in_all_;
   Hook in_newcomers_;
-  std::size_t* account_;  // the sum of its budget; null once it has left
+  const Time made_ = std::chrono::steady_clock::now();
+  ByteAccount* account_;  // null once it has left
   std::size_t charged_ = 0;
   bool long_lived_ = false;
 };
@@ -113,41 +142,35 @@ class ConnectionHost : public std::enable_shared_from_this<ConnectionHost> {
   using Time = HostedConnection::Time;
   using Budget = HostedConnection::Budget;
 
-  enum class Admission : std::uint8_t {
-    kServe,
-    kRefuse,  // The server makes a connection that says that there are too many, and closes.
-    kDrop,    // Too many are being refused already. The server only counts it.
-  };
-  using Accepted = std::function<void(Socket, Admission)>;
+  ConnectionHost(AsioLoop& loop, const ConnectionLimits& limits,
+                 std::shared_ptr<SharedBudgets> budgets);
 
-  ConnectionHost(AsioLoop& loop, const ConnectionLimits& limits);
+  [[nodiscard]] AsioLoop& loop() const { return loop_; }
+  void before_rounds(std::function<void()> task) { on_round_ = std::move(task); }
+  /// Returns when the oldest connection was made that is not established, if there is one.
+  [[nodiscard]] std::optional<Time> oldest_newcomer();
+  void evict_oldest_newcomer();
 
-  /// See Listener::open(). Like it, this may be called on any thread.
-  [[nodiscard]] boost::system::result<void> open(const std::string& address) {
-    return listener_.open(address);
-  }
-  [[nodiscard]] const SocketAddress& address() const { return listener_.address(); }
-  /// `on_round` runs before each round. There are none while no connection is open.
-  void start(Accepted accepted, std::function<void()> on_round = {});
-  /// Gives the port back. The owner of the callbacks calls this, at the latest, before it goes.
-  void stop_accepting() noexcept { listener_.stop(); }
-
-  /// Drains the connections that are open after this time, and goes on accepting. Without a time it
-  /// withdraws an earlier call.
+  /// Drains the connections that are open after this time. Without a time it withdraws an earlier
+  /// call.
   void drain_after(std::optional<std::chrono::milliseconds> delay);
-  /// Accepts no more and drains all. `done` is called when none is left, perhaps inside this call.
-  /// A second call does nothing.
-  void shut_down(std::function<void()> done = {});
+  /// Drains all. `done` is called when none is left, perhaps inside this call.
+  void shut_down(std::function<void()> done);
   [[nodiscard]] bool is_shutting_down() const { return shutting_down_; }
   /// `visit` may close connections.
-  void for_each(const std::function<void(HostedConnection&)>& visit) { visit_next(count_, visit); }
+  void for_each(const std::function<void(HostedConnection&)>& visit) {
+    visit_next(connections(), visit);
+  }
 
   /// The clock of every Time here.
   [[nodiscard]] static Time now() { return std::chrono::steady_clock::now(); }
-  [[nodiscard]] std::size_t connections() const { return count_; }
-  [[nodiscard]] std::size_t bytes() const { return bytes_[0] + bytes_[1]; }
+  [[nodiscard]] std::size_t connections() const { return count_.value(); }
+  /// Counts the connections that are not long-lived.
+  [[nodiscard]] std::size_t places_taken() const { return places_taken_.value(); }
+  [[nodiscard]] std::size_t bytes() const { return bytes_[0].own() + bytes_[1].own(); }
+  /// It speaks of all hosts of the port. Only this one's thread may ask.
   [[nodiscard]] bool over_budget(Budget budget = Budget::kRequests) const {
-    return bytes_[static_cast<std::size_t>(budget)] > limits_.bytes_max;
+    return bytes_[static_cast<std::size_t>(budget)].of_all_hosts() > limits_.bytes_max;
   }
 
  private:
@@ -158,8 +181,6 @@ class ConnectionHost : public std::enable_shared_from_this<ConnectionHost> {
       boost::intrusive::member_hook<HostedConnection, HostedConnection::Hook, kHook>,
       boost::intrusive::constant_time_size<false>>;
 
-  [[nodiscard]] Admission admit();
-  void evict_oldest_newcomer();
   /// Visits the `count` connections that have not been visited for the longest time.
   void visit_next(std::size_t count, const std::function<void(HostedConnection&)>& visit);
   void schedule_tick();
@@ -170,15 +191,15 @@ class ConnectionHost : public std::enable_shared_from_this<ConnectionHost> {
   AsioLoop& loop_;
   const ConnectionLimits limits_;
   const std::chrono::microseconds round_;
-  Listener listener_;
+  const std::shared_ptr<SharedBudgets> budgets_;
   std::function<void()> on_round_;
   std::function<void()> on_shut_down_;
   List<&HostedConnection::in_all_> all_;
   /// Oldest first. Those that are established by now leave it when an eviction passes them.
   List<&HostedConnection::in_newcomers_> newcomers_;
-  std::size_t count_ = 0;
-  std::size_t long_lived_ = 0;
-  std::array<std::size_t, 2> bytes_{};  // by Budget
+  Tally count_;
+  Tally places_taken_;
+  std::array<ByteAccount, 2> bytes_;  // by Budget
   bool tick_scheduled_ = false;
   bool shutting_down_ = false;
   Time next_round_{};
@@ -187,9 +208,8 @@ class ConnectionHost : public std::enable_shared_from_this<ConnectionHost> {
 };
 
 inline void HostedConnection::charge(std::size_t bytes) {
-  if (account_ == nullptr) return;
-  *account_ = *account_ - charged_ + bytes;
-  charged_ = bytes;
+  if (account_ != nullptr && bytes != charged_)
+    account_->replace(std::exchange(charged_, bytes), bytes);
 }
 
 }  // namespace cairn::net

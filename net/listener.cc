@@ -21,6 +21,12 @@ class Listener::Acceptor final : public Poller::Watcher,
     accept_soon();
   }
 
+  void hold() { held_ = true; }
+  void resume() {
+    held_ = false;
+    accept_soon();
+  }
+
   void stop() noexcept {
     if (watched_) poller_.remove(socket_.descriptor());
     socket_.close();
@@ -44,7 +50,7 @@ class Listener::Acceptor final : public Poller::Watcher,
 
   void accept() {
     accept_due_ = false;
-    if (!socket_.is_open()) return;
+    if (!socket_.is_open() || held_) return;
     watched_ = watched_ || poller_.add(socket_.descriptor(), shared_from_this());
     if (!watched_) return pause();
     auto connection = socket_.accept();
@@ -64,6 +70,7 @@ class Listener::Acceptor final : public Poller::Watcher,
   Accepted accepted_;
   bool watched_ = false;
   bool accept_due_ = false;
+  bool held_ = false;
 };
 
 boost::system::result<void> Listener::open(const std::string& address) {
@@ -81,6 +88,14 @@ boost::system::result<void> Listener::open(const std::string& address) {
 
 void Listener::start(Accepted accepted) {
   if (acceptor_) acceptor_->start(std::move(accepted));
+}
+
+void Listener::hold() {
+  if (acceptor_) acceptor_->hold();
+}
+
+void Listener::resume() {
+  if (acceptor_) acceptor_->resume();
 }
 
 void Listener::stop() noexcept {

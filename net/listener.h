@@ -26,10 +26,13 @@ class Listener {
   /// Returns the address that open() took.
   [[nodiscard]] const SocketAddress& address() const { return address_; }
 
-  // These two are called on the loop's thread, or while the loop does not run.
+  // These are called on the loop's thread, or while the loop does not run.
 
   /// Hands each connection to `accepted` from now on, never inside this call.
   void start(Accepted accepted);
+  /// From hold() until resume(), new connections wait in the socket's queue.
+  void hold();
+  void resume();
   /// Gives the port back. A second call does nothing.
   void stop() noexcept;
 

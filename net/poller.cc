@@ -66,12 +66,12 @@ void Poller::submit(const SocketCall& call) {
     if (sends_.calls.size() - sends_.made >= kCallsPerBatch)
       make_calls(sends_, sends_.calls.size());
   }
-  if (!in_turn_) request_turn_();
+  ensure_turn();
 }
 
 void Poller::notify_at_turn_end(int socket) {
   to_notify_.push_back(socket);
-  if (!in_turn_) request_turn_();
+  ensure_turn();
 }
 
 /// An edge is reported only once, so a watcher that throws must not cost the others theirs.
@@ -113,6 +113,7 @@ void Poller::end_turn() {
   }
   in_turn_ = false;
   if (has_work()) request_turn_();
+  if (after_turn_) after_turn_();
 }
 
 /// Reads come first, so that their answers leave in the same turn. Each socket is read once a turn.

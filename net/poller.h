@@ -58,6 +58,13 @@ class Poller {
   /// Asks for one on_turn_end(), just before this turn's writes are made.
   void notify_at_turn_end(int socket);
 
+  /// Has `task` run when each turn has ended, in place of an earlier one.
+  void after_each_turn(std::function<void()> task) { after_turn_ = std::move(task); }
+  /// Sees to it that a turn ends soon.
+  void ensure_turn() {
+    if (!in_turn_) request_turn_();
+  }
+
   // The rest is for the loop.
 
   /// The descriptor is readable when dispatch_events() has something to do.
@@ -96,6 +103,7 @@ class Poller {
   std::vector<bool> is_prioritised_;                // indexed by descriptor
   std::vector<std::shared_ptr<Watcher>> watchers_;  // indexed by descriptor
   std::vector<std::shared_ptr<Watcher>> removed_;   // They may still be on the stack.
+  std::function<void()> after_turn_;
   bool in_turn_ = false;
 };
 

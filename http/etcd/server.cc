@@ -18,58 +18,74 @@ constexpr std::uint64_t kBudgetMax = 2ull << 30;
 // Tracing libraries and proxies add long header fields, and etcd takes them.
 constexpr std::size_t kHeadBytesMax = 128u << 10;
 
-void note_leader(Context& context) {
-  if (kv::glance_at(context.store).leader != 0)
-    context.leaderless_since.reset();
-  else if (!context.leaderless_since)
-    context.leaderless_since = Clock::now();
+void note_leader(const Context& context) {
+  std::atomic<Time>& since = context.shared->leaderless_since;
+  if (context.backend().glance().leader != 0)
+    since = Time::max();
+  else if (since.load() == Time::max())
+    since = Clock::now();
 }
 
-/// The context owns the host, so the host's callbacks must not own the context.
-void accept_connections(const std::shared_ptr<Context>& owner) {
-  using Admission = net::ConnectionHost::Admission;
-  const std::weak_ptr<Context> weak = owner;
-  owner->door->host()->start(
-      [weak](net::Socket socket, Admission admission) {
-        const auto context = weak.lock();
-        if (!context) return;
+/// The server on all its threads. It never changes.
+struct Contexts {
+  Contexts(const kv::Store& store, const http::Server::Impl& server)
+      : doors(server.shared()), shared(std::make_shared<SharedState>(server.doors().size())) {
+    for (const std::shared_ptr<Door>& door : server.doors())
+      by_thread.push_back(std::make_shared<Context>(
+          Context{store, door, shared, shared->metrics[by_thread.size()]}));
+  }
+
+  const std::shared_ptr<SharedByDoors> doors;
+  const std::shared_ptr<SharedState> shared;
+  std::vector<std::shared_ptr<Context>> by_thread;
+};
+
+/// The contexts own the port, so the port's callbacks must not own them.
+void accept_connections(const std::shared_ptr<const Contexts>& owner) {
+  using Admission = net::ServerPort::Admission;
+  const std::weak_ptr<const Contexts> weak = owner;
+  owner->doors->port->start(
+      [weak](std::size_t thread, net::Socket socket, Admission admission) {
+        const auto all = weak.lock();
+        if (!all) return;
+        const std::shared_ptr<Context>& context = all->by_thread[thread];
         if (admission != Admission::kServe) ++context->metrics.refused.connection;
         if (admission == Admission::kDrop) return;
         // Nobody looks at the leader while there is no connection.
-        if (context->door->host()->connections() == 0) context->leaderless_since.reset();
-        std::make_shared<Connection>(context, kv::loop_of(context->store))
-            ->start(std::move(socket), admission == Admission::kRefuse,
-                    kv::client_tls_of(context->store));
+        if (all->doors->port->connections() == 0) all->shared->leaderless_since = Time::max();
+        std::make_shared<Connection>(context, context->backend().loop())
+            ->start(std::move(socket), admission == Admission::kRefuse, context->backend().tls());
       },
-      [weak] {
-        if (const auto context = weak.lock()) note_leader(*context);
+      [weak](std::size_t thread) {
+        if (const auto all = weak.lock()) note_leader(*all->by_thread[thread]);
       });
 }
 
 /// Sets the mark, which turns history on, and then accepts connections. Until then clients wait in
-/// the socket's queue, so those that know other nodes use them.
+/// the socket's queue, so those that know other nodes use them. It runs on the store's loop.
 class Opening : public std::enable_shared_from_this<Opening> {
  public:
-  explicit Opening(std::shared_ptr<Context> context) : context_(std::move(context)) {}
+  Opening(kv::Store& store, std::shared_ptr<const Contexts> contexts)
+      : store_(store), contexts_(std::move(contexts)) {}
 
   /// It reads first, so that a cluster that cannot write is still served.
   void ask(std::optional<bool> mark = std::nullopt) {
     if (is_stopped()) return;
-    context_->door->handlers().backend.request(
-        kv::HistoryRequest{.serves_etcd = mark},
-        [self = shared_from_this()](const kv::Result<kv::Reply>& reply) {
-          if (self->is_stopped()) return;
-          if (!reply) return self->failed(reply.error());
-          std::get<kv::HistoryState>(*reply).serves_etcd ? accept_connections(self->context_)
-                                                         : self->ask(true);
-        });
+    store_.async_request(kv::HistoryRequest{.serves_etcd = mark},
+                         [self = shared_from_this()](const kv::Result<kv::Reply>& reply) {
+                           if (self->is_stopped()) return;
+                           if (!reply) return self->failed(reply.error());
+                           std::get<kv::HistoryState>(*reply).serves_etcd
+                               ? accept_connections(self->contexts_)
+                               : self->ask(true);
+                         });
   }
 
  private:
-  [[nodiscard]] bool is_stopped() const { return context_->door->host()->is_shutting_down(); }
+  [[nodiscard]] bool is_stopped() const { return contexts_->doors->port->is_shutting_down(); }
 
   void failed(const kv::Error& error) {
-    const kv::Options& options = context_->store.options();
+    const kv::Options& options = store_.options();
     if (error.code == kv::Errc::kCrossPartition) {
       if (options.on_failure)
         options.on_failure({kv::Errc::kConfiguration, std::string("--etcd ") + kNeedsOnePartition +
@@ -82,24 +98,28 @@ class Opening : public std::enable_shared_from_this<Opening> {
                    "etcd's clients are not served yet: " + error.message(), "etcd_waits",
                    options.node_id});
     }
-    kv::loop_of(context_->store).call_after(kMarkRetryAfter, [self = shared_from_this()] {
-      self->ask();
-    });
+    kv::loop_of(store_).call_after(kMarkRetryAfter, [self = shared_from_this()] { self->ask(); });
   }
 
-  const std::shared_ptr<Context> context_;
+  kv::Store& store_;
+  const std::shared_ptr<const Contexts> contexts_;
   Time warn_at_ = Clock::now() + kMarkWarningEvery;
 };
 
 class RunningServer final : public Server {
  public:
   RunningServer(kv::Store& store, const std::shared_ptr<http::Server::Impl>& port)
-      : context_(std::make_shared<Context>(Context{store, port->door()})), port_(port) {
-    kv::loop_of(store).post([opening = std::make_shared<Opening>(context_)] { opening->ask(); });
+      : contexts_(std::make_shared<Contexts>(store, *port)), port_(port) {
+    kv::loop_of(store).post(
+        [opening = std::make_shared<Opening>(store, contexts_)] { opening->ask(); });
   }
 
   std::function<std::vector<kv::Sample>()> metrics() const override {
-    return [context = context_] { return context->metrics.samples(*context->door); };
+    return [doors = contexts_->doors, shared = contexts_->shared] {
+      Metrics sum;
+      for (const Metrics& one : shared->metrics) sum += one;
+      return sum.samples(*doors, shared->withdrawals);
+    };
   }
   void raise_body_limits(ServerOptions wanted) override {
     wanted.body_bytes_max = wanted.txn_body_bytes_max;
@@ -107,7 +127,7 @@ class RunningServer final : public Server {
   }
 
  private:
-  const std::shared_ptr<Context> context_;
+  const std::shared_ptr<const Contexts> contexts_;
   http::Server port_;
 };
 

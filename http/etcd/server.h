@@ -1,4 +1,4 @@
-// Serves etcd's v3 API on a store's loop: gRPC and the JSON gateway on one port.
+// Serves etcd's v3 API on a store's loop or its I/O threads: gRPC and the JSON gateway on one port.
 #pragma once
 
 #include <functional>
@@ -24,7 +24,7 @@ class Server {
 
   /// Stops as http::Server::stop() does.
   virtual ~Server() = default;
-  /// The function is for the loop's thread, and may outlive the server.
+  /// Any thread may call the function, which may outlive the server.
   [[nodiscard]] virtual std::function<std::vector<kv::Sample>()> metrics() const = 0;
   /// Does what http::Server::raise_body_limits() does.
   virtual void raise_body_limits(ServerOptions wanted) = 0;

@@ -3,6 +3,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -26,14 +27,24 @@ struct CallTerms;
 
 namespace cairn::http {
 
-/// Called on the loop thread only, but for loop(). Callbacks come on that thread, at once or
-/// later, exactly once; or are dropped when the store goes.
+/// It belongs to the thread of loop(), which is the store's or an I/O thread. Callbacks come on
+/// that thread, at once or later, exactly once; or are dropped when the store goes.
 class Backend {
  public:
   virtual ~Backend() = default;
+
+  // Any thread may call these four.
   [[nodiscard]] virtual net::AsioLoop& loop() const = 0;
   /// Returns null without TLS.
   [[nodiscard]] virtual std::shared_ptr<net::TlsContext> tls() const { return nullptr; }
+  /// Returns the same store and rights for each of so many I/O threads.
+  [[nodiscard]] virtual kv::Result<std::vector<std::shared_ptr<Backend>>> on_io_threads(
+      std::size_t /*count*/) {
+    return kv::Error(kv::Errc::kConfiguration, "io_threads: this store has none");
+  }
+  /// Runs a callback of the program on the store's loop, and waits for it.
+  virtual void run_on_loop(const std::function<void()>& task) { task(); }
+
   /// Returns the same store with the rights of whoever `credentials` name. This one outlives it.
   [[nodiscard]] virtual std::shared_ptr<Backend> as(const kv::Credentials& credentials) = 0;
   /// Returns the same store and rights for calls within a trace, or null if it records no traces.
@@ -55,6 +66,12 @@ class Backend {
   [[nodiscard]] virtual bool orders_writes() const { return false; }
   /// Returns the cluster's date in milliseconds since 1970, or 0 if it is not known.
   [[nodiscard]] virtual std::uint64_t date_ms() const { return 0; }
+  [[nodiscard]] virtual kv::PartitionGlance glance() const { return {}; }
+  /// See kv::catch_up().
+  virtual void catch_up(kv::Revision /*written*/, kv::Timeout /*timeout*/,
+                        std::function<void()> done) {
+    done();
+  }
   /// Returns the refusal of the calls that have no error of their own.
   [[nodiscard]] virtual kv::Result<void> permits(kv::Permission permission) const = 0;
 

@@ -103,7 +103,9 @@ struct NotReadyShape : kv::FieldListOf<std::vector<std::string>> {
   }
 };
 
-void get_health(HandlerContext& /*context*/, Call&& /*call*/, Responder&& respond) {
+/// An I/O thread must not vouch for a node whose loop hangs.
+void get_health(HandlerContext& context, Call&& /*call*/, Responder&& respond) {
+  context.backend.run_on_loop([] {});
   answer_json(json_as<HealthShape>("ok"), respond);
 }
 

@@ -36,6 +36,13 @@ net::ConnectionLimits connection_limits(const ServerOptions& o) {
           .round_max = std::min(o.write_timeout / 4, milliseconds{250})};
 }
 
+std::vector<net::AsioLoop*> loops_of(const std::vector<std::shared_ptr<Backend>>& backends) {
+  std::vector<net::AsioLoop*> loops;
+  loops.reserve(backends.size());
+  for (const auto& backend : backends) loops.push_back(&backend->loop());
+  return loops;
+}
+
 }  // namespace
 
 std::size_t unread_max(const ServerOptions& options) {
@@ -47,8 +54,21 @@ std::chrono::milliseconds time_to_send(std::size_t bytes, const ServerOptions& o
          std::chrono::milliseconds(bytes * 1000 / options.write_bytes_per_second_min);
 }
 
-Door::Door(std::shared_ptr<Backend> backend, ServerOptions options)
-    : backend_(std::move(backend)),
+SharedByDoors::SharedByDoors(const std::vector<std::shared_ptr<Backend>>& backends,
+                             const ServerOptions& options)
+    : port(std::make_shared<net::ServerPort>(loops_of(backends), connection_limits(options))),
+      metrics(backends.size()) {}
+
+std::vector<kv::Sample> SharedByDoors::samples() const {
+  const auto sum = std::make_unique<HttpMetrics>();
+  for (const HttpMetrics& one : metrics) *sum += one;
+  return sum->samples(port->connections(), port->bytes(), waits.requests());
+}
+
+Door::Door(std::shared_ptr<SharedByDoors> shared, std::size_t index,
+           std::shared_ptr<Backend> backend, ServerOptions options)
+    : shared_(std::move(shared)),
+      backend_(std::move(backend)),
       options_(std::move(options)),
       policy_(
           options_.allowed_hosts, options_.allowed_origins,
@@ -57,12 +77,10 @@ Door::Door(std::shared_ptr<Backend> backend, ServerOptions options)
             const auto tls = backend_->tls();
             return tls != nullptr && tls->is_for_host(std::string(name));
           }),
-      host_(std::make_shared<net::ConnectionHost>(backend_->loop(), connection_limits(options_))),
-      handlers_{*backend_, options_,
-                [this] {
-                  return metrics_.samples(host_->connections(), host_->bytes(), waits_.requests);
-                },
-                [this](auto after) { host_->drain_after(after); },
+      host_(shared_->port->host(index)),
+      metrics_(shared_->metrics[index]),
+      handlers_{*backend_, options_, [this] { return shared_->samples(); },
+                [this](auto after) { shared_->port->drain_after(after); },
                 [this] { return host_->over_budget(net::ConnectionHost::Budget::kStreams); }} {}
 
 const std::string& Door::date() {

@@ -34,31 +34,34 @@ MetricLabels with_label(MetricLabels labels, const char* name, std::string value
 
 void DurationHistogram::add(std::chrono::nanoseconds duration) {
   const auto ns = static_cast<std::uint64_t>(std::max<std::int64_t>(0, duration.count()));
-  for (std::size_t i = 0; i < kBuckets; ++i) {
-    if (ns <= kBounds[i].nanoseconds) {
-      ++buckets_[i];
-      break;
-    }
-  }
-  ++count_;
+  std::size_t bucket = 0;
+  while (bucket < kBuckets && ns > kBounds[bucket].nanoseconds) ++bucket;
+  ++buckets_[bucket];
   nanoseconds_ += ns;
+}
+
+void DurationHistogram::operator+=(const DurationHistogram& other) {
+  add_each(buckets_, other.buckets_);
+  nanoseconds_ += other.nanoseconds_;
 }
 
 void DurationHistogram::append_to(std::vector<kv::Sample>& out, const std::string& family,
                                   const MetricLabels& labels) const {
-  if (count_ == 0) return;
+  std::uint64_t count = 0;
+  for (const net::Tally& bucket : buckets_) count += bucket.value();
+  if (count == 0) return;
   const auto part = [&](const char* suffix, MetricLabels all, double value) {
     out.push_back({family + suffix, "", value, kv::Sample::Type::kHistogramPart,
                    "Time from a whole request to its answer.", family, std::move(all)});
   };
   std::uint64_t below = 0;
   for (std::size_t i = 0; i < kBuckets; ++i) {
-    below += buckets_[i];
+    below += buckets_[i].value();
     part("_bucket", with_label(labels, "le", kBounds[i].text), static_cast<double>(below));
   }
-  part("_bucket", with_label(labels, "le", "+Inf"), static_cast<double>(count_));
-  part("_sum", labels, static_cast<double>(nanoseconds_) * 1e-9);
-  part("_count", labels, static_cast<double>(count_));
+  part("_bucket", with_label(labels, "le", "+Inf"), static_cast<double>(count));
+  part("_sum", labels, static_cast<double>(nanoseconds_.value()) * 1e-9);
+  part("_count", labels, static_cast<double>(count));
 }
 
 std::size_t HttpMetrics::status_slot(int status) {
@@ -82,6 +85,13 @@ void HttpMetrics::answered_unread(int status) {
   ++s.by_status[status_slot(status)];
 }
 
+void HttpMetrics::operator+=(const HttpMetrics& other) {
+  for (std::size_t m = 0; m < kMethods; ++m) add_each(series_[m], other.series_[m]);
+  add_each(refused_, other.refused_);
+  timeouts_ += other.timeouts_;
+  ignored_traceparents_ += other.ignored_traceparents_;
+}
+
 void HttpMetrics::append_series(std::vector<kv::Sample>& out) const {
   for (std::size_t m = 0; m < kMethods; ++m) {
     for (std::size_t e = 0; e < kEndpoints; ++e) {
@@ -89,9 +99,9 @@ void HttpMetrics::append_series(std::vector<kv::Sample>& out) const {
       const MetricLabels labels{{"method", label(static_cast<Method>(m))},
                                 {"endpoint", label(static_cast<Endpoint>(e))}};
       for (std::size_t i = 0; i < kStatuses; ++i) {
-        if (s.by_status[i] == 0) continue;
+        if (s.by_status[i].value() == 0) continue;
         const std::string status = kStatusList[i] == 0 ? "other" : std::to_string(kStatusList[i]);
-        out.push_back({"http_requests_total", "", static_cast<double>(s.by_status[i]),
+        out.push_back({"http_requests_total", "", static_cast<double>(s.by_status[i].value()),
                        kv::Sample::Type::kCounter, kRequestsHelp, "",
                        with_label(labels, "status", status)});
       }
@@ -113,13 +123,14 @@ std::vector<kv::Sample> HttpMetrics::samples(std::size_t connections, std::size_
   out.push_back({"cairn_http_watchers", "", static_cast<double>(watchers), Type::kGauge,
                  "Open watches, and requests that wait for a change or a lock.", ""});
   for (std::size_t i = 0; i < refused_.size(); ++i) {
-    out.push_back({"cairn_http_refused_total", "", static_cast<double>(refused_[i]), Type::kCounter,
-                   "Turned away by the door itself.", "", with_label({}, "reason", kReasons[i])});
+    out.push_back({"cairn_http_refused_total", "", static_cast<double>(refused_[i].value()),
+                   Type::kCounter, "Turned away by the door itself.", "",
+                   with_label({}, "reason", kReasons[i])});
   }
-  out.push_back({"cairn_http_timeouts_total", "", static_cast<double>(timeouts_), Type::kCounter,
-                 "Connections that met a deadline.", ""});
+  out.push_back({"cairn_http_timeouts_total", "", static_cast<double>(timeouts_.value()),
+                 Type::kCounter, "Connections that met a deadline.", ""});
   out.push_back({"cairn_http_traceparents_ignored_total", "",
-                 static_cast<double>(ignored_traceparents_), Type::kCounter,
+                 static_cast<double>(ignored_traceparents_.value()), Type::kCounter,
                  "Requests whose traceparent was malformed or repeated.", ""});
   return out;
 }

@@ -1,4 +1,4 @@
-// The door's own numbers. Plain counters: everything here happens on the loop thread.
+// A door's own numbers. Only its thread counts, and any thread may add them to a sum of its own.
 #pragma once
 
 #include <array>
@@ -12,22 +12,30 @@
 #include "cairn/kv/item.h"
 #include "cairn/kv/members.h"
 #include "http/routing/router.h"
+#include "net/tally.h"
 
 namespace cairn::http {
+
+/// Adds each element of `more` to its like in `sums`.
+template <class Counts>
+void add_each(Counts& sums, const Counts& more) {
+  for (std::size_t i = 0; i < sums.size(); ++i) sums[i] += more[i];
+}
 
 class DurationHistogram {
  public:
   static constexpr std::size_t kBuckets = 13;
 
   void add(std::chrono::nanoseconds duration);
+  void operator+=(const DurationHistogram& other);
   /// Appends nothing while it is empty.
   void append_to(std::vector<kv::Sample>& out, const std::string& family,
                  const std::vector<kv::MetricLabel>& labels) const;
 
  private:
-  std::array<std::uint64_t, kBuckets> buckets_{};  // each its own count; the page adds them up
-  std::uint64_t count_ = 0;
-  std::uint64_t nanoseconds_ = 0;
+  /// Each has its own count, and the last has no bound. The page adds them up.
+  std::array<net::Tally, kBuckets + 1> buckets_{};
+  net::Tally nanoseconds_;
 };
 
 class HttpMetrics {
@@ -45,6 +53,7 @@ class HttpMetrics {
   /// W3C Trace Context asks that a request with a malformed traceparent is served without it.
   void ignored_traceparent() { ++ignored_traceparents_; }
 
+  void operator+=(const HttpMetrics& other);
   [[nodiscard]] std::vector<kv::Sample> samples(std::size_t connections, std::size_t buffered_bytes,
                                                 std::size_t watchers) const;
 
@@ -52,16 +61,21 @@ class HttpMetrics {
   static constexpr std::size_t kMethods = static_cast<std::size_t>(Method::kOther) + 1;
   static constexpr std::size_t kStatuses = 24;
   struct Series {
-    std::array<std::uint64_t, kStatuses> by_status{};
+    std::array<net::Tally, kStatuses> by_status{};
     DurationHistogram durations;
+
+    void operator+=(const Series& other) {
+      add_each(by_status, other.by_status);
+      durations += other.durations;
+    }
   };
   static std::size_t status_slot(int status);
   void append_series(std::vector<kv::Sample>& out) const;
 
   std::array<std::array<Series, kEndpoints>, kMethods> series_{};
-  std::array<std::uint64_t, 4> refused_{};
-  std::uint64_t timeouts_ = 0;
-  std::uint64_t ignored_traceparents_ = 0;
+  std::array<net::Tally, 4> refused_{};
+  net::Tally timeouts_;
+  net::Tally ignored_traceparents_;
 };
 
 }  // namespace cairn::http

@@ -39,6 +39,7 @@ std::vector<kv::OptionRow> option_rows(ServerOptions& options) {
     {"remove_limit_default", &o.remove_limit_default, within_list_limit},
     {"txn_body_bytes_max", &o.txn_body_bytes_max, kBodyBytesMax},
     {"watchers_max", &o.watchers_max, kConnectionsMax},
+    {"io_threads", &o.io_threads, kIoThreads},
     {"write_timeout", &o.write_timeout, kTimeout},
     {"linger_timeout", &o.linger_timeout, kTimeout},
     {"stop_timeout", &o.stop_timeout, kTimeout},

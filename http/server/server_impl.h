@@ -1,10 +1,11 @@
-// Starts the HTTP server on its connection host, and stops it from any thread.
+// Starts the HTTP server on its port, and stops it from any thread.
 #pragma once
 
 #include <condition_variable>
 #include <memory>
 #include <mutex>
 #include <string>
+#include <vector>
 
 #include "cairn/http/server.h"
 #include "http/handlers/backend.h"
@@ -15,38 +16,39 @@ namespace cairn::http {
 
 class Server::Impl : public std::enable_shared_from_this<Server::Impl> {
  public:
-  /// Listens at once, on the caller's thread; serves on the backend's loop.
+  /// Listens at once, on the caller's thread; serves on the backend's loop, or on its I/O threads.
   [[nodiscard]] static kv::Result<std::shared_ptr<Impl>> start(std::shared_ptr<Backend> backend,
                                                                ServerOptions options);
-  /// Only listens. A server of another protocol starts the door's host itself.
+  /// Only listens. A server of another protocol starts the port itself, from the backend's loop.
   [[nodiscard]] static kv::Result<std::shared_ptr<Impl>> open(std::shared_ptr<Backend> backend,
                                                               ServerOptions options);
-  Impl(std::shared_ptr<Backend> backend, ServerOptions options);
-  ~Impl() { host_.stop_accepting(); }
+  /// `serving` has `backend` itself, or its like for each I/O thread.
+  Impl(const std::shared_ptr<Backend>& backend,
+       const std::vector<std::shared_ptr<Backend>>& serving, const ServerOptions& options);
+  ~Impl();
 
-  [[nodiscard]] std::uint16_t port() const { return host_.address().port(); }
-  [[nodiscard]] std::string address() const { return host_.address().text(); }
-  [[nodiscard]] const std::shared_ptr<Door>& door() const { return door_; }
+  [[nodiscard]] std::uint16_t port() const { return shared_->port->address().port(); }
+  [[nodiscard]] std::string address() const { return shared_->port->address().text(); }
+  [[nodiscard]] const std::shared_ptr<SharedByDoors>& shared() const { return shared_; }
+  [[nodiscard]] const std::vector<std::shared_ptr<Door>>& doors() const { return doors_; }
   void stop();
-  void raise_body_limits(const ServerOptions& wanted) {
-    loop_.post([door = std::weak_ptr(door_), wanted] {
-      if (const auto open = door.lock()) open->raise_body_limits(wanted);
-    });
-  }
+  void raise_body_limits(const ServerOptions& wanted);
   /// In a forked child: the loop that this lives on is the parent's.
   [[nodiscard]] bool left_behind() const { return made_here_.elsewhere(); }
 
  private:
-  kv::Result<void> listen();
-  // On the loop thread.
-  void on_accept(net::Socket socket, net::ConnectionHost::Admission admission);
+  kv::Result<void> listen(const std::string& where);
+  /// Runs on the thread of that door.
+  void on_accept(std::size_t door, net::Socket socket, net::ServerPort::Admission admission);
+  /// Runs on the backend's loop.
   void begin_stop();
 
   const wal::MadeHere made_here_;
   net::AsioLoop& loop_;
-  const std::shared_ptr<Door> door_;
   const std::shared_ptr<net::TlsContext> tls_;
-  net::ConnectionHost& host_;
+  const std::chrono::milliseconds stop_timeout_;
+  const std::shared_ptr<SharedByDoors> shared_;
+  const std::vector<std::shared_ptr<Door>> doors_;
 
   // Shared with the thread that stops the server.
   std::mutex mutex_;

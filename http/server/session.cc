@@ -255,12 +255,11 @@ void Session::answer(std::uint64_t id, Response&& response) {
 std::optional<std::stop_token> Session::begin_wait(std::uint64_t id) {
   // A watcher that reads slowly keeps its place here without one in the store, so the store's own
   // shares do not cover these places.
-  const std::uint64_t caller = guest_->identity();
-  if (!door_->waits().admits(caller, door_->options().watchers_max)) {
+  auto stop = waits_.begin(id, guest_->identity(), door_->options().watchers_max);
+  if (!stop) {
     door_->metrics().refused(HttpMetrics::Refused::kWatcher);
     return std::nullopt;
   }
-  std::stop_token stop = waits_.begin(id, caller);
   set_long_lived(true);
   if (hung_up() || winding_down_) waits_.stop_all();
   return stop;

@@ -1,7 +1,7 @@
 // One connection: reads requests, starts them, writes the answers in order, and closes politely.
 // Callbacks, no coroutine: this is the hot path. Its bytes go through a net::Stream.
 //
-// Everything runs on the loop thread. The object lives as long as it is open, or a call of the
+// Everything runs on its door's thread. The object lives as long as it is open, or a call of the
 // backend holds it. `pump()` is the one place where it goes on: what happens changes the state and
 // calls it.
 #pragma once

@@ -1,82 +1,143 @@
 #include "http/server/store_backend.h"
 
-#include <optional>
-#include <utility>
-
-#include "kv/host/store_loop.h"
+#include "kv/api/traits.h"
+#include "kv/host/io_thread.h"
 
 namespace cairn::http {
 namespace {
 
-class StoreBackend final : public Backend {
- public:
-  explicit StoreBackend(kv::Store& store) : store_(store) {}
-  explicit StoreBackend(kv::Store&& handle) : handle_(std::move(handle)), store_(*handle_) {}
+using kv::Answering;
 
-  net::AsioLoop& loop() const override { return kv::loop_of(store_); }
-  std::shared_ptr<net::TlsContext> tls() const override { return kv::client_tls_of(store_); }
-  std::shared_ptr<Backend> as(const kv::Credentials& credentials) override {
-    return std::make_shared<StoreBackend>(store_.as(credentials));
+/// Returns what calls `(store.*method)(arguments..., callback)`, once.
+template <class Method, class... Arguments>
+auto with(Method method, Arguments... arguments) {
+  return [method, ... kept = std::move(arguments)](kv::Store& store, auto callback) mutable {
+    (store.*method)(std::move(kept)..., std::move(callback));
+  };
+}
+
+class ThreadBackupStream final : public kv::BackupStream {
+ public:
+  ThreadBackupStream(kv::IoThread& thread, std::shared_ptr<kv::BackupStream> backup)
+      : thread_(thread), backup_(std::move(backup)) {}
+
+  void async_next(kv::Callback<std::optional<std::string>> done) override {
+    auto back = thread_.bring_back<std::optional<std::string>>(std::move(done));
+    thread_.ask([backup = backup_, back = std::move(back)] { backup->async_next(back); });
   }
-  std::shared_ptr<Backend> traced(const kv::TraceParent& parent) override {
-    return std::make_shared<StoreBackend>(store_.traced(parent));
+
+ private:
+  kv::IoThread& thread_;
+  const std::shared_ptr<kv::BackupStream> backup_;
+};
+
+/// The store for connections on an I/O thread. Calls with a callback join that thread's batch, and
+/// what every request asks comes from its copy. The rare reports of the base class wait for the
+/// store's loop.
+class ThreadBackend final : public StoreBackend {
+ public:
+  ThreadBackend(kv::IoThread& thread, std::shared_ptr<kv::ThreadCaller> caller)
+      : StoreBackend(caller->store), thread_(thread), caller_(std::move(caller)) {}
+
+  [[nodiscard]] static std::shared_ptr<Backend> make(kv::IoThread& thread, kv::Store&& handle) {
+    return std::make_shared<ThreadBackend>(
+        thread, std::make_shared<kv::ThreadCaller>(kv::ThreadCaller{std::move(handle)}));
   }
-  std::shared_ptr<Backend> on_terms(const kv::CallTerms& terms) override {
-    return std::make_shared<StoreBackend>(kv::on_terms(store_, terms));
+
+  net::AsioLoop& loop() const override { return thread_.loop(); }
+  std::uint64_t user() const override {
+    if (user_ == 0) user_ = StoreBackend::user();
+    return user_;
   }
-  std::uint64_t user() const override { return kv::user_of(store_); }
   kv::LeaderHint leader_hint(std::optional<std::string_view> key) const override {
-    return kv::leader_hint(store_, key);
+    return thread_.node().leaders->of(key);
   }
-  bool leads_a_partition() const override { return kv::leads_a_partition(store_); }
-  bool orders_writes() const override { return kv::orders_writes(store_); }
-  std::uint64_t date_ms() const override { return kv::date_ms_of(store_); }
-  kv::Result<void> permits(kv::Permission permission) const override {
-    return store_.permits(permission);
+  bool orders_writes() const override { return thread_.node().orders_writes; }
+  kv::PartitionGlance glance() const override { return thread_.first_partition(); }
+  void catch_up(kv::Revision written, kv::Timeout timeout, std::function<void()> done) override {
+    call<bool>(
+        0, [done = std::move(done)](const kv::Result<bool>&) { done(); }, Answering::kAlways,
+        [written, timeout](kv::Store& store, kv::Callback<bool>&& back) {
+          kv::catch_up(store, written, timeout, [back = std::move(back)] { back(true); });
+        });
   }
 
   void put(std::string key, std::string value, kv::WriteOptions options,
            kv::Callback<kv::PutResult> done) override {
-    store_.async_put(std::move(key), std::move(value), std::move(options), std::move(done));
+    const std::size_t bytes = key.size() + value.size();
+    call<kv::PutResult>(
+        bytes, std::move(done), Answering::kAlways,
+        with(&kv::Store::async_put, std::move(key), std::move(value), std::move(options)));
   }
   void remove(std::string key, kv::WriteOptions options,
               kv::Callback<kv::RemoveResult> done) override {
-    store_.async_remove(std::move(key), std::move(options), std::move(done));
+    const std::size_t bytes = key.size();
+    call<kv::RemoveResult>(bytes, std::move(done), Answering::kAlways,
+                           with(&kv::Store::async_remove, std::move(key), std::move(options)));
   }
   void remove_prefix(std::string prefix, kv::RemovePrefixOptions options,
                      kv::Callback<kv::RemovePrefixResult> done) override {
-    store_.async_remove_prefix(std::move(prefix), std::move(options), std::move(done));
+    const std::size_t bytes = prefix.size();
+    call<kv::RemovePrefixResult>(
+        bytes, std::move(done), Answering::kAlways,
+        with(&kv::Store::async_remove_prefix, std::move(prefix), std::move(options)));
   }
   void get(std::string key, kv::ReadOptions options, kv::Callback<kv::ReadResult> done) override {
-    store_.async_get(std::move(key), std::move(options), std::move(done));
+    thread_.gets().get(caller_, std::move(key), std::move(options), std::move(done));
   }
   void scan(kv::ScanOptions options, kv::Callback<kv::ScanResult> done) override {
-    store_.async_scan(std::move(options), std::move(done));
+    call<kv::ScanResult>(0, std::move(done), Answering::kIfRoom,
+                         with(&kv::Store::async_scan, std::move(options)));
   }
   void request(kv::Request request, kv::Callback<kv::Reply> done) override {
-    store_.async_request(std::move(request), std::move(done));
+    const bool writes = kv::may_write(request);
+    const bool is_txn =
+        std::holds_alternative<kv::Txn>(request) || std::holds_alternative<kv::RangeTxn>(request);
+    const std::size_t bytes = is_txn ? kv::payload_bytes(request) : 0;
+    if (auto* events = std::get_if<kv::EventsRequest>(&request); events != nullptr && events->take)
+      thread_.relay_events(*events, done);
+    call<kv::Reply>(bytes, std::move(done), writes ? Answering::kAlways : Answering::kIfRoom,
+                    with(&kv::Store::async_request, std::move(request)));
   }
-  std::size_t operations_max() const override { return store_.options().batch_operations_max; }
   void backup(kv::Callback<std::shared_ptr<kv::BackupStream>> done) override {
-    store_.async_backup(std::move(done));
+    using Backup = std::shared_ptr<kv::BackupStream>;
+    auto begun = [&thread = thread_, done = std::move(done)](const kv::Result<Backup>& backup) {
+      backup ? done(Backup(std::make_shared<ThreadBackupStream>(thread, *backup))) : done(backup);
+    };
+    call<Backup>(0, std::move(begun), Answering::kAlways, with(&kv::Store::async_backup));
   }
-
-  std::vector<std::string> not_ready_reasons() const override { return store_.not_ready_reasons(); }
-  kv::ClusterView cluster() const override { return store_.cluster(); }
-  kv::RingView ring(std::string_view key) const override { return store_.ring(key); }
-  std::vector<kv::Sample> metrics() const override { return store_.metrics(); }
-  kv::NodeStatus status() const override { return store_.status(); }
-  std::vector<kv::SlowRequest> slow_requests() const override { return store_.slow_requests(); }
-  void drain(bool on) override { store_.drain(on); }
-  void set_log_level(kv::LogLine::Level least) override { store_.set_log_level(least); }
-  kv::LogLine::Level log_level() const override { return store_.log_level(); }
 
  private:
-  std::optional<kv::Store> handle_;  // of a guest
-  kv::Store& store_;
+  std::shared_ptr<Backend> with_handle(kv::Store&& handle) const override {
+    return make(thread_, std::move(handle));
+  }
+
+  /// Has the store's loop call `begin(store, callback)`. `bytes` are those of its keys and values.
+  template <class T, class Begin>
+  void call(std::size_t bytes, kv::Callback<T> done, Answering kind, Begin begin) {
+    if (auto refused = thread_.admit(bytes)) return done(std::move(*refused));
+    auto task = [caller = caller_, begin = std::move(begin),
+                 back = thread_.bring_back<T>(std::move(done), kind)]() mutable {
+      begin(caller->store, std::move(back));
+    };
+    thread_.ask(std::move(task), bytes);
+  }
+
+  kv::IoThread& thread_;
+  const std::shared_ptr<kv::ThreadCaller> caller_;
+  mutable std::uint64_t user_ = 0;  // It only decides whose share a wait takes, so it may be old.
 };
 
 }  // namespace
+
+kv::Result<std::vector<std::shared_ptr<Backend>>> StoreBackend::on_io_threads(std::size_t count) {
+  const auto threads = kv::io_threads_of(store_, count);
+  if (!threads) return threads.error();
+  std::vector<std::shared_ptr<Backend>> backends;
+  for (kv::IoThread* const thread : *threads)
+    backends.push_back(ThreadBackend::make(*thread, kv::on_terms(store_, {})));
+  return backends;
+}
 
 std::shared_ptr<Backend> make_store_backend(kv::Store& store) {
   return std::make_shared<StoreBackend>(store);

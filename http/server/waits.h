@@ -6,6 +6,8 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <mutex>
+#include <optional>
 #include <stop_token>
 #include <vector>
 
@@ -13,20 +15,33 @@
 
 namespace cairn::http {
 
-/// The sums over all connections of a server.
-struct WaitCounts {
-  std::size_t requests = 0;
-  std::map<std::uint64_t, std::size_t> by_caller{};  // by Guest::identity()
+/// The sums over all connections of a server. Any thread may use it.
+class WaitCounts {
+ public:
+  /// Gives the caller one more of `most` places, if that is fair.
+  [[nodiscard]] bool take(std::uint64_t caller, std::size_t most) {
+    const std::lock_guard lock(mutex_);
+    if (requests_ >= most) return false;
+    std::size_t& own = by_caller_[caller];
+    if (caller != 0 && kv::exceeds_fair_share(own, 1, most - requests_)) return false;
+    ++own;
+    ++requests_;
+    return true;
+  }
+  void give_back(std::uint64_t caller) {
+    const std::lock_guard lock(mutex_);
+    --requests_;
+    if (--by_caller_[caller] == 0) by_caller_.erase(caller);
+  }
+  [[nodiscard]] std::size_t requests() const {
+    const std::lock_guard lock(mutex_);
+    return requests_;
+  }
 
-  [[nodiscard]] std::size_t of_caller(std::uint64_t caller) const {
-    const auto found = by_caller.find(caller);
-    return found == by_caller.end() ? 0 : found->second;
-  }
-  /// Says whether the caller may have one more of `most` places.
-  [[nodiscard]] bool admits(std::uint64_t caller, std::size_t most) const {
-    return requests < most &&
-           (caller == 0 || !kv::exceeds_fair_share(of_caller(caller), 1, most - requests));
-  }
+ private:
+  mutable std::mutex mutex_;
+  std::size_t requests_ = 0;
+  std::map<std::uint64_t, std::size_t> by_caller_;  // by Guest::identity()
 };
 
 class Waits {
@@ -38,19 +53,20 @@ class Waits {
 
   [[nodiscard]] bool empty() const { return waits_.empty(); }
 
-  std::stop_token begin(std::uint64_t id, std::uint64_t caller) {
-    waits_.push_back({id, caller, std::stop_source()});
-    ++total_.requests;
-    ++total_.by_caller[caller];
-    return waits_.back().stop.get_token();
+  /// Returns nothing if the caller may not have one more of the server's `most` places.
+  [[nodiscard]] std::optional<std::stop_token> begin(std::uint64_t id, std::uint64_t caller,
+                                                     std::size_t most) {
+    const Wait& wait = waits_.emplace_back(Wait{id, caller, std::stop_source()});
+    if (total_.take(caller, most)) return wait.stop.get_token();
+    waits_.pop_back();
+    return std::nullopt;
   }
 
   /// Returns false if that request did not wait.
   bool end(std::uint64_t id) {
     const auto wait = std::ranges::find(waits_, id, &Wait::id);
     if (wait == waits_.end()) return false;
-    --total_.requests;
-    if (--total_.by_caller[wait->caller] == 0) total_.by_caller.erase(wait->caller);
+    total_.give_back(wait->caller);
     waits_.erase(wait);
     return true;
   }

@@ -51,7 +51,7 @@ struct Request {
 class AnswerSink {
  public:
   virtual ~AnswerSink() = default;
-  /// On the loop thread. An id that is unknown or already answered is ignored.
+  /// On the connection's thread. An id that is unknown or already answered is ignored.
   virtual void answer(std::uint64_t id, Response&& response) = 0;
   /// Notes that the request may last long. The token is stopped when the client hangs up or the
   /// server winds down. Returns none if there are too many such requests.

@@ -32,20 +32,21 @@ net::ConnectionLimits connection_limits(const ClientDoorLimits& l) {
 DoorServer::DoorServer(DoorSeams seams, const Options& options)
     : seams_(std::move(seams)),
       options_(options),
-      host_(std::make_shared<net::ConnectionHost>(*seams_.loop, connection_limits(limits()))) {}
+      port_(std::make_shared<net::ServerPort>(std::vector{seams_.loop},
+                                              connection_limits(limits()))) {}
 
 DoorServer::~DoorServer() {
-  host_->stop_accepting();
+  port_->stop_accepting();
   host_->for_each(
       [](net::HostedConnection& c) { c.abort(net::HostedConnection::AbortCause::kShutdown); });
 }
 
 Result<void> DoorServer::listen() {
-  const auto opened = host_->open(options_.client);
+  const auto opened = port_->open(options_.client);
   if (opened) {
-    host_->start(
-        [this](net::Socket socket, auto admission) { accepted(std::move(socket), admission); },
-        [this] { refresh_map(); });
+    port_->start([this](std::size_t, net::Socket socket,
+                        auto admission) { accepted(std::move(socket), admission); },
+                 [this](std::size_t) { refresh_map(); });
     return {};
   }
   if (opened.error() == boost::system::errc::address_in_use)
@@ -53,8 +54,8 @@ Result<void> DoorServer::listen() {
   return Error(Errc::kIo, "client address " + options_.client + ": " + opened.error().message());
 }
 
-void DoorServer::accepted(net::Socket socket, net::ConnectionHost::Admission admission) {
-  using Admission = net::ConnectionHost::Admission;
+void DoorServer::accepted(net::Socket socket, net::ServerPort::Admission admission) {
+  using Admission = net::ServerPort::Admission;
   ++metrics_.connections_total;
   if (admission != Admission::kServe) ++metrics_.refused["connections"];
   if (admission == Admission::kDrop) return;

@@ -16,7 +16,7 @@
 #include "kv/door/messages.h"
 #include "kv/node/node.h"
 #include "net/asio_loop.h"
-#include "net/connection_host.h"
+#include "net/server_port.h"
 #include "net/tls_context.h"
 
 namespace cairn::kv::door {
@@ -43,9 +43,9 @@ class DoorServer {
   /// The error is kAddressInUse, kConfiguration or kIo.
   [[nodiscard]] Result<void> listen();
   /// Accepts no more; who is connected goes on.
-  void stop_accepting() { host_->stop_accepting(); }
+  void stop_accepting() { port_->stop_accepting(); }
   /// Says goodbye to all.
-  void finish() { host_->shut_down(); }
+  void finish() { port_->shut_down(); }
   void add_metrics(std::vector<Sample>& samples) const;
 
   // --- for its connections
@@ -85,7 +85,7 @@ class DoorServer {
     std::uint32_t place, generation;
   };
 
-  void accepted(net::Socket socket, net::ConnectionHost::Admission admission);
+  void accepted(net::Socket socket, net::ServerPort::Admission admission);
   void refresh_map();
   void begin_on_node(const Ticket& ticket, Request& request);
   void begin_coded(const Ticket& ticket, const Coded& coded, Timeout timeout);
@@ -103,7 +103,8 @@ class DoorServer {
 
   const DoorSeams seams_;
   const Options& options_;
-  const std::shared_ptr<net::ConnectionHost> host_;
+  const std::shared_ptr<net::ServerPort> port_;
+  const std::shared_ptr<net::ConnectionHost> host_ = port_->host(0);
   std::uint64_t last_connection_ = 0;
   std::vector<Pending> pending_;
   std::vector<std::uint32_t> free_;

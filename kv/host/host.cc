@@ -114,7 +114,7 @@ Host::Host(Options options, std::shared_ptr<wal::FileSystem> files)
 
 Host::~Host() = default;
 
-std::string Host::thread_name(const char* what) const {
+std::string Host::thread_name(const std::string& what) const {
   return "cairn" + std::to_string(options_.node_id % 1000) + "-" + what;
 }
 
@@ -455,6 +455,7 @@ void Host::wait_for_space(const Error& full) {
 void Host::tear_down() {
   watchdog_.stop();
   loop_.stop();
+  io_threads_.stop();
   audit_.close();
   direct_reads_.publish(nullptr);
   direct_reads_.drain();

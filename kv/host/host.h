@@ -21,6 +21,7 @@
 #include "kv/host/certificates.h"
 #include "kv/host/change_notifier.h"
 #include "kv/host/held_calls.h"
+#include "kv/host/io_threads.h"
 #include "kv/host/loop_watchdog.h"
 #include "kv/host/revocable_view.h"
 #include "kv/host/waiting_calls.h"
@@ -125,6 +126,10 @@ class Host : public std::enable_shared_from_this<Host> {
   }
   [[nodiscard]] DirectReads& direct_reads() { return direct_reads_; }
   [[nodiscard]] WaitingCalls& waiting_calls() { return waiting_calls_; }
+  [[nodiscard]] IoThreads& io_threads() { return io_threads_; }
+  [[nodiscard]] std::string thread_name(const std::string& what) const;
+  /// Is told by any of our threads what has escaped one of its tasks.
+  void broken(std::exception_ptr what) noexcept;
 
   /// What the node's threads have spent. Loop thread.
   void add_thread_metrics(std::vector<Sample>& out) const;
@@ -152,10 +157,8 @@ class Host : public std::enable_shared_from_this<Host> {
   [[nodiscard]] Result<std::shared_ptr<Node>> open_node();
   [[nodiscard]] Result<void> open_door();
   void make_transport();
-  [[nodiscard]] std::string thread_name(const char* what) const;
   [[nodiscard]] wal::ThreadExecutor make_worker(const char* name,
                                                 wal::ThreadExecutor::Priority priority, bool lasts);
-  void broken(std::exception_ptr what) noexcept;
   void log_error(const char* what) noexcept;
   void stop_node();
   /// The node asks to begin anew over the same directory: loop thread.
@@ -191,6 +194,7 @@ class Host : public std::enable_shared_from_this<Host> {
   wal::ThreadExecutor scrub_;
   wal::ThreadExecutor compact_;
   AuditWriter audit_;
+  IoThreads io_threads_{*this};
   std::unique_ptr<net::AsioTransport> transport_;
   std::unique_ptr<door::DoorServer> door_;  // null without Options::client
   std::shared_ptr<Node> node_;

@@ -38,6 +38,7 @@ void Host::add_thread_metrics(std::vector<Sample>& out) const {
   add(out, kCpu, kCpuHelp, "loop", this_thread());
   for (const auto& [name, executor] : threads)
     add(out, kCpu, kCpuHelp, name, executor->usage().cpu);
+  io_threads_.add_metrics(out);
   for (const auto& [name, executor] : threads) {
     add(out, kBusy, kBusyHelp, name, executor->usage().busy);
   }

@@ -19,8 +19,24 @@ std::shared_ptr<net::TlsContext> client_tls_of(const Store& store) {
   return StoreAccess::host(store).certificates().clients();
 }
 
+Result<std::vector<IoThread*>> io_threads_of(const Store& store, std::size_t count) {
+  return StoreAccess::host(store).io_threads().start(count);
+}
+
+void run_on_loop(const Store& store, const std::function<void()>& callback) {
+  (void)StoreAccess::impl(store).look(false, [&](const Node&) {
+    StoreAccess::host(store).call_out(callback);
+    return true;
+  });
+}
+
 std::uint64_t user_of(const Store& store) {
-  return loop_runs(store) ? StoreAccess::host(store).node().user_of(StoreAccess::caller(store)) : 0;
+  const Caller& who = StoreAccess::caller(store);
+  const bool shows_nothing = !who.login || (who.login->credentials.token.empty() &&
+                                            who.login->credentials.certificate_name.empty());
+  if (shows_nothing || !loop_runs(store)) return 0;
+  return StoreAccess::impl(store).look<std::uint64_t>(
+      0, [&who](const Node& node) { return node.user_of(who); });
 }
 
 PartitionGlance glance_at(const Store& store) {
@@ -32,7 +48,8 @@ LeaderHint leader_hint(const Store& store, std::optional<std::string_view> key) 
 }
 
 bool leads_a_partition(const Store& store) {
-  return loop_runs(store) && StoreAccess::host(store).node().leads_a_partition();
+  return loop_runs(store) &&
+         StoreAccess::impl(store).look(false, std::mem_fn(&Node::leads_a_partition));
 }
 
 bool orders_writes(const Store& store) {
@@ -40,7 +57,8 @@ bool orders_writes(const Store& store) {
 }
 
 std::uint64_t date_ms_of(const Store& store) {
-  return loop_runs(store) ? StoreAccess::host(store).node().date_ms() : 0;
+  if (!loop_runs(store)) return 0;
+  return StoreAccess::impl(store).look<std::uint64_t>(0, std::mem_fn(&Node::date_ms));
 }
 
 void catch_up(const Store& store, Revision written, Timeout timeout, std::function<void()> done) {

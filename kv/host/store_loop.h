@@ -1,9 +1,11 @@
-// The event loop of a store, for the HTTP server that runs on it.
+// The event loop of a store and its I/O threads, for the servers that run on them.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <vector>
 
 #include "cairn/kv/store.h"
 #include "kv/access/caller.h"
@@ -13,23 +15,32 @@
 
 namespace cairn::kv {
 
+class IoThread;
+
 /// Returns false after Store::stop(), and in a forked child.
 [[nodiscard]] bool loop_runs(const Store& store);
 /// The loop lives as long as the store.
 [[nodiscard]] net::AsioLoop& loop_of(const Store& store);
 /// Returns null unless the store's clients speak TLS.
 [[nodiscard]] std::shared_ptr<net::TlsContext> client_tls_of(const Store& store);
-/// Returns the id of the user for whom a handle from Store::as() acts, or 0 if there is none. Only
-/// the loop's thread may call it.
+/// See IoThreads::start(). They live as long as the store.
+[[nodiscard]] Result<std::vector<IoThread*>> io_threads_of(const Store& store, std::size_t count);
+
+// On another thread than the loop's, these four wait for the loop.
+
+/// Runs a callback of the program, unless the store has stopped.
+void run_on_loop(const Store& store, const std::function<void()>& callback);
+/// Returns the id of the user for whom a handle from Store::as() acts, or 0 if there is none.
 [[nodiscard]] std::uint64_t user_of(const Store& store);
-/// It is cheap enough for every request. Only the loop's thread may call it.
-[[nodiscard]] PartitionGlance glance_at(const Store& store);
-/// These two are as cheap, and have the same rule.
-[[nodiscard]] LeaderHint leader_hint(const Store& store, std::optional<std::string_view> key);
 [[nodiscard]] bool leads_a_partition(const Store& store);
-/// These two are Node's. Only the loop's thread may call them.
-[[nodiscard]] bool orders_writes(const Store& store);
 [[nodiscard]] std::uint64_t date_ms_of(const Store& store);
+
+// These three are cheap enough for every request. Only the loop's thread may call them.
+
+[[nodiscard]] PartitionGlance glance_at(const Store& store);
+[[nodiscard]] LeaderHint leader_hint(const Store& store, std::optional<std::string_view> key);
+[[nodiscard]] bool orders_writes(const Store& store);
+
 /// Calls `done` once this node has applied a write that it made in the first partition, or has
 /// given up on that. Only the loop's thread may call it.
 void catch_up(const Store& store, Revision written, Timeout timeout, std::function<void()> done);

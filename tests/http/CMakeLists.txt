@@ -25,3 +25,5 @@ cairn_test(http_test
     times_test.cc
     txn_json_test.cc
     waiting_test.cc)
+
+cairn_test(http_threads_test LIBS cairn::http SOURCES io_threads_test.cc test_client.cc)

@@ -1,13 +1,15 @@
-// The connection host by itself, under a protocol whose connections do what the test says.
+// A port and its connection hosts, under a protocol whose connections do what the test says.
 #include "net/connection_host.h"
 
 #include <gtest/gtest.h>
 
+#include <array>
 #include <memory>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "net/server_port.h"
 #include "tests/net/on_loop.h"
 
 namespace cairn::net::test {
@@ -16,7 +18,7 @@ namespace {
 using namespace std::chrono_literals;
 using Phase = HostedConnection::Phase;
 using Budget = HostedConnection::Budget;
-using Admission = ConnectionHost::Admission;
+using Admission = ServerPort::Admission;
 
 /// Tells each call of the host behind its own number, which counts from 0.
 struct ScriptedConnection final : HostedConnection {
@@ -54,14 +56,15 @@ class ConnectionHosts : public testing::Test {
  protected:
   ~ConnectionHosts() override {
     loop.stop();
-    host->stop_accepting();
+    port->stop_accepting();
   }
 
   void start(ConnectionLimits limits) {
     limits.round_max = 5ms;
-    host = std::make_shared<ConnectionHost>(loop, limits);
-    host->open("127.0.0.1:0").value();
-    host->start([this](Socket, Admission admission) {
+    port = std::make_shared<ServerPort>(std::vector{&loop}, limits);
+    host = port->host(0);
+    port->open("127.0.0.1:0").value();
+    port->start([this](std::size_t, Socket, Admission admission) {
       if (admission != Admission::kDrop) add(Phase::kBusy);
       admissions.push_back(admission);
       told.add("accepted");
@@ -75,13 +78,14 @@ class ConnectionHosts : public testing::Test {
     return *all.back();
   }
   Admission dial() {
-    clients.push_back(Socket::connect(host->address()).value());
+    clients.push_back(Socket::connect(port->address()).value());
     EXPECT_TRUE(told.wait("accepted", clients.size()));
     return on_loop(loop, [this] { return admissions.back(); });
   }
 
   Told told;
   AsioLoop loop{"host", broken_to(told)};
+  std::shared_ptr<ServerPort> port;
   std::shared_ptr<ConnectionHost> host;
   std::vector<std::unique_ptr<ScriptedConnection>> all;
   std::vector<Admission> admissions;
@@ -203,10 +207,10 @@ TEST_F(ConnectionHosts, ShutDown_GivesThePortBack_AndWaitsForWhatIsUnderWay) {
   on_loop(loop, [this] {
     add(Phase::kIdle);
     add(Phase::kBusy);
-    host->shut_down([this] { told.add("done"); });
+    port->shut_down([this] { told.add("done"); });
     EXPECT_EQ(host->connections(), 1u);
     EXPECT_EQ(told.count("done"), 0u);
-    EXPECT_TRUE(Socket::listen(host->address()));
+    EXPECT_TRUE(Socket::listen(port->address()));
     all[1]->leave_host();
   });
   EXPECT_EQ(told.count("done"), 1u);
@@ -216,10 +220,104 @@ TEST_F(ConnectionHosts, ShutDown_AbortsWhatTakesTooLong) {
   start({.shutdown_timeout = 10ms});
   on_loop(loop, [this] {
     add(Phase::kBusy);
-    host->shut_down([this] { told.add("done"); });
+    port->shut_down([this] { told.add("done"); });
   });
   EXPECT_TRUE(told.wait("0 aborted"));
   EXPECT_EQ(told.count("done"), 1u);
+}
+
+class ThreeHosts : public testing::Test {
+ protected:
+  ~ThreeHosts() override {
+    for (AsioLoop& loop : loops) loop.stop();
+    port->stop_accepting();
+  }
+
+  void start(ConnectionLimits limits) {
+    limits.round_max = 5ms;
+    port = std::make_shared<ServerPort>(std::vector{&loops[0], &loops[1], &loops[2]}, limits);
+    port->open("127.0.0.1:0").value();
+    port->start([this](std::size_t host, Socket, Admission admission) {
+      if (admission == Admission::kServe) {
+        all.push_back(std::make_unique<ScriptedConnection>(port->host(host), told, all.size()));
+        all.back()->status.phase = next_phase;
+        homes.push_back(host);
+      }
+      last = admission;
+      told.add("accepted");
+    });
+    for (AsioLoop& loop : loops) loop.start();
+  }
+  Admission dial(Phase phase = Phase::kBusy) {
+    on_loop(loops[0], [&] { next_phase = phase; });
+    clients.push_back(Socket::connect(port->address()).value());
+    EXPECT_TRUE(told.wait("accepted", clients.size()));
+    for (AsioLoop& loop : loops) on_loop(loop, [] {});
+    return last;
+  }
+  template <class Work>
+  auto at(std::size_t connection, Work work) {
+    return on_loop(loops[homes[connection]], [&] { return work(*all[connection]); });
+  }
+
+  Told told;
+  std::array<AsioLoop, 3> loops{
+      {{"host0", broken_to(told)}, {"host1", broken_to(told)}, {"host2", broken_to(told)}}};
+  std::shared_ptr<ServerPort> port;
+  std::vector<std::unique_ptr<ScriptedConnection>> all;
+  std::vector<std::size_t> homes;
+  std::vector<Socket> clients;
+  Phase next_phase = Phase::kBusy;
+  Admission last = Admission::kDrop;
+};
+
+TEST_F(ThreeHosts, TheLimitIsOne_AndTheEmptiestHostGetsTheNextConnection) {
+  start({.connections_max = 6});
+  for (int i = 0; i < 6; ++i) EXPECT_EQ(dial(), Admission::kServe);
+  for (std::size_t host = 0; host < 3; ++host) EXPECT_EQ(port->host(host)->connections(), 2u);
+  EXPECT_EQ(dial(), Admission::kRefuse);
+  at(4, [](auto& connection) { connection.leave_host(); });
+  EXPECT_EQ(dial(), Admission::kServe);
+  EXPECT_EQ(homes.back(), homes[4]);
+}
+
+TEST_F(ThreeHosts, Full_TheOldestHandshakeOfAnyHostGivesWay) {
+  start({.connections_max = 4});
+  for (const Phase phase : {Phase::kIdle, Phase::kIdle, Phase::kHandshake, Phase::kHandshake})
+    dial(phase);
+  EXPECT_EQ(dial(), Admission::kServe);
+  EXPECT_EQ(told.count("2 evicted"), 1u);
+  EXPECT_EQ(told.count("3 evicted"), 0u);
+  EXPECT_EQ(dial(), Admission::kServe);
+  EXPECT_EQ(told.count("3 evicted"), 1u);
+  EXPECT_EQ(dial(), Admission::kRefuse);
+}
+
+TEST_F(ThreeHosts, TheBudgetIsOne) {
+  constexpr std::size_t kMiB = 1u << 20;
+  start({.bytes_max = 2 * kMiB});
+  for (int i = 0; i < 3; ++i) dial();
+  const auto is_over = [this] {
+    return at(2, [this](auto&) { return port->host(homes[2])->over_budget(); });
+  };
+  at(0, [](auto& connection) { connection.charge(kMiB); });
+  at(1, [](auto& connection) { connection.charge(kMiB); });
+  EXPECT_FALSE(is_over());
+  at(2, [](auto& connection) { connection.charge(1); });
+  EXPECT_TRUE(is_over());
+  EXPECT_EQ(port->bytes(), 2 * kMiB + 1);
+  at(0, [](auto& connection) { connection.leave_host(); });
+  EXPECT_FALSE(is_over());
+}
+
+TEST_F(ThreeHosts, ShutDown_WaitsForTheLastHost) {
+  start({});
+  for (const Phase phase : {Phase::kIdle, Phase::kBusy, Phase::kIdle}) dial(phase);
+  port->shut_down([this] { told.add("done"); });
+  for (const char* line : {"0 drain", "1 drain", "2 drain"}) ASSERT_TRUE(told.wait(line));
+  EXPECT_EQ(told.count("done"), 0u);
+  at(1, [](auto& connection) { connection.leave_host(); });
+  EXPECT_TRUE(told.wait("done"));
 }
 
 }  // namespace

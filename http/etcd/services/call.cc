@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "http/etcd/services/services.h"
-#include "kv/host/store_loop.h"
 
 namespace cairn::http::etcd {
 namespace {
@@ -34,6 +33,12 @@ constexpr std::pair<kv::Errc, wire::KnownError> kKnownErrors[] = {
     {kv::Errc::kForbidden, wire::errors::kPermissionDenied},
 };
 
+void raise_to(std::atomic<kv::Revision>& highest, kv::Revision revision) {
+  kv::Revision known = highest;
+  while (known < revision && !highest.compare_exchange_weak(known, revision)) {
+  }
+}
+
 }  // namespace
 
 Call::Call(std::shared_ptr<Context> context, std::shared_ptr<Guest> guest,
@@ -52,7 +57,7 @@ Call::Call(std::shared_ptr<Context> context, std::shared_ptr<Guest> guest,
 }
 
 wire::ResponseHeader Call::header(kv::Revision revision) const {
-  const kv::PartitionGlance now = kv::glance_at(context_->store);
+  const kv::PartitionGlance now = context_->backend().glance();
   return {now.cluster_id, now.node,
           static_cast<std::int64_t>(revision != 0 ? revision : now.revision), now.term};
 }
@@ -69,24 +74,26 @@ Backend& Call::next_step() {
 }
 
 bool Call::lags_behind(kv::Revision revision) const {
-  const kv::Revision applied = kv::glance_at(context_->store).revision;
+  const kv::Revision applied = context_->backend().glance().revision;
   return applied != 0 && applied < revision;
 }
 
 bool Call::may_read_locally() const {
-  return context_->answered_ahead == 0 || !lags_behind(context_->answered_ahead);
+  const kv::Revision ahead = context_->shared->answered_ahead;
+  return ahead == 0 || !lags_behind(ahead);
 }
 
 void Call::await_applied(kv::Revision revision, std::function<void()> then) {
-  kv::catch_up(context_->store, revision, timeout_,
-               [this, self = shared_from_this(), revision, then = std::move(then)] {
-                 if (!lags_behind(revision)) return then();
-                 // Without a leader, serializable reads could not be sent elsewhere.
-                 if (kv::glance_at(context_->store).leader == 0)
-                   return finish(wire::errors::kTimedOut);
-                 context_->answered_ahead = std::max(context_->answered_ahead, revision);
-                 then();
-               });
+  context_->backend().catch_up(revision, timeout_,
+                               [this, self = shared_from_this(), revision, then = std::move(then)] {
+                                 if (!lags_behind(revision)) return then();
+                                 // Without a leader, serializable reads could not be sent
+                                 // elsewhere.
+                                 if (context_->backend().glance().leader == 0)
+                                   return finish(wire::errors::kTimedOut);
+                                 raise_to(context_->shared->answered_ahead, revision);
+                                 then();
+                               });
 }
 
 wire::Status Call::status_of(const kv::Error& error) const {
@@ -127,16 +134,14 @@ bool Call::affords_after_write(std::size_t more_bytes) {
 }
 
 std::optional<std::stop_token> Call::begin_wait(std::uint64_t id) {
-  Door& door = *context_->door;
-  const std::uint64_t caller = guest_->identity();
-  if (door.waits().admits(caller, door.options().watchers_max)) return waits_.begin(id, caller);
-  ++context_->metrics.refused.watcher;
-  return std::nullopt;
+  auto stop = waits_.begin(id, guest_->identity(), context_->door->options().watchers_max);
+  if (!stop) ++context_->metrics.refused.watcher;
+  return stop;
 }
 
 bool Call::misses_leader(Time now) const {
-  return needs_leader_ && now - context_->leaderless_since.value_or(now) >= kLeaderlessMax &&
-         kv::glance_at(context_->store).leader == 0;
+  return needs_leader_ && context_->shared->leaderless_since.load() <= now - kLeaderlessMax &&
+         context_->backend().glance().leader == 0;
 }
 
 void Call::on_begin(const CallHead& head) {

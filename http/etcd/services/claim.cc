@@ -5,7 +5,6 @@
 
 #include "http/etcd/services/conversions.h"
 #include "http/handlers/event_stream.h"
-#include "kv/host/store_loop.h"
 
 namespace cairn::http::etcd {
 namespace {
@@ -15,8 +14,8 @@ constexpr std::chrono::milliseconds kClaimRetryAfter{250};
 
 std::string fresh_idempotency_key(Context& context) {
   return "etcd-claim-" + std::to_string(context.store.node_id()) + '-' +
-         std::to_string(context.started.time_since_epoch().count()) + '-' +
-         std::to_string(++context.claim_puts);
+         std::to_string(context.shared->started.time_since_epoch().count()) + '-' +
+         std::to_string(++context.shared->claim_puts);
 }
 
 kv::Compare last_put_at(const std::string& key, kv::Revision revision) {
@@ -32,15 +31,14 @@ Claim::Claim(CallPtr call, std::stop_token stop, wire::CampaignRequest&& request
       value_(std::move(request.value)) {}
 
 Claim::~Claim() {
-  if (has_failed_) --call_->context().metrics.withdrawals;
+  if (has_failed_) --call_->context().shared->withdrawals;
 }
 
 template <class Question>
 void Claim::ask(Question question, void (Claim::*then)(typename Question::Reply&)) {
   const bool is_admitted = call_->has_asked_store();
   // The server takes back its own put even if the user may no longer do so.
-  Backend& store =
-      has_lost_rights_ ? call_->context().door->handlers().backend : call_->next_step();
+  Backend& store = has_lost_rights_ ? call_->context().backend() : call_->next_step();
   store.request(std::move(question),
                 [this, self = shared_from_this(), then, is_admitted](kv::Result<kv::Reply> reply) {
                   if (!reply) return failed(reply.error(), is_admitted);
@@ -59,7 +57,7 @@ void Claim::go_on() {
 
 void Claim::on_end(wire::Code code) {
   has_failed_ = code != wire::Code::kOk;
-  if (has_failed_) ++call_->context().metrics.withdrawals;
+  if (has_failed_) ++call_->context().shared->withdrawals;
   // A node that stops may not live to see the end of the poll.
   if (std::exchange(waits_, false)) go_on();
 }
@@ -72,8 +70,8 @@ void Claim::failed(const kv::Error& error, bool is_admitted) {
                         (call_->ended() && error.code == Errc::kFenced);
   if (!is_admitted && error.committed == kv::Committed::kNo) open_put_.clear();
   if (may_pass && !is_refused)
-    return kv::loop_of(call_->context().store)
-        .call_after(kClaimRetryAfter, [self = shared_from_this()] { self->go_on(); });
+    return call_->store().loop().call_after(kClaimRetryAfter,
+                                            [self = shared_from_this()] { self->go_on(); });
   if (!call_->ended()) {
     call_->fail(error);
     return go_on();

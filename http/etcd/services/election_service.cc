@@ -115,7 +115,7 @@ void serve_unlock(const CallPtr& call, wire::UnlockRequest&& request) {
 
 void serve_campaign(const CallPtr& call, wire::CampaignRequest&& request) {
   const Context& context = call->context();
-  const bool has_room = context.metrics.withdrawals < context.door->options().watchers_max;
+  const bool has_room = context.shared->withdrawals < context.door->options().watchers_max;
   const auto stop = has_room ? call->begin_wait() : std::nullopt;
   if (!stop) return call->finish(wire::errors::kTooManyRequests);
   const auto claim = std::make_shared<Claim>(call, *stop, std::move(request));

@@ -1,4 +1,4 @@
-// The server's own numbers.
+// The server's own numbers for one thread. Any thread may add them to a sum of its own.
 #pragma once
 
 #include <array>
@@ -17,22 +17,28 @@ class Metrics {
   static constexpr std::size_t kCodes = static_cast<std::size_t>(wire::Code::kUnauthenticated) + 1;
 
   struct Series {
-    std::array<std::uint64_t, kCodes> by_code{};
+    std::array<net::Tally, kCodes> by_code{};
     DurationHistogram durations;
+
+    void operator+=(const Series& other) {
+      add_each(by_code, other.by_code);
+      durations += other.durations;
+    }
   };
   struct Refusals {
-    std::uint64_t request = 0, connection = 0, memory = 0, watcher = 0;
+    net::Tally request, connection, memory, watcher;
   };
 
   /// Pages and unknown methods, for which `method` is null, share one series.
   [[nodiscard]] Series& of(const wire::MethodInfo* method) {
     return method == nullptr ? series_.back() : series_[static_cast<std::size_t>(method->method)];
   }
-  [[nodiscard]] std::vector<kv::Sample> samples(Door& door) const;
+  void operator+=(const Metrics& other);
+  [[nodiscard]] std::vector<kv::Sample> samples(const SharedByDoors& doors,
+                                                std::uint64_t withdrawals) const;
 
   Refusals refused;
-  std::uint64_t timeouts = 0;
-  std::uint64_t withdrawals = 0;  // of failed claims, that are not done yet
+  net::Tally timeouts;
 
  private:
   std::vector<Series> series_ = std::vector<Series>(wire::all_methods().size() + 1);

@@ -5,7 +5,6 @@
 
 #include "http/etcd/services/conversions.h"
 #include "http/etcd/services/services.h"
-#include "kv/host/store_loop.h"
 #include "net/address.h"
 
 namespace cairn::http::etcd {
@@ -37,13 +36,13 @@ bool has_parameter(std::string_view query, const std::string& parameter) {
 }
 
 /// With `serializable` a probe asks whether this node is alive, whatever has become of the others.
-bool is_healthy(const kv::Store& store, std::string_view query) {
+bool is_healthy(const Backend& store, std::string_view query) {
   const bool asks_locally = has_parameter(query, "serializable=true");
   const bool excuses_disk = has_parameter(query, "exclude=NOSPACE");
   if (!asks_locally && !excuses_disk) return store.not_ready_reasons().empty();
   const kv::NodeStatus status = store.status();
   if (status.disk.full && !excuses_disk) return false;
-  if (asks_locally) return kv::glance_at(store).serves_reads;
+  if (asks_locally) return store.glance().serves_reads;
   return status.not_ready.size() == (status.disk.full ? 1 : 0);
 }
 
@@ -53,15 +52,17 @@ void serve_page(Call& call, std::string_view target) {
   const std::string_view path = target.substr(0, target.find('?'));
   const std::string_view query = target.substr(std::min(path.size() + 1, target.size()));
   if (path == "/version") {
-    call.send_page(std::string(R"({"etcdserver":")") + kEtcdVersion + R"(","etcdcluster":")" +
-                   kEtcdVersion + "\"}");
+    std::string page = R"({"etcdserver":")";
+    page.append(kEtcdVersion).append(R"(","etcdcluster":")").append(kEtcdVersion).append("\"}");
+    call.send_page(page);
     return call.finish();
   }
   if (path != "/health" && path != "/readyz" && path != "/livez")
     return call.finish(
         {wire::Code::kNotFound,
          "this port has /v3/, /version and /health; /v1/ and /metrics are on the port of --http"});
-  const bool healthy = path == "/livez" || is_healthy(call.context().store, query);
+  call.store().run_on_loop([] {});  // An I/O thread must not vouch for a node whose loop hangs.
+  const bool healthy = path == "/livez" || is_healthy(call.context().backend(), query);
   call.send_page(healthy ? R"({"health":"true","reason":""})"
                          : R"({"health":"false","reason":"the node is not ready"})");
   call.finish({healthy ? wire::Code::kOk : wire::Code::kUnavailable, {}});
@@ -69,6 +70,7 @@ void serve_page(Call& call, std::string_view target) {
 
 /// As in etcd, only the server as a whole has a status, and it serves for as long as it answers.
 void serve_health(const CallPtr& call, wire::HealthCheckRequest&& request) {
+  call->store().run_on_loop([] {});
   const bool is_known = request.service.empty();
   const wire::HealthCheckResponse response{is_known ? wire::ServingStatus::kServing
                                                     : wire::ServingStatus::kServiceUnknown};
@@ -102,7 +104,7 @@ void serve_members(const CallPtr& call, wire::MemberListRequest&& /*request*/) {
 void serve_status(const CallPtr& call, wire::EmptyRequest&& /*request*/) {
   if (!call->permits(kv::Permission::kInspect)) return;
   kv::NodeStatus status = call->store().status();
-  const kv::PartitionGlance now = kv::glance_at(call->context().store);
+  const kv::PartitionGlance now = call->store().glance();
   const std::int64_t bytes = as_signed(status.disk.database_bytes + status.disk.log_bytes);
   wire::StatusResponse response{.header = call->header(),
                                 .version = kEtcdVersion,
@@ -148,7 +150,7 @@ void serve_move_leader(const CallPtr& call, wire::MoveLeaderRequest&& request) {
 /// The password is one of the user's tokens. A new token for each sign-in would fill the policy.
 void serve_authenticate(const CallPtr& call, wire::AuthenticateRequest&& request) {
   const kv::Secret token = request.password;
-  const auto claimant = call->context().door->handlers().backend.as(
+  const auto claimant = call->context().backend().as(
       {.token = token, .address = call->guest().address(), .user = std::move(request.name)});
   claimant->request(
       kv::AuthRequest{.action = kv::AuthRequest::Action::kWhoAmI, .timeout = call->timeout()},

@@ -10,7 +10,6 @@
 #include "http/etcd/services/services.h"
 #include "http/etcd/wire/json_number.h"
 #include "http/handlers/event_stream.h"
-#include "kv/host/store_loop.h"
 
 namespace cairn::http::etcd {
 namespace {
@@ -107,12 +106,11 @@ std::string reason_of(const wire::Status& status) {
 void move_revision_on(const CallPtr& call, std::function<void(kv::Revision)> then) {
   kv::RangeTxn nothing{.otherwise = {{kv::RangeOp::Kind::kRemove, {std::string(kZeroByte)}}},
                        .timeout = kPresentWaitMax};
-  call->context().door->handlers().backend.request(
+  call->context().backend().request(
       std::move(nothing), [call, then = std::move(then)](const kv::Result<kv::Reply>& reply) {
         if (!reply) return then(0);
         const kv::Revision written = std::get<kv::RangeTxnResult>(*reply).revision;
-        kv::catch_up(call->context().store, written, kPresentWaitMax,
-                     std::bind_front(then, written));
+        call->store().catch_up(written, kPresentWaitMax, std::bind_front(then, written));
       });
 }
 
@@ -156,14 +154,14 @@ class WatchStream final : public LastingCall, public std::enable_shared_from_thi
     if (watcher->id == kNoWatch || (watcher->id != 0 && watchers_.contains(watcher->id)))
       return refuse("mvcc: duplicate watch ID provided on the WatchStream");
     call_->pause();
-    const kv::PartitionGlance here = kv::glance_at(call_->context().store);
+    const kv::PartitionGlance here = call_->store().glance();
     if (here.revision != 0 && here.leader == 0)
       return check_rights(watcher, here.revision, here.compacted, false);
     const kv::Timeout timeout = here.revision != 0 ? kv::Timeout(kPresentWaitMax) : kv::Timeout();
     call_->store().request(
         kv::HistoryRequest{.timeout = timeout},
         [self = shared_from_this(), watcher](const kv::Result<kv::Reply>& reply) {
-          const kv::PartitionGlance now = kv::glance_at(self->call_->context().store);
+          const kv::PartitionGlance now = self->call_->store().glance();
           if (!reply && lacks_quorum(reply.error()) && now.revision != 0)
             return self->check_rights(watcher, now.revision, now.compacted, true);
           if (!self->may_create(watcher, reply)) return;
@@ -188,7 +186,7 @@ class WatchStream final : public LastingCall, public std::enable_shared_from_thi
   /// had an event, the watch would seem to have missed it once it has expired.
   void begin_between_events(const WatcherPtr& watcher, kv::Revision floor) {
     const kv::Revision present = watcher->position();
-    if (watcher->start != 0 || present <= 1 || kv::glance_at(call_->context().store).leader == 0)
+    if (watcher->start != 0 || present <= 1 || call_->store().glance().leader == 0)
       return begin(watcher, floor);
     kv::EventsRequest probe{
         .watch = watcher->options, .timeout = kPresentWaitMax, .hurry = watcher->hurry.get_token()};

@@ -20,6 +20,7 @@ inline constexpr OptionRange kPipelineMax{kCount, 1, 1024};
 inline constexpr OptionRange kBufferBytesMax{kBytes, kMiB};
 inline constexpr OptionRange kWriteBytesPerSecondMin{kBytes, kKiB};
 inline constexpr OptionRange kListLimitMax{kCount, 1, 10'000};
+inline constexpr OptionRange kIoThreads{kCount, 0, 64};
 /// This one holds for every timeout.
 inline constexpr OptionRange kTimeout{kMilliseconds, 10, 24 * kHour};
 

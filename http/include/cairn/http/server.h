@@ -2,8 +2,8 @@
 //
 //   auto server = cairn::http::Server::start(store, {.listen = "127.0.0.1:8001"}).value();
 //
-// The server lives on the store's loop thread and makes no thread of its own. Stop it before the
-// store: what is in flight still wants its answer.
+// The server lives on the store's loop thread, unless ServerOptions::io_threads asks for more. Stop
+// it before the store: what is in flight still wants its answer.
 #pragma once
 
 #include <chrono>
@@ -77,6 +77,11 @@ struct ServerOptions {
 
   /// Serves the console at /ui/, and sends a browser that asks for / there.
   bool ui = true;
+
+  /// So many threads serve the connections and read the gets; with 0 the store's loop does. The
+  /// limits above hold for all of them together. The servers of a store share these threads, which
+  /// end with the store.
+  std::size_t io_threads = 0;
 };
 
 class Server {

@@ -1,0 +1,185 @@
+// A thread that serves clients' connections beside the node's loop. The two exchange batches: what
+// one has for the other leaves when its turn has ended, in order.
+//
+// Only values travel. A callback may hold a connection, so it runs and is destroyed at home, on the
+// I/O thread that made it. An I/O thread may wait for the node's loop, which never waits for one.
+#pragma once
+
+#include <time.h>
+
+#include <atomic>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "cairn/kv/events.h"
+#include "cairn/kv/request.h"
+#include "kv/access/sizes.h"
+#include "kv/host/glance_board.h"
+#include "kv/host/thread_gets.h"
+#include "net/asio_loop.h"
+
+namespace cairn::kv {
+
+class Host;
+
+/// Bounds the large answers that the node has read, and the I/O threads have yet to encode. Any
+/// thread may use it.
+class TravellingAnswers {
+ public:
+  explicit TravellingAnswers(std::size_t bytes_max) : bytes_max_(bytes_max) {}
+
+  /// Counts the answer until leave(), or refuses it. The last one admitted may pass the bound.
+  [[nodiscard]] bool admit(std::size_t bytes) {
+    if (bytes < kLarge || bytes_.fetch_add(bytes) < bytes_max_) return true;
+    leave(bytes);
+    ++refused_;
+    return false;
+  }
+  void leave(std::size_t bytes) {
+    if (bytes >= kLarge) bytes_ -= bytes;
+  }
+  [[nodiscard]] std::uint64_t refused() const { return refused_; }
+
+ private:
+  static constexpr std::size_t kLarge = 4u << 10;
+
+  const std::size_t bytes_max_;
+  std::atomic<std::size_t> bytes_{0};
+  std::atomic<std::uint64_t> refused_{0};
+};
+
+/// What was read can be read again, so such an answer gives way to kOverloaded if there is no room.
+enum class Answering : std::uint8_t { kAlways, kIfRoom };
+
+class IoThread {
+ public:
+  /// Starts the thread. Throws if the system has no thread or descriptor left.
+  IoThread(Host& host, std::size_t number, const GlanceBoard& board, TravellingAnswers& answers);
+  ~IoThread() { stop(); }
+
+  // --- any thread
+
+  [[nodiscard]] net::AsioLoop& loop() { return loop_; }
+  [[nodiscard]] std::chrono::nanoseconds processor_time() const;
+  /// Has the task run on this thread. One from the node's loop waits for end_nodes_turn().
+  void send_home(wal::Task task);
+  /// Call it after the node's loop has stopped.
+  void stop();
+
+  // --- the node's loop
+
+  /// Hands over the answers of the turn that has ended.
+  void end_nodes_turn();
+
+  // --- this thread
+
+  /// Has the node's loop run the task. `bytes` are 0, or what admit() has just taken.
+  void ask(wal::Task task, std::size_t bytes = 0);
+  /// Counts a call with so many bytes of keys and values among those that wait for the node's loop,
+  /// or refuses it.
+  [[nodiscard]] std::optional<Error> admit(std::size_t bytes);
+  /// Returns a callback for the node's loop, whose one call has `done` called on this thread.
+  template <class T>
+  [[nodiscard]] Callback<T> bring_back(Callback<T> done, Answering kind = Answering::kAlways);
+  /// Changes the two so that the request's `take` runs on this thread. `done` still has to go
+  /// through bring_back().
+  void relay_events(EventsRequest& request, Callback<Reply>& done);
+  [[nodiscard]] ThreadGets& gets() { return gets_; }
+  [[nodiscard]] const NodeGlance& node() {
+    board_.copy_to(glance_);
+    return glance_;
+  }
+  /// Its revision is as new as any that a read on any thread has seen.
+  [[nodiscard]] PartitionGlance first_partition();
+
+ private:
+  template <class Function>
+  class HomeBound;
+  template <class T>
+  struct Errand;
+  class EventRelay;
+  struct Asked {
+    wal::Task task;
+    std::size_t bytes = 0;
+  };
+
+  [[nodiscard]] static Error too_many_answers();
+  void hand_over_requests();
+  void serve_arrived();
+
+  Host& host_;
+  const GlanceBoard& board_;
+  TravellingAnswers& travelling_;
+  std::atomic<std::optional<clockid_t>> processor_clock_{};
+  /// It is held while the thread ends, so that no other destroys a callback beside it.
+  std::recursive_mutex ending_;
+
+  // Only the node's loop uses these.
+  alignas(128) std::deque<Asked> arrived_;
+  std::size_t work_of_turn_ = 0;
+  std::vector<wal::Task> answers_;
+
+  // Only this thread uses these.
+  alignas(128) std::vector<Asked> requests_;
+  NodeGlance glance_;
+  ThreadGets gets_;
+
+  net::AsioLoop loop_;
+};
+
+/// A function that only its I/O thread may call. Whoever drops it, it is destroyed there.
+template <class Function>
+class IoThread::HomeBound {
+ public:
+  HomeBound(IoThread& home, Function function) : home_(home), function_(std::move(function)) {}
+  ~HomeBound() {
+    if (!function_ || home_.loop_.on_loop_thread()) return;
+    try {
+      home_.send_home([last = std::move(function_)] {});
+    } catch (const std::bad_alloc&) {  // A destructor must not throw.
+    }
+  }
+  HomeBound(const HomeBound&) = delete;
+  HomeBound& operator=(const HomeBound&) = delete;
+
+  [[nodiscard]] Function& at_home() { return function_; }
+
+ private:
+  IoThread& home_;
+  Function function_;
+};
+
+template <class T>
+struct IoThread::Errand {
+  Errand(IoThread& home, Callback<T>&& callback) : done(home, std::move(callback)) {}
+
+  HomeBound<Callback<T>> done;
+  std::optional<Result<T>> result;
+};
+
+template <class T>
+Callback<T> IoThread::bring_back(Callback<T> done, Answering kind) {
+  return [this, kind,
+          errand = std::make_shared<Errand<T>>(*this, std::move(done))](Result<T> result) {
+    std::size_t bytes = kind == Answering::kIfRoom && result ? response_info_of(*result).bytes : 0;
+    if (!travelling_.admit(bytes)) {
+      result = too_many_answers();
+      bytes = 0;
+    }
+    errand->result.emplace(std::move(result));
+    send_home([this, bytes, errand] {
+      travelling_.leave(bytes);
+      std::exchange(errand->done.at_home(), nullptr)(std::move(*errand->result));
+    });
+  };
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,37 @@
+// A host's I/O threads (io_thread.h). It has none until a server asks for them. All its servers
+// share them, and they end right after the node's loop.
+#pragma once
+
+#include <cstddef>
+#include <memory>
+#include <vector>
+
+#include "cairn/kv/error.h"
+#include "cairn/kv/members.h"
+
+namespace cairn::kv {
+
+class Host;
+class IoThread;
+
+class IoThreads {
+ public:
+  explicit IoThreads(Host& host);
+  ~IoThreads();
+
+  /// Returns so many threads, and starts those that are missing. Any thread may call it. They may
+  /// be used by a task that is posted to the node's loop afterwards.
+  [[nodiscard]] Result<std::vector<IoThread*>> start(std::size_t count);
+  /// Call it after the node's loop has stopped.
+  void stop();
+  /// Only the node's loop may call it.
+  void add_metrics(std::vector<Sample>& out) const;
+
+ private:
+  struct Running;
+
+  Host& host_;
+  const std::unique_ptr<Running> running_;
+};
+
+}  // namespace cairn::kv
