@@ -49,6 +49,26 @@ TEST_F(ControlGroupTest, UnitOfSystemd_ItsOwnLimitCounts) {
   EXPECT_EQ(control_group_memory(root_), 256 * kMiB);
 }
 
+TEST_F(ControlGroupTest, Cores_AreTheWholeOnesOfTheLeastQuota) {
+  write("/proc/self/mountinfo", kVersion2);
+  write("/proc/self/cgroup", "0::/pod/container");
+  write("/sys/fs/cgroup/pod/container/cpu.max", "max 100000");
+  EXPECT_EQ(control_group_cores(root_), std::nullopt);
+  write("/sys/fs/cgroup/pod/container/cpu.max", "400000 50000");
+  EXPECT_EQ(control_group_cores(root_), 8u);
+  write("/sys/fs/cgroup/pod/cpu.max", "350000 100000");
+  EXPECT_EQ(control_group_cores(root_), 3u);
+
+  write("/proc/self/mountinfo", "32 31 0:29 / /sys/cpu rw - cgroup cgroup rw,cpu,cpuacct");
+  write("/proc/self/cgroup", "2:cpuset:/other\n1:cpu,cpuacct:/unit");
+  write("/sys/cpu/cpu.cfs_quota_us", "-1");
+  write("/sys/cpu/cpu.cfs_period_us", "100000");
+  EXPECT_EQ(control_group_cores(root_), std::nullopt);
+  write("/sys/cpu/unit/cpu.cfs_quota_us", "50000");
+  write("/sys/cpu/unit/cpu.cfs_period_us", "100000");
+  EXPECT_EQ(usable_cores(root_), 1u);
+}
+
 TEST_F(ControlGroupTest, Container_LimitStandsWhereTheMountBegins) {
   // With a namespace of its own it sees itself as the root.
   write("/proc/self/mountinfo", kVersion2);

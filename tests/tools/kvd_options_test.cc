@@ -112,6 +112,15 @@ TEST_F(KvdOptionsTest, AllowedNames_ThatNeverMatch_AreRefused) {
   EXPECT_NE(read({"--allow-origin", "https://ui.example/"}), "");
 }
 
+TEST_F(KvdOptionsTest, IoThreads_AreANumber_OrFollowTheCores) {
+  ASSERT_EQ(read({"--io-threads", "5"}), "");
+  EXPECT_EQ(options_.http.io_threads, 5u);
+  for (const char* wrong : {"65", "-1", "many", ""})
+    EXPECT_NE(read({"--io-threads", wrong}).find("--io-threads"), std::string::npos) << wrong;
+  for (const auto& [cores, threads] : {std::pair{1u, 0u}, {3, 0}, {4, 2}, {8, 6}, {256, 12}})
+    EXPECT_EQ(io_threads_for(cores), threads);
+}
+
 TEST_F(KvdOptionsTest, NativeDoor_OnlyWhenAsked_WithItsBounds) {
   ASSERT_EQ(
       read({"--client", "127.0.0.1:7001", "--client-connections-max", "7", "--client-in-flight-max",

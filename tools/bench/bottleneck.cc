@@ -30,11 +30,21 @@ double grown(const Watcher::Span& span, const char* name, const char* thread) {
   return last < 0 || first < 0 ? -1 : last - first;
 }
 
+std::vector<std::string> threads_of(const Watcher::Span& span) {
+  std::vector<std::string> names(std::begin(kThreads), std::end(kThreads));
+  for (int number = 1;; ++number) {
+    std::string name = "io" + std::to_string(number);
+    if (grown(span, "cairn_thread_cpu_seconds_total", name.c_str()) < 0) return names;
+    names.push_back(std::move(name));
+  }
+}
+
 // A thread is as busy as it works and waits in its tasks; of the loop only its work is known, and
 // it waits for nothing else.
 void add_stages(const Watcher::Span& span, Bottleneck& found) {
   const double time = seconds_of(span);
-  for (const char* thread : kThreads) {
+  for (const std::string& name : threads_of(span)) {
+    const char* const thread = name.c_str();
     const double cpu = grown(span, "cairn_thread_cpu_seconds_total", thread);
     const double busy = grown(span, "cairn_thread_busy_seconds_total", thread);
     if (cpu < 0 && busy < 0) continue;
@@ -81,6 +91,7 @@ const char* about(const std::string& stage) {
   if (stage == "log") return "the write-ahead log (write and fdatasync)";
   if (stage == "apply") return "applying to LevelDB";
   if (stage == "read") return "the read thread";
+  if (stage.starts_with("io")) return "an I/O thread";
   return "LevelDB's background work";
 }
 

@@ -51,6 +51,8 @@ struct KvdOptions {
 /// A quarter of the memory that this process may use: the machine's, or less by a control group, as
 /// found below `root` (control_group.h).
 [[nodiscard]] std::uint64_t default_memory(const std::string& root = "");
+/// Returns what `--io-threads auto` means for a process that may use so many cores.
+[[nodiscard]] std::size_t io_threads_for(std::uint64_t cores);
 
 using OpenStore = std::function<kv::Result<kv::Store>(kv::Options)>;
 /// The whole program, from its arguments to its exit status. Blocks signals in this thread.

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "cairn/http/option_ranges.h"
 #include "http/server/option_rows.h"
 #include "net/ip_network.h"
 #include "tools/kvd/etcd.h"
@@ -11,6 +12,7 @@
 #include "tools/kvd/kvd.h"
 #include "tools/lib/control_group.h"
 #include "tools/lib/secrets.h"
+#include "tools/lib/units.h"
 
 namespace cairn::tools {
 namespace {
@@ -46,6 +48,23 @@ std::vector<kv::OptionRow> operating_rows(KvdOptions& o) {
   // clang-format on
 }
 
+kv::OptionRow io_threads_row(http::ServerOptions& http) {
+  const auto set = [&http](const std::string& word) -> std::optional<std::string> {
+    constexpr std::uint64_t kMost = http::option_ranges::kIoThreads.max;
+    const auto count = word == "auto" ? io_threads_for(usable_cores()) : parse_number(word);
+    if (!count || *count > kMost)
+      return '"' + word + "\" is not auto or a number from 0 to " + std::to_string(kMost);
+    http.io_threads = *count;
+    return std::nullopt;
+  };
+  return {"io_threads",
+          kv::WordField{std::to_string(http.io_threads), set},
+          {},
+          "io-threads",
+          "threads for HTTP and etcd clients; 0: the event loop serves them; auto: by the cores",
+          {.argument = "N|auto", .default_text = "auto"}};
+}
+
 std::vector<kv::OptionRow> backup_rows(BackupPlan& b) {
   using namespace kv::option_ranges;
   // clang-format off
@@ -72,6 +91,7 @@ kv::OptionTable kvd_table(KvdOptions& options) {
   kv::OptionTable table = kv::option_table(options.store);
   table.add(kv::OptionTopic::kRetention, backup_rows(options.backups));
   table.add(kv::OptionTopic::kHttp, http::option_rows(options.http));
+  table.add(kv::OptionTopic::kHttp, {io_threads_row(options.http)});
   table.add(kv::OptionTopic::kOperating, operating_rows(options));
   table.add(kv::OptionTopic::kOperating, tracing_rows(options.otlp, options.store.tracing));
   return table;
@@ -115,13 +135,15 @@ std::optional<std::string> share_tls_with_peers(const Settings& settings, kv::Op
 }  // namespace
 
 std::optional<std::string> fit_connections(std::size_t files_max, KvdOptions& options) {
-  constexpr std::size_t kOwnFiles = 600;         // log, tables, peers
+  constexpr std::size_t kOwnFiles = 600;  // log, tables, peers
+  constexpr std::size_t kFilesOfThread = 5;
   constexpr std::size_t kRefusedFiles = 2 * 64;  // connections that are told there are too many
   std::size_t& http = options.http.connections_max;
   std::size_t& native = options.store.client_limits.connections_max;
   const std::size_t etcd = options.store.etcd.empty() ? 0 : http;
   const std::size_t wanted = http + etcd + (options.store.client.empty() ? 0 : native);
-  const std::size_t room = files_max - std::min(files_max / 2, kOwnFiles);
+  const std::size_t own = kOwnFiles + kFilesOfThread * options.http.io_threads;
+  const std::size_t room = files_max - std::min(files_max / 2, own);
   const std::size_t files = std::max<std::size_t>(room - std::min(room / 2, kRefusedFiles), 1);
   // Watchers get the files that other connections leave over, but at least a fifth of all.
   std::size_t& watchers = options.http.watchers_max;
@@ -141,6 +163,12 @@ std::uint64_t default_memory(const std::string& root) {
   std::uint64_t memory = pages * static_cast<std::uint64_t>(sysconf(_SC_PAGESIZE));
   if (auto limit = control_group_memory(root)) memory = std::min(memory, *limit);
   return std::max(kv::option_ranges::kMemoryBytes.min, memory / 4);
+}
+
+/// Two cores are left to the loop and the storage. The loop cannot keep more than kMost busy.
+std::size_t io_threads_for(std::uint64_t cores) {
+  constexpr std::uint64_t kCoresMin = 4, kMost = 12;
+  return cores < kCoresMin ? 0 : std::min(cores - 2, kMost);
 }
 
 std::vector<Setting> kvd_settings() {

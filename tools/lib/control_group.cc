@@ -1,9 +1,12 @@
 #include "tools/lib/control_group.h"
 
+#include <sched.h>
+
 #include <algorithm>
 #include <fstream>
 #include <sstream>
 #include <string_view>
+#include <thread>
 #include <vector>
 
 #include "tools/lib/units.h"
@@ -16,7 +19,7 @@ struct Hierarchy {
   std::string mount;  // where its files are found
   std::string top;    // the group that the mount shows: in a container often not the root
   std::string group;
-  std::vector<std::string> files;
+  bool version2 = false;
 };
 
 /// mountinfo writes a blank as \040, and so on.
@@ -41,21 +44,22 @@ bool contains(const std::string& list, std::string_view word) {
   return std::find(parts.begin(), parts.end(), word) != parts.end();
 }
 
-/// The group of this process: of version 2 without controllers, else of the memory controller.
-std::optional<std::string> own_group(const std::string& root, bool version2) {
+/// The group of this process: of version 2 without controllers, else of that controller.
+std::optional<std::string> own_group(const std::string& root, bool version2,
+                                     std::string_view controller) {
   std::ifstream file(root + "/proc/self/cgroup");
   for (std::string line; std::getline(file, line);) {  // NUMBER:CONTROLLERS:/PATH
     const std::size_t first = line.find(':');
     const std::size_t second = first == std::string::npos ? first : line.find(':', first + 1);
     if (second == std::string::npos) continue;
     const std::string controllers = line.substr(first + 1, second - first - 1);
-    if (version2 ? controllers.empty() : contains(controllers, "memory"))
+    if (version2 ? controllers.empty() : contains(controllers, controller))
       return line.substr(second + 1);
   }
   return std::nullopt;
 }
 
-std::vector<Hierarchy> hierarchies(const std::string& root) {
+std::vector<Hierarchy> hierarchies(const std::string& root, std::string_view controller) {
   std::vector<Hierarchy> found;
   std::ifstream file(root + "/proc/self/mountinfo");
   for (std::string line; std::getline(file, line);) {
@@ -67,12 +71,10 @@ std::vector<Hierarchy> hierarchies(const std::string& root) {
     before >> skipped >> skipped >> skipped >> top >> mount;
     after >> kind >> source >> super;
     const bool version2 = kind == "cgroup2";
-    if (!version2 && !(kind == "cgroup" && contains(super, "memory"))) continue;
-    auto group = own_group(root, version2);
+    if (!version2 && !(kind == "cgroup" && contains(super, controller))) continue;
+    auto group = own_group(root, version2, controller);
     if (!group) continue;
-    found.push_back({root + unescaped(mount), unescaped(top), std::move(*group),
-                     version2 ? std::vector<std::string>{"memory.max", "memory.high"}
-                              : std::vector<std::string>{"memory.limit_in_bytes"}});
+    found.push_back({root + unescaped(mount), unescaped(top), std::move(*group), version2});
   }
   return found;
 }
@@ -89,23 +91,58 @@ std::string path_below_mount(const Hierarchy& h) {
   return below == "/" || below.starts_with("/..") ? "" : below;
 }
 
-}  // namespace
+using Limit = std::optional<std::uint64_t>;
 
-std::optional<std::uint64_t> control_group_memory(const std::string& root) {
-  std::optional<std::uint64_t> least;
-  for (const Hierarchy& h : hierarchies(root)) {
+Limit lower(Limit a, Limit b) {
+  return a && b ? std::min(a, b) : std::max(a, b);
+}
+
+/// Returns the number that is this word of the file. "max" and -1 are none.
+Limit number_in(const std::string& path, int position = 0) {
+  std::ifstream file(path);
+  std::string word;
+  for (int i = 0; i <= position; ++i) file >> word;
+  return file ? parse_number(word) : std::nullopt;
+}
+
+/// Returns the least that `read` finds in the directories of this process's group and those above.
+Limit least_limit(const std::string& root, std::string_view controller,
+                  Limit (*read)(const std::string& directory, bool version2)) {
+  Limit least;
+  for (const Hierarchy& h : hierarchies(root, controller)) {
     for (std::string below = path_below_mount(h);; below.erase(below.rfind('/'))) {
-      for (const std::string& name : h.files) {
-        std::ifstream file(h.mount + below + '/' + name);
-        std::string word;
-        if (!(file >> word)) continue;
-        const auto limit = parse_number(word);  // "max" is none
-        if (limit) least = std::min(least.value_or(*limit), *limit);
-      }
+      least = lower(least, read(h.mount + below + '/', h.version2));
       if (below.empty()) break;
     }
   }
   return least;
+}
+
+}  // namespace
+
+std::optional<std::uint64_t> control_group_memory(const std::string& root) {
+  return least_limit(root, "memory", [](const std::string& group, bool version2) {
+    return version2 ? lower(number_in(group + "memory.max"), number_in(group + "memory.high"))
+                    : number_in(group + "memory.limit_in_bytes");
+  });
+}
+
+std::optional<std::uint64_t> control_group_cores(const std::string& root) {
+  return least_limit(root, "cpu", [](const std::string& group, bool version2) -> Limit {
+    const Limit quota = number_in(group + (version2 ? "cpu.max" : "cpu.cfs_quota_us"));
+    const Limit period =
+        version2 ? number_in(group + "cpu.max", 1) : number_in(group + "cpu.cfs_period_us");
+    if (!quota || period.value_or(0) == 0) return std::nullopt;
+    return std::max<std::uint64_t>(*quota / period.value_or(1), 1);
+  });
+}
+
+std::uint64_t usable_cores(const std::string& root) {
+  cpu_set_t allowed;
+  const std::uint64_t cores = ::sched_getaffinity(0, sizeof allowed, &allowed) == 0
+                                  ? static_cast<unsigned>(CPU_COUNT(&allowed))
+                                  : std::thread::hardware_concurrency();
+  return std::min(cores, control_group_cores(root).value_or(cores));
 }
 
 }  // namespace cairn::tools
