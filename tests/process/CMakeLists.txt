@@ -22,7 +22,7 @@ foreach(name alerts backup bench catch_up client_door clients corruption crash d
              hostile hosts kvctl_coordination manners member operate operator partitions proxy recover rolling rot soak states tls
              coordination access limits holdings audit secrets console_files
              restore scheduled_backups settings spanning synced_folder transfer transfer_partitions import_dialects
-             trust sites)
+             trust sites io_threads)
   set(command ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py)
   if(name STREQUAL soak)
     set(command ${CMAKE_CURRENT_SOURCE_DIR}/soak.py --rounds 12)  # its short form
@@ -36,12 +36,20 @@ foreach(name alerts backup bench catch_up client_door clients corruption crash d
     set_property(TEST process_${name} APPEND PROPERTY
                  ENVIRONMENT "CAIRN_PATIENCE=4" "CAIRN_SANITIZE=${CAIRN_SANITIZE}")
   endif()
+  if(name MATCHES "^(access|audit|backup|coordination|hostile|limits|manners|tls)$")
+    cairn_test_with_threads(process_${name} process ${Python3_EXECUTABLE} ${command})
+  elseif(name MATCHES "^(clients|proxy)$")
+    cairn_test_with_threads(process_${name} foreign ${Python3_EXECUTABLE} ${command})
+  elseif(name MATCHES "^(bench|corruption|crash|faults|holdings|operate|rolling|settings|spanning|trust)$")
+    cairn_test_with_threads(process_${name} full ${Python3_EXECUTABLE} ${command})
+  endif()
 endforeach()
 
 set(openapi_test ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/openapi_test.py)
 add_test(NAME process_openapi COMMAND ${openapi_test} Served)
 set_tests_properties(process_openapi PROPERTIES LABELS process TIMEOUT 600
   ENVIRONMENT "CAIRN_BIN=$<TARGET_FILE_DIR:kvd>;CAIRN_PATIENCE=4")
+cairn_test_with_threads(process_openapi process ${openapi_test} Served)
 if(NOT CAIRN_SANITIZE)
   add_test(NAME openapi_linted COMMAND ${openapi_test} Linted)
   set_tests_properties(openapi_linted PROPERTIES LABELS foreign TIMEOUT 600)
@@ -51,6 +59,7 @@ set(traces_test ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/traces_test
 add_test(NAME process_traces COMMAND ${traces_test} AcrossNodes OneNode)
 set_tests_properties(process_traces PROPERTIES LABELS process TIMEOUT 600
   ENVIRONMENT "CAIRN_BIN=$<TARGET_FILE_DIR:kvd>;CAIRN_PATIENCE=4")
+cairn_test_with_threads(process_traces process ${traces_test} AcrossNodes OneNode)
 if(NOT CAIRN_SANITIZE)
   add_test(NAME traces_node_sdk COMMAND ${traces_test} WithNodeSdk)
   set_tests_properties(traces_node_sdk PROPERTIES LABELS foreign TIMEOUT 600
@@ -64,6 +73,7 @@ set(reshard_test ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/reshard_te
 add_test(NAME process_reshard COMMAND ${reshard_test} Quick)
 set_tests_properties(process_reshard PROPERTIES LABELS process TIMEOUT 600
   ENVIRONMENT "CAIRN_BIN=$<TARGET_FILE_DIR:kvd>;CAIRN_PATIENCE=4")
+cairn_test_with_threads(process_reshard full ${reshard_test} Quick)
 if(NOT CAIRN_SANITIZE)
   add_test(NAME process_reshard_full COMMAND ${reshard_test} Full)
   set_tests_properties(process_reshard_full PROPERTIES LABELS full TIMEOUT 3600 RUN_SERIAL ON

@@ -181,7 +181,11 @@ same_hash() { python3 -B tests/sim/same_hash.py build/{release,asan-quick}/bin/k
 
 # --- The tier "full" ---
 
-long() { run_tests release -L full; }
+# also_with_etcd_clients PRESET LABEL: runs those tests too, unless the API is left out.
+also_with_etcd_clients() {
+  lacks_etcd_libraries || { tests/etcd/install clients && run_tests "$1" -L "$2"; }
+}
+long() { run_tests release -L full && also_with_etcd_clients release etcd-long; }
 upgrade() { run_tests release -L upgrade; }
 growth() { CAIRN_BIN=build/release/bin python3 -B tests/process/growth.py; }
 transfer() { python3 -B benchmarks/transfer.py | show; }
@@ -229,7 +233,7 @@ asan_process() { run_tests asan -L 'process|foreign'; }
 tsan_build() { build_preset tsan; }
 # A simulated cluster is one thread: nothing there for ThreadSanitizer.
 tsan_unit() { run_tests tsan -LE "$other_labels|simulated"; }
-tsan_process() { run_tests tsan -L 'process|foreign'; }
+tsan_process() { run_tests tsan -L 'process|foreign' && also_with_etcd_clients tsan etcd-clients; }
 
 # What a fuzzer finds stays in build/fuzz/found, where the next run goes on from it.
 fuzz() {
