@@ -88,6 +88,7 @@ struct FieldList<MemberPlan> : FieldListOf<MemberPlan> {
     f(4, "partitions", x.groups);
     f(5, x.revision);
     f(6, x.timing);
+    f(7, "warnings", x.warnings, style::kIfSet);
   }
 };
 
@@ -137,6 +138,16 @@ struct FieldList<KeyMove> : FieldListOf<KeyMove> {
 };
 
 template <>
+struct FieldList<DiskPlan> : FieldListOf<DiskPlan> {
+  static constexpr std::string_view kName = "DiskPlan";
+  static void list(auto& f, auto& x) {
+    f(1, "node", x.node);
+    f(2, "needed_bytes", x.needed_bytes, style::kQuoted);
+    f(3, "room_bytes", x.room_bytes, style::kQuoted);
+  }
+};
+
+template <>
 struct FieldList<ReshardPlan> : FieldListOf<ReshardPlan> {
   static constexpr std::string_view kName = "ReshardPlan";
   static void list(auto& f, auto& x) {
@@ -149,6 +160,8 @@ struct FieldList<ReshardPlan> : FieldListOf<ReshardPlan> {
     f(6, "moves", x.moves);
     f(7, x.revision);
     f(8, x.timing);
+    f(9, "disks", x.disks, style::kIfSet);
+    f(10, "warnings", x.warnings, style::kIfSet);
   }
 };
 
@@ -289,6 +302,7 @@ struct FieldList<NodeView> : FieldListOf<NodeView> {
     f(7, "learner", x.learner);
     f(8, "etcd", x.etcd, style::kIfSet);
     f(9, "zone", x.zone, style::kIfSet);
+    f(10, "vacated", x.vacated, style::kIfSet);
   }
 };
 

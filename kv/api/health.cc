@@ -1,6 +1,7 @@
 #include "kv/api/health.h"
 
 #include <algorithm>
+#include <cctype>
 #include <chrono>
 #include <cstdio>
 #include <cstdlib>
@@ -20,6 +21,8 @@ constexpr std::chrono::seconds kClockOffsetMax{1};
 constexpr double kDiskShareMin = 0.1;
 constexpr std::uint64_t kDiskRoomMin = 4ull << 30;
 constexpr std::size_t kPartitionsNamed = 8;
+/// Beyond this, the groups' own upkeep and their small batches cost a node more than its requests.
+constexpr std::size_t kReplicasPerNodeMax = 256;
 
 std::string node_name(std::uint64_t id) {
   return "node " + std::to_string(id);
@@ -69,6 +72,8 @@ class Assessment {
     judge_undecided();
     judge_zones();
     judge_changes();
+    judge_layout();
+    note_healing();
     judge_warnings();
     note_last_backup();
     compare_versions();
@@ -310,7 +315,28 @@ class Assessment {
     if (cluster_.change_under_way) note("nodes join or leave: kvctl member list");
   }
 
+  void judge_layout() {
+    std::vector<std::string> zones;
+    for (const NodeView& node : cluster_.nodes) zones.push_back(node.zone);
+    const std::size_t replicas = partitions_.empty() ? 0 : voters_of(*partitions_.front()).size();
+    for (const auto& warning :
+         {zones_warning(zones),
+          partitions_warning(cluster_.partitions.size(), replicas, cluster_.nodes.size())})
+      if (warning) add({kNotice, Topic::kPlacement, "warning: " + *warning});
+  }
+
   // --- what is worth knowing
+
+  /// Every node judges this, but the metadata group's leader acts on it.
+  void note_healing() {
+    const NodeStatus* judge = statuses_.empty() ? nullptr : &statuses_.front();
+    for (const NodeStatus& status : statuses_)
+      for (const LedPartition& led : status.leads)
+        if (&led == metadata_) judge = &status;
+    if (judge == nullptr) return;
+    for (const HealingStatus& healing : judge->healing)
+      add({kNotice, Topic::kPlacement, healing.text});
+  }
 
   /// Nodes may lag, so the newest that any of them knows is shown.
   void note_last_backup() {
@@ -382,6 +408,35 @@ std::uint64_t spare_zones(std::span<const std::uint64_t> voters,
   for (std::size_t left = 0; needed < sizes.size() && 2 * left <= voters.size(); ++needed)
     left += sizes[needed];
   return sizes.size() - needed;
+}
+
+std::optional<std::string> zones_warning(const std::vector<std::string>& zones) {
+  std::map<std::string, const std::string*> by_lower_case;
+  for (const std::string& zone : zones) {
+    std::string lower = zone;
+    for (char& c : lower) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+    const std::string& first = *by_lower_case.emplace(lower, &zone).first->second;
+    if (first != zone)
+      return "the zones " + first + " and " + zone +
+             " differ only in case, and count as two: if they are one, kvctl member zone "
+             "renames them";
+  }
+  return std::nullopt;
+}
+
+std::optional<std::string> partitions_warning(std::size_t partitions, std::size_t replicas,
+                                              std::size_t nodes) {
+  const std::size_t each = nodes == 0 ? 0 : partitions * std::min(replicas, nodes) / nodes;
+  if (each <= kReplicasPerNodeMax) return std::nullopt;
+  return std::to_string(partitions) + " partitions give each node " + std::to_string(each) +
+         " replicas, which costs memory and processor time and gains nothing: " +
+         std::to_string(2 * nodes) + " partitions use all nodes";
+}
+
+std::string room_warning(const DiskPlan& disk) {
+  return node_name(disk.node) + " needs up to " + size_text(disk.needed_bytes) +
+         " of its disk, and can spare " + size_text(disk.room_bytes.value_or(0)) +
+         ": free some space there, or the change may wait for it";
 }
 
 std::string size_text(std::uint64_t bytes) {

@@ -84,6 +84,14 @@ struct Report {
 [[nodiscard]] std::uint64_t spare_zones(std::span<const std::uint64_t> voters,
                                         const std::map<std::uint64_t, std::string>& zones);
 
+/// Each of these returns a warning that a plan and the status share, if there is a reason for it.
+[[nodiscard]] std::optional<std::string> zones_warning(const std::vector<std::string>& zones);
+[[nodiscard]] std::optional<std::string> partitions_warning(std::size_t partitions,
+                                                            std::size_t replicas,
+                                                            std::size_t nodes);
+/// The disk's room is known, and too small.
+[[nodiscard]] std::string room_warning(const DiskPlan& disk);
+
 /// Rounds a size for people to read: "1.2 GiB".
 [[nodiscard]] std::string size_text(std::uint64_t bytes);
 /// Rounds a time likewise: "12 s", "3 min", "5 h", "9 d".

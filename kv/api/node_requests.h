@@ -80,6 +80,18 @@ struct FieldList<BackupStatus> : FieldListOf<BackupStatus> {
 };
 
 template <>
+struct FieldList<HealingStatus> : FieldListOf<HealingStatus> {
+  static constexpr std::string_view kName = "HealingStatus";
+  static void list(auto& f, auto& x) {
+    f(1, "node", x.node);
+    f(2, "state", x.state);
+    f(3, x.due_in);
+    f.json("due_in_ms", x.due_in.count());
+    f(4, "text", x.text);
+  }
+};
+
+template <>
 struct FieldList<NodeStatus> : FieldListOf<NodeStatus> {
   static constexpr std::string_view kName = "NodeStatus";
   static void list(auto& f, auto& x) {
@@ -108,6 +120,7 @@ struct FieldList<NodeStatus> : FieldListOf<NodeStatus> {
     f.json("backup", x.backup, style::only_if(x.backup.taken_ms != 0));
     f.json("backup_age_ms", x.backup_age.count(), style::only_if(x.backup.taken_ms != 0));
     f(20, "serves_etcd", x.serves_etcd, style::kIfSet);
+    f(21, "healing", x.healing, style::kIfSet);
   }
 };
 

@@ -172,7 +172,9 @@ cairn_library(kv_node
   ../replica/read_budget.cc
   ../watch/watches_remote.cc
   ../replica/cluster_clock.cc
-  serve/named_revisions.cc)
+  serve/named_revisions.cc
+  members/healer.cc
+  reshard_bounds.cc)
 set_source_files_properties(${rpc_schema_sources} PROPERTIES COMPILE_OPTIONS -w)
 target_compile_definitions(cairn_kv_node PRIVATE CAIRN_VERSION="${PROJECT_VERSION}")
 target_include_directories(cairn_kv_node PUBLIC

@@ -107,6 +107,7 @@ NodeView node_view(const NodeParts& parts, NodeNumber id) {
     view.membership = membership_name(known->state);
     view.learner = known->learner;
     view.zone = known->zone;
+    view.vacated = known->vacated;
   } else if (record.epoch != 0) {
     view.membership = "removed";
   }
@@ -193,7 +194,7 @@ ReshardingView resharding_view(const NodeParts& parts) {
     view.obstacle = "a change of members goes first";
   } else if (state.wanted >= record.groups.size()) {
     for (const ClusterNode& node : record.nodes)
-      if (!parts.links.reaches(node.id))
+      if (!parts.links.reaches(node.id) && !node.vacated)
         view.obstacle =
             "new partitions need node " + std::to_string(node.id) + ": start it or remove it";
   }

@@ -251,6 +251,14 @@ bool serve_keep_lead(NodeParts& parts, const PeerRequest& asked) {
   return true;
 }
 
+bool serve_load(NodeParts& parts, const PeerRequest& asked) {
+  auto load = from_plain_form<LoadReport>(asked.body);
+  if (!load || load->blocked.size() > kPartitionsMax + 1) return false;
+  parts.links.heard(asked.reply.peer, std::move(*load));
+  asked.reply(AdminReply{});
+  return true;
+}
+
 bool serve_by_kind(NodeParts& parts, const PeerRequest& asked) {
   switch (asked.kind) {
     case RequestKind::kWrite:
@@ -267,6 +275,8 @@ bool serve_by_kind(NodeParts& parts, const PeerRequest& asked) {
       return true;
     case RequestKind::kKeepLead:
       return serve_keep_lead(parts, asked);
+    case RequestKind::kLoad:
+      return serve_load(parts, asked);
     case RequestKind::kRead:
       return serve_get(parts, asked);
     case RequestKind::kScan:

@@ -3,11 +3,13 @@
 #include <algorithm>
 #include <chrono>
 #include <memory>
+#include <optional>
 #include <utility>
 
 #include "kv/cluster/placement/move_planner.h"
 #include "kv/command/lease_id.h"
 #include "kv/node/cluster_report.h"
+#include "kv/node/reshard_bounds.h"
 
 namespace cairn::kv {
 namespace {
@@ -50,16 +52,20 @@ class ReshardCall : public std::enable_shared_from_this<ReshardCall> {
         deadline_(parts.ticker.deadline_of(asked.timeout)),
         done_(std::move(done)) {}
 
-  void check_etcd_mark() {
-    if (asked_.count == 1 || parts_.routes.partitions() != 1) return measure();
-    parts_.all_partition_reads.history(
-        {.timeout = read_timeout()},
-        [self = shared_from_this()](const Result<HistoryState>& state) {
-          if (!state || !state->serves_etcd) return self->check_leases();
-          self->done_(Error(Errc::kBadRequest,
-                            "the cluster serves etcd clients, which need one partition: start "
-                            "every node without --etcd, and run `kvctl etcd off` first"));
-        });
+  /// The reads run together, since each costs round trips.
+  void look() {
+    if (!parts_.life.works()) return record();
+    const bool is_first_split = asked_.count != 1 && parts_.routes.partitions() == 1;
+    unanswered_ = is_first_split ? 3 : 1;
+    if (is_first_split) {
+      check_etcd_mark();
+      check_leases();
+    }
+    parts_.all_partition_reads.usage({.limit = 0, .timeout = read_timeout()},
+                                     [self = shared_from_this()](const Result<Usage>& usage) {
+                                       if (usage) self->all_ = usage->total;
+                                       self->answered();
+                                     });
   }
 
  private:
@@ -69,28 +75,38 @@ class ReshardCall : public std::enable_shared_from_this<ReshardCall> {
                       milliseconds{1}, milliseconds{1000});
   }
 
+  void check_etcd_mark() {
+    parts_.all_partition_reads.history(
+        {.timeout = read_timeout()},
+        [self = shared_from_this()](const Result<HistoryState>& state) {
+          self->serves_etcd_ = state && state->serves_etcd;
+          self->answered();
+        });
+  }
+
   /// A chosen id names no home. One beyond the first page stops the first handover instead.
   void check_leases() {
-    if (!parts_.life.works()) return record();
     const auto is_chosen = [](const ListedLease& lease) { return home_of(lease.id) != 0; };
     parts_.all_partition_reads.list(
         LeaseListRequest{.limit = 1000, .timeout = read_timeout()},
         [self = shared_from_this(), is_chosen](const Result<LeaseList>& list) {
-          if (!list || self->parts_.routes.partitions() != 1 ||
-              std::ranges::none_of(list->leases, is_chosen))
-            return self->measure();
-          self->done_(Error(Errc::kBadRequest,
-                            "leases whose ids a client chose need one partition: "
-                            "revoke them, or let them expire"));
+          self->has_chosen_leases_ = list && self->parts_.routes.partitions() == 1 &&
+                                     std::ranges::any_of(list->leases, is_chosen);
+          self->answered();
         });
   }
 
-  void measure() {
-    if (!parts_.life.works()) return record();
-    parts_.all_partition_reads.usage({.limit = 0, .timeout = read_timeout()},
-                                     [self = shared_from_this()](const Result<Usage>& usage) {
-                                       self->plan(usage ? usage->total : self->last_heard_size());
-                                     });
+  void answered() {
+    if (--unanswered_ > 0) return;
+    if (serves_etcd_)
+      return done_(Error(Errc::kBadRequest,
+                         "the cluster serves etcd clients, which need one partition: start "
+                         "every node without --etcd, and run `kvctl etcd off` first"));
+    if (has_chosen_leases_)
+      return done_(Error(Errc::kBadRequest,
+                         "leases whose ids a client chose need one partition: "
+                         "revoke them, or let them expire"));
+    plan(all_ ? *all_ : last_heard_size());
   }
 
   [[nodiscard]] PrefixUsage last_heard_size() const {
@@ -105,10 +121,16 @@ class ReshardCall : public std::enable_shared_from_this<ReshardCall> {
     if (!parts_.life.works()) return record();
     parts_.all_partition_reads.read_fresh<ReshardPlan>(
         kMetadataGroup, deadline_,
-        [map = parts_.routes.map(), count = asked_.count, all](
-            const Engine&, const std::atomic<bool>&) { return estimated_plan(map, count, all); },
+        [record = parts_.membership.record(), count = asked_.count, all,
+         history = keeps_history(parts_)](const Engine&, const std::atomic<bool>&) {
+          ReshardPlan made = estimated_plan(record.partition_map(), count, all);
+          add_disk_needs(record, all, history, made);
+          return made;
+        },
         [self = shared_from_this()](Result<ReshardPlan> made) {
-          made ? self->record(std::move(*made)) : self->done_(made.error());
+          if (!made) return self->done_(made.error());
+          if (self->parts_.life.works()) add_warnings(self->parts_, *made);
+          self->record(std::move(*made));
         },
         /*linearizable=*/false);
   }
@@ -128,6 +150,9 @@ class ReshardCall : public std::enable_shared_from_this<ReshardCall> {
   const ReshardRequest asked_;
   const Micros deadline_;
   Callback<ReshardPlan> done_;
+  int unanswered_ = 0;
+  bool serves_etcd_ = false, has_chosen_leases_ = false;
+  std::optional<PrefixUsage> all_;
 };
 
 }  // namespace
@@ -138,7 +163,7 @@ void answer_reshard(NodeParts& parts, const ReshardRequest& asked, Callback<Resh
   Command of_this_level;  // A peer below that level could not read the request.
   of_this_level.level = kFifthLevel;
   if (auto refused = parts.levels.admit(of_this_level, nullptr)) return done(*refused);
-  std::make_shared<ReshardCall>(parts, asked, std::move(done))->check_etcd_mark();
+  std::make_shared<ReshardCall>(parts, asked, std::move(done))->look();
 }
 
 }  // namespace cairn::kv

@@ -31,6 +31,19 @@ bool is_spare(const NodeParts& parts, raft::GroupId group) {
   return group > parts.routes.partitions();
 }
 
+/// While the cluster moves a replica here by itself, the node passes that group's requests on as it
+/// did before. Otherwise all nodes that take a dead one's replicas would be unready together.
+bool is_moving_here(const NodeParts& parts, raft::GroupId group) {
+  const ClusterRecord& record = parts.membership.record();
+  const ClusterNode* const me = record.node(parts.runtime.self());
+  if (record.level() == kFirstLevel || me == nullptr || me->learner ||
+      me->state != ClusterNode::State::kActive)
+    return false;
+  const Replica* const here = parts.replicas.find(group);
+  if (here != nullptr && has_member(here->core().config().voters, me->member())) return false;
+  return parts.gossip.is_led(group);
+}
+
 void add_zone_warning(const NodeParts& parts, std::vector<NodeWarning>& warnings) {
   const ClusterNode* const me = parts.membership.record().node(parts.runtime.self());
   const std::string& zone = parts.runtime.options().zone;
@@ -46,7 +59,8 @@ void add_zone_warning(const NodeParts& parts, std::vector<NodeWarning>& warnings
 
 /// A node cannot tell whether the others have failed or its own links have.
 void add_cut_off_warning(const NodeParts& parts, std::vector<NodeWarning>& warnings) {
-  const std::vector<ClusterNode>& nodes = parts.membership.record().nodes;
+  std::vector<ClusterNode> nodes = parts.membership.record().nodes;
+  std::erase_if(nodes, [](const ClusterNode& node) { return node.vacated; });
   const auto heard = static_cast<std::size_t>(std::ranges::count_if(
       nodes, [&parts](const ClusterNode& node) { return parts.links.answers(node.id); }));
   if (parts.life.running() && !parts.membership.removed() && heard * 2 < nodes.size())
@@ -123,14 +137,18 @@ std::vector<std::string> report_not_ready(const NodeParts& parts) {
   if (me != nullptr && me->peer.empty() && !parts.runtime.options().peer.empty())
     reasons.push_back("the cluster does not know this node's peer address yet");
   if (awaits_zones(parts)) reasons.push_back("the replicas are not spread over the zones yet");
+  if (parts.life.running() && parts.directory.identity().boot() == 1 &&
+      parts.healer.awaits_even_placement())
+    reasons.push_back("the replicas are not spread evenly yet");
   if (parts.membership.removed())
     reasons.push_back("this node was removed from the cluster: stop it, its directory may go");
   for (raft::GroupId group = 0; parts.life.running() && !is_spare(parts, group); ++group)
-    if (parts.membership.wants(group) && parts.replicas.find(group) == nullptr)
+    if (parts.membership.wants(group) && parts.replicas.find(group) == nullptr &&
+        !is_moving_here(parts, group))
       reasons.push_back(parts.routes.map().group_name(group) + " has no replica here yet");
   for (std::string& fault : parts.states.faults()) reasons.push_back(std::move(fault));
   for (const auto& [group, r] : parts.replicas) {
-    if (is_spare(parts, group)) continue;
+    if (is_spare(parts, group) || is_moving_here(parts, group)) continue;
     const std::string name = parts.routes.map().group_name(group);
     if (known_leader(parts.router, *r) == raft::kNobody)
       reasons.push_back(name + " has no leader");
@@ -166,6 +184,7 @@ NodeStatus report_status(const NodeParts& parts, const Principal* viewer) {
   status.feature_level = parts.levels.reached();
   status.feature_level_offered = parts.levels.offered();
   status.under_way = work_under_way(parts);
+  if (parts.life.running()) status.healing = parts.healer.statuses();
   if (parts.storage.has_engine()) {
     const EngineMetrics engine = parts.storage.engine().metrics();
     status.counts = {{"sessions", engine.sessions},

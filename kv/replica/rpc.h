@@ -46,6 +46,8 @@ enum class RequestKind : std::uint16_t {
   // An older node refuses these two, which does no harm.
   kPing = 40,      // nothing -> nothing, at once: kv/node/peers/round_trips.h
   kKeepLead = 41,  // a group whose leadership an operator has moved to the receiver -> nothing
+  // From feature level 6 on.
+  kLoad = 47,  // LoadReport -> nothing: kv/node/peers/disk_load.h
 };
 
 struct WriteRequest {

@@ -72,7 +72,8 @@ cairn_library(sim
   crowds/quotas.cc
   crowds/clocks.cc
   crowds/order.cc
-  nemesis_clocks.cc)
+  nemesis_clocks.cc
+  losses.cc)
 target_include_directories(cairn_sim PUBLIC
   $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include>
   $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)

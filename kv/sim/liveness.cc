@@ -5,6 +5,7 @@
 #include "kv/cluster/identity/identity.h"
 #include "kv/cluster/placement/cluster_record.h"
 #include "kv/cluster/placement/member.h"
+#include "kv/sim/losses.h"
 #include "kv/sim/reshards.h"
 
 namespace cairn::kv::sim {
@@ -59,8 +60,9 @@ void Liveness::choose_core() {
   if (!plan_.heal_core_only || !nemesis_.members_settled()) return;
   core_only_ = true;
   for (std::uint64_t tries = 2 * world_.nodes(); tries > 0; --tries) {
-    // A partition that is yet to be founded can spare one node, whichever it is.
-    if (plan_.reshards() && core_.size() < world_.nodes()) break;
+    // A partition that is yet to be founded or evened out can spare one node, whichever it is.
+    const bool may_even_out = plan_.levels == Levels::kMixed && plan_.partitions > 1;
+    if ((plan_.reshards() || may_even_out) && core_.size() < world_.nodes()) break;
     const NodeId one = random.between(1, world_.nodes());
     if (core_.erase(one) == 1 && !has_majorities()) core_.insert(one);
   }
@@ -312,7 +314,7 @@ bool Liveness::members_stand() {
       !std::includes(core_.begin(), core_.end(), roster.nodes.begin(), roster.nodes.end())) {
     return true;
   }
-  if (!roster.settled) return false;
+  if (!roster.settled || !placement_rests(world_, ledger_)) return false;
   for (const NodeId id : core_) {
     if (!world_.running(id)) continue;
     const Node& node = world_.node(id);

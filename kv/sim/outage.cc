@@ -55,6 +55,21 @@ class Outage {
     return true;
   }
 
+  void only_call(Time span) {
+    const auto now = static_cast<std::uint64_t>(world_.now().count());
+    random_ = stream(plan_.request.seed, "calls", now);
+    last_call_ += now;
+    all_features_ = has_all_features();
+    for (const NodeId node : availability_.serving())
+      for (int i = 0; i < kOutageCallsPerNode / 2; ++i)
+        world_.at(world_.now() + between(random_, Time(0), span - Time(1)),
+                  [this, node] { call_anything(node); });
+    world_.run_for(span);
+    if (!world_.run_until([&] { return waiting_at_.empty(); }, std::chrono::seconds{20}))
+      world_.fail("AVAILABILITY: a call at a sound node has no answer after 20 s");
+    *over_ = true;
+  }
+
  private:
   [[nodiscard]] bool has_all_features() const {
     const auto is_newest = [this](NodeId node) {
@@ -206,6 +221,10 @@ class Outage {
 
 bool play_outage(World& world, const Plan& plan, Availability& availability) {
   return Outage(world, plan, availability).play();
+}
+
+void play_calls(World& world, const Plan& plan, Availability& availability, Time span) {
+  Outage(world, plan, availability).only_call(span);
 }
 
 }  // namespace cairn::kv::sim

@@ -12,4 +12,7 @@ namespace cairn::kv::sim {
 /// nodes meanwhile. Returns false if the cluster can spare no node.
 bool play_outage(World& world, const Plan& plan, Availability& availability);
 
+/// Makes such calls at the nodes that must serve, for so long, and waits for their answers.
+void play_calls(World& world, const Plan& plan, Availability& availability, Time span);
+
 }  // namespace cairn::kv::sim

@@ -44,6 +44,7 @@ class Draw {
     end();
     zones();
     clocks();
+    healing();
     return plan_;
   }
 
@@ -57,15 +58,16 @@ class Draw {
     static constexpr std::array<std::size_t, 10> kSizes{3, 3, 3, 3, 5, 5, 1, 1, 4, 7};
     plan_.nodes = kSizes[r.next() % kSizes.size()];
     if (profile_.nodes != 0) plan_.nodes = profile_.nodes;
+    if (profile_.heals && plan_.nodes < 4) plan_.nodes = 5;
     // Four nodes are enough to leave one without a replica, and idle groups are what costs time.
     const bool crowded = !profile_.crowds.empty();
     if (crowded && plan_.nodes > 4) plan_.nodes = plan_.nodes == 5 ? 4 : 3;
     plan_.nodes = plan_.request.nodes.value_or(plan_.nodes);
     const std::uint64_t some = r.between(2, profile_.partitioned ? 5 : crowded ? 2 : 8);
-    const bool many = chance(r, 300) || profile_.partitioned;
+    const bool many = chance(r, profile_.heals ? 800 : 300) || profile_.partitioned;
     plan_.partitions = static_cast<std::uint32_t>(many && !profile_.small ? some : 1);
     plan_.replicas = chance(r, 500) ? 7 : 3;
-    if (profile_.partitioned) plan_.replicas = 3;
+    if (profile_.partitioned || profile_.heals) plan_.replicas = 3;
     plan_.length = log_uniform(r, profile_.length_min, profile_.length_max);
     plan_.length = plan_.request.length.value_or(plan_.length);
     const bool calm = chance(r, 100);
@@ -319,6 +321,18 @@ class Draw {
     take(fault_infos()[static_cast<std::size_t>(Fault::kWallJump)], Time(2'000'000));
   }
 
+  void healing() {
+    raft::Random r = random("plan-healing");
+    const bool has_spare = plan_.nodes > plan_.replicas && plan_.levels != Levels::kOldest;
+    const bool drawn = chance(r, 250) && has_spare && !plan_.request.levels;
+    if (!(drawn || profile_.heals) || plan_.calm) return;
+    plan_.options.replace_after = std::chrono::milliseconds{log_uniform(r, 500, 3'999)};
+    // It may move replicas to nodes that are to stay half broken.
+    plan_.heal_core_only = false;
+    plan_.losses = plan_.zones == 0 && (profile_.heals || chance(r, 500));
+    if (plan_.losses) plan_.outage = plan_.kills_spares = false;
+  }
+
   const Profile& profile_;
   Plan plan_;
 };
@@ -357,11 +371,14 @@ std::string Plan::describe() const {
     text = "links of " + std::to_string(link.bytes_per_second >> 10) + " KiB/s and " +
            std::to_string(link.delay.count()) + " us one way, " + text;
   if (zones != 0) text = std::to_string(zones) + " zones, " + text;
+  if (heals())
+    text = "replacing after " + std::to_string(options.replace_after.count()) + " ms, " + text;
   if (levels == Levels::kMixed) text = "mixed feature levels, " + text;
   for (const auto& [fault, mean] : faults) text += " " + std::string(name_of(fault));
   text += heal_core_only ? "; at the end a majority is healed" : "; at the end all is healed";
   if (outage) text += ", and then a minority fails";
   if (kills_spares) text += ", and then the spares are killed";
+  if (losses) text += ", and then nodes are lost and return";
   return text;
 }
 

@@ -87,6 +87,8 @@ struct Plan {
   bool outage = false;
   /// Once all is judged, as many nodes die as the cluster says that it can spare (spares.h).
   bool kills_spares = false;
+  /// Once all is judged, nodes are lost one after the other, and return (losses.h).
+  bool losses = false;
   /// An operator puts the nodes into so many zones while the faults strike; 0: nobody does.
   std::uint64_t zones = 0;
   std::map<Fault, Time> faults;  // -> mean time between two
@@ -120,6 +122,7 @@ struct Plan {
   std::set<CrowdKind> crowds;
 
   [[nodiscard]] bool reshards() const { return reshard_every != Time(0); }
+  [[nodiscard]] bool heals() const { return options.replace_after.count() != 0; }
   /// Says whether the cluster must keep the true date.
   [[nodiscard]] bool dates_hold() const { return calm || wrong_clocks != WrongClocks::kAny; }
   /// Says whether some crowd's requests span partitions.

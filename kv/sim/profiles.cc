@@ -218,6 +218,23 @@ Profile wide_area_profile() {
   return p;
 }
 
+Profile healing_profile() {
+  using enum Fault;
+  Profile p = of_any_size(
+      directed("healing", "dead nodes are replaced without an operator, and get their shares back",
+               {kKill, kPowerCut, kIsolate, kCutOneWay, kHalves, kFlapping, kPause, kWiped,
+                kMemberAdd, kMemberRemove, kMemberReplace, kLearnerAdd, kLeaderMove}));
+  p.heals = true;
+  p.small = false;
+  p.length_min = Time(5'000'000);
+  p.length_max = Time(12'000'000);
+  p.fault_every_min = Time(2'000'000);
+  p.fault_every_max = Time(16'000'000);
+  p.think_min = Time(40'000);
+  p.think_max = Time(240'000);
+  return with_levels(Levels::kNewest, p);
+}
+
 /// What operators do, and what their machines do to them.
 std::vector<Profile> by_operation() {
   using enum Fault;
@@ -232,7 +249,7 @@ std::vector<Profile> by_operation() {
       "bad-week", "wrong and removed directories, new addresses, full disks, half a restore",
       {kNoRoomToOverwrite, kDrain, kPowerCut});
   week.mishaps = true;
-  return {replicas, week, wide_area_profile(),
+  return {replicas, week, wide_area_profile(), healing_profile(),
           with_leases(directed("q4-paused-machines", "leases on virtual machines that are paused",
                                {kMachinePause, kIsolate, kClog}))};
 }

@@ -29,6 +29,7 @@ struct Profile {
   bool partitioned = false;  // always several partitions, and more jumps of wall clocks
   bool reshards = false;     // their number changes, and each run takes only one of the crowds
   bool wide_area = false;    // links are always long and thin; else sometimes a little
+  bool heals = false;        // dead nodes are always replaced; else sometimes
   std::set<CrowdKind> crowds{};
   Time length_min{2'000'000};
   Time length_max{16'000'000};

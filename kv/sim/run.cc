@@ -12,11 +12,13 @@
 #include "kv/sim/holdings_check.h"
 #include "kv/sim/ledger.h"
 #include "kv/sim/liveness.h"
+#include "kv/sim/losses.h"
 #include "kv/sim/mishaps.h"
 #include "kv/sim/nemesis.h"
 #include "kv/sim/outage.h"
 #include "kv/sim/probes.h"
 #include "kv/sim/reshards.h"
+#include "kv/sim/roster.h"
 #include "kv/sim/spares.h"
 #include "kv/sim/upgrades.h"
 #include "kv/sim/visitors.h"
@@ -64,6 +66,7 @@ WorldOptions world_options(const Plan& plan, ConfigChanges* config) {
     options.history = plan.options.history;
     options.watch_bytes_max = plan.options.watch_bytes_max;
     options.watch_window = plan.options.watch_window;
+    options.replace_after = plan.options.replace_after;
     options.config_handler = config->new_handler(options.node_id);
     options.idempotency_window = plan.options.idempotency_window;
   };
@@ -124,16 +127,17 @@ class Run {
     world_.network().set_links(plan_.link);
     nemesis_.prepare();
     world_.start_all();
+    world_.run_until([&] { return newest_record(world_).epoch != 0; }, seconds{30});
+    const ClusterRecord first = newest_record(world_);
     if (!world_.run_until([&] { return world_.all_ready(); }, seconds{30})) {
       world_.fail("LIVENESS: the cluster was not founded and ready within 30 s: " +
                   liveness_.reasons());
     }
-    std::map<raft::GroupId, std::set<NodeId>> founders;
-    for (NodeId id = 1; id <= plan_.nodes && go_on(); ++id) {
-      for (const auto& group : world_.node(id).groups()) founders[group.group].insert(id);
-    }
-    for (const auto& [group, ids] : founders) {
-      ledger_.founded(group, {{ids.begin(), ids.end()}, {}, {}});
+    // Groups that the cluster has evened out have a later configuration already.
+    for (raft::GroupId group = 0; group < first.groups.size(); ++group) {
+      std::vector<raft::NodeId> founders = first.groups[group].voters;
+      std::ranges::sort(founders);
+      if (ledger_.configuration(group) == nullptr) ledger_.founded(group, {founders, {}, {}});
     }
     return go_on();
   }
@@ -150,6 +154,8 @@ class Run {
     for (Time left = plan_.length; left > Time(0) && go_on(); left -= kDigestsEvery) {
       world_.run_for(std::min(left, kDigestsEvery));
       ledger_.compare_digests();
+      if (std::ranges::any_of(newest_record(world_).nodes, &ClusterNode::vacated))
+        vacated_under_faults_ = true;
     }
     if (!visitors_lack_answer() || plan_.past_budget) visitors_.stop();
     reshards_.stop();
@@ -184,6 +190,7 @@ class Run {
     world_.dismiss(&nemesis_);
     outage_played_ = plan_.outage && play_outage(world_, plan_, availability_);
     if (plan_.kills_spares) spares_killed_ = kill_spares(world_, availability_);
+    if (plan_.losses) nodes_lost_ = play_losses(world_, plan_, availability_, ledger_);
     world_.dismiss(&ledger_);
     world_.dismiss(&reshards_);
     world_.dismiss(&availability_);
@@ -309,6 +316,10 @@ class Run {
     probes["oracle-availability"] = availability_.judged();
     probes["minority-failed-for-good"] = outage_played_ ? 1 : 0;
     probes["spares-killed"] = spares_killed_;
+    if (plan_.heals()) {
+      probes["nodes-lost-and-replaced"] = nodes_lost_;
+      probes["node-vacated-under-faults"] = vacated_under_faults_ ? 1 : 0;
+    }
     probes["lease-reads"] = probes["lease-reads-at-once"] = 0;
     probes["visitor-calls"] = visitors_.succeeded();
     probes["builds-replaced"] = upgrades_.replacements();
@@ -356,7 +367,8 @@ class Run {
   Crowds crowds_;
   Liveness liveness_;
   bool outage_played_ = false;
-  std::size_t spares_killed_ = 0;
+  std::size_t spares_killed_ = 0, nodes_lost_ = 0;
+  bool vacated_under_faults_ = false;
 };
 
 }  // namespace

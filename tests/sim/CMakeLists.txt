@@ -2,12 +2,14 @@
 add_test(NAME kvsim_seeds COMMAND kvsim --seeds 1..30 --jobs 2 --profile small)
 add_test(NAME kvsim_membership COMMAND kvsim --seeds 1..10 --jobs 2 --profile membership)
 add_test(NAME kvsim_resharding COMMAND kvsim --seeds 1..10 --jobs 2 --profile resharding)
+add_test(NAME kvsim_healing COMMAND kvsim --seeds 1..10 --jobs 2 --profile healing)
 add_test(NAME kvsim_regressions
          COMMAND kvsim --replay ${CMAKE_CURRENT_SOURCE_DIR}/regressions.txt --jobs 2)
 add_test(NAME kvsim_same_hash
          COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/same_hash.py
                  $<TARGET_FILE:kvsim>)
-set_tests_properties(kvsim_seeds kvsim_membership kvsim_resharding kvsim_regressions kvsim_same_hash
+set_tests_properties(kvsim_seeds kvsim_membership kvsim_resharding kvsim_healing
+                     kvsim_regressions kvsim_same_hash
                      PROPERTIES LABELS "unit;simulated" TIMEOUT 300)
 add_test(NAME kvsim_links
          COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/links_test.py

@@ -60,7 +60,7 @@ SEEN_BY_SUBFOLDERS = ("kv/engine/engine.h",)
 SEE_ALL_PARTS = (
     "node", "node_parts", "startup", "shutdown", "tick_schedule", "peer_dispatch", "peer_server",
     "requests", "node_calls", "authorized_call", "routed_call", "reshard_call",
-    "cluster_report", "status_report", "metrics_report", "network_warnings",
+    "cluster_report", "status_report", "metrics_report", "network_warnings", "reshard_bounds",
 )  # fmt: skip
 
 # The groups of a node's parts, lowest first. The file `<group>_parts.h` holds a group, and only the

@@ -82,7 +82,8 @@ std::string plan_text(const json::object& plan) {
   return table.text() + "\n" +
          (dry ? "dry run: nothing is changed" : "change " + json_text(plan, "change")) +
          "; ships about " + json_text(plan, "bytes_to_ship") + " bytes; at the worst moment " +
-         json_text(plan, "failures_tolerated") + " more failures are tolerated\n";
+         json_text(plan, "failures_tolerated") + " more failures are tolerated\n" +
+         warnings_text(plan);
 }
 
 /// What is still to come, for people; empty: done.
@@ -285,10 +286,11 @@ int list(const Context& context) {
     }
     if (votes < wanted && json_text(node, "learner") != "true")
       awaited += (awaited.empty() ? "node " : ", node ") + id;
-    const std::string learner = json_text(node, "learner") == "true" ? " (learner)" : "";
+    std::string role = json_text(node, "learner") == "true" ? " (learner)" : "";
+    if (json_text(node, "vacated") == "true") role += " (vacated)";
     nodes.add(
         with_zone({id, printable(json_text(node, "peer")), printable(json_text(node, "state")),
-                   printable(json_text(node, "membership")) + learner, std::to_string(leads),
+                   printable(json_text(node, "membership")) + role, std::to_string(leads),
                    std::to_string(votes), std::to_string(learns), std::to_string(wanted)},
                   json_text(node, "zone", "-")));
   }

@@ -47,6 +47,16 @@ std::string hashes_text(const json::object& move) {
          (intervals.size() > 1 ? " and " + std::to_string(intervals.size() - 1) + " more" : "");
 }
 
+/// Names the node that needs most. A warning names each one that lacks room.
+std::string disks_text(const json::object& plan) {
+  const auto disks = json_objects(plan, "disks");
+  const auto needed = [](const json::object& disk) { return json_number(disk, "needed_bytes"); };
+  const auto most = std::ranges::max_element(disks, {}, needed);
+  if (most == disks.end()) return "";
+  return "with log, history and compactions, a node needs up to " + size_text(needed(*most)) +
+         " of its disk\n";
+}
+
 std::string reshard_plan_text(const json::object& plan) {
   TextTable table({"FROM", "TO", "HASH RANGES", "KEYS", "BYTES"});
   std::size_t moves = 0;
@@ -68,7 +78,8 @@ std::string reshard_plan_text(const json::object& plan) {
   return text + "\nfrom " + json_text(plan, "from") + " to " +
          partitions_text(json_number(plan, "to")) + ": moves " + percent_text(moved) +
          " of the keys, about " + size_text(json_number(plan, "bytes")) + ", in roughly " +
-         age_text(static_cast<std::int64_t>(1000 * json_number(plan, "seconds"))) + "\n";
+         age_text(static_cast<std::int64_t>(1000 * json_number(plan, "seconds"))) + "\n" +
+         disks_text(plan) + warnings_text(plan);
 }
 
 /// Returns the number that a change under way leads to, or 0 if none is known.

@@ -172,11 +172,12 @@ std::size_t io_threads_for(std::uint64_t cores) {
 }
 
 std::vector<Setting> kvd_settings() {
-  KvdOptions defaults;  // These four differ from the library's.
+  KvdOptions defaults;  // These differ from the library's.
   defaults.store.data_dir = "cairn-data";
   defaults.store.http = defaults.http.listen;
   defaults.store.memory_bytes = default_memory();
   defaults.store.watch_bytes_max = kv::option_ranges::kGiB;
+  defaults.store.replace_after = std::chrono::minutes{10};
   std::vector<Setting> table = settings_of(kvd_table(defaults));
   table.push_back({.name = "config",
                    .kind = Setting::Kind::kPath,

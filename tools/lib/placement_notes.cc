@@ -6,6 +6,7 @@
 
 #include "kv/api/health.h"
 #include "tools/lib/json_view.h"
+#include "tools/lib/text_table.h"
 
 namespace cairn::tools {
 namespace {
@@ -28,7 +29,8 @@ NodeIds ids_in(const json::object& object, std::string_view name) {
 void add_voting_nodes(const json::object& object, std::string_view name, ReplicasByNode& held) {
   for (const json::object& node : json_objects(object, name)) {
     const std::string membership = json_text(node, "membership");
-    if (json_text(node, "learner") != "true" && membership != "leaving" && membership != "removed")
+    if (json_text(node, "learner") != "true" && membership != "leaving" &&
+        membership != "removed" && json_text(node, "vacated") != "true")
       held[json_number(node, "id")] = 0;
   }
 }
@@ -95,6 +97,14 @@ std::string warning_on_zones(const json::object& cluster, const json::object& ch
     if (kv::health::spare_zones(ids_in(group, "voters_after"), zones) == 0)
       return "the loss of one zone can stop the cluster: it takes three zones to survive that";
   return "";
+}
+
+std::string warnings_text(const json::object& plan) {
+  std::string text;
+  for (const json::value& warning : json_array(plan, "warnings"))
+    if (warning.is_string())
+      text += "warning: " + printable(std::string(warning.get_string())) + "\n";
+  return text;
 }
 
 }  // namespace cairn::tools

@@ -22,4 +22,7 @@ namespace cairn::tools {
                                            const boost::json::object& change,
                                            const boost::json::object& plan);
 
+/// Returns the warnings of a plan, as lines for people.
+[[nodiscard]] std::string warnings_text(const boost::json::object& plan);
+
 }  // namespace cairn::tools

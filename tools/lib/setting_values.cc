@@ -66,8 +66,11 @@ std::optional<std::string> wrong_amount(const Setting& setting, const std::strin
     example = "a duration, such as 50ms or 10s";
   }
   const auto value = amount_of(setting.kind, text);
-  if (!value) return in_quotes(text) + " is not " + example;
-  if (*value < setting.min || *value > setting.max) return range_error(setting, text, format);
+  if (!setting.zero_word.empty() && text == setting.zero_word) return std::nullopt;
+  const std::string other = setting.zero_word.empty() ? "" : ", or " + setting.zero_word;
+  if (!value) return in_quotes(text) + " is not " + example + other;
+  if (*value < setting.min || *value > setting.max)
+    return range_error(setting, text, format) + other;
   return std::nullopt;
 }
 

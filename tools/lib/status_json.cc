@@ -121,6 +121,8 @@ kv::NodeStatus status_in(const JsonObject& answer) {
   for (const JsonObject& led : json_objects(answer, "leads")) status.leads.push_back(led_in(led));
   for (const JsonObject& warning : json_objects(answer, "warnings"))
     status.warnings.push_back({json_text(warning, "text"), flag_member(warning, "urgent")});
+  for (const JsonObject& healing : json_objects(answer, "healing"))
+    status.healing.push_back({.text = json_text(healing, "text")});
   return status;
 }
 

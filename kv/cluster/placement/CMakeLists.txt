@@ -11,6 +11,7 @@ cairn_library(kv_placement
   walk.cc
   move_planner.cc
   spread.cc
+  healing.cc
 )
 # Of raft/ only the words are needed, which are a header.
 target_link_libraries(cairn_kv_placement PUBLIC cairn::kv_command Boost::headers)

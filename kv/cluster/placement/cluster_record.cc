@@ -23,6 +23,8 @@ namespace {
 constexpr std::uint16_t kVersion = 1;
 /// It appends a RecordExtension.
 constexpr std::uint16_t kExtendedVersion = 2;
+/// It appends a HealingExtension instead.
+constexpr std::uint16_t kHealingVersion = 3;
 
 bool printable(std::string_view text) {
   return std::all_of(text.begin(), text.end(), [](char c) { return c > ' ' && c < 0x7f; });
@@ -88,6 +90,13 @@ struct RecordExtension {
   }
 };
 
+/// What kHealingLevel adds to that.
+struct HealingExtension {
+  RecordExtension earlier{};
+  std::vector<NodeNumber> vacated{};  // rising
+  friend void plain_fields(auto& f, OfType<HealingExtension> auto& x) { f(x.earlier, x.vacated); }
+};
+
 std::string encode_extension(const ClusterRecord& record) {
   RecordExtension extension{record.resharding};
   if (const std::optional<PartitionMap>& map = record.resharding.map) {
@@ -96,11 +105,30 @@ std::string encode_extension(const ClusterRecord& record) {
     extension.partitions.assign(map->partitions().begin(), map->partitions().end());
   }
   for (const ClusterNode& node : record.nodes) extension.zones.push_back(node.zone);
-  return to_plain_form(extension);
+  if (!record.spreads) return to_plain_form(extension);
+  HealingExtension healing{std::move(extension)};
+  for (const ClusterNode& node : record.nodes)
+    if (node.vacated) healing.vacated.push_back(node.id);
+  return to_plain_form(healing);
 }
 
-bool decode_extension(std::string_view bytes, ClusterRecord& record) {
-  std::optional<RecordExtension> extension = from_plain_form<RecordExtension>(bytes);
+std::optional<RecordExtension> decode_healing(std::string_view bytes, ClusterRecord& record) {
+  std::optional<HealingExtension> healing = from_plain_form<HealingExtension>(bytes);
+  if (!healing) return std::nullopt;
+  record.spreads = true;
+  auto next = healing->vacated.begin();
+  for (ClusterNode& node : record.nodes) {
+    node.vacated = next != healing->vacated.end() && *next == node.id;
+    if (node.vacated) ++next;
+  }
+  if (next != healing->vacated.end()) return std::nullopt;
+  return std::move(healing->earlier);
+}
+
+bool decode_extension(std::uint16_t version, std::string_view bytes, ClusterRecord& record) {
+  std::optional<RecordExtension> extension = version == kHealingVersion
+                                                 ? decode_healing(bytes, record)
+                                                 : from_plain_form<RecordExtension>(bytes);
   if (!extension || extension->zones.size() != record.nodes.size()) return false;
   for (std::size_t i = 0; i < record.nodes.size(); ++i) record.nodes[i].zone = extension->zones[i];
   record.resharding = std::move(extension->state);
@@ -110,7 +138,7 @@ bool decode_extension(std::string_view bytes, ClusterRecord& record) {
     if (!map) return false;
     record.resharding.map = std::move(*map);
   }
-  return record.needs_fifth_level();
+  return record.level() != kFirstLevel;
 }
 
 struct RecordLayouts {
@@ -147,10 +175,53 @@ std::vector<raft::NodeId> first_nodes(const std::vector<PlacementNode>& nodes) {
   return first;
 }
 
+/// Leaves out the vacated nodes if the rest suffices. Otherwise it leaves out those of them that
+/// hold nothing, as far as it can, so that no replica moves from one dead node to another.
+std::vector<PlacementNode> usable_nodes(const std::vector<PlacementNode>& nodes,
+                                        const ClusterRecord& record, const ReplicaTable& present,
+                                        const auto& suffice) {
+  const auto is_vacated = [&](const PlacementNode& node) { return record.node(node.id)->vacated; };
+  std::vector<PlacementNode> usable = nodes;
+  if (std::erase_if(usable, is_vacated) == 0 || suffice(usable)) return usable;
+  usable = nodes;
+  for (const PlacementNode& node : nodes) {
+    const auto has_it = [&](const auto& row) { return std::ranges::count(row, node.id) != 0; };
+    if (!is_vacated(node) || std::ranges::any_of(present, has_it)) continue;
+    std::vector<PlacementNode> rest = usable;
+    std::erase_if(rest, [&](const PlacementNode& other) { return other.id == node.id; });
+    if (suffice(rest)) usable = std::move(rest);
+  }
+  return usable;
+}
+
+std::vector<raft::NodeId> metadata_row(const std::vector<PlacementNode>& nodes,
+                                       const ClusterRecord& record, const ReplicaTable& present) {
+  const auto usable = usable_nodes(nodes, record, present, [&](const auto& some) {
+    return suffice_for_metadata(some, nodes, record.replicas);
+  });
+  return spread(usable, present, 1, safest_width(usable, kMetadataMembersMax)).front();
+}
+
+ReplicaTable partition_rows(const std::vector<PlacementNode>& nodes, const ClusterRecord& record,
+                            const ReplicaTable& present) {
+  const std::size_t width = std::min<std::size_t>(record.replicas, nodes.size());
+  const auto usable = usable_nodes(nodes, record, present, [&](const auto& some) {
+    return some.size() >= width &&
+           replicas_per_zone(some, width) == replicas_per_zone(nodes, width);
+  });
+  const std::size_t busy = record.busy_partitions();
+  ReplicaTable table = spread(usable, present, busy, record.replicas);
+  // A partition that is being emptied stays where it is until its keys have gone.
+  for (std::size_t idle = std::max<std::size_t>(busy, record.partition_map().serving());
+       idle < table.size(); ++idle)
+    table[idle] = table[idle % busy];
+  return table;
+}
+
 /// Returns the nodes of each group, beginning with the metadata group.
 ReplicaTable table_on(const std::vector<PlacementNode>& nodes, const ClusterRecord& record) {
   ReplicaTable table;
-  if (!record.needs_fifth_level()) {
+  if (record.level() == kFirstLevel) {
     table = place(nodes, record.partitions(), record.replicas, {.hash = record.hash});
     table.insert(table.begin(), first_nodes(nodes));
     return table;
@@ -160,12 +231,10 @@ ReplicaTable table_on(const std::vector<PlacementNode>& nodes, const ClusterReco
     for (const auto* members : {&group.voters, &group.learners})
       for (const raft::NodeId member : *members) table.back().push_back(node_of(member));
   }
-  const auto metadata = spread(nodes, {table.front()}, 1, safest_width(nodes, kMetadataMembersMax));
+  const std::vector<raft::NodeId> metadata = metadata_row(nodes, record, {table.front()});
   table.erase(table.begin());
-  const std::uint32_t wanted = record.resharding.wanted;
-  table = spread(nodes, table, wanted != 0 ? wanted : record.partition_map().serving(),
-                 record.replicas);
-  table.insert(table.begin(), metadata.front());
+  table = partition_rows(nodes, record, table);
+  table.insert(table.begin(), metadata);
   return table;
 }
 
@@ -184,6 +253,12 @@ bool ClusterRecord::wants(raft::GroupId group, raft::NodeId member) const {
     return std::find(list.begin(), list.end(), member) != list.end();
   };
   return in(wanted.voters) || in(wanted.learners);
+}
+
+std::size_t ClusterRecord::busy_partitions() const {
+  if (!resharding.map) return partitions();
+  return std::min<std::size_t>(
+      resharding.wanted != 0 ? resharding.wanted : resharding.map->serving(), groups.size() - 1);
 }
 
 bool ClusterRecord::has_zones() const {
@@ -208,7 +283,7 @@ bool valid_cluster_record(const ClusterRecord& record) {
   if (record.groups.size() < 2 || record.groups.size() > kPartitionsMax + 1) return false;
   if (!valid_resharding(record)) return false;
   for (std::size_t i = 0; i < record.nodes.size(); ++i) {
-    if (!valid_node(record.nodes[i])) return false;
+    if (!valid_node(record.nodes[i]) || (record.nodes[i].vacated && !record.spreads)) return false;
     if (i > 0 && record.nodes[i].id <= record.nodes[i - 1].id) return false;
   }
   return std::all_of(record.groups.begin(), record.groups.end(),
@@ -217,8 +292,9 @@ bool valid_cluster_record(const ClusterRecord& record) {
 
 std::string encode_cluster_record(const ClusterRecord& record) {
   if (!valid_cluster_record(record)) throw std::logic_error("not a valid cluster record");
-  if (!record.needs_fifth_level()) return layout::encode<RecordLayouts>(kVersion, record);
-  return layout::encode<RecordLayouts>(kExtendedVersion, record) + encode_extension(record);
+  if (record.level() == kFirstLevel) return layout::encode<RecordLayouts>(kVersion, record);
+  const std::uint16_t version = record.spreads ? kHealingVersion : kExtendedVersion;
+  return layout::encode<RecordLayouts>(version, record) + encode_extension(record);
 }
 
 Command set_cluster_command(const ClusterRecord& record) {
@@ -226,7 +302,7 @@ Command set_cluster_command(const ClusterRecord& record) {
   command.kind = CommandKind::kSetCluster;
   command.epoch = PartitionMap::kFoundingEpoch;
   command.record = encode_cluster_record(record);
-  if (record.needs_fifth_level()) command.level = kFifthLevel;
+  if (record.level() != kFirstLevel) command.level = record.level();
   return command;
 }
 
@@ -236,9 +312,10 @@ boost::system::result<ClusterRecord> decode_cluster_record(std::string_view byte
   ClusterRecord record;
   layout::Reader<RecordLayouts> read{ByteReader(bytes)};
   read(version, record);
-  if (version > kExtendedVersion) return CommandError::kNewerVersion;
-  const bool whole = version == kVersion ? read.in.done()
-                                         : read.in.ok() && decode_extension(read.in.rest(), record);
+  if (version > kHealingVersion) return CommandError::kNewerVersion;
+  const bool whole = version == kVersion
+                         ? read.in.done()
+                         : read.in.ok() && decode_extension(version, read.in.rest(), record);
   if (version == 0 || !whole || !valid_cluster_record(record)) return CommandError::kMalformed;
   return record;
 }

@@ -22,6 +22,8 @@ inline constexpr std::size_t kNodeAddressBytesMax = 255;
 inline constexpr std::size_t kClusterRecordBytesMax = 4u << 20;
 inline constexpr std::size_t kObstacleBytesMax = 255;
 inline constexpr std::size_t kMetadataMembersMax = 5;
+/// From here on the cluster may move replicas by itself (healing.h).
+inline constexpr FeatureLevel kHealingLevel = kSixthLevel;
 
 inline constexpr const char* kZoneForm = "must be at most 63 letters, digits, '-', '_' and '.'";
 [[nodiscard]] bool valid_zone(std::string_view zone);
@@ -39,6 +41,7 @@ struct ClusterNode {
   State state = State::kActive;
   bool learner = false;  // takes part without a vote, until it is promoted
   std::string zone{};    // empty: a zone of its own
+  bool vacated = false;  // It stayed down, so it gets no replicas while the others suffice.
 
   [[nodiscard]] raft::NodeId member() const { return member_id(id, generation); }
   friend bool operator==(const ClusterNode&, const ClusterNode&) = default;
@@ -87,6 +90,8 @@ struct ClusterRecord {
   std::vector<ClusterNode> nodes;   // sorted by id
   std::vector<WantedGroup> groups;  // by group; 0 is the metadata group
   Resharding resharding{};
+  /// The cluster has moved replicas by itself, so the ring no longer says where they belong.
+  bool spreads = false;
 
   /// Returns the number that the cluster was founded with.
   [[nodiscard]] std::uint32_t partitions() const {
@@ -102,8 +107,12 @@ struct ClusterRecord {
   [[nodiscard]] const std::vector<raft::NodeId>* founders_of(raft::GroupId group) const {
     return group > partitions() ? &resharding.founders.at(group - partitions() - 1) : nullptr;
   }
-  /// Says whether only nodes of feature level 5 can read it.
-  [[nodiscard]] bool needs_fifth_level() const { return resharding.map || has_zones(); }
+  /// Returns how many partitions serve or are wanted, as far as they have groups yet.
+  [[nodiscard]] std::size_t busy_partitions() const;
+  /// Returns the feature level that a node needs to read it.
+  [[nodiscard]] FeatureLevel level() const {
+    return spreads ? kHealingLevel : resharding.map || has_zones() ? kFifthLevel : kFirstLevel;
+  }
   [[nodiscard]] bool has_zones() const;
   /// Null: no such node.
   [[nodiscard]] const ClusterNode* node(NodeNumber id) const;
@@ -130,7 +139,8 @@ struct ClusterRecord {
 
 /// Decides where every group is wanted, among the nodes that do not leave. `groups` keeps its size.
 /// A record that older releases can read gets their table, which is the ring's. Any other keeps its
-/// replicas where they are, as far as zones and an even load allow.
+/// replicas where they are, as far as zones and an even load allow. Groups without keys go to the
+/// nodes of a serving partition, so that they have a majority whenever that has one.
 void place_groups(ClusterRecord& record);
 
 }  // namespace cairn::kv

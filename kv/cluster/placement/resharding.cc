@@ -74,7 +74,7 @@ Result<ClusterRecord> with_partitions(const ClusterRecord& now, std::uint32_t co
   next.resharding.moves_done = 0;
   next.resharding.surplus = surplus_of(map, count);
   // Replicas move most cheaply before their partitions get more keys.
-  if (count < next.groups.size()) place_groups(next);
+  if (count < next.groups.size() || map.serving() + 1 < next.groups.size()) place_groups(next);
   if (next.resharding.move) next.resharding.move->cancelled = true;
   return next;
 }

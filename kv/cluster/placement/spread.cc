@@ -3,8 +3,11 @@
 #include <algorithm>
 #include <map>
 #include <optional>
+#include <set>
 #include <span>
 #include <utility>
+
+#include "kv/cluster/placement/cluster_record.h"
 
 namespace cairn::kv {
 namespace {
@@ -182,6 +185,22 @@ std::size_t safest_width(const std::vector<PlacementNode>& nodes, std::size_t mo
   for (std::size_t width = std::min(most, nodes.size()); width > 0; --width)
     if (2 * zone_limit(zones, width) < width) return width;
   return most;
+}
+
+std::size_t replicas_per_zone(const std::vector<PlacementNode>& nodes, std::size_t width) {
+  return zone_limit(zone_numbers(nodes), std::min(width, nodes.size()));
+}
+
+bool suffice_for_metadata(const std::vector<PlacementNode>& some,
+                          const std::vector<PlacementNode>& all, std::size_t replicas) {
+  constexpr std::size_t kSurvivesOne = 3;
+  const auto zones = [](const std::vector<PlacementNode>& nodes) {
+    const std::vector<std::uint32_t> numbers = zone_numbers(nodes);
+    return std::set(numbers.begin(), numbers.end()).size();
+  };
+  return some.size() >=
+             std::min(std::clamp(replicas, kSurvivesOne, kMetadataMembersMax), all.size()) &&
+         zones(some) >= std::min(kSurvivesOne, zones(all));
 }
 
 }  // namespace cairn::kv

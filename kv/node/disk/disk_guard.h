@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
+#include <optional>
 
 #include "kv/replica/seams.h"
 
@@ -66,12 +67,20 @@ class DiskGuard {
   [[nodiscard]] bool lets_grow(std::uint64_t bytes) const {
     return !known_ || (!low_ && space_.free > bytes && space_.free - bytes >= line_);
   }
+  /// Returns how much the copies of a split or of a new replica may take, if the disk was seen. The
+  /// rest is left to the clients.
+  [[nodiscard]] std::optional<std::uint64_t> room_for_copies() const {
+    if (!known_) return std::nullopt;
+    const std::uint64_t kept = line_ + std::min(kClientRoomMax, space_.total / 32);
+    return low_ ? 0 : space_.free - std::min(space_.free, kept);
+  }
   /// With so much free the size of the tables makes no difference.
   [[nodiscard]] static bool ample(const DiskSpace& space) { return space.free > kAmple; }
 
  private:
   static constexpr std::uint64_t kReserveMax = 64ull << 20;
   static constexpr std::uint64_t kCompactionMax = 256ull << 20;
+  static constexpr std::uint64_t kClientRoomMax = 256ull << 20;
   static constexpr std::uint64_t kUnflushedMin = 8ull << 20;
   static constexpr std::uint64_t kAmple = 1ull << 30;
   static constexpr int kRoomyLooks = 10;  // half a second to two

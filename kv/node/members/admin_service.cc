@@ -2,9 +2,12 @@
 
 #include <concepts>
 #include <cstdint>
+#include <map>
 #include <utility>
 #include <vector>
 
+#include "kv/api/health.h"
+#include "kv/cluster/placement/disk_needs.h"
 #include "kv/cluster/placement/resharding.h"
 #include "kv/replica/errors.h"
 #include "kv/replica/replica.h"
@@ -68,6 +71,7 @@ void AdminService::decide(const MemberChange& change, Micros /*deadline*/,
   if (!next) return done(next.error());
   MemberPlan plan = plan_of(records_.applied(), *next, plan_facts());
   if (const auto fine = check_plan(plan); !fine) return done(fine.error());
+  plan.warnings = warnings_of(*next);
   if (change.dry_run) return done(std::move(plan));
   records_.propose(*next, answering_with(std::move(plan), std::move(done)));
 }
@@ -86,6 +90,14 @@ void AdminService::decide(const ReshardRequest& request, Micros /*deadline*/,
   if (!next) return done(next.error());
   if (auto refused = records_.admit(*next)) return done(std::move(*refused));
   if (request.dry_run) return done(std::move(plan));
+  // The first handover goes into the same record, which saves a commit and a round of gossip.
+  const auto is_up = [this](const ClusterNode& node) {
+    return node.id == membership_.self() || links_.is_connected(node);
+  };
+  if (std::optional<ClusterRecord> begun = with_next_step(*next, is_up)) {
+    begun->epoch = next->epoch;
+    next = std::move(*begun);
+  }
   records_.propose(*next, answering_with(std::move(plan), std::move(done)));
 }
 
@@ -102,6 +114,28 @@ void AdminService::decide(const RejoinRequest& request, Micros /*deadline*/,
   records_.propose(*next, [done = std::move(done)](const Result<std::uint64_t>& epoch) {
     epoch ? done(RejoinRequest::Reply()) : done(epoch.error());
   });
+}
+
+std::vector<std::string> AdminService::warnings_of(const ClusterRecord& next) const {
+  const PlanFacts facts = plan_facts();
+  std::map<NodeNumber, std::uint64_t> shipped;
+  for (raft::GroupId group = 0; group < next.groups.size(); ++group)
+    for (const auto* members : {&next.groups[group].voters, &next.groups[group].learners})
+      for (const raft::NodeId member : *members)
+        if (!records_.applied().wants(group, member))
+          shipped[node_of(member)] += facts.bytes(group);
+  std::vector<std::string> warnings, zones;
+  for (const auto& [node, bytes] : shipped)
+    if (const DiskPlan disk{node, disk_needed(bytes), gossip_.disk_load(node).room};
+        disk.room_bytes && disk.needed_bytes > *disk.room_bytes)
+      warnings.push_back(health::room_warning(disk));
+  for (const ClusterNode& node : next.nodes)
+    if (node.state != ClusterNode::State::kLeaving) zones.push_back(node.zone);
+  for (const auto& warning :
+       {health::zones_warning(zones),
+        health::partitions_warning(next.busy_partitions(), next.replicas, zones.size())})
+    if (warning) warnings.push_back(*warning);
+  return warnings;
 }
 
 PlanFacts AdminService::plan_facts() const {

@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "cairn/kv/item.h"
 #include "cairn/kv/members.h"
@@ -53,6 +54,7 @@ class AdminService {
     transfers_.begin(request, deadline, std::move(done));
   }
   [[nodiscard]] PlanFacts plan_facts() const;
+  [[nodiscard]] std::vector<std::string> warnings_of(const ClusterRecord& next) const;
 
   const Lifecycle& life_;
   const Membership& membership_;

@@ -25,10 +25,12 @@ constexpr Micros kPreferenceAfter = std::chrono::seconds{2};
 void LeaderBalance::ask_to_lead() {
   if (draining_) return;
   if (lead_epoch_ != membership_.record().epoch) ask_anew();
-  const bool ready = membership_.record().settled() &&
-                     std::all_of(replicas_.begin(), replicas_.end(),
-                                 [](const auto& r) { return r.second->caught_up(); });
-  if (!ready) lead_after_ = runtime_.now() + kSettlesIn;
+  const ClusterRecord& record = membership_.record();
+  if (!record.settled() || !holds_its_share()) {
+    // A cluster that evens out after its founding has no clients and no caches to wait for.
+    const bool is_new = record.spreads && record.epoch == 2 && runtime_.running_for() < kSettlesIn;
+    lead_after_ = runtime_.now() + (is_new ? Micros{1} : kSettlesIn);
+  }
   if (asks_to_lead_ || runtime_.now() < lead_after_) return;
   while (lead_next_ < map_.serving()) {
     const std::uint32_t partition = lead_next_++;
@@ -42,6 +44,19 @@ void LeaderBalance::ask_to_lead() {
     return admin_.move_leader({partition, runtime_.self()}, ticker_.deadline_of({}),
                               [this](const Result<std::uint64_t>&) { asks_to_lead_ = false; });
   }
+}
+
+bool LeaderBalance::holds_its_share() const {
+  const std::vector<WantedGroup>& groups = membership_.record().groups;
+  for (raft::GroupId group = 0; group < groups.size(); ++group) {
+    const Replica* const here = replicas_.find(group);
+    if (here != nullptr && !here->caught_up()) return false;
+    // A group that waits for a dead node must not keep this one from leading the others.
+    if (has_member(groups[group].voters, membership_.member()) && !gossip_.is_blocked(group) &&
+        (here == nullptr || !has_member(here->core().config().voters, membership_.member())))
+      return false;
+  }
+  return true;
 }
 
 bool LeaderBalance::gives_keys(raft::GroupId group) const {

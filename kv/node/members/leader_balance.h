@@ -49,6 +49,10 @@ class LeaderBalance {
   /// Asks for this node's partitions once it has caught up and the record has stood for a while. It
   /// asks for each only once.
   void ask_to_lead();
+  [[nodiscard]] bool has_asked_for_all() const {
+    return lead_epoch_ == membership_.record().epoch && lead_next_ >= map_.serving() &&
+           !asks_to_lead_;
+  }
   /// Carries out an operator's move, and tells the new leader to keep the partition.
   void move(const MoveLeaderRequest& request, Micros deadline, Callback<std::uint64_t> done);
   /// Neither the preference nor the ring takes the group away, for as long as this leadership lasts
@@ -70,6 +74,8 @@ class LeaderBalance {
 
  private:
   void ask_anew();
+  /// Says whether this node votes wherever the record wants it to, and has caught up there.
+  [[nodiscard]] bool holds_its_share() const;
   void follow_preference();
   void hand_leaders_over();
   /// Returns the first of the most preferred voters, in the order of the ring.

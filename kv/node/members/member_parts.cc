@@ -52,6 +52,16 @@ void compare_fitness(MemberParts& parts) {
   if (parts.life.works()) parts.balance.give_way_to_fitter(own);
 }
 
+/// Plans need the size of each group, and the room on each disk.
+void announce_sizes(MemberParts& parts) {
+  constexpr std::uint64_t kTicksPerTurn = 20, kTurns = 25;  // Each group is measured every 5 s.
+  if (!parts.links.networked() || !parts.life.works()) return;
+  parts.gossip.announce(parts.disk_load(parts.runtime.self()));
+  for (const auto& [group, replica] : parts.replicas)
+    if (replica->leads() && (parts.ticker.ticks() / kTicksPerTurn + group) % kTurns == 0)
+      parts.gossip.announce_bytes(group, parts.replica_manager.bytes_of(group));
+}
+
 void propose_founding(MemberParts& parts) {
   if (Replica* metadata = parts.replicas.find(kMetadataGroup))
     parts.records.propose_founding(*metadata);
@@ -63,6 +73,7 @@ void reconcile_groups(MemberParts& parts) {
   for (const auto& [group, replica] : parts.replicas)
     if (replica->serves()) parts.reconciler.step(*replica);
   parts.balance.ask_to_lead();
+  parts.healer.tend();
 }
 
 void follow_cluster_record(MemberParts& parts) {
@@ -80,14 +91,26 @@ MemberParts::MemberParts(const NodeSeams& seams, Options options)
   PartList<MemberParts, ServeParts>(*this)
       .add<TickPhase::kDeadlines, StopPhase::kAdminCalls>(transfers, admin)
       .add(replica_manager, records, admin_service, balance, reconciler, joining, admission, health)
+      .add(healer)
       .on_start([this] { start_replicas(*this); })
       .on(TickPhase::kHealth, [this] { check_health(*this); })
       .on(TickPhase::kUpkeep, [this] { compare_fitness(*this); })
+      .on(TickPhase::kUpkeep, [this] { announce_sizes(*this); })
+      .on(TickPhase::kUpkeep, [this] { healer.watch(); })
       .on(TickPhase::kLogs, [this] { propose_founding(*this); })
       .on(TickPhase::kProposals, [this] { follow_cluster_record(*this); })
       .on(TickPhase::kFounding, [this] { joining.announce(); })
       .metrics(add_member_metrics)
       .complete();
+}
+
+DiskLoad MemberParts::disk_load(NodeNumber node) const {
+  if (node != runtime.self()) return gossip.disk_load(node);
+  if (!storage.has_engine()) return {};
+  const EngineMetrics engine = storage.engine().metrics();
+  return {disk.room_for_copies(),
+          backlog_of(engine.buffered_bytes, write_buffer_bytes(runtime.options()),
+                     engine.level0_files)};
 }
 
 }  // namespace cairn::kv

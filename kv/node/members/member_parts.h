@@ -5,6 +5,7 @@
 
 #include "kv/node/members/admin_calls.h"
 #include "kv/node/members/admin_service.h"
+#include "kv/node/members/healer.h"
 #include "kv/node/members/joining.h"
 #include "kv/node/members/leader_balance.h"
 #include "kv/node/members/leader_transfers.h"
@@ -20,6 +21,9 @@ namespace cairn::kv {
 struct MemberParts : ServeParts {
   MemberParts(const NodeSeams& seams, Options options);
 
+  /// Returns how much more a node's disk can take. Of this node it is measured now.
+  [[nodiscard]] DiskLoad disk_load(NodeNumber node) const;
+
   ReplicaManager replica_manager{life,     runtime, membership, routes, storage,
                                  replicas, links,   inbox,      states, driver};
   RecordManager records{life,     runtime, membership, routes, refusals,        directory, storage,
@@ -32,6 +36,7 @@ struct MemberParts : ServeParts {
   LeaderBalance balance{runtime, ticker,   membership, routes.map(), replicas,
                         links,   requests, gossip,     driver,       admin};
   Reconciler reconciler{membership, gossip, replica_manager, records, balance};
+  Healer healer{runtime, membership, links, gossip, levels, records, balance};
   Joining joining{life, runtime, membership, refusals, directory, links};
   PeerAdmission admission{life,  runtime, membership, refusals, directory, storage,
                           links, levels,  damage,     admin,    joining};

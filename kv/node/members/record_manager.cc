@@ -75,7 +75,7 @@ bool RecordManager::is_current() const {
 }
 
 std::optional<Error> RecordManager::admit(const ClusterRecord& next) {
-  if (!next.needs_fifth_level()) return std::nullopt;
+  if (next.level() == kFirstLevel) return std::nullopt;
   return levels_.admit(set_cluster_command(next), leading_metadata());
 }
 
@@ -154,7 +154,7 @@ void RecordManager::propose_founding(Replica& metadata) {
 void RecordManager::tend() {
   refresh();
   if (applied_.epoch > membership_.record().epoch) learn(applied_);  // a full disk delayed it
-  if (leading_metadata() == nullptr || proposing_ || applied_.epoch == 0) return;
+  if (!may_propose() || applied_.epoch == 0) return;
   const auto attempt = [this](const ClusterRecord& next) {
     propose(next, [](const Result<std::uint64_t>&) {});  // tried again if need be
   };
@@ -228,6 +228,12 @@ void RecordManager::record_changed(const ClusterRecord& before) {
     else if (was->generation != node.generation)
       runtime_.log(LogLine::Level::kInfo,
                    "node " + std::to_string(node.id) + " comes back with an empty directory");
+    else if (was->vacated != node.vacated)
+      runtime_.write({LogLine::Level::kInfo,
+                      "node " + std::to_string(node.id) +
+                          (node.vacated ? " stays down, so other members take its replicas"
+                                        : " gets its share of the replicas back"),
+                      node.vacated ? "node_vacated" : "node_restored"});
   }
   if (const auto wanted = membership_.record().resharding.wanted;
       wanted != before.resharding.wanted)

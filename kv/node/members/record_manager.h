@@ -66,6 +66,8 @@ class RecordManager {
   /// must not move its group back to an earlier one.
   [[nodiscard]] bool is_current() const;
 
+  /// Says whether this node leads the metadata group, and has no proposal under way.
+  [[nodiscard]] bool may_propose() const { return leading_metadata() != nullptr && !proposing_; }
   /// Proposes the successor of applied(). It is refused if another change comes first.
   void propose(const ClusterRecord& next, Callback<std::uint64_t> done);
   /// Has the metadata group's first leader store the founding record.

@@ -22,9 +22,10 @@ Error upgrade_pending(FeatureLevel needed, NodeNumber node, std::optional<std::u
   return error;
 }
 
-/// Only a cluster at level 5 records a partition map. A node whose replicas are all of new
-/// partitions has no other proof of that level while a member is down.
+/// Only a cluster at level 5 records a partition map, and only one at level 6 moves replicas by
+/// itself. A node whose replicas are all new has no other proof of that while a member is down.
 FeatureLevel level_shown_by(const ClusterRecord& record, FeatureLevel offered) {
+  if (record.spreads && offered >= kHealingLevel) return kHealingLevel;
   return record.resharding.map && offered >= kFifthLevel ? kFifthLevel : kFirstLevel;
 }
 

@@ -1,6 +1,7 @@
 #include "kv/node/peers/leader_gossip.h"
 
 #include <algorithm>
+#include <bit>
 #include <chrono>
 #include <string>
 #include <utility>
@@ -10,6 +11,13 @@ namespace {
 
 constexpr Micros kVoiceMax = std::chrono::seconds{3};
 constexpr Micros kSyncToldMax = std::chrono::hours{1};  // It fits 32 bits.
+constexpr Micros kLoadToldWithin = std::chrono::seconds{2};
+
+/// Keeps the five highest bits, so that a disk in use has news only now and then.
+std::uint64_t rounded_down(std::uint64_t bytes) {
+  const int dropped = std::max(static_cast<int>(std::bit_width(bytes)) - 5, 0);
+  return bytes >> dropped << dropped;
+}
 
 }  // namespace
 
@@ -32,8 +40,8 @@ void LeaderGossip::send() {
     if (!r->leads()) continue;
     const Reached& reached = reached_[group];
     const bool mine = reached.term == r->core().term();
-    word.leads.push_back({group, r->core().term(), mine ? reached.epoch : 0,
-                          mine ? reached.bytes : 0, was_moved(*r)});
+    word.leads.push_back(
+        {group, r->core().term(), mine ? reached.epoch : 0, reached.bytes, was_moved(*r)});
   }
   links_.send_to_all(net::PeerMessage(std::move(word)));
 }
@@ -50,6 +58,7 @@ void LeaderGossip::heard(NodeNumber from, const net::Gossip& word) {
     Reached& reached = reached_[lead.group];
     if (lead.term >= reached.term) {
       reached = {lead.reached, lead.term, lead.bytes};
+      voices_[lead.group] = {runtime_.now(), from};
       raft::Term& moved_in = moved_in_[lead.group];
       if (lead.term >= moved_in) moved_in = lead.moved ? lead.term : 0;
     }
@@ -77,6 +86,54 @@ void LeaderGossip::on_raft_event(const Replica& replica, const raft::Event& even
     send();
   }
   forwarder_.leader_known(replica.group());
+}
+
+void LeaderGossip::announce(const DiskLoad& load) {
+  disk_load_ = load;
+  if (!links_.networked()) return;
+  LoadReport report{.backlog = static_cast<std::uint8_t>(load.backlog)};
+  if (load.room) report.room = rounded_down(*load.room);
+  for (const auto& [group, replica] : replicas_)
+    if (replica->leads() && is_blocked(group)) report.blocked.push_back(group);
+  for (const auto& [peer, facts] : links_.all()) {
+    if (facts.level < kHealingLevel || facts.load_told == report || !links_.up(peer)) continue;
+    const auto answered = [this, to = peer](const std::optional<RpcReply>& reply) {
+      if (!reply) links_.set_load_told(to, std::nullopt);
+    };
+    if (calls_.try_request(peer, net::Channel::kControl, RequestKind::kLoad, to_plain_form(report),
+                           runtime_.now() + kLoadToldWithin, answered))
+      links_.set_load_told(peer, report);
+  }
+}
+
+DiskLoad LeaderGossip::disk_load(NodeNumber node) const {
+  if (node == runtime_.self()) return disk_load_;
+  if (!links_.answers(node)) return {};
+  const LoadReport& told = links_.all().at(node).load;
+  return {told.room,
+          std::min(static_cast<DiskLoad::Backlog>(told.backlog), DiskLoad::Backlog::kFlushing)};
+}
+
+bool LeaderGossip::is_led(raft::GroupId group) const {
+  const Replica* const here = replicas_.find(group);
+  const std::optional<Micros> heard = voices_[group].at;
+  return (here != nullptr && here->leads()) || (heard && runtime_.now() - *heard < kVoiceMax);
+}
+
+bool LeaderGossip::is_blocked(raft::GroupId group) const {
+  const Replica* const here = replicas_.find(group);
+  if (here == nullptr || !here->leads()) {
+    const auto leader = links_.all().find(voices_[group].of);
+    return leader != links_.all().end() &&
+           std::ranges::count(leader->second.load.blocked, group) != 0;
+  }
+  const auto is_awaited = [&](raft::NodeId member) {
+    return std::ranges::count(here->core().config().voters, member) == 0 &&
+           !links_.answers(node_of(member));
+  };
+  const WantedGroup& wanted = membership_.record().groups[group];
+  return std::ranges::any_of(wanted.voters, is_awaited) ||
+         std::ranges::any_of(wanted.learners, is_awaited);
 }
 
 bool LeaderGossip::reached_everywhere(std::uint64_t epoch) const {

@@ -5,14 +5,17 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <vector>
 
 #include "kv/cluster/membership.h"
+#include "kv/node/peers/disk_load.h"
 #include "kv/node/peers/peer_links.h"
 #include "kv/node/peers/replica_set.h"
 #include "kv/node/runtime/node_runtime.h"
 #include "kv/replica/forwarder.h"
 #include "kv/replica/replica.h"
+#include "kv/replica/roles.h"
 #include "kv/replica/routes.h"
 
 namespace cairn::kv {
@@ -27,14 +30,18 @@ class LeaderGossip {
   };
 
   LeaderGossip(NodeRuntime& runtime, const Membership& membership, Routes& routes,
-               const ReplicaSet& replicas, PeerLinks& links, Forwarder& forwarder)
+               const ReplicaSet& replicas, PeerLinks& links, PeerCalls& calls, Forwarder& forwarder)
       : runtime_(runtime),
         membership_(membership),
         routes_(routes),
         replicas_(replicas),
         links_(links),
+        calls_(calls),
         forwarder_(forwarder) {}
-  void set_groups(std::size_t count) { reached_.resize(count); }
+  void set_groups(std::size_t count) {
+    reached_.resize(count);
+    voices_.resize(count);
+  }
 
   void send();
   /// Whether there is news that should not wait for the next round.
@@ -46,6 +53,10 @@ class LeaderGossip {
         due_ || fitness.handicap != fitness_.handicap || fitness.preference != fitness_.preference;
     fitness_ = fitness;
   }
+  /// Tells the peers of this node's load and of its blocked groups, if that is news to them.
+  void announce(const DiskLoad& load);
+  /// Returns what this node or a peer that answers has said last.
+  [[nodiscard]] DiskLoad disk_load(NodeNumber node) const;
   void on_raft_event(const Replica& replica, const raft::Event& event);
 
   /// Notes that an operator has moved the group's leadership of this term here. 0 takes that back.
@@ -64,6 +75,11 @@ class LeaderGossip {
     reached_[group] = reached;
     due_ = true;
   }
+  void announce_bytes(raft::GroupId group, std::uint64_t bytes) { reached_[group].bytes = bytes; }
+  /// Says whether this node leads the group, or another has lately said that it does.
+  [[nodiscard]] bool is_led(raft::GroupId group) const;
+  /// Says whether the group's leader waits for a node that is to join it and is down.
+  [[nodiscard]] bool is_blocked(raft::GroupId group) const;
   [[nodiscard]] const Reached& reached(raft::GroupId group) const { return reached_[group]; }
   [[nodiscard]] bool reached_everywhere(std::uint64_t epoch) const;
   /// Whether the metadata group's leader has lately said that it goes by this epoch.
@@ -71,16 +87,24 @@ class LeaderGossip {
   [[nodiscard]] std::uint64_t leader_changes() const { return leader_changes_; }
 
  private:
+  struct Voice {
+    std::optional<Micros> at{};
+    NodeNumber of = 0;
+  };
+
   NodeRuntime& runtime_;
   const Membership& membership_;
   Routes& routes_;
   const ReplicaSet& replicas_;
   PeerLinks& links_;
+  PeerCalls& calls_;
   Forwarder& forwarder_;
 
   std::vector<Reached> reached_;  // by group
+  std::vector<Voice> voices_;     // of other leaders, by group
   std::map<raft::GroupId, raft::Term> moved_in_;
   Fitness fitness_;
+  DiskLoad disk_load_;
   bool due_ = false;
   std::uint64_t metadata_voice_epoch_ = 0;
   Micros metadata_voice_at_{0};

@@ -96,6 +96,7 @@ void PeerLinks::connected(NodeNumber peer, const net::Hello& hello) {
   facts.incarnation = hello.incarnation;
   facts.level = hello.feature_level;
   facts.fitness.preference = Fitness::Preference::kNone;  // It may have restarted.
+  facts.load_told.reset();
   facts.founded = hello.founding.cluster_id != 0;
   facts.heard_at = facts.founded ? std::optional(runtime_.now()) : std::nullopt;
 }
@@ -111,6 +112,16 @@ void PeerLinks::heard(NodeNumber peer, const net::Gossip& word) {
       std::min(handicap, Fitness::Handicap::kCannotWrite), Micros{word.fastest_sync_us},
       std::min(static_cast<Fitness::Preference>(word.preference), Fitness::Preference::kNode)};
   if (word.record_epoch != 0) facts.heard_at = runtime_.now();
+}
+
+void PeerLinks::heard(NodeNumber peer, LoadReport load) {
+  if (const auto facts = facts_.find(peer); facts != facts_.end())
+    facts->second.load = std::move(load);
+}
+
+void PeerLinks::set_load_told(NodeNumber peer, std::optional<LoadReport> load) {
+  if (const auto facts = facts_.find(peer); facts != facts_.end())
+    facts->second.load_told = std::move(load);
 }
 
 void PeerLinks::heard(NodeNumber peer) {

@@ -12,6 +12,7 @@
 #include "cairn/kv/status.h"
 #include "kv/cluster/membership.h"
 #include "kv/cluster/placement/cluster_record.h"
+#include "kv/node/peers/disk_load.h"
 #include "kv/node/peers/fitness.h"
 #include "kv/node/runtime/node_runtime.h"
 #include "net/peer_set.h"
@@ -30,6 +31,8 @@ struct PeerFacts {
   std::optional<Micros> heard_at{};
   std::uint32_t level = 0;  // the feature level that its last hello offered
   Micros round_trip{0};     // 0: not known
+  LoadReport load{};
+  std::optional<LoadReport> load_told{};  // what it has heard of this node
 };
 
 class PeerLinks {
@@ -59,6 +62,8 @@ class PeerLinks {
 
   void connected(NodeNumber peer, const net::Hello& hello);
   void heard(NodeNumber peer, const net::Gossip& word);
+  void heard(NodeNumber peer, LoadReport load);
+  void set_load_told(NodeNumber peer, std::optional<LoadReport> load);
   /// Notes a sign of life.
   void heard(NodeNumber peer);
   /// Returns true if a known peer is refused now and was not before.

@@ -36,7 +36,7 @@ struct PeerParts : DiskParts {
   MapWaits map_waits{runtime, routes};
   Forwarder forwarder{runtime, router};
   Reads reads{runtime, requests, router, replicas, storage, life, runtime.options().memory_bytes};
-  LeaderGossip gossip{runtime, membership, routes, replicas, links, forwarder};
+  LeaderGossip gossip{runtime, membership, routes, replicas, links, requests, forwarder};
 };
 
 }  // namespace cairn::kv

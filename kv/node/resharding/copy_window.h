@@ -21,10 +21,12 @@ class CopyWindow {
     const bool has_queued = round_trip < kLongRoundTrip || took - fastest_ > round_trip / 2;
     chunks_ = std::clamp<std::size_t>(has_queued ? chunks_ - 1 : chunks_ + 1, 1, kChunksMax);
   }
+  /// A long link begins with several, since each doubling would cost a round trip.
+  void begin(Time round_trip) { chunks_ = round_trip < kLongRoundTrip ? 1 : kFirstChunks; }
   void reset() { chunks_ = 1; }
 
  private:
-  static constexpr std::size_t kChunksMax = 16;
+  static constexpr std::size_t kFirstChunks = 4, kChunksMax = 16;
 
   std::size_t chunks_ = 1;
   Time fastest_ = Time::max();

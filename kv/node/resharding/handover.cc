@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "kv/api/peer_message.h"
+#include "kv/cluster/placement/disk_needs.h"
 #include "kv/command/lease_id.h"
 #include "kv/replica/errors.h"
 #include "kv/replica/fan_out.h"
@@ -16,6 +17,8 @@ constexpr std::size_t kAcceptedChunkBytesMax = 2U << 20;
 constexpr Micros kBusyLogPause = std::chrono::milliseconds{50};
 /// The receiver's nodes are asked again for room after so many bytes.
 constexpr std::uint64_t kRoomCheckedEvery = 8U << 20;
+/// A node that has lately told of so much room to spare is not asked, which saves a round trip.
+constexpr std::uint64_t kAmpleRoom = 1ULL << 30;
 constexpr Micros kRoomAnswerWithin = std::chrono::milliseconds{300};
 constexpr Micros kObstaclePause = std::chrono::milliseconds{500};
 constexpr Micros kLeftoversPause = std::chrono::milliseconds{20};
@@ -30,6 +33,13 @@ constexpr unsigned kCatchUpRoundsMax = 64;
 constexpr unsigned kFreezesPutOffMax = 4;
 
 }  // namespace
+
+DiskLoad::Backlog Handover::Needs::backlog_at(raft::GroupId group) const {
+  DiskLoad::Backlog worst = DiskLoad::Backlog::kNone;
+  for (const NodeNumber node : routes.members(group))
+    worst = std::max(worst, disk_load(node).backlog);
+  return worst;
+}
 
 template <class Step>
 auto Handover::while_running(Step step) {
@@ -111,9 +121,15 @@ void Handover::expect() {
       return send(move_.from, {Kind::kResume},
                   [this](const HandoverStanding&, Revision) { expect(); });
     if (receiver.phase == HandoverPhase::kReceiving) return begin_copy();
-    send(move_.to, {Kind::kCleanUp}, [this](const HandoverStanding& cleaned, Revision) {
-      cleaned.has_leftovers ? after(kLeftoversPause, &Handover::expect) : expect();
-    });
+    clean_receiver();
+  });
+}
+
+void Handover::clean_receiver() {
+  if (pace_.holds_back(needs_.backlog_at(move_.receiver()), needs_.runtime.now()))
+    return after(BacklogPace::kLookEvery, &Handover::clean_receiver);
+  send(move_.to, {Kind::kCleanUp}, [this](const HandoverStanding& cleaned, Revision) {
+    cleaned.has_leftovers ? after(kLeftoversPause, &Handover::expect) : expect();
   });
 }
 
@@ -124,28 +140,43 @@ void Handover::begin_copy() {
           Engine& engine) { *made = engine.copy_out(giver, moving); },
       while_running([this, made] {
         source_ = std::move(*made);
+        window_.begin(needs_.round_trips.to_quorum());
         source_ ? check_room() : end(no_leader());
       }));
 }
 
+std::map<NodeNumber, std::uint64_t> Handover::disk_needs() const {
+  const std::shared_ptr<Engine> engine = needs_.data.shared_engine();
+  const double part = share_of(move_.ranges) / share_of(map_.partitions()[move_.from].intervals);
+  const auto expected =
+      static_cast<std::uint64_t>(part * static_cast<double>(engine->table_bytes(move_.giver()) +
+                                                            engine->metrics().buffered_bytes));
+  // Tables may be compressed, so the copy can outgrow the estimate.
+  const std::uint64_t rest =
+      copied_bytes_ > expected ? kRoomCheckedEvery : expected - copied_bytes_;
+  // The giver's history gets a copy of each key before a compaction drops the original.
+  const std::uint64_t past =
+      engine->chores(move_.giver()).history.window.count() > 0 ? expected : 0;
+  std::map<NodeNumber, std::uint64_t> needs;
+  for (const NodeNumber node : needs_.routes.members(move_.giver()))
+    if (past != 0) needs[node] = disk_needed(past);
+  for (const NodeNumber node : needs_.routes.members(move_.receiver())) {
+    const std::uint64_t stored = rest + (needs.contains(node) ? past : 0);
+    needs[node] = disk_needed(stored, rest);
+  }
+  return needs;
+}
+
 /// A node that does not answer is not waited for, since the others can commit without it.
 void Handover::check_room() {
-  const double part = share_of(move_.ranges) / share_of(map_.partitions()[move_.from].intervals);
-  const auto expected = static_cast<std::uint64_t>(
-      part * static_cast<double>(needs_.data.shared_engine()->table_bytes(move_.giver())));
-  const RoomRequest asked{move_.receiver(), expected - std::min(expected, copied_bytes_)};
-  const std::vector<NodeNumber>& receivers = needs_.routes.members(asked.group);
-  std::set<NodeNumber> nodes(receivers.begin(), receivers.end());
-  // The giver's history gets a copy of each key before a compaction drops the original.
-  if (needs_.data.shared_engine()->chores(move_.giver()).history.window.count() > 0)
-    for (const NodeNumber node : needs_.routes.members(move_.giver())) nodes.insert(node);
+  const std::map<NodeNumber, std::uint64_t> nodes = disk_needs();
   struct Round {
     std::size_t unanswered = 0;
     std::string obstacle{};
   };
   const auto round = std::make_shared<Round>(Round{nodes.size()});
-  for (const NodeNumber node : nodes) {
-    auto answered = while_running([this, round, node](bool has_room) {
+  for (const auto& [node, bytes] : nodes) {
+    auto answered = while_running([this, round, node = node](bool has_room) {
       if (!has_room)
         round->obstacle = "the disk of node " + std::to_string(node) +
                           " lacks room for the keys of partition " + std::to_string(move_.to) +
@@ -153,20 +184,33 @@ void Handover::check_room() {
       if (--round->unanswered > 0) return;
       obstacle_ = round->obstacle;
       room_until_ = copied_bytes_ + kRoomCheckedEvery;
-      obstacle_.empty() ? read_chunk() : after(kObstaclePause, &Handover::check_room);
+      obstacle_.empty() ? pace_chunk() : after(kObstaclePause, &Handover::check_room);
     });
     if (node == needs_.self) {
-      answered(needs_.disk.lets_grow(asked.bytes));
+      answered(needs_.has_room_here(bytes));
+      continue;
+    }
+    if (needs_.disk_load(node).room.value_or(0) > bytes + kAmpleRoom) {
+      answered(true);
       continue;
     }
     needs_.peers.request(node, net::Channel::kControl, RequestKind::kRoom,
-                         encode_peer_message(asked), needs_.runtime.now() + kRoomAnswerWithin,
+                         encode_peer_message(RoomRequest{move_.receiver(), bytes}),
+                         needs_.runtime.now() + kRoomAnswerWithin,
                          [answered](const std::optional<RpcReply>& reply) mutable {
                            const auto* const refusal =
                                reply ? std::get_if<Refusal>(&*reply) : nullptr;
                            answered(refusal == nullptr || refusal->error.code != Errc::kDiskFull);
                          });
   }
+}
+
+/// The last rounds must keep up with the writers, and are short.
+void Handover::pace_chunk() {
+  if (catch_up_rounds_ == 0 &&
+      pace_.holds_back(needs_.backlog_at(move_.receiver()), needs_.runtime.now()))
+    return after(BacklogPace::kLookEvery, &Handover::pace_chunk);
+  read_chunk();
 }
 
 void Handover::read_chunk() {
@@ -290,7 +334,7 @@ void Handover::step_after_chunk(bool caught_up, bool busy) {
   if (frozen_at_ != 0) return read_chunk();
   if (caught_up) return freeze();
   const bool goes_on = copied_bytes_ < room_until_ || freezing_since_;
-  const auto next = goes_on ? &Handover::read_chunk : &Handover::check_room;
+  const auto next = goes_on ? &Handover::pace_chunk : &Handover::check_room;
   after(busy ? needs_.runtime.now() - chunk_began_ : Micros{0}, next);
 }
 

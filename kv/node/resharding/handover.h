@@ -16,6 +16,7 @@
 #include "kv/node/disk/disk_guard.h"
 #include "kv/node/leases/lease_service.h"
 #include "kv/node/replication/raft_driver.h"
+#include "kv/node/resharding/backlog_pace.h"
 #include "kv/node/resharding/copy_window.h"
 #include "kv/node/serve/writes.h"
 #include "kv/replica/lifecycle.h"
@@ -39,6 +40,13 @@ class Handover : public std::enable_shared_from_this<Handover> {
     LeaseService& leases;
     std::size_t chunk_bytes;
     const RoundTrips& round_trips;
+    std::function<DiskLoad(NodeNumber)> disk_load;
+
+    /// Returns the worst backlog of the nodes that store the group.
+    [[nodiscard]] DiskLoad::Backlog backlog_at(raft::GroupId group) const;
+    [[nodiscard]] bool has_room_here(std::uint64_t bytes) const {
+      return bytes < disk.room_for_copies().value_or(UINT64_MAX);
+    }
   };
 
   /// `done` gets the revision at which the receiver accepted the keys, or 0 if the handover is
@@ -71,8 +79,13 @@ class Handover : public std::enable_shared_from_this<Handover> {
 
   void offer();
   void expect();
+  void clean_receiver();
   void begin_copy();
+  /// Returns what the rest of the copy, and the clean-up after it, need of each node's disk.
+  [[nodiscard]] std::map<NodeNumber, std::uint64_t> disk_needs() const;
   void check_room();
+  /// Reads the next chunk once the receiver's databases have caught up with the last ones.
+  void pace_chunk();
   void read_chunk();
   /// Sends the chunk once each of its leases has a branch at the receiver, or has ended.
   void branch_leases(const std::shared_ptr<HandoverSource::Chunk>& chunk);
@@ -100,6 +113,7 @@ class Handover : public std::enable_shared_from_this<Handover> {
   /// The chunks that are not stored yet, by number. One that came out of turn waits here for it.
   std::map<std::uint64_t, std::optional<HandoverCommand>> unstored_;
   CopyWindow window_;
+  BacklogPace pace_;
   struct SentChunk {
     bool caught_up = false, busy = false;
   };

@@ -135,6 +135,9 @@ void Resharder::clean_up(raft::GroupId group) {
       leads(group) ? needs_.data.shared_engine()->ownership(group) : nullptr;
   if (!ownership || !ownership->has_leftovers) return;
   cleaning_.insert(group);
+  // With history, each step writes as much as it deletes.
+  if (cleaning_pace_[group].holds_back(needs_.backlog_at(group), runtime_.now()))
+    return needs_.runtime.after(BacklogPace::kLookEvery, [this, group] { clean_up(group); });
   needs_.writes.submit(group, handover_table_command({}), runtime_.now() + kReshardStepWithin,
                        [this, group, began = runtime_.now()](const Result<Answer>& answer) {
                          const bool cleaned = answer && !answer->error;
@@ -144,10 +147,15 @@ void Resharder::clean_up(raft::GroupId group) {
 }
 
 /// A partition without keys stays in the map while it has leases, decisions, or a past to be read.
+/// It also stays, and so is shown, until it has followed its keys to their nodes.
 bool Resharder::is_last_partition_unused() {
   const PartitionMap::Partition& last = needs_.routes.map().partitions().back();
   if (last_changed_.first != last.changed_at) last_changed_ = {last.changed_at, runtime_.now()};
   if (!last.intervals.empty() || waited_for() || !leads(last.group)) return false;
+  const raft::Configuration& config = needs_.replicas.find(last.group)->core().config();
+  if (!config.voters_outgoing.empty() ||
+      !std::ranges::is_permutation(config.voters, membership_.record().groups[last.group].voters))
+    return false;
   const std::shared_ptr<Engine> engine = needs_.data.shared_engine();
   const OwnershipPtr ownership = engine->ownership(last.group);
   if (!ownership || ownership->has_leftovers || engine->undecided(last.group).any() ||
@@ -163,7 +171,7 @@ bool Resharder::is_last_partition_unused() {
 Result<std::string> Resharder::serve_room(std::string_view body) {
   const auto asked = decode_peer_message<RoomRequest>(body);
   if (!asked) return asked.error();
-  if (needs_.disk.lets_grow(asked->bytes)) return std::string();
+  if (needs_.has_room_here(asked->bytes)) return std::string();
   return no_disk_space("the disk lacks room for the keys");
 }
 

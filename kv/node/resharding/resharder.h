@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <set>
 #include <string>
@@ -56,6 +57,7 @@ class Resharder {
   Micros next_attempt_{0}, next_report_{0}, next_proposal_{0};
   bool proposing_ = false;
   std::set<raft::GroupId> cleaning_;
+  std::map<raft::GroupId, BacklogPace> cleaning_pace_;
 
   std::uint64_t handovers_ = 0, failed_attempts_ = 0, copied_bytes_ = 0;
   Micros longest_freeze_{0};

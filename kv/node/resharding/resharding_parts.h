@@ -10,7 +10,8 @@ struct ReshardingParts : TxnParts {
   ReshardingParts(const NodeSeams& seams, Options options);
 
   Resharder resharder{{runtime.self(), life, runtime, routes, replicas, storage, disk, requests,
-                       driver, writes, leases, runtime.seams().handover_chunk_bytes, round_trips},
+                       driver, writes, leases, runtime.seams().handover_chunk_bytes, round_trips,
+                       [this](NodeNumber node) { return disk_load(node); }},
                       runtime,
                       membership,
                       records};

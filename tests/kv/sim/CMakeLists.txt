@@ -15,6 +15,8 @@ cairn_test(kv_sim_half_broken_test LIBS cairn::sim LABELS unit simulated
   SOURCES half_broken_test.cc health_test.cc)
 cairn_test(kv_sim_wide_area_test LIBS cairn::sim TIMEOUT 300 LABELS unit simulated
   SOURCES wide_area_test.cc preferred_leader_test.cc)
+cairn_test(kv_sim_healing_test LIBS cairn::sim TIMEOUT 300 LABELS unit simulated
+  SOURCES healing_test.cc)
 cairn_test(kv_sim_upgrade_test LIBS cairn::sim LABELS unit simulated SOURCES upgrade_test.cc)
 cairn_test(kv_sim_crowds_test LIBS cairn::sim TIMEOUT 300 LABELS unit simulated
   SOURCES crowds_test.cc)

@@ -48,6 +48,7 @@ struct NodeView {
   std::string client{};      // native protocol; empty: none, or not known
   std::string etcd{};        // etcd's API; likewise
   std::string zone{};        // the one that placement goes by; empty: none
+  bool vacated = false;      // It stayed down, and other members have taken its replicas.
 };
 
 /// One partition hands these keys over to another.
@@ -147,6 +148,14 @@ struct MemberPlan {
   std::int64_t failures_tolerated = 0;  // the least of all groups and phases
   Revision revision = 0;                // always 0; every reply has this member
   TimingPtr timing{};
+  std::vector<std::string> warnings{};  // what is wrong with the result, or will hold it up
+};
+
+/// What a change needs of one node's disk.
+struct DiskPlan {
+  std::uint64_t node = 0;
+  std::uint64_t needed_bytes = 0;             // at most, for tables, history and log
+  std::optional<std::uint64_t> room_bytes{};  // beyond what is left to clients; empty: not known
 };
 
 /// What a change of the number of partitions does. Its bytes and its duration are estimates.
@@ -158,6 +167,8 @@ struct ReshardPlan {
   std::chrono::milliseconds duration{0};
   Revision revision = 0;  // always 0; every reply has this member
   TimingPtr timing{};
+  std::vector<DiskPlan> disks{};
+  std::vector<std::string> warnings{};  // one for each bound that the change or its result exceeds
 };
 
 /// Splits or merges partitions while the cluster serves. It is answered once it is recorded, and

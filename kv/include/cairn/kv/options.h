@@ -231,6 +231,10 @@ struct Options {
   /// Draining, fitness and an operator's move go first. Each node looks only whether it is meant.
   std::uint64_t leader_node = 0;
   std::string leader_zone{};
+  /// When a node has been down for so long, its replicas are made anew on other members, until it
+  /// returns. 0 leaves that to an operator. The value at the metadata group's leader counts. Needs
+  /// feature level 6.
+  std::chrono::milliseconds replace_after{0};
 };
 
 /// Checks ranges and consistency; the error's detail names the field.

@@ -96,6 +96,14 @@ struct BackupStatus {
   std::uint64_t first_due_ms = 0;  // since when the first one has been due; 0: nobody has tried
 };
 
+/// What becomes of a node that is down, or whose replicas were made anew (Options::replace_after).
+struct HealingStatus {
+  std::uint64_t node = 0;
+  std::string state{};                  // "off" "blocked" "waiting" "moving" "vacated" "returning"
+  std::chrono::milliseconds due_in{0};  // until its replicas move away or back, at the earliest
+  std::string text{};                   // what will happen and when, or why not
+};
+
 struct NodeStatus {
   std::uint64_t node = 0;
   std::string version{};                 // of the program, "0.1.0"
@@ -120,6 +128,7 @@ struct NodeStatus {
   BackupStatus backup{};
   std::chrono::milliseconds backup_age{0};
   bool serves_etcd = false;  // a replica here has the mark of HistoryRequest::serves_etcd
+  std::vector<HealingStatus> healing{};
 };
 
 /// Asks a node for what Store::status() returns.

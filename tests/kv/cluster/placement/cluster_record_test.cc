@@ -85,7 +85,7 @@ TEST(ClusterRecord_Bytes, EveryCutAndEveryChangedByte_IsAnErrorOrAValidRecord) {
 
 TEST(ClusterRecord_Bytes, NewerVersion_IsSaidSo) {
   std::string bytes = encode_cluster_record(founded(3));
-  bytes[0] = 3;
+  bytes[0] = 4;
   EXPECT_EQ(decode_cluster_record(bytes).error(), CommandError::kNewerVersion);
 }
 

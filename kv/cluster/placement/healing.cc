@@ -1,0 +1,327 @@
+#include "kv/cluster/placement/healing.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "kv/cluster/placement/disk_needs.h"
+#include "kv/cluster/placement/spread.h"
+
+namespace cairn::kv {
+namespace {
+
+using std::chrono::milliseconds;
+using Voters = std::vector<raft::NodeId>;
+
+/// With replacement off, a node that was vacated earlier must be up for so long.
+constexpr milliseconds kSteadyWhileOff = std::chrono::seconds{10};
+/// A cluster with more data was upgraded or restored, and nobody expects its replicas to move.
+constexpr std::uint64_t kNewClusterBytesMax = 64ull << 20;
+
+constexpr const char* kNoMajority = "their groups have no majority";
+constexpr const char* kNoSpareNode = "there is no spare node";
+constexpr const char* kNoSpareInZone = "every spare node would put too many replicas into one zone";
+constexpr const char* kNoSpareRoom = "the disks of the spare nodes lack room";
+constexpr const char* kStillMoving = "other replicas are still moving";
+
+bool has(const Voters& voters, raft::NodeId member) {
+  return std::ranges::count(voters, member) != 0;
+}
+
+ClusterRecord successor_of(const ClusterRecord& now) {
+  ClusterRecord next = now;
+  ++next.epoch;
+  next.spreads = true;
+  return next;
+}
+
+void set_vacated(ClusterRecord& record, NodeNumber id, bool vacated) {
+  std::ranges::find(record.nodes, id, &ClusterNode::id)->vacated = vacated;
+}
+
+/// What the planner and its steps ask of the facts.
+class Outlook {
+ public:
+  Outlook(const ClusterRecord& record, const HealingFacts& facts) : now(record), facts(facts) {}
+
+  [[nodiscard]] const NodeHealth& health(raft::NodeId member) const {
+    return facts.nodes.at(node_of(member));
+  }
+  /// Returns how many more of these voters may fail, which is negative without a majority.
+  [[nodiscard]] std::ptrdiff_t spare(const Voters& voters) const {
+    const auto up = std::ranges::count_if(voters, [this](auto m) { return health(m).up; });
+    return up - (std::ssize(voters) / 2 + 1);
+  }
+  [[nodiscard]] bool has_majority(std::size_t group) const {
+    return facts.groups[group].state != GroupHealth::State::kLeaderless &&
+           spare(now.groups[group].voters) >= 0;
+  }
+  [[nodiscard]] bool has_room(NodeNumber node, std::uint64_t bytes) const {
+    return disk_needed(bytes) < health(node).room.value_or(UINT64_MAX);
+  }
+  /// Returns for how much longer a vacated node must stay up before it is trusted again.
+  [[nodiscard]] milliseconds probation(NodeNumber node) const {
+    const milliseconds steady =
+        facts.replace_after.count() != 0 ? facts.replace_after : kSteadyWhileOff;
+    return std::max(steady - health(node).for_time, milliseconds{0});
+  }
+
+  const ClusterRecord& now;
+  const HealingFacts& facts;
+};
+
+/// Gives each replica of one node to the least loaded member that may take it, and moves no other.
+class Replacement {
+ public:
+  Replacement(const Outlook& outlook, const ClusterNode& down)
+      : outlook_(outlook), down_(down), next_(successor_of(outlook.now)) {
+    for (const ClusterNode& node : next_.nodes)
+      if (!node.learner && node.state != ClusterNode::State::kLeaving)
+        members_.push_back({node.id, node.zone, {}});
+    for (std::size_t group = 1; group <= next_.busy_partitions(); ++group) {
+      for (const raft::NodeId voter : next_.groups[group].voters) ++held_[node_of(voter)];
+      ++led_[node_of(next_.groups[group].voters.front())];
+    }
+    for (std::size_t group = 0; group < next_.groups.size(); ++group)
+      if (has(next_.groups[group].voters, down.member())) replace_in(group);
+    set_vacated(next_, down.id, true);
+    drop_dead_learners();
+  }
+
+  [[nodiscard]] bool moves_any() const { return moves_any_; }
+  /// Says why some replica stays, or nothing.
+  [[nodiscard]] const std::string& obstacle() const { return obstacle_; }
+  [[nodiscard]] ClusterRecord record() && { return std::move(next_); }
+
+ private:
+  void replace_in(std::size_t group) {
+    if (!outlook_.has_majority(group)) return stays(kNoMajority);
+    Voters voters = next_.groups[group].voters;
+    const bool led = voters.front() == down_.member();
+    std::erase(voters, down_.member());
+    if (!follow_serving(group, voters) && !add_taker(group, voters)) return;
+    if (led && group != kMetadataGroup) {
+      const auto leads = [this](raft::NodeId voter) { return led_[node_of(voter)]; };
+      std::iter_swap(voters.begin(), std::ranges::min_element(voters, {}, leads));
+      ++led_[node_of(voters.front())];
+    }
+    next_.groups[group].voters = std::move(voters);
+    moves_any_ = true;
+  }
+
+  /// An idle group goes where its serving partition has gone, so that both fail only together.
+  bool follow_serving(std::size_t group, Voters& voters) const {
+    const std::size_t busy = next_.busy_partitions();
+    if (group <= std::max<std::size_t>(busy, next_.partition_map().serving())) return false;
+    const Voters& serving = next_.groups[1 + (group - 1) % busy].voters;
+    const auto is_down = [this](raft::NodeId voter) { return !outlook_.health(voter).up; };
+    if (std::ranges::any_of(serving, is_down)) return false;
+    voters = serving;
+    return true;
+  }
+
+  bool add_taker(std::size_t group, Voters& voters) {
+    const std::size_t zone_limit = replicas_per_zone(members_, voters.size() + 1);
+    const std::uint64_t bytes = outlook_.facts.groups[group].bytes;
+    std::vector<const ClusterNode*> takers;
+    for (const ClusterNode& node : next_.nodes)
+      if (is_spare(node) && !has(voters, node.member())) takers.push_back(&node);
+    const char* obstacle = nullptr;
+    const auto leave_out = [&](const char* why, const auto& is_unfit) {
+      std::erase_if(takers, is_unfit);
+      if (takers.empty() && obstacle == nullptr) obstacle = why;
+    };
+    if (takers.empty()) obstacle = kNoSpareNode;
+    leave_out(kNoSpareInZone, [&](auto* node) { return in_zone_of(*node, voters) >= zone_limit; });
+    leave_out(kNoSpareRoom,
+              [&](auto* node) { return !outlook_.has_room(node->id, taken_[node->id] + bytes); });
+    if (obstacle != nullptr) {
+      if (group == kMetadataGroup && may_shrink_to(voters)) return true;
+      stays(obstacle);
+      return false;
+    }
+    const ClusterNode& taker =
+        **std::ranges::min_element(takers, {}, [this](auto* node) { return held_[node->id]; });
+    if (group != kMetadataGroup) ++held_[taker.id];
+    taken_[taker.id] += bytes;
+    voters.push_back(taker.member());
+    return true;
+  }
+
+  [[nodiscard]] bool is_spare(const ClusterNode& node) const {
+    return outlook_.health(node.id).up && !node.learner &&
+           node.state == ClusterNode::State::kActive &&
+           (!node.vacated || outlook_.probation(node.id).count() == 0);
+  }
+
+  [[nodiscard]] std::size_t in_zone_of(const ClusterNode& node, const Voters& voters) const {
+    return static_cast<std::size_t>(std::ranges::count_if(voters, [&](raft::NodeId voter) {
+      return !node.zone.empty() && next_.node(node_of(voter))->zone == node.zone;
+    }));
+  }
+
+  /// The metadata group is wider than a partition, and a dead voter only raises its majority.
+  [[nodiscard]] bool may_shrink_to(const Voters& voters) const {
+    std::vector<PlacementNode> left;
+    for (const PlacementNode& member : members_)
+      if (has(voters, next_.node(member.id)->member())) left.push_back(member);
+    return suffice_for_metadata(left, members_, next_.replicas);
+  }
+
+  /// A group changes its voters only when its learners have caught up too.
+  void drop_dead_learners() {
+    for (ClusterNode& node : next_.nodes) {
+      if (!node.learner || outlook_.health(node.id).up) continue;
+      node.vacated = true;
+      for (WantedGroup& group : next_.groups) std::erase(group.learners, node.member());
+    }
+  }
+
+  /// What keeps a partition in place matters more than what keeps the metadata group.
+  void stays(const char* why) { obstacle_ = why; }
+
+  const Outlook& outlook_;
+  const ClusterNode& down_;
+  ClusterRecord next_;
+  std::vector<PlacementNode> members_;  // that vote, whether they are up or not
+  std::map<NodeNumber, std::size_t> held_, led_;
+  std::map<NodeNumber, std::uint64_t> taken_;  // bytes
+  bool moves_any_ = false;
+  std::string obstacle_;
+};
+
+class Planner {
+ public:
+  Planner(const ClusterRecord& now, const HealingFacts& facts)
+      : outlook_(now, facts), now_(now), facts_(facts) {}
+
+  /// Replacements go first, since they restore what a failure has taken.
+  HealingPlan all() && {
+    for (const ClusterNode& node : now_.nodes)
+      if (!outlook_.health(node.id).up && node.state != ClusterNode::State::kLeaving)
+        consider_down(node);
+    for (const ClusterNode& node : now_.nodes)
+      if (outlook_.health(node.id).up && node.vacated && node.state != ClusterNode::State::kLeaving)
+        plan_.prospects.push_back(consider_returned(node));
+    return std::move(plan_);
+  }
+
+ private:
+  using enum Prospect::State;
+
+  void consider_down(const ClusterNode& node) {
+    if (node.vacated && (is_moving() || !votes(node)))
+      plan_.prospects.push_back({node.id, is_moving() ? kMoving : kVacated});
+    else if (votes(node))
+      plan_.prospects.push_back(consider_replacing(node));
+  }
+
+  Prospect consider_replacing(const ClusterNode& node) {
+    if (facts_.replace_after.count() == 0) return {node.id, kOff, "replace_after is off"};
+    if (!outlook_.has_majority(kMetadataGroup))
+      return {node.id, kBlocked, "the metadata group has no majority"};
+    Replacement replacement(outlook_, node);
+    if (!replacement.moves_any()) return {node.id, kBlocked, replacement.obstacle()};
+    if (!facts_.level_reached)
+      return {node.id, kBlocked, "the cluster has not reached feature level 6"};
+    Prospect prospect{node.id, kWaiting};
+    prospect.due_in =
+        std::max(facts_.replace_after - outlook_.health(node.id).for_time, milliseconds{0});
+    if (may_begin(prospect)) plan_.next = std::move(replacement).record();
+    return prospect;
+  }
+
+  Prospect consider_returned(const ClusterNode& node) {
+    Prospect prospect{node.id, kReturning, {}, outlook_.probation(node.id)};
+    if (!may_begin(prospect)) return prospect;
+    plan_.next = with_share_back(node);
+    if (!plan_.next) prospect.reason = "a disk lacks room";
+    return prospect;
+  }
+
+  /// Adds what else the step has to wait for.
+  bool may_begin(Prospect& prospect) const {
+    for (const ClusterNode& other : now_.nodes) {
+      const std::optional<milliseconds> ago = outlook_.health(other.id).failed_ago;
+      if (other.id == prospect.node || !ago || facts_.replace_after - *ago <= prospect.due_in ||
+          (other.vacated && !votes(other)))
+        continue;
+      prospect.due_in = facts_.replace_after - *ago;
+      prospect.reason = "node " + std::to_string(other.id) + " has failed too recently";
+    }
+    if (members_change())
+      prospect.reason = "a change of members goes first";
+    else if (prospect.due_in.count() == 0 && (plan_.next || is_moving()))
+      prospect.reason = kStillMoving;
+    return prospect.due_in.count() == 0 && prospect.reason.empty();
+  }
+
+  /// A node that has died while it joined would otherwise hold up its own replacement for ever.
+  [[nodiscard]] bool members_change() const {
+    return std::ranges::any_of(now_.nodes, [this](const ClusterNode& node) {
+      return node.state == ClusterNode::State::kLeaving || node.incarnation == 0 ||
+             (node.state == ClusterNode::State::kJoining && outlook_.health(node.id).up);
+    });
+  }
+
+  [[nodiscard]] bool is_moving() const {
+    return std::ranges::count(facts_.groups, GroupHealth::State::kMoving, &GroupHealth::state) != 0;
+  }
+
+  [[nodiscard]] bool votes(const ClusterNode& node) const {
+    return std::ranges::any_of(
+        now_.groups, [&](const WantedGroup& group) { return has(group.voters, node.member()); });
+  }
+
+  /// A group stays as it is if its even place needs a node that is down, or is less safe.
+  [[nodiscard]] std::optional<ClusterRecord> with_share_back(const ClusterNode& node) const {
+    ClusterRecord next = successor_of(now_);
+    set_vacated(next, node.id, false);
+    place_groups(next);
+    std::map<NodeNumber, std::uint64_t> taken;
+    for (std::size_t group = 0; group < next.groups.size(); ++group) {
+      WantedGroup& after = next.groups[group];
+      const auto is_new = [&](raft::NodeId m) { return !now_.wants(raft::GroupId(group), m); };
+      const auto is_awaited = [&](raft::NodeId m) { return is_new(m) && !outlook_.health(m).up; };
+      std::erase_if(after.learners, is_awaited);
+      if (!outlook_.has_majority(group) || std::ranges::any_of(after.voters, is_awaited) ||
+          outlook_.spare(after.voters) < outlook_.spare(now_.groups[group].voters))
+        after = now_.groups[group];
+      for (const Voters* members : {&after.voters, &after.learners})
+        for (const raft::NodeId member : *members)
+          if (is_new(member)) taken[node_of(member)] += facts_.groups[group].bytes;
+    }
+    for (const auto& [taker, bytes] : taken)
+      if (!outlook_.has_room(taker, bytes)) return std::nullopt;
+    return next;
+  }
+
+  const Outlook outlook_;
+  const ClusterRecord& now_;
+  const HealingFacts& facts_;
+  HealingPlan plan_;
+};
+
+}  // namespace
+
+HealingPlan plan_healing(const ClusterRecord& now, const HealingFacts& facts) {
+  return Planner(now, facts).all();
+}
+
+std::optional<ClusterRecord> with_even_placement(const ClusterRecord& now, std::uint64_t bytes) {
+  const bool is_new = now.epoch == 1 && !now.resharding.map && bytes <= kNewClusterBytesMax;
+  const bool has_idle_groups = now.busy_partitions() + 1 < now.groups.size();
+  if (!now.settled() || now.resharding.wanted != 0 || !(is_new || has_idle_groups))
+    return std::nullopt;
+  ClusterRecord next = successor_of(now);
+  if (is_new) place_groups(next);
+  const std::size_t busy = next.busy_partitions();
+  for (std::size_t group = busy + 1; group < next.groups.size(); ++group) {
+    const WantedGroup& serving = next.groups[1 + (group - 1) % busy];
+    if (!std::ranges::is_permutation(next.groups[group].voters, serving.voters))
+      next.groups[group] = serving;
+  }
+  if (next.groups == now.groups) return std::nullopt;
+  return next;
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,71 @@
+// Decides which replicas the cluster moves by itself: away from a node that stays down, back to it
+// when it has returned, and into an even placement. Pure: the metadata leader proposes the record
+// that it returns, and the reconcilers carry that out like any change of members.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "kv/cluster/placement/cluster_record.h"
+
+namespace cairn::kv {
+
+struct NodeHealth {
+  bool up = true;
+  std::chrono::milliseconds for_time{0};  // It has been up, or down, without a break for so long.
+  std::optional<std::chrono::milliseconds> failed_ago{};  // when it last went down
+  std::optional<std::uint64_t> room{};                    // on its disk, for copies
+};
+
+struct GroupHealth {
+  enum class State : std::uint8_t {
+    kLeaderless,
+    kMoving,   // on its way to the members that the record wants
+    kBlocked,  // likewise, but one of those who are to join it is down
+    kAtRest,
+  };
+  State state = State::kAtRest;
+  std::uint64_t bytes = 0;
+};
+
+/// What one node sees. It has an entry for each node and each group of the record.
+struct HealingFacts {
+  std::chrono::milliseconds replace_after{0};  // 0: off
+  bool level_reached = true;                   // kHealingLevel
+  std::map<NodeNumber, NodeHealth> nodes{};
+  std::vector<GroupHealth> groups{};
+};
+
+/// What becomes of a node that is down or vacated.
+struct Prospect {
+  enum class State : std::uint8_t {
+    kOff,
+    kBlocked,  // Its replicas stay until something else changes.
+    kWaiting,
+    kMoving,
+    kVacated,
+    kReturning,
+  };
+  NodeNumber node = 0;
+  State state = State::kOff;
+  std::string reason{};  // why nothing happens yet, if time is not all that it waits for
+  std::chrono::milliseconds due_in{0};
+};
+
+struct HealingPlan {
+  std::vector<Prospect> prospects{};
+  std::optional<ClusterRecord> next{};  // It concerns one node.
+};
+[[nodiscard]] HealingPlan plan_healing(const ClusterRecord& now, const HealingFacts& facts);
+
+/// Returns the record that evens a new cluster out, or that takes idle groups to the nodes of the
+/// serving ones. Returns nullopt if neither is needed, or if `bytes` of data make it no new
+/// cluster.
+[[nodiscard]] std::optional<ClusterRecord> with_even_placement(const ClusterRecord& now,
+                                                               std::uint64_t bytes);
+
+}  // namespace cairn::kv

@@ -1,0 +1,80 @@
+// Watches which nodes are up, and has the planner of kv/cluster/placement/healing.h judge that.
+// Each node does so for its status, and the metadata group's leader proposes the outcome.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "cairn/kv/status.h"
+#include "kv/cluster/membership.h"
+#include "kv/cluster/placement/healing.h"
+#include "kv/node/members/leader_balance.h"
+#include "kv/node/members/record_manager.h"
+#include "kv/node/peers/feature_levels.h"
+#include "kv/node/peers/leader_gossip.h"
+#include "kv/node/peers/peer_links.h"
+#include "kv/node/runtime/node_runtime.h"
+#include "kv/node/runtime/samples.h"
+
+namespace cairn::kv {
+
+class Healer {
+ public:
+  Healer(NodeRuntime& runtime, const Membership& membership, const PeerLinks& links,
+         const LeaderGossip& gossip, const FeatureLevels& levels, RecordManager& records,
+         const LeaderBalance& balance)
+      : runtime_(runtime),
+        membership_(membership),
+        links_(links),
+        gossip_(gossip),
+        levels_(levels),
+        records_(records),
+        balance_(balance) {}
+
+  /// Notes who has gone down or come up. Both run a few times a second.
+  void watch();
+  void tend();
+
+  [[nodiscard]] std::vector<HealingStatus> statuses() const;
+  /// Says whether a cluster that has just been founded is about to move its replicas or leaders.
+  [[nodiscard]] bool awaits_even_placement() const;
+  void add_metrics(Samples& out) const;
+
+ private:
+  struct Seen {
+    bool up = true;
+    Micros since{0};
+    std::optional<Micros> failed_at{};
+  };
+
+  [[nodiscard]] bool is_up(const ClusterNode& node) const;
+  [[nodiscard]] bool all_are_up() const;
+  [[nodiscard]] HealingFacts facts() const;
+  [[nodiscard]] HealingPlan plan() const;
+  [[nodiscard]] std::optional<ClusterRecord> even_record() const;
+  void even_out();
+  void log_changes(const std::vector<Prospect>& prospects);
+
+  NodeRuntime& runtime_;
+  const Membership& membership_;
+  const PeerLinks& links_;
+  const LeaderGossip& gossip_;
+  const FeatureLevels& levels_;
+  RecordManager& records_;
+  const LeaderBalance& balance_;
+
+  std::map<NodeNumber, Seen> seen_;
+  std::optional<Micros> watched_at_;
+  Micros next_plan_{0};
+  bool level_seen_ = false;  // A node without replicas forgets the level while a member is down.
+  bool is_founding_ = true;
+  mutable std::optional<bool> founded_uneven_;  // Placing all replicas is too costly to repeat.
+  std::uint64_t even_epoch_ = 0;                // of a record that needs no evening out
+  std::map<NodeNumber, std::pair<Prospect::State, std::string>> logged_;
+  std::uint64_t changes_ = 0;
+};
+
+}  // namespace cairn::kv

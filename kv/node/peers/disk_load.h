@@ -1,0 +1,42 @@
+// How much more a node's disk can take. Nodes tell each other when it changes, and copies go by it.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "kv/command/plain_form.h"
+#include "raft/types.h"
+
+namespace cairn::kv {
+
+struct DiskLoad {
+  /// The database blocks all writes once it is too far behind with its tables.
+  enum class Backlog : std::uint8_t { kNone, kMerging, kFlushing };
+
+  std::optional<std::uint64_t> room{};  // DiskGuard::room_for_copies(); an older version says none
+  Backlog backlog = Backlog::kNone;
+};
+
+/// The body of RequestKind::kLoad.
+struct LoadReport {
+  std::optional<std::uint64_t> room{};
+  std::uint8_t backlog = 0;
+  /// The groups that the sender leads, and that wait for a node which is to join them and is down.
+  std::vector<raft::GroupId> blocked{};
+  friend void plain_fields(auto& f, OfType<LoadReport> auto& x) { f(x.room, x.backlog, x.blocked); }
+  friend bool operator==(const LoadReport&, const LoadReport&) = default;
+};
+
+/// LevelDB takes no further table at twelve files in level 0, and a write waits at two full
+/// buffers.
+[[nodiscard]] constexpr DiskLoad::Backlog backlog_of(std::uint64_t buffered_bytes,
+                                                     std::size_t buffer_bytes,
+                                                     std::uint64_t level0_files) {
+  constexpr std::uint64_t kLevel0FilesMax = 8;
+  if (buffered_bytes >= buffer_bytes) return DiskLoad::Backlog::kFlushing;
+  return level0_files >= kLevel0FilesMax ? DiskLoad::Backlog::kMerging : DiskLoad::Backlog::kNone;
+}
+
+}  // namespace cairn::kv
