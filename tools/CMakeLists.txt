@@ -13,7 +13,6 @@ cairn_library(tools
   lib/cluster_page.cc
   lib/completion.cc
   lib/console.cc
-  lib/control_group.cc
   lib/environment.cc
   lib/line_sink.cc
   lib/near_name.cc

@@ -24,10 +24,10 @@ cairn_library(wal
 cairn_compile_alone(posix_file_system.cc process.cc thread_executor.cc)
 
 set(port port/linux/files.cc port/linux/readiness.cc port/linux/socket_ring.cc port/linux/sockets.cc
-         port/linux/system.cc port/linux/threads.cc)
+         port/linux/system.cc port/linux/threads.cc port/linux/limits.cc)
 if(CAIRN_PORTABLE)
   set(port port/posix/files.cc port/posix/readiness.cc port/posix/sockets.cc port/posix/system.cc
-           port/posix/threads.cc)
+           port/posix/threads.cc port/posix/limits.cc)
 endif()
 list(APPEND port port/tcp_timeouts.cc port/thread.cc)
 target_sources(cairn_wal PRIVATE ${port})

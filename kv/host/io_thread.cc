@@ -1,7 +1,5 @@
 #include "kv/host/io_thread.h"
 
-#include <pthread.h>
-
 #include <algorithm>
 #include <functional>
 #include <iterator>
@@ -76,11 +74,13 @@ IoThread::IoThread(Host& host, std::size_t number, const GlanceBoard& board,
             [&host](std::exception_ptr what) { host.broken(std::move(what)); }) {
   loop_.poller().after_each_turn([this] { hand_over_requests(); });
   loop_.post([this, name = host.thread_name("tls" + std::to_string(number))] {
-    if (clockid_t clock{}; ::pthread_getcpuclockid(::pthread_self(), &clock) == 0)
-      processor_clock_ = clock;
+    {
+      const std::lock_guard lock(clock_mutex_);
+      processor_clock_ = port::ThreadClock::of_this_thread();
+    }
     if (!host_.certificates().clients()) return;
     loop_.run_aside(net::AsioLoop::Lane::kClients,
-                    [name] { ::pthread_setname_np(::pthread_self(), name.c_str()); });
+                    [name] { port::name_this_thread(name.c_str()); });
   });
   loop_.start();
 }
@@ -88,13 +88,16 @@ IoThread::IoThread(Host& host, std::size_t number, const GlanceBoard& board,
 void IoThread::stop() {
   arrived_.clear();
   const std::lock_guard lock(ending_);
+  {
+    const std::lock_guard clock_lock(clock_mutex_);
+    processor_clock_.reset();
+  }
   loop_.stop();
 }
 
 std::chrono::nanoseconds IoThread::processor_time() const {
-  timespec spent{};
-  if (const std::optional<clockid_t> clock = processor_clock_) ::clock_gettime(*clock, &spent);
-  return std::chrono::seconds(spent.tv_sec) + std::chrono::nanoseconds(spent.tv_nsec);
+  const std::lock_guard lock(clock_mutex_);
+  return processor_clock_ ? processor_clock_->now() : std::chrono::nanoseconds(0);
 }
 
 // --- to the node -------------------------------------------------------------------------------

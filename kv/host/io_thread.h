@@ -25,6 +25,7 @@
 #include "kv/host/glance_board.h"
 #include "kv/host/thread_gets.h"
 #include "net/asio_loop.h"
+#include "wal/port/threads.h"
 
 namespace cairn::kv {
 
@@ -118,7 +119,8 @@ class IoThread {
   Host& host_;
   const GlanceBoard& board_;
   TravellingAnswers& travelling_;
-  std::atomic<std::optional<clockid_t>> processor_clock_{};
+  mutable std::mutex clock_mutex_;
+  std::optional<port::ThreadClock> processor_clock_;  // only while the thread lives
   /// It is held while the thread ends, so that no other destroys a callback beside it.
   std::recursive_mutex ending_;
 

@@ -9,6 +9,7 @@
 #include "kv/host/io_thread.h"
 #include "kv/host/store_impl.h"
 #include "net/poller.h"
+#include "wal/port/system.h"
 
 namespace cairn::kv {
 namespace {
@@ -44,7 +45,7 @@ struct ThreadGets::Batch {
 };
 
 ThreadGets::ThreadGets(Host& host, IoThread& thread)
-    : host_(host), thread_(thread), random_(system_random()) {}
+    : host_(host), thread_(thread), random_(port::system_random()) {}
 
 ThreadGets::~ThreadGets() = default;
 

@@ -18,9 +18,12 @@ cairn_test(tools_test
 
 cairn_test(list_history_test LIBS cairn::bench_load SOURCES list_history_test.cc)
 
+if(NOT CAIRN_PORTABLE)
+  set(control_groups control_group_test.cc)
+endif()
 cairn_test(kvd_options_test
   LIBS cairn::server
-  SOURCES kvd_log_test.cc kvd_options_test.cc control_group_test.cc)
+  SOURCES kvd_log_test.cc kvd_options_test.cc ${control_groups})
 
 # The programs against a door made of Python, which can fail in every way that is asked of it.
 foreach(test kvctl kvctl_status kvbench kvbench_txn)

@@ -1,5 +1,3 @@
-#include "tools/lib/control_group.h"
-
 #include <gtest/gtest.h>
 #include <stdlib.h>
 
@@ -7,6 +5,7 @@
 #include <fstream>
 
 #include "tools/kvd/kvd.h"
+#include "wal/port/limits.h"
 
 namespace cairn::tools {
 namespace {
@@ -39,34 +38,34 @@ TEST_F(ControlGroupTest, UnitOfSystemd_ItsOwnLimitCounts) {
   write("/proc/self/cgroup", "0::/system.slice/cairn.service");
   write("/sys/fs/cgroup/system.slice/memory.max", "max");
   write("/sys/fs/cgroup/system.slice/cairn.service/memory.max", "536870912");
-  EXPECT_EQ(control_group_memory(root_), 512 * kMiB);
+  EXPECT_EQ(port::memory_limit(root_), 512 * kMiB);
   EXPECT_EQ(default_memory(root_), 128 * kMiB);
   // MemoryHigh=: above it the unit is slowed down until it gives memory back.
   write("/sys/fs/cgroup/system.slice/cairn.service/memory.high", "402653184");
-  EXPECT_EQ(control_group_memory(root_), 384 * kMiB);
+  EXPECT_EQ(port::memory_limit(root_), 384 * kMiB);
   // The slice may have less than its unit.
   write("/sys/fs/cgroup/system.slice/memory.max", "268435456");
-  EXPECT_EQ(control_group_memory(root_), 256 * kMiB);
+  EXPECT_EQ(port::memory_limit(root_), 256 * kMiB);
 }
 
 TEST_F(ControlGroupTest, Cores_AreTheWholeOnesOfTheLeastQuota) {
   write("/proc/self/mountinfo", kVersion2);
   write("/proc/self/cgroup", "0::/pod/container");
   write("/sys/fs/cgroup/pod/container/cpu.max", "max 100000");
-  EXPECT_EQ(control_group_cores(root_), std::nullopt);
+  EXPECT_EQ(port::core_limit(root_), std::nullopt);
   write("/sys/fs/cgroup/pod/container/cpu.max", "400000 50000");
-  EXPECT_EQ(control_group_cores(root_), 8u);
+  EXPECT_EQ(port::core_limit(root_), 8u);
   write("/sys/fs/cgroup/pod/cpu.max", "350000 100000");
-  EXPECT_EQ(control_group_cores(root_), 3u);
+  EXPECT_EQ(port::core_limit(root_), 3u);
 
   write("/proc/self/mountinfo", "32 31 0:29 / /sys/cpu rw - cgroup cgroup rw,cpu,cpuacct");
   write("/proc/self/cgroup", "2:cpuset:/other\n1:cpu,cpuacct:/unit");
   write("/sys/cpu/cpu.cfs_quota_us", "-1");
   write("/sys/cpu/cpu.cfs_period_us", "100000");
-  EXPECT_EQ(control_group_cores(root_), std::nullopt);
+  EXPECT_EQ(port::core_limit(root_), std::nullopt);
   write("/sys/cpu/unit/cpu.cfs_quota_us", "50000");
   write("/sys/cpu/unit/cpu.cfs_period_us", "100000");
-  EXPECT_EQ(usable_cores(root_), 1u);
+  EXPECT_EQ(port::usable_cores(root_), 1u);
 }
 
 TEST_F(ControlGroupTest, Container_LimitStandsWhereTheMountBegins) {
@@ -74,14 +73,14 @@ TEST_F(ControlGroupTest, Container_LimitStandsWhereTheMountBegins) {
   write("/proc/self/mountinfo", kVersion2);
   write("/proc/self/cgroup", "0::/");
   write("/sys/fs/cgroup/memory.max", "1073741824");
-  EXPECT_EQ(control_group_memory(root_), 1024 * kMiB);
+  EXPECT_EQ(port::memory_limit(root_), 1024 * kMiB);
   // Without one it reads its path on the host, of which the mount shows the end.
   write("/proc/self/mountinfo", "9 8 0:26 /docker/4f1 /sys/fs/cgroup ro - cgroup2 cgroup rw");
   write("/proc/self/cgroup", "0::/docker/4f1/inner");
   write("/sys/fs/cgroup/inner/memory.max", "134217728");
-  EXPECT_EQ(control_group_memory(root_), 128 * kMiB);
+  EXPECT_EQ(port::memory_limit(root_), 128 * kMiB);
   write("/proc/self/cgroup", "0::/docker/4f1x");  // another one, that only begins alike
-  EXPECT_EQ(control_group_memory(root_), 1024 * kMiB);
+  EXPECT_EQ(port::memory_limit(root_), 1024 * kMiB);
 }
 
 TEST_F(ControlGroupTest, Version1_BesideAnEmptyVersion2) {
@@ -93,15 +92,15 @@ TEST_F(ControlGroupTest, Version1_BesideAnEmptyVersion2) {
         "4:memory:/system.slice/a:b.service\n1:cpu,cpuacct:/\n0::/system.slice/a:b.service");
   write("/sys/fs/cgroup/of memory/memory.limit_in_bytes", "9223372036854771712");
   write("/sys/fs/cgroup/of memory/system.slice/a:b.service/memory.limit_in_bytes", "209715200");
-  EXPECT_EQ(control_group_memory(root_), 200 * kMiB);
+  EXPECT_EQ(port::memory_limit(root_), 200 * kMiB);
 }
 
 TEST_F(ControlGroupTest, NoLimitOrNothingToRead_TheMachineCounts) {
-  EXPECT_EQ(control_group_memory(root_), std::nullopt);
+  EXPECT_EQ(port::memory_limit(root_), std::nullopt);
   write("/proc/self/mountinfo", kVersion2);
   write("/proc/self/cgroup", "0::/../../elsewhere");
   write("/sys/fs/cgroup/memory.max", "max");
-  EXPECT_EQ(control_group_memory(root_), std::nullopt);
+  EXPECT_EQ(port::memory_limit(root_), std::nullopt);
   EXPECT_GE(default_memory(root_), 32 * kMiB);
 }
 

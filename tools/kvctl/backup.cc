@@ -1,6 +1,5 @@
 // The verbs that make, check and restore backups, in files and through pipes.
 #include <fcntl.h>
-#include <sys/random.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -21,6 +20,7 @@
 #include "tools/lib/setting_values.h"
 #include "tools/lib/text_table.h"
 #include "tools/lib/units.h"
+#include "wal/port/system.h"
 #include "wal/posix_file_system.h"
 
 namespace cairn::tools::ctl {
@@ -30,13 +30,6 @@ using Kind = Setting::Kind;
 
 std::string reason(int error) {
   return std::generic_category().message(error);
-}
-
-std::uint64_t system_random() {
-  std::uint64_t value = 0;
-  while (::getrandom(&value, sizeof value, 0) != sizeof value) {
-  }
-  return value;
 }
 
 /// A file that is closed with its owner.
@@ -363,7 +356,7 @@ int restore(const Context& context) {
   if (!opened) return fail(kRefused, opened.error().message());
   ProgressLine line("restore:");
   const auto restored =
-      kv::restore_backup(files, *opened, options, system_random,
+      kv::restore_backup(files, *opened, options, port::system_random,
                          [&](std::uint64_t done, std::uint64_t all) { line.show(done, all); });
   if (restored) return print_restored(context, options.data_dir, *restored);
   const bool usage = restored.error().code == kv::Errc::kConfiguration;

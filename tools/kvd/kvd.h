@@ -49,7 +49,7 @@ struct KvdOptions {
 [[nodiscard]] std::optional<std::string> fit_connections(std::size_t files_max,
                                                          KvdOptions& options);
 /// A quarter of the memory that this process may use: the machine's, or less by a control group, as
-/// found below `root` (control_group.h).
+/// found below `root` (wal/port/limits.h).
 [[nodiscard]] std::uint64_t default_memory(const std::string& root = "");
 /// Returns what `--io-threads auto` means for a process that may use so many cores.
 [[nodiscard]] std::size_t io_threads_for(std::uint64_t cores);

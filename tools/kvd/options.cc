@@ -10,9 +10,9 @@
 #include "tools/kvd/etcd.h"
 #include "tools/kvd/flags.h"
 #include "tools/kvd/kvd.h"
-#include "tools/lib/control_group.h"
 #include "tools/lib/secrets.h"
 #include "tools/lib/units.h"
+#include "wal/port/limits.h"
 
 namespace cairn::tools {
 namespace {
@@ -51,7 +51,7 @@ std::vector<kv::OptionRow> operating_rows(KvdOptions& o) {
 kv::OptionRow io_threads_row(http::ServerOptions& http) {
   const auto set = [&http](const std::string& word) -> std::optional<std::string> {
     constexpr std::uint64_t kMost = http::option_ranges::kIoThreads.max;
-    const auto count = word == "auto" ? io_threads_for(usable_cores()) : parse_number(word);
+    const auto count = word == "auto" ? io_threads_for(port::usable_cores()) : parse_number(word);
     if (!count || *count > kMost)
       return '"' + word + "\" is not auto or a number from 0 to " + std::to_string(kMost);
     http.io_threads = *count;
@@ -161,7 +161,7 @@ std::optional<std::string> fit_connections(std::size_t files_max, KvdOptions& op
 std::uint64_t default_memory(const std::string& root) {
   const auto pages = static_cast<std::uint64_t>(std::max(0l, sysconf(_SC_PHYS_PAGES)));
   std::uint64_t memory = pages * static_cast<std::uint64_t>(sysconf(_SC_PAGESIZE));
-  if (auto limit = control_group_memory(root)) memory = std::min(memory, *limit);
+  if (auto limit = port::memory_limit(root)) memory = std::min(memory, *limit);
   return std::max(kv::option_ranges::kMemoryBytes.min, memory / 4);
 }
 

@@ -1,17 +1,16 @@
-#include "tools/lib/control_group.h"
+#include "wal/port/limits.h"
 
 #include <sched.h>
 
 #include <algorithm>
+#include <charconv>
 #include <fstream>
 #include <sstream>
 #include <string_view>
 #include <thread>
 #include <vector>
 
-#include "tools/lib/units.h"
-
-namespace cairn::tools {
+namespace cairn::port {
 namespace {
 
 /// A hierarchy of groups where it is mounted, and this process's group in it.
@@ -40,8 +39,7 @@ std::string unescaped(std::string_view text) {
 }
 
 bool contains(const std::string& list, std::string_view word) {
-  const std::vector<std::string> parts = split_list(list);
-  return std::find(parts.begin(), parts.end(), word) != parts.end();
+  return (',' + list + ',').find(',' + std::string(word) + ',') != std::string::npos;
 }
 
 /// The group of this process: of version 2 without controllers, else of that controller.
@@ -102,7 +100,9 @@ Limit number_in(const std::string& path, int position = 0) {
   std::ifstream file(path);
   std::string word;
   for (int i = 0; i <= position; ++i) file >> word;
-  return file ? parse_number(word) : std::nullopt;
+  std::uint64_t number = 0;
+  const auto [end, error] = std::from_chars(word.data(), word.data() + word.size(), number);
+  return file && error == std::errc{} && *end == '\0' ? Limit(number) : std::nullopt;
 }
 
 /// Returns the least that `read` finds in the directories of this process's group and those above.
@@ -120,14 +120,14 @@ Limit least_limit(const std::string& root, std::string_view controller,
 
 }  // namespace
 
-std::optional<std::uint64_t> control_group_memory(const std::string& root) {
+std::optional<std::uint64_t> memory_limit(const std::string& root) {
   return least_limit(root, "memory", [](const std::string& group, bool version2) {
     return version2 ? lower(number_in(group + "memory.max"), number_in(group + "memory.high"))
                     : number_in(group + "memory.limit_in_bytes");
   });
 }
 
-std::optional<std::uint64_t> control_group_cores(const std::string& root) {
+std::optional<std::uint64_t> core_limit(const std::string& root) {
   return least_limit(root, "cpu", [](const std::string& group, bool version2) -> Limit {
     const Limit quota = number_in(group + (version2 ? "cpu.max" : "cpu.cfs_quota_us"));
     const Limit period =
@@ -142,7 +142,7 @@ std::uint64_t usable_cores(const std::string& root) {
   const std::uint64_t cores = ::sched_getaffinity(0, sizeof allowed, &allowed) == 0
                                   ? static_cast<unsigned>(CPU_COUNT(&allowed))
                                   : std::thread::hardware_concurrency();
-  return std::min(cores, control_group_cores(root).value_or(cores));
+  return std::min(cores, core_limit(root).value_or(cores));
 }
 
-}  // namespace cairn::tools
+}  // namespace cairn::port
