@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "kv/command/count_text.h"
+
 namespace cairn::kv {
 namespace {
 
@@ -133,8 +135,7 @@ void AuditLog::close() {
   write_batch();
   settle_batch();
   if (const auto left = std::ranges::count(batch_.lines, '\n'); left > 0)
-    say(LogLine::Level::kError, "has lost its last " + std::to_string(left) + " lines",
-        "audit_lost");
+    say(LogLine::Level::kError, "has lost its last " + count_text(left, "line"), "audit_lost");
 }
 
 void AuditLog::say(LogLine::Level level, const std::string& text, const char* event) const {

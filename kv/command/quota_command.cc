@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "kv/command/count_text.h"
 #include "kv/command/limits.h"
 
 namespace cairn::kv {
@@ -131,8 +132,8 @@ Answer quota_exceeded_answer(std::string_view bound, std::string_view prefix, co
   std::ranges::replace_if(
       shown, [](char c) { return c < ' ' || c > '~'; }, '?');
   if (prefix.size() > kShownMax) shown += "...";
-  const std::string most = bound == "keys_max" ? std::to_string(limit.keys) + " keys"
-                                               : std::to_string(limit.bytes) + " bytes";
+  const std::string most =
+      bound == "keys_max" ? count_text(limit.keys, "key") : std::to_string(limit.bytes) + " bytes";
   Answer answer;
   answer.error = Errc::kQuotaExceeded;
   answer.member = bound;

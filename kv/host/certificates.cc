@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "kv/command/count_text.h"
 #include "kv/node/runtime/expiry_text.h"
 #include "kv/node/runtime/samples.h"
 #include "net/address.h"
@@ -54,7 +55,7 @@ std::vector<NodeWarning> expiry_warnings(const net::TlsFiles& files, const net::
   std::vector<NodeWarning> all;
   if (status.expires && time_until(*status.expires) < kExpiryNotice) {
     const auto days = std::chrono::ceil<std::chrono::days>(time_until(*status.expires)).count();
-    all.push_back({(days > 0 ? "a certificate ends within " + std::to_string(days) + " days"
+    all.push_back({(days > 0 ? "a certificate ends within " + count_text(days, "day")
                              : "a certificate has ended") +
                    ": replace " + status.first_to_expire});
   }
@@ -171,7 +172,7 @@ void Certificates::tell_failures(Side& side, const net::TlsStatus& status) const
     if (!is_new && (count == side.told.failures[reason] || now < side.next_failures)) continue;
     const auto more = count - std::exchange(side.told.failures[reason], count);
     say(Level::kWarning, side,
-        std::to_string(more) + (more == 1 ? " connection" : " connections") +
+        count_text(more, "connection") +
             " failed: " + std::string(net::tls_explanation(reason).value_or(reason)),
         "tls_failed");
     side.next_failures = now + kFailureLineEvery;

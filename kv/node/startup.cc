@@ -8,6 +8,7 @@
 #include "kv/cluster/identity/identity.h"
 #include "kv/cluster/identity/quarantine.h"
 #include "kv/cluster/placement/cluster_record.h"
+#include "kv/command/count_text.h"
 #include "kv/node/disk/recovery.h"
 #include "kv/replica/seams.h"
 #include "kv/storage/table_check.h"
@@ -71,8 +72,8 @@ void say_started(NodeParts& parts) {
   for (const auto& [name, address] : doors)
     if (!address->empty()) text += std::string(", ") + name + " at " + *address;
   if (parts.membership.record().epoch != 0)
-    text += "; " + std::to_string(parts.routes.partitions()) + " partitions on " +
-            std::to_string(parts.membership.record().nodes.size()) + " nodes";
+    text += "; " + count_text(parts.routes.partitions(), "partition") + " on " +
+            count_text(parts.membership.record().nodes.size(), "node");
   parts.runtime.write({LogLine::Level::kInfo, std::move(text), "started"});
   if (options.lease_drift_ppm != 0)
     parts.runtime.write(

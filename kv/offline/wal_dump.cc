@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "kv/command/command.h"
+#include "kv/command/count_text.h"
 #include "raft/types.h"
 #include "wal/record_codec.h"
 #include "wal/segment.h"
@@ -44,14 +45,14 @@ std::string describe(const Command& command) {
     case CommandKind::kTxn:
       return "transaction of " + std::to_string(command.txn.conditions.size()) +
              " conditions and " +
-             std::to_string(command.txn.then.size() + command.txn.otherwise.size()) + " operations";
+             count_text(command.txn.then.size() + command.txn.otherwise.size(), "operation");
     case CommandKind::kTable:
       return std::to_string(command.record.size()) + " bytes for the table of space " +
              std::to_string(command.table);
     case CommandKind::kRaiseLevel:
       return "rise to feature level " + std::to_string(command.level);
     default:
-      return std::to_string(command.operations.size()) + " operations";
+      return count_text(command.operations.size(), "operation");
   }
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "kv/command/count_text.h"
 #include "kv/sim/profiles.h"
 
 namespace cairn::kv::sim {
@@ -357,10 +358,9 @@ Time Plan::at_work(Time when) const {
 
 std::string Plan::describe() const {
   const std::uint32_t drift = options.lease_drift_ppm;
-  std::string text = std::to_string(nodes) + " nodes, " + std::to_string(partitions) +
-                     " partitions, " + std::to_string(clients) + " clients, " +
-                     std::to_string(keys) + " keys, " + std::to_string(length.count() / 1000) +
-                     " ms with faults:";
+  std::string text = count_text(nodes, "node") + ", " + count_text(partitions, "partition") + ", " +
+                     count_text(clients, "client") + ", " + count_text(keys, "key") + ", " +
+                     std::to_string(length.count() / 1000) + " ms with faults:";
   if (faults.empty()) text += " none";
   if (rest != Time(0))
     text = "shifts of " + std::to_string(shift.count() / 1000) + " ms every " +

@@ -254,7 +254,7 @@ class Runbook(unittest.TestCase):
             wait_until(lambda: any("quarantined" in r for r in wrong.reasons()), 15, "quarantined")
             said = self.follow(cluster, "CairnStateDiverged")
             self.assertIn("k7", said)
-            self.assertIn("1 keys fetched from node", said)
+            self.assertIn("1 key fetched from node", said)
             wait_until(wrong.ready, 10, "it is healed")
 
 

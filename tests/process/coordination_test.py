@@ -297,7 +297,7 @@ class Contract:
         self.ok("PUT", "/v1/quotas?prefix=@", {"keys_max": 1})
         self.put("a")
         self.refused(507, "quota_exceeded", "PUT", "/v1/kv/@b", "v",
-                     naming=f'"{self.t}" would hold more than its quota of 1 keys')
+                     naming=f'"{self.t}" would hold more than its quota of 1 key')
         self.refused(413, "too_large", "PUT", "/v1/kv/@a", naming="1048576",
                      Content_Length="2000000")
 

@@ -10,6 +10,7 @@
 #include <chrono>
 #include <fstream>
 
+#include "kv/command/count_text.h"
 #include "tools/bench/slo.h"
 #include "tools/lib/text_table.h"
 
@@ -119,9 +120,9 @@ Environment look_around(const std::string& directory) {
 }
 
 std::string environment_line(const Environment& e) {
-  std::string line = e.cpu + ", " + std::to_string(e.cores) + (e.cores == 1 ? " core" : " cores") +
-                     ", " + e.kernel + "; kvbench " + e.version + ", " + e.build + ", " +
-                     e.compiler + "; " + e.filesystem;
+  std::string line = e.cpu + ", " + kv::count_text(e.cores, "core") + ", " + e.kernel +
+                     "; kvbench " + e.version + ", " + e.build + ", " + e.compiler + "; " +
+                     e.filesystem;
   if (e.sync.count() > 0) {
     line += ", fdatasync in " + e.disk_of + " p50 " +
             format_latency(static_cast<double>(e.sync.quantile(0.5))) + ", p99 " +

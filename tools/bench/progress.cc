@@ -1,5 +1,6 @@
 #include "tools/bench/progress.h"
 
+#include "kv/command/count_text.h"
 #include "tools/bench/text.h"
 #include "tools/lib/console.h"
 
@@ -14,7 +15,7 @@ Progress progress_of(const std::string& label) {
     const double rate = span > 0 ? static_cast<double>(ended - before) / span : 0;
     say(label + " " + fixed(std::chrono::duration<double>(now - start).count(), 0) +
         " s: " + std::to_string(ended) + " ops, " + fixed(rate, 0) + " a second, " +
-        std::to_string(failures) + " errors");
+        kv::count_text(failures, "error"));
     before = ended;
     then = now;
   };

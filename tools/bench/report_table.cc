@@ -1,5 +1,6 @@
 #include <algorithm>
 
+#include "kv/command/count_text.h"
 #include "tools/bench/report.h"
 #include "tools/bench/text.h"
 #include "tools/lib/text_table.h"
@@ -147,8 +148,9 @@ std::string verdicts_text(const Report& report) {
   std::string out;
   if (const auto& check = report.check) {
     out += std::string(check->linearizable ? "linearizable" : "NOT linearizable") + ": " +
-           std::to_string(check->events) + " operations on " + std::to_string(check->keys) +
-           " keys looked at" + watched(check->one_in) + "\n" + check->why;
+           kv::count_text(check->events, "operation") + " on " +
+           kv::count_text(check->keys, "key") + " looked at" + watched(check->one_in) + "\n" +
+           check->why;
   }
   if (const auto& found = report.serializable) {
     const Anomaly& anomaly = found->anomaly;
@@ -187,10 +189,10 @@ std::string report_table(const Report& report) {
   const Tally& tally = run.tally;
   std::string out = environment_line(report.environment) + "\n";
   out += report.workload + " (" + report.distribution + ", " + report.consistency + " reads) on " +
-         report.target + ", " + std::to_string(report.clients) + " clients, seed " +
+         report.target + ", " + kv::count_text(report.clients, "client") + ", seed " +
          std::to_string(report.seed) + "\n" + ramp_text(report) + runs_text(report);
   out += fixed(tally.seconds(), 1) + " s: " + std::to_string(tally.operations) + " ops, " +
-         fixed(tally.per_second(), 0) + " a second, " + std::to_string(tally.errors) + " errors";
+         fixed(tally.per_second(), 0) + " a second, " + kv::count_text(tally.errors, "error");
   if (tally.conflicts > 0) out += ", " + std::to_string(tally.conflicts) + " conflicts tried again";
   if (run.offered > 0) out += "; offered were " + fixed(run.offered, 0) + " a second";
   if (tally.not_sent > 0) out += ", of which " + std::to_string(tally.not_sent) + " never sent";

@@ -6,6 +6,7 @@
 #include <array>
 #include <thread>
 
+#include "kv/command/count_text.h"
 #include "tools/bench/call_driver.h"
 #include "tools/bench/grpc_loop.h"
 #include "tools/bench/http_driver.h"
@@ -94,7 +95,7 @@ Session::~Session() {
 
 std::optional<Trouble> Session::open() {
   if (cluster_) {
-    say("starting " + std::to_string(options_.nodes) + " nodes");
+    say("starting " + kv::count_text(options_.nodes, "node"));
     if (auto error = cluster_->start(); !error.empty()) return Trouble{kUnreachable, error};
     options_.endpoints = cluster_->endpoints();
     options_.data_dir = cluster_->directory();
@@ -186,7 +187,7 @@ void Session::announce_writes() const {
   const Work& work = options_.work;
   std::string keys = "the key " + key_of(work, 0);
   if (work.keys > 1)
-    keys = "the " + std::to_string(work.keys) + " keys from " + key_of(work, 0) + " to " +
+    keys = "the " + kv::count_text(work.keys, "key") + " from " + key_of(work, 0) + " to " +
            key_of(work, work.keys - 1);
   if (work.mix->share(Kind::kInsert) + work.mix->share(Kind::kQueue) > 0)
     keys += " and those that follow";

@@ -1,5 +1,6 @@
 #include <thread>
 
+#include "kv/command/count_text.h"
 #include "tools/bench/progress.h"
 #include "tools/bench/session.h"
 #include "tools/lib/console.h"
@@ -20,7 +21,7 @@ std::optional<Trouble> Session::judge() {
   if (options_.check) {
     std::uint64_t one_in = 1;
     auto events = audit_->events(&one_in);
-    say("checking " + std::to_string(events.size()) + " operations");
+    say("checking " + kv::count_text(events.size(), "operation"));
     report_.check = check_linearizable(std::move(events), one_in);
   }
   if (options_.check_serializable) {
@@ -91,7 +92,7 @@ std::optional<std::string> Session::complaint() const {
     return "the history is not serializable";
   if (report_.verify && !report_.verify->good()) {
     return std::to_string(report_.verify->lost) + " acknowledged writes are lost, " +
-           std::to_string(report_.verify->unreadable) + " keys cannot be read";
+           kv::count_text(report_.verify->unreadable, "key") + " cannot be read";
   }
   if (!options_.slo.empty() || options_.ramp) {
     std::string failed;
@@ -109,7 +110,7 @@ std::optional<std::string> Session::complaint() const {
     errors += run.tally.errors;
     not_sent += run.tally.not_sent;
   }
-  if (errors > 0) return std::to_string(errors) + " operations failed";
+  if (errors > 0) return kv::count_text(errors, "operation") + " failed";
   if (not_sent > 0) return std::to_string(not_sent) + " operations were never sent: lower --rate";
   return std::nullopt;
 }

@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "kv/command/count_text.h"
 #include "tools/kvctl/flags.h"
 #include "tools/kvctl/kvctl.h"
 #include "tools/lib/json_view.h"
@@ -103,10 +104,6 @@ int show_tokens(const Context& context, const AuthAnswer& answer) {
   return show_auth_list(context, answer, "tokens", "id", table);
 }
 
-std::string auth_count(std::size_t count, const char* thing) {
-  return std::to_string(count) + " " + thing + (count == 1 ? "" : "s");
-}
-
 /// Only the token goes to stdout, so that it can be put into a file or a variable.
 int show_new_token(const Context&, const AuthAnswer& answer) {
   const std::vector<AuthAnswer> tokens = auth_objects(answer, "tokens");
@@ -117,8 +114,9 @@ int show_new_token(const Context&, const AuthAnswer& answer) {
   }
   const std::size_t users = json_array(answer, "users").size();
   if (!tokens.empty() && (users > 1 || tokens.size() > 1))
-    say("also in force from now on: " + auth_count(std::max<std::size_t>(users, 1) - 1, "user") +
-        " and " + auth_count(tokens.size() - 1, "token") +
+    say("also in force from now on: " +
+        kv::count_text(std::max<std::size_t>(users, 1) - 1, "user") + " and " +
+        kv::count_text(tokens.size() - 1, "token") +
         " made earlier; check them with kvctl auth user list and kvctl auth token list");
   return show(json_text(answer, "token") + "\n");
 }

@@ -11,6 +11,7 @@
 #include <thread>
 
 #include "http/text/times.h"
+#include "kv/command/count_text.h"
 #include "kv/offline/backup_file.h"
 #include "kv/offline/restore.h"
 #include "tools/kvctl/backup_summary.h"
@@ -315,8 +316,8 @@ int print_restored(const Context& context, const std::string& dir, const kv::Res
     say("users and tokens are left out; kvd --admin-token-to FILE makes a new administrator");
   if (context.output == Output::kTable) {
     return print(dir + ": cluster " + cluster + ", " + std::to_string(restored.partitions_here) +
-                 " of " + std::to_string(restored.partitions) + " partitions, " +
-                 std::to_string(restored.items) + " keys; new revisions are above " +
+                 " of " + kv::count_text(restored.partitions, "partition") + ", " +
+                 kv::count_text(restored.items, "key") + "; new revisions are above " +
                  std::to_string(restored.revision) + "\n")
                ? kDone
                : kRefused;

@@ -6,6 +6,7 @@
 #include <cstdint>
 
 #include "http/text/times.h"
+#include "kv/command/count_text.h"
 #include "kv/offline/rewind.h"
 #include "tools/lib/units.h"
 
@@ -38,10 +39,9 @@ std::string taken_text(const kv::BackupHeader& header) {
 std::string summary_text(const std::string& name, const CheckedBackup& backup) {
   const kv::BackupSummary& summary = backup.summary;
   std::string text = name + ": whole; cluster " + format_id(summary.header.cluster) + ", " +
-                     std::to_string(summary.serving) +
-                     (summary.serving == 1 ? " partition, " : " partitions, ") +
-                     std::to_string(summary.items) + (summary.items == 1 ? " key, " : " keys, ") +
-                     std::to_string(summary.bytes) + " bytes";
+                     kv::count_text(summary.serving, "partition") + ", " +
+                     kv::count_text(summary.items, "key") + ", " + std::to_string(summary.bytes) +
+                     " bytes";
   if (summary.header.moment != 0)
     text += ", all at revision " + std::to_string(summary.header.moment);
   text += "; taken at " + taken_text(summary.header);

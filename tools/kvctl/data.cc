@@ -3,6 +3,7 @@
 
 #include <optional>
 
+#include "kv/command/count_text.h"
 #include "tools/kvctl/flags.h"
 #include "tools/kvctl/kvctl.h"
 #include "tools/lib/json_view.h"
@@ -159,7 +160,7 @@ int del_prefix(const Context& context) {
     HttpResponse response;
     if (int status = exchange(context, request, response)) {
       if (deleted > 0) {
-        say(std::to_string(deleted) + " keys were deleted before; the same command goes on");
+        say("it had deleted " + kv::count_text(deleted, "key") + "; the same command goes on");
       }
       return status;
     }

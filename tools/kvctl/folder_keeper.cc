@@ -5,6 +5,7 @@
 #include <csignal>
 #include <utility>
 
+#include "kv/command/count_text.h"
 #include "tools/lib/json_view.h"
 #include "tools/lib/text_table.h"
 #include "tools/transfer/session.h"
@@ -33,10 +34,6 @@ std::string source_of_watch(const Context& context) {
       asked.response ? json_text(json_object(asked.response->body), "cluster_id") : "";
   return (context.settings.on("key") ? "the key \"" : "the prefix \"") + context.arguments[0] +
          "\" of " + (id.empty() ? "an unknown cluster" : "the cluster " + printable(id));
-}
-
-std::string count_of(std::size_t count, const std::string& thing) {
-  return std::to_string(count) + ' ' + thing + (count == 1 ? "" : "s");
 }
 
 }  // namespace
@@ -100,7 +97,7 @@ void FolderKeeper::trust_source_or_fail() {
   if (2 * unlisted > files)
     throw transfer::Failure(shown_ + " follows " + printable(folder_.source()) + ", and " +
                             printable(source_) + " would remove " + std::to_string(unlisted) +
-                            " of its " + count_of(files, "file") +
+                            " of its " + kv::count_text(files, "file") +
                             ". Nothing was changed; check the prefix and --endpoints, or give "
                             "--new-source");
   trusted_ = source_;
@@ -152,7 +149,7 @@ std::vector<std::string> FolderKeeper::remove_unlisted(bool filtered) {
   if (folder_.source() != source_) {
     say(shown_ + " has followed " + printable(folder_.source()) + ", and now follows " +
         printable(source_));
-    if (removed > 0) say("warning: the new source has removed " + count_of(removed, "file"));
+    if (removed > 0) say("warning: the new source has removed " + kv::count_text(removed, "file"));
     folder_.set_source(source_);
   } else if (removed > 0 && folder_.files() == 0) {
     say("warning: every file of " + shown_ + " was removed, since its key is gone");
@@ -175,9 +172,10 @@ void FolderKeeper::tell_state(const std::vector<std::string>& stale) const {
   const std::size_t pathless = folder_.keys_with(Lack::kNoPath);
   if (blocked > 0)
     say("warning: " + shown_ + " is not in step: something else is in the way of " +
-        count_of(blocked, "key"));
+        kv::count_text(blocked, "key"));
   else if (stale.empty() && pathless > 0)
-    say(shown_ + " is in step, except for " + count_of(pathless, "key") + " that cannot be a path");
+    say(shown_ + " is in step, except for " + kv::count_text(pathless, "key") +
+        " that cannot be a path");
   else if (stale.empty())
     say(shown_ + " is in step");
 }

@@ -3,6 +3,7 @@
 #include <chrono>
 #include <thread>
 
+#include "kv/command/count_text.h"
 #include "kv/offline/addresses.h"
 #include "tools/kvctl/kvctl.h"
 #include "tools/lib/json_view.h"
@@ -82,7 +83,8 @@ std::string plan_text(const json::object& plan) {
   return table.text() + "\n" +
          (dry ? "dry run: nothing is changed" : "change " + json_text(plan, "change")) +
          "; ships about " + json_text(plan, "bytes_to_ship") + " bytes; at the worst moment " +
-         json_text(plan, "failures_tolerated") + " more failures are tolerated\n" +
+         "the cluster tolerates " +
+         kv::count_text(json_number(plan, "failures_tolerated"), "more failure") + "\n" +
          warnings_text(plan);
 }
 
@@ -113,8 +115,8 @@ std::string progress_of(const json::object& cluster, std::uint64_t change) {
     moving += have != want || json_text(partition, "joint") == "true" ? 1 : 0;
   }
   return (nodes.empty() ? "waiting for the change to be seen" : nodes) + "; " +
-         std::to_string(partitions.size() - moving) + " of " + std::to_string(partitions.size()) +
-         " partitions are where they shall be";
+         std::to_string(partitions.size() - moving) + " of " +
+         kv::count_text(partitions.size(), "partition") + " in place";
 }
 
 int wait_for(const Context& context, std::uint64_t change) {

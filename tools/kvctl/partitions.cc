@@ -5,6 +5,7 @@
 #include <thread>
 
 #include "kv/cluster/placement/hash.h"
+#include "kv/command/count_text.h"
 #include "tools/kvctl/kvctl.h"
 #include "tools/lib/cluster_page.h"
 #include "tools/lib/json_view.h"
@@ -25,7 +26,7 @@ constexpr std::chrono::seconds kReshardToldEvery{1};
 constexpr std::chrono::seconds kReshardSilenceMax{60};
 
 std::string partitions_text(std::uint64_t count) {
-  return std::to_string(count) + (count == 1 ? " partition" : " partitions");
+  return kv::count_text(count, "partition");
 }
 
 std::string percent_text(double share) {

@@ -1,6 +1,7 @@
 // The verbs for replicas whose state is not the others': diff, heal.
 #include <charconv>
 
+#include "kv/command/count_text.h"
 #include "tools/kvctl/kvctl.h"
 #include "tools/lib/json_view.h"
 #include "tools/lib/text_table.h"
@@ -142,7 +143,7 @@ int diff(const Context& context) {
     if (keys > 0 || quarantined || sessions || !json_array(one.report, "buckets").empty())
       text += "partition " + target.partition + ": node " + std::to_string(target.node) +
               " differs from node " + json_text(one.report, "against") + " in " +
-              std::to_string(keys) + " keys" + (sessions ? " and in sessions" : "") + " at index " +
+              kv::count_text(keys, "key") + (sessions ? " and in sessions" : "") + " at index " +
               json_text(one.report, "index") + (quarantined ? ", and is quarantined" : "") + "\n";
     add_rows(one.report, table);
     reports.push_back(one.report);
@@ -177,7 +178,8 @@ int heal(const Context& context) {
       continue;
     }
     const bool all = json_text(one.report, "sessions") == "true";
-    text += who + ": " + (all ? "all data" : json_text(one.report, "healed") + " keys") +
+    text += who + ": " +
+            (all ? "all data" : kv::count_text(json_number(one.report, "healed"), "key")) +
             " fetched from node " + json_text(one.report, "against") + "\n";
     reports.push_back(one.report);
   }

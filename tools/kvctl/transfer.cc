@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "kv/command/count_text.h"
 #include "kv/offline/salvage.h"
 #include "tools/kvctl/etcd_source.h"
 #include "tools/kvctl/flags.h"
@@ -83,8 +84,8 @@ int export_directory(const std::string& dir, const std::string& prefix) {
     say("partition " + std::to_string(partition.number) + " is as of revision " +
         std::to_string(partition.revision));
   for (const std::string& lack : found->lacks) say("warning: " + printable(lack));
-  say("exported " + std::to_string(result.keys) + (result.keys == 1 ? " key" : " keys") + " from " +
-      dir + ". Other nodes may have later writes, and its last ones may never have been answered");
+  say("exported " + kv::count_text(result.keys, "key") + " from " + dir +
+      ". Other nodes may have later writes, and its last ones may never have been answered");
   return result.keys == 0 && !found->lacks.empty() ? kRefused : kDone;
 }
 
@@ -114,8 +115,8 @@ int export_prefix(const Context& context) {
       say("warning: keys that were put below feature level 5, and are exported without a ttl even "
           "if they have one: " +
           std::to_string(result.unknown_ttls));
-    say("exported " + std::to_string(result.keys) + (result.keys == 1 ? " key" : " keys") +
-        " at revision " + std::to_string(result.revision));
+    say("exported " + kv::count_text(result.keys, "key") + " at revision " +
+        std::to_string(result.revision));
     return kDone;
   };
   return status_of_transfer(export_all, kAdviceOnLostPartitions);
@@ -203,8 +204,8 @@ transfer::Format stage_source(const ImportRequest& request, bool prune,
   if (staging.records() == 0) say("warning: the source has no keys");
   if (prune && report.incomplete)
     throw transfer::BadInput("it is incomplete, so --prune would delete too much");
-  say("read " + std::to_string(staging.records()) + (staging.records() == 1 ? " key" : " keys") +
-      " as " + std::string(name_of(report.format)));
+  say("read " + kv::count_text(staging.records(), "key") + " as " +
+      std::string(name_of(report.format)));
   return report.format;
 }
 

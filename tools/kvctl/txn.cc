@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 
+#include "kv/command/count_text.h"
 #include "tools/kvctl/flags.h"
 #include "tools/kvctl/kvctl.h"
 #include "tools/lib/json_view.h"
@@ -53,7 +54,7 @@ void add_result_rows(TextTable& table, const boost::json::object& asked,
     if (verb == "add") outcome = json_text(result, "value");
     if (verb == "get") outcome = "(absent)";
     if (verb == "list")
-      outcome = std::to_string(json_array(result, "items").size()) + " keys" +
+      outcome = kv::count_text(json_array(result, "items").size(), "key") +
                 (json_text(result, "more") == "true" ? ", and more" : "");
     if (const auto* item = result.if_contains("item"); item != nullptr && item->is_object())
       return add_item_row(table, verb, *item);

@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "cairn/kv/store.h"
+#include "kv/command/count_text.h"
 #include "tools/kvd/admin_token.h"
 #include "tools/kvd/backup_schedule.h"
 #include "tools/kvd/etcd.h"
@@ -95,8 +96,8 @@ void look_at_replicas(const kv::Store& store, std::uint32_t asked, const Log& lo
   const std::string number = std::to_string(asked);
   log.write({kv::LogLine::Level::kWarning,
              "--replicas " + number + " changes nothing: this cluster keeps " +
-                 std::to_string(wanted) + " replicas of each partition; kvctl replicas " + number +
-                 " changes that"});
+                 kv::count_text(wanted, "replica") + " of each partition; kvctl replicas " +
+                 number + " changes that"});
 }
 
 /// Returns false while --admin-token-to has to wait for the cluster, and if it fails for good.

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "kv/command/count_text.h"
 #include "tools/lab/compare.h"
 #include "tools/lab/crash_guard.h"
 #include "tools/lab/options.h"
@@ -38,8 +39,7 @@ int list(const Protocol* one) {
   if (one == nullptr) {
     for (const Protocol& protocol : protocols()) {
       print(padded(protocol.name, 14) + protocol.title + ", " +
-            std::to_string(protocol.mistakes.size()) +
-            (protocol.mistakes.size() == 1 ? " mistake\n" : " mistakes\n"));
+            kv::count_text(protocol.mistakes.size(), "mistake") + "\n");
     }
     print("\nkvlab --list NAME tells more of one\n");
     return 0;
@@ -73,7 +73,7 @@ int models() {
   const auto print_row = [](const std::string& row) {
     print(row.substr(0, row.find_last_not_of(' ') + 1) + '\n');
   };
-  std::string row = padded("broken of " + std::to_string(kSeeds) + " seeds", 26);
+  std::string row = padded("broken of " + kv::count_text(kSeeds, "seed"), 26);
   for (const Oracle* model : consistency_models()) row += padded(model->name, 14);
   print_row(row);
   for (const Protocol& protocol : protocols()) {
@@ -115,11 +115,10 @@ void tell(const Options& options, const Judged& judged) {
     faults += (faults.empty() ? "" : ", ") + describe(fault);
   }
   print(std::string(options.protocol->title) + ", seed " + std::to_string(record.seed) + "\n  " +
-        std::to_string(record.setting.nodes) + " nodes, ");
+        kv::count_text(record.setting.nodes, "node") + ", ");
   if (const int clients = record.setting.clients; clients > 0) {
-    print(std::to_string(clients) + (clients == 1 ? " client, " : " clients, ") +
-          std::to_string(done) + " of " + std::to_string(record.calls.size()) +
-          " calls answered, ");
+    print(kv::count_text(clients, "client") + ", " + std::to_string(done) + " of " +
+          std::to_string(record.calls.size()) + " calls answered, ");
   }
   print(std::to_string(record.sent) +
         " messages between nodes\n  faults: " + (faults.empty() ? "none" : faults));
@@ -162,7 +161,7 @@ int run_seeds(const Options& options, const RunOptions& how) {
             judged.broken->finding.text + '\n');
     }
   }
-  print(std::to_string(options.last - options.first + 1) + " seeds, " + std::to_string(broken) +
+  print(kv::count_text(options.last - options.first + 1, "seed") + ", " + std::to_string(broken) +
         " broken" + (undecided == 0 ? "" : ", " + std::to_string(undecided) + " undecided") + '\n');
   return broken == 0 ? 0 : 1;
 }

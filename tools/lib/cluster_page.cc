@@ -6,6 +6,7 @@
 #include <map>
 #include <utility>
 
+#include "kv/command/count_text.h"
 #include "tools/lib/json_view.h"
 #include "tools/lib/placement_notes.h"
 #include "tools/lib/status_json.h"
@@ -130,15 +131,14 @@ std::string page_text(const ClusterPage& page) {
   const bool founded = page.cluster_id.find_first_not_of('0') != std::string::npos;
   std::string out = founded ? "cluster " + printable(page.cluster_id) + ": " : "no cluster: ";
   out += page.healthy() ? "healthy" : std::to_string(page.problems.size()) + " to look at";
-  out += "; " + std::to_string(page.partitions) +
-         (page.partitions == 1 ? " partition, " : " partitions, ");
+  out += "; " + kv::count_text(page.partitions, "partition") + ", ";
   if (page.failures_tolerated < 0)
     out += "not all of them have a majority";
   else
     out += std::to_string(page.failures_tolerated) + " more " +
            (page.failures_tolerated == 1 ? "node" : "nodes") + " may fail";
   if (const auto zones = page.zone_failures_tolerated)
-    out += "; " + std::to_string(*zones) + (*zones == 1 ? " zone" : " zones") + " may fail";
+    out += "; " + kv::count_text(*zones, "zone") + " may fail";
   out += "\n";
   for (const std::string& problem : page.problems) out += "  ! " + printable(problem) + "\n";
   for (const std::string& note : page.notes) out += "  - " + printable(note) + "\n";

@@ -18,7 +18,8 @@ namespace {
 constexpr std::chrono::seconds kLastPatience{1};
 
 std::string plain_gap_line(std::uint64_t lost) {
-  return std::to_string(lost) + " lines were lost here: nobody read them in time\n";
+  return lost == 1 ? "1 line was lost here: nobody read it in time\n"
+                   : std::to_string(lost) + " lines were lost here: nobody read them in time\n";
 }
 
 /// Waits for as long as the reader likes. Returns how many bytes were written before an error.

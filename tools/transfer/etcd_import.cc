@@ -5,6 +5,7 @@
 #include <thread>
 #include <utility>
 
+#include "kv/command/count_text.h"
 #include "tools/lib/console.h"
 #include "tools/lib/json_view.h"
 #include "tools/transfer/etcd_changes.h"
@@ -137,8 +138,8 @@ class GrpcEtcdImport final : public EtcdImport {
       if (digest.count == 0) checked_connection_ = source_.connections();
       if (request.revision == 0) {
         request.revision = page.header.revision;
-        say("the source has " + std::to_string(page.count) + (page.count == 1 ? " key" : " keys") +
-            " at revision " + std::to_string(request.revision));
+        say("the source has " + kv::count_text(page.count, "key") + " at revision " +
+            std::to_string(request.revision));
       }
       more = page.more;
       if (more && (page.kvs.empty() || page.kvs.back().key < request.key))

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "kv/cluster/placement/partition_map.h"
+#include "kv/command/count_text.h"
 #include "tools/lib/base64.h"
 #include "tools/lib/console.h"
 #include "tools/lib/json_view.h"
@@ -280,7 +281,7 @@ bool fits_one_transaction(const Plan& plan) {
 }
 
 std::string too_much_for_one(const Plan& plan) {
-  return std::to_string(plan.writes()) + " changes of " + mebibytes(plan.bytes_to_write()) +
+  return kv::count_text(plan.writes(), "change") + " of " + mebibytes(plan.bytes_to_write()) +
          " are more than one transaction takes";
 }
 

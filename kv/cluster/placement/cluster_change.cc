@@ -7,6 +7,8 @@
 #include <set>
 #include <string_view>
 
+#include "kv/command/count_text.h"
+
 namespace cairn::kv {
 namespace {
 
@@ -291,7 +293,7 @@ Result<ClusterRecord> with_replicas(const ClusterRecord& now, std::uint32_t repl
     return Error(Errc::kBadRequest, "replicas: from 1 to " + std::to_string(kReplicasMax));
   if (replicas == now.replicas)
     return Error(Errc::kUnchanged,
-                 std::to_string(replicas) + " replicas of each partition are wanted already");
+                 "each partition is to have " + count_text(replicas, "replica") + " already");
   if (!now.settled()) return under_way(now);
   ClusterRecord next = next_of(now);
   next.replicas = replicas;

@@ -4,6 +4,7 @@
 
 #include "cairn/kv/options.h"
 #include "kv/cluster/identity/identity.h"
+#include "kv/command/count_text.h"
 #include "kv/node/runtime/health_log.h"
 #include "net/wire.h"
 
@@ -95,8 +96,8 @@ void Joining::join_by(const ClusterRecord& record) {
   const std::uint32_t asked = runtime_.options().partitions;
   if (asked != 0 && asked != target_.partitions && !record.resharding.map) {
     runtime_.log(LogLine::Level::kError, "it does not join: the cluster was founded with " +
-                                             std::to_string(target_.partitions) +
-                                             " partitions, and this node asks for another number");
+                                             count_text(target_.partitions, "partition") +
+                                             ", and this node asks for another number");
     return;
   }
   const ClusterNode* me = record.node(runtime_.self());
@@ -220,9 +221,8 @@ void Joining::founded(const Result<void>& recorded) {
   }
   runtime_.log(LogLine::Level::kInfo,
                (target_.cluster_id != 0 ? std::string("joined: ") : std::string("founded: ")) +
-                   std::to_string(membership_.record().partition_map().serving()) +
-                   " partitions on " + std::to_string(membership_.record().nodes.size()) +
-                   " nodes");
+                   count_text(membership_.record().partition_map().serving(), "partition") +
+                   " on " + count_text(membership_.record().nodes.size(), "node"));
   target_ = {};
   candidate_ = {};
   rejoin_ = false;

@@ -283,7 +283,8 @@ function head() {
   const s = run.settings, e = run.environment;
   byId("title").textContent = `${run.workload} on ${s.target}`;
   byId("facts").textContent =
-      `${run.clients} clients${s.pipeline > 1 ? ` × ${s.pipeline}` : ""}, ` +
+      `${run.clients} ${run.clients === 1 ? "client" : "clients"}` +
+      `${s.pipeline > 1 ? ` × ${s.pipeline}` : ""}, ` +
       `${s.open_loop ? "open" : "closed"} loop, ${count(s.keys)} keys of ${s.key_size} B, values ` +
       `of ${s.value_size} B, ${s.distribution}, ${s.consistency} reads, seed ${s.seed}` +
       (s.chaos ? `, chaos ${s.chaos}` : "");

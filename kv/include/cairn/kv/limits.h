@@ -48,12 +48,12 @@ struct LimitOptions {
 
   /// The rest bounds each partition, by the options of its leader. Give all nodes the same.
   ///
-  /// The most that one user may hold. A field of 0 leaves only the default: when the room that all
-  /// share is nine tenths full, its rest is kept for those who hold little.
+  /// The most that one user may hold. A field of 0 leaves only the default: when nine tenths of
+  /// the shared capacity are used, the rest is kept for those who hold little.
   Holdings held_per_user{};
-  /// The room for the answers to idempotency keys, and as much again for those in users' sessions.
+  /// The capacity for the answers to idempotency keys. Users' sessions have as much again.
   std::uint64_t answer_bytes_max = 1ull << 30;
-  /// The room for the names and values of locks.
+  /// The capacity for the names and values of locks.
   std::uint64_t lock_bytes_max = 256ull << 20;
 };
 

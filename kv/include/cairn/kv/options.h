@@ -119,16 +119,16 @@ struct Options {
   /// Log kept for followers that are behind, per partition: entries and bytes, whichever is less.
   std::uint64_t log_entries_kept = 10'000;
   std::uint64_t log_bytes_kept = 64ull << 20;
-  /// Entries that the database may lag behind the log: after a crash they are applied
-  /// again before the node serves, some 300,000 a second; after a power cut 60,000, where there are
-  /// a million keys. Fewer cost writing: what is put again and again reaches tables more often.
+  /// The database may lag behind the log by this many entries. After a crash they are applied again
+  /// before the node serves. With fewer, a key that is put often is written to tables more often.
   std::uint64_t unflushed_entries_max = 400'000;
   /// Largest segment of the log. A new log begins with two files of a 64th of it, or without peers
   /// of a 1024th (64 KiB at least); they grow as it holds more.
   std::uint64_t segment_bytes = 64ull << 20;
-  /// Memory for queues, caches and memtables. At most 64 MiB of it are blocks of
-  /// the database's tables: the system's page cache holds the rest of them. It sizes each of these
-  /// parts and is no limit on the process: requests in progress and the log's buffers come on top.
+  /// Memory for queues, caches and memtables. At most 64 MiB of it hold blocks of the database's
+  /// tables, and as much holds records that were read: the system's page cache has the rest. It
+  /// sizes each of these parts and is no limit on the process: requests in progress and the log's
+  /// buffers come on top.
   std::uint64_t memory_bytes = 256ull << 20;
   /// Bytes a second of the log and of the database's tables that are read again to find rot before
   /// they are needed. 0: none.
