@@ -2,35 +2,35 @@
 add_compile_definitions(CAIRN_VERSION="${PROJECT_VERSION}")
 
 cairn_library(tools
-  lib/base64.cc
-  lib/event_stream.cc
-  lib/http_client.cc
-  lib/http_message.cc
-  lib/json_view.cc
-  lib/plain_text.cc
+  lib/text/base64.cc
+  lib/client/event_stream.cc
+  lib/client/http_client.cc
+  lib/client/http_message.cc
+  lib/text/json_view.cc
+  lib/text/plain_text.cc
   COLD
-  lib/cluster_client.cc
-  lib/cluster_page.cc
-  lib/completion.cc
-  lib/console.cc
-  lib/environment.cc
-  lib/line_sink.cc
-  lib/near_name.cc
-  lib/progress_line.cc
-  lib/read_file.cc
-  lib/service_manager.cc
-  lib/setting_values.cc
-  lib/settings.cc
-  lib/text_table.cc
-  lib/tls_flags.cc
-  lib/toml_file.cc
-  lib/txn_lines.cc
-  lib/units.cc
-  lib/token_flags.cc
-  lib/secrets.cc
-  lib/placement_notes.cc
-  lib/status_json.cc)
-cairn_compile_alone(lib/http_message.cc)  # the only one that includes Beast
+  lib/client/cluster_client.cc
+  lib/status/cluster_page.cc
+  lib/settings/completion.cc
+  lib/output/console.cc
+  lib/settings/environment.cc
+  lib/output/line_sink.cc
+  lib/text/near_name.cc
+  lib/output/progress_line.cc
+  lib/text/read_file.cc
+  lib/process/service_manager.cc
+  lib/settings/setting_values.cc
+  lib/settings/settings.cc
+  lib/text/text_table.cc
+  lib/settings/tls_flags.cc
+  lib/settings/toml_file.cc
+  lib/text/txn_lines.cc
+  lib/text/units.cc
+  lib/settings/token_flags.cc
+  lib/output/secrets.cc
+  lib/status/placement_notes.cc
+  lib/status/status_json.cc)
+cairn_compile_alone(lib/client/http_message.cc)  # the only one that includes Beast
 target_include_directories(cairn_tools SYSTEM PRIVATE ${CAIRN_TOMLPLUSPLUS_INCLUDE_DIR})
 target_link_libraries(cairn_tools PUBLIC cairn::net_tls Boost::headers Boost::json Threads::Threads
                       PRIVATE cairn::kv_command cairn::wal)
@@ -48,64 +48,65 @@ cairn_program(kvd LIBS cairn_heap cairn::server SOURCES kvd/start.cc)
 if(NOT LINUX)
   return()
 endif()
-target_sources(cairn_tools PRIVATE lib/child_process.cc lib/process_tree.cc lib/supervisor.cc)
+target_sources(cairn_tools PRIVATE lib/process/child_process.cc lib/process/process_tree.cc
+  lib/process/supervisor.cc)
 
 cairn_library(certificates COLD lib/certificates.cc)
 target_link_libraries(cairn_certificates PRIVATE OpenSSL::Crypto)
 
 # What kvbench knows without a store: its tests need no more.
 cairn_library(bench_load
-  bench/answers.cc
-  bench/audit.cc
-  bench/bottleneck.cc
-  bench/call_driver.cc
-  bench/chaos.cc
-  bench/chaos_plan.cc
-  bench/check.cc
-  bench/cluster.cc
-  bench/compare.cc
-  bench/completion.cc
-  bench/cycles.cc
-  bench/environment.cc
-  bench/generators.cc
-  bench/help.cc
-  bench/http_driver.cc
-  bench/http_loop.cc
-  bench/keys.cc
-  bench/lane.cc
-  bench/list_history.cc
-  bench/metrics_page.cc
-  bench/option_table.cc
-  bench/options.cc
-  bench/progress.cc
-  bench/protocol_cairn.cc
-  bench/protocol_etcd.cc
-  bench/relay.cc
-  bench/report.cc
-  bench/report_json.cc
-  bench/report_page.cc
-  bench/report_table.cc
-  bench/series.cc
-  bench/slo.cc
-  bench/statistics.cc
-  bench/tally.cc
-  bench/txn_http.cc
-  bench/txn_work.cc
-  bench/values.cc
-  bench/watcher.cc
-  bench/work.cc)
-cairn_compile_alone(bench/cluster.cc bench/work.cc)
+  bench/drivers/answers.cc
+  bench/measure/audit.cc
+  bench/verdicts/bottleneck.cc
+  bench/drivers/call_driver.cc
+  bench/cluster/chaos.cc
+  bench/cluster/chaos_plan.cc
+  bench/verdicts/check.cc
+  bench/cluster/cluster.cc
+  bench/verdicts/compare.cc
+  bench/options/completion.cc
+  bench/workloads/cycles.cc
+  bench/report/environment.cc
+  bench/workloads/generators.cc
+  bench/options/help.cc
+  bench/drivers/http_driver.cc
+  bench/drivers/http_loop.cc
+  bench/workloads/keys.cc
+  bench/drivers/lane.cc
+  bench/workloads/list_history.cc
+  bench/measure/metrics_page.cc
+  bench/options/option_table.cc
+  bench/options/options.cc
+  bench/report/progress.cc
+  bench/drivers/protocol_cairn.cc
+  bench/drivers/protocol_etcd.cc
+  bench/cluster/relay.cc
+  bench/report/report.cc
+  bench/report/report_json.cc
+  bench/report/report_page.cc
+  bench/report/report_table.cc
+  bench/measure/series.cc
+  bench/verdicts/slo.cc
+  bench/verdicts/statistics.cc
+  bench/measure/tally.cc
+  bench/drivers/txn_http.cc
+  bench/workloads/txn_work.cc
+  bench/workloads/values.cc
+  bench/measure/watcher.cc
+  bench/workloads/work.cc)
+cairn_compile_alone(bench/cluster/cluster.cc bench/workloads/work.cc)
 target_link_libraries(cairn_bench_load PUBLIC cairn::tools cairn::net cairn::wal)
 target_compile_definitions(cairn_bench_load PRIVATE CAIRN_BUILD_TYPE="${CMAKE_BUILD_TYPE}")
 
-# The page of --report is built in: its parts are files of bench/page/.
+# The page of --report is built in: its parts are files of bench/report/page/.
 foreach(part page.html page.css page.js)
-  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS bench/page/${part})
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS bench/report/page/${part})
 endforeach()
-file(READ bench/page/page.html bench_page_html)
-file(READ bench/page/page.css bench_page_style)
-file(READ bench/page/page.js bench_page_script)
-configure_file(bench/page/page.cc.in bench_page.cc @ONLY)
+file(READ bench/report/page/page.html bench_page_html)
+file(READ bench/report/page/page.css bench_page_style)
+file(READ bench/report/page/page.js bench_page_script)
+configure_file(bench/report/page/page.cc.in bench_page.cc @ONLY)
 target_sources(cairn_bench_load PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/bench_page.cc)
 
 cairn_library(transfer
@@ -132,12 +133,12 @@ if(CAIRN_HAS_ETCD)
   target_link_libraries(cairn_grpc PUBLIC cairn::tools cairn::etcd_wire PRIVATE CairnNghttp2::nghttp2)
   target_sources(cairn_transfer PRIVATE transfer/etcd_changes.cc transfer/etcd_client.cc
                                         transfer/etcd_import.cc transfer/etcd_leases.cc)
-  target_sources(cairn_bench_load PRIVATE bench/grpc_loop.cc bench/grpc_requests.cc)
+  target_sources(cairn_bench_load PRIVATE bench/drivers/grpc_loop.cc bench/drivers/grpc_requests.cc)
   target_link_libraries(cairn_transfer PRIVATE cairn::grpc)
   target_link_libraries(cairn_bench_load PRIVATE cairn::grpc)
 else()
   target_sources(cairn_transfer PRIVATE transfer/etcd_missing.cc)
-  target_sources(cairn_bench_load PRIVATE bench/grpc_missing.cc)
+  target_sources(cairn_bench_load PRIVATE bench/drivers/grpc_missing.cc)
 endif()
 
 cairn_program(kvctl
@@ -150,10 +151,10 @@ cairn_program(kvctl
     kvctl/folder_keeper.cc kvctl/watch_command.cc kvctl/backup_summary.cc)
 cairn_program(kvbench
   LIBS cairn_heap cairn::bench_load cairn::kv
-  SOURCES bench/kvbench.cc bench/session.cc bench/session_verdict.cc bench/native_target.cc
-    bench/store_target.cc)
+  SOURCES bench/kvbench.cc bench/session.cc bench/session_verdict.cc bench/drivers/native_target.cc
+    bench/drivers/store_target.cc)
 # For tools/bench-peers.
-add_executable(link_relay EXCLUDE_FROM_ALL bench/link_relay.cc)
+add_executable(link_relay EXCLUDE_FROM_ALL bench/cluster/link_relay.cc)
 cairn_compile_settings(link_relay)
 target_include_directories(link_relay PRIVATE ${PROJECT_SOURCE_DIR})
 target_link_libraries(link_relay PRIVATE cairn::bench_load)

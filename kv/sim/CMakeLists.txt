@@ -1,49 +1,49 @@
 # The simulator: the real node in virtual time. Depends on everything below kv and on the node.
 cairn_library(sim
-  backup_items.cc
-  calls.cc
-  clients.cc
+  oracles/backup_items.cc
+  world/calls.cc
+  crowds/clients.cc
   cluster.cc
-  cluster_model.cc
-  durable_log.cc
-  durable_tail.cc
-  ends.cc
-  event_queue.cc
-  fault_kinds.cc
-  ghosts.cc
-  history.cc
-  holdings_check.cc
-  ledger.cc
-  ledger_log.cc
-  ledger_promises.cc
-  ledger_quorums.cc
-  liveness.cc
-  mishaps.cc
-  model.cc
-  model_commits.cc
-  nemesis.cc
-  nemesis_disk.cc
-  nemesis_members.cc
-  nemesis_network.cc
-  nemesis_process.cc
-  network.cc
-  network_faults.cc
-  observe.cc
-  plan.cc
-  plan_line.cc
-  precedence.cc
-  profiles.cc
-  roster.cc
+  crowds/cluster_model.cc
+  oracles/durable_log.cc
+  oracles/durable_tail.cc
+  world/ends.cc
+  world/event_queue.cc
+  faults/fault_kinds.cc
+  operators/ghosts.cc
+  oracles/history.cc
+  oracles/holdings_check.cc
+  oracles/ledger.cc
+  oracles/ledger_log.cc
+  oracles/ledger_promises.cc
+  oracles/ledger_quorums.cc
+  availability/liveness.cc
+  operators/mishaps.cc
+  oracles/model.cc
+  oracles/model_commits.cc
+  faults/nemesis.cc
+  faults/nemesis_disk.cc
+  faults/nemesis_members.cc
+  faults/nemesis_network.cc
+  faults/nemesis_process.cc
+  world/network.cc
+  world/network_faults.cc
+  world/observe.cc
+  faults/plan.cc
+  faults/plan_line.cc
+  crowds/precedence.cc
+  faults/profiles.cc
+  world/roster.cc
   run.cc
-  text_trace.cc
-  trace.cc
-  upgrades.cc
-  visitors.cc
-  visitors_reads.cc
-  witness.cc
-  world.cc
-  range_model.cc
-  txn_model.cc
+  report/text_trace.cc
+  world/trace.cc
+  operators/upgrades.cc
+  crowds/visitors.cc
+  crowds/visitors_reads.cc
+  crowds/witness.cc
+  world/world.cc
+  oracles/range_model.cc
+  oracles/txn_model.cc
   crowds/consistency.cc
   crowds/crowd.cc
   crowds/crowds.cc
@@ -61,23 +61,23 @@ cairn_library(sim
   crowds/usage.cc
   crowds/watches.cc
   crowds/access.cc
-  config_changes.cc
-  model_handovers.cc
-  nemesis_handovers.cc
-  reshards.cc
-  availability.cc
-  outage.cc
-  network_rates.cc
-  spares.cc
+  operators/config_changes.cc
+  oracles/model_handovers.cc
+  faults/nemesis_handovers.cc
+  operators/reshards.cc
+  availability/availability.cc
+  availability/outage.cc
+  world/network_rates.cc
+  availability/spares.cc
   crowds/quotas.cc
   crowds/clocks.cc
   crowds/order.cc
-  nemesis_clocks.cc
-  losses.cc)
+  faults/nemesis_clocks.cc
+  availability/losses.cc)
 target_include_directories(cairn_sim PUBLIC
   $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include>
   $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)
-cairn_compile_alone(durable_tail.cc model.cc report.cc)
+cairn_compile_alone(oracles/durable_tail.cc oracles/model.cc report/report.cc)
 target_link_libraries(cairn_sim PUBLIC cairn::kv cairn::kv_node
   cairn::kv_offline cairn::net cairn::wal cairn::raft
   Boost::headers)
@@ -94,4 +94,4 @@ file(READ report/moves.js report_moves)
 string(APPEND report_script "${report_moves}")
 configure_file(report/report_template.cc.in report_template.cc @ONLY)
 target_sources(cairn_sim PRIVATE
-  report.cc report_page.cc ${CMAKE_CURRENT_BINARY_DIR}/report_template.cc)
+  report/report.cc report/report_page.cc ${CMAKE_CURRENT_BINARY_DIR}/report_template.cc)

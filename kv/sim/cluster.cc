@@ -14,10 +14,10 @@
 #include "cairn/kv/driver.h"
 #include "kv/calls/retry_turns.h"
 #include "kv/command/commit_command.h"
-#include "kv/sim/ledger.h"
-#include "kv/sim/nemesis.h"
-#include "kv/sim/plan.h"
-#include "kv/sim/world.h"
+#include "kv/sim/faults/nemesis.h"
+#include "kv/sim/faults/plan.h"
+#include "kv/sim/oracles/ledger.h"
+#include "kv/sim/world/world.h"
 
 namespace cairn::sim {
 

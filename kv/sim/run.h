@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "kv/sim/plan.h"
+#include "kv/sim/faults/plan.h"
 
 namespace cairn::kv::sim {
 

@@ -15,7 +15,7 @@
 #include "kv/command/history_command.h"
 #include "kv/command/lease_command.h"
 #include "kv/door/messages.h"
-#include "kv/sim/world.h"
+#include "kv/sim/world/world.h"
 #include "net/frame.h"
 #include "tests/net/random_messages.h"
 #include "wal/segment.h"

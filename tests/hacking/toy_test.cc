@@ -8,7 +8,7 @@
 #include "cairn/kv/client.h"
 #include "cairn/kv/sim/cluster.h"
 #include "cairn/kv/test_cluster.h"
-#include "tools/lib/http_client.h"
+#include "tools/lib/client/http_client.h"
 
 namespace cairn::kv {
 namespace {

@@ -51,6 +51,11 @@ SUBFOLDERS = {
     "http/etcd": (("wire",), ("transport",), ("services",)),
     "tools": (("lib", "dev"), ("grpc",), ("transfer", "sim"),
               ("kvd", "kvctl", "bench", "lab", "demos")),
+    "tools/bench": (("text",), ("workloads",), ("measure",), ("drivers", "cluster", "verdicts"),
+                    ("options", "report")),
+    "kv/sim": (("world",), ("faults", "oracles", "report"), ("crowds",), ("operators",),
+               ("availability",)),
+    "tools/lib": (("text",), ("output", "client", "status"), ("settings",), ("process",)),
 }
 # The engine's parts implement this interface and use its types.
 SEEN_BY_SUBFOLDERS = ("kv/engine/engine.h",)
@@ -125,7 +130,7 @@ def _subfolder_refusal(path, name):
         own, *below = path.removeprefix(folder + "/").split("/")
         other = name.removeprefix(folder + "/").split("/")[0]
         if not below or own == other or name in SEEN_BY_SUBFOLDERS:
-            return None
+            continue
         if own not in floor:
             return f"{folder}/{own}/ needs a place in SUBFOLDERS of tests/style/layers.py"
         if floor.get(other, len(floors)) >= floor[own]:

@@ -66,7 +66,8 @@ class Planted(unittest.TestCase):
     def test_layers_subfolders_keep_their_order(self):
         check = layers.check_layers
         for folder, lower, upper in (("kv/node", "disk", "serve"), ("kv/engine", "core", "txn"),
-                                     ("http", "wire", "server"), ("tools", "lib", "kvd")):
+                                     ("http", "wire", "server"), ("tools", "lib", "kvd"),
+                                     ("tools/lib", "text", "client")):
             self.allowed(check, f"{folder}/{upper}/a.cc", f'#include "{folder}/{lower}/b.h"\n')
             self.allowed(check, f"{folder}/a.cc", f'#include "{folder}/{upper}/b.h"\n')
             for name in (f"{folder}/{upper}/b.h", f"{folder}/b.h"):

@@ -1,11 +1,11 @@
-#include "tools/bench/answers.h"
+#include "tools/bench/drivers/answers.h"
 
 #include <gtest/gtest.h>
 
 #include <cstring>
 
-#include "tools/bench/bottleneck.h"
-#include "tools/bench/metrics_page.h"
+#include "tools/bench/measure/metrics_page.h"
+#include "tools/bench/verdicts/bottleneck.h"
 
 namespace cairn::tools::bench {
 namespace {

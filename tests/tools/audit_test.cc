@@ -1,14 +1,14 @@
 // --check and --verify: what the lanes saw, and the verdict on it.
-#include "tools/bench/audit.h"
+#include "tools/bench/measure/audit.h"
 
 #include <gtest/gtest.h>
 
 #include <tuple>
 
-#include "kv/sim/history.h"
-#include "tools/bench/check.h"
-#include "tools/bench/lane.h"
-#include "tools/bench/values.h"
+#include "kv/sim/oracles/history.h"
+#include "tools/bench/drivers/lane.h"
+#include "tools/bench/verdicts/check.h"
+#include "tools/bench/workloads/values.h"
 
 namespace cairn::tools::bench {
 namespace {

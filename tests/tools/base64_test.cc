@@ -1,4 +1,4 @@
-#include "tools/lib/base64.h"
+#include "tools/lib/text/base64.h"
 
 #include <gtest/gtest.h>
 

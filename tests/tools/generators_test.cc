@@ -1,4 +1,4 @@
-#include "tools/bench/generators.h"
+#include "tools/bench/workloads/generators.h"
 
 #include <gtest/gtest.h>
 
@@ -6,7 +6,7 @@
 #include <cmath>
 #include <vector>
 
-#include "tools/bench/lane.h"
+#include "tools/bench/drivers/lane.h"
 
 namespace cairn::tools::bench {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "tools/bench/keys.h"
+#include "tools/bench/workloads/keys.h"
 
 namespace cairn::tools {
 namespace {

@@ -1,4 +1,4 @@
-#include "tools/lib/http_message.h"
+#include "tools/lib/client/http_message.h"
 
 #include <arpa/inet.h>
 #include <gtest/gtest.h>
@@ -9,7 +9,7 @@
 
 #include <utility>
 
-#include "tools/lib/http_client.h"
+#include "tools/lib/client/http_client.h"
 
 namespace cairn::tools {
 namespace {

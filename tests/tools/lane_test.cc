@@ -1,11 +1,11 @@
-#include "tools/bench/lane.h"
+#include "tools/bench/drivers/lane.h"
 
 #include <gtest/gtest.h>
 
 #include <set>
 #include <vector>
 
-#include "tools/bench/values.h"
+#include "tools/bench/workloads/values.h"
 
 namespace cairn::tools::bench {
 namespace {

@@ -1,4 +1,4 @@
-#include "tools/lib/line_sink.h"
+#include "tools/lib/output/line_sink.h"
 
 #include <fcntl.h>
 #include <gtest/gtest.h>

@@ -1,5 +1,5 @@
 // The checker of --check serializable on model-labelled histories, and on serial ones.
-#include "tools/bench/list_history.h"
+#include "tools/bench/workloads/list_history.h"
 
 #include <gtest/gtest.h>
 

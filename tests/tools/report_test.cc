@@ -1,10 +1,10 @@
-#include "tools/bench/report.h"
+#include "tools/bench/report/report.h"
 
 #include <gtest/gtest.h>
 
 #include <boost/json.hpp>
 
-#include "tools/bench/options.h"
+#include "tools/bench/options/options.h"
 
 namespace cairn::tools::bench {
 namespace {

@@ -1,4 +1,4 @@
-#include "tools/lib/settings.h"
+#include "tools/lib/settings/settings.h"
 
 #include <gtest/gtest.h>
 
@@ -8,8 +8,8 @@
 #include <fstream>
 #include <map>
 
-#include "tools/lib/environment.h"
-#include "tools/lib/file_text.h"
+#include "tools/lib/settings/environment.h"
+#include "tools/lib/text/file_text.h"
 
 namespace cairn::tools {
 namespace {

@@ -1,4 +1,4 @@
-#include "tools/lib/text_table.h"
+#include "tools/lib/text/text_table.h"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // The text forms that kvctl reads: a transaction's lines, and a watch's stream.
-#include "tools/lib/txn_lines.h"
+#include "tools/lib/text/txn_lines.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "tools/lib/event_stream.h"
-#include "tools/lib/json_view.h"
+#include "tools/lib/client/event_stream.h"
+#include "tools/lib/text/json_view.h"
 
 namespace cairn::tools {
 namespace {

@@ -1,4 +1,4 @@
-#include "tools/lib/units.h"
+#include "tools/lib/text/units.h"
 
 #include <gtest/gtest.h>
 

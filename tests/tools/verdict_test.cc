@@ -1,11 +1,11 @@
 // --slo, --chaos and --ramp as they are read; the series; compare's statistics.
 #include <gtest/gtest.h>
 
-#include "tools/bench/chaos_plan.h"
-#include "tools/bench/compare.h"
-#include "tools/bench/generators.h"
-#include "tools/bench/slo.h"
-#include "tools/bench/statistics.h"
+#include "tools/bench/cluster/chaos_plan.h"
+#include "tools/bench/verdicts/compare.h"
+#include "tools/bench/verdicts/slo.h"
+#include "tools/bench/verdicts/statistics.h"
+#include "tools/bench/workloads/generators.h"
 
 namespace cairn::tools::bench {
 namespace {

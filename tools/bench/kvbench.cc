@@ -1,5 +1,5 @@
 // kvbench: puts a store under load and says what it saw. The program's manners are here; a run is
-// tools/bench/session, a comparison of two tools/bench/compare.
+// tools/bench/session, a comparison of two tools/bench/verdicts/compare.
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -8,12 +8,12 @@
 #include <fstream>
 #include <thread>
 
-#include "tools/bench/compare.h"
-#include "tools/bench/completion.h"
-#include "tools/bench/help.h"
-#include "tools/bench/options.h"
+#include "tools/bench/options/completion.h"
+#include "tools/bench/options/help.h"
+#include "tools/bench/options/options.h"
 #include "tools/bench/session.h"
-#include "tools/lib/console.h"
+#include "tools/bench/verdicts/compare.h"
+#include "tools/lib/output/console.h"
 
 namespace cairn::tools::bench {
 namespace {

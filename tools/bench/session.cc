@@ -7,14 +7,14 @@
 #include <thread>
 
 #include "kv/command/count_text.h"
-#include "tools/bench/call_driver.h"
-#include "tools/bench/grpc_loop.h"
-#include "tools/bench/http_driver.h"
-#include "tools/bench/native_target.h"
-#include "tools/bench/progress.h"
-#include "tools/bench/store_target.h"
-#include "tools/bench/text.h"
-#include "tools/lib/console.h"
+#include "tools/bench/drivers/call_driver.h"
+#include "tools/bench/drivers/grpc_loop.h"
+#include "tools/bench/drivers/http_driver.h"
+#include "tools/bench/drivers/native_target.h"
+#include "tools/bench/drivers/store_target.h"
+#include "tools/bench/report/progress.h"
+#include "tools/bench/text/text.h"
+#include "tools/lib/output/console.h"
 
 namespace cairn::tools::bench {
 namespace {

@@ -7,15 +7,15 @@
 #include <optional>
 #include <string>
 
-#include "tools/bench/audit.h"
-#include "tools/bench/chaos.h"
-#include "tools/bench/cluster.h"
-#include "tools/bench/driver.h"
-#include "tools/bench/marks.h"
-#include "tools/bench/options.h"
-#include "tools/bench/report.h"
-#include "tools/bench/txn_work.h"
-#include "tools/bench/watcher.h"
+#include "tools/bench/cluster/chaos.h"
+#include "tools/bench/cluster/cluster.h"
+#include "tools/bench/drivers/driver.h"
+#include "tools/bench/measure/audit.h"
+#include "tools/bench/measure/marks.h"
+#include "tools/bench/measure/watcher.h"
+#include "tools/bench/options/options.h"
+#include "tools/bench/report/report.h"
+#include "tools/bench/workloads/txn_work.h"
 
 namespace cairn::tools::bench {
 

@@ -1,9 +1,9 @@
 #include <thread>
 
 #include "kv/command/count_text.h"
-#include "tools/bench/progress.h"
+#include "tools/bench/report/progress.h"
 #include "tools/bench/session.h"
-#include "tools/lib/console.h"
+#include "tools/lib/output/console.h"
 
 namespace cairn::tools::bench {
 namespace {

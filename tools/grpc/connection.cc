@@ -13,8 +13,8 @@
 #include <utility>
 
 #include "net/tls_failures.h"
-#include "tools/lib/http_client.h"
-#include "tools/lib/units.h"
+#include "tools/lib/client/http_client.h"
+#include "tools/lib/text/units.h"
 
 namespace cairn::tools::grpc {
 namespace {

@@ -14,7 +14,7 @@
 #include "http/etcd/wire/methods.h"
 #include "http/etcd/wire/status.h"
 #include "net/tls_session.h"
-#include "tools/lib/http_message.h"
+#include "tools/lib/client/http_message.h"
 
 struct nghttp2_session;
 

@@ -8,7 +8,7 @@
 #include "http/text/times.h"
 #include "kv/command/count_text.h"
 #include "kv/offline/rewind.h"
-#include "tools/lib/units.h"
+#include "tools/lib/text/units.h"
 
 namespace cairn::tools::ctl {
 namespace {

@@ -20,10 +20,10 @@
 #include "tools/kvctl/flags.h"
 #include "tools/kvctl/kvctl.h"
 #include "tools/lib/certificates.h"
-#include "tools/lib/json_view.h"
-#include "tools/lib/read_file.h"
-#include "tools/lib/text_table.h"
-#include "tools/lib/units.h"
+#include "tools/lib/text/json_view.h"
+#include "tools/lib/text/read_file.h"
+#include "tools/lib/text/text_table.h"
+#include "tools/lib/text/units.h"
 
 namespace cairn::tools::ctl {
 namespace {

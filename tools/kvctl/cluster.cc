@@ -1,7 +1,7 @@
 // The verbs that show the cluster: cluster, ring.
 #include "tools/kvctl/kvctl.h"
-#include "tools/lib/json_view.h"
-#include "tools/lib/text_table.h"
+#include "tools/lib/text/json_view.h"
+#include "tools/lib/text/text_table.h"
 
 namespace cairn::tools::ctl {
 namespace {

@@ -1,5 +1,5 @@
 // Shell completion, made from the table of verbs.
-#include "tools/lib/completion.h"
+#include "tools/lib/settings/completion.h"
 #include "tools/kvctl/kvctl.h"
 
 namespace cairn::tools::ctl {

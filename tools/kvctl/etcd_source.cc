@@ -6,7 +6,7 @@
 
 #include "net/tls_context.h"
 #include "tools/kvctl/flags.h"
-#include "tools/lib/read_file.h"
+#include "tools/lib/text/read_file.h"
 
 namespace cairn::tools::ctl {
 namespace {

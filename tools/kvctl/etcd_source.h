@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "tools/lib/settings.h"
+#include "tools/lib/settings/settings.h"
 #include "tools/transfer/etcd_import.h"
 
 namespace cairn::tools::ctl {

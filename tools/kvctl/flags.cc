@@ -7,9 +7,9 @@
 #include <utility>
 
 #include "http/text/times.h"
-#include "tools/lib/json_view.h"
-#include "tools/lib/plain_text.h"
-#include "tools/lib/units.h"
+#include "tools/lib/text/json_view.h"
+#include "tools/lib/text/plain_text.h"
+#include "tools/lib/text/units.h"
 
 namespace cairn::tools::ctl {
 

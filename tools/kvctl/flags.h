@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "tools/kvctl/kvctl.h"
-#include "tools/lib/text_table.h"
+#include "tools/lib/text/text_table.h"
 
 namespace cairn::tools::ctl {
 

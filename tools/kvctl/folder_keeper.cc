@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "kv/command/count_text.h"
-#include "tools/lib/json_view.h"
-#include "tools/lib/text_table.h"
+#include "tools/lib/text/json_view.h"
+#include "tools/lib/text/text_table.h"
 #include "tools/transfer/session.h"
 
 namespace cairn::tools::ctl {

@@ -6,9 +6,9 @@
 
 #include "tools/kvctl/flags.h"
 #include "tools/kvctl/kvctl.h"
-#include "tools/lib/http_client.h"
-#include "tools/lib/json_view.h"
-#include "tools/lib/tls_flags.h"
+#include "tools/lib/client/http_client.h"
+#include "tools/lib/settings/tls_flags.h"
+#include "tools/lib/text/json_view.h"
 
 namespace cairn::tools::ctl {
 namespace {

@@ -6,11 +6,11 @@
 #include <csignal>
 
 #include "tools/kvctl/flags.h"
-#include "tools/lib/environment.h"
-#include "tools/lib/json_view.h"
-#include "tools/lib/near_name.h"
-#include "tools/lib/tls_flags.h"
-#include "tools/lib/token_flags.h"
+#include "tools/lib/settings/environment.h"
+#include "tools/lib/settings/tls_flags.h"
+#include "tools/lib/settings/token_flags.h"
+#include "tools/lib/text/json_view.h"
+#include "tools/lib/text/near_name.h"
 
 namespace cairn::tools::ctl {
 namespace {

@@ -5,9 +5,9 @@
 #include <string>
 #include <vector>
 
-#include "tools/lib/cluster_client.h"
-#include "tools/lib/console.h"
-#include "tools/lib/settings.h"
+#include "tools/lib/client/cluster_client.h"
+#include "tools/lib/output/console.h"
+#include "tools/lib/settings/settings.h"
 
 namespace cairn::tools::ctl {
 

@@ -12,10 +12,10 @@
 
 #include "tools/kvctl/flags.h"
 #include "tools/kvctl/kvctl.h"
-#include "tools/lib/child_process.h"
-#include "tools/lib/json_view.h"
-#include "tools/lib/text_table.h"
-#include "tools/lib/units.h"
+#include "tools/lib/process/child_process.h"
+#include "tools/lib/text/json_view.h"
+#include "tools/lib/text/text_table.h"
+#include "tools/lib/text/units.h"
 
 namespace cairn::tools::ctl {
 namespace {

@@ -6,11 +6,11 @@
 #include "kv/command/count_text.h"
 #include "kv/offline/addresses.h"
 #include "tools/kvctl/kvctl.h"
-#include "tools/lib/json_view.h"
-#include "tools/lib/placement_notes.h"
-#include "tools/lib/plain_text.h"
-#include "tools/lib/text_table.h"
-#include "tools/lib/units.h"
+#include "tools/lib/status/placement_notes.h"
+#include "tools/lib/text/json_view.h"
+#include "tools/lib/text/plain_text.h"
+#include "tools/lib/text/text_table.h"
+#include "tools/lib/text/units.h"
 #include "wal/posix_file_system.h"
 
 namespace cairn::tools::ctl {

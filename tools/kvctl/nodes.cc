@@ -5,9 +5,9 @@
 #include <iterator>
 #include <thread>
 
-#include "tools/lib/json_view.h"
-#include "tools/lib/token_flags.h"
-#include "tools/lib/units.h"
+#include "tools/lib/settings/token_flags.h"
+#include "tools/lib/text/json_view.h"
+#include "tools/lib/text/units.h"
 
 namespace cairn::tools::ctl {
 namespace {

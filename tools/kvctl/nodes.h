@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "tools/kvctl/kvctl.h"
-#include "tools/lib/cluster_page.h"
+#include "tools/lib/status/cluster_page.h"
 
 namespace cairn::tools::ctl {
 

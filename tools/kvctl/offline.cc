@@ -6,9 +6,9 @@
 #include "kv/offline/verify.h"
 #include "kv/offline/wal_dump.h"
 #include "tools/kvctl/kvctl.h"
-#include "tools/lib/progress_line.h"
-#include "tools/lib/text_table.h"
-#include "tools/lib/units.h"
+#include "tools/lib/output/progress_line.h"
+#include "tools/lib/text/text_table.h"
+#include "tools/lib/text/units.h"
 #include "wal/posix_file_system.h"
 
 namespace cairn::tools::ctl {

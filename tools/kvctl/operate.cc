@@ -3,8 +3,8 @@
 #include <thread>
 
 #include "tools/kvctl/nodes.h"
-#include "tools/lib/json_view.h"
-#include "tools/lib/text_table.h"
+#include "tools/lib/text/json_view.h"
+#include "tools/lib/text/text_table.h"
 
 namespace cairn::tools::ctl {
 namespace {

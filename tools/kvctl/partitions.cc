@@ -7,12 +7,12 @@
 #include "kv/cluster/placement/hash.h"
 #include "kv/command/count_text.h"
 #include "tools/kvctl/kvctl.h"
-#include "tools/lib/cluster_page.h"
-#include "tools/lib/json_view.h"
-#include "tools/lib/placement_notes.h"
-#include "tools/lib/status_json.h"
-#include "tools/lib/text_table.h"
-#include "tools/lib/units.h"
+#include "tools/lib/status/cluster_page.h"
+#include "tools/lib/status/placement_notes.h"
+#include "tools/lib/status/status_json.h"
+#include "tools/lib/text/json_view.h"
+#include "tools/lib/text/text_table.h"
+#include "tools/lib/text/units.h"
 
 namespace cairn::tools::ctl {
 namespace {

@@ -9,7 +9,7 @@
 #include "kv/offline/recover.h"
 #include "tools/kvctl/flags.h"
 #include "tools/kvctl/kvctl.h"
-#include "tools/lib/text_table.h"
+#include "tools/lib/text/text_table.h"
 #include "wal/posix_file_system.h"
 
 namespace cairn::tools::ctl {

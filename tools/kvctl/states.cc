@@ -3,8 +3,8 @@
 
 #include "kv/command/count_text.h"
 #include "tools/kvctl/kvctl.h"
-#include "tools/lib/json_view.h"
-#include "tools/lib/text_table.h"
+#include "tools/lib/text/json_view.h"
+#include "tools/lib/text/text_table.h"
 
 namespace cairn::tools::ctl {
 namespace {

@@ -6,9 +6,9 @@
 
 #include "tools/kvctl/flags.h"
 #include "tools/kvctl/kvctl.h"
-#include "tools/lib/cluster_page.h"
-#include "tools/lib/json_view.h"
-#include "tools/lib/text_table.h"
+#include "tools/lib/status/cluster_page.h"
+#include "tools/lib/text/json_view.h"
+#include "tools/lib/text/text_table.h"
 
 namespace cairn::tools::ctl {
 namespace {

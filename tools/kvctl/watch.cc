@@ -14,9 +14,9 @@
 #include "tools/kvctl/folder_keeper.h"
 #include "tools/kvctl/kvctl.h"
 #include "tools/kvctl/watch_command.h"
-#include "tools/lib/event_stream.h"
-#include "tools/lib/json_view.h"
-#include "tools/lib/text_table.h"
+#include "tools/lib/client/event_stream.h"
+#include "tools/lib/text/json_view.h"
+#include "tools/lib/text/text_table.h"
 
 namespace cairn::tools::ctl {
 namespace {

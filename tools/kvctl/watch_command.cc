@@ -3,7 +3,7 @@
 #include <cstddef>
 
 #include "tools/kvctl/kvctl.h"
-#include "tools/lib/child_process.h"
+#include "tools/lib/process/child_process.h"
 
 namespace cairn::tools::ctl {
 namespace {

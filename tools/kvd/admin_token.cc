@@ -13,8 +13,8 @@
 #include <system_error>
 #include <utility>
 
-#include "tools/lib/read_file.h"
-#include "tools/lib/units.h"
+#include "tools/lib/text/read_file.h"
+#include "tools/lib/text/units.h"
 #include "wal/port/files.h"
 
 namespace cairn::tools {

@@ -5,7 +5,7 @@
 #include <future>
 
 #include "kv/host/backup_turns.h"
-#include "tools/lib/text_table.h"
+#include "tools/lib/text/text_table.h"
 
 namespace cairn::tools {
 namespace {

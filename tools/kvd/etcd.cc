@@ -4,7 +4,7 @@
 #include <system_error>
 #include <utility>
 
-#include "tools/lib/units.h"
+#include "tools/lib/text/units.h"
 
 namespace cairn::tools {
 

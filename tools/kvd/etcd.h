@@ -6,7 +6,7 @@
 #include <string>
 
 #include "http/etcd/server.h"
-#include "tools/lib/settings.h"
+#include "tools/lib/settings/settings.h"
 
 namespace cairn::tools {
 

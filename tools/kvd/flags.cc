@@ -6,7 +6,7 @@
 #include <utility>
 #include <variant>
 
-#include "tools/lib/units.h"
+#include "tools/lib/text/units.h"
 
 namespace cairn::tools {
 namespace {

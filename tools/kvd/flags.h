@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "kv/option_table.h"
-#include "tools/lib/settings.h"
+#include "tools/lib/settings/settings.h"
 
 namespace cairn::tools {
 

@@ -22,11 +22,11 @@
 #include "tools/kvd/live_settings.h"
 #include "tools/kvd/log.h"
 #include "tools/kvd/otlp_exporter.h"
-#include "tools/lib/console.h"
-#include "tools/lib/environment.h"
-#include "tools/lib/secrets.h"
-#include "tools/lib/service_manager.h"
-#include "tools/lib/setting_values.h"
+#include "tools/lib/output/console.h"
+#include "tools/lib/output/secrets.h"
+#include "tools/lib/process/service_manager.h"
+#include "tools/lib/settings/environment.h"
+#include "tools/lib/settings/setting_values.h"
 #include "wal/port/system.h"
 
 namespace cairn::tools {

@@ -14,7 +14,7 @@
 #include "tools/kvd/backup_files.h"
 #include "tools/kvd/log.h"
 #include "tools/kvd/otlp_options.h"
-#include "tools/lib/settings.h"
+#include "tools/lib/settings/settings.h"
 
 namespace cairn::tools {
 

@@ -6,11 +6,11 @@
 #include <utility>
 
 #include "tools/kvd/etcd.h"
-#include "tools/lib/near_name.h"
-#include "tools/lib/secrets.h"
-#include "tools/lib/text_table.h"
-#include "tools/lib/toml_file.h"
-#include "tools/lib/units.h"
+#include "tools/lib/output/secrets.h"
+#include "tools/lib/settings/toml_file.h"
+#include "tools/lib/text/near_name.h"
+#include "tools/lib/text/text_table.h"
+#include "tools/lib/text/units.h"
 #include "wal/posix_file_system.h"
 
 namespace cairn::tools {

@@ -10,8 +10,8 @@
 #include "tools/kvd/etcd.h"
 #include "tools/kvd/flags.h"
 #include "tools/kvd/kvd.h"
-#include "tools/lib/secrets.h"
-#include "tools/lib/units.h"
+#include "tools/lib/output/secrets.h"
+#include "tools/lib/text/units.h"
 #include "wal/port/limits.h"
 
 namespace cairn::tools {

@@ -11,8 +11,8 @@
 #include "kv/node/runtime/samples.h"
 #include "net/tls_context.h"
 #include "tools/kvd/otlp_json.h"
-#include "tools/lib/http_client.h"
-#include "tools/lib/units.h"
+#include "tools/lib/client/http_client.h"
+#include "tools/lib/text/units.h"
 
 namespace cairn::tools {
 

@@ -6,7 +6,7 @@
 #include <set>
 
 #include "http/text/json_text.h"
-#include "tools/lib/json_view.h"
+#include "tools/lib/text/json_view.h"
 
 namespace cairn::tools {
 namespace {

@@ -7,7 +7,7 @@
 
 #include "cairn/kv/tracing.h"
 #include "kv/option_table.h"
-#include "tools/lib/http_message.h"
+#include "tools/lib/client/http_message.h"
 
 namespace cairn::tools {
 

@@ -31,8 +31,8 @@ cairn_library(lab
   trace.cc
   world.cc
   ${lab_protocols}
-  ${root}/kv/sim/event_queue.cc
-  ${root}/kv/sim/history.cc
+  ${root}/kv/sim/world/event_queue.cc
+  ${root}/kv/sim/oracles/history.cc
   ${root}/tools/sim/links.cc)
 target_include_directories(cairn_lab PUBLIC $<BUILD_INTERFACE:${root}>)
 target_link_libraries(cairn_lab PUBLIC cairn::raft)

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "kv/sim/random.h"
+#include "kv/sim/world/random.h"
 
 namespace cairn::lab {
 

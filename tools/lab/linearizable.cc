@@ -1,11 +1,11 @@
-// LINEARIZABLE: the search is the simulator's (kv/sim/history); here is what makes its "no"
+// LINEARIZABLE: the search is the simulator's (kv/sim/oracles/history); here is what makes its "no"
 // telling.
 
 #include <algorithm>
 #include <map>
 #include <set>
 
-#include "kv/sim/history.h"
+#include "kv/sim/oracles/history.h"
 #include "tools/lab/judge.h"
 #include "tools/lab/judge_words.h"
 

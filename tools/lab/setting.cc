@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <array>
 
-#include "kv/sim/random.h"
+#include "kv/sim/world/random.h"
 #include "tools/lab/protocol.h"
 
 namespace cairn::lab {

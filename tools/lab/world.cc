@@ -5,7 +5,7 @@
 #include <stdexcept>
 #include <utility>
 
-#include "kv/sim/random.h"
+#include "kv/sim/world/random.h"
 
 namespace cairn::lab {
 

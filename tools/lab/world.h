@@ -9,7 +9,7 @@
 #include <string_view>
 #include <vector>
 
-#include "kv/sim/event_queue.h"
+#include "kv/sim/world/event_queue.h"
 #include "tools/lab/clients.h"
 #include "tools/lab/master.h"
 #include "tools/lab/network.h"

@@ -8,7 +8,7 @@
 #include <fstream>
 #include <sstream>
 
-#include "tools/lib/file_text.h"
+#include "tools/lib/text/file_text.h"
 #include "tools/sim/shrink.h"
 
 namespace cairn::sim_tool {

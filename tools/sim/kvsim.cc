@@ -6,10 +6,10 @@
 #include <memory>
 #include <string>
 
-#include "kv/sim/fault_kinds.h"
-#include "kv/sim/report.h"
+#include "kv/sim/faults/fault_kinds.h"
+#include "kv/sim/report/report.h"
+#include "kv/sim/report/text_trace.h"
 #include "kv/sim/run.h"
-#include "kv/sim/text_trace.h"
 #include "tools/sim/alone.h"
 #include "tools/sim/bug_run.h"
 #include "tools/sim/campaign.h"

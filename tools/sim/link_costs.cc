@@ -11,7 +11,7 @@
 #include <variant>
 #include <vector>
 
-#include "kv/sim/world.h"
+#include "kv/sim/world/world.h"
 #include "tools/sim/alone.h"
 #include "tools/sim/links.h"
 

@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "http/text/quantities.h"
-#include "tools/lib/file_text.h"
+#include "tools/lib/text/file_text.h"
 
 namespace cairn::sim_tool {
 

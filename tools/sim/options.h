@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <string>
 
-#include "kv/sim/plan.h"
+#include "kv/sim/faults/plan.h"
 
 namespace cairn::sim_tool {
 

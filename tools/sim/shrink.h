@@ -5,7 +5,7 @@
 #include <functional>
 #include <string>
 
-#include "kv/sim/plan.h"
+#include "kv/sim/faults/plan.h"
 #include "tools/sim/process.h"
 
 namespace cairn::sim_tool {

@@ -4,8 +4,8 @@
 #include <cctype>
 #include <utility>
 
-#include "tools/lib/plain_text.h"
-#include "tools/lib/units.h"
+#include "tools/lib/text/plain_text.h"
+#include "tools/lib/text/units.h"
 #include "tools/transfer/failure.h"
 #include "tools/transfer/formats.h"
 #include "tools/transfer/shell_words.h"

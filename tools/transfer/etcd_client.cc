@@ -4,7 +4,7 @@
 #include <thread>
 
 #include "kv/command/range.h"
-#include "tools/lib/text_table.h"
+#include "tools/lib/text/text_table.h"
 
 namespace cairn::tools::transfer {
 namespace {

@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "kv/command/count_text.h"
-#include "tools/lib/console.h"
-#include "tools/lib/json_view.h"
+#include "tools/lib/output/console.h"
+#include "tools/lib/text/json_view.h"
 #include "tools/transfer/etcd_changes.h"
 #include "tools/transfer/etcd_client.h"
 #include "tools/transfer/etcd_leases.h"

@@ -4,8 +4,8 @@
 #include <set>
 #include <vector>
 
-#include "tools/lib/console.h"
-#include "tools/lib/json_view.h"
+#include "tools/lib/output/console.h"
+#include "tools/lib/text/json_view.h"
 
 namespace cairn::tools::transfer {
 namespace {

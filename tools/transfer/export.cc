@@ -6,9 +6,9 @@
 #include <utility>
 
 #include "kv/cluster/placement/scope.h"
-#include "tools/lib/console.h"
-#include "tools/lib/json_view.h"
-#include "tools/lib/progress_line.h"
+#include "tools/lib/output/console.h"
+#include "tools/lib/output/progress_line.h"
+#include "tools/lib/text/json_view.h"
 
 namespace cairn::tools::transfer {
 namespace {

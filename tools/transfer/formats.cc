@@ -9,7 +9,7 @@
 #include <array>
 #include <map>
 
-#include "tools/lib/base64.h"
+#include "tools/lib/text/base64.h"
 #include "tools/transfer/descriptor.h"
 #include "tools/transfer/json_input.h"
 

@@ -5,8 +5,8 @@
 #include <initializer_list>
 #include <utility>
 
-#include "tools/lib/base64.h"
-#include "tools/lib/units.h"
+#include "tools/lib/text/base64.h"
+#include "tools/lib/text/units.h"
 #include "tools/transfer/failure.h"
 #include "tools/transfer/formats.h"
 #include "tools/transfer/json_input.h"

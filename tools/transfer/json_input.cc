@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <charconv>
 
-#include "tools/lib/file_text.h"
-#include "tools/lib/plain_text.h"
-#include "tools/lib/text_table.h"
+#include "tools/lib/text/file_text.h"
+#include "tools/lib/text/plain_text.h"
+#include "tools/lib/text/text_table.h"
 #include "tools/transfer/failure.h"
 #include "tools/transfer/record.h"
 

@@ -8,10 +8,10 @@
 #include <utility>
 #include <vector>
 
-#include "tools/lib/console.h"
-#include "tools/lib/json_view.h"
-#include "tools/lib/progress_line.h"
-#include "tools/lib/units.h"
+#include "tools/lib/output/console.h"
+#include "tools/lib/output/progress_line.h"
+#include "tools/lib/text/json_view.h"
+#include "tools/lib/text/units.h"
 #include "tools/transfer/synced_folder.h"
 
 namespace cairn::tools::transfer {

@@ -1,7 +1,7 @@
 #include "tools/transfer/record.h"
 
-#include "tools/lib/base64.h"
-#include "tools/lib/text_table.h"
+#include "tools/lib/text/base64.h"
+#include "tools/lib/text/text_table.h"
 
 namespace cairn::tools::transfer {
 

@@ -4,7 +4,7 @@
 #include <cmath>
 #include <cstdlib>
 
-#include "tools/lib/json_view.h"
+#include "tools/lib/text/json_view.h"
 
 namespace cairn::tools::transfer {
 namespace {

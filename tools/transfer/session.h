@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "kv/cluster/placement/partition_map.h"
-#include "tools/lib/cluster_client.h"
+#include "tools/lib/client/cluster_client.h"
 #include "tools/transfer/failure.h"
 #include "tools/transfer/record.h"
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "tools/lib/console.h"
+#include "tools/lib/output/console.h"
 #include "tools/transfer/failure.h"
 
 namespace cairn::tools::transfer {

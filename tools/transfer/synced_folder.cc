@@ -12,7 +12,7 @@
 #include <filesystem>
 #include <system_error>
 
-#include "tools/lib/console.h"
+#include "tools/lib/output/console.h"
 #include "tools/transfer/record.h"
 
 namespace cairn::tools::transfer {

@@ -1,6 +1,6 @@
 #include "tools/transfer/text_input.h"
 
-#include "tools/lib/file_text.h"
+#include "tools/lib/text/file_text.h"
 #include "tools/transfer/failure.h"
 
 namespace cairn::tools::transfer {

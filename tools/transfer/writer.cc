@@ -15,11 +15,11 @@
 
 #include "kv/cluster/placement/partition_map.h"
 #include "kv/command/count_text.h"
-#include "tools/lib/base64.h"
-#include "tools/lib/console.h"
-#include "tools/lib/json_view.h"
-#include "tools/lib/progress_line.h"
-#include "tools/lib/units.h"
+#include "tools/lib/output/console.h"
+#include "tools/lib/output/progress_line.h"
+#include "tools/lib/text/base64.h"
+#include "tools/lib/text/json_view.h"
+#include "tools/lib/text/units.h"
 
 namespace cairn::tools::transfer {
 namespace {

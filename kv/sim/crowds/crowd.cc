@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <array>
 
-#include "kv/sim/roster.h"
-#include "kv/sim/witness.h"
+#include "kv/sim/crowds/witness.h"
+#include "kv/sim/world/roster.h"
 #include "kv/watch/event_log.h"
 
 namespace cairn::kv::sim {

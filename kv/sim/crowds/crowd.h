@@ -14,10 +14,10 @@
 #include <utility>
 #include <vector>
 
-#include "kv/sim/ledger.h"
-#include "kv/sim/model.h"
-#include "kv/sim/plan.h"
-#include "kv/sim/world.h"
+#include "kv/sim/faults/plan.h"
+#include "kv/sim/oracles/ledger.h"
+#include "kv/sim/oracles/model.h"
+#include "kv/sim/world/world.h"
 
 namespace cairn::kv::sim {
 

@@ -5,7 +5,7 @@
 
 #include "kv/engine/core/undecided.h"
 #include "kv/sim/crowds/spanning.h"
-#include "kv/sim/roster.h"
+#include "kv/sim/world/roster.h"
 
 namespace cairn::kv::sim {
 namespace {

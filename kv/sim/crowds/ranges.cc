@@ -5,7 +5,7 @@
 
 #include "kv/api/range_rules.h"
 #include "kv/sim/crowds/crowd.h"
-#include "kv/sim/range_model.h"
+#include "kv/sim/oracles/range_model.h"
 
 namespace cairn::kv::sim {
 namespace {

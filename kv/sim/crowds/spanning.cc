@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "kv/sim/witness.h"
+#include "kv/sim/crowds/witness.h"
 
 namespace cairn::kv::sim {
 

@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "kv/sim/cluster_model.h"
+#include "kv/sim/crowds/cluster_model.h"
 #include "kv/sim/crowds/crowd.h"
 
 namespace cairn::kv::sim {

@@ -3,8 +3,8 @@
 // across partitions is decided, the cluster may be below feature level 5 and owes no such moment.
 #include <algorithm>
 
-#include "kv/sim/backup_items.h"
 #include "kv/sim/crowds/spanning.h"
+#include "kv/sim/oracles/backup_items.h"
 
 namespace cairn::kv::sim {
 

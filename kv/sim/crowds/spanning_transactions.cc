@@ -5,8 +5,8 @@
 #include <cstdlib>
 #include <limits>
 
+#include "kv/sim/crowds/precedence.h"
 #include "kv/sim/crowds/spanning.h"
-#include "kv/sim/precedence.h"
 
 namespace cairn::kv::sim {
 

@@ -7,8 +7,8 @@
 #include <limits>
 
 #include "kv/sim/crowds/crowd.h"
-#include "kv/sim/txn_model.h"
-#include "kv/sim/witness.h"
+#include "kv/sim/crowds/witness.h"
+#include "kv/sim/oracles/txn_model.h"
 
 namespace cairn::kv::sim {
 

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "kv/offline/backup_file.h"
-#include "kv/sim/world.h"
+#include "kv/sim/world/world.h"
 #include "tests/kv/sim/story.h"
 
 namespace cairn::kv::sim {

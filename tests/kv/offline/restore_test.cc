@@ -3,7 +3,7 @@
 
 #include "kv/engine/core/undecided.h"
 #include "kv/offline/verify.h"
-#include "kv/sim/backup_items.h"
+#include "kv/sim/oracles/backup_items.h"
 #include "tests/kv/offline/disk_tools.h"
 
 namespace cairn::kv::sim {

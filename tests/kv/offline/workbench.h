@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "kv/offline/recover.h"
-#include "kv/sim/world.h"
+#include "kv/sim/world/world.h"
 
 namespace cairn::kv::sim {
 

@@ -13,7 +13,7 @@
 #include "cairn/http/server.h"
 #include "http/routing/router.h"
 #include "tests/kv/rights/people.h"
-#include "tools/lib/http_client.h"
+#include "tools/lib/client/http_client.h"
 
 namespace cairn::kv::rights {
 namespace {

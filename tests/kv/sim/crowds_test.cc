@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
+#include "kv/sim/oracles/txn_model.h"
 #include "kv/sim/run.h"
-#include "kv/sim/txn_model.h"
 
 namespace cairn::kv::sim {
 namespace {

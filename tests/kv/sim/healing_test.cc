@@ -5,7 +5,7 @@
 
 #include "kv/api/health.h"
 #include "kv/node/resharding/backlog_pace.h"
-#include "kv/sim/roster.h"
+#include "kv/sim/world/roster.h"
 #include "tests/kv/sim/member_story.h"
 
 namespace cairn::kv::sim {

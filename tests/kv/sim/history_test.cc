@@ -1,5 +1,5 @@
 // The checker itself: what it must accept, and what it must not.
-#include "kv/sim/history.h"
+#include "kv/sim/oracles/history.h"
 
 #include <gtest/gtest.h>
 

@@ -3,7 +3,7 @@
 
 #include <gmock/gmock.h>
 
-#include "kv/sim/ledger.h"
+#include "kv/sim/oracles/ledger.h"
 #include "tests/kv/sim/member_story.h"
 
 namespace cairn::kv::sim {

@@ -1,5 +1,5 @@
 // What a node says of its own data, judged by who knows what was done to them.
-#include "kv/sim/nemesis.h"
+#include "kv/sim/faults/nemesis.h"
 
 #include <gmock/gmock.h>
 

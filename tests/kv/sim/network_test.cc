@@ -1,5 +1,5 @@
 // The simulated network, with frames and no node.
-#include "kv/sim/network.h"
+#include "kv/sim/world/network.h"
 
 #include <gtest/gtest.h>
 

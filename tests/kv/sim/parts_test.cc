@@ -4,10 +4,10 @@
 #include <string>
 #include <vector>
 
-#include "kv/sim/event_queue.h"
-#include "kv/sim/executor.h"
-#include "kv/sim/random.h"
-#include "kv/sim/trace.h"
+#include "kv/sim/world/event_queue.h"
+#include "kv/sim/world/executor.h"
+#include "kv/sim/world/random.h"
+#include "kv/sim/world/trace.h"
 
 namespace cairn::kv::sim {
 namespace {

@@ -5,8 +5,8 @@
 
 #include <sys/wait.h>
 
-#include "kv/sim/durable_log.h"
-#include "kv/sim/ledger.h"
+#include "kv/sim/oracles/durable_log.h"
+#include "kv/sim/oracles/ledger.h"
 #include "tests/kv/sim/branches.h"
 #include "tests/kv/sim/member_story.h"
 

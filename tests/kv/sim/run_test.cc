@@ -1,7 +1,7 @@
 // Requests, the plans drawn from them, and runs as kvsim makes them.
 #include <gmock/gmock.h>
 
-#include "kv/sim/profiles.h"
+#include "kv/sim/faults/profiles.h"
 #include "kv/sim/run.h"
 #include "tests/kv/sim/story.h"
 

@@ -2,7 +2,7 @@
 #include <utility>
 #include <vector>
 
-#include "kv/sim/ledger.h"
+#include "kv/sim/oracles/ledger.h"
 #include "tests/kv/sim/story.h"
 
 namespace cairn::kv::sim {

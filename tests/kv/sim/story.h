@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "kv/sim/world.h"
+#include "kv/sim/world/world.h"
 
 namespace cairn::kv::sim {
 

@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "kv/sim/world.h"
+#include "kv/sim/world/world.h"
 
 namespace cairn::kv::sim {
 

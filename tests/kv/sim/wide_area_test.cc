@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "kv/sim/arrivals.h"
+#include "kv/sim/world/arrivals.h"
 #include "tests/kv/sim/story.h"
 
 namespace cairn::kv::sim {

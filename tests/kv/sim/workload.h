@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "kv/sim/history.h"
-#include "kv/sim/world.h"
+#include "kv/sim/oracles/history.h"
+#include "kv/sim/world/world.h"
 
 namespace cairn::kv::sim {
 

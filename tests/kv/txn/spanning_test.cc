@@ -11,7 +11,7 @@
 
 #include "cairn/kv/txn.h"
 #include "kv/engine/core/undecided.h"
-#include "kv/sim/backup_items.h"
+#include "kv/sim/oracles/backup_items.h"
 #include "tests/kv/offline/disk_tools.h"
 #include "tests/kv/sim/member_story.h"
 #include "tests/kv/watch/watch_story.h"

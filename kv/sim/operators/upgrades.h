@@ -1,0 +1,47 @@
+// Mixed feature levels: an operator who upgrades nodes and rolls them back while faults strike, and
+// the oracle of levels. An older build is played by a node that offers only an older level; like
+// such a build it stops at any entry, snapshot or database of a higher one.
+#pragma once
+
+#include <cstdint>
+#include <set>
+
+#include "kv/sim/faults/plan.h"
+#include "kv/sim/world/observer.h"
+#include "kv/sim/world/world.h"
+
+namespace cairn::kv::sim {
+
+class Upgrades final : public Observer {
+ public:
+  /// Chooses the build that each node starts with.
+  Upgrades(World& world, const Plan& plan);
+
+  /// Begins to replace builds. A node is killed for that, and the nemesis starts it again.
+  void begin();
+  /// Upgrades all nodes that are still old.
+  void finish();
+  /// Fails the run unless a cluster whose members are all well reaches the newest level.
+  void expect_newest_level();
+
+  void on_node(const NodeEvent& event) override;
+  void on_sent(const FrameSent& event) override;
+  void on_committed(const EntriesCommitted& event) override;
+
+  [[nodiscard]] std::uint64_t replacements() const { return replacements_; }
+
+ private:
+  void replace_one();
+  void replace(NodeId node, FeatureLevel level);
+  void judge(const raft::Entry& entry, NodeId at);
+  [[nodiscard]] bool all_groups_are_newest();
+
+  World& world_;
+  const Plan& plan_;
+  raft::Random random_;
+  std::set<NodeId> old_;            // run an old build now, or will at their next start
+  std::set<NodeId> never_offered_;  // have been members, and old, since the founding
+  std::uint64_t replacements_ = 0;
+};
+
+}  // namespace cairn::kv::sim

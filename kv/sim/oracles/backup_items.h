@@ -1,0 +1,21 @@
+// What a restore must make of a backup, computed by other code than the restore's.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "kv/sim/oracles/txn_model.h"
+
+namespace cairn::kv::sim {
+
+struct BackupItems {
+  std::string fault;  // it is empty if the backup could be read
+  Revision moment = 0;
+  /// The items, after the prepared transactions were finished by the backup's own decisions.
+  Items items;
+  std::size_t finished = 0;  // the number of Prepares that this has finished
+};
+
+[[nodiscard]] BackupItems items_of_backup(std::string_view bytes);
+
+}  // namespace cairn::kv::sim

@@ -1,0 +1,233 @@
+#include "tools/bench/drivers/grpc_loop.h"
+
+#include <sys/epoll.h>
+#include <sys/timerfd.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "tools/bench/drivers/grpc_requests.h"
+
+namespace cairn::tools::bench {
+namespace {
+
+/// What all loops of a run share.
+struct GrpcRun {
+  GrpcRequests requests;
+  std::vector<Endpoint> endpoints;
+  std::size_t pipeline;
+  Clock::duration timeout;
+};
+
+class GrpcLoop final : public LoadLoop {
+ public:
+  GrpcLoop(std::shared_ptr<GrpcRun> run, std::size_t first, std::size_t connections)
+      : run_(std::move(run)), is_first_(first == 0), clients_(connections) {
+    for (Client& client : clients_) client.endpoint = first++ % run_->endpoints.size();
+    epoll_event event{.events = EPOLLIN | EPOLLET, .data = {.ptr = nullptr}};
+    ::epoll_ctl(epoll_, EPOLL_CTL_ADD, timer_, &event);
+  }
+  GrpcLoop(const GrpcLoop&) = delete;
+  GrpcLoop& operator=(const GrpcLoop&) = delete;
+  ~GrpcLoop() override {
+    ::close(timer_);
+    ::close(epoll_);
+  }
+
+  std::string open() override {
+    const auto deadline = Clock::now() + kConnectTime;
+    const std::size_t refusals_max = clients_.size() * run_->endpoints.size();
+    while (ready() < clients_.size() && Clock::now() < deadline &&
+           (ready() > 0 || refusals_ < refusals_max))
+      turn();
+    if (ready() == 0) return last_error_.empty() ? "no connection in time" : last_error_;
+    return is_first_ ? learn_revisions() : "";
+  }
+
+  std::string run(Lane& lane) override {
+    lane_ = &lane;
+    auto last_ready = Clock::now();
+    for (Client& client : clients_) serve(client, last_ready);
+    std::string lost;
+    for (auto now = last_ready; (!lane.spent(now) || under_way_ > 0) && lost.empty();) {
+      if (lane.open_loop()) start_due(now);
+      turn();
+      now = Clock::now();
+      if (under_way_ > 0 || ready() > 0) last_ready = now;
+      if (now > last_ready + run_->timeout) lost = last_error_;
+    }
+    lane_ = nullptr;
+    return lost;
+  }
+
+ private:
+  static constexpr std::chrono::milliseconds kSweepEvery{50};
+  static constexpr std::chrono::seconds kConnectTime{5};
+
+  struct Pending {
+    GrpcOperation work;
+    std::shared_ptr<grpc::Call> call;
+    Clock::time_point deadline;
+  };
+  struct Client {
+    std::unique_ptr<grpc::Connection> connection;
+    std::size_t endpoint = 0;
+    Clock::time_point connect_until{};
+    bool watches_writes = false;
+    std::vector<Pending> pending;
+
+    [[nodiscard]] bool is_ready() const { return connection && connection->is_ready(); }
+  };
+
+  [[nodiscard]] std::size_t ready() const {
+    return static_cast<std::size_t>(std::ranges::count_if(clients_, &Client::is_ready));
+  }
+
+  Pending start(grpc::Connection& connection, GrpcOperation work, Clock::time_point now) {
+    std::string frame;
+    const grpc::wire::Method method = run_->requests.append(frame, work);
+    return {std::move(work), connection.start(method, std::move(frame), {}), now + run_->timeout};
+  }
+
+  std::string learn_revisions() {
+    grpc::Connection& connection = *std::ranges::find_if(clients_, &Client::is_ready)->connection;
+    for (auto list = run_->requests.first_list(); list;) {
+      Pending page = start(connection, std::move(*list), Clock::now());
+      while (!page.call->status() && Clock::now() < page.deadline) connection.wait(page.deadline);
+      if (!page.call->status()) connection.fail("no answer in time");
+      const auto outcome = run_->requests.judge(page.work, *page.call);
+      if (outcome) return outcome->code.empty() ? "" : "listing the keys failed: " + outcome->code;
+      list = std::move(page.work);
+    }
+    return "";
+  }
+
+  /// Waits for the sockets once, and serves them.
+  void turn() {
+    if (const auto now = Clock::now(); now >= next_sweep_) sweep(now);
+    std::array<epoll_event, 256> events;
+    const int count = ::epoll_wait(epoll_, events.data(), static_cast<int>(events.size()),
+                                   static_cast<int>(kSweepEvery.count()));
+    for (int i = 0; i < count; ++i) {
+      auto* const client = static_cast<Client*>(events[static_cast<std::size_t>(i)].data.ptr);
+      if (client == nullptr) continue;  // the timer
+      client->connection->receive();
+      serve(*client, Clock::now());
+    }
+  }
+
+  /// Takes the client's answers, begins what follows them, and sends it.
+  void serve(Client& client, Clock::time_point now) {
+    if (!client.connection) return;
+    collect(client, now);
+    while (lane_ != nullptr && !lane_->open_loop() && begin_next(client, now)) continue;
+    client.connection->send();
+    if (!client.connection->failure().empty()) return drop(client, now);
+    watch(client, EPOLL_CTL_MOD);
+  }
+
+  bool begin_next(Client& client, Clock::time_point now) {
+    if (!client.is_ready() || client.pending.size() >= run_->pipeline) return false;
+    auto operation = lane_->take(now);
+    if (!operation) return false;
+    client.pending.push_back(start(*client.connection, {std::move(*operation)}, now));
+    ++under_way_;
+    return true;
+  }
+
+  void collect(Client& client, Clock::time_point now) {
+    for (std::size_t i = 0; i < client.pending.size();) {
+      Pending& pending = client.pending[i];
+      if (!pending.call->status()) {
+        ++i;
+      } else if (auto next = follow_up(pending, now)) {
+        pending = start(*client.connection, std::move(*next), now);
+      } else {
+        std::swap(pending, client.pending.back());
+        client.pending.pop_back();
+        --under_way_;
+      }
+    }
+  }
+
+  /// Returns the next page or step of the operation, if it has one.
+  std::optional<GrpcOperation> follow_up(Pending& ended, Clock::time_point now) {
+    const std::optional<Outcome> outcome = run_->requests.judge(ended.work, *ended.call);
+    if (!outcome) return std::move(ended.work);
+    auto step = lane_->ended(ended.work.operation, *outcome, now);
+    if (!step) return std::nullopt;
+    return GrpcOperation{std::move(*step)};
+  }
+
+  void drop(Client& client, Clock::time_point now) {
+    collect(client, now);
+    last_error_ = run_->endpoints[client.endpoint].url() + ": " + client.connection->failure();
+    ++refusals_;
+    client.connection.reset();
+    client.endpoint = (client.endpoint + 1) % run_->endpoints.size();
+  }
+
+  void watch(Client& client, int how) {
+    const bool writes = client.connection->wants_write();
+    if (std::exchange(client.watches_writes, writes) == writes && how == EPOLL_CTL_MOD) return;
+    epoll_event event{.events = writes ? EPOLLIN | EPOLLOUT : EPOLLIN, .data = {.ptr = &client}};
+    ::epoll_ctl(epoll_, how, client.connection->socket(), &event);
+  }
+
+  /// Connects what is not connected, and ends the connections that are late.
+  void sweep(Clock::time_point now) {
+    next_sweep_ = now + kSweepEvery;
+    for (Client& client : clients_) {
+      if (!client.connection) {
+        client.connection = std::make_unique<grpc::Connection>(run_->endpoints[client.endpoint]);
+        client.connect_until = now + kConnectTime;
+        watch(client, EPOLL_CTL_ADD);
+      }
+      const auto is_late = [now](const Pending& pending) { return now > pending.deadline; };
+      if (!client.is_ready() && now > client.connect_until)
+        client.connection->fail("no connection in time");
+      if (std::ranges::any_of(client.pending, is_late))
+        client.connection->fail("no answer in time");
+      if (!client.connection->failure().empty()) drop(client, now);
+    }
+  }
+
+  /// Open loop: gives what is due to the clients in turn, and sets the timer for the next.
+  void start_due(Clock::time_point now) {
+    for (std::size_t busy = 0; lane_->next_due() <= now && busy < clients_.size();) {
+      Client& client = clients_[cursor_++ % clients_.size()];
+      busy = begin_next(client, now) ? 0 : busy + 1;
+      if (busy == 0) serve(client, now);
+    }
+    // What is due already waits for an answer, not for the timer.
+    if (lane_->next_due() <= now) return;
+    const std::int64_t due = std::chrono::nanoseconds(lane_->next_due().time_since_epoch()).count();
+    const itimerspec when{.it_value = {due / 1'000'000'000, due % 1'000'000'000}};
+    ::timerfd_settime(timer_, TFD_TIMER_ABSTIME, &when, nullptr);
+  }
+
+  const std::shared_ptr<GrpcRun> run_;
+  const bool is_first_;
+  const int epoll_ = ::epoll_create1(EPOLL_CLOEXEC);
+  const int timer_ = ::timerfd_create(CLOCK_MONOTONIC, TFD_NONBLOCK | TFD_CLOEXEC);
+  std::vector<Client> clients_;
+  Lane* lane_ = nullptr;
+  std::size_t under_way_ = 0, refusals_ = 0, cursor_ = 0;
+  Clock::time_point next_sweep_{};
+  std::string last_error_;
+};
+
+}  // namespace
+
+LoopMaker grpc_loops(const Work& work, bool stamps, std::vector<Endpoint> endpoints,
+                     std::size_t pipeline, Clock::duration timeout) {
+  const auto run = std::make_shared<GrpcRun>(
+      GrpcRun{GrpcRequests(work, stamps), std::move(endpoints), pipeline, timeout});
+  return [run](std::size_t first, std::size_t connections) {
+    return std::make_unique<GrpcLoop>(run, first, connections);
+  };
+}
+
+}  // namespace cairn::tools::bench

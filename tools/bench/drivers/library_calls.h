@@ -1,0 +1,137 @@
+// An operation as a call of the library: a store in this process and a client of the native door
+// have the same verbs.
+#pragma once
+
+#include <string>
+#include <utility>
+
+#include "cairn/kv/store.h"
+#include "tools/bench/drivers/driver.h"
+#include "tools/bench/workloads/keys.h"
+#include "tools/bench/workloads/values.h"
+
+namespace cairn::tools::bench {
+
+inline Outcome failed_outcome(const kv::Error& error) {
+  return {Outcome::Result::kError, kv::name(error.code), error.committed == kv::Committed::kNo};
+}
+
+inline kv::ReadOptions read_options(const Work& work, const Operation& operation) {
+  kv::ReadOptions options;
+  if (operation.linearizable) return options;
+  const Consistency consistency = work.consistency;
+  if (consistency == Consistency::kCausal) options.consistency = kv::Consistency::kCausal;
+  if (consistency == Consistency::kBounded) {
+    options.consistency = kv::Consistency::kBounded;
+    options.max_age = work.max_age;
+  }
+  if (consistency == Consistency::kLease) options.consistency = kv::Consistency::kLease;
+  if (consistency == Consistency::kEventual) options.consistency = kv::Consistency::kEventual;
+  return options;
+}
+
+template <class Library>
+void library_put(Library& library, std::string key, std::string value, bool keyed,
+                 CallTarget::Done done) {
+  kv::WriteOptions options;
+  if (keyed) options.idempotency_key = fresh_idempotency_key();
+  library.async_put(std::move(key), std::move(value), std::move(options),
+                    [done = std::move(done)](const kv::Result<kv::PutResult>& result) {
+                      done(result.has_error() ? failed_outcome(result.error()) : Outcome{});
+                    });
+}
+
+template <class Library>
+void library_get(Library& library, std::string key, kv::ReadOptions options,
+                 CallTarget::Done done) {
+  library.async_get(std::move(key), options,
+                    [done = std::move(done)](const kv::Result<kv::ReadResult>& result) {
+                      Outcome outcome;
+                      if (result.has_error()) {
+                        outcome = failed_outcome(result.error());
+                      } else if (!result->item) {
+                        outcome.result = Outcome::Result::kAbsent;
+                      } else {
+                        outcome.stamp = read_stamp(result->item->value);
+                      }
+                      done(std::move(outcome));
+                    });
+}
+
+template <class Library>
+void library_scan(Library& library, const Work& work, std::string key, std::uint64_t length,
+                  kv::ReadOptions read, CallTarget::Done done) {
+  kv::ScanOptions options;
+  options.start = std::move(key);
+  options.end = end_of_keys(work);
+  options.limit = static_cast<std::uint32_t>(length);
+  options.read = read;
+  library.async_scan(std::move(options),
+                     [&work, done = std::move(done)](const kv::Result<kv::ScanResult>& result) {
+                       Outcome outcome;
+                       if (result.has_error()) {
+                         outcome = failed_outcome(result.error());
+                       } else {
+                         outcome.items = result->items.size();
+                         if (outcome.items != 0)
+                           outcome.first_key =
+                               number_of_key(result->items.front().key, work.prefix);
+                       }
+                       done(std::move(outcome));
+                     });
+}
+
+inline kv::Txn declared(const Transaction& txn) {
+  kv::Txn out;
+  out.then.reserve(txn.parts.size());
+  if (txn.shape == Transaction::Shape::kGuarded) out.conditions.reserve(txn.parts.size());
+  for (const Transaction::Part& part : txn.parts) {
+    if (part.writes()) out.then.push_back(kv::TxnOp::put(part.key, value_of(part)));
+    if (txn.shape == Transaction::Shape::kRead) out.then.push_back(kv::TxnOp::get(part.key));
+    if (txn.shape != Transaction::Shape::kGuarded) continue;
+    out.conditions.push_back(kv::Compare::revision_is(part.key, part.before.revision));
+    if (txn.reads_on_conflict) out.otherwise.push_back(kv::TxnOp::get(part.key));
+  }
+  return out;
+}
+
+inline Outcome txn_outcome(const kv::Result<kv::TxnResult>& result) {
+  if (result.has_error()) return failed_outcome(result.error());
+  Outcome outcome{.revision = result->revision};
+  if (!result->succeeded) outcome.result = Outcome::Result::kConflict;
+  for (const kv::TxnOpResult& one : result->results)
+    if (one.kind == kv::TxnOp::Kind::kGet)
+      outcome.seen.push_back(one.item ? Seen{one.item->mod_revision, one.item->value} : Seen{});
+  return outcome;
+}
+
+template <class Library>
+void library_call(Library& library, const Work& work, const ValuePool& values,
+                  const Operation& operation, CallTarget::Done done) {
+  std::string key = operation.txn ? std::string() : key_of(work, operation.key);
+  switch (operation.action) {
+    case Operation::Action::kTxn:
+      return library.async_txn(declared(*operation.txn),
+                               [done = std::move(done)](const kv::Result<kv::TxnResult>& result) {
+                                 done(txn_outcome(result));
+                               });
+    case Operation::Action::kPut: {
+      std::string value;
+      values.append(value, operation);
+      return library_put(library, std::move(key), std::move(value), operation.keyed,
+                         std::move(done));
+    }
+    case Operation::Action::kRemove:
+      return library.async_remove(
+          std::move(key), {}, [done = std::move(done)](const kv::Result<kv::RemoveResult>& result) {
+            done(result ? Outcome{} : failed_outcome(result.error()));
+          });
+    case Operation::Action::kGet:
+      return library_get(library, std::move(key), read_options(work, operation), std::move(done));
+    case Operation::Action::kScan:
+      return library_scan(library, work, std::move(key), operation.length,
+                          read_options(work, operation), std::move(done));
+  }
+}
+
+}  // namespace cairn::tools::bench

@@ -1,0 +1,154 @@
+// What a run does: its operations, and what all of its phases share.
+#pragma once
+
+#include <array>
+#include <atomic>
+#include <boost/container/static_vector.hpp>
+#include <chrono>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "tools/bench/workloads/keys.h"
+
+namespace cairn::tools::bench {
+
+using Clock = std::chrono::steady_clock;
+
+enum class Consistency { kLinearizable, kLease, kCausal, kBounded, kEventual };
+/// Returns the name that --consistency and the HTTP API use.
+[[nodiscard]] const char* consistency_name(Consistency consistency);
+
+/// What an operation counts as. kModify is a get and then a put of the same key. kQueue puts a
+/// key at the tail, lists the first item, and deletes the key that is --keys before the tail.
+/// kGuarded puts a key if its revision is the one last seen, and else reads it and tries again.
+/// kList reads all keys in pages, at one revision.
+enum class Kind { kGet, kPut, kInsert, kScan, kModify, kTxn, kQueue, kGuarded, kList };
+constexpr std::size_t kKinds = 9;
+[[nodiscard]] const char* kind_name(Kind kind);
+
+/// A workload: how many per mille of its operations are of each kind.
+struct Mix {
+  std::string_view name;
+  std::array<unsigned, kKinds> per_mille;
+  Distribution distribution;
+  std::string_view about;
+  bool keyed = false;  // Each put has an idempotency key of its own.
+
+  [[nodiscard]] unsigned share(Kind kind) const {
+    return per_mille[static_cast<std::size_t>(kind)];
+  }
+};
+[[nodiscard]] const std::vector<Mix>& mixes();
+[[nodiscard]] const Mix* find_mix(std::string_view name);
+
+/// Returns an idempotency key that no call before has, in this run or another.
+[[nodiscard]] std::string fresh_idempotency_key();
+
+class TxnWork;
+
+struct Work {
+  const Mix* mix = find_mix("put");
+  Distribution distribution = Distribution::kUniform;
+  std::uint64_t keys = 100'000;
+  std::size_t key_size = 16;
+  std::size_t value_size = 256;
+  std::uint64_t scan_length = 100;                       // a scan asks for 1 .. so many items
+  Consistency consistency = Consistency::kLinearizable;  // of reads
+  bool absent_is_error = true;                           // a get of a key that was loaded
+  std::uint64_t seed = 1;
+  std::chrono::milliseconds max_age{500};  // of bounded reads
+  TxnWork* txns = nullptr;                 // of --workload txn, which the session owns
+  bool tagged = false;                     // Its keys share a tag, and so a partition.
+  std::string prefix{};  // It stands before every key, and does not count for key_size.
+  const std::atomic<bool>* interrupted = nullptr;  // Once it is true, only a cleanup goes on.
+};
+
+/// Returns the whole key of this number. With transactions the accounts come first, then the lists.
+[[nodiscard]] std::string key_of(const Work& work, std::uint64_t number);
+/// Returns the first key behind the prefix, where scans end; empty if there is no prefix.
+[[nodiscard]] std::string end_of_keys(const Work& work);
+
+/// A phase ends after so many operations or so much time, whichever is given.
+struct Phase {
+  enum class What {
+    kMeasure,
+    kLoad,     // put each key once, in order
+    kVerify,   // get each of `keys` once, or each account
+    kCleanup,  // delete `operations` keys from `first_key` on
+  } what = What::kMeasure;
+  std::uint64_t operations = UINT64_MAX;
+  Clock::duration duration = Clock::duration::max();
+  double rate =
+      0;  // operations a second in all, begun on time whatever became of others; 0: closed
+  std::uint64_t round = 0;         // makes the key choice of repeated phases differ
+  std::uint64_t first_insert = 0;  // the first key that no phase before has inserted; 0: none has
+  const std::vector<std::uint64_t>* keys = nullptr;
+  std::uint64_t first_key = 0;
+};
+
+/// A key's mod revision and value. The revision is 0 if it is absent.
+struct Seen {
+  std::uint64_t revision = 0;
+  std::string value{};
+};
+
+/// A transaction in the terms that Cairn and etcd share.
+struct Transaction {
+  enum class Shape : std::uint8_t {
+    kGuarded,  // makes its puts if all keys are as `before` says
+    kBlind,    // makes its puts
+    kRead,     // reads all keys
+  };
+  struct Part {
+    std::uint64_t number = 0;  // of the account or the list
+    std::string key{};
+    Seen before{};
+    std::string list{};         // the new value of a list
+    std::string_view filler{};  // the new value of an account, but for its stamp
+    std::uint64_t balance = 0;  // that stamp
+
+    [[nodiscard]] bool writes() const { return !list.empty() || !filler.empty(); }
+  };
+  Shape shape = Shape::kGuarded;
+  bool of_lists = false;
+  boost::container::static_vector<Part, 2> parts{};
+  bool reads_on_conflict = true;  // A guarded one then reads its keys instead.
+};
+
+/// One request, one step of a read-modify-write or of a queue, or one attempt of a transaction.
+struct Operation {
+  /// What is asked of the server.
+  enum class Action : std::uint8_t { kGet, kPut, kScan, kTxn, kRemove };
+  Action action = Action::kGet;
+  Kind kind = Kind::kGet;
+  bool linearizable = false;  // of a read: whatever the run's consistency is
+  std::uint32_t length = 0;   // of a scan
+  std::uint64_t key = 0;
+  std::uint64_t value = 0;  // which of the values made ahead
+  std::uint64_t stamp = 0;  // written into the value's first bytes; 0: nothing is
+  Clock::time_point due;    // when it should have begun
+  Clock::time_point began;
+  Clock::time_point asked;  // when this request was made
+  std::shared_ptr<const Transaction> txn{};
+  std::uint32_t conflicts = 0;  // that its earlier attempts met
+  bool keyed = false;           // of a put: it gets a fresh idempotency key
+  std::uint64_t tail = 0;       // of a queue: the key that it has put
+};
+
+/// What became of a request.
+struct Outcome {
+  enum class Result { kOk, kAbsent, kError, kConflict } result = Result::kOk;
+  std::string code{};          // of an error
+  bool undone = false;         // of a put's error: it is promised never to take effect
+  std::uint64_t stamp = 0;     // that the value read begins with; 0: none, or not looked for
+  std::uint64_t items = 0;     // that a scan returned
+  std::uint64_t revision = 0;  // of a transaction
+  std::vector<Seen> seen{};    // for each part of a transaction that read; otherwise empty
+  std::optional<std::uint64_t> first_key{};  // that a scan returned
+};
+
+}  // namespace cairn::tools::bench

@@ -1,0 +1,182 @@
+#include "tools/lib/client/http_message.h"
+
+#include <boost/beast/core/buffers_to_string.hpp>
+#include <boost/beast/http/empty_body.hpp>
+#include <boost/beast/http/parser.hpp>
+#include <boost/beast/http/string_body.hpp>
+
+#include "net/address.h"
+#include "tools/lib/text/units.h"
+
+namespace cairn::tools {
+namespace {
+
+constexpr std::uint32_t kHeadMax = 64 << 10;
+constexpr std::uint64_t kBodyMax = 256u << 20;
+
+bool unreserved(char c) {
+  return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-' ||
+         c == '.' || c == '_' || c == '~' || c == '/';
+}
+
+bool equal_ignoring_case(std::string_view a, std::string_view b) {
+  return boost::beast::iequals({a.data(), a.size()}, {b.data(), b.size()});
+}
+
+}  // namespace
+
+std::string Endpoint::authority() const {
+  const std::string name = host.find(':') == std::string::npos ? host : "[" + host + "]";
+  return name + ":" + std::to_string(port);
+}
+
+std::string Endpoint::url() const {
+  return (https ? "https://" : "http://") + authority();
+}
+
+std::string Endpoint::head_fields() const {
+  const std::string host_field = "Host: " + authority() + "\r\n";
+  return token.empty() ? host_field : host_field + "Authorization: Bearer " + token + "\r\n";
+}
+
+std::optional<Endpoint> parse_endpoint(std::string_view text) {
+  const auto takes = [&text](std::string_view scheme) {
+    const bool has = equal_ignoring_case(text.substr(0, scheme.size()), scheme);
+    if (has) text.remove_prefix(scheme.size());
+    return has;
+  };
+  const bool https = !takes("http://") && takes("https://");
+  if (text.ends_with('/')) text.remove_suffix(1);
+  auto address = net::parse_dialable(text);
+  if (!address || address->host.find('@') != std::string::npos) return std::nullopt;
+  return Endpoint{std::move(address->host), address->port, https};
+}
+
+std::optional<std::string> parse_endpoints(std::string_view text,
+                                           std::vector<Endpoint>& endpoints) {
+  for (const std::string& part : split_list(text)) {
+    // What stands before an @ may be a password, and is not repeated.
+    if (part.find('@') != std::string::npos) return "an endpoint takes no user name or password";
+    auto endpoint = parse_endpoint(part);
+    if (!endpoint) return "\"" + part + "\" is no endpoint, such as http://127.0.0.1:8001";
+    endpoints.push_back(std::move(*endpoint));
+  }
+  if (endpoints.empty()) return "no endpoint is given";
+  return std::nullopt;
+}
+
+std::string percent_encode(std::string_view bytes) {
+  constexpr std::string_view kDigits = "0123456789ABCDEF";
+  std::string out;
+  out.reserve(bytes.size());
+  for (const char c : bytes) {
+    if (unreserved(c)) {
+      out += c;
+    } else {
+      const auto byte = static_cast<unsigned char>(c);
+      out += {'%', kDigits[byte >> 4], kDigits[byte & 15]};
+    }
+  }
+  return out;
+}
+
+std::string HttpRequest::bytes(const Endpoint& endpoint) const {
+  namespace http = boost::beast::http;
+  http::request<http::empty_body> head;
+  head.method_string(method);
+  head.target(target);
+  head.insert(http::field::host, endpoint.authority());
+  if (!endpoint.token.empty()) head.insert(http::field::authorization, "Bearer " + endpoint.token);
+  for (const auto& [name, value] : fields) head.insert(name, value);
+  if (!body.empty() || method == "PUT" || method == "POST") head.content_length(body.size());
+  const http::fields::writer writer(head, head.version(), head.method());
+  return boost::beast::buffers_to_string(writer.get()) + body;
+}
+
+std::string_view HttpResponse::field(std::string_view name) const {
+  for (const auto& [known, value] : fields)
+    if (equal_ignoring_case(known, name)) return value;
+  return {};
+}
+
+struct ResponseReader::Parser
+    : boost::beast::http::response_parser<boost::beast::http::string_body> {
+  explicit Parser(bool to_head) {
+    header_limit(kHeadMax);
+    body_limit(kBodyMax);
+    skip(to_head);
+  }
+
+  /// Takes the place of the body, once on_chunk_body() has been told so.
+  std::size_t operator()(std::uint64_t, boost::beast::string_view piece,
+                         boost::beast::error_code& error) const {
+    if (!(*sink)({piece.data(), piece.size()})) error = boost::beast::http::error::bad_chunk;
+    return piece.size();
+  }
+
+  const Sink* sink = nullptr;
+  std::size_t head_bytes = 0;
+};
+
+ResponseReader::ResponseReader() = default;
+ResponseReader::~ResponseReader() = default;
+ResponseReader::ResponseReader(ResponseReader&&) noexcept = default;
+ResponseReader& ResponseReader::operator=(ResponseReader&&) noexcept = default;
+
+void ResponseReader::clear() {
+  buffer_.clear();
+  parser_.reset();
+}
+
+ResponseReader::Outcome ResponseReader::next(HttpResponse& response, bool to_head) {
+  for (;;) {
+    if (const Outcome outcome = parse(to_head); outcome != Outcome::kAnswer) return outcome;
+    take(response);
+    if (response.status >= 200) return Outcome::kAnswer;  // not 100 Continue and its like
+  }
+}
+
+ResponseReader::Outcome ResponseReader::end(HttpResponse& response) {
+  if (!parser_ || !parser_->is_header_done() || !parser_->need_eof()) return Outcome::kBroken;
+  take(response);
+  return Outcome::kAnswer;
+}
+
+ResponseReader::Outcome ResponseReader::parse(bool to_head) {
+  if (!parser_) parser_ = std::make_unique<Parser>(to_head);
+  Parser& parser = *parser_;
+  parser.sink = &sink_;
+  boost::beast::error_code error;
+  std::size_t used = 0;
+  while (!error && !parser.is_done() && used < buffer_.size()) {
+    const bool in_head = !parser.is_header_done();
+    // Beast throws on a field of more than 64 KiB, so it never sees that much at once.
+    const auto window = boost::asio::buffer(boost::asio::buffer(buffer_) + used, kHeadMax);
+    const std::size_t taken = parser.put(window, error);
+    used += taken;
+    if (in_head && (parser.head_bytes += taken) > kHeadMax) return Outcome::kBroken;
+    if (in_head && !error && sink_ && parser.is_header_done() && parser.chunked() &&
+        parser.get().result_int() < 300) {
+      parser.body_limit(boost::none);
+      parser.on_chunk_body(parser);
+    }
+  }
+  buffer_.erase(0, used);
+  if (parser.is_done()) return Outcome::kAnswer;
+  const bool broken = error && error != boost::beast::http::error::need_more;
+  // Beast does not bound the line of a chunk, nor the trailer.
+  return broken || buffer_.size() > kHeadMax ? Outcome::kBroken : Outcome::kNeedMore;
+}
+
+void ResponseReader::take(HttpResponse& response) {
+  auto& message = parser_->get();
+  response = {static_cast<int>(message.result_int()),
+              {},
+              std::move(message.body()),
+              !parser_->keep_alive()};
+  for (const auto& field : message)
+    response.fields.emplace_back(field.name_string(), field.value());
+  parser_.reset();
+}
+
+}  // namespace cairn::tools

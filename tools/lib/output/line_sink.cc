@@ -1,0 +1,184 @@
+#include "tools/lib/output/line_sink.h"
+
+#include <poll.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <condition_variable>
+#include <csignal>
+#include <deque>
+#include <mutex>
+#include <string_view>
+#include <system_error>
+#include <utility>
+
+namespace cairn::tools {
+namespace {
+
+constexpr std::chrono::seconds kLastPatience{1};
+
+std::string plain_gap_line(std::uint64_t lost) {
+  return lost == 1 ? "1 line was lost here: nobody read it in time\n"
+                   : std::to_string(lost) + " lines were lost here: nobody read them in time\n";
+}
+
+/// Waits for as long as the reader likes. Returns how many bytes were written before an error.
+std::size_t write_all(int descriptor, std::string_view text) {
+  std::size_t written = 0;
+  while (written < text.size()) {
+    const ssize_t n = ::write(descriptor, text.data() + written, text.size() - written);
+    if (n > 0) {
+      written += static_cast<std::size_t>(n);
+    } else if (n < 0 && errno == EAGAIN) {  // another process made the shared file non-blocking
+      pollfd room{descriptor, POLLOUT, 0};
+      ::poll(&room, 1, -1);
+    } else if (n == 0 || errno != EINTR) {
+      break;
+    }
+  }
+  return written;
+}
+
+/// A thread made while this lives gets no signals: they are the program's, and a reader that went
+/// away must not end it by SIGPIPE.
+class SignalsBlocked {
+ public:
+  SignalsBlocked() {
+    sigset_t all;
+    sigfillset(&all);
+    ::pthread_sigmask(SIG_SETMASK, &all, &before_);
+  }
+  ~SignalsBlocked() { ::pthread_sigmask(SIG_SETMASK, &before_, nullptr); }
+  SignalsBlocked(const SignalsBlocked&) = delete;
+  SignalsBlocked& operator=(const SignalsBlocked&) = delete;
+
+ private:
+  sigset_t before_{};
+};
+
+}  // namespace
+
+struct LineSink::State {
+  State(int to, std::size_t most) : descriptor(to), bytes_max(most) {}
+
+  /// The thread's work: writes line after line until the sink is closed and all are written.
+  void run() {
+    std::unique_lock lock(mutex);
+    for (;;) {
+      changed.wait(lock, [this] { return closed || !lines.empty(); });
+      if (lines.empty()) return;
+      write_first(lock);
+      changed.notify_all();
+    }
+  }
+
+  void write_first(std::unique_lock<std::mutex>& lock) {
+    const std::string line = std::move(lines.front());
+    lines.pop_front();
+    bytes -= line.size();
+    const std::uint64_t missing = std::exchange(untold, 0);
+    const GapLine describe = missing > 0 ? gap_line : nullptr;
+    writing = true;
+    lock.unlock();
+    const bool told = !describe || send(describe(missing));
+    const bool taken = send(line);
+    lock.lock();
+    writing = false;
+    gave_up = false;
+    if (!told) untold += missing;
+    if (taken) return;
+    ++lost;
+    ++untold;
+  }
+
+  /// False: the descriptor refused it, as one to a full disk does.
+  bool send(const std::string& text) {
+    if (torn && write_all(descriptor, "\n") == 0) return false;
+    const std::size_t written = write_all(descriptor, text);
+    torn = written > 0 && written < text.size();
+    return written == text.size();
+  }
+
+  /// The gap is always in front of the oldest line that is left.
+  void drop_oldest() {
+    bytes -= lines.front().size();
+    lines.pop_front();
+    ++lost;
+    ++untold;
+  }
+
+  [[nodiscard]] bool idle() const { return lines.empty() && !writing; }
+
+  const int descriptor;
+  const std::size_t bytes_max;
+  bool torn = false;  // the thread's own: the reader has a line's beginning, the rest was refused
+  std::mutex mutex;   // guards all below
+  std::condition_variable changed;
+  std::deque<std::string> lines;
+  std::size_t bytes = 0;  // of them
+  GapLine gap_line = plain_gap_line;
+  std::uint64_t lost = 0;
+  std::uint64_t untold = 0;  // of the lost lines, those that no gap line has told of
+  bool writing = false;
+  bool closed = false;
+  bool gave_up = false;  // a flush has waited in vain, and nothing was written since
+};
+
+LineSink::LineSink(int descriptor, std::size_t bytes_max)
+    : state_(std::make_shared<State>(descriptor, bytes_max)) {}
+
+LineSink::~LineSink() {
+  const bool flushed = flush(kLastPatience);
+  {
+    std::lock_guard lock(state_->mutex);
+    state_->closed = true;
+    state_->gap_line = plain_gap_line;  // the other one may refer to what ends with the program
+  }
+  state_->changed.notify_all();
+  if (!thread_.joinable()) return;
+  if (flushed) {
+    thread_.join();
+  } else {
+    thread_.detach();  // it waits in write(), which nothing but the process's end can interrupt
+  }
+}
+
+void LineSink::write(std::string line) {
+  std::unique_lock lock(state_->mutex);
+  if (!thread_.joinable()) {
+    const SignalsBlocked blocked;
+    try {
+      thread_ = std::thread([state = state_] { state->run(); });
+    } catch (const std::system_error&) {
+      // No thread is to be had, which may be what the line is about: it is worth waiting for.
+      lock.unlock();
+      write_all(state_->descriptor, line);
+      return;
+    }
+  }
+  state_->bytes += line.size();
+  state_->lines.push_back(std::move(line));
+  while (state_->bytes > state_->bytes_max && state_->lines.size() > 1) state_->drop_oldest();
+  lock.unlock();
+  state_->changed.notify_all();
+}
+
+bool LineSink::flush(std::chrono::milliseconds patience) {
+  std::unique_lock lock(state_->mutex);
+  if (state_->gave_up) return state_->idle();
+  const bool flushed = state_->changed.wait_for(lock, patience, [this] { return state_->idle(); });
+  state_->gave_up = !flushed;
+  return flushed;
+}
+
+std::uint64_t LineSink::lost() const {
+  std::lock_guard lock(state_->mutex);
+  return state_->lost;
+}
+
+void LineSink::set_gap_line(GapLine gap_line) {
+  std::lock_guard lock(state_->mutex);
+  state_->gap_line = std::move(gap_line);
+}
+
+}  // namespace cairn::tools

@@ -1,0 +1,53 @@
+#include "tools/lib/settings/environment.h"
+
+#include <algorithm>
+#include <cctype>
+#include <string_view>
+
+#include "tools/lib/text/near_name.h"
+#include "wal/port/system.h"
+
+namespace cairn::tools {
+namespace {
+
+constexpr std::string_view kVariablePrefix = "CAIRN_";
+
+/// CAIRN_SERVICE_HOST=10.0.0.1, CAIRN_PORT=tcp://10.0.0.1:8001, CAIRN_PORT_8001_TCP_PORT=8001
+bool made_by_kubernetes(std::string_view name, std::string_view value) {
+  const auto has = [name](std::string_view part) { return name.find(part) != name.npos; };
+  return value.starts_with("tcp://") || value.starts_with("udp://") || has("_SERVICE_HOST") ||
+         has("_SERVICE_PORT") || has("_TCP_") || has("_UDP_");
+}
+
+}  // namespace
+
+std::vector<std::string> process_variables() {
+  std::vector<std::string> all;
+  for (char** entry = port::environment(); entry != nullptr && *entry != nullptr; ++entry)
+    all.emplace_back(*entry);
+  return all;
+}
+
+std::vector<std::string> unread_variables(const std::vector<std::string>& environment,
+                                          const std::vector<std::string>& known, bool only_near) {
+  std::vector<std::string> names;  // without the prefix, which would make all of them alike
+  for (const std::string& name : known) names.push_back(name.substr(kVariablePrefix.size()));
+  std::vector<std::string> told;
+  for (const std::string_view entry : environment) {
+    const std::string_view name = entry.substr(0, entry.find('='));
+    std::string upper(name);
+    for (char& c : upper) c = static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
+    if (!upper.starts_with(kVariablePrefix) ||
+        std::find(known.begin(), known.end(), name) != known.end())
+      continue;
+    if (made_by_kubernetes(name, entry.substr(std::min(entry.size(), name.size() + 1)))) continue;
+    const std::string near =
+        did_you_mean(upper.substr(kVariablePrefix.size()), names, kVariablePrefix);
+    if (only_near && near.empty()) continue;
+    told.push_back("the variable " + std::string(name) + " sets nothing" + near);
+  }
+  std::sort(told.begin(), told.end());
+  return told;
+}
+
+}  // namespace cairn::tools
