@@ -56,13 +56,14 @@ class Losses {
   [[nodiscard]] bool go_on() const { return world_.failures().empty(); }
   NodeId any_left() { return left_[random_.next() % left_.size()]; }
 
+  /// It looks all the time, since a node that was replaced by mistake may soon get its share back.
   void flap(NodeId node) {
+    const auto is_vacated = [&] { return newest_record(world_).node(node)->vacated; };
     for (int i = 0; i < kFlaps && go_on(); ++i) {
       world_.crash(node, CrashKind::kProcess);
-      world_.run_for(replace_after_ / 3);
+      const bool while_down = world_.run_until(is_vacated, replace_after_ / 3);
       if (!world_.start(node)) return world_.fail("HEALING: " + of_node(node) + " does not start");
-      world_.run_for(seconds{2});
-      if (newest_record(world_).node(node)->vacated)
+      if (while_down || world_.run_until(is_vacated, seconds{2}))
         world_.fail("HEALING: " + of_node(node) + " was replaced, though it only flapped");
     }
   }
