@@ -135,7 +135,7 @@ class Replacement {
     leave_out(kNoSpareRoom,
               [&](auto* node) { return !outlook_.has_room(node->id, taken_[node->id] + bytes); });
     if (obstacle != nullptr) {
-      if (group == kMetadataGroup && may_shrink_to(voters)) return true;
+      if (group == kMetadataGroup && shrink(voters)) return true;
       stays(obstacle);
       return false;
     }
@@ -160,11 +160,24 @@ class Replacement {
   }
 
   /// The metadata group is wider than a partition, and a dead voter only raises its majority.
-  [[nodiscard]] bool may_shrink_to(const Voters& voters) const {
-    std::vector<PlacementNode> left;
+  /// Four voters in three zones do not survive the loss of each zone, so one more goes then.
+  bool shrink(Voters& voters) const {
+    const std::vector<PlacementNode> left = members_among(voters);
+    if (!suffice_for_metadata(left, members_, next_.replicas)) return false;
+    const ReplicaTable safest = spread(left, {{}}, 1, safest_width(left, left.size()));
+    Voters fewer = voters;
+    std::erase_if(fewer, [&](raft::NodeId voter) { return !has(safest.front(), node_of(voter)); });
+    if (outlook_.spare(fewer) >= outlook_.spare(voters) &&
+        suffice_for_metadata(members_among(fewer), members_, next_.replicas))
+      voters = std::move(fewer);
+    return true;
+  }
+
+  [[nodiscard]] std::vector<PlacementNode> members_among(const Voters& voters) const {
+    std::vector<PlacementNode> found;
     for (const PlacementNode& member : members_)
-      if (has(voters, next_.node(member.id)->member())) left.push_back(member);
-    return suffice_for_metadata(left, members_, next_.replicas);
+      if (has(voters, next_.node(member.id)->member())) found.push_back(member);
+    return found;
   }
 
   /// A group changes its voters only when its learners have caught up too.
@@ -255,16 +268,21 @@ class Planner {
     return prospect.due_in.count() == 0 && prospect.reason.empty();
   }
 
-  /// A node that has died while it joined would otherwise hold up its own replacement for ever.
+  /// A change that waits for a dead member would otherwise hold up that one's replacement for ever.
   [[nodiscard]] bool members_change() const {
-    return std::ranges::any_of(now_.nodes, [this](const ClusterNode& node) {
-      return node.state == ClusterNode::State::kLeaving || node.incarnation == 0 ||
-             (node.state == ClusterNode::State::kJoining && outlook_.health(node.id).up);
+    const bool is_stuck = any_group_is(GroupHealth::State::kBlocked);
+    return std::ranges::any_of(now_.nodes, [&](const ClusterNode& node) {
+      const bool changes =
+          node.state == ClusterNode::State::kLeaving ||
+          (node.state == ClusterNode::State::kJoining && outlook_.health(node.id).up);
+      return node.incarnation == 0 || (changes && !is_stuck);
     });
   }
 
-  [[nodiscard]] bool is_moving() const {
-    return std::ranges::count(facts_.groups, GroupHealth::State::kMoving, &GroupHealth::state) != 0;
+  [[nodiscard]] bool is_moving() const { return any_group_is(GroupHealth::State::kMoving); }
+
+  [[nodiscard]] bool any_group_is(GroupHealth::State state) const {
+    return std::ranges::count(facts_.groups, state, &GroupHealth::state) != 0;
   }
 
   [[nodiscard]] bool votes(const ClusterNode& node) const {

@@ -54,7 +54,7 @@ class Watched {
   int held_by(NodeNumber node) const {
     int held = 0;
     for (raft::GroupId group = 1; group < record.groups.size(); ++group)
-      held += record.wants(group, node) ? 1 : 0;
+      held += record.wants(group, record.node(node)->member()) ? 1 : 0;
     return held;
   }
   int spread_of_replicas() const {
@@ -99,6 +99,16 @@ TEST(Healing, TheMetadataGroup_TakesASpareNode_OrShrinksToThree) {
   cluster.down(4, 1h);
   EXPECT_FALSE(cluster.step());
   EXPECT_EQ(cluster.of(4).reason, "there is no spare node");
+}
+
+TEST(Healing, AMetadataGroupThatShrinks_StillSurvivesAnyZone) {
+  Watched cluster(5, 5, "abcab");
+  cluster.down(5, 10min);
+  ASSERT_TRUE(cluster.step());
+  std::multiset<std::string> zones;
+  for (const raft::NodeId voter : cluster.record.groups[kMetadataGroup].voters)
+    zones.insert(cluster.record.node(voter)->zone);
+  EXPECT_EQ(zones, (std::multiset<std::string>{"a", "b", "c"}));
 }
 
 TEST(Healing, WhenOffOrBelowItsLevel_ItSaysSo) {
