@@ -297,7 +297,9 @@ bool Nemesis::lose_directory(NodeId node, Fault fault, raft::Random& random) {
   if (groups.empty()) return false;
   lost_[node] = groups.front().member;
   lost_in_[node] = {world_.life_of(node), newest_roster(world_).nodes};
-  for (auto& [life, heard] : heard_) heard.erase(node);  // it forgets whom it knew
+  // It forgets whom it knew, and so can no longer tell that another directory was lost.
+  for (auto& [life, heard] : heard_) heard.erase(node);
+  for (auto& [other, lost] : lost_in_) lost.witnesses.erase(node);
   told(fault, node, {});
   world_.crash(node, kind);
   world_.disk(node).load(fault == Fault::kWiped ? wal::MemoryFileSystem::Image{}
