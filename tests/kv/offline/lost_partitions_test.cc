@@ -25,7 +25,7 @@ void one_replica(Options& options) {
 /// The survivors run in a world of their own, whose oracles know nothing of the lost logs.
 struct Successor : MemberStory {
   Successor(Workbench& bench, const Recovery& recovery)
-      : MemberStory(newest(77, std::ranges::max(recovery.survivors))),
+      : MemberStory(newest(77, std::max<NodeId>(2, std::ranges::max(recovery.survivors)))),
         at(recovery.survivors.front()) {
     for (const NodeId id : recovery.survivors) {
       bench.give_back(world, id);
@@ -103,6 +103,7 @@ TEST(LostPartition, IsRefusedByName_AndGivenUpOnRequest) {
     for (int i = 0; i < kLossKeys; ++i)
       EXPECT_EQ(next.get(next.at, loss_key(i)),
                 s.lost_keys.contains(loss_key(i)) ? "-" : std::to_string(i));
+    next.world.run_for(s.world.now());  // Its clocks have begun anew.
     const auto past = next.finish(next.world.scan(next.at, {.read = {.revision = before}}));
     EXPECT_EQ(past ? Errc::kInternal : past.error().code, Errc::kCompacted) << "not a part of it";
     next.expect_sound();
