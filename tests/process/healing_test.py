@@ -26,6 +26,8 @@ class Healing(unittest.TestCase):
             writer.start()
             cluster.nodes[4].kill()
             wait_until(says("node 5 will be made anew on other members in 9 min"), 10, "it waits")
+            for_console = first.ask("GET", "/v1/cluster/health").json()["findings"]
+            self.assertIn("node 5 will be made anew", str(for_console))
             self.assertEqual(cluster.kvctl("config", "set", "replace_after", "off")[0], 0)
             wait_until(says("node 5 are not made anew: replace_after is off"), 10, "it is off")
             self.assertEqual(cluster.kvctl("config", "set", "replace_after", "3s")[0], 0)
@@ -46,6 +48,13 @@ class Healing(unittest.TestCase):
             wait_until(lambda: replicas_by_node(first) == [3] * 5, 30, "all have their shares")
             writer.stop()
             check_history(self, cluster, [writer])
+
+    def test_below_its_level_the_cluster_takes_no_setting_that_older_nodes_lack(self):
+        with Cluster(1, ["--feature-level", "5"]) as cluster:
+            for setting in (["replace_after", "1h"], ["leader_node", "1"], ["leader_zone", "a"]):
+                self.assertIn("upgrade_pending",
+                              cluster.kvctl("config", "set", *setting, "--timeout", "1s")[2])
+            self.assertEqual(cluster.kvctl("config", "set", "slow_request", "1s")[0], 0)
 
     def test_plans_warn(self):
         with Cluster(3) as cluster:

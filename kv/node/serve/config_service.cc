@@ -32,6 +32,14 @@ std::optional<Error> check_config_request(const ConfigRequest& asked) {
   return std::nullopt;
 }
 
+/// An older node refuses every change of the settings while they hold a name that it does not know.
+FeatureLevel level_needed_by(const ConfigRequest& asked) {
+  const auto is_new = [](const ConfigValue& one) {
+    return one.name == "leader_node" || one.name == "leader_zone" || one.name == "replace_after";
+  };
+  return std::ranges::any_of(asked.set, is_new) ? kSixthLevel : kFifthLevel;
+}
+
 boost::system::result<ConfigState> read_config_table(const Engine& engine, raft::GroupId group,
                                                      bool with_earlier) {
   const auto records =
@@ -75,8 +83,9 @@ std::optional<std::string> config_value_in(const std::vector<ConfigValue>& value
 
 void ConfigService::answer(ConfigRequest asked, std::string author, Callback<ConfigState> done) {
   if (auto bad = check_config_request(asked)) return done(std::move(*bad));
-  if (auto refused = needs_.levels.admit(config_command(ConfigVersion()), nullptr))
-    return done(std::move(*refused));
+  Command of_its_level = config_command(ConfigVersion());
+  of_its_level.level = level_needed_by(asked);
+  if (auto refused = needs_.levels.admit(of_its_level, nullptr)) return done(std::move(*refused));
   const Micros deadline = needs_.runtime.now() + asked.timeout.or_else(kConfigTimeout);
   if (asked.action == ConfigAction::kHistory) return read(asked, deadline, std::move(done));
   if (asked.action == ConfigAction::kGet) {
