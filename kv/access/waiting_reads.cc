@@ -13,7 +13,8 @@ void WaitingReads::guard(const Request& request, const Caller& who, std::stop_to
   waiting.who = who;
   waiting.done = std::move(done);
   if (stop.stop_possible())
-    waiting.on_callers_stop.emplace(stop, [source = waiting.stop] { source.request_stop(); });
+    waiting.on_callers_stop.emplace(stop,
+                                    [source = waiting.stop]() mutable { source.request_stop(); });
   stop = waiting.stop.get_token();
   done = [this, id](Result<Reply> result) { end(id, std::move(result)); };
 }
