@@ -19,6 +19,9 @@ constexpr Micros kReplyTimeoutPerByte{8};
 constexpr Micros kRetryAfter = std::chrono::milliseconds{20};
 constexpr Micros kStalledRetryAfter = std::chrono::milliseconds{200};
 constexpr unsigned kRedirectsMax = 3;
+/// A larger write waits until a leader is known. Sent to one member after another, it would hold up
+/// their votes on a thin link.
+constexpr std::size_t kGuessedBytesMax = 16u << 10;
 // From the oldest call not ended to the newest numbered: below the answers that an engine keeps of
 // a session, so that one slow call never makes it refuse the others.
 constexpr std::uint64_t kWindow = 512;
@@ -38,7 +41,7 @@ Error no_session_free() {
 
 std::size_t bytes_of(const Command& command) {
   std::size_t n = sizeof(Command) + command.prefix.size() + command.record.size() +
-                  command.idempotency_key.size() + command.decide.size();
+                  command.idempotency_key.size() + command.decide.size() + command.txn.bytes();
   for (const Operation& op : command.operations) n += op.key.size() + op.value.size() + 64;
   return n;
 }
@@ -182,8 +185,10 @@ void Forwarder::number_waiting(raft::GroupId group, Session& session) {
 }
 
 void Forwarder::attempt(raft::GroupId group, Session& session, const std::shared_ptr<Call>& call) {
-  const raft::NodeId to = target(group, call->attempts);
+  const raft::NodeId to =
+      call->bytes > kGuessedBytesMax ? leaders_.leader_of(group) : target(group, call->attempts);
   call->sent_at = runtime_.now();
+  call->under_way = false;
   if (to == raft::kNobody) return;  // waits for a leader, or for the next tick
   ++call->attempts;
   call->sent_to = to;

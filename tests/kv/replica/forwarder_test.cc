@@ -35,7 +35,7 @@ class ForwarderTest : public ::testing::Test, protected test::FakeRoles {
   Write write(const std::string& key, Micros timeout = seconds(5),
               std::function<void()> then = {}) {
     Command command;
-    command.operations.push_back({Operation::Kind::kPut, key, "v"});
+    command.operations.push_back({Operation::Kind::kPut, key, value_});
     command.idempotency_key = idempotency_key_;
     auto outcome = std::make_shared<Outcome>();
     forwarder_.submit(kGroup, std::move(command), now_ + timeout,
@@ -97,6 +97,7 @@ class ForwarderTest : public ::testing::Test, protected test::FakeRoles {
   raft::NodeId leader_ = 2;
   std::vector<raft::NodeId> members_{2, 3};
   bool reachable_ = true;
+  std::string value_ = "v";
   std::string idempotency_key_;
   std::optional<Error> inline_refusal_;
   int inline_refusals_ = 0;
@@ -148,6 +149,29 @@ TEST_F(ForwarderTest, Opening_FailsInsideTheCall_IsTriedAgainSoon) {
   leader_ = 3;
   pass(milliseconds(60));
   EXPECT_EQ(take().to, 3u);
+}
+
+TEST_F(ForwarderTest, NoLeaderKnown_OnlySmallWritesGoToAGuess) {
+  open_session();
+  leader_ = raft::kNobody;
+  (void)write("small");
+  answer(take());
+  value_.assign(100'000, 'v');
+  const Write large = write("large");
+  pass(seconds(2));
+  EXPECT_TRUE(sent_.empty()) << "it would hold up the votes on a thin link";
+  leader_ = 3;
+  forwarder_.leader_known(kGroup);
+  const Sent lost = take();
+  leader_ = raft::kNobody;
+  pass(seconds(2));
+  EXPECT_TRUE(sent_.empty());
+  leader_ = 2;
+  forwarder_.leader_known(kGroup);
+  const Sent again = take();
+  EXPECT_EQ(again.command.session.sequence, lost.command.session.sequence);
+  answer(again);
+  EXPECT_TRUE(large->yes());
 }
 
 TEST_F(ForwarderTest, SessionTableFull_IsOverloaded_AndNotAskedAgainAtOnce) {
