@@ -33,12 +33,9 @@ configure_for_arm() {
     -DCMAKE_CXX_FLAGS="$arm_includes" "$@"
 }
 
-# compiled_unit_tests TREE: those that are C++ programs and simulate no cluster, one a line.
-compiled_unit_tests() {
-  comm -12 <(ctest --test-dir "build/$1" -N -LE "${other_labels:?}|simulated" |
-    sed -n 's/^ *Test *#[0-9]*: //p' | sort) \
-    <(ninja -C "build/$1" -t targets all | sed -n 's|^bin/\([a-z_]*\):.*|\1|p' | sort)
-}
+# tests_of TREE CTEST-ARGUMENTS..., programs_of TREE: their names, sorted, one a line.
+tests_of() { ctest --test-dir "build/$1" -N "${@:2}" | sed -n 's/^ *Test *#[0-9]*: //p' | sort; }
+programs_of() { ninja -C "build/$1" -t targets all | sed -n 's|^bin/\([a-z_0-9]*\):.*|\1|p' | sort; }
 
 # beside_this_build DIRECTORY TESTS...: the programs there with those of the release build.
 beside_this_build() {
@@ -52,7 +49,8 @@ aarch64() {
     -DCMAKE_C_COMPILER=aarch64-linux-gnu-gcc-12 -DCMAKE_CXX_COMPILER=aarch64-linux-gnu-g++-12 \
     -DCMAKE_EXE_LINKER_FLAGS="-Wl,-rpath-link,$libraries" \
     -DCMAKE_CROSSCOMPILING_EMULATOR="$(IFS=';' && echo "${qemu[*]}")" || return
-  mapfile -t tests < <(compiled_unit_tests aarch64)
+  mapfile -t tests < <(comm -12 <(programs_of aarch64) \
+    <(tests_of aarch64 -LE "${other_labels:?}|simulated"))
   compile aarch64 kvd kvctl kvsim "${tests[@]}" && mkdir -p build/aarch64/emulated || return
   for program in kvd kvctl kvsim; do
     printf '#!/usr/bin/env bash\nexec %s "$@"\n' \
@@ -68,8 +66,11 @@ aarch64() {
 
 # Simulated clusters are left out, since they never reach the system.
 portable() {
-  cmake --preset release -B build/portable -DCAIRN_TESTS=ON -DCAIRN_PORTABLE=ON &&
-    compile portable all && run_tests portable -LE "$other_labels|simulated" &&
+  local programs
+  cmake --preset release -B build/portable -DCAIRN_TESTS=ON -DCAIRN_PORTABLE=ON || return
+  mapfile -t programs < <(comm -23 <(programs_of portable) <(tests_of portable -L simulated) |
+    grep -v '_bench$')
+  compile portable "${programs[@]}" && run_tests portable -LE "$other_labels|simulated" &&
     run_tests portable -L embed &&
     run_tests portable -R '^process_(crash|hostile|manners|tls)$' &&
     beside_this_build build/portable/bin Mixed Portable
