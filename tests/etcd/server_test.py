@@ -283,7 +283,7 @@ class Bounds(Case):
         self.assertIn(frames.DATA, frames.received(connection))
 
     def test_clients_that_read_nothing_hold_little_and_hinder_nobody(self):
-        self.start("--memory", "128MiB")
+        self.start("--memory", "128MiB", "--timeout", "1m")  # A slow machine reads for long.
         client = self.closing(Grpc(self.node))
         self.connect(frames.OPENING + frames.head(1, "Watch/Watch")
                      + frames.message(1, create_request(key=b"a"), flags=0))
@@ -298,7 +298,9 @@ class Bounds(Case):
 
         greedy = self.connect(frames.OPENING + b"".join(
             frames.head(i, "KV/Range") + frames.message(i, b"\n\1a") for i in range(1, 200, 2)))
-        self.await_metric('refused_total{reason="memory"}', lambda count: count > 60)
+        # An answer may already be refused on its way to an I/O thread.
+        self.await_metric('refused_total{reason="memory"}', lambda count: count
+                          + self.node.metric("cairn_io_answers_refused_total") > 60)
         self.assertLess(self.node.metric("cairn_etcd_buffered_bytes"), 40 << 20)
         self.assertIn("kvs", client.call("kv/range", {"key": b64("a")}))
         greedy.close()

@@ -32,6 +32,21 @@ class IoThreads : public kv::StoreFixture {
     });
   }
 
+  /// Returns clients whose watch, or whose pipeline of puts, gets and lists, is under way.
+  [[nodiscard]] std::vector<Client> busy_clients() const {
+    std::vector<Client> clients;
+    for (int i = 0; i < 6; ++i) {
+      clients.push_back(client());
+      std::string requests = i < 3 ? request("GET", "/v1/watch?key=k") : "";
+      for (int round = 0; i >= 3 && round < 200; ++round)
+        requests += request("PUT", "/v1/kv/k", "v") + request("GET", "/v1/kv/k") +
+                    request("GET", "/v1/kv?prefix=k");
+      clients.back().send(requests);
+      EXPECT_EQ(clients.back().read(i < 3).status, 200);
+    }
+    return clients;
+  }
+
   std::atomic<int> served_{0};
   std::optional<Server> server_;
 };
@@ -148,6 +163,28 @@ TEST_F(IoThreads, Stop_EndsTheWatchesOfAllThreads) {
     EXPECT_TRUE(watcher.ended());
   }
   put("k", "v");
+}
+
+TEST_F(IoThreads, ClientsAndServersThatGoMidway_LeaveTheThreadsToTheNextServer) {
+  open();
+  for (int round = 0; round < 5; ++round) {
+    serve({.linger_timeout = std::chrono::milliseconds{10}, .io_threads = 3});
+    const std::vector<Client> staying = busy_clients();
+    (void)busy_clients();
+    server_.reset();
+  }
+  serve({.io_threads = 3});
+  EXPECT_EQ(client().ask(request("GET", "/v1/kv/k?raw")).body, "v");
+}
+
+TEST_F(IoThreads, AStoreThatStopsBeforeItsServer_EndsThemAndKeepsWhatWasAnswered) {
+  open();
+  serve({.stop_timeout = std::chrono::milliseconds{10}, .io_threads = 3});
+  const std::vector<Client> clients = busy_clients();
+  store().stop();
+  server_.reset();
+  open();
+  EXPECT_EQ(get("k"), "v");
 }
 
 }  // namespace
