@@ -93,8 +93,9 @@ void ThreadGets::ask_for_read_indexes() {
     std::shared_ptr<ThreadCaller> first = batch.gets.front().caller;
     auto read_all = [this, gets = std::move(batch.gets)](const Result<bool>& reached) mutable {
       waiting_ -= gets.size();
+      const bool may_read = reached.has_value() && *reached;
       for (Get& get : gets)
-        host_.call_out([&] { reached&&* reached ? read(get) : leave_to_loop(std::move(get)); });
+        host_.call_out([&] { may_read ? read(get) : leave_to_loop(std::move(get)); });
     };
     thread_.ask([first = std::move(first), group = batch.group, timeout = batch.timeout,
                  done = thread_.bring_back<bool>(std::move(read_all))]() mutable {
