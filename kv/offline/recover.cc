@@ -18,6 +18,7 @@
 #include "kv/offline/surviving_logs.h"
 #include "kv/offline/survivor.h"
 #include "raft/core.h"
+#include "raft/quorum.h"
 
 namespace cairn::kv {
 namespace {
@@ -64,6 +65,7 @@ class Recoverer {
     if (auto made = make_record(); !made) return made.error();
     Recovery recovery = report();
     if (auto done = carry_out_ ? carry_out() : plan_repair(); !done) return done.error();
+    recovery.cluster = next_.cluster_id;
     recovery.losses = repair_.losses;
     if (repair_.backup) recovery.backup_ms = repair_.backup->summary.header.wall_ms;
     return recovery;
@@ -191,11 +193,18 @@ class Recoverer {
     ++next_.epoch;
     place_groups(next_);
     former_ = next_.cluster_id;
-    founding_ = founding_after(next_);
-    next_.cluster_id = founding_.cluster_id;
+    name_cluster();
     if (!valid_cluster_record(next_) || !valid_founding_record(founding_))
       return Error(Errc::kInternal, "the survivors make no valid cluster record");
     return {};
+  }
+
+  /// Recoveries that take keys from different backups make different clusters, so that their
+  /// directories cannot be mixed.
+  void name_cluster() {
+    next_.cluster_id = former_ ^ (repair_.backup ? repair_.backup->summary.header.wall_ms : 0);
+    founding_ = founding_after(next_);
+    next_.cluster_id = founding_.cluster_id;
   }
 
   /// A group outside the map holds nothing, and the metadata group only what the identities know
@@ -265,6 +274,7 @@ class Recoverer {
                                        cluster_text(cluster) + ", and the survivors are of " +
                                        cluster_text(former_));
     repair_.backup = std::move(*backup);
+    name_cluster();
     return {};
   }
 
@@ -330,15 +340,21 @@ class Recoverer {
   }
 
   /// One more entry at the end of the best log: with it the survivors that have the group are all
-  /// of its voters.
+  /// of its members. One that the group has left behind is only a learner, since a snapshot names
+  /// it only after that entry is committed.
   Result<void> force(raft::GroupId group, std::vector<SurvivingLog>& parts) {
     raft::Configuration config;
     raft::Term term = 0;
     for (const SurvivingLog& part : parts) {
-      config.voters.push_back(member_of(part));
+      const raft::NodeId member = member_of(part);
+      const auto names_it = [member](const auto& one) { return raft::is_member(one, member); };
+      const bool votes =
+          &part == &parts.front() || std::ranges::all_of(tails_.at(group).configs, names_it);
+      (votes ? config.voters : config.learners).push_back(member);
       term = std::max({term, raft::Term{part.log.hard_state.term}, raft::Term{part.log.last_term}});
     }
-    std::sort(config.voters.begin(), config.voters.end());
+    std::ranges::sort(config.voters);
+    std::ranges::sort(config.learners);
     term += kTermsAhead;
     SurvivingLog& best = parts.front();
     if (best.state.odd_at != 0)
@@ -405,7 +421,6 @@ class Recoverer {
 
   Recovery report() const {
     Recovery out;
-    out.cluster = next_.cluster_id;
     out.former = former_;
     out.epoch = next_.epoch;
     out.dead = dead_;

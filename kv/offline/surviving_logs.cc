@@ -22,7 +22,10 @@ void note_keys(const Command& command, std::vector<std::string>& keys) {
 }
 
 void note_entry(const SurvivingLog& part, const wal::LogEntry& entry, LogTail& tail) {
-  if (static_cast<raft::EntryKind>(entry.kind) != raft::EntryKind::kCommand) return;
+  const auto kind = static_cast<raft::EntryKind>(entry.kind);
+  if (kind == raft::EntryKind::kConfig && entry.index > part.state.applied)
+    if (auto config = raft::decode_configuration(entry.data)) tail.configs.push_back(*config);
+  if (kind != raft::EntryKind::kCommand) return;
   const auto split = split_entry(entry.data);
   const auto command = split ? decode_command(split->command)
                              : boost::system::result<Command>(CommandError::kMalformed);
@@ -94,6 +97,7 @@ Result<LogTail> read_tail(const SurvivingLog& part) {
   LogTail tail;
   tail.revision = part.state.last_revision;
   tail.ceiling = part.state.ceiling;
+  if (part.state.applied > 0) tail.configs.push_back(part.state.config);
   if (part.log.group == kMetadataGroup) {
     const auto item = part.survivor->engine->get(kMetadataGroup, kClusterKey);
     if (!item && item.error() != EngineError::kNoGroup)

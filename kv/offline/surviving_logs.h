@@ -27,6 +27,7 @@ struct LogTail {
   Revision revision = 0, ceiling = 0;
   std::vector<std::string> keys;  // newest last
   bool has_handover = false;
+  std::vector<raft::Configuration> configs;  // the state's, if there is one, and all after it
 };
 
 using SurvivingLogs = std::map<raft::GroupId, std::vector<SurvivingLog>>;

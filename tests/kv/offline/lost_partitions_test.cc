@@ -192,6 +192,33 @@ TEST(LostPartition, TransactionThatItWasToDecide_IsCounted_AndHoldsNoKey) {
   next.expect_sound();
 }
 
+TEST(LostPartition, SurvivorWhoseReplicasHadBeenMadeAnew_CatchesUpByASnapshot) {
+  LosingStory s(1, 4, 5, [](Options& options) { options.replace_after = seconds{10}; });
+  s.put_many(1, 0, kLossKeys);
+  s.world.crash(1, CrashKind::kProcess);
+  s.world.run_for(seconds{20});
+  s.put_many(2, 0, kLossKeys);
+  s.world.crash(2, CrashKind::kProcess);
+  for (const NodeId id : {1, 2}) s.bench.take(s.world, id);
+  s.bench.options.gives_up = true;
+  const auto done = s.bench.recover(true);
+  ASSERT_TRUE(done) << done.error().message();
+  Successor(s.bench, *done).expect_sound();
+}
+
+TEST(LostPartition, GivenUpOrFilled_AreTwoClusters) {
+  LosingStory s(9, 2, 2, one_replica);
+  s.put_many(1, 0, kLossKeys);
+  const std::string backup = take_backup(s, 1).value();
+  s.lose(1);
+  Workbench filled = s.bench;
+  filled.fill_from(backup);
+  s.bench.options.gives_up = true;
+  const std::uint64_t planned = filled.recover(false).value().cluster;
+  EXPECT_EQ(filled.recover(true).value().cluster, planned);
+  EXPECT_NE(s.bench.recover(true).value().cluster, planned) << "their directories must not mix";
+}
+
 /// Node 3 has missed a split, and dies soon after it has heard of it.
 void miss_a_split(LosingStory& s) {
   s.put_many(1, 0, kLossKeys);
