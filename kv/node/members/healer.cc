@@ -166,7 +166,9 @@ bool Healer::awaits_even_placement() const {
 void Healer::log_changes(const std::vector<Prospect>& prospects) {
   const auto before = std::exchange(logged_, {});
   for (const Prospect& prospect : prospects) {
-    const auto& now = logged_[prospect.node] = {prospect.state, prospect.reason};
+    // Another replace_after gives another time, which is news too.
+    const auto& now = logged_[prospect.node] = {
+        prospect.state, prospect.reason + std::to_string(runtime_.options().replace_after.count())};
     const auto known = before.find(prospect.node);
     if (known != before.end() && known->second == now) continue;
     runtime_.write({LogLine::Level::kInfo, prospect_text(prospect), "healing"});
