@@ -73,13 +73,13 @@ std::optional<Error> wrong_addition(const ClusterRecord& now, const NewMember& a
   return std::nullopt;
 }
 
-/// What may be changed while nodes join or leave: those that join may be given up.
-bool only_gives_up(const ClusterRecord& now, const MemberChange& change) {
-  return change.add.empty() &&
-         std::all_of(change.remove.begin(), change.remove.end(), [&](NodeNumber id) {
-           const ClusterNode* node = now.node(id);
-           return node != nullptr && node->state == State::kJoining;
-         });
+/// Says whether the change may be made while nodes join or leave.
+bool only_gives_up(const ClusterRecord& now, const MemberChange& change,
+                   const std::vector<NodeNumber>& awaited) {
+  return !change.remove.empty() && std::ranges::all_of(change.remove, [&](NodeNumber id) {
+    return std::ranges::count(awaited, id) != 0 ||
+           (change.add.empty() && now.node(id)->state == State::kJoining);
+  });
 }
 
 Error under_way(const ClusterRecord& now) {
@@ -184,7 +184,8 @@ std::optional<Error> set_zones(ClusterRecord& record, const std::vector<MemberZo
 
 }  // namespace
 
-Result<ClusterRecord> with_change(const ClusterRecord& now, const MemberChange& change) {
+Result<ClusterRecord> with_change(const ClusterRecord& now, const MemberChange& change,
+                                  const std::vector<NodeNumber>& awaited) {
   const bool nodes = !change.add.empty() || !change.remove.empty();
   const bool promotes = change.promote != 0, moves = !change.update.empty();
   if ((nodes || !change.zones.empty()) + promotes + moves + (change.replicas != 0) > 1)
@@ -198,7 +199,7 @@ Result<ClusterRecord> with_change(const ClusterRecord& now, const MemberChange& 
   if (!nodes) return Error(Errc::kBadRequest, "nothing is to be added or removed");
   for (const NodeNumber id : change.remove)
     if (now.node(id) == nullptr) return Error(Errc::kUnknownNode, named(id) + " is not a member");
-  if (!now.settled() && !only_gives_up(now, change)) return under_way(now);
+  if (!now.settled() && !only_gives_up(now, change, awaited)) return under_way(now);
   ClusterRecord next = next_of(now);
   for (const NodeNumber id : change.remove) find(next, id)->state = State::kLeaving;
   for (const NewMember& added : change.add) {

@@ -14,9 +14,11 @@
 namespace cairn::kv {
 
 /// Errors: kBadRequest, kUnknownNode, kMemberExists, kChangeUnderWay, kUnchanged. While nodes join
-/// or leave, the only change allowed is to remove nodes that are still joining.
+/// or leave, the only change allowed is to remove nodes that are still joining, or to remove or
+/// replace those of `awaited`, which are down and hold the change up.
 [[nodiscard]] Result<ClusterRecord> with_change(const ClusterRecord& now,
-                                                const MemberChange& change);
+                                                const MemberChange& change,
+                                                const std::vector<NodeNumber>& awaited = {});
 /// The learner gets votes: kUnknownNode, kUnchanged, kChangeUnderWay.
 [[nodiscard]] Result<ClusterRecord> with_promoted(const ClusterRecord& now, NodeNumber node);
 /// The node comes back with an empty directory of this incarnation, as a new member in the old

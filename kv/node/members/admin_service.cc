@@ -29,6 +29,21 @@ Callback<std::uint64_t> answering_with(Plan plan, Callback<Plan> done) {
       };
 }
 
+/// Returns the members that are down, and are wanted in a group that waits for such a one.
+std::vector<NodeNumber> awaited_nodes(const ClusterRecord& record, const LeaderGossip& gossip,
+                                      const PeerLinks& links) {
+  std::vector<NodeNumber> awaited;
+  for (const ClusterNode& node : record.nodes) {
+    if (links.reaches(node.id)) continue;
+    raft::GroupId group = 0;
+    while (group < record.groups.size() &&
+           !(record.wants(group, node.member()) && gossip.is_blocked(group)))
+      ++group;
+    if (group < record.groups.size()) awaited.push_back(node.id);
+  }
+  return awaited;
+}
+
 }  // namespace
 
 template <class Asked>
@@ -67,8 +82,15 @@ bool AdminService::serve(RequestKind kind, std::string_view body, Micros deadlin
 void AdminService::decide(const MemberChange& change, Micros /*deadline*/,
                           Callback<MemberPlan> done) {
   records_.refresh();
-  const auto next = with_change(records_.applied(), change);
-  if (!next) return done(next.error());
+  const std::vector<NodeNumber> awaited = awaited_nodes(membership_.record(), gossip_, links_);
+  const auto next = with_change(records_.applied(), change, awaited);
+  if (!next) {
+    Error refusal = next.error();
+    if (refusal.code == Errc::kChangeUnderWay && !awaited.empty())
+      refusal.detail += "; that waits for node " + std::to_string(awaited.front()) +
+                        ", which is down: start, remove or replace it";
+    return done(std::move(refusal));
+  }
   MemberPlan plan = plan_of(records_.applied(), *next, plan_facts());
   if (const auto fine = check_plan(plan); !fine) return done(fine.error());
   plan.warnings = warnings_of(*next);
@@ -125,10 +147,15 @@ std::vector<std::string> AdminService::warnings_of(const ClusterRecord& next) co
         if (!records_.applied().wants(group, member))
           shipped[node_of(member)] += facts.bytes(group);
   std::vector<std::string> warnings, zones;
-  for (const auto& [node, bytes] : shipped)
+  for (const auto& [node, bytes] : shipped) {
     if (const DiskPlan disk{node, disk_needed(bytes), gossip_.disk_load(node).room};
         disk.room_bytes && disk.needed_bytes > *disk.room_bytes)
       warnings.push_back(health::room_warning(disk));
+    if (records_.applied().node(node) != nullptr && !facts.alive(node))
+      warnings.push_back("node " + std::to_string(node) +
+                         " is down, and is to take replicas: the change waits until it is started, "
+                         "removed or replaced");
+  }
   for (const ClusterNode& node : next.nodes)
     if (node.state != ClusterNode::State::kLeaving) zones.push_back(node.zone);
   for (const auto& warning :

@@ -166,6 +166,25 @@ TEST(SimHealing, AnOperatorsChange_ThatWaitsForADeadNode_IsFinished) {
   story.expect_all(holders[1], 10);
 }
 
+TEST(SimHealing, AChangeThatNeedsADeadNode_SaysSo_AndThatNodeCanBeRemoved) {
+  Healing story(4, 4);
+  ASSERT_TRUE(story.up());
+  story.put_many(2, 0, 10);
+  story.world.crash(1, CrashKind::kProcess);
+  story.world.run_for(seconds{20});
+  const MemberPlan plan = story.change(2, removing(4)).value();
+  ASSERT_EQ(plan.warnings.size(), 1u);
+  EXPECT_NE(plan.warnings[0].find("node 1 is down"), std::string::npos);
+  story.world.run_for(seconds{20});
+  const Result<MemberPlan> refused = story.change(2, removing(3));
+  ASSERT_FALSE(refused);
+  EXPECT_NE(refused.error().detail.find("waits for node 1"), std::string::npos);
+  ASSERT_TRUE(story.change(2, removing(1)));
+  story.world.run_for(seconds{20});
+  EXPECT_EQ(story.world.node(2).record().nodes.size(), 2u) << story.findings_at(2);
+  story.expect_all(2, 10);
+}
+
 TEST(SimHealing, ANewCluster_IsEvenOnceItIsReady) {
   Healing story(9, 18);
   ASSERT_TRUE(story.up(seconds{5}));
