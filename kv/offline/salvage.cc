@@ -129,7 +129,7 @@ class Salvager {
 
   /// Without the database, a log that was never trimmed still has everything.
   Result<void> open_engine() {
-    const Result<void> opened = node_.open_engine(node_.owner.cluster, node_.dir + "/engine");
+    Result<void> opened = node_.open_engine(node_.owner.cluster, node_.dir + "/engine");
     if (opened || !node_.log || opened.error().code == Errc::kNewerFormat) return opened;
     out_.lacks.push_back("the database cannot be opened, so only the log is read: " +
                          opened.error().detail);

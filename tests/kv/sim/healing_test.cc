@@ -65,7 +65,7 @@ class Healing : public MemberStory {
   }
 };
 
-#define EXPECT_SAYS(text, part) EXPECT_NE((text).find(part), std::string::npos) << (text)
+#define CAIRN_EXPECT_SAYS(text, part) EXPECT_NE((text).find(part), std::string::npos) << (text)
 
 TEST(SimHealing, FiveNodesLoseTwo_GoOnServing_AndTakeThemBack) {
   Healing story(5, 10);
@@ -75,20 +75,20 @@ TEST(SimHealing, FiveNodesLoseTwo_GoOnServing_AndTakeThemBack) {
     const std::string name = "node " + std::to_string(lost);
     story.world.crash(lost, CrashKind::kProcess);
     story.world.run_for(seconds{5});
-    EXPECT_SAYS(story.findings_at(1), name + " will be made anew on other members in 6 s");
+    CAIRN_EXPECT_SAYS(story.findings_at(1), name + " will be made anew on other members in 6 s");
     EXPECT_FALSE(story.world.run_until([&] { return !story.world.all_ready(); }, seconds{15}))
         << "a balancer would drop the nodes that take replicas: " << story.reasons();
-    EXPECT_SAYS(story.findings_at(1), "other members hold the replicas of " + name);
+    CAIRN_EXPECT_SAYS(story.findings_at(1), "other members hold the replicas of " + name);
     EXPECT_EQ(story.health_at(1).failures_tolerated, 1);
     EXPECT_EQ(story.membership(1, lost), "active");
   }
   story.world.crash(3, CrashKind::kProcess);
   story.world.run_for(seconds{15});
   story.expect_all(1, 40);
-  EXPECT_SAYS(story.findings_at(1), "node 3 are not made anew: there is no spare node");
+  CAIRN_EXPECT_SAYS(story.findings_at(1), "node 3 are not made anew: there is no spare node");
 
   ASSERT_TRUE(story.up());
-  EXPECT_SAYS(story.findings_at(1), "node 5 has returned, and gets its share");
+  CAIRN_EXPECT_SAYS(story.findings_at(1), "node 5 has returned, and gets its share");
   story.world.run_for(seconds{20});
   for (NodeId node = 1; node <= 5; ++node) EXPECT_EQ(story.held_by(node), 6u);
   EXPECT_EQ(story.findings_at(1), "");
@@ -113,7 +113,7 @@ TEST(SimHealing, TheSettingIsLive) {
   ASSERT_TRUE(story.up());
   story.world.crash(4, CrashKind::kProcess);
   story.world.run_for(seconds{15});
-  EXPECT_SAYS(story.findings_at(1), "are not made anew: replace_after is off");
+  CAIRN_EXPECT_SAYS(story.findings_at(1), "are not made anew: replace_after is off");
   for (NodeId node = 1; node <= 3; ++node)
     story.world.node(node).reconfigure([](Options& o) { o.replace_after = seconds{10}; });
   story.world.run_for(seconds{4});
@@ -174,11 +174,11 @@ TEST(SimHealing, AChangeThatNeedsADeadNode_SaysSo_AndThatNodeCanBeRemoved) {
   story.world.run_for(seconds{20});
   const MemberPlan plan = story.change(2, removing(4)).value();
   ASSERT_EQ(plan.warnings.size(), 1u);
-  EXPECT_NE(plan.warnings[0].find("node 1 is down"), std::string::npos);
+  CAIRN_EXPECT_SAYS(plan.warnings[0], "node 1 is down");
   story.world.run_for(seconds{20});
   const Result<MemberPlan> refused = story.change(2, removing(3));
   ASSERT_FALSE(refused);
-  EXPECT_NE(refused.error().detail.find("waits for node 1"), std::string::npos);
+  CAIRN_EXPECT_SAYS(refused.error().detail, "waits for node 1");
   ASSERT_TRUE(story.change(2, removing(1)));
   story.world.run_for(seconds{20});
   EXPECT_EQ(story.world.node(2).record().nodes.size(), 2u) << story.findings_at(2);
@@ -241,12 +241,12 @@ TEST(SimUpkeep, ASplitWithoutRoom_SaysSo_AndLeavesTheDiskToClients) {
   EXPECT_GT(plan.disks[0].needed_bytes, 3 * plan.bytes) << "tables, history and log";
   EXPECT_GT(plan.disks[0].room_bytes, plan.bytes) << "the keys alone would fit";
   ASSERT_EQ(plan.warnings.size(), 1u);
-  EXPECT_SAYS(plan.warnings[0], "node 1 needs up to");
+  CAIRN_EXPECT_SAYS(plan.warnings[0], "node 1 needs up to");
   for (int i = 0; i < 100; ++i) {
     ASSERT_TRUE(story.put(1, "probe", "1"));
     story.world.run_for(milliseconds{100});
   }
-  EXPECT_SAYS(story.findings_at(1), "it waits: the disk of node 1 lacks room");
+  CAIRN_EXPECT_SAYS(story.findings_at(1), "it waits: the disk of node 1 lacks room");
   story.world.set_disk_size(1, 200 * kMiB);
   EXPECT_TRUE(story.has_partitions(1, 2));
 }
@@ -259,20 +259,20 @@ TEST(SimUpkeep, APlanWarnsOfTheBoundsOfItsResult) {
     return testing::PrintToString(plan.warnings);
   };
   EXPECT_EQ(warnings_for(64), "{}");
-  EXPECT_SAYS(warnings_for(4096), "4096 partitions give each node 4096 replicas");
+  CAIRN_EXPECT_SAYS(warnings_for(4096), "4096 partitions give each node 4096 replicas");
   for (int i = 0; i < 40; ++i) {
     const std::string key = std::to_string(i);
     ASSERT_TRUE(story.finish(story.world.put(1, key, "v", {.idempotency_key = key})));
   }
   story.world.run_for(seconds{1});
   EXPECT_EQ(warnings_for(2), "{}");
-  EXPECT_SAYS(warnings_for(1), "about 40 of at most 30 idempotency keys");
+  CAIRN_EXPECT_SAYS(warnings_for(1), "about 40 of at most 30 idempotency keys");
 
   const MemberPlan plan =
       story.change(1, {.zones = {{1, "east"}, {2, "EAST"}, {3, "west"}}}).value();
-  EXPECT_SAYS(testing::PrintToString(plan.warnings), "east and EAST differ only in case");
+  CAIRN_EXPECT_SAYS(testing::PrintToString(plan.warnings), "east and EAST differ only in case");
   story.settled(plan.change);
-  EXPECT_SAYS(story.findings_at(1), "east and EAST differ only in case");
+  CAIRN_EXPECT_SAYS(story.findings_at(1), "east and EAST differ only in case");
 }
 
 TEST(BacklogPace, HoldsStepsBackWhileADatabaseIsBehind_ButNotForEver) {
