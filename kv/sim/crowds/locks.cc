@@ -27,6 +27,7 @@ class LockCrowd final : public Crowd {
     KeyArea& guarded;  // where its fence is used
     std::string value;
     std::chrono::milliseconds ttl;
+    Time begun{0};
     Span asked{};
     bool gave_up = false;            // it was told that it does not get the lock
     Revision token = 0;              // as anybody saw it
@@ -54,6 +55,7 @@ class LockCrowd final : public Crowd {
   }
 
   void acquire(Actor& actor, Claim& claim) {
+    claim.begun = world().now();
     LockRequest request{.action = Action::kAcquire,
                         .name = name_in(claim.area),
                         .value = claim.value,
@@ -110,9 +112,12 @@ class LockCrowd final : public Crowd {
     if (!state.held) return;
     const auto claim = std::ranges::find(claims_, state.value, &Claim::value);
     if (claim == claims_.end() || &claim->area != &area) return fail(span, "names a stranger");
-    if (claim->token != 0 && claim->token != state.token)
+    // A grant may expire while the waiter's node is frozen. The waiter then queues again.
+    const bool may_have_lapsed =
+        claim->promised == Time{0} && world().now() >= claim->begun + claim->ttl;
+    if (claim->token != 0 && claim->token != state.token && !may_have_lapsed)
       return fail(span, "shows that one request got the lock twice");
-    claim->token = state.token;
+    claim->token = std::max(claim->token, state.token);
     expect(span, [this, &area, span, token = state.token](const Model& model) {
       const bool replaced = std::ranges::any_of(claims_, [&](const Claim& other) {
         return &other.area == &area && other.token > token &&
