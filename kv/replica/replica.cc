@@ -458,6 +458,19 @@ void Replica::expire() {
     w.done(leader == raft::kNobody ? ReadIndexResult::kNoLeader : ReadIndexResult::kTimeout);
 }
 
+void Replica::end_unanswered_reads() {
+  constexpr Micros kAnswerWithin = std::chrono::milliseconds{100};
+  std::vector<Waiter> waiters;
+  if (core_.leader() == raft::kNobody) waiters = std::exchange(reads_gathered_, {});
+  std::erase_if(rounds_, [&, now = host_.now()](Round& round) {
+    if (now - round.asked < kAnswerWithin) return false;
+    std::ranges::move(round.waiters, std::back_inserter(waiters));
+    return true;
+  });
+  reads_ -= waiters.size();
+  for (Waiter& w : waiters) w.done(ReadIndexResult::kNoLeader);
+}
+
 void Replica::end_all(ReadIndexResult reads) {
   refuse_gathered(ProposeResult::Kind::kNotProposed);
   for (Pending& p : std::exchange(pending_, {}))

@@ -248,6 +248,8 @@ class Replica {
 
   /// Ends what is past its deadline. Called a few times a second.
   void expire();
+  /// Ends with kNoLeader the reads that no leader seems to answer, so that they can go elsewhere.
+  void end_unanswered_reads();
   /// Ends everything that waits: not proposed yet → kNotProposed, else kUnknown; reads → `reads`.
   void end_all(ReadIndexResult reads);
 

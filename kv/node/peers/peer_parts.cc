@@ -110,6 +110,12 @@ void space_candidates(PeerParts& parts) {
   for (const auto& [group, replica] : parts.replicas) replica->set_round_trip(ticks);
 }
 
+/// A replica may be removed while a read waits there, and then gets no read index any more.
+void redirect_reads_left_behind(const PeerParts& parts) {
+  for (const auto& [group, replica] : parts.replicas)
+    if (parts.router.left_behind(group)) replica->end_unanswered_reads();
+}
+
 }  // namespace
 
 PeerParts::PeerParts(const NodeSeams& seams, Options options)
@@ -119,6 +125,7 @@ PeerParts::PeerParts(const NodeSeams& seams, Options options)
       .add<TickPhase::kDeadlines, StopPhase::kWrites>(forwarder)
       .add<TickPhase::kDeadlines, StopPhase::kReads>(reads)
       .add<TickPhase::kDeadlines, StopPhase::kPeerRequests>(requests)
+      .on(TickPhase::kDeadlines, [this] { redirect_reads_left_behind(*this); })
       .add<StopPhase::kStreams>(map_waits)
       .add<TickPhase::kUpkeep>(round_trips)
       .on(TickPhase::kUpkeep, [this] { space_candidates(*this); })

@@ -34,6 +34,10 @@ std::optional<Error> check_max_age(const ReadOptions& options) {
   return Error(Errc::kBadRequest, "an eventual or causal read has no max_age: use kBounded");
 }
 
+Error no_replica_here(std::uint32_t partition) {
+  return {Errc::kBadRequest, "partition " + std::to_string(partition) + " has no replica here"};
+}
+
 Error view_of_the_past() {
   return Error(Errc::kBadRequest, "a snapshot is of the present: give `revision` to get or scan");
 }
@@ -203,10 +207,7 @@ void Queries::view(ReadOptions options, Callback<std::shared_ptr<const Partition
     const Replica* here = replicas_.find(routes_.map().group_of_partition(p));
     const bool is_new = routes_.map().partitions()[p].joined_at != 0;
     if (is_new && here != nullptr && !here->has_state()) return done(keys_moved());
-    if (here == nullptr || !here->has_state()) {
-      done(Error(Errc::kBadRequest, "partition " + std::to_string(p) + " has no replica here"));
-      return;
-    }
+    if (here == nullptr || !here->has_state()) return done(no_replica_here(p));
     if (here->diverged()) {
       done(Error(Errc::kFenced,
                  "this node's state of partition " + std::to_string(p) + " is not the others'"));
@@ -220,6 +221,8 @@ void Queries::view(ReadOptions options, Callback<std::shared_ptr<const Partition
     };
     const Freshness needed = fresh_since(last_handover(routes_.map(), group), fresh);
     reads_.await(group, needed, deadline, [=, this](std::optional<Error> error) {
+      if (error && error->code == Errc::kNoLeader && !reads_.reads_here(group))
+        return settled(no_replica_here(routes_.map().partition_of_group(group)));
       if (error) return settled(std::move(error));
       const Revision upto = fresh.awaits_prepared_upto(storage_.engine().revision(group));
       reads_.writers().await(group, {}, upto, deadline, settled);
