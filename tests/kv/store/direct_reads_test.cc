@@ -424,10 +424,11 @@ TEST(DirectReadsInCluster, NodeThatInstallsASnapshot_NeverShowsAPartOfAState) {
   };
   write_all('a');
   ASSERT_TRUE(cluster.node(3).get("100"));
-  // The node needs a snapshot only if the leader has cut its log meanwhile.
+  // The node needs a snapshot only if the leader has cut its log meanwhile, so each absence is
+  // longer than the last.
   for (char letter = 'b'; letter <= 'z' && !HasFailure(); ++letter) {
     cluster.stop(3);
-    for (int i = 0; i < 6; ++i) write_all(letter);
+    for (int i = 0; i < 6 * (letter - 'a'); ++i) write_all(letter);
     ASSERT_TRUE(cluster.restart(3));
     Store& behind = cluster.node(3);
     read_until(behind, static_cast<char>(letter - 1), letter);
