@@ -68,7 +68,8 @@ void Scrubber::tick(microseconds now) {
   last_ = now;
   time_credit_ = std::min(time_credit_ + passed / kTimeShare, kTimeCreditMax);
   const auto rate = static_cast<std::int64_t>(rate_);
-  credit_ = std::min(credit_ + passed.count() * (rate / 1'000) / 1'000, std::max(rate, kReadBytes));
+  credit_ = std::min<std::int64_t>(credit_ + passed.count() * (rate / 1'000) / 1'000,
+                                   std::max(rate, kReadBytes));
   if (phase_ == Phase::kResting) {
     if (now < next_pass_) return;
     next_pass_ = now + kRest;
