@@ -293,6 +293,11 @@ bool Nemesis::lose_directory(NodeId node, Fault fault, raft::Random& random) {
   }
   // Only if every other node knows this boot: else nobody could tell.
   if (!all_know(world_.life_of(node), node)) return false;
+  // A former member that has missed its removal could form an old majority with the old copy.
+  for (const auto& [id, member] : members_seen_)
+    if (fault == Fault::kRolledBack && id != node && !dead_.contains(id) &&
+        !heard_[world_.life_of(node)].contains(id))
+      return false;
   const auto groups = world_.node(node).groups();
   if (groups.empty()) return false;
   lost_[node] = groups.front().member;
