@@ -275,7 +275,8 @@ class FromSecondRelease(Upgrade, unittest.TestCase):
     def expect_admin_calls_to_work(self, at):
         def answer(path, body):
             def attempt():
-                got = at.ask("POST", "/v1/cluster/" + path, json.dumps(body))
+                asked = body() if callable(body) else body
+                got = at.ask("POST", "/v1/cluster/" + path, json.dumps(asked))
                 return got.status == 200 and got.json()
             return wait_until(attempt, 10, f"{path} {body} at node {at.id}")
 
@@ -287,8 +288,11 @@ class FromSecondRelease(Upgrade, unittest.TestCase):
             former = wait_until(leader, 10, "a leader")
             to = former % 3 + 1
             self.assertEqual(answer("partitions/0/leader", {"to": to})["leader"], to)
-            report = answer("partitions/0/diff", {"node": former, "deep": True})
-            self.assertEqual((report["node"], report["differing"]), (former, "0"))
+            # A favourite that has just restarted may take the leadership back.
+            report = answer("partitions/0/diff",
+                            lambda: {"node": to if leader() == former else former, "deep": True})
+            self.assertIn(report["node"], (former, to))
+            self.assertEqual(report["differing"], "0")
             view = at.ask("GET", "/v1/cluster").json()["partitions"][0]
             self.assertNotIn("unknown", [replica["state"] for replica in view["replicas"]])
 
