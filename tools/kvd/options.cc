@@ -62,7 +62,7 @@ kv::OptionRow io_threads_row(http::ServerOptions& http) {
           {},
           "io-threads",
           "threads for HTTP and etcd clients; 0: the event loop serves them; auto: by the cores",
-          {.argument = "N|auto", .default_text = "auto"}};
+          {.argument = "N|auto"}};
 }
 
 std::vector<kv::OptionRow> backup_rows(BackupPlan& b) {
