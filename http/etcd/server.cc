@@ -108,10 +108,23 @@ class Opening : public std::enable_shared_from_this<Opening> {
 
 class RunningServer final : public Server {
  public:
-  RunningServer(kv::Store& store, const std::shared_ptr<http::Server::Impl>& port)
-      : contexts_(std::make_shared<Contexts>(store, *port)), port_(port) {
+  RunningServer(kv::Store& store, const std::shared_ptr<http::Server::Impl>& port,
+                std::chrono::milliseconds stop_timeout)
+      : contexts_(std::make_shared<Contexts>(store, *port)),
+        port_(port),
+        stop_timeout_(stop_timeout) {
     kv::loop_of(store).post(
         [opening = std::make_shared<Opening>(store, contexts_)] { opening->ask(); });
+  }
+
+  /// The end of a waiting call begins its withdrawal, which may take several requests. So the store
+  /// must not stop right after the port.
+  ~RunningServer() override {
+    const Time deadline = Clock::now() + stop_timeout_;
+    port_.stop();
+    SharedState& shared = *contexts_->shared;
+    std::unique_lock lock(shared.withdrawals_mutex);
+    shared.withdrawal_ended.wait_until(lock, deadline, [&] { return shared.withdrawals == 0; });
   }
 
   std::function<std::vector<kv::Sample>()> metrics() const override {
@@ -129,6 +142,7 @@ class RunningServer final : public Server {
  private:
   const std::shared_ptr<const Contexts> contexts_;
   http::Server port_;
+  const std::chrono::milliseconds stop_timeout_;
 };
 
 }  // namespace
@@ -144,9 +158,9 @@ kv::Result<std::unique_ptr<Server>> Server::start(kv::Store& store, ServerOption
   // A range without a limit is answered in one message, however large it is.
   http.buffer_bytes_max = std::max<std::uint64_t>(
       http.buffer_bytes_max, std::min(store.options().memory_bytes / 2, kBudgetMax));
-  auto port = http::Server::Impl::open(make_store_backend(store), std::move(http));
+  auto port = http::Server::Impl::open(make_store_backend(store), http);
   if (!port) return port.error();
-  return std::unique_ptr<Server>(std::make_unique<RunningServer>(store, *port));
+  return std::unique_ptr<Server>(std::make_unique<RunningServer>(store, *port, http.stop_timeout));
 }
 
 }  // namespace cairn::http::etcd

@@ -22,7 +22,8 @@ class Server {
   /// Fails if this program was built without the API.
   [[nodiscard]] static kv::Result<void> check_built();
 
-  /// Stops as http::Server::stop() does.
+  /// Stops as http::Server::stop() does, and waits for the rest of that time until the claims of
+  /// the calls that it ended are withdrawn. Do not run it on a thread of the store.
   virtual ~Server() = default;
   /// Any thread may call the function, which may outlive the server.
   [[nodiscard]] virtual std::function<std::vector<kv::Sample>()> metrics() const = 0;

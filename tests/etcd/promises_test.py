@@ -123,6 +123,26 @@ class Claims(Case):
         self.assertEqual(self.cluster.nodes[1].stop(), 0)
         self.await_claims({holder: 1})
 
+    def test_a_node_that_stops_withdraws_a_claim_whose_put_is_under_way(self):
+        self.start("--election-timeout", "3s", size=3)
+        self.node = stopping = self.cluster.leader()
+        others = [node for node in self.cluster.nodes if node is not stopping]
+        holder, waiter = self.grant(), self.grant()
+        self.begin_lock(holder).getresponse()
+        for node in others:
+            node.kill(signal.SIGSTOP)
+        syncs = stopping.metric("cairn_wal_batches_total")
+        waiting = self.begin_lock(waiter)
+        wait_until(lambda: stopping.metric("cairn_wal_batches_total") > syncs, 10, "it is in the log")
+        stopping.kill(signal.SIGTERM)
+        self.assertEqual(waiting.getresponse().status, 503)
+        for node in others:
+            node.kill(signal.SIGCONT)
+        self.assertEqual(stopping.process.wait(SECONDS_MAX), 0)
+        stopping.process = None
+        self.node = others[0]
+        self.await_claims({holder: 1})
+
 
 class ExpiredEvents(Case):
     def watch(self, key, start, **more):

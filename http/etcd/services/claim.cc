@@ -31,7 +31,11 @@ Claim::Claim(CallPtr call, std::stop_token stop, wire::CampaignRequest&& request
       value_(std::move(request.value)) {}
 
 Claim::~Claim() {
-  if (has_failed_) --call_->context().shared->withdrawals;
+  if (!has_failed_) return;
+  SharedState& shared = *call_->context().shared;
+  const std::lock_guard lock(shared.withdrawals_mutex);
+  --shared.withdrawals;
+  shared.withdrawal_ended.notify_all();
 }
 
 template <class Question>

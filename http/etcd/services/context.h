@@ -3,9 +3,11 @@
 #pragma once
 
 #include <atomic>
+#include <condition_variable>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <mutex>
 #include <vector>
 
 #include "cairn/kv/store.h"
@@ -24,6 +26,8 @@ struct SharedState {
   /// The newest revision that was answered although the replica here lagged too far to apply it.
   std::atomic<kv::Revision> answered_ahead{0};
   std::atomic<std::uint64_t> withdrawals{0};  // of failed claims, that are not done yet
+  std::mutex withdrawals_mutex;               // held to lower that number, or to wait for that
+  std::condition_variable withdrawal_ended;
   /// With the node's id, these two give each put of a claim an idempotency key of its own.
   const Time started = Clock::now();
   std::atomic<std::uint64_t> claim_puts{0};
