@@ -14,6 +14,9 @@ namespace cairn::kv {
 
 class ReadBudget {
  public:
+  /// A read that is known to take no more need not wait behind large ones.
+  static constexpr std::size_t kSmallBytes = 256u << 10;
+
   ReadBudget(const Runtime& runtime, std::size_t capacity)
       : runtime_(runtime), capacity_(capacity) {}
 
@@ -36,6 +39,13 @@ class ReadBudget {
     if (!has_room(bytes)) return enqueue({bytes, deadline, std::move(begin)});
     reserved_ += bytes;
     begin(Result<void>());
+  }
+
+  /// Does the same, but a small read begins at once.
+  template <class T, class Read>
+  void run_if_large(std::size_t bytes, Micros deadline, Read read, Callback<T> done) {
+    if (bytes <= kSmallBytes) return read(std::move(done));
+    run(bytes, deadline, std::move(read), std::move(done));
   }
 
   /// Refuses the reads that have waited until their deadline.

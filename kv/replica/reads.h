@@ -34,7 +34,8 @@ namespace cairn::kv {
 class Reads {
  public:
   /// Each has a ReadBudget of its own, because a list waits for pages, and a range may take long.
-  enum class Large { kLists, kPages, kRanges };
+  /// kGathered is any other answer that is put together from several partitions.
+  enum class Large { kLists, kPages, kRanges, kGathered };
 
   /// Pins may keep a quarter of `memory_bytes` in write buffers that the engine is done with, and
   /// each kind of large read may reserve half of it.
@@ -49,7 +50,8 @@ class Reads {
         turns_(runtime),
         writers_(runtime, leaders, replicas, data),
         pins_(runtime, replicas, data, memory_bytes / 4),
-        budgets_{budget_in(memory_bytes), budget_in(memory_bytes), budget_in(memory_bytes)} {}
+        budgets_{budget_in(memory_bytes), budget_in(memory_bytes), budget_in(memory_bytes),
+                 budget_in(memory_bytes)} {}
 
   /// A revision that the partition has not reached is kBadRequest; closing it is the caller's job.
   void get(raft::GroupId group, std::string key, Freshness fresh, Micros deadline,
@@ -117,7 +119,7 @@ class Reads {
   [[nodiscard]] ReadBudget& budget(Large kind) {
     return budgets_.at(static_cast<std::size_t>(kind));
   }
-  [[nodiscard]] const std::array<ReadBudget, 3>& budgets() const { return budgets_; }
+  [[nodiscard]] const std::array<ReadBudget, 4>& budgets() const { return budgets_; }
   [[nodiscard]] const ReadTurns& turns() const { return turns_; }
   [[nodiscard]] Pins& pins() { return pins_; }
   [[nodiscard]] const Pins& pins() const { return pins_; }
@@ -204,7 +206,7 @@ class Reads {
   ReadTurns turns_;
   WriterWaits writers_;
   Pins pins_;
-  std::array<ReadBudget, 3> budgets_;      // by Large
+  std::array<ReadBudget, 4> budgets_;      // by Large
   std::map<std::uint64_t, Local> locals_;  // by id
   std::uint64_t last_local_ = 0;
   Micros get_cost_{0};  // moving average of a point get on the loop

@@ -23,6 +23,9 @@ constexpr std::size_t kMergedBytesKept = 256u << 10;
 constexpr std::size_t kLanesPerWatcherMax = 32;
 /// Beyond so many feeds, one that nobody waits for goes at the next tick.
 constexpr std::size_t kFeedsKeptUnused = 256;
+/// Counting what the feeds hold takes a pass over all of them, so it follows so many new bytes.
+constexpr std::size_t kCountedEveryBytes = 4u << 20;
+constexpr std::size_t kHeldBytesMin = 16u << 20;
 
 Revision revision_of_event(const Event& event) {
   return event.item.mod_revision;
@@ -293,11 +296,13 @@ void MergedWatches::poll_lane(const FeedPtr& feed, std::size_t index, bool catch
     if (batch) {
       for (Event& event : batch->events) {
         event.cursor.clear();  // A peer has given it one for its partition.
+        uncounted_bytes_ += bytes_of_event(event);
         if (revision_of_event(event) > own.position) own.events.push_back(std::move(event));
       }
       own.position = std::max(own.position, batch->revision);
     }
     advance(owner);
+    if (uncounted_bytes_ >= kCountedEveryBytes) bound_memory();
   };
   (catches_up ? lane.catching_up : lane.waiting) = poll;
   host_.begin_lane_poll(poll);
@@ -355,6 +360,32 @@ void MergedWatches::drop_unused(Micros since) {
     if (feed->waiters.empty() && !feed->advancing && feed->used <= since) unused.push_back(feed);
   }
   for (const FeedPtr& feed : unused) drop(feed);
+}
+
+/// Events that wait for other lanes, and those that are only kept for the next poll, may each take
+/// a quarter of the memory. The first feed may take more, so that one always gets on.
+void MergedWatches::bound_memory() {
+  uncounted_bytes_ = 0;
+  const std::size_t most = std::max(options_.memory_bytes / 4, kHeldBytesMin);
+  std::size_t awaited = 0, kept = 0;
+  std::vector<FeedPtr> too_many;
+  for (const auto& [key, feed] : feeds_) {
+    if (feed->advancing) continue;
+    std::size_t in_lanes = 0;
+    for (const Lane& lane : feed->lanes)
+      for (const Event& event : lane.events) in_lanes += bytes_of_event(event);
+    if (kept > most) {
+      feed->merged.clear();
+      feed->merged_bytes = 0;
+      feed->base = feed->horizon;
+    }
+    kept += feed->merged_bytes;
+    std::size_t& held = feed->waiters.empty() ? kept : awaited;
+    if (held > most && in_lanes > 0) too_many.push_back(feed);
+    held += in_lanes;
+  }
+  for (const FeedPtr& feed : too_many)
+    fail(feed, overloaded("too many events wait to be merged across partitions (memory)"));
 }
 
 void MergedWatches::tick() {

@@ -119,6 +119,7 @@ class MergedWatches {
   void fail(const FeedPtr& feed, const Error& error);
   void drop(const FeedPtr& feed);
   void drop_unused(Micros since);
+  void bound_memory();
 
   PollHost& host_;
   Runtime& runtime_;
@@ -127,6 +128,7 @@ class MergedWatches {
   const Close close_;
   const CloseEverywhere close_everywhere_;
   std::multimap<FeedKey, FeedPtr> feeds_;
+  std::size_t uncounted_bytes_ = 0;  // of events that have come since bound_memory() last ran
 };
 
 }  // namespace cairn::kv

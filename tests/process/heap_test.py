@@ -1,6 +1,8 @@
 """A node bounds the memory of large answers, and gives its free memory back when it is quiet."""
 import concurrent.futures
+import contextlib
 import http.client
+import json
 import os
 import unittest
 
@@ -44,6 +46,46 @@ class Heap(unittest.TestCase):
             self.assertGreater(max(size for _, size in answers), 8 << 20)
             for reader in readers:
                 reader.close()
+
+    def test_transactions_that_read_across_partitions_take_turns_in_little_memory(self):
+        with Cluster(1, ["--memory=64MiB", "--partitions=12", "--timeout=60s"]) as cluster:
+            node = cluster.nodes[0]
+            for i in range(12):
+                node.write(f"k{i}", os.urandom(150_000).hex())
+            before = memory_mib(node, "VmHWM")
+            txn = json.dumps({"then": [{"get": f"k{i}"} for i in range(12)]})
+
+            def read(_):
+                answer = node.ask("POST", "/v1/txn", txn, timeout=60)
+                return answer.status, len(answer.body)
+
+            with concurrent.futures.ThreadPoolExecutor(96) as pool:
+                answers = list(pool.map(read, range(96)))
+            self.assertLess(memory_mib(node, "VmHWM"), before + 200)
+            self.assertLessEqual({status for status, _ in answers}, {200, 429})
+            self.assertGreater(max(size for _, size in answers), 12 * 300_000)
+
+    def test_watches_that_catch_up_across_partitions_share_little_memory(self):
+        with Cluster(1, ["--memory=64MiB", "--partitions=12", "--timeout=60s"]) as cluster:
+            node = cluster.nodes[0]
+            first = node.put("a", "").json()["revision"]
+            for i in range(36):
+                node.write(f"k{i}", os.urandom(250_000).hex())
+            before = memory_mib(node, "VmHWM")
+
+            def read(number):  # No two watch the same range.
+                reader = http.client.HTTPConnection(node.host, node.http_port, timeout=60)
+                with contextlib.closing(reader):
+                    reader.request("GET", f"/v1/watch?start=k&end=l{number}&after={first}")
+                    answer = reader.getresponse()
+                    if answer.status == 200:
+                        self.assertIn(b"event: put\n", iter(answer.readline, b""))
+                    return answer.status
+
+            with concurrent.futures.ThreadPoolExecutor(8) as pool:
+                statuses = set(pool.map(read, range(96)))
+            self.assertLess(memory_mib(node, "VmHWM"), before + 200)
+            self.assertEqual(statuses - {429}, {200})
 
 
 if __name__ == "__main__":

@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <utility>
 
 #include "cairn/kv/option_ranges.h"
@@ -21,6 +22,8 @@ namespace {
 
 constexpr std::uint32_t kUsageLimitMax = 10'000;
 constexpr std::size_t kReadingsMax = 16'384;
+/// A partition ends its part of a page after 1 MiB of records, which take more room in memory.
+constexpr std::size_t kPartBytesMax = 2u << 20;
 
 std::optional<Error> check_settings(const HistorySettings& settings) {
   if (settings.window.count() < 0 || settings.window > kHistoryWindowMax)
@@ -160,22 +163,35 @@ void AllPartitionReads::history_state(Micros deadline, Callback<HistoryState> do
 
 void AllPartitionReads::usage(const UsageRequest& asked, Callback<Usage> done) {
   if (auto bad = check_usage(asked)) return done(std::move(*bad));
-  ask_all(asked, ticker_.deadline_of(asked.timeout),
-          [limit = asked.limit, done = std::move(done)](const Result<std::vector<Usage>>& parts) {
-            if (!parts) return done(parts.error());
-            done(merge_usage(*parts, limit));
-          });
+  gather(asked, kCommandKeyBytesMax + sizeof(PrefixUsage), merge_usage, std::move(done));
 }
 
 template <class Asked>
 void AllPartitionReads::list(const Asked& asked, Callback<typename Asked::Reply> done) {
-  using Parts = std::vector<typename Asked::Reply>;
+  using Page = typename Asked::Reply;
   if (auto bad = check_list_request(asked)) return done(std::move(*bad));
-  ask_all(asked, ticker_.deadline_of(asked.timeout),
-          [limit = asked.limit, done = std::move(done)](Result<Parts> parts) {
-            if (!parts) return done(parts.error());
-            done(merge_lists(std::move(*parts), limit));
-          });
+  const auto merge = [](std::vector<Page>&& parts, std::uint32_t limit) {
+    return merge_lists(std::move(parts), limit);
+  };
+  gather(asked, std::is_same_v<Page, LeaseList> ? sizeof(ListedLease) : kPartBytesMax, merge,
+         std::move(done));
+}
+
+template <class Asked, class Merge>
+void AllPartitionReads::gather(const Asked& asked, std::size_t entry_bytes_max, Merge merge,
+                               Callback<typename Asked::Reply> done) {
+  using Page = typename Asked::Reply;
+  const Micros deadline = ticker_.deadline_of(asked.timeout);
+  const auto read = [=, this](Callback<Page> answer) {
+    ask_all(
+        asked, deadline,
+        [merge, limit = asked.limit, answer = std::move(answer)](Result<std::vector<Page>> parts) {
+          parts ? answer(merge(std::move(*parts), limit)) : answer(parts.error());
+        });
+  };
+  const std::size_t part_bytes = std::min(asked.limit * entry_bytes_max, kPartBytesMax);
+  reads_.budget(Reads::Large::kGathered)
+      .run_if_large(routes_.partitions() * part_bytes, deadline, read, std::move(done));
 }
 
 void AllPartitionReads::submit(raft::GroupId group, const HistoryCommand& command, Micros deadline,

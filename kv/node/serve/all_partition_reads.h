@@ -86,6 +86,10 @@ class AllPartitionReads {
   [[nodiscard]] bool awaits_suggestion() const;
   /// A failure says what is known of the change as a whole.
   void submit_to_all(const HistoryCommand& command, Micros deadline, Callback<void> done);
+  /// Asks all partitions for a page, once there is memory for that, and merges their answers.
+  template <class Asked, class Merge>
+  void gather(const Asked& asked, std::size_t entry_bytes_max, Merge merge,
+              Callback<typename Asked::Reply> done);
   template <class Asked>
   void ask_all(const Asked& asked, Micros deadline,
                Callback<std::vector<typename Asked::Reply>> done, bool complete = true);

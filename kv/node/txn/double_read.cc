@@ -56,6 +56,11 @@ std::optional<UnchangedSpan> unchanged_span(const TxnResult& first, const TxnRes
   return span;
 }
 
+void drop_values(TxnResult& read) {
+  for (TxnOpResult& result : read.results)
+    if (result.item) std::string().swap(result.item->value);
+}
+
 Result<std::optional<TxnResult>> answer_from(const TxnBody& txn, std::vector<TxnResult>&& read,
                                              Revision revision) {
   TwiceReadItems source;
@@ -79,26 +84,48 @@ class DoubleRead : public std::enable_shared_from_this<DoubleRead> {
         gets_(std::move(gets)),
         done_(std::move(done)) {}
 
+  /// The first round keeps no values. It shows how much memory the second has to reserve.
   void start() {
-    read_all([this](std::vector<TxnResult>&& first) {
-      read_all([this, first = std::move(first)](std::vector<TxnResult>&& second) {
-        compare(first, std::move(second));
-      });
+    read_all(&DoubleRead::measure, [this](std::vector<TxnResult>&& first) {
+      first_ = std::move(first);
+      const auto again = [self = shared_from_this()](Callback<std::optional<TxnResult>> done) {
+        self->done_ = std::move(done);
+        self->read_all(&DoubleRead::drop_changed, std::bind_front(&DoubleRead::compare, self));
+      };
+      needs_.budget.run_if_large(kCopies * bytes_, needs_.deadline, again, std::move(done_));
     });
   }
 
  private:
+  /// The items that were read, those that the transaction sees, and its answer.
+  static constexpr std::size_t kCopies = 3;
+
+  void measure(std::size_t /*index*/, TxnResult& read) {
+    for (const TxnOpResult& result : read.results)
+      if (result.item) bytes_ += result.item->value.size();
+    drop_values(read);
+  }
+  void drop_changed(std::size_t index, TxnResult& read) {
+    if (!unchanged_span(first_[index], read)) drop_values(read);
+  }
+
   void take_locks() const { done_(std::optional<TxnResult>()); }
   [[nodiscard]] SelectGroups own_groups() const {
     return [groups = groups_](const PartitionMap&) { return groups; };
   }
 
-  void read_all(std::function<void(std::vector<TxnResult>&&)> then) {
+  /// `arrived` sees the answer of each partition before it is kept.
+  void read_all(void (DoubleRead::*arrived)(std::size_t, TxnResult&),
+                std::function<void(std::vector<TxnResult>&&)> then) {
     const auto self = shared_from_this();
     gather_partitions<TxnResult>(
         needs_.map, own_groups(),
-        [self](std::size_t index, raft::GroupId group, Callback<TxnResult> was_read) {
-          self->needs_.read(group, self->gets_[index], std::move(was_read));
+        [self, arrived](std::size_t index, raft::GroupId group, Callback<TxnResult> was_read) {
+          self->needs_.read(group, self->gets_[index],
+                            [=, was_read = std::move(was_read)](Result<TxnResult> read) {
+                              if (read) (*self.*arrived)(index, *read);
+                              was_read(std::move(read));
+                            });
         },
         [self, then = std::move(then)](Result<std::vector<TxnResult>> all) {
           if (all) return then(std::move(*all));
@@ -109,10 +136,10 @@ class DoubleRead : public std::enable_shared_from_this<DoubleRead> {
         {.attempts_max = 1});
   }
 
-  void compare(const std::vector<TxnResult>& first, std::vector<TxnResult>&& second) {
+  void compare(std::vector<TxnResult>&& second) {
     spans_.clear();
     for (std::size_t p = 0; p < groups_.size(); ++p) {
-      const std::optional<UnchangedSpan> span = unchanged_span(first[p], second[p]);
+      const std::optional<UnchangedSpan> span = unchanged_span(first_[p], second[p]);
       if (!span) return take_locks();
       spans_.push_back(*span);
     }
@@ -168,8 +195,9 @@ class DoubleRead : public std::enable_shared_from_this<DoubleRead> {
   const TxnBody txn_;
   const std::vector<raft::GroupId> groups_;
   const std::vector<TxnBody> gets_;  // for each group
-  const Callback<std::optional<TxnResult>> done_;
-  std::vector<TxnResult> read_;
+  Callback<std::optional<TxnResult>> done_;
+  std::vector<TxnResult> first_, read_;
+  std::size_t bytes_ = 0;  // of the values in the first round
   std::vector<UnchangedSpan> spans_;
   Revision from_ = 0, upto_ = 0;  // All partitions had these items at the revisions in between.
   bool has_closed_ = false;

@@ -11,6 +11,7 @@
 #include "kv/cluster/placement/partition_map.h"
 #include "kv/command/command.h"
 #include "kv/node/serve/moments.h"
+#include "kv/replica/read_budget.h"
 
 namespace cairn::kv {
 
@@ -20,6 +21,7 @@ using ReadInGroup = std::function<void(raft::GroupId, TxnBody, Callback<TxnResul
 struct DoubleReadNeeds {
   const PartitionMap& map;
   Moments& moments;
+  ReadBudget& budget;
   ReadInGroup read;
   Micros deadline;
 };

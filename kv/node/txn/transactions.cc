@@ -66,7 +66,9 @@ void Transactions::answer(Txn&& txn, Micros deadline, Callback<Reply> done, Warr
                                           Callback<TxnResult> got) {
       read(one, std::move(gets), deadline, std::move(got));
     };
-    return read_twice(*kept, {routes_.map(), moments_, read_in, deadline}, std::move(was_read));
+    ReadBudget& budget = reads_.budget(Reads::Large::kGathered);
+    return read_twice(*kept, {routes_.map(), moments_, budget, read_in, deadline},
+                      std::move(was_read));
   }
   read(group, TxnBody(kept->txn), deadline,
        [was_read = std::move(was_read)](Result<TxnResult> result) {
