@@ -92,7 +92,7 @@ class Run {
         liveness_(world_, plan, nemesis_, ledger_, clients_) {
     // Oracles first: what they say stands in the watchers' pictures at its moment.
     for (Observer* o : std::initializer_list<Observer*>{&reshards_, &ledger_, &upgrades_, &nemesis_,
-                                                        &availability_, &probes_}) {
+                                                        &availability_, &crowds_, &probes_}) {
       world_.observe(o);
     }
     for (Observer* o : watchers) world_.observe(o);

@@ -265,27 +265,34 @@ Time Crowd::delay_by_leaders(raft::GroupId group, Time from, Time until) const {
   return delay;
 }
 
-bool Crowd::disks_may_fail() const {
-  return plan().faults.lower_bound(Fault::kDiskFull) != plan().faults.upper_bound(Fault::kWiped);
-}
-
 bool Crowd::events_may_be_gone() const {
   const Options ample;
   return plan().options.watch_bytes_max != ample.watch_bytes_max ||
-         plan().options.watch_window != ample.watch_window || disks_may_fail() ||
+         plan().options.watch_window != ample.watch_window || !scene_.struck_disks.empty() ||
          scene_.ledger.counts().snapshots != 0;
 }
 
-/// A log that has met a failing disk may learn only from a read that it has a gap.
-bool Crowd::holds_events(NodeId node, raft::GroupId group, Revision position) {
-  if (disks_may_fail() || node > world().nodes() || !world().running(node)) return false;
-  Node& holder = world().node(node);
-  const auto is_it = [group, &holder](const Node::GroupStatus& replica) {
-    return replica.group == group && holder.record().wants(group, replica.member);
-  };
-  if (holder.event_log() == nullptr || std::ranges::none_of(holder.groups(), is_it)) return false;
-  const Revision head = holder.engine()->revision(group);
-  return position < head && holder.event_log()->oldest(group, head) <= position;
+/// A node waits for a silent replica, so an early refusal says that all of them have answered. A
+/// log that has met a failing disk may learn only from a read that it has a gap.
+NodeId Crowd::reached_holder(const Span& span, raft::GroupId group, Revision position) {
+  if (!world().running(span.node)) return 0;
+  std::vector<NodeId> asked{span.node};
+  const ClusterRecord& record = world().node(span.node).record();
+  for (const ClusterNode& node : record.nodes)
+    if (span.end - span.begin < plan().timeout / 4 && record.wants(group, node.member()))
+      asked.push_back(node.id);
+  for (const NodeId node : asked) {
+    if (node > world().nodes() || !world().running(node) || scene_.struck_disks.contains(node))
+      continue;
+    Node& holder = world().node(node);
+    const auto is_it = [group, &holder](const Node::GroupStatus& replica) {
+      return replica.group == group && holder.record().wants(group, replica.member);
+    };
+    if (holder.event_log() == nullptr || std::ranges::none_of(holder.groups(), is_it)) continue;
+    const Revision head = holder.engine()->revision(group);
+    if (position < head && holder.event_log()->oldest(group, head) <= position) return node;
+  }
+  return 0;
 }
 
 bool Crowd::excuses(const Span& /*span*/, const Error& error) const {

@@ -29,6 +29,7 @@ struct Scene {
   std::vector<NodeId> nodes{};      // that clients may ask
   std::optional<Time> healed_at{};  // when the faults ended
   bool has_spanning_level = false;  // All groups have been seen with it.
+  std::set<NodeId> struck_disks{};  // the nodes whose disk has had a fault
   std::uint64_t values = 0, calls = 0;
   std::map<std::string, std::uint64_t> probes{};
 };
@@ -145,12 +146,12 @@ class Crowd {
   /// given the leaders that the group had until `until`.
   [[nodiscard]] Time latest_end(raft::GroupId group, Time from, Time ttl, Time until) const;
 
-  [[nodiscard]] bool disks_may_fail() const;
   /// Events may be gone only if the nodes keep few of them, if a snapshot has replaced a log, or
   /// after trouble with a disk.
   [[nodiscard]] bool events_may_be_gone() const;
-  /// Says whether the node is a replica that holds all of the group's events behind `position`.
-  [[nodiscard]] bool holds_events(NodeId node, raft::GroupId group, Revision position);
+  /// Returns a replica that the call must have reached, and that holds all of the group's events
+  /// behind `position`, or 0.
+  [[nodiscard]] NodeId reached_holder(const Span& span, raft::GroupId group, Revision position);
 
   [[nodiscard]] World& world() { return scene_.world; }
   [[nodiscard]] const Plan& plan() const { return scene_.plan; }

@@ -53,6 +53,11 @@ Crowds::Crowds(World& world, const Plan& plan, Ledger& ledger) : scene_{world, p
     scene_.probes.emplace(probe, 0);
 }
 
+void Crowds::on_fault(const FaultEvent& event) {
+  const Fault fault = fault_named(event.kind).value();
+  if (fault >= Fault::kDiskFull && fault <= Fault::kWiped) scene_.struck_disks.insert(event.node);
+}
+
 void Crowds::begin() {
   for (const auto& crowd : crowds_) crowd->begin();
 }

@@ -12,7 +12,7 @@
 
 namespace cairn::kv::sim {
 
-class Crowds {
+class Crowds final : public Observer {
  public:
   Crowds(World& world, const Plan& plan, Ledger& ledger);
 
@@ -27,6 +27,7 @@ class Crowds {
   /// Fails the world unless every transaction across partitions is soon finished and forgotten.
   void await_transactions();
   void judge(const Models& models);
+  void on_fault(const FaultEvent& event) override;
 
   [[nodiscard]] const std::map<std::string, std::uint64_t>& probes() const { return scene_.probes; }
 

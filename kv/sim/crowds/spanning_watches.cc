@@ -138,7 +138,7 @@ class SpanningWatchCrowd final : public SpanningCrowd {
     request.wait = std::chrono::milliseconds{chance(actor.random, 800) ? 700 : 0};
     const auto then = [this, &actor, &watcher](const Span& span, const Result<EventBatch>& result) {
       rest(actor);
-      if (refused_with(result, Errc::kCompacted)) compacted(span);
+      if (refused_with(result, Errc::kCompacted)) compacted(watcher, span);
       // A watch that was refused below feature level 5 has not begun, and is owed nothing.
       if (refused_with(result, Errc::kCompacted) ||
           (refused_with(result, Errc::kCrossPartition) && !watcher.position))
@@ -226,9 +226,14 @@ class SpanningWatchCrowd final : public SpanningCrowd {
       if (revision_of_event(events[i]) == revision) watcher.told.push_back(events[i]);
   }
 
-  void compacted(const Span& span) {
+  void compacted(const Watcher& watcher, const Span& span) {
     reached("spanning-watch-compacted");
     if (!events_may_be_gone()) fail(span, "is told that events are gone which every replica keeps");
+    if (plan().reshards() || watcher.options.previous || watcher.initial || !watcher.position)
+      return;
+    for (raft::GroupId group = 1; group <= plan().partitions; ++group)
+      if (reached_holder(span, group, *watcher.position) == 0) return;
+    fail(span, "is told that events are gone, though it reaches all of them in each partition");
   }
 
   std::array<Watcher, kWatchers> watchers_;
