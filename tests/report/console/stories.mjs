@@ -394,6 +394,41 @@ test("rates count the native protocol and the etcd API", story(async page => {
     await page.getByText(new RegExp(`^[1-9]\\S* ${kind}/s$`)).waitFor();
 }));
 
+test("the rate tiles show what a real node has served", story(async page => {
+  // The page's clock stands still, and its second look at the node waits for the story.
+  await page.addInitScript(() => {
+    const start = Date.now();
+    Date.now = () => start + (globalThis.passed ?? 0);
+  });
+  const secondRequests = [/\/metrics$/, /\/v1\/cluster$/].map(url => {
+    let count = 0;
+    return new Promise(resolve => void page.route(url, route => {
+      if (++count === 1) void route.continue();
+      else resolve(route);
+    }));
+  });
+  await open(page, "cluster");
+  const held = await Promise.all(secondRequests);
+  let slowestRead = 0;
+  for (let i = 0; i < 20; i++) await put(`rated/${i}`, "1");
+  for (let i = 0; i < 60; i++) {
+    const began = performance.now();
+    await read(`rated/${i % 20}`);
+    slowestRead = Math.max(slowestRead, performance.now() - began);
+  }
+  await page.evaluate(() => { globalThis.passed = 2000; });
+  for (const route of held) await route.continue();
+  await see(page, /^30 reads\/s$/);
+  await see(page, /^10 writes\/s$/);
+  await see(page, /^1\d entries\/s$/);  // Sessions and clocks add a few to those of the puts.
+  const tile = page.locator(".tile", { hasText: "HTTP reads" });
+  const shown = await tile.locator(".figures strong").allInnerTexts();
+  const unitMs = { "µs": 1e-3, "ms": 1, "s": 1e3 };
+  const [p50, p99] = shown.map(text => parseFloat(text) * unitMs[text.split(" ")[1]]);
+  // No bucket ends at more than three times its start.
+  assert.ok(p50 > 0 && p50 <= p99 && p99 <= 3 * slowestRead, `${shown}, ${slowestRead} ms`);
+}));
+
 test("a leader can be moved, and a failover can be watched", story(async page => {
   await page.goto(NODES[0].url);
   await see(page, "Tolerates 1 failure");
