@@ -3,6 +3,7 @@
 #include "kv/command/range.h"
 #include "kv/storage/database.h"
 #include "kv/storage/leveldb_slice.h"
+#include "kv/storage/prefetch.h"
 #include "kv/storage/read_ahead.h"
 
 namespace cairn::kv {
@@ -11,6 +12,7 @@ namespace {
 /// A run of deleted keys is reported if passing it took so many steps. A jump counts as several.
 constexpr std::uint64_t kStepsPerReportedRun = 64;
 constexpr std::uint64_t kStepsPerJump = 24;
+constexpr std::size_t kFetchedAheadBytes = 256;
 
 }  // namespace
 
@@ -58,6 +60,8 @@ void Cursor::next() {
   const ReadAhead ahead;
   step(Way::kUp);
   settle(Way::kUp);
+  // The next records follow in the same block, which is seldom in the processor's cache.
+  if (valid_) fetch_memory(value_.data() + value_.size() + kFetchedAheadBytes, value_.size() + 64);
 }
 
 void Cursor::prev() {
