@@ -11,6 +11,9 @@ namespace {
 constexpr Micros kInboxStandstill = std::chrono::seconds{15};
 /// What did not fit is tried again only with so much more room than it had.
 constexpr std::uint64_t kMoreRoom = 1u << 20;
+/// The replica serves only once all of the snapshot is in tables. So they are written while it
+/// arrives, after so many chunks, and not only when the write buffer is full.
+constexpr std::uint64_t kChunksPerFlush = 32;
 
 }  // namespace
 
@@ -104,7 +107,8 @@ bool SnapshotInbox::begin(raft::NodeId from, const net::SnapshotChunk& chunk) {
 
 void SnapshotInbox::add(const std::shared_ptr<Install>& install, net::SnapshotChunk&& chunk) {
   on_apply(
-      [install, bytes = std::move(chunk.bytes), plain_bytes = chunk.plain_bytes](Engine&) {
+      [install, bytes = std::move(chunk.bytes), plain_bytes = chunk.plain_bytes,
+       flushes = (chunk.sequence + 1) % kChunksPerFlush == 0](Engine& engine) {
         if (*install->error || !install->sink) return;
         // The sink refuses the empty chunk that stands for a damaged one.
         const auto added =
@@ -112,6 +116,8 @@ void SnapshotInbox::add(const std::shared_ptr<Install>& install, net::SnapshotCh
                 ? install->sink->add(bytes)
                 : install->sink->add(uncompress_block(bytes, plain_bytes).value_or(""));
         if (!added) *install->error = added.error();
+        if (added && flushes)
+          engine.flush([](const auto&) {});  // The last flush reports a failure.
       },
       [this, install, last = chunk.last] {
         if (!current(install)) return;
