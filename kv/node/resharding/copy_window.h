@@ -19,14 +19,14 @@ class CopyWindow {
   void stored(Time took, Time round_trip) {
     fastest_ = std::min(fastest_, took);
     const bool has_queued = round_trip < kLongRoundTrip || took - fastest_ > round_trip / 2;
-    chunks_ = std::clamp<std::size_t>(has_queued ? chunks_ - 1 : chunks_ + 1, 1, kChunksMax);
+    chunks_ = std::clamp<std::size_t>(has_queued ? chunks_ - 1 : chunks_ + kGrowth, 1, kChunksMax);
   }
   /// A long link begins with several, since each doubling would cost a round trip.
   void begin(Time round_trip) { chunks_ = round_trip < kLongRoundTrip ? 1 : kFirstChunks; }
   void reset() { chunks_ = 1; }
 
  private:
-  static constexpr std::size_t kFirstChunks = 4, kChunksMax = 16;
+  static constexpr std::size_t kFirstChunks = 4, kGrowth = 2, kChunksMax = 32;
 
   std::size_t chunks_ = 1;
   Time fastest_ = Time::max();
