@@ -258,7 +258,7 @@ Result<void> Store::Impl::wait(const std::function<void(Wake)>& begin) {
     const PlainCallScope plain;
     begin([&latch] { latch.set(true); });
   }
-  (void)latch.wait();
+  (void)wait_at(latch);
   return {};
 }
 

@@ -2,12 +2,14 @@
 // exception. The promise is kept by a destructor.
 #pragma once
 
+#include <atomic>
 #include <memory>
 #include <optional>
 #include <utility>
 
 #include "cairn/kv/item.h"
 #include "kv/host/host.h"
+#include "kv/host/spin.h"
 #include "wal/port/threads.h"
 
 namespace cairn::kv {
@@ -66,15 +68,22 @@ class Latch {
  public:
   void set(T value) {
     value_.emplace(std::move(value));
+    is_set_.store(true, std::memory_order_relaxed);
     set_.post();  // the waiter may be gone before this returns
   }
   [[nodiscard]] T wait() {
     set_.wait();
     return std::move(*value_);
   }
+  /// Is for an answer that usually takes less time than falling asleep and being woken.
+  [[nodiscard]] T spin_and_wait() {
+    spin_briefly_until(is_set_);
+    return wait();
+  }
 
  private:
   port::Semaphore set_;
+  std::atomic<bool> is_set_{false};  // only a hint; the semaphore orders the threads
   std::optional<T> value_;
 };
 

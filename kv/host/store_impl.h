@@ -126,7 +126,12 @@ struct Store::Impl final : Driver {
     Latch<Result<T>> latch;
     submit<T>(
         if_dropped, [&latch](Result<T> r) { latch.set(std::move(r)); }, std::move(begin));
-    return latch.wait();
+    return wait_at(latch);
+  }
+  /// Without a sync to wait for, a call takes only some tens of microseconds.
+  template <class T>
+  [[nodiscard]] T wait_at(Latch<T>& latch) const {
+    return host->options().storage == Storage::kDurable ? latch.wait() : latch.spin_and_wait();
   }
 
   /// Something to be seen of the node; `otherwise` when it has stopped.

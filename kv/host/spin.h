@@ -1,0 +1,25 @@
+// Lets a caller stay awake for an answer that is about to come.
+#pragma once
+
+#include <algorithm>
+#include <atomic>
+#include <chrono>
+
+namespace cairn::kv {
+
+/// Returns when the flag is set, or after 100 µs. A thread that has spun in vain leaves it out ever
+/// more often, since it may be keeping the processor from the thread that it waits for.
+inline void spin_briefly_until(const std::atomic<bool>& flag) {
+  constexpr std::chrono::microseconds kSpinMax{100};
+  constexpr unsigned kSkippedMax = 255;
+  thread_local unsigned skipped = 0, to_skip = 0;
+  if (skipped++ < to_skip) return;
+  const auto until = std::chrono::steady_clock::now() + kSpinMax;
+  bool is_set = false;
+  while (!is_set && std::chrono::steady_clock::now() < until)
+    is_set = flag.load(std::memory_order_relaxed);
+  skipped = 0;
+  to_skip = is_set ? to_skip / 4 : std::min(2 * to_skip + 1, kSkippedMax);
+}
+
+}  // namespace cairn::kv
