@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "kv/cluster/placement/cluster_record.h"
 #include "kv/sim/crowds/witness.h"
 #include "kv/sim/world/roster.h"
 #include "kv/watch/event_log.h"

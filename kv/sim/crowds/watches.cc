@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <array>
 
+#include "kv/cluster/placement/cluster_record.h"
 #include "kv/sim/crowds/crowd.h"
 #include "kv/watch/event_log.h"
 
@@ -127,7 +128,9 @@ class WatchCrowd final : public Crowd {
     options.latest = !options.only && !options.previous && chance(random, 200);
     if (chance(random, 400)) options.bytes_max = random.between(1, 400);
     if (area.answered.empty() || chance(random, 300)) return;
-    watcher.position = options.after = area.answered[random.next() % area.answered.size()].second;
+    // A delete in a partition without changes has revision 0, which asks for the oldest event kept.
+    if (const Revision after = area.answered[random.next() % area.answered.size()].second)
+      watcher.position = options.after = after;
   }
 
   void poll(Actor& actor, Watcher& watcher) {
@@ -188,7 +191,7 @@ class WatchCrowd final : public Crowd {
   void go_on_behind(Actor& actor, Watcher& watcher, const EventBatch& batch) {
     watcher.position = watcher.options.after = batch.revision;
     watcher.options.cursor.clear();
-    if (chance(actor.random, 200)) return;
+    if (chance(actor.random, 200) && batch.revision != 0) return;
     watcher.options.after.reset();
     watcher.options.cursor = batch.cursor;
     if (batch.events.empty() || watcher.options.latest || chance(actor.random, 800)) return;
