@@ -273,27 +273,17 @@ bool Crowd::events_may_be_gone() const {
          scene_.ledger.counts().snapshots != 0;
 }
 
-/// A node waits for a silent replica, so an early refusal says that all of them have answered. A
-/// log that has met a failing disk may learn only from a read that it has a gap.
-NodeId Crowd::reached_holder(const Span& span, raft::GroupId group, Revision position) {
-  if (!world().running(span.node)) return 0;
-  std::vector<NodeId> asked{span.node};
-  const ClusterRecord& record = world().node(span.node).record();
-  for (const ClusterNode& node : record.nodes)
-    if (span.end - span.begin < plan().timeout / 4 && record.wants(group, node.member()))
-      asked.push_back(node.id);
-  for (const NodeId node : asked) {
-    if (node > world().nodes() || !world().running(node) || scene_.struck_disks.contains(node))
-      continue;
-    Node& holder = world().node(node);
-    const auto is_it = [group, &holder](const Node::GroupStatus& replica) {
-      return replica.group == group && holder.record().wants(group, replica.member);
-    };
-    if (holder.event_log() == nullptr || std::ranges::none_of(holder.groups(), is_it)) continue;
-    const Revision head = holder.engine()->revision(group);
-    if (position < head && holder.event_log()->oldest(group, head) <= position) return node;
-  }
-  return 0;
+/// A log that has met a failing disk may learn only from a read that it has a gap.
+bool Crowd::holds_events(NodeId node, raft::GroupId group, Revision position) {
+  if (scene_.struck_disks.contains(node) || node > world().nodes() || !world().running(node))
+    return false;
+  Node& holder = world().node(node);
+  const auto is_it = [group, &holder](const Node::GroupStatus& replica) {
+    return replica.group == group && holder.record().wants(group, replica.member);
+  };
+  if (holder.event_log() == nullptr || std::ranges::none_of(holder.groups(), is_it)) return false;
+  const Revision head = holder.engine()->revision(group);
+  return position < head && holder.event_log()->oldest(group, head) <= position;
 }
 
 bool Crowd::excuses(const Span& /*span*/, const Error& error) const {

@@ -149,9 +149,8 @@ class Crowd {
   /// Events may be gone only if the nodes keep few of them, if a snapshot has replaced a log, or
   /// after trouble with a disk.
   [[nodiscard]] bool events_may_be_gone() const;
-  /// Returns a replica that the call must have reached, and that holds all of the group's events
-  /// behind `position`, or 0.
-  [[nodiscard]] NodeId reached_holder(const Span& span, raft::GroupId group, Revision position);
+  /// Says whether the node is a replica that holds all of the group's events behind `position`.
+  [[nodiscard]] bool holds_events(NodeId node, raft::GroupId group, Revision position);
 
   [[nodiscard]] World& world() { return scene_.world; }
   [[nodiscard]] const Plan& plan() const { return scene_.plan; }

@@ -226,14 +226,15 @@ class SpanningWatchCrowd final : public SpanningCrowd {
       if (revision_of_event(events[i]) == revision) watcher.told.push_back(events[i]);
   }
 
+  /// Watchers share a search among the peers, so a call's length does not show whom it reached.
   void compacted(const Watcher& watcher, const Span& span) {
     reached("spanning-watch-compacted");
     if (!events_may_be_gone()) fail(span, "is told that events are gone which every replica keeps");
     if (plan().reshards() || watcher.options.previous || watcher.initial || !watcher.position)
       return;
     for (raft::GroupId group = 1; group <= plan().partitions; ++group)
-      if (reached_holder(span, group, *watcher.position) == 0) return;
-    fail(span, "is told that events are gone, though it reaches all of them in each partition");
+      if (!holds_events(span.node, group, *watcher.position)) return;
+    fail(span, "is told that events are gone which its own node has of each partition");
   }
 
   std::array<Watcher, kWatchers> watchers_;

@@ -211,9 +211,14 @@ class WatchCrowd final : public Crowd {
     watcher = {};
   }
 
+  /// A node waits for a silent replica, so an early refusal says that all of them have answered.
   NodeId overlooked_holder(const Watcher& watcher, const Span& span) {
     if (plan().reshards() || watcher.options.previous || !watcher.position) return 0;
-    if (const NodeId node = reached_holder(span, span.group, *watcher.position)) return node;
+    std::vector<NodeId> asked{span.node};
+    if (span.end - span.begin < plan().timeout / 4 && world().running(span.node))
+      asked = world().node(span.node).ring(watcher.area->prefix).nodes;
+    for (const NodeId node : asked)
+      if (holds_events(node, span.group, *watcher.position)) return node;
     const Time reconnected_since = span.begin - std::chrono::seconds{2};
     const bool all_can_answer = scene().healed_at.value_or(Time::max()) < reconnected_since;
     return all_can_answer && scene().struck_disks.empty()
