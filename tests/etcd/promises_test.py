@@ -131,9 +131,9 @@ class Claims(Case):
         self.begin_lock(holder).getresponse()
         for node in others:
             node.kill(signal.SIGSTOP)
-        syncs = stopping.metric("cairn_wal_batches_total")
+        before = stopping.metric("cairn_wal_batches_total")
         waiting = self.begin_lock(waiter)
-        wait_until(lambda: stopping.metric("cairn_wal_batches_total") > syncs, 10, "it is in the log")
+        wait_until(lambda: stopping.metric("cairn_wal_batches_total") > before, 10, "it is logged")
         stopping.kill(signal.SIGTERM)
         self.assertEqual(waiting.getresponse().status, 503)
         for node in others:

@@ -11,3 +11,9 @@ cairn_test(wal_test
     log_segments_test.cc
     port_test.cc
     wal_test.cc)
+
+# POSIX cannot write past the page cache, nor ask btrfs to write in place.
+if(CAIRN_PORTABLE)
+  set_property(TEST wal_test APPEND PROPERTY ENVIRONMENT
+    "GTEST_FILTER=-PosixFiles.WriteUncached_LeavesOnly*:PosixFiles.CreateInPlace_OnAFullBtrfs*")
+endif()

@@ -70,7 +70,8 @@ portable() {
   cmake --preset release -B build/portable -DCAIRN_TESTS=ON -DCAIRN_PORTABLE=ON || return
   mapfile -t programs < <(comm -23 <(programs_of portable) <(tests_of portable -L simulated) |
     grep -v '_bench$')
-  compile portable "${programs[@]}" && run_tests portable -LE "$other_labels|simulated" &&
+  compile portable "${programs[@]}" cairn_manuals &&
+    run_tests portable -LE "$other_labels|simulated" &&
     run_tests portable -L embed &&
     run_tests portable -R '^process_(crash|hostile|manners|tls)$' &&
     beside_this_build build/portable/bin Mixed Portable
