@@ -24,8 +24,8 @@ struct CoreOptions {
   bool pre_vote = true;
   bool check_quorum = true;
   std::size_t append_bytes_max = 1 << 20;    // of entries in one AppendRequest (one always goes)
-  std::size_t inflight_bytes_max = 4 << 20;  // unacknowledged, per follower
-  std::size_t inflight_messages_max = 256;   // likewise
+  std::size_t inflight_bytes_max = 4 << 20;  // unacknowledged, per follower; see Inflights
+  std::size_t inflight_messages_max = 256;   // unacknowledged, per follower
   std::size_t tail_bytes_max = 8 << 20;      // of entries kept in memory past being durable
   std::size_t uncommitted_bytes_max = 32 << 20;  // a leader refuses proposals above it
   std::size_t unapplied_bytes_max = 8 << 20;     // handed out in Ready::committed, not yet applied

@@ -21,6 +21,7 @@ void Inflights::add(Index last, std::size_t bytes) {
 void Inflights::release(Index index) {
   while (count_ > 0 && ring_[first_].last <= index) {
     bytes_ -= ring_[first_].bytes;
+    answered_ += ring_[first_].bytes;
     first_ = (first_ + 1) % ring_.size();
     --count_;
   }
@@ -30,6 +31,7 @@ void Inflights::clear() {
   first_ = 0;
   count_ = 0;
   bytes_ = 0;
+  answered_ = answered_before_ = 0;
 }
 
 bool Progress::may_send() const {

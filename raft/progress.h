@@ -7,7 +7,9 @@
 // Every state has a way out that a timer opens (hazard R12): the leader counts ticks in `waited`.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
+#include <utility>
 #include <vector>
 
 #include "raft/core.h"
@@ -16,12 +18,15 @@
 namespace cairn::raft {
 
 /// Appends sent and not yet answered: the last index and size of each, oldest first.
+///
+/// The bound on bytes grows to what the follower has answered within one period. So a long link or
+/// a slow sync does not limit the rate, while a thin link is never given more than at first.
 class Inflights {
  public:
   Inflights(std::size_t messages_max, std::size_t bytes_max)
       : messages_max_(messages_max), bytes_max_(bytes_max) {}
 
-  bool full() const { return count_ >= messages_max_ || (count_ > 0 && bytes_ >= bytes_max_); }
+  bool full() const { return count_ >= messages_max_ || (count_ > 0 && bytes_ >= window()); }
   bool empty() const { return count_ == 0; }
   std::size_t count() const { return count_; }
   std::size_t bytes() const { return bytes_; }
@@ -30,8 +35,15 @@ class Inflights {
   /// Everything up to `index` has been answered.
   void release(Index index);
   void clear();
+  void begin_period() { answered_before_ = std::exchange(answered_, 0); }
 
  private:
+  static constexpr std::size_t kGrowthMax = 4;
+
+  std::size_t window() const {
+    return std::clamp(std::max(answered_, answered_before_), bytes_max_, kGrowthMax * bytes_max_);
+  }
+
   struct Sent {
     Index last = 0;
     std::size_t bytes = 0;
@@ -42,6 +54,8 @@ class Inflights {
   std::size_t first_ = 0;
   std::size_t count_ = 0;
   std::size_t bytes_ = 0;
+  std::size_t answered_ = 0;         // bytes, in this period
+  std::size_t answered_before_ = 0;  // in the period before
 };
 
 struct Progress {

@@ -100,6 +100,7 @@ void Core::Impl::tick_followers() {
   // A stream may take long and the host always reports its end; this is the last resort.
   const auto stream_patience = 50 * retry_patience;
   for (Progress& peer : followers_) {
+    if (now_ % answer_patience == 0) peer.inflights.begin_period();
     if (!peer.waits()) {
       peer.waited = 0;
       continue;

@@ -33,6 +33,35 @@ TEST(RaftProgress_Window, Bytes_BoundedButOneAlwaysGoes) {
   EXPECT_EQ(window.bytes(), 0u);
 }
 
+std::size_t fill(Inflights& window, Index& sent) {
+  while (!window.full()) window.add(++sent, 10);
+  return window.bytes();
+}
+
+TEST(RaftProgress_Window, Bytes_FollowWhatIsAnsweredInAPeriod_UpToFourTimes) {
+  Inflights window(1000, 100);
+  Index sent = 0;
+  for (const std::size_t expected : {100u, 100u, 200u, 400u, 400u}) {
+    EXPECT_EQ(fill(window, sent), expected);
+    window.release(sent);
+  }
+  window.begin_period();
+  EXPECT_EQ(fill(window, sent), 400u);
+  window.begin_period();  // Nothing was answered in the last one.
+  window.release(sent - 30);
+  EXPECT_TRUE(window.full());
+}
+
+TEST(RaftProgress_Window, ThinLink_NeverGetsMoreThanAtFirst) {
+  Inflights window(1000, 100);
+  Index sent = 0;
+  for (Index answered = 5; answered < 100; answered += 5) {
+    EXPECT_EQ(fill(window, sent), 100u);
+    window.release(answered);
+    window.begin_period();
+  }
+}
+
 TEST(RaftProgress_Window, LongUse_RingGoesRound) {
   Inflights window(20, 100000);
   Index sent = 0;

@@ -184,6 +184,15 @@ TEST(SimLongLinks, ThousandsOfPutsAtAFollower_AreUnderWayTogether) {
   EXPECT_GT(rate, 10'000) << "512 under way would give 4,300";
 }
 
+TEST(SimLongLinks, LargeValues_AreNotHeldToFourMebibytesARoundTrip) {
+  Sites sites(1, [](Options& o) { o.watch_bytes_max = 64u << 10; });
+  sites.link(milliseconds{100});
+  const std::string value(256u << 10, 'v');
+  const double puts_a_second = sites.rate_of<PutResult>(
+      48, seconds{1}, [&] { return sites.world.put(sites.leader, "k", value); });
+  EXPECT_GT(puts_a_second, 240);  // That window would allow 160.
+}
+
 TEST(SimLongLinks, LeaderDies_TheNextIsElectedInOneTerm) {
   for (const std::uint64_t seed : seeds(6)) {
     Sites sites(seed);
