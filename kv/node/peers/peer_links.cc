@@ -136,6 +136,11 @@ bool PeerLinks::answers(NodeNumber node) const {
   return reaches(node) && !silent;
 }
 
+bool PeerLinks::serves_etcd(NodeNumber peer) const {
+  const auto facts = facts_.find(peer);
+  return facts != facts_.end() && !facts->second.etcd.empty();
+}
+
 Fitness PeerLinks::fitness(NodeNumber peer) const {
   const auto facts = facts_.find(peer);
   return facts == facts_.end() ? Fitness() : facts->second.fitness;

@@ -81,6 +81,7 @@ class PeerLinks {
   /// Whether the node is connected and has spoken lately. A frozen process and a link that drops
   /// all packets leave their connections open.
   [[nodiscard]] bool answers(NodeNumber node) const;
+  [[nodiscard]] bool serves_etcd(NodeNumber peer) const;
   [[nodiscard]] Fitness fitness(NodeNumber peer) const;
   [[nodiscard]] LinkFacts link_to(NodeNumber peer) const;
   /// Whether the very directory that the cluster record names is connected.

@@ -98,8 +98,10 @@ void Writes::serve_peer(NodeNumber from, std::uint64_t id, const WriteRequest& w
         switch (result.kind) {
           case ProposeResult::Kind::kAnswer:
             answer = std::move(result.answer);
-            // The asking node may wait until it has applied the write too.
-            if (Replica* const leader = replicas_.find(group)) leader->announce_commit(from);
+            // An etcd port answers only when its node has applied the write too. Other nodes can
+            // wait for the next append, which saves a message each way.
+            if (Replica* const leader = links_.serves_etcd(from) ? replicas_.find(group) : nullptr)
+              leader->announce_commit(from);
             break;
           case ProposeResult::Kind::kNotProposed:
             answer = not_leading(result.leader == membership_.member() ? raft::kNobody

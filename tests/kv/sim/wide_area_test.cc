@@ -130,8 +130,8 @@ TEST(SimLongLinks, ScheduledPuts_TakeOneRoundTrip_AndTwoAtAFollower) {
   EXPECT_LT(in_trips(sites.puts(sites.follower, 500, seconds{1}), trip), 2.2);
 }
 
-TEST(SimLongLinks, APutAtAFollower_IsAppliedThereAsItsAnswerArrives) {
-  Sites sites(1);
+TEST(SimLongLinks, APutAtAFollowerWithAnEtcdPort_IsAppliedThereAsItsAnswerArrives) {
+  Sites sites(1, [](Options& o) { o.etcd = "etcd.example:2379"; });
   const milliseconds trip{10};
   sites.link(trip);
   Node& follower = sites.world.node(sites.follower);
