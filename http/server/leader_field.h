@@ -1,12 +1,15 @@
 // The field Cairn-Leader, by which the answer to a forwarded request names the leader.
 #pragma once
 
+#include <algorithm>
+#include <cstddef>
 #include <optional>
 #include <string>
 #include <string_view>
 
 #include "http/handlers/backend.h"
 #include "http/handlers/handlers.h"
+#include "http/text/json_text.h"
 #include "http/wire/response.h"
 
 namespace cairn::http {
@@ -33,13 +36,23 @@ class Forwarded {
     if (!is_answer || (response.served && response.served->path == kv::ReadPath::kLocal)) return;
     const kv::LeaderHint leader = backend.leader_hint(key_);
     if (leader.is_here || leader.node == 0) return;
-    response.leader = "node=" + std::to_string(leader.node);
-    if (!leader.http.empty() && leader.http.find_first_of("\"\\") == std::string::npos)
-      response.leader += ", http=\"" + leader.http + '"';
-    if (leader.partition) response.leader += ", partition=" + std::to_string(*leader.partition);
+    response.leader = text_of(leader);
   }
 
  private:
+  [[nodiscard]] static std::string text_of(const kv::LeaderHint& leader) {
+    using namespace std::string_view_literals;
+    constexpr std::size_t kUsualBytes = 64;
+    std::string text;
+    text.reserve(kUsualBytes);
+    append_number(text += "node="sv, leader.node);
+    const auto needs_escape = [](char c) { return c == '"' || c == '\\'; };
+    if (!leader.http.empty() && std::ranges::none_of(leader.http, needs_escape))
+      text.append(", http=\""sv).append(leader.http).push_back('"');
+    if (leader.partition) append_number(text += ", partition="sv, *leader.partition);
+    return text;
+  }
+
   std::optional<std::string> key_;
 };
 
