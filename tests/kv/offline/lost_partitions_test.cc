@@ -22,11 +22,13 @@ void one_replica(Options& options) {
   options.replicas = 1;
 }
 
-/// The survivors run in a world of their own, whose oracles know nothing of the lost logs.
+/// The survivors run in a world of their own, whose oracles know nothing of the lost logs. Its
+/// clocks begin anew, so they are behind the old ones unless the nodes start `later`.
 struct Successor : MemberStory {
-  Successor(Workbench& bench, const Recovery& recovery)
+  Successor(Workbench& bench, const Recovery& recovery, Time later = {})
       : MemberStory(newest(77, std::max<NodeId>(2, std::ranges::max(recovery.survivors)))),
         at(recovery.survivors.front()) {
+    world.run_for(later);
     for (const NodeId id : recovery.survivors) {
       bench.give_back(world, id);
       EXPECT_TRUE(world.start(id));
@@ -99,11 +101,10 @@ TEST(LostPartition, IsRefusedByName_AndGivenUpOnRequest) {
     EXPECT_TRUE(std::ranges::any_of(done->losses.partitions, [&](const auto& one) {
       return one.number == partition && one.lost_share == 1 && !one.has_replica;
     }));
-    Successor next(s.bench, *done);
+    Successor next(s.bench, *done, s.world.now());
     for (int i = 0; i < kLossKeys; ++i)
       EXPECT_EQ(next.get(next.at, loss_key(i)),
                 s.lost_keys.contains(loss_key(i)) ? "-" : std::to_string(i));
-    next.world.run_for(s.world.now());  // Its clocks have begun anew.
     const auto past = next.finish(next.world.scan(next.at, {.read = {.revision = before}}));
     EXPECT_EQ(past ? Errc::kInternal : past.error().code, Errc::kCompacted) << "not a part of it";
     next.expect_sound();
