@@ -20,7 +20,7 @@ namespace cairn::raft {
 /// Appends sent and not yet answered: the last index and size of each, oldest first.
 ///
 /// The bound on bytes grows to what the follower has answered within one period. So a long link or
-/// a slow sync does not limit the rate, while a thin link is never given more than at first.
+/// a slow sync does not limit the rate, while a link that stays thin gets no more than at first.
 class Inflights {
  public:
   Inflights(std::size_t messages_max, std::size_t bytes_max)

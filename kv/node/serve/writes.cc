@@ -99,7 +99,7 @@ void Writes::serve_peer(NodeNumber from, std::uint64_t id, const WriteRequest& w
           case ProposeResult::Kind::kAnswer:
             answer = std::move(result.answer);
             // An etcd port answers only when its node has applied the write too. Other nodes can
-            // wait for the next append, which saves a message each way.
+            // wait for the next append or heartbeat, which saves a message each way.
             if (Replica* const leader = links_.serves_etcd(from) ? replicas_.find(group) : nullptr)
               leader->announce_commit(from);
             break;
