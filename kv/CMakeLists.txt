@@ -11,38 +11,38 @@ add_subdirectory(client)
 add_subdirectory(offline)
 
 cairn_library(kv
-  async.cc
-  host/backup_turns.cc
-  host/callback_executor.cc
-  host/certificates.cc
-  host/change_notifier.cc
-  host/host.cc
-  host/host_metrics.cc
-  host/loop_watchdog.cc
-  host/process.cc
-  host/store_loop.cc
-  saga/record.cc
-  saga/saga.cc
-  store.cc
-  store_backup.cc
-  store_direct_reads.cc
-  store_reconfigure.cc
-  test_cluster.cc
   audit/audit_acts.cc
   audit/audit_log.cc
   audit/auditor.cc
   host/audit_sinks.cc
   host/audit_writer.cc
+  host/backup_turns.cc
+  host/callback_executor.cc
+  host/certificates.cc
+  host/change_notifier.cc
   host/closing_hosts.cc
-  store_open.cc
-  store_snapshots.cc
-  host/glance_board.cc
+  host/host.cc
+  host/host_metrics.cc
   host/io_thread.cc
   host/io_threads.cc
+  host/loop_watchdog.cc
+  host/process.cc
+  host/store_loop.cc
+  host/summary_board.cc
   host/thread_gets.cc
-  restore.cc)
+  saga/record.cc
+  saga/saga.cc
+  store/async.cc
+  store/restore.cc
+  store/store.cc
+  store/store_backup.cc
+  store/store_direct_reads.cc
+  store/store_open.cc
+  store/store_reconfigure.cc
+  store/store_snapshots.cc
+  store/test_cluster.cc)
 # A program that restores nothing then links nothing of kv/offline.
-cairn_compile_alone(restore.cc)
+cairn_compile_alone(store/restore.cc)
 target_include_directories(cairn_kv PUBLIC
   $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include>
   $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)

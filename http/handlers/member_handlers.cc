@@ -10,7 +10,7 @@
 #include "http/handlers/handlers.h"
 #include "http/handlers/serve.h"
 #include "http/routing/params.h"
-#include "kv/api/admin_requests.h"
+#include "kv/requests/admin_requests.h"
 
 namespace cairn::http {
 namespace {

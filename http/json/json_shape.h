@@ -1,4 +1,4 @@
-// JSON from lists of fields (kv/api/fields.h): the text of an answer, the reading of a body, and
+// JSON from lists of fields (kv/requests/fields.h): the text of an answer, the reading of a body, and
 // the schemas of both. A shape is a kv::FieldList, or a struct like one that shows a value in
 // another way:
 //
@@ -25,7 +25,7 @@
 #include "http/text/json_reader.h"
 #include "http/text/json_text.h"
 #include "http/text/times.h"
-#include "kv/api/fields.h"
+#include "kv/requests/fields.h"
 
 namespace cairn::http {
 

@@ -1,6 +1,6 @@
 #include "http/server/store_backend.h"
 
-#include "kv/api/traits.h"
+#include "kv/requests/traits.h"
 #include "kv/host/io_thread.h"
 
 namespace cairn::http {

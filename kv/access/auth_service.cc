@@ -6,8 +6,8 @@
 #include <string>
 
 #include "kv/access/tokens.h"
-#include "kv/api/traits.h"
-#include "kv/command/warrant.h"
+#include "kv/requests/traits.h"
+#include "kv/command/auth_stamp.h"
 #include "kv/replica/errors.h"
 #include "kv/replica/fan_out.h"
 

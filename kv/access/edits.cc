@@ -12,7 +12,7 @@
 
 #include "kv/access/tokens.h"
 #include "kv/command/limits.h"
-#include "kv/command/warrant.h"
+#include "kv/command/auth_stamp.h"
 #include "kv/replica/revision_clock.h"
 
 namespace cairn::kv {

@@ -12,7 +12,7 @@
 #include <variant>
 #include <vector>
 
-#include "kv/api/data_requests.h"
+#include "kv/requests/data_requests.h"
 #include "kv/command/limits.h"
 #include "kv/replica/list_cursor.h"
 #include "kv/replica/scans.h"

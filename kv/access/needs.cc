@@ -6,7 +6,7 @@
 #include <variant>
 #include <vector>
 
-#include "kv/api/txn_requests.h"
+#include "kv/requests/txn_requests.h"
 #include "kv/command/range.h"
 #include "kv/command/txn_codec.h"
 

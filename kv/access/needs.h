@@ -1,5 +1,5 @@
 // Judges the rights that a call needs (hazard A1). Those of plain reads and writes are listed here,
-// and those of a Request in its description (kv/api).
+// and those of a Request in its description (kv/requests).
 #pragma once
 
 #include <functional>
@@ -8,7 +8,7 @@
 #include "cairn/kv/error.h"
 #include "kv/access/intent.h"
 #include "kv/access/principal.h"
-#include "kv/api/need.h"
+#include "kv/requests/need.h"
 
 namespace cairn::kv {
 

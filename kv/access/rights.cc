@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "kv/access/needs.h"
-#include "kv/command/warrant.h"
+#include "kv/command/auth_stamp.h"
 
 namespace cairn::kv {
 

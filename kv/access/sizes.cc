@@ -2,7 +2,7 @@
 
 #include <variant>
 
-#include "kv/api/description.h"
+#include "kv/requests/description.h"
 #include "kv/command/txn_codec.h"
 
 namespace cairn::kv {

@@ -3,8 +3,8 @@
 #include <variant>
 
 #include "cairn/kv/request.h"
-#include "kv/api/traits.h"
-#include "kv/api/txn_requests.h"
+#include "kv/requests/traits.h"
+#include "kv/requests/txn_requests.h"
 
 namespace cairn::kv {
 namespace {

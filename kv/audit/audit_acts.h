@@ -6,7 +6,7 @@
 
 #include "kv/access/intent.h"
 #include "kv/access/observer.h"
-#include "kv/api/audit_record.h"
+#include "kv/requests/audit_record.h"
 
 namespace cairn::kv {
 

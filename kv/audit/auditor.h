@@ -7,7 +7,7 @@
 
 #include "cairn/kv/options.h"
 #include "kv/access/observer.h"
-#include "kv/api/audit_record.h"
+#include "kv/requests/audit_record.h"
 #include "kv/audit/audit_log.h"
 
 namespace cairn::kv {

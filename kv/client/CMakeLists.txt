@@ -1,5 +1,5 @@
 # The client of the native door, behind <cairn/kv/client.h>. It links nothing of a node.
-# The library holds kv/calls too, which Store and the simulator share with the client.
+# The library holds kv/key_value too, which Store and the simulator share with the client.
 cairn_library(client
   client.cc
   core.cc
@@ -8,16 +8,16 @@ cairn_library(client
   outcomes.cc
   requests.cc
   routes.cc
-  ../calls/attempt.cc
-  ../calls/backup.cc
-  ../calls/key_value.cc
-  ../calls/lock.cc
-  ../calls/transact.cc
-  ../calls/watch.cc
+  ../key_value/attempt.cc
+  ../key_value/backup.cc
+  ../key_value/key_value.cc
+  ../key_value/lock.cc
+  ../key_value/transact.cc
+  ../key_value/watch.cc
   breaker.cc
   holding.cc
-  ../calls/follower.cc
-  ../calls/pinned_reads.cc)
+  ../key_value/follower.cc
+  ../key_value/pinned_reads.cc)
 target_include_directories(cairn_client PUBLIC
   $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/kv/include>
   $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)

@@ -15,7 +15,7 @@
 
 #include "cairn/kv/item.h"
 #include "cairn/kv/request.h"
-#include "kv/api/traits.h"
+#include "kv/requests/traits.h"
 #include "kv/door/messages.h"
 
 namespace cairn::kv::client {

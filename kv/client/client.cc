@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "cairn/kv/driver.h"
-#include "kv/calls/retry_turns.h"
+#include "kv/key_value/retry_turns.h"
 #include "kv/client/core.h"
 #include "kv/client/requests.h"
 #include "kv/client/surroundings.h"

@@ -6,7 +6,7 @@
 #include <utility>
 #include <variant>
 
-#include "kv/api/codec.h"
+#include "kv/requests/codec.h"
 #include "kv/client/core.h"
 #include "net/tls_failures.h"
 

@@ -1,16 +1,17 @@
 # Values that every part of kv shares: errors, options and batches of the public headers, commands
-# and answers in their byte form. Cap'n Proto stays inside. The library holds kv/api too.
+# and answers in their byte form. Cap'n Proto stays inside. The library also holds kv/requests,
+# kv/types and the options of kv/store.
 set(CAPNPC_SRC_PREFIX ${PROJECT_SOURCE_DIR})
 set(CAPNPC_OUTPUT_DIR ${PROJECT_BINARY_DIR})
 capnp_generate_cpp(command_schema_sources command_schema_headers command.capnp)
 
 cairn_library(kv_command
-  ../error.cc
-  ../secret.cc
-  ../item.cc
-  ../tracing.cc
-  ../txn.cc
-  ../write_batch.cc
+  ../types/error.cc
+  ../types/secret.cc
+  ../types/item.cc
+  ../types/tracing.cc
+  ../types/txn.cc
+  ../types/write_batch.cc
   answer.cc
   builders.cc
   command.cc
@@ -26,23 +27,23 @@ cairn_library(kv_command
   range.cc
   txn_codec.cc
   key_set.cc
-  ../api/range_rules.cc
-  ../api/traits.cc
+  ../requests/range_rules.cc
+  ../requests/traits.cc
   ${command_schema_sources}
   COLD
-  ../metric_labels.cc
-  ../option_rows.cc
-  ../option_table.cc
-  ../options.cc
+  ../types/metric_labels.cc
+  ../store/option_rows.cc
+  ../store/option_table.cc
+  ../store/options.cc
   config_records.cc
   policy.cc
   quota_command.cc
-  ../api/admin_messages.cc
-  ../api/audit_record.cc
-  ../api/range_requests.cc
-  ../api/requests.cc
-  ../api/codec.cc
-  ../api/health.cc)
+  ../requests/admin_messages.cc
+  ../requests/audit_record.cc
+  ../requests/range_requests.cc
+  ../requests/requests.cc
+  ../requests/codec.cc
+  ../requests/health.cc)
 set_source_files_properties(${command_schema_sources} PROPERTIES COMPILE_OPTIONS -w)
 target_include_directories(cairn_kv_command PUBLIC
   $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/kv/include>)

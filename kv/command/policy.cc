@@ -5,7 +5,7 @@
 
 #include "kv/command/bytes.h"
 #include "kv/command/limits.h"
-#include "kv/command/warrant.h"
+#include "kv/command/auth_stamp.h"
 
 namespace cairn::kv {
 namespace {

@@ -94,7 +94,7 @@ struct Request {
 }
 
 struct Coded {
-  bytes @0 :Data;       # as kv/api/codec.h writes them
+  bytes @0 :Data;       # as kv/requests/codec.h writes them
   session @1 :Session;  # of a transaction; null: none
 }
 

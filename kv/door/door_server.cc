@@ -5,8 +5,8 @@
 #include <utility>
 #include <variant>
 
-#include "kv/api/codec.h"
-#include "kv/api/traits.h"
+#include "kv/requests/codec.h"
+#include "kv/requests/traits.h"
 #include "kv/command/builders.h"
 #include "kv/command/txn_codec.h"
 #include "kv/door/routing.h"

@@ -14,7 +14,7 @@
 #include "kv/door/door_connection.h"
 #include "kv/door/door_metrics.h"
 #include "kv/door/messages.h"
-#include "kv/node/node.h"
+#include "kv/service/node.h"
 #include "net/asio_loop.h"
 #include "net/server_port.h"
 #include "net/tls_context.h"

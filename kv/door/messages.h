@@ -80,7 +80,7 @@ struct RemovePrefix {
   RemovePrefixOptions options{};
 };
 
-/// A kv::Request or a kv::Reply in the bytes of kv/api/codec.h.
+/// A kv::Request or a kv::Reply in the bytes of kv/requests/codec.h.
 struct Coded {
   std::string bytes;
   SessionStamp session{};  // of a request that is a transaction

@@ -3,7 +3,7 @@
 #include <string_view>
 #include <variant>
 
-#include "kv/api/traits.h"
+#include "kv/requests/traits.h"
 #include "kv/command/lease_id.h"
 
 namespace cairn::kv::door {

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "kv/host/store_impl.h"
-#include "kv/node/serve/backup_ledger.h"
+#include "kv/service/settings/backup_ledger.h"
 
 namespace cairn::kv {
 

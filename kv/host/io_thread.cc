@@ -5,7 +5,7 @@
 #include <iterator>
 #include <stop_token>
 
-#include "kv/api/traits.h"
+#include "kv/requests/traits.h"
 #include "kv/host/host.h"
 #include "kv/replica/errors.h"
 #include "net/poller.h"

@@ -22,7 +22,7 @@
 #include "cairn/kv/events.h"
 #include "cairn/kv/request.h"
 #include "kv/access/sizes.h"
-#include "kv/host/glance_board.h"
+#include "kv/host/summary_board.h"
 #include "kv/host/thread_gets.h"
 #include "net/asio_loop.h"
 #include "wal/port/threads.h"

@@ -7,7 +7,7 @@
 #include <string_view>
 #include <utility>
 
-#include "kv/node/node.h"
+#include "kv/service/node.h"
 #include "wal/process.h"
 
 namespace cairn::kv {

@@ -11,7 +11,7 @@
 
 #include "cairn/kv/driver.h"
 #include "cairn/kv/store.h"
-#include "kv/calls/retry_turns.h"
+#include "kv/key_value/retry_turns.h"
 #include "kv/host/host.h"
 #include "kv/host/one_answer.h"
 #include "kv/host/stop_tasks.h"

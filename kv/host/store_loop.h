@@ -9,7 +9,7 @@
 
 #include "cairn/kv/store.h"
 #include "kv/access/caller.h"
-#include "kv/node/partition_glance.h"
+#include "kv/service/partition_summary.h"
 #include "net/asio_loop.h"
 #include "net/tls_context.h"
 

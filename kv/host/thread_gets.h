@@ -1,4 +1,4 @@
-// The gets of one I/O thread, which reads them itself (kv/node/serve/direct_reads.h). The
+// The gets of one I/O thread, which reads them itself (kv/service/read/direct_reads.h). The
 // linearizable ones of a turn first wait together for one read index of their partition. Whatever
 // is unusual goes to the node's loop like any other call. Only that I/O thread uses it.
 #pragma once

@@ -11,7 +11,7 @@
 #include <utility>
 
 #include "cairn/kv/limits.h"
-#include "kv/api/traits.h"
+#include "kv/requests/traits.h"
 #include "kv/limits/meter.h"
 
 namespace cairn::kv {

@@ -1,14 +1,24 @@
-# One member of a cluster, on seams alone. The library holds kv/replica and kv/repair too.
+# One member of a cluster, without any I/O of its own. The library also holds kv/service and the
+# folders that only a node uses.
 set(CAPNPC_SRC_PREFIX ${PROJECT_SOURCE_DIR})
 set(CAPNPC_OUTPUT_DIR ${PROJECT_BINARY_DIR})
 file(MAKE_DIRECTORY ${PROJECT_BINARY_DIR}/kv/replica)
 capnp_generate_cpp(rpc_schema_sources rpc_schema_headers ${PROJECT_SOURCE_DIR}/kv/replica/rpc.capnp)
 
 cairn_library(kv_node
+  disk/log_commits.cc
+  disk/node_storage.cc
+  peers/feature_levels.cc
+  peers/peer_links.cc
+  peers/peer_requests.cc
+  peers/router.cc
+  replication/raft_driver.cc
+  runtime/node_runtime.cc
+  runtime/ticker.cc
+  runtime/timings.cc
   ../access/needs.cc
   ../access/principal.cc
   ../access/rights.cc
-  ../commit/coordinator.cc
   ../limits/limiter.cc
   ../repair/state_watch.cc
   ../repair/states.cc
@@ -33,6 +43,26 @@ cairn_library(kv_node
   ../replica/scans.cc
   ../replica/trace_context.cc
   ../replica/writer_waits.cc
+  ../service/node.cc
+  ../service/node_calls.cc
+  ../service/peer_dispatch.cc
+  ../service/tick_schedule.cc
+  ../service/admission/gate.cc
+  ../service/leases/prerequisites.cc
+  ../service/read/cut_view.cc
+  ../service/read/direct_reads.cc
+  ../service/read/list_cuts.cc
+  ../service/read/lists.cc
+  ../service/read/queries.cc
+  ../service/read/read_publisher.cc
+  ../service/revisions/moments.cc
+  ../service/txn/commits.cc
+  ../service/txn/range_service.cc
+  ../service/txn/resolver.cc
+  ../service/txn/transactions.cc
+  ../service/write/conflict_queue.cc
+  ../service/write/writes.cc
+  ../two_phase/coordinator.cc
   ../watch/change_record.cc
   ../watch/event_files.cc
   ../watch/event_log.cc
@@ -42,37 +72,39 @@ cairn_library(kv_node
   ../watch/watch_cursor.cc
   ../watch/watches.cc
   ../watch/watches_parked.cc
-  node.cc
-  node_calls.cc
-  peer_dispatch.cc
-  tick_schedule.cc
-  disk/log_commits.cc
-  disk/node_storage.cc
-  leases/prerequisites.cc
-  peers/feature_levels.cc
-  peers/peer_links.cc
-  peers/peer_requests.cc
-  peers/router.cc
-  replication/raft_driver.cc
-  runtime/node_runtime.cc
-  runtime/ticker.cc
-  runtime/timings.cc
-  serve/conflict_queue.cc
-  serve/cut_view.cc
-  serve/direct_reads.cc
-  serve/gate.cc
-  serve/list_cuts.cc
-  serve/lists.cc
-  serve/moments.cc
-  serve/queries.cc
-  serve/read_publisher.cc
-  serve/writes.cc
-  txn/commits.cc
-  txn/range_service.cc
-  txn/resolver.cc
-  txn/transactions.cc
   ${rpc_schema_sources}
   COLD
+  node_parts.cc
+  disk/background_sync.cc
+  disk/disk_monitor.cc
+  disk/disk_parts.cc
+  disk/node_directory.cc
+  disk/recovery.cc
+  members/admin_calls.cc
+  members/admin_service.cc
+  members/healer.cc
+  members/joining.cc
+  members/leader_balance.cc
+  members/leader_transfers.cc
+  members/member_parts.cc
+  members/peer_admission.cc
+  members/reconciler.cc
+  members/record_manager.cc
+  members/replica_manager.cc
+  peers/leader_gossip.cc
+  peers/peer_parts.cc
+  peers/refusals.cc
+  peers/round_trips.cc
+  replication/backup_cuts.cc
+  replication/backups.cc
+  replication/compaction.cc
+  replication/garbage_manager.cc
+  replication/replication_parts.cc
+  replication/upkeep.cc
+  runtime/health_log.cc
+  runtime/node_log.cc
+  runtime/runtime_parts.cc
+  runtime/tracer.cc
   ../access/auth_service.cc
   ../access/edits.cc
   ../access/filters.cc
@@ -80,8 +112,6 @@ cairn_library(kv_node
   ../access/sizes.cc
   ../access/tokens.cc
   ../access/waiting_reads.cc
-  ../commit/page.cc
-  ../commit/shares.cc
   ../limits/accounts.cc
   ../limits/quota_blocked_writes.cc
   ../limits/quota_manager.cc
@@ -95,86 +125,57 @@ cairn_library(kv_node
   ../repair/state_repair.cc
   ../repair/state_rpc.cc
   ../repair/state_views.cc
+  ../replica/cluster_clock.cc
+  ../replica/read_budget.cc
   ../replica/snapshot_inbox.cc
   ../replica/snapshot_outbox.cc
+  ../service/cluster_report.cc
+  ../service/metrics_report.cc
+  ../service/network_warnings.cc
+  ../service/peer_server.cc
+  ../service/requests.cc
+  ../service/reshard_bounds.cc
+  ../service/reshard_call.cc
+  ../service/services.cc
+  ../service/shutdown.cc
+  ../service/startup.cc
+  ../service/status_report.cc
+  ../service/admission/access_control.cc
+  ../service/admission/guarded_view.cc
+  ../service/admission/holdings_monitor.cc
+  ../service/admission/lease_checks.cc
+  ../service/admission/policy_stand_in.cc
+  ../service/admission/txn_checks.cc
+  ../service/leases/fenced_queries.cc
+  ../service/leases/keep_alives.cc
+  ../service/leases/lease_branches.cc
+  ../service/leases/lease_calls.cc
+  ../service/leases/lease_expiry.cc
+  ../service/leases/lease_parts.cc
+  ../service/leases/lease_service.cc
+  ../service/leases/lock_service.cc
+  ../service/leases/lock_waiters.cc
+  ../service/read/all_partition_reads.cc
+  ../service/read/initial_items.cc
+  ../service/read/lease_lists.cc
+  ../service/resharding/handover.cc
+  ../service/resharding/resharder.cc
+  ../service/resharding/resharding_parts.cc
+  ../service/revisions/closed_revisions.cc
+  ../service/revisions/named_revisions.cc
+  ../service/settings/backup_ledger.cc
+  ../service/settings/config_service.cc
+  ../service/settings/history_manager.cc
+  ../service/txn/double_read.cc
+  ../service/txn/txn_parts.cc
+  ../service/write/prefix_delete.cc
+  ../service/write/session_opening.cc
+  ../two_phase/page.cc
+  ../two_phase/shares.cc
   ../watch/event_summary.cc
   ../watch/tenure.cc
   ../watch/watches_moved.cc
-  cluster_report.cc
-  metrics_report.cc
-  node_parts.cc
-  peer_server.cc
-  requests.cc
-  reshard_call.cc
-  shutdown.cc
-  startup.cc
-  status_report.cc
-  disk/disk_monitor.cc
-  disk/disk_parts.cc
-  disk/node_directory.cc
-  disk/recovery.cc
-  leases/fenced_queries.cc
-  leases/keep_alives.cc
-  leases/lease_branches.cc
-  leases/lease_calls.cc
-  leases/lease_expiry.cc
-  leases/lease_parts.cc
-  leases/lease_service.cc
-  leases/lock_service.cc
-  leases/lock_waiters.cc
-  members/admin_calls.cc
-  members/admin_service.cc
-  members/joining.cc
-  members/leader_balance.cc
-  members/leader_transfers.cc
-  members/member_parts.cc
-  members/peer_admission.cc
-  members/reconciler.cc
-  members/record_manager.cc
-  members/replica_manager.cc
-  peers/leader_gossip.cc
-  peers/peer_parts.cc
-  peers/refusals.cc
-  replication/backup_cuts.cc
-  replication/backups.cc
-  replication/compaction.cc
-  replication/garbage_manager.cc
-  replication/replication_parts.cc
-  replication/upkeep.cc
-  resharding/handover.cc
-  resharding/resharder.cc
-  resharding/resharding_parts.cc
-  runtime/health_log.cc
-  runtime/node_log.cc
-  runtime/runtime_parts.cc
-  runtime/tracer.cc
-  serve/access_control.cc
-  serve/all_partition_reads.cc
-  serve/backup_ledger.cc
-  serve/closed_revisions.cc
-  serve/config_service.cc
-  serve/guarded_view.cc
-  serve/history_manager.cc
-  serve/holdings_monitor.cc
-  serve/initial_items.cc
-  serve/lease_checks.cc
-  serve/lease_lists.cc
-  serve/policy_stand_in.cc
-  serve/prefix_delete.cc
-  serve/serve_parts.cc
-  serve/session_opening.cc
-  serve/txn_checks.cc
-  txn/double_read.cc
-  txn/txn_parts.cc
-  disk/background_sync.cc
-  network_warnings.cc
-  peers/round_trips.cc
-  ../replica/read_budget.cc
-  ../watch/watches_remote.cc
-  ../replica/cluster_clock.cc
-  serve/named_revisions.cc
-  members/healer.cc
-  reshard_bounds.cc)
+  ../watch/watches_remote.cc)
 set_source_files_properties(${rpc_schema_sources} PROPERTIES COMPILE_OPTIONS -w)
 target_compile_definitions(cairn_kv_node PRIVATE CAIRN_VERSION="${PROJECT_VERSION}")
 target_include_directories(cairn_kv_node PUBLIC

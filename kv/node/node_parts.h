@@ -8,7 +8,7 @@
 
 #include <vector>
 
-#include "kv/node/resharding/resharding_parts.h"
+#include "kv/service/resharding/resharding_parts.h"
 
 namespace cairn::kv {
 

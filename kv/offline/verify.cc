@@ -5,7 +5,7 @@
 
 #include "kv/cluster/identity/identity.h"
 #include "kv/engine/snapshot/snapshot_chunk.h"
-#include "kv/node/node.h"
+#include "kv/service/node.h"
 #include "kv/offline/lost_identity.h"
 #include "kv/offline/overlay_file_system.h"
 #include "kv/storage/manifest.h"

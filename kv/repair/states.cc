@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "kv/api/admin_messages.h"
+#include "kv/requests/admin_messages.h"
 #include "kv/replica/errors.h"
 
 namespace cairn::kv {

@@ -14,7 +14,7 @@
 #include <string_view>
 #include <vector>
 
-#include "kv/api/codec.h"
+#include "kv/requests/codec.h"
 #include "kv/cluster/placement/member.h"
 #include "kv/cluster/placement/partition_map.h"
 #include "kv/repair/state_repair.h"

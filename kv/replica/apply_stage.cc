@@ -4,7 +4,7 @@
 #include <iterator>
 #include <utility>
 
-#include "kv/api/range_rules.h"
+#include "kv/requests/range_rules.h"
 
 namespace cairn::kv {
 namespace {

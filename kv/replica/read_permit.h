@@ -1,5 +1,5 @@
 // Tells other threads which reads of a group they may answer from the engine themselves
-// (kv/node/serve/direct_reads.h). The group's Replica writes it on the event loop, always before a
+// (kv/service/read/direct_reads.h). The group's Replica writes it on the event loop, always before a
 // message that depends on the change leaves the node.
 #pragma once
 

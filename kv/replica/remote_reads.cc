@@ -5,7 +5,7 @@
 #include <cstddef>
 #include <memory>
 
-#include "kv/api/codec.h"
+#include "kv/requests/codec.h"
 #include "kv/command/bytes.h"
 #include "kv/replica/errors.h"
 #include "kv/replica/read_errors.h"

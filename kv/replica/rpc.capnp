@@ -104,7 +104,7 @@ struct Reply {
       chunk @11 :Data;
     }
     admin @12 :Data;
-    # kv/api/admin_messages.h's encoding.
+    # kv/requests/admin_messages.h's encoding.
   }
   servedBy @13 :UInt8;
   # One more than the ReadPath; 0 if the node does not say.

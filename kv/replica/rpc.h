@@ -22,7 +22,7 @@ enum class RequestKind : std::uint16_t {
   kWrite = 1,
   kRead = 2,
   kScan = 3,
-  // Of the cluster itself; their bodies and answers stand in kv/api/admin_messages.h.
+  // Of the cluster itself; their bodies and answers stand in kv/requests/admin_messages.h.
   kRecord = 4,       // the cluster record: encode_cluster_record
   kChange = 5,       // MemberChange -> MemberPlan
   kRejoin = 7,       // RejoinRequest -> nothing
@@ -32,17 +32,17 @@ enum class RequestKind : std::uint16_t {
   kCompare = 11,     // StateComparison -> StateReport
   kPartitions = 12,  // numbers of partitions -> what the node knows of those that it holds
   kBackup = 16,
-  kRelayed = 17,     // a Request that changes nothing -> its Reply: kv/node/requests.h
+  kRelayed = 17,     // a Request that changes nothing -> its Reply: kv/service/requests.h
   kFinishList = 18,  // the name of a list whose pins may go -> nothing
   kPolicy = 22,      // an auth revision -> a newer policy, if there is one: kv/access/policy_copy.h
   kQuota = 24,       // QuotaAsk -> QuotaRecords: kv/limits/quota_partitions.h
   // From feature level 5 on.
   kReshard = 29,       // ReshardRequest -> ReshardPlan without its moves
-  kProgress = 30,      // a group -> how far it has come: kv/node/serve/moments.h
+  kProgress = 30,      // a group -> how far it has come: kv/service/revisions/moments.h
   kPoll = 31,          // the PollTerms of kv/watch/poll.h, and the body of a kRelayed
   kBackupCut = 32,     // keeps a group's state at a revision: kv/node/replication/backup_cuts.h
-  kLeaseDetails = 33,  // one lease in one partition: kv/node/leases/lease_branches.h
-  kRoom = 34,          // RoomRequest -> nothing, or kDiskFull: kv/node/resharding/handover.h
+  kLeaseDetails = 33,  // one lease in one partition: kv/service/leases/lease_branches.h
+  kRoom = 34,          // RoomRequest -> nothing, or kDiskFull: kv/service/resharding/handover.h
   // An older node refuses these two, which does no harm.
   kPing = 40,      // nothing -> nothing, at once: kv/node/peers/round_trips.h
   kKeepLead = 41,  // a group whose leadership an operator has moved to the receiver -> nothing
@@ -68,7 +68,7 @@ struct PinRequest {
     kKeep,        // it is pinned
     kKeepIfMore,  // it is pinned unless the page is the last one
     kResume,      // the page is read from the pin
-    kAdvance,     // the pin is brought to Freshness::revision first (kv/node/serve/list_cuts.h)
+    kAdvance,     // the pin is brought to Freshness::revision first (kv/service/read/list_cuts.h)
   };
   std::uint64_t list = 0;  // 0 pins nothing
   Use use = Use::kKeep;

@@ -89,7 +89,7 @@ struct NodeSeams {
   /// need not wake the event loop for them. It may be empty.
   std::function<void(std::chrono::microseconds)> hold_keep_alives;
   /// Keep a spare copy of users, roles and tokens beside the database
-  /// (kv/node/serve/policy_stand_in.h).
+  /// (kv/service/admission/policy_stand_in.h).
   bool keeps_last_policy = false;
   /// Where the node offers reads to other threads. It is null in the simulator, which has none.
   DirectReads* direct_reads = nullptr;

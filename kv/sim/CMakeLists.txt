@@ -1,79 +1,79 @@
 # The simulator: the real node in virtual time. Depends on everything below kv and on the node.
 cairn_library(sim
-  oracles/backup_items.cc
-  world/calls.cc
-  crowds/clients.cc
   cluster.cc
-  crowds/cluster_model.cc
+  run.cc
+  availability/availability.cc
+  availability/liveness.cc
+  availability/losses.cc
+  availability/outage.cc
+  availability/spares.cc
+  faults/fault_kinds.cc
+  faults/nemesis.cc
+  faults/nemesis_clocks.cc
+  faults/nemesis_disk.cc
+  faults/nemesis_handovers.cc
+  faults/nemesis_members.cc
+  faults/nemesis_network.cc
+  faults/nemesis_process.cc
+  faults/plan.cc
+  faults/plan_line.cc
+  faults/profiles.cc
+  operators/config_changes.cc
+  operators/ghosts.cc
+  operators/mishaps.cc
+  operators/reshards.cc
+  operators/upgrades.cc
+  oracles/backup_items.cc
   oracles/durable_log.cc
   oracles/durable_tail.cc
-  world/ends.cc
-  world/event_queue.cc
-  faults/fault_kinds.cc
-  operators/ghosts.cc
   oracles/history.cc
   oracles/holdings_check.cc
   oracles/ledger.cc
   oracles/ledger_log.cc
   oracles/ledger_promises.cc
   oracles/ledger_quorums.cc
-  availability/liveness.cc
-  operators/mishaps.cc
   oracles/model.cc
   oracles/model_commits.cc
-  faults/nemesis.cc
-  faults/nemesis_disk.cc
-  faults/nemesis_members.cc
-  faults/nemesis_network.cc
-  faults/nemesis_process.cc
-  world/network.cc
-  world/network_faults.cc
-  world/observe.cc
-  faults/plan.cc
-  faults/plan_line.cc
-  crowds/precedence.cc
-  faults/profiles.cc
-  world/roster.cc
-  run.cc
-  report/text_trace.cc
-  world/trace.cc
-  operators/upgrades.cc
-  crowds/visitors.cc
-  crowds/visitors_reads.cc
-  crowds/witness.cc
-  world/world.cc
+  oracles/model_handovers.cc
   oracles/range_model.cc
   oracles/txn_model.cc
-  crowds/consistency.cc
-  crowds/crowd.cc
-  crowds/crowds.cc
-  crowds/leases.cc
-  crowds/lists.cc
-  crowds/locks.cc
-  crowds/past.cc
-  crowds/ranges.cc
-  crowds/spanning.cc
-  crowds/spanning_leases.cc
-  crowds/spanning_reads.cc
-  crowds/spanning_transactions.cc
-  crowds/spanning_watches.cc
-  crowds/transactions.cc
-  crowds/usage.cc
-  crowds/watches.cc
-  crowds/access.cc
-  operators/config_changes.cc
-  oracles/model_handovers.cc
-  faults/nemesis_handovers.cc
-  operators/reshards.cc
-  availability/availability.cc
-  availability/outage.cc
+  report/text_trace.cc
+  workloads/access.cc
+  workloads/clients.cc
+  workloads/clocks.cc
+  workloads/cluster_model.cc
+  workloads/consistency.cc
+  workloads/leases.cc
+  workloads/lists.cc
+  workloads/locks.cc
+  workloads/order.cc
+  workloads/past.cc
+  workloads/precedence.cc
+  workloads/quotas.cc
+  workloads/ranges.cc
+  workloads/spanning.cc
+  workloads/spanning_leases.cc
+  workloads/spanning_reads.cc
+  workloads/spanning_transactions.cc
+  workloads/spanning_watches.cc
+  workloads/transactions.cc
+  workloads/usage.cc
+  workloads/visitors.cc
+  workloads/visitors_reads.cc
+  workloads/watches.cc
+  workloads/witness.cc
+  workloads/workload.cc
+  workloads/workloads.cc
+  world/calls.cc
+  world/ends.cc
+  world/event_queue.cc
+  world/network.cc
+  world/network_faults.cc
   world/network_rates.cc
-  availability/spares.cc
-  crowds/quotas.cc
-  crowds/clocks.cc
-  crowds/order.cc
-  faults/nemesis_clocks.cc
-  availability/losses.cc)
+  world/observe.cc
+  world/roster.cc
+  world/trace.cc
+  world/world.cc)
 target_include_directories(cairn_sim PUBLIC
   $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include>
   $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)

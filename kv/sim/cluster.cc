@@ -12,7 +12,7 @@
 #include <variant>
 
 #include "cairn/kv/driver.h"
-#include "kv/calls/retry_turns.h"
+#include "kv/key_value/retry_turns.h"
 #include "kv/command/commit_command.h"
 #include "kv/sim/faults/nemesis.h"
 #include "kv/sim/faults/plan.h"

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "cairn/kv/events.h"
-#include "kv/api/fields.h"
+#include "kv/requests/fields.h"
 #include "kv/replica/replica.h"
 #include "kv/replica/routes.h"
 #include "kv/watch/event_reader.h"

@@ -4,7 +4,7 @@
 #include <chrono>
 #include <utility>
 
-#include "kv/api/peer_message.h"
+#include "kv/requests/peer_message.h"
 #include "kv/command/bytes.h"
 #include "kv/command/moved.h"
 #include "kv/replica/errors.h"

@@ -7,7 +7,7 @@
 #include <filesystem>
 #include <fstream>
 
-#include "kv/api/codec.h"
+#include "kv/requests/codec.h"
 #include "kv/backup/backup_format.h"
 #include "kv/command/bytes.h"
 #include "kv/command/command.h"

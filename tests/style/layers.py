@@ -14,7 +14,7 @@ MAY_INCLUDE = {
     "http": ("cairn/kv/", "cairn/http/", "kv/host/store_loop.h", "net/address.h", "net/asio_loop.h",
              "net/connection_host.h", "net/stream.h", "net/tls_context.h", "net/tls_session.h",
              "net/server_port.h", "net/tally.h", "kv/host/io_thread.h",
-             "kv/option_table.h", "kv/command/fair_share.h", "kv/api/", "wal/process.h",
+             "kv/store/option_table.h", "kv/command/fair_share.h", "kv/requests/", "wal/process.h",
              "wal/port/"),
     "tools": ("raft/", "wal/", "net/", "kv/", "http/", "cairn/"),
     "tests": ("raft/", "wal/", "net/", "kv/", "http/", "tools/", "cairn/"),

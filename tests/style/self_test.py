@@ -27,12 +27,12 @@ class Planted(unittest.TestCase):
         for path, name in (
             ("raft/core.cc", "wal/wal.h"),
             ("wal/wal.cc", "raft/core.h"),
-            ("net/peer_set.cc", "kv/node/node.h"),
+            ("net/peer_set.cc", "kv/service/node.h"),
             ("net/peer_set.cc", "raft/core.h"),
-            ("kv/store.cc", "http/routing/router.h"),
-            ("http/routing/router.cc", "kv/node/node.h"),
+            ("kv/store/store.cc", "http/routing/router.h"),
+            ("http/routing/router.cc", "kv/service/node.h"),
             ("http/routing/router.cc", "tools/lib/flags.h"),
-            ("kv/store.cc", "store.h"),
+            ("kv/store/store.cc", "store.h"),
         ):
             self.refused(check, path, f'#include "{name}"\n', "must not include")
         self.refused(check, "wal/wal.cc", "#include <cairn/kv/error.h>\n", "must not include")
@@ -45,7 +45,7 @@ class Planted(unittest.TestCase):
             ("raft/core.cc", "raft/log.h"),
             ("net/wire.h", "raft/message.h"),
             ("net/peer_set.h", "wal/executor.h"),
-            ("kv/node/node.h", "wal/wal.h"),
+            ("kv/service/node.h", "wal/wal.h"),
             ("http/routing/router.cc", "cairn/kv/store.h"),
             ("tools/kvd/kvd.cc", "cairn/http/server.h"),
             ("tests/raft/core_test.cc", "raft/core.h"),
@@ -61,7 +61,7 @@ class Planted(unittest.TestCase):
         self.refused(check, "kv/door/a.cc", '#include "kv/offline/b.h"\n', "not below")
         self.refused(check, "kv/attic/a.cc", '#include "kv/command/b.h"\n', "needs a place")
         self.allowed(check, "kv/cluster/identity/a.cc", '#include "kv/cluster/placement/b.h"\n')
-        self.allowed(check, "kv/store.cc", '#include "kv/host/host.h"\n')
+        self.allowed(check, "kv/store/store.cc", '#include "kv/host/host.h"\n')
 
     def test_layers_subfolders_keep_their_order(self):
         check = layers.check_layers
@@ -78,7 +78,7 @@ class Planted(unittest.TestCase):
     def test_layers_part_that_sees_all_parts_refused(self):
         wiring = '#include "kv/node/node_parts.h"\n'
         self.refused(layers.check_layers, "kv/node/replication/raft_driver.cc", wiring, "all parts")
-        self.allowed(layers.check_layers, "kv/node/shutdown.h", wiring)
+        self.allowed(layers.check_layers, "kv/service/shutdown.h", wiring)
 
     def test_layers_group_of_parts_seen_from_below_refused(self):
         check, group = layers.check_layers, '#include "kv/node/peers/peer_parts.h"\n'
@@ -87,7 +87,7 @@ class Planted(unittest.TestCase):
         self.refused(check, "kv/node/disk/disk_parts.cc", group, "not below")
         self.refused(check, "kv/node/replication/raft_driver.cc", group, "all parts")
         unknown = '#include "kv/node/x_parts.h"\n'
-        self.refused(check, "kv/node/leases/lease_parts.h", unknown, "a place")
+        self.refused(check, "kv/service/leases/lease_parts.h", unknown, "a place")
 
     def test_layers_impure_core_refused(self):
         for name in layers.CORE_NEVER:
@@ -102,7 +102,7 @@ class Planted(unittest.TestCase):
             "#include <capnp/message.h>\n",
             "#include <leveldb/db.h>\n",
             "#include <boost/asio/post.hpp>\n",
-            '#include "kv/node/node.h"\n',
+            '#include "kv/service/node.h"\n',
         ):
             self.refused(layers.check_layers, path, text, "public header")
         asio = "kv/include/cairn/kv/async.h"
@@ -147,7 +147,7 @@ class Planted(unittest.TestCase):
 
     def test_determinism(self):
         check = rules.check_determinism
-        self.refused(check, "kv/node/node.cc", "std::jthread t;", "thread")
+        self.refused(check, "kv/service/node.cc", "std::jthread t;", "thread")
         self.refused(check, "wal/wal.cc", "auto t = std::chrono::steady_clock::now();", "clock")
         self.refused(check, "net/a.cc", SLEEP, "sleep")
         self.refused(check, "raft/a.cc", "std::uniform_int_distribution<int> d;", "seeded")

@@ -1,11 +1,11 @@
-// Turns a table of options (kv/option_table.h) into flags, and the flags' values into its fields.
+// Turns a table of options (kv/store/option_table.h) into flags, and the flags' values into its fields.
 #pragma once
 
 #include <optional>
 #include <string>
 #include <vector>
 
-#include "kv/option_table.h"
+#include "kv/store/option_table.h"
 #include "tools/lib/settings/settings.h"
 
 namespace cairn::tools {

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "kv/api/range_rules.h"
+#include "kv/requests/range_rules.h"
 #include "kv/command/commit_command.h"
 #include "kv/command/footprint.h"
 #include "kv/command/lease_command.h"

@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "kv/api/range_rules.h"
+#include "kv/requests/range_rules.h"
 #include "kv/cluster/placement/cluster_record.h"
 #include "kv/cluster/placement/step_scope.h"
 #include "kv/command/limits.h"

@@ -3,7 +3,7 @@
 #include <functional>
 #include <utility>
 
-#include "kv/api/range_rules.h"
+#include "kv/requests/range_rules.h"
 #include "kv/engine/core/groups.h"
 #include "kv/engine/history/past_view.h"
 #include "kv/engine/history/revision_gaps.h"

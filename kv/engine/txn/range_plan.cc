@@ -4,7 +4,7 @@
 #include <map>
 #include <utility>
 
-#include "kv/api/range_rules.h"
+#include "kv/requests/range_rules.h"
 #include "kv/engine/engine.h"
 #include "kv/engine/txn/range_selection.h"
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "kv/api/range_rules.h"
+#include "kv/requests/range_rules.h"
 #include "kv/command/moved.h"
 
 namespace cairn::kv {

@@ -7,7 +7,7 @@
 
 #include "cairn/kv/item.h"
 #include "cairn/kv/members.h"
-#include "kv/api/admin_messages.h"
+#include "kv/requests/admin_messages.h"
 #include "kv/cluster/membership.h"
 #include "kv/cluster/placement/partition_map.h"
 #include "kv/node/members/admin_service.h"

@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "kv/api/health.h"
+#include "kv/requests/health.h"
 #include "kv/cluster/placement/disk_needs.h"
 #include "kv/cluster/placement/resharding.h"
 #include "kv/replica/errors.h"

@@ -9,7 +9,7 @@
 
 #include "cairn/kv/item.h"
 #include "cairn/kv/members.h"
-#include "kv/api/admin_messages.h"
+#include "kv/requests/admin_messages.h"
 #include "kv/cluster/membership.h"
 #include "kv/cluster/placement/cluster_change.h"
 #include "kv/node/members/leader_transfers.h"

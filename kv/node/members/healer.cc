@@ -5,7 +5,7 @@
 #include <chrono>
 #include <utility>
 
-#include "kv/api/health.h"
+#include "kv/requests/health.h"
 
 namespace cairn::kv {
 namespace {

@@ -14,7 +14,7 @@
 #include "kv/node/members/record_manager.h"
 #include "kv/node/members/replica_manager.h"
 #include "kv/node/runtime/health_log.h"
-#include "kv/node/serve/serve_parts.h"
+#include "kv/service/services.h"
 
 namespace cairn::kv {
 

@@ -19,7 +19,7 @@
 #include <tuple>
 #include <utility>
 
-#include "kv/api/codec.h"
+#include "kv/requests/codec.h"
 #include "kv/cluster/placement/cluster_record.h"
 #include "kv/command/command.h"
 #include "kv/engine/engine.h"

@@ -6,7 +6,7 @@
 #include <set>
 #include <variant>
 
-#include "kv/api/peer_message.h"
+#include "kv/requests/peer_message.h"
 #include "kv/command/limits.h"
 #include "kv/command/moved.h"
 #include "kv/engine/core/cut_point.h"

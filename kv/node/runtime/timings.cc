@@ -4,7 +4,7 @@
 #include <memory>
 #include <string>
 
-#include "kv/api/traits.h"
+#include "kv/requests/traits.h"
 
 namespace cairn::kv {
 namespace {

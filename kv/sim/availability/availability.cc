@@ -4,7 +4,7 @@
 #include <string>
 
 #include "kv/cluster/placement/member.h"
-#include "kv/sim/crowds/crowd.h"
+#include "kv/sim/workloads/workload.h"
 #include "kv/sim/world/roster.h"
 
 namespace cairn::kv::sim {

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "kv/sim/crowds/clients.h"
+#include "kv/sim/workloads/clients.h"
 #include "kv/sim/faults/nemesis.h"
 #include "kv/sim/faults/plan.h"
 #include "kv/sim/oracles/ledger.h"

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "kv/sim/availability/outage.h"
-#include "kv/sim/crowds/crowd.h"
+#include "kv/sim/workloads/workload.h"
 #include "kv/sim/world/roster.h"
 
 namespace cairn::kv::sim {

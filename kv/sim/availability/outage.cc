@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "kv/sim/crowds/crowd.h"
+#include "kv/sim/workloads/workload.h"
 #include "kv/sim/world/roster.h"
 
 namespace cairn::kv::sim {

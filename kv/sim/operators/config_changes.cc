@@ -4,7 +4,7 @@
 #include <string>
 #include <utility>
 
-#include "kv/sim/crowds/crowd.h"
+#include "kv/sim/workloads/workload.h"
 #include "kv/sim/world/roster.h"
 
 namespace cairn::kv::sim {

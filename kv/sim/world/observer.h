@@ -10,7 +10,7 @@
 #include <string_view>
 
 #include "kv/engine/engine.h"
-#include "kv/node/node.h"
+#include "kv/service/node.h"
 #include "kv/sim/world/event_queue.h"
 #include "net/wire.h"
 #include "raft/core.h"

@@ -8,9 +8,9 @@
 #include <typeinfo>
 #include <variant>
 
-#include "kv/api/codec.h"
-#include "kv/api/requests.h"
-#include "kv/api/wire.h"
+#include "kv/requests/codec.h"
+#include "kv/requests/requests.h"
+#include "kv/requests/wire.h"
 
 namespace cairn::kv {
 

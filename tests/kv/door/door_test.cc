@@ -5,8 +5,8 @@
 #include <set>
 
 #include "cairn/kv/test_cluster.h"
-#include "kv/api/codec.h"
-#include "tests/kv/calls/support.h"
+#include "kv/requests/codec.h"
+#include "tests/kv/key_value/support.h"
 #include "tests/kv/door/raw_client.h"
 #include "tests/kv/store/support.h"
 

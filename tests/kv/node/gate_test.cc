@@ -7,7 +7,7 @@
 #include "kv/command/builders.h"
 #include "kv/node/disk/node_storage.h"
 #include "kv/node/peers/replica_set.h"
-#include "kv/node/serve/gate.h"
+#include "kv/service/admission/gate.h"
 #include "tests/kv/node/bench.h"
 #include "tests/kv/replica/fake_roles.h"
 

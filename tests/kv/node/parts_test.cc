@@ -7,10 +7,10 @@
 #include <vector>
 
 #include "kv/command/builders.h"
-#include "kv/node/peer_dispatch.h"
-#include "kv/node/shutdown.h"
-#include "kv/node/startup.h"
-#include "kv/node/tick_schedule.h"
+#include "kv/service/peer_dispatch.h"
+#include "kv/service/shutdown.h"
+#include "kv/service/startup.h"
+#include "kv/service/tick_schedule.h"
 #include "tests/kv/node/bench.h"
 
 namespace cairn::kv {

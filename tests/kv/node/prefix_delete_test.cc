@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "kv/command/builders.h"
-#include "kv/node/serve/prefix_delete.h"
+#include "kv/service/write/prefix_delete.h"
 #include "kv/replica/scans.h"
 #include "tests/kv/node/bench.h"
 

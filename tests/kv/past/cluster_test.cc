@@ -3,7 +3,7 @@
 #include <string>
 
 #include "kv/command/limits.h"
-#include "kv/node/serve/all_partition_reads.h"
+#include "kv/service/read/all_partition_reads.h"
 #include "tests/kv/sim/story.h"
 
 namespace cairn::kv::sim {

@@ -18,8 +18,8 @@ cairn_test(kv_sim_wide_area_test LIBS cairn::sim TIMEOUT 300 LABELS unit simulat
 cairn_test(kv_sim_healing_test LIBS cairn::sim TIMEOUT 300 LABELS unit simulated
   SOURCES healing_test.cc)
 cairn_test(kv_sim_upgrade_test LIBS cairn::sim LABELS unit simulated SOURCES upgrade_test.cc)
-cairn_test(kv_sim_crowds_test LIBS cairn::sim TIMEOUT 300 LABELS unit simulated
-  SOURCES crowds_test.cc)
+cairn_test(kv_sim_workloads_test LIBS cairn::sim TIMEOUT 300 LABELS unit simulated
+  SOURCES workloads_test.cc)
 cairn_test(kv_linearizability_test LIBS cairn::sim TIMEOUT 300 LABELS unit simulated
   SOURCES linearizability_test.cc workload.cc)
 cairn_test(kv_sim_run_test LIBS cairn::sim TIMEOUT 300 LABELS unit simulated

@@ -1,7 +1,7 @@
 // The oracles of Raft, shown what they must not let pass.
 #include <gmock/gmock.h>
 
-#include "kv/sim/crowds/clients.h"
+#include "kv/sim/workloads/clients.h"
 #include "kv/sim/oracles/ledger.h"
 #include "tests/kv/sim/story.h"
 

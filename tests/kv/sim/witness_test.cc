@@ -1,8 +1,8 @@
 // Logs replayed by the model, and calls judged by them: what must not pass.
 #include <gmock/gmock.h>
 
-#include "kv/sim/crowds/visitors.h"
-#include "kv/sim/crowds/witness.h"
+#include "kv/sim/workloads/visitors.h"
+#include "kv/sim/workloads/witness.h"
 
 namespace cairn::kv::sim {
 namespace {

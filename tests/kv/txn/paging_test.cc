@@ -9,7 +9,7 @@
 #include <variant>
 
 #include "kv/command/txn_codec.h"
-#include "kv/commit/coordinator.h"
+#include "kv/two_phase/coordinator.h"
 #include "tests/kv/engine/fixture.h"
 #include "tests/kv/txn/random_txn.h"
 

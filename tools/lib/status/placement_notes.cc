@@ -4,7 +4,7 @@
 #include <map>
 #include <vector>
 
-#include "kv/api/health.h"
+#include "kv/requests/health.h"
 #include "tools/lib/text/json_view.h"
 #include "tools/lib/text/text_table.h"
 

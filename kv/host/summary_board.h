@@ -1,0 +1,56 @@
+// What the I/O threads need to know of the node for every request, without asking its loop. The
+// loop brings it up to date after each turn, and before that turn's answers leave.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "kv/cluster/placement/partition_map.h"
+#include "kv/service/partition_summary.h"
+
+namespace cairn::kv {
+
+class Node;
+
+/// It never changes once it is published.
+struct LeaderTable {
+  PartitionMap map;
+  std::vector<LeaderHint> by_partition;
+
+  /// Does what Node::leader_hint() does.
+  [[nodiscard]] LeaderHint of(std::optional<std::string_view> key) const;
+};
+
+struct NodeGlance {
+  std::uint64_t version = 0;
+  PartitionGlance first_partition;
+  bool orders_writes = false;
+  std::shared_ptr<const LeaderTable> leaders = std::make_shared<LeaderTable>();
+};
+
+class GlanceBoard {
+ public:
+  /// Only the node's loop may call it.
+  void refresh(const Node& node);
+  /// Brings a thread's own copy up to date. It takes the lock only after a change.
+  void copy_to(NodeGlance& copy) const {
+    if (copy.version == version_) return;
+    const std::lock_guard lock(mutex_);
+    copy = published_;
+  }
+
+ private:
+  [[nodiscard]] bool leaders_differ(const Node& node);
+
+  alignas(128) std::atomic<std::uint64_t> version_{0};
+  alignas(128) mutable std::mutex mutex_;  // The loop takes it only to change published_.
+  NodeGlance published_;
+  std::uint32_t looks_ = 0;  // Only the loop uses it.
+};
+
+}  // namespace cairn::kv

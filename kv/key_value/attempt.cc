@@ -1,0 +1,158 @@
+#include "kv/key_value/attempt.h"
+
+#include <algorithm>
+#include <charconv>
+#include <system_error>
+
+namespace cairn::kv::calls {
+namespace {
+
+constexpr std::uint32_t kListedMax = 10'000;
+
+Result<std::int64_t> checked_sum(std::int64_t a, std::int64_t b) {
+  std::int64_t sum = 0;
+  if (__builtin_add_overflow(a, b, &sum))
+    return Error(Errc::kOutOfRange, "the sum of an add does not fit 64 bits");
+  return sum;
+}
+
+/// Returns what a key holds after a write. Only an add looks at `before`.
+Result<std::optional<Item>> item_after(const TxnOp& write, const std::optional<Item>& before) {
+  if (write.kind == TxnOp::Kind::kRemove) return std::optional<Item>();
+  if (write.kind == TxnOp::Kind::kPut)
+    return std::optional(Item{.key = write.key, .value = write.value, .lease = write.lease});
+  Result<std::int64_t> sum = number_of(before);
+  if (sum) sum = checked_sum(*sum, write.by);
+  if (!sum) return sum.error();
+  return std::optional(Item{.key = write.key, .value = std::to_string(*sum), .lease = write.lease});
+}
+
+/// A key that came or changed since the listing has a higher revision than all that were listed,
+/// and if keys only went there are fewer.
+void guard_listing(const std::string& prefix, const TxnOpResult& listed,
+                   std::vector<Compare>& guards) {
+  Compare range{.key = prefix, .number = listed.items.size(), .scope = Compare::Scope::kPrefix};
+  if (listed.more && !listed.items.empty()) {
+    range.scope = Compare::Scope::kRange;
+    range.end = listed.items.back().key + '\0';
+  }
+  guards.push_back(range);
+  if (listed.items.empty()) return;
+  range.field = Compare::Field::kModRevision;
+  range.relation = Compare::Relation::kLessOrEqual;
+  range.number = 0;
+  for (const Item& item : listed.items) range.number = std::max(range.number, item.mod_revision);
+  guards.push_back(std::move(range));
+}
+
+}  // namespace
+
+Result<std::int64_t> number_of(const std::optional<Item>& item) {
+  std::int64_t number = 0;
+  if (!item) return number;
+  const char* const end = item->value.data() + item->value.size();
+  const auto [stopped, error] = std::from_chars(item->value.data(), end, number);
+  if (error != std::errc() || stopped != end)
+    return Error(Errc::kNotANumber, "the value is no decimal 64-bit number");
+  return number;
+}
+
+Attempt::Lookup<std::optional<Item>> Attempt::get(std::string_view key) const {
+  const auto written = writes_.find(key);
+  const auto known = items_.find(key);
+  const bool replaced = written != writes_.end() && written->second.kind != TxnOp::Kind::kAdd;
+  if (!replaced && known == items_.end()) return TxnOp::get(std::string(key));
+  if (written == writes_.end()) return known->second;
+  auto item = item_after(written->second, replaced ? std::nullopt : known->second);
+  if (!item) return item.error();
+  return std::move(*item);
+}
+
+Attempt::Lookup<std::vector<Item>> Attempt::list(std::string_view prefix,
+                                                 std::optional<std::uint32_t> limit) const {
+  if (limit == 0U) return std::vector<Item>();
+  const auto first = writes_.lower_bound(prefix);
+  auto last = first;
+  std::uint64_t wanted = limit.value_or(kListedMax);
+  for (; last != writes_.end() && last->first.starts_with(prefix); ++last)
+    wanted += last->second.kind == TxnOp::Kind::kRemove ? 1 : 0;
+  const auto asked = static_cast<std::uint32_t>(std::min<std::uint64_t>(wanted, kListedMax));
+  const auto found = listings_.find({std::string(prefix), asked});
+  if (found == listings_.end()) return TxnOp::list(std::string(prefix), asked);
+  const Listing& listing = found->second;
+  if (listing.more && (!limit || listing.items.size() < wanted))
+    return Error(Errc::kTooLarge, "the prefix has more than the " + std::to_string(kListedMax) +
+                                      " keys that a transaction can list: give a limit");
+
+  std::map<std::string_view, std::optional<Item>> merged;
+  for (const Item& item : listing.items) merged.emplace(item.key, item);
+  for (auto at = first; at != last; ++at) {
+    if (listing.more && at->first > listing.items.back().key) break;
+    std::optional<Item>& item = merged[at->first];
+    auto written = item_after(at->second, item);
+    if (!written) return written.error();
+    item = std::move(*written);
+  }
+  std::vector<Item> items;
+  for (auto& [key, item] : merged)
+    if (item && (!limit || items.size() < *limit)) items.push_back(std::move(*item));
+  return items;
+}
+
+void Attempt::learn(const TxnOp& read, TxnOpResult result) {
+  if (read.kind == TxnOp::Kind::kGet) {
+    guards_.push_back(Compare::revision_is(read.key, result.item ? result.item->mod_revision : 0));
+    items_.emplace(read.key, std::move(result.item));
+    return;
+  }
+  guard_listing(read.key, result, guards_);
+  for (const Item& item : result.items) items_.emplace(item.key, item);
+  listings_[{read.key, read.limit}] = {std::move(result.items), result.more};
+}
+
+Result<void> Attempt::write(TxnOp operation) {
+  const auto earlier = writes_.find(operation.key);
+  if (operation.kind != TxnOp::Kind::kAdd || earlier == writes_.end()) {
+    TxnOp& place = writes_[operation.key];
+    place = std::move(operation);
+    return {};
+  }
+  TxnOp& merged = earlier->second;
+  if (operation.lease != 0 || operation.ttl.count() != 0) {
+    merged.lease = operation.lease;
+    merged.ttl = operation.ttl;
+  }
+  if (merged.kind == TxnOp::Kind::kAdd) {
+    const Result<std::int64_t> by = checked_sum(merged.by, operation.by);
+    if (!by) return by.error();
+    merged.by = *by;
+    return {};
+  }
+  auto sum = item_after(operation, *item_after(merged, std::nullopt));
+  if (!sum) return sum.error();
+  merged.kind = TxnOp::Kind::kPut;
+  merged.value = sum->value_or(Item()).value;
+  return {};
+}
+
+bool Attempt::guards_can_recover() const {
+  // Revisions only rise, so a guard that names one never holds again.
+  return std::any_of(guards_.begin(), guards_.end(), [](const Compare& guard) {
+    return guard.scope != Compare::Scope::kKey || guard.number == 0;
+  });
+}
+
+std::string Attempt::updated_key() const {
+  for (const auto& [key, operation] : writes_)
+    if (items_.contains(key)) return key;
+  return {};
+}
+
+std::vector<TxnOp> Attempt::writes() const {
+  std::vector<TxnOp> operations;
+  operations.reserve(writes_.size());
+  for (const auto& [key, operation] : writes_) operations.push_back(operation);
+  return operations;
+}
+
+}  // namespace cairn::kv::calls

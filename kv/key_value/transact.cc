@@ -1,0 +1,173 @@
+// transact() and update(), and what their functions call.
+#include <array>
+#include <charconv>
+#include <cmath>
+#include <cstdint>
+#include <limits>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "cairn/kv/key_value.h"
+#include "kv/key_value/transaction_run.h"
+
+namespace cairn::kv {
+namespace calls {
+
+/// An update as a transaction function, which remembers the value of its latest run.
+struct Updater {
+  std::string key;
+  UpdateFunction function;
+  std::optional<std::string> value{};
+
+  static TransactFunction function_of(const std::shared_ptr<Updater>& self) {
+    if (!self->function) return nullptr;
+    return [self](Transaction& t) {
+      const std::optional<Item> was = t.get(self->key);
+      const auto& next = self->value = self->function(was ? &*was : nullptr);
+      if (next) t.put(self->key, *next);
+    };
+  }
+
+  Result<UpdateResult> result_of(Result<Concluded> concluded) {
+    if (!concluded) return concluded.error();
+    const TransactResult& result = concluded->result;
+    if (result.replayed) value.reset();
+    if (auto& written = concluded->read_back) value = std::move(written->value);
+    return UpdateResult{std::move(value), result.revision, result.attempts, result.replayed};
+  }
+};
+
+}  // namespace calls
+
+using calls::Concluded;
+using calls::Updater;
+
+// --- what the function calls -------------------------------------------------------------------
+
+std::optional<Item> Transaction::get(std::string_view key) {
+  return run_.look_up([key](const calls::Attempt& attempt) { return attempt.get(key); });
+}
+
+std::int64_t Transaction::number(std::string_view key) {
+  const Result<std::int64_t> held = calls::number_of(get(key));
+  if (!held) run_.fail(held.error());
+  return *held;
+}
+
+std::vector<Item> Transaction::list(std::string_view prefix, std::optional<std::uint32_t> limit) {
+  return run_.look_up([&](const calls::Attempt& attempt) { return attempt.list(prefix, limit); });
+}
+
+Transaction& Transaction::put(std::string_view key, std::string_view value, Lifetime lifetime) {
+  TxnOp operation = TxnOp::put(std::string(key), std::string(value));
+  operation.lease = lifetime.lease;
+  operation.ttl = lifetime.ttl;
+  run_.write(std::move(operation));
+  return *this;
+}
+
+namespace {
+
+template <class Floating>
+std::string fixed_decimal(Transaction::Run& run, Floating number) {
+  if (!std::isfinite(number)) run.fail(Error(Errc::kNotANumber, "put takes only finite numbers"));
+  using Limits = std::numeric_limits<Floating>;
+  // The smallest numbers are the longest: a sign, "0.", their zeros and their digits.
+  std::array<char, 8 - Limits::min_exponent10 + 2 * Limits::max_digits10> text{};
+  char* const end =
+      std::to_chars(text.data(), text.data() + text.size(), number, std::chars_format::fixed).ptr;
+  return {text.data(), end};
+}
+
+}  // namespace
+
+std::string Transaction::decimal(float number) {
+  return fixed_decimal(run_, number);
+}
+
+std::string Transaction::decimal(double number) {
+  return fixed_decimal(run_, number);
+}
+
+std::string Transaction::decimal(long double number) {
+  return fixed_decimal(run_, number);
+}
+
+std::int64_t Transaction::exactly(long double number) {
+  if (std::trunc(number) != number)
+    run_.fail(Error(Errc::kNotANumber, "add takes only whole numbers: count in a smaller unit"));
+  if (number < -0x1p63L || number >= 0x1p63L)
+    run_.fail(Error(Errc::kOutOfRange, "add takes only numbers that fit a signed 64-bit integer"));
+  return static_cast<std::int64_t>(number);
+}
+
+Transaction& Transaction::remove(std::string_view key) {
+  run_.write(TxnOp::remove(std::string(key)));
+  return *this;
+}
+
+Transaction& Transaction::add(std::string_view key, std::int64_t by) {
+  return add(key, by, Lifetime());
+}
+
+Transaction& Transaction::add(std::string_view key, std::int64_t by, Lifetime lifetime) {
+  TxnOp operation = TxnOp::add(std::string(key), by, lifetime.ttl);
+  operation.lease = lifetime.lease;
+  run_.write(std::move(operation));
+  return *this;
+}
+
+void Transaction::abort() {
+  run_.abort();
+}
+
+// --- the calls ---------------------------------------------------------------------------------
+
+namespace {
+
+Result<TransactResult> transact_result(const Result<Concluded>& concluded) {
+  if (!concluded) return concluded.error();
+  return concluded->result;
+}
+
+}  // namespace
+
+Result<TransactResult> KeyValue::transact(const TransactFunction& function,
+                                          TransactOptions options) {
+  return transact_result(
+      std::make_shared<Transaction::Run>(calls::inner_of(*this), std::move(options))
+          ->run(function));
+}
+
+void KeyValue::async_transact(TransactFunction function, TransactOptions options,
+                              Callback<TransactResult> done) {
+  std::make_shared<Transaction::Run>(*this, std::move(options))
+      ->start(std::move(function),
+              [done = calls::or_dropped(std::move(done))](const Result<Concluded>& concluded) {
+                done(transact_result(concluded));
+              });
+}
+
+Result<UpdateResult> KeyValue::update(std::string_view key, const UpdateFunction& function,
+                                      TransactOptions options) {
+  const auto updater = std::make_shared<Updater>(Updater{std::string(key), function});
+  const auto run =
+      std::make_shared<Transaction::Run>(calls::inner_of(*this), std::move(options), updater->key);
+  return updater->result_of(run->run(Updater::function_of(updater)));
+}
+
+void KeyValue::async_update(std::string key, UpdateFunction function, TransactOptions options,
+                            Callback<UpdateResult> done) {
+  const auto updater = std::make_shared<Updater>(Updater{std::move(key), std::move(function)});
+  std::make_shared<Transaction::Run>(*this, std::move(options), updater->key)
+      ->start(Updater::function_of(updater),
+              [updater, done = calls::or_dropped(std::move(done))](Result<Concluded> concluded) {
+                done(updater->result_of(std::move(concluded)));
+              });
+}
+
+}  // namespace cairn::kv

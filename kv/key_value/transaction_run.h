@@ -1,0 +1,405 @@
+// Optimistic transactions made of declared ones. Each read is a Txn whose
+// conditions check the reads before it, so the function never sees two moments. The commit is a Txn
+// under the same conditions. A run that writers keep from reading is repeated at a pinned revision,
+// and runs that update the same key take turns.
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <exception>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <stop_token>
+#include <string>
+#include <utility>
+#include <variant>
+
+#include "cairn/kv/driver.h"
+#include "cairn/kv/key_value.h"
+#include "kv/key_value/attempt.h"
+#include "kv/key_value/pinned_reads.h"
+#include "kv/key_value/retry_turns.h"
+#include "kv/key_value/waiting.h"
+
+namespace cairn::kv {
+namespace calls {
+
+/// A result, with what the commit answered to its last operation.
+struct Concluded {
+  TransactResult result;
+  std::optional<Item> read_back;
+};
+
+/// Empty: there was a conflict, and the function is to run again.
+using Verdict = std::optional<Concluded>;
+
+}  // namespace calls
+
+/// One call of transact(). Its steps follow each other, so it needs no lock, although the function
+/// of a plain call runs on another thread than the callbacks.
+class Transaction::Run : public std::enable_shared_from_this<Run> {
+ public:
+  using Concluded = calls::Concluded;
+  using Verdict = calls::Verdict;
+
+  /// `read_back` names a key that a replayed commit must tell the value of.
+  Run(const KeyValue& kv, TransactOptions options, std::string read_back = {})
+      : kv_(kv),
+        driver_(*kv.driver()),
+        options_(std::move(options)),
+        deadline_(driver_.now() + options_.timeout.or_else(driver_.timeout())),
+        last_retry_(deadline_ - (deadline_ - driver_.now()) / 10),
+        read_back_(std::move(read_back)) {}
+  Run(const Run&) = delete;
+  Run& operator=(const Run&) = delete;
+  ~Run() { leave_queue(); }
+
+  /// Runs the function on this thread, where its reads wait for their answers.
+  Result<Concluded> run(const TransactFunction& function) {
+    if (auto refused = refuse(function)) return std::move(*refused);
+    if (auto may_wait = driver_.wait([](const Driver::Wake& wake) { wake(); }); !may_wait)
+      return may_wait.error();
+    blocking_ = true;
+    for (;;) {
+      call(function);
+      auto verdict = calls::wait_for<Verdict>(
+          driver_, [&](Callback<Verdict>&& done) { conclude(std::move(done)); });
+      if (!verdict || *verdict) leave_queue();
+      if (!verdict && thrown_ && verdict.error().committed == Committed::kNo)
+        std::rethrow_exception(thrown_);
+      if (!verdict) return verdict.error();
+      if (Verdict& concluded = *verdict) return std::move(*concluded);
+    }
+  }
+
+  /// Runs the function in callbacks, once more for each read that it needs.
+  void start(TransactFunction function, Callback<Concluded> done) {
+    if (auto refused = refuse(function)) return done(std::move(*refused));
+    function_ = std::move(function);
+    done_ = std::move(done);
+    driver_.after({}, step_when_done());
+  }
+
+  /// Returns the answer of `look`, after the read that it may ask for.
+  template <class Look>
+  auto look_up(Look look) {
+    for (;;) {
+      if (interrupted()) throw LeaveFunction();
+      auto found = look(attempt_);
+      if (!found) fail(found.error());
+      if (found->index() == 0) return std::get<0>(std::move(*found));
+      wanted_ = std::get<TxnOp>(std::move(*found));
+      if (!blocking_) continue;
+      const Result<void> waited =
+          calls::wait_for<void>(driver_, [&](Callback<void>&& done) { fetch(std::move(done)); });
+      if (!waited) fail(waited.error());
+    }
+  }
+
+  void write(TxnOp operation) {
+    if (interrupted()) throw LeaveFunction();
+    if (first_key_.empty()) first_key_ = operation.key;
+    may_pin_ = false;  // Its commit needs the present.
+    if (auto noted = attempt_.write(std::move(operation)); !noted) fail(noted.error());
+  }
+
+  void abort() { aborted_ = true; }
+
+  [[noreturn]] void fail(const Error& error) {
+    failure_ = error;
+    throw LeaveFunction();
+  }
+
+ private:
+  static constexpr calls::Micros kConflictPauseFirst = std::chrono::milliseconds{1};
+  static constexpr calls::Micros kConflictPauseMax = std::chrono::milliseconds{100};
+  static constexpr calls::Micros kTurnWaitMax = std::chrono::seconds{1};
+
+  /// It is thrown through the program's function, which cannot go on without the answer of a read.
+  struct LeaveFunction {};
+
+  [[nodiscard]] std::optional<Error> refuse(const TransactFunction& function) const {
+    if (!function) return Error(Errc::kBadRequest, "a transaction needs a function");
+    if (options_.attempts_max == 0) return Error(Errc::kBadRequest, "attempts_max must not be 0");
+    if (options_.timeout.over()) return calls::given_no_time();
+    return std::nullopt;
+  }
+
+  [[nodiscard]] bool interrupted() const { return failure_ || conflict_ || wanted_; }
+  [[nodiscard]] bool keyed() const { return !options_.idempotency_key.empty(); }
+
+  void call(const TransactFunction& function) {
+    attempt_.forget_writes();
+    aborted_ = false;
+    Transaction transaction(*this);
+    try {
+      function(transaction);
+    } catch (...) {
+      // The function may have turned our exception into one of its own.
+      if (interrupted()) return;
+      thrown_ = std::current_exception();
+      failure_ = calls::guarded([this] { std::rethrow_exception(thrown_); }).error();
+    }
+  }
+
+  Callback<void> step_when_done() {
+    return [self = shared_from_this()](const Result<void>& result) {
+      result ? self->step() : self->done_(result.error());
+    };
+  }
+
+  void step() {
+    if (!interrupted()) call(function_);
+    if (wanted_) return fetch(step_when_done());
+    conclude([self = shared_from_this()](Result<Verdict> verdict) {
+      if (!verdict || *verdict) self->leave_queue();
+      if (!verdict) return self->done_(verdict.error());
+      Verdict& concluded = *verdict;
+      concluded ? self->done_(std::move(*concluded)) : self->step();
+    });
+  }
+
+  void send(Txn txn, Committed if_cancelled, Callback<TxnResult> done) {
+    if (options_.stop.stop_requested()) return done(calls::cancelled());
+    txn.timeout = calls::time_until(driver_, deadline_);
+    kv_.async_txn(std::move(txn), kv_.cancellable(options_.stop, if_cancelled, std::move(done)));
+  }
+
+  /// Makes the read that the function is waiting for. How it went is noted here, not told to
+  /// `done`.
+  void fetch(Callback<void> done) {
+    const TxnOp read = std::exchange(wanted_, std::nullopt).value_or(TxnOp());
+    if (attempt_.guards().empty()) first_key_ = read.key;
+    if (pinned_ != 0) return fetch_pinned(read, std::move(done));
+    send({.conditions = attempt_.guards(), .then = {read}, .fence = options_.fence}, Committed::kNo,
+         [self = shared_from_this(), read, done = std::move(done)](Result<TxnResult> result) {
+           self->fetched(read, std::move(result));
+           done({});
+         });
+  }
+
+  [[nodiscard]] ReadOptions read_options() const {
+    return {.timeout = calls::time_until(driver_, deadline_),
+            .revision = pinned_,
+            .fence = options_.fence};
+  }
+
+  void fetch_pinned(const TxnOp& read, Callback<void> done) {
+    auto was_read = [self = shared_from_this(), read,
+                     done = std::move(done)](Result<TxnOpResult> result) {
+      if (result)
+        self->attempt_.learn(read, std::move(*result));
+      else if (result.error().code == Errc::kCancelled)
+        self->failure_ = result.error();
+      else  // The next run reads the present, and meets the error itself if that lasts.
+        self->conflict_ = true;
+      done({});
+    };
+    calls::read_pinned(
+        kv_, read, read_options(),
+        kv_.cancellable<TxnOpResult>(options_.stop, Committed::kNo, std::move(was_read)));
+  }
+
+  void fetched(const TxnOp& read, Result<TxnResult> result) {
+    if (!result) {
+      Error& error = failure_.emplace(result.error());
+      if (error.code == Errc::kOutcomeUnknown) error.code = Errc::kTimeout;
+      error.committed = Committed::kNo;
+    } else if (!result->succeeded) {
+      conflict_ = true;
+    } else if (result->results.size() != 1) {
+      failure_ = Error(Errc::kInternal, "a read was answered without its result");
+    } else {
+      moment_ = result->revision;
+      attempt_.learn(read, std::move(result->results.front()));
+    }
+  }
+
+  /// Decides what becomes of the attempt, once the function has ended.
+  void conclude(Callback<Verdict> done) {
+    if (conflict_) return retry(std::move(done));
+    // A repeat can trip over the very values that the first call wrote.
+    const bool by_values = failure_ && (thrown_ || failure_->code == Errc::kNotANumber ||
+                                        failure_->code == Errc::kOutOfRange);
+    if (failure_ && !(by_values && keyed())) return done(last_word(*failure_));
+    Txn txn{.idempotency_key = options_.idempotency_key, .attempt = keyed()};
+    if (!failure_ && !aborted_) txn.then = attempt_.writes();
+    if (!txn.then.empty()) {
+      if (others_are_first()) return retry(std::move(done));
+      txn.conditions = attempt_.guards();
+      txn.fence = options_.fence;
+      if (keyed() && !read_back_.empty()) txn.then.push_back(TxnOp::get(read_back_));
+    } else if (keyed()) {
+      // This never holds, so it only asks whether the key has committed before.
+      const std::string& key = first_key_.empty() ? options_.idempotency_key : first_key_;
+      txn.conditions = {Compare::exists(key), Compare::absent(key)};
+    } else {
+      return done(without_writes());
+    }
+    commit(std::make_shared<const Txn>(std::move(txn)), 0, std::move(done));
+  }
+
+  void commit(const std::shared_ptr<const Txn>& txn, unsigned failures, Callback<Verdict> done) {
+    const bool writes = !txn->then.empty();
+    send(*txn, writes ? Committed::kUnknown : Committed::kNo,
+         [=, self = shared_from_this(), done = std::move(done)](Result<TxnResult> result) mutable {
+           if (!result) return self->commit_failed(txn, failures, result.error(), std::move(done));
+           self->unsettled_ = false;
+           if (result->succeeded) return done(self->committed(*result));
+           if (!writes) return done(self->without_writes());
+           self->retry(std::move(done));
+         });
+  }
+
+  /// The function never runs again while the fate of its commit is open (hazard C1). Under an
+  /// idempotency key the same commit is sent again to find out.
+  void commit_failed(const std::shared_ptr<const Txn>& txn, unsigned failures, const Error& error,
+                     Callback<Verdict> done) {
+    if (error.committed == Committed::kUnknown && !txn->then.empty()) {
+      unsettled_ = true;
+      may_still_commit_ = may_still_commit_ || attempt_.guards_can_recover();
+    }
+    const calls::Micros pause = calls::pause_after(driver_, failures);
+    if (!keyed() || !calls::is_transient(error) || driver_.now() + pause >= deadline_)
+      return done(last_word(error));
+    after(pause, std::move(done), [this, txn, failures](Callback<Verdict> go_on) {
+      commit(txn, failures + 1, std::move(go_on));
+    });
+  }
+
+  void retry(Callback<Verdict> done) {
+    const calls::Micros pause =
+        calls::backoff(driver_, conflicts_, kConflictPauseFirst, kConflictPauseMax);
+    if (++conflicts_ >= options_.attempts_max || driver_.now() + pause >= last_retry_) {
+      return done(
+          last_word(Error(Errc::kTxnConflict, "other writes were in the way of " +
+                                                  std::to_string(conflicts_) + " attempts")));
+    }
+    const std::string updated = std::exchange(attempt_, {}).updated_key();
+    conflict_ = false;
+    const bool was_pinned = std::exchange(pinned_, 0) != 0;
+    if (may_pin_ && !was_pinned) return pin(std::move(done));
+    if (turns_ && !queued_ && !updated.empty()) return await_turn(updated, std::move(done));
+    after(pause, std::move(done), [](const Callback<Verdict>& go_on) { go_on(Verdict()); });
+  }
+
+  void pin(Callback<Verdict> done) {
+    auto was_pinned = [self = shared_from_this(),
+                       done = std::move(done)](const Result<Revision>& revision) {
+      if (!revision && revision.error().code == Errc::kCancelled)
+        return done(self->last_word(revision.error()));
+      self->may_pin_ = revision.has_value();
+      self->pinned_ = self->moment_ = revision ? *revision : 0;
+      done(Verdict());
+    };
+    // A partition that the function does not need may have no leader, so this gets half the time.
+    ReadOptions options = read_options();
+    options.timeout = calls::time_until(driver_, deadline_ - (deadline_ - driver_.now()) / 2);
+    calls::pin_revision(
+        kv_, options,
+        kv_.cancellable<Revision>(options_.stop, Committed::kNo, std::move(was_pinned)));
+  }
+
+  /// A newcomer does not commit ahead of those who wait for their turn, or they might never win.
+  [[nodiscard]] bool others_are_first() const {
+    return turns_ && !queued_ && conflicts_ + 1 < options_.attempts_max &&
+           driver_.now() + kConflictPauseMax < last_retry_ &&
+           turns_->has_queue(attempt_.updated_key());
+  }
+
+  /// A call waits once, and keeps its turn until it ends. One that has held the turn for all of
+  /// another's wait loses it.
+  void await_turn(const std::string& key, Callback<Verdict> done) {
+    const RetryTurns::Place first = turns_->join(key, queued_.emplace(Queued{key}).place);
+    auto go_on = [self = shared_from_this(), key, first,
+                  done = std::move(done)](const Result<void>& waited) {
+      const bool has_turn = !waited && waited.error().code == Errc::kCancelled;
+      if (self->options_.stop.stop_requested()) return done(self->last_word(calls::cancelled()));
+      if (!waited && !has_turn) return done(self->last_word(waited.error()));
+      if (!has_turn) self->turns_->leave(key, first);
+      done(Verdict());
+    };
+    kv_.async_sleep(std::min(kTurnWaitMax, (last_retry_ - driver_.now()) / 2),
+                    kv_.cancellable<void>(
+                        options_.stop, Committed::kNo,
+                        kv_.cancellable<void>(queued_->place.get_token(), Committed::kNo, go_on)));
+  }
+
+  void leave_queue() {
+    if (queued_)
+      turns_->leave(queued_->key, std::exchange(queued_->place, Place(std::nostopstate)));
+  }
+
+  void after(calls::Micros pause, Callback<Verdict> done,
+             std::function<void(Callback<Verdict>)> then) {
+    kv_.async_sleep(
+        pause, kv_.cancellable<void>(options_.stop, Committed::kNo,
+                                     [self = shared_from_this(), done = std::move(done),
+                                      then = std::move(then)](const Result<void>& slept) {
+                                       slept ? then(done) : done(self->last_word(slept.error()));
+                                     }));
+  }
+
+  [[nodiscard]] Verdict committed(TxnResult& answer) const {
+    Concluded concluded{{true, answer.revision, conflicts_ + 1, answer.replayed}, {}};
+    if (!answer.results.empty()) concluded.read_back = std::move(answer.results.back().item);
+    return concluded;
+  }
+
+  [[nodiscard]] Result<Verdict> without_writes() const {
+    if (failure_) return last_word(*failure_);
+    if (may_still_commit_) return last_word(Error(Errc::kOutcomeUnknown, "the function gave up"));
+    return Verdict(Concluded{{!aborted_, moment_, conflicts_ + 1, false}, {}});
+  }
+
+  /// "Not committed" is a promise (hazard C2), which a commit that is still on its way could break.
+  [[nodiscard]] Error last_word(Error error) const {
+    if (!unsettled_ && !may_still_commit_) return error;
+    if (error.code != Errc::kCancelled && error.committed != Committed::kUnknown)
+      error =
+          Error(Errc::kOutcomeUnknown, "a commit has an unknown fate (" + error.message() + ")");
+    error.committed = Committed::kUnknown;
+    return error;
+  }
+
+  KeyValue kv_;
+  Driver& driver_;
+  const TransactOptions options_;
+  const calls::Micros deadline_;
+  /// An attempt that began later would have so little time that its outcome might stay unknown.
+  const calls::Micros last_retry_;
+  const std::string read_back_;
+  const std::shared_ptr<RetryTurns> turns_ = driver_.retry_turns();
+  bool blocking_ = false;
+  TransactFunction function_;  // of an asynchronous call
+  Callback<Concluded> done_;   // of an asynchronous call
+
+  calls::Attempt attempt_;
+  std::optional<TxnOp> wanted_;  // the read that the function was left for
+  std::optional<Error> failure_;
+  std::exception_ptr thrown_;  // by the function itself
+  bool conflict_ = false;
+  bool aborted_ = false;
+  Revision moment_ = 0;
+  Revision pinned_ = 0;  // This run reads at that revision; 0 is the present.
+  bool may_pin_ = true;
+  using Place = RetryTurns::Place;
+  struct Queued {
+    std::string key;
+    Place place{};
+  };
+  std::optional<Queued> queued_;
+
+  /// The first key that was read, or else written. Every commit that has guards begins with the
+  /// former, so it names the partition that keeps the idempotency key.
+  std::string first_key_;
+  std::uint32_t conflicts_ = 0;
+  bool unsettled_ = false;  // a commit got no answer, and no repeat of it has got one since
+  /// A commit got no answer, and a copy that is delayed could find its conditions true again. The
+  /// idempotency key lets only one commit through, so the function may run again all the same.
+  bool may_still_commit_ = false;
+};
+
+}  // namespace cairn::kv

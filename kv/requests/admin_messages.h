@@ -1,0 +1,57 @@
+// What nodes ask each other about the cluster itself, and the bytes of that (README.md).
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "cairn/kv/members.h"
+#include "kv/requests/codec.h"
+
+namespace cairn::kv {
+
+/// A directory asks to come back under its node's id.
+struct RejoinRequest {
+  struct Reply {};
+  std::uint64_t node = 0;
+  std::uint64_t incarnation = 0;
+};
+
+/// Asks what a node knows of those of these partitions that it holds.
+struct PartitionsRequest {
+  struct Reply {
+    std::vector<PartitionView> partitions{};
+  };
+  std::vector<std::uint32_t> partitions{};
+};
+
+/// `Asked` is one of the two above, or a request of <cairn/kv/members.h> that a peer decides.
+/// Decoders read either form, and fail as request_from() does.
+template <class Asked>
+struct AdminCodec {
+  using Answer = typename Asked::Reply;
+
+  /// Fails with kUpgradePending if the form cannot hold the request. Its timeout is left out,
+  /// because a peer request has a deadline of its own.
+  [[nodiscard]] static Result<std::string> encode(Asked asked, WireForm form);
+  [[nodiscard]] static Result<Asked> decode(std::string_view bytes);
+  /// Leaves out the fields that the form lacks.
+  [[nodiscard]] static std::string encode_reply(const Answer& reply, WireForm form);
+  [[nodiscard]] static Result<Answer> decode_reply(std::string_view bytes);
+};
+
+[[nodiscard]] WireForm admin_form_of(std::string_view bytes);
+
+/// Returns a callback that gives `done` the reply in the form in which `request` came.
+template <class Asked>
+[[nodiscard]] Callback<typename Asked::Reply> encoding_reply(std::string_view request,
+                                                             Callback<std::string> done) {
+  return [form = admin_form_of(request),
+          done = std::move(done)](const Result<typename Asked::Reply>& reply) {
+    reply ? done(AdminCodec<Asked>::encode_reply(*reply, form)) : done(reply.error());
+  };
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,478 @@
+#include "kv/requests/health.h"
+
+#include <algorithm>
+#include <cctype>
+#include <chrono>
+#include <cstdio>
+#include <cstdlib>
+#include <set>
+#include <utility>
+
+namespace cairn::kv::health {
+namespace {
+
+using Ids = std::vector<std::uint64_t>;
+
+constexpr std::chrono::seconds kLagMax{10};
+constexpr std::uint64_t kUndecidedMsMax = 10'000;
+constexpr std::chrono::seconds kClockOffsetMax{1};
+/// A disk is mentioned once only this share of it is free. That is mere advice while the rest is
+/// more than the database, and more than kDiskRoomMin.
+constexpr double kDiskShareMin = 0.1;
+constexpr std::uint64_t kDiskRoomMin = 4ull << 30;
+constexpr std::size_t kPartitionsNamed = 8;
+/// Beyond this, the groups' own upkeep and their small batches cost a node more than its requests.
+constexpr std::size_t kReplicasPerNodeMax = 256;
+
+std::string node_name(std::uint64_t id) {
+  return "node " + std::to_string(id);
+}
+
+std::string partition_names(const Ids& ids) {
+  std::string out = ids.size() == 1 ? "partition " : "partitions ";
+  for (std::size_t i = 0; i < std::min(ids.size(), kPartitionsNamed); ++i)
+    out += (i != 0 ? ", " : "") + std::to_string(ids[i]);
+  if (ids.size() <= kPartitionsNamed) return out;
+  return out + " and " + std::to_string(ids.size() - kPartitionsNamed) + " more";
+}
+
+void append_listed(std::string& list, const std::string& item) {
+  list += (list.empty() ? "" : ", ") + item;
+}
+
+std::int64_t spare_voters(std::int64_t able, std::size_t voters) {
+  return std::max<std::int64_t>(-1, able - static_cast<std::int64_t>(voters / 2 + 1));
+}
+
+Ids voters_of(const PartitionView& partition) {
+  Ids voters;
+  for (const ReplicaView& replica : partition.replicas)
+    if (replica.role != "learner") voters.push_back(replica.node);
+  return voters;
+}
+
+class Assessment {
+ public:
+  Assessment(const ClusterView& cluster, std::span<const NodeStatus> statuses,
+             const std::map<std::uint64_t, std::string>& errors)
+      : cluster_(cluster), statuses_(statuses), errors_(errors) {
+    for (const NodeView& node : cluster.nodes)
+      if (node.state == "up" || node.state == "self")
+        up_[node.id] = node.zone.empty() ? node_name(node.id) : node.zone;
+    for (const auto* list : {&cluster.partitions, &cluster.emptied})
+      for (const PartitionView& partition : *list) partitions_.push_back(&partition);
+  }
+
+  Report all() && {
+    for (const NodeView& node : cluster_.nodes)
+      if (node.membership != "removed" && !has_answered(node.id)) judge_absent(node);
+    for (const NodeStatus& status : statuses_) judge_node(status);
+    judge_partitions();
+    name_troubled_partitions();
+    judge_undecided();
+    judge_zones();
+    judge_changes();
+    judge_layout();
+    note_healing();
+    judge_warnings();
+    note_last_backup();
+    compare_versions();
+    compare_feature_levels();
+    if (std::ranges::any_of(statuses_, &NodeStatus::serves_etcd))
+      note("the cluster serves etcd clients, so history stays on: kvctl etcd");
+    std::ranges::stable_sort(report_.findings, std::greater(), &Finding::severity);
+    return std::move(report_);
+  }
+
+ private:
+  using enum Severity;
+
+  void add(Finding finding) { report_.findings.push_back(std::move(finding)); }
+  void note(std::string text) { add({kNotice, Topic::kWork, std::move(text)}); }
+  [[nodiscard]] bool has_answered(std::uint64_t node) const {
+    return std::ranges::count(statuses_, node, &NodeStatus::node) != 0;
+  }
+
+  // --- nodes
+
+  void judge_absent(const NodeView& node) {
+    const std::string who = node_name(node.id);
+    const auto error = errors_.find(node.id);
+    std::string why;
+    if (error != errors_.end())
+      why = ": " + (node.http.empty() ? "it has no HTTP address" : error->second);
+    if (up_.contains(node.id)) {
+      if (!why.empty())
+        add({kProblem, Topic::kNode, who + " is up, but gives no status here" + why});
+      return;
+    }
+    for (const NodeStatus& other : statuses_)
+      for (const PeerStatus& peer : other.peers)
+        if (peer.node == node.id && peer.trouble.starts_with("refused: "))
+          return add({kProblem, Topic::kNode, who + " is " + peer.trouble});
+    add({kProblem, Topic::kNode, who + " is " + node.state + why,
+         "Start it again. If it is lost for good, run",
+         "kvctl member replace " + std::to_string(node.id) + " ID=PEER"});
+  }
+
+  void judge_node(const NodeStatus& status) {
+    const std::string who = node_name(status.node);
+    if (status.draining)
+      note(who + " is drained; kvctl drain " + std::to_string(status.node) + " --undo ends that");
+    for (const std::string& reason : status.not_ready)
+      if (!status.draining || !reason.starts_with("draining"))
+        add({kFailure, Topic::kReadiness, who + " is not ready: " + reason});
+    judge_disk(who, status.disk);
+    if (std::chrono::abs(status.clock_offset) > kClockOffsetMax)
+      add({kProblem, Topic::kClock,
+           who + "'s clock is off by " + clock_text(status.clock_offset.count()) +
+               ": set it by NTP"});
+    for (const std::string& what : status.under_way)
+      if (what != "drains") note(who + " " + what);
+    for (const LedPartition& led : status.leads) judge_led(led);
+  }
+
+  void judge_disk(const std::string& who, const DiskStatus& disk) {
+    if (!disk.full && double(disk.free_bytes) >= kDiskShareMin * double(disk.total_bytes)) return;
+    const bool is_tight =
+        disk.full || disk.free_bytes < std::max(kDiskRoomMin, disk.database_bytes);
+    add({is_tight ? kProblem : kNotice, Topic::kDisk,
+         who + "'s disk has only " + size_text(disk.free_bytes) + " of " +
+             size_text(disk.total_bytes) + " left",
+         "Enlarge the disk, or delete keys and run", "kvctl compact"});
+  }
+
+  /// A leader that is cut off may not know yet of its successor, which has a higher term.
+  void judge_led(const LedPartition& led) {
+    const LedPartition*& newest = led.metadata ? metadata_ : led_[led.partition];
+    if (newest == nullptr || newest->term < led.term) newest = &led;
+    const std::string name = led.metadata ? "the metadata group" : partition_names({led.partition});
+    for (const ReplicaStatus& replica : led.replicas)
+      if (replica.up && replica.behind_for > kLagMax)
+        add({kProblem, Topic::kLag,
+             node_name(replica.node) + " has been behind in " + name + " for " +
+                 age_text(replica.behind_for.count()),
+             "Check its disk and its network."});
+  }
+
+  /// What several nodes say alike is shown once.
+  void judge_warnings() {
+    std::map<std::pair<bool, std::string>, std::string> nodes;
+    for (const NodeStatus& status : statuses_)
+      for (const NodeWarning& warning : status.warnings)
+        append_listed(nodes[{warning.urgent, warning.text}], node_name(status.node));
+    for (const auto& [warning, list] : nodes) {
+      const auto& [urgent, text] = warning;
+      add({urgent ? kFailure : kNotice, Topic::kWarning,
+           (urgent ? "" : "warning: ") + list + ": " + text});
+    }
+  }
+
+  // --- partitions
+
+  /// The states are those that the partition's leader has given its replicas.
+  [[nodiscard]] bool takes_writes(const ReplicaView& replica) const {
+    return up_.contains(replica.node) && replica.state != "snapshot" && replica.state != "stalled";
+  }
+
+  /// Leaders speak for their partitions. Of one whose leader gave no status, the view counts.
+  [[nodiscard]] Partition judge_partition(const PartitionView& view) const {
+    const auto is_able = [this](const ReplicaView& replica) {
+      return replica.role != "learner" && takes_writes(replica);
+    };
+    const auto led = led_.find(view.id);
+    const std::int64_t spare =
+        led != led_.end()
+            ? led->second->failures_tolerated
+            : spare_voters(std::ranges::count_if(view.replicas, is_able), voters_of(view).size());
+    if (spare < 0) return {view.id, State::kNoMajority, -1};
+    if (led == led_.end() && (!up_.contains(view.leader) || has_answered(view.leader)))
+      return {view.id, State::kNoLeader, -1};
+    State state = State::kHealthy;
+    for (const ReplicaView& replica : view.replicas) {
+      if (replica.diverged) state = State::kDiverged;
+      if (takes_writes(replica)) continue;
+      const bool catches_up = up_.contains(replica.node) && replica.state == "snapshot";
+      state = std::max(state, catches_up ? State::kCatchingUp : State::kDegraded);
+    }
+    return {view.id, state, spare};
+  }
+
+  void judge_partitions() {
+    std::int64_t& least = report_.failures_tolerated = partitions_.empty() ? -1 : INT64_MAX;
+    for (const PartitionView* view : partitions_) {
+      report_.partitions.push_back(judge_partition(*view));
+      least = std::min(least, report_.partitions.back().failures_tolerated);
+    }
+    const Ids& voters = cluster_.metadata_nodes;
+    const auto is_up = [this](std::uint64_t node) { return up_.contains(node); };
+    if (metadata_ != nullptr)
+      least = std::min(least, metadata_->failures_tolerated);
+    else if (!voters.empty())
+      least = std::min(least, spare_voters(std::ranges::count_if(voters, is_up), voters.size()));
+  }
+
+  void name_troubled_partitions() {
+    Ids leaderless, exposed, diverged;
+    bool lacks_majority = false;
+    for (std::size_t i = 0; i < partitions_.size(); ++i) {
+      const auto& [id, state, spare] = report_.partitions[i];
+      const auto is_lacking = [this](const ReplicaView& replica) {
+        return replica.role != "learner" && !takes_writes(replica);
+      };
+      if (state >= State::kNoLeader) leaderless.push_back(id);
+      if (state == State::kDiverged) diverged.push_back(id);
+      if (spare == 0 && std::ranges::any_of(partitions_[i]->replicas, is_lacking))
+        exposed.push_back(id);
+      lacks_majority = lacks_majority || state == State::kNoMajority;
+    }
+    if (!leaderless.empty()) {
+      const std::string text = partition_names(leaderless) +
+                               (leaderless.size() == 1 ? " has" : " have") +
+                               " no leader: writes there fail";
+      report_.findings.insert(
+          report_.findings.begin(),
+          lacks_majority
+              ? Finding{kFailure, Topic::kLeader, text,
+                        "No majority is up. Start the nodes again, or if they are lost, see",
+                        "kvctl recover --help"}
+              : Finding{kFailure, Topic::kLeader, text, "Requests wait for an election."});
+    }
+    if (!diverged.empty())
+      add({kFailure, Topic::kDivergence,
+           "a replica differs from its leader in " + partition_names(diverged),
+           "Compare and repair it with", "kvctl heal"});
+    if (!exposed.empty())
+      add({kProblem, Topic::kSpare, "one more failure would stop " + partition_names(exposed),
+           "Do not stop or restart another node now."});
+  }
+
+  void judge_undecided() {
+    Ids holding;
+    for (const PartitionView& partition : cluster_.partitions) {
+      if (partition.undecided == 0) continue;
+      holding.push_back(partition.id);
+      report_.undecided += partition.undecided;
+      report_.oldest_undecided_ms =
+          std::max(report_.oldest_undecided_ms, partition.oldest_undecided_ms);
+    }
+    if (holding.empty()) return;
+    const std::uint64_t ms = report_.oldest_undecided_ms;
+    const std::string text =
+        "undecided transactions: " + std::to_string(report_.undecided) + " in " +
+        partition_names(holding) + ", the oldest for " +
+        (ms < 1000 ? std::to_string(ms) + " ms" : age_text(static_cast<std::int64_t>(ms)));
+    if (ms <= kUndecidedMsMax) return add({kNotice, Topic::kTransactions, text});
+    add({kProblem, Topic::kTransactions,
+         text + "; their keys are locked until all their partitions have leaders"});
+  }
+
+  // --- placement
+
+  void judge_zones() {
+    std::map<std::string, std::set<std::uint64_t>> zones;
+    for (const NodeView& node : cluster_.nodes)
+      if (!node.zone.empty()) zones[node.zone].insert(node.id);
+    if (zones.empty()) return;
+    std::uint64_t least = spare_zones(cluster_.metadata_nodes, up_);
+    for (const PartitionView* partition : partitions_) {
+      std::map<std::uint64_t, std::string> able;
+      for (const ReplicaView& replica : partition->replicas)
+        if (takes_writes(replica)) able[replica.node] = up_.at(replica.node);
+      least = std::min(least, spare_zones(voters_of(*partition), able));
+    }
+    report_.zone_failures_tolerated = least;
+    // With fewer than three zones no placement survives the loss of each.
+    if (zones.size() >= 3)
+      for (const auto& [zone, nodes] : zones) judge_zone(zone, nodes);
+  }
+
+  void judge_zone(const std::string& zone, const std::set<std::uint64_t>& nodes) {
+    const auto is_elsewhere = [&nodes](std::uint64_t node) { return !nodes.contains(node); };
+    Ids lost;
+    for (const PartitionView* partition : partitions_)
+      if (const Ids voters = voters_of(*partition);
+          voters.size() > 2 &&
+          spare_voters(std::ranges::count_if(voters, is_elsewhere), voters.size()) < 0)
+        lost.push_back(partition->id);
+    if (!lost.empty())
+      add({kNotice, Topic::kPlacement,
+           "losing zone " + zone + " would stop " + partition_names(lost),
+           "That zone holds too many of their replicas."});
+  }
+
+  void judge_changes() {
+    const std::optional<ReshardingView>& change = cluster_.resharding;
+    const bool moves = change && change->move;
+    if (change)
+      add({moves && !change->obstacle.empty() ? kProblem : kNotice, Topic::kPlacement,
+           resharding_text(*change)});
+    Ids emptied;
+    for (const PartitionView& partition : cluster_.emptied)
+      if (!moves || partition.id != change->move->to) emptied.push_back(partition.id);
+    if (!emptied.empty())
+      note("emptied, and kept for leases and the past: " + partition_names(emptied));
+    if (cluster_.change_under_way) note("nodes join or leave: kvctl member list");
+  }
+
+  void judge_layout() {
+    std::vector<std::string> zones;
+    for (const NodeView& node : cluster_.nodes) zones.push_back(node.zone);
+    const std::size_t replicas = partitions_.empty() ? 0 : voters_of(*partitions_.front()).size();
+    for (const auto& warning :
+         {zones_warning(zones),
+          partitions_warning(cluster_.partitions.size(), replicas, cluster_.nodes.size())})
+      if (warning) add({kNotice, Topic::kPlacement, "warning: " + *warning});
+  }
+
+  // --- what is worth knowing
+
+  /// Every node judges this, but the metadata group's leader acts on it.
+  void note_healing() {
+    const NodeStatus* judge = statuses_.empty() ? nullptr : &statuses_.front();
+    for (const NodeStatus& status : statuses_)
+      for (const LedPartition& led : status.leads)
+        if (&led == metadata_) judge = &status;
+    if (judge == nullptr) return;
+    for (const HealingStatus& healing : judge->healing)
+      add({kNotice, Topic::kPlacement, healing.text});
+  }
+
+  /// Nodes may lag, so the newest that any of them knows is shown.
+  void note_last_backup() {
+    const NodeStatus* newest = nullptr;
+    for (const NodeStatus& status : statuses_)
+      if (status.backup.node != 0 && (newest == nullptr || status.backup_age < newest->backup_age))
+        newest = &status;
+    if (newest == nullptr) return;
+    const BackupStatus& backup = newest->backup;
+    note("last good backup: " + age_text(newest->backup_age.count()) + " ago, " +
+         size_text(backup.bytes) + ", on " + node_name(backup.node) + " in " + backup.file);
+  }
+
+  void compare_versions() {
+    std::map<std::string, std::string> nodes;
+    for (const NodeStatus& status : statuses_)
+      append_listed(nodes[status.version], std::to_string(status.node));
+    if (nodes.size() < 2) return;
+    std::string text = "versions differ:";
+    for (const auto& [version, list] : nodes) text += " " + version + " on " + list + ";";
+    text.pop_back();
+    note(std::move(text));
+  }
+
+  void compare_feature_levels() {
+    std::uint32_t reached = 0, offered = 0;
+    for (const NodeStatus& status : statuses_) {
+      reached = std::max(reached, status.feature_level);
+      offered = std::max(offered, status.feature_level_offered);
+    }
+    if (reached < offered)
+      note("an upgrade is not finished: the cluster works at feature level " +
+           std::to_string(reached));
+    for (const NodeStatus& status : statuses_)
+      if (status.feature_level_offered < offered)
+        note(node_name(status.node) + " offers feature level " +
+             std::to_string(status.feature_level_offered) + ", others offer " +
+             std::to_string(offered));
+  }
+
+  const ClusterView& cluster_;
+  const std::span<const NodeStatus> statuses_;
+  const std::map<std::uint64_t, std::string>& errors_;
+  std::map<std::uint64_t, std::string> up_;  // with their zones; a node without one is its own
+  std::vector<const PartitionView*> partitions_;
+  std::map<std::uint32_t, const LedPartition*> led_;
+  const LedPartition* metadata_ = nullptr;
+  Report report_;
+};
+
+}  // namespace
+
+Report assess(const ClusterView& cluster, std::span<const NodeStatus> statuses,
+              const std::map<std::uint64_t, std::string>& errors) {
+  return Assessment(cluster, statuses, errors).all();
+}
+
+std::uint64_t spare_zones(std::span<const std::uint64_t> voters,
+                          const std::map<std::uint64_t, std::string>& zones) {
+  std::map<std::string, std::size_t> votes;
+  for (const std::uint64_t node : voters)
+    if (zones.contains(node)) ++votes[zones.at(node)];
+  std::vector<std::size_t> sizes;
+  sizes.reserve(votes.size());
+  for (const auto& [zone, count] : votes) sizes.push_back(count);
+  std::ranges::sort(sizes);
+  // At worst the smallest zones are left.
+  std::size_t needed = 0;
+  for (std::size_t left = 0; needed < sizes.size() && 2 * left <= voters.size(); ++needed)
+    left += sizes[needed];
+  return sizes.size() - needed;
+}
+
+std::optional<std::string> zones_warning(const std::vector<std::string>& zones) {
+  std::map<std::string, const std::string*> by_lower_case;
+  for (const std::string& zone : zones) {
+    std::string lower = zone;
+    for (char& c : lower) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+    const std::string& first = *by_lower_case.emplace(lower, &zone).first->second;
+    if (first != zone)
+      return "the zones " + first + " and " + zone +
+             " differ only in case, and count as two: if they are one, kvctl member zone "
+             "renames them";
+  }
+  return std::nullopt;
+}
+
+std::optional<std::string> partitions_warning(std::size_t partitions, std::size_t replicas,
+                                              std::size_t nodes) {
+  const std::size_t each = nodes == 0 ? 0 : partitions * std::min(replicas, nodes) / nodes;
+  if (each <= kReplicasPerNodeMax) return std::nullopt;
+  return std::to_string(partitions) + " partitions give each node " + std::to_string(each) +
+         " replicas, which costs memory and processor time and gains nothing: " +
+         std::to_string(2 * nodes) + " partitions use all nodes";
+}
+
+std::string room_warning(const DiskPlan& disk) {
+  return node_name(disk.node) + " needs up to " + size_text(disk.needed_bytes) +
+         " of its disk, and can spare " + size_text(disk.room_bytes.value_or(0)) +
+         ": free some space there, or the change may wait for it";
+}
+
+std::string size_text(std::uint64_t bytes) {
+  const char* const units[] = {"B", "KiB", "MiB", "GiB", "TiB"};
+  double size = static_cast<double>(bytes);
+  std::size_t unit = 0;
+  for (; size >= 1024 && unit + 1 < std::size(units); ++unit) size /= 1024;
+  char text[32];
+  std::snprintf(text, sizeof text, unit == 0 || size >= 100 ? "%.0f %s" : "%.1f %s", size,
+                units[unit]);
+  return text;
+}
+
+std::string age_text(std::int64_t ms) {
+  const std::int64_t seconds = ms / 1000;
+  if (seconds < 120) return std::to_string(seconds) + " s";
+  if (seconds < 7'200) return std::to_string(seconds / 60) + " min";
+  if (seconds < 172'800) return std::to_string(seconds / 3'600) + " h";
+  return std::to_string(seconds / 86'400) + " d";
+}
+
+std::string clock_text(std::int64_t ms) {
+  char text[32];
+  std::snprintf(text, sizeof text, "%+.1f s", static_cast<double>(ms) / 1000);
+  return std::abs(ms) < 50 ? "0 s" : text;
+}
+
+std::string resharding_text(const ReshardingView& change) {
+  std::string text = "the number of partitions changes to " + std::to_string(change.to) + ": " +
+                     std::to_string(change.percent) + " % done";
+  if (const std::optional<KeyMove>& move = change.move) {
+    text += "; keys move from partition " + std::to_string(move->from) + " to " +
+            std::to_string(move->to);
+    if (move->bytes != 0) text += ", " + size_text(move->bytes) + " so far";
+  }
+  return change.obstacle.empty() ? text : text + "; it waits: " + change.obstacle;
+}
+
+}  // namespace cairn::kv::health

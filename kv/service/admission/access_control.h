@@ -1,0 +1,52 @@
+// The parts of kv/access as one node has them.
+#pragma once
+
+#include <chrono>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "cairn/kv/status.h"
+#include "kv/access/auth_service.h"
+#include "kv/access/policy_copy.h"
+#include "kv/access/rights.h"
+#include "kv/access/waiting_reads.h"
+#include "kv/node/runtime/node_runtime.h"
+#include "kv/node/runtime/samples.h"
+#include "kv/service/admission/guarded_view.h"
+#include "kv/service/admission/policy_stand_in.h"
+
+namespace cairn::kv {
+
+class AccessControl {
+ public:
+  using Submit = std::function<void(raft::GroupId, Command&&, Micros, Callback<Answer>)>;
+
+  AccessControl(NodeRuntime& runtime, const PolicyCopy::Needs& needs, Submit submit);
+
+  /// Runs a few times a second, also on a node that takes no writes.
+  void tick();
+  void end_all(const Error& error) { copy.end_all(error); }
+  void add_metrics(Samples& out) const;
+  void add_warnings(std::vector<NodeWarning>& out) const;
+
+  PolicyCopy copy;
+  PolicyStandIn stand_in;
+  Rights rights;
+  AuthService service;
+  WaitingReads waiting{rights};
+  const std::shared_ptr<PublishedPolicy> published = std::make_shared<PublishedPolicy>();
+
+ private:
+  void publish();
+  /// Returns the time until the last administrator's token expires, which may be past. Returns
+  /// nullopt while access control is off, and where administrators have only certificates.
+  [[nodiscard]] std::optional<std::chrono::milliseconds> admin_token_left() const;
+
+  NodeRuntime& runtime_;
+  const Lifecycle& life_;
+  Micros next_review_{0};
+};
+
+}  // namespace cairn::kv

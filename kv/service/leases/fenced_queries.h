@@ -1,0 +1,28 @@
+// Gets and lists that carry a fence. The holder of a lock reads to see what all earlier holders
+// wrote, so such a read is linearizable whatever it asks for.
+#pragma once
+
+#include <string>
+
+#include "cairn/kv/item.h"
+#include "kv/service/leases/prerequisites.h"
+#include "kv/node/runtime/ticker.h"
+#include "kv/service/read/queries.h"
+
+namespace cairn::kv {
+
+class FencedQueries {
+ public:
+  FencedQueries(Ticker& ticker, Prerequisites& prerequisites, Queries& queries)
+      : ticker_(ticker), prerequisites_(prerequisites), queries_(queries) {}
+
+  void get(std::string&& key, ReadOptions options, Callback<ReadResult>&& done);
+  void scan(ScanOptions&& options, Callback<ScanResult>&& done, Lists::Readable readable);
+
+ private:
+  Ticker& ticker_;
+  Prerequisites& prerequisites_;
+  Queries& queries_;
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,80 @@
+// The way from a node's parts to a partition's table of leases and locks.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+
+#include "cairn/kv/item.h"
+#include "kv/cluster/membership.h"
+#include "kv/command/lease_command.h"
+#include "kv/node/disk/node_storage.h"
+#include "kv/node/runtime/node_runtime.h"
+#include "kv/service/write/writes.h"
+#include "kv/replica/lifecycle.h"
+#include "kv/replica/reads.h"
+#include "kv/replica/roles.h"
+
+namespace cairn::kv {
+
+inline constexpr std::size_t kLeaseKeysShown = 10'000;
+
+class LeaseCalls {
+ public:
+  using Done = Callback<LeaseReport>;
+
+  LeaseCalls(const Lifecycle& life, NodeRuntime& runtime, const Membership& membership,
+             NodeStorage& storage, Reads& reads, Writes& writes)
+      : life_(life),
+        runtime_(runtime),
+        membership_(membership),
+        storage_(storage),
+        reads_(reads),
+        writes_(writes) {}
+
+  /// Says why no command may be sent now. The gate has seen only the first step of a request.
+  [[nodiscard]] std::optional<Error> refuse_now() const {
+    return refuse_changes(life_, membership_);
+  }
+  /// Takes the command through the group's log, wherever its leader is. A report about a lease
+  /// that reaches `done` has that lease.
+  void send(raft::GroupId group, const LeaseCommand& command, Micros deadline, Done done,
+            std::string idempotency_key = {});
+
+  [[nodiscard]] Reads& reads() { return reads_; }
+  /// These two read the replica here, linearizably.
+  void read_lease(raft::GroupId group, LeaseId id, Micros deadline, Done done,
+                  bool with_keys = true);
+  void read_lock(raft::GroupId group, std::string name, Micros deadline, Done done);
+  /// Reads the size of the newest map from the metadata group's replica here, linearizably.
+  void count_partitions(Micros deadline, Callback<std::uint32_t> done);
+  [[nodiscard]] std::uint32_t founding_partitions() const {
+    return membership_.record().partitions();
+  }
+
+  /// Calls `done` after a while, or with an error when the node stops.
+  void pause(Micros time, Callback<void> done);
+  void end_all(const Error& error);
+
+ private:
+  /// A transaction that was prepared by the revision `begun` may have been answered already, so
+  /// this waits for those that concern the lease.
+  void read_keys(raft::GroupId group, LeaseId id, Revision begun, Micros deadline,
+                 const Done& done);
+
+  const Lifecycle& life_;
+  NodeRuntime& runtime_;
+  const Membership& membership_;
+  NodeStorage& storage_;
+  Reads& reads_;
+  Writes& writes_;
+  std::map<std::uint64_t, Callback<void>> pausing_;
+  std::uint64_t last_pause_ = 0;
+};
+
+/// The refusal of every request about a lease that has ended.
+[[nodiscard]] Error lease_not_found();
+
+}  // namespace cairn::kv

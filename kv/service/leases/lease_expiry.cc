@@ -1,0 +1,70 @@
+#include "kv/service/leases/lease_expiry.h"
+
+#include <algorithm>
+#include <chrono>
+
+#include "kv/command/lease_command.h"
+#include "kv/engine/leases/lease_reader.h"
+
+namespace cairn::kv {
+namespace {
+
+/// Lease time that is in no entry is lost with its leader, so it is written at least this often.
+constexpr std::uint64_t kCheckpointMs = 600;
+constexpr Micros kTickTimeout = std::chrono::seconds{5};
+/// Among many leases a timer rings at every look, mostly just to be set again. Every second look is
+/// enough for those.
+constexpr Micros kRoundsApart = std::chrono::milliseconds{150};
+/// Writes get their turn between two rounds, and each round costs a sync. So a round has one tick,
+/// and one more for each such time by which expiry has fallen behind.
+constexpr std::uint64_t kLagPerTickMs = 200;
+constexpr std::uint64_t kTicksAtOnceMax = 4;
+
+}  // namespace
+
+void LeaseExpiry::tick() {
+  busy_ = false;
+  lag_ms_ = 0;
+  for (const auto& [group, replica] : replicas_) look_at(*replica);
+}
+
+void LeaseExpiry::look_at(Replica& leader) {
+  if (!life_.works() || life_.lacks_room() || !leader.serves()) return;
+  const raft::GroupId group = leader.group();
+  const Timers::Shown timers = storage_.engine().leases().timers(group);
+  if (timers.count == 0) return;
+  busy_ = true;
+  const std::uint64_t now_ms = driver_.lease_time_ms(leader);
+  const bool due = timers.earliest_ms <= now_ms;
+  const std::uint64_t lag_ms = due && timers.earliest_ms != 0 ? now_ms - timers.earliest_ms : 0;
+  lag_ms_ = std::max(lag_ms_, lag_ms);
+  if (!due && now_ms < timers.now_ms + kCheckpointMs) return;
+  Round& round = rounds_[group];
+  const bool backlog = timers.earliest_ms <= timers.now_ms;
+  if (round.under_way > 0 || (!backlog && runtime_.now() < round.next_at)) return;
+  const std::uint64_t ticks = backlog ? std::min(1 + lag_ms / kLagPerTickMs, kTicksAtOnceMax) : 1;
+  round = {ticks, runtime_.now() + kRoundsApart};
+  ticks_ += ticks;
+  for (std::uint64_t i = 0; i < ticks; ++i) {
+    leader.propose(encode_command(lease_table_command({})), runtime_.now() + kTickTimeout,
+                   [this, group](const ProposeResult& result) {
+                     const bool applied = result.kind == ProposeResult::Kind::kAnswer;
+                     if (applied && life_.works())
+                       if (const auto report = report_of(result.answer))
+                         branches_.tend(group, report->leases);
+                     tick_ended(group, applied);
+                   });
+  }
+}
+
+void LeaseExpiry::tick_ended(raft::GroupId group, bool applied) {
+  if (--rounds_[group].under_way > 0 || !applied || !life_.works()) return;
+  Replica* const still = replicas_.find(group);
+  if (still == nullptr) return;
+  // What has become due only since this tick waits for the next look. With many leases something
+  // always has, and the ticks would never pause.
+  const Timers::Shown left = storage_.engine().leases().timers(group);
+  if (left.earliest_ms <= left.now_ms) look_at(*still);
+}
+
+}  // namespace cairn::kv

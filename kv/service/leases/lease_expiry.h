@@ -1,0 +1,60 @@
+// Proposes the ticks that end leases, locks and keys with a ttl, in the groups that this node
+// leads. A group without any of those gets no tick and stays quiet.
+#pragma once
+
+#include <cstdint>
+#include <map>
+
+#include "kv/node/disk/node_storage.h"
+#include "kv/service/leases/lease_branches.h"
+#include "kv/node/peers/replica_set.h"
+#include "kv/node/replication/raft_driver.h"
+#include "kv/node/runtime/node_runtime.h"
+#include "kv/replica/lifecycle.h"
+
+namespace cairn::kv {
+
+class LeaseExpiry {
+ public:
+  LeaseExpiry(const Lifecycle& life, NodeRuntime& runtime, NodeStorage& storage,
+              const ReplicaSet& replicas, RaftDriver& driver, LeaseBranches& branches)
+      : life_(life),
+        runtime_(runtime),
+        storage_(storage),
+        replicas_(replicas),
+        driver_(driver),
+        branches_(branches) {}
+
+  /// Runs about ten times a second while busy(), and at least once a second.
+  void tick();
+  /// Says whether a group that this node leads had timers at the last look.
+  [[nodiscard]] bool busy() const { return busy_; }
+
+  [[nodiscard]] std::uint64_t ticks() const { return ticks_; }
+  /// Returns by how much the oldest due timer was overdue at the last look.
+  [[nodiscard]] std::uint64_t lag_ms() const { return lag_ms_; }
+
+ private:
+  /// The ticks of one group that were proposed together.
+  struct Round {
+    std::uint64_t under_way = 0;
+    Micros next_at{0};  // unless they leave something that was due
+  };
+
+  void look_at(Replica& leader);
+  void tick_ended(raft::GroupId group, bool applied);
+
+  const Lifecycle& life_;
+  NodeRuntime& runtime_;
+  NodeStorage& storage_;
+  const ReplicaSet& replicas_;
+  RaftDriver& driver_;
+  LeaseBranches& branches_;
+
+  std::map<raft::GroupId, Round> rounds_;
+  bool busy_ = false;
+  std::uint64_t ticks_ = 0;
+  std::uint64_t lag_ms_ = 0;
+};
+
+}  // namespace cairn::kv

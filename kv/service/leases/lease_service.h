@@ -1,0 +1,72 @@
+// Answers the requests about leases that have passed the gate.
+//
+// A lease lives in its home, the partition that granted it, and has a branch wherever else it has
+// keys (lease_branches.h). Below feature level 5 it can have only one. That branch has a timer of
+// its own, so a keep-alive renews both, and it stays so when the level rises.
+#pragma once
+
+#include "cairn/kv/lease.h"
+#include "kv/command/lease_command.h"
+#include "kv/service/leases/keep_alives.h"
+#include "kv/service/leases/lease_branches.h"
+#include "kv/service/leases/lease_calls.h"
+#include "kv/node/runtime/ticker.h"
+#include "kv/replica/roles.h"
+#include "kv/replica/routes.h"
+
+namespace cairn::kv {
+
+class LeaseService {
+ public:
+  LeaseService(Runtime& runtime, Ticker& ticker, const Routes& routes, LeaseCalls& calls,
+               KeepAlives& keep_alives, LeaseBranches& branches)
+      : runtime_(runtime),
+        ticker_(ticker),
+        routes_(routes),
+        calls_(calls),
+        keep_alives_(keep_alives),
+        branches_(branches) {}
+
+  void answer(LeaseRequest&& request, Callback<Lease>&& done, Warrant warrant = {});
+  /// Inspects the lease from the replica here, which is that of its home or of its branch.
+  void inspect_here(raft::GroupId group, LeaseId id, Micros deadline, Callback<Lease> done);
+  /// Lets the keys of `group`, which is not the lease's home, use the lease. `was_bound` says that
+  /// this was done a moment ago. Below feature level 5 it fails with kCrossPartition if the lease
+  /// is for another partition.
+  void bind(raft::GroupId group, LeaseId id, bool was_bound, Micros deadline, Callback<void> done);
+
+ private:
+  [[nodiscard]] raft::GroupId home_group(LeaseId id) const;
+  /// Makes `done` say "not found" only if the newest map has the lease's home where this one has.
+  template <class T>
+  void confirm_absence(LeaseId id, Micros deadline, Callback<T>& done);
+  void grant(LeaseRequest&& request, Warrant warrant, Micros deadline, Callback<Lease>&& done);
+  void keep_alive(LeaseId id, Micros deadline, Callback<Lease>&& done);
+  /// Refuses a keep-alive that names another ttl than the lease has.
+  void keep_alive_for(LeaseId id, std::chrono::milliseconds ttl, Micros deadline,
+                      Callback<Lease>&& done);
+  void inspect(raft::GroupId group, LeaseId id, Micros deadline, Callback<Lease> done);
+  void revoke(LeaseRequest&& request, Warrant warrant, Micros deadline, Callback<Lease>&& done);
+  /// Does all of a revocation but for the branches that follow the home. Gives the report of its
+  /// first step, with the revision of its last.
+  void revoke_at_home(LeaseRequest&& request, Warrant warrant, Micros deadline,
+                      LeaseCalls::Done&& done);
+  /// `before` is what the home said before the revocation, and `epoch` that of the map then.
+  void revoke_branches(const LeaseStanding& before, std::uint32_t epoch, Lease revoked,
+                       Micros deadline, const Callback<Lease>& done);
+  /// Goes on with a revocation in one partition until no key is left there.
+  void remove_keys(raft::GroupId group, LeaseId id, Micros deadline, LeaseCalls::Done done,
+                   Warrant warrant = {});
+  /// Takes the next step of bind(), by what the home has said of the lease.
+  void follow_home(raft::GroupId group, const LeaseStanding& lease, Micros deadline,
+                   const Callback<void>& done);
+
+  Runtime& runtime_;
+  Ticker& ticker_;
+  const Routes& routes_;
+  LeaseCalls& calls_;
+  KeepAlives& keep_alives_;
+  LeaseBranches& branches_;
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,92 @@
+// Answers the requests about locks that have passed the gate, and looks after those that wait.
+//
+// The queue is in the partition's log. The node that a waiter has asked keeps its place alive, so
+// the place lapses when that node dies. A waiter has one command under way at a time: its leaving
+// is never overtaken by its own asking.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <stop_token>
+
+#include "cairn/kv/lease.h"
+#include "kv/command/lease_command.h"
+#include "kv/service/leases/lease_calls.h"
+#include "kv/service/leases/lock_waiters.h"
+#include "kv/node/runtime/node_runtime.h"
+#include "kv/node/runtime/ticker.h"
+#include "kv/replica/map_waits.h"
+#include "kv/replica/routes.h"
+
+namespace cairn::kv {
+
+class LockService {
+ public:
+  static constexpr std::size_t kCallsMax = 65'536;
+
+  LockService(NodeRuntime& runtime, Ticker& ticker, const Routes& routes, MapWaits& map_waits,
+              LeaseCalls& calls, LockWaiters& watch)
+      : runtime_(runtime),
+        ticker_(ticker),
+        routes_(routes),
+        map_waits_(map_waits),
+        calls_(calls),
+        watch_(watch) {}
+
+  /// `relayed`: a peer inspects the lock, and only the replica here may answer.
+  void answer(LockRequest&& request, Callback<LockState>&& done, bool relayed = false,
+              Warrant warrant = {});
+  void end_all(const Error& error);
+  [[nodiscard]] std::size_t waiting() const { return open_.size(); }
+  [[nodiscard]] std::uint64_t refused() const { return refused_; }
+
+ private:
+  using CallId = std::uint64_t;
+  /// An acquisition or an inspection.
+  struct Call {
+    LockRequest request;
+    Callback<LockState> done;
+    raft::GroupId group = 0;  // of its last step
+    Claim claim;
+    Warrant warrant;
+    Micros wait_until{0};
+    Micros placed_at{0};  // when the partition last confirmed its place in the queue
+    bool relayed = false;
+    bool queued = false;
+    bool asleep = false;  // nothing of it is under way
+    std::optional<std::stop_callback<std::function<void()>>> on_stop;
+  };
+
+  /// Refuses a renewal that names another ttl or value than the grant has.
+  void renew_if_unchanged(LockRequest&& request, Warrant warrant, Callback<LockState>&& done);
+  void as_holder(LockRequest&& request, Warrant warrant, Callback<LockState>&& done);
+  void inspect(CallId id);
+  void inspected(CallId id, Result<LockState> state);
+  void acquire(CallId id);
+  void acquire_answered(CallId id, const Result<LeaseReport>& report);
+  /// Says whether a waiter should leave this node, which has long been unable to keep its place.
+  [[nodiscard]] bool is_cut_off(const Call& call) const;
+  void await_turn(CallId id, const LeaseReport& report);
+  void leave(CallId id);
+  /// Takes the next step of a call that is asleep.
+  void resume(CallId id);
+  void finish(CallId id, Result<LockState> result);
+  /// Returns null if the call has ended.
+  [[nodiscard]] Call* find(CallId id);
+
+  NodeRuntime& runtime_;
+  Ticker& ticker_;
+  const Routes& routes_;
+  MapWaits& map_waits_;
+  LeaseCalls& calls_;
+  LockWaiters& watch_;
+
+  std::map<CallId, Call> open_;
+  CallId last_id_ = 0;
+  std::uint64_t refused_ = 0;
+};
+
+}  // namespace cairn::kv

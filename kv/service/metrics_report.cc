@@ -1,0 +1,58 @@
+#include "kv/service/metrics_report.h"
+
+#include <algorithm>
+#include <array>
+#include <string>
+
+#include "cairn/kv/status.h"
+#include "kv/requests/health.h"
+#include "kv/service/cluster_report.h"
+#include "kv/node/runtime/samples.h"
+#include "kv/service/status_report.h"
+
+namespace cairn::kv {
+namespace {
+
+/// A scrape asks no other node, so a problem shows at the nodes that see it themselves.
+void add_health_metrics(const NodeParts& parts, const NodeStatus& status, Samples& out) {
+  const health::Report report = health::assess(report_cluster(parts), {&status, 1});
+  std::array<double, health::kTopicNames.size()> problems{};
+  for (const health::Finding& finding : report.findings)
+    if (finding.severity != health::Severity::kNotice)
+      ++problems.at(static_cast<std::size_t>(finding.topic));
+  for (std::size_t i = 0; i < static_cast<std::size_t>(health::Topic::kWork); ++i)
+    out.gauge("cairn_problems", "problems of the cluster's health that this node sees", problems[i],
+              label("topic", std::string(health::kTopicNames[i])));
+  for (const bool urgent : {false, true})
+    out.gauge(
+        "cairn_warnings", "warnings that the node's status shows",
+        static_cast<double>(std::ranges::count(status.warnings, urgent, &NodeWarning::urgent)),
+        label("urgent", std::string(urgent ? "true" : "false")));
+}
+
+}  // namespace
+
+/// Each group reports its own metrics. Those here repeat what the node's status says.
+std::vector<Sample> report_metrics(const NodeParts& parts) {
+  std::vector<Sample> samples;
+  Samples out(samples);
+  const NodeStatus status = report_status(parts, nullptr);
+  out.gauge("cairn_ready", "1 while /readyz says that this node is ready",
+            status.not_ready.empty());
+  for (const auto& [group, r] : parts.replicas) {
+    if (group == kMetadataGroup || !r->leads()) continue;
+    if (group > parts.routes.partitions()) continue;  // It is outside the map.
+    const LedPartition led = led_partition(parts, *r);
+    out.gauge("cairn_failures_tolerated",
+              "further nodes that may fail before the partition stops taking writes; -1: it has",
+              static_cast<double>(led.failures_tolerated), label("partition", led.partition));
+    out.gauge("cairn_replicas_missing", "replicas of the partition that could not take a write now",
+              static_cast<double>(unable_members(parts, *r).size()),
+              label("partition", led.partition));
+  }
+  add_health_metrics(parts, status, out);
+  parts.duties.add_metrics(out);
+  return samples;
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,136 @@
+// Each kind of call as a value that an AuthorizedCall can describe to the gate, hand to
+// a part, and hand to it again if rights have changed meanwhile.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "cairn/kv/item.h"
+#include "cairn/kv/request.h"
+#include "kv/access/caller.h"
+#include "kv/access/intent.h"
+#include "kv/access/policy_copy.h"
+#include "kv/access/principal.h"
+#include "kv/requests/traits.h"
+#include "kv/command/command.h"
+#include "kv/replica/partitions_view.h"
+#include "kv/replica/scans.h"
+
+namespace cairn::kv {
+
+struct NodeParts;
+
+/// What the gate has found of a caller. It is valid only during the call that it is given to.
+struct AuthContext {
+  const Caller& who;
+  Warrant warrant{};
+  /// It is null if the caller may do everything.
+  std::shared_ptr<const Principal> user{};
+};
+
+/// What a call need not say for itself.
+struct CallDefaults {
+  /// Whether a read is made again under new rights, because they decide what it reads.
+  static constexpr bool kReadsAgain = false;
+
+  [[nodiscard]] static raft::GroupId group_read() { return PolicyCopy::kAllGroups; }
+  /// Returns how long the call asks to wait beyond its timeout.
+  [[nodiscard]] static Micros wait() { return Micros{0}; }
+  /// Returns what allow() has left of that.
+  [[nodiscard]] static Micros wait_left() { return Micros{0}; }
+  /// Says whether the call itself goes on where its keys have moved, and must not be repeated.
+  [[nodiscard]] static bool follows_keys() { return false; }
+  /// Runs once, before a call that may be made several times.
+  static void prepare(NodeParts& /*parts*/) {}
+  /// Takes out of a result what the user may not see. Returns false if the call is to go on.
+  template <class T>
+  [[nodiscard]] static bool conclude(const Principal& /*user*/, T& /*result*/, Micros /*waited*/) {
+    return true;
+  }
+};
+
+/// A command that names keys goes to their partition, any other to the one that its caller names.
+[[nodiscard]] raft::GroupId group_for(const Command& command, std::uint32_t partition,
+                                      const Routes& routes);
+
+// `run` uses its call up. `allow` gives a repeat the time that is left to wait and beyond that.
+
+struct CommandCall : CallDefaults {
+  using Value = Answer;
+  Command command;
+  std::uint32_t partition = 0;
+  Timeout timeout{};
+
+  [[nodiscard]] static PolicyCheck policy_check() { return PolicyCheck::kEntry; }
+  [[nodiscard]] Intent intent() const;
+  void run(NodeParts& parts, const AuthContext& pass, Callback<Answer>&& done);
+  void allow(Micros /*wait*/, Timeout left) { timeout = left; }
+  [[nodiscard]] static bool conclude(const Principal& user, Answer& answer, Micros waited);
+};
+
+/// Its command is the first step.
+struct PrefixCall : CommandCall {
+  using Value = RemovePrefixResult;
+  PrefixPass progress{};
+
+  void run(NodeParts& parts, const AuthContext& pass, Callback<Value>&& done);
+  [[nodiscard]] bool conclude(const Principal& user, Value& result, Micros waited) const;
+};
+
+struct GetCall : CallDefaults {
+  using Value = ReadResult;
+  std::string key;
+  ReadOptions options;
+  raft::GroupId group = 0;
+
+  [[nodiscard]] static PolicyCheck policy_check() { return PolicyCheck::kRead; }
+  [[nodiscard]] raft::GroupId group_read() const { return group; }
+  [[nodiscard]] Intent intent() const;
+  void run(NodeParts& parts, const AuthContext& pass, Callback<Value>&& done);
+  void allow(Micros /*wait*/, Timeout left) { options.timeout = left; }
+};
+
+struct ScanCall : CallDefaults {
+  using Value = ScanResult;
+  static constexpr bool kReadsAgain = true;
+  ScanOptions options;
+
+  [[nodiscard]] static PolicyCheck policy_check() { return PolicyCheck::kRead; }
+  [[nodiscard]] Intent intent() const;
+  void run(NodeParts& parts, const AuthContext& pass, Callback<Value>&& done);
+  void allow(Micros /*wait*/, Timeout left) { options.read.timeout = left; }
+};
+
+struct ViewCall : CallDefaults {
+  using Value = std::shared_ptr<const PartitionsView>;
+  ReadOptions options;
+
+  [[nodiscard]] static PolicyCheck policy_check() { return PolicyCheck::kRead; }
+  [[nodiscard]] Intent intent() const;
+  void run(NodeParts& parts, const AuthContext& pass, Callback<Value>&& done) const;
+  void allow(Micros /*wait*/, Timeout left) { options.timeout = left; }
+};
+
+struct RequestCall : CallDefaults {
+  using Value = Reply;
+  Request request;
+  Micros first_wait{0};  // wait_of() the request as it came
+
+  [[nodiscard]] PolicyCheck policy_check() const { return policy_check_of(request); }
+  [[nodiscard]] Micros wait() const { return first_wait; }
+  [[nodiscard]] Micros wait_left() const {
+    return std::clamp(wait_of(request), {},
+                      std::chrono::ceil<std::chrono::milliseconds>(first_wait));
+  }
+  [[nodiscard]] Intent intent() const { return intent_of(request); }
+  [[nodiscard]] bool follows_keys() const;
+  void prepare(NodeParts& parts);
+  void run(NodeParts& parts, const AuthContext& pass, Callback<Reply>&& done);
+  void allow(Micros wait, Timeout left);
+  [[nodiscard]] bool conclude(const Principal& user, Reply& reply, Micros waited);
+};
+
+}  // namespace cairn::kv

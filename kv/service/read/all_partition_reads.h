@@ -1,0 +1,109 @@
+// Answers the requests that concern all partitions: how much history is kept, how much there is
+// below a prefix, and which leases and locks there are. Each partition is read linearizably, at a
+// moment of its own, here or on a node that has a replica.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <vector>
+
+#include "cairn/kv/history.h"
+#include "cairn/kv/lease.h"
+#include "cairn/kv/usage.h"
+#include "kv/command/history_command.h"
+#include "kv/node/runtime/node_runtime.h"
+#include "kv/node/runtime/ticker.h"
+#include "kv/service/admission/gate.h"
+#include "kv/service/write/writes.h"
+#include "kv/replica/reads.h"
+#include "kv/replica/roles.h"
+#include "kv/replica/routes.h"
+
+namespace cairn::kv {
+
+/// Adds up what the partitions have answered to one request for `limit` children.
+[[nodiscard]] Usage merge_usage(const std::vector<Usage>& parts, std::uint32_t limit);
+
+/// Only the event loop uses it.
+class AllPartitionReads {
+ public:
+  AllPartitionReads(NodeRuntime& runtime, Ticker& ticker, const Routes& routes, LocalData& data,
+                    const LocalReplicas& replicas, Reads& reads, Gate& gate, Writes& writes)
+      : runtime_(runtime),
+        ticker_(ticker),
+        routes_(routes),
+        data_(data),
+        replicas_(replicas),
+        reads_(reads),
+        gate_(gate),
+        writes_(writes) {}
+
+  void history(const HistoryRequest& asked, Callback<HistoryState> done);
+  void usage(const UsageRequest& asked, Callback<Usage> done);
+  /// `Asked` is LeaseListRequest or LockListRequest.
+  template <class Asked>
+  void list(const Asked& asked, Callback<typename Asked::Reply> done);
+  /// Reads the state of all partitions' history, and changes nothing. Only a `complete` one is sure
+  /// to have the newest revision: it fails with keys_moved() if the map lacks a handover.
+  void history_state(Micros deadline, Callback<HistoryState> done, bool complete = false);
+  /// Has a partition's leader propose a command of the history table.
+  void submit(raft::GroupId group, const HistoryCommand& command, Micros deadline,
+              Callback<Answer> done);
+
+  /// These answer for one group from the replica here, and never ask another node.
+  void read_here(raft::GroupId group, const HistoryRequest& asked, Micros deadline,
+                 Callback<HistoryState> done);
+  void read_here(raft::GroupId group, const UsageRequest& asked, Micros deadline,
+                 Callback<Usage> done);
+  template <class Asked>
+  void read_here(raft::GroupId group, const Asked& list, Micros deadline,
+                 Callback<typename Asked::Reply> done);
+
+  template <class T>
+  using Read = std::function<boost::system::result<T>(const Engine&, const std::atomic<bool>&)>;
+  /// Runs `read` on the read executor, after a read index if it is to be `linearizable`.
+  template <class T>
+  void read_fresh(raft::GroupId group, Micros deadline, Read<T> read, Callback<T> done,
+                  bool linearizable = true);
+
+  /// Ends the reads that are past their deadline.
+  void tick();
+  void end_all(const Error& error);
+  [[nodiscard]] bool waited_for() const { return !readings_.empty(); }
+
+ private:
+  /// A read on the read executor, which stops once it has ended.
+  struct Reading {
+    Micros deadline{0};
+    std::function<void(Error)> fail;
+    std::atomic<bool> ended{false};
+  };
+
+  void change_history(const HistoryRequest& asked, Micros deadline, Callback<HistoryState> done);
+  [[nodiscard]] bool awaits_suggestion() const;
+  /// A failure says what is known of the change as a whole.
+  void submit_to_all(const HistoryCommand& command, Micros deadline, Callback<void> done);
+  /// Asks all partitions for a page, once there is memory for that, and merges their answers.
+  template <class Asked, class Merge>
+  void gather(const Asked& asked, std::size_t entry_bytes_max, Merge merge,
+              Callback<typename Asked::Reply> done);
+  template <class Asked>
+  void ask_all(const Asked& asked, Micros deadline,
+               Callback<std::vector<typename Asked::Reply>> done, bool complete = true);
+
+  NodeRuntime& runtime_;
+  Ticker& ticker_;
+  const Routes& routes_;
+  LocalData& data_;
+  const LocalReplicas& replicas_;
+  Reads& reads_;
+  Gate& gate_;
+  Writes& writes_;
+  std::map<std::uint64_t, std::shared_ptr<Reading>> readings_;  // by id
+  std::uint64_t last_reading_ = 0;
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,50 @@
+// The second round of a list or a snapshot over several partitions. The first round has frozen each
+// partition at a moment of its own. This one brings a frozen partition forward to the revision that
+// was chosen for all, with the changes that its event log has. Event loop only.
+#pragma once
+
+#include <memory>
+
+#include "kv/service/read/cut_view.h"
+#include "kv/service/revisions/moments.h"
+#include "kv/replica/reads.h"
+#include "kv/replica/roles.h"
+#include "kv/replica/rpc.h"
+#include "kv/watch/event_log.h"
+
+namespace cairn::kv {
+
+class ListCuts {
+ public:
+  /// The part of one partition that a view shows.
+  struct Frozen {
+    raft::GroupId group = 0;
+    KeyRange range{};
+    std::shared_ptr<const EngineView> view{};
+    Revision settled = 0;  // the view has every change of the range up to here
+  };
+
+  /// `log` is null until the node has its data.
+  ListCuts(const LocalData& data, const std::shared_ptr<EventLog>& log, Reads& reads,
+           Moments& moments)
+      : data_(data), log_(log), reads_(reads), moments_(moments) {}
+
+  /// Gives what has changed up to `revision`, which is not below the view's last change. It fails
+  /// with pin_is_gone() if the event log no longer has that, and with keys_moved() after a
+  /// handover.
+  void changes_upto(Frozen frozen, Revision revision, Micros deadline, Callback<LaterChanges> done);
+  /// Brings the pin of a list forward to `request.fresh.revision`, and reads the page again unless
+  /// it is unchanged.
+  void advance(ScanRequest request, Micros deadline, Callback<PageReply> done);
+
+ private:
+  void read_changes(const Frozen& frozen, Revision revision, Micros deadline,
+                    const Callback<LaterChanges>& done);
+
+  const LocalData& data_;
+  const std::shared_ptr<EventLog>& log_;
+  Reads& reads_;
+  Moments& moments_;
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,60 @@
+// Spreads the reads that have passed the gate over the partitions that they concern.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "cairn/kv/item.h"
+#include "kv/node/disk/node_storage.h"
+#include "kv/node/peers/feature_levels.h"
+#include "kv/node/peers/replica_set.h"
+#include "kv/node/runtime/node_runtime.h"
+#include "kv/node/runtime/ticker.h"
+#include "kv/service/revisions/closed_revisions.h"
+#include "kv/service/read/lists.h"
+#include "kv/replica/partitions_view.h"
+#include "kv/replica/reads.h"
+#include "kv/replica/routes.h"
+
+namespace cairn::kv {
+
+class Queries {
+ public:
+  Queries(NodeRuntime& runtime, Ticker& ticker, const Routes& routes, NodeStorage& storage,
+          const ReplicaSet& replicas, const FeatureLevels& levels, Reads& reads,
+          ClosedRevisions& closed_revisions, ListCuts& cuts);
+
+  void get(std::string&& key, const ReadOptions& options, Callback<ReadResult>&& done);
+  void scan(ScanOptions&& options, Callback<ScanResult>&& done, Lists::Readable readable = {});
+  [[nodiscard]] const Lists& lists() const { return lists_; }
+  /// Freezes all partitions with keys, each of which needs a replica here.
+  void view(ReadOptions options, Callback<std::shared_ptr<const PartitionsView>> done);
+
+ private:
+  using ViewDone = Callback<std::shared_ptr<const PartitionsView>>;
+
+  /// Freezes all partitions, and brings each forward to one revision.
+  void freeze_at_one_revision(Micros deadline, int attempts_left, const ViewDone& done);
+  void get_past(raft::GroupId group, const std::string& key, const Freshness& fresh,
+                Micros deadline, Callback<ReadResult> done);
+  /// Asks all groups that have had a handover since the revision. Only the owner of then answers.
+  void get_from_former_owner(const std::string& key, const Freshness& fresh, Micros deadline,
+                             Callback<ReadResult> done);
+  void page(ScanRequest request, Micros deadline, Callback<PageReply> done);
+  /// Reads at a revision. If the partition has not reached it, it is closed there and read again.
+  template <class T>
+  void read_past(raft::GroupId group, Revision revision, Micros deadline,
+                 std::function<void(Callback<T>)> read, Callback<T> done);
+
+  Ticker& ticker_;
+  const Routes& routes_;
+  NodeStorage& storage_;
+  const ReplicaSet& replicas_;
+  Reads& reads_;
+  ClosedRevisions& closed_revisions_;
+  ListCuts& cuts_;
+  Lists lists_;
+};
+
+}  // namespace cairn::kv

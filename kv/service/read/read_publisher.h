@@ -1,0 +1,62 @@
+// Keeps the host's DirectReads (direct_reads.h) supplied with the node's present ReadSource.
+#pragma once
+
+#include <atomic>
+#include <memory>
+
+#include "kv/access/policy_copy.h"
+#include "kv/node/disk/disk_guard.h"
+#include "kv/node/disk/node_storage.h"
+#include "kv/node/peers/feature_levels.h"
+#include "kv/node/peers/replica_set.h"
+#include "kv/node/runtime/node_runtime.h"
+#include "kv/node/runtime/timings.h"
+#include "kv/service/read/direct_reads.h"
+#include "kv/service/admission/gate.h"
+#include "kv/replica/lifecycle.h"
+#include "kv/replica/pins.h"
+#include "kv/replica/routes.h"
+
+namespace cairn::kv {
+
+/// Only the event loop uses it. It does nothing without NodeSeams::direct_reads.
+class ReadPublisher {
+ public:
+  struct Needs {
+    const Lifecycle& life;
+    NodeRuntime& runtime;
+    const Routes& routes;
+    const DiskGuard& disk;
+    const NodeStorage& storage;
+    const ReplicaSet& replicas;
+    const FeatureLevels& levels;
+    const Gate& gate;
+    PolicyCopy& policy;
+    Pins& pins;
+    Timings& timings;
+  };
+
+  explicit ReadPublisher(const Needs& needs);
+
+  /// Nothing is published before the node has started.
+  void start();
+  /// Publishes a new source if the node has changed. Each tick calls it, which is soon enough for a
+  /// change that allows more reads. One that forbids reads must call it at once, or block the
+  /// group's ReadPermit until it has been called; a key that moves to another group is such a
+  /// change.
+  void refresh();
+
+ private:
+  [[nodiscard]] ReadSource::Terms terms() const;
+  [[nodiscard]] bool is_current(const ReadSource& source) const;
+  [[nodiscard]] std::shared_ptr<const ReadSource> make_source();
+  void keep_pins(const ReadSource::FirstPage& page);
+
+  const Needs needs_;
+  bool started_ = false;
+  std::shared_ptr<const ReadSource> published_;
+  /// Counts the tasks that readers have posted and the loop has not run yet.
+  const std::shared_ptr<std::atomic<unsigned>> posted_ = std::make_shared<std::atomic<unsigned>>(0);
+};
+
+}  // namespace cairn::kv

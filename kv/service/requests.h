@@ -1,0 +1,33 @@
+// Hands each Request that has passed the gate to the part that answers its kind.
+#pragma once
+
+#include <optional>
+#include <string_view>
+
+#include "cairn/kv/item.h"
+#include "cairn/kv/request.h"
+#include "kv/requests/codec.h"
+#include "kv/service/node_calls.h"
+#include "kv/node/node_parts.h"
+
+namespace cairn::kv {
+
+/// Answers a request of this node's own client.
+void dispatch_request(NodeParts& parts, Request&& request, const AuthContext& pass,
+                      Callback<Reply>&& done);
+
+struct RelayedRequest {
+  raft::GroupId group = 0;
+  Request request;
+  WireForm form = WireForm::kPositional;
+};
+
+/// Reads the body of a peer's RequestKind::kRelayed, which must change nothing.
+[[nodiscard]] std::optional<RelayedRequest> decode_relayed(std::string_view body);
+
+/// Answers for `group` alone, from the replica here, what a peer's RemoteReads asks. It is never
+/// relayed again.
+void dispatch_relayed(NodeParts& parts, RelayedRequest&& relayed, Micros deadline,
+                      Callback<Reply>&& done);
+
+}  // namespace cairn::kv

@@ -1,0 +1,191 @@
+#include "kv/service/resharding/resharder.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "kv/requests/peer_message.h"
+#include "kv/cluster/placement/resharding.h"
+#include "kv/engine/core/ownership.h"
+#include "kv/engine/core/undecided.h"
+#include "kv/engine/leases/lease_reader.h"
+#include "kv/replica/errors.h"
+
+namespace cairn::kv {
+namespace {
+
+constexpr Micros kReshardStepWithin = std::chrono::seconds{2};
+constexpr Micros kReshardRetryPause = std::chrono::milliseconds{50};
+constexpr Micros kNextStepPause = std::chrono::milliseconds{250};
+constexpr Micros kProgressEvery = std::chrono::seconds{2};
+constexpr std::uint32_t kHandoversBetweenRests = 16;
+constexpr Micros kRestForEachPartition{500};
+
+/// A request over all partitions begins again with each new map. Handovers of few keys follow each
+/// other faster than it can visit many partitions, so they leave it a gap now and then.
+Micros rest_before_handover(const ClusterRecord& record) {
+  if ((record.resharding.moves_done + 1) % kHandoversBetweenRests != 0) return {};
+  return kRestForEachPartition * static_cast<Micros::rep>(record.groups.size());
+}
+
+}  // namespace
+
+bool Resharder::leads(raft::GroupId group) const {
+  const Replica* const replica = needs_.replicas.find(group);
+  return needs_.life.works() && replica != nullptr && replica->serves();
+}
+
+void Resharder::tick() {
+  const ClusterRecord& record = membership_.record();
+  const std::optional<Move>& move = record.resharding.move;
+  const std::uint32_t epoch = needs_.routes.epoch() + 1;
+  if (handover_ && (!move || handover_->epoch() != epoch || !leads(move->giver()) ||
+                    handover_->cancels() != move->cancelled))
+    handover_.reset();
+  // It waits for a newer record that is being stored, which its own proposal may have made.
+  if (!waited_for() || !needs_.life.works() || records_.learning() > record.epoch) return;
+  const bool may_propose = !proposing_ && runtime_.now() >= next_proposal_;
+  const auto is_up = [this](const ClusterNode& node) {
+    return node.id == needs_.self || needs_.peers.is_connected(node);
+  };
+  if (!move) {
+    if (!may_propose || !leads(kMetadataGroup)) return;
+    if (const auto next = with_next_step(record, is_up)) return propose(*next);
+    next_proposal_ = runtime_.now() + kNextStepPause;
+  } else if (ended_.first == epoch) {
+    if (may_propose) propose(with_move_ended(record, ended_.second, is_up));
+  } else if (leads(move->giver())) {
+    if (std::exchange(seen_epoch_, epoch) != epoch)
+      next_attempt_ = std::max(next_attempt_, runtime_.now() + rest_before_handover(record));
+    if (!handover_ && runtime_.now() >= next_attempt_) return begin_handover(*move);
+    if (may_propose) report_progress(*move);
+  }
+}
+
+void Resharder::begin_handover(const Move& move) {
+  if (failure_.empty()) next_report_ = runtime_.now() + kProgressEvery;
+  const auto handover =
+      std::make_shared<Handover>(needs_, move, std::bind_front(&Resharder::handover_ended, this));
+  handover_ = handover;
+  handover->start();
+}
+
+void Resharder::handover_ended(const Result<Revision>& outcome) {
+  const std::shared_ptr<Handover> handover = std::exchange(handover_, nullptr);
+  if (!handover) return;
+  copied_bytes_ += handover->copied_bytes();
+  if (const auto since = handover->freezing_since())
+    longest_freeze_ = std::max(longest_freeze_, runtime_.now() - *since);
+  if (!outcome) {
+    ++failed_attempts_;
+    failure_ = outcome.error().detail;
+    next_attempt_ = runtime_.now() + kReshardRetryPause;
+    return needs_.runtime.log(LogLine::Level::kInfo, "a handover begins again: " + failure_);
+  }
+  failure_.clear();
+  handovers_ += *outcome != 0 ? 1 : 0;
+  ended_ = {handover->epoch(), *outcome};
+  next_proposal_ = {};
+  tick();
+}
+
+void Resharder::report_progress(const Move& move) {
+  if (runtime_.now() < next_report_ || (handover_ && handover_->freezing_since())) return;
+  next_report_ = runtime_.now() + kProgressEvery;
+  Move now = move;
+  now.obstacle = handover_ ? handover_->obstacle() : std::string();
+  const std::uint64_t copied = handover_ ? handover_->copied_bytes() : 0;
+  if (now.obstacle.empty() && copied == 0) now.obstacle = failure_;
+  now.obstacle.resize(std::min(now.obstacle.size(), kObstacleBytesMax));
+  // A change of members ends only while the record stands still.
+  if (membership_.record().settled() && now.obstacle.empty()) now.copied_bytes = copied;
+  if (now == move) return;
+  if (!now.obstacle.empty())
+    needs_.runtime.log(LogLine::Level::kWarning, "the change of partitions waits: " + now.obstacle);
+  ClusterRecord next = membership_.record();
+  ++next.epoch;
+  next.resharding.move = std::move(now);
+  propose(next);
+}
+
+void Resharder::propose(const ClusterRecord& next) {
+  proposing_ = true;
+  needs_.writes.submit(kMetadataGroup, set_cluster_command(next),
+                       runtime_.now() + kReshardStepWithin,
+                       [this, next](const Result<Answer>& answer) {
+                         proposing_ = false;
+                         if (!needs_.life.works()) return;
+                         if (answer && !answer->error) return records_.learn(next);
+                         next_proposal_ = runtime_.now() + kReshardRetryPause;
+                         records_.refresh();
+                       });
+}
+
+void Resharder::tend() {
+  if (!membership_.record().resharding.map || !needs_.life.works()) return;
+  for (const auto& [group, replica] : needs_.replicas.all())
+    if (replica->serves() && !cleaning_.contains(group)) clean_up(group);
+  if (!proposing_ && is_last_partition_unused())
+    propose(without_last_partition(membership_.record()));
+}
+
+/// It rests as long as a step took, so that clients keep most of the apply thread.
+void Resharder::clean_up(raft::GroupId group) {
+  cleaning_.erase(group);
+  const OwnershipPtr ownership =
+      leads(group) ? needs_.data.shared_engine()->ownership(group) : nullptr;
+  if (!ownership || !ownership->has_leftovers) return;
+  cleaning_.insert(group);
+  // With history, each step writes as much as it deletes.
+  if (cleaning_pace_[group].holds_back(needs_.backlog_at(group), runtime_.now()))
+    return needs_.runtime.after(BacklogPace::kLookEvery, [this, group] { clean_up(group); });
+  needs_.writes.submit(group, handover_table_command({}), runtime_.now() + kReshardStepWithin,
+                       [this, group, began = runtime_.now()](const Result<Answer>& answer) {
+                         const bool cleaned = answer && !answer->error;
+                         needs_.runtime.after(cleaned ? runtime_.now() - began : kReshardRetryPause,
+                                              [this, group] { clean_up(group); });
+                       });
+}
+
+/// A partition without keys stays in the map while it has leases, decisions, or a past to be read.
+/// It also stays, and so is shown, until it has followed its keys to their nodes.
+bool Resharder::is_last_partition_unused() {
+  const PartitionMap::Partition& last = needs_.routes.map().partitions().back();
+  if (last_changed_.first != last.changed_at) last_changed_ = {last.changed_at, runtime_.now()};
+  if (!last.intervals.empty() || waited_for() || !leads(last.group)) return false;
+  const raft::Configuration& config = needs_.replicas.find(last.group)->core().config();
+  if (!config.voters_outgoing.empty() ||
+      !std::ranges::is_permutation(config.voters, membership_.record().groups[last.group].voters))
+    return false;
+  const std::shared_ptr<Engine> engine = needs_.data.shared_engine();
+  const OwnershipPtr ownership = engine->ownership(last.group);
+  if (!ownership || ownership->has_leftovers || engine->undecided(last.group).any() ||
+      engine->leases().timers(last.group).count != 0)
+    return false;
+  const GroupChores chores = engine->chores(last.group);
+  const auto window_ms = static_cast<std::uint64_t>(chores.history.window.count());
+  return runtime_.now() > last_changed_.second + runtime_.options().watch_window &&
+         needs_.driver.log_time_ms(*needs_.replicas.find(last.group)) >
+             chores.time.last_handover_ms + window_ms;
+}
+
+Result<std::string> Resharder::serve_room(std::string_view body) {
+  const auto asked = decode_peer_message<RoomRequest>(body);
+  if (!asked) return asked.error();
+  if (needs_.has_room_here(asked->bytes)) return std::string();
+  return no_disk_space("the disk lacks room for the keys");
+}
+
+void Resharder::add_metrics(Samples& out) const {
+  if (!membership_.record().resharding.map) return;
+  out.counter("cairn_handovers_total", "handovers of keys that this node has completed",
+              handovers_);
+  out.counter("cairn_handover_failures_total", "attempts at a handover that had to begin again",
+              failed_attempts_);
+  out.counter("cairn_handover_bytes_total", "bytes that this node has copied to other partitions",
+              copied_bytes_);
+  out.gauge("cairn_handover_longest_freeze_seconds",
+            "the longest time from a freeze of keys to their release at this node",
+            std::chrono::duration<double>(longest_freeze_).count());
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,66 @@
+// Brings the partitions to the number that the cluster record wants. Each node does the part of the
+// groups that it leads. Event loop only.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+#include <string_view>
+
+#include "kv/node/members/record_manager.h"
+#include "kv/service/resharding/handover.h"
+#include "kv/node/runtime/samples.h"
+
+namespace cairn::kv {
+
+class Resharder {
+ public:
+  Resharder(const Handover::Needs& needs, const NodeRuntime& runtime, const Membership& membership,
+            RecordManager& records)
+      : needs_(needs), runtime_(runtime), membership_(membership), records_(records) {}
+
+  void tick();
+  /// It has nothing urgent to do in a cluster whose partitions stay as they are.
+  [[nodiscard]] bool waited_for() const { return membership_.record().resharding.wanted != 0; }
+  /// Looks for leftovers and for an empty partition.
+  void tend();
+  void stop() { handover_.reset(); }
+  void add_metrics(Samples& out) const;
+
+  /// Answers RequestKind::kRoom.
+  [[nodiscard]] Result<std::string> serve_room(std::string_view body);
+
+ private:
+  [[nodiscard]] bool leads(raft::GroupId group) const;
+  void begin_handover(const Move& move);
+  void handover_ended(const Result<Revision>& outcome);
+  void report_progress(const Move& move);
+  /// Proposes a successor of this node's record. It has no effect if another one comes first.
+  void propose(const ClusterRecord& next);
+  void clean_up(raft::GroupId group);
+  [[nodiscard]] bool is_last_partition_unused();
+
+  const Handover::Needs needs_;
+  const NodeRuntime& runtime_;
+  const Membership& membership_;
+  RecordManager& records_;
+
+  std::shared_ptr<Handover> handover_;
+  /// The epoch of the handover that has ended last, and when it was accepted.
+  std::pair<std::uint32_t, Revision> ended_{};
+  /// When the last partition's keys changed, and when this node heard of that.
+  std::pair<Revision, Micros> last_changed_{};
+  std::string failure_;           // of the last attempt
+  std::uint32_t seen_epoch_ = 0;  // of the last handover that this node was to make
+  Micros next_attempt_{0}, next_report_{0}, next_proposal_{0};
+  bool proposing_ = false;
+  std::set<raft::GroupId> cleaning_;
+  std::map<raft::GroupId, BacklogPace> cleaning_pace_;
+
+  std::uint64_t handovers_ = 0, failed_attempts_ = 0, copied_bytes_ = 0;
+  Micros longest_freeze_{0};
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,107 @@
+// Finds and closes revisions that stand for one moment of the whole cluster. Callers that ask at
+// about the same time share the work. Event loop only.
+//
+// A revision is closed in a partition once an entry with at least that revision is committed there.
+// Only undecided transactions can then still write at or below it.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "kv/service/write/writes.h"
+#include "kv/replica/lifecycle.h"
+#include "kv/replica/reads.h"
+#include "kv/replica/roles.h"
+#include "kv/replica/routes.h"
+
+namespace cairn::kv {
+
+/// How far a partition has come.
+struct PartitionProgress {
+  Revision revision = 0;
+  Revision last_change = 0;
+  FeatureLevel level = kFifthLevel;
+  std::uint32_t epoch = PartitionMap::kFoundingEpoch;  // of its last handover
+  Revision last_removal = 0;  // at least 1; a peer of an earlier release does not say
+};
+
+/// Returns a revision that has every change of these partitions, and that as many of them as
+/// possible have reached. So a cluster at rest needs no entries to close the same moment again.
+[[nodiscard]] Revision common_moment(const std::vector<PartitionProgress>& partitions);
+
+class Moments {
+ public:
+  struct Needs {
+    const Lifecycle& life;
+    Runtime& runtime;
+    const Routes& routes;
+    const LocalReplicas& replicas;
+    const LocalData& data;
+    const Leaders& leaders;
+    Reads& reads;
+    Writes& writes;
+  };
+  using Survey = std::vector<PartitionProgress>;
+
+  explicit Moments(const Needs& needs) : needs_(needs) {}
+
+  /// Asks every partition, linearizably. It fails with keys_moved() if the map lacks a handover.
+  void survey(Micros deadline, Callback<Survey> done);
+  /// Asks one partition, linearizably.
+  void ask(raft::GroupId group, Micros deadline, Callback<PartitionProgress> done);
+  /// Closes a revision that some partition has reached. It fails with kDiskFull if the group can
+  /// commit nothing.
+  void close(raft::GroupId group, Revision revision, Micros deadline, Callback<void> done);
+  /// Like close(), but a partition that can write no entry may promise the same instead. Its state
+  /// is then final up to the revision without having reached it.
+  void close_or_promise(raft::GroupId group, Revision revision, Micros deadline,
+                        Callback<void> done);
+  /// Closes `wanted` in every partition, or without it the present moment, and gives that revision.
+  /// One that no partition has reached is kBadRequest.
+  void close_everywhere(std::optional<Revision> wanted, Micros deadline, Callback<Revision> done);
+
+  /// Answers a peer's survey for the group that `body` names.
+  void serve_peer(std::string_view body, Micros deadline, Callback<std::string> done);
+
+  void tick();
+  void end_all(const Error& error);
+  [[nodiscard]] bool waited_for() const;
+  [[nodiscard]] std::uint64_t closing_entries() const { return closing_entries_; }
+
+ private:
+  struct Surveyor {
+    Micros deadline{0};
+    Callback<Survey> done;
+  };
+  struct Closer {
+    Revision revision = 0;
+    Micros deadline{0};
+    Callback<void> done;
+  };
+  struct Closing {
+    Revision reached = 0;
+    bool under_way = false;
+    std::vector<Closer> waiting;
+  };
+
+  void begin_survey();
+  void read_here(raft::GroupId group, Micros deadline, Callback<PartitionProgress> done);
+  [[nodiscard]] bool cannot_write(const Replica* here) const;
+  [[nodiscard]] bool promise(raft::GroupId group, Revision revision);
+  void confirm_closed(Revision revision, Micros deadline, const Callback<Revision>& done);
+  void send_close(raft::GroupId group);
+  void close_ended(raft::GroupId group, Revision sent, const Result<Answer>& answer);
+
+  const Needs needs_;
+  std::vector<Surveyor> surveying_, next_survey_;
+  bool survey_under_way_ = false;
+  std::map<raft::GroupId, int> unanswered_;  // by the survey under way
+  std::map<raft::GroupId, Closing> closing_;
+  std::uint64_t closing_entries_ = 0;
+};
+
+}  // namespace cairn::kv

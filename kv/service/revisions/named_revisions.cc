@@ -1,0 +1,89 @@
+#include "kv/service/revisions/named_revisions.h"
+
+#include <algorithm>
+#include <chrono>
+#include <string>
+#include <utility>
+
+#include "kv/replica/errors.h"
+#include "kv/replica/revision_clock.h"
+
+namespace cairn::kv {
+namespace {
+
+/// The dates of two nodes may differ by this much. It is too little to misdate a write.
+constexpr std::uint64_t kWriteLeadMs = 500;
+constexpr std::size_t kNamedWaitersMax = 16'384;
+
+Error never_given(Revision revision, bool by_write) {
+  Error error(by_write ? Errc::kFutureRevision : Errc::kBadRequest,
+              "min_revision is further ahead than any revision or clock of this cluster");
+  error.revision = revision;
+  return error;
+}
+
+}  // namespace
+
+bool NamedRevisions::orders_writes() {
+  // The identity remembers the level on a node without replicas.
+  orders_writes_ = orders_writes_ || levels_.agreed() >= kOrderedWritesLevel ||
+                   !directory_.identity().lacks_level(kOrderedWritesLevel);
+  return orders_writes_;
+}
+
+bool NamedRevisions::take(const Named& named) {
+  if (named.by_write && !orders_writes()) return false;
+  ClusterClock& clock = runtime_.cluster_clock();
+  if (named.revision <= clock.newest_revision()) return true;
+  const std::uint64_t lead_ms = named.by_write ? kWriteLeadMs : kMinRevisionLeadMs;
+  if (named.revision > revision_at(clock.date_ms() + lead_ms)) return false;
+  if (named.by_write) clock.saw(named.revision);
+  return true;
+}
+
+void NamedRevisions::await(const Intent& what, const Caller& who, Micros deadline,
+                           Callback<void> done) {
+  const Named named = named_by(what, who);
+  if (named.by_write && !orders_writes())
+    return done(Error(Errc::kUpgradePending, "min_revision on a write needs feature level 6"));
+  if (waiting_.size() >= kNamedWaitersMax)
+    return done(overloaded("too many requests name a revision that this node has not seen"));
+  const auto waiter = std::make_shared<Waiter>(Waiter{named, deadline, std::move(done)});
+  waiting_.push_back(waiter);
+  find_newest_(deadline, [this, waiter](const Result<Revision>& newest) {
+    if (waiter->done) surveyed(*waiter, newest);
+  });
+}
+
+void NamedRevisions::surveyed(Waiter& waiter, const Result<Revision>& newest) {
+  if (newest) runtime_.cluster_clock().saw(*newest);
+  if (take(waiter.named)) return std::exchange(waiter.done, nullptr)({});
+  if (!newest) return std::exchange(waiter.done, nullptr)(newest.error());
+  // It waits for the date if that leaves the write half of its time.
+  const auto patience_ms = std::max(waiter.deadline - runtime_.now(), Micros{0}).count() / 2000;
+  const Revision reached =
+      revision_at(runtime_.date_ms() + static_cast<std::uint64_t>(patience_ms));
+  if (!waiter.named.by_write || waiter.named.revision > reached)
+    std::exchange(waiter.done, nullptr)(never_given(waiter.named.revision, waiter.named.by_write));
+}
+
+/// Gossip may bring the revision while a partition keeps the survey waiting.
+void NamedRevisions::tick() {
+  for (const auto& waiter : std::exchange(waiting_, {})) {
+    if (!waiter->done) continue;
+    if (take(waiter->named))
+      std::exchange(waiter->done, nullptr)({});
+    else if (waiter->deadline <= runtime_.now())
+      std::exchange(waiter->done, nullptr)(
+          no_leader("not every partition has said whether min_revision is one of its revisions"));
+    else
+      waiting_.push_back(waiter);
+  }
+}
+
+void NamedRevisions::end_all(const Error& error) {
+  for (const auto& waiter : std::exchange(waiting_, {}))
+    if (waiter->done) std::exchange(waiter->done, nullptr)(error);
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,104 @@
+#include "kv/service/settings/backup_ledger.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace cairn::kv {
+namespace {
+
+/// A backup is overdue after two intervals and this time, which covers a failover of its writer.
+constexpr std::chrono::minutes kBackupOverdueGrace{1};
+/// A backup from further in the future was dated by a wrong clock, and must not delay the next.
+constexpr std::chrono::minutes kBackupDateSlack{1};
+
+}  // namespace
+
+void BackupLedger::set_schedule(std::chrono::milliseconds every, std::uint64_t failures,
+                                std::string failure) {
+  if (std::exchange(every_, every).count() == 0) scheduled_at_ = runtime_.now();
+  failures_ = failures;
+  failure_ = std::move(failure);
+}
+
+BackupStatus BackupLedger::status() const {
+  const BackupStatus& shared = config_.backup_status();
+  const bool own = unshared_ && unshared_->version == shared.version && config_.leads();
+  return own ? *unshared_ : shared;
+}
+
+void BackupLedger::replace(const BackupStatus& next, Callback<void> done) {
+  if (!life_.works()) return done(Error(Errc::kNoLeader, "this node does not serve"));
+  BackupStatus successor = next;
+  ++successor.version;
+  successor.first_due_ms = first_due_ms();
+  config_.replace_backup_status(
+      successor, [this, next, done = std::move(done)](const Result<void>& stored) {
+        const bool unwritable = !stored && (stored.error().code == Errc::kUpgradePending ||
+                                            stored.error().code == Errc::kDiskFull);
+        if (!unwritable || !config_.leads()) return done(stored);
+        unshared_ = next;
+        done({});
+      });
+}
+
+bool BackupLedger::is_informed() const {
+  return config_.backup_status().version != 0 || (life_.running() && config_.leads());
+}
+
+std::uint64_t BackupLedger::first_due_ms() const {
+  const std::uint64_t recorded = config_.backup_status().first_due_ms;
+  const auto waited_ms =
+      static_cast<std::uint64_t>((runtime_.now() - scheduled_at_).count() / 1000);
+  return recorded != 0 ? recorded : runtime_.date_ms() - waited_ms;
+}
+
+std::chrono::milliseconds BackupLedger::time_since(std::uint64_t date_ms) const {
+  using std::chrono::milliseconds;
+  if (dated_ && dated_->first == date_ms)
+    return std::chrono::floor<milliseconds>(runtime_.now() - dated_->second);
+  constexpr milliseconds kCentury = std::chrono::years{100};
+  const milliseconds since =
+      std::clamp(milliseconds(runtime_.date_ms() - date_ms), -kCentury, kCentury);
+  if (runtime_.cluster_clock().is_settled()) dated_ = {date_ms, runtime_.now() - since};
+  return since;
+}
+
+std::chrono::milliseconds BackupLedger::age() const {
+  const std::uint64_t taken_ms = status().taken_ms;
+  return std::max(time_since(taken_ms != 0 ? taken_ms : first_due_ms()), {});
+}
+
+bool BackupLedger::is_older_than(std::chrono::milliseconds time) const {
+  if (!runtime_.cluster_clock().is_settled()) return false;
+  const std::uint64_t taken_ms = status().taken_ms;
+  if (taken_ms == 0) return true;
+  const std::chrono::milliseconds since = time_since(taken_ms);
+  return since >= time || since < -kBackupDateSlack;
+}
+
+void BackupLedger::add_status(NodeStatus& out) const {
+  out.backup = status();
+  if (out.backup.taken_ms != 0) out.backup_age = age();
+  if (every_.count() == 0) {
+    if (config_.sets_backups() && out.backup.version == 0)
+      out.warnings.push_back({"no node writes the scheduled backups: give them a backup_dir"});
+    return;
+  }
+  if (out.backup.writer == runtime_.self()) out.under_way.emplace_back("writes a backup");
+  if (!failure_.empty()) out.warnings.push_back({"its last scheduled backup failed: " + failure_});
+  if (is_informed() && age() > 2 * every_ + kBackupOverdueGrace)
+    out.warnings.push_back({"the scheduled backup is overdue: the nodes' logs say why", true});
+}
+
+void BackupLedger::add_metrics(Samples& out) const {
+  using Seconds = std::chrono::duration<double>;
+  if (every_.count() == 0 && status().taken_ms == 0) return;
+  out.gauge("cairn_backup_age_seconds", "age of the cluster's last good scheduled backup",
+            Seconds(age()).count());
+  if (every_.count() == 0) return;
+  out.gauge("cairn_backup_interval_seconds", "--backup-every", Seconds(every_).count());
+  out.counter("cairn_backup_failures_total", "attempts at a scheduled backup that failed here",
+              failures_);
+}
+
+}  // namespace cairn::kv

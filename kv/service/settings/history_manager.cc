@@ -1,0 +1,182 @@
+#include "kv/service/settings/history_manager.h"
+
+#include <algorithm>
+#include <chrono>
+#include <functional>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "kv/command/history_command.h"
+#include "kv/command/holdings.h"
+#include "kv/command/limits.h"
+#include "kv/replica/revision_clock.h"
+
+namespace cairn::kv {
+namespace {
+
+constexpr Micros kChoreTimeout = std::chrono::seconds{5};
+/// Keeps a trickle of writes from being followed by as many entries that expire them.
+constexpr Micros kChoreRest = std::chrono::seconds{1};
+/// While clients write, their entries remove expired idempotency records well within this time.
+constexpr std::uint64_t kSweepAfterMs = 5000;
+/// A change of leader loses the log time since the last entry, and the windows end later by that.
+constexpr std::uint64_t kLogTimeKeptEveryMs = 600'000;
+constexpr std::uint64_t kDateBackMs = 2000;
+/// A restore puts the revisions a minute ahead.
+constexpr std::chrono::seconds kRevisionsAheadMax{90};
+
+std::optional<Command> holdings_chore(const Engine& engine, raft::GroupId group,
+                                      const NodeRuntime& runtime, std::uint64_t now_ms) {
+  if (group == kMetadataGroup || engine.level(group) < kFifthLevel) return std::nullopt;
+  const HoldingsReport held = engine.holdings(group, false);
+  const HoldingLimits wanted = holding_limits_of(runtime.options().limits);
+  const bool expired = held.first_expiry_ms != 0 && now_ms > held.first_expiry_ms + kSweepAfterMs;
+  if (!expired && !held.counting && held.limits == wanted) return std::nullopt;
+  return holdings_command(wanted);
+}
+
+/// Says whether an idle group needs an entry, which tells its timeline of the time or the date.
+bool timeline_lags(const Engine& engine, raft::GroupId group, const GroupChores& chores,
+                   std::uint64_t now_ms, std::uint64_t date_ms) {
+  const GroupTime& time = chores.time;
+  if (!time.has_timeline || group == kMetadataGroup) return false;
+  if (time.date > revision_at(date_ms + kDateBackMs)) return true;
+  if (now_ms < time.last_entry_ms + kLogTimeKeptEveryMs) return false;
+  const auto window_ms = static_cast<std::uint64_t>(chores.history.window.count());
+  return chores.history_due_ms != 0 || engine.holdings(group, false).first_expiry_ms != 0 ||
+         (time.last_handover_ms != 0 && time.last_entry_ms < time.last_handover_ms + window_ms);
+}
+
+}  // namespace
+
+HistoryManager::HistoryManager(const Lifecycle& life, NodeRuntime& runtime, const Routes& routes,
+                               NodeStorage& storage, const ReplicaSet& replicas,
+                               FeatureLevels& levels, ReplicaHost& driver)
+    : life_(life),
+      runtime_(runtime),
+      routes_(routes),
+      storage_(storage),
+      replicas_(replicas),
+      levels_(levels),
+      driver_(driver) {
+  levels_.before_proposal(std::bind_front(&HistoryManager::before_proposal, this));
+}
+
+Revision HistoryManager::present() const {
+  return std::max(std::max<Revision>(revision_at(runtime_.date_ms() + 1), 1) - 1,
+                  runtime_.cluster_clock().newest_revision());
+}
+
+std::chrono::milliseconds HistoryManager::revisions_ahead() const {
+  const Revision now = revision_at(runtime_.date_ms());
+  const Revision newest = std::max(now, runtime_.cluster_clock().newest_revision());
+  return std::chrono::milliseconds((newest - now) >> kRevisionCounterBits);
+}
+
+void HistoryManager::add_status(NodeStatus& out) const {
+  const auto ahead = std::chrono::floor<std::chrono::seconds>(revisions_ahead());
+  if (ahead <= kRevisionsAheadMax) return;
+  out.warnings.push_back({"revisions are " + std::to_string(ahead.count()) +
+                          " s ahead of the cluster's clock, which is or was wrong: until it has "
+                          "caught up, read the past by revision and not by time"});
+}
+
+void HistoryManager::add_metrics(Samples& out) const {
+  out.gauge("cairn_revisions_ahead_seconds", "how far the newest revision is ahead of the date",
+            std::chrono::duration<double>(revisions_ahead()).count());
+}
+
+/// Settings and limits go ahead of a leader's first write, so that they apply to every write.
+void HistoryManager::before_proposal(Replica& leader, const Command& command) {
+  suggest_settings(leader);
+  propose_limits(leader);
+  if (command.kind != CommandKind::kTable) return;
+  const auto asked = history_command_of(command);
+  if (!asked || asked->kind != HistoryCommand::Kind::kClose) return;
+  // Whoever asks has judged by its own clock, which may be wrong.
+  if (asked->revision <= present() + (kClockLeadMsMax << kRevisionCounterBits))
+    leader.stamp_from(asked->revision);
+}
+
+/// A node without Options::history suggests nothing, so that it never discards what is kept.
+void HistoryManager::suggest_settings(Replica& leader) {
+  const HistorySettings wanted{runtime_.options().history, runtime_.options().history_bytes_max};
+  const raft::GroupId group = leader.group();
+  if (wanted.window.count() == 0 || group == kMetadataGroup || !storage_.has_engine()) return;
+  Duty& duty = duties_[group];
+  if (std::exchange(duty.suggested_in, leader.core().term()) == leader.core().term()) return;
+  const GroupChores chores = storage_.engine().chores(group);
+  if (chores.history_chosen || (leader.serves() && chores.history == wanted)) return;
+  propose_ahead(leader, history_command({HistoryCommand::Kind::kSuggest, wanted}),
+                duty.suggested_in);
+}
+
+void HistoryManager::propose_limits(Replica& leader) {
+  const raft::GroupId group = leader.group();
+  if (group == kMetadataGroup || !storage_.has_engine()) return;
+  Duty& duty = duties_[group];
+  if (duty.limits_in == leader.core().term() || levels_.agreed() < kFifthLevel) return;
+  const HoldingLimits wanted = holding_limits_of(runtime_.options().limits);
+  const bool in_force = storage_.engine().holdings(group, false).limits == wanted;
+  // Until the leader serves, entries that it has yet to apply may still change the limits.
+  if (in_force && !leader.serves() && wanted == HoldingLimits()) return;
+  duty.limits_in = leader.core().term();
+  if (!in_force || !leader.serves())
+    propose_ahead(leader, holdings_command(wanted), duty.limits_in);
+}
+
+void HistoryManager::propose_ahead(Replica& leader, Command command, raft::Term& done_in) {
+  command.epoch = routes_.epoch();
+  if (levels_.admit(command, &leader)) {
+    done_in = 0;
+    return;
+  }
+  leader.propose(encode_command(command), runtime_.now() + kChoreTimeout,
+                 [&done_in](const ProposeResult& result) {
+                   if (result.kind != ProposeResult::Kind::kAnswer || result.answer.error)
+                     done_in = 0;
+                 });
+}
+
+void HistoryManager::tick() {
+  for (const auto& [group, replica] : replicas_) {
+    if (!replica->serves()) continue;
+    suggest_settings(*replica);
+    const Duty& duty = duties_[group];
+    if (duty.busy || runtime_.now() < duty.rests_until) continue;
+    if (auto chore = next_chore(*replica)) propose_chore(group, std::move(*chore));
+  }
+}
+
+std::optional<Command> HistoryManager::next_chore(const Replica& leader) {
+  Engine& engine = storage_.engine();
+  const raft::GroupId group = leader.group();
+  if (auto chore = engine.gap_chore(group)) return chore;
+  const std::uint64_t now_ms = driver_.log_time_ms(leader);
+  if (auto chore = holdings_chore(engine, group, runtime_, now_ms)) return chore;
+  const GroupChores chores = engine.chores(group);
+  if (chores.usage_incomplete) return count_usage_command();
+  const bool expires = chores.history_due_ms != 0 && chores.history_due_ms <= now_ms;
+  if (expires || timeline_lags(engine, group, chores, now_ms, runtime_.date_ms()))
+    return history_command({});
+  return std::nullopt;
+}
+
+/// Repeats the command for as long as its answer says that there is more to do.
+void HistoryManager::propose_chore(raft::GroupId group, Command command) {
+  Replica* const leader = replicas_.find(group);
+  if (!life_.running() || leader == nullptr || !leader->serves()) return;
+  duties_[group].busy = true;
+  command.epoch = routes_.epoch();
+  leader->propose(encode_command(command), runtime_.now() + kChoreTimeout,
+                  [this, group, command](const ProposeResult& result) {
+                    Duty& duty = duties_[group];
+                    duty.busy = false;
+                    duty.rests_until = runtime_.now() + kChoreRest;
+                    if (result.kind == ProposeResult::Kind::kAnswer && result.answer.more)
+                      propose_chore(group, command);
+                  });
+}
+
+}  // namespace cairn::kv

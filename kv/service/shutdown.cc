@@ -1,0 +1,158 @@
+#include "kv/service/shutdown.h"
+
+#include <chrono>
+#include <cstddef>
+#include <utility>
+
+#include "kv/replica/replica.h"
+
+namespace cairn::kv {
+namespace {
+
+constexpr Micros kFarewell = std::chrono::milliseconds{20};
+constexpr Micros kDrainMax = std::chrono::milliseconds{800};
+constexpr Micros kHandOverMax = std::chrono::milliseconds{300};
+constexpr Micros kFlushMax = std::chrono::milliseconds{900};
+constexpr Micros kCloseMax = std::chrono::milliseconds{300};
+constexpr Micros kRoomLook = std::chrono::milliseconds{1000};
+
+}  // namespace
+
+void Shutdown::stop(std::function<void()> done) {
+  if (parts_.life.stopped()) {
+    done();
+    return;
+  }
+  if (parts_.life.stopping()) {
+    stopped_ = [first = std::move(stopped_), second = std::move(done)] {
+      first();
+      second();
+    };
+    return;
+  }
+  const bool founded = parts_.life.running();
+  parts_.life.begin_stopping();
+  parts_.direct_reads.refresh();
+  parts_.ticker.wake_after(0);
+  stopped_ = std::move(done);
+  step_ = Step::kDraining;
+  deadline_ = parts_.runtime.now() + kDrainMax;
+  parts_.states.end_comparison(Error(Errc::kShuttingDown, "this node is stopping"));
+  if (!founded || parts_.life.failed()) {
+    finish();
+    return;
+  }
+  advance();
+}
+
+void Shutdown::advance() {
+  if (parts_.life.failed()) {
+    finish();
+    return;
+  }
+  const bool late = parts_.runtime.now() >= deadline_;
+  switch (step_) {
+    case Step::kDraining: {
+      std::size_t waiting = parts_.forwarder.waiting() + parts_.quota_blocked_writes.size();
+      for (const auto& [group, r] : parts_.replicas) waiting += r->waiting();
+      if (waiting > 0 && !late && !parts_.life.withdrawn()) return;
+      step_ = Step::kHandingOver;
+      deadline_ = parts_.runtime.now() + kHandOverMax;
+      for (auto& [group, r] : parts_.replicas) r->resign();
+      parts_.driver.process_ready();
+      return;
+    }
+    case Step::kHandingOver: {
+      if (!parts_.storage.apply().idle() && !late) return;
+      parts_.duties.end_all(Error(Errc::kShuttingDown, "this node is stopping"));
+      parts_.links.stop();
+      step_ = Step::kFlushing;
+      deadline_ = parts_.runtime.now() + kFlushMax;
+      if (parts_.life.withdrawn()) {
+        finish();
+        return;
+      }
+      if (parts_.disk.exhausted())
+        close_log();  // the next start replays what could not be flushed
+      else
+        parts_.storage.flush_engine([this](bool) { close_log(); });
+      return;
+    }
+    case Step::kFlushing:
+    case Step::kClosing:
+      if (!late) return;
+      parts_.runtime.write(
+          {LogLine::Level::kWarning,
+           "stopped before the disk had taken everything: the next start recovers as after a "
+           "crash, and loses nothing",
+           "stopped"});
+      finish();
+      return;
+  }
+}
+
+void Shutdown::release() {
+  parts_.links.release();
+  parts_.replica_manager.release();
+  parts_.storage.release();
+  parts_.directory.unlock();
+}
+
+void Shutdown::on_withdrawn(const Error& error) {
+  parts_.direct_reads.refresh();
+  parts_.storage.stop_commits();
+  for (const auto& [group, replica] : parts_.replicas) replica->resign();
+  parts_.driver.process_ready();  // sends the hand-over; nothing is written any more
+  parts_.duties.end_all(error);
+  // The connections close only after those messages have left.
+  parts_.runtime.set_timer(kFarewell, [this] { parts_.links.stop(); });
+}
+
+void Shutdown::on_awaiting_room(const std::string& why) {
+  parts_.runtime.log(LogLine::Level::kError, why + ": it begins anew once there is room");
+  reopen_with_room();
+}
+
+void Shutdown::on_failed(const Error& error) {
+  parts_.direct_reads.refresh();
+  parts_.storage.stop();
+  parts_.duties.end_all(error);
+  parts_.links.stop();
+  if (parts_.life.stopping())
+    parts_.ticker.wake_after(0);  // the tick that failed may have set no timer
+}
+
+void Shutdown::on_report(const Error& error) {
+  parts_.runtime.log(LogLine::Level::kError, error.message());
+  if (parts_.runtime.options().on_failure) parts_.runtime.options().on_failure(error);
+}
+
+void Shutdown::reopen_with_room() {
+  parts_.runtime.after(kRoomLook, [this] {
+    if (parts_.life.stop_requested()) return;
+    if (parts_.disk.lets_start()) return parts_.runtime.seams().reopen();
+    if (parts_.life.lacks_room()) parts_.upkeep.drop_flushed_log();
+    reopen_with_room();
+  });
+}
+
+void Shutdown::close_log() {
+  if (step_ != Step::kFlushing) return;
+  step_ = Step::kClosing;
+  deadline_ = parts_.runtime.now() + kCloseMax;
+  parts_.storage.close_log([this](bool clean) {
+    if (clean) parts_.runtime.write({LogLine::Level::kInfo, "stopped cleanly", "stopped"});
+    finish();
+  });
+}
+
+void Shutdown::finish() {
+  if (parts_.life.stopped()) return;
+  parts_.duties.end_all(Error(Errc::kShuttingDown, "this node is stopping"));
+  parts_.storage.stop();
+  parts_.links.stop();
+  parts_.life.finish_stopping();
+  if (const auto done = std::exchange(stopped_, {})) done();
+}
+
+}  // namespace cairn::kv

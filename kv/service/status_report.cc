@@ -1,0 +1,247 @@
+#include "kv/service/status_report.h"
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <utility>
+
+#include "cairn/kv/config.h"
+#include "kv/cluster/placement/cluster_record.h"
+#include "kv/engine/engine.h"
+#include "kv/service/network_warnings.h"
+#include "kv/node/peers/known_leader.h"
+#include "kv/replica/lifecycle.h"
+#include "kv/replica/routes.h"
+
+namespace cairn::kv {
+namespace {
+
+/// A replica that has lacked an entry for so long would hold up the writes that depend on it.
+constexpr Micros kBehindMax = std::chrono::seconds{5};
+
+/// How many more of these voters may fail; -1: no majority is up.
+template <class IsUp>
+std::int64_t failures_tolerated(const std::vector<raft::NodeId>& voters, IsUp is_up) {
+  const auto up = std::count_if(voters.begin(), voters.end(), is_up);
+  return std::max<std::int64_t>(-1, up - static_cast<std::int64_t>(voters.size() / 2 + 1));
+}
+
+/// No request depends on a group that waits for keys or has retired.
+bool is_spare(const NodeParts& parts, raft::GroupId group) {
+  return group > parts.routes.partitions();
+}
+
+/// While the cluster moves a replica here by itself, the node passes that group's requests on as it
+/// did before. Otherwise all nodes that take a dead one's replicas would be unready together.
+bool is_moving_here(const NodeParts& parts, raft::GroupId group) {
+  const ClusterRecord& record = parts.membership.record();
+  const ClusterNode* const me = record.node(parts.runtime.self());
+  if (record.level() == kFirstLevel || me == nullptr || me->learner ||
+      me->state != ClusterNode::State::kActive)
+    return false;
+  const Replica* const here = parts.replicas.find(group);
+  if (here != nullptr && has_member(here->core().config().voters, me->member())) return false;
+  return parts.gossip.is_led(group);
+}
+
+void add_zone_warning(const NodeParts& parts, std::vector<NodeWarning>& warnings) {
+  const ClusterNode* const me = parts.membership.record().node(parts.runtime.self());
+  const std::string& zone = parts.runtime.options().zone;
+  if (me == nullptr || zone.empty() || me->zone == zone) return;
+  if (me->zone.empty())
+    warnings.push_back(
+        {"--zone takes effect once all members are up with one, at feature level 5"});
+  else
+    warnings.push_back({"the cluster has it in zone " + me->zone +
+                        ", against its --zone: kvctl member zone " + std::to_string(me->id) + "=" +
+                        zone + " moves it"});
+}
+
+/// A node cannot tell whether the others have failed or its own links have.
+void add_cut_off_warning(const NodeParts& parts, std::vector<NodeWarning>& warnings) {
+  std::vector<ClusterNode> nodes = parts.membership.record().nodes;
+  std::erase_if(nodes, [](const ClusterNode& node) { return node.vacated; });
+  const auto heard = static_cast<std::size_t>(std::ranges::count_if(
+      nodes, [&parts](const ClusterNode& node) { return parts.links.answers(node.id); }));
+  if (parts.life.running() && !parts.membership.removed() && heard * 2 < nodes.size())
+    warnings.push_back({"it hears only " + std::to_string(heard) + " of " +
+                            std::to_string(nodes.size()) +
+                            " nodes, and may be the one that is cut off: ask another node",
+                        true});
+}
+
+/// Adds the warnings, and the counts and the backup that some of them are about.
+void add_findings(const NodeParts& parts, const Principal* viewer, NodeStatus& status) {
+  const Options& options = parts.runtime.options();
+  add_cut_off_warning(parts, status.warnings);
+  parts.access.add_warnings(status.warnings);
+  add_zone_warning(parts, status.warnings);
+  add_network_warnings(parts, status.warnings);
+  if (options.idempotency_keys_max == 0)
+    status.warnings.push_back(
+        {"idempotency_keys_max is 0, so it refuses every write with an idempotency key, and kvctl "
+         "and the clients send one: raise that setting"});
+  parts.holdings.add_status(viewer, status);
+  parts.backup_ledger.add_status(status);
+  parts.history.add_status(status);
+  if (const auto& add = parts.runtime.seams().add_warnings) add(status.warnings);
+  if (options.config_handler) options.config_handler->add_warnings(status.warnings);
+}
+
+/// A cluster is founded without zones. Its second record has them, and its third ends the moves.
+bool awaits_zones(const NodeParts& parts) {
+  const ClusterRecord& record = parts.membership.record();
+  if (!parts.life.running() || parts.runtime.options().zone.empty() ||
+      parts.directory.identity().boot() != 1 || parts.levels.agreed() < kFifthLevel)
+    return false;
+  // The moves may wait for a node that is down, while the others can serve.
+  for (const ClusterNode& node : record.nodes)
+    if (!parts.links.reaches(node.id)) return false;
+  return record.epoch == 1 ? !parts.records.new_zones(record).empty()
+                           : record.epoch == 2 && record.has_zones() && !record.settled();
+}
+
+std::vector<std::string> work_under_way(const NodeParts& parts) {
+  std::vector<std::string> all;
+  if (parts.balance.draining()) all.emplace_back("drains");
+  if (parts.compaction.under_way()) all.emplace_back("compacts its database");
+  for (const auto& [group, peer] : parts.outbox.under_way())
+    all.push_back("sends a snapshot of " + parts.routes.map().group_name(group) + " to node " +
+                  std::to_string(node_of(peer)));
+  for (const auto& [group, peer] : parts.inbox.under_way())
+    all.push_back("takes a snapshot of " + parts.routes.map().group_name(group) + " from node " +
+                  std::to_string(node_of(peer)));
+  for (const auto& [group, why] : parts.reconciler.stalled())
+    if (!why.empty()) all.push_back("moves " + parts.routes.map().group_name(group) + ": " + why);
+  return all;
+}
+
+}  // namespace
+
+std::vector<std::string> report_not_ready(const NodeParts& parts) {
+  std::vector<std::string> reasons;
+  if (parts.life.failed()) reasons.push_back("this node has stopped serving");
+  if (!parts.life.fault_reason().empty()) reasons.push_back("fenced: " + parts.life.fault_reason());
+  if (parts.damage.has_no_database()) reasons.push_back("its database is damaged");
+  if (parts.disk.low())
+    reasons.push_back("the disk is full");
+  else if (parts.life.lacks_room())
+    reasons.push_back(kShortage);
+  for (std::string& obstacle : parts.admission.obstacles()) reasons.push_back(std::move(obstacle));
+  for (const RequestObserver* const observer : parts.gate.observers())
+    if (std::string why = observer->obstacle(); !why.empty()) reasons.push_back(std::move(why));
+  if (parts.balance.draining()) reasons.push_back("draining: other nodes lead its partitions");
+  if (parts.life.stop_requested()) reasons.push_back("stopping");
+  if (parts.life.joining()) reasons.push_back(parts.joining.reason());
+  const ClusterNode* const me = parts.membership.record().node(parts.runtime.self());
+  if (me != nullptr && me->peer.empty() && !parts.runtime.options().peer.empty())
+    reasons.push_back("the cluster does not know this node's peer address yet");
+  if (awaits_zones(parts)) reasons.push_back("the replicas are not spread over the zones yet");
+  if (parts.life.running() && parts.directory.identity().boot() == 1 &&
+      parts.healer.awaits_even_placement())
+    reasons.push_back("the replicas are not spread evenly yet");
+  if (parts.membership.removed())
+    reasons.push_back("this node was removed from the cluster: stop it, its directory may go");
+  for (raft::GroupId group = 0; parts.life.running() && !is_spare(parts, group); ++group)
+    if (parts.membership.wants(group) && parts.replicas.find(group) == nullptr &&
+        !is_moving_here(parts, group))
+      reasons.push_back(parts.routes.map().group_name(group) + " has no replica here yet");
+  for (std::string& fault : parts.states.faults()) reasons.push_back(std::move(fault));
+  for (const auto& [group, r] : parts.replicas) {
+    if (is_spare(parts, group) || is_moving_here(parts, group)) continue;
+    const std::string name = parts.routes.map().group_name(group);
+    if (known_leader(parts.router, *r) == raft::kNobody)
+      reasons.push_back(name + " has no leader");
+    else if (!r->caught_up() && !parts.router.left_behind(group))
+      reasons.push_back(name + " has not caught up");
+  }
+  return reasons;
+}
+
+NodeStatus report_status(const NodeParts& parts, const Principal* viewer) {
+  NodeStatus status;
+  status.node = parts.runtime.self();
+  status.version = CAIRN_VERSION;
+  status.not_ready = report_not_ready(parts);
+  status.draining = parts.balance.draining();
+  status.running_for =
+      std::chrono::duration_cast<std::chrono::milliseconds>(parts.runtime.running_for());
+  status.clock_offset = parts.runtime.cluster_clock().offset();
+  if (parts.disk_monitor.space()) {
+    status.disk.free_bytes = parts.disk_monitor.space()->free;
+    status.disk.total_bytes = parts.disk_monitor.space()->total;
+  }
+  status.disk.full = parts.disk.low() || parts.life.lacks_room();
+  status.disk.database_bytes = parts.disk_monitor.database_bytes();
+  status.disk.log_bytes = parts.disk_monitor.log_bytes();
+  status.peers = parts.links.statuses();
+  for (const auto& [group, r] : parts.replicas) {
+    if (is_spare(parts, group)) continue;
+    if (r->leads()) status.leads.push_back(led_partition(parts, *r));
+    if (known_leader(parts.router, *r) == raft::kNobody && group != kMetadataGroup)
+      status.leaderless.push_back(parts.routes.map().partition_of_group(group));
+  }
+  status.feature_level = parts.levels.reached();
+  status.feature_level_offered = parts.levels.offered();
+  status.under_way = work_under_way(parts);
+  if (parts.life.running()) status.healing = parts.healer.statuses();
+  if (parts.storage.has_engine()) {
+    const EngineMetrics engine = parts.storage.engine().metrics();
+    status.counts = {{"sessions", engine.sessions},
+                     {"idempotency keys", engine.idempotency_records}};
+    for (const auto& [group, replica] : parts.replicas)
+      if (parts.storage.engine().chores(group).serves_etcd) status.serves_etcd = true;
+  }
+  add_findings(parts, viewer, status);
+  return status;
+}
+
+NodeStatus report_status(NodeParts& parts, const Caller& who) {
+  const auto viewer = who.is_outsider() ? parts.access.rights.principal_of(who) : nullptr;
+  return report_status(parts, viewer.get());
+}
+
+std::vector<raft::NodeId> unable_members(const NodeParts& parts, const Replica& replica) {
+  const raft::Status status = replica.core().status();
+  std::vector<raft::NodeId> unable;
+  // A leader commits without its own disk, but then needs one follower more.
+  if (replica.behind_since(status.durable) > kBehindMax)
+    unable.push_back(parts.membership.member());
+  for (const raft::PeerStatus& peer : status.peers) {
+    if (peer.id == parts.membership.member()) continue;
+    const NodeNumber node = node_of(peer.id);
+    // A new leader does not know for how long a replica has been behind.
+    const bool has_followed =
+        parts.storage.wal().term_at(replica.group(), peer.match) == status.term;
+    if (!has_followed || !parts.links.answers(node) ||
+        peer.state == raft::PeerStatus::State::kSnapshot ||
+        parts.links.fitness(node).handicap == Fitness::Handicap::kCannotWrite ||
+        replica.behind_since(peer.match) > kBehindMax)
+      unable.push_back(peer.id);
+  }
+  return unable;
+}
+
+LedPartition led_partition(const NodeParts& parts, const Replica& replica) {
+  const raft::Status status = replica.core().status();
+  const std::vector<raft::NodeId> unable = unable_members(parts, replica);
+  const auto up = [&unable](raft::NodeId member) { return !has_member(unable, member); };
+  LedPartition led;
+  led.metadata = replica.group() == kMetadataGroup;
+  if (!led.metadata) led.partition = parts.routes.map().partition_of_group(replica.group());
+  led.term = status.term;
+  led.failures_tolerated = failures_tolerated(status.config.voters, up);
+  if (!status.config.voters_outgoing.empty())
+    led.failures_tolerated =
+        std::min(led.failures_tolerated, failures_tolerated(status.config.voters_outgoing, up));
+  for (const raft::PeerStatus& peer : status.peers) {
+    if (peer.id == parts.membership.member()) continue;
+    const Micros behind = replica.behind_since(peer.match);
+    led.replicas.push_back({node_of(peer.id), !peer.learner, parts.links.answers(node_of(peer.id)),
+                            status.last - std::min(status.last, peer.match),
+                            std::chrono::duration_cast<std::chrono::milliseconds>(behind)});
+  }
+  return led;
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,26 @@
+// Says which phases are due at a tick, and how long the node may sleep.
+#pragma once
+
+#include <cstdint>
+
+#include "kv/node/node_parts.h"
+#include "kv/node/runtime/ticker.h"
+#include "kv/service/shutdown.h"
+
+namespace cairn::kv {
+
+class TickSchedule final : private Ticker::Sleeper {
+ public:
+  TickSchedule(NodeParts& parts, Shutdown& shutdown);
+
+ private:
+  /// Periodic work that fell due during a sleep is done at the first tick after it.
+  void tick() override;
+  std::uint64_t idle_ticks() override;
+
+  NodeParts& parts_;
+  Shutdown& shutdown_;
+  std::uint64_t last_tick_ = 0;
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,225 @@
+#include "kv/service/txn/double_read.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <map>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "kv/command/txn_codec.h"
+#include "kv/two_phase/shares.h"
+#include "kv/engine/txn/txn_plan.h"
+#include "kv/replica/fan_out.h"
+
+namespace cairn::kv {
+namespace {
+
+/// The items that both rounds have found.
+class TwiceReadItems final : public TxnSource {
+ public:
+  boost::system::result<KeyStamps> stamps(std::string_view key) override {
+    const auto found = items.find(key);
+    if (found == items.end()) return KeyStamps();
+    const Item& item = found->second;
+    return KeyStamps{item.create_revision, item.mod_revision, item.version};
+  }
+  boost::system::result<std::optional<Item>> item(std::string_view key) override {
+    const auto found = items.find(key);
+    return found == items.end() ? std::nullopt : std::optional(found->second);
+  }
+  /// No transaction with a range is read twice.
+  boost::system::result<void> walk(const KeyRange& /*range*/, const Visitor& /*visit*/) override {
+    return make_error_code(boost::system::errc::not_supported);
+  }
+
+  std::map<std::string, Item, std::less<>> items;
+};
+
+/// The revisions at which one partition had what it has answered twice.
+struct UnchangedSpan {
+  Revision from = 0;  // of the keys that are present
+  Revision first_read = 0, upto = 0;
+  bool has_absent_keys = false;
+};
+
+std::optional<UnchangedSpan> unchanged_span(const TxnResult& first, const TxnResult& second) {
+  if (first.results.size() != second.results.size()) return std::nullopt;
+  UnchangedSpan span{.first_read = first.revision, .upto = second.revision};
+  for (std::size_t i = 0; i < first.results.size(); ++i) {
+    const std::optional<Item>&was = first.results[i].item, &is = second.results[i].item;
+    if (was && is ? was->mod_revision != is->mod_revision : was || is) return std::nullopt;
+    span.from = std::max(span.from, is ? is->mod_revision : 0);
+    span.has_absent_keys = span.has_absent_keys || !is;
+  }
+  return span;
+}
+
+void drop_values(TxnResult& read) {
+  for (TxnOpResult& result : read.results)
+    if (result.item) std::string().swap(result.item->value);
+}
+
+Result<std::optional<TxnResult>> answer_from(const TxnBody& txn, std::vector<TxnResult>&& read,
+                                             Revision revision) {
+  TwiceReadItems source;
+  for (TxnResult& partition : read)
+    for (TxnOpResult& result : partition.results)
+      if (result.item) source.items.emplace(result.item->key, *result.item);
+  const auto plan = plan_txn(txn, revision, source);
+  if (!plan) return std::optional<TxnResult>();
+  Result<TxnResult> result = txn_result_of(plan->answer);
+  if (!result) return result.error();
+  return std::optional(std::move(*result));
+}
+
+class DoubleRead : public std::enable_shared_from_this<DoubleRead> {
+ public:
+  DoubleRead(DoubleReadNeeds needs, TxnBody txn, std::vector<raft::GroupId> groups,
+             std::vector<TxnBody> gets, Callback<std::optional<TxnResult>> done)
+      : needs_(std::move(needs)),
+        txn_(std::move(txn)),
+        groups_(std::move(groups)),
+        gets_(std::move(gets)),
+        done_(std::move(done)) {}
+
+  /// The first round keeps no values. It shows how much memory the second has to reserve.
+  void start() {
+    read_all(&DoubleRead::measure, [this](std::vector<TxnResult>&& first) {
+      first_ = std::move(first);
+      const auto again = [self = shared_from_this()](Callback<std::optional<TxnResult>> done) {
+        self->done_ = std::move(done);
+        self->read_all(&DoubleRead::drop_changed, std::bind_front(&DoubleRead::compare, self));
+      };
+      needs_.budget.run_if_large(kCopies * bytes_, needs_.deadline, again, std::move(done_));
+    });
+  }
+
+ private:
+  /// The items that were read, those that the transaction sees, and its answer.
+  static constexpr std::size_t kCopies = 3;
+
+  void measure(std::size_t /*index*/, TxnResult& read) {
+    for (const TxnOpResult& result : read.results)
+      if (result.item) bytes_ += result.item->value.size();
+    drop_values(read);
+  }
+  void drop_changed(std::size_t index, TxnResult& read) {
+    if (!unchanged_span(first_[index], read)) drop_values(read);
+  }
+
+  void take_locks() const { done_(std::optional<TxnResult>()); }
+  [[nodiscard]] SelectGroups own_groups() const {
+    return [groups = groups_](const PartitionMap&) { return groups; };
+  }
+
+  /// `arrived` sees the answer of each partition before it is kept.
+  void read_all(void (DoubleRead::*arrived)(std::size_t, TxnResult&),
+                std::function<void(std::vector<TxnResult>&&)> then) {
+    const auto self = shared_from_this();
+    gather_partitions<TxnResult>(
+        needs_.map, own_groups(),
+        [self, arrived](std::size_t index, raft::GroupId group, Callback<TxnResult> was_read) {
+          self->needs_.read(group, self->gets_[index],
+                            [=, was_read = std::move(was_read)](Result<TxnResult> read) {
+                              if (read) (*self.*arrived)(index, *read);
+                              was_read(std::move(read));
+                            });
+        },
+        [self, then = std::move(then)](Result<std::vector<TxnResult>> all) {
+          if (all) return then(std::move(*all));
+          const Errc code = all.error().code;
+          const bool locks_help = code == Errc::kTxnConflict || code == Errc::kTooLarge;
+          locks_help ? self->take_locks() : self->done_(all.error());
+        },
+        {.attempts_max = 1});
+  }
+
+  void compare(std::vector<TxnResult>&& second) {
+    spans_.clear();
+    for (std::size_t p = 0; p < groups_.size(); ++p) {
+      const std::optional<UnchangedSpan> span = unchanged_span(first_[p], second[p]);
+      if (!span) return take_locks();
+      spans_.push_back(*span);
+    }
+    read_ = std::move(second);
+    upto_ = std::ranges::min(spans_, {}, &UnchangedSpan::upto).upto;
+    visit_all(&DoubleRead::date_absent_keys, &DoubleRead::conclude);
+  }
+
+  /// An absent key may have come and gone, unless its partition has removed nothing meanwhile.
+  void date_absent_keys(std::size_t index, const Callback<void>& done) {
+    UnchangedSpan& span = spans_[index];
+    if (!span.has_absent_keys || (span.first_read == upto_ && span.upto == upto_)) return done({});
+    needs_.moments.ask(groups_[index], needs_.deadline,
+                       [self = shared_from_this(), &span, done](Result<PartitionProgress> now) {
+                         if (!now) return done(now.error());
+                         const Revision since =
+                             now->last_removal != 0 ? now->last_removal : now->last_change;
+                         if (since > span.first_read) return done(Error(Errc::kTxnConflict));
+                         span.from = std::max(span.from, since);
+                         done({});
+                       });
+  }
+
+  void conclude() {
+    from_ = std::ranges::max(spans_, {}, &UnchangedSpan::from).from;
+    if (from_ <= upto_) return done_(answer_from(txn_, std::move(read_), upto_));
+    if (std::exchange(has_closed_, true)) return take_locks();
+    visit_all(&DoubleRead::close_last_change, &DoubleRead::start);
+  }
+
+  void close_last_change(std::size_t index, const Callback<void>& done) {
+    if (spans_[index].upto >= from_) return done({});
+    needs_.moments.close(groups_[index], from_, needs_.deadline, done);
+  }
+
+  /// Takes a step in each partition, and goes on with `then`.
+  void visit_all(void (DoubleRead::*step)(std::size_t, const Callback<void>&),
+                 void (DoubleRead::*then)()) {
+    const auto self = shared_from_this();
+    visit_partitions(
+        needs_.map, own_groups(),
+        [self, step](std::size_t index, raft::GroupId, const Callback<void>& ended) {
+          (*self.*step)(index, ended);
+        },
+        [self, then](const Result<void>& all) {
+          if (all) return (*self.*then)();
+          all.error().code == Errc::kTxnConflict ? self->take_locks() : self->done_(all.error());
+        },
+        {.attempts_max = 1});
+  }
+
+  const DoubleReadNeeds needs_;
+  const TxnBody txn_;
+  const std::vector<raft::GroupId> groups_;
+  const std::vector<TxnBody> gets_;  // for each group
+  Callback<std::optional<TxnResult>> done_;
+  std::vector<TxnResult> first_, read_;
+  std::size_t bytes_ = 0;  // of the values in the first round
+  std::vector<UnchangedSpan> spans_;
+  Revision from_ = 0, upto_ = 0;  // All partitions had these items at the revisions in between.
+  bool has_closed_ = false;
+};
+
+}  // namespace
+
+void read_twice(const Command& command, const DoubleReadNeeds& needs,
+                Callback<std::optional<TxnResult>> done) {
+  std::vector<raft::GroupId> groups;
+  std::vector<TxnBody> gets;
+  for (const auto& [group, share] : shares_of(command, needs.map)) {
+    groups.push_back(group);
+    TxnBody& body = gets.emplace_back();
+    for (const WantedRead& wanted : share.reads) {
+      if (wanted.limit != 0) return done(std::optional<TxnResult>());
+      body.then.push_back(TxnOp::get(wanted.range.start));
+    }
+  }
+  std::make_shared<DoubleRead>(needs, command.txn, std::move(groups), std::move(gets),
+                               std::move(done))
+      ->start();
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,34 @@
+// Answers a transaction that only reads single keys of several partitions, without locks. It reads
+// the keys twice, linearizably. If none has changed in between, there was a moment at which all had
+// these items. The answer names a revision of that moment, so a partition that has not yet reached
+// the last change of these keys closes it with one log entry.
+#pragma once
+
+#include <functional>
+#include <optional>
+
+#include "cairn/kv/txn.h"
+#include "kv/cluster/placement/partition_map.h"
+#include "kv/command/command.h"
+#include "kv/service/revisions/moments.h"
+#include "kv/replica/read_budget.h"
+
+namespace cairn::kv {
+
+/// Answers a transaction that only reads, in one group.
+using ReadInGroup = std::function<void(raft::GroupId, TxnBody, Callback<TxnResult>)>;
+
+struct DoubleReadNeeds {
+  const PartitionMap& map;
+  Moments& moments;
+  ReadBudget& budget;
+  ReadInGroup read;
+  Micros deadline;
+};
+
+/// Gives nullopt if the transaction must take locks instead: because it reads a range, because a
+/// key has changed, or because no one revision is known to have all these items.
+void read_twice(const Command& command, const DoubleReadNeeds& needs,
+                Callback<std::optional<TxnResult>> done);
+
+}  // namespace cairn::kv

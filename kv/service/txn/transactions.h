@@ -1,0 +1,50 @@
+// Answers declared transactions that have passed the gate. One that may write, or that carries an
+// idempotency key or a fence, is one log entry. Any other is read like a linearizable get. Across
+// partitions the first kind takes two-phase commit, and the second is read twice if that is enough.
+#pragma once
+
+#include "cairn/kv/item.h"
+#include "cairn/kv/request.h"
+#include "cairn/kv/txn.h"
+#include "kv/command/command.h"
+#include "kv/service/leases/prerequisites.h"
+#include "kv/node/peers/feature_levels.h"
+#include "kv/service/revisions/moments.h"
+#include "kv/service/txn/commits.h"
+#include "kv/replica/reads.h"
+#include "kv/replica/routes.h"
+
+namespace cairn::kv {
+
+class Transactions {
+ public:
+  Transactions(const Routes& routes, const FeatureLevels& levels, Reads& reads, Moments& moments,
+               Prerequisites& prerequisites, Commits& commits)
+      : routes_(routes),
+        levels_(levels),
+        reads_(reads),
+        moments_(moments),
+        prerequisites_(prerequisites),
+        commits_(commits) {}
+
+  /// The reply is a TxnResult.
+  void answer(Txn&& txn, Micros deadline, Callback<Reply> done, Warrant warrant = {});
+  /// Takes a write or a transaction through the logs of its partitions.
+  void submit(raft::GroupId group, Command&& command, Micros deadline, Callback<Answer> done);
+  /// Reads for a peer that has no replica of the group to read from.
+  void answer_peer(raft::GroupId group, Txn&& txn, Micros deadline, Callback<TxnResult> done);
+
+ private:
+  void through_log(raft::GroupId group, Command&& command, Micros deadline, Callback<Reply> done);
+  void read(raft::GroupId group, TxnBody&& txn, Micros deadline, Callback<TxnResult> done);
+  void read_here(raft::GroupId group, TxnBody&& txn, Micros deadline, Callback<TxnResult> done);
+
+  const Routes& routes_;
+  const FeatureLevels& levels_;
+  Reads& reads_;
+  Moments& moments_;
+  Prerequisites& prerequisites_;
+  Commits& commits_;
+};
+
+}  // namespace cairn::kv

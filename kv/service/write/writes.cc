@@ -1,0 +1,195 @@
+#include "kv/service/write/writes.h"
+
+#include <utility>
+
+#include "cairn/kv/error.h"
+#include "kv/cluster/placement/handover_command.h"
+#include "kv/command/lease_command.h"
+#include "kv/replica/errors.h"
+#include "kv/replica/request_trace.h"
+#include "net/wire.h"
+
+namespace cairn::kv {
+namespace {
+
+/// A relayed command has not waited for a leader here, so its client may soon try again.
+constexpr std::uint32_t kRelayRetryMs = 20;
+
+/// Says whether a busy log must take the command all the same.
+bool must_pass(const Command& command) {
+  return is_lease_upkeep(command) || ends_transactions(command) || steers_handover(command);
+}
+
+const char* name_in_trace(const Command& command) {
+  if (!command.decide.empty()) return "decide";
+  return is_commit_command(command) && is_prepare(command) ? "prepare" : "entry";
+}
+
+}  // namespace
+
+Refusal not_leading(NodeNumber leader) {
+  return {Error(Errc::kNoLeader, "the asked node does not lead the partition"), leader};
+}
+
+void Writes::submit(raft::GroupId group, Command&& command, Micros deadline,
+                    Callback<Answer> done) {
+  if (runtime_.trace().sampled()) trace_step(runtime_, name_in_trace(command), group, done);
+  if (command.kind == CommandKind::kRemovePrefix ||
+      (command.kind == CommandKind::kTable && concerns_all_partitions(command)))
+    repeat_if_moved(group, command, deadline, done);
+  if (command.epoch == 0) command.epoch = routes_.epoch();
+  keep_answer(command);
+  Replica* r = replicas_.find(group);
+  if (auto refused = levels_.admit(command, r)) return done(std::move(*refused));
+  if (r == nullptr || !r->leads()) {
+    if (command.session.client != 0) return relay(group, command, deadline, done);
+    forwarder_.submit(group, std::move(command), deadline, std::move(done));
+    return;
+  }
+  if (auto conflict = conflicts_.turn_away(group, command)) return done(std::move(*conflict));
+  if (storage_.wal().overloaded() && !must_pass(command)) {
+    ++refused_.log;
+    done(overloaded("the log is behind"));
+    return;
+  }
+  r->propose_entry(encode_entry(command), deadline,
+                   [this, group, deadline, done = std::move(done)](ProposeResult&& result) {
+                     if (result.kind != ProposeResult::Kind::kAnswer)
+                       not_proposed(group, deadline, result, done);
+                     else if (result.command.empty())
+                       done(std::move(result.answer));
+                     else
+                       met_lock(group, deadline, std::move(result), done);
+                   });
+}
+
+void Writes::repeat_if_moved(raft::GroupId group, const Command& command, Micros deadline,
+                             Callback<Answer>& done) {
+  if (command.epoch != 0) return;  // Its sender has planned it for one map.
+  done = [=, this, epoch = routes_.epoch(), done = std::move(done)](Result<Answer> answer) {
+    if (!is_moved(answer)) return done(std::move(answer));
+    map_waits_.wait(epoch, deadline, [=, this](bool again) {
+      if (!again || refuse_changes(life_, membership_)) return done(keys_moved());
+      submit(group, Command(command), deadline, done);
+    });
+  };
+}
+
+void Writes::serve_peer(NodeNumber from, std::uint64_t id, const WriteRequest& write,
+                        const Command& command, Micros deadline) {
+  runtime_.cluster_clock().saw(write.after);
+  Replica* r = replicas_.find(write.group);
+  if (r == nullptr || !r->leads())
+    return reply(
+        from, id,
+        not_leading(r != nullptr ? node_of(r->core().leader()) : routes_.leader(write.group)));
+  if (auto refused = levels_.admit(command, r))
+    return reply(from, id, Refusal{std::move(*refused), 0});
+  if (auto conflict = conflicts_.turn_away(write.group, command))
+    return reply(from, id, std::move(*conflict));
+  if (storage_.wal().overloaded() && !must_pass(command)) {
+    ++refused_.log;
+    return reply(from, id, Refusal{Error(Errc::kOverloaded, "the log is behind"), 0});
+  }
+  r->propose(
+      write.command, deadline,
+      [this, from, id, group = write.group, arrived = runtime_.now()](ProposeResult&& result) {
+        RpcReply answer{Refusal{}};
+        switch (result.kind) {
+          case ProposeResult::Kind::kAnswer:
+            answer = std::move(result.answer);
+            // An etcd port answers only when its node has applied the write too. Other nodes can
+            // wait for the next append or heartbeat, which saves a message each way.
+            if (Replica* const leader = links_.serves_etcd(from) ? replicas_.find(group) : nullptr)
+              leader->announce_commit(from);
+            break;
+          case ProposeResult::Kind::kNotProposed:
+            answer = not_leading(result.leader == membership_.member() ? raft::kNobody
+                                                                       : node_of(result.leader));
+            break;
+          case ProposeResult::Kind::kOverloaded:
+            answer = Refusal{Error(Errc::kOverloaded, "too many writes are under way"), 0};
+            break;
+          case ProposeResult::Kind::kUnknown:
+            answer = Refusal{Error(Errc::kOutcomeUnknown, {}, Committed::kUnknown), 0};
+            break;
+        }
+        const PhaseSpans spans = runtime_.trace().since(arrived);
+        reply(from, id, answer, &spans);
+      });
+}
+
+void Writes::keep_answer(Command& command) const {
+  if (command.idempotency_key.empty()) return;
+  command.idempotency_window_ms =
+      static_cast<std::uint32_t>(runtime_.options().idempotency_window.count());
+  command.idempotency_keys_max = runtime_.options().idempotency_keys_max;
+}
+
+void Writes::not_proposed(raft::GroupId group, Micros deadline, const ProposeResult& result,
+                          const Callback<Answer>& done) {
+  if (result.kind == ProposeResult::Kind::kOverloaded) {
+    ++refused_.proposals;
+    done(overloaded("too many writes are under way in this partition"));
+    return;
+  }
+  auto again = decode_command(result.command);
+  if (result.kind == ProposeResult::Kind::kUnknown) {
+    if (again && again->session.client == 0 && is_repeatable(*again) && runtime_.now() < deadline &&
+        !refuse_changes(life_, membership_))
+      return forwarder_.submit(group, std::move(*again), deadline, done, /*maybe_done=*/true);
+    done(router_.naming(
+        group, Error(Errc::kOutcomeUnknown, "leadership was lost, or no quorum answered in time",
+                     Committed::kUnknown)));
+    return;
+  }
+  // It never takes effect as proposed, so it may be sent again, to whoever leads now.
+  if (auto refused = refuse_changes(life_, membership_))
+    done(std::move(*refused));
+  else if (deadline <= runtime_.now() || !again || again->session.client != 0)
+    done(router_.naming(group, no_leader()));  // a client with a session repeats the command itself
+  else
+    forwarder_.submit(group, std::move(*again), deadline, done);
+}
+
+void Writes::met_lock(raft::GroupId group, Micros deadline, ProposeResult&& result,
+                      const Callback<Answer>& done) {
+  constexpr Micros kLastTryBefore = std::chrono::milliseconds{200};
+  auto again = decode_command(result.command);
+  if (!again || is_step_of_commit(*again)) return done(std::move(result.answer));
+  if (again->session.client != 0 || runtime_.now() + kLastTryBefore >= deadline ||
+      refuse_changes(life_, membership_))
+    return done(told_to_client(std::move(result.answer)));
+  forwarder_.submit(group, std::move(*again), deadline, done);
+}
+
+Result<Answer> Writes::told_to_client(Result<Answer> answer) const {
+  const std::optional<Conflict> conflict = answer ? conflict_in(*answer) : std::nullopt;
+  if (!conflict) return answer;
+  return still_undecided(router_.name_of(conflict->decider));
+}
+
+void Writes::relay(raft::GroupId group, const Command& command, Micros deadline,
+                   const Callback<Answer>& done) {
+  const NodeNumber to = routes_.leader(group);
+  const bool sent =
+      to != raft::kNobody && to != runtime_.self() &&
+      router_.send_write(
+          to, group, encode_command(command), deadline,
+          [this, done, decides = !command.decide.empty()](Result<Answer> answer, NodeNumber) {
+            done(decides ? std::move(answer) : told_to_client(std::move(answer)));
+          });
+  if (sent) return;
+  if (to != raft::kNobody) router_.redirected(group, to, raft::kNobody);
+  Error nobody = router_.naming(group, no_leader());
+  nobody.retry_after_ms = kRelayRetryMs;
+  done(std::move(nobody));
+}
+
+void Writes::reply(NodeNumber to, std::uint64_t id, const RpcReply& answer,
+                   const PhaseSpans* spans) {
+  std::string body = encode_reply(answer, spans, 0, runtime_.cluster_clock().newest_revision());
+  links_.send(to, net::Channel::kControl, net::PeerMessage(net::Reply{id, std::move(body)}));
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,94 @@
+// Takes commands that have passed the gate to their partition's log, here or on its leader.
+#pragma once
+
+#include <cstdint>
+
+#include "kv/cluster/membership.h"
+#include "kv/command/command.h"
+#include "kv/node/disk/node_storage.h"
+#include "kv/node/peers/feature_levels.h"
+#include "kv/node/peers/peer_links.h"
+#include "kv/node/peers/replica_set.h"
+#include "kv/node/peers/router.h"
+#include "kv/node/runtime/node_runtime.h"
+#include "kv/service/write/conflict_queue.h"
+#include "kv/replica/forwarder.h"
+#include "kv/replica/lifecycle.h"
+#include "kv/replica/map_waits.h"
+#include "kv/replica/replica.h"
+#include "kv/replica/routes.h"
+#include "kv/replica/rpc.h"
+
+namespace cairn::kv {
+
+/// Tells a peer to ask `leader` instead, or somebody else if that is nobody.
+[[nodiscard]] Refusal not_leading(NodeNumber leader);
+
+class Writes {
+ public:
+  /// Counts the writes that were refused because a queue was full.
+  struct Refused {
+    std::uint64_t log = 0, proposals = 0;
+  };
+
+  Writes(const Lifecycle& life, NodeRuntime& runtime, const Membership& membership,
+         const Routes& routes, NodeStorage& storage, const ReplicaSet& replicas, PeerLinks& links,
+         FeatureLevels& levels, Router& router, Forwarder& forwarder, ConflictQueue& conflicts,
+         MapWaits& map_waits)
+      : life_(life),
+        runtime_(runtime),
+        membership_(membership),
+        routes_(routes),
+        storage_(storage),
+        replicas_(replicas),
+        links_(links),
+        levels_(levels),
+        router_(router),
+        forwarder_(forwarder),
+        conflicts_(conflicts),
+        map_waits_(map_waits) {}
+
+  /// A command without an epoch gets that of the present map. One that concerns_all_partitions()
+  /// or deletes a prefix waits for a handover here; any other may be told that its keys have moved.
+  void submit(raft::GroupId group, Command&& command, Micros deadline, Callback<Answer> done);
+  /// Proposes a peer's write here or refuses it, and replies. It is never forwarded again.
+  void serve_peer(NodeNumber from, std::uint64_t id, const WriteRequest& write,
+                  const Command& command, Micros deadline);
+  [[nodiscard]] const Refused& refused() const { return refused_; }
+
+ private:
+  void repeat_if_moved(raft::GroupId group, const Command& command, Micros deadline,
+                       Callback<Answer>& done);
+  /// Says for how long the answer to a command with an idempotency key is kept for repeats.
+  void keep_answer(Command& command) const;
+  void not_proposed(raft::GroupId group, Micros deadline, const ProposeResult& result,
+                    const Callback<Answer>& done);
+  /// The command has met a lock and had no effect. It is sent again, unless its sender does that.
+  void met_lock(raft::GroupId group, Micros deadline, ProposeResult&& result,
+                const Callback<Answer>& done);
+  /// Makes a conflict into an error that names the partition which the lock waits for.
+  [[nodiscard]] Result<Answer> told_to_client(Result<Answer> answer) const;
+  /// Sends a command that its client has numbered on to the leader, once and unchanged. If its fate
+  /// is unknown, the client repeats it under the same number.
+  void relay(raft::GroupId group, const Command& command, Micros deadline,
+             const Callback<Answer>& done);
+  void reply(NodeNumber to, std::uint64_t id, const RpcReply& answer,
+             const PhaseSpans* spans = nullptr);
+
+  const Lifecycle& life_;
+  NodeRuntime& runtime_;
+  const Membership& membership_;
+  const Routes& routes_;
+  NodeStorage& storage_;
+  const ReplicaSet& replicas_;
+  PeerLinks& links_;
+  FeatureLevels& levels_;
+  Router& router_;
+  Forwarder& forwarder_;
+  ConflictQueue& conflicts_;
+  MapWaits& map_waits_;
+
+  Refused refused_;
+};
+
+}  // namespace cairn::kv

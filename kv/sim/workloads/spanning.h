@@ -1,0 +1,65 @@
+// The crowds whose requests span partitions. Their keys have no tag, and their answers are judged
+// by one model of the whole cluster.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "kv/sim/workloads/cluster_model.h"
+#include "kv/sim/workloads/workload.h"
+
+namespace cairn::kv::sim {
+
+class SpanningCrowd : public Crowd {
+ public:
+  [[nodiscard]] bool needs_newest_level() const override { return true; }
+
+ protected:
+  /// Returns what is wrong, or an empty string.
+  using ClusterCheck = std::function<std::string(const ClusterModel& model)>;
+
+  SpanningCrowd(Scene& scene, const char* oracle, const std::string& folder, std::size_t actors,
+                std::initializer_list<const char*> probes);
+
+  /// Judges what no single answer shows, after the checks of all answers.
+  virtual void judge_cluster(const ClusterModel&) {}
+  void expect_of_cluster(const Span& span, ClusterCheck check);
+
+  /// Writes in one of the ways there are, mostly to several partitions, and rests.
+  void write_anywhere(Actor& actor);
+  [[nodiscard]] KeyArea& area() { return areas().front(); }
+  /// Returns the revision of each key's newest put by write_anywhere() that was answered.
+  [[nodiscard]] const std::map<std::string, Revision>& newest_puts() const { return newest_puts_; }
+  /// Says whether the cluster has served a request that needs all partitions at feature level 5.
+  [[nodiscard]] bool has_spanned() const { return has_spanned_; }
+  void note_spanned() { has_spanned_ = true; }
+
+  /// `seen` is the state of the range at the revision.
+  [[nodiscard]] static std::string check_state(const ClusterModel& model, const KeyRange& range,
+                                               Revision revision, std::span<const Item> seen);
+  /// The revision holds every change of the range that was answered before the call began.
+  [[nodiscard]] static std::string check_present(const ClusterModel& model, const Span& span,
+                                                 const KeyRange& range, Revision revision);
+
+ private:
+  void judge_together(const Models& models) final;
+  [[nodiscard]] bool excuses(const Span& span, const Error& error) const final;
+  template <class T>
+  void await_puts(Actor& actor, const char* what, const CallPtr<T>& call,
+                  std::vector<std::string> keys, bool spans_all = false);
+
+  std::vector<std::pair<Span, ClusterCheck>> cluster_checks_;
+  std::map<std::string, Revision> newest_puts_;
+  bool has_spanned_ = false;
+};
+
+std::unique_ptr<Crowd> make_spanning_transaction_crowd(Scene& scene);
+std::unique_ptr<Crowd> make_spanning_read_crowd(Scene& scene);
+std::unique_ptr<Crowd> make_spanning_watch_crowd(Scene& scene);
+std::unique_ptr<Crowd> make_spanning_lease_crowd(Scene& scene);
+
+}  // namespace cairn::kv::sim

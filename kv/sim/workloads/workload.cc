@@ -1,0 +1,349 @@
+#include "kv/sim/workloads/workload.h"
+
+#include <algorithm>
+#include <array>
+
+#include "kv/cluster/placement/cluster_record.h"
+#include "kv/sim/workloads/witness.h"
+#include "kv/sim/world/roster.h"
+#include "kv/watch/event_log.h"
+
+namespace cairn::kv::sim {
+
+namespace {
+
+/// The calls of crowds are numbered apart from those of the plain clients.
+constexpr std::uint64_t kFirstCrowdCall = 1'000'000'000;
+
+std::string item_text(const std::optional<Item>& item) {
+  if (!item) return "nothing";
+  return item->key + " = " + item->value + " (version " + std::to_string(item->version) +
+         ", revision " + std::to_string(item->mod_revision) + ", lease " +
+         std::to_string(item->lease) + ")";
+}
+
+}  // namespace
+
+Revision KeyArea::newest_before(Time time) const {
+  Revision newest = 0;
+  for (const auto& [when, revision] : answered)
+    if (when < time) newest = std::max(newest, revision);
+  return newest;
+}
+
+Span Span::since(const Span& first) const {
+  Span whole = *this;
+  whole.begin = first.begin;
+  whole.commit_at_begin = first.commit_at_begin;
+  return whole;
+}
+
+std::string Span::text() const {
+  return std::string(what) + " (call " + std::to_string(call) + " at " + of_node(node) + ", " +
+         in_ms(begin) + " to " + in_ms(end) + ")";
+}
+
+// --- the clients' days ---------------------------------------------------------------------------
+
+Crowd::Crowd(Scene& scene, const char* oracle, const std::string& folder, std::size_t actors,
+             std::initializer_list<const char*> probes)
+    : scene_(scene), oracle_(oracle) {
+  areas_.push_back({folder + "/{a}/"});
+  if (scene.plan.partitions > 1 || scene.plan.reshards()) areas_.push_back({folder + "/{b}/"});
+  worked_.resize(areas_.size());
+  for (std::size_t i = 0; i < actors; ++i)
+    actors_.push_back({i, 1 + i % scene.plan.nodes, world().random(folder + std::to_string(i))});
+  for (const char* probe : probes) scene.probes.emplace(probe, 0);
+}
+
+void Crowd::use_only(KeyArea area) {
+  areas_ = {std::move(area)};
+  worked_.resize(1);
+}
+
+void Crowd::begin() {
+  if (plan().reshards()) {
+    follow_areas();
+  } else {
+    place_areas();
+  }
+  at_work_ = actors_.size();
+  for (Actor& actor : actors_) rest(actor);
+}
+
+/// The tags differ from seed to seed, since some parts of the circle hardly ever move.
+void Crowd::follow_areas() {
+  for (KeyArea& area : areas_) {
+    if (const std::size_t end = area.prefix.find('}'); end != std::string::npos)
+      area.prefix.insert(end, std::to_string(plan().request.seed % 100));
+    area.group = scene_.ledger.follow(area.prefix);
+  }
+}
+
+void Crowd::place_areas() {
+  const Node& node = world().node(world().running().front());
+  const auto group_of = [&](const KeyArea& area) { return node.ring(area.prefix).partition + 1; };
+  // The second area takes the first tag that leads to another partition.
+  for (KeyArea& second = areas_.back();
+       areas_.size() > 1 && group_of(second) == group_of(areas_[0]);)
+    ++second.prefix[second.prefix.find('{') + 1];
+  for (KeyArea& area : areas_) area.group = group_of(area);
+}
+
+void Crowd::rest(Actor& actor) {
+  Time pause = between(actor.random, Time(10), plan().think);
+  if (std::exchange(actor.failed, false)) pause += between(actor.random, Time(1'000), Time(60'000));
+  after(pause, [this, &actor] {
+    if (stopped_ && !owes(actor)) {
+      --at_work_;
+      return;
+    }
+    if (chance(actor.random, 200)) pick_node(actor);
+    act(actor);
+  });
+}
+
+void Crowd::after(Time pause, std::function<void()> then) {
+  world().at(world().now() + pause, std::move(then));
+}
+
+template <class T>
+void Crowd::await_write(Actor& actor, const char* what, KeyArea& area, const CallPtr<T>& call) {
+  await(actor, what, area, call, [this, &actor, &area](const Span& span, const Result<T>& result) {
+    if (result) area.answered.emplace_back(span.end, result->revision);
+    if (result) area.begun.emplace(result->revision, span.begin);
+    rest(actor);
+  });
+}
+
+void Crowd::scribble(Actor& actor, KeyArea& area) {
+  const std::uint64_t way = actor.random.between(1, 20);
+  const std::string key = pick_key(actor, area);
+  const std::string other = pick_key(actor, area);
+  const std::string value = new_value() + std::string(actor.random.between(0, 20), '.');
+  WriteOptions options{.timeout = plan().timeout};
+  if (way <= 3) return await_write(actor, "remove", area, world().remove(actor.at, key, options));
+  if (way <= 6) {
+    WriteBatch batch;
+    batch.put(key, value);
+    way == 4 ? batch.remove(other) : batch.put(other, new_value());
+    return await_write(actor, "batch", area, world().write(actor.at, batch, options));
+  }
+  if (way <= 9) {
+    Txn txn{.then = {TxnOp::put(area.prefix + "txn", value)}, .timeout = plan().timeout};
+    txn.then.push_back(way == 7 ? TxnOp::remove_prefix(area.prefix + "x/")
+                                : TxnOp::put(key, new_value()));
+    return await_write(actor, "txn", area, world().request(actor.at, txn));
+  }
+  // Keys with a ttl have names of their own, so that they live to see its end.
+  const bool mortal = way == 10 && plan().crowds.contains(CrowdKind::kWatches);
+  if (mortal) options.ttl = kTtlMin;
+  await_write(actor, "put", area, world().put(actor.at, mortal ? key + "t" : key, value, options));
+}
+
+KeyArea& Crowd::pick_area(Actor& actor) {
+  return areas_[actor.random.next() % areas_.size()];
+}
+
+std::string Crowd::pick_key(Actor& actor, const KeyArea& area) {
+  static constexpr std::array kNames{"k1", "k2", "k3", "x/1", "x/2", "x/y/1", "z/1"};
+  return area.prefix + kNames[actor.random.next() % kNames.size()];
+}
+
+void Crowd::pick_node(Actor& actor) {
+  actor.at = scene_.nodes[actor.random.next() % scene_.nodes.size()];
+}
+
+std::string Crowd::new_value() {
+  return "<value " + std::to_string(++scene_.values) + ">";
+}
+
+bool Crowd::may_span_at(NodeId node) {
+  const auto is_upgraded = [this](NodeId id) {
+    Engine* const engine = world().running(id) ? world().node(id).engine() : nullptr;
+    if (engine == nullptr || engine->highest_level() < kFifthLevel) return false;
+    return scene_.has_spanning_level ||
+           std::ranges::all_of(world().node(id).groups(), [engine](const Node::GroupStatus& one) {
+             return engine->level(one.group) >= kFifthLevel;
+           });
+  };
+  if (!scene_.has_spanning_level)
+    scene_.has_spanning_level = std::ranges::all_of(scene_.nodes, is_upgraded);
+  return scene_.has_spanning_level && is_upgraded(node);
+}
+
+Span Crowd::open(const Actor& actor, const char* what, const KeyArea& area) {
+  Span span{kFirstCrowdCall + ++scene_.calls, what, actor.at, area.group, world().now()};
+  span.commit_at_begin = scene_.ledger.owed(area.group);
+  span.may_span = plan().spans_partitions() && may_span_at(actor.at);
+  tell(span, ClientEvent::Kind::kBegin);
+  return span;
+}
+
+void Crowd::close(Actor& actor, Span& span, const std::optional<Error>& error,
+                  const std::vector<Errc>& refusals) {
+  using enum ClientEvent::Kind;
+  span.end = world().now();
+  span.commit_at_begin = scene_.ledger.still_owed(span.group, span.begin, span.commit_at_begin);
+  span.commit_at_end = scene_.ledger.commit(span.group);
+  if (!error) return tell(span, kOk);
+  tell(span, error->committed == Committed::kNo ? kRefused : kUnknown, &*error);
+  if (std::ranges::count(refusals, error->code) != 0) return;
+  // Even a calm cluster takes a moment to reach its level, and may have no room for further keys.
+  const bool in_calm = error->code == Errc::kUpgradePending || error->code == Errc::kOverloaded;
+  const bool allowed = is_trouble(*error) && (!plan().calm || in_calm);
+  if (!allowed && !excuses(span, *error)) fail(span, error->message());
+  actor.failed = true;
+  pick_node(actor);
+}
+
+void Crowd::tell(const Span& span, ClientEvent::Kind kind, const Error* error) {
+  const std::string detail = error != nullptr ? error->message() : "";
+  const ClientEvent event{kind, world().now(), span.call, span.node,     span.what,
+                          {},   detail,        error,     plan().timeout};
+  for (Observer* observer : world().observers()) observer->on_client(event);
+}
+
+void Crowd::worked(const KeyArea& area) {
+  if (scene_.healed_at) worked_[static_cast<std::size_t>(&area - areas_.data())] = true;
+}
+
+bool Crowd::served() const {
+  if (needs_newest_level() && plan().levels == Levels::kMixed) {
+    const auto is_down = [&world = scene_.world](NodeId node) {
+      return !world.running(node) || !world.node(node).not_ready_reasons().empty();
+    };
+    if (std::ranges::any_of(newest_record(scene_.world).nodes, is_down, &ClusterNode::id))
+      return true;
+  }
+  return std::ranges::count(worked_, false) == 0;
+}
+
+// --- judging -------------------------------------------------------------------------------------
+
+void Crowd::judge(const Models& models) {
+  for (const auto& [span, check] : checks_)
+    if (const std::string wrong = check(models.at(span.group)); !wrong.empty()) fail(span, wrong);
+  judge_together(models);
+}
+
+void Crowd::fail(const Span& span, const std::string& what) {
+  fail(span.text() + ": " + what);
+}
+
+void Crowd::fail(const std::string& what) {
+  world().fail(std::string(oracle_) + ": " + what);
+}
+
+Time Crowd::committed_at(raft::GroupId group, raft::Index index) const {
+  return scene_.ledger.entry(group, index).at;
+}
+
+/// The promise is 2 s and 0.1 % of the ttl, plus the time without a leader and 1 s for each change
+/// of leader. While faults strike, a long silence of the log counts as time without a leader.
+Time Crowd::latest_end(raft::GroupId group, Time from, Time ttl, Time until) const {
+  Time latest = from + ttl + ttl / 1000 + std::chrono::seconds{2};
+  // A key that moves may depend on the leaders of any group, one after the other.
+  for (const auto& [each, log] : scene_.ledger.committed())
+    if (each == group || plan().reshards()) latest += delay_by_leaders(each, from, until);
+  return latest;
+}
+
+Time Crowd::delay_by_leaders(raft::GroupId group, Time from, Time until) const {
+  constexpr Time kSilence{300'000};
+  Time delay{0};
+  const std::vector<CommittedEntry>& log = scene_.ledger.committed().at(group);
+  for (std::size_t i = 1; i < log.size() && log[i - 1].at < until; ++i) {
+    if (log[i].at < from) continue;
+    const Time silence = log[i].at - log[i - 1].at;
+    const bool troubled = !plan().calm && log[i - 1].at < scene_.healed_at.value_or(Time::max());
+    if (log[i].entry.term != log[i - 1].entry.term) {
+      delay += silence + std::chrono::seconds{1};
+    } else if (troubled && silence > kSilence) {
+      delay += silence;
+    }
+  }
+  return delay;
+}
+
+bool Crowd::events_may_be_gone() const {
+  const Options ample;
+  return plan().options.watch_bytes_max != ample.watch_bytes_max ||
+         plan().options.watch_window != ample.watch_window || !scene_.struck_disks.empty() ||
+         scene_.ledger.counts().snapshots != 0;
+}
+
+/// A log that has met a failing disk may learn only from a read that it has a gap.
+bool Crowd::holds_events(NodeId node, raft::GroupId group, Revision position) {
+  if (scene_.struck_disks.contains(node) || node > world().nodes() || !world().running(node))
+    return false;
+  Node& holder = world().node(node);
+  const auto is_it = [group, &holder](const Node::GroupStatus& replica) {
+    return replica.group == group && holder.record().wants(group, replica.member);
+  };
+  if (holder.event_log() == nullptr || std::ranges::none_of(holder.groups(), is_it)) return false;
+  const Revision head = holder.engine()->revision(group);
+  return position < head && holder.event_log()->oldest(group, head) <= position;
+}
+
+bool Crowd::excuses(const Span& /*span*/, const Error& error) const {
+  return blames_disk(error);  // Availability asks whether one has failed.
+}
+
+bool blames_disk(const Error& error) {
+  return error.code >= Errc::kCorrupt && error.code <= Errc::kInternal;
+}
+
+bool is_trouble(const Error& error) {
+  return (error.code >= Errc::kOverloaded && error.code <= Errc::kOutcomeUnknown) ||
+         error.code == Errc::kUpgradePending || error.code == Errc::kWiped;
+}
+
+std::vector<Item> items_of(const KeyArea& area, std::vector<Item> items) {
+  std::erase_if(items, [&](const Item& item) { return !item.key.starts_with(area.prefix); });
+  return items;
+}
+
+Time between(raft::Random& random, Time low, Time high) {
+  const auto width = static_cast<std::uint64_t>((high - low).count());
+  return low + Time(static_cast<std::int64_t>(random.between(0, width)));
+}
+
+std::string in_ms(Time time) {
+  return std::to_string(time.count() / 1000) + " ms";
+}
+
+std::string check_fresh(const Span& span, const Model& model, raft::Index index) {
+  const std::string answered = "answered from index " + std::to_string(index);
+  if (index > span.commit_at_end) return answered + ", which was not committed";
+  if (model.next_command(index) > span.commit_at_begin) return {};
+  return answered + ", but " + std::to_string(span.commit_at_begin) +
+         " was committed before it began";
+}
+
+std::string check_some_moment(const Span& span,
+                              const std::function<std::string(raft::Index)>& check) {
+  std::string wrong;
+  for (raft::Index index = span.commit_at_begin; index <= span.commit_at_end; ++index) {
+    wrong = check(index);
+    if (wrong.empty()) return {};
+  }
+  return "no moment of the call fits; at its end: " + wrong;
+}
+
+std::string check_item(const std::optional<Item>& seen, const std::optional<Item>& expected) {
+  if (same_item(seen, expected)) return {};
+  return "saw " + item_text(seen) + ", the log says " + item_text(expected);
+}
+
+std::string check_items(std::span<const Item> seen, std::span<const Item> expected) {
+  for (std::size_t i = 0; i < std::max(seen.size(), expected.size()); ++i) {
+    const auto at = [i](std::span<const Item> items) {
+      return i < items.size() ? std::optional(items[i]) : std::nullopt;
+    };
+    if (std::string wrong = check_item(at(seen), at(expected)); !wrong.empty()) return wrong;
+  }
+  return {};
+}
+
+}  // namespace cairn::kv::sim

@@ -1,0 +1,44 @@
+// All crowds that a run's plan names, from their first call to their judgement.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "kv/sim/workloads/workload.h"
+
+namespace cairn::kv::sim {
+
+class Crowds final : public Observer {
+ public:
+  Crowds(World& world, const Plan& plan, Ledger& ledger);
+
+  void begin();
+  /// Clients may ask this node too.
+  void also(NodeId node) { scene_.nodes.push_back(node); }
+  /// The faults have ended and these nodes are healed. Fails the world unless every feature works
+  /// again soon, and every call gets its answer.
+  void serve_and_stop(const std::set<NodeId>& healed);
+  /// Lets time pass until everything with a ttl must have ended.
+  void await_aftermath();
+  /// Fails the world unless every transaction across partitions is soon finished and forgotten.
+  void await_transactions();
+  void judge(const Models& models);
+  void on_fault(const FaultEvent& event) override;
+
+  [[nodiscard]] const std::map<std::string, std::uint64_t>& probes() const { return scene_.probes; }
+
+ private:
+  void await_all(bool (Crowd::*done)() const, const std::string& otherwise);
+  /// Describes a replica that has applied all of its log and still holds a prepared transaction or
+  /// a decision. It is empty if there is none.
+  [[nodiscard]] std::string find_unfinished() const;
+
+  Scene scene_;
+  std::vector<std::unique_ptr<Crowd>> crowds_;
+};
+
+}  // namespace cairn::kv::sim

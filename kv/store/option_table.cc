@@ -1,0 +1,52 @@
+#include "kv/store/option_table.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace cairn::kv {
+
+std::string alternatives_text(const std::vector<std::string>& words) {
+  std::string text;
+  for (std::size_t i = 0; i < words.size(); ++i)
+    text.append(i == 0 ? "" : i + 1 == words.size() ? " or " : ", ").append(words[i]);
+  return text;
+}
+
+std::optional<std::uint64_t> OptionRow::amount() const {
+  if (const auto* wide = std::get_if<unsigned long*>(&field)) return **wide;
+  if (const auto* wide = std::get_if<unsigned long long*>(&field)) return **wide;
+  if (const auto* narrow = std::get_if<std::uint32_t*>(&field)) return **narrow;
+  if (const auto* time = std::get_if<std::chrono::milliseconds*>(&field))
+    return static_cast<std::uint64_t>((*time)->count());
+  return std::nullopt;
+}
+
+std::optional<std::string> OptionRow::fault() const {
+  if (details.entry_fault != nullptr) {
+    for (const std::string& entry : *std::get<std::vector<std::string>*>(field))
+      if (auto wrong = details.entry_fault(entry)) return wrong;
+  }
+  const std::optional<std::uint64_t> value = amount();
+  if (!value || range.contains(*value)) return std::nullopt;
+  if (details.zero_means == nullptr) return "must be " + range.text();
+  if (*value == 0) return std::nullopt;
+  return "must be " + range.text() + ", or 0 for " + details.zero_means;
+}
+
+void OptionTable::add(OptionTopic topic, std::vector<OptionRow> rows) {
+  auto at = std::find_if(rows_.begin(), rows_.end(),
+                         [topic](const OptionRow& row) { return row.topic > topic; });
+  for (OptionRow& row : rows) {
+    row.topic = topic;
+    at = rows_.insert(at, std::move(row)) + 1;
+  }
+}
+
+Result<void> OptionTable::check() const {
+  for (const OptionRow& row : rows_)
+    if (const auto fault = row.fault())
+      return Error(Errc::kConfiguration, row.name + ": " + *fault);
+  return {};
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,131 @@
+// Options as a typed table: one row for each field. The library's range checks and kvd's flags,
+// variables, settings file, help and --print-config all come from the rows, and the defaults from
+// the fields themselves. A new option is its field and one row.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <initializer_list>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <variant>
+#include <vector>
+
+#include "cairn/kv/option_ranges.h"
+#include "cairn/kv/options.h"
+
+namespace cairn::kv {
+
+/// A string that names a file or a directory.
+struct PathField {
+  std::string* path;
+};
+
+/// A bool whose flag turns it off.
+struct NegatedField {
+  bool* on;
+};
+
+/// A value that is written as a word, such as an enumerator.
+struct WordField {
+  std::string word;  // of the value that the field had when the row was made
+  /// Sets the field, or returns what is wrong with the word.
+  std::function<std::optional<std::string>(const std::string& word)> set;
+};
+
+/// Returns "a, b or c".
+[[nodiscard]] std::string alternatives_text(const std::vector<std::string>& words);
+
+/// The names are in the order of the enumerators, which count from 0.
+template <class Enum>
+[[nodiscard]] WordField enum_field(Enum* field, std::initializer_list<const char*> names) {
+  const std::vector<std::string> words(names.begin(), names.end());
+  const auto present = static_cast<std::size_t>(*field);
+  return {present < words.size() ? words[present] : "",
+          [field, words](const std::string& word) -> std::optional<std::string> {
+            for (std::size_t i = 0; i < words.size(); ++i) {
+              if (words[i] != word) continue;
+              *field = static_cast<Enum>(i);
+              return std::nullopt;
+            }
+            return "must be " + alternatives_text(words);
+          }};
+}
+
+/// What few rows need.
+struct OptionDetails {
+  /// What the help calls the value. Numbers, sizes and times have a default.
+  const char* argument = "";
+  /// If it is set, 0 is allowed besides the range, and means this. A time's flag takes the word.
+  const char* zero_means = nullptr;
+  /// What the flag takes, if that is not the row's range.
+  std::optional<OptionRange> flag_range{};
+  /// Replaces the field's value as the flag's default. With "" the flag has none.
+  const char* default_text = nullptr;
+  /// What the help says in place of the default.
+  const char* default_note = "";
+  /// Returns what is wrong with an entry of a list.
+  std::optional<std::string> (*entry_fault)(std::string_view entry) = nullptr;
+  /// It can change while the node runs. For Options see ServeParts::options_changed().
+  bool live = false;
+  /// It names something on one machine, so the cluster's settings cannot have it.
+  bool local = false;
+  /// The string is taken as it is, with its quotes and blanks, and is never logged.
+  bool verbatim = false;
+};
+
+/// The sections of the help, in their order.
+enum class OptionTopic : std::uint8_t {
+  kIdentity,
+  kConsensus,
+  kStorage,
+  kRequests,
+  kRetention,
+  kHttp,
+  kNativeProtocol,
+  kTls,
+  kLimits,
+  kAudit,
+  kOperating,
+};
+
+/// A row points into one object of options, and must not outlive it.
+struct OptionRow {
+  /// On macOS std::size_t is the first of these, and std::uint64_t the second.
+  using Field =
+      std::variant<unsigned long*, unsigned long long*, std::uint32_t*, std::chrono::milliseconds*,
+                   bool*, std::string*, std::vector<std::string>*, std::vector<Member>*, PathField,
+                   NegatedField, WordField>;
+
+  std::string name;  // as a program writes the field: "client_limits.bytes_max"
+  Field field;
+  OptionRange range{};  // of a number, a size or a time
+  std::string flag{};   // without the dashes; empty if kvd has no flag for the field
+  std::string help{};
+  OptionDetails details{};
+  OptionTopic topic{};  // OptionTable::add() sets it.
+
+  /// Returns the value of a number, a size or a time. A negative time is beyond every range.
+  [[nodiscard]] std::optional<std::uint64_t> amount() const;
+  /// Returns what is wrong with the field's present value.
+  [[nodiscard]] std::optional<std::string> fault() const;
+};
+
+class OptionTable {
+ public:
+  /// Keeps the rows in the order of their topics, and within a topic in the order of the calls.
+  void add(OptionTopic topic, std::vector<OptionRow> rows);
+  [[nodiscard]] const std::vector<OptionRow>& rows() const { return rows_; }
+  /// Fails with kConfiguration, naming the first field that has a fault.
+  [[nodiscard]] Result<void> check() const;
+
+ private:
+  std::vector<OptionRow> rows_;
+};
+
+/// Returns the rows of a store's options (kv/store/option_rows.cc).
+[[nodiscard]] OptionTable option_table(Options& options);
+
+}  // namespace cairn::kv

@@ -1,0 +1,324 @@
+#include "cairn/kv/store.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "kv/requests/traits.h"
+#include "kv/host/store_impl.h"
+#include "kv/replica/errors.h"
+
+namespace cairn::kv {
+
+namespace {
+
+using std::chrono::microseconds;
+using std::chrono::milliseconds;
+
+constexpr milliseconds kLookAgain{2};
+constexpr milliseconds kWaitLongest = std::chrono::years{100};
+
+/// Looks again and again, by timers of the loop, until the node is ready or the time is up.
+class ReadyWait : public std::enable_shared_from_this<ReadyWait> {
+ public:
+  ReadyWait(Host& host, milliseconds timeout, Callback<void> done)
+      : host_(host),
+        deadline_(host.loop().monotonic() + std::clamp(timeout, {}, kWaitLongest)),
+        done_(std::move(done)) {}
+
+  void look() {
+    if (host_.stopped()) return done_(Error(Errc::kShuttingDown, "the store is stopping"));
+    const std::vector<std::string> reasons = host_.node().not_ready_reasons();
+    if (reasons.empty()) return done_({});
+    const microseconds left = deadline_ - host_.loop().monotonic();
+    if (left <= microseconds{0})
+      return done_(Error(Errc::kTimeout, "not ready: " + joined(reasons)));
+    host_.loop().call_after(std::min<microseconds>(left, kLookAgain),
+                            [self = shared_from_this()] { self->look(); });
+  }
+
+ private:
+  static std::string joined(const std::vector<std::string>& reasons) {
+    constexpr std::size_t kTold = 8;
+    std::string all;
+    for (std::size_t i = 0; i < std::min(kTold, reasons.size()); ++i) {
+      all += (i == 0 ? "" : "; ") + reasons[i];
+    }
+    if (reasons.size() > kTold) all += "; and " + std::to_string(reasons.size() - kTold) + " more";
+    return all;
+  }
+
+  Host& host_;
+  microseconds deadline_;
+  Callback<void> done_;
+};
+
+bool is_plain_keep_alive(const LeaseRequest& request) {
+  return request.action == LeaseRequest::Action::kKeepAlive && !request.timeout.over() &&
+         milliseconds(request.timeout).count() == 0 && !request.explain &&
+         request.idempotency_key.empty() && request.ttl.count() == 0;
+}
+
+}  // namespace
+
+// --- moving and ending -------------------------------------------------------------------------
+
+Store::Store(std::shared_ptr<Impl> impl) : KeyValue(impl), impl_(std::move(impl)) {}
+
+Store::Store(Store&& other) noexcept : Store(other.impl_) {
+  owned_ = std::move(other.owned_);
+}
+
+Store::~Store() {
+  if (owned_) owned_->close();
+}
+
+Store& Store::operator=(Store&& other) noexcept {
+  if (owned_ && owned_->host != other.impl_->host) std::exchange(owned_, nullptr)->close();
+  KeyValue::operator=(other);
+  impl_ = other.impl_;
+  if (!owned_) owned_.swap(other.owned_);
+  return *this;
+}
+
+void Store::stop() {
+  if (owned_ && !owned_->host->left_behind()) owned_->stop();
+}
+
+void Store::Impl::stop() const {
+  // The copies outlive a callback that destroys the Store meanwhile.
+  const std::shared_ptr<Host> stopping = host;
+  const std::shared_ptr<StopTasks> tasks = stop_tasks;
+  if (auto run_tasks = tasks->begin()) stopping->loop().post(std::move(run_tasks));
+  // The loop cannot wait for itself. There the tasks still run first, and the node drains them.
+  if (!stopping->loop().on_loop_thread()) tasks->await_end();
+  stopping->stop();
+}
+
+Store Store::as(Credentials credentials) const {
+  Caller guest{.kind = Caller::Kind::kGuest,
+               .login = std::make_shared<Login>(std::move(credentials)),
+               .trace = impl_->who.trace};
+  return Store(std::make_shared<Impl>(*impl_, std::move(guest)));
+}
+
+Store Store::traced(const TraceParent& parent) const {
+  return Store(std::static_pointer_cast<Impl>(impl_->traced(parent)));
+}
+
+Result<void> Store::permits(Permission permission) const {
+  Result<void> verdict = Error(Errc::kShuttingDown, "the store has stopped");
+  (void)impl_->look(false, [&](const Node& node) {
+    const std::optional<Error> refused = node.permits(permission, impl_->who);
+    verdict = refused ? Result<void>(*refused) : Result<void>();
+    return true;
+  });
+  return verdict;
+}
+
+const Options& Store::options() const {
+  return impl_->host->options();
+}
+std::uint64_t Store::node_id() const {
+  return options().node_id;
+}
+
+Result<void> Store::Impl::wait_ready(milliseconds timeout) const {
+  return wait<void>(Committed::kNo, [h = host.get(), timeout](Node&, Callback<void> done) {
+    std::make_shared<ReadyWait>(*h, timeout, std::move(done))->look();
+  });
+}
+
+Result<void> Store::wait_ready(milliseconds timeout) {
+  return impl_->wait_ready(timeout);
+}
+
+Result<void> Store::flush() {
+  return impl_->host->left_behind() ? forked_away() : impl_->host->flush();
+}
+
+// --- the primitives of KeyValue ----------------------------------------------------------------
+
+namespace {
+
+std::size_t waiting_bytes(const std::string& text) {
+  return text.size();
+}
+
+template <class Part>
+std::size_t waiting_bytes(const std::vector<Part>& parts) {
+  std::size_t bytes = 0;
+  for (const Part& part : parts) {
+    bytes += sizeof part + part.key.size();
+    if constexpr (requires { part.value; }) bytes += part.value.size();
+  }
+  return bytes;
+}
+
+std::size_t waiting_bytes(const WriteBatch& batch) {
+  return waiting_bytes(batch.operations()) + waiting_bytes(batch.requirements());
+}
+
+std::size_t waiting_bytes(const Request& request) {
+  return std::holds_alternative<Txn>(request) ? payload_bytes(request) : 0;
+}
+
+/// Options have none.
+std::size_t waiting_bytes(const auto& /*options*/) {
+  return 0;
+}
+
+/// Has the loop call `(node.*Method)(arguments..., done, who)`. A plain call is never refused here,
+/// since its thread waits, nor is one without a payload, such as the renewal of a lock.
+template <auto Method, class T, class... Arguments>
+void call_node(const Store::Impl& store, Committed if_dropped, Callback<T>& done,
+               Arguments&... arguments) {
+  const bool is_plain = PlainCallScope::active() || store.is_inner;
+  const std::size_t bytes = is_plain ? 0 : (waiting_bytes(arguments) + ...);
+  WaitingCalls& waiting = store.host->waiting_calls();
+  if (bytes != 0 && !waiting.admit(bytes)) {
+    return store.async<T>(Committed::kNo, std::move(done), [](Node&, const Callback<T>& answer) {
+      answer(overloaded("too many calls wait for the store: wait for answers before making more"));
+    });
+  }
+  store.async<T>(if_dropped, std::move(done),
+                 [&waiting, bytes, who = store.who, ... kept = std::move(arguments)](
+                     Node& node, Callback<T> answer) mutable {
+                   if (bytes != 0) waiting.leave(bytes);
+                   (node.*Method)(std::move(kept)..., std::move(answer), std::move(who));
+                 });
+}
+
+}  // namespace
+
+void Store::Impl::put(std::string&& key, std::string&& value, WriteOptions&& options,
+                      Callback<PutResult>&& done) {
+  call_node<&Node::put>(*this, Committed::kUnknown, done, key, value, options);
+}
+
+void Store::Impl::remove(std::string&& key, WriteOptions&& options, Callback<RemoveResult>&& done) {
+  call_node<&Node::remove>(*this, Committed::kUnknown, done, key, options);
+}
+
+void Store::Impl::write(WriteBatch&& batch, WriteOptions&& options, Callback<BatchResult>&& done) {
+  call_node<&Node::write>(*this, Committed::kUnknown, done, batch, options);
+}
+
+void Store::Impl::remove_prefix(std::string&& prefix, RemovePrefixOptions&& options,
+                                Callback<RemovePrefixResult>&& done) {
+  call_node<&Node::remove_prefix>(*this, Committed::kUnknown, done, prefix, options);
+}
+
+void Store::Impl::get(std::string&& key, ReadOptions&& options, Callback<ReadResult>&& done) {
+  call_node<&Node::get>(*this, Committed::kNo, done, key, options);
+}
+
+void Store::Impl::scan(ScanOptions&& options, Callback<ScanResult>&& done) {
+  call_node<&Node::scan>(*this, Committed::kNo, done, options);
+}
+
+void Store::Impl::keep_alive(LeaseId lease, Callback<Reply>&& done) const {
+  auto answer = std::make_shared<OneAnswer<Reply>>(for_caller(std::move(done)), Committed::kUnknown,
+                                                   host.get());
+  if (host->left_behind()) return answer->give(forked_away());
+  host->run_keep_alive(
+      task_of(std::move(answer), [who = who, lease](Node& node, Callback<Reply> kept) mutable {
+        node.request(LeaseRequest{.action = LeaseRequest::Action::kKeepAlive, .id = lease},
+                     std::move(kept), std::move(who));
+      }));
+}
+
+void Store::Impl::request(Request&& request, Callback<Reply>&& done) {
+  if (const auto* lease = std::get_if<LeaseRequest>(&request); lease && is_plain_keep_alive(*lease))
+    return keep_alive(lease->id, std::move(done));
+  if (auto* events = std::get_if<EventsRequest>(&request); events && events->take) {
+    events->take = [h = host.get(), take = std::move(events->take)](const EventBatch& batch) {
+      bool taken = false;
+      h->call_out([&] { taken = take(batch); });
+      return taken;
+    };
+  }
+  const Committed if_dropped = may_write(request) ? Committed::kUnknown : Committed::kNo;
+  call_node<&Node::request>(*this, if_dropped, done, request);
+}
+
+void Store::Impl::after(microseconds delay, Callback<void>&& done) {
+  async<void>(Committed::kNo, std::move(done), [h = host.get(), delay](Node&, Callback<void> due) {
+    // Dropping `due` answers it with kShuttingDown, so nobody retries while the node stops.
+    if (!h->stopped()) h->loop().call_after(delay, [due = std::move(due)] { due({}); });
+  });
+}
+
+Result<void> Store::Impl::wait(const std::function<void(Wake)>& begin) {
+  if (auto refused = refuse_waiting()) return std::move(*refused);
+  Latch<bool> latch;
+  {
+    const PlainCallScope plain;
+    begin([&latch] { latch.set(true); });
+  }
+  (void)wait_at(latch);
+  return {};
+}
+
+// --- what is to be seen ------------------------------------------------------------------------
+
+std::vector<std::string> Store::not_ready_reasons() const {
+  return impl_->look<std::vector<std::string>>({"the store has stopped"}, [this](const Node& node) {
+    return node.not_ready_reasons(impl_->who);
+  });
+}
+
+ClusterView Store::cluster() const {
+  ClusterView stopped;
+  stopped.node = node_id();
+  return impl_->look(std::move(stopped),
+                     [this](const Node& node) { return node.cluster(impl_->who); });
+}
+
+void Store::async_cluster(milliseconds timeout, Callback<ClusterView> done) const {
+  KeyValue(*this).async_ask(ClusterRequest{timeout}, std::move(done));
+}
+
+RingView Store::ring(std::string_view key) const {
+  return impl_->look(RingView(), [&](const Node& node) { return node.ring(key, impl_->who); });
+}
+
+std::vector<Sample> Store::metrics() const {
+  return impl_->look(std::vector<Sample>(), [this](const Node& node) {
+    return node.may_inspect(impl_->who) ? impl_->host->metrics() : std::vector<Sample>();
+  });
+}
+
+NodeStatus Store::status() const {
+  NodeStatus stopped;
+  stopped.node = node_id();
+  stopped.not_ready = {"the store has stopped"};
+  return impl_->look(std::move(stopped),
+                     [this](const Node& node) { return node.status(impl_->who); });
+}
+
+std::vector<SlowRequest> Store::slow_requests() const {
+  return impl_->look(std::vector<SlowRequest>(),
+                     [this](const Node& node) { return node.slow_requests(impl_->who); });
+}
+
+void Store::drain(bool on) {
+  impl_->host->run(
+      [host = impl_->host.get(), on, who = impl_->who] { host->node().drain(on, who); });
+}
+
+void Store::set_log_level(LogLine::Level least) {
+  if (impl_->owns_host() || permits(Permission::kAdminister)) impl_->host->set_log_level(least);
+}
+
+void Store::reload_files() {
+  if (impl_->owns_host() || permits(Permission::kAdminister)) impl_->host->reload_files();
+}
+
+LogLine::Level Store::log_level() const {
+  return impl_->host->log_level();
+}
+
+}  // namespace cairn::kv

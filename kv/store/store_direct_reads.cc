@@ -1,0 +1,38 @@
+// The reads of a store that run on their caller's thread (kv/service/read/direct_reads.h).
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string_view>
+
+#include "kv/host/store_impl.h"
+
+namespace cairn::kv {
+
+std::optional<ReadResult> Store::Impl::try_get(std::string_view key, const ReadOptions& options) {
+  if (is_sampled()) return std::nullopt;
+  return host->read_directly([&] { return host->direct_reads().get(key, options, who); });
+}
+
+std::optional<ScanResult> Store::Impl::try_scan(const ScanOptions& options) {
+  if (is_sampled()) return std::nullopt;
+  return host->read_directly(
+      [&] { return host->direct_reads().scan(options, who, port::system_random); });
+}
+
+bool Store::Impl::try_for_each(ScanOptions& options, const std::function<bool(const Item&)>& visit,
+                               std::uint64_t& visited) {
+  if (is_sampled()) return false;
+  // The copies outlive a visitor that destroys the store.
+  const std::shared_ptr<Host> kept = host;
+  const Caller caller = who;
+  DirectReads::Walk walk(kept->direct_reads(), options, caller);
+  while (const Item* const item = kept->read_directly([&walk] { return walk.next(); })) {
+    ++visited;
+    if (!visit(*item)) return true;
+  }
+  if (walk.ended()) return true;
+  options.cursor = walk.cursor();
+  return false;
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,123 @@
+// Takes one command across its partitions by two-phase commit. It is a pure state machine: events
+// come in by its functions, and it answers each with the actions that its host must carry out.
+//
+// It keeps nothing that must survive it. If it dies, each participant asks the deciding partition
+// after a while, and that partition's leader delivers the decision to all.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <variant>
+#include <vector>
+
+#include "cairn/kv/error.h"
+#include "kv/cluster/placement/partition_map.h"
+#include "kv/command/command.h"
+#include "kv/command/commit_command.h"
+#include "kv/two_phase/page.h"
+#include "raft/random.h"
+
+namespace cairn::kv {
+
+/// Turns the failure of a step before the Decide into that of the transaction, which has had no
+/// effect whatever became of that step.
+[[nodiscard]] Error never_decided(Error error);
+
+class Coordinator {
+ public:
+  using Time = std::chrono::microseconds;
+
+  /// So many Prepares or Gathers of one transaction are under way at most.
+  static constexpr std::size_t kAskingMax = 64;
+
+  /// The host takes the command through the group's log, and reports the result to answered().
+  struct Send {
+    raft::GroupId group = 0;
+    Command command;
+    std::vector<LeaseId> leases;  // that the group must know first
+  };
+  /// The host sends this Finish. If it is lost, the participant's patience ends the locks.
+  struct Release {
+    raft::GroupId group = 0;
+    Finish finish;
+  };
+  /// The host calls begin_attempt() after this time.
+  struct Pause {
+    Time time{0};
+  };
+  /// The transaction has ended with this answer.
+  struct End {
+    Result<Answer> answer;
+  };
+  /// Other transactions were in its way until its time was over. Nothing was done.
+  struct GiveUp {
+    Conflict conflict;
+  };
+  using Actions = std::vector<std::variant<Send, Release, Pause, End, GiveUp>>;
+
+  /// `page_bytes` is at most kCommitPageBytes. A Decide carries no more than two pages itself.
+  Coordinator(Command command, const PartitionMap& map, Time deadline, std::uint64_t seed,
+              std::size_t page_bytes);
+
+  /// `present` is a revision of about this time. It ranks the transaction among others.
+  [[nodiscard]] Actions begin_attempt(Revision present);
+  [[nodiscard]] Actions answered(raft::GroupId group, Result<Answer> answer, Time now);
+
+  [[nodiscard]] raft::GroupId decider() const { return decider_; }
+  /// Returns the groups that take part, and the deciding one last.
+  [[nodiscard]] std::vector<raft::GroupId> groups() const;
+  [[nodiscard]] unsigned attempts() const { return attempts_; }
+
+ private:
+  void ask_participants(Actions& actions);
+  [[nodiscard]] Send prepare_at(raft::GroupId group, Prepare prepare) const;
+  void prepared(raft::GroupId group, Result<Answer>&& answer);
+  void gathered(PageInProgress& page, const Result<Answer>& answer);
+  void send_stage(Gathered page, Actions& actions);
+  void staged(const Result<Answer>& answer, Actions& actions);
+  /// Returns false if no other terms could avoid this refusal.
+  bool revise_terms(std::optional<Errc> refusal);
+  void send_decide(Actions& actions);
+  void decided(Result<Answer>&& answer, Time now, Actions& actions);
+  void release_all(Actions& actions) const;
+  [[nodiscard]] std::uint32_t patience_after_abort(Time now) const;
+  void try_again(const Conflict& conflict, Time now, Actions& actions);
+
+  Command command_;
+  const raft::GroupId decider_;
+  const StampWish stamps_;
+  const Time deadline_;
+  const std::size_t page_bytes_;
+  const std::vector<UseHome> homes_;
+  raft::Random random_;
+  std::map<raft::GroupId, Prepare> shares_;  // of all groups but the deciding one
+  std::vector<LeaseId> own_leases_;          // of the deciding group's share
+
+  unsigned attempts_ = 0;
+  TxnId priority_;
+  Revision begun_above_ = 0;
+  std::uint32_t patience_ms_;
+  AttemptTerms terms_;  // of the next attempt
+
+  /// The state of the present attempt.
+  struct Attempt {
+    Decide decide{};
+    std::map<raft::GroupId, Prepare>::const_iterator next{};  // the share to be sent next
+    std::size_t asking = 0;
+    std::optional<PageInProgress> page{};  // while participants are asked for it
+    bool staging = false;
+    std::size_t staged_bytes = 0;
+    std::vector<raft::GroupId> locked{};  // the groups that may hold its locks or pages
+    // Each of these ends it before its Decide.
+    std::optional<Error> failure{};
+    std::optional<Conflict> conflict{};
+    bool terms_revised = false;
+
+    [[nodiscard]] bool doomed() const { return failure || conflict || terms_revised; }
+  } attempt_;
+};
+
+}  // namespace cairn::kv

@@ -1,0 +1,34 @@
+// One page of the items that a Decide lacks: what to ask of each participant, and what to keep of
+// their answers. It begins with the missing item, and reads ahead in the transaction's order.
+#pragma once
+
+#include <cstddef>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "kv/command/commit_command.h"
+#include "kv/two_phase/shares.h"
+
+namespace cairn::kv {
+
+class PageInProgress {
+ public:
+  PageInProgress(const Command& command, std::span<const UseHome> homes, raft::GroupId decider,
+                 const MissingItems& missing, std::size_t bytes_max);
+
+  /// Returns nullopt if the page needs nothing of that one of the `participants`.
+  [[nodiscard]] std::optional<Gather> gather_at(raft::GroupId group,
+                                                std::size_t participants) const;
+  void add(Gathered&& answer) { merge_gathered(std::move(answer), reads_, answers_); }
+  /// Returns as much of the answers as fits, in the order of the reads, and at least one item.
+  [[nodiscard]] Gathered finish() &&;
+
+ private:
+  std::size_t bytes_max_;
+  std::vector<WantedRead> reads_;
+  std::vector<UseHome> homes_;  // of each read
+  Gathered answers_;
+};
+
+}  // namespace cairn::kv
