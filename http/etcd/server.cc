@@ -20,7 +20,7 @@ constexpr std::size_t kHeadBytesMax = 128u << 10;
 
 void note_leader(const Context& context) {
   std::atomic<Time>& since = context.shared->leaderless_since;
-  if (context.backend().glance().leader != 0)
+  if (context.backend().summary().leader != 0)
     since = Time::max();
   else if (since.load() == Time::max())
     since = Clock::now();

@@ -66,7 +66,7 @@ class Backend {
   [[nodiscard]] virtual bool orders_writes() const { return false; }
   /// Returns the cluster's date in milliseconds since 1970, or 0 if it is not known.
   [[nodiscard]] virtual std::uint64_t date_ms() const { return 0; }
-  [[nodiscard]] virtual kv::PartitionGlance glance() const { return {}; }
+  [[nodiscard]] virtual kv::PartitionSummary summary() const { return {}; }
   /// See kv::catch_up().
   virtual void catch_up(kv::Revision /*written*/, kv::Timeout /*timeout*/,
                         std::function<void()> done) {

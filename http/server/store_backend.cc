@@ -1,7 +1,7 @@
 #include "http/server/store_backend.h"
 
-#include "kv/requests/traits.h"
 #include "kv/host/io_thread.h"
+#include "kv/requests/traits.h"
 
 namespace cairn::http {
 namespace {
@@ -53,7 +53,7 @@ class ThreadBackend final : public StoreBackend {
     return thread_.node().leaders->of(key);
   }
   bool orders_writes() const override { return thread_.node().orders_writes; }
-  kv::PartitionGlance glance() const override { return thread_.first_partition(); }
+  kv::PartitionSummary summary() const override { return thread_.first_partition(); }
   void catch_up(kv::Revision written, kv::Timeout timeout, std::function<void()> done) override {
     call<bool>(
         0, [done = std::move(done)](const kv::Result<bool>&) { done(); }, Answering::kAlways,

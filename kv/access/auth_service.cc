@@ -6,10 +6,10 @@
 #include <string>
 
 #include "kv/access/tokens.h"
-#include "kv/requests/traits.h"
 #include "kv/command/auth_stamp.h"
 #include "kv/replica/errors.h"
 #include "kv/replica/fan_out.h"
+#include "kv/requests/traits.h"
 
 namespace cairn::kv {
 namespace {
@@ -77,7 +77,7 @@ Result<const Principal*> AuthService::user_of(const Job& job) {
   if (auto refused = needs_.rights.refuse(what, job.who)) return std::move(*refused);
   const Principal* user =
       job.who.is_outsider() ? needs_.rights.principal_of(job.who).get() : nullptr;
-  return user != nullptr && user->standing == Standing::kUser ? user : nullptr;
+  return user != nullptr && user->status == AuthStatus::kUser ? user : nullptr;
 }
 
 void AuthService::read(const Job& job) {
@@ -121,7 +121,7 @@ void AuthService::propose() {
   // Below that level a partition would refuse the writes that are under way meanwhile.
   if (!policy->enabled && !copy_.policy().enabled && policy->revision != change.base)
     command.level = kFifthLevel;
-  if (*user != nullptr) attach_warrant(command, warrant_of(**user));
+  if (*user != nullptr) attach_auth_stamp(command, auth_stamp_of(**user));
   needs_.submit(ordering_group(), std::move(command), job.deadline,
                 [this, change, policy, reply](const Result<Answer>& answer) {
                   proposed(change, policy, reply, answer);

@@ -12,9 +12,9 @@
 namespace cairn::kv {
 namespace {
 
-constexpr Micros kPolicyPatience = std::chrono::milliseconds{500};
+constexpr Micros kPolicyTimeout = std::chrono::milliseconds{500};
 constexpr Micros kPolicyRetryAfter = std::chrono::milliseconds{10};
-constexpr Micros kPolicyChoresEvery = std::chrono::seconds{1};
+constexpr Micros kPolicyMaintenanceEvery = std::chrono::seconds{1};
 constexpr std::size_t kPolicyWaitersMax = 16'384;
 constexpr std::size_t kWitnessesMax = 3;
 
@@ -141,7 +141,7 @@ void PolicyCopy::ask(NodeNumber peer, std::function<void()> done) {
   std::string body;
   append_le(body, policy_->revision);
   needs_.peers.request(peer, net::Channel::kBulk, RequestKind::kPolicy, std::move(body),
-                       needs_.runtime.now() + kPolicyPatience,
+                       needs_.runtime.now() + kPolicyTimeout,
                        [this, done = std::move(done)](const std::optional<RpcReply>& reply) {
                          adopt(policy_in_reply(reply));
                          done();
@@ -156,7 +156,7 @@ void PolicyCopy::serve(NodeNumber from, std::string_view body, Callback<std::str
   if (theirs < policy_->revision) return done(encode_policy_change(whole_policy(*policy_)));
   if (theirs == policy_->revision) return done(std::string());
   hear(from, theirs);
-  catch_up(needs_.runtime.now() + kPolicyPatience,
+  catch_up(needs_.runtime.now() + kPolicyTimeout,
            [done = std::move(done)](const Result<void>&) { done(std::string()); });
 }
 
@@ -215,7 +215,7 @@ void PolicyCopy::begin_confirmation() {
   };
   confirming_ = true;
   if (groups.empty() || !needs_.life.works()) return end_round({});
-  const Micros deadline = needs_.runtime.now() + kPolicyPatience;
+  const Micros deadline = needs_.runtime.now() + kPolicyTimeout;
   // The answer to any read brings the partition's auth revision along, whatever the key.
   for (const raft::GroupId group : groups) {
     needs_.reads.get(group, std::string(1, '\0'), {}, deadline,
@@ -223,7 +223,7 @@ void PolicyCopy::begin_confirmation() {
                        const bool answered = read || is_moved(read);
                        if (round->decided || (!answered && --round->open_reads > 0)) return;
                        round->decided = true;
-                       catch_up(needs_.runtime.now() + kPolicyPatience, end_round);
+                       catch_up(needs_.runtime.now() + kPolicyTimeout, end_round);
                      });
   }
 }
@@ -233,8 +233,8 @@ void PolicyCopy::begin_confirmation() {
 void PolicyCopy::tick() {
   pursue();
   const Micros now = needs_.runtime.now();
-  if (now < next_chores_ || !needs_.life.works()) return;
-  next_chores_ = now + kPolicyChoresEvery;
+  if (now < next_maintenance_ || !needs_.life.works()) return;
+  next_maintenance_ = now + kPolicyMaintenanceEvery;
   // Else a crash could take the node back to a state in which access control was off.
   const std::shared_ptr<Engine> engine = needs_.data.shared_engine();
   bool holds_partition = false;

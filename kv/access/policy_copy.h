@@ -112,7 +112,7 @@ class PolicyCopy {
   std::vector<std::function<void()>> unconfirmed_;  // they wait for the next round
   bool confirming_ = false;
 
-  Micros next_chores_{0};
+  Micros next_maintenance_{0};
   std::uint64_t flushed_ = 0;  // the revision at the last flush that was asked for
 };
 

@@ -15,7 +15,7 @@ void for_each_grant(const Policy& policy, const User& user, Visit visit) {
 }
 
 void become_user(const Policy& policy, const User& user, Principal& principal) {
-  principal.standing = Standing::kUser;
+  principal.status = AuthStatus::kUser;
   principal.id = user.id;
   principal.name = user.name;
   std::vector<KeyRange> read, write, lease;
@@ -40,7 +40,7 @@ void show_token(const Policy& policy, const StoredToken& token, Principal& princ
   const auto user = policy.users.find(token.user);
   if (user != policy.users.end() && !token.revoked)
     return become_user(policy, user->second, principal);
-  principal.standing = Standing::kRevoked;
+  principal.status = AuthStatus::kRevoked;
   if (user != policy.users.end()) principal.name = user->second.name;
 }
 
@@ -50,19 +50,19 @@ Principal resolve_principal(const Policy& policy, const Credentials& shown) {
   Principal principal{.auth_revision = policy.revision};
   if (!policy.enabled) return principal;
   if (!shown.token.empty()) {
-    principal.standing = Standing::kUnknownToken;
+    principal.status = AuthStatus::kUnknownToken;
     if (const StoredToken* const token = find_token(policy, shown.token.reveal()))
       show_token(policy, *token, principal);
   } else if (!shown.certificate_name.empty()) {
-    principal.standing = Standing::kUnknownCertificate;
+    principal.status = AuthStatus::kUnknownCertificate;
     if (const User* const user = policy.user_named(shown.certificate_name))
       become_user(policy, *user, principal);
   } else {
-    principal.standing = Standing::kMissing;
+    principal.status = AuthStatus::kMissing;
   }
   if (shown.user && *shown.user != principal.name) {
     principal = {.auth_revision = policy.revision};
-    principal.standing = Standing::kUnknownToken;
+    principal.status = AuthStatus::kUnknownToken;
   }
   return principal;
 }
@@ -75,21 +75,21 @@ bool is_administrator(const Policy& policy, const User& user) {
   return found;
 }
 
-std::optional<Error> refuse_standing(Standing standing) {
+std::optional<Error> refuse_auth_status(AuthStatus status) {
   const auto because = [](const char* detail) { return Error(Errc::kUnauthenticated, detail); };
-  switch (standing) {
-    case Standing::kUnrestricted:
-    case Standing::kUser:
+  switch (status) {
+    case AuthStatus::kUnrestricted:
+    case AuthStatus::kUser:
       return std::nullopt;
-    case Standing::kMissing:
+    case AuthStatus::kMissing:
       break;
-    case Standing::kUnknownToken:
+    case AuthStatus::kUnknownToken:
       return because("the token is unknown to this cluster: check that it is whole");
-    case Standing::kUnknownCertificate:
+    case AuthStatus::kUnknownCertificate:
       return because("the certificate's name is unknown as a user: add the user, or show a token");
-    case Standing::kExpired:
+    case AuthStatus::kExpired:
       return because("the token has expired: ask an administrator for a new one");
-    case Standing::kRevoked:
+    case AuthStatus::kRevoked:
       return because("the token was revoked: ask an administrator for a new one");
   }
   return because("no credentials were shown: a token or a client certificate is missing");

@@ -15,7 +15,7 @@
 
 namespace cairn::kv {
 
-enum class Standing : std::uint8_t {
+enum class AuthStatus : std::uint8_t {
   kUnrestricted,  // access control is off
   kUser,
   kMissing,  // the rest are the reasons for kUnauthenticated
@@ -27,7 +27,7 @@ enum class Standing : std::uint8_t {
 
 struct Principal {
   std::uint64_t auth_revision = 0;
-  Standing standing = Standing::kUnrestricted;  // never kExpired, which depends on the time
+  AuthStatus status = AuthStatus::kUnrestricted;  // never kExpired, which depends on the time
   std::uint64_t id = 0;
   std::string name{};
   std::uint64_t token_id = 0;  // 0 for a certificate
@@ -40,9 +40,9 @@ struct Principal {
   /// The leases whose keys were found to be within `leasable`. Only the event loop uses it.
   mutable std::set<LeaseId> renewable{};
 
-  [[nodiscard]] bool unrestricted() const { return standing == Standing::kUnrestricted; }
-  [[nodiscard]] Standing standing_at(std::uint64_t now_ms) const {
-    return standing == Standing::kUser && now_ms >= expires_ms ? Standing::kExpired : standing;
+  [[nodiscard]] bool unrestricted() const { return status == AuthStatus::kUnrestricted; }
+  [[nodiscard]] AuthStatus status_at(std::uint64_t now_ms) const {
+    return status == AuthStatus::kUser && now_ms >= expires_ms ? AuthStatus::kExpired : status;
   }
 };
 
@@ -50,6 +50,6 @@ struct Principal {
 /// Says whether the user has `admin` on the empty prefix.
 [[nodiscard]] bool is_administrator(const Policy& policy, const User& user);
 /// Returns kUnauthenticated with the reason, unless the standing is kUnrestricted or kUser.
-[[nodiscard]] std::optional<Error> refuse_standing(Standing standing);
+[[nodiscard]] std::optional<Error> refuse_auth_status(AuthStatus status);
 
 }  // namespace cairn::kv

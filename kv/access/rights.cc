@@ -21,18 +21,18 @@ std::optional<Error> Rights::refuse(const Intent& what, const Caller& who) {
   if (is_public(what)) return std::nullopt;
   if (principal.unrestricted())
     return principal.auth_revision == 0 && stand_in_ ? stand_in_(what, who) : std::nullopt;
-  if (auto refused = refuse_standing(standing_of(principal))) return refused;
+  if (auto refused = refuse_auth_status(status_of(principal))) return refused;
   return refuse_needs(principal, what);
 }
 
 void Rights::count(const Error& error, const Caller& who) {
   if (!is_about_rights(error) || !who.is_outsider()) return;
   const bool forbidden = error.code == Errc::kForbidden;
-  const Standing standing = forbidden ? Standing::kUser : standing_of(*principal_of(who));
-  ++counters_.by_standing[static_cast<std::size_t>(standing)];
+  const AuthStatus status = forbidden ? AuthStatus::kUser : status_of(*principal_of(who));
+  ++counters_.by_status[static_cast<std::size_t>(status)];
 }
 
-Warrant warrant_of(const Principal& principal) {
+AuthStamp auth_stamp_of(const Principal& principal) {
   return {principal.id, std::max(principal.auth_revision, kNoPolicyYet)};
 }
 

@@ -24,7 +24,7 @@ class Rights {
  public:
   /// Counts the refusals that callers were given.
   struct Counters {
-    std::array<std::uint64_t, static_cast<std::size_t>(Standing::kRevoked) + 1> by_standing{};
+    std::array<std::uint64_t, static_cast<std::size_t>(AuthStatus::kRevoked) + 1> by_status{};
     std::uint64_t judged_again = 0;
   };
 
@@ -37,11 +37,11 @@ class Rights {
 
   /// Returns who an outsider is. The reference lasts until the next call.
   [[nodiscard]] const std::shared_ptr<const Principal>& principal_of(const Caller& who);
-  [[nodiscard]] Standing standing_of(const Principal& principal) const {
-    return principal.token_id != 0 ? principal.standing_at(date_ms_()) : principal.standing;
+  [[nodiscard]] AuthStatus status_of(const Principal& principal) const {
+    return principal.token_id != 0 ? principal.status_at(date_ms_()) : principal.status;
   }
   [[nodiscard]] bool shows_wrong_credentials(const Caller& who) {
-    return who.is_outsider() && standing_of(*principal_of(who)) > Standing::kMissing;
+    return who.is_outsider() && status_of(*principal_of(who)) > AuthStatus::kMissing;
   }
   /// Returns kUnauthenticated or kForbidden, or nullopt. The program and peers may do everything.
   [[nodiscard]] std::optional<Error> refuse(const Intent& what, const Caller& who);
@@ -62,7 +62,7 @@ class Rights {
 };
 
 /// Returns what the commands of a principal carry.
-[[nodiscard]] Warrant warrant_of(const Principal& principal);
+[[nodiscard]] AuthStamp auth_stamp_of(const Principal& principal);
 [[nodiscard]] inline bool is_about_rights(const Error& error) {
   return error.code == Errc::kUnauthenticated || error.code == Errc::kForbidden;
 }

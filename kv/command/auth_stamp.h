@@ -1,4 +1,4 @@
-// How a command carries its Warrant, and how a partition says that it is too old (hazard A5).
+// How a command carries its AuthStamp, and how a partition says that it is too old (hazard A5).
 #pragma once
 
 #include <cstdint>
@@ -13,10 +13,10 @@ namespace cairn::kv {
 inline constexpr std::uint64_t kNoPolicyYet = 1;
 
 /// Overwrites whatever the command's sender has put in these fields.
-inline void attach_warrant(Command& command, const Warrant& warrant) {
-  command.principal = warrant.principal;
-  command.auth_revision = warrant.auth_revision;
-  command.node_session = warrant.principal != 0 && command.session.client == 0;
+inline void attach_auth_stamp(Command& command, const AuthStamp& auth_stamp) {
+  command.principal = auth_stamp.principal;
+  command.auth_revision = auth_stamp.auth_revision;
+  command.node_session = auth_stamp.principal != 0 && command.session.client == 0;
 }
 
 /// Returns the auth revision that a partition has asked for with this refusal, or else 0.

@@ -448,7 +448,7 @@ boost::system::result<void> decode_command(std::string_view bytes, Command& into
   }
 }
 
-std::optional<FeatureLevel> glance_at_level(std::string_view bytes) {
+std::optional<FeatureLevel> peek_level(std::string_view bytes) {
   // The version is the first field of the root, which our builder puts right behind its pointer.
   // That pointer then begins with 32 zero bits, and the number of its data words follows.
   constexpr std::size_t kPointer = wire::kWordBytes, kRoot = 2 * wire::kWordBytes;

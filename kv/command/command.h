@@ -84,14 +84,14 @@ struct SessionStamp {
 };
 
 /// For whom a command is made, and by which state of users and roles the gate allowed it.
-struct Warrant {
+struct AuthStamp {
   std::uint64_t principal = 0;  // the user's id; 0 is the program, or anybody while access is off
   std::uint64_t auth_revision = 0;  // 0 is a command of the program or of a node, which needs none
 };
 
 struct Command {
   CommandKind kind = CommandKind::kWrite;
-  std::uint64_t principal = 0;  // these two are the command's Warrant
+  std::uint64_t principal = 0;  // these two are the command's AuthStamp
   std::uint64_t auth_revision = 0;
   /// `session` is that of the node which forwarded the command, and not the principal's own.
   bool node_session = false;
@@ -200,7 +200,7 @@ boost::system::error_code make_error_code(CommandError e) noexcept;
 [[nodiscard]] boost::system::result<void> decode_command(std::string_view bytes, Command& into);
 /// Returns the level that a command's bytes state, without checking them. Bytes in an unusual
 /// layout give nothing, and only decode_command() can tell.
-[[nodiscard]] std::optional<FeatureLevel> glance_at_level(std::string_view bytes);
+[[nodiscard]] std::optional<FeatureLevel> peek_level(std::string_view bytes);
 
 /// Entry payload = stamp + command bytes (as encode_command made them, never re-encoded). In two
 /// steps, so that the bytes are not copied: with a blank head, then stamped.

@@ -22,7 +22,7 @@ void plain_fields(auto& f, OfType<PossiblePut> auto& x) {
   f(x.key, x.value_bytes);
 }
 void plain_fields(auto& f, OfType<Prepare> auto& x) {
-  f(x.id, x.priority, x.decider, x.patience_ms, x.alone, x.reads, x.written, x.puts, x.leases,
+  f(x.id, x.priority, x.decider, x.timeout_ms, x.alone, x.reads, x.written, x.puts, x.leases,
     x.pools_quotas, x.only_locks);
 }
 void plain_fields(auto& f, OfType<RemoteItem> auto& x) {
@@ -44,7 +44,7 @@ void plain_fields(auto& f, OfType<Gathered> auto& x) {
 void plain_fields(auto& f, OfType<Participant> auto& x) {
   f(x.group, x.prepared);
 }
-void plain_fields(auto& f, OfType<StampWish> auto& x) {
+void plain_fields(auto& f, OfType<StampRequest> auto& x) {
   f(x.at_least, x.modulus, x.remainder);
 }
 void plain_fields(auto& f, OfType<AttemptTerms> auto& x) {
@@ -87,14 +87,15 @@ void plain_fields(auto& f, OfType<Conflict> auto& x) {
 namespace {
 
 constexpr std::string_view kConflictMember = "locked";
-constexpr std::size_t kStampWishBytes = 16;
+constexpr std::size_t kStampRequestBytes = 16;
 
 /// The alternatives of CommitCommand, in their order.
 enum class StepKind : char { kPrepare, kFinish, kAbort, kGather, kStage };
 
 std::optional<StepKind> step_kind_of(const Command& command) {
-  if (!is_commit_command(command) || command.record.size() <= kStampWishBytes) return std::nullopt;
-  return StepKind{command.record[kStampWishBytes]};
+  if (!is_commit_command(command) || command.record.size() <= kStampRequestBytes)
+    return std::nullopt;
+  return StepKind{command.record[kStampRequestBytes]};
 }
 
 bool is_item_key(std::string_view key) {
@@ -129,7 +130,7 @@ Command commit_table_command(const CommitCommand& command) {
   carrier.level = kFifthLevel;
   const auto* const finish = std::get_if<Finish>(&command);
   PlainWriter write{carrier.record};
-  write(StampWish{finish != nullptr ? finish->at_least : 0},
+  write(StampRequest{finish != nullptr ? finish->at_least : 0},
         static_cast<std::uint8_t>(command.index()));
   std::visit(write, command);
   return carrier;
@@ -138,7 +139,7 @@ Command commit_table_command(const CommitCommand& command) {
 std::optional<CommitCommand> commit_command_of(const Command& command) {
   const std::optional<StepKind> kind = step_kind_of(command);
   if (!kind) return std::nullopt;
-  const std::string_view bytes = std::string_view(command.record).substr(kStampWishBytes + 1);
+  const std::string_view bytes = std::string_view(command.record).substr(kStampRequestBytes + 1);
   if (kind == StepKind::kPrepare) return commit_command_in<Prepare>(bytes);
   if (kind == StepKind::kAbort) return commit_command_in<Abort>(bytes);
   if (kind == StepKind::kGather) return commit_command_in<Gather>(bytes);
@@ -146,7 +147,7 @@ std::optional<CommitCommand> commit_command_of(const Command& command) {
   if (kind != StepKind::kFinish) return std::nullopt;
   std::optional<Finish> finish = from_plain_form<Finish>(bytes);
   if (!finish || !has_valid_writes(finish->outcomes)) return std::nullopt;
-  finish->at_least = stamp_wish_in(command.record).at_least;
+  finish->at_least = stamp_request_in(command.record).at_least;
   return std::move(*finish);
 }
 
@@ -163,8 +164,9 @@ bool ends_transactions(const Command& command) {
   return kind == StepKind::kFinish || kind == StepKind::kAbort;
 }
 
-StampWish stamp_wish_in(std::string_view bytes) {
-  return from_plain_form<StampWish>(bytes.substr(0, kStampWishBytes)).value_or(StampWish());
+StampRequest stamp_request_in(std::string_view bytes) {
+  return from_plain_form<StampRequest>(bytes.substr(0, kStampRequestBytes))
+      .value_or(StampRequest());
 }
 
 std::string encode_decide(const Decide& decide) {

@@ -66,7 +66,7 @@ struct Prepare {
   TxnId priority{};
   raft::GroupId decider = 0;
   /// If it is undecided for so long, the participant has it aborted.
-  std::uint32_t patience_ms = 0;
+  std::uint32_t timeout_ms = 0;
   /// It is the attempt's only Prepare, so it holds no lock while it waits for one.
   bool alone = false;
   std::vector<WantedRead> reads{};  // every key that it names, also those that it only writes
@@ -124,7 +124,7 @@ struct Participant {
 
 /// Decisions take odd revisions, and each partition other ones. In a cluster of several partitions
 /// all other entries take even ones. So a decision's revision is nobody else's in any partition.
-struct StampWish {
+struct StampRequest {
   Revision at_least = 0;
   std::uint32_t modulus = 0;  // a power of two; 0 unless the entry is a decision
   std::uint32_t remainder = 0;
@@ -143,7 +143,7 @@ struct AttemptTerms {
 
 /// What Command::decide holds.
 struct Decide {
-  StampWish stamp{};
+  StampRequest stamp{};
   TxnId id{};
   TxnId priority{};
   std::vector<Participant> participants{};
@@ -233,9 +233,9 @@ using CommitCommand = std::variant<Prepare, Finish, Abort, Gather, Stage>;
   return is_commit_command(command) || !command.decide.empty();
 }
 /// Reads the wish that begins both Command::decide and the record of a commit command.
-[[nodiscard]] StampWish stamp_wish_in(std::string_view bytes);
+[[nodiscard]] StampRequest stamp_request_in(std::string_view bytes);
 /// Returns what an encoded command asks of its stamp.
-[[nodiscard]] StampWish stamp_wish_of(std::string_view encoded_command);
+[[nodiscard]] StampRequest stamp_request_of(std::string_view encoded_command);
 
 [[nodiscard]] std::string encode_decide(const Decide& decide);
 [[nodiscard]] std::optional<Decide> decode_decide(std::string_view bytes);

@@ -96,19 +96,19 @@ Command::Body::Reader read_decide(Decide::Reader in, kv::Command& command) {
 
 namespace cairn::kv {
 
-StampWish stamp_wish_of(std::string_view encoded_command) {
-  if (glance_at_level(encoded_command).value_or(kFifthLevel) < kFifthLevel) return {};
+StampRequest stamp_request_of(std::string_view encoded_command) {
+  if (peek_level(encoded_command).value_or(kFifthLevel) < kFifthLevel) return {};
   try {
     wire::OneSegment segment;
     if (!segment.open(encoded_command)) return {};
     const kj::ArrayPtr<const capnp::word> words = segment.words();
     capnp::SegmentArrayMessageReader message(kj::arrayPtr(&words, 1), segment.limits());
     const auto body = message.getRoot<wire::Command>().getBody();
-    if (body.isDecide()) return stamp_wish_in(wire::as_view(body.getDecide().getBytes()));
+    if (body.isDecide()) return stamp_request_in(wire::as_view(body.getDecide().getBytes()));
     if (!body.isTable()) return {};
     const auto table = body.getTable();
     if (table.getTable() != kCommitTable && table.getTable() != kHandoverTable) return {};
-    return stamp_wish_in(wire::as_view(table.getBytes()));
+    return stamp_request_in(wire::as_view(table.getBytes()));
   } catch (const kj::Exception&) {
     return {};
   }

@@ -12,7 +12,7 @@ namespace cairn::kv {
 namespace {
 
 constexpr std::size_t kRenewalBytes = 8 + 8 + 4;
-constexpr std::size_t kLeaseStandingBytes = 8 + 1 + 4 + 4 + 4 + 8;
+constexpr std::size_t kLeaseStatusBytes = 8 + 1 + 4 + 4 + 4 + 8;
 
 bool is_ttl(std::uint32_t ms) {
   const std::chrono::milliseconds ttl(ms);
@@ -52,8 +52,8 @@ std::optional<LeaseReport> decode_report(std::string_view bytes) {
   ByteReader in(bytes);
   LeaseReport report;
   report.now_ms = in.le<std::uint64_t>();
-  report.leases.resize(in.count(in.le<std::uint32_t>(), kLeaseStandingBytes));
-  for (LeaseStanding& lease : report.leases) {
+  report.leases.resize(in.count(in.le<std::uint32_t>(), kLeaseStatusBytes));
+  for (LeaseStatus& lease : report.leases) {
     lease.id = in.le<std::uint64_t>();
     lease.state = LeaseState{in.le<std::uint8_t>()};
     lease.ttl_ms = in.le<std::uint32_t>();
@@ -91,7 +91,7 @@ bool read_claim(ByteReader& in, Claim& claim) {
   return retried <= 1 && claim.value.size() <= kLockValueBytesMax;
 }
 
-LockState lock_state_of(std::string_view name, const LockStanding& lock) {
+LockState lock_state_of(std::string_view name, const LockStatus& lock) {
   if (!lock.holder) return {.name = std::string(name)};
   return {.name = std::string(name),
           .held = true,
@@ -109,8 +109,8 @@ Command lease_table_command(const LeaseCommand& command) {
   const bool chosen_id = command.kind == LeaseCommand::Kind::kGrant && command.id != 0;
   carrier.level = chosen_id || command.kind >= LeaseCommand::Kind::kAddBranch ? kFifthLevel
                                                                               : kCoordinationLevel;
-  carrier.principal = command.warrant.principal;
-  carrier.auth_revision = command.warrant.auth_revision;
+  carrier.principal = command.auth_stamp.principal;
+  carrier.auth_revision = command.auth_stamp.auth_revision;
   carrier.node_session = carrier.principal != 0;
   std::string& out = carrier.record;
   append_le(out, static_cast<std::uint8_t>(command.kind));
@@ -171,7 +171,7 @@ std::string encode_report(const LeaseReport& report) {
   std::string out;
   append_le(out, report.now_ms);
   append_le(out, static_cast<std::uint32_t>(report.leases.size()));
-  for (const LeaseStanding& lease : report.leases) {
+  for (const LeaseStatus& lease : report.leases) {
     append_le(out, lease.id);
     append_le(out, static_cast<std::uint8_t>(lease.state));
     append_le(out, lease.ttl_ms);
@@ -188,7 +188,7 @@ std::string encode_report(const LeaseReport& report) {
 }
 
 std::string encode_lease_details(const LeaseReport& report) {
-  const LeaseStanding& lease = report.leases.at(0);
+  const LeaseStatus& lease = report.leases.at(0);
   std::string out;
   PlainWriter{out}(encode_report(report), report.revision, report.more, report.keys, lease.branches,
                    lease.granted_by, report.epoch);
@@ -201,7 +201,7 @@ std::optional<LeaseReport> decode_lease_details(std::string_view bytes) {
   read(short_form);
   std::optional<LeaseReport> report = decode_report(short_form);
   if (!report || report->leases.size() != 1) return std::nullopt;
-  LeaseStanding& lease = report->leases.front();
+  LeaseStatus& lease = report->leases.front();
   read(report->revision, report->more, report->keys, lease.branches, lease.granted_by,
        report->epoch);
   return read.done() ? report : std::nullopt;

@@ -79,7 +79,7 @@ struct LeaseCommand {
   std::string name{};
   Claim claim{};
   std::vector<Renewal> renewals{};
-  Warrant warrant{};  // it travels in the Command around these bytes
+  AuthStamp auth_stamp{};  // it travels in the Command around these bytes
 };
 
 /// Which keys a lease is for.
@@ -92,7 +92,7 @@ enum class LeaseState : std::uint8_t {
   kExpired,
 };
 
-struct LeaseStanding {
+struct LeaseStatus {
   LeaseId id = 0;
   LeaseState state = LeaseState::kExpired;
   std::uint32_t ttl_ms = 0;
@@ -106,7 +106,7 @@ struct LeaseStanding {
   [[nodiscard]] bool ended() const { return state >= LeaseState::kRevoked; }
 };
 
-struct LockStanding {
+struct LockStatus {
   Revision token = 0;  // the newest that is remembered, also if nobody holds the lock
   std::optional<Claim> holder{};
   std::uint32_t remaining_ms = 0;
@@ -116,13 +116,13 @@ struct LockStanding {
 };
 
 /// Returns what a caller is told of a lock.
-[[nodiscard]] LockState lock_state_of(std::string_view name, const LockStanding& lock);
+[[nodiscard]] LockState lock_state_of(std::string_view name, const LockStatus& lock);
 
 /// How things stand after a command, or at a read.
 struct LeaseReport {
   std::uint64_t now_ms = 0;  // lease time
-  std::vector<LeaseStanding> leases{};
-  LockStanding lock{};
+  std::vector<LeaseStatus> leases{};
+  LockStatus lock{};
   // These have no bytes: they come from the Answer around the report, or from a read.
   Revision revision = 0;
   bool more = false;

@@ -102,7 +102,7 @@ bool Applier::has_unknown_command(std::span<const ApplyItem> items) const {
     if (item.entry.kind != raft::EntryKind::kCommand || !item.entry.data) return false;
     const auto split = split_entry(*item.entry.data);
     if (!split) return split.error() == CommandError::kNewerVersion;
-    const auto level = glance_at_level(split->command);
+    const auto level = peek_level(split->command);
     if (level && *level <= std::min(level_max_, kNewestLevel)) return false;
     const auto decoded = decode_command(split->command);
     return decoded ? decoded->level > level_max_ : decoded.error() == CommandError::kNewerVersion;

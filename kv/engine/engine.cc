@@ -203,9 +203,9 @@ class EngineImpl final : public Engine {
     return gaps_.any() && gaps_.contain(group, asked, revision(group));
   }
 
-  std::optional<Command> gap_chore(raft::GroupId group) const override {
+  std::optional<Command> gap_task(raft::GroupId group) const override {
     const Group* const known = groups_.find(group);
-    return known != nullptr ? gap_chore_of(*database_, *known, gaps_.of(group)) : std::nullopt;
+    return known != nullptr ? gap_task_of(*database_, *known, gaps_.of(group)) : std::nullopt;
   }
 
   boost::system::result<HistoryState> history(raft::GroupId group) const override {
@@ -217,9 +217,9 @@ class EngineImpl final : public Engine {
     return read_usage(*database_, group, asked, given_up);
   }
 
-  GroupChores chores(raft::GroupId group) const override {
+  GroupMaintenance maintenance(raft::GroupId group) const override {
     const Group* const known = groups_.find(group);
-    return known != nullptr ? known->chores() : GroupChores();
+    return known != nullptr ? known->maintenance() : GroupMaintenance();
   }
 
   HoldingsReport holdings(raft::GroupId group, bool by_principal) const override {

@@ -177,7 +177,7 @@ struct GroupTime {
 };
 
 /// What a group's leader must know to keep history and usage in order.
-struct GroupChores {
+struct GroupMaintenance {
   HistorySettings history{};
   bool history_chosen = false;  // by a request, and not by the nodes' options
   /// From this log time on an entry would remove old items. It is 0 if there are none.
@@ -388,13 +388,13 @@ class Engine {
   /// not reached, that is certain only after a read index.
   [[nodiscard]] virtual bool in_gap(raft::GroupId group, Revision revision) const = 0;
   /// Returns what the group's leader should propose to close its gaps or to replicate them.
-  [[nodiscard]] virtual std::optional<Command> gap_chore(raft::GroupId group) const = 0;
+  [[nodiscard]] virtual std::optional<Command> gap_task(raft::GroupId group) const = 0;
 
   /// These two answer for one group (kv/engine/history/past_view.h, kv/engine/usage/usage_view.h).
   [[nodiscard]] virtual boost::system::result<HistoryState> history(raft::GroupId group) const = 0;
   [[nodiscard]] virtual boost::system::result<Usage> usage(
       raft::GroupId group, const UsageRequest& asked, const std::atomic<bool>& given_up) const = 0;
-  [[nodiscard]] virtual GroupChores chores(raft::GroupId group) const = 0;
+  [[nodiscard]] virtual GroupMaintenance maintenance(raft::GroupId group) const = 0;
   [[nodiscard]] virtual HoldingsReport holdings(raft::GroupId group, bool by_principal) const = 0;
   /// Returns the lowest auth revision that the group accepts, or 0 if it accepts any. It is at
   /// least as new as whatever was read of the group before this call.

@@ -25,7 +25,7 @@ namespace cairn::kv {
 namespace {
 
 /// A pipe or a socket that takes nothing for this long has failed.
-constexpr int kSinkPatienceMs = 500;
+constexpr int kSinkTimeoutMs = 500;
 
 /// What all sinks have: a path, and a descriptor that is opened again after a failure.
 class SinkAtPath : public AuditSink {
@@ -69,7 +69,7 @@ class SinkAtPath : public AuditSink {
       const ssize_t written = ::write(descriptor_, bytes.data(), bytes.size());
       if (written >= 0 || (errno != EAGAIN && errno != EINTR)) return written;
       pollfd room{descriptor_, POLLOUT, 0};
-      if (::poll(&room, 1, kSinkPatienceMs) != 0) continue;
+      if (::poll(&room, 1, kSinkTimeoutMs) != 0) continue;
       errno = ETIMEDOUT;
       return -1;
     }
@@ -232,7 +232,7 @@ class AuditStream final : public SinkAtPath {
  private:
   [[nodiscard]] ssize_t write_when_ready(std::string_view piece) const {
     pollfd room{descriptor(), POLLOUT, 0};
-    const int ready = ::poll(&room, 1, kSinkPatienceMs);
+    const int ready = ::poll(&room, 1, kSinkTimeoutMs);
     if (ready == 0) errno = ETIMEDOUT;
     if (ready <= 0) return -1;
     if (!S_ISSOCK(file_.st_mode)) return ::write(descriptor(), piece.data(), piece.size());

@@ -5,9 +5,9 @@
 #include <iterator>
 #include <stop_token>
 
-#include "kv/requests/traits.h"
 #include "kv/host/host.h"
 #include "kv/replica/errors.h"
+#include "kv/requests/traits.h"
 #include "net/poller.h"
 
 namespace cairn::kv {
@@ -64,7 +64,7 @@ class IoThread::EventRelay : public std::enable_shared_from_this<EventRelay> {
   const std::stop_callback<std::function<void()>> on_callers_stop_;
 };
 
-IoThread::IoThread(Host& host, std::size_t number, const GlanceBoard& board,
+IoThread::IoThread(Host& host, std::size_t number, const SummaryBoard& board,
                    TravellingAnswers& answers)
     : host_(host),
       board_(board),
@@ -142,10 +142,10 @@ void IoThread::relay_events(EventsRequest& request, Callback<Reply>& done) {
   done = std::bind_front(&EventRelay::end, relay);
 }
 
-PartitionGlance IoThread::first_partition() {
-  PartitionGlance first = node().first_partition;
+PartitionSummary IoThread::first_partition() {
+  PartitionSummary first = node().first_partition;
   if (first.revision == 0) return first;
-  const raft::GroupId group = glance_.leaders->map.group_of_partition(0);
+  const raft::GroupId group = summary_.leaders->map.group_of_partition(0);
   first.revision = std::max(first.revision, host_.direct_reads().revision(group));
   return first;
 }

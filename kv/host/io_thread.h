@@ -63,7 +63,7 @@ enum class Answering : std::uint8_t { kAlways, kIfRoom };
 class IoThread {
  public:
   /// Starts the thread. Throws if the system has no thread or descriptor left.
-  IoThread(Host& host, std::size_t number, const GlanceBoard& board, TravellingAnswers& answers);
+  IoThread(Host& host, std::size_t number, const SummaryBoard& board, TravellingAnswers& answers);
   ~IoThread() { stop(); }
 
   // --- any thread
@@ -94,18 +94,18 @@ class IoThread {
   /// through bring_back().
   void relay_events(EventsRequest& request, Callback<Reply>& done);
   [[nodiscard]] ThreadGets& gets() { return gets_; }
-  [[nodiscard]] const NodeGlance& node() {
-    board_.copy_to(glance_);
-    return glance_;
+  [[nodiscard]] const NodeSummary& node() {
+    board_.copy_to(summary_);
+    return summary_;
   }
   /// Its revision is as new as any that a read on any thread has seen.
-  [[nodiscard]] PartitionGlance first_partition();
+  [[nodiscard]] PartitionSummary first_partition();
 
  private:
   template <class Function>
   class HomeBound;
   template <class T>
-  struct Errand;
+  struct PendingTask;
   class EventRelay;
   struct Asked {
     wal::Task task;
@@ -117,7 +117,7 @@ class IoThread {
   void serve_arrived();
 
   Host& host_;
-  const GlanceBoard& board_;
+  const SummaryBoard& board_;
   TravellingAnswers& travelling_;
   mutable std::mutex clock_mutex_;
   std::optional<port::ThreadClock> processor_clock_;  // only while the thread lives
@@ -131,7 +131,7 @@ class IoThread {
 
   // Only this thread uses these.
   alignas(128) std::vector<Asked> requests_;
-  NodeGlance glance_;
+  NodeSummary summary_;
   ThreadGets gets_;
 
   net::AsioLoop loop_;
@@ -160,8 +160,8 @@ class IoThread::HomeBound {
 };
 
 template <class T>
-struct IoThread::Errand {
-  Errand(IoThread& home, Callback<T>&& callback) : done(home, std::move(callback)) {}
+struct IoThread::PendingTask {
+  PendingTask(IoThread& home, Callback<T>&& callback) : done(home, std::move(callback)) {}
 
   HomeBound<Callback<T>> done;
   std::optional<Result<T>> result;
@@ -170,16 +170,16 @@ struct IoThread::Errand {
 template <class T>
 Callback<T> IoThread::bring_back(Callback<T> done, Answering kind) {
   return [this, kind,
-          errand = std::make_shared<Errand<T>>(*this, std::move(done))](Result<T> result) {
+          task = std::make_shared<PendingTask<T>>(*this, std::move(done))](Result<T> result) {
     std::size_t bytes = kind == Answering::kIfRoom && result ? response_info_of(*result).bytes : 0;
     if (!travelling_.admit(bytes)) {
       result = too_many_answers();
       bytes = 0;
     }
-    errand->result.emplace(std::move(result));
-    send_home([this, bytes, errand] {
+    task->result.emplace(std::move(result));
+    send_home([this, bytes, task] {
       travelling_.leave(bytes);
-      std::exchange(errand->done.at_home(), nullptr)(std::move(*errand->result));
+      std::exchange(task->done.at_home(), nullptr)(std::move(*task->result));
     });
   };
 }

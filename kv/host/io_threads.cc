@@ -19,7 +19,7 @@ struct IoThreads::Running {
   explicit Running(std::size_t memory_bytes)
       : answers(std::max(memory_bytes / 2, kAnswerBytesMin)) {}
 
-  GlanceBoard board;
+  SummaryBoard board;
   TravellingAnswers answers;
   std::vector<IoThread*> known_to_loop;  // Only the node's loop uses it.
   std::mutex mutex;                      // guards the two below

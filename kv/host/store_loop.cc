@@ -39,8 +39,8 @@ std::uint64_t user_of(const Store& store) {
       0, [&who](const Node& node) { return node.user_of(who); });
 }
 
-PartitionGlance glance_at(const Store& store) {
-  return loop_runs(store) ? StoreAccess::host(store).node().glance() : PartitionGlance();
+PartitionSummary summary_of(const Store& store) {
+  return loop_runs(store) ? StoreAccess::host(store).node().summary() : PartitionSummary();
 }
 
 LeaderHint leader_hint(const Store& store, std::optional<std::string_view> key) {

@@ -37,7 +37,7 @@ void run_on_loop(const Store& store, const std::function<void()>& callback);
 
 // These three are cheap enough for every request. Only the loop's thread may call them.
 
-[[nodiscard]] PartitionGlance glance_at(const Store& store);
+[[nodiscard]] PartitionSummary summary_of(const Store& store);
 [[nodiscard]] LeaderHint leader_hint(const Store& store, std::optional<std::string_view> key);
 [[nodiscard]] bool orders_writes(const Store& store);
 

@@ -25,7 +25,7 @@ LeaderHint LeaderTable::of(std::optional<std::string_view> key) const {
   return by_partition[map.size() == 1 ? 0 : map.partition_of(key.value_or(""))];
 }
 
-bool GlanceBoard::leaders_differ(const Node& node) {
+bool SummaryBoard::leaders_differ(const Node& node) {
   const LeaderTable& known = *published_.leaders;
   const PartitionMap& map = node.partition_map();
   if (map.epoch() != known.map.epoch() || map.size() != known.map.size()) return true;
@@ -39,8 +39,8 @@ bool GlanceBoard::leaders_differ(const Node& node) {
   return node.leader_hint_of(map.group_of_partition(one)).http != known.by_partition[one].http;
 }
 
-void GlanceBoard::refresh(const Node& node) {
-  const PartitionGlance first = node.glance();
+void SummaryBoard::refresh(const Node& node) {
+  const PartitionSummary first = node.summary();
   const bool orders_writes = node.orders_writes();
   auto leaders = leaders_differ(node) ? leader_table_of(node) : nullptr;
   if (!leaders && first == published_.first_partition && orders_writes == published_.orders_writes)

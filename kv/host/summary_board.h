@@ -26,19 +26,19 @@ struct LeaderTable {
   [[nodiscard]] LeaderHint of(std::optional<std::string_view> key) const;
 };
 
-struct NodeGlance {
+struct NodeSummary {
   std::uint64_t version = 0;
-  PartitionGlance first_partition;
+  PartitionSummary first_partition;
   bool orders_writes = false;
   std::shared_ptr<const LeaderTable> leaders = std::make_shared<LeaderTable>();
 };
 
-class GlanceBoard {
+class SummaryBoard {
  public:
   /// Only the node's loop may call it.
   void refresh(const Node& node);
   /// Brings a thread's own copy up to date. It takes the lock only after a change.
-  void copy_to(NodeGlance& copy) const {
+  void copy_to(NodeSummary& copy) const {
     if (copy.version == version_) return;
     const std::lock_guard lock(mutex_);
     copy = published_;
@@ -49,7 +49,7 @@ class GlanceBoard {
 
   alignas(128) std::atomic<std::uint64_t> version_{0};
   alignas(128) mutable std::mutex mutex_;  // The loop takes it only to change published_.
-  NodeGlance published_;
+  NodeSummary published_;
   std::uint32_t looks_ = 0;  // Only the loop uses it.
 };
 

@@ -104,7 +104,7 @@ void QuotaManager::tick() {
 
   const std::shared_ptr<Engine> engine = data_.shared_engine();
   for (const auto& [group, replica] : replicas_.all())
-    if (replica->serves() && engine->chores(group).quotas_pending) resume_changes(group);
+    if (replica->serves() && engine->maintenance(group).quotas_pending) resume_changes(group);
 }
 
 void QuotaManager::resume_changes(raft::GroupId group) {

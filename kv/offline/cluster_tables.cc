@@ -57,8 +57,9 @@ Result<ClusterTables> ClusterTables::read(const ForcedGroups& groups, const Part
       if (!add_policy_record(key, value, tables.policy_)) return unreadable_table(id);
   }
   if (newest == nullptr) return tables;
-  if (const GroupChores chores = newest->engine().chores(newest->id()); chores.history_chosen)
-    tables.history_ = chores.history;
+  if (const GroupMaintenance maintenance = newest->engine().maintenance(newest->id());
+      maintenance.history_chosen)
+    tables.history_ = maintenance.history;
   auto quotas = untagged_quotas(*newest);
   if (!quotas) return quotas.error();
   tables.quotas_ = std::move(*quotas);
@@ -71,7 +72,7 @@ Result<void> ClusterTables::give_to(ForcedGroup& group, bool is_new) const {
   std::vector<Command> commands;
   if (group.engine().auth_floor(group.id()) < policy_.revision)
     commands.push_back(policy_command(whole_policy(policy_)));
-  if (history_ && (is_new || !group.engine().chores(group.id()).history_chosen))
+  if (history_ && (is_new || !group.engine().maintenance(group.id()).history_chosen))
     commands.push_back(history_command({HistoryCommand::Kind::kChange, *history_}));
   auto own = untagged_quotas(group);
   if (!own) return own.error();
@@ -105,16 +106,16 @@ Result<void> reunite_leases(ForcedGroups& groups) {
     if (!branches) return branches.error();
     for (const LeaseId lease : *branches) {
       const raft::GroupId home = partition_group(home_of(lease));
-      LeaseStanding standing;
+      LeaseStatus status;
       if (const auto found = groups.find(home); found != groups.end()) {
         const auto report = found->second.engine().leases().lease(home, lease, 0);
         if (!report) return unreadable_table(home);
-        standing = report->leases.front();
+        status = report->leases.front();
       }
-      if (standing.ended())
+      if (status.ended())
         commands[id].push_back(
             lease_table_command({.kind = Kind::kEndBranch, .flag = true, .id = lease}));
-      else if (std::ranges::count(standing.branches, partition_in(id)) == 0)
+      else if (std::ranges::count(status.branches, partition_in(id)) == 0)
         commands[home].push_back(lease_table_command(
             {.kind = Kind::kAddBranch, .id = lease, .partition = partition_in(id)}));
     }

@@ -74,16 +74,16 @@ Result<void> ForcedGroup::raise_level(FeatureLevel level) {
 }
 
 /// Without an epoch, the command is for the handover that is under way.
-Result<HandoverStanding> ForcedGroup::step(HandoverCommand command) {
+Result<HandoverStatus> ForcedGroup::step(HandoverCommand command) {
   if (command.epoch == 0 && command.kind != Step::kCleanUp) {
     command.epoch = ownership()->handover.epoch;
     command.attempt = ownership()->handover.attempt;
   }
   const auto answers = submit({handover_table_command(command)});
   if (!answers) return answers.error();
-  auto standing = from_plain_form<HandoverStanding>(answers->front().record);
-  if (!standing) return failure("has not answered a step of a handover");
-  return std::move(*standing);
+  auto status = from_plain_form<HandoverStatus>(answers->front().record);
+  if (!status) return failure("has not answered a step of a handover");
+  return std::move(*status);
 }
 
 Result<void> ForcedGroup::settle_ownership(const HashedKeys& owned) {
@@ -109,19 +109,19 @@ Result<void> ForcedGroup::expect(const HashRanges& ranges, std::uint32_t epoch,
 
 /// The cluster has given these keys away before, so what stands in the way here had ended by then.
 /// That is why the attempt does not begin with kOffer, which would wait for it.
-Result<HandoverStanding> ForcedGroup::freeze(const HashRanges& ranges, std::uint32_t epoch,
-                                             raft::GroupId peer) {
+Result<HandoverStatus> ForcedGroup::freeze(const HashRanges& ranges, std::uint32_t epoch,
+                                           raft::GroupId peer) {
   Result<void> begun;
-  if (engine().chores(id_).serves_etcd)
+  if (engine().maintenance(id_).serves_etcd)
     begun = without_value(submit({history_command({HistoryCommand::Kind::kUnmarkEtcd})}));
   if (begun) begun = expect(ranges, epoch, peer);
   if (!begun) return begun.error();
-  Result<HandoverStanding> standing = step({Step::kResume});
-  for (unsigned attempt = 0; standing && standing->phase != HandoverPhase::kFrozen; ++attempt) {
-    if (attempt == kForcedFreezesMax) return failure("keeps its keys: " + standing->obstacle);
-    standing = step({Step::kFreeze});
+  Result<HandoverStatus> status = step({Step::kResume});
+  for (unsigned attempt = 0; status && status->phase != HandoverPhase::kFrozen; ++attempt) {
+    if (attempt == kForcedFreezesMax) return failure("keeps its keys: " + status->obstacle);
+    status = step({Step::kFreeze});
   }
-  return standing;
+  return status;
 }
 
 /// A key that arrives without a branch of its lease expires at once.
@@ -135,7 +135,7 @@ Result<void> ForcedGroup::branch_leases(const ForcedGroup& giver,
   for (const LeaseId id : ids) {
     const auto there = giver.engine().leases().lease(giver.id_, id, 0);
     if (!there) return giver.failure("could not be read: " + there.error().message());
-    const LeaseStanding& lease = there->leases.front();
+    const LeaseStatus& lease = there->leases.front();
     if (lease.ended() || partition_group(home_of(id)) == id_) continue;
     prepares.push_back(lease_table_command(
         {.kind = LeaseCommand::Kind::kPrepare, .id = id, .ttl_ms = lease.ttl_ms}));
@@ -145,7 +145,7 @@ Result<void> ForcedGroup::branch_leases(const ForcedGroup& giver,
   for (const Answer& answer : *answers) {
     const Result<LeaseReport> report = report_of(answer);
     if (!report) return report.error();
-    const LeaseStanding& branch = report->leases.front();
+    const LeaseStatus& branch = report->leases.front();
     follows.push_back(lease_table_command(
         {.kind = LeaseCommand::Kind::kFollowHome, .id = branch.id, .revision = branch.branch}));
   }
@@ -155,7 +155,7 @@ Result<void> ForcedGroup::branch_leases(const ForcedGroup& giver,
 Result<void> ForcedGroup::give(ForcedGroup& receiver, const HashRanges& ranges,
                                std::uint32_t epoch) {
   if (auto expected = receiver.expect(ranges, epoch, id_); !expected) return expected;
-  Result<HandoverStanding> frozen = freeze(ranges, epoch, receiver.id_);
+  Result<HandoverStatus> frozen = freeze(ranges, epoch, receiver.id_);
   if (!frozen) return frozen.error();
   const std::shared_ptr<HandoverSource> source =
       engine().copy_out(id_, {ownership()->owned.hash, ranges});

@@ -58,10 +58,9 @@ class ForcedGroup {
   [[nodiscard]] Result<void> take(const HashRanges& ranges, std::uint32_t epoch);
 
  private:
-  Result<HandoverStanding> step(HandoverCommand command);
+  Result<HandoverStatus> step(HandoverCommand command);
   Result<void> expect(const HashRanges& ranges, std::uint32_t epoch, raft::GroupId peer);
-  Result<HandoverStanding> freeze(const HashRanges& ranges, std::uint32_t epoch,
-                                  raft::GroupId peer);
+  Result<HandoverStatus> freeze(const HashRanges& ranges, std::uint32_t epoch, raft::GroupId peer);
   Result<void> branch_leases(const ForcedGroup& giver, const std::vector<CopiedRecord>& records);
   [[nodiscard]] Error failure(const std::string& why) const;
 

@@ -19,7 +19,7 @@ namespace cairn::kv {
                                                           std::uint64_t date_ms) {
   constexpr std::uint64_t kAheadMs = 2000;
   const Revision newest = engine.revision(group);
-  const GroupTime time = engine.chores(group).time;
+  const GroupTime time = engine.maintenance(group).time;
   // Until an entry has told the timeline of the date, nobody knows since when revisions are ahead.
   const bool is_unnoted =
       newest > revision_at(date_ms + kAheadMs) &&

@@ -9,7 +9,7 @@
 namespace cairn::kv {
 namespace {
 
-constexpr Micros kTendPinsEvery = std::chrono::milliseconds{100};
+constexpr Micros kMaintainPinsEvery = std::chrono::milliseconds{100};
 
 /// Adds up the write buffers that views keep beyond those that the engine has anyway.
 class BufferBudget {
@@ -122,11 +122,11 @@ void Pins::finish(std::uint64_t list) {
   trim();
 }
 
-void Pins::tend() {
+void Pins::maintain() {
   if (by_key_.empty()) return clear();
   const Micros now = runtime_.now();
-  if (now < tended_ + kTendPinsEvery) return;
-  tended_ = now;
+  if (now < maintained_ + kMaintainPinsEvery) return;
+  maintained_ = now;
   BufferBudget budget(*data_.shared_engine()->view(), bytes_max_);
   for (Queue* queue : {&active_, &spare_}) {
     for (auto pin = queue->begin(); pin != queue->end();) {

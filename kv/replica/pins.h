@@ -56,13 +56,13 @@ class Pins {
   void finish(std::uint64_t list);
 
   /// Drops the pins that are too old, belong to a state that was replaced, or hold too much memory.
-  void tend();
+  void maintain();
   void clear();
   /// Drops all pins but those whose first page may still need its second round.
   void shed();
 
   [[nodiscard]] std::size_t size() const { return by_key_.size(); }
-  /// Returns the bytes of the write buffers that only pins keep, as of the last tend().
+  /// Returns the bytes of the write buffers that only pins keep, as of the last maintain().
   [[nodiscard]] std::size_t bytes() const { return bytes_; }
   /// Counts the pages that did not find their pin.
   [[nodiscard]] std::uint64_t missed() const { return missed_; }
@@ -94,7 +94,7 @@ class Pins {
   Queue active_;  // of lists that have been continued and have not ended
   Queue spare_;
   std::map<Key, Queue::iterator> by_key_;
-  Micros tended_{0};
+  Micros maintained_{0};
   std::size_t bytes_ = 0;
   std::uint64_t missed_ = 0;
   std::uint64_t evicted_ = 0;

@@ -178,28 +178,28 @@ template <class T>
 void Reads::read_aside(raft::GroupId group, Micros deadline, View view, Step<T> step,
                        Callback<T> done) {
   if (locals_.size() >= kLocalsMax) return done(overloaded("too many reads wait for the disk"));
-  struct Errand {
+  struct PendingTask {
     std::atomic<bool> ended{false};
     Result<T> result;
     PhaseSpans spans;
   };
   const Micros begun = runtime_.now();
-  const auto errand = std::make_shared<Errand>();
-  errand->spans = spans_so_far(group, begun);
+  const auto task = std::make_shared<PendingTask>();
+  task->spans = spans_so_far(group, begun);
   const std::uint64_t id = ++last_local_;
-  locals_.emplace(id, Local{deadline, {errand, &errand->ended}, done, std::move(view)});
+  locals_.emplace(id, Local{deadline, {task, &task->ended}, done, std::move(view)});
   turns_.run(
-      [errand, step = std::move(step)] {
-        if (errand->ended) return true;
+      [task, step = std::move(step)] {
+        if (task->ended) return true;
         std::optional<Result<T>> result = step();
-        if (result) errand->result = std::move(*result);
+        if (result) task->result = std::move(*result);
         return result.has_value();
       },
-      [this, id, errand, begun, done = std::move(done)] {
+      [this, id, task, begun, done = std::move(done)] {
         const auto local = locals_.extract(id);  // keeps the view while the answer is given
-        if (errand->ended.exchange(true)) return;
-        answer_with_lap(runtime_.trace(), errand->spans, runtime_.now() - begun,
-                        std::move(errand->result), done);
+        if (task->ended.exchange(true)) return;
+        answer_with_lap(runtime_.trace(), task->spans, runtime_.now() - begun,
+                        std::move(task->result), done);
       });
 }
 
@@ -477,7 +477,7 @@ void Reads::finish_list(NodeNumber holder, std::uint64_t list) {
 void Reads::tick() {
   remotes_.tick();
   writers_.tick();
-  pins_.tend();
+  pins_.maintain();
   for (ReadBudget& budget : budgets_) budget.tick();
   const Micros now = runtime_.now();
   std::vector<std::function<void(Error)>> overdue;

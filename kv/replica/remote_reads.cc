@@ -5,11 +5,11 @@
 #include <cstddef>
 #include <memory>
 
-#include "kv/requests/codec.h"
 #include "kv/command/bytes.h"
 #include "kv/replica/errors.h"
 #include "kv/replica/read_errors.h"
 #include "kv/replica/request_trace.h"
+#include "kv/requests/codec.h"
 #include "net/wire.h"
 
 namespace cairn::kv {
@@ -82,8 +82,8 @@ void RemoteReads::ask(const PartitionRead& read, const ScanRequest& request,
   begin(read, RequestKind::kScan, encode_request(request), expecting(read.fresh, std::move(done)));
 }
 
-void RemoteReads::ask(const PartitionRead& read, PeerErrand errand, Callback<NodeNumber> done) {
-  relay(read, errand.kind, std::move(errand.body),
+void RemoteReads::ask(const PartitionRead& read, PeerTask task, Callback<NodeNumber> done) {
+  relay(read, task.kind, std::move(task.body),
         [done = std::move(done)](const Result<AdminReply>& reply) {
           reply ? done(reply->from) : done(reply.error());
         });

@@ -51,7 +51,7 @@ template <class Asked, class T = typename Asked::Reply>
 }
 
 /// A request for which a replica keeps something. Its answer is the node that does.
-struct PeerErrand {
+struct PeerTask {
   RequestKind kind = RequestKind::kRelayed;
   std::string body;
 };
@@ -66,7 +66,7 @@ class RemoteReads final : public LeaderCalls {
   /// Each ask() ends early with kNoLeader if the replica here has become the leader meanwhile.
   void ask(const PartitionRead& read, const ReadRequest& request, Callback<ReadResult> done);
   void ask(const PartitionRead& read, const ScanRequest& request, Callback<PageReply> done);
-  void ask(const PartitionRead& read, PeerErrand errand, Callback<NodeNumber> done);
+  void ask(const PartitionRead& read, PeerTask task, Callback<NodeNumber> done);
   template <class T>
   void ask(const PartitionRead& read, PeerQuery<T> query, Callback<T> done) {
     relay(read, query.kind, std::move(query.body), decoding(query, std::move(done)));

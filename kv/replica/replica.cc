@@ -152,8 +152,8 @@ std::optional<std::chrono::milliseconds> Replica::age_of(std::optional<Micros> t
 }
 
 void Replica::confirm_again() {
-  constexpr Micros kPatience = std::chrono::seconds{1};
-  if (reads_ == 0 && !resigned_) await_read_index(host_.now() + kPatience, [](ReadIndexResult) {});
+  constexpr Micros kTimeout = std::chrono::seconds{1};
+  if (reads_ == 0 && !resigned_) await_read_index(host_.now() + kTimeout, [](ReadIndexResult) {});
 }
 
 /// A lease begins at what was told last before its round went out.

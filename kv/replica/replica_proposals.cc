@@ -78,10 +78,10 @@ void Replica::propose_gathered() {
   if (shared != nullptr) revisions_.start_from(shared->last(), 0);
   Revision lowest = 0;
   for (Gathered& g : gathered_) {
-    StampWish wish;
-    if (several) wish = stamp_wish_of(std::string_view(g.entry).substr(kEntryHeadBytes));
-    if (several && wish.modulus == 0) wish.modulus = 2;
-    Stamp stamp = revisions_.next(date_ms, wish);
+    StampRequest request;
+    if (several) request = stamp_request_of(std::string_view(g.entry).substr(kEntryHeadBytes));
+    if (several && request.modulus == 0) request.modulus = 2;
+    Stamp stamp = revisions_.next(date_ms, request);
     if (lowest == 0) lowest = stamp.revision;
     stamp.lease_elapsed = lease_ms;
     stamp_entry(stamp, g.entry);

@@ -13,9 +13,9 @@ void RevisionClock::start_from(Revision last, Revision ceiling) {
   last_ = std::max({last_, last, ceiling});
 }
 
-Stamp RevisionClock::next(std::uint64_t date_ms, const StampWish& wish) {
-  last_ = std::max({last_ + 1, revision_at(date_ms), wish.at_least});
-  if (wish.modulus != 0) last_ += (wish.remainder - last_) & (wish.modulus - 1);
+Stamp RevisionClock::next(std::uint64_t date_ms, const StampRequest& request) {
+  last_ = std::max({last_ + 1, revision_at(date_ms), request.at_least});
+  if (request.modulus != 0) last_ += (request.remainder - last_) & (request.modulus - 1);
   Stamp stamp;
   stamp.revision = last_;
   // The next leader stamps above the ceiling, so any lead over the clock would misdate its writes

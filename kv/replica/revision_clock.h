@@ -29,7 +29,7 @@ inline constexpr std::uint64_t kMinRevisionLeadMs = 20'000;
 class RevisionClock {
  public:
   void start_from(Revision last, Revision ceiling);
-  [[nodiscard]] Stamp next(std::uint64_t date_ms, const StampWish& wish = {});
+  [[nodiscard]] Stamp next(std::uint64_t date_ms, const StampRequest& request = {});
   [[nodiscard]] Revision last() const { return last_; }
 
  private:

@@ -18,10 +18,10 @@
 #include "kv/access/rights.h"
 #include "kv/access/sizes.h"
 #include "kv/command/auth_stamp.h"
-#include "kv/service/node_calls.h"
 #include "kv/node/node_parts.h"
-#include "kv/service/routed_call.h"
 #include "kv/replica/errors.h"
+#include "kv/service/node_calls.h"
+#include "kv/service/routed_call.h"
 
 namespace cairn::kv {
 
@@ -75,9 +75,9 @@ class AuthorizedCall : public std::enable_shared_from_this<AuthorizedCall<Call>>
   [[nodiscard]] bool is_identity_in_doubt() const {
     const bool first_token =
         who_.login && !who_.login->principal && !who_.login->credentials.token.empty();
-    const Standing standing = rights().principal_of(who_)->standing;
-    if (standing == Standing::kUnrestricted) return first_token;
-    return standing != Standing::kUser && standing != Standing::kRevoked;
+    const AuthStatus status = rights().principal_of(who_)->status;
+    if (status == AuthStatus::kUnrestricted) return first_token;
+    return status != AuthStatus::kUser && status != AuthStatus::kRevoked;
   }
   [[nodiscard]] bool shows_credentials() const {
     return who_.login && !(who_.login->credentials.token.empty() &&
@@ -124,7 +124,8 @@ class AuthorizedCall : public std::enable_shared_from_this<AuthorizedCall<Call>>
     // The answer may come inside the call, drop the callback, and judge the request again.
     const auto alive = this->shared_from_this();
     const TraceContext::Working resumed(parts_.runtime.trace(), trace_);
-    const AuthContext pass{who_, warrant_of(*judged_), judged_->unrestricted() ? nullptr : judged_};
+    const AuthContext pass{who_, auth_stamp_of(*judged_),
+                           judged_->unrestricted() ? nullptr : judged_};
     Callback<Value> answer = [alive](Result<Value>&& result) {
       alive->answered(std::move(result));
     };
@@ -148,7 +149,7 @@ class AuthorizedCall : public std::enable_shared_from_this<AuthorizedCall<Call>>
     if (copy().newest_known(call_.group_read()) > judged_->auth_revision)
       return catch_up(std::move(*result));
     if (call_.wait().count() == 0) return conclude(std::move(result));
-    if (auto expired = refuse_standing(rights().standing_of(*judged_))) return refuse(*expired);
+    if (auto expired = refuse_auth_status(rights().status_of(*judged_))) return refuse(*expired);
     conclude(std::move(result));
   }
 

@@ -11,14 +11,14 @@
 #include <variant>
 
 #include "cairn/kv/options.h"
-#include "kv/requests/admin_messages.h"
 #include "kv/cluster/placement/cluster_record.h"
 #include "kv/cluster/placement/move_planner.h"
 #include "kv/node/peers/known_leader.h"
-#include "kv/service/status_report.h"
 #include "kv/replica/replica.h"
 #include "kv/replica/routes.h"
 #include "kv/replica/rpc.h"
+#include "kv/requests/admin_messages.h"
+#include "kv/service/status_report.h"
 #include "net/wire.h"
 
 namespace cairn::kv {
@@ -232,24 +232,24 @@ ClusterView report_cluster(const NodeParts& parts) {
   return view;
 }
 
-PartitionGlance report_glance(const NodeParts& parts) {
-  PartitionGlance glance{.cluster_id = parts.membership.record().cluster_id,
-                         .node = parts.runtime.self(),
-                         .partitions = parts.routes.partitions(),
-                         .serves_reads = parts.life.serves_reads()};
-  if (glance.partitions == 0) return glance;
+PartitionSummary report_summary(const NodeParts& parts) {
+  PartitionSummary summary{.cluster_id = parts.membership.record().cluster_id,
+                           .node = parts.runtime.self(),
+                           .partitions = parts.routes.partitions(),
+                           .serves_reads = parts.life.serves_reads()};
+  if (summary.partitions == 0) return summary;
   const raft::GroupId group = parts.routes.map().group_of_partition(0);
-  glance.leader = parts.routes.leader(group);
-  glance.term = parts.routes.term(group);
+  summary.leader = parts.routes.leader(group);
+  summary.term = parts.routes.term(group);
   const Replica* const here = parts.replicas.find(group);
-  if (here == nullptr || !here->has_state() || !parts.storage.has_engine()) return glance;
-  glance.leader = known_leader(parts.router, *here);
-  glance.term = here->core().term();
-  glance.revision = parts.storage.engine().revision(group);
-  glance.compacted = parts.storage.engine().chores(group).compacted;
-  glance.commit_index = here->commit();
-  glance.applied_index = here->applied();
-  return glance;
+  if (here == nullptr || !here->has_state() || !parts.storage.has_engine()) return summary;
+  summary.leader = known_leader(parts.router, *here);
+  summary.term = here->core().term();
+  summary.revision = parts.storage.engine().revision(group);
+  summary.compacted = parts.storage.engine().maintenance(group).compacted;
+  summary.commit_index = here->commit();
+  summary.applied_index = here->applied();
+  return summary;
 }
 
 LeaderHint report_leader(const NodeParts& parts, std::optional<std::string_view> key) {

@@ -15,7 +15,7 @@
 namespace cairn::kv {
 
 [[nodiscard]] ClusterView report_cluster(const NodeParts& parts);
-[[nodiscard]] PartitionGlance report_glance(const NodeParts& parts);
+[[nodiscard]] PartitionSummary report_summary(const NodeParts& parts);
 [[nodiscard]] LeaderHint report_leader(const NodeParts& parts, std::optional<std::string_view> key);
 [[nodiscard]] LeaderHint report_leader_of(const NodeParts& parts, raft::GroupId group);
 /// Adds what the leaders on other nodes say about their partitions within the timeout.

@@ -17,27 +17,27 @@
 #include "cairn/kv/options.h"
 #include "cairn/kv/status.h"
 #include "kv/access/intent.h"
-#include "kv/requests/traits.h"
 #include "kv/cluster/placement/cluster_map.h"
 #include "kv/command/builders.h"
 #include "kv/command/command.h"
 #include "kv/engine/engine.h"
-#include "kv/service/authorized_call.h"
-#include "kv/service/cluster_report.h"
 #include "kv/node/members/joining.h"
-#include "kv/service/metrics_report.h"
-#include "kv/service/node_calls.h"
 #include "kv/node/node_parts.h"
-#include "kv/service/peer_dispatch.h"
 #include "kv/replica/partitions_view.h"
-#include "kv/service/shutdown.h"
-#include "kv/service/startup.h"
-#include "kv/service/status_report.h"
-#include "kv/service/tick_schedule.h"
 #include "kv/replica/replica.h"
 #include "kv/replica/routes.h"
 #include "kv/replica/scans.h"
 #include "kv/replica/seams.h"
+#include "kv/requests/traits.h"
+#include "kv/service/authorized_call.h"
+#include "kv/service/cluster_report.h"
+#include "kv/service/metrics_report.h"
+#include "kv/service/node_calls.h"
+#include "kv/service/peer_dispatch.h"
+#include "kv/service/shutdown.h"
+#include "kv/service/startup.h"
+#include "kv/service/status_report.h"
+#include "kv/service/tick_schedule.h"
 
 namespace cairn::kv {
 namespace {
@@ -301,8 +301,8 @@ bool Node::may_inspect(Caller who) const {
   return !refuse_inspection(who).has_value();
 }
 
-PartitionGlance Node::glance() const {
-  return report_glance(*parts_);
+PartitionSummary Node::summary() const {
+  return report_summary(*parts_);
 }
 
 LeaderHint Node::leader_hint(std::optional<std::string_view> key) const {
@@ -344,7 +344,7 @@ void Node::catch_up(Revision written, Timeout timeout, std::function<void()> don
 std::uint64_t Node::user_of(const Caller& who) const {
   if (!who.is_outsider()) return 0;
   const Principal& principal = *parts_->access.rights.principal_of(who);
-  return principal.standing == Standing::kUser ? principal.id : 0;
+  return principal.status == AuthStatus::kUser ? principal.id : 0;
 }
 
 std::vector<std::string> Node::not_ready_reasons(Caller who) const {

@@ -25,9 +25,9 @@
 #include "kv/command/command.h"
 #include "kv/engine/engine.h"
 #include "kv/node/disk/disk_guard.h"
-#include "kv/service/partition_summary.h"
 #include "kv/replica/partitions_view.h"
 #include "kv/replica/seams.h"
+#include "kv/service/partition_summary.h"
 #include "net/clock.h"
 #include "net/transport.h"
 #include "raft/core.h"
@@ -116,7 +116,7 @@ class Node {
   [[nodiscard]] bool may_inspect(Caller who) const;
   /// Returns the id of the user whom the caller's credentials name, or 0 if they name none.
   [[nodiscard]] std::uint64_t user_of(const Caller& who) const;
-  [[nodiscard]] PartitionGlance glance() const;
+  [[nodiscard]] PartitionSummary summary() const;
   /// Without a key it names a leader only if there is one partition.
   [[nodiscard]] LeaderHint leader_hint(std::optional<std::string_view> key) const;
   [[nodiscard]] LeaderHint leader_hint_of(raft::GroupId group) const;

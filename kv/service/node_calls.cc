@@ -8,15 +8,15 @@
 
 #include "kv/access/filters.h"
 #include "kv/access/needs.h"
-#include "kv/requests/data_requests.h"
+#include "kv/command/auth_stamp.h"
 #include "kv/command/lease_id.h"
 #include "kv/command/txn_codec.h"
-#include "kv/command/auth_stamp.h"
 #include "kv/node/node_parts.h"
-#include "kv/service/requests.h"
+#include "kv/requests/data_requests.h"
 #include "kv/service/admission/guarded_view.h"
 #include "kv/service/read/initial_items.h"
 #include "kv/service/read/lease_lists.h"
+#include "kv/service/requests.h"
 #include "kv/service/write/prefix_delete.h"
 #include "kv/service/write/session_opening.h"
 
@@ -47,7 +47,7 @@ void guard_take(NodeParts& parts, EventsRequest& asked, const AuthContext& pass)
                 recorded, take = std::move(asked.take)](const EventBatch& batch) {
     return !recorded() &&
            access.copy.newest_known(PolicyCopy::kAllGroups) <= judged->auth_revision &&
-           access.rights.standing_of(*judged) != Standing::kExpired && take(batch);
+           access.rights.status_of(*judged) != AuthStatus::kExpired && take(batch);
   };
 }
 
@@ -157,7 +157,7 @@ Intent CommandCall::intent() const {
 }
 
 void CommandCall::run(NodeParts& parts, const AuthContext& pass, Callback<Answer>&& done) {
-  attach_warrant(command, pass.warrant);
+  attach_auth_stamp(command, pass.auth_stamp);
   if (command.kind == CommandKind::kOpenSession &&
       parts.routes.epoch() != PartitionMap::kFoundingEpoch)
     return open_session(parts, std::move(command), partition, timeout, std::move(done));
@@ -173,7 +173,7 @@ bool CommandCall::conclude(const Principal& user, Answer& answer, Micros /*waite
 }
 
 void PrefixCall::run(NodeParts& parts, const AuthContext& pass, Callback<Value>&& done) {
-  attach_warrant(command, pass.warrant);
+  attach_auth_stamp(command, pass.auth_stamp);
   const Micros deadline = parts.ticker.deadline_of(timeout);
   const auto submit_step = [&parts, deadline](raft::GroupId group, Command step,
                                               Callback<Answer> ended) {

@@ -14,10 +14,10 @@
 #include "kv/access/intent.h"
 #include "kv/access/policy_copy.h"
 #include "kv/access/principal.h"
-#include "kv/requests/traits.h"
 #include "kv/command/command.h"
 #include "kv/replica/partitions_view.h"
 #include "kv/replica/scans.h"
+#include "kv/requests/traits.h"
 
 namespace cairn::kv {
 
@@ -26,7 +26,7 @@ struct NodeParts;
 /// What the gate has found of a caller. It is valid only during the call that it is given to.
 struct AuthContext {
   const Caller& who;
-  Warrant warrant{};
+  AuthStamp auth_stamp{};
   /// It is null if the caller may do everything.
   std::shared_ptr<const Principal> user{};
 };

@@ -9,7 +9,7 @@
 
 namespace cairn::kv {
 
-struct PartitionGlance {
+struct PartitionSummary {
   std::uint64_t cluster_id = 0;
   std::uint64_t node = 0;
   std::uint32_t partitions = 0;  // of the cluster
@@ -22,7 +22,7 @@ struct PartitionGlance {
   std::uint64_t commit_index = 0;
   std::uint64_t applied_index = 0;
 
-  friend bool operator==(const PartitionGlance&, const PartitionGlance&) = default;
+  friend bool operator==(const PartitionSummary&, const PartitionSummary&) = default;
 };
 
 /// Who leads the partition of a request, as far as this node knows.

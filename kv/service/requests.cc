@@ -6,8 +6,8 @@
 #include <utility>
 #include <variant>
 
-#include "kv/requests/traits.h"
 #include "kv/command/bytes.h"
+#include "kv/requests/traits.h"
 #include "kv/service/cluster_report.h"
 #include "kv/service/reshard_call.h"
 #include "kv/service/status_report.h"
@@ -30,7 +30,7 @@ Callback<T> as_reply(Callback<Reply>&& done) {
 // Transactions.
 void answer(NodeParts& parts, Txn&& txn, const AuthContext& pass, Callback<Reply> done) {
   const Micros deadline = parts.ticker.deadline_of(txn.timeout);
-  parts.transactions.answer(std::move(txn), deadline, std::move(done), pass.warrant);
+  parts.transactions.answer(std::move(txn), deadline, std::move(done), pass.auth_stamp);
 }
 
 void answer_peer(NodeParts& parts, raft::GroupId group, Txn&& txn, Micros deadline,
@@ -51,7 +51,7 @@ void answer_peer(NodeParts& parts, raft::GroupId /*group*/, RangeRead&& asked, M
 void answer(NodeParts& parts, RangeTxn&& txn, const AuthContext& pass,
             Callback<RangeTxnResult> done) {
   const Micros deadline = parts.ticker.deadline_of(txn.timeout);
-  parts.ranges.answer(std::move(txn), pass.warrant, deadline, std::move(done));
+  parts.ranges.answer(std::move(txn), pass.auth_stamp, deadline, std::move(done));
 }
 void answer_peer(NodeParts& parts, raft::GroupId /*group*/, RangeTxn&& txn, Micros deadline,
                  Callback<RangeTxnResult> done) {
@@ -78,7 +78,7 @@ void answer_peer(NodeParts& parts, raft::GroupId group, UsageRequest&& asked, Mi
 
 // Leases.
 void answer(NodeParts& parts, LeaseRequest&& asked, const AuthContext& pass, Callback<Lease> done) {
-  parts.leases.answer(std::move(asked), std::move(done), pass.warrant);
+  parts.leases.answer(std::move(asked), std::move(done), pass.auth_stamp);
 }
 
 void answer_peer(NodeParts& parts, raft::GroupId group, LeaseRequest&& asked, Micros deadline,
@@ -89,7 +89,7 @@ void answer_peer(NodeParts& parts, raft::GroupId group, LeaseRequest&& asked, Mi
 // Locks.
 void answer(NodeParts& parts, LockRequest&& asked, const AuthContext& pass,
             Callback<LockState> done) {
-  parts.locks.answer(std::move(asked), std::move(done), false, pass.warrant);
+  parts.locks.answer(std::move(asked), std::move(done), false, pass.auth_stamp);
 }
 
 void answer_peer(NodeParts& parts, raft::GroupId /*group*/, LockRequest&& asked,

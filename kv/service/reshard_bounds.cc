@@ -4,9 +4,9 @@
 #include <map>
 #include <string>
 
-#include "kv/requests/health.h"
 #include "kv/cluster/placement/disk_needs.h"
 #include "kv/command/holdings.h"
+#include "kv/requests/health.h"
 
 namespace cairn::kv {
 namespace {
@@ -49,7 +49,7 @@ void warn_of_merged_bounds(const NodeParts& parts, ReshardPlan& plan) {
     const HoldingsReport report = parts.storage.engine().holdings(partition.group, false);
     for (std::size_t kind = 0; kind < held.size(); ++kind) held.at(kind) += report.total.at(kind);
     room = report.room;
-    history_max = parts.storage.engine().chores(partition.group).history.bytes_max;
+    history_max = parts.storage.engine().maintenance(partition.group).history.bytes_max;
     share += kv::share_of(partition.intervals);
   }
   if (share == 0) return;
@@ -75,7 +75,7 @@ void warn_of_merged_bounds(const NodeParts& parts, ReshardPlan& plan) {
 bool keeps_history(const NodeParts& parts) {
   for (const auto& [group, replica] : parts.replicas)
     if (group != kMetadataGroup && replica->has_state() && parts.storage.has_engine())
-      return parts.storage.engine().chores(group).history.window.count() > 0;
+      return parts.storage.engine().maintenance(group).history.window.count() > 0;
   return parts.runtime.options().history.count() > 0;
 }
 

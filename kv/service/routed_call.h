@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "kv/command/moved.h"
-#include "kv/service/node_calls.h"
 #include "kv/node/node_parts.h"
+#include "kv/service/node_calls.h"
 
 namespace cairn::kv {
 
@@ -21,7 +21,7 @@ class RoutedCall : public std::enable_shared_from_this<RoutedCall<Call>> {
       : parts_(parts),
         call_(std::move(call)),
         who_(pass.who),
-        pass_{who_, pass.warrant, pass.user},
+        pass_{who_, pass.auth_stamp, pass.user},
         done_(std::move(done)),
         waits_until_(parts.runtime.now() + call_.wait_left()),
         deadline_(waits_until_ + call_.intent().timeout.or_else(parts.runtime.options().timeout)) {

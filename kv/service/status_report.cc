@@ -8,10 +8,10 @@
 #include "cairn/kv/config.h"
 #include "kv/cluster/placement/cluster_record.h"
 #include "kv/engine/engine.h"
-#include "kv/service/network_warnings.h"
 #include "kv/node/peers/known_leader.h"
 #include "kv/replica/lifecycle.h"
 #include "kv/replica/routes.h"
+#include "kv/service/network_warnings.h"
 
 namespace cairn::kv {
 namespace {
@@ -190,7 +190,7 @@ NodeStatus report_status(const NodeParts& parts, const Principal* viewer) {
     status.counts = {{"sessions", engine.sessions},
                      {"idempotency keys", engine.idempotency_records}};
     for (const auto& [group, replica] : parts.replicas)
-      if (parts.storage.engine().chores(group).serves_etcd) status.serves_etcd = true;
+      if (parts.storage.engine().maintenance(group).serves_etcd) status.serves_etcd = true;
   }
   add_findings(parts, viewer, status);
   return status;

@@ -9,10 +9,6 @@
 #include "kv/sim/availability/losses.h"
 #include "kv/sim/availability/outage.h"
 #include "kv/sim/availability/spares.h"
-#include "kv/sim/workloads/clients.h"
-#include "kv/sim/workloads/workloads.h"
-#include "kv/sim/workloads/visitors.h"
-#include "kv/sim/workloads/witness.h"
 #include "kv/sim/faults/nemesis.h"
 #include "kv/sim/operators/config_changes.h"
 #include "kv/sim/operators/ghosts.h"
@@ -22,6 +18,10 @@
 #include "kv/sim/oracles/holdings_check.h"
 #include "kv/sim/oracles/ledger.h"
 #include "kv/sim/report/probes.h"
+#include "kv/sim/workloads/clients.h"
+#include "kv/sim/workloads/visitors.h"
+#include "kv/sim/workloads/witness.h"
+#include "kv/sim/workloads/workloads.h"
 #include "kv/sim/world/roster.h"
 
 namespace cairn::kv::sim {
@@ -88,17 +88,17 @@ class Run {
         config_(world_, plan),
         clients_(world_, plan, ledger_),
         visitors_(world_, plan, ledger_),
-        crowds_(world_, plan, ledger_),
+        workloads_(world_, plan, ledger_),
         liveness_(world_, plan, nemesis_, ledger_, clients_) {
     // Oracles first: what they say stands in the watchers' pictures at its moment.
     for (Observer* o : std::initializer_list<Observer*>{&reshards_, &ledger_, &upgrades_, &nemesis_,
-                                                        &availability_, &crowds_, &probes_}) {
+                                                        &availability_, &workloads_, &probes_}) {
       world_.observe(o);
     }
     for (Observer* o : watchers) world_.observe(o);
     nemesis_.on_newcomer([this](NodeId id) {
       clients_.also(id);
-      crowds_.also(id);
+      workloads_.also(id);
     });
   }
 
@@ -109,7 +109,7 @@ class Run {
         liveness_.serve_or_say_why();
       } else {
         if (go_on()) liveness_.heal_and_serve();
-        if (go_on()) end_crowds();
+        if (go_on()) end_workloads();
         if (go_on()) liveness_.quiesce();
         if (go_on()) upgrades_.expect_newest_level();
         if (go_on()) config_.expect_applied(liveness_.core());
@@ -146,7 +146,7 @@ class Run {
     const std::uint64_t before = unseated();
     clients_.begin();
     if (plan_.visitors) visitors_.begin();
-    crowds_.begin();
+    workloads_.begin();
     nemesis_.begin();
     upgrades_.begin();
     reshards_.begin();
@@ -172,15 +172,15 @@ class Run {
   }
 
   /// Lives must also end in a cluster to which nobody writes.
-  void end_crowds() {
+  void end_workloads() {
     // The faults may have left no moment in which a visitor could be served.
     if (visitors_lack_answer())
       world_.run_until([&] { return !visitors_lack_answer(); }, seconds{30});
     visitors_.stop();
-    crowds_.serve_and_stop(liveness_.core());
+    workloads_.serve_and_stop(liveness_.core());
     clients_.stop();
-    crowds_.await_aftermath();
-    crowds_.await_transactions();
+    workloads_.await_aftermath();
+    workloads_.await_transactions();
   }
 
   [[nodiscard]] std::uint64_t unseated() const { return ledger_.counts().unseated; }
@@ -215,7 +215,7 @@ class Run {
     const bool exact = !plan_.reshards() || are_whole(models);
     if (exact)
       for (const std::string& failure : visitors_.judge(models)) world_.fail(failure);
-    crowds_.judge(models);
+    workloads_.judge(models);
     judge_holdings();
     if (plan_.calm) judge_calm();
     const WitnessVerdict witness = judge_calls(clients_.seen(), models, plan_.partitions);
@@ -293,7 +293,7 @@ class Run {
       r.faults[std::string(name_of(fault))] = times;
     r.probes = probes_.counts();
     r.probes.insert(reshards_.probes().begin(), reshards_.probes().end());
-    r.probes.insert(crowds_.probes().begin(), crowds_.probes().end());
+    r.probes.insert(workloads_.probes().begin(), workloads_.probes().end());
     add_probes(r.probes);
     r.plan = plan_.describe();
     r.log = world_.recent_log();
@@ -364,7 +364,7 @@ class Run {
   ConfigChanges config_;
   Clients clients_;
   Visitors visitors_;
-  Crowds crowds_;
+  Workloads workloads_;
   Liveness liveness_;
   bool outage_played_ = false;
   std::size_t spares_killed_ = 0, nodes_lost_ = 0;

@@ -11,11 +11,11 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr std::uint32_t kFirstPatienceMs = 1000;
-constexpr std::uint32_t kFirstPagedPatienceMs = 4000;
-constexpr std::uint32_t kLongestPatienceMs = 16'000;
+constexpr std::uint32_t kFirstTimeoutMs = 1000;
+constexpr std::uint32_t kFirstPagedTimeoutMs = 4000;
+constexpr std::uint32_t kLongestTimeoutMs = 16'000;
 /// The deciding partition keeps a page no longer.
-constexpr std::chrono::milliseconds kLongestPagedPatience = 60s;
+constexpr std::chrono::milliseconds kLongestPagedTimeout = 60s;
 constexpr Coordinator::Time kFirstAttemptPause = 500us;
 constexpr Coordinator::Time kLongestAttemptPause = 20ms;
 constexpr Coordinator::Time kStalledAttemptPause = 200ms;
@@ -70,7 +70,7 @@ Coordinator::Coordinator(Command command, const PartitionMap& map, Time deadline
       homes_(homes_of(command_, map)),
       random_(seed),
       shares_(shares_of(command_, map)),
-      patience_ms_(kFirstPatienceMs) {
+      timeout_ms_(kFirstTimeoutMs) {
   command_.epoch = map.epoch();
   if (auto own = shares_.extract(decider_)) own_leases_ = std::move(own.mapped().leases);
   for (auto& [group, share] : shares_) {
@@ -91,7 +91,7 @@ std::vector<raft::GroupId> Coordinator::groups() const {
 Coordinator::Actions Coordinator::begin_attempt(Revision present) {
   const TxnId id{std::max(present, begun_above_ + 1), random_.next()};
   if (attempts_++ == 0) priority_ = id;
-  if (terms_.paged) patience_ms_ = std::max(patience_ms_, kFirstPagedPatienceMs);
+  if (terms_.paged) timeout_ms_ = std::max(timeout_ms_, kFirstPagedTimeoutMs);
   attempt_ = {.decide = {.stamp = stamps_, .id = id, .priority = priority_, .terms = terms_},
               .next = shares_.begin()};
   for (std::uint32_t position = 0; position < homes_.size(); ++position)
@@ -118,7 +118,7 @@ Coordinator::Send Coordinator::prepare_at(raft::GroupId group, Prepare prepare) 
   prepare.id = attempt_.decide.id;
   prepare.priority = priority_;
   prepare.decider = decider_;
-  prepare.patience_ms = patience_ms_;
+  prepare.timeout_ms = timeout_ms_;
   prepare.alone = shares_.size() == 1;
   prepare.pools_quotas = terms_.pools_quotas;
   prepare.only_locks = terms_.paged;
@@ -277,10 +277,10 @@ void Coordinator::release_all(Actions& actions) const {
 }
 
 /// A paged attempt may be slow by its size alone, so the next one gets all the time that is left.
-std::uint32_t Coordinator::patience_after_abort(Time now) const {
-  if (!terms_.paged) return std::min(2 * patience_ms_, kLongestPatienceMs);
+std::uint32_t Coordinator::timeout_after_abort(Time now) const {
+  if (!terms_.paged) return std::min(2 * timeout_ms_, kLongestTimeoutMs);
   const auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline_ - now);
-  return static_cast<std::uint32_t>(std::clamp(left, 0ms, kLongestPagedPatience).count());
+  return static_cast<std::uint32_t>(std::clamp(left, 0ms, kLongestPagedTimeout).count());
 }
 
 void Coordinator::try_again(const Conflict& conflict, Time now, Actions& actions) {
@@ -288,7 +288,7 @@ void Coordinator::try_again(const Conflict& conflict, Time now, Actions& actions
     terms_ = *conflict.terms;
   } else if (conflict.kind == Conflict::Kind::kAborted) {
     begun_above_ = std::max(begun_above_, conflict.prepared);
-    patience_ms_ = patience_after_abort(now);
+    timeout_ms_ = timeout_after_abort(now);
   }
   const Time longest =
       conflict.kind == Conflict::Kind::kStalled

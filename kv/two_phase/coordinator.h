@@ -83,12 +83,12 @@ class Coordinator {
   void send_decide(Actions& actions);
   void decided(Result<Answer>&& answer, Time now, Actions& actions);
   void release_all(Actions& actions) const;
-  [[nodiscard]] std::uint32_t patience_after_abort(Time now) const;
+  [[nodiscard]] std::uint32_t timeout_after_abort(Time now) const;
   void try_again(const Conflict& conflict, Time now, Actions& actions);
 
   Command command_;
   const raft::GroupId decider_;
-  const StampWish stamps_;
+  const StampRequest stamps_;
   const Time deadline_;
   const std::size_t page_bytes_;
   const std::vector<UseHome> homes_;
@@ -99,7 +99,7 @@ class Coordinator {
   unsigned attempts_ = 0;
   TxnId priority_;
   Revision begun_above_ = 0;
-  std::uint32_t patience_ms_;
+  std::uint32_t timeout_ms_;
   AttemptTerms terms_;  // of the next attempt
 
   /// The state of the present attempt.

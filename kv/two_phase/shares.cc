@@ -155,7 +155,7 @@ void merge_gathered(Gathered&& answer, std::span<const WantedRead> asked, Gather
   }
 }
 
-StampWish decision_stamps(raft::GroupId decider, const PartitionMap& map) {
+StampRequest decision_stamps(raft::GroupId decider, const PartitionMap& map) {
   return {.modulus = 2 * std::bit_ceil(map.size()),
           .remainder = 2 * map.partition_of_group(decider) + 1};
 }

@@ -49,6 +49,6 @@ void widen_read(WantedRead& read, const WantedRead& other);
 void merge_gathered(Gathered&& answer, std::span<const WantedRead> asked, Gathered& all);
 
 /// Returns the revisions that are set aside for the decisions of a group.
-[[nodiscard]] StampWish decision_stamps(raft::GroupId decider, const PartitionMap& map);
+[[nodiscard]] StampRequest decision_stamps(raft::GroupId decider, const PartitionMap& map);
 
 }  // namespace cairn::kv

@@ -256,7 +256,7 @@ Revision EventLog::oldest(raft::GroupId group, Revision head) const {
   return std::min(head, std::max(position, events.open.head.floor));
 }
 
-void EventLog::tend(const Time& now, std::uint64_t room) {
+void EventLog::maintain(const Time& now, std::uint64_t room) {
   const std::lock_guard lock(mutex_);
   room_ = std::min(room, limits_.file_bytes);
   wall_ms_ = now.wall_ms;

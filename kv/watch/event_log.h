@@ -97,13 +97,13 @@ class EventLog final : public ChangeSink {
   void distrust(raft::GroupId group);
   /// Blocks that are written from now on may be compressed.
   void start_compressing() { compresses_ = true; }
-  /// The next tend() follows them.
+  /// The next maintain() follows them.
   void set_limits(const Limits& limits) {
     const std::lock_guard lock(mutex_);
     limits_ = limits;
   }
   /// Drops what is too old, and allows the files `room` bytes at most from now on.
-  void tend(const Time& now, std::uint64_t room);
+  void maintain(const Time& now, std::uint64_t room);
   /// Frees memory beyond its limit, and says whether write_files() has work.
   [[nodiscard]] bool trim();
   /// Says, without taking the lock, whether blocks were sealed since the last trim().
@@ -123,7 +123,7 @@ class EventLog final : public ChangeSink {
     BlockPlace place;
     std::shared_ptr<std::string> bytes;  // null: it is not in memory
     std::vector<Mark> marks;
-    /// When tend() first saw it as it is: sealed, or open and not empty.
+    /// When maintain() first saw it as it is: sealed, or open and not empty.
     std::optional<std::chrono::microseconds> since;
 
     [[nodiscard]] bool readable() const { return bytes != nullptr || place.file != 0; }
@@ -179,7 +179,7 @@ class EventLog final : public ChangeSink {
   std::uint64_t wall_ms_ = 0;
   std::uint64_t oldest_file_ = 0;   // 0: there is none
   std::uint64_t dropped_from_ = 0;  // the file of the block that was dropped last
-  bool short_of_files_ = false;     // nothing is written before the next tend()
+  bool short_of_files_ = false;     // nothing is written before the next maintain()
   Metrics metrics_;
   std::shared_ptr<const Summaries> summaries_;
   std::uint64_t first_unsummarised_ = 0;

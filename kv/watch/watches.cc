@@ -264,7 +264,7 @@ void Watches::was_read(const PollPtr& poll, EventsRead read) {
 
 bool Watches::may_ask_history(const Poll& poll) const {
   return poll.filter.previous &&
-         needs_.data.shared_engine()->chores(poll.filter.group).history.window.count() > 0;
+         needs_.data.shared_engine()->maintenance(poll.filter.group).history.window.count() > 0;
 }
 
 void Watches::read_slowly(const PollPtr& poll) {
@@ -323,9 +323,9 @@ Micros Watches::trouble_ends_by(Poll& poll, Micros timeout) const {
   return std::min(*poll.troubled_since + timeout, poll.wait_until + poll.timeout);
 }
 
-/// Has the poll try again soon, unless it has been trying for `patience`.
-bool Watches::retries(const PollPtr& poll, Micros patience) {
-  const Micros limit = trouble_ends_by(*poll, patience);
+/// Has the poll try again soon, unless it has been trying for `timeout`.
+bool Watches::retries(const PollPtr& poll, Micros timeout) {
+  const Micros limit = trouble_ends_by(*poll, timeout);
   if (needs_.runtime.now() + kPollRetryAfter >= limit || !needs_.life.works()) return false;
   needs_.runtime.after(kPollRetryAfter, [this, poll] { advance(poll); });
   return true;

@@ -150,7 +150,7 @@ class Watches final : private PollHost {
   void start_slow_read();
   void lacks_events(const PollPtr& poll, const EventsRead& read);
   [[nodiscard]] Micros trouble_ends_by(Poll& poll, Micros timeout) const;
-  [[nodiscard]] bool retries(const PollPtr& poll, Micros patience);
+  [[nodiscard]] bool retries(const PollPtr& poll, Micros timeout);
   [[nodiscard]] bool out_of_time(const Poll& poll) const;
   [[nodiscard]] std::string cursor_at(const Poll& poll, Revision position,
                                       std::optional<EventName> told = {}) const;

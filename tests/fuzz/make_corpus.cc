@@ -7,7 +7,6 @@
 #include <filesystem>
 #include <fstream>
 
-#include "kv/requests/codec.h"
 #include "kv/backup/backup_format.h"
 #include "kv/command/bytes.h"
 #include "kv/command/command.h"
@@ -15,6 +14,7 @@
 #include "kv/command/history_command.h"
 #include "kv/command/lease_command.h"
 #include "kv/door/messages.h"
+#include "kv/requests/codec.h"
 #include "kv/sim/world/world.h"
 #include "net/frame.h"
 #include "tests/net/random_messages.h"
@@ -132,7 +132,7 @@ void table_record_seeds(const fs::path& corpus) {
   write(to / "decision", kv::encode_decision({{7, 1}, 3, {2}, {outcome}, {"p"}}));
   write(to / "conflict", kv::conflict_answer({.missing = kv::MissingItems{1, "a2"}}).record);
   write(to / "lease", kv::lease_table_command({}).record);
-  write(to / "lease_details", kv::encode_lease_details({.leases = {kv::LeaseStanding()}}));
+  write(to / "lease_details", kv::encode_lease_details({.leases = {kv::LeaseStatus()}}));
   write(to / "history", kv::history_command({}).record);
 }
 

@@ -65,7 +65,7 @@ TEST_F(NodeRoutes, LogLevel_IsShown_AndSet) {
   on_loop([](FakeBackend& backend) { EXPECT_EQ(backend.level, kv::LogLine::kDebug); });
 }
 
-TEST_F(NodeRoutes, WhatIsNoWish_IsNamed) {
+TEST_F(NodeRoutes, WhatIsNoRequest_IsNamed) {
   const std::pair<const char*, const char*> wrong[] = {{"/v1/node/drain", R"({"seconds":100000})"},
                                                        {"/v1/node/drain", R"({"minutes":1})"},
                                                        {"/v1/node/drain", R"({"seconds":-1})"}};

@@ -43,12 +43,12 @@ Protocol alone() {
 Judged run_with(const char* faults, const char* mistake = "") {
   std::string error;
   RunOptions options;
-  options.wishes.nodes = 1;
-  options.wishes.keys = 1;
-  options.wishes.think = Time{2000};
-  options.wishes.disk_sync = Time{20'000};
-  options.wishes.faults = parse_faults(faults, error);
-  EXPECT_TRUE(options.wishes.faults) << error;
+  options.overrides.nodes = 1;
+  options.overrides.keys = 1;
+  options.overrides.think = Time{2000};
+  options.overrides.disk_sync = Time{20'000};
+  options.overrides.faults = parse_faults(faults, error);
+  EXPECT_TRUE(options.overrides.faults) << error;
   options.slip.name = mistake;
   return run(alone(), 1, options);
 }
@@ -142,9 +142,9 @@ class Greeter final : public Machine<Nothing> {
 RunOptions on_mesh(int nodes, const char* faults) {
   std::string error;
   RunOptions options;
-  options.wishes = quiet_mesh();
-  options.wishes.nodes = nodes;
-  options.wishes.faults = parse_faults(faults, error).value();
+  options.overrides = quiet_mesh();
+  options.overrides.nodes = nodes;
+  options.overrides.faults = parse_faults(faults, error).value();
   return options;
 }
 
@@ -248,18 +248,18 @@ Time suspicion_of_node_1(const Record& record) {
 
 TEST(Lifeguard, SuspicionThatOthersConfirmEndsEarly) {
   RunOptions options = on_mesh(5, "kill 1 at 500ms");
-  options.wishes.length = Time{2'500'000};
+  options.overrides.length = Time{2'500'000};
   for (std::uint64_t seed = 1; seed <= 20; ++seed) {
     const Record record = run(*find_protocol("lifeguard"), seed, options).record;
     // One confirmation brings the longest time, twelve times the patience, down to seven.
-    EXPECT_LT(suspicion_of_node_1(record), record.pace.patience * 8) << "seed " << seed;
+    EXPECT_LT(suspicion_of_node_1(record), record.pace.timeout * 8) << "seed " << seed;
   }
 }
 
 TEST(Lifeguard, SuspicionThatNobodyConfirmsTakesTheLongestTime) {
   // Node 2 hears nobody, and nobody hears its suspicions.
   RunOptions options = on_mesh(5, "cut 2 at 500ms");
-  options.wishes.length = Time{6'000'000};
+  options.overrides.length = Time{6'000'000};
   const Record record = run(*find_protocol("lifeguard"), 1, options).record;
   int verdicts = 0;
   for (const FactRecord& fact : record.facts) {

@@ -113,7 +113,7 @@ TEST(LineSink, AReaderThatIsGoneEndsNothing) {
   EXPECT_EQ(sink.lost(), 2u);
 }
 
-TEST(LineSink, OnlyOneCallerLosesItsPatience) {
+TEST(LineSink, OnlyOneCallerTimesOut) {
   Pipe pipe;
   LineSink sink(pipe.writer());
   sink.write(std::string(5000, 'x'));

@@ -12,7 +12,7 @@
 
 namespace {
 
-struct Wishes {
+struct OrderOptions {
   std::vector<std::string> endpoints{};
   std::string id = "1";
   std::string fail{};          // "inventory", "payment" or "order"
@@ -24,18 +24,20 @@ struct Wishes {
 /// harmless.
 class Order {
  public:
-  Order(cairn::kv::Client& client, Wishes wishes) : client_(client), wishes_(std::move(wishes)) {}
+  Order(cairn::kv::Client& client, OrderOptions asked)
+      : client_(client), options_(std::move(asked)) {}
 
   cairn::kv::SagaStep step(const std::string& name, const std::string& what,
                            const std::string& done, const std::string& undone) {
     return {name,
             [=, this](const cairn::kv::SagaCall& call) {
-              if (wishes_.kill_after != 0 && wishes_.begun++ == wishes_.kill_after) {
+              if (options_.kill_after != 0 && options_.begun++ == options_.kill_after) {
                 std::puts("[WARN] The program dies before its next step");
                 std::fflush(stdout);
                 std::_Exit(137);
               }
-              if (wishes_.fail == what) return cairn::kv::SagaAnswer::failed(what + " was refused");
+              if (options_.fail == what)
+                return cairn::kv::SagaAnswer::failed(what + " was refused");
               return note(call, what, done);
             },
             [=, this](const cairn::kv::SagaCall& call) { return note(call, what, undone); }};
@@ -52,7 +54,7 @@ class Order {
   }
 
   cairn::kv::Client& client_;
-  Wishes wishes_;
+  OrderOptions asked_;
 };
 
 void tell(const cairn::kv::SagaEvent& event) {
@@ -68,13 +70,13 @@ void tell(const cairn::kv::SagaEvent& event) {
   std::fflush(stdout);
 }
 
-int run(const Wishes& wishes) {
-  auto client = cairn::kv::Client::connect(wishes.endpoints);
+int run(const OrderOptions& asked) {
+  auto client = cairn::kv::Client::connect(asked.endpoints);
   if (!client) {
     std::fprintf(stderr, "error: %s\n", client.error().message().c_str());
     return 3;
   }
-  Order order(*client, wishes);
+  Order order(*client, asked);
   cairn::kv::SagaOptions options;
   options.on_step = tell;
   cairn::kv::Saga saga(*client, "order",
@@ -83,7 +85,7 @@ int run(const Wishes& wishes) {
                         order.step("Update order status", "order", "confirmed", "cancelled")},
                        options);
   std::puts("[INFO] Starting Saga transaction demo");
-  const auto report = saga.run(wishes.id);
+  const auto report = saga.run(asked.id);
   if (!report) {
     std::fprintf(stderr, "error: %s\n", report.error().message().c_str());
     return 1;
@@ -99,13 +101,13 @@ int run(const Wishes& wishes) {
 }  // namespace
 
 int main(int argc, char** argv) {
-  Wishes wishes;
+  OrderOptions asked;
   for (int i = 1; i + 1 < argc; i += 2) {
     const std::string_view name = argv[i];
-    if (name == "--endpoint") wishes.endpoints.emplace_back(argv[i + 1]);
-    if (name == "--id") wishes.id = argv[i + 1];
-    if (name == "--fail") wishes.fail = argv[i + 1];
-    if (name == "--kill-after") wishes.kill_after = std::strtoul(argv[i + 1], nullptr, 10);
+    if (name == "--endpoint") asked.endpoints.emplace_back(argv[i + 1]);
+    if (name == "--id") asked.id = argv[i + 1];
+    if (name == "--fail") asked.fail = argv[i + 1];
+    if (name == "--kill-after") asked.kill_after = std::strtoul(argv[i + 1], nullptr, 10);
   }
-  return run(wishes);
+  return run(asked);
 }

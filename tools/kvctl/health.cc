@@ -35,12 +35,12 @@ int check_health(const Context& context) {
   if (wrong) return fail(kUsage, *wrong);
   const bool live = context.settings.on("live");
   const HttpRequest request{"GET", live ? "/livez" : "/readyz", {}, ""};
-  const auto patience = context.settings.duration("timeout") / std::ssize(nodes);
+  const auto timeout = context.settings.duration("timeout") / std::ssize(nodes);
   int status = kUnreachable;
   std::string troubles;
   for (const Endpoint& node : nodes) {
     HttpClient client(node);
-    const Exchange got = client.send(request, std::chrono::steady_clock::now() + patience);
+    const Exchange got = client.send(request, std::chrono::steady_clock::now() + timeout);
     if (got.response && got.response->status == 200) {
       if (context.output == Output::kJson) return show(got.response->body);
       return show(live ? "alive\n" : "ready\n");

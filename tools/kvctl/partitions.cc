@@ -91,12 +91,12 @@ std::uint64_t count_under_way(const Context& context) {
 }
 
 /// The same wish may be recorded twice, so it is repeated if its outcome is unknown.
-int send_wish(const Context& context, const json::object& wish,
-              std::chrono::steady_clock::time_point deadline, HttpResponse& response) {
+int send_request(const Context& context, const json::object& requested,
+                 std::chrono::steady_clock::time_point deadline, HttpResponse& response) {
   const HttpRequest request{"POST",
                             "/v1/cluster/partitions",
                             {{"Content-Type", "application/json"}},
-                            json::serialize(wish)};
+                            json::serialize(requested)};
   for (int repeats = 3;; --repeats) {
     const auto left =
         std::chrono::ceil<std::chrono::milliseconds>(deadline - std::chrono::steady_clock::now());
@@ -107,7 +107,8 @@ int send_wish(const Context& context, const json::object& wish,
     if (!unknown) return accept_answer(std::move(answer), response);
     if (repeats == 0 || std::chrono::steady_clock::now() + kReshardPoll >= deadline) {
       const std::string hint = "the cluster may lack a majority: see kvctl status";
-      if (wish.at("dry_run").as_bool()) return fail(kUnreachable, "no plan came in time; " + hint);
+      if (requested.at("dry_run").as_bool())
+        return fail(kUnreachable, "no plan came in time; " + hint);
       say(hint);
       return accept_answer(std::move(answer), response);
     }
@@ -167,7 +168,7 @@ int change_partitions(const Context& context) {
   const std::uint64_t earlier = count_under_way(context);
   HttpResponse response;
   if (int status =
-          send_wish(context, {{"count", *count}, {"dry_run", dry_run}}, deadline, response))
+          send_request(context, {{"count", *count}, {"dry_run", dry_run}}, deadline, response))
     return status;
   if (earlier != 0 && earlier != *count)
     say(std::string(dry_run ? "this would replace" : "this replaces") + " the change to " +

@@ -75,9 +75,9 @@ void Clients::ask_for(Client& client, bool write) {
     call.key = static_cast<Key>(client.random.next() % static_cast<std::uint64_t>(setting.keys));
   }
   if (call.writes()) call.value = ++last_value_;
-  const Time drawn = record_.pace.patience * (1 << client.random.next() % 3);
-  const bool told = setting.client_patience.count() != 0;
-  invoke(client, std::move(call), told ? setting.client_patience : drawn);
+  const Time drawn = record_.pace.timeout * (1 << client.random.next() % 3);
+  const bool told = setting.client_timeout.count() != 0;
+  invoke(client, std::move(call), told ? setting.client_timeout : drawn);
 }
 
 void Clients::look_again() {
@@ -112,7 +112,7 @@ void Clients::look(Client& client) {
   }
   call.key = client.to_look_at.front();
   ++client.tries;
-  invoke(client, std::move(call), record_.pace.patience * 4);
+  invoke(client, std::move(call), record_.pace.timeout * 4);
 }
 
 bool Clients::idle() const {
@@ -121,7 +121,7 @@ bool Clients::idle() const {
   });
 }
 
-void Clients::invoke(Client& client, Call call, Time patience) {
+void Clients::invoke(Client& client, Call call, Time timeout) {
   call.id = static_cast<CallId>(record_.calls.size());
   call.keys = std::max(1, record_.setting.keys);
   call.seen = client.seen;
@@ -135,7 +135,7 @@ void Clients::invoke(Client& client, Call call, Time patience) {
   record.invoked = stage_.now();
   record.last_look = looking_;
   record_.calls.push_back(std::move(record));
-  stage_.at(stage_.now() + patience, [this, &client, id = client.open] { give_up(client, id); });
+  stage_.at(stage_.now() + timeout, [this, &client, id = client.open] { give_up(client, id); });
   ask(client, favourite(client, record_.calls.back().call));
 }
 

@@ -45,7 +45,7 @@ class Clients {
   void ask_something(Client& client);
   void ask_for(Client& client, bool write);
   void look(Client& client);
-  void invoke(Client& client, Call call, Time patience);
+  void invoke(Client& client, Call call, Time timeout);
   void ask(Client& client, NodeId node);
   void give_up(Client& client, CallId call);
   void finish(Client& client, CallRecord::Outcome outcome);

@@ -11,25 +11,25 @@ namespace {
 constexpr int kNodes = 5;
 constexpr int kCallsOfASite = 40;  // about
 
-RunOptions calm(const Protocol& protocol, const Wishes& asked, int write_percent) {
+RunOptions calm(const Protocol& protocol, const Overrides& asked, int write_percent) {
   RunOptions options;
-  Wishes& wishes = options.wishes;
-  wishes = asked;
+  Overrides& overrides = options.overrides;
+  overrides = asked;
   const std::vector<int>& sizes = protocol.sizes;
   const bool usual = std::count(sizes.begin(), sizes.end(), kNodes) > 0;
-  wishes.nodes = asked.nodes.value_or(usual ? kNodes : sizes.back());
-  wishes.links = asked.links.value_or("eu-us");
+  overrides.nodes = asked.nodes.value_or(usual ? kNodes : sizes.back());
+  overrides.links = asked.links.value_or("eu-us");
   std::string error;
-  const Links links = find_links(*wishes.links, *wishes.nodes, error).value();
-  const Time patience = pace_of(links).patience;
-  wishes.clients = static_cast<int>(links.sites.size());
-  wishes.keys = protocol.transactions ? 2 : 1;
-  wishes.write_percent = write_percent;
-  wishes.jitter = wishes.loss = 0.0;
-  wishes.disk_sync = asked.disk_sync.value_or(Time{200});
-  wishes.faults.emplace();
-  wishes.think = patience;
-  wishes.length = patience * kCallsOfASite;
+  const Links links = find_links(*overrides.links, *overrides.nodes, error).value();
+  const Time timeout = pace_of(links).timeout;
+  overrides.clients = static_cast<int>(links.sites.size());
+  overrides.keys = protocol.transactions ? 2 : 1;
+  overrides.write_percent = write_percent;
+  overrides.jitter = overrides.loss = 0.0;
+  overrides.disk_sync = asked.disk_sync.value_or(Time{200});
+  overrides.faults.emplace();
+  overrides.think = timeout;
+  overrides.length = timeout * kCallsOfASite;
   return options;
 }
 
@@ -56,7 +56,7 @@ std::vector<Time> latency_by_site(const Record& record) {
 
 double messages_a_call(const Record& record) {
   // The last calls are still sending messages after clients have stopped asking.
-  const Time until = record.setting.calls_until + 2 * record.pace.patience;
+  const Time until = record.setting.calls_until + 2 * record.pace.timeout;
   const auto messages =
       std::count_if(record.messages.begin(), record.messages.end(), [&](const MessageRecord& m) {
         return !m.background && m.sent >= record.setting.calls_from && m.sent < until;
@@ -91,17 +91,17 @@ void find_example(const Record& record, Price& price) {
 }
 
 /// The longest time for which some client got no write through, whoever dies.
-void find_silence(const Protocol& protocol, const Wishes& asked, Price& price) {
+void find_silence(const Protocol& protocol, const Overrides& asked, Price& price) {
   RunOptions options = calm(protocol, asked, 100);
   std::string error;
   const Pace pace =
-      pace_of(find_links(*options.wishes.links, *options.wishes.nodes, error).value());
-  options.wishes.think = Time{5000};
-  options.wishes.length = pace.patience * 16;
-  options.wishes.client_patience = pace.patience * 2 / 3;
-  for (NodeId victim = 1; victim <= *options.wishes.nodes; ++victim) {
-    const Time death = pace.patience * 8;
-    options.wishes.faults = {{FaultKind::kKill, victim, death, {}}};
+      pace_of(find_links(*options.overrides.links, *options.overrides.nodes, error).value());
+  options.overrides.think = Time{5000};
+  options.overrides.length = pace.timeout * 16;
+  options.overrides.client_timeout = pace.timeout * 2 / 3;
+  for (NodeId victim = 1; victim <= *options.overrides.nodes; ++victim) {
+    const Time death = pace.timeout * 8;
+    options.overrides.faults = {{FaultKind::kKill, victim, death, {}}};
     const Record record = run(protocol, static_cast<std::uint64_t>(victim), options).record;
     std::map<int, Time> last;
     for (const CallRecord& call : record.calls) {
@@ -114,7 +114,7 @@ void find_silence(const Protocol& protocol, const Wishes& asked, Price& price) {
     }
     // Answers that were under way at the death say nothing about what comes after it.
     price.blocks = std::none_of(last.begin(), last.end(), [&](const auto& client) {
-      return client.second > death + pace.patience;
+      return client.second > death + pace.timeout;
     });
     if (price.blocks) {
       price.victim = victim;
@@ -124,11 +124,11 @@ void find_silence(const Protocol& protocol, const Wishes& asked, Price& price) {
 }
 
 /// On links that are all equal, latency counts the one-way trips that a client waits for.
-double round_trips(const Protocol& protocol, Wishes wishes, int write_percent) {
-  wishes.links = "mesh";
-  wishes.disk_sync.reset();
+double round_trips(const Protocol& protocol, Overrides overrides, int write_percent) {
+  overrides.links = "mesh";
+  overrides.disk_sync.reset();
   std::vector<Time> medians =
-      latency_by_site(run(protocol, 1, calm(protocol, wishes, write_percent)).record);
+      latency_by_site(run(protocol, 1, calm(protocol, overrides, write_percent)).record);
   std::erase(medians, Time{0});
   if (medians.empty()) return 0;
   const auto trips = *std::min_element(medians.begin(), medians.end()) / sim_tool::kMeshDelay;
@@ -149,24 +149,24 @@ std::string times(const std::vector<Time>& list) {
 
 }  // namespace
 
-Price price_of(const Protocol& protocol, const Wishes& wishes) {
+Price price_of(const Protocol& protocol, const Overrides& overrides) {
   Price price;
   price.protocol = &protocol;
-  RunOptions writes = calm(protocol, wishes, 100);
+  RunOptions writes = calm(protocol, overrides, 100);
   writes.film = true;
   const Record written = run(protocol, 1, writes).record;
   price.messages_a_write = messages_a_call(written);
   price.write = latency_by_site(written);
   price.setting = written.setting;
   find_example(written, price);
-  RunOptions reads = calm(protocol, wishes, 0);
+  RunOptions reads = calm(protocol, overrides, 0);
   reads.film = true;
   const Record read = run(protocol, 1, reads).record;
   price.messages_a_read = messages_a_call(read);
   price.read = latency_by_site(read);
-  price.write_round_trips = round_trips(protocol, wishes, 100);
-  price.read_round_trips = round_trips(protocol, wishes, 0);
-  find_silence(protocol, wishes, price);
+  price.write_round_trips = round_trips(protocol, overrides, 100);
+  price.read_round_trips = round_trips(protocol, overrides, 0);
+  find_silence(protocol, overrides, price);
   return price;
 }
 

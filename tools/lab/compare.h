@@ -24,7 +24,7 @@ struct Price {
 };
 
 /// Without jitter or loss. `wishes` names the links, and perhaps the number of nodes.
-[[nodiscard]] Price price_of(const Protocol& protocol, const Wishes& wishes);
+[[nodiscard]] Price price_of(const Protocol& protocol, const Overrides& overrides);
 
 [[nodiscard]] std::string table_of(const std::vector<Price>& prices);
 /// An SVG: the example of each on one axis of time, and below it the table as bars.

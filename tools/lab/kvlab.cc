@@ -69,7 +69,7 @@ std::string verdict_on(const std::vector<Record>& records, const Oracle& model) 
 int models() {
   constexpr std::uint64_t kSeeds = 50;
   RunOptions how;
-  how.wishes.think = Time{30'000};  // Busier clients make histories too long to search.
+  how.overrides.think = Time{30'000};  // Busier clients make histories too long to search.
   const auto print_row = [](const std::string& row) {
     print(row.substr(0, row.find_last_not_of(' ') + 1) + '\n');
   };
@@ -141,7 +141,7 @@ bool write_file(const std::string& path, const std::string& text) {
 int compare(const Options& options) {
   std::vector<Price> prices;
   for (const Protocol* protocol : options.compare) {
-    prices.push_back(price_of(*protocol, options.wishes));
+    prices.push_back(price_of(*protocol, options.overrides));
   }
   print(table_of(prices));
   if (options.report.empty()) return 0;
@@ -202,7 +202,7 @@ int show(const Options& options, const Judged& judged, const std::string& comman
 int play(const Options& options, const std::string& program,
          const std::vector<std::string>& arguments) {
   RunOptions how;
-  how.wishes = options.wishes;
+  how.overrides = options.overrides;
   how.oracles = options.check;
   if (options.mistake != nullptr) {
     how.slip.name = options.mistake->name;

@@ -77,7 +77,7 @@ class Reader {
     const auto time = [](std::optional<Time>& to) {
       return [&to](const std::string& text) { return (to = parse_time(text)).has_value(); };
     };
-    Wishes& wishes = options_.wishes;
+    Overrides& overrides = options_.overrides;
     readers_ = {
         {"--seed", [this](const std::string& text) { return seeds(text, false); }},
         {"--seeds", [this](const std::string& text) { return seeds(text, true); }},
@@ -85,15 +85,16 @@ class Reader {
         {"--check", [this](const std::string& text) { return check(text); }},
         {"--compare", [this](const std::string& text) { return compare(text); }},
         {"--report", [this](const std::string& text) { return !(options_.report = text).empty(); }},
-        {"--nodes", count(wishes.nodes, 1, 9)},
-        {"--clients", count(wishes.clients, 1, 100)},
-        {"--keys", count(wishes.keys, 0, 100)},
-        {"--writes", count(wishes.write_percent, 0, 100)},
-        {"--think", time(wishes.think)},
-        {"--length", time(wishes.length)},
-        {"--clock-error", time(wishes.clock_error)},
-        {"--disk", time(wishes.disk_sync)},
-        {"--links", [&wishes](const std::string& text) { return !(wishes.links = text)->empty(); }},
+        {"--nodes", count(overrides.nodes, 1, 9)},
+        {"--clients", count(overrides.clients, 1, 100)},
+        {"--keys", count(overrides.keys, 0, 100)},
+        {"--writes", count(overrides.write_percent, 0, 100)},
+        {"--think", time(overrides.think)},
+        {"--length", time(overrides.length)},
+        {"--clock-error", time(overrides.clock_error)},
+        {"--disk", time(overrides.disk_sync)},
+        {"--links",
+         [&overrides](const std::string& text) { return !(overrides.links = text)->empty(); }},
         {"--loss", [this](const std::string& text) { return loss(text); }},
         {"--faults", [this](const std::string& text) { return faults(text); }},
     };
@@ -152,12 +153,12 @@ class Reader {
   }
   bool loss(const std::string& text) {
     const auto percent = number(text);
-    if (percent) options_.wishes.loss = static_cast<double>(*percent) / 100;
+    if (percent) options_.overrides.loss = static_cast<double>(*percent) / 100;
     return percent && *percent <= 90;
   }
   bool faults(const std::string& text) {
-    options_.wishes.faults = parse_faults(text, why_);
-    return options_.wishes.faults.has_value();
+    options_.overrides.faults = parse_faults(text, why_);
+    return options_.overrides.faults.has_value();
   }
 
   Options& options_;
@@ -167,17 +168,18 @@ class Reader {
 
 /// What options say together.
 std::string contradiction(const Options& options) {
-  const Wishes wishes =
-      options.protocol ? with_story(*options.protocol, options.wishes) : options.wishes;
+  const Overrides overrides =
+      options.protocol ? with_story(*options.protocol, options.overrides) : options.overrides;
   std::string error;
-  if (wishes.links && !find_links(*wishes.links, wishes.nodes.value_or(1), error)) return error;
+  if (overrides.links && !find_links(*overrides.links, overrides.nodes.value_or(1), error))
+    return error;
   if (options.action != Options::Action::kRun) return "";
   if (options.protocol == nullptr) return "which protocol? See kvlab --list";
-  const int nodes = wishes.nodes.value_or(options.protocol->sizes.front());
-  for (const Fault& fault : wishes.faults.value_or(std::vector<Fault>{})) {
+  const int nodes = overrides.nodes.value_or(options.protocol->sizes.front());
+  for (const Fault& fault : overrides.faults.value_or(std::vector<Fault>{})) {
     const std::vector<NodeId> named = fault.nodes();
     if (std::all_of(named.begin(), named.end(), [nodes](NodeId n) { return n <= nodes; })) continue;
-    if (wishes.nodes) {
+    if (overrides.nodes) {
       return "'" + describe(fault) + "': there are nodes 1 to " + std::to_string(nodes);
     }
     return "'" + describe(fault) + "': say --nodes too, or the seed may draw fewer";

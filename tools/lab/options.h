@@ -19,7 +19,7 @@ struct Options {
   std::vector<const Protocol*> compare;
   const Mistake* mistake = nullptr;
   std::vector<const Oracle*> check;  // empty: what the protocol promises
-  Wishes wishes;
+  Overrides overrides;
   std::string report;  // path
   bool timeline = false;
   bool trace = false;

@@ -43,7 +43,7 @@ struct Protocol {
   /// one.
   int (*answers)(int nodes) = nullptr;
   /// A story fixes the circumstances that a seed would otherwise draw. Flags still override them.
-  std::optional<Wishes> story;
+  std::optional<Overrides> story;
   /// How long the group may take to settle once all is healed, in multiples of Pace::patience.
   int settling = 10;
 

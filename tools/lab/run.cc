@@ -24,7 +24,7 @@ std::vector<const Oracle*> oracles_for(const Protocol& protocol, const RunOption
 }  // namespace
 
 Judged run(const Protocol& protocol, std::uint64_t seed, const RunOptions& options) {
-  const Setting setting = draw_setting(protocol, seed, options.wishes);
+  const Setting setting = draw_setting(protocol, seed, options.overrides);
   World world(protocol, setting, seed, options.slip, options.film);
   Judged judged;
   judged.record = world.run();

@@ -11,7 +11,7 @@
 namespace cairn::lab {
 
 struct RunOptions {
-  Wishes wishes;
+  Overrides overrides;
   Slip slip;                           // the mistake that is on
   std::vector<const Oracle*> oracles;  // empty: what the protocol promises
   bool film = false;                   // keep all messages

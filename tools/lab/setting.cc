@@ -50,7 +50,7 @@ std::vector<Fault> draw_faults(const Protocol& protocol, const Setting& setting,
   }
   std::vector<Fault> faults;
   if (kinds.empty()) return faults;
-  const Time patience = pace_of(setting.links).patience;
+  const Time timeout = pace_of(setting.links).timeout;
   std::vector<NodeId> whole;  // with a master: whoever was in trouble may be out for good
   for (NodeId node = 1; node <= setting.nodes; ++node) whole.push_back(node);
   const Time length = setting.calls_until - setting.calls_from;
@@ -59,8 +59,8 @@ std::vector<Fault> draw_faults(const Protocol& protocol, const Setting& setting,
     Fault fault{one_of(random, kinds), one_of(random, whole), at, {}};
     const bool brief = random.next() % 3 == 0;
     fault.length = brief ? between(random, Time{1000}, Time{20'000})
-                         : between(random, patience / 8, patience * 4);
-    at += fault.length + between(random, Time{1000}, patience);
+                         : between(random, timeout / 8, timeout * 4);
+    at += fault.length + between(random, Time{1000}, timeout);
     if (fault.kind == FaultKind::kLie) {
       fault = {fault.kind, fault.node, Time{0}, {}};
       std::erase(kinds, FaultKind::kLie);  // one liar is what the smallest group bears
@@ -94,12 +94,12 @@ std::vector<NodeId> draw_separable(const Protocol& protocol, const Setting& sett
 void add_link_faults(const Protocol& protocol, Setting& setting, std::uint64_t seed) {
   raft::Random random = kv::sim::stream(seed, "link faults");
   const std::vector<NodeId> separable = draw_separable(protocol, setting, random);
-  const Time patience = pace_of(setting.links).patience;
+  const Time timeout = pace_of(setting.links).timeout;
   const auto nodes = static_cast<std::uint64_t>(setting.nodes);
   for (const FaultKind kind : protocol.bears) {
     if (!is_link_fault(kind) || random.next() % 4 != 0 || nodes < 2) continue;
     Fault fault{kind, kNobody, between(random, setting.calls_from, setting.calls_until), {}};
-    fault.length = between(random, patience, patience * 6);
+    fault.length = between(random, timeout, timeout * 6);
     if (kind == FaultKind::kSplit) {
       fault.node = separable.front();
       fault.others.assign(separable.begin() + 1, separable.begin() + setting.nodes / 2);
@@ -120,53 +120,56 @@ Pace pace_of(const Links& links) {
   return {beat / 4, beat, 4 * beat};
 }
 
-Wishes quiet_mesh() {
-  Wishes wishes;
-  wishes.links = "mesh";
-  wishes.jitter = wishes.loss = 0.0;
-  return wishes;
+Overrides quiet_mesh() {
+  Overrides overrides;
+  overrides.links = "mesh";
+  overrides.jitter = overrides.loss = 0.0;
+  return overrides;
 }
 
-Wishes with_story(const Protocol& protocol, Wishes wishes) {
-  if (!protocol.story) return wishes;
-  const Wishes& story = *protocol.story;
+Overrides with_story(const Protocol& protocol, Overrides overrides) {
+  if (!protocol.story) return overrides;
+  const Overrides& story = *protocol.story;
   // Whoever asks for other clients gets random calls in place of the story's.
-  if (!wishes.clients && !wishes.write_percent && !wishes.think) wishes.script = story.script;
-  const auto fill = [&wishes, &story](auto... field) {
-    ((wishes.*field = wishes.*field ? wishes.*field : story.*field), ...);
+  if (!overrides.clients && !overrides.write_percent && !overrides.think)
+    overrides.script = story.script;
+  const auto fill = [&overrides, &story](auto... field) {
+    ((overrides.*field = overrides.*field ? overrides.*field : story.*field), ...);
   };
-  fill(&Wishes::nodes, &Wishes::clients, &Wishes::keys, &Wishes::write_percent, &Wishes::links,
-       &Wishes::jitter, &Wishes::loss, &Wishes::think, &Wishes::client_patience, &Wishes::length,
-       &Wishes::clock_error, &Wishes::disk_sync, &Wishes::faults);
-  return wishes;
+  fill(&Overrides::nodes, &Overrides::clients, &Overrides::keys, &Overrides::write_percent,
+       &Overrides::links, &Overrides::jitter, &Overrides::loss, &Overrides::think,
+       &Overrides::client_timeout, &Overrides::length, &Overrides::clock_error,
+       &Overrides::disk_sync, &Overrides::faults);
+  return overrides;
 }
 
-Setting draw_setting(const Protocol& protocol, std::uint64_t seed, const Wishes& asked) {
-  const Wishes wishes = with_story(protocol, asked);
+Setting draw_setting(const Protocol& protocol, std::uint64_t seed, const Overrides& asked) {
+  const Overrides overrides = with_story(protocol, asked);
   // All is drawn, wished otherwise or not: a wish changes what it names and nothing else.
   raft::Random random = kv::sim::stream(seed, "setting");
   Setting setting;
-  setting.nodes = wishes.nodes.value_or(one_of(random, protocol.sizes));
-  setting.loss = wishes.loss.value_or(one_of(random, std::array{0.0, 0.0, 0.02, 0.1}));
-  setting.clients = wishes.clients.value_or(static_cast<int>(random.between(2, 6)));
+  setting.nodes = overrides.nodes.value_or(one_of(random, protocol.sizes));
+  setting.loss = overrides.loss.value_or(one_of(random, std::array{0.0, 0.0, 0.02, 0.1}));
+  setting.clients = overrides.clients.value_or(static_cast<int>(random.between(2, 6)));
   if (!protocol.serves) setting.clients = 0;
   const int keys = static_cast<int>(random.between(1, 2)) + (protocol.transactions ? 1 : 0);
-  setting.keys = wishes.keys.value_or(keys);
-  setting.write_percent = wishes.write_percent.value_or(static_cast<int>(random.between(30, 60)));
-  setting.jitter = wishes.jitter.value_or(setting.jitter);
-  setting.think = wishes.think.value_or(Time{one_of(random, std::array{3'000, 30'000, 30'000})});
+  setting.keys = overrides.keys.value_or(keys);
+  setting.write_percent =
+      overrides.write_percent.value_or(static_cast<int>(random.between(30, 60)));
+  setting.jitter = overrides.jitter.value_or(setting.jitter);
+  setting.think = overrides.think.value_or(Time{one_of(random, std::array{3'000, 30'000, 30'000})});
   const Time disk{one_of(random, std::array{200, 200, 8'000})};  // flash, or a slow one
-  setting.disk_sync = wishes.disk_sync.value_or(disk);
-  setting.client_patience = wishes.client_patience.value_or(setting.client_patience);
-  setting.clock_error = wishes.clock_error.value_or(setting.clock_error);
+  setting.disk_sync = overrides.disk_sync.value_or(disk);
+  setting.client_timeout = overrides.client_timeout.value_or(setting.client_timeout);
+  setting.clock_error = overrides.clock_error.value_or(setting.clock_error);
   std::string error;
-  setting.links = wishes.links ? find_links(*wishes.links, setting.nodes, error).value()
-                               : draw_links(random, setting.nodes);
-  setting.calls_from = pace_of(setting.links).patience * 4;
-  setting.calls_until = setting.calls_from + wishes.length.value_or(kLength);
-  setting.faults = wishes.faults ? *wishes.faults : draw_faults(protocol, setting, seed);
-  if (!wishes.faults) add_link_faults(protocol, setting, seed);
-  if (wishes.script) setting.script = *wishes.script;
+  setting.links = overrides.links ? find_links(*overrides.links, setting.nodes, error).value()
+                                  : draw_links(random, setting.nodes);
+  setting.calls_from = pace_of(setting.links).timeout * 4;
+  setting.calls_until = setting.calls_from + overrides.length.value_or(kLength);
+  setting.faults = overrides.faults ? *overrides.faults : draw_faults(protocol, setting, seed);
+  if (!overrides.faults) add_link_faults(protocol, setting, seed);
+  if (overrides.script) setting.script = *overrides.script;
   return setting;
 }
 

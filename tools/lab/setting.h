@@ -33,8 +33,8 @@ struct Setting {
   int clients = 4;
   int keys = 1;  // 0: every write has a key of its own
   int write_percent = 40;
-  Time think{30'000};       // between a client's calls, on average
-  Time client_patience{0};  // 0: drawn for each call, from one to four times the nodes' patience
+  Time think{30'000};      // between a client's calls, on average
+  Time client_timeout{0};  // 0: drawn for each call, from one to four times the nodes' patience
   Time calls_from{0}, calls_until{0};  // the group finds itself before; then all is healed
   Time disk_sync{200};                 // until a save is durable
   Time clock_error{20'000};            // the nodes' times of day differ by up to twice as much
@@ -43,22 +43,22 @@ struct Setting {
 };
 
 /// What somebody wants otherwise than the seed draws it.
-struct Wishes {
+struct Overrides {
   std::optional<int> nodes, clients, keys, write_percent;
   std::optional<std::string> links;  // for find_links; must be good
   std::optional<double> jitter, loss;
-  std::optional<Time> think, client_patience, length, clock_error, disk_sync;
+  std::optional<Time> think, client_timeout, length, clock_error, disk_sync;
   std::optional<std::vector<Fault>> faults;
   std::optional<std::vector<ScriptedCall>> script;
 };
 
 /// The setting that `seed` stands for: within what the protocol says that it bears.
 [[nodiscard]] Setting draw_setting(const Protocol& protocol, std::uint64_t seed,
-                                   const Wishes& asked = {});
+                                   const Overrides& asked = {});
 /// Fills in what `wishes` leaves open from the protocol's story, if it has one.
-[[nodiscard]] Wishes with_story(const Protocol& protocol, Wishes wishes);
+[[nodiscard]] Overrides with_story(const Protocol& protocol, Overrides overrides);
 /// Equal links without jitter or loss. Stories start from this.
-[[nodiscard]] Wishes quiet_mesh();
+[[nodiscard]] Overrides quiet_mesh();
 [[nodiscard]] Pace pace_of(const Links& links);
 
 }  // namespace cairn::lab

@@ -19,17 +19,17 @@ std::size_t weight(const Judged& judged) {
 }
 
 /// From the simplest circumstances to those that the seed draws. What was asked for stays.
-std::vector<Wishes> rungs(const Protocol& protocol, const Wishes& asked) {
-  std::vector<Wishes> rungs;
+std::vector<Overrides> rungs(const Protocol& protocol, const Overrides& asked) {
+  std::vector<Overrides> rungs;
   for (const bool calm : {true, false}) {
     for (const int clients : {2, 3, 5}) {
-      Wishes wishes = asked;
-      if (!wishes.nodes) wishes.nodes = protocol.sizes.front();
-      if (!wishes.clients) wishes.clients = clients;
-      if (!wishes.keys && !protocol.transactions) wishes.keys = 1;
-      if (!wishes.loss) wishes.loss = 0;
-      if (!wishes.faults && calm) wishes.faults.emplace();
-      rungs.push_back(std::move(wishes));
+      Overrides overrides = asked;
+      if (!overrides.nodes) overrides.nodes = protocol.sizes.front();
+      if (!overrides.clients) overrides.clients = clients;
+      if (!overrides.keys && !protocol.transactions) overrides.keys = 1;
+      if (!overrides.loss) overrides.loss = 0;
+      if (!overrides.faults && calm) overrides.faults.emplace();
+      rungs.push_back(std::move(overrides));
     }
   }
   rungs.push_back(asked);
@@ -37,10 +37,10 @@ std::vector<Wishes> rungs(const Protocol& protocol, const Wishes& asked) {
 }
 
 std::optional<Smallest> simplest(const Protocol& protocol, const RunOptions& options) {
-  for (const Wishes& wishes : rungs(protocol, options.wishes)) {
+  for (const Overrides& overrides : rungs(protocol, options.overrides)) {
     std::optional<Smallest> best;
     RunOptions tried = options;
-    tried.wishes = wishes;
+    tried.overrides = overrides;
     int found = 0;
     for (std::uint64_t seed = 1; seed <= kSeedsOfARung && found < kToChooseFrom; ++seed) {
       Judged judged = run(protocol, seed, tried);
@@ -65,11 +65,12 @@ bool try_with(const Protocol& protocol, Smallest& smallest, const RunOptions& op
 /// Nothing after the call that shows it, and no fault that is not needed.
 void shorten(const Protocol& protocol, Smallest& smallest) {
   RunOptions options = smallest.options;
-  options.wishes.faults = smallest.judged.record.setting.faults;
+  options.overrides.faults = smallest.judged.record.setting.faults;
   (void)try_with(protocol, smallest, options);
-  for (std::size_t i = options.wishes.faults->size(); i-- > 0;) {
+  for (std::size_t i = options.overrides.faults->size(); i-- > 0;) {
     options = smallest.options;
-    options.wishes.faults->erase(options.wishes.faults->begin() + static_cast<std::ptrdiff_t>(i));
+    options.overrides.faults->erase(options.overrides.faults->begin() +
+                                    static_cast<std::ptrdiff_t>(i));
     (void)try_with(protocol, smallest, options);
   }
   const Record& record = smallest.judged.record;
@@ -78,7 +79,7 @@ void shorten(const Protocol& protocol, Smallest& smallest) {
   Time end{0};
   for (const CallId call : guilty) end = std::max(end, record.calls[call].returned);
   options = smallest.options;
-  options.wishes.length = end - record.setting.calls_from + Time{1000};
+  options.overrides.length = end - record.setting.calls_from + Time{1000};
   (void)try_with(protocol, smallest, options);
 }
 
@@ -119,7 +120,7 @@ std::vector<MessageRecord> missing(const std::vector<MessageRecord>& wrong,
 
 std::optional<Smallest> find_smallest(const Protocol& protocol, RunOptions options) {
   options.film = false;
-  options.wishes = with_story(protocol, options.wishes);
+  options.overrides = with_story(protocol, options.overrides);
   std::optional<Smallest> smallest = simplest(protocol, options);
   if (!smallest) return std::nullopt;
   shorten(protocol, *smallest);

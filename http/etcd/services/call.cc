@@ -57,7 +57,7 @@ Call::Call(std::shared_ptr<Context> context, std::shared_ptr<Guest> guest,
 }
 
 wire::ResponseHeader Call::header(kv::Revision revision) const {
-  const kv::PartitionGlance now = context_->backend().glance();
+  const kv::PartitionSummary now = context_->backend().summary();
   return {now.cluster_id, now.node,
           static_cast<std::int64_t>(revision != 0 ? revision : now.revision), now.term};
 }
@@ -74,7 +74,7 @@ Backend& Call::next_step() {
 }
 
 bool Call::lags_behind(kv::Revision revision) const {
-  const kv::Revision applied = context_->backend().glance().revision;
+  const kv::Revision applied = context_->backend().summary().revision;
   return applied != 0 && applied < revision;
 }
 
@@ -89,7 +89,7 @@ void Call::await_applied(kv::Revision revision, std::function<void()> then) {
                                  if (!lags_behind(revision)) return then();
                                  // Without a leader, serializable reads could not be sent
                                  // elsewhere.
-                                 if (context_->backend().glance().leader == 0)
+                                 if (context_->backend().summary().leader == 0)
                                    return finish(wire::errors::kTimedOut);
                                  raise_to(context_->shared->answered_ahead, revision);
                                  then();
@@ -141,7 +141,7 @@ std::optional<std::stop_token> Call::begin_wait(std::uint64_t id) {
 
 bool Call::misses_leader(Time now) const {
   return needs_leader_ && context_->shared->leaderless_since.load() <= now - kLeaderlessMax &&
-         context_->backend().glance().leader == 0;
+         context_->backend().summary().leader == 0;
 }
 
 void Call::on_begin(const CallHead& head) {

@@ -42,7 +42,7 @@ bool is_healthy(const Backend& store, std::string_view query) {
   if (!asks_locally && !excuses_disk) return store.not_ready_reasons().empty();
   const kv::NodeStatus status = store.status();
   if (status.disk.full && !excuses_disk) return false;
-  if (asks_locally) return store.glance().serves_reads;
+  if (asks_locally) return store.summary().serves_reads;
   return status.not_ready.size() == (status.disk.full ? 1 : 0);
 }
 
@@ -104,7 +104,7 @@ void serve_members(const CallPtr& call, wire::MemberListRequest&& /*request*/) {
 void serve_status(const CallPtr& call, wire::EmptyRequest&& /*request*/) {
   if (!call->permits(kv::Permission::kInspect)) return;
   kv::NodeStatus status = call->store().status();
-  const kv::PartitionGlance now = call->store().glance();
+  const kv::PartitionSummary now = call->store().summary();
   const std::int64_t bytes = as_signed(status.disk.database_bytes + status.disk.log_bytes);
   wire::StatusResponse response{.header = call->header(),
                                 .version = kEtcdVersion,

@@ -154,14 +154,14 @@ class WatchStream final : public LastingCall, public std::enable_shared_from_thi
     if (watcher->id == kNoWatch || (watcher->id != 0 && watchers_.contains(watcher->id)))
       return refuse("mvcc: duplicate watch ID provided on the WatchStream");
     call_->pause();
-    const kv::PartitionGlance here = call_->store().glance();
+    const kv::PartitionSummary here = call_->store().summary();
     if (here.revision != 0 && here.leader == 0)
       return check_rights(watcher, here.revision, here.compacted, false);
     const kv::Timeout timeout = here.revision != 0 ? kv::Timeout(kPresentWaitMax) : kv::Timeout();
     call_->store().request(
         kv::HistoryRequest{.timeout = timeout},
         [self = shared_from_this(), watcher](const kv::Result<kv::Reply>& reply) {
-          const kv::PartitionGlance now = self->call_->store().glance();
+          const kv::PartitionSummary now = self->call_->store().summary();
           if (!reply && lacks_quorum(reply.error()) && now.revision != 0)
             return self->check_rights(watcher, now.revision, now.compacted, true);
           if (!self->may_create(watcher, reply)) return;
@@ -186,7 +186,7 @@ class WatchStream final : public LastingCall, public std::enable_shared_from_thi
   /// had an event, the watch would seem to have missed it once it has expired.
   void begin_between_events(const WatcherPtr& watcher, kv::Revision floor) {
     const kv::Revision present = watcher->position();
-    if (watcher->start != 0 || present <= 1 || call_->store().glance().leader == 0)
+    if (watcher->start != 0 || present <= 1 || call_->store().summary().leader == 0)
       return begin(watcher, floor);
     kv::EventsRequest probe{
         .watch = watcher->options, .timeout = kPresentWaitMax, .hurry = watcher->hurry.get_token()};

@@ -71,13 +71,13 @@ struct HandoverCommand {
 
 /// What each command answers in Answer::record. One that a later attempt has superseded is refused
 /// with kRevisionMismatch instead.
-struct HandoverStanding {
+struct HandoverStatus {
   HandoverPhase phase = HandoverPhase::kIdle;
   Revision accepted = 0;  // kDone
   bool has_leftovers = false;
   std::vector<TableSummary> summaries{};  // of kFreeze, once it is kFrozen
   std::string obstacle{};                 // of kOffer or kFreeze: a sentence on why it must wait
-  friend void plain_fields(auto& f, OfType<HandoverStanding> auto& x) {
+  friend void plain_fields(auto& f, OfType<HandoverStatus> auto& x) {
     f(x.phase, x.accepted, x.has_leftovers, x.summaries, x.obstacle);
   }
 };

@@ -59,7 +59,7 @@ void Group::save_tables(Changes& changes) {
   }
 }
 
-GroupChores Group::chores() const {
+GroupMaintenance Group::maintenance() const {
   return {.history = {std::chrono::milliseconds(published.history_window_ms),
                       published.history_bytes_max},
           .history_chosen = published.history_chosen,

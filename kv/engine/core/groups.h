@@ -109,7 +109,7 @@ struct Group {
   }
   /// Returns null if the group has no table with that space.
   [[nodiscard]] Table* table_of(Space space) const;
-  [[nodiscard]] GroupChores chores() const;
+  [[nodiscard]] GroupMaintenance maintenance() const;
 
   /// Takes a head over as the group's own, with what belongs to its generation.
   EngineResult<void> adopt(const GroupRecord& head, const StateHash& state,

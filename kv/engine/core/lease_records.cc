@@ -31,12 +31,12 @@ bool read_timed(ByteReader& in, TimedRecord& record, std::uint64_t* owner = null
 
 }  // namespace
 
-LeaseStanding LeaseRecord::standing(LeaseId id, std::uint64_t now_ms) const {
+LeaseStatus LeaseRecord::status(LeaseId id, std::uint64_t now_ms) const {
   if (!stored()) return {.id = id};
   return {id, state, ttl_ms, remaining_ms(now_ms), partition, branch, branches, granted_by};
 }
 
-LockStanding LockRecord::standing(std::uint64_t now_ms) const {
+LockStatus LockRecord::status(std::uint64_t now_ms) const {
   if (!holder) return {.token = token};
   return {token, holder, remaining_ms(now_ms), static_cast<std::uint32_t>(queue.size())};
 }

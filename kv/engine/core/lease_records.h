@@ -64,7 +64,7 @@ struct LeaseRecord : TimedRecord {
   [[nodiscard]] Holding holding(std::string_view /*id*/) const { return lease_holding(granted_by); }
   [[nodiscard]] bool is_branch() const { return branch != 0 && state != LeaseState::kElsewhere; }
   [[nodiscard]] bool alive() const { return stored() && state < LeaseState::kPrepared; }
-  [[nodiscard]] LeaseStanding standing(LeaseId id, std::uint64_t now_ms) const;
+  [[nodiscard]] LeaseStatus status(LeaseId id, std::uint64_t now_ms) const;
 };
 
 /// The life of a key that was put with a ttl. It is stale once the key has another mod revision.
@@ -95,7 +95,7 @@ struct LockRecord : TimedRecord {
     return lock_holding(owner, holder.has_value(),
                         name.size() + (holder ? holder->value.size() : 0));
   }
-  [[nodiscard]] LockStanding standing(std::uint64_t now_ms) const;
+  [[nodiscard]] LockStatus status(std::uint64_t now_ms) const;
 };
 
 struct WaiterRecord : TimedRecord {

@@ -34,7 +34,7 @@ struct PreparedTxn {
   TxnId priority{};
   Revision prepared = 0;
   raft::GroupId decider = 0;
-  std::uint32_t patience_ms = 0;
+  std::uint32_t timeout_ms = 0;
   Footprint locks{};
   std::vector<ReservedGrowth> growth{};
   std::vector<LeaseId> leases{};  // their records stay for as long as it is prepared

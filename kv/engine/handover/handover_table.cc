@@ -66,13 +66,13 @@ class HandoverTable final : public Table {
   template <class Edit>
   EngineResult<void> edit(Applying& entry, Edit change);
   EngineResult<void> take_step(Applying& entry, const HandoverCommand& command,
-                               HandoverStanding& standing);
+                               HandoverStatus& status);
   EngineResult<void> ask_for_obstacle(Applying& entry, Phase wanted, std::string& obstacle);
-  EngineResult<void> offer(Applying& entry, HandoverStanding& standing);
+  EngineResult<void> offer(Applying& entry, HandoverStatus& status);
   EngineResult<void> expect(Applying& entry, Revision attempt);
   EngineResult<void> abandon(Applying& entry, Phase next);
   EngineResult<void> take_copies(Applying& entry, const HandoverCommand& command);
-  EngineResult<void> freeze(Applying& entry, HandoverStanding& standing);
+  EngineResult<void> freeze(Applying& entry, HandoverStatus& status);
   EngineResult<void> accept(Applying& entry, const HandoverCommand& command);
   EngineResult<void> release(Applying& entry, Revision accepted);
   EngineResult<void> clean_up(Applying& entry);
@@ -108,17 +108,17 @@ EngineResult<Answer> HandoverTable::apply(Applying& entry) {
 
   step_in_batch_ = true;
   const OwnershipPtr before = group_.ownership;
-  HandoverStanding standing;
-  if (auto done = take_step(entry, *command, standing); !done) return done.error();
+  HandoverStatus status;
+  if (auto done = take_step(entry, *command, status); !done) return done.error();
   if (group_.ownership != before)
     store(kOwnershipKey, encode_ownership(*group_.ownership), ownership_word_, entry.changes);
   store(kHandoverProgressKey, to_plain_form(progress_), progress_word_, entry.changes);
 
-  standing.phase = handover().phase;
-  standing.accepted = handover().accepted;
-  standing.has_leftovers = group_.ownership->has_leftovers;
+  status.phase = handover().phase;
+  status.accepted = handover().accepted;
+  status.has_leftovers = group_.ownership->has_leftovers;
   Answer answer = entry.applied();
-  answer.record = to_plain_form(standing);
+  answer.record = to_plain_form(status);
   return answer;
 }
 
@@ -157,7 +157,7 @@ EngineResult<void> HandoverTable::edit(Applying& entry, Edit change) {
 }
 
 EngineResult<void> HandoverTable::take_step(Applying& entry, const HandoverCommand& command,
-                                            HandoverStanding& standing) {
+                                            HandoverStatus& status) {
   if (command.kind == Kind::kCleanUp) return clean_up(entry);
   if (!group_.ownership)
     group_.ownership = std::make_shared<Ownership>(Ownership{{command.moving.hash, command.owned}});
@@ -170,7 +170,7 @@ EngineResult<void> HandoverTable::take_step(Applying& entry, const HandoverComma
   if (handover().phase >= Phase::kDone) return {};
   switch (command.kind) {
     case Kind::kOffer:
-      return offer(entry, standing);
+      return offer(entry, status);
     case Kind::kExpect:
       return expect(entry, command.attempt);
     case Kind::kResume:
@@ -178,7 +178,7 @@ EngineResult<void> HandoverTable::take_step(Applying& entry, const HandoverComma
     case Kind::kCopy:
       return take_copies(entry, command);
     case Kind::kFreeze:
-      return freeze(entry, standing);
+      return freeze(entry, status);
     case Kind::kAccept:
       return accept(entry, command);
     case Kind::kRelease:
@@ -198,11 +198,11 @@ EngineResult<void> HandoverTable::ask_for_obstacle(Applying& entry, Phase wanted
   return {};
 }
 
-EngineResult<void> HandoverTable::offer(Applying& entry, HandoverStanding& standing) {
+EngineResult<void> HandoverTable::offer(Applying& entry, HandoverStatus& status) {
   const bool begins = handover().phase == Phase::kIdle;
   if (begins)
-    if (auto done = ask_for_obstacle(entry, Phase::kGiving, standing.obstacle); !done) return done;
-  if (!standing.obstacle.empty()) return {};
+    if (auto done = ask_for_obstacle(entry, Phase::kGiving, status.obstacle); !done) return done;
+  if (!status.obstacle.empty()) return {};
   return edit(entry, [&](Ownership& state) {
     state.handover.attempt = entry.revision;
     if (begins) state.handover.phase = Phase::kGiving;
@@ -241,11 +241,11 @@ EngineResult<void> HandoverTable::take_copies(Applying& entry, const HandoverCom
   return {};
 }
 
-EngineResult<void> HandoverTable::freeze(Applying& entry, HandoverStanding& standing) {
+EngineResult<void> HandoverTable::freeze(Applying& entry, HandoverStatus& status) {
   if (!group_.ownership->frozen()) {
-    if (auto done = ask_for_obstacle(entry, Phase::kFrozen, standing.obstacle); !done) return done;
+    if (auto done = ask_for_obstacle(entry, Phase::kFrozen, status.obstacle); !done) return done;
     auto done = edit(entry, [&](Ownership& state) {
-      state.handover.phase = standing.obstacle.empty() ? Phase::kFrozen : Phase::kDraining;
+      state.handover.phase = status.obstacle.empty() ? Phase::kFrozen : Phase::kDraining;
       if (!state.frozen()) return;
       state.owned.ranges = without(state.owned.ranges, state.handover.keys.ranges);
       state.handover.frozen_at = entry.revision;
@@ -257,8 +257,7 @@ EngineResult<void> HandoverTable::freeze(Applying& entry, HandoverStanding& stan
     EngineResult<std::string> summary = table->summary(entry);
     if (!summary) return summary.error();
     if (summary->empty()) continue;
-    standing.summaries.push_back(
-        {static_cast<std::uint8_t>(type->first_space), std::move(*summary)});
+    status.summaries.push_back({static_cast<std::uint8_t>(type->first_space), std::move(*summary)});
   }
   return {};
 }

@@ -66,8 +66,8 @@ EngineResult<RevisionGaps> read_shared_gaps(const Database& database, const Mome
   return std::move(*gaps);
 }
 
-std::optional<Command> gap_chore_of(const Database& database, const Group& group,
-                                    const RevisionGaps& local) {
+std::optional<Command> gap_task_of(const Database& database, const Group& group,
+                                   const RevisionGaps& local) {
   Command command;
   command.kind = CommandKind::kEmpty;
   // Until an idle partition has had a command, its gap would grow into the new cluster's own time.

@@ -57,9 +57,9 @@ inline constexpr std::string_view kGapKey = "g";
                                                           std::uint64_t generation);
 
 struct Group;
-/// Implements Engine::gap_chore() for a group with these local gaps. Any thread may call it.
-[[nodiscard]] std::optional<Command> gap_chore_of(const Database& database, const Group& group,
-                                                  const RevisionGaps& local);
+/// Implements Engine::gap_task() for a group with these local gaps. Any thread may call it.
+[[nodiscard]] std::optional<Command> gap_task_of(const Database& database, const Group& group,
+                                                 const RevisionGaps& local);
 
 /// The gaps that were noted in this node's database. The apply thread changes them, and any thread
 /// may read them.

@@ -149,7 +149,7 @@ boost::system::result<LeaseReport> LeaseReader::lease(raft::GroupId group, Lease
   const auto record = frozen->read<LeaseRecord>(numbered_key(id));
   if (!record) return record.error();
   LeaseReport report = frozen->blank_report();
-  report.leases.push_back(record->standing(id, report.now_ms));
+  report.leases.push_back(record->status(id, report.now_ms));
   if (record->alive() && record->keys != 0 && keys_max != 0)
     if (auto done = list_attached(*frozen, id, keys_max, report); !done) return done.error();
   return report;
@@ -163,7 +163,7 @@ boost::system::result<LeaseReport> LeaseReader::lock(raft::GroupId group,
   const auto record = frozen->read<LockRecord>(name);
   if (!record) return record.error();
   LeaseReport report = frozen->blank_report();
-  report.lock = record->standing(report.now_ms);
+  report.lock = record->status(report.now_ms);
   return report;
 }
 
@@ -200,7 +200,7 @@ boost::system::result<LockList> LeaseReader::list(raft::GroupId group,
     return lock.holder && frozen->owns(name);
   };
   const auto take = [&](std::string_view name, const LockRecord& lock) {
-    list.locks.push_back(lock_state_of(name, lock.standing(frozen->head.lease_elapsed)));
+    list.locks.push_back(lock_state_of(name, lock.status(frozen->head.lease_elapsed)));
     list.locks.back().revision = list.revision;
     return list_waiters(*frozen, lock, list.locks.back());
   };

@@ -37,7 +37,7 @@ void LeaseRules::end_lease(LeaseRecord& lease, LeaseState how) const {
 }
 
 Answer LeaseRules::answer_with(LeaseId id, const LeaseRecord& lease) const {
-  return records_.answer_with({.leases = {lease.standing(id, records_.now_ms())}});
+  return records_.answer_with({.leases = {lease.status(id, records_.now_ms())}});
 }
 
 EngineResult<Answer> LeaseRules::grant(const LeaseCommand& command) {
@@ -81,7 +81,7 @@ EngineResult<Answer> LeaseRules::keep_alive(const LeaseCommand& command) {
     }
     lease->deadline_ms = std::max(lease->deadline_ms, deadline);
     records_.write(key, *lease);
-    report.leases.push_back(lease->standing(renewal.id, records_.now_ms()));
+    report.leases.push_back(lease->status(renewal.id, records_.now_ms()));
   }
   return records_.answer_with(std::move(report));
 }
@@ -133,7 +133,7 @@ bool LeaseRules::has_only_copies(std::string_view id, const LeaseRecord& lease) 
   return !cursor.valid() && cursor.status().has_value();
 }
 
-EngineResult<Answer> LeaseRules::tend_branch(const LeaseCommand& command) {
+EngineResult<Answer> LeaseRules::maintain_branch(const LeaseCommand& command) {
   using Kind = LeaseCommand::Kind;
   if (command.kind == Kind::kDropBranches && command.revision != 0) {
     entry_.may_repeat = command.flag;  // It was only looking for the idempotency record.
@@ -236,7 +236,7 @@ EngineResult<void> LeaseRules::ring(std::string_view key, LeaseRecord& lease) {
   else if (due)
     end_lease(lease, LeaseState::kExpired);
   if (lease.ended() ? !lease.branches.empty() : due)
-    spread_.push_back(lease.standing(ByteReader(key).be<LeaseId>(), now_ms));
+    spread_.push_back(lease.status(ByteReader(key).be<LeaseId>(), now_ms));
   if (lease.ended() || lease.needs_sweep()) return step(key, lease);
   records_.write(key, lease, lease.deadline_ms);
   return {};

@@ -30,7 +30,7 @@ class LeaseRules {
   EngineResult<Answer> prepare(const LeaseCommand& command);
   EngineResult<Answer> bind(const LeaseCommand& command);
   /// Carries out the commands from kAddBranch on. kEndBranch is answered like revoke().
-  EngineResult<Answer> tend_branch(const LeaseCommand& command);
+  EngineResult<Answer> maintain_branch(const LeaseCommand& command);
 
   /// Reads a lease that this entry has not written. The database must hold all earlier entries.
   [[nodiscard]] EngineResult<LeaseRecord> read_due(std::string_view key);
@@ -66,8 +66,8 @@ class LeaseRules {
   LeaseCursor keys_{entry_, Space::kLeaseKey};
   std::size_t work_ = 0;
   bool met_transit_ = false;
-  std::string postponed_;              // the last key that a lock has kept
-  std::vector<LeaseStanding> spread_;  // the leases for tick_answer()
+  std::string postponed_;            // the last key that a lock has kept
+  std::vector<LeaseStatus> spread_;  // the leases for tick_answer()
 };
 
 }  // namespace cairn::kv

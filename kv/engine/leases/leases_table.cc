@@ -131,7 +131,7 @@ EngineResult<Answer> LeaseTable::carry_out(Applying& entry, const LeaseCommand& 
     case Kind::kDropBranches:
     case Kind::kMayRevoke:
       if (entry.command.level < kFifthLevel) break;
-      return LeaseRules(entry).tend_branch(command);
+      return LeaseRules(entry).maintain_branch(command);
     case Kind::kAcquire:
       return LockRules(entry).acquire(command);
     case Kind::kLeave:

@@ -20,7 +20,7 @@ bool repeats(const Claim& asked, Claim& known) {
 }  // namespace
 
 Answer LockRules::answer_with(const LockRecord& lock) const {
-  return records_.answer_with({.lock = lock.standing(records_.now_ms())});
+  return records_.answer_with({.lock = lock.status(records_.now_ms())});
 }
 
 EngineResult<Answer> LockRules::acquire(const LeaseCommand& command) {

@@ -26,7 +26,7 @@ std::optional<Revision> parse_revision_key(std::string_view key) {
 std::string encode_prepared(const PreparedTxn& txn) {
   std::string out;
   PlainWriter{out}(txn.id.begun, txn.id.nonce, txn.priority.begun, txn.priority.nonce, txn.prepared,
-                   txn.decider, txn.patience_ms, txn.locks.all.ranges(), txn.locks.written.ranges(),
+                   txn.decider, txn.timeout_ms, txn.locks.all.ranges(), txn.locks.written.ranges(),
                    txn.growth, txn.leases);
   return out;
 }
@@ -36,7 +36,7 @@ std::optional<PreparedTxn> decode_prepared(std::string_view bytes) {
   std::vector<KeyRange> all, written;
   PlainReader read(bytes);
   read(txn.id.begun, txn.id.nonce, txn.priority.begun, txn.priority.nonce, txn.prepared,
-       txn.decider, txn.patience_ms, all, written, txn.growth, txn.leases);
+       txn.decider, txn.timeout_ms, all, written, txn.growth, txn.leases);
   if (!read.done()) return std::nullopt;
   txn.locks = {KeySet(std::move(all)), KeySet(std::move(written))};
   return txn;

@@ -170,8 +170,8 @@ std::optional<Answer> CommitTable::conflict(Applying& entry, const Footprint& fo
 EngineResult<Answer> CommitTable::carry_out(Applying& entry, const Prepare& prepare) {
   // Its session has answered any repeat of a Prepare that still holds.
   if (prepared_by_nonce_.contains(prepare.id.nonce)) return no_room_for_now(entry);
-  PreparedTxn txn{prepare.id,      prepare.priority,    entry.revision,
-                  prepare.decider, prepare.patience_ms, footprint_of(prepare)};
+  PreparedTxn txn{prepare.id,      prepare.priority,   entry.revision,
+                  prepare.decider, prepare.timeout_ms, footprint_of(prepare)};
   if (auto refusal = conflict(entry, txn.locks)) return std::move(*refusal);
   if (undecided_.prepared().size() >= kPreparedMax || bytes_ > kUnfinishedBytesMax)
     return no_room_for_now(entry);

@@ -144,7 +144,7 @@ void NodeStorage::open_event_log(std::uint64_t cluster_id) {
                                  cluster_id, event_limits(), event_time());
 }
 
-void NodeStorage::tend_events() {
+void NodeStorage::maintain_events() {
   if (event_log_ == nullptr) return;
   if (may_compress() && has_engine() && engine_->highest_level() >= kCompressionLevel)
     event_log_->start_compressing();
@@ -159,7 +159,7 @@ void NodeStorage::tend_events() {
     const std::uint64_t free = disk_.free() + metrics.file_bytes;
     room = disk_.low() ? 0 : (free - std::min(free, disk_.line())) / 2;
   }
-  event_log_->tend(event_time(), room);
+  event_log_->maintain(event_time(), room);
   trim_events();
 }
 

@@ -93,7 +93,7 @@ class NodeStorage final : public LocalData {
   [[nodiscard]] const std::shared_ptr<EventLog>& event_log() const { return event_log_; }
   [[nodiscard]] EventLog::Limits event_limits() const;
   /// Drops the events that are too old, and those that the disk has no room for.
-  void tend_events();
+  void maintain_events();
 
   /// Begins a flush that nobody waits for.
   void start_flush();

@@ -119,7 +119,7 @@ HealingPlan Healer::plan() const {
   return all_is_well || membership_.removed() ? HealingPlan() : plan_healing(record, facts());
 }
 
-void Healer::tend() {
+void Healer::reconcile() {
   if (!records_.may_propose() || records_.applied().epoch != membership_.record().epoch) return;
   if (level_seen_ && even_epoch_ != membership_.record().epoch) even_out();
   if (runtime_.now() < next_plan_) return;

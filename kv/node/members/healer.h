@@ -36,7 +36,7 @@ class Healer {
 
   /// Notes who has gone down or come up. Both run a few times a second.
   void watch();
-  void tend();
+  void reconcile();
 
   [[nodiscard]] std::vector<HealingStatus> statuses() const;
   /// Says whether a cluster that has just been founded is about to move its replicas or leaders.

@@ -69,11 +69,11 @@ void propose_founding(MemberParts& parts) {
 
 void reconcile_groups(MemberParts& parts) {
   if (parts.life.withdrawn() || parts.life.lacks_room()) return;
-  parts.records.tend();
+  parts.records.reconcile();
   for (const auto& [group, replica] : parts.replicas)
     if (replica->serves()) parts.reconciler.step(*replica);
   parts.balance.ask_to_lead();
-  parts.healer.tend();
+  parts.healer.reconcile();
 }
 
 void follow_cluster_record(MemberParts& parts) {

@@ -151,7 +151,7 @@ void RecordManager::propose_founding(Replica& metadata) {
                    [](const ProposeResult&) {});
 }
 
-void RecordManager::tend() {
+void RecordManager::reconcile() {
   refresh();
   if (applied_.epoch > membership_.record().epoch) learn(applied_);  // a full disk delayed it
   if (!may_propose() || applied_.epoch == 0) return;

@@ -73,7 +73,7 @@ class RecordManager {
   /// Has the metadata group's first leader store the founding record.
   void propose_founding(Replica& metadata);
   /// Makes the changes that nobody asks for: addresses, zones, first meetings, a change's end.
-  void tend();
+  void reconcile();
   /// Returns why the feature level does not allow this record, and proposes a raise if one is due.
   [[nodiscard]] std::optional<Error> admit(const ClusterRecord& next);
   /// Returns the zones that members were started with and that the record is to take over.

@@ -69,7 +69,7 @@ bool FeatureLevels::refuses(const net::Hello& hello) {
   return true;
 }
 
-void FeatureLevels::tend(const Replicas& replicas) {
+void FeatureLevels::reconcile(const Replicas& replicas) {
   if (reached() > logged_) {
     logged_ = reached();
     log_.write(
@@ -149,7 +149,7 @@ bool FeatureLevels::is_below(const Replica& replica, FeatureLevel level) const {
   return engine && engine->level(replica.group()) < level;
 }
 
-/// A second raise to the same level changes nothing, and tend() repeats one that was lost.
+/// A second raise to the same level changes nothing, and reconcile() repeats one that was lost.
 void FeatureLevels::raise(Replica& leader, FeatureLevel level) {
   const std::tuple proposal{leader.group(), leader.core().term(), level};
   if (!is_below(leader, level) || !raising_.insert(proposal).second) return;

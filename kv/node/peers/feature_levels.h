@@ -19,12 +19,12 @@
 #include <tuple>
 #include <utility>
 
-#include "kv/requests/codec.h"
 #include "kv/cluster/placement/cluster_record.h"
 #include "kv/command/command.h"
 #include "kv/engine/engine.h"
 #include "kv/node/runtime/node_log.h"
 #include "kv/replica/replica.h"
+#include "kv/requests/codec.h"
 #include "net/clock.h"
 #include "net/wire.h"
 
@@ -65,7 +65,7 @@ class FeatureLevels {
   void connected(const net::Hello& hello);
 
   /// Raises the groups that this node leads, where that is due. Runs a few times a second.
-  void tend(const Replicas& replicas);
+  void reconcile(const Replicas& replicas);
 
   /// Returns why a command must not be proposed or forwarded now. `replica` is its group's replica
   /// on this node, or null. If a raise is due, it is proposed here, ahead of the command.

@@ -6,12 +6,12 @@
 #include <set>
 #include <variant>
 
-#include "kv/requests/peer_message.h"
 #include "kv/command/limits.h"
 #include "kv/command/moved.h"
 #include "kv/engine/core/cut_point.h"
 #include "kv/replica/errors.h"
 #include "kv/replica/fan_out.h"
+#include "kv/requests/peer_message.h"
 
 namespace cairn::kv {
 namespace {
@@ -85,15 +85,15 @@ void BackupCuts::mark(const TakingPtr& taking, const std::shared_ptr<Cut>& cut) 
   owned_.push_back({cut, *cut, runtime_.now()});
   const auto keep = [this, cut, deadline = runtime_.now() + kSurveyWithin](
                         std::size_t, raft::GroupId group, Callback<void> kept) {
-    const auto here = [this, cut, group](const PeerErrand&, Callback<NodeNumber> done) {
+    const auto here = [this, cut, group](const PeerTask&, Callback<NodeNumber> done) {
       keep_here(cut->name, group, cut->revision, [done = std::move(done)](const Result<void>& own) {
         own ? done(raft::kNobody) : done(own.error());
       });
     };
-    PeerErrand errand{RequestKind::kBackupCut,
-                      encode_peer_message(CutRequest{cut->name, group, cut->revision})};
+    PeerTask task{RequestKind::kBackupCut,
+                  encode_peer_message(CutRequest{cut->name, group, cut->revision})};
     reads_.ask_partition<NodeNumber>(
-        {group, deadline}, std::move(errand), here,
+        {group, deadline}, std::move(task), here,
         [this, cut, group, kept = std::move(kept)](const Result<NodeNumber>& holder) {
           if (!holder) return kept(holder.error());
           cut->holders[group] = *holder;

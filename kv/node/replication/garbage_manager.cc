@@ -21,7 +21,7 @@ bool GarbageManager::is_calm() const {
   return runtime_.now() - written_at_ >= kGarbageCalmAfter;
 }
 
-void GarbageManager::tend(const EngineMetrics& metrics) {
+void GarbageManager::maintain(const EngineMetrics& metrics) {
   const Micros now = runtime_.now();
   if (std::exchange(written_bytes_, metrics.written_bytes) != metrics.written_bytes)
     written_at_ = now;

@@ -20,7 +20,7 @@ class GarbageManager {
       : life_(life), runtime_(runtime), disk_(disk), storage_(storage) {}
 
   /// Runs a few times a second while the storage is sound.
-  void tend(const EngineMetrics& metrics);
+  void maintain(const EngineMetrics& metrics);
 
  private:
   [[nodiscard]] bool is_calm() const;

@@ -168,7 +168,7 @@ void RaftDriver::round_took(Micros duration) {
 }
 
 std::uint64_t RaftDriver::log_time_ms(const Replica& leader) {
-  const GroupTime time = storage_.engine().chores(leader.group()).time;
+  const GroupTime time = storage_.engine().maintenance(leader.group()).time;
   if (time.has_timeline) return lease_time_ms(leader) + time.lead_ms;
   return std::max(time.last_entry_ms, revision_at(date_ms()) >> kRevisionCounterBits);
 }

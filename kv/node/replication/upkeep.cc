@@ -74,7 +74,7 @@ void Upkeep::trim_and_flush() {
     written_at_flush_ = metrics.written_bytes;
     storage_.start_flush();
   }
-  garbage_.tend(metrics);
+  garbage_.maintain(metrics);
   const bool has_room = disk_monitor_.space() && DiskGuard::ample(*disk_monitor_.space());
   const bool busy = !flush_turns_.is_calm(runtime_.now());
   storage_.wal().keep_extra_spares(has_room && busy ? kExtraSpares : 0);

@@ -75,16 +75,16 @@ void AccessControl::add_metrics(Samples& out) const {
     out.gauge("cairn_auth_admin_token_expiry_seconds",
               "until the last administrator's token expires; absent if there is none to expire",
               std::chrono::duration<double>(*left).count());
-  constexpr std::array kReasons{std::pair{Standing::kUser, "forbidden"},
-                                std::pair{Standing::kMissing, "missing"},
-                                std::pair{Standing::kUnknownToken, "unknown_token"},
-                                std::pair{Standing::kUnknownCertificate, "unknown_certificate"},
-                                std::pair{Standing::kExpired, "expired"},
-                                std::pair{Standing::kRevoked, "revoked"}};
+  constexpr std::array kReasons{std::pair{AuthStatus::kUser, "forbidden"},
+                                std::pair{AuthStatus::kMissing, "missing"},
+                                std::pair{AuthStatus::kUnknownToken, "unknown_token"},
+                                std::pair{AuthStatus::kUnknownCertificate, "unknown_certificate"},
+                                std::pair{AuthStatus::kExpired, "expired"},
+                                std::pair{AuthStatus::kRevoked, "revoked"}};
   const Rights::Counters& counted = rights.counters();
-  for (const auto& [standing, reason] : kReasons)
+  for (const auto& [status, reason] : kReasons)
     out.counter("cairn_access_refused_total", "requests refused by access control, by reason",
-                counted.by_standing[static_cast<std::size_t>(standing)],
+                counted.by_status[static_cast<std::size_t>(status)],
                 label("reason", std::string(reason)));
   out.counter("cairn_access_judged_again_total",
               "requests judged again because rights changed while they were under way",

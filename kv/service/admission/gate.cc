@@ -8,7 +8,6 @@
 
 #include "cairn/kv/options.h"
 #include "kv/access/sizes.h"
-#include "kv/requests/range_rules.h"
 #include "kv/cluster/placement/handover_command.h"
 #include "kv/command/commit_command.h"
 #include "kv/command/history_command.h"
@@ -16,9 +15,10 @@
 #include "kv/command/limits.h"
 #include "kv/command/policy.h"
 #include "kv/command/txn_codec.h"
+#include "kv/replica/errors.h"
+#include "kv/requests/range_rules.h"
 #include "kv/service/admission/lease_checks.h"
 #include "kv/service/admission/txn_checks.h"
-#include "kv/replica/errors.h"
 
 namespace cairn::kv {
 namespace {
@@ -102,12 +102,12 @@ RequestObserver::Verdict Gate::announce(const Intent& what, const Caller& who) {
   std::shared_ptr<const Principal> principal;
   if (who.is_outsider()) {
     principal = rights_.principal_of(who);
-    const Standing standing = rights_.standing_of(*principal);
-    arrival.principal = standing == Standing::kUser ? principal->id : 0;
+    const AuthStatus status = rights_.status_of(*principal);
+    arrival.principal = status == AuthStatus::kUser ? principal->id : 0;
     arrival.user = principal->name;
     arrival.token_id = principal->token_id;
-    arrival.wrong_credentials = standing > Standing::kMissing;
-    arrival.administrator = standing == Standing::kUser && principal->administrator;
+    arrival.wrong_credentials = status > AuthStatus::kMissing;
+    arrival.administrator = status == AuthStatus::kUser && principal->administrator;
   }
   RequestObserver::Verdict all;
   for (RequestObserver* const observer : observers_) join_verdicts(all, observer->before(arrival));

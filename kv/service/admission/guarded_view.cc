@@ -58,7 +58,7 @@ class GuardedView final : public PartitionsView {
     if (!reader_ || reader_->auth_revision != now.policy->revision)
       reader_ = std::make_shared<Principal>(resolve_principal(*now.policy, shown_));
     if (reader_->unrestricted()) return reader_;
-    if (auto refused = refuse_standing(reader_->standing_at(now.now_ms))) return *refused;
+    if (auto refused = refuse_auth_status(reader_->status_at(now.now_ms))) return *refused;
     if (auto refused = refuse_needs(*reader_, what)) return *refused;
     return reader_;
   }

@@ -91,13 +91,13 @@ std::optional<Error> PolicyStandIn::refuse(const Intent& what, const Caller& who
   }
   if (!who.login ||
       (who.login->credentials.token.empty() && who.login->credentials.certificate_name.empty()))
-    return refuse_standing(Standing::kMissing);
+    return refuse_auth_status(AuthStatus::kMissing);
   if (!is_about_node || !last_policy_applies())
     return no_leader(
         "this node cannot check credentials until it has its cluster's users: ask another node, "
         "or read this one's log");
   const Principal user = resolve_principal(*last_, who.login->credentials);
-  if (auto refused = refuse_standing(user.standing_at(runtime_.date_ms()))) return refused;
+  if (auto refused = refuse_auth_status(user.status_at(runtime_.date_ms()))) return refused;
   return refuse_needs(user, what);
 }
 

@@ -11,15 +11,15 @@
 #include <vector>
 
 #include "kv/command/lease_command.h"
-#include "kv/service/leases/lease_calls.h"
 #include "kv/node/runtime/node_runtime.h"
+#include "kv/service/leases/lease_calls.h"
 
 namespace cairn::kv {
 
 class KeepAlives {
  public:
   struct Renewed {
-    LeaseStanding lease;
+    LeaseStatus lease;
     Revision revision = 0;
   };
   struct Counters {

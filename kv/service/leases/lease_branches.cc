@@ -5,17 +5,17 @@
 #include <iterator>
 #include <optional>
 
-#include "kv/requests/peer_message.h"
 #include "kv/command/lease_id.h"
 #include "kv/command/moved.h"
 #include "kv/replica/errors.h"
+#include "kv/requests/peer_message.h"
 
 namespace cairn::kv {
 namespace {
 
-constexpr std::size_t kLeasesTendedAtOnce = 512;
-constexpr std::size_t kLeasesToTendMax = 131'072;
-constexpr Micros kTendWithin = std::chrono::seconds{5};
+constexpr std::size_t kLeasesMaintainedAtOnce = 512;
+constexpr std::size_t kLeasesToMaintainMax = 131'072;
+constexpr Micros kMaintainWithin = std::chrono::seconds{5};
 constexpr Micros kPostponedRemovalPause = std::chrono::milliseconds{20};
 constexpr std::size_t kGatheredKeyBytesMax = 4u << 20;
 constexpr unsigned kMapsPerVisitMax = 1000;
@@ -129,7 +129,7 @@ void LeaseBranches::serve_peer(std::string_view body, Micros deadline, Callback<
 
 /// The branch is made first, then named in the home, and only then made to last. So the home knows
 /// every branch that has keys, and one that it never hears of ends by itself.
-void LeaseBranches::attach(raft::GroupId group, const LeaseStanding& home, bool was_there,
+void LeaseBranches::attach(raft::GroupId group, const LeaseStatus& home, bool was_there,
                            Micros deadline, Callback<void> done) {
   if (home.ended()) return end_branch(group, home, deadline, done);
   const bool is_named = std::ranges::count(home.branches, partition_in(group)) != 0;
@@ -137,14 +137,14 @@ void LeaseBranches::attach(raft::GroupId group, const LeaseStanding& home, bool 
   calls_.send(group, {.kind = LeaseCommand::Kind::kPrepare, .id = home.id, .ttl_ms = home.ttl_ms},
               deadline, [=, this, done = std::move(done)](const Result<LeaseReport>& made) {
                 if (!made) return done(made.error());
-                const LeaseStanding& branch = made->leases.front();
+                const LeaseStatus& branch = made->leases.front();
                 if (is_named && branch.state == LeaseState::kHere) return done({});
                 register_branch(group, branch, deadline, done);
               });
 }
 
-void LeaseBranches::register_branch(raft::GroupId group, const LeaseStanding& branch,
-                                    Micros deadline, const Callback<void>& done) {
+void LeaseBranches::register_branch(raft::GroupId group, const LeaseStatus& branch, Micros deadline,
+                                    const Callback<void>& done) {
   const LeaseCommand add{
       .kind = LeaseCommand::Kind::kAddBranch, .id = branch.id, .partition = partition_in(group)};
   calls_.send(named_home(branch.id), add, deadline, [=, this](const Result<LeaseReport>& home) {
@@ -161,7 +161,7 @@ void LeaseBranches::register_branch(raft::GroupId group, const LeaseStanding& br
   });
 }
 
-void LeaseBranches::end_branch(raft::GroupId group, const LeaseStanding& home, Micros deadline,
+void LeaseBranches::end_branch(raft::GroupId group, const LeaseStatus& home, Micros deadline,
                                const Callback<void>& done) {
   const LeaseCommand end{.kind = LeaseCommand::Kind::kEndBranch,
                          .flag = home.state == LeaseState::kExpired,
@@ -198,11 +198,11 @@ void LeaseBranches::gather_keys(Lease lease, const std::vector<std::uint32_t>& p
         {.running_max = 16});
 }
 
-void LeaseBranches::may_revoke(const LeaseStanding& home, Warrant warrant, Micros deadline,
+void LeaseBranches::may_revoke(const LeaseStatus& home, AuthStamp auth_stamp, Micros deadline,
                                Callback<void> done) {
-  if (warrant.principal == 0 || warrant.principal == home.granted_by) return done({});
+  if (auth_stamp.principal == 0 || auth_stamp.principal == home.granted_by) return done({});
   const LeaseCommand check{
-      .kind = LeaseCommand::Kind::kMayRevoke, .id = home.id, .warrant = warrant};
+      .kind = LeaseCommand::Kind::kMayRevoke, .id = home.id, .auth_stamp = auth_stamp};
   const auto ask = [this, check, deadline](std::size_t, raft::GroupId group, Callback<void> asked) {
     calls_.send(group, check, deadline, [asked = std::move(asked)](const Result<LeaseReport>& may) {
       if (may) return asked({});
@@ -217,7 +217,7 @@ void LeaseBranches::remove_keys(raft::GroupId group, LeaseCommand step, Micros d
   if (runtime_.now() >= deadline)
     return done(no_leader("the lease's keys are still being removed"));
   LeaseCommand next = step;
-  next.warrant = {};
+  next.auth_stamp = {};
   calls_.send(group, step, deadline, [=, this, done = std::move(done)](Result<LeaseReport> report) {
     if (!report || !report->more) return done(std::move(report));
     if (!report->postponed) return remove_keys(group, next, deadline, done);
@@ -227,7 +227,7 @@ void LeaseBranches::remove_keys(raft::GroupId group, LeaseCommand step, Micros d
   });
 }
 
-void LeaseBranches::end_branches(const LeaseStanding& home, std::uint32_t since, Micros deadline,
+void LeaseBranches::end_branches(const LeaseStatus& home, std::uint32_t since, Micros deadline,
                                  Callback<Revision> done) {
   const LeaseCommand end{.kind = LeaseCommand::Kind::kEndBranch,
                          .flag = home.state == LeaseState::kExpired,
@@ -251,30 +251,31 @@ void LeaseBranches::end_branches(const LeaseStanding& home, std::uint32_t since,
   visit(home.branches, since, deadline, empty, std::move(drop));
 }
 
-void LeaseBranches::tend(raft::GroupId group, const std::vector<LeaseStanding>& leases) {
-  for (const LeaseStanding& lease : leases)
-    if (tending_.size() < kLeasesToTendMax && tending_.emplace(group, lease.id).second)
-      to_tend_.emplace_back(group, lease.id);
-  tend_next();
+void LeaseBranches::maintain(raft::GroupId group, const std::vector<LeaseStatus>& leases) {
+  for (const LeaseStatus& lease : leases)
+    if (maintaining_.size() < kLeasesToMaintainMax && maintaining_.emplace(group, lease.id).second)
+      to_maintain_.emplace_back(group, lease.id);
+  maintain_next();
 }
 
 /// A home ends its branches. A branch makes sure that its home lives and knows it.
-void LeaseBranches::tend_next() {
+void LeaseBranches::maintain_next() {
   if (std::exchange(starting_, true)) return;
-  while (!to_tend_.empty() && tending_.size() - to_tend_.size() < kLeasesTendedAtOnce) {
-    const Place place = to_tend_.front();
-    to_tend_.pop_front();
-    const auto tended = [this, place](const auto& /*result*/) {
-      tending_.erase(place);
-      tend_next();
+  while (!to_maintain_.empty() &&
+         maintaining_.size() - to_maintain_.size() < kLeasesMaintainedAtOnce) {
+    const Place place = to_maintain_.front();
+    to_maintain_.pop_front();
+    const auto maintained = [this, place](const auto& /*result*/) {
+      maintaining_.erase(place);
+      maintain_next();
     };
     const raft::GroupId home = named_home(place.second);
-    const Micros deadline = runtime_.now() + kTendWithin;
+    const Micros deadline = runtime_.now() + kMaintainWithin;
     read(home, place.second, false, deadline, [=, this](const Result<LeaseReport>& report) {
-      if (!report) return tended(report);
-      const LeaseStanding& lease = report->leases.front();
-      if (place.first != home) return attach(place.first, lease, true, deadline, tended);
-      lease.ended() ? end_branches(lease, kOnlyBranches, deadline, tended) : tended(report);
+      if (!report) return maintained(report);
+      const LeaseStatus& lease = report->leases.front();
+      if (place.first != home) return attach(place.first, lease, true, deadline, maintained);
+      lease.ended() ? end_branches(lease, kOnlyBranches, deadline, maintained) : maintained(report);
     });
   }
   starting_ = false;

@@ -13,11 +13,11 @@
 #include <vector>
 
 #include "kv/command/lease_command.h"
-#include "kv/service/leases/lease_calls.h"
 #include "kv/node/peers/feature_levels.h"
 #include "kv/replica/fan_out.h"
 #include "kv/replica/roles.h"
 #include "kv/replica/routes.h"
+#include "kv/service/leases/lease_calls.h"
 
 namespace cairn::kv {
 
@@ -45,24 +45,25 @@ class LeaseBranches {
   /// Gives the lease a branch in `group`. `home` is what its home has just said, and `was_there`
   /// says that this was done a moment ago. If the lease has ended, so has the branch afterwards,
   /// and the result is kLeaseNotFound.
-  void attach(raft::GroupId group, const LeaseStanding& home, bool was_there, Micros deadline,
+  void attach(raft::GroupId group, const LeaseStatus& home, bool was_there, Micros deadline,
               Callback<void> done);
   /// Adds the keys of these partitions to those of `lease`, which was read under the map of
   /// `epoch`.
   void gather_keys(Lease lease, const std::vector<std::uint32_t>& partitions, std::uint32_t epoch,
                    Micros deadline, Callback<Lease> done);
   /// Fails with kForbidden unless the user may delete the keys of all branches.
-  void may_revoke(const LeaseStanding& home, Warrant warrant, Micros deadline, Callback<void> done);
+  void may_revoke(const LeaseStatus& home, AuthStamp auth_stamp, Micros deadline,
+                  Callback<void> done);
   /// Removes the keys of all branches of a lease that has ended, and gives the highest revision.
   /// It also follows the keys that were handed over after the map of the epoch `since`.
-  void end_branches(const LeaseStanding& home, std::uint32_t since, Micros deadline,
+  void end_branches(const LeaseStatus& home, std::uint32_t since, Micros deadline,
                     Callback<Revision> done);
   /// Repeats a step of a removal until no key is left in that group. Only the first step carries
   /// the warrant, because a lease that has ended must lose all its keys.
   void remove_keys(raft::GroupId group, LeaseCommand step, Micros deadline, LeaseCalls::Done done);
 
   /// Takes the leases that a tick of the group has reported. A later tick reports them again.
-  void tend(raft::GroupId group, const std::vector<LeaseStanding>& leases);
+  void maintain(raft::GroupId group, const std::vector<LeaseStatus>& leases);
 
  private:
   using Place = std::pair<raft::GroupId, LeaseId>;
@@ -70,18 +71,18 @@ class LeaseBranches {
   /// Takes the step in these branches, and in the partitions that have changed after `since`.
   void visit(std::vector<std::uint32_t> branches, std::uint32_t since, Micros deadline,
              PartitionStep<void> step, Callback<void> done, FanOut how = {});
-  void register_branch(raft::GroupId group, const LeaseStanding& branch, Micros deadline,
+  void register_branch(raft::GroupId group, const LeaseStatus& branch, Micros deadline,
                        const Callback<void>& done);
-  void end_branch(raft::GroupId group, const LeaseStanding& home, Micros deadline,
+  void end_branch(raft::GroupId group, const LeaseStatus& home, Micros deadline,
                   const Callback<void>& done);
-  void tend_next();
+  void maintain_next();
 
   Runtime& runtime_;
   const Routes& routes_;
   const FeatureLevels& levels_;
   LeaseCalls& calls_;
-  std::deque<Place> to_tend_;
-  std::set<Place> tending_;  // those that wait, and those under way
+  std::deque<Place> to_maintain_;
+  std::set<Place> maintaining_;  // those that wait, and those under way
   bool starting_ = false;
 };
 

@@ -51,7 +51,7 @@ void LeaseExpiry::look_at(Replica& leader) {
                      const bool applied = result.kind == ProposeResult::Kind::kAnswer;
                      if (applied && life_.works())
                        if (const auto report = report_of(result.answer))
-                         branches_.tend(group, report->leases);
+                         branches_.maintain(group, report->leases);
                      tick_ended(group, applied);
                    });
   }

@@ -14,7 +14,7 @@
 namespace cairn::kv {
 namespace {
 
-Lease lease_of(const LeaseStanding& lease, Revision revision) {
+Lease lease_of(const LeaseStatus& lease, Revision revision) {
   return {.id = lease.id,
           .ttl = std::chrono::milliseconds(lease.ttl_ms),
           .remaining = std::chrono::milliseconds(lease.ended() ? 0 : lease.remaining_ms),
@@ -46,9 +46,9 @@ raft::GroupId any_led_group(const Routes& routes, std::uint64_t random) {
 }
 
 /// A home may leave the map once its last lease is revoked, but its group keeps the first answer.
-void ask_former_home_if_absent(LeaseCalls& calls, const LeaseRequest& revoke, Warrant warrant,
+void ask_former_home_if_absent(LeaseCalls& calls, const LeaseRequest& revoke, AuthStamp auth_stamp,
                                Micros deadline, Callback<Lease>& done) {
-  done = [&calls, id = revoke.id, key = revoke.idempotency_key, warrant, deadline,
+  done = [&calls, id = revoke.id, key = revoke.idempotency_key, auth_stamp, deadline,
           done = std::move(done)](Result<Lease> result) {
     if (result || result.error().code != Errc::kLeaseNotFound) return done(std::move(result));
     const auto answered = [id, done](const Result<LeaseReport>& first) {
@@ -56,7 +56,7 @@ void ask_former_home_if_absent(LeaseCalls& calls, const LeaseRequest& revoke, Wa
       done(Lease{.id = id, .revision = first->revision, .replayed = first->replayed});
     };
     calls.send(partition_group(home_of(id)),
-               {.kind = LeaseCommand::Kind::kRevoke, .id = id, .warrant = warrant}, deadline,
+               {.kind = LeaseCommand::Kind::kRevoke, .id = id, .auth_stamp = auth_stamp}, deadline,
                answered, key);
   };
 }
@@ -117,14 +117,14 @@ void LeaseService::confirm_absence(LeaseId id, Micros deadline, Callback<T>& don
   };
 }
 
-void LeaseService::answer(LeaseRequest&& request, Callback<Lease>&& done, Warrant warrant) {
+void LeaseService::answer(LeaseRequest&& request, Callback<Lease>&& done, AuthStamp auth_stamp) {
   using Action = LeaseRequest::Action;
   const Micros deadline = ticker_.deadline_of(request.timeout);
   if (request.action == Action::kGrant)
-    return grant(std::move(request), warrant, deadline, std::move(done));
+    return grant(std::move(request), auth_stamp, deadline, std::move(done));
   if (request.action == Action::kRevoke && !request.idempotency_key.empty() &&
       home_of(request.id) >= routes_.partitions() && home_of(request.id) < routes_.groups())
-    ask_former_home_if_absent(calls_, request, warrant, deadline, done);
+    ask_former_home_if_absent(calls_, request, auth_stamp, deadline, done);
   confirm_absence(request.id, deadline, done);
   if (home_of(request.id, routes_.partitions()) >= routes_.partitions())
     return done(lease_not_found());
@@ -133,11 +133,11 @@ void LeaseService::answer(LeaseRequest&& request, Callback<Lease>&& done, Warran
   if (request.action == Action::kKeepAlive)
     return keep_alive(request.id, deadline, std::move(done));
   if (request.action == Action::kRevoke)
-    return revoke(std::move(request), warrant, deadline, std::move(done));
+    return revoke(std::move(request), auth_stamp, deadline, std::move(done));
   inspect(home_group(request.id), request.id, deadline, std::move(done));
 }
 
-void LeaseService::grant(LeaseRequest&& request, Warrant warrant, Micros deadline,
+void LeaseService::grant(LeaseRequest&& request, AuthStamp auth_stamp, Micros deadline,
                          Callback<Lease>&& done) {
   if (request.id != 0 && routes_.partitions() > 1) return done(chosen_id_refused());
   // A retry must reach the partition that has the first answer.
@@ -155,7 +155,7 @@ void LeaseService::grant(LeaseRequest&& request, Warrant warrant, Micros deadlin
                              .id = request.id,
                              .ttl_ms = ttl_ms_of(request.ttl),
                              .partition = partition,
-                             .warrant = warrant};
+                             .auth_stamp = auth_stamp};
   auto granted = [this, chosen = request.id != 0,
                   done = std::move(done)](Result<LeaseReport> report) {
     if (chosen && is_moved(report) && routes_.resharding()) return done(chosen_id_refused());
@@ -169,7 +169,7 @@ void LeaseService::keep_alive(LeaseId id, Micros deadline, Callback<Lease>&& don
   using Renewed = KeepAlives::Renewed;
   auto at_home = [this, deadline, done = std::move(done)](const Result<Renewed>& home) {
     if (!home) return done(home.error());
-    const LeaseStanding& lease = home->lease;
+    const LeaseStatus& lease = home->lease;
     if (lease.state != LeaseState::kElsewhere) return done(lease_of(lease, home->revision));
     keep_alives_.renew(partition_group(lease.partition), {lease.id, lease.branch, lease.ttl_ms},
                        deadline, [done](const Result<Renewed>& branch) {
@@ -205,7 +205,7 @@ void LeaseService::inspect_here(raft::GroupId group, LeaseId id, Micros deadline
   auto was_read = [this, id, deadline, epoch = routes_.epoch(),
                    done = std::move(done)](Result<LeaseReport> report) {
     if (!report) return done(std::move(report).error());
-    const LeaseStanding home = report->leases.front();
+    const LeaseStatus home = report->leases.front();
     if (home.ended()) return done(lease_not_found());
     if (report->epoch > epoch) return done(keys_moved());
     if (home.state != LeaseState::kElsewhere && home.branches.empty())
@@ -225,10 +225,10 @@ void LeaseService::inspect_here(raft::GroupId group, LeaseId id, Micros deadline
   calls_.read_lease(group, id, deadline, std::move(was_read));
 }
 
-void LeaseService::revoke(LeaseRequest&& request, Warrant warrant, Micros deadline,
+void LeaseService::revoke(LeaseRequest&& request, AuthStamp auth_stamp, Micros deadline,
                           Callback<Lease>&& done) {
   const LeaseId id = request.id;
-  const auto begin = [=, this, epoch = routes_.epoch()](const LeaseStanding& home) {
+  const auto begin = [=, this, epoch = routes_.epoch()](const LeaseStatus& home) {
     const auto at_home = [=, this](const Result<LeaseReport>& first) {
       if (!first) return done(first.error());
       const Lease revoked{.id = id, .revision = first->revision, .replayed = first->replayed};
@@ -245,13 +245,13 @@ void LeaseService::revoke(LeaseRequest&& request, Warrant warrant, Micros deadli
       if (request.idempotency_key.empty() || !branches_.in_use()) return rest(done);
       finish_revocation_once(calls_, revoked, deadline, rest, done);
     };
-    revoke_at_home(LeaseRequest(request), warrant, deadline, at_home);
+    revoke_at_home(LeaseRequest(request), auth_stamp, deadline, at_home);
   };
   if (!branches_.may_exist()) return begin({.id = id});
   auto was_read = [=, this, done = std::move(done)](const Result<LeaseReport>& report) {
     if (!report) return done(report.error());
-    const LeaseStanding home = report->leases.front();
-    branches_.may_revoke(home, warrant, deadline, [=](const Result<void>& allowed) {
+    const LeaseStatus home = report->leases.front();
+    branches_.may_revoke(home, auth_stamp, deadline, [=](const Result<void>& allowed) {
       allowed ? begin(home) : done(allowed.error());
     });
   };
@@ -260,11 +260,11 @@ void LeaseService::revoke(LeaseRequest&& request, Warrant warrant, Micros deadli
 
 /// A branch may have been added since the first read. And the home's leader may have ended all
 /// branches since, but the answer must still have a revision that shows their keys gone.
-void LeaseService::revoke_branches(const LeaseStanding& before, std::uint32_t epoch, Lease revoked,
+void LeaseService::revoke_branches(const LeaseStatus& before, std::uint32_t epoch, Lease revoked,
                                    Micros deadline, const Callback<Lease>& done) {
   auto was_read = [=, this](const Result<LeaseReport>& report) {
     if (!report) return done(cut_short(report.error()));
-    LeaseStanding home = report->leases.front();
+    LeaseStatus home = report->leases.front();
     home.state = LeaseState::kRevoked;
     for (const std::uint32_t partition : before.branches)
       if (std::ranges::count(home.branches, partition) == 0) home.branches.push_back(partition);
@@ -278,12 +278,13 @@ void LeaseService::revoke_branches(const LeaseStanding& before, std::uint32_t ep
   branches_.read(home_group(before.id), before.id, false, deadline, std::move(was_read));
 }
 
-void LeaseService::revoke_at_home(LeaseRequest&& request, Warrant warrant, Micros deadline,
+void LeaseService::revoke_at_home(LeaseRequest&& request, AuthStamp auth_stamp, Micros deadline,
                                   LeaseCalls::Done&& done) {
   const LeaseId id = request.id;
-  auto begun = [this, id, warrant, deadline, done = std::move(done)](Result<LeaseReport> report) {
+  auto begun = [this, id, auth_stamp, deadline,
+                done = std::move(done)](Result<LeaseReport> report) {
     if (!report) return done(std::move(report).error());
-    const LeaseStanding home = report->leases.front();
+    const LeaseStatus home = report->leases.front();
     const auto finish = [done, first = *report](const Result<LeaseReport>& last) {
       // Only a branch's first step can be forbidden, and nothing was done before that.
       if (!last && last.error().code == Errc::kForbidden) return done(last.error());
@@ -295,7 +296,8 @@ void LeaseService::revoke_at_home(LeaseRequest&& request, Warrant warrant, Micro
     if (report->more) return remove_keys(home_group(id), id, deadline, finish);
     if (home.state != LeaseState::kElsewhere) return finish(report);
     // A branch does not know the granter, whose revocation needs no right on the keys.
-    const Warrant for_branch{report->by_granter ? 0 : warrant.principal, warrant.auth_revision};
+    const AuthStamp for_branch{report->by_granter ? 0 : auth_stamp.principal,
+                               auth_stamp.auth_revision};
     // The keys' partition gives the revision that a reader of those keys can ask for.
     remove_keys(
         partition_group(home.partition), id, deadline,
@@ -307,14 +309,16 @@ void LeaseService::revoke_at_home(LeaseRequest&& request, Warrant warrant, Micro
         },
         for_branch);
   };
-  calls_.send(home_group(id), {.kind = LeaseCommand::Kind::kRevoke, .id = id, .warrant = warrant},
-              deadline, std::move(begun), std::move(request.idempotency_key));
+  calls_.send(home_group(id),
+              {.kind = LeaseCommand::Kind::kRevoke, .id = id, .auth_stamp = auth_stamp}, deadline,
+              std::move(begun), std::move(request.idempotency_key));
 }
 
 void LeaseService::remove_keys(raft::GroupId group, LeaseId id, Micros deadline,
-                               LeaseCalls::Done done, Warrant warrant) {
+                               LeaseCalls::Done done, AuthStamp auth_stamp) {
   branches_.remove_keys(
-      group, {.kind = LeaseCommand::Kind::kRevoke, .flag = true, .id = id, .warrant = warrant},
+      group,
+      {.kind = LeaseCommand::Kind::kRevoke, .flag = true, .id = id, .auth_stamp = auth_stamp},
       deadline, std::move(done));
 }
 
@@ -325,7 +329,7 @@ void LeaseService::bind(raft::GroupId group, LeaseId id, bool was_bound, Micros 
   if (branches_.in_use()) {
     auto was_read = [=, this, done = std::move(done)](const Result<LeaseReport>& report) {
       if (!report) return done(report.error());
-      const LeaseStanding& home = report->leases.front();
+      const LeaseStatus& home = report->leases.front();
       const bool has_timed_branch =
           home.state == LeaseState::kElsewhere && home.partition == partition_in(group);
       if (!has_timed_branch) return branches_.attach(group, home, was_bound, deadline, done);
@@ -343,7 +347,7 @@ void LeaseService::bind(raft::GroupId group, LeaseId id, bool was_bound, Micros 
 
 /// The branch is made first, then named in the home, then confirmed. The home names one branch for
 /// good, so a step that arrives late cannot bring back a lease that has ended.
-void LeaseService::follow_home(raft::GroupId group, const LeaseStanding& lease, Micros deadline,
+void LeaseService::follow_home(raft::GroupId group, const LeaseStatus& lease, Micros deadline,
                                const Callback<void>& done) {
   const std::uint32_t partition = partition_in(group);
   if (lease.ended()) return done(lease_not_found());

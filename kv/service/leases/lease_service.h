@@ -7,12 +7,12 @@
 
 #include "cairn/kv/lease.h"
 #include "kv/command/lease_command.h"
-#include "kv/service/leases/keep_alives.h"
-#include "kv/service/leases/lease_branches.h"
-#include "kv/service/leases/lease_calls.h"
 #include "kv/node/runtime/ticker.h"
 #include "kv/replica/roles.h"
 #include "kv/replica/routes.h"
+#include "kv/service/leases/keep_alives.h"
+#include "kv/service/leases/lease_branches.h"
+#include "kv/service/leases/lease_calls.h"
 
 namespace cairn::kv {
 
@@ -27,7 +27,7 @@ class LeaseService {
         keep_alives_(keep_alives),
         branches_(branches) {}
 
-  void answer(LeaseRequest&& request, Callback<Lease>&& done, Warrant warrant = {});
+  void answer(LeaseRequest&& request, Callback<Lease>&& done, AuthStamp auth_stamp = {});
   /// Inspects the lease from the replica here, which is that of its home or of its branch.
   void inspect_here(raft::GroupId group, LeaseId id, Micros deadline, Callback<Lease> done);
   /// Lets the keys of `group`, which is not the lease's home, use the lease. `was_bound` says that
@@ -40,25 +40,26 @@ class LeaseService {
   /// Makes `done` say "not found" only if the newest map has the lease's home where this one has.
   template <class T>
   void confirm_absence(LeaseId id, Micros deadline, Callback<T>& done);
-  void grant(LeaseRequest&& request, Warrant warrant, Micros deadline, Callback<Lease>&& done);
+  void grant(LeaseRequest&& request, AuthStamp auth_stamp, Micros deadline, Callback<Lease>&& done);
   void keep_alive(LeaseId id, Micros deadline, Callback<Lease>&& done);
   /// Refuses a keep-alive that names another ttl than the lease has.
   void keep_alive_for(LeaseId id, std::chrono::milliseconds ttl, Micros deadline,
                       Callback<Lease>&& done);
   void inspect(raft::GroupId group, LeaseId id, Micros deadline, Callback<Lease> done);
-  void revoke(LeaseRequest&& request, Warrant warrant, Micros deadline, Callback<Lease>&& done);
+  void revoke(LeaseRequest&& request, AuthStamp auth_stamp, Micros deadline,
+              Callback<Lease>&& done);
   /// Does all of a revocation but for the branches that follow the home. Gives the report of its
   /// first step, with the revision of its last.
-  void revoke_at_home(LeaseRequest&& request, Warrant warrant, Micros deadline,
+  void revoke_at_home(LeaseRequest&& request, AuthStamp auth_stamp, Micros deadline,
                       LeaseCalls::Done&& done);
   /// `before` is what the home said before the revocation, and `epoch` that of the map then.
-  void revoke_branches(const LeaseStanding& before, std::uint32_t epoch, Lease revoked,
+  void revoke_branches(const LeaseStatus& before, std::uint32_t epoch, Lease revoked,
                        Micros deadline, const Callback<Lease>& done);
   /// Goes on with a revocation in one partition until no key is left there.
   void remove_keys(raft::GroupId group, LeaseId id, Micros deadline, LeaseCalls::Done done,
-                   Warrant warrant = {});
+                   AuthStamp auth_stamp = {});
   /// Takes the next step of bind(), by what the home has said of the lease.
-  void follow_home(raft::GroupId group, const LeaseStanding& lease, Micros deadline,
+  void follow_home(raft::GroupId group, const LeaseStatus& lease, Micros deadline,
                    const Callback<void>& done);
 
   Runtime& runtime_;

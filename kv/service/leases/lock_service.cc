@@ -52,12 +52,12 @@ Error waiter_cut_off() {
 }  // namespace
 
 void LockService::answer(LockRequest&& request, Callback<LockState>&& done, bool relayed,
-                         Warrant warrant) {
+                         AuthStamp auth_stamp) {
   using Action = LockRequest::Action;
   if (request.action == Action::kRenew && (has_own_ttl(request) || !request.value.empty()))
-    return renew_if_unchanged(std::move(request), warrant, std::move(done));
+    return renew_if_unchanged(std::move(request), auth_stamp, std::move(done));
   if (request.action == Action::kRenew || request.action == Action::kRelease)
-    return as_holder(std::move(request), warrant, std::move(done));
+    return as_holder(std::move(request), auth_stamp, std::move(done));
   if (relayed && (request.wait.count() < 0 || request.wait > kInspectAgainAfter))
     request.wait = kInspectAgainAfter;
   if (request.stop.stop_requested()) return done(wait_cancelled(Committed::kNo));
@@ -69,7 +69,7 @@ void LockService::answer(LockRequest&& request, Callback<LockState>&& done, bool
   Call& call = open_[id];
   call.wait_until = runtime_.now() + request.wait;
   call.relayed = relayed;
-  call.warrant = warrant;
+  call.auth_stamp = auth_stamp;
   call.request = std::move(request);
   call.done = std::move(done);
   if (call.request.stop.stop_possible())
@@ -77,18 +77,18 @@ void LockService::answer(LockRequest&& request, Callback<LockState>&& done, bool
   if (call.request.action == Action::kInspect) return inspect(id);
   const std::string& key = call.request.idempotency_key;
   const std::uint64_t attempt = runtime_.random();
-  call.claim = {.ticket = key.empty() ? attempt : hash128(key).low ^ warrant.principal,
+  call.claim = {.ticket = key.empty() ? attempt : hash128(key).low ^ auth_stamp.principal,
                 .attempt = attempt,
                 .ttl_ms = ttl_ms_of(call.request.ttl),
                 .value = std::move(call.request.value)};
   acquire(id);
 }
 
-void LockService::renew_if_unchanged(LockRequest&& request, Warrant warrant,
+void LockService::renew_if_unchanged(LockRequest&& request, AuthStamp auth_stamp,
                                      Callback<LockState>&& done) {
   LockRequest look{.name = request.name, .timeout = request.timeout};
   const Micros deadline = ticker_.deadline_of(request.timeout);
-  auto looked = [this, request = std::move(request), warrant, deadline,
+  auto looked = [this, request = std::move(request), auth_stamp, deadline,
                  done = std::move(done)](const Result<LockState>& lock) mutable {
     if (!lock) return done(lock.error());
     const bool differs = (has_own_ttl(request) && request.ttl != lock->ttl) ||
@@ -98,18 +98,19 @@ void LockService::renew_if_unchanged(LockRequest&& request, Warrant warrant,
                         "a renewal keeps the ttl and the value of the grant: to change them, "
                         "release the lock and acquire it again"));
     request.timeout = std::max<Micros>(deadline - runtime_.now(), std::chrono::milliseconds{1});
-    as_holder(std::move(request), warrant, std::move(done));
+    as_holder(std::move(request), auth_stamp, std::move(done));
   };
   answer(std::move(look), std::move(looked), false);
 }
 
-void LockService::as_holder(LockRequest&& request, Warrant warrant, Callback<LockState>&& done) {
+void LockService::as_holder(LockRequest&& request, AuthStamp auth_stamp,
+                            Callback<LockState>&& done) {
   const bool renews = request.action == LockRequest::Action::kRenew;
   const LeaseCommand command{
       .kind = renews ? LeaseCommand::Kind::kRenewLock : LeaseCommand::Kind::kRelease,
       .revision = request.token,
       .name = request.name,
-      .warrant = warrant};
+      .auth_stamp = auth_stamp};
   auto answered = [renews, name = request.name,
                    done = std::move(done)](Result<LeaseReport> report) {
     if (!report) return done(std::move(report).error());
@@ -163,7 +164,7 @@ void LockService::acquire(CallId id) {
                              .flag = call.request.wait.count() > 0,
                              .name = call.request.name,
                              .claim = call.claim,
-                             .warrant = call.warrant};
+                             .auth_stamp = call.auth_stamp};
   calls_.send(call.group, command, ticker_.deadline_of(call.request.timeout),
               [this, id](const Result<LeaseReport>& report) { acquire_answered(id, report); });
 }

@@ -14,12 +14,12 @@
 
 #include "cairn/kv/lease.h"
 #include "kv/command/lease_command.h"
-#include "kv/service/leases/lease_calls.h"
-#include "kv/service/leases/lock_waiters.h"
 #include "kv/node/runtime/node_runtime.h"
 #include "kv/node/runtime/ticker.h"
 #include "kv/replica/map_waits.h"
 #include "kv/replica/routes.h"
+#include "kv/service/leases/lease_calls.h"
+#include "kv/service/leases/lock_waiters.h"
 
 namespace cairn::kv {
 
@@ -38,7 +38,7 @@ class LockService {
 
   /// `relayed`: a peer inspects the lock, and only the replica here may answer.
   void answer(LockRequest&& request, Callback<LockState>&& done, bool relayed = false,
-              Warrant warrant = {});
+              AuthStamp auth_stamp = {});
   void end_all(const Error& error);
   [[nodiscard]] std::size_t waiting() const { return open_.size(); }
   [[nodiscard]] std::uint64_t refused() const { return refused_; }
@@ -51,7 +51,7 @@ class LockService {
     Callback<LockState> done;
     raft::GroupId group = 0;  // of its last step
     Claim claim;
-    Warrant warrant;
+    AuthStamp auth_stamp;
     Micros wait_until{0};
     Micros placed_at{0};  // when the partition last confirmed its place in the queue
     bool relayed = false;
@@ -61,8 +61,8 @@ class LockService {
   };
 
   /// Refuses a renewal that names another ttl or value than the grant has.
-  void renew_if_unchanged(LockRequest&& request, Warrant warrant, Callback<LockState>&& done);
-  void as_holder(LockRequest&& request, Warrant warrant, Callback<LockState>&& done);
+  void renew_if_unchanged(LockRequest&& request, AuthStamp auth_stamp, Callback<LockState>&& done);
+  void as_holder(LockRequest&& request, AuthStamp auth_stamp, Callback<LockState>&& done);
   void inspect(CallId id);
   void inspected(CallId id, Result<LockState> state);
   void acquire(CallId id);

@@ -16,7 +16,7 @@ constexpr Micros kRelayedWaitSlack = std::chrono::seconds{1};
 
 bool fulfils(const std::optional<LeaseReport>& report, const LockWaiters::Waiter& waiter) {
   if (!report || report->revision < waiter.seen) return false;
-  const LockStanding& lock = report->lock;
+  const LockStatus& lock = report->lock;
   if (waiter.ticket) return lock.holder && lock.holder->ticket == *waiter.ticket;
   return lock.held_token() != waiter.token;
 }

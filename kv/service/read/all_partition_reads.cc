@@ -11,11 +11,11 @@
 #include "cairn/kv/option_ranges.h"
 #include "kv/command/limits.h"
 #include "kv/engine/leases/lease_reader.h"
-#include "kv/service/read/lease_lists.h"
 #include "kv/replica/errors.h"
 #include "kv/replica/fan_out.h"
 #include "kv/replica/read_errors.h"
 #include "kv/replica/read_routing.h"
+#include "kv/service/read/lease_lists.h"
 
 namespace cairn::kv {
 namespace {
@@ -131,9 +131,9 @@ bool AllPartitionReads::awaits_suggestion() const {
   const std::shared_ptr<Engine> engine = data_.shared_engine();
   if (runtime_.options().history.count() == 0 || !engine) return false;
   return std::any_of(replicas_.all().begin(), replicas_.all().end(), [&](const auto& one) {
-    const GroupChores chores = engine->chores(one.first);
-    return routes_.map().partition_of_group(one.first) != kNoPartition && !chores.history_chosen &&
-           chores.history.window.count() == 0;
+    const GroupMaintenance maintenance = engine->maintenance(one.first);
+    return routes_.map().partition_of_group(one.first) != kNoPartition &&
+           !maintenance.history_chosen && maintenance.history.window.count() == 0;
   });
 }
 

@@ -227,19 +227,19 @@ void Lists::cut_at_one_revision(const JobPtr& job, const EngineView::Range& rang
       {.attempts_max = 1});
 }
 
-PageSource Lists::pinned_pages(const JobPtr& job, Micros patience) {
+PageSource Lists::pinned_pages(const JobPtr& job, Micros timeout) {
   const Freshness fresh{.revision = job->options.read.revision};
   // One failure begins a new moment at once, while the other partitions are still being asked.
   return [=, this, moment = job->moment](std::size_t index, raft::GroupId group,
                                          EngineView::Range range, Callback<PageReply> page) {
     const NodeNumber holder = elsewhere(moment.holders[index]);
     reads_.pinned_page(holder, {group, std::move(range), fresh, {moment.list}},
-                       holder == raft::kNobody ? job->deadline : patience, std::move(page));
+                       holder == raft::kNobody ? job->deadline : timeout, std::move(page));
   };
 }
 
-void Lists::read_pins(const JobPtr& job, Micros patience, Callback<ScanResult> done) {
-  const PageSource source = pinned_pages(job, patience);
+void Lists::read_pins(const JobPtr& job, Micros timeout, Callback<ScanResult> done) {
+  const PageSource source = pinned_pages(job, timeout);
   const auto pinned = [job](const PartitionMap&) { return job->groups; };
   const auto read = [=, this](ScanOptions&& options, Callback<ScanResult>&& was_read) {
     scan_groups(routes_.map(), pinned, std::move(options), source, std::move(was_read), {}, source,
@@ -251,8 +251,8 @@ void Lists::read_pins(const JobPtr& job, Micros patience, Callback<ScanResult> d
 
 void Lists::resume_moment(const JobPtr& job) {
   // A holder that is silent leaves half of the time for a new moment.
-  const Micros patience = runtime_.now() + (job->deadline - runtime_.now()) / 2;
-  read_pins(job, patience, [this, job](Result<ScanResult> result) {
+  const Micros timeout = runtime_.now() + (job->deadline - runtime_.now()) / 2;
+  read_pins(job, timeout, [this, job](Result<ScanResult> result) {
     if (result) return answer(*job, std::move(*result));
     const Errc code = result.error().code;
     if (code == Errc::kOverloaded || code == Errc::kShuttingDown || code == Errc::kTooLarge ||

@@ -17,11 +17,11 @@
 #include "kv/command/key_set.h"
 #include "kv/node/peers/feature_levels.h"
 #include "kv/node/runtime/node_runtime.h"
-#include "kv/service/read/list_cuts.h"
 #include "kv/replica/reads.h"
 #include "kv/replica/routes.h"
 #include "kv/replica/rpc.h"
 #include "kv/replica/scans.h"
+#include "kv/service/read/list_cuts.h"
 
 namespace cairn::kv {
 
@@ -58,8 +58,8 @@ class Lists {
   void cut_at_one_revision(const JobPtr& job, const EngineView::Range& range,
                            std::vector<PageReply> pages, Callback<std::vector<PageReply>> done);
   void resume_moment(const JobPtr& job);
-  [[nodiscard]] PageSource pinned_pages(const JobPtr& job, Micros patience);
-  void read_pins(const JobPtr& job, Micros patience, Callback<ScanResult> done);
+  [[nodiscard]] PageSource pinned_pages(const JobPtr& job, Micros timeout);
+  void read_pins(const JobPtr& job, Micros timeout, Callback<ScanResult> done);
   void answer(Job& job, ScanResult result);
   void finish(const Job& job);
   /// Reads calls this node nobody.

@@ -3,11 +3,11 @@
 #include <algorithm>
 #include <utility>
 
-#include "kv/requests/peer_message.h"
 #include "kv/cluster/placement/disk_needs.h"
 #include "kv/command/lease_id.h"
 #include "kv/replica/errors.h"
 #include "kv/replica/fan_out.h"
+#include "kv/requests/peer_message.h"
 
 namespace cairn::kv {
 namespace {
@@ -84,8 +84,8 @@ void Handover::send(std::uint32_t partition, HandoverCommand command, Answered a
                                         send(partition, command, answered, may_overtake);
                                       }));
         if (!answer) return end(answer.error());
-        auto standing = from_plain_form<HandoverStanding>(answer->record);
-        if (!answer->error && standing) return answered(std::move(*standing), answer->revision);
+        auto status = from_plain_form<HandoverStatus>(answer->record);
+        if (!answer->error && status) return answered(std::move(*status), answer->revision);
         if (answer->error && answer->error != Errc::kRevisionMismatch)
           return end(refusal_of(*answer));
         if (may_overtake) {
@@ -100,11 +100,11 @@ void Handover::send(std::uint32_t partition, HandoverCommand command, Answered a
 void Handover::start() {
   if (!move_.cancelled) return offer();
   send(move_.to, {Kind::kCancel},
-       [this](const HandoverStanding& receiver, Revision) { conclude(receiver); });
+       [this](const HandoverStatus& receiver, Revision) { conclude(receiver); });
 }
 
 void Handover::offer() {
-  send(move_.from, {Kind::kOffer}, [this](const HandoverStanding& giver, Revision revision) {
+  send(move_.from, {Kind::kOffer}, [this](const HandoverStatus& giver, Revision revision) {
     if (giver.phase >= HandoverPhase::kDone) return end(giver.accepted);
     obstacle_ = giver.obstacle;
     if (!obstacle_.empty()) return after(kObstaclePause, &Handover::offer);
@@ -115,11 +115,11 @@ void Handover::offer() {
 }
 
 void Handover::expect() {
-  send(move_.to, {Kind::kExpect}, [this](const HandoverStanding& receiver, Revision) {
+  send(move_.to, {Kind::kExpect}, [this](const HandoverStatus& receiver, Revision) {
     if (receiver.phase >= HandoverPhase::kDone) return conclude(receiver);
     if (std::exchange(must_resume_, false))
       return send(move_.from, {Kind::kResume},
-                  [this](const HandoverStanding&, Revision) { expect(); });
+                  [this](const HandoverStatus&, Revision) { expect(); });
     if (receiver.phase == HandoverPhase::kReceiving) return begin_copy();
     clean_receiver();
   });
@@ -128,7 +128,7 @@ void Handover::expect() {
 void Handover::clean_receiver() {
   if (pace_.holds_back(needs_.backlog_at(move_.receiver()), needs_.runtime.now()))
     return after(BacklogPace::kLookEvery, &Handover::clean_receiver);
-  send(move_.to, {Kind::kCleanUp}, [this](const HandoverStanding& cleaned, Revision) {
+  send(move_.to, {Kind::kCleanUp}, [this](const HandoverStatus& cleaned, Revision) {
     cleaned.has_leftovers ? after(kLeftoversPause, &Handover::expect) : expect();
   });
 }
@@ -156,7 +156,7 @@ std::map<NodeNumber, std::uint64_t> Handover::disk_needs() const {
       copied_bytes_ > expected ? kRoomCheckedEvery : expected - copied_bytes_;
   // The giver's history gets a copy of each key before a compaction drops the original.
   const std::uint64_t past =
-      engine->chores(move_.giver()).history.window.count() > 0 ? expected : 0;
+      engine->maintenance(move_.giver()).history.window.count() > 0 ? expected : 0;
   std::map<NodeNumber, std::uint64_t> needs;
   for (const NodeNumber node : needs_.routes.members(move_.giver()))
     if (past != 0) needs[node] = disk_needed(past);
@@ -298,14 +298,14 @@ void Handover::send_chunk(HandoverSource::Chunk&& chunk) {
   }
   command.summaries = std::move(summaries_);
   send(move_.to, std::move(command),
-       [this](const HandoverStanding& receiver, Revision) { conclude(receiver); });
+       [this](const HandoverStatus& receiver, Revision) { conclude(receiver); });
 }
 
 /// The receiver takes chunks only in the order of their numbers.
 void Handover::send_copy(HandoverCommand command) {
   const std::uint64_t number = command.chunk;
   unstored_[number].reset();
-  auto stored = [this, number, sent = needs_.runtime.now()](const HandoverStanding& receiver,
+  auto stored = [this, number, sent = needs_.runtime.now()](const HandoverStatus& receiver,
                                                             Revision) {
     if (receiver.phase >= HandoverPhase::kDone)
       return end(no_leader("another leader has ended the handover"));
@@ -340,7 +340,7 @@ void Handover::step_after_chunk(bool caught_up, bool busy) {
 
 void Handover::freeze() {
   if (!freezing_since_) freezing_since_ = needs_.runtime.now();
-  send(move_.from, {Kind::kFreeze}, [this](HandoverStanding&& giver, Revision revision) {
+  send(move_.from, {Kind::kFreeze}, [this](HandoverStatus&& giver, Revision revision) {
     if (giver.phase >= HandoverPhase::kDone) return end(giver.accepted);
     if (giver.phase == HandoverPhase::kFrozen) {
       frozen_at_ = revision;
@@ -351,20 +351,19 @@ void Handover::freeze() {
       return after(kDrainPause, &Handover::read_chunk);
     obstacle_ = std::move(giver.obstacle);
     freezing_since_.reset();
-    send(move_.from, {Kind::kResume}, [this](const HandoverStanding&, Revision) {
-      after(kObstaclePause, &Handover::read_chunk);
-    });
+    send(move_.from, {Kind::kResume},
+         [this](const HandoverStatus&, Revision) { after(kObstaclePause, &Handover::read_chunk); });
   });
 }
 
 /// Tells the giver what the receiver has decided.
-void Handover::conclude(const HandoverStanding& receiver) {
+void Handover::conclude(const HandoverStatus& receiver) {
   const Revision accepted = receiver.accepted;
   send(move_.from,
        {.kind = accepted != 0 ? Kind::kRelease : Kind::kCancel,
         .at_least = accepted,
         .accepted = accepted},
-       [this, accepted](const HandoverStanding&, Revision) { end(accepted); });
+       [this, accepted](const HandoverStatus&, Revision) { end(accepted); });
 }
 
 }  // namespace cairn::kv

@@ -10,17 +10,17 @@
 #include <set>
 #include <string>
 
-#include "kv/requests/fields.h"
 #include "kv/cluster/membership.h"
 #include "kv/engine/core/handover_source.h"
 #include "kv/node/disk/disk_guard.h"
-#include "kv/service/leases/lease_service.h"
 #include "kv/node/replication/raft_driver.h"
+#include "kv/replica/lifecycle.h"
+#include "kv/replica/roles.h"
+#include "kv/requests/fields.h"
+#include "kv/service/leases/lease_service.h"
 #include "kv/service/resharding/backlog_pace.h"
 #include "kv/service/resharding/copy_window.h"
 #include "kv/service/write/writes.h"
-#include "kv/replica/lifecycle.h"
-#include "kv/replica/roles.h"
 
 namespace cairn::kv {
 
@@ -66,7 +66,7 @@ class Handover : public std::enable_shared_from_this<Handover> {
 
  private:
   using Kind = HandoverCommand::Kind;
-  using Answered = std::function<void(HandoverStanding&&, Revision)>;
+  using Answered = std::function<void(HandoverStatus&&, Revision)>;
 
   /// Makes a callback that does nothing once the attempt is over.
   template <class Step>
@@ -96,7 +96,7 @@ class Handover : public std::enable_shared_from_this<Handover> {
   void go_on();
   void step_after_chunk(bool caught_up, bool busy);
   void freeze();
-  void conclude(const HandoverStanding& receiver);
+  void conclude(const HandoverStatus& receiver);
 
   const Needs needs_;
   const PartitionMap map_;

@@ -3,12 +3,12 @@
 #include <algorithm>
 #include <utility>
 
-#include "kv/requests/peer_message.h"
 #include "kv/cluster/placement/resharding.h"
 #include "kv/engine/core/ownership.h"
 #include "kv/engine/core/undecided.h"
 #include "kv/engine/leases/lease_reader.h"
 #include "kv/replica/errors.h"
+#include "kv/requests/peer_message.h"
 
 namespace cairn::kv {
 namespace {
@@ -120,7 +120,7 @@ void Resharder::propose(const ClusterRecord& next) {
                        });
 }
 
-void Resharder::tend() {
+void Resharder::reconcile() {
   if (!membership_.record().resharding.map || !needs_.life.works()) return;
   for (const auto& [group, replica] : needs_.replicas.all())
     if (replica->serves() && !cleaning_.contains(group)) clean_up(group);
@@ -161,11 +161,11 @@ bool Resharder::is_last_partition_unused() {
   if (!ownership || ownership->has_leftovers || engine->undecided(last.group).any() ||
       engine->leases().timers(last.group).count != 0)
     return false;
-  const GroupChores chores = engine->chores(last.group);
-  const auto window_ms = static_cast<std::uint64_t>(chores.history.window.count());
+  const GroupMaintenance maintenance = engine->maintenance(last.group);
+  const auto window_ms = static_cast<std::uint64_t>(maintenance.history.window.count());
   return runtime_.now() > last_changed_.second + runtime_.options().watch_window &&
          needs_.driver.log_time_ms(*needs_.replicas.find(last.group)) >
-             chores.time.last_handover_ms + window_ms;
+             maintenance.time.last_handover_ms + window_ms;
 }
 
 Result<std::string> Resharder::serve_room(std::string_view body) {

@@ -10,8 +10,8 @@
 #include <string_view>
 
 #include "kv/node/members/record_manager.h"
-#include "kv/service/resharding/handover.h"
 #include "kv/node/runtime/samples.h"
+#include "kv/service/resharding/handover.h"
 
 namespace cairn::kv {
 
@@ -25,7 +25,7 @@ class Resharder {
   /// It has nothing urgent to do in a cluster whose partitions stay as they are.
   [[nodiscard]] bool waited_for() const { return membership_.record().resharding.wanted != 0; }
   /// Looks for leftovers and for an empty partition.
-  void tend();
+  void reconcile();
   void stop() { handover_.reset(); }
   void add_metrics(Samples& out) const;
 

@@ -18,7 +18,7 @@ ReshardingParts::ReshardingParts(const NodeSeams& seams, Options options)
     : TxnParts(seams, std::move(options)) {
   PartList<ReshardingParts, TxnParts>(*this)
       .add<TickPhase::kDeadlines, StopPhase::kProposals>(resharder)
-      .on(TickPhase::kProposals, [this] { resharder.tend(); })
+      .on(TickPhase::kProposals, [this] { resharder.reconcile(); })
       .metrics(add_moved_request_metrics)
       .complete();
 }

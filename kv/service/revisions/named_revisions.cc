@@ -60,9 +60,8 @@ void NamedRevisions::surveyed(Waiter& waiter, const Result<Revision>& newest) {
   if (take(waiter.named)) return std::exchange(waiter.done, nullptr)({});
   if (!newest) return std::exchange(waiter.done, nullptr)(newest.error());
   // It waits for the date if that leaves the write half of its time.
-  const auto patience_ms = std::max(waiter.deadline - runtime_.now(), Micros{0}).count() / 2000;
-  const Revision reached =
-      revision_at(runtime_.date_ms() + static_cast<std::uint64_t>(patience_ms));
+  const auto timeout_ms = std::max(waiter.deadline - runtime_.now(), Micros{0}).count() / 2000;
+  const Revision reached = revision_at(runtime_.date_ms() + static_cast<std::uint64_t>(timeout_ms));
   if (!waiter.named.by_write || waiter.named.revision > reached)
     std::exchange(waiter.done, nullptr)(never_given(waiter.named.revision, waiter.named.by_write));
 }

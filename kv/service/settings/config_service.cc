@@ -45,7 +45,7 @@ boost::system::result<ConfigState> read_config_table(const Engine& engine, raft:
   const auto records =
       engine.records(group, kConfigTable, with_earlier ? "" : kPresentConfigPrefix);
   if (!records) return records.error();
-  ConfigState state{.history = engine.chores(group).history};
+  ConfigState state{.history = engine.maintenance(group).history};
   for (const auto& [key, value] : *records)
     if (!add_config_record(key, value, state)) return make_error_code(EngineError::kCorrupt);
   if (state.versions.empty()) state.versions.emplace_back();

@@ -15,9 +15,9 @@
 namespace cairn::kv {
 namespace {
 
-constexpr Micros kChoreTimeout = std::chrono::seconds{5};
+constexpr Micros kTaskTimeout = std::chrono::seconds{5};
 /// Keeps a trickle of writes from being followed by as many entries that expire them.
-constexpr Micros kChoreRest = std::chrono::seconds{1};
+constexpr Micros kTaskPause = std::chrono::seconds{1};
 /// While clients write, their entries remove expired idempotency records well within this time.
 constexpr std::uint64_t kSweepAfterMs = 5000;
 /// A change of leader loses the log time since the last entry, and the windows end later by that.
@@ -26,8 +26,8 @@ constexpr std::uint64_t kDateBackMs = 2000;
 /// A restore puts the revisions a minute ahead.
 constexpr std::chrono::seconds kRevisionsAheadMax{90};
 
-std::optional<Command> holdings_chore(const Engine& engine, raft::GroupId group,
-                                      const NodeRuntime& runtime, std::uint64_t now_ms) {
+std::optional<Command> holdings_task(const Engine& engine, raft::GroupId group,
+                                     const NodeRuntime& runtime, std::uint64_t now_ms) {
   if (group == kMetadataGroup || engine.level(group) < kFifthLevel) return std::nullopt;
   const HoldingsReport held = engine.holdings(group, false);
   const HoldingLimits wanted = holding_limits_of(runtime.options().limits);
@@ -37,14 +37,14 @@ std::optional<Command> holdings_chore(const Engine& engine, raft::GroupId group,
 }
 
 /// Says whether an idle group needs an entry, which tells its timeline of the time or the date.
-bool timeline_lags(const Engine& engine, raft::GroupId group, const GroupChores& chores,
+bool timeline_lags(const Engine& engine, raft::GroupId group, const GroupMaintenance& maintenance,
                    std::uint64_t now_ms, std::uint64_t date_ms) {
-  const GroupTime& time = chores.time;
+  const GroupTime& time = maintenance.time;
   if (!time.has_timeline || group == kMetadataGroup) return false;
   if (time.date > revision_at(date_ms + kDateBackMs)) return true;
   if (now_ms < time.last_entry_ms + kLogTimeKeptEveryMs) return false;
-  const auto window_ms = static_cast<std::uint64_t>(chores.history.window.count());
-  return chores.history_due_ms != 0 || engine.holdings(group, false).first_expiry_ms != 0 ||
+  const auto window_ms = static_cast<std::uint64_t>(maintenance.history.window.count());
+  return maintenance.history_due_ms != 0 || engine.holdings(group, false).first_expiry_ms != 0 ||
          (time.last_handover_ms != 0 && time.last_entry_ms < time.last_handover_ms + window_ms);
 }
 
@@ -106,8 +106,8 @@ void HistoryManager::suggest_settings(Replica& leader) {
   if (wanted.window.count() == 0 || group == kMetadataGroup || !storage_.has_engine()) return;
   Duty& duty = duties_[group];
   if (std::exchange(duty.suggested_in, leader.core().term()) == leader.core().term()) return;
-  const GroupChores chores = storage_.engine().chores(group);
-  if (chores.history_chosen || (leader.serves() && chores.history == wanted)) return;
+  const GroupMaintenance maintenance = storage_.engine().maintenance(group);
+  if (maintenance.history_chosen || (leader.serves() && maintenance.history == wanted)) return;
   propose_ahead(leader, history_command({HistoryCommand::Kind::kSuggest, wanted}),
                 duty.suggested_in);
 }
@@ -132,7 +132,7 @@ void HistoryManager::propose_ahead(Replica& leader, Command command, raft::Term&
     done_in = 0;
     return;
   }
-  leader.propose(encode_command(command), runtime_.now() + kChoreTimeout,
+  leader.propose(encode_command(command), runtime_.now() + kTaskTimeout,
                  [&done_in](const ProposeResult& result) {
                    if (result.kind != ProposeResult::Kind::kAnswer || result.answer.error)
                      done_in = 0;
@@ -145,37 +145,37 @@ void HistoryManager::tick() {
     suggest_settings(*replica);
     const Duty& duty = duties_[group];
     if (duty.busy || runtime_.now() < duty.rests_until) continue;
-    if (auto chore = next_chore(*replica)) propose_chore(group, std::move(*chore));
+    if (auto task = next_task(*replica)) propose_task(group, std::move(*task));
   }
 }
 
-std::optional<Command> HistoryManager::next_chore(const Replica& leader) {
+std::optional<Command> HistoryManager::next_task(const Replica& leader) {
   Engine& engine = storage_.engine();
   const raft::GroupId group = leader.group();
-  if (auto chore = engine.gap_chore(group)) return chore;
+  if (auto task = engine.gap_task(group)) return task;
   const std::uint64_t now_ms = driver_.log_time_ms(leader);
-  if (auto chore = holdings_chore(engine, group, runtime_, now_ms)) return chore;
-  const GroupChores chores = engine.chores(group);
-  if (chores.usage_incomplete) return count_usage_command();
-  const bool expires = chores.history_due_ms != 0 && chores.history_due_ms <= now_ms;
-  if (expires || timeline_lags(engine, group, chores, now_ms, runtime_.date_ms()))
+  if (auto task = holdings_task(engine, group, runtime_, now_ms)) return task;
+  const GroupMaintenance maintenance = engine.maintenance(group);
+  if (maintenance.usage_incomplete) return count_usage_command();
+  const bool expires = maintenance.history_due_ms != 0 && maintenance.history_due_ms <= now_ms;
+  if (expires || timeline_lags(engine, group, maintenance, now_ms, runtime_.date_ms()))
     return history_command({});
   return std::nullopt;
 }
 
 /// Repeats the command for as long as its answer says that there is more to do.
-void HistoryManager::propose_chore(raft::GroupId group, Command command) {
+void HistoryManager::propose_task(raft::GroupId group, Command command) {
   Replica* const leader = replicas_.find(group);
   if (!life_.running() || leader == nullptr || !leader->serves()) return;
   duties_[group].busy = true;
   command.epoch = routes_.epoch();
-  leader->propose(encode_command(command), runtime_.now() + kChoreTimeout,
+  leader->propose(encode_command(command), runtime_.now() + kTaskTimeout,
                   [this, group, command](const ProposeResult& result) {
                     Duty& duty = duties_[group];
                     duty.busy = false;
-                    duty.rests_until = runtime_.now() + kChoreRest;
+                    duty.rests_until = runtime_.now() + kTaskPause;
                     if (result.kind == ProposeResult::Kind::kAnswer && result.answer.more)
-                      propose_chore(group, command);
+                      propose_task(group, command);
                   });
 }
 

@@ -53,8 +53,8 @@ class HistoryManager {
   void propose_limits(Replica& leader);
   /// Proposes the command, and sets `done_in` back to 0 if it does not take effect.
   void propose_ahead(Replica& leader, Command command, raft::Term& done_in);
-  [[nodiscard]] std::optional<Command> next_chore(const Replica& leader);
-  void propose_chore(raft::GroupId group, Command command);
+  [[nodiscard]] std::optional<Command> next_task(const Replica& leader);
+  void propose_task(raft::GroupId group, Command command);
 
   const Lifecycle& life_;
   NodeRuntime& runtime_;

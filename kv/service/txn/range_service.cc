@@ -3,10 +3,10 @@
 #include <memory>
 #include <utility>
 
-#include "kv/requests/range_rules.h"
 #include "kv/command/auth_stamp.h"
 #include "kv/replica/errors.h"
 #include "kv/replica/read_errors.h"
+#include "kv/requests/range_rules.h"
 
 namespace cairn::kv {
 namespace {
@@ -45,7 +45,7 @@ void RangeService::answer(RangeRead&& asked, Micros deadline, Callback<RangePage
   read_somewhere(std::move(asked), fresh, deadline, std::move(done));
 }
 
-void RangeService::answer(RangeTxn&& txn, Warrant warrant, Micros deadline,
+void RangeService::answer(RangeTxn&& txn, AuthStamp auth_stamp, Micros deadline,
                           Callback<RangeTxnResult> done) {
   if (const Freshness fresh{.eventual = txn.eventual}; measure(txn).writes == 0)
     return read_somewhere(std::move(txn), fresh, deadline, std::move(done));
@@ -53,7 +53,7 @@ void RangeService::answer(RangeTxn&& txn, Warrant warrant, Micros deadline,
   Command command = range_txn_command(txn);
   if (command.record.size() > kAnswerRecordBytesMax)
     return done(Error(Errc::kTooLarge, "the transaction takes more than 9 MiB in the log"));
-  attach_warrant(command, warrant);
+  attach_auth_stamp(command, auth_stamp);
   writes_.submit(group(), std::move(command), deadline,
                  [done = std::move(done)](const Result<Answer>& applied) {
                    done(applied ? range_txn_result_of(*applied) : applied.error());

@@ -8,9 +8,9 @@
 #include "cairn/kv/ranges.h"
 #include "kv/engine/txn/range_reader.h"
 #include "kv/node/peers/feature_levels.h"
-#include "kv/service/write/writes.h"
 #include "kv/replica/reads.h"
 #include "kv/replica/routes.h"
+#include "kv/service/write/writes.h"
 
 namespace cairn::kv {
 
@@ -20,7 +20,7 @@ class RangeService {
       : routes_(routes), levels_(levels), reads_(reads), writes_(writes) {}
 
   void answer(RangeRead&& asked, Micros deadline, Callback<RangePage> done);
-  void answer(RangeTxn&& txn, Warrant warrant, Micros deadline, Callback<RangeTxnResult> done);
+  void answer(RangeTxn&& txn, AuthStamp auth_stamp, Micros deadline, Callback<RangeTxnResult> done);
   /// These two read from the replica here, for this node or for a peer that has none.
   void read_here(const RangeRead& asked, Micros deadline, Callback<RangePage> done);
   void read_here(RangeTxn&& txn, Micros deadline, Callback<RangeTxnResult> done);

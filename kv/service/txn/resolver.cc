@@ -156,7 +156,7 @@ void Resolver::look_at_prepared(const Replica& replica, const UndecidedTxns& und
   for (const auto& [revision, txn] : prepared) {
     Seen& seen = all.try_emplace(revision, Seen{now, now}).first->second;
     if (!replica.serves() || seen.asking || now < seen.asked + kAskAgainAfter ||
-        now < seen.first + std::chrono::milliseconds(txn->patience_ms) ||
+        now < seen.first + std::chrono::milliseconds(txn->timeout_ms) ||
         aborting_ >= kAbortsUnderWayMax)
       continue;
     seen.asking = true;

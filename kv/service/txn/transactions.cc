@@ -5,14 +5,14 @@
 #include <variant>
 
 #include "cairn/kv/request.h"
+#include "kv/command/auth_stamp.h"
 #include "kv/command/builders.h"
 #include "kv/command/footprint.h"
 #include "kv/command/moved.h"
 #include "kv/command/txn_codec.h"
-#include "kv/command/auth_stamp.h"
-#include "kv/two_phase/shares.h"
 #include "kv/engine/txn/txn_read.h"
 #include "kv/service/txn/double_read.h"
+#include "kv/two_phase/shares.h"
 
 namespace cairn::kv {
 namespace {
@@ -35,12 +35,12 @@ void Transactions::read_here(raft::GroupId group, TxnBody&& txn, Micros deadline
       std::move(done));
 }
 
-void Transactions::answer(Txn&& txn, Micros deadline, Callback<Reply> done, Warrant warrant) {
+void Transactions::answer(Txn&& txn, Micros deadline, Callback<Reply> done, AuthStamp auth_stamp) {
   const bool writes = needs_log_entry(txn);
   Command command = txn_command(txn);
   // Below its level the way through the log either raises the level or says who holds it back.
   const bool logged = writes || levels_.reached() < level_of(command);
-  attach_warrant(command, warrant);
+  attach_auth_stamp(command, auth_stamp);
   const raft::GroupId group = routes_.group_of(first_key_of(command.txn));
   if (logged) return through_log(group, std::move(command), deadline, std::move(done));
   if (routes_.partitions() == 1)

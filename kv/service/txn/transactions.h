@@ -7,12 +7,12 @@
 #include "cairn/kv/request.h"
 #include "cairn/kv/txn.h"
 #include "kv/command/command.h"
-#include "kv/service/leases/prerequisites.h"
 #include "kv/node/peers/feature_levels.h"
-#include "kv/service/revisions/moments.h"
-#include "kv/service/txn/commits.h"
 #include "kv/replica/reads.h"
 #include "kv/replica/routes.h"
+#include "kv/service/leases/prerequisites.h"
+#include "kv/service/revisions/moments.h"
+#include "kv/service/txn/commits.h"
 
 namespace cairn::kv {
 
@@ -28,7 +28,7 @@ class Transactions {
         commits_(commits) {}
 
   /// The reply is a TxnResult.
-  void answer(Txn&& txn, Micros deadline, Callback<Reply> done, Warrant warrant = {});
+  void answer(Txn&& txn, Micros deadline, Callback<Reply> done, AuthStamp auth_stamp = {});
   /// Takes a write or a transaction through the logs of its partitions.
   void submit(raft::GroupId group, Command&& command, Micros deadline, Callback<Answer> done);
   /// Reads for a peer that has no replica of the group to read from.

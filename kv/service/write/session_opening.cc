@@ -10,7 +10,7 @@ namespace {
 
 constexpr std::size_t kOpeningsAtOnce = 256;
 /// A client leaves a node that is silent for a second.
-constexpr Micros kOpeningPatience = std::chrono::milliseconds{750};
+constexpr Micros kOpeningTimeout = std::chrono::milliseconds{750};
 
 }  // namespace
 
@@ -29,7 +29,7 @@ std::vector<raft::GroupId> heirs_of(std::uint32_t partition, std::uint32_t found
 void SessionOpening::start(std::vector<raft::GroupId> groups, Micros deadline) {
   waiting_ = std::move(groups);
   const auto rounds = static_cast<int>(waiting_.size() / kOpeningsAtOnce + 1);
-  patience_ = std::min(kOpeningPatience, (deadline - runtime_.now()) / (2 * rounds));
+  timeout_ = std::min(kOpeningTimeout, (deadline - runtime_.now()) / (2 * rounds));
   go_on();
 }
 
@@ -39,7 +39,7 @@ void SessionOpening::go_on() {
     const raft::GroupId group = waiting_.back();
     waiting_.pop_back();
     ++under_way_;
-    open_in(group, runtime_.now() + patience_);
+    open_in(group, runtime_.now() + timeout_);
   }
   starting_ = false;
   if (!done_ || under_way_ > 0) return;

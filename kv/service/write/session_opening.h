@@ -42,7 +42,7 @@ class SessionOpening : public std::enable_shared_from_this<SessionOpening> {
   std::vector<raft::GroupId> waiting_;
   std::size_t under_way_ = 0;
   bool starting_ = false;
-  Micros patience_{0};  // with each group
+  Micros timeout_{0};  // with each group
   std::optional<Answer> opened_;
 };
 

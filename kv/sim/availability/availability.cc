@@ -80,8 +80,8 @@ bool Availability::has_half_broken_leader(const std::set<NodeId>& sound) {
     };
     if (sound.contains(node) || world_.is_paused(node) || std::ranges::none_of(sound, follows_it))
       continue;
-    world_.node(node).glance(glances_);
-    if (std::ranges::count(glances_, raft::Role::kLeader, &Node::GroupGlance::role) != 0)
+    world_.node(node).glance(groups_);
+    if (std::ranges::count(groups_, raft::Role::kLeader, &Node::GroupGlance::role) != 0)
       return true;
   }
   return false;

@@ -64,7 +64,7 @@ class Availability final : public Observer {
   Time table_full_at_{0};      // when an entry was last refused for want of room in a table
   Time session_missed_at_{0};  // when a write last found its session expired
   std::map<std::uint64_t, ClientEvent> begun_;  // by call, without their texts
-  std::vector<Node::GroupGlance> glances_;      // reused
+  std::vector<Node::GroupGlance> groups_;       // reused
   std::uint64_t judged_ = 0;
 };
 

@@ -141,7 +141,7 @@ void Nemesis::heal(const std::set<NodeId>& core, bool all_links) {
       world_.network().unclog(a, b);
     }
   }
-  if (plan_.crowds.contains(CrowdKind::kClocks) && !plan_.calm) set_wall_clocks(0);
+  if (plan_.workloads.contains(WorkloadKind::kClocks) && !plan_.calm) set_wall_clocks(0);
   for (const NodeId id : core) {
     world_.disarm(id);
     if (drained_.contains(id)) drain(id, false);

@@ -25,7 +25,7 @@ void Nemesis::set_wall_clocks(std::int64_t ms) {
 }
 
 bool Nemesis::jump_wall_clock(NodeId node, raft::Random& random) {
-  const bool is_judged = plan_.crowds.contains(CrowdKind::kClocks);
+  const bool is_judged = plan_.workloads.contains(WorkloadKind::kClocks);
   if (is_judged && world_.now() < clocks_rest_until_) return false;
   auto ms = static_cast<std::int64_t>(random.between(0, 40'000'000)) - 20'000'000;
   if (chance(random, 500)) ms /= 1'000;

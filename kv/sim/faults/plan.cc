@@ -40,7 +40,7 @@ class Draw {
     limits();
     ample_logs();
     clients();
-    crowds();
+    workloads();
     links();
     end();
     zones();
@@ -61,7 +61,7 @@ class Draw {
     if (profile_.nodes != 0) plan_.nodes = profile_.nodes;
     if (profile_.heals && plan_.nodes < 4) plan_.nodes = 5;
     // Four nodes are enough to leave one without a replica, and idle groups are what costs time.
-    const bool crowded = !profile_.crowds.empty();
+    const bool crowded = !profile_.workloads.empty();
     if (crowded && plan_.nodes > 4) plan_.nodes = plan_.nodes == 5 ? 4 : 3;
     plan_.nodes = plan_.request.nodes.value_or(plan_.nodes);
     const std::uint64_t some = r.between(2, profile_.partitioned ? 5 : crowded ? 2 : 8);
@@ -87,7 +87,7 @@ class Draw {
     const auto bound = static_cast<std::uint32_t>(log_uniform(r, 1'000, 200'000));
     if (chance(r, 250) || profile_.leases) plan_.options.lease_drift_ppm = bound;
     // A ttl is promised only by clocks that run less than 500 ppm fast.
-    plan_.drift_ppm_max = profile_.crowds.empty() ? plan_.options.lease_drift_ppm : 450;
+    plan_.drift_ppm_max = profile_.workloads.empty() ? plan_.options.lease_drift_ppm : 450;
   }
 
   void levels() {
@@ -230,39 +230,40 @@ class Draw {
     plan_.timeout = std::chrono::milliseconds{static_cast<std::int64_t>(r.between(300, 2'000))};
   }
 
-  void crowds() {
-    plan_.crowds = profile_.crowds;
-    if (plan_.crowds.empty()) return;
+  void workloads() {
+    plan_.workloads = profile_.workloads;
+    if (plan_.workloads.empty()) return;
     raft::Random r = random("plan-crowds");
     plan_.clients = plan_.request.clients.value_or(1);
     plan_.old_level = kRevisionSetsLevel;
     plan_.options.idempotency_keys_max = Options{}.idempotency_keys_max;
     const bool from_the_start = chance(r, 700);
-    if (from_the_start && plan_.crowds.contains(CrowdKind::kPast))
+    if (from_the_start && plan_.workloads.contains(WorkloadKind::kPast))
       plan_.options.history = std::chrono::milliseconds{log_uniform(r, 1'000, 16'000)};
     const std::uint64_t few_events = log_uniform(r, 4u << 10, 64u << 10);
     if (chance(r, 300)) plan_.options.watch_bytes_max = few_events;
     // Without the log that is kept for watches, followers that were away need snapshots.
     if (chance(r, 500)) plan_.options.log_entries_kept = r.between(8, 60);
-    spanning_crowds();
+    spanning_workloads();
   }
 
   /// A run takes only some of these crowds, so that it stays cheap.
-  void spanning_crowds() {
+  void spanning_workloads() {
     if (!plan_.spans_partitions()) return;
     if (raft::Random pages = random("plan-commit-pages"); chance(pages, 250))
       plan_.commit_page_bytes = log_uniform(pages, 32, 1'023);
     raft::Random r = random("plan-spanning");
-    using enum CrowdKind;
+    using enum WorkloadKind;
     static constexpr std::array kKinds{kSpanningTransactions, kSpanningReads, kSpanningWatches,
                                        kSpanningLeases};
-    const CrowdKind certain = kKinds.at(r.next() % kKinds.size());
-    for (const CrowdKind kind : kKinds)
-      if (plan_.partitions == 1 || (!chance(r, 300) && kind != certain)) plan_.crowds.erase(kind);
+    const WorkloadKind certain = kKinds.at(r.next() % kKinds.size());
+    for (const WorkloadKind kind : kKinds)
+      if (plan_.partitions == 1 || (!chance(r, 300) && kind != certain))
+        plan_.workloads.erase(kind);
     if (profile_.reshards) {
-      const std::vector<CrowdKind> all(profile_.crowds.begin(), profile_.crowds.end());
-      plan_.crowds = {all[r.next() % all.size()]};
-      if (chance(r, 300)) plan_.crowds = {certain};
+      const std::vector<WorkloadKind> all(profile_.workloads.begin(), profile_.workloads.end());
+      plan_.workloads = {all[r.next() % all.size()]};
+      if (chance(r, 300)) plan_.workloads = {certain};
       plan_.visitors = chance(r, 200);
     } else if (!plan_.spans_partitions()) {
       return;
@@ -280,7 +281,7 @@ class Draw {
     plan_.heal_core_only =
         chance(r, 500) && plan_.nodes >= 3 && !plan_.calm && !profile_.ghosts && !profile_.mishaps;
     // A member that stays away would keep the level down that the crowds need.
-    if (!plan_.crowds.empty() && plan_.levels == Levels::kMixed) plan_.heal_core_only = false;
+    if (!plan_.workloads.empty() && plan_.levels == Levels::kMixed) plan_.heal_core_only = false;
     plan_.mishaps = profile_.mishaps;
     plan_.ghosts = profile_.ghosts;
     const bool has_last_act = plan_.nodes >= 3 && !plan_.calm && !plan_.heal_core_only &&
@@ -305,9 +306,9 @@ class Draw {
     plan_.options.idempotency_window = std::chrono::hours{24 * 30};
     raft::Random r = random("plan-clocks");
     // Each node then stamps by its own clock, so revisions differ most from leader to leader.
-    if (chance(r, plan_.crowds.contains(CrowdKind::kOrder) ? 800 : 500))
+    if (chance(r, plan_.workloads.contains(WorkloadKind::kOrder) ? 800 : 500))
       plan_.wall_offset_ms_max = 240;
-    if (!plan_.crowds.contains(CrowdKind::kClocks)) return;
+    if (!plan_.workloads.contains(WorkloadKind::kClocks)) return;
     plan_.options.idempotency_window = std::chrono::milliseconds{r.between(2'000, 8'000)};
     plan_.options.history = plan_.options.idempotency_window;
     if (chance(r, 500)) plan_.options.history = std::chrono::minutes{10};

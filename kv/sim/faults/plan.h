@@ -24,7 +24,7 @@ enum class Levels { kOldest, kMixed, kNewest };
 enum class WrongClocks { kAny, kMinority, kBriefly };
 
 /// The features that have clients and an oracle of their own (crowds/).
-enum class CrowdKind {
+enum class WorkloadKind {
   kTransactions,
   kPast,
   kLists,
@@ -119,7 +119,7 @@ struct Plan {
   std::chrono::milliseconds timeout{1'500};
   std::size_t value_bytes = 16;
   bool visitors = false;  // those who use the rest of the calls come as well
-  std::set<CrowdKind> crowds;
+  std::set<WorkloadKind> workloads;
 
   [[nodiscard]] bool reshards() const { return reshard_every != Time(0); }
   [[nodiscard]] bool heals() const { return options.replace_after.count() != 0; }
@@ -127,11 +127,11 @@ struct Plan {
   [[nodiscard]] bool dates_hold() const { return calm || wrong_clocks != WrongClocks::kAny; }
   /// Says whether some crowd's requests span partitions.
   [[nodiscard]] bool spans_partitions() const {
-    return crowds.lower_bound(CrowdKind::kSpanningTransactions) != crowds.end();
+    return workloads.lower_bound(WorkloadKind::kSpanningTransactions) != workloads.end();
   }
   /// Says whether a request may need the leaders of two groups to reach each other.
   [[nodiscard]] bool couples_groups() const {
-    return spans_partitions() || reshards() || crowds.contains(CrowdKind::kQuotas);
+    return spans_partitions() || reshards() || workloads.contains(WorkloadKind::kQuotas);
   }
   /// The first moment of work that is not before `when`.
   [[nodiscard]] Time at_work(Time when) const;

@@ -256,12 +256,12 @@ std::vector<Profile> by_operation() {
 
 /// A profile for the features above plain reads and writes. It draws its size, its partitions and
 /// its levels, and about half of its faults.
-Profile crowded(std::string_view name, std::string_view what, std::set<CrowdKind> crowds,
+Profile crowded(std::string_view name, std::string_view what, std::set<WorkloadKind> workloads,
                 std::vector<Fault> faults) {
   using enum Fault;
   faults.insert(faults.end(), {kKill, kPowerCut, kIsolate, kPause, kReset, kLeaderMove});
   Profile p = with_levels(std::nullopt, of_any_size(directed(name, what, std::move(faults))));
-  p.crowds = std::move(crowds);
+  p.workloads = std::move(workloads);
   p.small = false;
   p.sometimes_calm = true;
   p.length_min = Time(2'500'000);
@@ -286,7 +286,7 @@ Profile unhurried(Time think, Profile p) {
 
 /// Its faults are of any kind, so each kind strikes less often than in the other crowded profiles.
 Profile partitions_profile() {
-  using enum CrowdKind;
+  using enum WorkloadKind;
   Profile p =
       crowded("partitions", "transactions, lists, backups, watches and leases across partitions",
               {kSpanningTransactions, kSpanningReads, kSpanningWatches, kSpanningLeases}, {});
@@ -300,11 +300,11 @@ Profile partitions_profile() {
 }
 
 Profile resharding_profile() {
-  using enum CrowdKind;
+  using enum WorkloadKind;
   Profile p = partitions_profile();
   p.info = {"resharding", "the number of partitions changes again and again, under any workload"};
   p.reshards = true;
-  p.crowds.insert(
+  p.workloads.insert(
       {kTransactions, kPast, kLists, kConsistency, kUsage, kWatches, kLeases, kLocks, kAccess});
   p.fault_every_min = Time(2'000'000);
   p.fault_every_max = Time(16'000'000);
@@ -320,7 +320,7 @@ Profile resharding_profile() {
 Profile ranges_profile() {
   using enum Fault;
   Profile p = crowded("ranges", "what etcd's clients ask: nested transactions, pages, compactions",
-                      {CrowdKind::kRanges}, {kStop, kClog, kPowerCutAll, kMemberReplace});
+                      {WorkloadKind::kRanges}, {kStop, kClog, kPowerCutAll, kMemberReplace});
   p.small = true;
   return p;
 }
@@ -328,7 +328,7 @@ Profile ranges_profile() {
 /// A step of the clocks counts only after ten seconds, so these runs are long and their clients
 /// slow.
 Profile wrong_clocks_profile() {
-  using enum CrowdKind;
+  using enum WorkloadKind;
   Profile p = crowded("wrong-clocks", "clocks that are off by up to a year, and short windows",
                       {kClocks, kConsistency}, {Fault::kPowerCutAll, Fault::kCutOneWay});
   p.length_min = Time(12'000'000);
@@ -343,7 +343,7 @@ Profile wrong_clocks_profile() {
 Profile order_profile() {
   using enum Fault;
   Profile p = crowded("order", "writes that follow from what was seen in another partition",
-                      {CrowdKind::kOrder}, {kWallJump, kClog, kCutOneWay, kSlowNode});
+                      {WorkloadKind::kOrder}, {kWallJump, kClog, kCutOneWay, kSlowNode});
   p.partitioned = true;
   p.length_min = Time(1'500'000);
   p.length_max = Time(2'999'000);
@@ -352,7 +352,7 @@ Profile order_profile() {
 
 std::vector<Profile> by_feature() {
   using enum Fault;
-  using enum CrowdKind;
+  using enum WorkloadKind;
   return {
       crowded("transactions", "transactions, transfers and batches with requirements",
               {kTransactions}, {kStop, kHalfOpen, kClog, kPowerCutAtWrite}),
@@ -410,7 +410,7 @@ RunRequest with_profile_drawn(RunRequest request) {
   const bool of_a_feature = chance(random, 500);
   std::vector<std::string_view> names;
   for (const Profile& p : table()) {
-    if (p.crowds.empty() != of_a_feature) names.insert(names.end(), weight_of(p), p.info.name);
+    if (p.workloads.empty() != of_a_feature) names.insert(names.end(), weight_of(p), p.info.name);
   }
   request.profile = names[random.next() % names.size()];
   return request;

@@ -30,7 +30,7 @@ struct Profile {
   bool reshards = false;     // their number changes, and each run takes only one of the crowds
   bool wide_area = false;    // links are always long and thin; else sometimes a little
   bool heals = false;        // dead nodes are always replaced; else sometimes
-  std::set<CrowdKind> crowds{};
+  std::set<WorkloadKind> workloads{};
   Time length_min{2'000'000};
   Time length_max{16'000'000};
   Time fault_every_min{150'000};

@@ -34,7 +34,7 @@ class ConfigChanges::Handler final : public ConfigHandler {
 std::shared_ptr<ConfigHandler> ConfigChanges::new_handler(NodeId node) {
   applied_[node] = 0;
   // Only a node with a handler reads the table, which has the status of backups too.
-  const bool reads_table = plan_.changes_config || plan_.crowds.contains(CrowdKind::kClocks);
+  const bool reads_table = plan_.changes_config || plan_.workloads.contains(WorkloadKind::kClocks);
   return reads_table ? std::make_shared<Handler>(*this, node) : nullptr;
 }
 

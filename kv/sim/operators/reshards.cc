@@ -60,12 +60,12 @@ void Reshards::begin() {
   const Time longest = chance(random_, 350) ? Time(150'000) : 2 * plan_.reshard_every;
   world_.at(plan_.at_work(world_.now() + between(random_, Time(1'000), longest)), [this] {
     if (stopped_) return;
-    wish();
+    request_count();
     begin();
   });
 }
 
-void Reshards::wish() {
+void Reshards::request_count() {
   const std::vector<NodeId> running = world_.running();
   if (running.empty()) return;
   const NodeId at = running[random_.next() % running.size()];

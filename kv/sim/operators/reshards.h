@@ -31,7 +31,7 @@ class Reshards final : public Observer {
  private:
   using Owners = std::map<raft::GroupId, HashRanges>;
 
-  void wish();
+  void request_count();
   void look_at(NodeId id);
   void judge_new_map(const PartitionMap& map);
   void judge_transfers(const Models& models);

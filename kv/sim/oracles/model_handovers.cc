@@ -9,14 +9,14 @@ namespace cairn::kv::sim {
 
 void Model::take_handover_step(raft::Index index, const Command& command, const Answer& answer) {
   const std::optional<HandoverCommand> step = handover_command_of(command);
-  const auto standing = from_plain_form<HandoverStanding>(answer.record);
-  if (!step || !standing) return fail(index, "a step of a handover does not decode");
+  const auto status = from_plain_form<HandoverStatus>(answer.record);
+  if (!step || !status) return fail(index, "a step of a handover does not decode");
   if (step->kind == HandoverCommand::Kind::kCleanUp) return;
   if (step->epoch != handover_.epoch) handover_ = {.epoch = step->epoch, .keys = step->moving};
-  const HandoverPhase now = standing->phase, before = std::exchange(handover_.phase, now);
+  const HandoverPhase now = status->phase, before = std::exchange(handover_.phase, now);
   if (before >= HandoverPhase::kDone) {
     if (step->kind == HandoverCommand::Kind::kExpect) ++probes_["handover-found-decided"];
-    if (step->kind == HandoverCommand::Kind::kCancel && standing->accepted != 0)
+    if (step->kind == HandoverCommand::Kind::kCancel && status->accepted != 0)
       ++probes_["handover-cancelled-too-late"];
     return;
   }

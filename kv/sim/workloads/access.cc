@@ -20,12 +20,12 @@ namespace cairn::kv::sim {
 
 namespace {
 
-class AccessCrowd final : public Crowd {
+class AccessWorkload final : public Workload {
  public:
-  explicit AccessCrowd(Scene& scene)
-      : Crowd(scene, "ACCESS", "access", 5,
-              {"access-tokens-ended", "access-writes", "access-reads", "access-refusals",
-               "access-ended-during-a-call", "access-entries-refused", "access-partial-lists"}) {
+  explicit AccessWorkload(Scene& scene)
+      : Workload(scene, "ACCESS", "access", 5,
+                 {"access-tokens-ended", "access-writes", "access-reads", "access-refusals",
+                  "access-ended-during-a-call", "access-entries-refused", "access-partial-lists"}) {
     badges_.push_back({.who = {.kind = Caller::Kind::kGuest}, .usable = true});
   }
 
@@ -217,8 +217,8 @@ class AccessCrowd final : public Crowd {
 
 }  // namespace
 
-std::unique_ptr<Crowd> make_access_crowd(Scene& scene) {
-  return std::make_unique<AccessCrowd>(scene);
+std::unique_ptr<Workload> make_access_workload(Scene& scene) {
+  return std::make_unique<AccessWorkload>(scene);
 }
 
 }  // namespace cairn::kv::sim

@@ -114,7 +114,7 @@ void Clients::act(std::size_t client) {
     seen->if_revision = last->second.mod_revision;
     seen->if_value = last->second.value;
   }
-  const bool keyed = what > 72 && what <= 78 && !plan_.crowds.contains(CrowdKind::kClocks);
+  const bool keyed = what > 72 && what <= 78 && !plan_.workloads.contains(WorkloadKind::kClocks);
   if (keyed) seen->idempotency_key = "i" + std::to_string(values_);
   put(client, seen, keyed ? 3 : 0);
 }

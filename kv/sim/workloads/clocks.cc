@@ -21,13 +21,13 @@ std::chrono::system_clock::time_point true_date(Time time) {
   return std::chrono::system_clock::time_point(milliseconds{SimClock::kWallStartMs} + time);
 }
 
-class ClockCrowd final : public Crowd {
+class ClockWorkload final : public Workload {
  public:
-  explicit ClockCrowd(Scene& scene)
-      : Crowd(scene, "CLOCK", "clock", 8,
-              {"clock-repeats-replayed", "clock-keys-expired", "clock-past-kept",
-               "clock-past-expired", "clock-reads-by-time", "clock-reads-by-time-refused",
-               "clock-revisions-ahead", "clock-backups"}) {}
+  explicit ClockWorkload(Scene& scene)
+      : Workload(scene, "CLOCK", "clock", 8,
+                 {"clock-repeats-replayed", "clock-keys-expired", "clock-past-kept",
+                  "clock-past-expired", "clock-reads-by-time", "clock-reads-by-time-refused",
+                  "clock-revisions-ahead", "clock-backups"}) {}
 
  private:
   /// A write with an idempotency key that was answered.
@@ -181,8 +181,8 @@ class ClockCrowd final : public Crowd {
 
 }  // namespace
 
-std::unique_ptr<Crowd> make_clock_crowd(Scene& scene) {
-  return std::make_unique<ClockCrowd>(scene);
+std::unique_ptr<Workload> make_clock_workload(Scene& scene) {
+  return std::make_unique<ClockWorkload>(scene);
 }
 
 }  // namespace cairn::kv::sim

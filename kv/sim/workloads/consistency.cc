@@ -6,12 +6,12 @@ namespace cairn::kv::sim {
 
 namespace {
 
-class ConsistencyCrowd final : public Crowd {
+class ConsistencyWorkload final : public Workload {
  public:
-  explicit ConsistencyCrowd(Scene& scene)
-      : Crowd(scene, "CONSISTENCY", "level", 4,
-              {"level-causal", "level-bounded-local", "level-bounded-asked", "level-age-told",
-               "level-stale-answers"}) {}
+  explicit ConsistencyWorkload(Scene& scene)
+      : Workload(scene, "CONSISTENCY", "level", 4,
+                 {"level-causal", "level-bounded-local", "level-bounded-asked", "level-age-told",
+                  "level-stale-answers"}) {}
 
  private:
   void act(Actor& actor) override {
@@ -93,8 +93,8 @@ class ConsistencyCrowd final : public Crowd {
 
 }  // namespace
 
-std::unique_ptr<Crowd> make_consistency_crowd(Scene& scene) {
-  return std::make_unique<ConsistencyCrowd>(scene);
+std::unique_ptr<Workload> make_consistency_workload(Scene& scene) {
+  return std::make_unique<ConsistencyWorkload>(scene);
 }
 
 }  // namespace cairn::kv::sim

@@ -12,10 +12,10 @@ namespace cairn::kv::sim {
 
 namespace {
 
-class LeaseCrowd final : public Crowd {
+class LeaseWorkload final : public Workload {
  public:
-  explicit LeaseCrowd(Scene& scene)
-      : Crowd(
+  explicit LeaseWorkload(Scene& scene)
+      : Workload(
             scene, "LEASE", "lease", kActors,
             {"ttl-lease-granted", "ttl-lease-kept-alive", "ttl-lease-revoked",
              "ttl-lease-not-found", "ttl-lease-inspected", "ttl-keys-expired", "ttl-keys-kept-long",
@@ -236,8 +236,8 @@ class LeaseCrowd final : public Crowd {
 
 }  // namespace
 
-std::unique_ptr<Crowd> make_lease_crowd(Scene& scene) {
-  return std::make_unique<LeaseCrowd>(scene);
+std::unique_ptr<Workload> make_lease_workload(Scene& scene) {
+  return std::make_unique<LeaseWorkload>(scene);
 }
 
 }  // namespace cairn::kv::sim

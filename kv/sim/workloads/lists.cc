@@ -8,11 +8,12 @@ namespace cairn::kv::sim {
 
 namespace {
 
-class ListCrowd final : public Crowd {
+class ListWorkload final : public Workload {
  public:
-  explicit ListCrowd(Scene& scene)
-      : Crowd(scene, "LIST", "list", 3,
-              {"list-pages-of-first-moment", "list-pages-of-new-moment", "list-over-partitions"}) {}
+  explicit ListWorkload(Scene& scene)
+      : Workload(
+            scene, "LIST", "list", 3,
+            {"list-pages-of-first-moment", "list-pages-of-new-moment", "list-over-partitions"}) {}
 
  private:
   struct Listing {
@@ -132,8 +133,8 @@ class ListCrowd final : public Crowd {
 
 }  // namespace
 
-std::unique_ptr<Crowd> make_list_crowd(Scene& scene) {
-  return std::make_unique<ListCrowd>(scene);
+std::unique_ptr<Workload> make_list_workload(Scene& scene) {
+  return std::make_unique<ListWorkload>(scene);
 }
 
 }  // namespace cairn::kv::sim

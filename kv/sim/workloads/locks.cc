@@ -10,13 +10,13 @@ namespace cairn::kv::sim {
 
 namespace {
 
-class LockCrowd final : public Crowd {
+class LockWorkload final : public Workload {
  public:
-  explicit LockCrowd(Scene& scene)
-      : Crowd(scene, "LOCK", "lock", 4,
-              {"lock-granted", "lock-handed-over", "lock-wait-over", "lock-cancelled",
-               "lock-renewed", "lock-lost", "lock-expired", "lock-order-judged", "fence-passed",
-               "fence-refused", "fence-in-other-partition"}) {}
+  explicit LockWorkload(Scene& scene)
+      : Workload(scene, "LOCK", "lock", 4,
+                 {"lock-granted", "lock-handed-over", "lock-wait-over", "lock-cancelled",
+                  "lock-renewed", "lock-lost", "lock-expired", "lock-order-judged", "fence-passed",
+                  "fence-refused", "fence-in-other-partition"}) {}
 
  private:
   using Action = LockRequest::Action;
@@ -133,17 +133,17 @@ class LockCrowd final : public Crowd {
     const std::uint64_t what = actor.random.between(1, 100);
     const bool troubled = !scene().healed_at;
     if (steps == 0)
-      return what <= 4 && troubled ? rest(actor) : tend(actor, claim, Action::kRelease, 0);
+      return what <= 4 && troubled ? rest(actor) : maintain(actor, claim, Action::kRelease, 0);
     if (what <= 5 && troubled) {
       return after(between(actor.random, claim.ttl / 2, claim.ttl + kTtlMin),
                    [this, &actor, &claim, steps] { work(actor, claim, steps + 1); });
     }
-    if (what <= 35) return tend(actor, claim, Action::kRenew, steps - 1);
+    if (what <= 35) return maintain(actor, claim, Action::kRenew, steps - 1);
     if (what <= 50) return read_guarded(actor, claim, steps - 1);
     write_guarded(actor, claim, steps - 1);
   }
 
-  void tend(Actor& actor, Claim& claim, Action action, int steps) {
+  void maintain(Actor& actor, Claim& claim, Action action, int steps) {
     const LockRequest request{.action = action,
                               .name = name_in(claim.area),
                               .token = claim.token,
@@ -317,8 +317,8 @@ class LockCrowd final : public Crowd {
 
 }  // namespace
 
-std::unique_ptr<Crowd> make_lock_crowd(Scene& scene) {
-  return std::make_unique<LockCrowd>(scene);
+std::unique_ptr<Workload> make_lock_workload(Scene& scene) {
+  return std::make_unique<LockWorkload>(scene);
 }
 
 }  // namespace cairn::kv::sim

@@ -7,11 +7,11 @@ namespace cairn::kv::sim {
 
 namespace {
 
-class OrderCrowd final : public Crowd {
+class OrderWorkload final : public Workload {
  public:
-  explicit OrderCrowd(Scene& scene)
-      : Crowd(scene, "ORDER", "order", 6,
-              {"order-by-node", "order-by-name", "order-by-tag", "order-causal-lists"}) {}
+  explicit OrderWorkload(Scene& scene)
+      : Workload(scene, "ORDER", "order", 6,
+                 {"order-by-node", "order-by-name", "order-by-tag", "order-causal-lists"}) {}
 
   [[nodiscard]] bool needs_newest_level() const override { return true; }
 
@@ -102,8 +102,8 @@ class OrderCrowd final : public Crowd {
 
 }  // namespace
 
-std::unique_ptr<Crowd> make_order_crowd(Scene& scene) {
-  return std::make_unique<OrderCrowd>(scene);
+std::unique_ptr<Workload> make_order_workload(Scene& scene) {
+  return std::make_unique<OrderWorkload>(scene);
 }
 
 }  // namespace cairn::kv::sim

@@ -10,12 +10,12 @@ namespace cairn::kv::sim {
 
 namespace {
 
-class PastCrowd final : public Crowd {
+class PastWorkload final : public Workload {
  public:
-  explicit PastCrowd(Scene& scene)
-      : Crowd(scene, "PAST", "past", 3,
-              {"past-gets", "past-lists", "past-differs-from-present", "past-compacted",
-               "past-settings-changed", "past-owed", "past-by-the-clock"}),
+  explicit PastWorkload(Scene& scene)
+      : Workload(scene, "PAST", "past", 3,
+                 {"past-gets", "past-lists", "past-differs-from-present", "past-compacted",
+                  "past-settings-changed", "past-owed", "past-by-the-clock"}),
         changes_settings_(raft::Random(world().random("past-settings")).next() % 2 == 0) {}
 
  private:
@@ -170,8 +170,8 @@ class PastCrowd final : public Crowd {
 
 }  // namespace
 
-std::unique_ptr<Crowd> make_past_crowd(Scene& scene) {
-  return std::make_unique<PastCrowd>(scene);
+std::unique_ptr<Workload> make_past_workload(Scene& scene) {
+  return std::make_unique<PastWorkload>(scene);
 }
 
 }  // namespace cairn::kv::sim

@@ -12,10 +12,10 @@ namespace cairn::kv::sim {
 
 namespace {
 
-class QuotaCrowd final : public Crowd {
+class QuotaWorkload final : public Workload {
  public:
-  explicit QuotaCrowd(Scene& scene)
-      : Crowd(scene, "QUOTA", "quota", 2, {"quota-writes", "quota-refusals"}) {
+  explicit QuotaWorkload(Scene& scene)
+      : Workload(scene, "QUOTA", "quota", 2, {"quota-writes", "quota-refusals"}) {
     use_only({"quota/"});
   }
   [[nodiscard]] bool needs_newest_level() const override { return true; }
@@ -75,8 +75,8 @@ class QuotaCrowd final : public Crowd {
 
 }  // namespace
 
-std::unique_ptr<Crowd> make_quota_crowd(Scene& scene) {
-  return std::make_unique<QuotaCrowd>(scene);
+std::unique_ptr<Workload> make_quota_workload(Scene& scene) {
+  return std::make_unique<QuotaWorkload>(scene);
 }
 
 }  // namespace cairn::kv::sim

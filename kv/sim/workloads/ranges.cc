@@ -4,8 +4,8 @@
 #include <array>
 
 #include "kv/requests/range_rules.h"
-#include "kv/sim/workloads/workload.h"
 #include "kv/sim/oracles/range_model.h"
+#include "kv/sim/workloads/workload.h"
 
 namespace cairn::kv::sim {
 namespace {
@@ -36,13 +36,13 @@ RangeTxnEffect range_effect_after(const RangeTxn& txn, const Model& model, raft:
                          [&model](Revision past) { return model.items_at(model.index_at(past)); });
 }
 
-class RangeCrowd final : public Crowd {
+class RangeWorkload final : public Workload {
  public:
-  explicit RangeCrowd(Scene& scene)
-      : Crowd(scene, "RANGE", "ranges", 3,
-              {"range-txn-writes", "range-txn-reads", "range-key-not-found", "range-later-pages",
-               "range-compactions", "range-compacted", "range-lease-exists",
-               "range-history-stays"}) {}
+  explicit RangeWorkload(Scene& scene)
+      : Workload(scene, "RANGE", "ranges", 3,
+                 {"range-txn-writes", "range-txn-reads", "range-key-not-found", "range-later-pages",
+                  "range-compactions", "range-compacted", "range-lease-exists",
+                  "range-history-stays"}) {}
   [[nodiscard]] bool needs_newest_level() const override { return true; }
 
  private:
@@ -255,8 +255,8 @@ class RangeCrowd final : public Crowd {
 
 }  // namespace
 
-std::unique_ptr<Crowd> make_range_crowd(Scene& scene) {
-  return std::make_unique<RangeCrowd>(scene);
+std::unique_ptr<Workload> make_range_workload(Scene& scene) {
+  return std::make_unique<RangeWorkload>(scene);
 }
 
 }  // namespace cairn::kv::sim

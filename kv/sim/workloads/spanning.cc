@@ -6,22 +6,22 @@
 
 namespace cairn::kv::sim {
 
-SpanningCrowd::SpanningCrowd(Scene& scene, const char* oracle, const std::string& folder,
-                             std::size_t actors, std::initializer_list<const char*> probes)
-    : Crowd(scene, oracle, folder, actors, probes) {
+SpanningWorkload::SpanningWorkload(Scene& scene, const char* oracle, const std::string& folder,
+                                   std::size_t actors, std::initializer_list<const char*> probes)
+    : Workload(scene, oracle, folder, actors, probes) {
   use_only({folder + "/"});
 }
 
-bool SpanningCrowd::excuses(const Span& span, const Error& error) const {
+bool SpanningWorkload::excuses(const Span& span, const Error& error) const {
   // A calm cluster reaches its level in far less time. Any other must serve once it is healed.
   if (error.code == Errc::kCrossPartition)
     return !span.may_span && (!plan().calm || span.begin < std::chrono::seconds{3});
-  return (!plan().calm && error.code == Errc::kTxnConflict) || Crowd::excuses(span, error);
+  return (!plan().calm && error.code == Errc::kTxnConflict) || Workload::excuses(span, error);
 }
 
 template <class T>
-void SpanningCrowd::await_puts(Actor& actor, const char* what, const CallPtr<T>& call,
-                               std::vector<std::string> keys, bool spans_all) {
+void SpanningWorkload::await_puts(Actor& actor, const char* what, const CallPtr<T>& call,
+                                  std::vector<std::string> keys, bool spans_all) {
   const auto then = [this, &actor, keys = std::move(keys), spans_all](const Span& span,
                                                                       const Result<T>& result) {
     rest(actor);
@@ -34,7 +34,7 @@ void SpanningCrowd::await_puts(Actor& actor, const char* what, const CallPtr<T>&
   await(actor, what, area(), call, then);
 }
 
-void SpanningCrowd::write_anywhere(Actor& actor) {
+void SpanningWorkload::write_anywhere(Actor& actor) {
   const std::uint64_t way = actor.random.between(1, 20);
   const std::string key = pick_key(actor, area());
   const std::string other = pick_key(actor, area());
@@ -62,11 +62,11 @@ void SpanningCrowd::write_anywhere(Actor& actor) {
   await_puts(actor, "put", world().put(actor.at, key, value, options), {key});
 }
 
-void SpanningCrowd::expect_of_cluster(const Span& span, ClusterCheck check) {
+void SpanningWorkload::expect_of_cluster(const Span& span, ClusterCheck check) {
   cluster_checks_.emplace_back(span, std::move(check));
 }
 
-void SpanningCrowd::judge_together(const Models& models) {
+void SpanningWorkload::judge_together(const Models& models) {
   const ClusterModel model(models, scene().ledger, area().prefix, area().answered);
   for (const std::string& failure : model.failures()) world().fail("COMMIT: " + failure);
   if (!model.failures().empty()) return;
@@ -75,8 +75,8 @@ void SpanningCrowd::judge_together(const Models& models) {
   judge_cluster(model);
 }
 
-std::string SpanningCrowd::check_state(const ClusterModel& model, const KeyRange& range,
-                                       Revision revision, std::span<const Item> seen) {
+std::string SpanningWorkload::check_state(const ClusterModel& model, const KeyRange& range,
+                                          Revision revision, std::span<const Item> seen) {
   const std::string at = "at revision " + std::to_string(revision) + " ";
   std::map<std::string, std::optional<Item>> shown;
   for (const auto& [key, versions] : model.keys())
@@ -94,8 +94,8 @@ std::string SpanningCrowd::check_state(const ClusterModel& model, const KeyRange
   return {};
 }
 
-std::string SpanningCrowd::check_present(const ClusterModel& model, const Span& span,
-                                         const KeyRange& range, Revision revision) {
+std::string SpanningWorkload::check_present(const ClusterModel& model, const Span& span,
+                                            const KeyRange& range, Revision revision) {
   const ClusterModel::Change* const owed = model.newest_answered({range}, span.begin);
   if (owed == nullptr || owed->revision <= revision) return {};
   return "its revision " + std::to_string(revision) + " is below " + owed->text() +

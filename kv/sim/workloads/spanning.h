@@ -14,7 +14,7 @@
 
 namespace cairn::kv::sim {
 
-class SpanningCrowd : public Crowd {
+class SpanningWorkload : public Workload {
  public:
   [[nodiscard]] bool needs_newest_level() const override { return true; }
 
@@ -22,8 +22,8 @@ class SpanningCrowd : public Crowd {
   /// Returns what is wrong, or an empty string.
   using ClusterCheck = std::function<std::string(const ClusterModel& model)>;
 
-  SpanningCrowd(Scene& scene, const char* oracle, const std::string& folder, std::size_t actors,
-                std::initializer_list<const char*> probes);
+  SpanningWorkload(Scene& scene, const char* oracle, const std::string& folder, std::size_t actors,
+                   std::initializer_list<const char*> probes);
 
   /// Judges what no single answer shows, after the checks of all answers.
   virtual void judge_cluster(const ClusterModel&) {}
@@ -57,9 +57,9 @@ class SpanningCrowd : public Crowd {
   bool has_spanned_ = false;
 };
 
-std::unique_ptr<Crowd> make_spanning_transaction_crowd(Scene& scene);
-std::unique_ptr<Crowd> make_spanning_read_crowd(Scene& scene);
-std::unique_ptr<Crowd> make_spanning_watch_crowd(Scene& scene);
-std::unique_ptr<Crowd> make_spanning_lease_crowd(Scene& scene);
+std::unique_ptr<Workload> make_spanning_transaction_workload(Scene& scene);
+std::unique_ptr<Workload> make_spanning_read_workload(Scene& scene);
+std::unique_ptr<Workload> make_spanning_watch_workload(Scene& scene);
+std::unique_ptr<Workload> make_spanning_lease_workload(Scene& scene);
 
 }  // namespace cairn::kv::sim

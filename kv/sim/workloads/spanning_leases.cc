@@ -10,12 +10,13 @@ namespace cairn::kv::sim {
 
 namespace {
 
-class SpanningLeaseCrowd final : public SpanningCrowd {
+class SpanningLeaseWorkload final : public SpanningWorkload {
  public:
-  explicit SpanningLeaseCrowd(Scene& scene)
-      : SpanningCrowd(scene, "SPANNING-LEASE", "spanning-lease", kActors,
-                      {"spanning-lease-puts", "spanning-lease-revoked", "spanning-lease-not-found",
-                       "spanning-lease-keys-expired", "spanning-lease-ends-under-transactions"}) {}
+  explicit SpanningLeaseWorkload(Scene& scene)
+      : SpanningWorkload(
+            scene, "SPANNING-LEASE", "spanning-lease", kActors,
+            {"spanning-lease-puts", "spanning-lease-revoked", "spanning-lease-not-found",
+             "spanning-lease-keys-expired", "spanning-lease-ends-under-transactions"}) {}
 
   [[nodiscard]] Time aftermath() const override { return kLongest + std::chrono::seconds{10}; }
 
@@ -259,8 +260,8 @@ class SpanningLeaseCrowd final : public SpanningCrowd {
 
 }  // namespace
 
-std::unique_ptr<Crowd> make_spanning_lease_crowd(Scene& scene) {
-  return std::make_unique<SpanningLeaseCrowd>(scene);
+std::unique_ptr<Workload> make_spanning_lease_workload(Scene& scene) {
+  return std::make_unique<SpanningLeaseWorkload>(scene);
 }
 
 }  // namespace cairn::kv::sim

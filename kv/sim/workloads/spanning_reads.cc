@@ -3,17 +3,17 @@
 // across partitions is decided, the cluster may be below feature level 5 and owes no such moment.
 #include <algorithm>
 
-#include "kv/sim/workloads/spanning.h"
 #include "kv/sim/oracles/backup_items.h"
+#include "kv/sim/workloads/spanning.h"
 
 namespace cairn::kv::sim {
 
 namespace {
 
-class SpanningReadCrowd final : public SpanningCrowd {
+class SpanningReadWorkload final : public SpanningWorkload {
  public:
-  explicit SpanningReadCrowd(Scene& scene)
-      : SpanningCrowd(
+  explicit SpanningReadWorkload(Scene& scene)
+      : SpanningWorkload(
             scene, "SPANNING-READ", "spanning-read", 4,
             {"spanning-lists", "spanning-list-second-rounds", "spanning-list-later-pages",
              "spanning-counts", "spanning-weak-lists", "spanning-views", "spanning-past-lists",
@@ -240,8 +240,8 @@ class SpanningReadCrowd final : public SpanningCrowd {
 
 }  // namespace
 
-std::unique_ptr<Crowd> make_spanning_read_crowd(Scene& scene) {
-  return std::make_unique<SpanningReadCrowd>(scene);
+std::unique_ptr<Workload> make_spanning_read_workload(Scene& scene) {
+  return std::make_unique<SpanningReadWorkload>(scene);
 }
 
 }  // namespace cairn::kv::sim

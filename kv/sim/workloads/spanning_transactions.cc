@@ -12,10 +12,10 @@ namespace cairn::kv::sim {
 
 namespace {
 
-class SpanningTransactionCrowd final : public SpanningCrowd {
+class SpanningTransactionWorkload final : public SpanningWorkload {
  public:
-  explicit SpanningTransactionCrowd(Scene& scene)
-      : SpanningCrowd(
+  explicit SpanningTransactionWorkload(Scene& scene)
+      : SpanningWorkload(
             scene, "SPANNING-TXN", "spanning-txn", 4,
             {"spanning-txn-writes", "spanning-txn-reads", "spanning-txn-refused",
              "spanning-txn-replayed", "spanning-txn-transfers", "spanning-txn-reads-behind"}) {}
@@ -25,7 +25,7 @@ class SpanningTransactionCrowd final : public SpanningCrowd {
   static constexpr std::uint64_t kAccounts = 5;
 
   /// One request, over all the times that it is sent.
-  struct Errand {
+  struct PendingTask {
     Txn txn{};
     std::vector<std::string> receipts{};  // values of which the logs may hold one at most
     std::optional<Span> first{};
@@ -33,33 +33,33 @@ class SpanningTransactionCrowd final : public SpanningCrowd {
     bool maybe_done = false;
     std::uint64_t payer = 0;
   };
-  using ErrandPtr = std::shared_ptr<Errand>;
+  using PendingTaskPtr = std::shared_ptr<PendingTask>;
 
   void act(Actor& actor) override {
     const std::uint64_t what = actor.random.between(1, 20);
-    const auto errand = std::make_shared<Errand>();
+    const auto task = std::make_shared<PendingTask>();
     if (what <= 2) return get(actor, pick_key(actor, area()), {});
     if (what == 3) return get(actor, pick_key(actor, area()), {Consistency::kEventual});
-    if (what <= 6) return put(actor, errand);
-    if (what == 7) return remove(actor, errand);
-    if (what <= 10) return batch(actor, errand);
+    if (what <= 6) return put(actor, task);
+    if (what == 7) return remove(actor, task);
+    if (what <= 10) return batch(actor, task);
     if (what <= 13) {
-      errand->payer = actor.random.between(0, kAccounts - 1);
-      return transfer(actor, errand, new_value());
+      task->payer = actor.random.between(0, kAccounts - 1);
+      return transfer(actor, task, new_value());
     }
-    compose(actor, *errand, what <= 15);
-    send(actor, errand);
+    compose(actor, *task, what <= 15);
+    send(actor, task);
   }
 
   // --- what all requests share
 
   /// Returns the span of the errand so far.
   template <class T>
-  static Span note(Errand& errand, const Span& span, const Result<T>& result) {
-    if (!errand.first) errand.first = span;
-    ++errand.tries;
-    errand.maybe_done = errand.maybe_done || may_have_happened(result);
-    return span.since(*errand.first);
+  static Span note(PendingTask& task, const Span& span, const Result<T>& result) {
+    if (!task.first) task.first = span;
+    ++task.tries;
+    task.maybe_done = task.maybe_done || may_have_happened(result);
+    return span.since(*task.first);
   }
 
   /// An answer without results stands for one whose results the caller is not told.
@@ -152,24 +152,24 @@ class SpanningTransactionCrowd final : public SpanningCrowd {
     });
   }
 
-  void expect_at_most_once(const ErrandPtr& errand, const Span& span) {
-    expect_of_cluster(span, [errand](const ClusterModel& model) -> std::string {
+  void expect_at_most_once(const PendingTaskPtr& task, const Span& span) {
+    expect_of_cluster(span, [task](const ClusterModel& model) -> std::string {
       std::size_t times = 0;
       std::string revisions;
-      for (const std::string& receipt : errand->receipts) {
+      for (const std::string& receipt : task->receipts) {
         for (const Revision revision : model.writes_of(receipt)) {
           ++times;
           revisions += " " + std::to_string(revision);
         }
       }
       if (times > 1) return "took effect several times, at" + revisions;
-      return times == 1 && !errand->maybe_done ? "was told no, and took effect at" + revisions : "";
+      return times == 1 && !task->maybe_done ? "was told no, and took effect at" + revisions : "";
     });
   }
 
-  TxnOp new_receipt(const Actor& actor, Errand& errand) {
+  TxnOp new_receipt(const Actor& actor, PendingTask& task) {
     return TxnOp::put(area().prefix + "receipt/" + std::to_string(actor.number),
-                      errand.receipts.emplace_back(new_value()));
+                      task.receipts.emplace_back(new_value()));
   }
 
   void judge_cluster(const ClusterModel& model) override {
@@ -210,12 +210,10 @@ class SpanningTransactionCrowd final : public SpanningCrowd {
     });
   }
 
-  void put(Actor& actor, const ErrandPtr& errand) {
-    const TxnOp op =
-        TxnOp::put(pick_key(actor, area()), errand->receipts.emplace_back(new_value()));
-    const auto then = [this, &actor, errand, op](const Span& span,
-                                                 const Result<PutResult>& result) {
-      expect_at_most_once(errand, note(*errand, span, result));
+  void put(Actor& actor, const PendingTaskPtr& task) {
+    const TxnOp op = TxnOp::put(pick_key(actor, area()), task->receipts.emplace_back(new_value()));
+    const auto then = [this, &actor, task, op](const Span& span, const Result<PutResult>& result) {
+      expect_at_most_once(task, note(*task, span, result));
       if (result)
         expect_answer({.then = {op}}, span,
                       {true, result->revision, {{op.kind, result->version, result->created}}});
@@ -225,42 +223,42 @@ class SpanningTransactionCrowd final : public SpanningCrowd {
           world().put(actor.at, op.key, op.value, {.timeout = plan().timeout}), then);
   }
 
-  void remove(Actor& actor, const ErrandPtr& errand) {
-    errand->txn.then = {TxnOp::remove(pick_key(actor, area()))};
-    const auto then = [this, &actor, errand](const Span& span, const Result<RemoveResult>& result) {
+  void remove(Actor& actor, const PendingTaskPtr& task) {
+    task->txn.then = {TxnOp::remove(pick_key(actor, area()))};
+    const auto then = [this, &actor, task](const Span& span, const Result<RemoveResult>& result) {
       rest(actor);
       if (!result) return;
       const TxnOpResult removal{.kind = TxnOp::Kind::kRemove, .deleted = result->deleted ? 1U : 0U};
-      expect_answer(errand->txn, span, {true, result->revision, {removal}});
+      expect_answer(task->txn, span, {true, result->revision, {removal}});
     };
-    const std::string& key = errand->txn.then.front().key;
+    const std::string& key = task->txn.then.front().key;
     await(actor, "remove", area(), world().remove(actor.at, key, {.timeout = plan().timeout}),
           then);
   }
 
-  void batch(Actor& actor, const ErrandPtr& errand) {
+  void batch(Actor& actor, const PendingTaskPtr& task) {
     WriteBatch batch;
-    Txn& txn = errand->txn;
+    Txn& txn = task->txn;
     for (std::uint64_t left = actor.random.between(0, 2); left > 0; --left) {
       const std::string key = pick_key(actor, area());
       const Revision revision = chance(actor.random, 600) ? last_seen_[key].mod_revision : 0;
       batch.require(key, revision);
       txn.conditions.push_back(Compare::revision_is(key, revision));
     }
-    txn.then = {new_receipt(actor, *errand)};
+    txn.then = {new_receipt(actor, *task)};
     for (std::uint64_t left = actor.random.between(1, 3); left > 0; --left) {
       const std::string key = pick_key(actor, area());
       txn.then.push_back(left == 2 ? TxnOp::remove(key) : TxnOp::put(key, new_value()));
     }
     for (const TxnOp& op : txn.then)
       op.kind == TxnOp::Kind::kPut ? batch.put(op.key, op.value) : batch.remove(op.key);
-    const auto then = [this, &actor, errand](const Span& span, const Result<BatchResult>& result) {
-      expect_at_most_once(errand, note(*errand, span, result));
+    const auto then = [this, &actor, task](const Span& span, const Result<BatchResult>& result) {
+      expect_at_most_once(task, note(*task, span, result));
       if (refused_with(result, Errc::kRevisionMismatch))
-        expect_refusal(errand->txn, span, Errc::kRevisionMismatch);
+        expect_refusal(task->txn, span, Errc::kRevisionMismatch);
       if (!result) return rest(actor);
-      expect_answer(errand->txn, span, {true, result->revision});
-      read_behind(actor, errand->txn.then.back().key, result->revision);
+      expect_answer(task->txn, span, {true, result->revision});
+      read_behind(actor, task->txn.then.back().key, result->revision);
     };
     await(actor, "batch", area(), world().write(actor.at, batch, {.timeout = plan().timeout}), then,
           {Errc::kRevisionMismatch});
@@ -308,7 +306,7 @@ class SpanningTransactionCrowd final : public SpanningCrowd {
     return write;
   }
 
-  std::vector<TxnOp> any_branch(Actor& actor, Errand& errand, bool only_gets) {
+  std::vector<TxnOp> any_branch(Actor& actor, PendingTask& task, bool only_gets) {
     const auto writes = [](const TxnOp& op) {
       return op.kind != TxnOp::Kind::kGet && op.kind != TxnOp::Kind::kList;
     };
@@ -320,38 +318,38 @@ class SpanningTransactionCrowd final : public SpanningCrowd {
       };
       if (!writes(op) || std::ranges::none_of(branch, clashes)) branch.push_back(op);
     }
-    if (std::ranges::any_of(branch, writes)) branch.push_back(new_receipt(actor, errand));
+    if (std::ranges::any_of(branch, writes)) branch.push_back(new_receipt(actor, task));
     return branch;
   }
 
-  void compose(Actor& actor, Errand& errand, bool only_gets) {
-    Txn& txn = errand.txn;
+  void compose(Actor& actor, PendingTask& task, bool only_gets) {
+    Txn& txn = task.txn;
     for (std::uint64_t left = actor.random.between(0, 2); left > 0; --left)
       txn.conditions.push_back(any_condition(actor));
-    txn.then = any_branch(actor, errand, only_gets);
-    if (!txn.conditions.empty()) txn.otherwise = any_branch(actor, errand, only_gets);
-    if (!errand.receipts.empty() && chance(actor.random, 400)) txn.idempotency_key = new_value();
+    txn.then = any_branch(actor, task, only_gets);
+    if (!txn.conditions.empty()) txn.otherwise = any_branch(actor, task, only_gets);
+    if (!task.receipts.empty() && chance(actor.random, 400)) txn.idempotency_key = new_value();
     txn.timeout = plan().timeout;
   }
 
-  void send(Actor& actor, const ErrandPtr& errand) {
-    const auto then = [this, &actor, errand](const Span& span, const Result<TxnResult>& result) {
-      const Span whole = note(*errand, span, result);
+  void send(Actor& actor, const PendingTaskPtr& task) {
+    const auto then = [this, &actor, task](const Span& span, const Result<TxnResult>& result) {
+      const Span whole = note(*task, span, result);
       const bool refused =
           refused_with(result, Errc::kNotANumber) || refused_with(result, Errc::kOutOfRange);
-      if (refused) expect_refusal(errand->txn, whole, result.error().code);
-      if (result) expect_answer(errand->txn, whole, *result);
+      if (refused) expect_refusal(task->txn, whole, result.error().code);
+      if (result) expect_answer(task->txn, whole, *result);
       if (result && result->replayed) reached("spanning-txn-replayed");
       // A client whose answer came may send the transaction again all the same.
       const bool again = result ? chance(actor.random, 300) : !refused;
-      if (errand->txn.idempotency_key.empty() || !again || errand->tries == kTries) {
-        expect_at_most_once(errand, whole);
+      if (task->txn.idempotency_key.empty() || !again || task->tries == kTries) {
+        expect_at_most_once(task, whole);
         return rest(actor);
       }
       pick_node(actor);
-      after(Time(30'000), [this, &actor, errand] { send(actor, errand); });
+      after(Time(30'000), [this, &actor, task] { send(actor, task); });
     };
-    await(actor, "txn", area(), world().request(actor.at, errand->txn), then,
+    await(actor, "txn", area(), world().request(actor.at, task->txn), then,
           {Errc::kNotANumber, Errc::kOutOfRange});
   }
 
@@ -363,7 +361,7 @@ class SpanningTransactionCrowd final : public SpanningCrowd {
 
   /// Reads the accounts and then writes two of them if neither has changed. All attempts have the
   /// same first key, because its partition keeps their idempotency key.
-  void transfer(Actor& actor, const ErrandPtr& errand, const std::string& name) {
+  void transfer(Actor& actor, const PendingTaskPtr& task, const std::string& name) {
     Txn look{.timeout = plan().timeout};
     const bool lists = chance(actor.random, 400);
     if (lists) look.then = {TxnOp::list(area().prefix + "bank/")};
@@ -371,7 +369,7 @@ class SpanningTransactionCrowd final : public SpanningCrowd {
       look.then.push_back(TxnOp::get(account(i)));
     const auto then = [=, this, &actor](const Span& span, const Result<TxnResult>& result) {
       if (!result) {
-        expect_at_most_once(errand, span);
+        expect_at_most_once(task, span);
         return rest(actor);
       }
       expect_answer(look, span, *result);
@@ -386,11 +384,11 @@ class SpanningTransactionCrowd final : public SpanningCrowd {
       if (total != 0)
         fail(span, "the accounts add up to " + std::to_string(total) + " at revision " +
                        std::to_string(result->revision));
-      errand->txn = {.idempotency_key = name, .timeout = plan().timeout, .attempt = true};
-      book(errand->txn, accounts, account(errand->payer), -10);
-      book(errand->txn, accounts, account(errand->payer + actor.random.between(1, 2)), 10);
-      errand->txn.then.push_back(new_receipt(actor, *errand));
-      attempt(actor, errand);
+      task->txn = {.idempotency_key = name, .timeout = plan().timeout, .attempt = true};
+      book(task->txn, accounts, account(task->payer), -10);
+      book(task->txn, accounts, account(task->payer + actor.random.between(1, 2)), 10);
+      task->txn.then.push_back(new_receipt(actor, *task));
+      attempt(actor, task);
     };
     await(actor, "txn that reads", area(), world().request(actor.at, look), then);
   }
@@ -401,26 +399,26 @@ class SpanningTransactionCrowd final : public SpanningCrowd {
     txn.then.push_back(TxnOp::put(key, std::to_string(std::atoll(item.value.c_str()) + amount)));
   }
 
-  void attempt(Actor& actor, const ErrandPtr& errand) {
-    const auto then = [this, &actor, errand](const Span& span, const Result<TxnResult>& result) {
-      const Span whole = note(*errand, span, result);
-      if (result && !result->replayed) expect_answer(errand->txn, span, *result);
+  void attempt(Actor& actor, const PendingTaskPtr& task) {
+    const auto then = [this, &actor, task](const Span& span, const Result<TxnResult>& result) {
+      const Span whole = note(*task, span, result);
+      if (result && !result->replayed) expect_answer(task->txn, span, *result);
       const bool moved = result && result->succeeded;
       if (moved) {
         reached("spanning-txn-transfers");
-        expect_of_cluster(span, [errand, revision = result->revision](const ClusterModel& model) {
-          const bool there = std::ranges::any_of(errand->receipts, [&](const std::string& receipt) {
+        expect_of_cluster(span, [task, revision = result->revision](const ClusterModel& model) {
+          const bool there = std::ranges::any_of(task->receipts, [&](const std::string& receipt) {
             return model.writes_of(receipt) == std::vector{revision};
           });
           return there ? "" : "was told yes, and no attempt wrote at " + std::to_string(revision);
         });
       }
-      if (errand->tries < kTries && (!moved || chance(actor.random, 200)))
-        return transfer(actor, errand, errand->txn.idempotency_key);
-      expect_at_most_once(errand, whole);
+      if (task->tries < kTries && (!moved || chance(actor.random, 200)))
+        return transfer(actor, task, task->txn.idempotency_key);
+      expect_at_most_once(task, whole);
       rest(actor);
     };
-    await(actor, "transfer", area(), world().request(actor.at, errand->txn), then);
+    await(actor, "transfer", area(), world().request(actor.at, task->txn), then);
   }
 
   Items last_seen_;
@@ -429,8 +427,8 @@ class SpanningTransactionCrowd final : public SpanningCrowd {
 
 }  // namespace
 
-std::unique_ptr<Crowd> make_spanning_transaction_crowd(Scene& scene) {
-  return std::make_unique<SpanningTransactionCrowd>(scene);
+std::unique_ptr<Workload> make_spanning_transaction_workload(Scene& scene) {
+  return std::make_unique<SpanningTransactionWorkload>(scene);
 }
 
 }  // namespace cairn::kv::sim

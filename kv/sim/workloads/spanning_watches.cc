@@ -53,13 +53,13 @@ std::string check_merged_events(const ClusterModel& model, const WatchOptions& w
          std::to_string(revision_of_event(extra));
 }
 
-class SpanningWatchCrowd final : public SpanningCrowd {
+class SpanningWatchWorkload final : public SpanningWorkload {
  public:
-  explicit SpanningWatchCrowd(Scene& scene)
-      : SpanningCrowd(scene, "SPANNING-WATCH", "spanning-watch", kWatchers + 2,
-                      {"spanning-watch-events", "spanning-watch-progress",
-                       "spanning-watch-after-list", "spanning-watch-initial",
-                       "spanning-watch-resumed-behind-event", "spanning-watch-compacted"}) {}
+  explicit SpanningWatchWorkload(Scene& scene)
+      : SpanningWorkload(scene, "SPANNING-WATCH", "spanning-watch", kWatchers + 2,
+                         {"spanning-watch-events", "spanning-watch-progress",
+                          "spanning-watch-after-list", "spanning-watch-initial",
+                          "spanning-watch-resumed-behind-event", "spanning-watch-compacted"}) {}
 
  private:
   static constexpr std::size_t kWatchers = 2;
@@ -242,8 +242,8 @@ class SpanningWatchCrowd final : public SpanningCrowd {
 
 }  // namespace
 
-std::unique_ptr<Crowd> make_spanning_watch_crowd(Scene& scene) {
-  return std::make_unique<SpanningWatchCrowd>(scene);
+std::unique_ptr<Workload> make_spanning_watch_workload(Scene& scene) {
+  return std::make_unique<SpanningWatchWorkload>(scene);
 }
 
 }  // namespace cairn::kv::sim

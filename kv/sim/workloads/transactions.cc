@@ -6,9 +6,9 @@
 #include <cstdlib>
 #include <limits>
 
-#include "kv/sim/workloads/workload.h"
-#include "kv/sim/workloads/witness.h"
 #include "kv/sim/oracles/txn_model.h"
+#include "kv/sim/workloads/witness.h"
+#include "kv/sim/workloads/workload.h"
 
 namespace cairn::kv::sim {
 
@@ -65,20 +65,20 @@ std::string check_txn(const Txn& txn, const KeyArea& area, const Span& span, con
   return check_txn_results(seen, effect.result) + check_txn_writes(effect, model, index);
 }
 
-class TransactionCrowd final : public Crowd {
+class TransactionWorkload final : public Workload {
  public:
-  explicit TransactionCrowd(Scene& scene)
-      : Crowd(scene, "TXN", "txn", 3,
-              {"txn-then", "txn-otherwise", "txn-add-refused", "txn-sent-again", "txn-replayed",
-               "txn-transfers", "txn-transfer-conflicts", "txn-batch-required",
-               "txn-batch-refused"}) {}
+  explicit TransactionWorkload(Scene& scene)
+      : Workload(scene, "TXN", "txn", 3,
+                 {"txn-then", "txn-otherwise", "txn-add-refused", "txn-sent-again", "txn-replayed",
+                  "txn-transfers", "txn-transfer-conflicts", "txn-batch-required",
+                  "txn-batch-refused"}) {}
 
  private:
   static constexpr int kTries = 4;
   static constexpr std::uint64_t kAccounts = 3;
 
   /// One transaction, over all the times that it is sent.
-  struct Errand {
+  struct PendingTask {
     KeyArea& area;
     Txn txn{};
     std::vector<std::string> receipts{};  // values of which the log may hold one at most
@@ -86,15 +86,15 @@ class TransactionCrowd final : public Crowd {
     int tries = 0;
     bool maybe_done = false;
   };
-  using ErrandPtr = std::shared_ptr<Errand>;
+  using PendingTaskPtr = std::shared_ptr<PendingTask>;
 
   void act(Actor& actor) override {
     const std::uint64_t what = actor.random.between(1, 10);
-    const auto errand = std::make_shared<Errand>(Errand{pick_area(actor)});
-    if (what <= 2) return batch(actor, errand->area);
-    if (what <= 5) return transfer(actor, errand, new_value());
-    compose(actor, *errand);
-    send(actor, errand);
+    const auto task = std::make_shared<PendingTask>(PendingTask{pick_area(actor)});
+    if (what <= 2) return batch(actor, task->area);
+    if (what <= 5) return transfer(actor, task, new_value());
+    compose(actor, *task);
+    send(actor, task);
   }
 
   // --- any transaction
@@ -138,61 +138,61 @@ class TransactionCrowd final : public Crowd {
     return write;
   }
 
-  std::vector<TxnOp> any_branch(Actor& actor, Errand& errand) {
+  std::vector<TxnOp> any_branch(Actor& actor, PendingTask& task) {
     const auto writes = [](const TxnOp& op) {
       return op.kind != TxnOp::Kind::kGet && op.kind != TxnOp::Kind::kList;
     };
     std::vector<TxnOp> branch;
     for (std::uint64_t left = actor.random.between(1, 4); left > 0; --left) {
-      const TxnOp op = any_operation(actor, errand.area);
+      const TxnOp op = any_operation(actor, task.area);
       const auto clashes = [&](const TxnOp& other) {
         return writes(other) && (op.key.starts_with(other.key) || other.key.starts_with(op.key));
       };
       if (!writes(op) || std::ranges::none_of(branch, clashes)) branch.push_back(op);
     }
-    if (std::ranges::any_of(branch, writes)) branch.push_back(new_receipt(errand));
+    if (std::ranges::any_of(branch, writes)) branch.push_back(new_receipt(task));
     return branch;
   }
 
-  TxnOp new_receipt(Errand& errand) {
-    return TxnOp::put(errand.area.prefix + "receipt", errand.receipts.emplace_back(new_value()));
+  TxnOp new_receipt(PendingTask& task) {
+    return TxnOp::put(task.area.prefix + "receipt", task.receipts.emplace_back(new_value()));
   }
 
-  void compose(Actor& actor, Errand& errand) {
-    Txn& txn = errand.txn;
+  void compose(Actor& actor, PendingTask& task) {
+    Txn& txn = task.txn;
     for (std::uint64_t left = actor.random.between(0, 2); left > 0; --left)
-      txn.conditions.push_back(any_condition(actor, errand.area));
-    txn.then = any_branch(actor, errand);
-    txn.otherwise = any_branch(actor, errand);
+      txn.conditions.push_back(any_condition(actor, task.area));
+    txn.then = any_branch(actor, task);
+    txn.otherwise = any_branch(actor, task);
     if (chance(actor.random, 400)) txn.idempotency_key = new_value();
     txn.timeout = plan().timeout;
   }
 
-  void send(Actor& actor, const ErrandPtr& errand) {
-    const auto then = [this, &actor, errand](const Span& span, const Result<TxnResult>& result) {
-      const Span whole = note(*errand, span, result);
-      const bool keyed = !errand->txn.idempotency_key.empty() && !errand->receipts.empty();
+  void send(Actor& actor, const PendingTaskPtr& task) {
+    const auto then = [this, &actor, task](const Span& span, const Result<TxnResult>& result) {
+      const Span whole = note(*task, span, result);
+      const bool keyed = !task->txn.idempotency_key.empty() && !task->receipts.empty();
       if (refused_with(result, Errc::kNotANumber) || refused_with(result, Errc::kOutOfRange))
-        expect_refusal(*errand, whole, result.error());
-      if (result) expect_answer(errand->txn, errand->area, whole, *result);
+        expect_refusal(*task, whole, result.error());
+      if (result) expect_answer(task->txn, task->area, whole, *result);
       // A client whose answer came may send the transaction again all the same.
       const bool again = result ? chance(actor.random, 300) : is_trouble(result.error());
-      if (!keyed || !again || errand->tries == kTries) return finish(actor, errand, whole);
+      if (!keyed || !again || task->tries == kTries) return finish(actor, task, whole);
       reached("txn-sent-again");
       pick_node(actor);
-      after(Time(30'000), [this, &actor, errand] { send(actor, errand); });
+      after(Time(30'000), [this, &actor, task] { send(actor, task); });
     };
-    await(actor, "txn", errand->area, world().request(actor.at, errand->txn), then,
+    await(actor, "txn", task->area, world().request(actor.at, task->txn), then,
           {Errc::kNotANumber, Errc::kOutOfRange});
   }
 
   /// Returns the span of the errand so far.
-  Span note(Errand& errand, const Span& span, const Result<TxnResult>& result) {
-    if (!errand.first) errand.first = span;
-    ++errand.tries;
-    errand.maybe_done = errand.maybe_done || may_have_happened(result);
+  Span note(PendingTask& task, const Span& span, const Result<TxnResult>& result) {
+    if (!task.first) task.first = span;
+    ++task.tries;
+    task.maybe_done = task.maybe_done || may_have_happened(result);
     if (result && result->replayed) reached("txn-replayed");
-    return span.since(*errand.first);
+    return span.since(*task.first);
   }
 
   void expect_answer(const Txn& txn, const KeyArea& area, const Span& span, const TxnResult& seen) {
@@ -207,9 +207,9 @@ class TransactionCrowd final : public Crowd {
     });
   }
 
-  void expect_refusal(const Errand& errand, const Span& span, const Error& error) {
+  void expect_refusal(const PendingTask& task, const Span& span, const Error& error) {
     reached("txn-add-refused");
-    expect(span, [txn = errand.txn, &area = errand.area, span, error](const Model& model) {
+    expect(span, [txn = task.txn, &area = task.area, span, error](const Model& model) {
       return check_some_moment(span, [&](raft::Index index) {
         const bool fits = effect_after(txn, area, model, index, 0).error == error.code;
         return fits ? "" : std::string("no reason for ") + name(error.code);
@@ -217,12 +217,12 @@ class TransactionCrowd final : public Crowd {
     });
   }
 
-  void finish(Actor& actor, const ErrandPtr& errand, const Span& span) {
-    expect(span, [errand](const Model& model) -> std::string {
+  void finish(Actor& actor, const PendingTaskPtr& task, const Span& span) {
+    expect(span, [task](const Model& model) -> std::string {
       std::size_t times = 0;
-      for (const std::string& receipt : errand->receipts) times += model.writes_of(receipt).size();
+      for (const std::string& receipt : task->receipts) times += model.writes_of(receipt).size();
       if (times > 1) return "took effect " + std::to_string(times) + " times";
-      return times == 1 && !errand->maybe_done ? "was told no, and took effect" : "";
+      return times == 1 && !task->maybe_done ? "was told no, and took effect" : "";
     });
     rest(actor);
   }
@@ -231,11 +231,11 @@ class TransactionCrowd final : public Crowd {
 
   /// Reads the accounts and then writes two of them if neither has changed. Every attempt goes
   /// under one idempotency key, so the money moves once even if an attempt's fate is unknown.
-  void transfer(Actor& actor, const ErrandPtr& errand, const std::string& name) {
-    const Txn look{.then = {TxnOp::list(errand->area.prefix + "bank/")}, .timeout = plan().timeout};
+  void transfer(Actor& actor, const PendingTaskPtr& task, const std::string& name) {
+    const Txn look{.then = {TxnOp::list(task->area.prefix + "bank/")}, .timeout = plan().timeout};
     const auto then = [=, this, &actor](const Span& span, const Result<TxnResult>& result) {
-      if (!result) return finish(actor, errand, span);
-      expect_answer(look, errand->area, span, *result);
+      if (!result) return finish(actor, task, span);
+      expect_answer(look, task->area, span, *result);
       Items accounts;
       std::int64_t total = 0;
       for (const Item& account : result->results.at(0).items) {
@@ -243,42 +243,42 @@ class TransactionCrowd final : public Crowd {
         total += std::atoll(account.value.c_str());
       }
       if (total != 0) fail(span, "the accounts add up to " + std::to_string(total));
-      errand->txn = {.idempotency_key = name, .timeout = plan().timeout, .attempt = true};
+      task->txn = {.idempotency_key = name, .timeout = plan().timeout, .attempt = true};
       const std::uint64_t from = actor.random.between(0, kAccounts - 1);
-      book(*errand, accounts, from, -10);
-      book(*errand, accounts, (from + 1) % kAccounts, 10);
-      errand->txn.then.push_back(new_receipt(*errand));
-      attempt(actor, errand);
+      book(*task, accounts, from, -10);
+      book(*task, accounts, (from + 1) % kAccounts, 10);
+      task->txn.then.push_back(new_receipt(*task));
+      attempt(actor, task);
     };
-    await(actor, "txn that reads", errand->area, world().request(actor.at, look), then);
+    await(actor, "txn that reads", task->area, world().request(actor.at, look), then);
   }
 
-  static void book(Errand& errand, Items& accounts, std::uint64_t number, std::int64_t amount) {
-    const std::string key = errand.area.prefix + "bank/" + std::to_string(number);
+  static void book(PendingTask& task, Items& accounts, std::uint64_t number, std::int64_t amount) {
+    const std::string key = task.area.prefix + "bank/" + std::to_string(number);
     const Item& account = accounts[key];
-    errand.txn.conditions.push_back(Compare::revision_is(key, account.mod_revision));
-    errand.txn.then.push_back(
+    task.txn.conditions.push_back(Compare::revision_is(key, account.mod_revision));
+    task.txn.then.push_back(
         TxnOp::put(key, std::to_string(std::atoll(account.value.c_str()) + amount)));
   }
 
-  void attempt(Actor& actor, const ErrandPtr& errand) {
-    const auto then = [this, &actor, errand](const Span& span, const Result<TxnResult>& result) {
-      const Span whole = note(*errand, span, result);
-      if (result && !result->replayed) expect_answer(errand->txn, errand->area, span, *result);
+  void attempt(Actor& actor, const PendingTaskPtr& task) {
+    const auto then = [this, &actor, task](const Span& span, const Result<TxnResult>& result) {
+      const Span whole = note(*task, span, result);
+      if (result && !result->replayed) expect_answer(task->txn, task->area, span, *result);
       const bool moved = result && result->succeeded;
       if (result) reached(moved ? "txn-transfers" : "txn-transfer-conflicts");
       if (moved) {
-        expect(span, [errand, revision = result->revision](const Model& model) {
-          const auto receipt = model.at(errand->area.prefix + "receipt", model.index_of(revision));
-          const bool own = receipt && std::ranges::count(errand->receipts, receipt->value) == 1;
+        expect(span, [task, revision = result->revision](const Model& model) {
+          const auto receipt = model.at(task->area.prefix + "receipt", model.index_of(revision));
+          const bool own = receipt && std::ranges::count(task->receipts, receipt->value) == 1;
           return own ? "" : "was told yes, and no attempt took effect there";
         });
       }
-      if (errand->tries == kTries || (moved && chance(actor.random, 800)))
-        return finish(actor, errand, whole);
-      transfer(actor, errand, errand->txn.idempotency_key);
+      if (task->tries == kTries || (moved && chance(actor.random, 800)))
+        return finish(actor, task, whole);
+      transfer(actor, task, task->txn.idempotency_key);
     };
-    await(actor, "transfer", errand->area, world().request(actor.at, errand->txn), then);
+    await(actor, "transfer", task->area, world().request(actor.at, task->txn), then);
   }
 
   // --- batches with requirements
@@ -323,8 +323,8 @@ class TransactionCrowd final : public Crowd {
 
 }  // namespace
 
-std::unique_ptr<Crowd> make_transaction_crowd(Scene& scene) {
-  return std::make_unique<TransactionCrowd>(scene);
+std::unique_ptr<Workload> make_transaction_workload(Scene& scene) {
+  return std::make_unique<TransactionWorkload>(scene);
 }
 
 }  // namespace cairn::kv::sim

@@ -36,10 +36,10 @@ std::string check_usage(const UsageRequest& request, const Usage& seen,
   return std::ranges::equal(seen.children, children, {}, text, text) ? "" : "has wrong children";
 }
 
-class UsageCrowd final : public Crowd {
+class UsageWorkload final : public Workload {
  public:
-  explicit UsageCrowd(Scene& scene)
-      : Crowd(scene, "USAGE", "usage", 2, {"usage-answers", "usage-with-children"}) {}
+  explicit UsageWorkload(Scene& scene)
+      : Workload(scene, "USAGE", "usage", 2, {"usage-answers", "usage-with-children"}) {}
 
  private:
   void act(Actor& actor) override {
@@ -67,8 +67,8 @@ class UsageCrowd final : public Crowd {
 
 }  // namespace
 
-std::unique_ptr<Crowd> make_usage_crowd(Scene& scene) {
-  return std::make_unique<UsageCrowd>(scene);
+std::unique_ptr<Workload> make_usage_workload(Scene& scene) {
+  return std::make_unique<UsageWorkload>(scene);
 }
 
 }  // namespace cairn::kv::sim

@@ -71,13 +71,13 @@ std::string check_event_batch(const WatchOptions& watch, Revision after, const E
          " and " + std::to_string(batch.revision) + ", the log has " + std::to_string(owed.size());
 }
 
-class WatchCrowd final : public Crowd {
+class WatchWorkload final : public Workload {
  public:
-  explicit WatchCrowd(Scene& scene)
-      : Crowd(scene, "WATCH", "watch", kWatchers + 2,
-              {"watch-events", "watch-progress", "watch-expiries", "watch-batches-cut",
-               "watch-resumed-elsewhere", "watch-resumed-behind-event", "watch-compacted",
-               "watch-cancelled"}) {}
+  explicit WatchWorkload(Scene& scene)
+      : Workload(scene, "WATCH", "watch", kWatchers + 2,
+                 {"watch-events", "watch-progress", "watch-expiries", "watch-batches-cut",
+                  "watch-resumed-elsewhere", "watch-resumed-behind-event", "watch-compacted",
+                  "watch-cancelled"}) {}
 
  private:
   static constexpr std::size_t kWatchers = 3;
@@ -249,8 +249,8 @@ class WatchCrowd final : public Crowd {
 
 }  // namespace
 
-std::unique_ptr<Crowd> make_watch_crowd(Scene& scene) {
-  return std::make_unique<WatchCrowd>(scene);
+std::unique_ptr<Workload> make_watch_workload(Scene& scene) {
+  return std::make_unique<WatchWorkload>(scene);
 }
 
 }  // namespace cairn::kv::sim

@@ -13,7 +13,7 @@ namespace cairn::kv::sim {
 namespace {
 
 /// The calls of crowds are numbered apart from those of the plain clients.
-constexpr std::uint64_t kFirstCrowdCall = 1'000'000'000;
+constexpr std::uint64_t kFirstWorkloadCall = 1'000'000'000;
 
 std::string item_text(const std::optional<Item>& item) {
   if (!item) return "nothing";
@@ -45,8 +45,8 @@ std::string Span::text() const {
 
 // --- the clients' days ---------------------------------------------------------------------------
 
-Crowd::Crowd(Scene& scene, const char* oracle, const std::string& folder, std::size_t actors,
-             std::initializer_list<const char*> probes)
+Workload::Workload(Scene& scene, const char* oracle, const std::string& folder, std::size_t actors,
+                   std::initializer_list<const char*> probes)
     : scene_(scene), oracle_(oracle) {
   areas_.push_back({folder + "/{a}/"});
   if (scene.plan.partitions > 1 || scene.plan.reshards()) areas_.push_back({folder + "/{b}/"});
@@ -56,12 +56,12 @@ Crowd::Crowd(Scene& scene, const char* oracle, const std::string& folder, std::s
   for (const char* probe : probes) scene.probes.emplace(probe, 0);
 }
 
-void Crowd::use_only(KeyArea area) {
+void Workload::use_only(KeyArea area) {
   areas_ = {std::move(area)};
   worked_.resize(1);
 }
 
-void Crowd::begin() {
+void Workload::begin() {
   if (plan().reshards()) {
     follow_areas();
   } else {
@@ -72,7 +72,7 @@ void Crowd::begin() {
 }
 
 /// The tags differ from seed to seed, since some parts of the circle hardly ever move.
-void Crowd::follow_areas() {
+void Workload::follow_areas() {
   for (KeyArea& area : areas_) {
     if (const std::size_t end = area.prefix.find('}'); end != std::string::npos)
       area.prefix.insert(end, std::to_string(plan().request.seed % 100));
@@ -80,7 +80,7 @@ void Crowd::follow_areas() {
   }
 }
 
-void Crowd::place_areas() {
+void Workload::place_areas() {
   const Node& node = world().node(world().running().front());
   const auto group_of = [&](const KeyArea& area) { return node.ring(area.prefix).partition + 1; };
   // The second area takes the first tag that leads to another partition.
@@ -90,7 +90,7 @@ void Crowd::place_areas() {
   for (KeyArea& area : areas_) area.group = group_of(area);
 }
 
-void Crowd::rest(Actor& actor) {
+void Workload::rest(Actor& actor) {
   Time pause = between(actor.random, Time(10), plan().think);
   if (std::exchange(actor.failed, false)) pause += between(actor.random, Time(1'000), Time(60'000));
   after(pause, [this, &actor] {
@@ -103,12 +103,12 @@ void Crowd::rest(Actor& actor) {
   });
 }
 
-void Crowd::after(Time pause, std::function<void()> then) {
+void Workload::after(Time pause, std::function<void()> then) {
   world().at(world().now() + pause, std::move(then));
 }
 
 template <class T>
-void Crowd::await_write(Actor& actor, const char* what, KeyArea& area, const CallPtr<T>& call) {
+void Workload::await_write(Actor& actor, const char* what, KeyArea& area, const CallPtr<T>& call) {
   await(actor, what, area, call, [this, &actor, &area](const Span& span, const Result<T>& result) {
     if (result) area.answered.emplace_back(span.end, result->revision);
     if (result) area.begun.emplace(result->revision, span.begin);
@@ -116,7 +116,7 @@ void Crowd::await_write(Actor& actor, const char* what, KeyArea& area, const Cal
   });
 }
 
-void Crowd::scribble(Actor& actor, KeyArea& area) {
+void Workload::scribble(Actor& actor, KeyArea& area) {
   const std::uint64_t way = actor.random.between(1, 20);
   const std::string key = pick_key(actor, area);
   const std::string other = pick_key(actor, area);
@@ -136,29 +136,29 @@ void Crowd::scribble(Actor& actor, KeyArea& area) {
     return await_write(actor, "txn", area, world().request(actor.at, txn));
   }
   // Keys with a ttl have names of their own, so that they live to see its end.
-  const bool mortal = way == 10 && plan().crowds.contains(CrowdKind::kWatches);
+  const bool mortal = way == 10 && plan().workloads.contains(WorkloadKind::kWatches);
   if (mortal) options.ttl = kTtlMin;
   await_write(actor, "put", area, world().put(actor.at, mortal ? key + "t" : key, value, options));
 }
 
-KeyArea& Crowd::pick_area(Actor& actor) {
+KeyArea& Workload::pick_area(Actor& actor) {
   return areas_[actor.random.next() % areas_.size()];
 }
 
-std::string Crowd::pick_key(Actor& actor, const KeyArea& area) {
+std::string Workload::pick_key(Actor& actor, const KeyArea& area) {
   static constexpr std::array kNames{"k1", "k2", "k3", "x/1", "x/2", "x/y/1", "z/1"};
   return area.prefix + kNames[actor.random.next() % kNames.size()];
 }
 
-void Crowd::pick_node(Actor& actor) {
+void Workload::pick_node(Actor& actor) {
   actor.at = scene_.nodes[actor.random.next() % scene_.nodes.size()];
 }
 
-std::string Crowd::new_value() {
+std::string Workload::new_value() {
   return "<value " + std::to_string(++scene_.values) + ">";
 }
 
-bool Crowd::may_span_at(NodeId node) {
+bool Workload::may_span_at(NodeId node) {
   const auto is_upgraded = [this](NodeId id) {
     Engine* const engine = world().running(id) ? world().node(id).engine() : nullptr;
     if (engine == nullptr || engine->highest_level() < kFifthLevel) return false;
@@ -172,16 +172,16 @@ bool Crowd::may_span_at(NodeId node) {
   return scene_.has_spanning_level && is_upgraded(node);
 }
 
-Span Crowd::open(const Actor& actor, const char* what, const KeyArea& area) {
-  Span span{kFirstCrowdCall + ++scene_.calls, what, actor.at, area.group, world().now()};
+Span Workload::open(const Actor& actor, const char* what, const KeyArea& area) {
+  Span span{kFirstWorkloadCall + ++scene_.calls, what, actor.at, area.group, world().now()};
   span.commit_at_begin = scene_.ledger.owed(area.group);
   span.may_span = plan().spans_partitions() && may_span_at(actor.at);
   tell(span, ClientEvent::Kind::kBegin);
   return span;
 }
 
-void Crowd::close(Actor& actor, Span& span, const std::optional<Error>& error,
-                  const std::vector<Errc>& refusals) {
+void Workload::close(Actor& actor, Span& span, const std::optional<Error>& error,
+                     const std::vector<Errc>& refusals) {
   using enum ClientEvent::Kind;
   span.end = world().now();
   span.commit_at_begin = scene_.ledger.still_owed(span.group, span.begin, span.commit_at_begin);
@@ -197,18 +197,18 @@ void Crowd::close(Actor& actor, Span& span, const std::optional<Error>& error,
   pick_node(actor);
 }
 
-void Crowd::tell(const Span& span, ClientEvent::Kind kind, const Error* error) {
+void Workload::tell(const Span& span, ClientEvent::Kind kind, const Error* error) {
   const std::string detail = error != nullptr ? error->message() : "";
   const ClientEvent event{kind, world().now(), span.call, span.node,     span.what,
                           {},   detail,        error,     plan().timeout};
   for (Observer* observer : world().observers()) observer->on_client(event);
 }
 
-void Crowd::worked(const KeyArea& area) {
+void Workload::worked(const KeyArea& area) {
   if (scene_.healed_at) worked_[static_cast<std::size_t>(&area - areas_.data())] = true;
 }
 
-bool Crowd::served() const {
+bool Workload::served() const {
   if (needs_newest_level() && plan().levels == Levels::kMixed) {
     const auto is_down = [&world = scene_.world](NodeId node) {
       return !world.running(node) || !world.node(node).not_ready_reasons().empty();
@@ -221,27 +221,27 @@ bool Crowd::served() const {
 
 // --- judging -------------------------------------------------------------------------------------
 
-void Crowd::judge(const Models& models) {
+void Workload::judge(const Models& models) {
   for (const auto& [span, check] : checks_)
     if (const std::string wrong = check(models.at(span.group)); !wrong.empty()) fail(span, wrong);
   judge_together(models);
 }
 
-void Crowd::fail(const Span& span, const std::string& what) {
+void Workload::fail(const Span& span, const std::string& what) {
   fail(span.text() + ": " + what);
 }
 
-void Crowd::fail(const std::string& what) {
+void Workload::fail(const std::string& what) {
   world().fail(std::string(oracle_) + ": " + what);
 }
 
-Time Crowd::committed_at(raft::GroupId group, raft::Index index) const {
+Time Workload::committed_at(raft::GroupId group, raft::Index index) const {
   return scene_.ledger.entry(group, index).at;
 }
 
 /// The promise is 2 s and 0.1 % of the ttl, plus the time without a leader and 1 s for each change
 /// of leader. While faults strike, a long silence of the log counts as time without a leader.
-Time Crowd::latest_end(raft::GroupId group, Time from, Time ttl, Time until) const {
+Time Workload::latest_end(raft::GroupId group, Time from, Time ttl, Time until) const {
   Time latest = from + ttl + ttl / 1000 + std::chrono::seconds{2};
   // A key that moves may depend on the leaders of any group, one after the other.
   for (const auto& [each, log] : scene_.ledger.committed())
@@ -249,7 +249,7 @@ Time Crowd::latest_end(raft::GroupId group, Time from, Time ttl, Time until) con
   return latest;
 }
 
-Time Crowd::delay_by_leaders(raft::GroupId group, Time from, Time until) const {
+Time Workload::delay_by_leaders(raft::GroupId group, Time from, Time until) const {
   constexpr Time kSilence{300'000};
   Time delay{0};
   const std::vector<CommittedEntry>& log = scene_.ledger.committed().at(group);
@@ -266,7 +266,7 @@ Time Crowd::delay_by_leaders(raft::GroupId group, Time from, Time until) const {
   return delay;
 }
 
-bool Crowd::events_may_be_gone() const {
+bool Workload::events_may_be_gone() const {
   const Options ample;
   return plan().options.watch_bytes_max != ample.watch_bytes_max ||
          plan().options.watch_window != ample.watch_window || !scene_.struck_disks.empty() ||
@@ -274,7 +274,7 @@ bool Crowd::events_may_be_gone() const {
 }
 
 /// A log that has met a failing disk may learn only from a read that it has a gap.
-bool Crowd::holds_events(NodeId node, raft::GroupId group, Revision position) {
+bool Workload::holds_events(NodeId node, raft::GroupId group, Revision position) {
   if (scene_.struck_disks.contains(node) || node > world().nodes() || !world().running(node))
     return false;
   Node& holder = world().node(node);
@@ -286,7 +286,7 @@ bool Crowd::holds_events(NodeId node, raft::GroupId group, Revision position) {
   return position < head && holder.event_log()->oldest(group, head) <= position;
 }
 
-bool Crowd::excuses(const Span& /*span*/, const Error& error) const {
+bool Workload::excuses(const Span& /*span*/, const Error& error) const {
   return blames_disk(error);  // Availability asks whether one has failed.
 }
 

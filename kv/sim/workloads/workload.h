@@ -35,7 +35,7 @@ struct Scene {
 };
 
 /// A prefix with a {tag}, so that all keys below it are in one partition. Only the area of a
-/// SpanningCrowd has no tag, and its `group` means nothing. Where keys move, that is a lineage.
+/// SpanningWorkload has no tag, and its `group` means nothing. Where keys move, that is a lineage.
 struct KeyArea {
   std::string prefix;
   raft::GroupId group = 0;
@@ -66,11 +66,11 @@ struct Span {
 /// Returns what is wrong, or an empty string.
 using Check = std::function<std::string(const Model& model)>;
 
-class Crowd {
+class Workload {
  public:
-  Crowd(const Crowd&) = delete;
-  Crowd& operator=(const Crowd&) = delete;
-  virtual ~Crowd() = default;
+  Workload(const Workload&) = delete;
+  Workload& operator=(const Workload&) = delete;
+  virtual ~Workload() = default;
 
   /// Sets the clients to work. The cluster is founded and all of its nodes run.
   void begin();
@@ -97,8 +97,8 @@ class Crowd {
 
   /// `oracle` begins the crowd's failures, and `folder` its keys. A probe is listed even if it is
   /// never reached.
-  Crowd(Scene& scene, const char* oracle, const std::string& folder, std::size_t actors,
-        std::initializer_list<const char*> probes);
+  Workload(Scene& scene, const char* oracle, const std::string& folder, std::size_t actors,
+           std::initializer_list<const char*> probes);
 
   /// Does one thing, with any number of calls, and then calls rest().
   virtual void act(Actor& actor) = 0;
@@ -212,18 +212,18 @@ template <class T>
 [[nodiscard]] std::string check_event(const WatchOptions& watch, const kv::Event& event,
                                       const Model::Change& owed);
 
-std::unique_ptr<Crowd> make_transaction_crowd(Scene& scene);
-std::unique_ptr<Crowd> make_past_crowd(Scene& scene);
-std::unique_ptr<Crowd> make_list_crowd(Scene& scene);
-std::unique_ptr<Crowd> make_consistency_crowd(Scene& scene);
-std::unique_ptr<Crowd> make_usage_crowd(Scene& scene);
-std::unique_ptr<Crowd> make_watch_crowd(Scene& scene);
-std::unique_ptr<Crowd> make_lease_crowd(Scene& scene);
-std::unique_ptr<Crowd> make_lock_crowd(Scene& scene);
-std::unique_ptr<Crowd> make_access_crowd(Scene& scene);
-std::unique_ptr<Crowd> make_range_crowd(Scene& scene);
-std::unique_ptr<Crowd> make_quota_crowd(Scene& scene);
-std::unique_ptr<Crowd> make_clock_crowd(Scene& scene);
-std::unique_ptr<Crowd> make_order_crowd(Scene& scene);
+std::unique_ptr<Workload> make_transaction_workload(Scene& scene);
+std::unique_ptr<Workload> make_past_workload(Scene& scene);
+std::unique_ptr<Workload> make_list_workload(Scene& scene);
+std::unique_ptr<Workload> make_consistency_workload(Scene& scene);
+std::unique_ptr<Workload> make_usage_workload(Scene& scene);
+std::unique_ptr<Workload> make_watch_workload(Scene& scene);
+std::unique_ptr<Workload> make_lease_workload(Scene& scene);
+std::unique_ptr<Workload> make_lock_workload(Scene& scene);
+std::unique_ptr<Workload> make_access_workload(Scene& scene);
+std::unique_ptr<Workload> make_range_workload(Scene& scene);
+std::unique_ptr<Workload> make_quota_workload(Scene& scene);
+std::unique_ptr<Workload> make_clock_workload(Scene& scene);
+std::unique_ptr<Workload> make_order_workload(Scene& scene);
 
 }  // namespace cairn::kv::sim

@@ -23,28 +23,28 @@ bool level_waits_for_dead_member(World& world) {
 
 }  // namespace
 
-Crowds::Crowds(World& world, const Plan& plan, Ledger& ledger) : scene_{world, plan, ledger} {
-  // They stand in the order of CrowdKind.
-  static constexpr std::array kMakers{make_transaction_crowd,
-                                      make_past_crowd,
-                                      make_list_crowd,
-                                      make_consistency_crowd,
-                                      make_usage_crowd,
-                                      make_watch_crowd,
-                                      make_lease_crowd,
-                                      make_lock_crowd,
-                                      make_access_crowd,
-                                      make_range_crowd,
-                                      make_quota_crowd,
-                                      make_clock_crowd,
-                                      make_spanning_transaction_crowd,
-                                      make_spanning_read_crowd,
-                                      make_spanning_watch_crowd,
-                                      make_spanning_lease_crowd,
-                                      make_order_crowd};
+Workloads::Workloads(World& world, const Plan& plan, Ledger& ledger) : scene_{world, plan, ledger} {
+  // They stand in the order of WorkloadKind.
+  static constexpr std::array kMakers{make_transaction_workload,
+                                      make_past_workload,
+                                      make_list_workload,
+                                      make_consistency_workload,
+                                      make_usage_workload,
+                                      make_watch_workload,
+                                      make_lease_workload,
+                                      make_lock_workload,
+                                      make_access_workload,
+                                      make_range_workload,
+                                      make_quota_workload,
+                                      make_clock_workload,
+                                      make_spanning_transaction_workload,
+                                      make_spanning_read_workload,
+                                      make_spanning_watch_workload,
+                                      make_spanning_lease_workload,
+                                      make_order_workload};
   for (NodeId id = 1; id <= plan.nodes; ++id) scene_.nodes.push_back(id);
-  for (const CrowdKind kind : plan.crowds)
-    crowds_.push_back(kMakers.at(static_cast<std::size_t>(kind))(scene_));
+  for (const WorkloadKind kind : plan.workloads)
+    workloads_.push_back(kMakers.at(static_cast<std::size_t>(kind))(scene_));
   if (!plan.spans_partitions()) return;
   for (const char* probe : {"commit-prepares", "commit-decisions", "commit-waits", "commit-dies",
                             "commit-aborts-by-patience", "commit-decided-too-late",
@@ -53,56 +53,56 @@ Crowds::Crowds(World& world, const Plan& plan, Ledger& ledger) : scene_{world, p
     scene_.probes.emplace(probe, 0);
 }
 
-void Crowds::on_fault(const FaultEvent& event) {
+void Workloads::on_fault(const FaultEvent& event) {
   const Fault fault = fault_named(event.kind).value();
   if (fault >= Fault::kDiskFull && fault <= Fault::kWiped) scene_.struck_disks.insert(event.node);
 }
 
-void Crowds::begin() {
-  for (const auto& crowd : crowds_) crowd->begin();
+void Workloads::begin() {
+  for (const auto& workload : workloads_) workload->begin();
 }
 
-void Crowds::serve_and_stop(const std::set<NodeId>& healed) {
+void Workloads::serve_and_stop(const std::set<NodeId>& healed) {
   scene_.nodes.assign(healed.begin(), healed.end());
   scene_.healed_at = scene_.world.now();
   if (!level_waits_for_dead_member(scene_.world))
-    await_all(&Crowd::served, "the feature does not work in a healed cluster");
-  for (const auto& crowd : crowds_) crowd->stop();
-  await_all(&Crowd::idle, "a client has not finished");
+    await_all(&Workload::served, "the feature does not work in a healed cluster");
+  for (const auto& workload : workloads_) workload->stop();
+  await_all(&Workload::idle, "a client has not finished");
 }
 
-void Crowds::await_all(bool (Crowd::*done)() const, const std::string& otherwise) {
-  constexpr std::chrono::seconds kPatience{60};
+void Workloads::await_all(bool (Workload::*done)() const, const std::string& otherwise) {
+  constexpr std::chrono::seconds kTimeout{60};
   World& world = scene_.world;
-  for (const auto& crowd : crowds_) {
-    const auto over = [&] { return std::invoke(done, *crowd) || !world.failures().empty(); };
-    if (!world.run_until(over, kPatience))
-      world.fail(std::string(crowd->oracle()) + ": " + otherwise + " after " + in_ms(kPatience));
+  for (const auto& workload : workloads_) {
+    const auto over = [&] { return std::invoke(done, *workload) || !world.failures().empty(); };
+    if (!world.run_until(over, kTimeout))
+      world.fail(std::string(workload->oracle()) + ": " + otherwise + " after " + in_ms(kTimeout));
   }
 }
 
-void Crowds::await_aftermath() {
+void Workloads::await_aftermath() {
   Time longest{0};
-  for (const auto& crowd : crowds_) longest = std::max(longest, crowd->aftermath());
+  for (const auto& workload : workloads_) longest = std::max(longest, workload->aftermath());
   if (longest > Time(0)) scene_.world.run_for(longest);
 }
 
-void Crowds::await_transactions() {
-  constexpr std::chrono::seconds kPatience{30};
+void Workloads::await_transactions() {
+  constexpr std::chrono::seconds kTimeout{30};
   World& world = scene_.world;
   if (!scene_.plan.spans_partitions()) return;
   // It looks twice in a row, because a replica that is just applying an entry is passed over.
-  const Time deadline = world.now() + kPatience;
+  const Time deadline = world.now() + kTimeout;
   for (int clean = 0; clean < 2 && world.failures().empty();) {
     const std::string unfinished = find_unfinished();
     clean = unfinished.empty() ? clean + 1 : 0;
     if (clean == 0 && world.now() >= deadline)
-      return world.fail("COMMIT: after " + in_ms(kPatience) + " of rest, " + unfinished);
+      return world.fail("COMMIT: after " + in_ms(kTimeout) + " of rest, " + unfinished);
     world.run_for(std::chrono::milliseconds{200});
   }
 }
 
-std::string Crowds::find_unfinished() const {
+std::string Workloads::find_unfinished() const {
   for (const NodeId id : scene_.nodes) {
     if (!scene_.world.running(id) || scene_.world.node(id).engine() == nullptr) continue;
     Node& node = scene_.world.node(id);
@@ -121,14 +121,14 @@ std::string Crowds::find_unfinished() const {
   return {};
 }
 
-void Crowds::judge(const Models& models) {
-  if (crowds_.empty()) return;
+void Workloads::judge(const Models& models) {
+  if (workloads_.empty()) return;
   const bool whole = are_whole(models);
   scene_.probes["crowds-judged"] = whole ? 1 : 0;
   if (!whole) return;
   for (const auto& [group, model] : models)
     for (const auto& [probe, count] : model.probes()) scene_.probes[probe] += count;
-  for (const auto& crowd : crowds_) crowd->judge(models);
+  for (const auto& workload : workloads_) workload->judge(models);
 }
 
 }  // namespace cairn::kv::sim

@@ -12,9 +12,9 @@
 
 namespace cairn::kv::sim {
 
-class Crowds final : public Observer {
+class Workloads final : public Observer {
  public:
-  Crowds(World& world, const Plan& plan, Ledger& ledger);
+  Workloads(World& world, const Plan& plan, Ledger& ledger);
 
   void begin();
   /// Clients may ask this node too.
@@ -32,13 +32,13 @@ class Crowds final : public Observer {
   [[nodiscard]] const std::map<std::string, std::uint64_t>& probes() const { return scene_.probes; }
 
  private:
-  void await_all(bool (Crowd::*done)() const, const std::string& otherwise);
+  void await_all(bool (Workload::*done)() const, const std::string& otherwise);
   /// Describes a replica that has applied all of its log and still holds a prepared transaction or
   /// a decision. It is empty if there is none.
   [[nodiscard]] std::string find_unfinished() const;
 
   Scene scene_;
-  std::vector<std::unique_ptr<Crowd>> crowds_;
+  std::vector<std::unique_ptr<Workload>> workloads_;
 };
 
 }  // namespace cairn::kv::sim

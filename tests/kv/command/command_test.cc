@@ -101,7 +101,7 @@ TEST(Command_RoundTrip, RandomCommands_ComeBackEqual) {
     ASSERT_TRUE(back.has_value()) << back.error().message();
     expect_equal(command, *back);
     EXPECT_EQ(encode_command(*back), bytes) << "one command, one byte form";
-    EXPECT_EQ(glance_at_level(bytes), back->level);
+    EXPECT_EQ(peek_level(bytes), back->level);
     if (HasFailure()) return;
   }
 }
@@ -199,15 +199,15 @@ TEST(Command_Decode, NewerVersion_IsSaidSo) {
   EXPECT_EQ(decode_command(bytes).error(), CommandError::kMalformed);
 }
 
-TEST(Command_Decode, RootThatIsNotBehindItsPointer_IsNotJudgedAtAGlance) {
+TEST(Command_Decode, RootThatIsNotBehindItsPointer_IsNotJudgedByAPeek) {
   std::string bytes = encode_command(one_put());
   bytes[16] = kNewestLevel + 1;
   bytes.insert(16, 8, '\0');
   ++bytes[4];     // the segment has a word more
   bytes[8] += 4;  // and the root pointer skips it
   ASSERT_EQ(decode_command(bytes).error(), CommandError::kNewerVersion);
-  EXPECT_EQ(glance_at_level(bytes), std::nullopt);
-  EXPECT_EQ(glance_at_level("short"), std::nullopt);
+  EXPECT_EQ(peek_level(bytes), std::nullopt);
+  EXPECT_EQ(peek_level("short"), std::nullopt);
 }
 
 TEST(Command_Encode, WhatDecodeWouldRefuse_IsRefused) {

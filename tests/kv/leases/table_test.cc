@@ -78,7 +78,7 @@ class LeaseTableTest : public EngineTest {
     ASSERT_FALSE(step(batch).error);
   }
   std::uint64_t holder() {
-    const LockStanding lock = engine_->leases().lock(kGroup, "lock").value().lock;
+    const LockStatus lock = engine_->leases().lock(kGroup, "lock").value().lock;
     return lock.holder ? lock.holder->ticket : 0;
   }
   std::uint32_t timers() { return engine_->leases().timers(kGroup).count; }

@@ -177,7 +177,7 @@ TEST_F(Limits, AProxyIsExempt_ButNotItsUsers_AndNeitherIsTheProgram) {
   EXPECT_EQ(admitted_of(50, {.address = ""}), 50);
 }
 
-TEST_F(Limits, ACrowdOfAddressesIsBounded_GetsNobodyRefused_AndFreesNobodyWhoKeepsAsking) {
+TEST_F(Limits, ManyAddressesAreBounded_GetNobodyRefused_AndFreeNobodyWhoKeepsAsking) {
   limit({.per_address = {.requests_per_second = 1}, .callers_max = 10});
   const Accounts& accounts = limiter_->scopes()[2]->accounts;
   ASSERT_EQ(ask({}), 0u);

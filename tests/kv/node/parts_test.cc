@@ -191,7 +191,7 @@ TEST_F(Parts, AReplicaRetiresOnlyAfterItsGroupHasFollowedTheRecord) {
   pass();
   ASSERT_TRUE(plan.result) << plan.result.error().message();
   EXPECT_EQ(node(3).directory.identity().cluster().epoch, 2u);
-  node(1).records.tend();
+  node(1).records.reconcile();
   node(1).gossip.send();
   pass();
   EXPECT_FALSE(node(1).membership.record().settled());
@@ -202,7 +202,7 @@ TEST_F(Parts, AReplicaRetiresOnlyAfterItsGroupHasFollowedTheRecord) {
     pass();
   }
   node(1).gossip.send();
-  node(1).records.tend();
+  node(1).records.reconcile();
   pass();
   EXPECT_EQ(node(3).replicas.find(kData), nullptr);
   EXPECT_EQ(node(3).records.applied().epoch, 0u);

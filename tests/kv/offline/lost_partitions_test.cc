@@ -263,7 +263,7 @@ TEST(LostHandover, DirectoriesOfAnyMoments_EndWithEveryKeyOnce) {
     s.bench.fill_from(take_backup(s, 1).value());
     raft::Random random(seed);
     for (NodeId turn = 0; turn < 3; ++turn) {
-      if (turn < 2) s.wish(turn == 0 ? 5 : 3);
+      if (turn < 2) s.request_partitions(turn == 0 ? 5 : 3);
       s.world.run_for(milliseconds{random.next() % (seed % 2 == 0 ? 200 : 2000)});
       s.bench.take(s.world, (seed + turn) % 3 + 1);
     }

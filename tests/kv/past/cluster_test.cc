@@ -179,10 +179,10 @@ TEST(UsageStory, DataFromBeforeTheUpgrade_IsCountedWithoutAnyWrite) {
   story.world.offer_level(1, kNewestLevel);
   ASSERT_TRUE(story.up() && story.at_level());
   const Engine& engine = *story.world.node(1).engine();
-  ASSERT_TRUE(engine.chores(1).usage_incomplete);
+  ASSERT_TRUE(engine.maintenance(1).usage_incomplete);
   EXPECT_EQ(story.ask(1, UsageRequest()).value().total.keys, 9u);
   EXPECT_TRUE(
-      story.world.run_until([&] { return !engine.chores(1).usage_incomplete; }, seconds{5}));
+      story.world.run_until([&] { return !engine.maintenance(1).usage_incomplete; }, seconds{5}));
   EXPECT_EQ(story.ask(1, UsageRequest()).value().children.at(0).bytes, 9 * (5 + (1u << 20)));
 }
 
@@ -201,10 +201,10 @@ TEST(UsageStory, ReplicaThatLostAnItem_IsRight_AfterItsRepair) {
   ASSERT_NE(story.world.digest(wrong), story.world.digest(leader));
   ASSERT_TRUE(story.finish(
       story.world.call<StateReport>(leader, [wrong](Node& node, Callback<StateReport> done) {
-        StateComparison wish;
-        wish.node = wrong;
-        wish.heal = true;
-        node.ask(wish, std::move(done));
+        StateComparison requested;
+        requested.node = wrong;
+        requested.heal = true;
+        node.ask(requested, std::move(done));
       })));
   story.converge();
   EXPECT_EQ(story.ask(wrong, UsageRequest()).value().total.bytes, 8u);

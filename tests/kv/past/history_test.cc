@@ -73,7 +73,7 @@ TEST_F(HistoryTest, BeyondTheWindow_OldItemsGo_AndALongerWindowDoesNotBringThemB
   run(expire_history(), 3'600'000);
   EXPECT_EQ(history().bytes, 0u);
   EXPECT_EQ(history().oldest, third);
-  EXPECT_EQ(engine_->chores(kGroup).history_due_ms, 0u);
+  EXPECT_EQ(engine_->maintenance(kGroup).history_due_ms, 0u);
   expect_sound_hash(*engine_);
 }
 

@@ -49,7 +49,7 @@ TEST_F(UsageTest, AnyOtherPrefix_IsAnsweredExactly) {
   EXPECT_EQ(usage_text(usage("none/")), "0/0");
 }
 
-TEST_F(UsageTest, PrefixThatWasCrowdedOut_GetsNoCounterWhileItHasKeys) {
+TEST_F(UsageTest, PrefixThatWasWorkloadedOut_GetsNoCounterWhileItHasKeys) {
   run(raise_level());
   put_numbered("u/", kUsageChildrenMax + 1, "/a");
   const std::string last = "u/" + std::to_string(10'000 + kUsageChildrenMax) + "/";
@@ -71,7 +71,7 @@ TEST_F(UsageTest, ItemsOlderThanTheCounters_AreCountedInSteps_WhileWritesGoOn) {
   put_numbered("a/", 12'000, "");
   EXPECT_EQ(usage_text(usage("")), "12000/96000 a/=12000/96000");
   run_batch({put("0", "v"), raise_level()});
-  EXPECT_TRUE(engine_->chores(kGroup).usage_incomplete);
+  EXPECT_TRUE(engine_->maintenance(kGroup).usage_incomplete);
   run_batch({remove("a/10000"), remove("a/21999"), put("b/1", "v"), put("a/0", "v")});
   const std::string expected = "12001/95994 a/=11999/95988 b/=1/4";
   EXPECT_EQ(usage_text(usage("")), expected);
@@ -79,7 +79,7 @@ TEST_F(UsageTest, ItemsOlderThanTheCounters_AreCountedInSteps_WhileWritesGoOn) {
   reopen();
   expect_sound_hash(*engine_);
   EXPECT_FALSE(run(count_usage_command()).more);
-  EXPECT_FALSE(engine_->chores(kGroup).usage_incomplete);
+  EXPECT_FALSE(engine_->maintenance(kGroup).usage_incomplete);
   EXPECT_EQ(from_counters(""), expected);
   expect_sound_hash(*engine_);
 }

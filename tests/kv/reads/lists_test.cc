@@ -150,7 +150,7 @@ TEST(Lists, AListWithinATagHasItsPartitionsRevision) {
   EXPECT_EQ(list.revision, tagged);
 }
 
-TEST(Lists, ListsThatNobodyContinuesAreBounded_AndCrowdNoOtherOut) {
+TEST(Lists, ListsThatNobodyContinuesAreBounded_AndEvictNoOther) {
   ListStory story(8, 1);
   ASSERT_TRUE(story.up());
   story.fill(1, "1");
@@ -163,7 +163,7 @@ TEST(Lists, ListsThatNobodyContinuesAreBounded_AndCrowdNoOtherOut) {
   EXPECT_EQ(values_of(story.page(1, abandoned)), "222");
 }
 
-TEST(Lists, ListsThatHaveEnded_DoNotCrowdOutOneThatHasJustBegun) {
+TEST(Lists, ListsThatHaveEnded_DoNotEvictOneThatHasJustBegun) {
   ListStory story(8, 1);
   ASSERT_TRUE(story.up());
   story.fill(1, "1");

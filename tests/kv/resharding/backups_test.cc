@@ -29,7 +29,7 @@ TEST(ReshardedBackupTest, TakenAtAnyMomentOfAChange_HasEachKeyOnce) {
   ReshardStory s(1, 3);
   s.put_many(1, 0, 30);
   for (const std::uint32_t count : {5U, 2U}) {
-    ASSERT_TRUE(s.wish(count));
+    ASSERT_TRUE(s.request_partitions(count));
     ASSERT_NE(s.run_to(HandoverPhase::kReceiving, count == 5 ? 3 : 0), 0U);
     do {
       const auto backup = take_backup(s, 1);
@@ -105,7 +105,7 @@ TEST(ReshardedBackupTest, RestoredPartitionThatNoHandoverTouched_DeletesPrefixes
 TEST(ReshardedRecoveryTest, OneSurvivorInTheMiddleOfAHandover_FinishesTheChange) {
   ReshardStory s(4);
   s.put_many(1, 0, 20);
-  ASSERT_TRUE(s.wish(3));
+  ASSERT_TRUE(s.request_partitions(3));
   const NodeId survivor = s.run_to(HandoverPhase::kFrozen, 0);
   for (const NodeId id : s.world.running()) s.world.crash(id, CrashKind::kProcess);
   const auto recovered = recover(s.world.disk(survivor), {"node"}, true);

@@ -25,7 +25,7 @@ TEST(HandoverTest, KeysSurviveSplitsAndMerges_AndKeepTheirRevisions) {
 
 TEST(HandoverTest, WriteToFrozenKey_WaitsAndIsStampedAboveTheFreeze) {
   ReshardStory s(2);
-  ASSERT_TRUE(s.wish(2));
+  ASSERT_TRUE(s.request_partitions(2));
   const NodeId at = s.run_to(HandoverPhase::kFrozen, 0);
   ASSERT_NE(at, 0U);
   const Revision frozen = s.ownership(at, 0)->handover.frozen_at;
@@ -44,7 +44,7 @@ TEST(HandoverTest, PowerCutOfAllNodesInAnyPhase_TheChangeGoesOn) {
                                          {Phase::kDone, 0U}}) {
     ReshardStory s(3);
     s.put_many(1, 0, 20);
-    ASSERT_TRUE(s.wish(2));
+    ASSERT_TRUE(s.request_partitions(2));
     ASSERT_NE(s.run_to(phase, partition), 0U);
     for (const NodeId id : s.world.running()) s.world.crash(id, CrashKind::kPower);
     ASSERT_TRUE(s.up() && s.resharded(2));
@@ -73,7 +73,7 @@ TEST(HandoverTest, DiskWithoutRoom_TheChangeWaitsAndSaysWhy_AndCanBeTurnedRound)
                   .value()
                   ->write_at(0, ballast));
   s.world.run_for(seconds{2});
-  ASSERT_TRUE(s.wish(2));
+  ASSERT_TRUE(s.request_partitions(2));
   s.world.run_for(seconds{6});
   const ClusterView view = s.world.node(1).cluster();
   ASSERT_TRUE(view.resharding);
@@ -83,12 +83,12 @@ TEST(HandoverTest, DiskWithoutRoom_TheChangeWaitsAndSaysWhy_AndCanBeTurnedRound)
   s.expect_all(1, 10);
 }
 
-TEST(HandoverTest, GroupWhoseOnlyFounderIsDown_IsNotFounded_SoTheWishCanBeTakenBack) {
+TEST(HandoverTest, GroupWhoseOnlyFounderIsDown_IsNotFounded_SoTheRequestCanBeTakenBack) {
   ReshardStory s(8, 1, 3, [](Options& options) { options.replicas = 1; });
   const NodeId holder = s.leader_up();
   s.world.crash(s.other_than(holder), CrashKind::kProcess);
   s.world.run_for(seconds{2});
-  ASSERT_TRUE(s.wish(6, holder));
+  ASSERT_TRUE(s.request_partitions(6, holder));
   s.world.run_for(seconds{2});
   EXPECT_NE(s.world.node(holder).cluster().resharding.value().obstacle.find("start it"),
             std::string::npos);
@@ -97,7 +97,7 @@ TEST(HandoverTest, GroupWhoseOnlyFounderIsDown_IsNotFounded_SoTheWishCanBeTakenB
 
 TEST(HandoverTest, GiverWithoutALeader_TheChangeWaitsAndSaysWhy) {
   ReshardStory s(9, 1, 3);
-  ASSERT_TRUE(s.wish(2));
+  ASSERT_TRUE(s.request_partitions(2));
   const NodeId leader = s.run_to(HandoverPhase::kGiving, 0);
   const NodeId survivor = s.other_than(leader);
   ASSERT_TRUE(s.world.run_until(
@@ -117,7 +117,7 @@ TEST(HandoverTest, Quota_CountsEachKeyOnce_AndStillHoldsExactly) {
     ASSERT_TRUE(s.ask(1, QuotaRequest{QuotaRequest::Action::kSet, prefix, 30}));
     std::uint64_t keys = 0;
     for (const std::uint32_t count : {3U, 1U, 2U}) {
-      ASSERT_TRUE(s.wish(count));
+      ASSERT_TRUE(s.request_partitions(count));
       for (int i = 0; i < 10; ++i) {
         ASSERT_TRUE(s.put(1, prefix + std::to_string(keys++), "v"));
         EXPECT_EQ(only_quota(s).keys, keys);
@@ -133,7 +133,7 @@ TEST(HandoverTest, Quota_CountsEachKeyOnce_AndStillHoldsExactly) {
 
 TEST(HandoverTest, RightsChangedDuringTheCopy_AreAtTheReceiverBeforeItServes) {
   ReshardStory s(7);
-  ASSERT_TRUE(s.wish(2));
+  ASSERT_TRUE(s.request_partitions(2));
   ASSERT_TRUE(s.ask(1, AuthRequest{AuthRequest::Action::kInit}));
   const std::uint64_t revision = s.world.node(s.leader_up()).engine()->auth_floor(1);
   const NodeId at = s.run_to(HandoverPhase::kDone, 1);

@@ -85,7 +85,7 @@ TEST(MovingLeasesTest, TtlAndLease_EndOnTime_AfterTheirKeysHaveGoneAndComeBack) 
   const LeaseId id = s.lease_both(seconds{8}, s.staying);
   const Revision before = s.written(s.moving);
   for (const std::uint32_t count : {2U, 1U, 2U}) {
-    ASSERT_TRUE(s.wish(count));
+    ASSERT_TRUE(s.request_partitions(count));
     for (int look = 0; look < 10; ++look)
       EXPECT_EQ(s.ask(2, LeaseRequest{.id = id}).value().keys.size(), 2U);
     ASSERT_TRUE(s.resharded(count));
@@ -137,13 +137,13 @@ TEST(MovingLeasesTest, RevokeInAnyPhase_AnswersWhenAllKeysAreGone_EachWithOneEve
       for (const std::uint32_t count : {2U, 1U}) {
         const LeaseId id = s.lease_both(seconds{60}, later_ms == 2 ? s.moving : s.staying);
         const Revision before = s.written(s.moving);
-        const auto wish = s.world.request(1, ReshardRequest{.count = count});
+        const auto requested = s.world.request(1, ReshardRequest{.count = count});
         const NodeId at = s.run_to(phase, 2 - count);
         ASSERT_NE(at, 0U);
         s.world.run_for(milliseconds{later_ms});
         ASSERT_EQ(code_of(s.revoke(at, id)), std::nullopt);
         EXPECT_EQ(s.both(at), "--");
-        ASSERT_TRUE(s.finish(wish) && s.resharded(count));
+        ASSERT_TRUE(s.finish(requested) && s.resharded(count));
         EXPECT_EQ(s.removals(s.moving, before), "r");
       }
   s.converge();
@@ -153,7 +153,7 @@ TEST(MovingLeasesTest, AttemptThatIsAbandoned_LosesNeitherLeaseNorLock) {
   TimedStory s(3);
   const LeaseId id = s.lease_both(seconds{60}, s.staying);
   const Revision token = s.ask(1, s.claim(s.moving)).value().token;
-  ASSERT_TRUE(s.wish(2));
+  ASSERT_TRUE(s.request_partitions(2));
   ASSERT_NE(s.run_to(HandoverPhase::kFrozen, 0), 0U);
   for (const NodeId node : s.world.running()) s.world.crash(node, CrashKind::kPower);
   ASSERT_TRUE(s.up() && s.resharded(2));
@@ -208,7 +208,7 @@ TEST(MovingLeasesTest, NodeWithAnOldMap_DeniesNeitherANewLeaseNorANewToken) {
     TimedStory s(6, founded, 5);
     s.world.isolate(5);
     s.world.run_for(seconds{3});
-    ASSERT_TRUE(s.wish(founded + 1));
+    ASSERT_TRUE(s.request_partitions(founded + 1));
     s.world.run_for(seconds{5});
     ASSERT_EQ(s.world.node(1).cluster().partitions.size(), founded + 1);
     std::string name = "n";
@@ -240,7 +240,7 @@ TEST(MovingLeasesTest, ChosenId_HoldsTheChangeUp_AndIsRefusedOnceItHasBegun) {
   const NodeId leader = s.leader_up();
   for (int i = 0; i < 1000; ++i)
     s.world.request(leader, LeaseRequest{.action = chosen.action, .ttl = chosen.ttl});
-  ASSERT_TRUE(s.ask(leader, chosen) && s.wish(2));
+  ASSERT_TRUE(s.ask(leader, chosen) && s.request_partitions(2));
   s.world.run_for(seconds{4});
   EXPECT_NE(s.world.node(1).cluster().resharding.value().obstacle.find("a client chose"),
             std::string::npos);

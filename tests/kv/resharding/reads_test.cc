@@ -107,7 +107,7 @@ TEST(ReshardedReadsTest, ReadsThroughoutSplitsAndMerges_SeeEachKeyOnce) {
     s.converge();
     std::size_t turn = 0;
     for (const std::uint32_t count : {3U, 1U}) {
-      ASSERT_TRUE(s.wish(count));
+      ASSERT_TRUE(s.request_partitions(count));
       ASSERT_NE(s.run_to(HandoverPhase::kReceiving, count == 1 ? 0 : 1), 0U);
       for (int i = 0; i < 100 && s.world.node(1).cluster().resharding; ++i, ++turn) {
         s.begin_reads(1 + turn % nodes, levels[turn % levels.size()]);
@@ -122,7 +122,7 @@ TEST(ReshardedReadsTest, ReadsThroughoutSplitsAndMerges_SeeEachKeyOnce) {
 TEST(ReshardedReadsTest, NodeThatMissedTheChange_ListsItsOldStateOrTheNewOne) {
   ReadingStory s(3);
   s.fill(16, "v");
-  ASSERT_TRUE(s.wish(2));
+  ASSERT_TRUE(s.request_partitions(2));
   s.world.isolate(3);
   const auto split = [&s] { return s.world.node(1).cluster().partitions.size() == 2; };
   for (int i = 0; i < 200 && !split(); ++i) s.world.run_for(milliseconds{100});
@@ -179,7 +179,9 @@ TEST(ReshardedReadsTest, CleanUp_PushesNoHistoryOut) {
   s.await_clean_up(0);
   s.world.run_for(seconds{3});
   EXPECT_EQ(s.list(2, {.read = {.revision = revision}}), then);
-  const auto expired = [&s] { return s.world.node(1).engine()->chores(1).history_due_ms == 0; };
+  const auto expired = [&s] {
+    return s.world.node(1).engine()->maintenance(1).history_due_ms == 0;
+  };
   ASSERT_TRUE(s.world.run_until(expired, seconds{30}));
   EXPECT_EQ(s.ask(1, HistoryRequest{}).value().bytes, 0U);
   s.converge();
@@ -217,7 +219,7 @@ TEST(ReshardedReadsTest, PageAmongManyLeftovers_IsStillFull) {
   s.fill(2, "v", 1, 'a' + stays);
   for (const char* name : {"b", "c", "d"}) s.fill(1, std::string(600'000, 'x'), 1, name + moves);
   s.fill(3, "v", 1, 'e' + stays);
-  ASSERT_TRUE(s.wish(2));
+  ASSERT_TRUE(s.request_partitions(2));
   ASSERT_NE(s.run_to(HandoverPhase::kDone, 0), 0U);
   const std::unique_ptr<EngineView> view = s.world.node(1).engine()->view();
   EXPECT_EQ(view->get(1, 'b' + moves + '0').error(), EngineError::kMoved);

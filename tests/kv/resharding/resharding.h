@@ -24,7 +24,7 @@ class ReshardStory : public MemberStory {
   }
 
   /// Returns once the wish is recorded.
-  bool wish(std::uint32_t count, NodeId at = 1) {
+  bool request_partitions(std::uint32_t count, NodeId at = 1) {
     const auto plan = ask(at, ReshardRequest{.count = count});
     EXPECT_TRUE(plan) << plan.error().message();
     return plan.has_value();
@@ -55,7 +55,9 @@ class ReshardStory : public MemberStory {
     return false;
   }
 
-  bool reshard(std::uint32_t count, NodeId at = 1) { return wish(count, at) && resharded(count); }
+  bool reshard(std::uint32_t count, NodeId at = 1) {
+    return request_partitions(count, at) && resharded(count);
+  }
 
   OwnershipPtr ownership(NodeId at, std::uint32_t partition) {
     const Engine* const engine = world.node(at).engine();

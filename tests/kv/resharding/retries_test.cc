@@ -102,7 +102,7 @@ TEST(ReshardedRetryTest, NumberedWrites_RunOnce_WheneverTheirSessionWasOpened) {
   RetryStory s(3);
   s.open_as_founded(7);
   const Revision before = s.numbered_put(7, 1, s.moving).revision;
-  ASSERT_TRUE(s.wish(2));
+  ASSERT_TRUE(s.request_partitions(2));
   s.run_to(HandoverPhase::kFrozen, 0);
   for (const NodeId id : s.world.running()) s.world.crash(id, CrashKind::kPower);
   ASSERT_TRUE(s.up() && s.resharded(2));
@@ -170,7 +170,7 @@ TEST(ReshardedRetryTest, PrefixDelete_FindsTheKeysThatMoveBehindItsCursor) {
     s.put_many(1, 0, 40);
     RemovePrefixResult last = s.clear({.limit = 25});
     std::uint64_t deleted = last.deleted;
-    ASSERT_TRUE(s.wish(count));
+    ASSERT_TRUE(s.request_partitions(count));
     s.run_to(HandoverPhase::kFrozen,
              static_cast<std::uint32_t>(s.world.node(1).cluster().partitions.size()) - 1);
     for (; last.next && page < 100; deleted += last.deleted)

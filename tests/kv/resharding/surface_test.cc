@@ -33,8 +33,8 @@ TEST(ReshardSurface, WhatNeedsOnePartition_IsRefusedWithTheWayOut) {
 
 TEST(ReshardSurface, AdminCallsBesideHandovers_NeverLoseTheRace) {
   ReshardStory story(3, 1, 4);
-  for (NodeId call = 0; call < 40; ++call) ASSERT_TRUE(story.wish(12, 1 + call % 4));
-  ASSERT_TRUE(story.wish(5));
+  for (NodeId call = 0; call < 40; ++call) ASSERT_TRUE(story.request_partitions(12, 1 + call % 4));
+  ASSERT_TRUE(story.request_partitions(5));
   const auto plan = story.change(2, {.zones = {{1, "a"}, {2, "a"}, {3, "b"}, {4, "c"}}});
   ASSERT_TRUE(plan) << plan.error().message();
   EXPECT_TRUE(story.settled(plan->change) && story.resharded(5));

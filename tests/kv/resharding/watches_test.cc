@@ -54,7 +54,7 @@ TEST(ReshardedWatchTest, OpenWatchesAtAnyNode_GetEachEventOnce_WithItsPreviousIt
   };
   Lines written;
   for (const std::uint32_t count : {2U, 4U, 1U, 3U}) {
-    ASSERT_TRUE(s.wish(count));
+    ASSERT_TRUE(s.request_partitions(count));
     for (int after = 0; after < 2; after += s.world.node(1).cluster().resharding ? 0 : 1) {
       watch_for(3);
       const std::string value = std::to_string(written.size() + 1);

@@ -133,16 +133,16 @@ class RouteRights : public People {
   /// piece, which becomes the body.
   HttpResponse ask(const std::string& token, HttpRequest request) {
     if (!token.empty()) request.fields.emplace_back("Authorization", "Bearer " + token);
-    constexpr std::chrono::seconds kPatience{30};
+    constexpr std::chrono::seconds kTimeout{30};
     const auto answer_of = [](const auto& sent) {
       EXPECT_TRUE(sent.response) << sent.error;
       return sent.response.value_or(HttpResponse());
     };
     if (!request.target.starts_with("/v1/watch"))
-      return answer_of(client_->send(request, std::chrono::steady_clock::now() + kPatience));
+      return answer_of(client_->send(request, std::chrono::steady_clock::now() + kTimeout));
     HttpResponse first;
     first.status = 200;
-    const auto ended = client_->download(request, kPatience, [&first](std::string_view piece) {
+    const auto ended = client_->download(request, kTimeout, [&first](std::string_view piece) {
       first.body = piece;
       return false;
     });

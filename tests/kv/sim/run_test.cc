@@ -78,7 +78,7 @@ TEST(SimPlan, ProfileAll_DrawsEveryProfile_AndThoseOfFeaturesInHalfOfTheRuns) {
   for (std::uint64_t seed = 1; seed <= 4'000; ++seed) {
     const std::string name = with_profile_drawn({.seed = seed, .profile = "all"}).profile;
     drawn.insert(name);
-    of_features += profile_named(name)->crowds.empty() ? 0 : 1;
+    of_features += profile_named(name)->workloads.empty() ? 0 : 1;
   }
   EXPECT_EQ(drawn.size(), profiles().size());
   EXPECT_NEAR(of_features, 2'000, 120);

@@ -142,7 +142,7 @@ TEST(SimLongLinks, APutAtAFollowerWithAnEtcdPort_IsAppliedThereAsItsAnswerArrive
     bool applied = false;
     follower.catch_up(written, seconds{1}, [&applied] { applied = true; });
     ASSERT_TRUE(sites.world.run_until([&] { return applied; }, trip / 4)) << round;
-    EXPECT_GE(follower.glance().revision, written);
+    EXPECT_GE(follower.summary().revision, written);
   }
 }
 

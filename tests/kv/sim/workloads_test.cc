@@ -34,31 +34,31 @@ void expect_probes_reached(const char* profile, const std::vector<std::string>& 
   EXPECT_EQ(missing, "");
 }
 
-TEST(SimCrowds, Transactions_ReachEveryPath) {
+TEST(SimWorkloads, Transactions_ReachEveryPath) {
   expect_probes_reached("transactions", {"txn-"});
 }
 
-TEST(SimCrowds, PastListsAndUsage_ReachEveryPath) {
+TEST(SimWorkloads, PastListsAndUsage_ReachEveryPath) {
   expect_probes_reached("past", {"past-", "list-", "usage-"});
 }
 
-TEST(SimCrowds, Ranges_ReachEveryPath) {
+TEST(SimWorkloads, Ranges_ReachEveryPath) {
   expect_probes_reached("ranges", {"range-"});
 }
 
-TEST(SimCrowds, Consistency_ReachesEveryPath) {
+TEST(SimWorkloads, Consistency_ReachesEveryPath) {
   expect_probes_reached("consistency", {"level-"});
 }
 
-TEST(SimCrowds, Watches_ReachEveryPath) {
+TEST(SimWorkloads, Watches_ReachEveryPath) {
   expect_probes_reached("watches", {"watch-"});
 }
 
-TEST(SimCrowds, Leases_ReachEveryPath) {
+TEST(SimWorkloads, Leases_ReachEveryPath) {
   expect_probes_reached("leases", {"ttl-"});
 }
 
-TEST(SimCrowds, Locks_ReachEveryPath) {
+TEST(SimWorkloads, Locks_ReachEveryPath) {
   expect_probes_reached("locks", {"lock-", "fence-"});
 }
 

@@ -377,21 +377,21 @@ TEST(DirectReadsInCluster, WithoutAQuorum_OnlyWeakReadsAreAnswered) {
   ASSERT_TRUE(node.get("k"));
   cluster.stop(2);
   cluster.stop(3);
-  const milliseconds patience{100};
-  const ReadOptions lease{.consistency = Consistency::kLease, .timeout = patience};
+  const milliseconds timeout{100};
+  const ReadOptions lease{.consistency = Consistency::kLease, .timeout = timeout};
   EXPECT_TRUE(eventually(node, [&] { return !node.get("k", lease); }));
-  EXPECT_FALSE(node.get("k", {.timeout = patience}));
+  EXPECT_FALSE(node.get("k", {.timeout = timeout}));
   EXPECT_FALSE(node.get(
-      "k", {.consistency = Consistency::kBounded, .timeout = patience, .max_age = patience}));
-  EXPECT_FALSE(node.get("k", {.consistency = Consistency::kCausal,
-                              .min_revision = written + 99'999,
-                              .timeout = patience}));
+      "k", {.consistency = Consistency::kBounded, .timeout = timeout, .max_age = timeout}));
+  EXPECT_FALSE(node.get(
+      "k",
+      {.consistency = Consistency::kCausal, .min_revision = written + 99'999, .timeout = timeout}));
 
   const BlockedCallback held(node);
   const ReadResult read =
       node.read("k", {.consistency = Consistency::kCausal, .min_revision = written}).value();
   EXPECT_EQ(read.item.value_or(Item()).value, "v");
-  EXPECT_GE(read.served.age.value_or(milliseconds{0}), patience);
+  EXPECT_GE(read.served.age.value_or(milliseconds{0}), timeout);
 }
 
 /// Reads weakly at a node until it shows `letter`. No key may be missing, or older than `floor`.

@@ -154,8 +154,8 @@ TEST_F(StoreProcessTest, Signals_AreBlockedByEveryThreadOfOurs) {
   ::sigaddset(&mine, SIGUSR1);
   ::pthread_sigmask(SIG_BLOCK, &mine, &before);
   ::kill(::getpid(), SIGUSR1);
-  const timespec patience{20, 0};
-  EXPECT_EQ(::sigtimedwait(&mine, nullptr, &patience), SIGUSR1);
+  const timespec timeout{20, 0};
+  EXPECT_EQ(::sigtimedwait(&mine, nullptr, &timeout), SIGUSR1);
   ::pthread_sigmask(SIG_SETMASK, &before, nullptr);
 }
 

@@ -97,20 +97,20 @@ Txn reads_of_two_partitions(const PartitionMap& map) {
 TEST(PagedCoordinator, ThatWasAbortedAsTooSlow_GetsTheRestOfItsTimeout_AndAMinuteAtMost) {
   using std::chrono::seconds;
   const PartitionMap map = PartitionMap::founding(2, {});
-  for (const auto& [timeout, patience_ms] : {std::pair(50, 45'000u), std::pair(600, 60'000u)}) {
+  for (const auto& [timeout, timeout_ms] : {std::pair(50, 45'000u), std::pair(600, 60'000u)}) {
     Coordinator coordinator(command_of(reads_of_two_partitions(map)), map, seconds{timeout}, 1,
                             kCommitPageBytes);
     const auto attempt_until = [&coordinator](const Conflict& conflict, seconds now) {
       const auto send = std::get<Coordinator::Send>(coordinator.begin_attempt(1).at(0));
       (void)coordinator.answered(send.group, insatiable_answer(send.command, send.group, {}), now);
       (void)coordinator.answered(coordinator.decider(), conflict_answer(conflict), now);
-      return std::get<Prepare>(commit_command_of(send.command).value()).patience_ms;
+      return std::get<Prepare>(commit_command_of(send.command).value()).timeout_ms;
     };
     const Conflict aborted{.kind = Conflict::Kind::kAborted};
     const Conflict needs_pages{.kind = aborted.kind, .terms = AttemptTerms{.paged = true}};
     EXPECT_EQ(attempt_until(needs_pages, seconds{0}), 1'000u);
     EXPECT_EQ(attempt_until(aborted, seconds{5}), 4'000u);
-    EXPECT_EQ(attempt_until(aborted, seconds{40}), patience_ms);
+    EXPECT_EQ(attempt_until(aborted, seconds{40}), timeout_ms);
   }
 }
 

@@ -202,7 +202,7 @@ TEST(RangeStory, EveryNode_KnowsTheAddressesAndTellsAHurriedPollHowFarItIs) {
     hurry.request_stop();
     EXPECT_GE(story.finish(poll, seconds{1}).value().revision, other);
     EXPECT_GE(story.ask(node, asked, seconds{1}).value().revision, other);
-    EXPECT_EQ(story.world.node(node).glance().leader, story.leader_up());
+    EXPECT_EQ(story.world.node(node).summary().leader, story.leader_up());
     EXPECT_EQ(story.ask(node, ClusterRequest()).value().nodes.at(0).etcd, "127.0.0.1:2379");
   }
 }

@@ -143,7 +143,7 @@ TEST_F(EventLogTest, NoFileDescriptor_TheBlocksWaitForOne) {
 }
 
 TEST_F(EventLogTest, NoRoom_NeedsNoBackground_AndKeepsTheNewestInMemory) {
-  log_->tend({}, 0);
+  log_->maintain({}, 0);
   for (Revision revision = 0; revision < 500; ++revision) {
     apply(revision, revision + 1);
     ASSERT_FALSE(log_->trim());
@@ -195,7 +195,7 @@ class EventSummaryTest : public EventLogTest {
   }
   /// Lets all blocks be sealed, grow old and go.
   void expire(std::uint64_t room = 16u << 20) {
-    for (int i = 0; i < 3; ++i) log_->tend({now_ += std::chrono::days{3}}, room);
+    for (int i = 0; i < 3; ++i) log_->maintain({now_ += std::chrono::days{3}}, room);
     if (log_->trim()) log_->write_files();
   }
   bool is_quiet(const KeyRange& range, Revision position, std::optional<Event::Kind> only = {}) {
@@ -249,7 +249,7 @@ TEST_F(EventSummaryTest, FilesThatGoForWantOfRoom_AreSummarisedFirst) {
   change("a");
   log_->make_durable();
   crash();
-  log_->tend({}, 1);
+  log_->maintain({}, 1);
   log_->write_files();
   EXPECT_FALSE(*disk_.exists(kFirstFile));
   EXPECT_TRUE(is_quiet(range_of_key("b"), 1));

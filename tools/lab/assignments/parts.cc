@@ -27,30 +27,30 @@ std::optional<Finding> judge_progress(const Record& record) {
 }
 
 /// Nodes 10 to 30 ms apart. Calls and faults begin at 400 ms, and nodes' patience is 100 ms.
-Wishes scripted(int nodes, const std::string& faults, int length_ms) {
-  Wishes wishes;
-  wishes.nodes = nodes;
-  wishes.links = "mesh";
-  wishes.loss = 0.0;
-  wishes.length = milliseconds{length_ms};
-  wishes.client_patience = milliseconds{300};
+Overrides scripted(int nodes, const std::string& faults, int length_ms) {
+  Overrides overrides;
+  overrides.nodes = nodes;
+  overrides.links = "mesh";
+  overrides.loss = 0.0;
+  overrides.length = milliseconds{length_ms};
+  overrides.client_timeout = milliseconds{300};
   std::string error;
-  wishes.faults = parse_faults(faults, error).value();
-  return wishes;
+  overrides.faults = parse_faults(faults, error).value();
+  return overrides;
 }
 
 /// Several clients that hardly pause, all at one key.
-Wishes contended(Wishes wishes) {
-  wishes.clients = 5;
-  wishes.keys = 1;
-  wishes.think = milliseconds{3};
-  return wishes;
+Overrides contended(Overrides overrides) {
+  overrides.clients = 5;
+  overrides.keys = 1;
+  overrides.think = milliseconds{3};
+  return overrides;
 }
 
-Wishes lossy(Wishes wishes) {
-  wishes.loss = 0.1;
-  wishes.client_patience = milliseconds{600};  // Time enough to send a message several times.
-  return wishes;
+Overrides lossy(Overrides overrides) {
+  overrides.loss = 0.1;
+  overrides.client_timeout = milliseconds{600};  // Time enough to send a message several times.
+  return overrides;
 }
 
 /// Collects the parts of one assignment. All of them have the promises of `base`.
@@ -59,12 +59,12 @@ class PartList {
   explicit PartList(Protocol base) : base_(std::move(base)) {}
 
   /// The promises of `more` are judged before the common ones.
-  void add(const char* name, const char* title, Wishes wishes,
+  void add(const char* name, const char* title, Overrides overrides,
            const std::vector<const Oracle*>& more = {}) {
     Protocol& part = parts_.emplace_back(base_);
     part.name = name;
     part.title = title;
-    part.story = std::move(wishes);
+    part.story = std::move(overrides);
     part.promises.insert(part.promises.begin(), more.begin(), more.end());
   }
 
@@ -80,33 +80,33 @@ class PartList {
 };
 
 /// Client 1 keeps reading at node 1, which is cut off, while client 2 writes at its successor.
-Wishes cut_off_primary() {
-  Wishes wishes = scripted(3, "cut 1 at 600ms", 1000);
-  wishes.clients = 2;
-  wishes.keys = 1;
-  wishes.script = {
+Overrides cut_off_primary() {
+  Overrides overrides = scripted(3, "cut 1 at 600ms", 1000);
+  overrides.clients = 2;
+  overrides.keys = 1;
+  overrides.script = {
       {0, milliseconds{400}, true}, {1, milliseconds{800}, true}, {1, milliseconds{1150}, true}};
-  for (int at = 500; at < 1400; at += 50) wishes.script->push_back({0, milliseconds{at}, false});
-  return wishes;
+  for (int at = 500; at < 1400; at += 50) overrides.script->push_back({0, milliseconds{at}, false});
+  return overrides;
 }
 
 /// Node 1 has sent the first round of a write when it loses its links to all but node 2. A read at
 /// node 2 sees the value. A later read at node 4 can reach neither of the two.
-Wishes half_written() {
-  Wishes wishes = scripted(5,
-                           "mute-link 1-3 at 510ms, mute-link 1-4 at 510ms, "
-                           "mute-link 1-5 at 510ms, split 1+2 at 900ms",
-                           900);
-  wishes.clients = 4;
-  wishes.keys = 1;
-  wishes.script = {
+Overrides half_written() {
+  Overrides overrides = scripted(5,
+                                 "mute-link 1-3 at 510ms, mute-link 1-4 at 510ms, "
+                                 "mute-link 1-5 at 510ms, split 1+2 at 900ms",
+                                 900);
+  overrides.clients = 4;
+  overrides.keys = 1;
+  overrides.script = {
       {0, milliseconds{500}, true}, {1, milliseconds{650}, false}, {3, milliseconds{1000}, false}};
-  return wishes;
+  return overrides;
 }
 
 /// The disks stall before each blackout, so a write that is confirmed before it is saved gets lost.
 /// With a new key for each write, no later write hides that.
-Wishes power_cuts() {
+Overrides power_cuts() {
   std::string faults;
   for (const int blackout : {700, 1200, 1700}) {
     for (const char* node : {"1", "2", "3"})
@@ -115,10 +115,10 @@ Wishes power_cuts() {
           .append(" at " + std::to_string(blackout - 180) + "ms for 180ms,");
     faults += "blackout at " + std::to_string(blackout) + "ms for 1ms,";
   }
-  Wishes wishes = scripted(3, faults, 1400);
-  wishes.disk_sync = milliseconds{10};
-  wishes.keys = 0;
-  return wishes;
+  Overrides overrides = scripted(3, faults, 1400);
+  overrides.disk_sync = milliseconds{10};
+  overrides.keys = 0;
+  return overrides;
 }
 
 std::vector<Protocol> primary_backup_parts(Protocol base) {
@@ -135,7 +135,7 @@ std::vector<Protocol> primary_backup_parts(Protocol base) {
             {&kProgress});
   // With a new key for each write, no later write hides one that was lost. The first
   // successor is the backup that has heard least.
-  Wishes failover =
+  Overrides failover =
       lossy(scripted(4, "mute-link 1-2 at 550ms, kill 1 at 700ms, kill 2 at 1200ms", 1000));
   failover.keys = 0;
   parts.add("failover", "The primary dies, and then its successor", failover, {&kDurability});
@@ -146,14 +146,14 @@ std::vector<Protocol> primary_backup_parts(Protocol base) {
 std::vector<Protocol> register_parts(Protocol base) {
   base.promises = {&kLinearizable, &kRecovery};
   PartList parts(std::move(base));
-  Wishes calm = contended(scripted(3, "none", 600));
+  Overrides calm = contended(scripted(3, "none", 600));
   calm.links.reset();  // The seed draws them.
   calm.think = milliseconds{10};
-  calm.client_patience = milliseconds{900};
+  calm.client_timeout = milliseconds{900};
   parts.add("calm", "Nothing fails, but clients compete for one key", calm, {&kProgress});
   parts.add("half-written", "A write gets stuck on two of five nodes, and one read sees it",
             half_written());
-  Wishes minority_down = lossy(scripted(5, "kill 4 at 0, kill 5 at 0", 1500));
+  Overrides minority_down = lossy(scripted(5, "kill 4 at 0, kill 5 at 0", 1500));
   minority_down.clients = 3;  // They begin at the nodes that are up.
   parts.add("minority-down", "Two of five nodes are down, and messages are lost", minority_down,
             {&kProgress});

@@ -147,7 +147,7 @@ void TwoPhaseCommit::on(NodeId from, const Outcome& outcome) {
 void TwoPhaseCommit::tick() {
   std::vector<Transaction> late, again;
   for (const auto& [id, open] : open_) {
-    if (now() - open.begun >= pace().patience) {
+    if (now() - open.begun >= pace().timeout) {
       late.push_back(id);
     } else if (now() - open.sent >= pace().beat) {
       again.push_back(id);
@@ -232,12 +232,12 @@ Protocol coordinator_story(Protocol protocol) {
   protocol.mistakes.front().within = 1;
   protocol.start = start<commit::NarratedCommit>;
   protocol.sizes = {4};
-  Wishes& story = protocol.story.emplace(quiet_mesh());
+  Overrides& story = protocol.story.emplace(quiet_mesh());
   story.clients = 2;
   story.keys = 3;
   story.disk_sync = Time{200};
   story.length = milliseconds{900};
-  story.client_patience = milliseconds{200};
+  story.client_timeout = milliseconds{200};
   story.script = {{0, milliseconds{410}, true},
                   {1, milliseconds{500}, false},
                   {1, milliseconds{750}, false},

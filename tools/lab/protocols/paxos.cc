@@ -19,7 +19,7 @@ std::string ballot_text(Ballot ballot) {
 void Paxos::start() {
   if (wrong("forget-promise")) disk_.promised = {};
   heard_ = now();
-  patience_ = pace().patience;
+  timeout_ = pace().timeout;
   apply();
   if (id() == 1 && boot() == 1) campaign();  // so that somebody leads soon
 }
@@ -30,7 +30,7 @@ void Paxos::tick() {
     for (NodeId to = 1; to <= nodes(); ++to) {
       if (to != id()) tell_news(to);
     }
-  } else if (!leads_ && now() - heard_ > patience_) {
+  } else if (!leads_ && now() - heard_ > timeout_) {
     campaign();
   }
 }
@@ -44,8 +44,8 @@ void Paxos::campaign() {
   leads_ = false;
   leader_ = kNobody;
   heard_ = now();
-  patience_ = pace().patience + Time{static_cast<Time::rep>(random().between(
-                                    0, static_cast<std::uint64_t>(pace().patience.count())))};
+  timeout_ = pace().timeout + Time{static_cast<Time::rep>(random().between(
+                                  0, static_cast<std::uint64_t>(pace().timeout.count())))};
   promises_.clear();
   const auto from =
       disk_.slots.begin() + std::min<int>(applied_, static_cast<int>(disk_.slots.size()));

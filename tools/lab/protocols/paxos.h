@@ -108,7 +108,7 @@ class Paxos final : public Machine<Message, Memory> {
 
   bool leads_ = false;
   NodeId leader_ = kNobody;
-  Time heard_{0}, patience_{0};
+  Time heard_{0}, timeout_{0};
   std::map<NodeId, std::vector<Slot>> promises_;  // candidate: from the first unapplied slot on
   int next_ = 1;                                  // leader: the first free slot
   std::map<int, Filling> filling_;                // leader: slots that are not chosen yet

@@ -85,11 +85,11 @@ Protocol figure8_of(Protocol protocol) {
   protocol.mistakes = planted_mistakes(kCaughtByFigure8);
   protocol.start = start_raft<true>;
   protocol.sizes = {3};
-  Wishes& story = protocol.story.emplace(quiet_mesh());
+  Overrides& story = protocol.story.emplace(quiet_mesh());
   story.clients = story.keys = 1;
   story.write_percent = 100;
   story.disk_sync = Time{200};
-  story.client_patience = Time{5'000'000};
+  story.client_timeout = Time{5'000'000};
   constexpr Time kBeforeWrite{400'000}, kAtSecondElection{588'000}, kAtMajority{956'000};
   story.faults = {{FaultKind::kCut, 1, kBeforeWrite, kAtSecondElection - kBeforeWrite},
                   {FaultKind::kCut, 3, kAtSecondElection, kAtMajority - kAtSecondElection},

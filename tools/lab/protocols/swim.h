@@ -98,7 +98,7 @@ class Swim : public Machine<Message> {
   void send_nacks();
   [[nodiscard]] std::size_t confirmations_wanted() const;
   [[nodiscard]] std::vector<News> news_for(NodeId to);
-  [[nodiscard]] Time patience_with(const Member& suspect) const;
+  [[nodiscard]] Time timeout_with(const Member& suspect) const;
 
   std::map<NodeId, Member> members_;  // this node too
   std::vector<NodeId> round_;         // whom to probe before anybody comes twice

@@ -21,7 +21,7 @@ namespace cairn::tools {
 namespace {
 
 constexpr std::chrono::seconds kProbeEvery{2};
-constexpr std::chrono::seconds kProbePatience{3};
+constexpr std::chrono::seconds kProbeTimeout{3};
 constexpr std::chrono::milliseconds kSilenceStep{200};
 constexpr std::size_t kPieceBytes = 64u << 10;
 
@@ -140,7 +140,7 @@ bool HttpClient::await_input(Deadline deadline) const {
   while (probes_ && steady_clock::now() + kProbeEvery < deadline) {
     if (wait_for(socket_, POLLIN, steady_clock::now() + kProbeEvery)) return true;
     const HttpRequest probe{"GET", "/livez", {}, ""};
-    if (!HttpClient(endpoint_).send(probe, steady_clock::now() + kProbePatience).response)
+    if (!HttpClient(endpoint_).send(probe, steady_clock::now() + kProbeTimeout).response)
       return wait_for(socket_, POLLIN, steady_clock::now() + kNextAddressAfter);
   }
   return wait_for(socket_, POLLIN, deadline);

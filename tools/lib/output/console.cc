@@ -11,7 +11,7 @@ namespace cairn::tools {
 namespace {
 
 // How long a result waits for a reader of stderr that has stopped.
-constexpr std::chrono::milliseconds kStderrPatience{200};
+constexpr std::chrono::milliseconds kStderrTimeout{200};
 
 }  // namespace
 
@@ -35,7 +35,7 @@ int fail(int status, const std::string& text) {
 }
 
 bool print(std::string_view bytes) {
-  standard_error().flush(kStderrPatience);
+  standard_error().flush(kStderrTimeout);
   return std::fwrite(bytes.data(), 1, bytes.size(), stdout) == bytes.size() &&
          std::fflush(stdout) == 0;
 }

@@ -15,7 +15,7 @@
 namespace cairn::tools {
 namespace {
 
-constexpr std::chrono::seconds kLastPatience{1};
+constexpr std::chrono::seconds kLastTimeout{1};
 
 std::string plain_gap_line(std::uint64_t lost) {
   return lost == 1 ? "1 line was lost here: nobody read it in time\n"
@@ -128,7 +128,7 @@ LineSink::LineSink(int descriptor, std::size_t bytes_max)
     : state_(std::make_shared<State>(descriptor, bytes_max)) {}
 
 LineSink::~LineSink() {
-  const bool flushed = flush(kLastPatience);
+  const bool flushed = flush(kLastTimeout);
   {
     std::lock_guard lock(state_->mutex);
     state_->closed = true;
@@ -163,10 +163,10 @@ void LineSink::write(std::string line) {
   state_->changed.notify_all();
 }
 
-bool LineSink::flush(std::chrono::milliseconds patience) {
+bool LineSink::flush(std::chrono::milliseconds timeout) {
   std::unique_lock lock(state_->mutex);
   if (state_->gave_up) return state_->idle();
-  const bool flushed = state_->changed.wait_for(lock, patience, [this] { return state_->idle(); });
+  const bool flushed = state_->changed.wait_for(lock, timeout, [this] { return state_->idle(); });
   state_->gave_up = !flushed;
   return flushed;
 }

@@ -35,9 +35,9 @@ class LineSink {
   /// are dropped; the reader is told how many once it reads again. Any thread.
   void write(std::string line);
 
-  /// Waits until all lines are written, but for `patience` at most; false: some are not. Once a
+  /// Waits until all lines are written, but for `timeout` at most; false: some are not. Once a
   /// reader has used up a caller's patience, the next calls return at once until it reads again.
-  bool flush(std::chrono::milliseconds patience);
+  bool flush(std::chrono::milliseconds timeout);
 
   /// Lines that no reader will ever see, since the beginning: for a metric. Any thread.
   [[nodiscard]] std::uint64_t lost() const;

@@ -25,7 +25,7 @@ namespace {
 
 constexpr std::array kPassedSignals{SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2};
 /// How long processes may take to go after SIGKILL.
-constexpr std::chrono::seconds kKillPatience{5};
+constexpr std::chrono::seconds kKillTimeout{5};
 
 std::atomic<int> signal_channel{-1};
 std::atomic<bool> shares_terminal{false};
@@ -168,7 +168,7 @@ void ChildProcess::end_without_supervisor() {
   ::waitpid(supervisor_, nullptr, 0);  // The kernel kills the command itself along with it.
   status_ = 128 + SIGKILL;
   say("warning: the command was killed, because the process that supervised it was");
-  const auto deadline = std::chrono::steady_clock::now() + kKillPatience;
+  const auto deadline = std::chrono::steady_clock::now() + kKillTimeout;
   while (unrelated_ && std::chrono::steady_clock::now() < deadline) {
     const std::vector<pid_t> left = own_descendants(*unrelated_);
     if (left.empty()) return;
@@ -203,7 +203,7 @@ bool ChildProcess::end_by(std::chrono::steady_clock::time_point deadline) {
   if (status_) return true;
   const auto now = std::chrono::steady_clock::now();
   set_limit({now, deadline});
-  return wait_until(std::max(now, deadline) + kKillPatience).has_value();
+  return wait_until(std::max(now, deadline) + kKillTimeout).has_value();
 }
 
 int ChildProcess::signal_passed_on() {

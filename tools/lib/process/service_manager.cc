@@ -27,8 +27,8 @@ bool tell_service_manager(const std::string& lines) {
   const int socket = port::open_socket(AF_UNIX, SOCK_DGRAM);
   if (socket < 0) return false;
   ::fcntl(socket, F_SETFL, 0);  // It blocks, up to its timeout.
-  const timeval patience{1, 0};
-  ::setsockopt(socket, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof patience);
+  const timeval timeout{1, 0};
+  ::setsockopt(socket, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout);
   const auto size = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + length);
   const ssize_t sent = ::sendto(socket, lines.data(), lines.size(), MSG_NOSIGNAL,
                                 reinterpret_cast<const sockaddr*>(&address), size);

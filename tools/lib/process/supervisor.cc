@@ -21,7 +21,7 @@ namespace cairn::tools {
 namespace {
 
 /// What a command leaves running may be about to finish, as a tee that still has output to write.
-constexpr std::chrono::seconds kLeftoverPatience{1};
+constexpr std::chrono::seconds kLeftoverTimeout{1};
 /// SIGKILL is repeated, because a process may have forked since the last look.
 constexpr std::chrono::milliseconds kKillPauseMin{2};
 constexpr std::chrono::milliseconds kKillPauseMax{1000};
@@ -91,7 +91,7 @@ class Supervisor {
       if (reaped != pid_ || status_) continue;
       status_ = WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
       interrupted_ = interrupted_ || !WIFEXITED(status);
-      end_all_from(Clock::now() + kLeftoverPatience);
+      end_all_from(Clock::now() + kLeftoverTimeout);
     }
   }
 

@@ -67,8 +67,8 @@ class Voter final : public ElectionMachine<Message, Durable> {
 
   /// A random timeout makes it unlikely that two candidates split the votes again and again.
   void restart_timer() {
-    const auto patience = static_cast<std::uint64_t>(pace().patience.count());
-    deadline_ = now() + Time{static_cast<Time::rep>(random().between(patience, 2 * patience))};
+    const auto timeout = static_cast<std::uint64_t>(pace().timeout.count());
+    deadline_ = now() + Time{static_cast<Time::rep>(random().between(timeout, 2 * timeout))};
   }
 
   void enter_term(Term term) {
