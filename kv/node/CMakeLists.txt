@@ -74,10 +74,11 @@ cairn_library(kv_node
   ../watch/watches_parked.cc
   ${rpc_schema_sources}
   COLD
+  node_metrics.cc
   node_parts.cc
+  node_ticks.cc
   disk/background_sync.cc
   disk/disk_monitor.cc
-  disk/disk_parts.cc
   disk/node_directory.cc
   disk/recovery.cc
   members/admin_calls.cc
@@ -86,24 +87,20 @@ cairn_library(kv_node
   members/joining.cc
   members/leader_balance.cc
   members/leader_transfers.cc
-  members/member_parts.cc
   members/peer_admission.cc
   members/reconciler.cc
   members/record_manager.cc
   members/replica_manager.cc
   peers/leader_gossip.cc
-  peers/peer_parts.cc
   peers/refusals.cc
   peers/round_trips.cc
   replication/backup_cuts.cc
   replication/backups.cc
   replication/compaction.cc
   replication/garbage_manager.cc
-  replication/replication_parts.cc
   replication/upkeep.cc
   runtime/health_log.cc
   runtime/node_log.cc
-  runtime/runtime_parts.cc
   runtime/tracer.cc
   ../access/auth_service.cc
   ../access/edits.cc
@@ -136,6 +133,7 @@ cairn_library(kv_node
   ../service/requests.cc
   ../service/reshard_bounds.cc
   ../service/reshard_call.cc
+  ../service/service_metrics.cc
   ../service/services.cc
   ../service/shutdown.cc
   ../service/startup.cc
@@ -151,7 +149,6 @@ cairn_library(kv_node
   ../service/leases/lease_branches.cc
   ../service/leases/lease_calls.cc
   ../service/leases/lease_expiry.cc
-  ../service/leases/lease_parts.cc
   ../service/leases/lease_service.cc
   ../service/leases/lock_service.cc
   ../service/leases/lock_waiters.cc
@@ -160,14 +157,12 @@ cairn_library(kv_node
   ../service/read/lease_lists.cc
   ../service/resharding/handover.cc
   ../service/resharding/resharder.cc
-  ../service/resharding/resharding_parts.cc
   ../service/revisions/closed_revisions.cc
   ../service/revisions/named_revisions.cc
   ../service/settings/backup_ledger.cc
   ../service/settings/config_service.cc
   ../service/settings/history_manager.cc
   ../service/txn/double_read.cc
-  ../service/txn/txn_parts.cc
   ../service/write/prefix_delete.cc
   ../service/write/session_opening.cc
   ../two_phase/page.cc

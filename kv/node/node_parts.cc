@@ -1,36 +1,34 @@
 #include "kv/node/node_parts.h"
 
-#include <string>
 #include <utility>
-#include <vector>
+
+#include "kv/engine/engine.h"
 
 namespace cairn::kv {
 
-NodeParts::NodeParts(const NodeSeams& seams, Options options, Joining::Events joined)
-    : ReshardingParts(seams, std::move(options)) {
-  static_assert(sizeof(NodeParts) == sizeof(ReshardingParts),
-                "a new part belongs in one of the groups");
-  joining.connect(std::move(joined));
-  storage.connect({
-      .applied =
-          [this](const std::vector<ApplyResult>& results) {
-            driver.entries_applied(results);
-            if (routes.groups() > 1 && !life.ended()) transactions_moved(results);
-            lock_waiters.look(results);
-            watches.applied(results);
-          },
-      .before_commit = [this] { driver.commit_written(); },
-      .database_damaged = [this] { damage.database_failed(); },
-      .log_damaged = [this](const std::string& where) { damage.found(where, true); },
-  });
+NodeParts::NodeParts(const NodeSeams& seams, Options options)
+    : runtime(seams, std::move(options), life) {}
+
+DiskLoad NodeParts::disk_load(NodeNumber node) const {
+  if (node != runtime.self()) return gossip.disk_load(node);
+  if (!storage.has_engine()) return {};
+  const EngineMetrics engine = storage.engine().metrics();
+  return {disk.room_for_copies(),
+          backlog_of(engine.buffered_bytes, write_buffer_bytes(runtime.options()),
+                     engine.level0_files)};
 }
 
-void NodeParts::transactions_moved(const std::vector<ApplyResult>& results) {
-  resolver.applied(results);
-  conflicts.applied(results);
-  raft::GroupId last = kMetadataGroup;
-  for (const ApplyResult& result : results)
-    if (std::exchange(last, result.group) != result.group) reads.writers().look(result.group);
+wal::Task NodeParts::before_install() {
+  return [this] {
+    states.end_comparison(Error(Errc::kTimeout, "the group's state is replaced by a snapshot"));
+  };
+}
+
+States::Quarantined NodeParts::on_quarantine() {
+  return [this](raft::GroupId group, raft::Index index) {
+    outbox.keep_members(group, {});
+    storage.mark_diverged(group, index);
+  };
 }
 
 }  // namespace cairn::kv

@@ -1,23 +1,130 @@
-// All parts of a node. They come in groups, and each group is a struct that extends the one below:
-// runtime, disk, peers, replication, serve, members, leases, transactions, resharding. So a group
-// can give its parts only those of its own or a lower group. The few calls upwards are events that
-// node_parts.cc connects.
-//
-// Parts are destroyed from the top down, so whatever holds a view of the engine goes before it.
+// The parts with which a node hosts its Raft groups. Each is given only parts that stand before it.
+// They are destroyed in reverse order, so whatever holds a view of the engine goes before it.
 #pragma once
 
-#include <vector>
+#include <functional>
 
-#include "kv/service/resharding/resharding_parts.h"
+#include "cairn/kv/options.h"
+#include "kv/cluster/membership.h"
+#include "kv/node/disk/disk_guard.h"
+#include "kv/node/disk/disk_monitor.h"
+#include "kv/node/disk/node_directory.h"
+#include "kv/node/disk/node_storage.h"
+#include "kv/node/members/admin_calls.h"
+#include "kv/node/members/admin_service.h"
+#include "kv/node/members/healer.h"
+#include "kv/node/members/joining.h"
+#include "kv/node/members/leader_balance.h"
+#include "kv/node/members/leader_transfers.h"
+#include "kv/node/members/peer_admission.h"
+#include "kv/node/members/reconciler.h"
+#include "kv/node/members/record_manager.h"
+#include "kv/node/members/replica_manager.h"
+#include "kv/node/peers/beats.h"
+#include "kv/node/peers/feature_levels.h"
+#include "kv/node/peers/leader_gossip.h"
+#include "kv/node/peers/peer_links.h"
+#include "kv/node/peers/peer_requests.h"
+#include "kv/node/peers/refusals.h"
+#include "kv/node/peers/replica_set.h"
+#include "kv/node/peers/round_trips.h"
+#include "kv/node/peers/router.h"
+#include "kv/node/replication/backups.h"
+#include "kv/node/replication/compaction.h"
+#include "kv/node/replication/raft_driver.h"
+#include "kv/node/replication/upkeep.h"
+#include "kv/node/runtime/health_log.h"
+#include "kv/node/runtime/node_runtime.h"
+#include "kv/node/runtime/ticker.h"
+#include "kv/node/runtime/timings.h"
+#include "kv/node/runtime/tracer.h"
+#include "kv/repair/damage.h"
+#include "kv/repair/states.h"
+#include "kv/replica/forwarder.h"
+#include "kv/replica/lifecycle.h"
+#include "kv/replica/map_waits.h"
+#include "kv/replica/reads.h"
+#include "kv/replica/routes.h"
+#include "kv/replica/seams.h"
+#include "kv/replica/snapshot_streams.h"
 
 namespace cairn::kv {
 
-struct NodeParts : ReshardingParts {
-  NodeParts(const NodeSeams& seams, Options options, Joining::Events joined);
+struct NodeParts {
+  NodeParts(const NodeSeams& seams, Options options);
+
+  void adjust_date() { runtime.cluster_clock().adjust(membership.record().nodes.size()); }
+  /// Returns how much more a node's disk can take. Of this node it is measured now.
+  [[nodiscard]] DiskLoad disk_load(NodeNumber node) const;
+
+  // What the node is and knows, and its time.
+  Lifecycle life;
+  NodeRuntime runtime;
+  Ticker ticker{runtime};
+  Membership membership{runtime.self()};
+  Routes routes;
+  Timings timings{runtime, routes.map()};
+  Tracer tracer{runtime, routes.map()};
+
+  // Its directory, its log and engine, and the space for them.
+  DiskGuard disk{runtime.options().segment_bytes};
+  NodeDirectory directory{life, runtime};
+  NodeStorage storage{life, runtime, routes.map(), disk};
+  DiskMonitor disk_monitor{life, runtime, disk, storage};
+
+  // The ways to a replica, on this node or on a peer.
+  ReplicaSet replicas;
+  Beats beats;
+  Refusals refusals;
+  PeerLinks links{runtime, membership};
+  PeerRequests requests{runtime, ticker, links, beats};
+  RoundTrips round_trips{runtime, membership, links, requests};
+  FeatureLevels levels = FeatureLevels(
+      runtime.self(), runtime.options().feature_level, membership.record(),
+      std::bind_front(&PeerLinks::is_connected, &links), *runtime.seams().clock, runtime.lines());
+  Router router{membership, routes, replicas, links, requests, levels};
+  MapWaits map_waits{runtime, routes};
+  Forwarder forwarder{runtime, router};
+  Reads reads{runtime, requests, router, replicas, storage, life, runtime.options().memory_bytes};
+  LeaderGossip gossip{runtime, membership, routes, replicas, links, requests, forwarder};
+
+  // Raft, snapshots, backups and repair.
+  SnapshotOutbox outbox{runtime, requests, replicas, storage,
+                        runtime.options().snapshot_bytes_per_second};
+  SnapshotInbox inbox{runtime, requests, replicas, storage, before_install()};
+  BackupCuts backup_cuts{runtime, routes.map(), requests, router, replicas, storage, reads};
+  Backups backups{runtime, routes.map(), requests, router, replicas, storage, reads, backup_cuts};
+  States states{runtime, routes.map(),   requests,       replicas,
+                storage, runtime.self(), on_quarantine()};
+  Damage damage =
+      Damage(runtime, requests, replicas, storage, life, membership, states, runtime.seams(),
+             runtime.options(), std::bind_front(&NodeDirectory::change_identity, &directory));
+  RaftDriver driver{life, runtime, ticker, storage, replicas, links, round_trips, outbox, gossip};
+  Upkeep upkeep{life, runtime, membership, disk, storage, disk_monitor, replicas, outbox};
+  Compaction compaction{upkeep.compaction_needs()};
+
+  // Joining the cluster, and changing its members, replicas and leaders.
+  ReplicaManager replica_manager{life,     runtime, membership, routes, storage,
+                                 replicas, links,   inbox,      states, driver};
+  RecordManager records{life,     runtime, membership, routes, refusals,        directory, storage,
+                        replicas, links,   damage,     gossip, replica_manager, levels};
+  LeaderTransfers transfers{runtime, membership, routes.map(), replicas, links, states};
+  AdminService admin_service{life,   membership,      routes,  replicas, links,
+                             gossip, replica_manager, records, transfers};
+  AdminCalls admin{runtime,  life,   membership, routes.map(), replicas,
+                   requests, router, levels,     admin_service};
+  LeaderBalance balance{runtime, ticker,   membership, routes.map(), replicas,
+                        links,   requests, gossip,     driver,       admin};
+  Reconciler reconciler{membership, gossip, replica_manager, records, balance};
+  Healer healer{runtime, membership, links, gossip, levels, records, balance};
+  Joining joining{life, runtime, membership, refusals, directory, links};
+  PeerAdmission admission{life,  runtime, membership, refusals, directory, storage,
+                          links, levels,  damage,     admin,    joining};
+  HealthLog health{routes.map(), std::bind_front(&NodeRuntime::write, &runtime)};
 
  private:
-  /// Lets go on whatever waits for a transaction across partitions.
-  void transactions_moved(const std::vector<ApplyResult>& results);
+  wal::Task before_install();
+  States::Quarantined on_quarantine();
 };
 
 }  // namespace cairn::kv

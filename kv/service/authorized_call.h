@@ -18,10 +18,10 @@
 #include "kv/access/rights.h"
 #include "kv/access/sizes.h"
 #include "kv/command/auth_stamp.h"
-#include "kv/node/node_parts.h"
 #include "kv/replica/errors.h"
 #include "kv/service/node_calls.h"
 #include "kv/service/routed_call.h"
+#include "kv/service/services.h"
 
 namespace cairn::kv {
 
@@ -53,7 +53,7 @@ class AuthorizedCall : public std::enable_shared_from_this<AuthorizedCall<Call>>
  public:
   using Value = typename Call::Value;
 
-  AuthorizedCall(NodeParts& parts, Call&& call, Caller&& who, Callback<Value>&& done)
+  AuthorizedCall(Services& parts, Call&& call, Caller&& who, Callback<Value>&& done)
       : parts_(parts),
         call_(std::move(call)),
         who_(std::move(who)),
@@ -191,7 +191,7 @@ class AuthorizedCall : public std::enable_shared_from_this<AuthorizedCall<Call>>
 
   [[nodiscard]] Micros deadline() const { return begun_ + call_.wait() + timeout_; }
 
-  NodeParts& parts_;
+  Services& parts_;
   Call call_;
   Caller who_;
   Callback<Value> done_;
@@ -205,7 +205,7 @@ class AuthorizedCall : public std::enable_shared_from_this<AuthorizedCall<Call>>
 
 /// Runs a call of the program once the revision that it names is known.
 template <class Call>
-void run_when_named(NodeParts& parts, const std::shared_ptr<Call>& call, const Caller& who,
+void run_when_named(Services& parts, const std::shared_ptr<Call>& call, const Caller& who,
                     Callback<typename Call::Value> done) {
   const Micros deadline = parts.ticker.deadline_of(call->intent().timeout);
   parts.named_revisions.await(call->intent(), who, deadline,
@@ -220,7 +220,7 @@ void run_when_named(NodeParts& parts, const std::shared_ptr<Call>& call, const C
 
 /// Takes a call past the observers and the gate to its part.
 template <class Call>
-void pass_gate(NodeParts& parts, Call&& call, Caller&& who, Callback<typename Call::Value>&& done) {
+void pass_gate(Services& parts, Call&& call, Caller&& who, Callback<typename Call::Value>&& done) {
   if (who.is_outsider())
     return std::make_shared<AuthorizedCall<Call>>(parts, std::forward<Call>(call), std::move(who),
                                                   std::move(done))

@@ -97,7 +97,7 @@ void add_replicas(const raft::Configuration& config, const raft::Status& status,
   }
 }
 
-NodeView node_view(const NodeParts& parts, NodeNumber id) {
+NodeView node_view(const Services& parts, NodeNumber id) {
   const ClusterRecord& record = parts.membership.record();
   const Options& options = parts.runtime.options();
   NodeView view;
@@ -135,7 +135,7 @@ NodeView node_view(const NodeParts& parts, NodeNumber id) {
 
 /// Marks the replicas that could not help to commit, unless their own state already says why. The
 /// node that shows them may reach one that its leader does not.
-void mark_stalled(const NodeParts& parts, const Replica& leader, PartitionView& view) {
+void mark_stalled(const Services& parts, const Replica& leader, PartitionView& view) {
   for (const raft::NodeId member : unable_members(parts, leader))
     for (ReplicaView& replica : view.replicas)
       if (replica.node == node_of(member) &&
@@ -143,7 +143,7 @@ void mark_stalled(const NodeParts& parts, const Replica& leader, PartitionView& 
         replica.state = "stalled";
 }
 
-PartitionView partition_view(const NodeParts& parts, std::uint32_t partition) {
+PartitionView partition_view(const Services& parts, std::uint32_t partition) {
   const raft::GroupId group = parts.routes.map().group_of_partition(partition);
   PartitionView view;
   view.id = partition;
@@ -172,12 +172,12 @@ PartitionView partition_view(const NodeParts& parts, std::uint32_t partition) {
 }
 
 /// A node without a replica goes on naming a dead leader until it hears of the next one.
-bool has_live_leader(const NodeParts& parts, raft::GroupId group) {
+bool has_live_leader(const Services& parts, raft::GroupId group) {
   const raft::NodeId leader = parts.routes.leader(group);
   return leader != raft::kNobody && parts.links.answers(node_of(leader));
 }
 
-ReshardingView resharding_view(const NodeParts& parts) {
+ReshardingView resharding_view(const Services& parts) {
   const ClusterRecord& record = parts.membership.record();
   const Resharding& state = record.resharding;
   ReshardingView view{.to = state.wanted, .moves_done = state.moves_done};
@@ -209,7 +209,7 @@ std::vector<IntervalView> interval_views(const HashRanges& ranges) {
   return views;
 }
 
-ClusterView report_cluster(const NodeParts& parts) {
+ClusterView report_cluster(const Services& parts) {
   const ClusterRecord& record = parts.membership.record();
   ClusterView view;
   const std::uint64_t id = parts.directory.identity().founding().cluster_id;
@@ -232,7 +232,7 @@ ClusterView report_cluster(const NodeParts& parts) {
   return view;
 }
 
-PartitionSummary report_summary(const NodeParts& parts) {
+PartitionSummary report_summary(const Services& parts) {
   PartitionSummary summary{.cluster_id = parts.membership.record().cluster_id,
                            .node = parts.runtime.self(),
                            .partitions = parts.routes.partitions(),
@@ -252,7 +252,7 @@ PartitionSummary report_summary(const NodeParts& parts) {
   return summary;
 }
 
-LeaderHint report_leader(const NodeParts& parts, std::optional<std::string_view> key) {
+LeaderHint report_leader(const Services& parts, std::optional<std::string_view> key) {
   const PartitionMap& map = parts.routes.map();
   if (parts.routes.partitions() == 0 || (map.serving() > 1 && !key)) return {};
   const raft::GroupId group =
@@ -260,7 +260,7 @@ LeaderHint report_leader(const NodeParts& parts, std::optional<std::string_view>
   return report_leader_of(parts, group);
 }
 
-LeaderHint report_leader_of(const NodeParts& parts, raft::GroupId group) {
+LeaderHint report_leader_of(const Services& parts, raft::GroupId group) {
   const PartitionMap& map = parts.routes.map();
   LeaderHint hint{.node = parts.routes.leader(group)};
   hint.is_here = hint.node == parts.runtime.self();
@@ -275,7 +275,7 @@ LeaderHint report_leader_of(const NodeParts& parts, raft::GroupId group) {
   return hint;
 }
 
-void survey_cluster(NodeParts& parts, std::chrono::milliseconds timeout,
+void survey_cluster(Services& parts, std::chrono::milliseconds timeout,
                     Callback<ClusterView> done) {
   auto views = std::make_shared<PeerViews>();
   views->view = report_cluster(parts);
@@ -301,7 +301,7 @@ void survey_cluster(NodeParts& parts, std::chrono::milliseconds timeout,
                            [views](const std::optional<RpcReply>& reply) { views->heard(reply); });
 }
 
-std::vector<PartitionView> held_partitions(const NodeParts& parts,
+std::vector<PartitionView> held_partitions(const Services& parts,
                                            const std::vector<std::uint32_t>& partitions) {
   std::vector<PartitionView> views;
   for (const std::uint32_t partition : partitions)
@@ -311,7 +311,7 @@ std::vector<PartitionView> held_partitions(const NodeParts& parts,
   return views;
 }
 
-RingView report_ring(const NodeParts& parts, std::string_view key) {
+RingView report_ring(const Services& parts, std::string_view key) {
   RingView view;
   if (parts.routes.partitions() == 0) return view;
   const raft::GroupId group = parts.routes.group_of(key);
@@ -323,7 +323,7 @@ RingView report_ring(const NodeParts& parts, std::string_view key) {
   return view;
 }
 
-ClusterMap report_map(const NodeParts& parts) {
+ClusterMap report_map(const Services& parts) {
   const ClusterRecord& record = parts.membership.record();
   ClusterMap map;
   if (record.epoch == 0) return map;

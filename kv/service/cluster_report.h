@@ -9,24 +9,23 @@
 #include "cairn/kv/item.h"
 #include "cairn/kv/members.h"
 #include "kv/cluster/placement/cluster_map.h"
-#include "kv/node/node_parts.h"
 #include "kv/service/partition_summary.h"
+#include "kv/service/services.h"
 
 namespace cairn::kv {
 
-[[nodiscard]] ClusterView report_cluster(const NodeParts& parts);
-[[nodiscard]] PartitionSummary report_summary(const NodeParts& parts);
-[[nodiscard]] LeaderHint report_leader(const NodeParts& parts, std::optional<std::string_view> key);
-[[nodiscard]] LeaderHint report_leader_of(const NodeParts& parts, raft::GroupId group);
+[[nodiscard]] ClusterView report_cluster(const Services& parts);
+[[nodiscard]] PartitionSummary report_summary(const Services& parts);
+[[nodiscard]] LeaderHint report_leader(const Services& parts, std::optional<std::string_view> key);
+[[nodiscard]] LeaderHint report_leader_of(const Services& parts, raft::GroupId group);
 /// Adds what the leaders on other nodes say about their partitions within the timeout.
-void survey_cluster(NodeParts& parts, std::chrono::milliseconds timeout,
-                    Callback<ClusterView> done);
+void survey_cluster(Services& parts, std::chrono::milliseconds timeout, Callback<ClusterView> done);
 /// Answers a peer's query for those of the partitions that have a replica here.
 [[nodiscard]] std::vector<PartitionView> held_partitions(
-    const NodeParts& parts, const std::vector<std::uint32_t>& partitions);
-[[nodiscard]] RingView report_ring(const NodeParts& parts, std::string_view key);
+    const Services& parts, const std::vector<std::uint32_t>& partitions);
+[[nodiscard]] RingView report_ring(const Services& parts, std::string_view key);
 /// Makes the map by which native clients find the leaders.
-[[nodiscard]] ClusterMap report_map(const NodeParts& parts);
+[[nodiscard]] ClusterMap report_map(const Services& parts);
 
 [[nodiscard]] std::vector<IntervalView> interval_views(const HashRanges& ranges);
 

@@ -5,16 +5,18 @@
 #include <string>
 
 #include "cairn/kv/status.h"
+#include "kv/node/node_metrics.h"
+#include "kv/node/runtime/samples.h"
 #include "kv/requests/health.h"
 #include "kv/service/cluster_report.h"
-#include "kv/node/runtime/samples.h"
+#include "kv/service/service_metrics.h"
 #include "kv/service/status_report.h"
 
 namespace cairn::kv {
 namespace {
 
 /// A scrape asks no other node, so a problem shows at the nodes that see it themselves.
-void add_health_metrics(const NodeParts& parts, const NodeStatus& status, Samples& out) {
+void add_health_metrics(const Services& parts, const NodeStatus& status, Samples& out) {
   const health::Report report = health::assess(report_cluster(parts), {&status, 1});
   std::array<double, health::kTopicNames.size()> problems{};
   for (const health::Finding& finding : report.findings)
@@ -33,7 +35,7 @@ void add_health_metrics(const NodeParts& parts, const NodeStatus& status, Sample
 }  // namespace
 
 /// Each group reports its own metrics. Those here repeat what the node's status says.
-std::vector<Sample> report_metrics(const NodeParts& parts) {
+std::vector<Sample> report_metrics(const Services& parts) {
   std::vector<Sample> samples;
   Samples out(samples);
   const NodeStatus status = report_status(parts, nullptr);
@@ -51,7 +53,8 @@ std::vector<Sample> report_metrics(const NodeParts& parts) {
               label("partition", led.partition));
   }
   add_health_metrics(parts, status, out);
-  parts.duties.add_metrics(out);
+  add_node_metrics(parts, out);
+  add_service_metrics(parts, out);
   return samples;
 }
 

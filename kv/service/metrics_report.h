@@ -6,10 +6,10 @@
 
 #include "cairn/kv/item.h"
 #include "cairn/kv/members.h"
-#include "kv/node/node_parts.h"
+#include "kv/service/services.h"
 
 namespace cairn::kv {
 
-[[nodiscard]] std::vector<Sample> report_metrics(const NodeParts& parts);
+[[nodiscard]] std::vector<Sample> report_metrics(const Services& parts);
 
 }  // namespace cairn::kv

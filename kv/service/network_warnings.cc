@@ -24,7 +24,7 @@ void warn_of_rate(const std::string& name, std::uint64_t rate, std::vector<NodeW
                       ", at which a GiB takes hours or longer: give it a unit, as in 100MiB"});
 }
 
-NodeWarning straggler_warning(const NodeParts& parts, const Upkeep::Straggler& straggler) {
+NodeWarning straggler_warning(const Services& parts, const Upkeep::Straggler& straggler) {
   const CatchUp::Rates& rates = straggler.rates;
   std::string text = "node " + std::to_string(node_of(straggler.member)) +
                      (straggler.lacks_room ? " cannot catch up in " : " falls further behind in ") +
@@ -39,7 +39,7 @@ NodeWarning straggler_warning(const NodeParts& parts, const Upkeep::Straggler& s
   return {text, straggler.lacks_room};
 }
 
-void warn_of_preference(const NodeParts& parts, std::vector<NodeWarning>& warnings) {
+void warn_of_preference(const Services& parts, std::vector<NodeWarning>& warnings) {
   const Options& options = parts.runtime.options();
   const ClusterRecord& record = parts.membership.record();
   if (record.epoch == 0) return;
@@ -57,7 +57,7 @@ void warn_of_preference(const NodeParts& parts, std::vector<NodeWarning>& warnin
 
 }  // namespace
 
-void add_network_warnings(const NodeParts& parts, std::vector<NodeWarning>& warnings) {
+void add_network_warnings(const Services& parts, std::vector<NodeWarning>& warnings) {
   parts.round_trips.add_warnings(warnings);
   warn_of_rate("snapshot_rate", parts.runtime.options().snapshot_bytes_per_second, warnings);
   warn_of_rate("scrub_rate", parts.runtime.options().scrub_bytes_per_second, warnings);

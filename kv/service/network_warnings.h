@@ -5,10 +5,10 @@
 #include <vector>
 
 #include "cairn/kv/status.h"
-#include "kv/node/node_parts.h"
+#include "kv/service/services.h"
 
 namespace cairn::kv {
 
-void add_network_warnings(const NodeParts& parts, std::vector<NodeWarning>& warnings);
+void add_network_warnings(const Services& parts, std::vector<NodeWarning>& warnings);
 
 }  // namespace cairn::kv

@@ -22,7 +22,7 @@
 #include "kv/command/command.h"
 #include "kv/engine/engine.h"
 #include "kv/node/members/joining.h"
-#include "kv/node/node_parts.h"
+#include "kv/node/node_ticks.h"
 #include "kv/replica/partitions_view.h"
 #include "kv/replica/replica.h"
 #include "kv/replica/routes.h"
@@ -34,6 +34,7 @@
 #include "kv/service/metrics_report.h"
 #include "kv/service/node_calls.h"
 #include "kv/service/peer_dispatch.h"
+#include "kv/service/services.h"
 #include "kv/service/shutdown.h"
 #include "kv/service/startup.h"
 #include "kv/service/status_report.h"
@@ -55,7 +56,7 @@ void give_result(const Callback<BatchResult>& done, const Answer& a) {
 }
 
 /// Passes the observers and the gate with a request that ends at once, and returns the refusal.
-std::optional<Error> pass_at_once(NodeParts& parts, const Intent& what, const Caller& who) {
+std::optional<Error> pass_at_once(Services& parts, const Intent& what, const Caller& who) {
   if (who.is_outsider()) parts.access.copy.look();
   Callback<bool> done = [](const Result<bool>&) {};
   std::optional<Error> refused = show_to_observers(parts.gate, what, who, done);
@@ -71,7 +72,7 @@ void name_revision(Caller& who, Revision revision) {
 
 /// The request must pass the gate while the result lives.
 template <class T>
-TraceContext::Working time_and_trace(NodeParts& parts, Timed what, Caller& who, Callback<T>& done) {
+TraceContext::Working time_and_trace(Services& parts, Timed what, Caller& who, Callback<T>& done) {
   auto trace = parts.tracer.sample(what, who.trace);
   what.trace_id = who.trace.trace_id;
   parts.timings.watch(what, done);
@@ -79,7 +80,7 @@ TraceContext::Working time_and_trace(NodeParts& parts, Timed what, Caller& who, 
 }
 
 /// Calls `done` when the replica here has applied a committed revision, or cannot.
-void await_revision(NodeParts& parts, raft::GroupId group, Revision revision, Micros deadline,
+void await_revision(Services& parts, raft::GroupId group, Revision revision, Micros deadline,
                     std::function<void()> done) {
   Replica* const replica = parts.replicas.find(group);
   const std::shared_ptr<Engine> engine = parts.storage.shared_engine();
@@ -97,12 +98,12 @@ void await_revision(NodeParts& parts, raft::GroupId group, Revision revision, Mi
 // --- beginning and end -------------------------------------------------------------------------
 
 Node::Node(const NodeSeams& seams, Options options)
-    : parts_(std::make_unique<NodeParts>(seams, std::move(options),
-                                         Joining::Events{[this] { return open_data(*parts_); },
-                                                         [this] {
-                                                           parts_->duties.start();
-                                                           parts_->driver.schedule_ready();
-                                                         }})),
+    : parts_(std::make_unique<Services>(seams, std::move(options),
+                                        Joining::Events{[this] { return open_data(*parts_); },
+                                                        [this] {
+                                                          start_running(*parts_);
+                                                          parts_->driver.schedule_ready();
+                                                        }})),
       shutdown_(std::make_unique<Shutdown>(*parts_)),
       schedule_(std::make_unique<TickSchedule>(*parts_, *shutdown_)),
       dispatch_(std::make_unique<PeerDispatch>(*parts_)) {}

@@ -39,7 +39,7 @@ namespace cairn::kv {
 class BackupLedger;
 struct ClusterRecord;
 class EventLog;
-struct NodeParts;
+struct Services;
 class PartitionMap;
 class PeerDispatch;
 class RequestObserver;
@@ -193,7 +193,7 @@ class Node {
   void write_command(Command&& command, const WriteOptions& options, Callback<T>&& done,
                      Caller who);
 
-  const std::unique_ptr<NodeParts> parts_;
+  const std::unique_ptr<Services> parts_;
   const std::unique_ptr<Shutdown> shutdown_;
   const std::unique_ptr<TickSchedule> schedule_;
   const std::unique_ptr<PeerDispatch> dispatch_;

@@ -11,12 +11,12 @@
 #include "kv/command/auth_stamp.h"
 #include "kv/command/lease_id.h"
 #include "kv/command/txn_codec.h"
-#include "kv/node/node_parts.h"
 #include "kv/requests/data_requests.h"
 #include "kv/service/admission/guarded_view.h"
 #include "kv/service/read/initial_items.h"
 #include "kv/service/read/lease_lists.h"
 #include "kv/service/requests.h"
+#include "kv/service/services.h"
 #include "kv/service/write/prefix_delete.h"
 #include "kv/service/write/session_opening.h"
 
@@ -34,7 +34,7 @@ Intent read_intent(Intent::Kind kind, const ReadOptions& options) {
 
 /// Batches that are taken do not end their request, so they miss the check of its answer. They are
 /// offered only while that check would change nothing, and no observer needs to see them.
-void guard_take(NodeParts& parts, EventsRequest& asked, const AuthContext& pass) {
+void guard_take(Services& parts, EventsRequest& asked, const AuthContext& pass) {
   const Options& options = parts.runtime.options();
   const auto recorded = [&options] {
     return !options.audit.log.empty() || options.limits.per_user.bytes_per_second != 0 ||
@@ -52,7 +52,7 @@ void guard_take(NodeParts& parts, EventsRequest& asked, const AuthContext& pass)
 }
 
 /// Says whether the user granted the lease. The answer is no where that is not recorded.
-void ask_if_granted_by(NodeParts& parts, LeaseId id, std::uint64_t user, Timeout timeout,
+void ask_if_granted_by(Services& parts, LeaseId id, std::uint64_t user, Timeout timeout,
                        Callback<bool>&& done) {
   const Caller judged;
   dispatch_request(
@@ -75,7 +75,7 @@ bool looks_chosen(LeaseId id, const Routes& routes) {
 /// Keep-alives of many callers share an entry, so the lease's keys are judged by a read before it.
 /// One key of the user's is enough, and so is having granted the lease: otherwise anybody could
 /// make a lease end by adding a key to it.
-void renew_if_allowed(NodeParts& parts, LeaseRequest&& asked,
+void renew_if_allowed(Services& parts, LeaseRequest&& asked,
                       const std::shared_ptr<const Principal>& user, Callback<Reply>&& done) {
   const LeaseId id = asked.id;
   const Timeout timeout = asked.timeout;
@@ -108,7 +108,7 @@ void renew_if_allowed(NodeParts& parts, LeaseRequest&& asked,
 }
 
 /// Returns what lists with the rights of a pass, also after the call that the pass was given to.
-ScanFunction scan_as(NodeParts& parts, const AuthContext& pass) {
+ScanFunction scan_as(Services& parts, const AuthContext& pass) {
   return [&parts, user = pass.user](ScanOptions&& options, Callback<ScanResult>&& done) {
     const Caller judged;
     ScanCall{{}, std::move(options)}.run(parts, {judged, {}, user}, std::move(done));
@@ -116,7 +116,7 @@ ScanFunction scan_as(NodeParts& parts, const AuthContext& pass) {
 }
 
 /// A client that goes by the founding map uses one session for all keys of a founding partition.
-void open_session(NodeParts& parts, Command&& command, std::uint32_t partition, Timeout timeout,
+void open_session(Services& parts, Command&& command, std::uint32_t partition, Timeout timeout,
                   Callback<Answer>&& done) {
   const std::uint32_t founded = parts.membership.record().partitions();
   std::vector<raft::GroupId> groups{partition_group(partition)};
@@ -125,7 +125,7 @@ void open_session(NodeParts& parts, Command&& command, std::uint32_t partition, 
   command.epoch = parts.routes.epoch();
   const auto submit = [&parts, command = std::move(command)](raft::GroupId group, Micros deadline,
                                                              Callback<Answer> opened) {
-    parts.prerequisites.submit(group, Command(command), deadline, std::move(opened));
+    parts.write_router.submit(group, Command(command), deadline, std::move(opened));
   };
   if (groups.size() == 1)
     return submit(groups.front(), parts.ticker.deadline_of(timeout), std::move(done));
@@ -156,14 +156,14 @@ Intent CommandCall::intent() const {
           .partition = partition};
 }
 
-void CommandCall::run(NodeParts& parts, const AuthContext& pass, Callback<Answer>&& done) {
+void CommandCall::run(Services& parts, const AuthContext& pass, Callback<Answer>&& done) {
   attach_auth_stamp(command, pass.auth_stamp);
   if (command.kind == CommandKind::kOpenSession &&
       parts.routes.epoch() != PartitionMap::kFoundingEpoch)
     return open_session(parts, std::move(command), partition, timeout, std::move(done));
   command.epoch = 0;  // This node routes it, whichever map its client went by.
   const raft::GroupId group = group_for(command, partition, parts.routes);
-  parts.transactions.submit(group, std::move(command), parts.ticker.deadline_of(timeout),
+  parts.write_router.submit(group, std::move(command), parts.ticker.deadline_of(timeout),
                             std::move(done));
 }
 
@@ -172,13 +172,13 @@ bool CommandCall::conclude(const Principal& user, Answer& answer, Micros /*waite
   return true;
 }
 
-void PrefixCall::run(NodeParts& parts, const AuthContext& pass, Callback<Value>&& done) {
+void PrefixCall::run(Services& parts, const AuthContext& pass, Callback<Value>&& done) {
   attach_auth_stamp(command, pass.auth_stamp);
   const Micros deadline = parts.ticker.deadline_of(timeout);
   const auto submit_step = [&parts, deadline](raft::GroupId group, Command step,
                                               Callback<Answer> ended) {
     if (!parts.routes.known(group)) return ended(keys_moved());
-    parts.prerequisites.submit(group, std::move(step), deadline, std::move(ended));
+    parts.write_router.submit(group, std::move(step), deadline, std::move(ended));
   };
   std::make_shared<PrefixDelete>(parts.runtime, parts.membership.record().partitions(), submit_step,
                                  std::move(done))
@@ -198,7 +198,7 @@ Intent GetCall::intent() const {
   return what;
 }
 
-void GetCall::run(NodeParts& parts, const AuthContext& /*pass*/, Callback<Value>&& done) {
+void GetCall::run(Services& parts, const AuthContext& /*pass*/, Callback<Value>&& done) {
   if (options.fence) return parts.fenced_queries.get(std::move(key), options, std::move(done));
   parts.queries.get(std::move(key), options, std::move(done));
 }
@@ -209,7 +209,7 @@ Intent ScanCall::intent() const {
   return what;
 }
 
-void ScanCall::run(NodeParts& parts, const AuthContext& pass, Callback<Value>&& done) {
+void ScanCall::run(Services& parts, const AuthContext& pass, Callback<Value>&& done) {
   Lists::Readable readable;
   if (pass.user && parts.queries.lists().pins_parts(options, pass.user->readable))
     readable = {pass.user, &pass.user->readable};
@@ -236,7 +236,7 @@ Intent ViewCall::intent() const {
   return read_intent(Intent::Kind::kView, options);
 }
 
-void ViewCall::run(NodeParts& parts, const AuthContext& pass, Callback<Value>&& done) const {
+void ViewCall::run(Services& parts, const AuthContext& pass, Callback<Value>&& done) const {
   if (!pass.who.is_outsider()) return parts.queries.view(options, std::move(done));
   Credentials shown = pass.who.login ? pass.who.login->credentials : Credentials();
   parts.queries.view(options, [published = parts.access.published, shown = std::move(shown),
@@ -249,7 +249,7 @@ void ViewCall::run(NodeParts& parts, const AuthContext& pass, Callback<Value>&& 
 // --- all other requests ------------------------------------------------------------------------
 
 /// Under a key, a waiter that is judged again keeps its place in the lock's queue.
-void RequestCall::prepare(NodeParts& parts) {
+void RequestCall::prepare(Services& parts) {
   auto* const lock = std::get_if<LockRequest>(&request);
   if (lock != nullptr && lock->action == LockRequest::Action::kAcquire && lock->wait.count() > 0 &&
       lock->idempotency_key.empty())
@@ -261,7 +261,7 @@ bool RequestCall::follows_keys() const {
   return events != nullptr && !awaits_initial_items(events->watch);
 }
 
-void RequestCall::run(NodeParts& parts, const AuthContext& pass, Callback<Reply>&& done) {
+void RequestCall::run(Services& parts, const AuthContext& pass, Callback<Reply>&& done) {
   if (pass.user)
     if (auto refused = parts.holdings.admit(*pass.user, request, done))
       return done(std::move(*refused));

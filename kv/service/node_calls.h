@@ -21,7 +21,7 @@
 
 namespace cairn::kv {
 
-struct NodeParts;
+struct Services;
 
 /// What the gate has found of a caller. It is valid only during the call that it is given to.
 struct AuthContext {
@@ -44,7 +44,7 @@ struct CallDefaults {
   /// Says whether the call itself goes on where its keys have moved, and must not be repeated.
   [[nodiscard]] static bool follows_keys() { return false; }
   /// Runs once, before a call that may be made several times.
-  static void prepare(NodeParts& /*parts*/) {}
+  static void prepare(Services& /*parts*/) {}
   /// Takes out of a result what the user may not see. Returns false if the call is to go on.
   template <class T>
   [[nodiscard]] static bool conclude(const Principal& /*user*/, T& /*result*/, Micros /*waited*/) {
@@ -66,7 +66,7 @@ struct CommandCall : CallDefaults {
 
   [[nodiscard]] static PolicyCheck policy_check() { return PolicyCheck::kEntry; }
   [[nodiscard]] Intent intent() const;
-  void run(NodeParts& parts, const AuthContext& pass, Callback<Answer>&& done);
+  void run(Services& parts, const AuthContext& pass, Callback<Answer>&& done);
   void allow(Micros /*wait*/, Timeout left) { timeout = left; }
   [[nodiscard]] static bool conclude(const Principal& user, Answer& answer, Micros waited);
 };
@@ -76,7 +76,7 @@ struct PrefixCall : CommandCall {
   using Value = RemovePrefixResult;
   PrefixPass progress{};
 
-  void run(NodeParts& parts, const AuthContext& pass, Callback<Value>&& done);
+  void run(Services& parts, const AuthContext& pass, Callback<Value>&& done);
   [[nodiscard]] bool conclude(const Principal& user, Value& result, Micros waited) const;
 };
 
@@ -89,7 +89,7 @@ struct GetCall : CallDefaults {
   [[nodiscard]] static PolicyCheck policy_check() { return PolicyCheck::kRead; }
   [[nodiscard]] raft::GroupId group_read() const { return group; }
   [[nodiscard]] Intent intent() const;
-  void run(NodeParts& parts, const AuthContext& pass, Callback<Value>&& done);
+  void run(Services& parts, const AuthContext& pass, Callback<Value>&& done);
   void allow(Micros /*wait*/, Timeout left) { options.timeout = left; }
 };
 
@@ -100,7 +100,7 @@ struct ScanCall : CallDefaults {
 
   [[nodiscard]] static PolicyCheck policy_check() { return PolicyCheck::kRead; }
   [[nodiscard]] Intent intent() const;
-  void run(NodeParts& parts, const AuthContext& pass, Callback<Value>&& done);
+  void run(Services& parts, const AuthContext& pass, Callback<Value>&& done);
   void allow(Micros /*wait*/, Timeout left) { options.read.timeout = left; }
 };
 
@@ -110,7 +110,7 @@ struct ViewCall : CallDefaults {
 
   [[nodiscard]] static PolicyCheck policy_check() { return PolicyCheck::kRead; }
   [[nodiscard]] Intent intent() const;
-  void run(NodeParts& parts, const AuthContext& pass, Callback<Value>&& done) const;
+  void run(Services& parts, const AuthContext& pass, Callback<Value>&& done) const;
   void allow(Micros /*wait*/, Timeout left) { options.timeout = left; }
 };
 
@@ -127,8 +127,8 @@ struct RequestCall : CallDefaults {
   }
   [[nodiscard]] Intent intent() const { return intent_of(request); }
   [[nodiscard]] bool follows_keys() const;
-  void prepare(NodeParts& parts);
-  void run(NodeParts& parts, const AuthContext& pass, Callback<Reply>&& done);
+  void prepare(Services& parts);
+  void run(Services& parts, const AuthContext& pass, Callback<Reply>&& done);
   void allow(Micros wait, Timeout left);
   [[nodiscard]] bool conclude(const Principal& user, Reply& reply, Micros waited);
 };

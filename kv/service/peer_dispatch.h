@@ -6,7 +6,7 @@
 #include <set>
 #include <string_view>
 
-#include "kv/node/node_parts.h"
+#include "kv/service/services.h"
 #include "net/peer_set.h"
 #include "net/wire.h"
 
@@ -16,7 +16,7 @@ class PeerDispatch final : public net::PeerEvents {
  public:
   using Verdict = net::HelloReply::Verdict;
 
-  explicit PeerDispatch(NodeParts& parts) : parts_(parts) {}
+  explicit PeerDispatch(Services& parts) : parts_(parts) {}
 
   net::Hello make_hello(NodeNumber to, net::Channel channel) override;
   void on_hello(const net::Hello& hello, std::function<void(Verdict)> verdict) override;
@@ -34,7 +34,7 @@ class PeerDispatch final : public net::PeerEvents {
   void fetch_record(NodeNumber peer, std::uint64_t epoch);
   void on_record(std::string_view bytes);
 
-  NodeParts& parts_;
+  Services& parts_;
   std::set<NodeNumber> asked_for_record_;
 };
 

@@ -8,19 +8,19 @@
 #include <utility>
 
 #include "kv/access/intent.h"
-#include "kv/requests/admin_messages.h"
-#include "kv/requests/codec.h"
-#include "kv/requests/peer_message.h"
 #include "kv/cluster/placement/cluster_record.h"
 #include "kv/command/bytes.h"
 #include "kv/command/command.h"
 #include "kv/command/plain_form.h"
 #include "kv/engine/core/ownership.h"
-#include "kv/service/cluster_report.h"
 #include "kv/node/peers/peer_links.h"
+#include "kv/replica/rpc.h"
+#include "kv/requests/admin_messages.h"
+#include "kv/requests/codec.h"
+#include "kv/requests/peer_message.h"
+#include "kv/service/cluster_report.h"
 #include "kv/service/requests.h"
 #include "kv/service/write/writes.h"
-#include "kv/replica/rpc.h"
 
 namespace cairn::kv {
 namespace {
@@ -67,17 +67,17 @@ struct PeerRequest {
 };
 
 /// Replies with the gate's refusal, if there is one.
-bool turned_away(NodeParts& parts, const PeerRequest& asked, const Intent& what) {
+bool turned_away(Services& parts, const PeerRequest& asked, const Intent& what) {
   auto refused = parts.gate.admit(what, {Caller::Kind::kPeer, asked.reply.peer});
   if (refused) asked.reply(Refusal{*refused});
   return refused.has_value();
 }
 
-bool can_read(const NodeParts& parts, raft::GroupId group) {
+bool can_read(const Services& parts, raft::GroupId group) {
   return parts.replicas.find(group) != nullptr && parts.life.serves_reads();
 }
 
-void serve_write(NodeParts& parts, const PeerRequest& asked) {
+void serve_write(Services& parts, const PeerRequest& asked) {
   const auto write = decode_write_request(asked.body);
   // A command is decoded in full before it may enter a log that every replica must apply (hazard
   // Z3).
@@ -89,20 +89,20 @@ void serve_write(NodeParts& parts, const PeerRequest& asked) {
   parts.writes.serve_peer(asked.reply.peer, asked.reply.id, *write, *command, asked.deadline);
 }
 
-void serve_record(NodeParts& parts, const PeerRequest& asked) {
+void serve_record(Services& parts, const PeerRequest& asked) {
   if (turned_away(parts, asked, {Intent::Kind::kCoordinate})) return;
   if (!parts.life.running()) return asked.reply(Refusal{Error(Errc::kNoLeader)});
   asked.reply(AdminReply{encode_cluster_record(parts.membership.record())});
 }
 
-void serve_policy(NodeParts& parts, const PeerRequest& asked) {
+void serve_policy(Services& parts, const PeerRequest& asked) {
   if (turned_away(parts, asked, {Intent::Kind::kCoordinate})) return;
   parts.access.copy.serve(asked.reply.peer, asked.body, asked.reply);
 }
 
 // The functions below return false, without a reply, if the peer should ask another node.
 
-bool serve_get(NodeParts& parts, const PeerRequest& asked) {
+bool serve_get(Services& parts, const PeerRequest& asked) {
   auto read = decode_read_request(asked.body);
   if (!read || !can_read(parts, read->group)) return false;
   if (turned_away(parts, asked, {.kind = Intent::Kind::kGet, .key = read->key})) return true;
@@ -111,7 +111,7 @@ bool serve_get(NodeParts& parts, const PeerRequest& asked) {
   return true;
 }
 
-bool serve_scan(NodeParts& parts, const PeerRequest& asked) {
+bool serve_scan(Services& parts, const PeerRequest& asked) {
   auto scan = decode_scan_request(asked.body);
   if (!scan || !parts.life.serves_reads()) return false;
   // If a pin has gone with its replica, the answer must say so, and the list then begins again.
@@ -126,7 +126,7 @@ bool serve_scan(NodeParts& parts, const PeerRequest& asked) {
   return true;
 }
 
-bool serve_finish_list(NodeParts& parts, const PeerRequest& asked) {
+bool serve_finish_list(Services& parts, const PeerRequest& asked) {
   const auto list = decode_list_name(asked.body);
   if (!list) return false;
   if (turned_away(parts, asked, {Intent::Kind::kScan})) return true;
@@ -136,7 +136,7 @@ bool serve_finish_list(NodeParts& parts, const PeerRequest& asked) {
 }
 
 /// From level 5 on every peer reads the tagged form, which a reply needs for its newer fields.
-std::string encode_relayed_reply(const NodeParts& parts, const Reply& reply, WireForm asked_in) {
+std::string encode_relayed_reply(const Services& parts, const Reply& reply, WireForm asked_in) {
   if (asked_in == WireForm::kTagged) return encode_tagged(reply);
   bool complete = false;
   std::string bytes = encode_positional(reply, &complete);
@@ -144,7 +144,7 @@ std::string encode_relayed_reply(const NodeParts& parts, const Reply& reply, Wir
   return bytes;
 }
 
-bool serve_relayed(NodeParts& parts, const PeerRequest& asked) {
+bool serve_relayed(Services& parts, const PeerRequest& asked) {
   std::string_view body = asked.body;
   std::optional<PollTerms> terms;
   if (asked.kind == RequestKind::kPoll) {
@@ -182,7 +182,7 @@ bool serve_relayed(NodeParts& parts, const PeerRequest& asked) {
 }
 
 /// Serves the steps of requests across partitions that change nothing.
-bool serve_across(NodeParts& parts, const PeerRequest& asked) {
+bool serve_across(Services& parts, const PeerRequest& asked) {
   if (!parts.life.serves_reads()) return false;
   if (turned_away(parts, asked, {Intent::Kind::kCoordinate})) return true;
   if (asked.kind == RequestKind::kProgress)
@@ -196,7 +196,7 @@ bool serve_across(NodeParts& parts, const PeerRequest& asked) {
   return true;
 }
 
-bool serve_quota(NodeParts& parts, const PeerRequest& asked) {
+bool serve_quota(Services& parts, const PeerRequest& asked) {
   const auto ask = decode_quota_ask(asked.body);
   if (!ask || !parts.life.running()) return false;
   if (turned_away(parts, asked, {Intent::Kind::kCoordinate})) return true;
@@ -208,7 +208,7 @@ bool serve_quota(NodeParts& parts, const PeerRequest& asked) {
   return true;
 }
 
-bool serve_backup(NodeParts& parts, const PeerRequest& asked) {
+bool serve_backup(Services& parts, const PeerRequest& asked) {
   const auto backup = decode_backup_request(asked.body);
   if (!backup || !parts.life.serves_reads()) return false;
   // A cut, and a stream that has begun, outlive their replica.
@@ -218,7 +218,7 @@ bool serve_backup(NodeParts& parts, const PeerRequest& asked) {
   return true;
 }
 
-bool serve_partitions(NodeParts& parts, const PeerRequest& asked) {
+bool serve_partitions(Services& parts, const PeerRequest& asked) {
   const auto ask = AdminCodec<PartitionsRequest>::decode(asked.body);
   if (!ask || ask->partitions.size() > kPartitionsMax || !parts.life.works()) return false;
   if (turned_away(parts, asked, {Intent::Kind::kInspect})) return true;
@@ -227,7 +227,7 @@ bool serve_partitions(NodeParts& parts, const PeerRequest& asked) {
   return true;
 }
 
-bool serve_states(NodeParts& parts, const PeerRequest& asked, Intent::Kind intent) {
+bool serve_states(Services& parts, const PeerRequest& asked, Intent::Kind intent) {
   if (!parts.life.works()) return false;
   if (turned_away(parts, asked, {intent})) return true;
   const auto refused =
@@ -237,12 +237,12 @@ bool serve_states(NodeParts& parts, const PeerRequest& asked, Intent::Kind inten
          parts.states.serve(asked.reply.peer, asked.kind, asked.body, asked.deadline, asked.reply);
 }
 
-bool serve_admin(NodeParts& parts, const PeerRequest& asked, Intent::Kind intent) {
+bool serve_admin(Services& parts, const PeerRequest& asked, Intent::Kind intent) {
   if (turned_away(parts, asked, {intent})) return true;
   return parts.admin_service.serve(asked.kind, asked.body, asked.deadline, asked.reply);
 }
 
-bool serve_keep_lead(NodeParts& parts, const PeerRequest& asked) {
+bool serve_keep_lead(Services& parts, const PeerRequest& asked) {
   const auto group = from_plain_form<raft::GroupId>(asked.body);
   if (!group) return false;
   if (turned_away(parts, asked, {Intent::Kind::kAdmin})) return true;
@@ -251,7 +251,7 @@ bool serve_keep_lead(NodeParts& parts, const PeerRequest& asked) {
   return true;
 }
 
-bool serve_load(NodeParts& parts, const PeerRequest& asked) {
+bool serve_load(Services& parts, const PeerRequest& asked) {
   auto load = from_plain_form<LoadReport>(asked.body);
   if (!load || load->blocked.size() > kPartitionsMax + 1) return false;
   parts.links.heard(asked.reply.peer, std::move(*load));
@@ -259,7 +259,7 @@ bool serve_load(NodeParts& parts, const PeerRequest& asked) {
   return true;
 }
 
-bool serve_by_kind(NodeParts& parts, const PeerRequest& asked) {
+bool serve_by_kind(Services& parts, const PeerRequest& asked) {
   switch (asked.kind) {
     case RequestKind::kWrite:
       serve_write(parts, asked);
@@ -314,7 +314,7 @@ bool serve_by_kind(NodeParts& parts, const PeerRequest& asked) {
 
 }  // namespace
 
-void serve_peer_request(NodeParts& parts, NodeNumber from, net::Channel channel,
+void serve_peer_request(Services& parts, NodeNumber from, net::Channel channel,
                         const net::Request& request) {
   const Micros timeout =
       std::min<Micros>(std::chrono::milliseconds(request.deadline_ms), kRequestTimeoutMax);

@@ -2,12 +2,12 @@
 // replies.
 #pragma once
 
-#include "kv/node/node_parts.h"
+#include "kv/service/services.h"
 #include "net/wire.h"
 
 namespace cairn::kv {
 
-void serve_peer_request(NodeParts& parts, NodeNumber from, net::Channel channel,
+void serve_peer_request(Services& parts, NodeNumber from, net::Channel channel,
                         const net::Request& request);
 
 }  // namespace cairn::kv

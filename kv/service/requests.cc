@@ -28,72 +28,72 @@ Callback<T> as_reply(Callback<Reply>&& done) {
 // node without a replica passes to another node has an answer_peer() too.
 
 // Transactions.
-void answer(NodeParts& parts, Txn&& txn, const AuthContext& pass, Callback<Reply> done) {
+void answer(Services& parts, Txn&& txn, const AuthContext& pass, Callback<Reply> done) {
   const Micros deadline = parts.ticker.deadline_of(txn.timeout);
   parts.transactions.answer(std::move(txn), deadline, std::move(done), pass.auth_stamp);
 }
 
-void answer_peer(NodeParts& parts, raft::GroupId group, Txn&& txn, Micros deadline,
+void answer_peer(Services& parts, raft::GroupId group, Txn&& txn, Micros deadline,
                  Callback<TxnResult> done) {
   parts.transactions.answer_peer(group, std::move(txn), deadline, std::move(done));
 }
 
 // Ranges.
-void answer(NodeParts& parts, RangeRead&& asked, Callback<RangePage> done) {
+void answer(Services& parts, RangeRead&& asked, Callback<RangePage> done) {
   const Micros deadline = parts.ticker.deadline_of(asked.timeout);
   parts.ranges.answer(std::move(asked), deadline, std::move(done));
 }
-void answer_peer(NodeParts& parts, raft::GroupId /*group*/, RangeRead&& asked, Micros deadline,
+void answer_peer(Services& parts, raft::GroupId /*group*/, RangeRead&& asked, Micros deadline,
                  Callback<RangePage> done) {
   parts.ranges.read_here(asked, deadline, std::move(done));
 }
 
-void answer(NodeParts& parts, RangeTxn&& txn, const AuthContext& pass,
+void answer(Services& parts, RangeTxn&& txn, const AuthContext& pass,
             Callback<RangeTxnResult> done) {
   const Micros deadline = parts.ticker.deadline_of(txn.timeout);
   parts.ranges.answer(std::move(txn), pass.auth_stamp, deadline, std::move(done));
 }
-void answer_peer(NodeParts& parts, raft::GroupId /*group*/, RangeTxn&& txn, Micros deadline,
+void answer_peer(Services& parts, raft::GroupId /*group*/, RangeTxn&& txn, Micros deadline,
                  Callback<RangeTxnResult> done) {
   parts.ranges.read_here(std::move(txn), deadline, std::move(done));
 }
 
 // History.
-void answer(NodeParts& parts, HistoryRequest&& asked, Callback<HistoryState> done) {
+void answer(Services& parts, HistoryRequest&& asked, Callback<HistoryState> done) {
   parts.all_partition_reads.history(asked, std::move(done));
 }
-void answer_peer(NodeParts& parts, raft::GroupId group, HistoryRequest&& asked, Micros deadline,
+void answer_peer(Services& parts, raft::GroupId group, HistoryRequest&& asked, Micros deadline,
                  Callback<HistoryState> done) {
   parts.all_partition_reads.read_here(group, asked, deadline, std::move(done));
 }
 
 // Usage.
-void answer(NodeParts& parts, UsageRequest&& asked, Callback<Usage> done) {
+void answer(Services& parts, UsageRequest&& asked, Callback<Usage> done) {
   parts.all_partition_reads.usage(asked, std::move(done));
 }
-void answer_peer(NodeParts& parts, raft::GroupId group, UsageRequest&& asked, Micros deadline,
+void answer_peer(Services& parts, raft::GroupId group, UsageRequest&& asked, Micros deadline,
                  Callback<Usage> done) {
   parts.all_partition_reads.read_here(group, asked, deadline, std::move(done));
 }
 
 // Leases.
-void answer(NodeParts& parts, LeaseRequest&& asked, const AuthContext& pass, Callback<Lease> done) {
+void answer(Services& parts, LeaseRequest&& asked, const AuthContext& pass, Callback<Lease> done) {
   parts.leases.answer(std::move(asked), std::move(done), pass.auth_stamp);
 }
 
-void answer_peer(NodeParts& parts, raft::GroupId group, LeaseRequest&& asked, Micros deadline,
+void answer_peer(Services& parts, raft::GroupId group, LeaseRequest&& asked, Micros deadline,
                  Callback<Lease> done) {
   parts.leases.inspect_here(group, asked.id, deadline, std::move(done));
 }
 
 // Locks.
-void answer(NodeParts& parts, LockRequest&& asked, const AuthContext& pass,
+void answer(Services& parts, LockRequest&& asked, const AuthContext& pass,
             Callback<LockState> done) {
   parts.locks.answer(std::move(asked), std::move(done), false, pass.auth_stamp);
 }
 
-void answer_peer(NodeParts& parts, raft::GroupId /*group*/, LockRequest&& asked,
-                 Micros /*deadline*/, Callback<LockState> done) {
+void answer_peer(Services& parts, raft::GroupId /*group*/, LockRequest&& asked, Micros /*deadline*/,
+                 Callback<LockState> done) {
   parts.locks.answer(std::move(asked), std::move(done), true);
 }
 
@@ -103,7 +103,7 @@ concept ListsHolders =
     std::same_as<Asked, LeaseListRequest> || std::same_as<Asked, LockListRequest>;
 
 template <ListsHolders Asked>
-void answer(NodeParts& parts, Asked&& asked, Callback<typename Asked::Reply> done) {
+void answer(Services& parts, Asked&& asked, Callback<typename Asked::Reply> done) {
   Command of_this_level;  // A peer below that level could not read the request.
   of_this_level.level = kFifthLevel;
   if (auto refused = parts.levels.admit(of_this_level, nullptr)) return done(*refused);
@@ -111,58 +111,58 @@ void answer(NodeParts& parts, Asked&& asked, Callback<typename Asked::Reply> don
 }
 
 template <ListsHolders Asked>
-void answer_peer(NodeParts& parts, raft::GroupId group, Asked&& asked, Micros deadline,
+void answer_peer(Services& parts, raft::GroupId group, Asked&& asked, Micros deadline,
                  Callback<typename Asked::Reply> done) {
   parts.all_partition_reads.read_here(group, asked, deadline, std::move(done));
 }
 
 // Events.
-void answer(NodeParts& parts, EventsRequest&& asked, Callback<EventBatch> done) {
+void answer(Services& parts, EventsRequest&& asked, Callback<EventBatch> done) {
   parts.watches.poll(asked, std::move(done));
 }
 
-void answer_peer(NodeParts& parts, raft::GroupId group, EventsRequest&& asked, Micros /*deadline*/,
+void answer_peer(Services& parts, raft::GroupId group, EventsRequest&& asked, Micros /*deadline*/,
                  Callback<EventBatch> done) {
   parts.watches.poll(asked, std::move(done), group);
 }
 
 // Users, roles and tokens.
-void answer(NodeParts& parts, AuthRequest&& asked, const AuthContext& pass,
+void answer(Services& parts, AuthRequest&& asked, const AuthContext& pass,
             Callback<AuthState> done) {
   const Micros deadline = parts.ticker.deadline_of(asked.timeout);
   parts.access.service.answer(std::move(asked), pass.who, deadline, std::move(done));
 }
 
 // Quotas.
-void answer(NodeParts& parts, QuotaRequest&& asked, Callback<Quotas> done) {
+void answer(Services& parts, QuotaRequest&& asked, Callback<Quotas> done) {
   if (auto refused = parts.levels.admit(quota_command({}), nullptr)) return done(*refused);
   parts.quotas.answer(asked, parts.ticker.deadline_of(asked.timeout), std::move(done));
 }
 
 // The cluster's settings.
-void answer(NodeParts& parts, ConfigRequest&& asked, const AuthContext& pass,
+void answer(Services& parts, ConfigRequest&& asked, const AuthContext& pass,
             Callback<ConfigState> done) {
   std::string author = pass.who.login ? pass.who.login->credentials.address : "the program";
   if (pass.user) author = pass.user->name;
   parts.config.answer(std::move(asked), std::move(author), std::move(done));
 }
 
-void answer_peer(NodeParts& parts, raft::GroupId /*group*/, ConfigRequest&& asked, Micros deadline,
+void answer_peer(Services& parts, raft::GroupId /*group*/, ConfigRequest&& asked, Micros deadline,
                  Callback<ConfigState> done) {
   parts.config.read_here(asked, deadline, std::move(done));
 }
 
 // The cluster.
 
-void answer(NodeParts& parts, MemberChange&& asked, Callback<MemberPlan> done) {
+void answer(Services& parts, MemberChange&& asked, Callback<MemberPlan> done) {
   parts.admin.change_members(asked, parts.ticker.deadline_of(asked.timeout), std::move(done));
 }
 
-void answer(NodeParts& parts, ReshardRequest&& asked, Callback<ReshardPlan> done) {
+void answer(Services& parts, ReshardRequest&& asked, Callback<ReshardPlan> done) {
   answer_reshard(parts, asked, std::move(done));
 }
 
-void answer(NodeParts& parts, MoveLeaderRequest&& asked, Callback<PartitionLeader> done) {
+void answer(Services& parts, MoveLeaderRequest&& asked, Callback<PartitionLeader> done) {
   auto moved = [partition = asked.partition,
                 done = std::move(done)](const Result<std::uint64_t>& leader) {
     leader ? done(PartitionLeader{partition, *leader}) : done(leader.error());
@@ -170,41 +170,41 @@ void answer(NodeParts& parts, MoveLeaderRequest&& asked, Callback<PartitionLeade
   parts.balance.move(asked, parts.ticker.deadline_of(asked.timeout), std::move(moved));
 }
 
-void answer(NodeParts& parts, StateComparison&& asked, Callback<StateReport> done) {
+void answer(Services& parts, StateComparison&& asked, Callback<StateReport> done) {
   if (parts.membership.record().node(asked.node) == nullptr)
     return done(
         Error(Errc::kUnknownNode, "node " + std::to_string(asked.node) + " is not a member"));
   parts.states.compare(asked, parts.levels.peer_form(), std::move(done));
 }
 
-void answer(NodeParts& parts, ClusterRequest&& asked, Callback<ClusterView> done) {
+void answer(Services& parts, ClusterRequest&& asked, Callback<ClusterView> done) {
   survey_cluster(parts, asked.timeout, std::move(done));
 }
 
 // This node.
 
-std::optional<Error> refuse_other_node(const NodeParts& parts, const RoutingKey& to) {
+std::optional<Error> refuse_other_node(const Services& parts, const RoutingKey& to) {
   if (to.kind != RoutingKey::Kind::kNode || to.id == parts.runtime.self()) return std::nullopt;
   return Error(Errc::kUnknownNode, "node " + std::to_string(parts.runtime.self()) +
                                        " got a request for node " + std::to_string(to.id) +
                                        ": check that it is a member and can be reached");
 }
 
-void answer(NodeParts& parts, CompactRequest&& /*asked*/, Callback<CompactResult> done) {
+void answer(Services& parts, CompactRequest&& /*asked*/, Callback<CompactResult> done) {
   parts.compaction.request(std::move(done));
 }
 
-void answer(NodeParts& parts, DrainRequest&& asked, const Callback<DrainResult>& done) {
+void answer(Services& parts, DrainRequest&& asked, const Callback<DrainResult>& done) {
   parts.balance.drain(asked.on);
   done(DrainResult{parts.runtime.self()});
 }
 
-void answer(NodeParts& parts, StatusRequest&& /*asked*/, const AuthContext& pass,
+void answer(Services& parts, StatusRequest&& /*asked*/, const AuthContext& pass,
             const Callback<NodeStatus>& done) {
   done(report_status(parts, pass.who));
 }
 
-void answer(NodeParts& parts, LogLevelRequest&& asked, const Callback<LogLevelResult>& done) {
+void answer(Services& parts, LogLevelRequest&& asked, const Callback<LogLevelResult>& done) {
   auto& in_force = *parts.runtime.seams().log_level;
   if (const auto level = log_level_named(asked.level))
     in_force = *level;
@@ -215,13 +215,13 @@ void answer(NodeParts& parts, LogLevelRequest&& asked, const Callback<LogLevelRe
 
 // Backups.
 
-void answer(NodeParts& parts, BeginBackupRequest&& /*asked*/, const Callback<BackupHandle>& done) {
+void answer(Services& parts, BeginBackupRequest&& /*asked*/, const Callback<BackupHandle>& done) {
   const Result<std::uint64_t> handle = parts.backups.begin(
       parts.directory.identity().founding(), parts.runtime.cluster_clock().earliest_date_ms());
   handle ? done(BackupHandle{parts.runtime.self(), *handle}) : done(handle.error());
 }
 
-void answer(NodeParts& parts, BackupPieceRequest&& asked, Callback<BackupPiece> done) {
+void answer(Services& parts, BackupPieceRequest&& asked, Callback<BackupPiece> done) {
   if (asked.abandon) {
     parts.backups.end(asked.handle);
     return done(BackupPiece{});
@@ -233,18 +233,18 @@ void answer(NodeParts& parts, BackupPieceRequest&& asked, Callback<BackupPiece> 
 }
 
 template <class Asked>
-concept TakesPass = requires(NodeParts& parts, const AuthContext& pass) {
+concept TakesPass = requires(Services& parts, const AuthContext& pass) {
   answer(parts, Asked(), pass, Callback<typename Asked::Reply>());
 };
 
 template <class Asked>
-concept IsRelayed = requires(NodeParts& parts) {
+concept IsRelayed = requires(Services& parts) {
   answer_peer(parts, raft::GroupId(), Asked(), Micros(), Callback<typename Asked::Reply>());
 };
 
 }  // namespace
 
-void dispatch_request(NodeParts& parts, Request&& request, const AuthContext& pass,
+void dispatch_request(Services& parts, Request&& request, const AuthContext& pass,
                       Callback<Reply>&& done) {
   std::visit(
       [&]<class T>(T& asked) {
@@ -268,7 +268,7 @@ std::optional<RelayedRequest> decode_relayed(std::string_view body) {
   return RelayedRequest{group, std::move(*request), wire_form_of(in.rest())};
 }
 
-void dispatch_relayed(NodeParts& parts, RelayedRequest&& relayed, Micros deadline,
+void dispatch_relayed(Services& parts, RelayedRequest&& relayed, Micros deadline,
                       Callback<Reply>&& done) {
   std::visit(
       [&]<class T>(T& asked) {

@@ -8,12 +8,12 @@
 #include "cairn/kv/request.h"
 #include "kv/requests/codec.h"
 #include "kv/service/node_calls.h"
-#include "kv/node/node_parts.h"
+#include "kv/service/services.h"
 
 namespace cairn::kv {
 
 /// Answers a request of this node's own client.
-void dispatch_request(NodeParts& parts, Request&& request, const AuthContext& pass,
+void dispatch_request(Services& parts, Request&& request, const AuthContext& pass,
                       Callback<Reply>&& done);
 
 struct RelayedRequest {
@@ -27,7 +27,7 @@ struct RelayedRequest {
 
 /// Answers for `group` alone, from the replica here, what a peer's RemoteReads asks. It is never
 /// relayed again.
-void dispatch_relayed(NodeParts& parts, RelayedRequest&& relayed, Micros deadline,
+void dispatch_relayed(Services& parts, RelayedRequest&& relayed, Micros deadline,
                       Callback<Reply>&& done);
 
 }  // namespace cairn::kv

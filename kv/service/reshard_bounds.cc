@@ -39,7 +39,7 @@ std::vector<NodeNumber> holders_of(const ClusterRecord& record, std::uint32_t pa
 
 /// Fewer partitions share what clients make the cluster keep, and each has the same bounds. The
 /// partitions on this node stand for all.
-void warn_of_merged_bounds(const NodeParts& parts, ReshardPlan& plan) {
+void warn_of_merged_bounds(const Services& parts, ReshardPlan& plan) {
   HoldingAmounts held{}, room{};
   std::uint64_t history_max = 0;
   double share = 0;
@@ -72,7 +72,7 @@ void warn_of_merged_bounds(const NodeParts& parts, ReshardPlan& plan) {
 
 }  // namespace
 
-bool keeps_history(const NodeParts& parts) {
+bool keeps_history(const Services& parts) {
   for (const auto& [group, replica] : parts.replicas)
     if (group != kMetadataGroup && replica->has_state() && parts.storage.has_engine())
       return parts.storage.engine().maintenance(group).history.window.count() > 0;
@@ -109,7 +109,7 @@ void add_disk_needs(const ClusterRecord& record, const PrefixUsage& all, bool hi
                                             static_cast<std::uint64_t>(grows.logged))});
 }
 
-void add_warnings(const NodeParts& parts, ReshardPlan& plan) {
+void add_warnings(const Services& parts, ReshardPlan& plan) {
   for (DiskPlan& disk : plan.disks) {
     disk.room_bytes = parts.disk_load(disk.node).room;
     if (disk.room_bytes && disk.needed_bytes > *disk.room_bytes)

@@ -46,7 +46,7 @@ ReshardPlan estimated_plan(const PartitionMap& map, std::uint32_t count, const P
 /// reads get only a part of the time, and the call goes on without them.
 class ReshardCall : public std::enable_shared_from_this<ReshardCall> {
  public:
-  ReshardCall(NodeParts& parts, const ReshardRequest& asked, Callback<ReshardPlan> done)
+  ReshardCall(Services& parts, const ReshardRequest& asked, Callback<ReshardPlan> done)
       : parts_(parts),
         asked_(asked),
         deadline_(parts.ticker.deadline_of(asked.timeout)),
@@ -146,7 +146,7 @@ class ReshardCall : public std::enable_shared_from_this<ReshardCall> {
                          });
   }
 
-  NodeParts& parts_;
+  Services& parts_;
   const ReshardRequest asked_;
   const Micros deadline_;
   Callback<ReshardPlan> done_;
@@ -157,7 +157,7 @@ class ReshardCall : public std::enable_shared_from_this<ReshardCall> {
 
 }  // namespace
 
-void answer_reshard(NodeParts& parts, const ReshardRequest& asked, Callback<ReshardPlan> done) {
+void answer_reshard(Services& parts, const ReshardRequest& asked, Callback<ReshardPlan> done) {
   if (asked.count == 0 || asked.count > kPartitionsMax)
     return done(Error(Errc::kBadRequest, "the count of partitions must be from 1 to 4096"));
   Command of_this_level;  // A peer below that level could not read the request.

@@ -3,10 +3,10 @@
 #pragma once
 
 #include "cairn/kv/members.h"
-#include "kv/node/node_parts.h"
+#include "kv/service/services.h"
 
 namespace cairn::kv {
 
-void answer_reshard(NodeParts& parts, const ReshardRequest& asked, Callback<ReshardPlan> done);
+void answer_reshard(Services& parts, const ReshardRequest& asked, Callback<ReshardPlan> done);
 
 }  // namespace cairn::kv

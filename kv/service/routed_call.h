@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "kv/command/moved.h"
-#include "kv/node/node_parts.h"
 #include "kv/service/node_calls.h"
+#include "kv/service/services.h"
 
 namespace cairn::kv {
 
@@ -17,7 +17,7 @@ class RoutedCall : public std::enable_shared_from_this<RoutedCall<Call>> {
  public:
   using Value = typename Call::Value;
 
-  RoutedCall(NodeParts& parts, Call&& call, const AuthContext& pass, Callback<Value>&& done)
+  RoutedCall(Services& parts, Call&& call, const AuthContext& pass, Callback<Value>&& done)
       : parts_(parts),
         call_(std::move(call)),
         who_(pass.who),
@@ -48,7 +48,7 @@ class RoutedCall : public std::enable_shared_from_this<RoutedCall<Call>> {
     attempt();
   }
 
-  NodeParts& parts_;
+  Services& parts_;
   Call call_;
   const Caller who_;
   const AuthContext pass_;
@@ -74,7 +74,7 @@ template <class Call>
 /// this node has heard of a change. If one of those is too slow for that, its caller is told to try
 /// again.
 template <class Call>
-void run_routed(NodeParts& parts, Call& call, const AuthContext& pass,
+void run_routed(Services& parts, Call& call, const AuthContext& pass,
                 Callback<typename Call::Value>&& done) {
   if ((!parts.map_waits.keys_may_move() && !may_outlast_map(call, parts.routes)) ||
       call.follows_keys())

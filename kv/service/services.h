@@ -1,36 +1,60 @@
-// The parts that answer requests: the gate with its rights and limits, reads, writes and watches.
+// The parts that serve requests, on top of those that host the Raft groups. Each is given only
+// parts that stand before it. The few calls upwards are functions that services.cc connects.
+//
+// A part with a tick() needs a line in tick_schedule.cc, and one with an end_all() in shutdown.cc.
 #pragma once
 
-#include <cstdint>
+#include <functional>
+#include <vector>
 
 #include "kv/limits/limiter.h"
 #include "kv/limits/quota_blocked_writes.h"
 #include "kv/limits/quota_service.h"
-#include "kv/node/replication/replication_parts.h"
+#include "kv/node/node_parts.h"
 #include "kv/service/admission/access_control.h"
-#include "kv/service/read/all_partition_reads.h"
-#include "kv/service/settings/backup_ledger.h"
-#include "kv/service/revisions/closed_revisions.h"
 #include "kv/service/admission/gate.h"
-#include "kv/service/settings/history_manager.h"
-#include "kv/service/revisions/named_revisions.h"
+#include "kv/service/admission/holdings_monitor.h"
+#include "kv/service/leases/fenced_queries.h"
+#include "kv/service/leases/keep_alives.h"
+#include "kv/service/leases/lease_calls.h"
+#include "kv/service/leases/lease_expiry.h"
+#include "kv/service/leases/lease_service.h"
+#include "kv/service/leases/lock_service.h"
+#include "kv/service/leases/lock_waiters.h"
+#include "kv/service/leases/prerequisites.h"
+#include "kv/service/read/all_partition_reads.h"
 #include "kv/service/read/queries.h"
 #include "kv/service/read/read_publisher.h"
+#include "kv/service/resharding/resharder.h"
+#include "kv/service/revisions/closed_revisions.h"
+#include "kv/service/revisions/named_revisions.h"
+#include "kv/service/settings/backup_ledger.h"
+#include "kv/service/settings/history_manager.h"
+#include "kv/service/txn/commits.h"
+#include "kv/service/txn/range_service.h"
+#include "kv/service/txn/resolver.h"
+#include "kv/service/txn/transactions.h"
+#include "kv/service/write/write_router.h"
 #include "kv/service/write/writes.h"
 #include "kv/watch/watches.h"
 
 namespace cairn::kv {
 
-struct ServeParts : ReplicationParts {
-  ServeParts(const NodeSeams& seams, Options options);
+struct Services : NodeParts {
+  Services(const NodeSeams& seams, Options options, Joining::Events joined);
+
   /// Tells the parts that keep a copy of an option which can change while the node runs.
   void options_changed();
 
+  // Admission and writes.
   AccessControl access{runtime, policy_needs(), policy_submit()};
   Gate gate{life, runtime, membership, routes, disk, access.rights};
   ConflictQueue conflicts{runtime, replicas, storage};
   Writes writes{life,  runtime, membership, routes,    storage,   replicas,
                 links, levels,  router,     forwarder, conflicts, map_waits};
+  WriteRouter write_router{routes, writes, write_detours()};
+
+  // Revisions, reads and watches.
   Moments moments{{life, runtime, routes, replicas, storage, router, reads, writes}};
   ListCuts list_cuts{storage, storage.event_log(), reads, moments};
   HistoryManager history{life, runtime, routes, storage, replicas, levels, driver};
@@ -38,13 +62,14 @@ struct ServeParts : ReplicationParts {
                                         replicas, reads,  gate,   writes};
   ClosedRevisions closed_revisions{storage, history, all_partition_reads, levels, moments};
   NamedRevisions named_revisions{runtime, directory, levels,
-                                 std::bind_front(&ServeParts::find_newest_given, this)};
+                                 std::bind_front(&Services::find_newest_given, this)};
   Queries queries{runtime, ticker, routes,           storage,  replicas,
                   levels,  reads,  closed_revisions, list_cuts};
   Watches watches{watches_needs()};
   ReadPublisher direct_reads{{life, runtime, routes, disk, storage, replicas, levels, gate,
                               access.copy, reads.pins(), timings}};
 
+  // Limits, quotas and settings.
   Limiter limiter{runtime.options().limits, *runtime.seams().clock};
   QuotaPartitions quota_partitions{quota_needs()};
   QuotaManager quota_manager{quota_partitions, runtime, replicas, router, storage, map_waits};
@@ -54,16 +79,44 @@ struct ServeParts : ReplicationParts {
       {runtime, routes, storage, replicas, levels, reads, all_partition_reads, writes}};
   BackupLedger backup_ledger{life, runtime, config};
 
+  // Leases, locks and fencing tokens.
+  LeaseCalls lease_calls{life, runtime, membership, storage, reads, writes};
+  LeaseBranches lease_branches{runtime, routes, levels, lease_calls};
+  LeaseExpiry lease_expiry{life, runtime, storage, replicas, driver, lease_branches};
+  KeepAlives keep_alives{runtime, lease_calls};
+  LeaseService leases{runtime, ticker, routes, lease_calls, keep_alives, lease_branches};
+  LockWaiters lock_waiters{runtime, storage, reads, map_waits};
+  LockService locks{runtime, ticker, routes, map_waits, lease_calls, lock_waiters};
+  Prerequisites prerequisites{runtime, routes, writes, lease_calls, leases};
+  FencedQueries fenced_queries{ticker, prerequisites, queries};
+  HoldingsMonitor holdings{runtime, routes, storage, replicas, access.copy, waiting_places()};
+
+  // Transactions and resharding.
+  Commits commits{life,          runtime, routes,
+                  router,        history, writes,
+                  prerequisites, moments, runtime.seams().commit_page_bytes};
+  Resolver resolver{life, runtime, routes, replicas, storage, writes};
+  Transactions transactions{routes, levels, reads, moments, write_router};
+  RangeService ranges{routes, levels, reads, writes};
+  Resharder resharder{{runtime.self(), life, runtime, routes, replicas, storage, disk, requests,
+                       driver, writes, leases, runtime.seams().handover_chunk_bytes, round_trips,
+                       [this](NodeNumber node) { return disk_load(node); }},
+                      runtime,
+                      membership,
+                      records};
+
  private:
-  QuotaPartitions::Needs quota_needs();
-  Watches::Needs watches_needs();
-  void find_newest_revision(Micros deadline, Callback<Revision> done);
-  void find_newest_given(Micros deadline, Callback<Revision> done);
-  BackupCuts::Cluster cluster_for_backups();
   PolicyCopy::Needs policy_needs();
   AccessControl::Submit policy_submit();
+  WriteRouter::Detours write_detours();
+  Watches::Needs watches_needs();
+  QuotaPartitions::Needs quota_needs();
+  HoldingsMonitor::PlacesOf waiting_places();
+  BackupCuts::Cluster cluster_for_backups();
+  void find_newest_revision(Micros deadline, Callback<Revision> done);
+  void find_newest_given(Micros deadline, Callback<Revision> done);
+  /// Wakes whatever waits for a transaction across partitions.
+  void transactions_moved(const std::vector<ApplyResult>& results);
 };
-
-void add_queue_refusals(const char* queue, std::uint64_t count, Samples& out);
 
 }  // namespace cairn::kv

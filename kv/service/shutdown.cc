@@ -16,6 +16,44 @@ constexpr Micros kFlushMax = std::chrono::milliseconds{900};
 constexpr Micros kCloseMax = std::chrono::milliseconds{300};
 constexpr Micros kRoomLook = std::chrono::milliseconds{1000};
 
+/// Ends all work, so that no caller is left waiting. It may be repeated. The order matters: a call
+/// that ends may hand its work to a later part, as a proposal does that is then forwarded.
+void end_all_calls(Services& parts, const Error& error) {
+  parts.replicas.end_all(error);
+  parts.conflicts.end_all(error);
+  parts.quota_blocked_writes.end_all(error);
+  parts.quota_manager.end_all(error);
+  parts.resharder.stop();
+
+  parts.forwarder.end_all(error);
+  parts.keep_alives.end_all(error);
+  parts.locks.end_all(error);
+  parts.lease_calls.end_all(error);
+
+  parts.reads.end_all(error);
+  parts.watches.end_all(error);
+  parts.all_partition_reads.end_all(error);
+  parts.moments.end_all(error);
+  parts.named_revisions.end_all(error);
+  parts.commits.end_all(error);
+
+  parts.states.end_comparison(error);
+  parts.compaction.end_all(error);
+  parts.transfers.end_all(error);
+  parts.admin.end_all(error);
+
+  parts.requests.end_all(error);
+  parts.access.end_all(error);
+
+  parts.map_waits.end_all(error);
+  parts.outbox.stop();
+  parts.inbox.stop();
+  parts.backups.stop();
+  parts.backup_cuts.end_all(error);
+  parts.states.stop_serving();
+  parts.damage.stop();
+}
+
 }  // namespace
 
 void Shutdown::stop(std::function<void()> done) {
@@ -64,7 +102,7 @@ void Shutdown::advance() {
     }
     case Step::kHandingOver: {
       if (!parts_.storage.apply().idle() && !late) return;
-      parts_.duties.end_all(Error(Errc::kShuttingDown, "this node is stopping"));
+      end_all_calls(parts_, Error(Errc::kShuttingDown, "this node is stopping"));
       parts_.links.stop();
       step_ = Step::kFlushing;
       deadline_ = parts_.runtime.now() + kFlushMax;
@@ -103,7 +141,7 @@ void Shutdown::on_withdrawn(const Error& error) {
   parts_.storage.stop_commits();
   for (const auto& [group, replica] : parts_.replicas) replica->resign();
   parts_.driver.process_ready();  // sends the hand-over; nothing is written any more
-  parts_.duties.end_all(error);
+  end_all_calls(parts_, error);
   // The connections close only after those messages have left.
   parts_.runtime.set_timer(kFarewell, [this] { parts_.links.stop(); });
 }
@@ -116,7 +154,7 @@ void Shutdown::on_awaiting_room(const std::string& why) {
 void Shutdown::on_failed(const Error& error) {
   parts_.direct_reads.refresh();
   parts_.storage.stop();
-  parts_.duties.end_all(error);
+  end_all_calls(parts_, error);
   parts_.links.stop();
   if (parts_.life.stopping())
     parts_.ticker.wake_after(0);  // the tick that failed may have set no timer
@@ -148,7 +186,7 @@ void Shutdown::close_log() {
 
 void Shutdown::finish() {
   if (parts_.life.stopped()) return;
-  parts_.duties.end_all(Error(Errc::kShuttingDown, "this node is stopping"));
+  end_all_calls(parts_, Error(Errc::kShuttingDown, "this node is stopping"));
   parts_.storage.stop();
   parts_.links.stop();
   parts_.life.finish_stopping();

@@ -4,14 +4,14 @@
 #include <functional>
 #include <string>
 
-#include "kv/node/node_parts.h"
 #include "kv/replica/lifecycle.h"
+#include "kv/service/services.h"
 
 namespace cairn::kv {
 
 class Shutdown final : private Lifecycle::Observer {
  public:
-  explicit Shutdown(NodeParts& parts) : parts_(parts) { parts.life.attach(*this); }
+  explicit Shutdown(Services& parts) : parts_(parts) { parts.life.attach(*this); }
 
   void stop(std::function<void()> done);
   /// Runs at each tick while the node is stopping. Every step has a deadline.
@@ -31,7 +31,7 @@ class Shutdown final : private Lifecycle::Observer {
   void close_log();
   void finish();
 
-  NodeParts& parts_;
+  Services& parts_;
   Step step_ = Step::kDraining;
   Micros deadline_{0};
   std::function<void()> stopped_;

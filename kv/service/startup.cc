@@ -10,6 +10,7 @@
 #include "kv/cluster/placement/cluster_record.h"
 #include "kv/command/count_text.h"
 #include "kv/node/disk/recovery.h"
+#include "kv/node/node_ticks.h"
 #include "kv/replica/seams.h"
 #include "kv/storage/table_check.h"
 
@@ -17,7 +18,7 @@ namespace cairn::kv {
 namespace {
 
 /// Searches a database for damage if the last life has doubted it.
-Result<void> look_through_engine(NodeParts& parts) {
+Result<void> look_through_engine(Services& parts) {
   const NodeSeams& seams = parts.runtime.seams();
   const std::string& dir = parts.runtime.options().data_dir;
   if (!is_engine_doubted(*seams.files, dir)) return {};
@@ -27,7 +28,7 @@ Result<void> look_through_engine(NodeParts& parts) {
   return trust_engine(*seams.files, dir);
 }
 
-Result<void> open_checked_engine(NodeParts& parts) {
+Result<void> open_checked_engine(Services& parts) {
   if (auto whole = look_through_engine(parts); !whole) return whole;
   auto opened = parts.storage.open_engine(parts.directory.identity().founding().cluster_id,
                                           parts.levels.offered());
@@ -36,7 +37,7 @@ Result<void> open_checked_engine(NodeParts& parts) {
 }
 
 /// Replaces a damaged database by an empty one, which the log then fills.
-Result<void> rebuild_engine(NodeParts& parts, const std::string& why) {
+Result<void> rebuild_engine(Services& parts, const std::string& why) {
   const NodeSeams& seams = parts.runtime.seams();
   if (seams.witness != nullptr) seams.witness->distrusts(Distrust::kRebuilds, why);
   const auto folder = set_engine_aside(*seams.files, parts.runtime.options().data_dir, why,
@@ -48,7 +49,7 @@ Result<void> rebuild_engine(NodeParts& parts, const std::string& why) {
   return open_checked_engine(parts);
 }
 
-Result<void> open_founded(NodeParts& parts) {
+Result<void> open_founded(Services& parts) {
   const std::uint32_t founded = parts.directory.identity().founding().partitions;
   if (parts.runtime.options().partitions != 0 && parts.runtime.options().partitions != founded &&
       !parts.directory.identity().cluster().resharding.map)
@@ -61,7 +62,7 @@ Result<void> open_founded(NodeParts& parts) {
   return opened;
 }
 
-void say_started(NodeParts& parts) {
+void say_started(Services& parts) {
   const Options& options = parts.runtime.options();
   std::string text =
       std::string("started: version ") + CAIRN_VERSION + ", data directory " + options.data_dir;
@@ -85,7 +86,7 @@ void say_started(NodeParts& parts) {
 
 }  // namespace
 
-Result<void> open_directory(NodeParts& parts) {
+Result<void> open_directory(Services& parts) {
   if (auto locked = parts.directory.lock(); !locked) return locked;
   parts.access.stand_in.recall();
   auto identified = parts.directory.open_identity();
@@ -102,7 +103,7 @@ Result<void> open_directory(NodeParts& parts) {
   return open_data(parts);
 }
 
-Result<void> open_data(NodeParts& parts) {
+Result<void> open_data(Services& parts) {
   wal::FileSystem& files = *parts.runtime.seams().files;
   const std::string& dir = parts.runtime.options().data_dir;
   const Identity& identity = parts.directory.identity();
@@ -122,7 +123,7 @@ Result<void> open_data(NodeParts& parts) {
   return {};
 }
 
-Result<void> start_parts(NodeParts& parts, net::PeerEvents& events) {
+Result<void> start_parts(Services& parts, net::PeerEvents& events) {
   if (parts.runtime.seams().transport != nullptr && !parts.runtime.options().peer.empty()) {
     parts.links.open(events);
     parts.links.set_cluster_id(parts.directory.identity().founding().cluster_id);
@@ -134,14 +135,14 @@ Result<void> start_parts(NodeParts& parts, net::PeerEvents& events) {
   }
   say_started(parts);
   if (parts.life.joining()) parts.joining.start();
-  if (parts.life.running()) parts.duties.start();
+  if (parts.life.running()) start_running(parts);
   parts.ticker.wake_after(0);
   parts.driver.schedule_ready();
   parts.joining.try_founding();
   return {};
 }
 
-Result<bool> has_started(const NodeParts& parts) {
+Result<bool> has_started(const Services& parts) {
   if (parts.life.withdrawn() && !parts.life.lacks_room())
     return Error(Errc::kIo, parts.life.fault_reason());
   for (raft::GroupId group = 0; group <= parts.routes.partitions(); ++group) {

@@ -3,17 +3,17 @@
 /// alone, it opens the data too.
 #pragma once
 
-#include "kv/node/node_parts.h"
+#include "kv/service/services.h"
 #include "net/peer_set.h"
 
 namespace cairn::kv {
 
-[[nodiscard]] Result<void> open_directory(NodeParts& parts);
+[[nodiscard]] Result<void> open_directory(Services& parts);
 /// Opens log and engine and recovers the replicas. The node is then running.
-[[nodiscard]] Result<void> open_data(NodeParts& parts);
+[[nodiscard]] Result<void> open_data(Services& parts);
 /// Begins to listen, dial and tick.
-[[nodiscard]] Result<void> start_parts(NodeParts& parts, net::PeerEvents& events);
+[[nodiscard]] Result<void> start_parts(Services& parts, net::PeerEvents& events);
 /// Says whether all its partitions have a leader and have caught up. It fails if they never will.
-[[nodiscard]] Result<bool> has_started(const NodeParts& parts);
+[[nodiscard]] Result<bool> has_started(const Services& parts);
 
 }  // namespace cairn::kv

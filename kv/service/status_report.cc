@@ -27,13 +27,13 @@ std::int64_t failures_tolerated(const std::vector<raft::NodeId>& voters, IsUp is
 }
 
 /// No request depends on a group that waits for keys or has retired.
-bool is_spare(const NodeParts& parts, raft::GroupId group) {
+bool is_spare(const Services& parts, raft::GroupId group) {
   return group > parts.routes.partitions();
 }
 
 /// While the cluster moves a replica here by itself, the node passes that group's requests on as it
 /// did before. Otherwise all nodes that take a dead one's replicas would be unready together.
-bool is_moving_here(const NodeParts& parts, raft::GroupId group) {
+bool is_moving_here(const Services& parts, raft::GroupId group) {
   const ClusterRecord& record = parts.membership.record();
   const ClusterNode* const me = record.node(parts.runtime.self());
   if (record.level() == kFirstLevel || me == nullptr || me->learner ||
@@ -44,7 +44,7 @@ bool is_moving_here(const NodeParts& parts, raft::GroupId group) {
   return parts.gossip.is_led(group);
 }
 
-void add_zone_warning(const NodeParts& parts, std::vector<NodeWarning>& warnings) {
+void add_zone_warning(const Services& parts, std::vector<NodeWarning>& warnings) {
   const ClusterNode* const me = parts.membership.record().node(parts.runtime.self());
   const std::string& zone = parts.runtime.options().zone;
   if (me == nullptr || zone.empty() || me->zone == zone) return;
@@ -58,7 +58,7 @@ void add_zone_warning(const NodeParts& parts, std::vector<NodeWarning>& warnings
 }
 
 /// A node cannot tell whether the others have failed or its own links have.
-void add_cut_off_warning(const NodeParts& parts, std::vector<NodeWarning>& warnings) {
+void add_cut_off_warning(const Services& parts, std::vector<NodeWarning>& warnings) {
   std::vector<ClusterNode> nodes = parts.membership.record().nodes;
   std::erase_if(nodes, [](const ClusterNode& node) { return node.vacated; });
   const auto heard = static_cast<std::size_t>(std::ranges::count_if(
@@ -71,7 +71,7 @@ void add_cut_off_warning(const NodeParts& parts, std::vector<NodeWarning>& warni
 }
 
 /// Adds the warnings, and the counts and the backup that some of them are about.
-void add_findings(const NodeParts& parts, const Principal* viewer, NodeStatus& status) {
+void add_findings(const Services& parts, const Principal* viewer, NodeStatus& status) {
   const Options& options = parts.runtime.options();
   add_cut_off_warning(parts, status.warnings);
   parts.access.add_warnings(status.warnings);
@@ -89,7 +89,7 @@ void add_findings(const NodeParts& parts, const Principal* viewer, NodeStatus& s
 }
 
 /// A cluster is founded without zones. Its second record has them, and its third ends the moves.
-bool awaits_zones(const NodeParts& parts) {
+bool awaits_zones(const Services& parts) {
   const ClusterRecord& record = parts.membership.record();
   if (!parts.life.running() || parts.runtime.options().zone.empty() ||
       parts.directory.identity().boot() != 1 || parts.levels.agreed() < kFifthLevel)
@@ -101,7 +101,7 @@ bool awaits_zones(const NodeParts& parts) {
                            : record.epoch == 2 && record.has_zones() && !record.settled();
 }
 
-std::vector<std::string> work_under_way(const NodeParts& parts) {
+std::vector<std::string> work_under_way(const Services& parts) {
   std::vector<std::string> all;
   if (parts.balance.draining()) all.emplace_back("drains");
   if (parts.compaction.under_way()) all.emplace_back("compacts its database");
@@ -118,7 +118,7 @@ std::vector<std::string> work_under_way(const NodeParts& parts) {
 
 }  // namespace
 
-std::vector<std::string> report_not_ready(const NodeParts& parts) {
+std::vector<std::string> report_not_ready(const Services& parts) {
   std::vector<std::string> reasons;
   if (parts.life.failed()) reasons.push_back("this node has stopped serving");
   if (!parts.life.fault_reason().empty()) reasons.push_back("fenced: " + parts.life.fault_reason());
@@ -158,7 +158,7 @@ std::vector<std::string> report_not_ready(const NodeParts& parts) {
   return reasons;
 }
 
-NodeStatus report_status(const NodeParts& parts, const Principal* viewer) {
+NodeStatus report_status(const Services& parts, const Principal* viewer) {
   NodeStatus status;
   status.node = parts.runtime.self();
   status.version = CAIRN_VERSION;
@@ -196,12 +196,12 @@ NodeStatus report_status(const NodeParts& parts, const Principal* viewer) {
   return status;
 }
 
-NodeStatus report_status(NodeParts& parts, const Caller& who) {
+NodeStatus report_status(Services& parts, const Caller& who) {
   const auto viewer = who.is_outsider() ? parts.access.rights.principal_of(who) : nullptr;
   return report_status(parts, viewer.get());
 }
 
-std::vector<raft::NodeId> unable_members(const NodeParts& parts, const Replica& replica) {
+std::vector<raft::NodeId> unable_members(const Services& parts, const Replica& replica) {
   const raft::Status status = replica.core().status();
   std::vector<raft::NodeId> unable;
   // A leader commits without its own disk, but then needs one follower more.
@@ -222,7 +222,7 @@ std::vector<raft::NodeId> unable_members(const NodeParts& parts, const Replica& 
   return unable;
 }
 
-LedPartition led_partition(const NodeParts& parts, const Replica& replica) {
+LedPartition led_partition(const Services& parts, const Replica& replica) {
   const raft::Status status = replica.core().status();
   const std::vector<raft::NodeId> unable = unable_members(parts, replica);
   const auto up = [&unable](raft::NodeId member) { return !has_member(unable, member); };

@@ -5,22 +5,22 @@
 #include <vector>
 
 #include "cairn/kv/status.h"
-#include "kv/node/node_parts.h"
 #include "kv/replica/replica.h"
+#include "kv/service/services.h"
 
 namespace cairn::kv {
 
 /// Lists why the node is not ready; the list is empty if it is.
-[[nodiscard]] std::vector<std::string> report_not_ready(const NodeParts& parts);
+[[nodiscard]] std::vector<std::string> report_not_ready(const Services& parts);
 /// `who` must be allowed to inspect.
-[[nodiscard]] NodeStatus report_status(NodeParts& parts, const Caller& who);
+[[nodiscard]] NodeStatus report_status(Services& parts, const Caller& who);
 /// Without a viewer it shows everything.
-[[nodiscard]] NodeStatus report_status(const NodeParts& parts, const Principal* viewer);
+[[nodiscard]] NodeStatus report_status(const Services& parts, const Principal* viewer);
 /// Describes a group that this node leads.
-[[nodiscard]] LedPartition led_partition(const NodeParts& parts, const Replica& replica);
+[[nodiscard]] LedPartition led_partition(const Services& parts, const Replica& replica);
 /// Returns the members of a group led here that could not help to commit a write now. Every account
 /// of the failures that a group tolerates rests on this.
-[[nodiscard]] std::vector<raft::NodeId> unable_members(const NodeParts& parts,
+[[nodiscard]] std::vector<raft::NodeId> unable_members(const Services& parts,
                                                        const Replica& replica);
 
 }  // namespace cairn::kv

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "cairn/kv/options.h"
+#include "kv/node/node_ticks.h"
 #include "kv/node/runtime/ticks.h"
 #include "kv/replica/replica.h"
 
@@ -25,14 +26,59 @@ std::uint64_t ticks_per_beat(const Options& options) {
 }
 
 /// A node whose disk is nearly full keeps its usual pace, to notice when there is room again.
-bool is_unused(NodeParts& parts) {
+bool is_unused(Services& parts) {
   return !parts.links.networked() && parts.ticker.ticks_since_request() > kTicksUntilUnused &&
          !parts.disk.low();
 }
 
+/// Ends or repeats the requests that have waited too long.
+void expire_calls(Services& parts) {
+  expire_replica_calls(parts);
+  parts.all_partition_reads.tick();
+  parts.moments.tick();
+  parts.named_revisions.tick();
+  parts.conflicts.tick();
+  parts.transfers.tick();
+  parts.admin.tick();
+  parts.resharder.tick();
+}
+
+/// It must name every part of expire_calls(), or the node would sleep through that one's deadlines.
+bool has_waiting_calls(const Services& parts) {
+  return parts.replicas.waited_for() || parts.forwarder.waited_for() || parts.reads.waited_for() ||
+         parts.requests.waited_for() || parts.all_partition_reads.waited_for() ||
+         parts.moments.waited_for() || parts.named_revisions.waited_for() ||
+         parts.conflicts.waited_for() || parts.transfers.waited_for() || parts.admin.waited_for() ||
+         parts.resharder.waited_for();
+}
+
+void maintain_without_disk(Services& parts) {
+  maintain_replicas(parts);
+  parts.watches.tick();
+  parts.storage.maintain_events();
+  parts.config.tick();
+  maintain_placement(parts);
+  parts.holdings.tick();
+  parts.resolver.tick();
+}
+
+/// Trims the logs, proposes what a leader proposes by itself, and runs the engine's background
+/// work.
+void maintain_with_disk(Services& parts) {
+  maintain_logs(parts);
+  parts.levels.reconcile(parts.replicas.all());
+  parts.history.tick();
+  parts.quota_blocked_writes.tick();
+  parts.quota_manager.tick();
+  follow_cluster_record(parts);
+  parts.resharder.reconcile();
+  parts.damage.tick();
+  parts.upkeep.remove_old_states();
+}
+
 }  // namespace
 
-TickSchedule::TickSchedule(NodeParts& parts, Shutdown& shutdown)
+TickSchedule::TickSchedule(Services& parts, Shutdown& shutdown)
     : parts_(parts), shutdown_(shutdown) {
   parts_.ticker.attach(*this);
 }
@@ -47,29 +93,28 @@ void TickSchedule::tick() {
     return;
   }
   const Lifecycle& life = parts_.life;
-  const Duties& duties = parts_.duties;
-  duties.tick(TickPhase::kRaft);
+  tick_raft(parts_);
   if (life.running() && parts_.links.networked() && comes(ticks_per_beat(parts_.runtime.options())))
-    duties.tick(TickPhase::kHeartbeat);
-  if (comes(kTicksPerExpiry)) duties.tick(TickPhase::kDeadlines);
-  if (comes(kTicksPerLeaseLook)) duties.tick(TickPhase::kLeases);
+    send_heartbeats(parts_);
+  if (comes(kTicksPerExpiry)) expire_calls(parts_);
+  if (comes(kTicksPerLeaseLook)) {
+    parts_.lease_expiry.tick();
+    parts_.keep_alives.tick();
+  }
   // A node that has slept has written nothing, so it looks at its disk less often.
   const std::uint64_t look = now - before > 1 ? kTicksPerUpkeep : kTicksPerDiskLook;
   const bool looks = life.running() && (!is_unused(parts_) || comes(kTicksPerIdleLook));
-  if (looks && comes(look)) duties.tick(TickPhase::kDiskSpace);
-  if (looks && comes(kTicksPerDirectoryLook)) duties.tick(TickPhase::kDirectory);
-  if (comes(kTicksPerUpkeep)) duties.tick(TickPhase::kDate);
-  if (comes(kTicksPerUpkeep) && (life.works() || life.joining())) duties.tick(TickPhase::kHealth);
+  if (looks && comes(look)) parts_.disk_monitor.look();
+  if (looks && comes(kTicksPerDirectoryLook)) parts_.directory.check_in_place();
+  if (comes(kTicksPerUpkeep)) parts_.adjust_date();
+  if (comes(kTicksPerUpkeep) && (life.works() || life.joining())) check_health(parts_);
   if (life.running() && comes(kTicksPerUpkeep)) {
-    duties.tick(TickPhase::kUpkeep);
-    if (parts_.upkeep.storage_is_sound())
-      for (const auto phase : {TickPhase::kLogs, TickPhase::kProposals, TickPhase::kMaintenance})
-        duties.tick(phase);
-    duties.tick(TickPhase::kAccess);
+    maintain_without_disk(parts_);
+    if (parts_.upkeep.storage_is_sound()) maintain_with_disk(parts_);
+    parts_.access.tick();
   }
-  if (life.running() && (duties.waited_for(TickPhase::kGossip) || comes(kTicksPerGossip)))
-    duties.tick(TickPhase::kGossip);
-  if (comes(kTicksPerGossip)) duties.tick(TickPhase::kFounding);
+  if (life.running() && (parts_.gossip.due() || comes(kTicksPerGossip))) parts_.gossip.send();
+  if (comes(kTicksPerGossip)) parts_.joining.announce();
   if (parts_.life.stopping()) shutdown_.advance();
   parts_.direct_reads.refresh();
   parts_.links.flush();
@@ -77,17 +122,16 @@ void TickSchedule::tick() {
 }
 
 std::uint64_t TickSchedule::idle_ticks() {
-  const Duties& duties = parts_.duties;
   if (!parts_.life.running()) return 0;
-  if (duties.waited_for(TickPhase::kGossip) || duties.waited_for(TickPhase::kRaft)) return 0;
+  if (parts_.gossip.due() || parts_.storage.apply().gathers()) return 0;
   const auto before = [now = parts_.ticker.ticks()](std::uint64_t every) {
     return every - 1 - now % every;
   };
   std::uint64_t idle = before(is_unused(parts_) ? kTicksPerIdleUpkeep : kTicksPerUpkeep);
   if (parts_.links.networked())
     idle = std::min(idle, before(ticks_per_beat(parts_.runtime.options())));
-  if (duties.waited_for(TickPhase::kLeases)) idle = std::min(idle, before(kTicksPerLeaseLook));
-  if (duties.waited_for(TickPhase::kDeadlines)) idle = std::min(idle, before(kTicksPerExpiry));
+  if (parts_.lease_expiry.busy()) idle = std::min(idle, before(kTicksPerLeaseLook));
+  if (has_waiting_calls(parts_)) idle = std::min(idle, before(kTicksPerExpiry));
   for (const auto& [group, replica] : parts_.replicas) idle = std::min(idle, replica->idle_ticks());
   return idle;
 }

@@ -3,22 +3,22 @@
 
 #include <cstdint>
 
-#include "kv/node/node_parts.h"
 #include "kv/node/runtime/ticker.h"
+#include "kv/service/services.h"
 #include "kv/service/shutdown.h"
 
 namespace cairn::kv {
 
 class TickSchedule final : private Ticker::Sleeper {
  public:
-  TickSchedule(NodeParts& parts, Shutdown& shutdown);
+  TickSchedule(Services& parts, Shutdown& shutdown);
 
  private:
   /// Periodic work that fell due during a sleep is done at the first tick after it.
   void tick() override;
   std::uint64_t idle_ticks() override;
 
-  NodeParts& parts_;
+  Services& parts_;
   Shutdown& shutdown_;
   std::uint64_t last_tick_ = 0;
 };

@@ -68,7 +68,7 @@ struct OptionDetails {
   const char* default_note = "";
   /// Returns what is wrong with an entry of a list.
   std::optional<std::string> (*entry_fault)(std::string_view entry) = nullptr;
-  /// It can change while the node runs. For Options see ServeParts::options_changed().
+  /// It can change while the node runs. For Options see Services::options_changed().
   bool live = false;
   /// It names something on one machine, so the cluster's settings cannot have it.
   bool local = false;

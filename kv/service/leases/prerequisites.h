@@ -17,12 +17,12 @@
 #include "cairn/kv/item.h"
 #include "kv/command/command.h"
 #include "kv/command/moved.h"
-#include "kv/service/leases/lease_calls.h"
-#include "kv/service/leases/lease_service.h"
-#include "kv/service/write/writes.h"
 #include "kv/replica/fan_out.h"
 #include "kv/replica/roles.h"
 #include "kv/replica/routes.h"
+#include "kv/service/leases/lease_calls.h"
+#include "kv/service/leases/lease_service.h"
+#include "kv/service/write/writes.h"
 
 namespace cairn::kv {
 
@@ -33,9 +33,8 @@ class Prerequisites {
       : runtime_(runtime), routes_(routes), writes_(writes), calls_(calls), leases_(leases) {}
 
   /// Does what Writes::submit() does, after the steps that the command needs.
-  void submit(raft::GroupId group, Command&& command, Micros deadline, Callback<Answer> done) {
-    if (level_of(command) < kCoordinationLevel || routes_.partitions() == 1)
-      return writes_.submit(group, std::move(command), deadline, std::move(done));
+  void submit_whole(raft::GroupId group, Command&& command, Micros deadline,
+                    Callback<Answer> done) {
     std::set<LeaseId> leases = leases_of(command);
     submit(group, std::move(command), std::move(leases), deadline, std::move(done));
   }

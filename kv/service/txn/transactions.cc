@@ -90,17 +90,11 @@ void Transactions::read(raft::GroupId group, TxnBody&& txn, Micros deadline,
 
 void Transactions::through_log(raft::GroupId group, Command&& command, Micros deadline,
                                Callback<Reply> done) {
-  submit(group, std::move(command), deadline, [done = std::move(done)](Result<Answer> answer) {
-    if (!answer) return done(std::move(answer).error());
-    done(txn_reply(txn_result_of(*answer)));
-  });
-}
-
-void Transactions::submit(raft::GroupId group, Command&& command, Micros deadline,
-                          Callback<Answer> done) {
-  if (spans_partitions(command, routes_.map()))
-    return commits_.submit(std::move(command), deadline, std::move(done));
-  prerequisites_.submit(group, std::move(command), deadline, std::move(done));
+  router_.submit(group, std::move(command), deadline,
+                 [done = std::move(done)](Result<Answer> answer) {
+                   if (!answer) return done(std::move(answer).error());
+                   done(txn_reply(txn_result_of(*answer)));
+                 });
 }
 
 void Transactions::answer_peer(raft::GroupId group, Txn&& txn, Micros deadline,

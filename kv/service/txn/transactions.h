@@ -10,27 +10,19 @@
 #include "kv/node/peers/feature_levels.h"
 #include "kv/replica/reads.h"
 #include "kv/replica/routes.h"
-#include "kv/service/leases/prerequisites.h"
 #include "kv/service/revisions/moments.h"
-#include "kv/service/txn/commits.h"
+#include "kv/service/write/write_router.h"
 
 namespace cairn::kv {
 
 class Transactions {
  public:
   Transactions(const Routes& routes, const FeatureLevels& levels, Reads& reads, Moments& moments,
-               Prerequisites& prerequisites, Commits& commits)
-      : routes_(routes),
-        levels_(levels),
-        reads_(reads),
-        moments_(moments),
-        prerequisites_(prerequisites),
-        commits_(commits) {}
+               WriteRouter& router)
+      : routes_(routes), levels_(levels), reads_(reads), moments_(moments), router_(router) {}
 
   /// The reply is a TxnResult.
   void answer(Txn&& txn, Micros deadline, Callback<Reply> done, AuthStamp auth_stamp = {});
-  /// Takes a write or a transaction through the logs of its partitions.
-  void submit(raft::GroupId group, Command&& command, Micros deadline, Callback<Answer> done);
   /// Reads for a peer that has no replica of the group to read from.
   void answer_peer(raft::GroupId group, Txn&& txn, Micros deadline, Callback<TxnResult> done);
 
@@ -43,8 +35,7 @@ class Transactions {
   const FeatureLevels& levels_;
   Reads& reads_;
   Moments& moments_;
-  Prerequisites& prerequisites_;
-  Commits& commits_;
+  WriteRouter& router_;
 };
 
 }  // namespace cairn::kv

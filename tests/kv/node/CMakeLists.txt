@@ -18,7 +18,6 @@ cairn_test(kv_node_test
     ../replica/scans_test.cc
     ../replica/snapshot_streams_test.cc
     disk_guard_test.cc
-    duties_test.cc
     feature_levels_test.cc
     flush_turns_test.cc
     gate_test.cc

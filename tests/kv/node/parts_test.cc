@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "kv/command/builders.h"
+#include "kv/node/node_ticks.h"
 #include "kv/service/peer_dispatch.h"
 #include "kv/service/shutdown.h"
 #include "kv/service/startup.h"
@@ -23,9 +24,9 @@ struct WiredParts {
     machine.options.peer = "n" + std::to_string(id) + ":1";
     machine.options.cluster = {{1, "n1:1"}, {2, "n2:1"}, {3, "n3:1"}};
     machine.options.log_entries_kept = 2;
-    parts = std::make_shared<NodeParts>(
+    parts = std::make_shared<Services>(
         machine.seams, machine.options,
-        Joining::Events{[this] { return open_data(*parts); }, [this] { parts->duties.start(); }});
+        Joining::Events{[this] { return open_data(*parts); }, [this] { start_running(*parts); }});
     parts->runtime.bind(parts);
     dispatch = std::make_unique<PeerDispatch>(*parts);
     EXPECT_TRUE(open_directory(*parts));
@@ -35,7 +36,7 @@ struct WiredParts {
   test::Machine machine;
   net::test::FakeTransport transport;
   std::unique_ptr<PeerDispatch> dispatch;
-  std::shared_ptr<NodeParts> parts;
+  std::shared_ptr<Services> parts;
 };
 
 class Unfounded : public ::testing::Test {
@@ -44,7 +45,7 @@ class Unfounded : public ::testing::Test {
     nodes.push_back(std::make_unique<WiredParts>(loop, network, nodes.size() + 1));
     pass(1500);
   }
-  NodeParts& node(NodeNumber id) { return *nodes.at(id - 1)->parts; }
+  Services& node(NodeNumber id) { return *nodes.at(id - 1)->parts; }
   void pass(int ms = 50) { loop.run_for(std::chrono::milliseconds(ms)); }
 
   net::test::ManualLoop loop;

@@ -1,0 +1,167 @@
+#include "kv/node/node_ticks.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <utility>
+
+#include "kv/node/peers/known_leader.h"
+
+namespace cairn::kv {
+namespace {
+
+/// Notes in the identity that the directory has a log. If that fails, the next start tries again.
+void record_log(NodeDirectory& directory) {
+  if (directory.identity().has_log()) return;
+  directory.change_identity([](Identity& identity) { return identity.record_log(); },
+                            [](const Result<void>&) {});
+}
+
+void check_not_replaced(NodeParts& parts) {
+  if (parts.membership.removed() && parts.membership.record().node(parts.runtime.self()) != nullptr)
+    parts.damage.disowned(Distrust::kReplaced, "another directory has taken its place");
+}
+
+void start_replicas(NodeParts& parts) {
+  if (const ClusterNode* me = parts.membership.record().node(parts.runtime.self());
+      me != nullptr && !me->peer.empty() && me->peer != parts.runtime.options().peer)
+    parts.runtime.log(LogLine::Level::kWarning,
+                      "its peers know it at " + me->peer + ", and it listens at " +
+                          parts.runtime.options().peer +
+                          ": if they cannot reach it there, kvctl member update tells them");
+  parts.records.refresh();
+  parts.replica_manager.start();
+}
+
+void space_candidates(NodeParts& parts) {
+  const auto ticks = static_cast<int>(parts.round_trips.to_farthest() / Ticks::kLength);
+  for (const auto& [group, replica] : parts.replicas) replica->set_round_trip(ticks);
+}
+
+/// A replica may be removed while a read waits there, and then gets no read index any more.
+void redirect_reads_left_behind(const NodeParts& parts) {
+  for (const auto& [group, replica] : parts.replicas)
+    if (parts.router.left_behind(group)) replica->end_unanswered_reads();
+}
+
+Fitness::Handicap handicap_of(const NodeParts& parts) {
+  using enum Fitness::Handicap;
+  if (parts.life.withdrawn() || parts.life.lacks_room()) return kCannotWrite;
+  if (parts.balance.draining()) return kDraining;
+  return parts.disk.low() ? kDiskNearlyFull : kNone;
+}
+
+/// A leader without room refuses writes, so none would stall and make it step down.
+void compare_fitness(NodeParts& parts) {
+  const Fitness own{handicap_of(parts), parts.storage.fastest_sync(), parts.balance.preference()};
+  parts.gossip.announce(own);
+  if (parts.life.works()) parts.balance.give_way_to_fitter(own);
+}
+
+/// Plans need the size of each group, and the room on each disk.
+void announce_sizes(NodeParts& parts) {
+  constexpr std::uint64_t kTicksPerTurn = 20, kTurns = 25;  // Each group is measured every 5 s.
+  if (!parts.links.networked() || !parts.life.works()) return;
+  parts.gossip.announce(parts.disk_load(parts.runtime.self()));
+  for (const auto& [group, replica] : parts.replicas)
+    if (replica->leads() && (parts.ticker.ticks() / kTicksPerTurn + group) % kTurns == 0)
+      parts.gossip.announce_bytes(group, parts.replica_manager.bytes_of(group));
+}
+
+void reconcile_groups(NodeParts& parts) {
+  if (parts.life.withdrawn() || parts.life.lacks_room()) return;
+  parts.records.reconcile();
+  for (const auto& [group, replica] : parts.replicas)
+    if (replica->serves()) parts.reconciler.step(*replica);
+  parts.balance.ask_to_lead();
+  parts.healer.reconcile();
+}
+
+}  // namespace
+
+void start_running(NodeParts& parts) {
+  record_log(parts.directory);
+  parts.disk_monitor.look();  // A small disk can fill before the first tick.
+  parts.adjust_date();
+  parts.directory.note_level(parts.levels.agreed());
+  check_not_replaced(parts);
+  start_replicas(parts);
+}
+
+void tick_raft(NodeParts& parts) {
+  for (const auto& [group, replica] : parts.replicas) replica->tick();
+  if (parts.storage.has_engine()) parts.storage.apply().kick(true);
+}
+
+void send_heartbeats(NodeParts& parts) {
+  if (parts.life.works()) parts.states.say();
+  const bool quiet = std::any_of(parts.replicas.begin(), parts.replicas.end(),
+                                 [](const auto& r) { return r.second->core().quiet(); });
+  if (quiet) {
+    net::RaftBatch here;
+    here.wall_ms = parts.runtime.cluster_clock().own_vote_ms();
+    parts.links.send_to_all(net::PeerMessage(std::move(here)));
+  }
+  for (const NodeNumber peer :
+       parts.beats.gone_silent(parts.runtime.now(), parts.runtime.options().election_timeout))
+    for (auto& [group, r] : parts.replicas)
+      if (r->core().quiet() && parts.membership.member_of(peer) != raft::kNobody)
+        r->unreachable(parts.membership.member_of(peer));
+}
+
+void expire_replica_calls(NodeParts& parts) {
+  parts.replicas.tick();
+  parts.forwarder.tick();
+  parts.reads.tick();
+  parts.requests.tick();
+  redirect_reads_left_behind(parts);
+}
+
+void check_health(NodeParts& parts) {
+  HealthFacts facts;
+  for (PeerStatus& peer : parts.links.statuses())
+    facts.peers.push_back({peer.node, std::move(peer.address), peer.up, std::move(peer.trouble)});
+  for (const auto& [group, r] : parts.replicas) {
+    if (group > parts.routes.partitions()) continue;  // It is outside the map.
+    if (r->leads()) facts.leads.push_back(group);
+    if (r->has_state() && known_leader(parts.router, *r) == raft::kNobody)
+      facts.leaderless.push_back(group);
+  }
+  facts.clock_offset = parts.runtime.cluster_clock().offset();
+  facts.founded = !parts.life.joining() || parts.joining.cluster_id() != 0;
+  parts.health.look(facts, parts.runtime.now());
+}
+
+void maintain_replicas(NodeParts& parts) {
+  parts.round_trips.tick();
+  space_candidates(parts);
+  parts.directory.note_level(parts.levels.agreed());
+  parts.outbox.tick();
+  parts.inbox.tick();
+  parts.backups.tick();
+  parts.backup_cuts.tick();
+  if (parts.disk.low())  // Pins keep deleted data on the disk.
+    parts.routes.partitions() > 1 ? parts.reads.pins().shed() : parts.reads.pins().clear();
+  parts.states.tick();
+}
+
+void maintain_placement(NodeParts& parts) {
+  compare_fitness(parts);
+  announce_sizes(parts);
+  parts.healer.watch();
+}
+
+void maintain_logs(NodeParts& parts) {
+  parts.upkeep.trim_and_flush();
+  if (Replica* metadata = parts.replicas.find(kMetadataGroup))
+    parts.records.propose_founding(*metadata);
+}
+
+void follow_cluster_record(NodeParts& parts) {
+  parts.replica_manager.campaign_first();
+  reconcile_groups(parts);
+  parts.admission.watch_refusal();
+  for (const NodeNumber node : parts.links.drop_departed()) parts.states.forget_node(node);
+  parts.replica_manager.create_wanted();
+}
+
+}  // namespace cairn::kv

@@ -1,0 +1,28 @@
+// The periodic work of a node that takes several of its parts. kv/service/tick_schedule.cc says
+// when each step runs.
+#pragma once
+
+#include "kv/node/node_parts.h"
+
+namespace cairn::kv {
+
+/// Runs once, when the node is both started and a member of a cluster.
+void start_running(NodeParts& parts);
+
+void tick_raft(NodeParts& parts);
+/// Sends one heartbeat for all quiet groups, and tells them of peers that have fallen silent.
+void send_heartbeats(NodeParts& parts);
+/// Ends or repeats the proposals, reads and peer requests that have waited too long.
+void expire_replica_calls(NodeParts& parts);
+/// Logs each change of the node's health that lasts.
+void check_health(NodeParts& parts);
+/// Measures the links, and advances snapshots, backups and comparisons of states.
+void maintain_replicas(NodeParts& parts);
+/// Tells the peers how fit this node is, and gives up its leaderships to fitter ones.
+void maintain_placement(NodeParts& parts);
+/// Trims the logs, and proposes the first entry of the metadata group.
+void maintain_logs(NodeParts& parts);
+/// Brings the replicas and the leaders of this node into line with the cluster record.
+void follow_cluster_record(NodeParts& parts);
+
+}  // namespace cairn::kv

@@ -1,0 +1,11 @@
+// The metrics of the parts that serve requests.
+#pragma once
+
+#include "kv/node/runtime/samples.h"
+#include "kv/service/services.h"
+
+namespace cairn::kv {
+
+void add_service_metrics(const Services& parts, Samples& out);
+
+}  // namespace cairn::kv

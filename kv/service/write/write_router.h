@@ -1,0 +1,41 @@
+// Decides which way a write takes to the log: by two-phase commit if it spans partitions, after
+// steps in other partitions if it may need a lease or a fence there, and otherwise directly.
+#pragma once
+
+#include <functional>
+#include <utility>
+
+#include "kv/command/command.h"
+#include "kv/replica/routes.h"
+#include "kv/service/write/writes.h"
+#include "kv/two_phase/shares.h"
+
+namespace cairn::kv {
+
+class WriteRouter {
+ public:
+  /// These lead to kv/service/txn and kv/service/leases, which themselves write through Writes.
+  struct Detours {
+    std::function<void(Command&&, Micros, Callback<Answer>)> across_partitions;
+    std::function<void(raft::GroupId, Command&&, Micros, Callback<Answer>)> after_prerequisites;
+  };
+
+  WriteRouter(const Routes& routes, Writes& writes, Detours detours)
+      : routes_(routes), writes_(writes), detours_(std::move(detours)) {}
+
+  /// `group` is that of the command's first key, or the one to which it is addressed.
+  void submit(raft::GroupId group, Command&& command, Micros deadline, Callback<Answer> done) {
+    if (spans_partitions(command, routes_.map()))
+      return detours_.across_partitions(std::move(command), deadline, std::move(done));
+    if (level_of(command) >= kCoordinationLevel && routes_.partitions() != 1)
+      return detours_.after_prerequisites(group, std::move(command), deadline, std::move(done));
+    writes_.submit(group, std::move(command), deadline, std::move(done));
+  }
+
+ private:
+  const Routes& routes_;
+  Writes& writes_;
+  const Detours detours_;
+};
+
+}  // namespace cairn::kv
