@@ -55,7 +55,7 @@ cairn_library(kv_node
   ../service/read/lists.cc
   ../service/read/queries.cc
   ../service/read/read_publisher.cc
-  ../service/revisions/moments.cc
+  ../service/revisions/closed_revisions.cc
   ../service/txn/commits.cc
   ../service/txn/range_service.cc
   ../service/txn/resolver.cc
@@ -157,7 +157,6 @@ cairn_library(kv_node
   ../service/read/lease_lists.cc
   ../service/resharding/handover.cc
   ../service/resharding/resharder.cc
-  ../service/revisions/closed_revisions.cc
   ../service/revisions/named_revisions.cc
   ../service/settings/backup_ledger.cc
   ../service/settings/config_service.cc

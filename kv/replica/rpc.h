@@ -38,7 +38,7 @@ enum class RequestKind : std::uint16_t {
   kQuota = 24,       // QuotaAsk -> QuotaRecords: kv/limits/quota_partitions.h
   // From feature level 5 on.
   kReshard = 29,       // ReshardRequest -> ReshardPlan without its moves
-  kProgress = 30,      // a group -> how far it has come: kv/service/revisions/moments.h
+  kProgress = 30,      // a group -> how far it has come: kv/service/revisions/closed_revisions.h
   kPoll = 31,          // the PollTerms of kv/watch/poll.h, and the body of a kRelayed
   kBackupCut = 32,     // keeps a group's state at a revision: kv/node/replication/backup_cuts.h
   kLeaseDetails = 33,  // one lease in one partition: kv/service/leases/lease_branches.h

@@ -186,7 +186,7 @@ bool serve_across(Services& parts, const PeerRequest& asked) {
   if (!parts.life.serves_reads()) return false;
   if (turned_away(parts, asked, {Intent::Kind::kCoordinate})) return true;
   if (asked.kind == RequestKind::kProgress)
-    parts.moments.serve_peer(asked.body, asked.deadline, asked.reply);
+    parts.closed_revisions.serve_peer(asked.body, asked.deadline, asked.reply);
   else if (asked.kind == RequestKind::kRoom)
     asked.reply(parts.resharder.serve_room(asked.body));
   else if (asked.kind == RequestKind::kBackupCut)

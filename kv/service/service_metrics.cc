@@ -85,7 +85,7 @@ void add_conflict_metrics(const Services& parts, Samples& out) {
             double(parts.conflicts.size() + parts.reads.writers().size()));
   out.counter("cairn_closing_entries_total",
               "entries that this node asked for to close a revision for lists, watches or backups",
-              parts.moments.closing_entries());
+              parts.closed_revisions.closing_entries());
 }
 
 }  // namespace

@@ -65,6 +65,18 @@ WriteRouter::Detours Services::write_detours() {
           .after_prerequisites = std::bind_front(&Prerequisites::submit_whole, &prerequisites)};
 }
 
+ClosedRevisions::Needs Services::closing_needs() {
+  const auto read_history = [this](Micros deadline, Callback<HistoryState> done) {
+    all_partition_reads.history_state(deadline, std::move(done), /*complete=*/true);
+  };
+  return {life,         runtime,
+          routes,       replicas,
+          storage,      router,
+          reads,        writes,
+          levels,       [this] { return history.present(); },
+          read_history, std::bind_front(&AllPartitionReads::submit, &all_partition_reads)};
+}
+
 Watches::Needs Services::watches_needs() {
   return {runtime.options(),
           life,
@@ -79,11 +91,12 @@ Watches::Needs Services::watches_needs() {
           storage.event_log(),
           [this](wal::Task task) -> wal::Task { return runtime.back_home(std::move(task)); },
           std::bind_front(&FeatureLevels::allows_spanning, &levels),
-          std::bind_front(&Moments::close, &moments),
+          std::bind_front(&ClosedRevisions::close, &closed_revisions),
           [this](std::optional<Revision> wanted, Micros deadline, Callback<Revision> done) {
-            map_waits.repeat<Revision>(
-                deadline, std::bind_front(&Moments::close_everywhere, &moments, wanted, deadline),
-                std::move(done));
+            map_waits.repeat<Revision>(deadline,
+                                       std::bind_front(&ClosedRevisions::close_everywhere,
+                                                       &closed_revisions, wanted, deadline),
+                                       std::move(done));
           }};
 }
 
@@ -107,13 +120,13 @@ BackupCuts::Cluster Services::cluster_for_backups() {
   return {
       [this] { return (routes.groups() > 1 || routes.resharding()) && levels.others_may_span(); },
       std::bind_front(&Services::find_newest_revision, this),
-      std::bind_front(&Moments::close_or_promise, &moments)};
+      std::bind_front(&ClosedRevisions::close_or_promise, &closed_revisions)};
 }
 
 void Services::find_newest_revision(Micros deadline, Callback<Revision> done) {
-  const auto survey = std::bind_front(&Moments::survey, &moments, deadline);
-  map_waits.repeat<Moments::Survey>(
-      deadline, survey, [this, done = std::move(done)](const Result<Moments::Survey>& all) {
+  const auto survey = std::bind_front(&ClosedRevisions::survey, &closed_revisions, deadline);
+  map_waits.repeat<ClosedRevisions::Survey>(
+      deadline, survey, [this, done = std::move(done)](const Result<ClosedRevisions::Survey>& all) {
         if (!all) return done(all.error());
         const FeatureLevel highest = std::ranges::max(*all, {}, &PartitionProgress::level).level;
         if (highest < kFifthLevel && !levels.allows_spanning())

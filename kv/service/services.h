@@ -55,12 +55,11 @@ struct Services : NodeParts {
   WriteRouter write_router{routes, writes, write_detours()};
 
   // Revisions, reads and watches.
-  Moments moments{{life, runtime, routes, replicas, storage, router, reads, writes}};
-  ListCuts list_cuts{storage, storage.event_log(), reads, moments};
+  ClosedRevisions closed_revisions{closing_needs()};
+  ListCuts list_cuts{storage, storage.event_log(), reads, closed_revisions};
   HistoryManager history{life, runtime, routes, storage, replicas, levels, driver};
   AllPartitionReads all_partition_reads{runtime,  ticker, routes, storage,
                                         replicas, reads,  gate,   writes};
-  ClosedRevisions closed_revisions{storage, history, all_partition_reads, levels, moments};
   NamedRevisions named_revisions{runtime, directory, levels,
                                  std::bind_front(&Services::find_newest_given, this)};
   Queries queries{runtime, ticker, routes,           storage,  replicas,
@@ -92,11 +91,11 @@ struct Services : NodeParts {
   HoldingsMonitor holdings{runtime, routes, storage, replicas, access.copy, waiting_places()};
 
   // Transactions and resharding.
-  Commits commits{life,          runtime, routes,
-                  router,        history, writes,
-                  prerequisites, moments, runtime.seams().commit_page_bytes};
+  Commits commits{life,          runtime,          routes,
+                  router,        history,          writes,
+                  prerequisites, closed_revisions, runtime.seams().commit_page_bytes};
   Resolver resolver{life, runtime, routes, replicas, storage, writes};
-  Transactions transactions{routes, levels, reads, moments, write_router};
+  Transactions transactions{routes, levels, reads, closed_revisions, write_router};
   RangeService ranges{routes, levels, reads, writes};
   Resharder resharder{{runtime.self(), life, runtime, routes, replicas, storage, disk, requests,
                        driver, writes, leases, runtime.seams().handover_chunk_bytes, round_trips,
@@ -109,6 +108,7 @@ struct Services : NodeParts {
   PolicyCopy::Needs policy_needs();
   AccessControl::Submit policy_submit();
   WriteRouter::Detours write_detours();
+  ClosedRevisions::Needs closing_needs();
   Watches::Needs watches_needs();
   QuotaPartitions::Needs quota_needs();
   HoldingsMonitor::PlacesOf waiting_places();

@@ -33,7 +33,7 @@ void end_all_calls(Services& parts, const Error& error) {
   parts.reads.end_all(error);
   parts.watches.end_all(error);
   parts.all_partition_reads.end_all(error);
-  parts.moments.end_all(error);
+  parts.closed_revisions.end_all(error);
   parts.named_revisions.end_all(error);
   parts.commits.end_all(error);
 

@@ -35,7 +35,7 @@ bool is_unused(Services& parts) {
 void expire_calls(Services& parts) {
   expire_replica_calls(parts);
   parts.all_partition_reads.tick();
-  parts.moments.tick();
+  parts.closed_revisions.tick();
   parts.named_revisions.tick();
   parts.conflicts.tick();
   parts.transfers.tick();
@@ -47,7 +47,7 @@ void expire_calls(Services& parts) {
 bool has_waiting_calls(const Services& parts) {
   return parts.replicas.waited_for() || parts.forwarder.waited_for() || parts.reads.waited_for() ||
          parts.requests.waited_for() || parts.all_partition_reads.waited_for() ||
-         parts.moments.waited_for() || parts.named_revisions.waited_for() ||
+         parts.closed_revisions.waited_for() || parts.named_revisions.waited_for() ||
          parts.conflicts.waited_for() || parts.transfers.waited_for() || parts.admin.waited_for() ||
          parts.resharder.waited_for();
 }

@@ -46,7 +46,8 @@ class PollHost {
 
 class MergedWatches {
  public:
-  /// Both are those of kv/service/revisions/moments.h. The second waits for keys that are moving.
+  /// Both are those of kv/service/revisions/closed_revisions.h. The second waits for keys that are
+  /// moving.
   using Close = std::function<void(raft::GroupId, Revision, Micros deadline, Callback<void>)>;
   using CloseEverywhere =
       std::function<void(std::optional<Revision>, Micros deadline, Callback<Revision>)>;

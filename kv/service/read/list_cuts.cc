@@ -48,10 +48,11 @@ void ListCuts::changes_upto(Frozen frozen, Revision revision, Micros deadline,
                              read_changes(frozen, revision, deadline, done);
                            });
   };
-  moments_.close_or_promise(group, revision, deadline, [=, this](const Result<void>& closed) {
-    if (!closed) return done(closed.error());
-    reads_.await(group, {.eventual = true, .min_revision = revision}, deadline, reached);
-  });
+  closed_revisions_.close_or_promise(
+      group, revision, deadline, [=, this](const Result<void>& closed) {
+        if (!closed) return done(closed.error());
+        reads_.await(group, {.eventual = true, .min_revision = revision}, deadline, reached);
+      });
 }
 
 void ListCuts::read_changes(const Frozen& frozen, Revision revision, Micros deadline,

@@ -5,11 +5,11 @@
 
 #include <memory>
 
-#include "kv/service/read/cut_view.h"
-#include "kv/service/revisions/moments.h"
 #include "kv/replica/reads.h"
 #include "kv/replica/roles.h"
 #include "kv/replica/rpc.h"
+#include "kv/service/read/cut_view.h"
+#include "kv/service/revisions/closed_revisions.h"
 #include "kv/watch/event_log.h"
 
 namespace cairn::kv {
@@ -26,8 +26,8 @@ class ListCuts {
 
   /// `log` is null until the node has its data.
   ListCuts(const LocalData& data, const std::shared_ptr<EventLog>& log, Reads& reads,
-           Moments& moments)
-      : data_(data), log_(log), reads_(reads), moments_(moments) {}
+           ClosedRevisions& closed_revisions)
+      : data_(data), log_(log), reads_(reads), closed_revisions_(closed_revisions) {}
 
   /// Gives what has changed up to `revision`, which is not below the view's last change. It fails
   /// with pin_is_gone() if the event log no longer has that, and with keys_moved() after a
@@ -44,7 +44,7 @@ class ListCuts {
   const LocalData& data_;
   const std::shared_ptr<EventLog>& log_;
   Reads& reads_;
-  Moments& moments_;
+  ClosedRevisions& closed_revisions_;
 };
 
 }  // namespace cairn::kv

@@ -199,7 +199,7 @@ void Lists::cut_at_one_revision(const JobPtr& job, const EngineView::Range& rang
     progress.push_back({page.revision, page.last_change.value_or(page.revision)});
   const Revision newest = std::ranges::max(progress, {}, &PartitionProgress::revision).revision;
   const Revision revision =
-      std::max(common_moment(progress), std::min(job->options.read.min_revision, newest));
+      std::max(common_revision(progress), std::min(job->options.read.min_revision, newest));
   if (pages.size() == 1 && pages.front().revision == revision) return done(std::move(pages));
   job->moment.cut = true;
   job->moment.revision = revision;

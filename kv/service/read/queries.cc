@@ -115,11 +115,11 @@ void Queries::read_past(raft::GroupId group, Revision revision, Micros deadline,
                         std::function<void(Callback<T>)> read, Callback<T> done) {
   read([this, group, revision, deadline, read, done = std::move(done)](Result<T> result) {
     if (result || result.error().code != Errc::kBadRequest) return done(std::move(result));
-    closed_revisions_.close(group, revision, deadline,
-                            [read, done](const Result<Revision>& closed) {
-                              if (!closed) return done(closed.error());
-                              read(done);
-                            });
+    closed_revisions_.close_for_read(group, revision, deadline,
+                                     [read, done](const Result<Revision>& closed) {
+                                       if (!closed) return done(closed.error());
+                                       read(done);
+                                     });
   });
 }
 
@@ -250,7 +250,7 @@ void Queries::freeze_at_one_revision(Micros deadline, int attempts_left, const V
     progress.push_back(
         {writer ? writer->prepared : applied, view->last_change(group).value_or(applied)});
   }
-  const Revision revision = common_moment(progress);
+  const Revision revision = common_revision(progress);
   const auto changes = std::make_shared<std::map<raft::GroupId, LaterChanges>>();
   const auto advance = [=, this](std::size_t index, raft::GroupId group, Callback<void> advanced) {
     if (progress[index].revision >= revision) return advanced({});

@@ -1,10 +1,20 @@
 #include "kv/service/revisions/closed_revisions.h"
 
+#include <algorithm>
+#include <functional>
+#include <iterator>
+#include <memory>
 #include <utility>
 
-#include "kv/command/history_command.h"
+#include "kv/command/commit_command.h"
 #include "kv/command/limits.h"
+#include "kv/command/moved.h"
+#include "kv/engine/core/ownership.h"
+#include "kv/replica/errors.h"
+#include "kv/replica/fan_out.h"
+#include "kv/replica/read_routing.h"
 #include "kv/replica/revision_clock.h"
+#include "kv/requests/peer_message.h"
 
 namespace cairn::kv {
 namespace {
@@ -22,15 +32,145 @@ Error as_read_error(Error error) {
   return Error(Errc::kTimeout, "no quorum closed the revision in time");
 }
 
+struct ProgressRequest {
+  raft::GroupId group = 0;
+};
+
+/// Removes the waiters that `is_done` chooses, before any of them is called back.
+template <class Waiter, class IsDone>
+std::vector<Waiter> take_waiters(std::vector<Waiter>& all, IsDone is_done) {
+  const auto done = std::stable_partition(all.begin(), all.end(), std::not_fn(is_done));
+  std::vector<Waiter> taken(std::make_move_iterator(done), std::make_move_iterator(all.end()));
+  all.erase(done, all.end());
+  return taken;
+}
+
+template <class Waiter>
+Micros latest_deadline(const std::vector<Waiter>& waiters) {
+  Micros latest{0};
+  for (const Waiter& waiter : waiters) latest = std::max(latest, waiter.deadline);
+  return latest;
+}
+
 }  // namespace
 
+template <>
+struct FieldList<ProgressRequest> : FieldListOf<ProgressRequest> {
+  static void list(auto& f, auto& x) { f(1, x.group); }
+};
+
+template <>
+struct FieldList<PartitionProgress> : FieldListOf<PartitionProgress> {
+  static void list(auto& f, auto& x) {
+    f(1, x.revision);
+    f(2, x.last_change);
+    f(3, x.level);
+    f(4, x.epoch);
+    f(5, x.last_removal);
+  }
+};
+
+Revision common_revision(const std::vector<PartitionProgress>& partitions) {
+  Revision changed = 0, reached = UINT64_MAX;
+  for (const PartitionProgress& partition : partitions) {
+    changed = std::max(changed, partition.last_change);
+    reached = std::min(reached, partition.revision);
+  }
+  return std::max(changed, reached);
+}
+
+void ClosedRevisions::survey(Micros deadline, Callback<Survey> done) {
+  next_survey_.push_back({deadline, std::move(done)});
+  begin_survey();
+}
+
+/// One that is under way began too early for those who have come since.
+void ClosedRevisions::begin_survey() {
+  if (next_survey_.empty() || std::exchange(survey_under_way_, true)) return;
+  surveying_ = std::exchange(next_survey_, {});
+  const auto step = [this, deadline = latest_deadline(surveying_)](
+                        std::size_t, raft::GroupId group, Callback<PartitionProgress> answered) {
+    ++unanswered_[group];
+    const std::uint32_t epoch = last_handover(needs_.routes.map(), group).epoch;
+    ask(group, deadline,
+        [this, group, epoch, answered = std::move(answered)](Result<PartitionProgress> progress) {
+          if (--unanswered_[group] == 0) unanswered_.erase(group);
+          if (progress && progress->epoch != epoch) return answered(keys_moved());
+          answered(std::move(progress));
+        });
+  };
+  gather_partitions<PartitionProgress>(needs_.routes.map(), &PartitionMap::groups, step,
+                                       [this](const Result<Survey>& survey) {
+                                         const auto waiting = std::exchange(surveying_, {});
+                                         for (const Surveyor& one : waiting) one.done(survey);
+                                         survey_under_way_ = false;
+                                         begin_survey();
+                                       });
+}
+
+void ClosedRevisions::ask(raft::GroupId group, Micros deadline, Callback<PartitionProgress> done) {
+  const auto decode = [](std::string_view bytes) {
+    const auto progress = decode_peer_message<PartitionProgress>(bytes);
+    return progress ? std::optional(*progress) : std::nullopt;
+  };
+  const PeerQuery<PartitionProgress> query{RequestKind::kProgress,
+                                           encode_peer_message(ProgressRequest{group}), decode};
+  const auto here = [=, this](const auto& /*query*/, Callback<PartitionProgress> answer) {
+    read_here(group, deadline, std::move(answer));
+  };
+  needs_.reads.ask_partition({group, deadline}, query, here, std::move(done));
+}
+
+void ClosedRevisions::read_here(raft::GroupId group, Micros deadline,
+                                Callback<PartitionProgress> done) {
+  needs_.reads.await(
+      group, {}, deadline, [this, group, done = std::move(done)](std::optional<Error> error) {
+        if (error) return done(std::move(*error));
+        const std::shared_ptr<Engine> engine = needs_.data.shared_engine();
+        const Revision revision = engine->revision(group);
+        done(PartitionProgress{revision, engine->last_change(group), engine->level(group),
+                               epoch_of(engine->ownership(group)),
+                               std::max<Revision>(engine->last_removal(group), 1)});
+      });
+}
+
+void ClosedRevisions::serve_peer(std::string_view body, Micros deadline,
+                                 Callback<std::string> done) {
+  const auto asked = decode_peer_message<ProgressRequest>(body);
+  if (!asked) return done(asked.error());
+  read_here(asked->group, deadline,
+            [done = std::move(done)](const Result<PartitionProgress>& progress) {
+              progress ? done(encode_peer_message(*progress, true)) : done(progress.error());
+            });
+}
+
 void ClosedRevisions::close(raft::GroupId group, Revision revision, Micros deadline,
-                            Callback<Revision> done) {
-  const Revision applied = storage_.has_engine() ? storage_.engine().revision(group) : 0;
+                            Callback<void> done) {
+  const std::shared_ptr<Engine> engine = needs_.data.shared_engine();
+  Closing& closing = closing_[group];
+  if (engine) closing.reached = std::max(closing.reached, engine->revision(group));
+  if (closing.reached >= revision) return done({});
+  closing.waiting.push_back({revision, deadline, std::move(done)});
+  send_close(group);
+}
+
+void ClosedRevisions::close_or_promise(raft::GroupId group, Revision revision, Micros deadline,
+                                       Callback<void> done) {
+  if (promise(group, revision)) return done({});
+  close(group, revision, deadline, [=, this, done = std::move(done)](const Result<void>& closed) {
+    done(!closed && promise(group, revision) ? Result<void>() : closed);
+  });
+}
+
+void ClosedRevisions::close_for_read(raft::GroupId group, Revision revision, Micros deadline,
+                                     Callback<Revision> done) {
+  const std::shared_ptr<Engine> engine = needs_.data.shared_engine();
+  const Revision applied = engine ? engine->revision(group) : 0;
   if (applied >= revision) return done(applied);
-  const Revision present = manager_.present();
+  const Revision present = needs_.present();
   if (revision <= present) return propose(group, revision, deadline, kCloseAttempts, done);
-  if (revision - present > kMinRevisionLeadMs << kRevisionCounterBits && !levels_.allows_spanning())
+  if (revision - present > kMinRevisionLeadMs << kRevisionCounterBits &&
+      !needs_.levels.allows_spanning())
     return done(of_the_future());
   close_if_given(group, revision, deadline, std::move(done));
 }
@@ -38,33 +178,150 @@ void ClosedRevisions::close(raft::GroupId group, Revision revision, Micros deadl
 /// Revisions run ahead of a clock after a change of leader, so some partition may have given it.
 void ClosedRevisions::close_if_given(raft::GroupId group, Revision revision, Micros deadline,
                                      Callback<Revision> done) {
-  all_partition_reads_.history_state(
-      deadline,
-      [this, group, revision, deadline, done = std::move(done)](const Result<HistoryState>& all) {
-        if (!all) return done(all.error());
-        if (revision > all->revision) return done(of_the_future());
-        if (!levels_.allows_spanning())
-          return propose(group, revision, deadline, kCloseAttempts, done);
-        moments_.close(group, revision, deadline, [revision, done](const Result<void>& closed) {
-          closed ? done(revision) : done(closed.error());
-        });
-      },
-      /*complete=*/true);
+  needs_.read_history(deadline, [this, group, revision, deadline,
+                                 done = std::move(done)](const Result<HistoryState>& all) {
+    if (!all) return done(all.error());
+    if (revision > all->revision) return done(of_the_future());
+    if (!needs_.levels.allows_spanning())
+      return propose(group, revision, deadline, kCloseAttempts, done);
+    close(group, revision, deadline, [revision, done](const Result<void>& closed) {
+      closed ? done(revision) : done(closed.error());
+    });
+  });
 }
 
 void ClosedRevisions::propose(raft::GroupId group, Revision revision, Micros deadline, int attempts,
                               Callback<Revision> done) {
-  all_partition_reads_.submit(group, {.kind = HistoryCommand::Kind::kClose, .revision = revision},
-                              deadline,
-                              [this, group, revision, deadline, attempts,
-                               done = std::move(done)](const Result<Answer>& answer) {
-                                if (!answer) return done(as_read_error(answer.error()));
-                                if (answer->revision >= revision) return done(answer->revision);
-                                if (attempts == 1 && levels_.allows_spanning())
-                                  return close_if_given(group, revision, deadline, done);
-                                if (attempts == 1) return done(of_the_future());
-                                propose(group, revision, deadline, attempts - 1, done);
-                              });
+  needs_.submit_history(group, {.kind = HistoryCommand::Kind::kClose, .revision = revision},
+                        deadline,
+                        [this, group, revision, deadline, attempts,
+                         done = std::move(done)](const Result<Answer>& answer) {
+                          if (!answer) return done(as_read_error(answer.error()));
+                          if (answer->revision >= revision) return done(answer->revision);
+                          if (attempts == 1 && needs_.levels.allows_spanning())
+                            return close_if_given(group, revision, deadline, done);
+                          if (attempts == 1) return done(of_the_future());
+                          propose(group, revision, deadline, attempts - 1, done);
+                        });
+}
+
+bool ClosedRevisions::cannot_write(const Replica* here) const {
+  return here != nullptr && (here->last_word() || (here->leads() && needs_.life.lacks_room()));
+}
+
+/// The promise must outlive a crash. A start renews it for the highest revision on the node's disk,
+/// and what a group's only member has applied is there.
+bool ClosedRevisions::promise(raft::GroupId group, Revision revision) {
+  if (!needs_.life.serves_reads()) return false;
+  Replica* const here = needs_.replicas.find(group);
+  const std::shared_ptr<Engine> engine = needs_.data.shared_engine();
+  if (!engine || !cannot_write(here) || !here->has_applied_all_upto(revision)) return false;
+  for (const auto& [other, replica] : needs_.replicas.all()) {
+    if (!replica->alone() || engine->revision(other) < revision) continue;
+    here->promise_closed(revision);
+    return true;
+  }
+  return false;
+}
+
+void ClosedRevisions::send_close(raft::GroupId group) {
+  Closing& closing = closing_[group];
+  if (closing.waiting.empty() || std::exchange(closing.under_way, true)) return;
+  const Revision revision = std::ranges::max(closing.waiting, {}, &Closer::revision).revision;
+  if (cannot_write(needs_.replicas.find(group)))
+    return close_ended(
+        group, revision,
+        no_disk_space(
+            needs_.routes.map().group_name(group) +
+            " can write no log entry, so it cannot be read at one moment with the others; "
+            "free or repair its disk, or list with eventual consistency"));
+  if (!needs_.life.works())
+    return close_ended(group, revision, Error(Errc::kShuttingDown, "this node serves no more"));
+  ++closing_entries_;
+  needs_.writes.submit(group, commit_table_command(Finish{revision}),
+                       latest_deadline(closing.waiting),
+                       [this, group, revision](const Result<Answer>& answer) {
+                         close_ended(group, revision, answer);
+                       });
+}
+
+void ClosedRevisions::close_ended(raft::GroupId group, Revision sent,
+                                  const Result<Answer>& answer) {
+  Closing& closing = closing_[group];
+  Result<void> outcome;
+  if (answer && !answer->error) {
+    closing.reached = std::max(closing.reached, answer->revision);
+  } else {
+    // Whether the entry takes effect is of no concern to a reader.
+    Error error = answer ? refusal_of(*answer) : answer.error();
+    if (error.code == Errc::kOutcomeUnknown) error = needs_.leaders.naming(group, no_leader());
+    outcome = std::move(error);
+  }
+  const Revision upto = std::max(sent, closing.reached);
+  const auto is_answered = [upto](const Closer& one) { return one.revision <= upto; };
+  for (const Closer& one : take_waiters(closing.waiting, is_answered)) one.done(outcome);
+  closing.under_way = false;
+  send_close(group);
+}
+
+void ClosedRevisions::close_everywhere(std::optional<Revision> wanted, Micros deadline,
+                                       Callback<Revision> done) {
+  survey(deadline, [=, this, done = std::move(done)](const Result<Survey>& survey) {
+    if (!survey) return done(survey.error());
+    const Revision newest = std::ranges::max(*survey, {}, &PartitionProgress::revision).revision;
+    if (wanted > newest)
+      return done(Error(Errc::kBadRequest, "the revision lies in the future: the cluster's is " +
+                                               std::to_string(newest)));
+    const Revision revision = wanted.value_or(common_revision(*survey));
+    const auto close_one = [=, this, known = *survey](std::size_t index, raft::GroupId group,
+                                                      Callback<void> closed) {
+      if (index < known.size() && known[index].revision >= revision) return closed({});
+      close(group, revision, deadline, std::move(closed));
+    };
+    visit_partitions(needs_.routes.map(), &PartitionMap::groups, close_one,
+                     [=, this](const Result<void>& closed) {
+                       closed ? confirm_closed(revision, deadline, done) : done(closed.error());
+                     });
+  });
+}
+
+/// A partition that this node has not heard of may have got keys before their owner was closed.
+void ClosedRevisions::confirm_closed(Revision revision, Micros deadline,
+                                     const Callback<Revision>& done) {
+  if (!needs_.routes.resharding()) return done(revision);
+  survey(deadline, [revision, done](const Result<Survey>& all) {
+    if (!all) return done(all.error());
+    const Revision reached = std::ranges::min(*all, {}, &PartitionProgress::revision).revision;
+    reached >= revision ? done(revision) : done(keys_moved());
+  });
+}
+
+bool ClosedRevisions::waited_for() const {
+  return survey_under_way_ ||
+         std::ranges::any_of(closing_, [](const auto& one) { return one.second.under_way; });
+}
+
+/// Those who share a step may have less time than the step.
+void ClosedRevisions::tick() {
+  const auto is_late = [now = needs_.runtime.now()](const auto& one) {
+    return one.deadline <= now;
+  };
+  for (std::vector<Surveyor>* waiting : {&surveying_, &next_survey_}) {
+    const raft::GroupId silent = unanswered_.empty() ? kNoGroup : unanswered_.begin()->first;
+    for (const Surveyor& one : take_waiters(*waiting, is_late))
+      one.done(needs_.leaders.naming(silent, no_leader()));
+  }
+  for (auto& [group, closing] : closing_)
+    if (!closing.waiting.empty())
+      for (const Closer& one : take_waiters(closing.waiting, is_late))
+        one.done(needs_.leaders.naming(group, no_leader()));
+}
+
+void ClosedRevisions::end_all(const Error& error) {
+  for (std::vector<Surveyor>* waiting : {&next_survey_, &surveying_})
+    for (const Surveyor& one : std::exchange(*waiting, {})) one.done(error);
+  for (auto& [group, closing] : closing_)
+    for (const Closer& one : std::exchange(closing.waiting, {})) one.done(error);
 }
 
 }  // namespace cairn::kv

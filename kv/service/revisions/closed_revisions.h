@@ -1,47 +1,126 @@
-// Closes revisions, so that a read at one gives the same answer whenever it is repeated.
+// Closes revisions, so that a read at one gives the same answer whenever it is repeated, and finds
+// one at which all partitions can be read. Callers that ask at about the same time share the work.
+// Only the event loop uses it.
 //
-// A revision is closed in a partition once an entry with that revision or a higher one is committed
-// there, because every later entry is stamped higher still. A partition that has not come so far
-// gets an entry for the purpose, which its leader stamps with at least that revision.
+// A revision is closed in a partition once an entry with at least that revision is committed there,
+// because every later entry is stamped higher still. Only undecided transactions can then write at
+// or below it. A partition that has not come so far gets an entry for the purpose.
 #pragma once
 
-#include "cairn/kv/item.h"
-#include "kv/node/disk/node_storage.h"
-#include "kv/service/read/all_partition_reads.h"
-#include "kv/service/settings/history_manager.h"
-#include "kv/service/revisions/moments.h"
-#include "kv/replica/replica.h"
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "kv/command/history_command.h"
+#include "kv/node/peers/feature_levels.h"
+#include "kv/replica/lifecycle.h"
+#include "kv/replica/reads.h"
+#include "kv/replica/roles.h"
+#include "kv/replica/routes.h"
+#include "kv/service/write/writes.h"
 
 namespace cairn::kv {
 
-/// Only the event loop uses it.
+/// How far a partition has come.
+struct PartitionProgress {
+  Revision revision = 0;
+  Revision last_change = 0;
+  FeatureLevel level = kFifthLevel;
+  std::uint32_t epoch = PartitionMap::kFoundingEpoch;  // of its last handover
+  Revision last_removal = 0;  // at least 1; a peer of an earlier release does not say
+};
+
+/// Returns a revision that has every change of these partitions, and that as many of them as
+/// possible have reached. So a cluster at rest needs no entries to close it again.
+[[nodiscard]] Revision common_revision(const std::vector<PartitionProgress>& partitions);
+
 class ClosedRevisions {
  public:
-  ClosedRevisions(NodeStorage& storage, const HistoryManager& manager,
-                  AllPartitionReads& all_partition_reads, const FeatureLevels& levels,
-                  Moments& moments)
-      : storage_(storage),
-        manager_(manager),
-        all_partition_reads_(all_partition_reads),
-        levels_(levels),
-        moments_(moments) {}
+  struct Needs {
+    const Lifecycle& life;
+    Runtime& runtime;
+    const Routes& routes;
+    const LocalReplicas& replicas;
+    const LocalData& data;
+    const Leaders& leaders;
+    Reads& reads;
+    Writes& writes;
+    const FeatureLevels& levels;
+    std::function<Revision()> present;  // the newest revision by this node's clock
+    std::function<void(Micros, Callback<HistoryState>)> read_history;  // of all partitions
+    std::function<void(raft::GroupId, const HistoryCommand&, Micros, Callback<Answer>)>
+        submit_history;
+  };
+  using Survey = std::vector<PartitionProgress>;
 
-  /// Calls `done` with a committed revision of the group that is at least `revision`; it may not be
-  /// applied here yet. A revision of the future, which neither this node's clock nor any partition
-  /// has reached, fails with kBadRequest.
-  void close(raft::GroupId group, Revision revision, Micros deadline, Callback<Revision> done);
+  explicit ClosedRevisions(const Needs& needs) : needs_(needs) {}
+
+  /// Asks every partition, linearizably. It fails with keys_moved() if the map lacks a handover.
+  void survey(Micros deadline, Callback<Survey> done);
+  /// Asks one partition, linearizably.
+  void ask(raft::GroupId group, Micros deadline, Callback<PartitionProgress> done);
+  /// Closes a revision that some partition has reached. It fails with kDiskFull if the group can
+  /// commit nothing.
+  void close(raft::GroupId group, Revision revision, Micros deadline, Callback<void> done);
+  /// Like close(), but a partition that can write no entry may promise the same instead. Its state
+  /// is then final up to the revision without having reached it.
+  void close_or_promise(raft::GroupId group, Revision revision, Micros deadline,
+                        Callback<void> done);
+  /// Closes a revision that a client has named, at any feature level, and gives a committed
+  /// revision of the group that is at least as high; that one may not be applied here yet. A
+  /// revision that neither this node's clock nor any partition has reached fails with kBadRequest.
+  void close_for_read(raft::GroupId group, Revision revision, Micros deadline,
+                      Callback<Revision> done);
+  /// Closes `wanted` in every partition, or without it the present revision, and gives that
+  /// revision. One that no partition has reached is kBadRequest.
+  void close_everywhere(std::optional<Revision> wanted, Micros deadline, Callback<Revision> done);
+
+  /// Answers a peer's survey for the group that `body` names.
+  void serve_peer(std::string_view body, Micros deadline, Callback<std::string> done);
+
+  void tick();
+  void end_all(const Error& error);
+  [[nodiscard]] bool waited_for() const;
+  [[nodiscard]] std::uint64_t closing_entries() const { return closing_entries_; }
 
  private:
+  struct Surveyor {
+    Micros deadline{0};
+    Callback<Survey> done;
+  };
+  struct Closer {
+    Revision revision = 0;
+    Micros deadline{0};
+    Callback<void> done;
+  };
+  struct Closing {
+    Revision reached = 0;
+    bool under_way = false;
+    std::vector<Closer> waiting;
+  };
+
+  void begin_survey();
+  void read_here(raft::GroupId group, Micros deadline, Callback<PartitionProgress> done);
+  [[nodiscard]] bool cannot_write(const Replica* here) const;
+  [[nodiscard]] bool promise(raft::GroupId group, Revision revision);
   void close_if_given(raft::GroupId group, Revision revision, Micros deadline,
                       Callback<Revision> done);
   void propose(raft::GroupId group, Revision revision, Micros deadline, int attempts,
                Callback<Revision> done);
+  void confirm_closed(Revision revision, Micros deadline, const Callback<Revision>& done);
+  void send_close(raft::GroupId group);
+  void close_ended(raft::GroupId group, Revision sent, const Result<Answer>& answer);
 
-  NodeStorage& storage_;
-  const HistoryManager& manager_;
-  AllPartitionReads& all_partition_reads_;
-  const FeatureLevels& levels_;
-  Moments& moments_;
+  const Needs needs_;
+  std::vector<Surveyor> surveying_, next_survey_;
+  bool survey_under_way_ = false;
+  std::map<raft::GroupId, int> unanswered_;  // by the survey under way
+  std::map<raft::GroupId, Closing> closing_;
+  std::uint64_t closing_entries_ = 0;
 };
 
 }  // namespace cairn::kv

@@ -157,7 +157,7 @@ void Commits::take(const RunPtr& run, Coordinator::End&& ended) {
 void Commits::close_tags(const RunPtr& run, Answer answer) {
   const auto close = [this, run, revision = answer.revision](std::size_t, raft::GroupId group,
                                                              Callback<void> closed) {
-    moments_.close_or_promise(group, revision, run->deadline, std::move(closed));
+    closed_revisions_.close_or_promise(group, revision, run->deadline, std::move(closed));
   };
   const auto tagged = [run](const PartitionMap&) {
     return std::vector(run->tagged.begin(), run->tagged.end());

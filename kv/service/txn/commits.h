@@ -8,16 +8,16 @@
 #include <memory>
 #include <vector>
 
-#include "kv/two_phase/coordinator.h"
-#include "kv/service/leases/prerequisites.h"
 #include "kv/node/runtime/node_runtime.h"
 #include "kv/node/runtime/samples.h"
-#include "kv/service/settings/history_manager.h"
-#include "kv/service/revisions/moments.h"
-#include "kv/service/write/writes.h"
 #include "kv/replica/lifecycle.h"
 #include "kv/replica/roles.h"
 #include "kv/replica/routes.h"
+#include "kv/service/leases/prerequisites.h"
+#include "kv/service/revisions/closed_revisions.h"
+#include "kv/service/settings/history_manager.h"
+#include "kv/service/write/writes.h"
+#include "kv/two_phase/coordinator.h"
 
 namespace cairn::kv {
 
@@ -25,7 +25,7 @@ class Commits {
  public:
   Commits(const Lifecycle& life, NodeRuntime& runtime, const Routes& routes, const Leaders& leaders,
           const HistoryManager& history, Writes& writes, Prerequisites& prerequisites,
-          Moments& moments, std::size_t page_bytes)
+          ClosedRevisions& closed_revisions, std::size_t page_bytes)
       : life_(life),
         runtime_(runtime),
         routes_(routes),
@@ -33,7 +33,7 @@ class Commits {
         history_(history),
         writes_(writes),
         prerequisites_(prerequisites),
-        moments_(moments),
+        closed_revisions_(closed_revisions),
         page_bytes_(page_bytes) {}
 
   /// Takes a write or a transaction that spans partitions. The answer is as if one had it all.
@@ -64,7 +64,7 @@ class Commits {
   const HistoryManager& history_;
   Writes& writes_;
   Prerequisites& prerequisites_;
-  Moments& moments_;
+  ClosedRevisions& closed_revisions_;
   const std::size_t page_bytes_;
 
   std::map<std::uint64_t, RunPtr> pausing_;

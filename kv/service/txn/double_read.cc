@@ -9,9 +9,9 @@
 #include <vector>
 
 #include "kv/command/txn_codec.h"
-#include "kv/two_phase/shares.h"
 #include "kv/engine/txn/txn_plan.h"
 #include "kv/replica/fan_out.h"
+#include "kv/two_phase/shares.h"
 
 namespace cairn::kv {
 namespace {
@@ -152,15 +152,15 @@ class DoubleRead : public std::enable_shared_from_this<DoubleRead> {
   void date_absent_keys(std::size_t index, const Callback<void>& done) {
     UnchangedSpan& span = spans_[index];
     if (!span.has_absent_keys || (span.first_read == upto_ && span.upto == upto_)) return done({});
-    needs_.moments.ask(groups_[index], needs_.deadline,
-                       [self = shared_from_this(), &span, done](Result<PartitionProgress> now) {
-                         if (!now) return done(now.error());
-                         const Revision since =
-                             now->last_removal != 0 ? now->last_removal : now->last_change;
-                         if (since > span.first_read) return done(Error(Errc::kTxnConflict));
-                         span.from = std::max(span.from, since);
-                         done({});
-                       });
+    needs_.closed_revisions.ask(
+        groups_[index], needs_.deadline,
+        [self = shared_from_this(), &span, done](Result<PartitionProgress> now) {
+          if (!now) return done(now.error());
+          const Revision since = now->last_removal != 0 ? now->last_removal : now->last_change;
+          if (since > span.first_read) return done(Error(Errc::kTxnConflict));
+          span.from = std::max(span.from, since);
+          done({});
+        });
   }
 
   void conclude() {
@@ -172,7 +172,7 @@ class DoubleRead : public std::enable_shared_from_this<DoubleRead> {
 
   void close_last_change(std::size_t index, const Callback<void>& done) {
     if (spans_[index].upto >= from_) return done({});
-    needs_.moments.close(groups_[index], from_, needs_.deadline, done);
+    needs_.closed_revisions.close(groups_[index], from_, needs_.deadline, done);
   }
 
   /// Takes a step in each partition, and goes on with `then`.

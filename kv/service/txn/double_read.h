@@ -10,8 +10,8 @@
 #include "cairn/kv/txn.h"
 #include "kv/cluster/placement/partition_map.h"
 #include "kv/command/command.h"
-#include "kv/service/revisions/moments.h"
 #include "kv/replica/read_budget.h"
+#include "kv/service/revisions/closed_revisions.h"
 
 namespace cairn::kv {
 
@@ -20,7 +20,7 @@ using ReadInGroup = std::function<void(raft::GroupId, TxnBody, Callback<TxnResul
 
 struct DoubleReadNeeds {
   const PartitionMap& map;
-  Moments& moments;
+  ClosedRevisions& closed_revisions;
   ReadBudget& budget;
   ReadInGroup read;
   Micros deadline;

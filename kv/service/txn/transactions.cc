@@ -67,7 +67,7 @@ void Transactions::answer(Txn&& txn, Micros deadline, Callback<Reply> done, Auth
       read(one, std::move(gets), deadline, std::move(got));
     };
     ReadBudget& budget = reads_.budget(Reads::Large::kGathered);
-    return read_twice(*kept, {routes_.map(), moments_, budget, read_in, deadline},
+    return read_twice(*kept, {routes_.map(), closed_revisions_, budget, read_in, deadline},
                       std::move(was_read));
   }
   read(group, TxnBody(kept->txn), deadline,

@@ -10,16 +10,20 @@
 #include "kv/node/peers/feature_levels.h"
 #include "kv/replica/reads.h"
 #include "kv/replica/routes.h"
-#include "kv/service/revisions/moments.h"
+#include "kv/service/revisions/closed_revisions.h"
 #include "kv/service/write/write_router.h"
 
 namespace cairn::kv {
 
 class Transactions {
  public:
-  Transactions(const Routes& routes, const FeatureLevels& levels, Reads& reads, Moments& moments,
-               WriteRouter& router)
-      : routes_(routes), levels_(levels), reads_(reads), moments_(moments), router_(router) {}
+  Transactions(const Routes& routes, const FeatureLevels& levels, Reads& reads,
+               ClosedRevisions& closed_revisions, WriteRouter& router)
+      : routes_(routes),
+        levels_(levels),
+        reads_(reads),
+        closed_revisions_(closed_revisions),
+        router_(router) {}
 
   /// The reply is a TxnResult.
   void answer(Txn&& txn, Micros deadline, Callback<Reply> done, AuthStamp auth_stamp = {});
@@ -34,7 +38,7 @@ class Transactions {
   const Routes& routes_;
   const FeatureLevels& levels_;
   Reads& reads_;
-  Moments& moments_;
+  ClosedRevisions& closed_revisions_;
   WriteRouter& router_;
 };
 
