@@ -21,22 +21,25 @@ MAY_INCLUDE = {
     "benchmarks": ("raft/", "wal/", "net/", "kv/", "http/", "tools/", "cairn/"),
 }
 
-# The folders of kv/, lowest first. Each includes only itself and the floors below its own. The
-# sources directly in kv/ implement the public API and stand above them all.
+# The folders of kv/, lowest first. Each includes only itself and the floors below its own.
 KV_FLOORS = (
-    ("command", "include"),
-    ("api",),
-    ("calls", "cluster"),
-    ("storage", "commit"),
+    ("command", "include", "types"),
+    ("requests",),
+    ("key_value", "cluster"),
+    ("storage", "two_phase"),
     ("engine",),
     ("backup", "replica"),
     ("repair", "watch", "access"),
     ("limits", "audit"),
     ("node",),
+    ("service",),
     ("door", "offline"),
     ("host",),
     ("client", "saga", "sim"),
+    ("store",),
 )
+# The table of options needs only the public headers.
+SEEN_FROM_BELOW = ("kv/store/option_table.h",)
 _KV_FLOOR = {folder: floor for floor, folders in enumerate(KV_FLOORS) for folder in folders}
 
 # The subfolders of a folder, lowest first. Each includes only itself and the floors below its own.
@@ -44,8 +47,9 @@ _KV_FLOOR = {folder: floor for floor, folders in enumerate(KV_FLOORS) for folder
 SUBFOLDERS = {
     "kv/engine": (("core",), ("history", "leases", "usage", "retries"), ("txn", "access"),
                   ("items", "snapshot", "handover")),
-    "kv/node": (("runtime",), ("disk",), ("peers",), ("replication",), ("serve",), ("members",),
-                ("leases",), ("txn",), ("resharding",)),
+    "kv/node": (("runtime",), ("disk",), ("peers",), ("replication",), ("members",)),
+    "kv/service": (("admission",), ("write",), ("revisions",), ("read",), ("settings", "leases"),
+                   ("txn", "resharding")),
     "http": (("text",), ("wire",), ("routing",), ("json", "console"), ("handlers",), ("server",),
              ("etcd",)),
     "http/etcd": (("wire",), ("transport",), ("services",)),
@@ -53,26 +57,12 @@ SUBFOLDERS = {
               ("kvd", "kvctl", "bench", "lab", "demos")),
     "tools/bench": (("text",), ("workloads",), ("measure",), ("drivers", "cluster", "verdicts"),
                     ("options", "report")),
-    "kv/sim": (("world",), ("faults", "oracles", "report"), ("crowds",), ("operators",),
+    "kv/sim": (("world",), ("faults", "oracles", "report"), ("workloads",), ("operators",),
                ("availability",)),
     "tools/lib": (("text",), ("output", "client", "status"), ("settings",), ("process",)),
 }
 # The engine's parts implement this interface and use its types.
 SEEN_BY_SUBFOLDERS = ("kv/engine/engine.h",)
-
-# Only these files of kv/node, which put the parts to work in some order or report on them, may see
-# all parts. A part is given the few others that it needs.
-SEE_ALL_PARTS = (
-    "node", "node_parts", "startup", "shutdown", "tick_schedule", "peer_dispatch", "peer_server",
-    "requests", "node_calls", "authorized_call", "routed_call", "reshard_call",
-    "cluster_report", "status_report", "metrics_report", "network_warnings", "reshard_bounds",
-)  # fmt: skip
-
-# The groups of a node's parts, lowest first. The file `<group>_parts.h` holds a group, and only the
-# groups above it and the files of SEE_ALL_PARTS may include it.
-PART_GROUPS = ("runtime", "disk", "peer", "replication", "serve", "member", "lease", "txn",
-               "resharding", "node")
-_GROUP_RANK = {f"{group}_parts": rank for rank, group in enumerate(PART_GROUPS)}
 
 # etcd's messages are shared with the tools, and know nothing of the store or of the server.
 ETCD_WIRE_MAY_INCLUDE = ("http/etcd/wire/", "http/text/")
@@ -98,28 +88,17 @@ def _begins(name, prefixes):
     return any(name == p or name.startswith(p if p.endswith("/") else p + "/") for p in prefixes)
 
 
-def _group_refusal(path, name):
-    own, other = (file.split("/")[-1].split(".")[0] for file in (path, name))
-    if not other.endswith("_parts") or own in SEE_ALL_PARTS:
-        return None
-    if other not in _GROUP_RANK:
-        return f'"{name}" needs a place in PART_GROUPS of tests/style/layers.py'
-    if own not in _GROUP_RANK:
-        return "a part of the node must not see all parts of a group: pass it those that it needs"
-    if _GROUP_RANK[other] > _GROUP_RANK[own]:
-        return f'a group of parts must not include "{name}", which is not below it'
-    return None
-
-
 def _kv_refusal(path, name):
-    if path.count("/") == 1:
+    if name in SEEN_FROM_BELOW:
         return None
     own, other = path.split("/")[1], name.split("/")[1]
     if own not in _KV_FLOOR:
         return f"kv/{own}/ needs a place in KV_FLOORS of tests/style/layers.py"
     if other != own and _KV_FLOOR.get(other, len(KV_FLOORS)) >= _KV_FLOOR[own]:
         return f'kv/{own}/ must not include "{name}", which is not below it'
-    return _group_refusal(path, name) if other == "node" else None
+    if name == "kv/node/node_parts.h" and path.count("/") > 2:
+        return "a part of the node must not see all parts: pass it those that it needs"
+    return None
 
 
 def _subfolder_refusal(path, name):

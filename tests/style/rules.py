@@ -41,7 +41,7 @@ _WALL_CLOCK = re.compile(r"(?:\.|->)(?:wall|wall_ms|own_vote_ms)\s*\(\)|\bsystem
 _READS_WALL_CLOCK = re.compile(
     r"^(?:kv/(?:sim/|audit/|host/certificates|repair/damage"
     r"|replica/(?:cluster_clock|leader_lease_clock|read_permit)"
-    r"|node/(?:members/peer_admission|peers/leader_gossip|replication/replication_parts"
+    r"|node/(?:members/peer_admission|peers/leader_gossip|node_ticks"
     r"|runtime/tracer))|tools/kvd/kvd)"
 )
 

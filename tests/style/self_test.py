@@ -54,7 +54,7 @@ class Planted(unittest.TestCase):
 
     def test_layers_folders_of_kv_keep_their_order(self):
         check = layers.check_layers
-        order = "command cluster storage engine replica repair node door host client".split()
+        order = "command cluster storage engine replica repair node service door host client".split()
         for lower, upper in zip(order, order[1:]):
             self.allowed(check, f"kv/{upper}/a.cc", f'#include "kv/{lower}/b.h"\n')
             self.refused(check, f"kv/{lower}/a.cc", f'#include "kv/{upper}/b.h"\n', "not below")
@@ -65,7 +65,7 @@ class Planted(unittest.TestCase):
 
     def test_layers_subfolders_keep_their_order(self):
         check = layers.check_layers
-        for folder, lower, upper in (("kv/node", "disk", "serve"), ("kv/engine", "core", "txn"),
+        for folder, lower, upper in (("kv/node", "disk", "peers"), ("kv/engine", "core", "txn"),
                                      ("http", "wire", "server"), ("tools", "lib", "kvd"),
                                      ("tools/lib", "text", "client")):
             self.allowed(check, f"{folder}/{upper}/a.cc", f'#include "{folder}/{lower}/b.h"\n')
@@ -76,18 +76,15 @@ class Planted(unittest.TestCase):
         self.refused(check, "tools/kvd/a.cc", '#include "tools/kvctl/b.h"\n', "not below")
 
     def test_layers_part_that_sees_all_parts_refused(self):
-        wiring = '#include "kv/node/node_parts.h"\n'
-        self.refused(layers.check_layers, "kv/node/replication/raft_driver.cc", wiring, "all parts")
-        self.allowed(layers.check_layers, "kv/service/shutdown.h", wiring)
+        check, parts = layers.check_layers, '#include "kv/node/node_parts.h"\n'
+        self.refused(check, "kv/node/replication/raft_driver.cc", parts, "not below")
+        self.refused(check, "kv/service/leases/keep_alives.cc", parts, "all parts")
+        self.allowed(check, "kv/service/services.h", parts)
 
-    def test_layers_group_of_parts_seen_from_below_refused(self):
-        check, group = layers.check_layers, '#include "kv/node/peers/peer_parts.h"\n'
-        self.allowed(check, "kv/node/peers/peer_parts.cc", group)
-        self.allowed(check, "kv/node/replication/replication_parts.h", group)
-        self.refused(check, "kv/node/disk/disk_parts.cc", group, "not below")
-        self.refused(check, "kv/node/replication/raft_driver.cc", group, "all parts")
-        unknown = '#include "kv/node/x_parts.h"\n'
-        self.refused(check, "kv/service/leases/lease_parts.h", unknown, "a place")
+    def test_layers_node_does_not_see_its_services(self):
+        writes = '#include "kv/service/write/writes.h"\n'
+        self.refused(layers.check_layers, "kv/node/members/healer.cc", writes, "not below")
+        self.allowed(layers.check_layers, "kv/service/txn/commits.cc", writes)
 
     def test_layers_impure_core_refused(self):
         for name in layers.CORE_NEVER:
@@ -133,9 +130,9 @@ class Planted(unittest.TestCase):
 
     def test_dates(self):
         check = rules.check_dates
-        self.refused(check, "kv/node/serve/a.cc", "x = seams.clock->wall_ms();", "ClusterClock")
+        self.refused(check, "kv/service/read/a.cc", "x = seams.clock->wall_ms();", "ClusterClock")
         self.refused(check, "tools/kvd/a.cc", "x = system_clock::now();", "ClusterClock")
-        self.allowed(check, "kv/node/serve/a.cc", "x = runtime.date_ms() - header.wall_ms;")
+        self.allowed(check, "kv/service/read/a.cc", "x = runtime.date_ms() - header.wall_ms;")
         self.allowed(check, "kv/audit/audit_log.cc", "x = seams.clock->wall_ms();")
 
     def test_portability(self):
