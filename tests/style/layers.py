@@ -23,7 +23,8 @@ MAY_INCLUDE = {
 
 # The folders of kv/, lowest first. Each includes only itself and the floors below its own.
 KV_FLOORS = (
-    ("command", "include", "types"),
+    ("command", "include"),
+    ("types",),
     ("requests",),
     ("key_value", "cluster"),
     ("storage", "two_phase"),

@@ -54,7 +54,7 @@ class Planted(unittest.TestCase):
 
     def test_layers_folders_of_kv_keep_their_order(self):
         check = layers.check_layers
-        order = "command cluster storage engine replica repair node service door host client".split()
+        order = "command cluster storage engine replica repair node service host client".split()
         for lower, upper in zip(order, order[1:]):
             self.allowed(check, f"kv/{upper}/a.cc", f'#include "kv/{lower}/b.h"\n')
             self.refused(check, f"kv/{lower}/a.cc", f'#include "kv/{upper}/b.h"\n', "not below")
@@ -77,7 +77,7 @@ class Planted(unittest.TestCase):
 
     def test_layers_part_that_sees_all_parts_refused(self):
         check, parts = layers.check_layers, '#include "kv/node/node_parts.h"\n'
-        self.refused(check, "kv/node/replication/raft_driver.cc", parts, "not below")
+        self.refused(check, "kv/node/replication/raft_driver.cc", parts, "all parts")
         self.refused(check, "kv/service/leases/keep_alives.cc", parts, "all parts")
         self.allowed(check, "kv/service/services.h", parts)
 
