@@ -28,10 +28,22 @@ void plain_fields(auto& f, OfType<KeyRange> auto& x) {
   f(x.start, x.end);
 }
 
+/// A text or a list behind a count of another width: `f(counted<std::uint16_t>(x.name))`.
+template <class Count, class T>
+struct CountedField {
+  T& value;
+};
+template <class Count, class T>
+CountedField<Count, T> counted(T& value) {
+  return {value};
+}
+
 struct PlainWriter {
   std::string& out;
 
   void operator()(const auto&... fields) { (write(fields), ...); }
+  /// Says whether a further part follows that has no count before it.
+  static bool goes_on(bool is_needed) { return is_needed; }
 
  private:
   void write(bool flag) { append_le(out, static_cast<std::uint8_t>(flag)); }
@@ -45,15 +57,22 @@ struct PlainWriter {
   }
   template <class T>
   void write(const std::vector<T>& list) {
-    write(static_cast<std::uint32_t>(list.size()));
-    for (const T& one : list) write(one);
+    write(counted<std::uint32_t>(list));
+  }
+  template <class Count, class T>
+  void write(const CountedField<Count, T>& field) {
+    write(static_cast<Count>(field.value.size()));
+    if constexpr (OfType<T, std::string>)
+      out += field.value;
+    else
+      for (const auto& one : field.value) write(one);
   }
   template <class T>
   void write(const T& value) {
     if constexpr (std::is_enum_v<T>)
       append_le(out, static_cast<std::underlying_type_t<T>>(value));
     else if constexpr (std::is_integral_v<T>)
-      append_le(out, value);
+      append_le(out, static_cast<std::make_unsigned_t<T>>(value));
     else
       plain_fields(*this, value);
   }
@@ -64,7 +83,10 @@ class PlainReader {
  public:
   explicit PlainReader(std::string_view bytes) : in_(bytes) {}
 
-  void operator()(auto&... fields) { (read(fields), ...); }
+  void operator()(auto&&... fields) { (read(fields), ...); }
+  [[nodiscard]] bool goes_on(bool /*is_needed*/) const { return !rest().empty(); }
+  [[nodiscard]] std::string_view rest() const { return in_.rest(); }
+  [[nodiscard]] bool ok() const { return valid_ && in_.ok(); }
   [[nodiscard]] bool done() const { return valid_ && in_.done(); }
 
  private:
@@ -90,15 +112,22 @@ class PlainReader {
   }
   template <class T>
   void read(std::vector<T>& list) {
-    for (auto left = in_.le<std::uint32_t>(); left > 0 && in_.ok(); --left)
-      read(list.emplace_back());
+    (*this)(counted<std::uint32_t>(list));
+  }
+  template <class Count, class T>
+  void read(CountedField<Count, T>& field) {
+    if constexpr (OfType<T, std::string>)
+      field.value = in_.sized<Count>();
+    else
+      for (auto left = in_.le<Count>(); left > 0 && in_.ok(); --left)
+        read(field.value.emplace_back());
   }
   template <class T>
   void read(T& value) {
     if constexpr (std::is_enum_v<T>)
       value = static_cast<T>(in_.le<std::underlying_type_t<T>>());
     else if constexpr (std::is_integral_v<T>)
-      value = in_.le<T>();
+      value = static_cast<T>(in_.le<std::make_unsigned_t<T>>());
     else
       plain_fields(*this, value);
   }
@@ -107,19 +136,23 @@ class PlainReader {
   bool valid_ = true;
 };
 
-template <class T>
-[[nodiscard]] std::string to_plain_form(const T& value) {
+[[nodiscard]] std::string to_plain_form(const auto&... fields) {
   std::string bytes;
-  PlainWriter{bytes}(value);
+  PlainWriter{bytes}(fields...);
   return bytes;
+}
+
+/// Returns false unless the bytes are exactly these fields.
+[[nodiscard]] bool read_plain_form(std::string_view bytes, auto&... fields) {
+  PlainReader read(bytes);
+  read(fields...);
+  return read.done();
 }
 
 template <class T>
 [[nodiscard]] std::optional<T> from_plain_form(std::string_view bytes) {
   T value{};
-  PlainReader read(bytes);
-  read(value);
-  if (!read.done()) return std::nullopt;
+  if (!read_plain_form(bytes, value)) return std::nullopt;
   return value;
 }
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "kv/command/layout.h"
+#include "kv/command/plain_form.h"
 
 namespace cairn::kv {
 namespace {
@@ -10,13 +10,6 @@ namespace {
 constexpr std::size_t kWordsMax = 3 * 4'097;  // three of each group
 /// How hashes are made (kv/engine/core/state_hash.cc): those of another making can't be compared.
 constexpr std::uint8_t kHashForm = 2;
-
-struct WordLayouts {
-  static void of(auto& io, layout::Is<StateWord> auto& x) {
-    io(x.group, x.index, x.hash, x.diverged);
-  }
-  static void of(auto& io, layout::Is<StateAnswer> auto& x) { io(x.group, x.index, x.verdict); }
-};
 
 /// The hash that more than half of them have.
 std::optional<std::uint64_t> majority(const std::map<NodeNumber, std::uint64_t>& said,
@@ -89,27 +82,33 @@ void StateWatch::keep(raft::GroupId group, const std::vector<NodeNumber>& nodes)
   });
 }
 
+void plain_fields(auto& f, OfType<StateWord> auto& x) {
+  f(x.group, x.index, x.hash, x.diverged);
+}
+void plain_fields(auto& f, OfType<StateAnswer> auto& x) {
+  f(x.group, x.index, x.verdict);
+}
+
 std::string encode_state_words(const std::vector<StateWord>& words) {
-  return layout::encode<WordLayouts>(kHashForm, layout::counted(words));
+  return to_plain_form(kHashForm, words);
 }
 
 std::optional<std::vector<StateWord>> decode_state_words(std::string_view bytes) {
   std::uint8_t form = 0;
   std::vector<StateWord> words;
-  if (!layout::decode<WordLayouts>(bytes, form, layout::counted(words)) || form != kHashForm ||
-      words.size() > kWordsMax)
+  if (!read_plain_form(bytes, form, words) || form != kHashForm || words.size() > kWordsMax)
     return std::nullopt;
   return words;
 }
 
 std::string encode_state_answers(const std::vector<StateAnswer>& answers) {
-  return layout::encode<WordLayouts>(layout::counted(answers));
+  return to_plain_form(answers);
 }
 
 std::optional<std::vector<StateAnswer>> decode_state_answers(std::string_view bytes) {
   const auto is_unknown = [](const StateAnswer& a) { return a.verdict > StateVerdict::kDiverged; };
   std::vector<StateAnswer> answers;
-  if (!layout::decode<WordLayouts>(bytes, layout::counted(answers)) || answers.size() > kWordsMax ||
+  if (!read_plain_form(bytes, answers) || answers.size() > kWordsMax ||
       std::ranges::any_of(answers, is_unknown))
     return std::nullopt;
   return answers;

@@ -4,9 +4,9 @@
 #include <type_traits>
 #include <utility>
 
+#include "kv/command/plain_form.h"
 #include "kv/requests/admin_requests.h"
 #include "kv/requests/peer_message.h"
-#include "kv/command/layout.h"
 
 namespace cairn::kv {
 
@@ -33,64 +33,76 @@ struct FieldList<PartitionsRequest::Reply> : FieldListOf<PartitionsRequest::Repl
   static void list(auto& f, auto& x) { f(1, x.partitions); }
 };
 
+// The positional form, for both directions. It is released, so nothing is ever added here.
+void plain_fields(auto& f, OfType<NewMember> auto& x) {
+  f(x.id, x.learner, counted<std::uint16_t>(x.peer));
+}
+void plain_fields(auto& f, OfType<Member> auto& x) {
+  f(x.id, counted<std::uint16_t>(x.peer));
+}
+void plain_fields(auto& f, OfType<MemberChange> auto& x) {
+  f(x.dry_run, x.promote, counted<std::uint16_t>(x.remove), counted<std::uint16_t>(x.add));
+  if (f.goes_on(x.replicas != 0 || !x.update.empty()))
+    f(x.replicas, counted<std::uint16_t>(x.update));
+}
+void plain_fields(auto& f, OfType<PlanPhase> auto& x) {
+  f(counted<std::uint16_t>(x.name), counted<std::uint16_t>(x.voters),
+    counted<std::uint16_t>(x.also), x.failures_tolerated);
+}
+void plain_fields(auto& f, OfType<GroupPlan> auto& x) {
+  f(x.metadata, x.partition, counted<std::uint16_t>(x.voters_before),
+    counted<std::uint16_t>(x.voters_after), counted<std::uint16_t>(x.learners_after),
+    x.bytes_to_ship, counted<std::uint8_t>(x.phases));
+}
+void plain_fields(auto& f, OfType<MemberPlan> auto& x) {
+  f(x.change, x.bytes_to_ship, x.failures_tolerated, x.groups);
+}
+void plain_fields(auto& f, OfType<MoveLeaderRequest> auto& x) {
+  f(x.partition, x.to);
+}
+void plain_fields(auto& f, OfType<PartitionLeader> auto& x) {
+  f(x.leader);
+}
+void plain_fields(auto& f, OfType<RejoinRequest> auto& x) {
+  f(x.node, x.incarnation);
+}
+void plain_fields(auto& f, OfType<PartitionsRequest> auto& x) {
+  for (std::size_t i = 0; f.goes_on(i < x.partitions.size()); ++i) {
+    if constexpr (!std::is_const_v<std::remove_reference_t<decltype(x)>>)
+      x.partitions.emplace_back();
+    f(x.partitions[i]);
+  }
+}
+void plain_fields(auto& f, OfType<ReplicaView> auto& x) {
+  f(x.node, x.match, counted<std::uint8_t>(x.state), counted<std::uint8_t>(x.role), x.diverged);
+}
+void plain_fields(auto& f, OfType<PartitionView> auto& x) {
+  f(x.id, x.leader, x.term, x.commit, x.applied, x.joint, counted<std::uint16_t>(x.replicas));
+}
+void plain_fields(auto& f, OfType<PartitionsRequest::Reply> auto& x) {
+  f(x.partitions);
+}
+void plain_fields(auto& f, OfType<StateComparison> auto& x) {
+  f(x.metadata, x.partition, x.node, x.deep, x.heal);
+}
+void plain_fields(auto& f, OfType<StateDifference> auto& x) {
+  f(x.key, x.revision, x.revision_against);
+}
+void plain_fields(auto& f, OfType<StateReport> auto& x) {
+  f(x.metadata, x.partition, x.node, x.against, x.index, x.differing, x.healed, x.quarantined,
+    x.sessions, x.buckets, x.keys);
+}
+void plain_fields(auto& /*f*/, OfType<RejoinRequest::Reply> auto& /*x*/) {}
+
 namespace admin_form {
 namespace {
 
 /// It begins a tagged message. No positional one can begin with it.
 constexpr std::string_view kMark = "\xFF\xFF\xFF\xFF\xFF\xFF\xFF\xFF";
 
-/// The positional form, for both directions. It is released, so nothing is ever added here.
-struct Layouts {
-  template <class T>
-  static void of(auto& io, T& x) {
-    using layout::counted, layout::Is;
-    using U8 = std::uint8_t;
-    using U16 = std::uint16_t;
-    if constexpr (Is<T, NewMember>) {
-      io(x.id, x.learner, counted<U16>(x.peer));
-    } else if constexpr (Is<T, Member>) {
-      io(x.id, counted<U16>(x.peer));
-    } else if constexpr (Is<T, MemberChange>) {
-      io(x.dry_run, x.promote, counted<U16>(x.remove), counted<U16>(x.add));
-      if (io.goes_on(x.replicas != 0 || !x.update.empty())) io(x.replicas, counted<U16>(x.update));
-    } else if constexpr (Is<T, PlanPhase>) {
-      io(counted<U16>(x.name), counted<U16>(x.voters), counted<U16>(x.also), x.failures_tolerated);
-    } else if constexpr (Is<T, GroupPlan>) {
-      io(x.metadata, x.partition, counted<U16>(x.voters_before), counted<U16>(x.voters_after),
-         counted<U16>(x.learners_after), x.bytes_to_ship, counted<U8>(x.phases));
-    } else if constexpr (Is<T, MemberPlan>) {
-      io(x.change, x.bytes_to_ship, x.failures_tolerated, counted(x.groups));
-    } else if constexpr (Is<T, MoveLeaderRequest>) {
-      io(x.partition, x.to);
-    } else if constexpr (Is<T, PartitionLeader>) {
-      io(x.leader);
-    } else if constexpr (Is<T, RejoinRequest>) {
-      io(x.node, x.incarnation);
-    } else if constexpr (Is<T, PartitionsRequest>) {
-      for (std::size_t i = 0; io.goes_on(i < x.partitions.size()); ++i) {
-        if constexpr (!std::is_const_v<T>) x.partitions.emplace_back();
-        io(x.partitions[i]);
-      }
-    } else if constexpr (Is<T, ReplicaView>) {
-      io(x.node, x.match, counted<U8>(x.state), counted<U8>(x.role), x.diverged);
-    } else if constexpr (Is<T, PartitionView>) {
-      io(x.id, x.leader, x.term, x.commit, x.applied, x.joint, counted<U16>(x.replicas));
-    } else if constexpr (Is<T, PartitionsRequest::Reply>) {
-      io(counted(x.partitions));
-    } else if constexpr (Is<T, StateComparison>) {
-      io(x.metadata, x.partition, x.node, x.deep, x.heal);
-    } else if constexpr (Is<T, StateDifference>) {
-      io(counted(x.key), x.revision, x.revision_against);
-    } else if constexpr (Is<T, StateReport>) {
-      io(x.metadata, x.partition, x.node, x.against, x.index, x.differing, x.healed, x.quarantined,
-         x.sessions, counted(x.buckets), counted(x.keys));
-    }
-  }
-};
-
 template <class T>
 std::string encode(const T& message, WireForm form, bool is_reply) {
-  if (form == WireForm::kPositional) return layout::encode<Layouts>(message);
+  if (form == WireForm::kPositional) return to_plain_form(message);
   return std::string(kMark) + encode_peer_message(message, is_reply);
 }
 
@@ -99,7 +111,7 @@ Result<T> decode(std::string_view bytes) {
   if (admin_form_of(bytes) == WireForm::kTagged)
     return decode_peer_message<T>(bytes.substr(kMark.size()));
   T message;
-  if (layout::decode<Layouts>(bytes, message)) return message;
+  if (read_plain_form(bytes, message)) return message;
   return Error(Errc::kBadRequest, "the message of a peer cannot be read");
 }
 

@@ -7,10 +7,22 @@
 
 #include "kv/cluster/placement/ring.h"
 #include "kv/cluster/placement/spread.h"
-#include "kv/command/layout.h"
+#include "kv/command/plain_form.h"
 
 namespace cairn::kv {
 
+void plain_fields(auto& f, OfType<ClusterNode> auto& x) {
+  auto id = static_cast<std::uint32_t>(x.id);
+  f(id, x.generation, x.incarnation, x.state, x.learner, counted<std::uint8_t>(x.peer));
+  if constexpr (!std::is_const_v<std::remove_reference_t<decltype(x)>>) x.id = id;
+}
+void plain_fields(auto& f, OfType<WantedGroup> auto& x) {
+  f(counted<std::uint8_t>(x.voters), counted<std::uint16_t>(x.learners));
+}
+void plain_fields(auto& f, OfType<ClusterRecord> auto& x) {
+  f(x.epoch, x.cluster_id, x.hash.id, x.hash.seed, x.replicas, counted<std::uint16_t>(x.nodes),
+    x.groups);
+}
 void plain_fields(auto& f, OfType<PartitionMap::Partition> auto& x) {
   f(x.group, x.intervals, x.epoch, x.changed_at, x.joined_at);
 }
@@ -140,23 +152,6 @@ bool decode_extension(std::uint16_t version, std::string_view bytes, ClusterReco
   }
   return record.level() != kFirstLevel;
 }
-
-struct RecordLayouts {
-  template <class T>
-  static void of(auto& io, T& x) {
-    using layout::counted, layout::Is;
-    if constexpr (Is<T, ClusterNode>) {
-      auto id = static_cast<std::uint32_t>(x.id);
-      io(id, x.generation, x.incarnation, x.state, x.learner, counted<std::uint8_t>(x.peer));
-      if constexpr (!std::is_const_v<T>) x.id = id;
-    } else if constexpr (Is<T, WantedGroup>) {
-      io(counted<std::uint8_t>(x.voters), counted<std::uint16_t>(x.learners));
-    } else {
-      io(x.epoch, x.cluster_id, x.hash.id, x.hash.seed, x.replicas, counted<std::uint16_t>(x.nodes),
-         counted(x.groups));
-    }
-  }
-};
 
 /// Those of `placed` that vote, then those that only learn, as members.
 WantedGroup wanted_group(const ClusterRecord& record, const std::vector<raft::NodeId>& voters,
@@ -292,9 +287,9 @@ bool valid_cluster_record(const ClusterRecord& record) {
 
 std::string encode_cluster_record(const ClusterRecord& record) {
   if (!valid_cluster_record(record)) throw std::logic_error("not a valid cluster record");
-  if (record.level() == kFirstLevel) return layout::encode<RecordLayouts>(kVersion, record);
+  if (record.level() == kFirstLevel) return to_plain_form(kVersion, record);
   const std::uint16_t version = record.spreads ? kHealingVersion : kExtendedVersion;
-  return layout::encode<RecordLayouts>(version, record) + encode_extension(record);
+  return to_plain_form(version, record) + encode_extension(record);
 }
 
 Command set_cluster_command(const ClusterRecord& record) {
@@ -310,12 +305,12 @@ boost::system::result<ClusterRecord> decode_cluster_record(std::string_view byte
   if (bytes.size() > kClusterRecordBytesMax) return CommandError::kMalformed;
   std::uint16_t version = 0;
   ClusterRecord record;
-  layout::Reader<RecordLayouts> read{ByteReader(bytes)};
+  PlainReader read(bytes);
   read(version, record);
   if (version > kHealingVersion) return CommandError::kNewerVersion;
   const bool whole = version == kVersion
-                         ? read.in.done()
-                         : read.in.ok() && decode_extension(version, read.in.rest(), record);
+                         ? read.done()
+                         : read.ok() && decode_extension(version, read.rest(), record);
   if (version == 0 || !whole || !valid_cluster_record(record)) return CommandError::kMalformed;
   return record;
 }
