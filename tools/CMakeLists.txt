@@ -2,7 +2,6 @@
 add_compile_definitions(CAIRN_VERSION="${PROJECT_VERSION}")
 
 cairn_library(tools
-  lib/text/base64.cc
   lib/client/event_stream.cc
   lib/client/http_client.cc
   lib/client/http_message.cc
@@ -32,7 +31,8 @@ cairn_library(tools
   lib/status/status_json.cc)
 cairn_compile_alone(lib/client/http_message.cc)  # the only one that includes Beast
 target_include_directories(cairn_tools SYSTEM PRIVATE ${CAIRN_TOMLPLUSPLUS_INCLUDE_DIR})
-target_link_libraries(cairn_tools PUBLIC cairn::net_tls Boost::headers Boost::json Threads::Threads
+target_link_libraries(cairn_tools PUBLIC cairn::net_tls cairn::http_text Boost::headers Boost::json
+                                         Threads::Threads
                       PRIVATE cairn::kv_command cairn::wal)
 
 # All of kvd but its main(), which a test replaces to give it a faulty disk.

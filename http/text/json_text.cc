@@ -6,15 +6,17 @@
 #include <charconv>
 #include <cstring>
 
+#include "http/text/hex.h"
+
 namespace cairn::http {
 namespace {
 
 constexpr char kBase64[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 constexpr char kBase64Url[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-constexpr char kHex[] = "0123456789abcdef";
 constexpr auto kDigitPairs = [] {
   std::array<std::array<char, 2>, 100> pairs{};
-  for (std::size_t i = 0; i < pairs.size(); ++i) pairs[i] = {kHex[i / 10], kHex[i % 10]};
+  for (std::size_t i = 0; i < pairs.size(); ++i)
+    pairs[i] = {kHexDigits[i / 10], kHexDigits[i % 10]};
   return pairs;
 }();
 
@@ -91,8 +93,7 @@ void append_escaped(std::string& out, unsigned char c) {
       return;
     default:
       out += "\\u00";
-      out += kHex[c >> 4];
-      out += kHex[c & 15];
+      append_hex(out, c);
   }
 }
 
@@ -113,13 +114,34 @@ void encode(std::string& out, std::string_view bytes, const char* alphabet, bool
   if (pad) out.append(3 - n, '=');
 }
 
-int digit(char c) {
+int digit(char c, bool is_url) {
   if (c >= 'A' && c <= 'Z') return c - 'A';
   if (c >= 'a' && c <= 'z') return c - 'a' + 26;
   if (c >= '0' && c <= '9') return c - '0' + 52;
-  if (c == '-') return 62;
-  if (c == '_') return 63;
+  if (c == (is_url ? '-' : '+')) return 62;
+  if (c == (is_url ? '_' : '/')) return 63;
   return -1;
+}
+
+std::optional<std::string> from_base64(std::string_view text, bool is_url) {
+  std::string out;
+  if (text.size() % 4 == 1) return std::nullopt;
+  out.reserve(text.size() / 4 * 3 + 2);
+  std::uint32_t bits = 0;
+  int held = 0;
+  for (const char c : text) {
+    const int d = digit(c, is_url);
+    if (d < 0) return std::nullopt;
+    bits = (bits << 6) | static_cast<std::uint32_t>(d);
+    held += 6;
+    if (held >= 8) {
+      held -= 8;
+      out += static_cast<char>((bits >> held) & 0xFF);
+    }
+    bits &= (1u << held) - 1;
+  }
+  if (is_url && bits != 0) return std::nullopt;  // two texts must not mean the same bytes
+  return out;
 }
 
 }  // namespace
@@ -236,25 +258,21 @@ void append_base64url(std::string& out, std::string_view bytes) {
   encode(out, bytes, kBase64Url, false);
 }
 
-std::optional<std::string> decode_base64url(std::string_view text) {
+std::string encode_base64(std::string_view bytes) {
   std::string out;
-  if (text.size() % 4 == 1) return std::nullopt;
-  out.reserve(text.size() / 4 * 3 + 2);
-  std::uint32_t bits = 0;
-  int held = 0;
-  for (const char c : text) {
-    const int d = digit(c);
-    if (d < 0) return std::nullopt;
-    bits = (bits << 6) | static_cast<std::uint32_t>(d);
-    held += 6;
-    if (held >= 8) {
-      held -= 8;
-      out += static_cast<char>((bits >> held) & 0xFF);
-    }
-    bits &= (1u << held) - 1;
-  }
-  if (bits != 0) return std::nullopt;  // two texts must not mean the same bytes
+  out.reserve((bytes.size() + 2) / 3 * 4);
+  append_base64(out, bytes);
   return out;
+}
+
+std::optional<std::string> decode_base64url(std::string_view text) {
+  return from_base64(text, true);
+}
+
+std::optional<std::string> decode_padded_base64(std::string_view text) {
+  if (text.size() % 4 != 0) return std::nullopt;
+  if (text.ends_with('=')) text.remove_suffix(text.ends_with("==") ? 2 : 1);
+  return from_base64(text, false);
 }
 
 std::optional<std::string> decode_base64(std::string text) {

@@ -31,12 +31,15 @@ void append_number_string(std::string& out, std::uint64_t n);
 
 /// With padding, RFC 4648 section 4.
 void append_base64(std::string& out, std::string_view bytes);
+[[nodiscard]] std::string encode_base64(std::string_view bytes);
 /// Without padding, RFC 4648 section 5: needs no escaping in a query.
 void append_base64url(std::string& out, std::string_view bytes);
 /// Exactly what append_base64url writes; anything else is refused.
 [[nodiscard]] std::optional<std::string> decode_base64url(std::string_view text);
 /// Accepts both alphabets, with or without padding.
 [[nodiscard]] std::optional<std::string> decode_base64(std::string text);
+/// Accepts only the alphabet and the padding of append_base64, and ignores spare bits at the end.
+[[nodiscard]] std::optional<std::string> decode_padded_base64(std::string_view text);
 
 /// `each(out, element)` appends one element.
 template <class Range, class Each>

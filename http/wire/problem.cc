@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "cairn/kv/auth.h"
+#include "http/text/hex.h"
 #include "http/text/json_text.h"
 
 namespace cairn::http {
@@ -99,7 +100,7 @@ std::string without_tokens(std::string text) {
   constexpr std::size_t kDigitsMin = 16;
   for (std::size_t at = 0; (at = text.find(kv::kTokenPrefix, at)) != std::string::npos; ++at) {
     const std::size_t digits = at + kv::kTokenPrefix.size();
-    const std::size_t end = text.find_first_not_of("0123456789abcdef", digits);
+    const std::size_t end = text.find_first_not_of(kHexDigits, digits);
     if (std::min(end, text.size()) >= digits + kDigitsMin) text.replace(at, end - at, "[secret]");
   }
   return text;

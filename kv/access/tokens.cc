@@ -7,6 +7,8 @@
 #include <array>
 #include <cstddef>
 
+#include "kv/command/hex.h"
+
 namespace cairn::kv {
 
 Secret make_token(const std::function<std::uint64_t()>& random) {
@@ -14,7 +16,7 @@ Secret make_token(const std::function<std::uint64_t()>& random) {
   auto* next = std::copy(kTokenPrefix.begin(), kTokenPrefix.end(), text.data());
   while (next != text.data() + text.size()) {
     std::uint64_t bits = random();
-    for (int digit = 0; digit < 16; ++digit, bits >>= 4) *next++ = "0123456789abcdef"[bits & 15];
+    for (int digit = 0; digit < 16; ++digit, bits >>= 4) *next++ = kHexDigits[bits & 15];
   }
   Secret token(std::string_view(text.data(), text.size()));
   OPENSSL_cleanse(text.data(), text.size());

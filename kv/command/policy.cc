@@ -3,9 +3,10 @@
 #include <algorithm>
 #include <utility>
 
-#include "kv/command/bytes.h"
-#include "kv/command/limits.h"
 #include "kv/command/auth_stamp.h"
+#include "kv/command/bytes.h"
+#include "kv/command/hex.h"
+#include "kv/command/limits.h"
 
 namespace cairn::kv {
 namespace {
@@ -115,8 +116,8 @@ std::string without_tokens(std::string text) {
   constexpr std::size_t kDigitsMin = 16;
   for (std::size_t at = 0; (at = text.find(kTokenPrefix, at)) != std::string::npos; ++at) {
     const std::size_t digits = at + kTokenPrefix.size();
-    const std::size_t end = std::min(
-        {text.find_first_not_of("0123456789abcdef", digits), text.size(), at + kTokenTextBytes});
+    const std::size_t end =
+        std::min({text.find_first_not_of(kHexDigits, digits), text.size(), at + kTokenTextBytes});
     if (end >= digits + kDigitsMin) text.replace(at, end - at, "[secret]");
   }
   return text;

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "kv/cluster/placement/scope.h"
+#include "kv/command/hex.h"
 #include "kv/command/range.h"
 #include "kv/replica/list_cursor.h"
 #include "kv/replica/read_routing.h"
@@ -24,7 +25,6 @@ constexpr std::size_t kSmallPageBytesMin = 2u << 10;
 constexpr std::size_t kCursorMax = 16u << 10;
 constexpr std::uint32_t kCursorPartitionMax = 999'999;
 constexpr char kCursorVersion = '1';
-constexpr char kHex[] = "0123456789abcdef";
 
 /// Takes `lead` and a decimal number off the front of the text.
 bool take_cursor_number(std::string_view& text, char lead, auto& number) {
@@ -32,12 +32,6 @@ bool take_cursor_number(std::string_view& text, char lead, auto& number) {
   const auto [end, error] = std::from_chars(text.data() + 1, text.data() + text.size(), number);
   text.remove_prefix(static_cast<std::size_t>(end - text.data()));
   return error == std::errc();
-}
-
-int hex_value(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  return -1;
 }
 
 /// A list is as fresh as its least fresh page. The paths are declared from the strongest down.
@@ -109,12 +103,7 @@ std::string encode_cursor(const ScanCursor& cursor) {
   text += std::to_string(cursor.partition);
   if (const auto& [epoch, done] = cursor.pass; epoch != PartitionMap::kFoundingEpoch)
     text += '_' + std::to_string(epoch) + '_' + std::to_string(done);
-  text += '-';
-  for (const char c : cursor.key) {
-    text += kHex[static_cast<unsigned char>(c) >> 4];
-    text += kHex[static_cast<unsigned char>(c) & 15];
-  }
-  return text;
+  return text + '-' + encode_hex(cursor.key);
 }
 
 std::optional<ScanCursor> decode_cursor(std::string_view text) {
@@ -126,13 +115,9 @@ std::optional<ScanCursor> decode_cursor(std::string_view text) {
                                  take_cursor_number(text, '_', cursor.pass.positions_done)))
     return std::nullopt;
   if (!text.starts_with('-')) return std::nullopt;
-  text.remove_prefix(1);
-  if (text.size() % 2 != 0) return std::nullopt;
-  for (std::size_t i = 0; i < text.size(); i += 2) {
-    const int high = hex_value(text[i]), low = hex_value(text[i + 1]);
-    if (high < 0 || low < 0) return std::nullopt;
-    cursor.key += static_cast<char>(high * 16 + low);
-  }
+  std::optional<std::string> key = decode_hex(text.substr(1));
+  if (!key) return std::nullopt;
+  cursor.key = std::move(*key);
   return cursor;
 }
 

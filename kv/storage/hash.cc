@@ -3,6 +3,8 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+#include "kv/command/hex.h"
+
 namespace cairn::kv {
 
 std::uint64_t hash64(std::string_view bytes, std::uint64_t seed) noexcept {
@@ -15,13 +17,7 @@ Hash128 hash128(std::string_view bytes) noexcept {
 }
 
 std::string to_hex(const Hash128& hash) {
-  static constexpr char kDigits[] = "0123456789abcdef";
-  std::string out;
-  out.reserve(32);
-  for (const std::uint64_t half : {hash.high, hash.low}) {
-    for (int shift = 60; shift >= 0; shift -= 4) out.push_back(kDigits[(half >> shift) & 15]);
-  }
-  return out;
+  return padded_hex(hash.high) + padded_hex(hash.low);
 }
 
 struct Hasher::State {

@@ -2,10 +2,11 @@
 
 #include <cstddef>
 
+#include "kv/command/hex.h"
+
 namespace cairn::kv {
 namespace {
 
-constexpr std::string_view kTraceDigits = "0123456789abcdef";
 /// The version, the trace's id, the span's id and the flags. Each x is a lower-case hex digit.
 constexpr std::string_view kTraceParentForm =
     "xx-xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx-xxxxxxxxxxxxxxxx-xx";
@@ -30,9 +31,7 @@ std::uint64_t traceparent_number(std::string_view digits) {
 }  // namespace
 
 std::string span_id_text(std::uint64_t id) {
-  std::string text(16, '0');
-  for (std::size_t i = text.size(); id != 0; id >>= 4) text[--i] = kTraceDigits[id & 15];
-  return text;
+  return padded_hex(id);
 }
 
 std::string TraceId::text() const {

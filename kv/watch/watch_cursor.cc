@@ -6,6 +6,7 @@
 #include <optional>
 
 #include "kv/command/bytes.h"
+#include "kv/command/hex.h"
 #include "kv/command/little_endian.h"
 #include "kv/storage/hash.h"
 
@@ -17,7 +18,6 @@ constexpr std::size_t kWatchCursorTextMax = 2048;
 constexpr std::size_t kWatchCursorCheckBytes = 4;
 /// An EventName stands in the place of this partition, which nodes of earlier releases pass over.
 constexpr std::uint32_t kEventNameEntry = UINT32_MAX;
-constexpr std::string_view kWatchCursorDigits = "0123456789abcdef";
 
 std::uint32_t watch_cursor_check(std::string_view bytes) {
   return static_cast<std::uint32_t>(hash64(bytes));
@@ -25,16 +25,9 @@ std::uint32_t watch_cursor_check(std::string_view bytes) {
 
 /// Returns the bytes before the check, if the text is hexadecimal and the check holds.
 std::optional<std::string> watch_cursor_bytes(std::string_view text) {
-  if (text.size() > kWatchCursorTextMax || text.size() % 2 != 0 ||
-      text.size() < 2 * kWatchCursorCheckBytes)
-    return std::nullopt;
-  std::string bytes;
-  for (std::size_t i = 0; i < text.size(); i += 2) {
-    const std::size_t high = kWatchCursorDigits.find(text[i]);
-    const std::size_t low = kWatchCursorDigits.find(text[i + 1]);
-    if (high == std::string_view::npos || low == std::string_view::npos) return std::nullopt;
-    bytes.push_back(static_cast<char>(high << 4 | low));
-  }
+  if (text.size() > kWatchCursorTextMax) return std::nullopt;
+  std::string bytes = decode_hex(text).value_or("");
+  if (bytes.size() < kWatchCursorCheckBytes) return std::nullopt;
   const std::size_t size = bytes.size() - kWatchCursorCheckBytes;
   const auto check = ByteReader(std::string_view(bytes).substr(size)).le<std::uint32_t>();
   bytes.resize(size);
@@ -59,13 +52,7 @@ std::string encode_watch_cursor(const WatchCursor& cursor) {
   }
   const std::size_t checked = cursor.told ? kLongerBytes : kPlainBytes;
   store_le(watch_cursor_check({bytes.data(), checked}), &bytes[checked]);
-  std::string text(2 * (checked + kWatchCursorCheckBytes), '0');
-  for (std::size_t i = 0; i < checked + kWatchCursorCheckBytes; ++i) {
-    const auto byte = static_cast<unsigned char>(bytes[i]);
-    text[2 * i] = kWatchCursorDigits[byte >> 4];
-    text[2 * i + 1] = kWatchCursorDigits[byte & 15];
-  }
-  return text;
+  return encode_hex({bytes.data(), checked + kWatchCursorCheckBytes});
 }
 
 Result<WatchCursor> decode_watch_cursor(std::string_view text, std::uint64_t cluster) {

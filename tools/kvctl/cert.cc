@@ -15,6 +15,7 @@
 #include <system_error>
 #include <vector>
 
+#include "http/text/hex.h"
 #include "net/address.h"
 #include "net/tls_context.h"
 #include "tools/kvctl/flags.h"
@@ -88,7 +89,7 @@ std::optional<std::vector<WantedCertificate>> wanted_for_nodes(const Context& co
 std::string new_authority_name() {
   std::random_device random;
   std::string name = "Cairn CA ";
-  for (int digit = 0; digit < 12; ++digit) name += "0123456789abcdef"[random() % 16];
+  for (int digit = 0; digit < 12; ++digit) name += http::kHexDigits[random() % 16];
   return name;
 }
 

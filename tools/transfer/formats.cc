@@ -9,7 +9,7 @@
 #include <array>
 #include <map>
 
-#include "tools/lib/text/base64.h"
+#include "http/text/json_text.h"
 #include "tools/transfer/descriptor.h"
 #include "tools/transfer/json_input.h"
 
@@ -68,7 +68,8 @@ struct FirstObject {
     return member("key").start == '"' && has("create_revision") && has("mod_revision") &&
            has("version") &&
            (member("version").start == '"') == (member("mod_revision").start == '"') &&
-           base64_decode(member("key").value) && base64_decode(member("value").value);
+           http::decode_padded_base64(member("key").value) &&
+           http::decode_padded_base64(member("value").value);
   }
   [[nodiscard]] bool is_etcd_dump() const {
     const Member header = member("header");

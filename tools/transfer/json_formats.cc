@@ -5,7 +5,7 @@
 #include <initializer_list>
 #include <utility>
 
-#include "tools/lib/text/base64.h"
+#include "http/text/json_text.h"
 #include "tools/lib/text/units.h"
 #include "tools/transfer/failure.h"
 #include "tools/transfer/formats.h"
@@ -24,7 +24,7 @@ bool takes_null(JsonInput& json) {
 }
 
 std::string base64_member(JsonInput& json, const std::string& name) {
-  auto bytes = base64_decode(json.string());
+  auto bytes = http::decode_padded_base64(json.string());
   if (!bytes) json.fail(in_quotes(name) + " is not base64");
   return std::move(*bytes);
 }

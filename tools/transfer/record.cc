@@ -1,6 +1,7 @@
 #include "tools/transfer/record.h"
 
-#include "tools/lib/text/base64.h"
+#include "http/text/hex.h"
+#include "http/text/json_text.h"
 #include "tools/lib/text/text_table.h"
 
 namespace cairn::tools::transfer {
@@ -27,7 +28,6 @@ bool is_utf8(std::string_view bytes) {
 }
 
 void append_json_string(std::string& out, std::string_view text) {
-  constexpr std::string_view kHex = "0123456789abcdef";
   out += '"';
   const char* plain = text.data();
   const char* const end = plain + text.size();
@@ -41,7 +41,7 @@ void append_json_string(std::string& out, std::string_view text) {
     else if (byte == '\n' || byte == '\t')
       out += byte == '\n' ? "\\n" : "\\t";
     else
-      out += {'\\', 'u', '0', '0', kHex[byte >> 4], kHex[byte & 15]};
+      http::append_hex(out.append("\\u00"), byte);
   }
   out.append(plain, end);
   out += '"';
@@ -52,7 +52,7 @@ void append_json_member(std::string& out, std::string_view name, std::string_vie
   if (is_utf8(bytes))
     append_json_string(out.append("\":"), bytes);
   else
-    out.append("_base64\":\"").append(base64_encode(bytes)).append(1, '"');
+    out.append("_base64\":\"").append(http::encode_base64(bytes)).append(1, '"');
 }
 
 void append_seconds(std::string& out, std::uint64_t milliseconds) {

@@ -13,11 +13,11 @@
 #include <utility>
 #include <vector>
 
+#include "http/text/json_text.h"
 #include "kv/cluster/placement/partition_map.h"
 #include "kv/command/count_text.h"
 #include "tools/lib/output/console.h"
 #include "tools/lib/output/progress_line.h"
-#include "tools/lib/text/base64.h"
 #include "tools/lib/text/json_view.h"
 #include "tools/lib/text/units.h"
 
@@ -43,7 +43,7 @@ void append_operand(std::string& body, std::string_view name, std::string_view b
   append_json_member(body, name, bytes);
   if (body.size() - start <= bytes.size() / 3 * 4 + 64) return;
   body.resize(start);
-  body.append(1, '"').append(name).append("_base64\":\"").append(base64_encode(bytes)) += '"';
+  body.append(1, '"').append(name).append("_base64\":\"").append(http::encode_base64(bytes)) += '"';
 }
 
 /// Sends one transaction and returns its revision. Its branch "else" is checked, but never runs.

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <charconv>
 
+#include "http/text/hex.h"
+
 namespace cairn::http::etcd::wire {
 
 void append_frame(std::string& out, const MessageType& type, const void* message) {
@@ -64,14 +66,13 @@ std::string format_grpc_timeout(std::chrono::milliseconds timeout) {
 }
 
 std::string encode_grpc_message(std::string_view text) {
-  constexpr std::string_view kDigits = "0123456789ABCDEF";
   std::string out;
   for (const char c : text) {
     const auto byte = static_cast<unsigned char>(c);
     if (byte >= ' ' && byte <= '~' && c != '%')
       out += c;
     else
-      out.append({'%', kDigits[byte >> 4], kDigits[byte & 15]});
+      append_percent_escape(out, byte);
   }
   return out;
 }

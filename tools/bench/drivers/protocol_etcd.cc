@@ -1,7 +1,7 @@
+#include "http/text/json_text.h"
 #include "tools/bench/drivers/protocol.h"
 #include "tools/bench/drivers/txn_http.h"
 #include "tools/bench/workloads/values.h"
-#include "tools/lib/text/base64.h"
 
 namespace cairn::tools::bench {
 namespace {
@@ -13,19 +13,20 @@ class EtcdProtocol final : public Protocol {
   EtcdProtocol(const Work& work, bool stamps)
       : work_(work), stamps_(stamps), values_(work.value_size, work.seed) {
     for (std::size_t i = 0; i < ValuePool::kValues; ++i) {
-      encoded_.push_back(base64_encode(values_.at(i)));
+      encoded_.push_back(http::encode_base64(values_.at(i)));
     }
   }
 
   void append(std::string& out, const Operation& operation, std::string_view host) const override {
     if (operation.action == Action::kTxn) return append_etcd_txn(out, *operation.txn, host);
-    std::string body = "{\"key\":\"" + base64_encode(key_of(work_, operation.key)) + '"';
+    std::string body = "{\"key\":\"" + http::encode_base64(key_of(work_, operation.key)) + '"';
     if (operation.action == Action::kPut) {
       body += ",\"value\":\"" + value_of(operation) + '"';
     } else if (operation.action != Action::kRemove) {
       if (operation.action == Action::kScan) {
         // The end "\0" is: to the last key.
-        const std::string end = work_.prefix.empty() ? "AA==" : base64_encode(end_of_keys(work_));
+        const std::string end =
+            work_.prefix.empty() ? "AA==" : http::encode_base64(end_of_keys(work_));
         body += ",\"range_end\":\"" + end + "\",\"limit\":" + std::to_string(operation.length);
       }
       if (work_.consistency == Consistency::kEventual && !operation.linearizable) {
@@ -70,12 +71,12 @@ class EtcdProtocol final : public Protocol {
     if (operation.stamp == 0) return encoded_[operation.value % encoded_.size()];
     std::string value;
     values_.append(value, operation);
-    return base64_encode(value);
+    return http::encode_base64(value);
   }
 
   static std::uint64_t stamp_of(std::string_view body) {
     // 24 characters hold the 16 bytes of the stamp; a shorter value has been refused as an option.
-    const auto bytes = base64_decode(find_value(body).substr(0, 24));
+    const auto bytes = http::decode_padded_base64(find_value(body).substr(0, 24));
     return bytes ? read_stamp(*bytes) : 0;
   }
 

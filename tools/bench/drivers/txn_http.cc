@@ -4,8 +4,8 @@
 #include <charconv>
 #include <cstddef>
 
+#include "http/text/json_text.h"
 #include "tools/bench/workloads/values.h"
-#include "tools/lib/text/base64.h"
 #include "tools/lib/text/json_view.h"
 
 namespace cairn::tools::bench {
@@ -69,22 +69,22 @@ constexpr TxnDialect kEtcdDialect{
     "failure",
     "responses",
     [](std::string& out, const TxnPart& part) {
-      append_all(out, R"({"target":"MOD","key":")", base64_encode(part.key),
+      append_all(out, R"({"target":"MOD","key":")", http::encode_base64(part.key),
                  R"(","mod_revision":")", std::to_string(part.before.revision), R"("})");
     },
     [](std::string& out, const TxnPart& part) {
-      append_all(out, R"({"request_put":{"key":")", base64_encode(part.key), R"(","value":")",
-                 base64_encode(value_of(part)), R"("}})");
+      append_all(out, R"({"request_put":{"key":")", http::encode_base64(part.key), R"(","value":")",
+                 http::encode_base64(value_of(part)), R"("}})");
     },
     [](std::string& out, const TxnPart& part) {
-      append_all(out, R"({"request_range":{"key":")", base64_encode(part.key), R"("}})");
+      append_all(out, R"({"request_range":{"key":")", http::encode_base64(part.key), R"("}})");
     },
     [](const boost::json::object& result) {
       const auto& items =
           json_array(as_object_or_empty(result.if_contains("response_range")), "kvs");
       const boost::json::object& item = as_object_or_empty(items.if_contains(0));
       return Seen{leading_number(json_text(item, "mod_revision")),
-                  base64_decode(json_text(item, "value")).value_or("")};
+                  http::decode_padded_base64(json_text(item, "value")).value_or("")};
     }};
 
 void append_txn(std::string& out, const TxnDialect& dialect, const Transaction& txn,

@@ -2,6 +2,7 @@
 
 #include <charconv>
 
+#include "http/text/hex.h"
 #include "tools/bench/workloads/generators.h"
 
 namespace cairn::tools::bench {
@@ -42,7 +43,7 @@ std::string value_of(const Transaction::Part& part) {
 
 void write_stamp(char* to, std::uint64_t stamp) {
 #pragma GCC unroll 16
-  for (int shift = 60; shift >= 0; shift -= 4) *to++ = "0123456789abcdef"[(stamp >> shift) & 15];
+  for (int shift = 60; shift >= 0; shift -= 4) *to++ = http::kHexDigits[(stamp >> shift) & 15];
 }
 
 std::uint64_t read_stamp(std::string_view value) {

@@ -5,6 +5,7 @@
 #include <boost/beast/http/parser.hpp>
 #include <boost/beast/http/string_body.hpp>
 
+#include "http/text/hex.h"
 #include "net/address.h"
 #include "tools/lib/text/units.h"
 
@@ -66,15 +67,13 @@ std::optional<std::string> parse_endpoints(std::string_view text,
 }
 
 std::string percent_encode(std::string_view bytes) {
-  constexpr std::string_view kDigits = "0123456789ABCDEF";
   std::string out;
   out.reserve(bytes.size());
   for (const char c : bytes) {
     if (unreserved(c)) {
       out += c;
     } else {
-      const auto byte = static_cast<unsigned char>(c);
-      out += {'%', kDigits[byte >> 4], kDigits[byte & 15]};
+      http::append_percent_escape(out, static_cast<unsigned char>(c));
     }
   }
   return out;

@@ -9,6 +9,7 @@
 #include <fstream>
 #include <system_error>
 
+#include "http/text/hex.h"
 #include "wal/port/system.h"
 
 namespace cairn::tools {
@@ -22,7 +23,7 @@ std::size_t token_length(std::string_view text) {
   constexpr std::size_t kDigitsMin = 16;
   if (!text.starts_with(kPrefix)) return 0;
   const std::size_t end =
-      std::min(text.find_first_not_of("0123456789abcdef", kPrefix.size()), text.size());
+      std::min(text.find_first_not_of(http::kHexDigits, kPrefix.size()), text.size());
   return end >= kPrefix.size() + kDigitsMin ? end : 0;
 }
 

@@ -3,7 +3,7 @@
 #include <array>
 #include <cstdio>
 
-#include "tools/lib/text/base64.h"
+#include "http/text/json_text.h"
 #include "tools/lib/text/text_table.h"
 #include "tools/lib/text/units.h"
 
@@ -54,7 +54,7 @@ std::optional<std::string> json_bytes(const boost::json::object& object, std::st
   const auto* plain = object.if_contains(name);
   if (plain && plain->is_string()) return std::string(plain->get_string());
   const auto* encoded = object.if_contains(std::string(name) + "_base64");
-  if (encoded && encoded->is_string()) return base64_decode(encoded->get_string());
+  if (encoded && encoded->is_string()) return http::decode_padded_base64(encoded->get_string());
   return std::nullopt;
 }
 
@@ -64,7 +64,7 @@ void set_json_bytes(boost::json::object& object, const std::string& name, std::s
   if (rest.empty())
     object[name] = bytes;
   else
-    object[name + "_base64"] = base64_encode(bytes);
+    object[name + "_base64"] = http::encode_base64(bytes);
 }
 
 }  // namespace cairn::tools

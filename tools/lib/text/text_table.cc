@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "http/text/hex.h"
+
 namespace cairn::tools {
 namespace {
 
@@ -33,7 +35,6 @@ std::size_t utf8_length(std::string_view text) {
 }
 
 std::string printable(std::string_view bytes) {
-  constexpr std::string_view kHex = "0123456789abcdef";
   std::string out;
   while (!bytes.empty()) {
     const std::size_t length = utf8_length(bytes);
@@ -49,7 +50,7 @@ std::string printable(std::string_view bytes) {
         } else if (byte == '\t') {
           out += "\\t";
         } else {
-          out += {'\\', 'x', kHex[byte >> 4], kHex[byte & 15]};
+          http::append_hex(out.append("\\x"), byte);
         }
       }
     } else if (first == '\\') {
