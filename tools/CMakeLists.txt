@@ -169,7 +169,7 @@ cairn_library(sim_tool
   sim/shrink.cc)
 target_sources(cairn_sim_tool PRIVATE
   sim/bug_run.cc sim/elsewhere.cc sim/mutants.cc sim/planted.cc)
-target_link_libraries(cairn_sim_tool PUBLIC cairn::sim)
+target_link_libraries(cairn_sim_tool PUBLIC cairn::sim PRIVATE cairn::tools)
 cairn_program(kvsim LIBS cairn::sim_tool SOURCES sim/kvsim.cc)
 if(NOT CAIRN_SANITIZE)
   target_sources(kvsim PRIVATE sim/forbidden.cc sim/heap.cc)

@@ -1,9 +1,15 @@
 #include "tools/sim/options.h"
 
-#include <charconv>
+#include <array>
 #include <cstdlib>
+#include <map>
+#include <optional>
 #include <string_view>
 #include <utility>
+#include <vector>
+
+#include "tools/lib/settings/settings.h"
+#include "tools/lib/text/units.h"
 
 namespace cairn::sim_tool {
 
@@ -45,78 +51,63 @@ Bugs are planted in a build of its own, which tests/sim/plant.py makes and this 
 
 namespace {
 
-bool parse_number(std::string_view text, std::uint64_t* n) {
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), *n);
-  return error == std::errc() && end == text.data() + text.size();
+/// They are words of a request line too, whose parser checks their values.
+constexpr std::array kRequestFlags{"seed", "profile", "nodes", "faults", "clients"};
+
+tools::Settings sim_settings() {
+  using Kind = tools::Setting::Kind;
+  std::vector<tools::Setting> table{
+      {.name = "jobs", .kind = Kind::kNumber, .fallback = "1", .min = 1, .max = 1024},
+      {.name = "stretch", .kind = Kind::kNumber, .fallback = "100", .min = 1, .max = 100'000}};
+  for (const char* name : kRequestFlags) table.push_back({.name = name});
+  for (const char* name : {"seeds", "minutes", "trace", "report", "replay", "links", "bug"})
+    table.push_back({.name = name});
+  for (const char* name :
+       {"shrink", "list-faults", "list-profiles", "list-bugs", "mutants", "help"})
+    table.push_back({.name = name, .kind = Kind::kSwitch});
+  return tools::Settings(std::move(table));
+}
+
+/// Of several flags that say what to do, the last one counts.
+SimOptions::What action_of(const std::vector<std::string>& arguments) {
+  using What = SimOptions::What;
+  const std::map<std::string, What> actions{{"--seed", What::kRun},
+                                            {"--seeds", What::kSeeds},
+                                            {"--replay", What::kReplay},
+                                            {"--mutants", What::kMutants},
+                                            {"--list-bugs", What::kListBugs},
+                                            {"--list-faults", What::kListFaults},
+                                            {"--list-profiles", What::kListProfiles}};
+  What what = What::kHelp;
+  for (const std::string& word : arguments)
+    if (const auto found = actions.find(word.substr(0, word.find('='))); found != actions.end())
+      what = found->second;
+  return what;
 }
 
 bool parse_range(std::string_view text, SimOptions* options) {
   const std::size_t dots = text.find("..");
-  return dots != std::string_view::npos && parse_number(text.substr(0, dots), &options->first) &&
-         parse_number(text.substr(dots + 2), &options->last) && options->first <= options->last;
+  if (dots == std::string_view::npos) return false;
+  const auto first = tools::parse_number(text.substr(0, dots));
+  const auto last = tools::parse_number(text.substr(dots + 2));
+  options->first = first.value_or(0);
+  options->last = last.value_or(0);
+  return first && last && *first <= *last;
 }
 
-/// Those that are words of a request line.
-std::string parse_request(std::string_view option, const std::string& value, SimOptions* options) {
-  std::string word = std::string(option.substr(2)) + "=" + value;
-  if (option == "--minutes") {
+std::string parse_request(const tools::Settings& flags, kv::sim::RunRequest* request) {
+  std::string line;
+  for (const char* name : kRequestFlags)
+    if (flags.given(name))
+      line.append(line.empty() ? "" : " ").append(name).append("=").append(flags.text(name));
+  if (flags.given("minutes")) {
     char* end = nullptr;
-    const double minutes = std::strtod(value.c_str(), &end);
+    const double minutes = std::strtod(flags.text("minutes").c_str(), &end);
     if (*end != '\0' || !(minutes > 0) || minutes > 1440) return "--minutes: from 0 to 1440";
-    word = "ms=" + std::to_string(static_cast<std::uint64_t>(minutes * 60'000 + 0.5));
+    line += line.empty() ? "ms=" : " ms=";
+    line += std::to_string(static_cast<std::uint64_t>(minutes * 60'000 + 0.5));
   }
-  return kv::sim::parse_line(word, &options->request);
-}
-
-std::string parse_with_value(std::string_view option, const std::string& value,
-                             SimOptions* options) {
-  using What = SimOptions::What;
-  std::uint64_t n = 0;
-  if (option == "--seeds") {
-    options->what = What::kSeeds;
-    return parse_range(value, options) ? "" : "--seeds wants A..B";
-  }
-  if (option == "--jobs") {
-    if (!parse_number(value, &n) || n < 1 || n > 1024) return "--jobs: from 1 to 1024";
-    options->jobs = static_cast<unsigned>(n);
-    return {};
-  }
-  if (option == "--stretch") {
-    if (!parse_number(value, &n) || n < 1 || n > 100'000) return "--stretch: from 1 to 100000";
-    options->stretch = static_cast<unsigned>(n);
-    return {};
-  }
-  for (const auto& [known, place] : {std::pair{"--trace", &options->trace},
-                                     {"--report", &options->report},
-                                     {"--links", &options->links},
-                                     {"--bug", &options->bug}}) {
-    if (option != known) continue;
-    *place = value;
-    return {};
-  }
-  if (option == "--replay") {
-    options->what = What::kReplay;
-    options->replay = value;
-    return {};
-  }
-  if (option == "--seed") options->what = What::kRun;
-  for (const char* known :
-       {"--seed", "--profile", "--nodes", "--minutes", "--faults", "--clients"}) {
-    if (option == known) return parse_request(option, value, options);
-  }
-  return "unknown option " + std::string(option);
-}
-
-/// A measurement draws no plan, so the options that shape one would silently do nothing.
-std::string choose_links(int argc, const char* const* argv, SimOptions* options) {
-  options->what = SimOptions::What::kLinks;
-  for (int i = 1; i < argc; i += 2) {
-    const std::string option = argv[i];
-    if (option != "--links" && option != "--nodes" && option != "--seed") {
-      return "--links goes with --nodes and --seed only, not with " + option;
-    }
-  }
-  return {};
+  return line.empty() ? "" : kv::sim::parse_line(line, request);
 }
 
 }  // namespace
@@ -127,29 +118,33 @@ bool wants_bugs(const SimOptions& options) {
 }
 
 std::string parse_options(int argc, const char* const* argv, SimOptions* options) {
-  using What = SimOptions::What;
-  for (int i = 1; i < argc; ++i) {
-    const std::string_view option = argv[i];
-    if (option == "--shrink") {
-      options->shrink = true;
-    } else if (option == "--list-faults") {
-      options->what = What::kListFaults;
-    } else if (option == "--list-profiles") {
-      options->what = What::kListProfiles;
-    } else if (option == "--list-bugs") {
-      options->what = What::kListBugs;
-    } else if (option == "--mutants") {
-      options->what = What::kMutants;
-    } else if (option == "--help" || option == "-h") {
-      options->what = What::kHelp;
-      return {};
-    } else if (i + 1 == argc || !option.starts_with("--")) {
-      return "unknown or without its value: " + std::string(option);
-    } else if (std::string wrong = parse_with_value(option, argv[++i], options); !wrong.empty()) {
-      return wrong;
-    }
+  const std::vector<std::string> arguments(argv + 1, argv + argc);
+  tools::Settings flags = sim_settings();
+  // A run must follow from its command line alone.
+  const auto no_variables = [](const std::string&) { return std::optional<std::string>(); };
+  if (auto wrong = flags.load(arguments, no_variables)) return *wrong;
+  if (flags.on("help")) return {};
+  if (auto wrong = flags.unexpected()) return *wrong;
+  options->what = action_of(arguments);
+  options->jobs = static_cast<unsigned>(flags.number("jobs"));
+  options->stretch = static_cast<unsigned>(flags.number("stretch"));
+  options->shrink = flags.on("shrink");
+  options->trace = flags.text("trace");
+  options->report = flags.text("report");
+  options->replay = flags.text("replay");
+  options->bug = flags.text("bug");
+  options->links = flags.text("links");
+  if (flags.given("seeds") && !parse_range(flags.text("seeds"), options))
+    return "--seeds wants A..B";
+  if (!options->links.empty()) {
+    options->what = SimOptions::What::kLinks;
+    // A measurement draws no plan, so the options that shape one would silently do nothing.
+    for (const tools::Setting& flag : flags.table())
+      if (flags.given(flag.name) && flag.name != "links" && flag.name != "nodes" &&
+          flag.name != "seed")
+        return "--links goes with --nodes and --seed only, not with --" + flag.name;
   }
-  return options->links.empty() ? "" : choose_links(argc, argv, options);
+  return parse_request(flags, &options->request);
 }
 
 }  // namespace cairn::sim_tool
