@@ -22,9 +22,6 @@ struct Slot {
   std::uint64_t offset() const { return std::uint64_t{offset_units} * kAlignment; }
   std::uint64_t bytes() const { return record_bytes(length); }
   bool known() const { return segment != 0; }
-  bool same_place(const Slot& o) const {
-    return segment == o.segment && offset_units == o.offset_units;
-  }
 };
 
 /// Entries (start, last] are the group's log. Slots go from `base` on, base <= start: entries in

@@ -174,7 +174,7 @@ Error no_time_left() {
 Error refusal_of(const Answer& answer) {
   if (answer.wrong_epoch) return keys_moved();
   Error e(*answer.error);
-  e.applied = answer.version;
+  e.applied = answer.applied();
   e.replayed = answer.replayed;
   if (const KnownRefusal* const known = find_refusal(e.code)) e.detail = known->detail;
   if (e.code == Errc::kForbidden && answer.revision == 0)

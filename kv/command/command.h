@@ -169,11 +169,11 @@ struct Answer {
   /// Level 5 adds kFutureRevision, kKeyNotFound and kLeaseExists.
   std::optional<Errc> error;
   bool session_unknown = false;
-  bool wrong_epoch = false;  // see moved.h; with `created`, a node's session keeps this answer
+  bool wrong_epoch = false;  // see moved.h
   bool replayed = false;
-  bool created = false;       // of a revocation: its user is the one who granted the lease
+  bool created = false;
   Revision revision = 0;      // the command's own; of a mismatch: the key's current mod revision
-  std::uint64_t version = 0;  // the item's; of a refusal: the newest revision applied, if told
+  std::uint64_t version = 0;  // the item's
   std::uint64_t deleted = 0;
   std::optional<Item> previous;
   bool more = false;  // kRemovePrefix: go on after `last_key`
@@ -183,6 +183,23 @@ struct Answer {
   std::string record;
   /// The member of the request that caused a refusal, such as "then[2]"; it may be empty.
   std::string member;
+
+  // The byte form is released, so these meanings share the fields above.
+  /// Of a revocation: its user is the one who granted the lease.
+  [[nodiscard]] bool by_granter() const { return created; }
+  void set_by_granter(bool is_granter) { created = is_granter; }
+  /// Of a revocation: the lease's branches that have yet to end.
+  [[nodiscard]] std::uint64_t branch_count() const { return version; }
+  void set_branch_count(std::uint64_t count) { version = count; }
+  /// Of a tick or a revocation: what is left waits for a transaction or a handover.
+  [[nodiscard]] bool postponed() const { return member == "postponed"; }
+  void set_postponed() { member = "postponed"; }
+  /// With `wrong_epoch`: a node's session keeps this answer.
+  [[nodiscard]] bool kept_by_session() const { return created; }
+  void set_kept_by_session(bool is_kept) { created = is_kept; }
+  /// Of a refusal: the newest revision applied, or 0 if that is not told.
+  [[nodiscard]] Revision applied() const { return version; }
+  void set_applied(Revision newest) { version = newest; }
 };
 
 /// What the refusal in an answer (`error` is set) means to who sent the command.

@@ -271,8 +271,4 @@ struct Conflict {
 [[nodiscard]] Answer conflict_answer(const Conflict& conflict);
 [[nodiscard]] std::optional<Conflict> conflict_in(const Answer& answer);
 
-/// A tick of the lease table says this in Answer::member if a lock kept it from removing the key
-/// in Answer::last_key.
-inline constexpr std::string_view kExpiryPostponed = "postponed";
-
 }  // namespace cairn::kv

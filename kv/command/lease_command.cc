@@ -216,9 +216,9 @@ Result<LeaseReport> report_of(const Result<Answer>& answer) {
   report->revision = answer->revision;
   report->more = answer->more;
   report->replayed = answer->replayed;
-  report->postponed = answer->member == kExpiryPostponed;
-  report->by_granter = answer->created;
-  report->has_branches = answer->version != 0;
+  report->postponed = answer->postponed();
+  report->by_granter = answer->by_granter();
+  report->has_branches = answer->branch_count() != 0;
   return std::move(*report);
 }
 

@@ -50,27 +50,27 @@ struct Renewal {
 struct LeaseCommand {
   enum class Kind : std::uint8_t {
     kTick = 1,     // ends a bounded part of what is due by the entry's lease time
-    kGrant,        // `ttl_ms`, perhaps `id`; with `flag` the lease may go to another partition
+    kGrant,        // `ttl_ms`, perhaps `id` and may_move()
     kKeepAlive,    // `renewals`
-    kRevoke,       // `id`; `flag`: it goes on with a revocation, so the lease may have ended
+    kRevoke,       // `id`, continues_revocation()
     kPrepare,      // makes a branch of the lease `id`, which has `ttl_ms`
     kBind,         // binds `id` to `partition` and its branch `revision`; 0 only asks
-    kAcquire,      // `name`, `claim`; `flag`: it queues
-    kLeave,        // `name`, `claim`; `flag`: it also gives back a grant that nobody was told of
+    kAcquire,      // `name`, `claim`, queues()
+    kLeave,        // `name`, `claim`, gives_back()
     kRenewLock,    // `name`, and the token in `revision`
     kRelease,      // likewise
     kHearOfToken,  // likewise; a new token is believed only before the lease time `until_ms`
     // From feature level 5 on a lease may have a branch in any partition. All of these name `id`.
     kAddBranch,     // at its home: notes that `partition` has a branch
     kFollowHome,    // at a branch that kPrepare made at `revision`: it lives until its home ends it
-    kEndBranch,     // at a branch: removes some of its keys; `flag`: the lease has expired
+    kEndBranch,     // at a branch: removes some of its keys; has_expired()
     kDropBranches,  // at the home of a lease that has ended: all its branches are gone. With
                     // `revision` it only answers with that, as `branch`, for the idempotency record
     kMayRevoke,     // at a branch: is refused unless the user may delete its keys
   };
 
   Kind kind = Kind::kTick;
-  bool flag = false;
+  bool flag = false;  // its meaning depends on the kind, so read it by the functions below
   LeaseId id = 0;
   std::uint32_t ttl_ms = 0;
   std::uint32_t partition = 0;
@@ -80,6 +80,19 @@ struct LeaseCommand {
   Claim claim{};
   std::vector<Renewal> renewals{};
   AuthStamp auth_stamp{};  // it travels in the Command around these bytes
+
+  /// kGrant: the lease may go to another partition.
+  [[nodiscard]] bool may_move() const { return flag; }
+  /// kRevoke: an earlier command has begun it, so the lease may have ended.
+  [[nodiscard]] bool continues_revocation() const { return flag; }
+  /// kAcquire: the claim waits if the lock is held.
+  [[nodiscard]] bool queues() const { return flag; }
+  /// kLeave: it also gives back a grant that nobody was told of.
+  [[nodiscard]] bool gives_back() const { return flag; }
+  /// kEndBranch: the lease has expired, and was not revoked.
+  [[nodiscard]] bool has_expired() const { return flag; }
+  /// kDropBranches with `revision`: it only looks for the idempotency record.
+  [[nodiscard]] bool only_looks() const { return flag; }
 };
 
 /// Which keys a lease is for.

@@ -51,7 +51,7 @@ void QuotaBlockedWrites::answered(const LineName& name, const Result<QuotaRecord
     Replica* const leader = replicas_.find(write.group);
     if (bound != nullptr) {
       Answer refusal = quota_exceeded_answer(bound, name.second, quota->limit);
-      refusal.version = write.answer.version;
+      refusal.set_applied(write.answer.applied());
       write.done({ProposeResult::Kind::kAnswer, std::move(refusal), raft::kNobody, {}});
     } else if (total && leader != nullptr) {
       leader->propose(write.command, write.deadline, std::move(write.done));

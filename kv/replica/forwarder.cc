@@ -50,8 +50,8 @@ std::size_t bytes_of(const Command& command) {
 bool unrecorded(const Answer& answer) {
   return answer.error &&
          (*answer.error == Errc::kOverloaded || *answer.error == Errc::kQuotaExceeded ||
-          *answer.error == Errc::kUpgradePending || (answer.wrong_epoch && !answer.created) ||
-          conflict_in(answer));
+          *answer.error == Errc::kUpgradePending ||
+          (answer.wrong_epoch && !answer.kept_by_session()) || conflict_in(answer));
 }
 
 /// An aborted attempt at a transaction stays aborted, so no earlier copy of its Decide can succeed.

@@ -176,7 +176,7 @@ void Replica::resolve(Pending pending, const ApplyResult& result) {
     host_.round_took(now - pending.proposed);
     ProposeResult outcome{ProposeResult::Kind::kAnswer, *result.answer, core_.leader(), {}};
     Answer& answer = outcome.answer;
-    if (answer.error) answer.version = split_entry(*pending.payload)->stamp.revision;
+    if (answer.error) answer.set_applied(split_entry(*pending.payload)->stamp.revision);
     if (is_shortfall(answer))
       return host_.hold_for_share({group_, std::move(answer),
                                    pending.payload->substr(kEntryHeadBytes), pending.deadline,

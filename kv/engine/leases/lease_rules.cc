@@ -51,7 +51,7 @@ EngineResult<Answer> LeaseRules::grant(const LeaseCommand& command) {
   if (!lease) return lease.error();
   if (chosen && lease->stored()) return refused_with(Errc::kLeaseExists);
   if (records_.full() || lease->stored() || id == 0) return records_.no_room();
-  lease->state = command.flag ? LeaseState::kUnbound : LeaseState::kHere;
+  lease->state = command.may_move() ? LeaseState::kUnbound : LeaseState::kHere;
   lease->ttl_ms = command.ttl_ms;
   lease->granted_by = records_.owner();
   if (auto refusal = records_.refusal_to_hold(lease->holding(key))) return std::move(*refusal);
@@ -90,7 +90,7 @@ EngineResult<Answer> LeaseRules::revoke(const LeaseCommand& command) {
   const std::string key = numbered_key(command.id);
   auto lease = records_.read<LeaseRecord>(key);
   if (!lease) return lease.error();
-  const bool goes_on = command.flag;
+  const bool goes_on = command.continues_revocation();
   if (!goes_on && (!lease->stored() || lease->ended())) return refused_with(Errc::kLeaseNotFound);
   // The lease that was being revoked is gone, and a client has chosen its id for a new one.
   if (goes_on && lease->state == LeaseState::kHere && !lease->is_branch() &&
@@ -100,7 +100,7 @@ EngineResult<Answer> LeaseRules::revoke(const LeaseCommand& command) {
   // The branch ends first, so that a revocation that is cut short can be repeated.
   if (!goes_on && lease->state == LeaseState::kElsewhere) {
     Answer answer = answer_with(command.id, *lease);
-    answer.created = lease->granted_by != 0 && lease->granted_by == entry_.command.principal;
+    answer.set_by_granter(lease->granted_by != 0 && lease->granted_by == entry_.command.principal);
     return answer;
   }
   if (!lease->ended()) end_lease(*lease, LeaseState::kRevoked);
@@ -118,9 +118,9 @@ EngineResult<Answer> LeaseRules::remove_keys(LeaseId id, LeaseRecord& lease) {
 Answer LeaseRules::removal_answer(LeaseId id, const LeaseRecord& lease, bool more,
                                   bool waits) const {
   Answer answer = answer_with(id, lease);
-  answer.version = lease.branches.size();
+  answer.set_branch_count(lease.branches.size());
   answer.more = more || waits || has_outdated_map(entry_);
-  if (answer.more && !more) answer.member = kExpiryPostponed;
+  if (answer.more && !more) answer.set_postponed();
   answer.last_key = postponed_;
   return answer;
 }
@@ -136,8 +136,8 @@ bool LeaseRules::has_only_copies(std::string_view id, const LeaseRecord& lease) 
 EngineResult<Answer> LeaseRules::maintain_branch(const LeaseCommand& command) {
   using Kind = LeaseCommand::Kind;
   if (command.kind == Kind::kDropBranches && command.revision != 0) {
-    entry_.may_repeat = command.flag;  // It was only looking for the idempotency record.
-    if (command.flag) return refused_with(Errc::kLeaseNotFound);
+    entry_.may_repeat = command.only_looks();
+    if (command.only_looks()) return refused_with(Errc::kLeaseNotFound);
     return records_.answer_with({.leases = {{.id = command.id, .branch = command.revision}}});
   }
   const std::string key = numbered_key(command.id);
@@ -160,7 +160,7 @@ EngineResult<Answer> LeaseRules::maintain_branch(const LeaseCommand& command) {
     records_.write(key, *lease, lease->deadline_ms);
   } else if (command.kind == Kind::kEndBranch && (lease->is_branch() || lease->ended())) {
     if (!lease->ended())
-      end_lease(*lease, command.flag ? LeaseState::kExpired : LeaseState::kRevoked);
+      end_lease(*lease, command.has_expired() ? LeaseState::kExpired : LeaseState::kRevoked);
     return remove_keys(command.id, *lease);
   } else if (command.kind == Kind::kDropBranches && lease->ended()) {
     lease->branches.clear();
@@ -171,7 +171,7 @@ EngineResult<Answer> LeaseRules::maintain_branch(const LeaseCommand& command) {
 
 Answer LeaseRules::tick_answer() const {
   Answer answer = records_.answer_with({.leases = spread_});
-  if (!postponed_.empty()) answer.member = kExpiryPostponed;
+  if (!postponed_.empty()) answer.set_postponed();
   answer.last_key = postponed_;
   return answer;
 }

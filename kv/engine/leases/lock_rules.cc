@@ -37,7 +37,7 @@ EngineResult<Answer> LockRules::acquire(const LeaseCommand& command) {
     if (!repeats(command.claim, *lock->holder)) return refused_with(Errc::kIdempotencyMismatch);
     lock->deadline_ms = records_.deadline_after(lock->holder->ttl_ms);
     records_.write(command.name, *lock);
-  } else if (command.flag) {
+  } else if (command.queues()) {
     return enqueue(command, *lock);
   }
   return answer_with(*lock);
@@ -69,9 +69,9 @@ EngineResult<Answer> LockRules::leave(const LeaseCommand& command) {
   if (lock->holder && lock->holder->ticket == claim.ticket) {
     // Another attempt may have been told of the grant, and its caller relies on it.
     const bool only_attempt = lock->holder->attempt == claim.attempt && !lock->holder->retried;
-    if (command.flag && only_attempt) {
+    if (command.gives_back() && only_attempt) {
       if (auto done = hand_over(command.name, *lock); !done) return done.error();
-    } else if (!command.flag && lock->holder->attempt != claim.attempt) {
+    } else if (!command.gives_back() && lock->holder->attempt != claim.attempt) {
       lock->holder->retried = true;  // this attempt is told of the grant too
       records_.write(command.name, *lock);
     }

@@ -58,7 +58,7 @@ bool needs_newer_map(const Applying& entry, const LeaseCommand& command) {
     case Kind::kRevoke:
     case Kind::kMayRevoke:
       // The user's rights must be checked on all keys, and the home must be the right one.
-      return outdated && !command.flag &&
+      return outdated && !command.continues_revocation() &&
              (entry.command.principal != 0 ||
               partition_group(home_of(command.id)) != entry.group.id);
     case Kind::kAcquire:

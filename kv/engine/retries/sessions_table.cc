@@ -135,7 +135,7 @@ EngineResult<Answer> in_epoch(Applying& entry) {
   if (!answer || !answer->wrong_epoch) return answer;
   // A node repeats the command under a new number, so a late copy of this one must fail too, even
   // if the keys have come back. A client keeps its number.
-  answer->created = entry.command.node_session;
+  answer->set_kept_by_session(entry.command.node_session);
   entry.may_repeat = !entry.command.node_session;
   return answer;
 }

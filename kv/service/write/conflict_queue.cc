@@ -70,7 +70,7 @@ std::optional<Answer> ConflictQueue::judge_newcomer(raft::GroupId group, const C
 
 void ConflictQueue::applied(std::span<const ApplyResult> results) {
   for (const ApplyResult& result : results) {
-    if (!result.answer || result.answer->member != kExpiryPostponed) continue;
+    if (!result.answer || !result.answer->postponed()) continue;
     const Replica* const replica = replicas_.find(result.group);
     if (replica == nullptr || !replica->leads() || result.answer->last_key.empty()) continue;
     const KeySet key({range_of_key(result.answer->last_key)});
@@ -134,7 +134,7 @@ void ConflictQueue::propose_again(Replica& leader, Waiting&& waiting) {
 
 void ConflictQueue::give_back(Waiting&& waiting) {
   Answer answer = conflict_answer(waiting.conflict);
-  answer.version = waiting.write.answer.version;
+  answer.set_applied(waiting.write.answer.applied());
   waiting.write.done({ProposeResult::Kind::kAnswer, std::move(answer), raft::kNobody,
                       std::move(waiting.write.command)});
 }

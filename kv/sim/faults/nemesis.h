@@ -49,8 +49,6 @@ class Nemesis final : public Observer {
 
   [[nodiscard]] const std::map<Fault, std::uint64_t>& fired() const { return fired_; }
   [[nodiscard]] const std::set<NodeId>& damaged() const { return damaged_; }
-  /// Nodes that the running faults keep from serving, for as long as they last.
-  [[nodiscard]] bool is_dead(NodeId node) const { return dead_.contains(node); }
   /// Its disk tells the truth: it is not damaged, and not that of a member that was.
   [[nodiscard]] bool is_sound(NodeId node) const {
     return !damaged_.contains(node) && !lost_.contains(node);
