@@ -120,7 +120,7 @@ void AuthService::propose() {
   Command command = policy_command(change);
   // Below that level a partition would refuse the writes that are under way meanwhile.
   if (!policy->enabled && !copy_.policy().enabled && policy->revision != change.base)
-    command.level = kFifthLevel;
+    command.level = kEarlyUsersLevel;
   if (*user != nullptr) attach_auth_stamp(command, auth_stamp_of(**user));
   needs_.submit(ordering_group(), std::move(command), job.deadline,
                 [this, change, policy, reply](const Result<Answer>& answer) {

@@ -140,10 +140,10 @@ template <class AnyTxn>
 /// Returns the feature level that a command needs. It is also the version of the command's bytes,
 /// so a build that lacks the level stops at the command and does not misread it.
 [[nodiscard]] inline FeatureLevel level_of(const Command& command) {
-  if (!command.decide.empty()) return std::max(command.level, kFifthLevel);
+  if (!command.decide.empty()) return std::max(command.level, kSpanningLevel);
   if (command.kind == CommandKind::kTxn)
     return std::max(command.level,
-                    needs_fifth_level(command.txn) ? kFifthLevel : kCoordinationLevel);
+                    needs_fifth_level(command.txn) ? kTxnExtensionsLevel : kCoordinationLevel);
   if (is_extended(command)) return std::max(command.level, kCoordinationLevel);
   const bool second = command.condition.revision_in || command.kind >= CommandKind::kRaiseLevel;
   return std::max(command.level, second ? kRevisionSetsLevel : kFirstLevel);

@@ -127,7 +127,7 @@ Command commit_table_command(const CommitCommand& command) {
   Command carrier;
   carrier.kind = CommandKind::kTable;
   carrier.table = kCommitTable;
-  carrier.level = kFifthLevel;
+  carrier.level = kSpanningLevel;
   const auto* const finish = std::get_if<Finish>(&command);
   PlainWriter write{carrier.record};
   write(StampRequest{finish != nullptr ? finish->at_least : 0},

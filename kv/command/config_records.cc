@@ -11,7 +11,7 @@ Command begin_config_command(std::string_view key, std::uint64_t version) {
   Command command;
   command.kind = CommandKind::kTable;
   command.table = kConfigTable;
-  command.level = kFifthLevel;
+  command.level = kClusterConfigLevel;
   append_sized<std::uint8_t>(command.record, key);
   append_le(command.record, kConfigRecordForm);
   append_le(command.record, version);

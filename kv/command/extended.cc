@@ -97,7 +97,7 @@ Command::Body::Reader read_decide(Decide::Reader in, kv::Command& command) {
 namespace cairn::kv {
 
 StampRequest stamp_request_of(std::string_view encoded_command) {
-  if (peek_level(encoded_command).value_or(kFifthLevel) < kFifthLevel) return {};
+  if (peek_level(encoded_command).value_or(kSpanningLevel) < kSpanningLevel) return {};
   try {
     wire::OneSegment segment;
     if (!segment.open(encoded_command)) return {};

@@ -16,12 +16,51 @@ inline constexpr FeatureLevel kRevisionSetsLevel = 2;
 inline constexpr FeatureLevel kCoordinationLevel = 3;
 /// Adds users, roles, tokens and quotas.
 inline constexpr FeatureLevel kAccessLevel = 4;
-/// kv/FORMAT.md lists what it adds.
+/// kv/FORMAT.md lists what these add. Code names a feature by its alias, here or beside the
+/// feature.
 inline constexpr FeatureLevel kFifthLevel = 5;
-/// From here on a node may compress its tables and its event log.
-inline constexpr FeatureLevel kCompressionLevel = kFifthLevel;
-/// kv/FORMAT.md lists what it adds. Each feature names it by an alias of its own.
 inline constexpr FeatureLevel kSixthLevel = 6;
+
+/// A node may compress its tables and its event log.
+inline constexpr FeatureLevel kCompressionLevel = kFifthLevel;
+/// Transactions, lists and backups see all partitions at one revision.
+inline constexpr FeatureLevel kSpanningLevel = kFifthLevel;
+/// Transactions have conditions on numbers, and `add` with a ttl or a lease.
+inline constexpr FeatureLevel kTxnExtensionsLevel = kFifthLevel;
+/// RangeRead and RangeTxn serve etcd's API.
+inline constexpr FeatureLevel kRangeTxnLevel = kFifthLevel;
+/// A lease may have a branch in any partition.
+inline constexpr FeatureLevel kLeaseBranchesLevel = kFifthLevel;
+/// A client may choose a lease's id.
+inline constexpr FeatureLevel kChosenLeaseIdLevel = kFifthLevel;
+/// Leases and locks can be listed.
+inline constexpr FeatureLevel kHolderListsLevel = kFifthLevel;
+/// An item records its ttl.
+inline constexpr FeatureLevel kItemTtlLevel = kFifthLevel;
+/// A partition records which fencing tokens it has forgotten.
+inline constexpr FeatureLevel kForgottenTokensLevel = kFifthLevel;
+/// A command can compact the history.
+inline constexpr FeatureLevel kCompactionLevel = kFifthLevel;
+/// A partition records the gaps in its revisions.
+inline constexpr FeatureLevel kRevisionGapsLevel = kFifthLevel;
+/// Records name their user, and what a user holds is bounded.
+inline constexpr FeatureLevel kHoldingsLevel = kFifthLevel;
+/// Users can be added before access control is on.
+inline constexpr FeatureLevel kEarlyUsersLevel = kFifthLevel;
+/// A role may have the right to take backups.
+inline constexpr FeatureLevel kBackupRightLevel = kFifthLevel;
+/// The cluster stores settings for all its nodes.
+inline constexpr FeatureLevel kClusterConfigLevel = kFifthLevel;
+/// The number of partitions can change.
+inline constexpr FeatureLevel kReshardingLevel = kFifthLevel;
+/// The cluster's record names the zone of each node.
+inline constexpr FeatureLevel kZonesLevel = kFifthLevel;
+/// Admin messages between peers have the tagged form.
+inline constexpr FeatureLevel kTaggedAdminLevel = kFifthLevel;
+/// The cluster's settings include `leader_node`, `leader_zone` and `replace_after`.
+inline constexpr FeatureLevel kPlacementSettingsLevel = kSixthLevel;
+/// A log may be synced in the background.
+inline constexpr FeatureLevel kBackgroundSyncLevel = kSixthLevel;
 
 /// The highest level that this build can apply.
 inline constexpr FeatureLevel kNewestLevel = kSixthLevel;

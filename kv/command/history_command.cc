@@ -17,7 +17,7 @@ Command command_for_table(std::uint8_t table) {
 
 Command history_command(const HistoryCommand& command) {
   Command out = command_for_table(kHistoryTable);
-  if (command.kind >= HistoryCommand::Kind::kCompact) out.level = kFifthLevel;
+  if (command.kind >= HistoryCommand::Kind::kCompact) out.level = kCompactionLevel;
   append_le(out.record, static_cast<std::uint8_t>(command.kind));
   append_le(out.record, static_cast<std::uint64_t>(command.settings.window.count()));
   append_le(out.record, command.settings.bytes_max);
@@ -34,7 +34,7 @@ std::optional<HistoryCommand> history_command_of(const Command& command) {
   const auto window_ms = in.le<std::uint64_t>();
   out.settings.bytes_max = in.le<std::uint64_t>();
   out.revision = in.le<std::uint64_t>();
-  const Kind last = command.level >= kFifthLevel ? Kind::kUnmarkEtcd : Kind::kClose;
+  const Kind last = command.level >= kCompactionLevel ? Kind::kUnmarkEtcd : Kind::kClose;
   if (!in.done() || out.kind < Kind::kExpire || out.kind > last ||
       window_ms > static_cast<std::uint64_t>(kHistoryWindowMax.count()))
     return std::nullopt;

@@ -30,7 +30,7 @@ Command holdings_command(const HoldingLimits& limits) {
   Command command;
   command.kind = CommandKind::kTable;
   command.table = kHoldingsTable;
-  command.level = kFifthLevel;
+  command.level = kHoldingsLevel;
   append_holding_limits(command.record, limits);
   return command;
 }

@@ -107,8 +107,8 @@ Command lease_table_command(const LeaseCommand& command) {
   carrier.kind = CommandKind::kTable;
   carrier.table = kLeaseTable;
   const bool chosen_id = command.kind == LeaseCommand::Kind::kGrant && command.id != 0;
-  carrier.level = chosen_id || command.kind >= LeaseCommand::Kind::kAddBranch ? kFifthLevel
-                                                                              : kCoordinationLevel;
+  carrier.level = chosen_id ? kChosenLeaseIdLevel : kCoordinationLevel;
+  if (command.kind >= LeaseCommand::Kind::kAddBranch) carrier.level = kLeaseBranchesLevel;
   carrier.principal = command.auth_stamp.principal;
   carrier.auth_revision = command.auth_stamp.auth_revision;
   carrier.node_session = carrier.principal != 0;

@@ -224,7 +224,7 @@ std::optional<PolicyChange> decode_policy_change(std::string_view bytes) {
 FeatureLevel level_of_policy_record(std::string_view key, std::string_view value) {
   Policy one;
   if (!key.starts_with(kRoleTag) || !add_policy_record(key, value, one)) return kAccessLevel;
-  return std::ranges::any_of(one.roles.begin()->second, &Grant::backup) ? kFifthLevel
+  return std::ranges::any_of(one.roles.begin()->second, &Grant::backup) ? kBackupRightLevel
                                                                         : kAccessLevel;
 }
 

@@ -240,7 +240,7 @@ EngineResult<Answer> Applier::raise_level(Group& group, FeatureLevel level) {
   const FeatureLevel before = std::exchange(group.record.level, level);
   if (before < kCoordinationLevel) group.record.last_change = group.record.last_revision;
   // Levels 3 and 4 record neither an item's ttl, nor which fencing tokens they have forgotten.
-  if (before >= kCoordinationLevel && before < kFifthLevel && level >= kFifthLevel) {
+  if (before >= kCoordinationLevel && before < kItemTtlLevel && level >= kItemTtlLevel) {
     constexpr Revision kRemembered = Revision{kFenceMemoryMs} << kRevisionCounterBits;
     group.record.ttls_unknown_until = group.record.last_change;
     group.record.forgotten_token = std::max(group.record.last_revision, kRemembered) - kRemembered;

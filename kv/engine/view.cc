@@ -334,7 +334,7 @@ Revision SnapshotView::revision(raft::GroupId group) const {
 
 std::optional<Revision> SnapshotView::last_change(raft::GroupId group) const {
   const EngineResult<Head> record = head(group);
-  if (!record || record->level < kFifthLevel) return std::nullopt;
+  if (!record || record->level < kSpanningLevel) return std::nullopt;
   return record->last_change;
 }
 

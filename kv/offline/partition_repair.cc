@@ -140,7 +140,7 @@ class PartitionRepair {
     }
     for (const PartitionMap::Partition& partition : map_.partitions())
       clock_ = std::max(clock_, partition.changed_at);
-    if (record_.resharding.map) level_ = std::max(level_, kFifthLevel);
+    if (record_.resharding.map) level_ = std::max(level_, kReshardingLevel);
     if (backup_ == nullptr) return;
     clock_ = std::max({clock_, backup_->summary.revision_max, backup_->summary.header.moment});
     const DecidedOutcomes& then = backup_->census.transactions().outcomes();
@@ -204,7 +204,7 @@ class PartitionRepair {
     const LockCensus none;
     for (const auto& [partition, group] : empty) {
       BackupFiller filler(empty, none, term_, clock_);
-      if (done) done = filler.install_empty(group, std::min(level_, kFifthLevel));
+      if (done) done = filler.install_empty(group, std::min(level_, kReshardingLevel));
       if (done) done = begin_log(group);
       if (done && record_.resharding.map)
         done = groups_.at(group.id).settle_ownership({record_.hash, {}});

@@ -28,7 +28,7 @@ boost::system::result<void> record_ownership(Engine& engine, EngineGroup& group,
   if (engine.ownership(group.group)) return {};
   Command raise;  // A backup has each partition at the lowest level that its records need.
   raise.kind = CommandKind::kRaiseLevel;
-  raise.level = kFifthLevel;
+  raise.level = kReshardingLevel;
   if (auto done = apply_next(engine, group, raise); !done) return done;
   return apply_next(
       engine, group,

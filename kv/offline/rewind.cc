@@ -177,7 +177,7 @@ class GroupRewind {
       records_[key_in(Space::kLease, numbered_key(id))] = encode_record(lease);
     } else if (item.lease != 0) {
       restore_ttl(item);
-    } else if (record_.level < kFifthLevel || item.mod_revision <= record_.ttls_unknown_until) {
+    } else if (record_.level < kItemTtlLevel || item.mod_revision <= record_.ttls_unknown_until) {
       const auto present = view_->get(group_, item.key);
       if (!present && present.error() != EngineError::kMoved) return present.error();
       if (!present || present->value_or(Item()).mod_revision != item.mod_revision)

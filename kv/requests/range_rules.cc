@@ -169,7 +169,7 @@ Command range_txn_command(const RangeTxn& txn) {
   Command command;
   command.kind = CommandKind::kTable;
   command.table = kItemsTable;
-  command.level = kFifthLevel;
+  command.level = kRangeTxnLevel;
   command.record = writer.finish();
   return command;
 }

@@ -49,7 +49,7 @@ inline constexpr std::uint8_t kItemsTable = 1;
 
 [[nodiscard]] inline bool is_range_txn(const Command& command) {
   return command.kind == CommandKind::kTable && command.table == kItemsTable &&
-         command.level >= kFifthLevel;
+         command.level >= kRangeTxnLevel;
 }
 /// Such a command passes a disk that is nearly full.
 [[nodiscard]] inline bool is_range_txn_without_puts(const Command& command) {

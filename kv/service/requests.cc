@@ -105,7 +105,7 @@ concept ListsHolders =
 template <ListsHolders Asked>
 void answer(Services& parts, Asked&& asked, Callback<typename Asked::Reply> done) {
   Command of_this_level;  // A peer below that level could not read the request.
-  of_this_level.level = kFifthLevel;
+  of_this_level.level = kHolderListsLevel;
   if (auto refused = parts.levels.admit(of_this_level, nullptr)) return done(*refused);
   parts.all_partition_reads.list(asked, std::move(done));
 }

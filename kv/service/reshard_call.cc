@@ -161,7 +161,7 @@ void answer_reshard(Services& parts, const ReshardRequest& asked, Callback<Resha
   if (asked.count == 0 || asked.count > kPartitionsMax)
     return done(Error(Errc::kBadRequest, "the count of partitions must be from 1 to 4096"));
   Command of_this_level;  // A peer below that level could not read the request.
-  of_this_level.level = kFifthLevel;
+  of_this_level.level = kReshardingLevel;
   if (auto refused = parts.levels.admit(of_this_level, nullptr)) return done(*refused);
   std::make_shared<ReshardCall>(parts, asked, std::move(done))->look();
 }

@@ -129,7 +129,7 @@ void Services::find_newest_revision(Micros deadline, Callback<Revision> done) {
       deadline, survey, [this, done = std::move(done)](const Result<ClosedRevisions::Survey>& all) {
         if (!all) return done(all.error());
         const FeatureLevel highest = std::ranges::max(*all, {}, &PartitionProgress::level).level;
-        if (highest < kFifthLevel && !levels.allows_spanning())
+        if (highest < kSpanningLevel && !levels.allows_spanning())
           return done(Error(Errc::kUpgradePending));
         done(std::ranges::max(*all, {}, &PartitionProgress::revision).revision);
       });

@@ -92,7 +92,7 @@ void add_findings(const Services& parts, const Principal* viewer, NodeStatus& st
 bool awaits_zones(const Services& parts) {
   const ClusterRecord& record = parts.membership.record();
   if (!parts.life.running() || parts.runtime.options().zone.empty() ||
-      parts.directory.identity().boot() != 1 || parts.levels.agreed() < kFifthLevel)
+      parts.directory.identity().boot() != 1 || parts.levels.agreed() < kZonesLevel)
     return false;
   // The moves may wait for a node that is down, while the others can serve.
   for (const ClusterNode& node : record.nodes)

@@ -97,7 +97,7 @@ std::optional<Error> wrong_storage(const Options& o) {
     return wrong("storage", "must be kDurable, kMemory or kBackgroundSync");
   // An earlier release would take the end of such a log for damage.
   if (o.storage == Storage::kBackgroundSync && o.feature_level != 0 &&
-      o.feature_level < kSixthLevel)
+      o.feature_level < kBackgroundSyncLevel)
     return wrong("feature_level", "must be 0, or at least 6, with Storage::kBackgroundSync");
   if (o.storage_bytes_max != Options().storage_bytes_max)
     return wrong("storage_bytes_max", "needs Storage::kMemory");

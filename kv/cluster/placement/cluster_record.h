@@ -111,7 +111,8 @@ struct ClusterRecord {
   [[nodiscard]] std::size_t busy_partitions() const;
   /// Returns the feature level that a node needs to read it.
   [[nodiscard]] FeatureLevel level() const {
-    return spreads ? kHealingLevel : resharding.map || has_zones() ? kFifthLevel : kFirstLevel;
+    if (spreads) return kHealingLevel;
+    return resharding.map ? kReshardingLevel : has_zones() ? kZonesLevel : kFirstLevel;
   }
   [[nodiscard]] bool has_zones() const;
   /// Null: no such node.

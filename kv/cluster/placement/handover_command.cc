@@ -13,7 +13,7 @@ Command handover_table_command(const HandoverCommand& command) {
   Command carrier;
   carrier.kind = CommandKind::kTable;
   carrier.table = kHandoverTable;
-  carrier.level = kFifthLevel;
+  carrier.level = kReshardingLevel;
   carrier.record = to_plain_form(command);
   return carrier;
 }

@@ -139,7 +139,7 @@ Answer AccessTable::refused_at_floor(Errc code) const {
 EngineResult<Answer> AccessTable::apply(Applying& entry) {
   const Command& command = entry.command;
   // While everybody may do everything, it does not matter by which rights a command was judged.
-  const bool open_to_all = !enabled_ && group_.record.level >= kFifthLevel;
+  const bool open_to_all = !enabled_ && group_.record.level >= kEarlyUsersLevel;
   if (command.auth_revision != 0 && command.auth_revision < floor_ && !open_to_all) {
     entry.may_repeat = true;
     return refused_at_floor(Errc::kForbidden);

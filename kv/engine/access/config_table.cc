@@ -76,7 +76,7 @@ bool accepts_config(const TableRecord& record) {
 TableType config_table() {
   return {.first_space = kConfigSpace,
           .last_space = kConfigSpace,
-          .since = kFifthLevel,
+          .since = kClusterConfigLevel,
           .counted = false,
           .make = make_table<ConfigTable>,
           .accepts = accepts_config,

@@ -166,7 +166,7 @@ std::string encode_replicated(const GroupRecord& record) {
   append_le(out, record.epoch);
   append_level_and_counts(out, record);
   append_sized(out, raft::encode_configuration(record.config));
-  if (record.level < kFifthLevel) return out;
+  if (record.level < kItemTtlLevel) return out;
   const bool has_timeline = record.level >= kTimelineLevel && record.timeline.begun();
   if (record.ttls_unknown_until != 0 || record.forgotten_token != 0 || has_timeline)
     append_le(out, record.ttls_unknown_until);
@@ -188,7 +188,7 @@ std::optional<GroupRecord> decode_replicated(std::string_view bytes) {
   record.epoch = in.le<std::uint32_t>();
   if (!read_level_and_counts(in, form, record)) return std::nullopt;
   const auto config = raft::decode_configuration(in.sized());
-  if (record.level >= kFifthLevel && in.ok() && !in.done()) {
+  if (record.level >= kItemTtlLevel && in.ok() && !in.done()) {
     Revision last = record.ttls_unknown_until = in.le<Revision>();
     if (!in.done()) last = record.forgotten_token = in.le<Revision>();
     const bool has_timeline = record.level >= kTimelineLevel && in.ok() && !in.done();

@@ -329,7 +329,7 @@ bool accepts_handover_record(const TableRecord& record) {
 TableType handover_table() {
   return {.first_space = kHandoverSpace,
           .last_space = kHandoverSpace,
-          .since = kFifthLevel,
+          .since = kReshardingLevel,
           .make = make_table<HandoverTable>,
           .accepts = accepts_handover_record,
           .hash = hash_whole_record};

@@ -70,7 +70,7 @@ bool accepts_gaps(const TableRecord& record) {
 TableType gaps_table() {
   return {.first_space = kGapSpace,
           .last_space = kGapSpace,
-          .since = kFifthLevel,
+          .since = kRevisionGapsLevel,
           .make = make_table<GapTable>,
           .accepts = accepts_gaps,
           .hash = hash_whole_record};

@@ -74,7 +74,7 @@ std::optional<Command> gap_task_of(const Database& database, const Group& group,
   if (std::any_of(local.begin(), local.end(), is_open_gap)) return command;
   const Group::Published& now = group.published;
   const bool has_history = now.history_window_ms > 0;
-  if (now.level < kFifthLevel || (local.empty() && (has_history || !now.has_gaps)))
+  if (now.level < kRevisionGapsLevel || (local.empty() && (has_history || !now.has_gaps)))
     return std::nullopt;
   const auto shared = read_shared_gaps(database, nullptr, group.id, now.generation);
   if (!shared) return std::nullopt;
@@ -87,7 +87,7 @@ std::optional<Command> gap_task_of(const Database& database, const Group& group,
   }
   if (wanted == *shared) return std::nullopt;
   command.kind = CommandKind::kTable;
-  command.level = kFifthLevel;
+  command.level = kRevisionGapsLevel;
   command.table = static_cast<std::uint8_t>(kGapSpace);
   command.record = encode_gaps(wanted);
   return command;

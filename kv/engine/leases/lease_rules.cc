@@ -41,7 +41,7 @@ Answer LeaseRules::answer_with(LeaseId id, const LeaseRecord& lease) const {
 }
 
 EngineResult<Answer> LeaseRules::grant(const LeaseCommand& command) {
-  const bool chosen = command.id != 0 && entry_.command.level >= kFifthLevel;
+  const bool chosen = command.id != 0 && entry_.command.level >= kChosenLeaseIdLevel;
   const std::uint32_t home =
       entry_.group.ownership ? partition_in(entry_.group.id) : command.partition;
   const LeaseId id = chosen ? command.id : lease_id(entry_.revision, home);
@@ -94,7 +94,7 @@ EngineResult<Answer> LeaseRules::revoke(const LeaseCommand& command) {
   if (!goes_on && (!lease->stored() || lease->ended())) return refused_with(Errc::kLeaseNotFound);
   // The lease that was being revoked is gone, and a client has chosen its id for a new one.
   if (goes_on && lease->state == LeaseState::kHere && !lease->is_branch() &&
-      entry_.group.record.level >= kFifthLevel)
+      entry_.group.record.level >= kChosenLeaseIdLevel)
     return answer_with(command.id, LeaseRecord());
   if (!lease->stored()) return removal_answer(command.id, *lease, false, false);
   // The branch ends first, so that a revocation that is cut short can be repeated.
@@ -183,7 +183,7 @@ bool LeaseRules::must_postpone(std::string_view key) {
 }
 
 bool LeaseRules::awaits_transactions(std::string_view id, const LeaseRecord& lease) const {
-  if (entry_.group.record.level < kFifthLevel) return false;
+  if (entry_.group.record.level < kSpanningLevel) return false;
   return lease.keys != 0 || entry_.group.undecided.keeps_lease(ByteReader(id).be<LeaseId>());
 }
 

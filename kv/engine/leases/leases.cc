@@ -11,7 +11,7 @@ EngineResult<std::optional<Errc>> check_lease(Applying& entry, LeaseId lease) {
   const auto record = TimedRecords(entry).read<LeaseRecord>(numbered_key(lease));
   if (!record) return record.error();
   if (!record->alive()) return std::optional(Errc::kLeaseNotFound);
-  if (record->state == LeaseState::kElsewhere && entry.group.record.level < kFifthLevel)
+  if (record->state == LeaseState::kElsewhere && entry.group.record.level < kLeaseBranchesLevel)
     return std::optional(Errc::kCrossPartition);
   return std::optional<Errc>();
 }

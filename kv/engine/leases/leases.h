@@ -35,7 +35,7 @@ struct KeyLifetime {
 
 /// Says whether an item that is put now records its ttl.
 [[nodiscard]] inline bool items_keep_ttls(const Applying& entry) {
-  return entry.group.record.level >= kFifthLevel;
+  return entry.group.record.level >= kItemTtlLevel;
 }
 
 /// Replaces the ttl of a stored item, if it has one, by what is left of it.

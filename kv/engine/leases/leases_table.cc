@@ -130,7 +130,7 @@ EngineResult<Answer> LeaseTable::carry_out(Applying& entry, const LeaseCommand& 
     case Kind::kEndBranch:
     case Kind::kDropBranches:
     case Kind::kMayRevoke:
-      if (entry.command.level < kFifthLevel) break;
+      if (entry.command.level < kLeaseBranchesLevel) break;
       return LeaseRules(entry).maintain_branch(command);
     case Kind::kAcquire:
       return LockRules(entry).acquire(command);

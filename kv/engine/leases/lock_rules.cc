@@ -135,7 +135,7 @@ EngineResult<void> LockRules::ring(std::string_view name, LockRecord& lock) {
     records_.write(name, lock, lock.deadline_ms);
   } else {
     GroupRecord& group = entry_.group.record;
-    if (group.level >= kFifthLevel)
+    if (group.level >= kForgottenTokensLevel)
       group.forgotten_token = std::max(group.forgotten_token, lock.token);
     records_.remove(name, lock);
   }

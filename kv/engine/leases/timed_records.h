@@ -48,7 +48,7 @@ class TimedRecords {
                                                       const Holding& replaced = {}) const;
   /// Returns the user whom new records name, which is nobody below feature level 5.
   [[nodiscard]] std::uint64_t owner() const {
-    return group_.record.level >= kFifthLevel ? entry_.command.principal : 0;
+    return group_.record.level >= kHoldingsLevel ? entry_.command.principal : 0;
   }
   /// Returns the answer of a command that took effect.
   [[nodiscard]] Answer answer_with(LeaseReport report) const;

@@ -306,7 +306,7 @@ EngineResult<Answer> IdempotencyTable::apply_keyed(Applying& entry) {
   EngineResult<Answer> answer = entry.pass_on();
   if (!answer || entry.may_repeat || answer->wrong_epoch) return answer;
   if (command.txn.attempt && !txn_succeeded(*answer)) return answer;  // the next one may differ
-  std::string kept = entry.group.record.level >= kFifthLevel
+  std::string kept = entry.group.record.level >= kReshardingLevel
                          ? encode_with_route(*answer, repeat_route_of(command))
                          : encode_answer(*answer);
   append(*chain, {request, entry.now_ms + command.idempotency_window_ms, std::move(kept)}, entry);

@@ -126,7 +126,7 @@ EngineResult<Answer> in_epoch(Applying& entry) {
     // Below level 5 there is only one map. From then on any map is right about such a group.
     const GroupRecord& head = entry.group.record;
     const std::uint32_t epoch = entry.command.epoch;
-    if (head.level >= kFifthLevel || epoch == 0 || epoch == head.epoch) return entry.pass_on();
+    if (head.level >= kReshardingLevel || epoch == 0 || epoch == head.epoch) return entry.pass_on();
     entry.may_repeat = true;
     return moved_answer();
   }

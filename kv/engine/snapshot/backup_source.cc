@@ -107,7 +107,7 @@ bool has_item_with_ttl(const Answer& answer) {
 FeatureLevel level_of_stored_answer(std::string_view stored) {
   const auto answer = decode_answer(stored);
   if (!answer) return kFirstLevel;
-  if (has_item_with_ttl(*answer) || answer->error >= Errc::kFutureRevision) return kFifthLevel;
+  if (has_item_with_ttl(*answer) || answer->error >= Errc::kFutureRevision) return kItemTtlLevel;
   constexpr std::array kFirstRefusals{Errc::kRevisionMismatch, Errc::kIdempotencyMismatch,
                                       Errc::kOverloaded, Errc::kBadRequest, Errc::kNoLeader};
   const bool newer = answer->error && std::find(kFirstRefusals.begin(), kFirstRefusals.end(),
@@ -148,26 +148,27 @@ EngineResult<FeatureLevel> level_needed(const Database& database, const Moment& 
   const auto history =
       read_history_head(database, moment, space_prefix(group, record.generation, Space::kOldItem));
   if (!history) return history.error();
-  if (*history && (*history)->needs_fifth_level()) needed = std::max(needed, kFifthLevel);
+  if (*history && (*history)->needs_fifth_level()) needed = std::max(needed, kCompactionLevel);
   // A restore to a time must know which times the revisions cannot tell.
   if (*history && (*history)->on() && record.timeline.misdated().until != 0) return kTimelineLevel;
   // From level 5 on a lease may name its granter, and an item with a ttl records that.
   for (const Space timed : {Space::kLease, Space::kKeyLife}) {
-    if (record.level < kFifthLevel) break;
+    if (record.level < kItemTtlLevel) break;
     seek(timed);
     if (auto done = cursor.status(); !done) return done.error();
-    if (cursor.valid() && space() == timed) needed = std::max(needed, kFifthLevel);
+    if (cursor.valid() && space() == timed) needed = std::max(needed, kItemTtlLevel);
   }
   // An old item in a block of the history may record a ttl, also after its key has ended.
-  if (record.level >= kFifthLevel) {
+  if (record.level >= kItemTtlLevel) {
     const std::string blocks = static_cast<char>(Space::kOldItem) + std::string(kBlockKeyPrefix);
     cursor.seek(blocks);
     if (auto done = cursor.status(); !done) return done.error();
-    if (cursor.valid() && cursor.key().starts_with(blocks)) needed = std::max(needed, kFifthLevel);
+    if (cursor.valid() && cursor.key().starts_with(blocks))
+      needed = std::max(needed, kItemTtlLevel);
   }
   // There may be millions of answers, so the walk ends once none of them could raise the level.
   const FeatureLevel highest_of_answers =
-      record.level >= kFifthLevel ? kFifthLevel : std::min(record.level, kAccessLevel);
+      record.level >= kItemTtlLevel ? kItemTtlLevel : std::min(record.level, kAccessLevel);
   for (const Space kept : {Space::kSessionAnswer, Space::kIdempotency}) {
     if (needed >= highest_of_answers) break;
     for (seek(kept); needed < highest_of_answers && cursor.valid() && space() == kept;

@@ -323,7 +323,7 @@ bool accepts_commit_record(const TableRecord& record) {
 TableType commit_table() {
   return {.first_space = Space::kPrepared,
           .last_space = Space::kAttempt,
-          .since = kFifthLevel,
+          .since = kSpanningLevel,
           .counted = false,
           .make = make_table<CommitTable>,
           .accepts = accepts_commit_record,

@@ -117,7 +117,7 @@ bool is_dispensable_holding(const TableRecord& record) {
 TableType holdings_table() {
   return {.first_space = kHoldingsSpace,
           .last_space = kHoldingsSpace,
-          .since = kFifthLevel,
+          .since = kHoldingsLevel,
           .counted = false,
           .make = make_table<HoldingsTable>,
           .accepts = accepts_holdings,

@@ -174,7 +174,7 @@ void RecordManager::reconcile() {
     if (const auto next = with_addresses(applied_, here)) return attempt(*next);
   }
   // A new node's zone is recorded before the node is met, and so before anything is shipped to it.
-  if (const auto zones = new_zones(applied_); !zones.empty() && levels_.agreed() >= kFifthLevel)
+  if (const auto zones = new_zones(applied_); !zones.empty() && levels_.agreed() >= kZonesLevel)
     if (const auto next = with_zones(applied_, zones)) return attempt(*next);
   for (const ClusterNode& node : applied_.nodes) {
     if (node.incarnation != 0 || !links_.up(node.id)) continue;

@@ -26,7 +26,7 @@ Error upgrade_pending(FeatureLevel needed, NodeNumber node, std::optional<std::u
 /// itself. A node whose replicas are all new has no other proof of that while a member is down.
 FeatureLevel level_shown_by(const ClusterRecord& record, FeatureLevel offered) {
   if (record.spreads && offered >= kHealingLevel) return kHealingLevel;
-  return record.resharding.map && offered >= kFifthLevel ? kFifthLevel : kFirstLevel;
+  return record.resharding.map && offered >= kReshardingLevel ? kReshardingLevel : kFirstLevel;
 }
 
 }  // namespace
@@ -130,17 +130,17 @@ FeatureLevel FeatureLevels::founders_level() const {
 
 bool FeatureLevels::allows_spanning() const {
   const FeatureLevel level = reached();
-  if (level >= kFifthLevel || offered_ < kFifthLevel) return level >= kFifthLevel;
+  if (level >= kSpanningLevel || offered_ < kSpanningLevel) return level >= kSpanningLevel;
   return std::ranges::all_of(record_.nodes, [this, level](const ClusterNode& node) {
     const std::optional<std::uint32_t> offer = offer_of(node);
-    return offer ? *offer >= kFifthLevel : level == kFirstLevel;
+    return offer ? *offer >= kSpanningLevel : level == kFirstLevel;
   });
 }
 
 bool FeatureLevels::others_may_span() const {
-  return reached() >= kFifthLevel ||
+  return reached() >= kSpanningLevel ||
          std::ranges::all_of(record_.nodes, [this](const ClusterNode& node) {
-           return offer_of(node).value_or(kFifthLevel) >= kFifthLevel;
+           return offer_of(node).value_or(kSpanningLevel) >= kSpanningLevel;
          });
 }
 

@@ -50,7 +50,7 @@ class FeatureLevels {
   [[nodiscard]] FeatureLevel agreed() const;
   /// Returns the newest form of admin messages that every peer reads.
   [[nodiscard]] WireForm peer_form() const {
-    return reached() >= kFifthLevel ? WireForm::kTagged : WireForm::kPositional;
+    return reached() >= kTaggedAdminLevel ? WireForm::kTagged : WireForm::kPositional;
   }
 
   /// Says whether requests may use keys of several partitions. A node without replicas cannot know

@@ -231,7 +231,7 @@ void Queries::view(ReadOptions options, Callback<std::shared_ptr<const Partition
   auto freeze = [=, this, done = std::move(done)](const Result<void>& caught_up) {
     if (!caught_up) return done(caught_up.error());
     if (fresh.is_linearizable() && routes_.partitions() > 1 &&
-        storage_.engine().highest_level() >= kFifthLevel)
+        storage_.engine().highest_level() >= kSpanningLevel)
       return freeze_at_one_revision(deadline, kViewAttempts, done);
     const std::shared_ptr<const EngineView> view = storage_.engine().view();
     if (!has_each_key_once(*view, routes_.map())) return done(keys_moved());

@@ -29,7 +29,7 @@ namespace cairn::kv {
 struct PartitionProgress {
   Revision revision = 0;
   Revision last_change = 0;
-  FeatureLevel level = kFifthLevel;
+  FeatureLevel level = kSpanningLevel;
   std::uint32_t epoch = PartitionMap::kFoundingEpoch;  // of its last handover
   Revision last_removal = 0;  // at least 1; a peer of an earlier release does not say
 };

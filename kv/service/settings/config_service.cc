@@ -37,7 +37,7 @@ FeatureLevel level_needed_by(const ConfigRequest& asked) {
   const auto is_new = [](const ConfigValue& one) {
     return one.name == "leader_node" || one.name == "leader_zone" || one.name == "replace_after";
   };
-  return std::ranges::any_of(asked.set, is_new) ? kSixthLevel : kFifthLevel;
+  return std::ranges::any_of(asked.set, is_new) ? kPlacementSettingsLevel : kClusterConfigLevel;
 }
 
 boost::system::result<ConfigState> read_config_table(const Engine& engine, raft::GroupId group,

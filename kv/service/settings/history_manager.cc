@@ -28,7 +28,7 @@ constexpr std::chrono::seconds kRevisionsAheadMax{90};
 
 std::optional<Command> holdings_task(const Engine& engine, raft::GroupId group,
                                      const NodeRuntime& runtime, std::uint64_t now_ms) {
-  if (group == kMetadataGroup || engine.level(group) < kFifthLevel) return std::nullopt;
+  if (group == kMetadataGroup || engine.level(group) < kHoldingsLevel) return std::nullopt;
   const HoldingsReport held = engine.holdings(group, false);
   const HoldingLimits wanted = holding_limits_of(runtime.options().limits);
   const bool expired = held.first_expiry_ms != 0 && now_ms > held.first_expiry_ms + kSweepAfterMs;
@@ -116,7 +116,7 @@ void HistoryManager::propose_limits(Replica& leader) {
   const raft::GroupId group = leader.group();
   if (group == kMetadataGroup || !storage_.has_engine()) return;
   Duty& duty = duties_[group];
-  if (duty.limits_in == leader.core().term() || levels_.agreed() < kFifthLevel) return;
+  if (duty.limits_in == leader.core().term() || levels_.agreed() < kHoldingsLevel) return;
   const HoldingLimits wanted = holding_limits_of(runtime_.options().limits);
   const bool in_force = storage_.engine().holdings(group, false).limits == wanted;
   // Until the leader serves, entries that it has yet to apply may still change the limits.

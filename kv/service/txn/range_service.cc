@@ -31,7 +31,7 @@ template <class Asked>
 void RangeService::read_somewhere(Asked asked, const Freshness& fresh, Micros deadline,
                                   Callback<typename Asked::Reply> done) {
   if (auto refused = refuse_cluster()) return done(std::move(*refused));
-  if (levels_.reached() < kFifthLevel)
+  if (levels_.reached() < kRangeTxnLevel)
     if (auto refused = levels_.admit(range_txn_command({}), nullptr))
       return done(std::move(*refused));
   const auto here = [this, deadline](Asked&& same, Callback<typename Asked::Reply> answer) {

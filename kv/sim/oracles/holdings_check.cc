@@ -10,7 +10,7 @@ namespace cairn::kv::sim {
 
 std::string check_holdings(const Engine& engine, raft::GroupId group) {
   const HoldingsReport report = engine.holdings(group, true);
-  if (engine.level(group) < kFifthLevel || report.counting) return {};
+  if (engine.level(group) < kHoldingsLevel || report.counting) return {};
   std::map<std::uint64_t, HoldingAmounts> counted;
   for (const Space space :
        {Space::kIdempotency, Space::kSession, Space::kLease, Space::kLock, Space::kLockWaiter}) {

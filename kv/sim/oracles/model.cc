@@ -89,7 +89,7 @@ void Model::apply(raft::Index index, const CommittedEntry& committed) {
   const bool early = command->level > level_;
   if (committed.answer && early != (committed.answer->error == Errc::kUpgradePending))
     fail(index, "the answer does not fit the group's feature level");
-  if (committed.answer && level_ >= kFifthLevel && is_lease_upkeep(*command) &&
+  if (committed.answer && level_ >= kHoldingsLevel && is_lease_upkeep(*command) &&
       no_room_text(*committed.answer))
     fail(index, "a release or a renewal was refused for want of room");
   if (!committed.answer && (command->level >= kCoordinationLevel || command->auth_revision != 0 ||

@@ -161,10 +161,10 @@ std::string Workload::new_value() {
 bool Workload::may_span_at(NodeId node) {
   const auto is_upgraded = [this](NodeId id) {
     Engine* const engine = world().running(id) ? world().node(id).engine() : nullptr;
-    if (engine == nullptr || engine->highest_level() < kFifthLevel) return false;
+    if (engine == nullptr || engine->highest_level() < kSpanningLevel) return false;
     return scene_.has_spanning_level ||
            std::ranges::all_of(world().node(id).groups(), [engine](const Node::GroupStatus& one) {
-             return engine->level(one.group) >= kFifthLevel;
+             return engine->level(one.group) >= kSpanningLevel;
            });
   };
   if (!scene_.has_spanning_level)
