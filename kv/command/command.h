@@ -191,7 +191,7 @@ struct Answer {
   /// Of a revocation: the lease's branches that have yet to end.
   [[nodiscard]] std::uint64_t branch_count() const { return version; }
   void set_branch_count(std::uint64_t count) { version = count; }
-  /// Of a tick or a revocation: what is left waits for a transaction or a handover.
+  /// Of a tick or a revocation: the rest waits for a handover, or for a lock on `last_key`.
   [[nodiscard]] bool postponed() const { return member == "postponed"; }
   void set_postponed() { member = "postponed"; }
   /// With `wrong_epoch`: a node's session keeps this answer.
@@ -200,6 +200,8 @@ struct Answer {
   /// Of a refusal: the newest revision applied, or 0 if that is not told.
   [[nodiscard]] Revision applied() const { return version; }
   void set_applied(Revision newest) { version = newest; }
+  /// Of kSetCluster: the epoch of the record that is stored now.
+  void set_cluster_epoch(std::uint64_t epoch) { version = epoch; }
 };
 
 /// What the refusal in an answer (`error` is set) means to who sent the command.

@@ -93,6 +93,10 @@ struct LeaseCommand {
   [[nodiscard]] bool has_expired() const { return flag; }
   /// kDropBranches with `revision`: it only looks for the idempotency record.
   [[nodiscard]] bool only_looks() const { return flag; }
+
+  [[nodiscard]] static LeaseCommand end_branch(LeaseId lease, bool has_expired) {
+    return {.kind = Kind::kEndBranch, .flag = has_expired, .id = lease};
+  }
 };
 
 /// Which keys a lease is for.

@@ -113,8 +113,7 @@ Result<void> reunite_leases(ForcedGroups& groups) {
         status = report->leases.front();
       }
       if (status.ended())
-        commands[id].push_back(
-            lease_table_command({.kind = Kind::kEndBranch, .flag = true, .id = lease}));
+        commands[id].push_back(lease_table_command(LeaseCommand::end_branch(lease, true)));
       else if (std::ranges::count(status.branches, partition_in(id)) == 0)
         commands[home].push_back(lease_table_command(
             {.kind = Kind::kAddBranch, .id = lease, .partition = partition_in(id)}));

@@ -93,6 +93,9 @@ void plain_fields(auto& f, OfType<StateReport> auto& x) {
     x.sessions, x.buckets, x.keys);
 }
 void plain_fields(auto& /*f*/, OfType<RejoinRequest::Reply> auto& /*x*/) {}
+// Resharding is newer than this form.
+void plain_fields(auto& /*f*/, OfType<ReshardRequest> auto& /*x*/) {}
+void plain_fields(auto& /*f*/, OfType<AdminCodec<ReshardRequest>::Answer> auto& /*x*/) {}
 
 namespace admin_form {
 namespace {

@@ -108,7 +108,7 @@ void show_help() {
 int main_of(int argc, const char* const* argv) {
   SimOptions options;
   if (const std::string wrong = parse_options(argc, argv, &options); !wrong.empty()) {
-    std::fprintf(stderr, "error: %s; see kvsim --help\n", wrong.c_str());
+    std::fprintf(stderr, "error: %s\n", wrong.c_str());
     return 2;
   }
   if (wants_bugs(options)) {

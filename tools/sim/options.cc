@@ -96,18 +96,17 @@ bool parse_range(std::string_view text, SimOptions* options) {
 }
 
 std::string parse_request(const tools::Settings& flags, kv::sim::RunRequest* request) {
-  std::string line;
-  for (const char* name : kRequestFlags)
-    if (flags.given(name))
-      line.append(line.empty() ? "" : " ").append(name).append("=").append(flags.text(name));
-  if (flags.given("minutes")) {
-    char* end = nullptr;
-    const double minutes = std::strtod(flags.text("minutes").c_str(), &end);
-    if (*end != '\0' || !(minutes > 0) || minutes > 1440) return "--minutes: from 0 to 1440";
-    line += line.empty() ? "ms=" : " ms=";
-    line += std::to_string(static_cast<std::uint64_t>(minutes * 60'000 + 0.5));
+  for (const char* name : kRequestFlags) {
+    if (!flags.given(name)) continue;
+    std::string wrong = kv::sim::parse_line(std::string(name) + "=" + flags.text(name), request);
+    if (!wrong.empty()) return wrong;
   }
-  return line.empty() ? "" : kv::sim::parse_line(line, request);
+  if (!flags.given("minutes")) return {};
+  char* end = nullptr;
+  const double minutes = std::strtod(flags.text("minutes").c_str(), &end);
+  if (*end != '\0' || !(minutes > 0) || minutes > 1440) return "--minutes: from 0 to 1440";
+  const auto ms = static_cast<std::uint64_t>(minutes * 60'000 + 0.5);
+  return kv::sim::parse_line("ms=" + std::to_string(ms), request);
 }
 
 }  // namespace

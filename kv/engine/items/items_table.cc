@@ -244,12 +244,12 @@ EngineResult<Answer> Items::set_cluster(Applying& entry) {
   }
   if (next->epoch != epoch + 1) {
     Answer mismatch = mismatch_with((*known)->present() ? (*known)->mod_revision : 0);
-    mismatch.version = epoch;
+    mismatch.set_cluster_epoch(epoch);
     return mismatch;
   }
   entry.items.put(group_, entry.revision, kClusterKey, command.record, **known);
   Answer answer = entry.applied();
-  answer.version = next->epoch;
+  answer.set_cluster_epoch(next->epoch);
   return answer;
 }
 

@@ -57,7 +57,7 @@ bool ReplicaManager::write_promised_revisions() {
   bool all_written = true;
   for (const auto& [group, replica] : replicas_) {
     if (!replica->alone() || !replica->owes_closing_entry()) continue;
-    if (replica->serves() && storage_.engine().level(group) < kRevisionGapsLevel) continue;
+    if (replica->serves() && storage_.engine().level(group) < kSpanningLevel) continue;
     all_written = false;
     if (replica->serves()) replica->propose_closing_entry();
   }

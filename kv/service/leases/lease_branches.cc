@@ -163,9 +163,7 @@ void LeaseBranches::register_branch(raft::GroupId group, const LeaseStatus& bran
 
 void LeaseBranches::end_branch(raft::GroupId group, const LeaseStatus& home, Micros deadline,
                                const Callback<void>& done) {
-  const LeaseCommand end{.kind = LeaseCommand::Kind::kEndBranch,
-                         .flag = home.state == LeaseState::kExpired,
-                         .id = home.id};
+  const auto end = LeaseCommand::end_branch(home.id, home.state == LeaseState::kExpired);
   calls_.send(group, end, deadline, [done](const Result<LeaseReport>& ended) {
     done(ended ? lease_not_found() : ended.error());
   });
@@ -229,9 +227,7 @@ void LeaseBranches::remove_keys(raft::GroupId group, LeaseCommand step, Micros d
 
 void LeaseBranches::end_branches(const LeaseStatus& home, std::uint32_t since, Micros deadline,
                                  Callback<Revision> done) {
-  const LeaseCommand end{.kind = LeaseCommand::Kind::kEndBranch,
-                         .flag = home.state == LeaseState::kExpired,
-                         .id = home.id};
+  const auto end = LeaseCommand::end_branch(home.id, home.state == LeaseState::kExpired);
   const auto newest = std::make_shared<Revision>(0);
   const auto empty = [=, this](std::size_t, raft::GroupId group, Callback<void> ended) {
     remove_keys(group, end, deadline,
