@@ -44,7 +44,7 @@ void BM_Usage(benchmark::State& state, const char* prefix) {
 BENCHMARK_CAPTURE(BM_Usage, all, "")->UseRealTime()->Unit(benchmark::kMillisecond);
 BENCHMARK_CAPTURE(BM_Usage, tenants, "tenants/")->UseRealTime()->Unit(benchmark::kMillisecond);
 BENCHMARK_CAPTURE(BM_Usage, no_slash, "tenants/1")->UseRealTime()->Unit(benchmark::kMillisecond);
-BENCHMARK_CAPTURE(BM_Usage, crowded, "users/")->UseRealTime()->Unit(benchmark::kMillisecond);
+BENCHMARK_CAPTURE(BM_Usage, overflowed, "users/")->UseRealTime()->Unit(benchmark::kMillisecond);
 BENCHMARK_CAPTURE(BM_Usage, uncounted, "users/19")->UseRealTime()->Unit(benchmark::kMillisecond);
 
 }  // namespace

@@ -1,5 +1,5 @@
-// JSON from lists of fields (kv/requests/fields.h): the text of an answer, the reading of a body, and
-// the schemas of both. A shape is a kv::FieldList, or a struct like one that shows a value in
+// JSON from lists of fields (kv/requests/fields.h): the text of an answer, the reading of a body,
+// and the schemas of both. A shape is a kv::FieldList, or a struct like one that shows a value in
 // another way:
 //
 //   struct LivingLease : kv::FieldListOf<kv::Lease> {

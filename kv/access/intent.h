@@ -11,8 +11,8 @@
 #include "cairn/kv/item.h"
 #include "cairn/kv/request.h"
 #include "kv/access/caller.h"
-#include "kv/requests/traits.h"
 #include "kv/command/command.h"
+#include "kv/requests/traits.h"
 
 namespace cairn::kv {
 
@@ -26,7 +26,7 @@ struct Intent {
     kGet,
     kScan,
     kView,
-    kBackup,  // these six carry a Request, by its Subject (kv/requests/traits.h), and so may kInspect
+    kBackup,       // these six carry a Request, by its Subject (requests/traits.h), as kInspect may
     kBackupPiece,  // a peer sends this one in a form of its own
     kRequest,
     kAdmin,  // and this one too

@@ -49,7 +49,7 @@ struct Principal {
 [[nodiscard]] Principal resolve_principal(const Policy& policy, const Credentials& shown);
 /// Says whether the user has `admin` on the empty prefix.
 [[nodiscard]] bool is_administrator(const Policy& policy, const User& user);
-/// Returns kUnauthenticated with the reason, unless the standing is kUnrestricted or kUser.
+/// Returns kUnauthenticated with the reason, unless the status is kUnrestricted or kUser.
 [[nodiscard]] std::optional<Error> refuse_auth_status(AuthStatus status);
 
 }  // namespace cairn::kv

@@ -232,7 +232,7 @@ using CommitCommand = std::variant<Prepare, Finish, Abort, Gather, Stage>;
 [[nodiscard]] inline bool is_step_of_commit(const Command& command) {
   return is_commit_command(command) || !command.decide.empty();
 }
-/// Reads the wish that begins both Command::decide and the record of a commit command.
+/// Reads the StampRequest that begins both Command::decide and the record of a commit command.
 [[nodiscard]] StampRequest stamp_request_in(std::string_view bytes);
 /// Returns what an encoded command asks of its stamp.
 [[nodiscard]] StampRequest stamp_request_of(std::string_view encoded_command);

@@ -1,5 +1,5 @@
-// What users make a partition keep besides items, the bounds on it, and the command that tends the
-// table which counts it (kv/FORMAT.md, docs/limits.md).
+// This file declares what users make a partition keep besides items, the bounds on it, and the
+// command that maintains the table which counts it (kv/FORMAT.md, docs/limits.md).
 #pragma once
 
 #include <array>

@@ -1,5 +1,6 @@
-// A store's BackupLedger (kv/service/settings/backup_ledger.h), for the thread that writes scheduled
-// backups. These calls wait for the loop. They are no requests, so they leave no audit lines.
+// A store's BackupLedger (kv/service/settings/backup_ledger.h), for the thread that writes
+// scheduled backups. These calls wait for the loop. They are no requests, so they leave no audit
+// lines.
 #pragma once
 
 #include <chrono>

@@ -9,7 +9,7 @@ namespace {
 
 /// Nobody knows when a request that is under way will end.
 constexpr Meter::Time kUnderWayPause = std::chrono::milliseconds{100};
-/// More than one, so that the table shrinks again after a crowd has gone.
+/// This is more than one, so that the table shrinks again after a burst of callers.
 constexpr int kAccountsVisitedPerOpening = 4;
 
 }  // namespace

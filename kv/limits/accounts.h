@@ -11,8 +11,8 @@
 #include <utility>
 
 #include "cairn/kv/limits.h"
-#include "kv/requests/traits.h"
 #include "kv/limits/meter.h"
+#include "kv/requests/traits.h"
 
 namespace cairn::kv {
 
@@ -69,7 +69,7 @@ class Account {
 };
 
 /// Accounts at rest are dropped as others are opened. When the table is full, the one that has been
-/// unused longest is forgotten, so a crowd of new callers gets nobody refused. The keys come from
+/// unused longest is forgotten, so a burst of new callers causes no refusals. The keys come from
 /// clients, so the index is a tree and no hash table.
 class Accounts {
  public:

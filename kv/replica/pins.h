@@ -22,7 +22,7 @@ class Pins {
   /// A pin goes when it has not been used for so long. That is a minute, and time for the way.
   static constexpr Micros kLife = std::chrono::seconds{65};
   /// Lists that have been continued have this many pins, and all others as many again, so neither
-  /// kind crowds the other out.
+  /// kind evicts the pins of the other.
   static constexpr std::size_t kMost = 4096;
 
   struct Moment {

@@ -1,6 +1,6 @@
 // Tells other threads which reads of a group they may answer from the engine themselves
-// (kv/service/read/direct_reads.h). The group's Replica writes it on the event loop, always before a
-// message that depends on the change leaves the node.
+// (kv/service/read/direct_reads.h). The group's Replica writes it on the event loop, always before
+// a message that depends on the change leaves the node.
 #pragma once
 
 #include <atomic>

@@ -170,7 +170,7 @@ struct RequestTraits<ReshardRequest> : AdminTraits<ReshardRequest> {
   static constexpr const char* kName = "partitions";
   static constexpr Subject kSubject = Subject::kCluster;
   static constexpr std::chrono::milliseconds kJobTimeout{0};
-  /// A late repeat could replace somebody's newer wish.
+  /// A late retry could overwrite somebody's newer request.
   static Effect effect(const Asked& x) { return x.dry_run ? Effect::kNone : Effect::kEachTime; }
   static RoutingKey routing_key(const Asked& /*x*/) { return {}; }
   static PolicyCheck policy_check(const Asked& /*x*/) { return PolicyCheck::kBefore; }

@@ -1,5 +1,5 @@
 // Answers a ReshardRequest at the node that got it. This node makes the plan, and the leader of the
-// metadata group records the wish.
+// metadata group records the requested number of partitions.
 #pragma once
 
 #include "cairn/kv/members.h"

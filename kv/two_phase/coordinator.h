@@ -39,7 +39,7 @@ class Coordinator {
     Command command;
     std::vector<LeaseId> leases;  // that the group must know first
   };
-  /// The host sends this Finish. If it is lost, the participant's patience ends the locks.
+  /// The host sends this Finish. If it is lost, the locks end when the Prepare times out.
   struct Release {
     raft::GroupId group = 0;
     Finish finish;

@@ -391,8 +391,8 @@ bool EventLog::trim() {
   if (short_of_files_) return false;
   if (first_ < first_unexpired_ || watched_bytes_ >= EventSummary::kWatchedBytesMax / 2)
     return true;
-  const bool crowded = metrics_.memory_bytes > limits_.memory_bytes;
-  if (first_unwritten_ < end() && (crowded || unwritten_bytes_ >= run_bytes())) return true;
+  const bool over_budget = metrics_.memory_bytes > limits_.memory_bytes;
+  if (first_unwritten_ < end() && (over_budget || unwritten_bytes_ >= run_bytes())) return true;
   return oldest_file_ != 0 && (metrics_.file_bytes > room_ || oldest_file_ < first_needed_file());
 }
 

@@ -392,9 +392,9 @@ void MergedWatches::tick() {
   const auto holds_events = [](const auto& one) {
     return one.second->waiters.empty() && one.second->merged_bytes > kLaneReadBytesMin;
   };
-  const bool crowded =
+  const bool too_many =
       static_cast<std::size_t>(std::ranges::count_if(feeds_, holds_events)) > kFeedsKeptUnused;
-  drop_unused(crowded ? runtime_.now() : runtime_.now() - kUnusedFeedKept);
+  drop_unused(too_many ? runtime_.now() : runtime_.now() - kUnusedFeedKept);
 }
 
 void MergedWatches::clear() {

@@ -142,9 +142,9 @@ bool FakeBackend::administer(const kv::Request& request, kv::Callback<kv::Reply>
     finish(std::move(done), [move] {
       return kv::Reply(kv::PartitionLeader{move->partition, move->to});
     });
-  } else if (const auto* requested = std::get_if<kv::StateComparison>(&request)) {
-    last_comparison = *requested;
-    note(requested->heal ? "heal" : "diff");
+  } else if (const auto* comparison = std::get_if<kv::StateComparison>(&request)) {
+    last_comparison = *comparison;
+    note(comparison->heal ? "heal" : "diff");
     finish(std::move(done), [this] { return kv::Reply(report); });
   } else if (std::holds_alternative<kv::ClusterRequest>(request)) {
     done(kv::Reply(cluster_view));

@@ -251,7 +251,7 @@ TEST(Lifeguard, SuspicionThatOthersConfirmEndsEarly) {
   options.overrides.length = Time{2'500'000};
   for (std::uint64_t seed = 1; seed <= 20; ++seed) {
     const Record record = run(*find_protocol("lifeguard"), seed, options).record;
-    // One confirmation brings the longest time, twelve times the patience, down to seven.
+    // One confirmation shortens the longest suspicion from twelve timeouts to seven.
     EXPECT_LT(suspicion_of_node_1(record), record.pace.timeout * 8) << "seed " << seed;
   }
 }

@@ -78,10 +78,10 @@ class Tls : public testing::Test {
     std::filesystem::remove_all(directory);
   }
 
-  CertifiedKey issue(const std::string& stem, const CertificateRequest& requested,
+  CertifiedKey issue(const std::string& stem, const CertificateRequest& request,
                      const CertifiedKey* signer) const {
     std::string why;
-    CertifiedKey made = tools::make_certificate(requested, signer, why).value();
+    CertifiedKey made = tools::make_certificate(request, signer, why).value();
     std::ofstream(files(stem).cert) << made.certificate;
     std::ofstream(files(stem).key) << made.key;
     return made;

@@ -24,8 +24,8 @@ struct OrderOptions {
 /// harmless.
 class Order {
  public:
-  Order(cairn::kv::Client& client, OrderOptions asked)
-      : client_(client), options_(std::move(asked)) {}
+  Order(cairn::kv::Client& client, OrderOptions options)
+      : client_(client), options_(std::move(options)) {}
 
   cairn::kv::SagaStep step(const std::string& name, const std::string& what,
                            const std::string& done, const std::string& undone) {
@@ -54,7 +54,7 @@ class Order {
   }
 
   cairn::kv::Client& client_;
-  OrderOptions asked_;
+  OrderOptions options_;
 };
 
 void tell(const cairn::kv::SagaEvent& event) {
@@ -70,13 +70,13 @@ void tell(const cairn::kv::SagaEvent& event) {
   std::fflush(stdout);
 }
 
-int run(const OrderOptions& asked) {
-  auto client = cairn::kv::Client::connect(asked.endpoints);
+int run(const OrderOptions& order_options) {
+  auto client = cairn::kv::Client::connect(order_options.endpoints);
   if (!client) {
     std::fprintf(stderr, "error: %s\n", client.error().message().c_str());
     return 3;
   }
-  Order order(*client, asked);
+  Order order(*client, order_options);
   cairn::kv::SagaOptions options;
   options.on_step = tell;
   cairn::kv::Saga saga(*client, "order",
@@ -85,7 +85,7 @@ int run(const OrderOptions& asked) {
                         order.step("Update order status", "order", "confirmed", "cancelled")},
                        options);
   std::puts("[INFO] Starting Saga transaction demo");
-  const auto report = saga.run(asked.id);
+  const auto report = saga.run(order_options.id);
   if (!report) {
     std::fprintf(stderr, "error: %s\n", report.error().message().c_str());
     return 1;
@@ -101,13 +101,13 @@ int run(const OrderOptions& asked) {
 }  // namespace
 
 int main(int argc, char** argv) {
-  OrderOptions asked;
+  OrderOptions options;
   for (int i = 1; i + 1 < argc; i += 2) {
     const std::string_view name = argv[i];
-    if (name == "--endpoint") asked.endpoints.emplace_back(argv[i + 1]);
-    if (name == "--id") asked.id = argv[i + 1];
-    if (name == "--fail") asked.fail = argv[i + 1];
-    if (name == "--kill-after") asked.kill_after = std::strtoul(argv[i + 1], nullptr, 10);
+    if (name == "--endpoint") options.endpoints.emplace_back(argv[i + 1]);
+    if (name == "--id") options.id = argv[i + 1];
+    if (name == "--fail") options.fail = argv[i + 1];
+    if (name == "--kill-after") options.kill_after = std::strtoul(argv[i + 1], nullptr, 10);
   }
-  return run(asked);
+  return run(options);
 }

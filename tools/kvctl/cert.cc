@@ -33,7 +33,7 @@ constexpr std::size_t kAuthorityBytesMax = 1u << 20;
 
 struct WantedCertificate {
   std::string stem;  // of its two files
-  CertificateRequest requested;
+  CertificateRequest request;
 };
 
 /// Replaces the file in one step, so that a node which follows it never reads half of it.
@@ -51,14 +51,14 @@ bool replace_file(const std::string& path, const std::string& text, mode_t mode)
   return false;
 }
 
-void add_host(CertificateRequest& requested, const std::string& address) {
+void add_host(CertificateRequest& request, const std::string& address) {
   const auto with_port = net::parse_host_port(address);
   std::string host = with_port ? with_port->host : address;
   if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
   if (host.ends_with('.')) host.pop_back();  // Clients compare names without it.
-  requested.hosts.push_back(host);
-  if (host == "127.0.0.1") requested.hosts.emplace_back("localhost");
-  if (host == "localhost") requested.hosts.emplace_back("127.0.0.1");
+  request.hosts.push_back(host);
+  if (host == "127.0.0.1") request.hosts.emplace_back("localhost");
+  if (host == "localhost") request.hosts.emplace_back("127.0.0.1");
 }
 
 /// Reads "1=db1:9001,10.0.0.1 2=db2": a host without an id is another name of the node before it.
@@ -70,17 +70,15 @@ std::optional<std::vector<WantedCertificate>> wanted_for_nodes(const Context& co
       if (const auto id = parse_number(part.substr(0, equals))) {
         const std::string name = "node" + std::to_string(*id);
         nodes.push_back({name, {CertificateRequest::Use::kNode, name, {}, {net::node_uri(*id)}}});
-        if (equals != std::string::npos) add_host(nodes.back().requested, part.substr(equals + 1));
+        if (equals != std::string::npos) add_host(nodes.back().request, part.substr(equals + 1));
       } else if (nodes.empty() || equals != std::string::npos) {
         return std::nullopt;
       } else {
-        add_host(nodes.back().requested, part);
+        add_host(nodes.back().request, part);
       }
     }
   }
-  const auto lacks_host = [](const WantedCertificate& node) {
-    return node.requested.hosts.empty();
-  };
+  const auto lacks_host = [](const WantedCertificate& node) { return node.request.hosts.empty(); };
   if (nodes.empty() || std::any_of(nodes.begin(), nodes.end(), lacks_host)) return std::nullopt;
   return nodes;
 }
@@ -132,25 +130,25 @@ int make_certificates(const Context& context) {
   if (!is_authority && !authority) return fail(kRefused, why);
   std::error_code ignored;  // Writing the files says what is wrong with the directory.
   std::filesystem::create_directories(folder, ignored);
-  for (const auto& [stem, requested] : *wanted)
+  for (const auto& [stem, request] : *wanted)
     if (!context.settings.on("replace") && std::filesystem::exists(folder + stem + ".key", ignored))
       return fail(kRefused, folder + stem + ".key exists; --replace makes a new one in its place");
   TextTable table({"CERTIFICATE", "KEY", "DAYS", "FOR"});
   boost::json::array made_files;
-  for (auto& [stem, requested] : *wanted) {
+  for (auto& [stem, request] : *wanted) {
     if (context.settings.given("days"))
-      requested.valid_for = std::chrono::days(context.settings.number("days"));
-    const auto made = make_certificate(requested, authority ? &*authority : nullptr, why);
+      request.valid_for = std::chrono::days(context.settings.number("days"));
+    const auto made = make_certificate(request, authority ? &*authority : nullptr, why);
     if (!made) return fail(kRefused, stem + ": " + why);
     const std::string cert = folder + stem + ".pem", key = folder + stem + ".key";
     if (!replace_file(key, made->key, 0600) || !replace_file(cert, made->certificate, 0644))
       return fail(kRefused,
                   "the files cannot be written to " + folder + ": " + std::strerror(errno));
     std::string hosts;
-    for (const std::string& host : requested.hosts) hosts += " " + host;
+    for (const std::string& host : request.hosts) hosts += " " + host;
     table.add({printable(cert), printable(key),
-               std::to_string(requested.valid_for / std::chrono::days{1}),
-               printable(requested.name + hosts)});
+               std::to_string(request.valid_for / std::chrono::days{1}),
+               printable(request.name + hosts)});
     made_files.emplace_back(boost::json::object{{"cert", cert}, {"key", key}});
   }
   return show(context.output == Output::kJson ? serialize(made_files) + "\n" : table.text());

@@ -1,4 +1,4 @@
-// The verbs that tend single nodes: drain, log-level, compact.
+// These verbs maintain a single node: drain, log-level and compact.
 #include <chrono>
 #include <thread>
 

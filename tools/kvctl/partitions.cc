@@ -90,13 +90,13 @@ std::uint64_t count_under_way(const Context& context) {
   return json_number(json_part(json_object(answer.response.body), "resharding"), "to");
 }
 
-/// The same wish may be recorded twice, so it is repeated if its outcome is unknown.
-int send_request(const Context& context, const json::object& requested,
+/// Recording the same request twice is harmless, so it is retried if its outcome is unknown.
+int send_request(const Context& context, const json::object& body,
                  std::chrono::steady_clock::time_point deadline, HttpResponse& response) {
   const HttpRequest request{"POST",
                             "/v1/cluster/partitions",
                             {{"Content-Type", "application/json"}},
-                            json::serialize(requested)};
+                            json::serialize(body)};
   for (int repeats = 3;; --repeats) {
     const auto left =
         std::chrono::ceil<std::chrono::milliseconds>(deadline - std::chrono::steady_clock::now());
@@ -107,8 +107,7 @@ int send_request(const Context& context, const json::object& requested,
     if (!unknown) return accept_answer(std::move(answer), response);
     if (repeats == 0 || std::chrono::steady_clock::now() + kReshardPoll >= deadline) {
       const std::string hint = "the cluster may lack a majority: see kvctl status";
-      if (requested.at("dry_run").as_bool())
-        return fail(kUnreachable, "no plan came in time; " + hint);
+      if (body.at("dry_run").as_bool()) return fail(kUnreachable, "no plan came in time; " + hint);
       say(hint);
       return accept_answer(std::move(answer), response);
     }

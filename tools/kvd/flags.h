@@ -1,4 +1,5 @@
-// Turns a table of options (kv/store/option_table.h) into flags, and the flags' values into its fields.
+// Turns a table of options (kv/store/option_table.h) into flags, and the flags' values into its
+// fields.
 #pragma once
 
 #include <optional>

@@ -23,7 +23,7 @@ struct Price {
   Setting setting;
 };
 
-/// Without jitter or loss. `wishes` names the links, and perhaps the number of nodes.
+/// Measures without jitter or loss. `overrides` names the links, and perhaps the number of nodes.
 [[nodiscard]] Price price_of(const Protocol& protocol, const Overrides& overrides);
 
 [[nodiscard]] std::string table_of(const std::vector<Price>& prices);

@@ -145,7 +145,7 @@ Overrides with_story(const Protocol& protocol, Overrides overrides) {
 
 Setting draw_setting(const Protocol& protocol, std::uint64_t seed, const Overrides& asked) {
   const Overrides overrides = with_story(protocol, asked);
-  // All is drawn, wished otherwise or not: a wish changes what it names and nothing else.
+  // Every value is drawn even if it is overridden, so an override changes no other value.
   raft::Random random = kv::sim::stream(seed, "setting");
   Setting setting;
   setting.nodes = overrides.nodes.value_or(one_of(random, protocol.sizes));

@@ -34,7 +34,7 @@ struct Setting {
   int keys = 1;  // 0: every write has a key of its own
   int write_percent = 40;
   Time think{30'000};      // between a client's calls, on average
-  Time client_timeout{0};  // 0: drawn for each call, from one to four times the nodes' patience
+  Time client_timeout{0};  // 0: drawn for each call, from one to four times Pace::timeout
   Time calls_from{0}, calls_until{0};  // the group finds itself before; then all is healed
   Time disk_sync{200};                 // until a save is durable
   Time clock_error{20'000};            // the nodes' times of day differ by up to twice as much
@@ -55,7 +55,7 @@ struct Overrides {
 /// The setting that `seed` stands for: within what the protocol says that it bears.
 [[nodiscard]] Setting draw_setting(const Protocol& protocol, std::uint64_t seed,
                                    const Overrides& asked = {});
-/// Fills in what `wishes` leaves open from the protocol's story, if it has one.
+/// Fills in what `overrides` leaves open from the protocol's story, if it has one.
 [[nodiscard]] Overrides with_story(const Protocol& protocol, Overrides overrides);
 /// Equal links without jitter or loss. Stories start from this.
 [[nodiscard]] Overrides quiet_mesh();

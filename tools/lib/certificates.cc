@@ -56,15 +56,15 @@ bool is_host_name(const std::string& host) {
 }
 
 /// Names are added one by one as values, so none can pass for a list of others.
-bool add_alternative_names(X509* certificate, const CertificateRequest& requested) {
+bool add_alternative_names(X509* certificate, const CertificateRequest& request) {
   const Owned<GENERAL_NAMES> names(GENERAL_NAMES_new(), GENERAL_NAMES_free);
   const auto add = [&names](int type, const std::string& text) {
     GENERAL_NAME* const name = a2i_GENERAL_NAME(nullptr, nullptr, nullptr, type, text.c_str(), 0);
     return name != nullptr && sk_GENERAL_NAME_push(names.get(), name) > 0;
   };
-  for (const std::string& host : requested.hosts)
+  for (const std::string& host : request.hosts)
     if (!add(GEN_IPADD, host) && !(is_host_name(host) && add(GEN_DNS, host))) return false;
-  for (const std::string& uri : requested.uris)
+  for (const std::string& uri : request.uris)
     if (!add(GEN_URI, uri)) return false;
   return sk_GENERAL_NAME_num(names.get()) == 0 ||
          X509_add1_ext_i2d(certificate, NID_subject_alt_name, names.get(), 0, 0) == 1;
@@ -100,7 +100,7 @@ bool set_serial_and_times(X509* certificate, std::chrono::seconds valid_for) {
 
 }  // namespace
 
-std::optional<CertifiedKey> make_certificate(const CertificateRequest& requested,
+std::optional<CertifiedKey> make_certificate(const CertificateRequest& request,
                                              const CertifiedKey* authority, std::string& why) {
   const auto refuse = [&why](const char* reason) {
     why = reason;
@@ -124,17 +124,17 @@ std::optional<CertifiedKey> make_certificate(const CertificateRequest& requested
   const Owned<X509_NAME> subject(X509_NAME_new(), X509_NAME_free);
   if (!subject ||
       X509_NAME_add_entry_by_NID(subject.get(), NID_commonName, MBSTRING_UTF8,
-                                 reinterpret_cast<const unsigned char*>(requested.name.data()),
-                                 static_cast<int>(requested.name.size()), -1, 0) != 1)
+                                 reinterpret_cast<const unsigned char*>(request.name.data()),
+                                 static_cast<int>(request.name.size()), -1, 0) != 1)
     return refuse("a certificate's name has 1 to 64 characters of UTF-8");
-  if (!add_alternative_names(made.get(), requested))
+  if (!add_alternative_names(made.get(), request))
     return refuse("a host must be a name or an IP address, without scheme and port");
   if (X509_set_version(made.get(), X509_VERSION_3) != 1 ||
       X509_set_subject_name(made.get(), subject.get()) != 1 ||
       X509_set_pubkey(made.get(), key.get()) != 1 ||
       X509_set_issuer_name(made.get(), X509_get_subject_name(signer)) != 1 ||
-      !set_serial_and_times(made.get(), requested.valid_for) ||
-      !add_uses(made.get(), signer, requested.use) ||
+      !set_serial_and_times(made.get(), request.valid_for) ||
+      !add_uses(made.get(), signer, request.use) ||
       !sign_certificate(made.get(), issuer_key ? issuer_key.get() : key.get()))
     return refuse("OpenSSL could not sign the certificate");
   return CertifiedKey{

@@ -31,7 +31,7 @@ struct CertificateRequest {
 
 /// The certificate is self-signed if `authority` is null. On failure `why` says what is wrong, and
 /// quotes no key.
-[[nodiscard]] std::optional<CertifiedKey> make_certificate(const CertificateRequest& requested,
+[[nodiscard]] std::optional<CertifiedKey> make_certificate(const CertificateRequest& request,
                                                            const CertifiedKey* authority,
                                                            std::string& why);
 

@@ -5,7 +5,7 @@
 namespace cairn::kv {
 namespace {
 
-/// Groups are founded this far ahead, so a wish that is taken back leaves few idle ones.
+/// Groups are founded only this far ahead, so a request that is withdrawn leaves few idle ones.
 constexpr std::uint32_t kGroupsAhead = 32;
 
 std::vector<PartitionMap::Partition> partitions_of(const PartitionMap& map) {

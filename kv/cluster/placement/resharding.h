@@ -15,8 +15,8 @@ namespace cairn::kv {
 /// Returns the map after a handover that the receiver has accepted at this revision.
 [[nodiscard]] PartitionMap after_move(const PartitionMap& map, const Move& move, Revision accepted);
 
-/// Records the wish for `count` partitions, and cancels a handover that an earlier wish began.
-/// Errors: kBadRequest, kUnchanged.
+/// Records the request for `count` partitions, and cancels a handover that an earlier request
+/// began. Errors: kBadRequest, kUnchanged.
 [[nodiscard]] Result<ClusterRecord> with_partitions(const ClusterRecord& now, std::uint32_t count);
 /// Says whether a node is up; an empty one says so of all. A group is founded only on a majority
 /// that is, since one that never elects a leader could neither cancel its handover nor change its

@@ -46,8 +46,8 @@ bool RangeSelection::offer(Item&& item) {
   if (query_.keys_only && query_.order != ItemField::kValue) std::string().swap(item.value);
   bytes_ += answer_bytes_of(item);
   items_.push_back(std::move(item));
-  const bool crowded = query_.limit != 0 && items_.size() / 2 > query_.limit;
-  return (!crowded && bytes_ <= 2 * kAnswerRecordBytesMax) || sort_and_cut();
+  const bool too_many = query_.limit != 0 && items_.size() / 2 > query_.limit;
+  return (!too_many && bytes_ <= 2 * kAnswerRecordBytesMax) || sort_and_cut();
 }
 
 bool RangeSelection::sort_and_cut() {

@@ -9,7 +9,7 @@ namespace cairn::kv {
 
 void store_usage_counter(const UsageCounter& counter, char* out) {
   for (const std::uint64_t field :
-       {counter.keys, counter.bytes, counter.crowded_out, counter.out_of_reach}) {
+       {counter.keys, counter.bytes, counter.overflowed, counter.out_of_reach}) {
     store_le(field, out);
     out += sizeof field;
   }
@@ -19,7 +19,7 @@ std::optional<UsageCounter> decode_usage_counter(std::string_view bytes) {
   ByteReader in(bytes);
   UsageCounter counter;
   for (std::uint64_t* field :
-       {&counter.keys, &counter.bytes, &counter.crowded_out, &counter.out_of_reach})
+       {&counter.keys, &counter.bytes, &counter.overflowed, &counter.out_of_reach})
     *field = in.le<std::uint64_t>();
   if (!in.done() || counter.keys == 0) return std::nullopt;
   return counter;

@@ -23,7 +23,7 @@ struct UsageCounter {
   std::uint64_t bytes = 0;  // of keys and values
   /// Of `keys`, those below a longer prefix that has no counter: since there was no room for one,
   /// or since that prefix is too long or too deep ever to have one.
-  std::uint64_t crowded_out = 0;
+  std::uint64_t overflowed = 0;
   std::uint64_t out_of_reach = 0;
 };
 

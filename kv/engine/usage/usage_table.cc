@@ -2,7 +2,8 @@
 // All of them are in memory, so a put reads nothing, and one that keeps the size changes nothing.
 //
 // A counter is exact because it is made only for a prefix that has no keys yet. That is known as
-// long as no key of the parent was crowded out. A counter goes with its last key.
+// long as no key of the parent has overflowed, that is, found no free counter for its prefix. A
+// counter is removed with its last key.
 //
 // Items that are older than the table are counted in key order, a step an entry. Meanwhile the
 // counters cover the keys below the point reached.
@@ -178,10 +179,10 @@ UsageTable::Node* UsageTable::child_for(Node& parent, std::string_view key, cons
   }
   const auto found = nodes_.find(prefix);
   if (found != nodes_.end() && found->second->counter.keys != 0) return found->second.get();
-  const bool has_room = parent.counter.crowded_out == 0 && parent.children < kUsageChildrenMax &&
+  const bool has_room = parent.counter.overflowed == 0 && parent.children < kUsageChildrenMax &&
                         at_depth_[parent.depth() + 1] < kUsageCountersPerDepthMax;
   if (delta.keys == 1 && has_room) return &node_of(prefix);
-  parent.counter.crowded_out += delta.keys;
+  parent.counter.overflowed += delta.keys;
   return nullptr;
 }
 

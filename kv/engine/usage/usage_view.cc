@@ -87,7 +87,7 @@ EngineResult<void> UsageWalk::step(std::uint64_t keys_max) {
       has_counters_ && depth <= kUsageDepthMax)
     counters.emplace(database_, counters_prefix_ + static_cast<char>(depth) + asked_.prefix,
                      moment_, true);
-  const bool all_counted = total_known_ && total.crowded_out == 0 && total.out_of_reach == 0;
+  const bool all_counted = total_known_ && total.overflowed == 0 && total.out_of_reach == 0;
   if (all_counted && !counters) return {};
   return all_counted ? list_counters(*counters)
                      : walk_items(counters ? &*counters : nullptr, keys_max);

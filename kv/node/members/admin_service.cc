@@ -6,11 +6,11 @@
 #include <utility>
 #include <vector>
 
-#include "kv/requests/health.h"
 #include "kv/cluster/placement/disk_needs.h"
 #include "kv/cluster/placement/resharding.h"
 #include "kv/replica/errors.h"
 #include "kv/replica/replica.h"
+#include "kv/requests/health.h"
 
 namespace cairn::kv {
 namespace {
@@ -105,7 +105,7 @@ void AdminService::decide(const ReshardRequest& request, Micros /*deadline*/,
   ReshardPlan plan{.from = now.partition_map().serving(), .to = request.count};
   auto next = with_partitions(now, request.count);
   if (!next && next.error().code == Errc::kUnchanged) {
-    // Only a commit shows that no newer leader has recorded another wish.
+    // Only a commit shows that no newer leader has recorded another number of partitions.
     next = now;
     ++next->epoch;
   }

@@ -22,7 +22,7 @@ constexpr std::chrono::milliseconds kFirstCutLead{25};
 constexpr unsigned kCutAttemptsMax = 9;
 constexpr unsigned kCutsOvertakenMax = 32;
 constexpr Micros kCutStepWithin = std::chrono::seconds{10};
-/// A client must hear which partition has no leader before its own patience ends.
+/// A client must hear which partition has no leader before its own request times out.
 constexpr Micros kSurveyWithin = std::chrono::seconds{5};
 constexpr Micros kRenewCutEvery = std::chrono::seconds{15};
 constexpr Micros kKeptWithoutRenewal = std::chrono::seconds{60};

@@ -59,7 +59,7 @@ class LeaseBranches {
   void end_branches(const LeaseStatus& home, std::uint32_t since, Micros deadline,
                     Callback<Revision> done);
   /// Repeats a step of a removal until no key is left in that group. Only the first step carries
-  /// the warrant, because a lease that has ended must lose all its keys.
+  /// the authorisation stamp, because a lease that has ended must lose all its keys.
   void remove_keys(raft::GroupId group, LeaseCommand step, Micros deadline, LeaseCalls::Done done);
 
   /// Takes the leases that a tick of the group has reported. A later tick reports them again.

@@ -1,7 +1,7 @@
-// What the leader of a partition does by itself for history and usage. It proposes the settings of
-// Options::history, has old items removed while nobody writes, has items counted that are older
-// than the counters, ends the gap after a restore or a recovery, and stamps above the revisions
-// that are to be closed. It tends the table of holdings likewise.
+// The leader of a partition maintains its history and usage without being asked. It proposes the
+// settings of Options::history, has old items removed while nobody writes, has items counted that
+// are older than the counters, ends the gap after a restore or a recovery, and stamps above the
+// revisions that are to be closed. It maintains the table of holdings in the same way.
 #pragma once
 
 #include <chrono>
@@ -43,7 +43,7 @@ class HistoryManager {
   struct Duty {
     raft::Term suggested_in = 0;
     raft::Term limits_in = 0;  // in which the limits of holdings were proposed, or found in force
-    bool busy = false;         // a chore is under way
+    bool busy = false;         // a maintenance command is in flight
     Micros rests_until{0};
   };
 

@@ -12,7 +12,7 @@ namespace cairn::kv::sim {
 
 namespace {
 
-/// Its calls are numbered apart from those of clients and crowds.
+/// An outage's calls are numbered apart from those of the plain clients and the workloads.
 constexpr std::uint64_t kFirstOutageCall = 2'000'000'000;
 constexpr Time kOutageStrikesWithin{150'000};
 /// Calls begin for so long after it has struck, which outlasts the elections.

@@ -247,7 +247,7 @@ class Draw {
     spanning_workloads();
   }
 
-  /// A run takes only some of these crowds, so that it stays cheap.
+  /// A run takes only some of these workloads, so that it stays cheap.
   void spanning_workloads() {
     if (!plan_.spans_partitions()) return;
     if (raft::Random pages = random("plan-commit-pages"); chance(pages, 250))
@@ -280,7 +280,7 @@ class Draw {
     raft::Random r = random("plan-end");
     plan_.heal_core_only =
         chance(r, 500) && plan_.nodes >= 3 && !plan_.calm && !profile_.ghosts && !profile_.mishaps;
-    // A member that stays away would keep the level down that the crowds need.
+    // A member that stays away would keep the level down that the workloads need.
     if (!plan_.workloads.empty() && plan_.levels == Levels::kMixed) plan_.heal_core_only = false;
     plan_.mishaps = profile_.mishaps;
     plan_.ghosts = profile_.ghosts;
@@ -302,7 +302,7 @@ class Draw {
   }
 
   void clocks() {
-    // No key must expire under its client's hands, unless the crowd expects that.
+    // No key must expire under its client's hands, unless the workload expects that.
     plan_.options.idempotency_window = std::chrono::hours{24 * 30};
     raft::Random r = random("plan-clocks");
     // Each node then stamps by its own clock, so revisions differ most from leader to leader.

@@ -23,7 +23,7 @@ enum class Levels { kOldest, kMixed, kNewest };
 /// Which wall clocks Fault::kWallJump sets wrong. A brief jump of all is undone within seconds.
 enum class WrongClocks { kAny, kMinority, kBriefly };
 
-/// The features that have clients and an oracle of their own (crowds/).
+/// The features that have clients and an oracle of their own (workloads/).
 enum class WorkloadKind {
   kTransactions,
   kPast,
@@ -37,7 +37,7 @@ enum class WorkloadKind {
   kRanges,
   kQuotas,
   kClocks,
-  // These use keys of all partitions in one request (crowds/spanning.h).
+  // These use keys of all partitions in one request (workloads/spanning.h).
   kSpanningTransactions,
   kSpanningReads,
   kSpanningWatches,
@@ -125,7 +125,7 @@ struct Plan {
   [[nodiscard]] bool heals() const { return options.replace_after.count() != 0; }
   /// Says whether the cluster must keep the true date.
   [[nodiscard]] bool dates_hold() const { return calm || wrong_clocks != WrongClocks::kAny; }
-  /// Says whether some crowd's requests span partitions.
+  /// Says whether some workload's requests span partitions.
   [[nodiscard]] bool spans_partitions() const {
     return workloads.lower_bound(WorkloadKind::kSpanningTransactions) != workloads.end();
   }

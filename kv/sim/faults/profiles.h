@@ -27,7 +27,7 @@ struct Profile {
   std::optional<Levels> levels = Levels::kOldest;  // nullopt: drawn
   bool mishaps = false;      // in the end an operator's mishaps follow each other
   bool partitioned = false;  // always several partitions, and more jumps of wall clocks
-  bool reshards = false;     // their number changes, and each run takes only one of the crowds
+  bool reshards = false;     // their number changes, and each run takes only one workload
   bool wide_area = false;    // links are always long and thin; else sometimes a little
   bool heals = false;        // dead nodes are always replaced; else sometimes
   std::set<WorkloadKind> workloads{};

@@ -54,7 +54,7 @@ Reshards::Reshards(World& world, const Plan& plan, Ledger& ledger)
 
 // --- the operator
 
-/// Some wishes follow so soon that they meet the handovers of the one before.
+/// Some requests follow so soon that the handovers of the previous one are still running.
 void Reshards::begin() {
   if (!plan_.reshards()) return;
   const Time longest = chance(random_, 350) ? Time(150'000) : 2 * plan_.reshard_every;

@@ -1,7 +1,7 @@
 // What the committed log of a group says its state was after each entry: computed anew from the
 // commands, by other code than the engine's, and compared with what applying them answered and
 // said that it had changed. The commands of tables (leases, locks, history) are not replayed: the
-// model takes over the removals that they report, and the crowds judge those by true time.
+// model takes over the removals that they report, and the workloads judge those by true time.
 //
 // A group's model knows only its own keys. It believes what a Decide says of the others, and what a
 // Finish says was decided. ClusterModel checks both against the logs of all groups. It also

@@ -187,7 +187,7 @@ class LeaseWorkload final : public Workload {
     await(actor, "put", area, world().put(actor.at, key, value, options), then, refusals);
   }
 
-  // --- the ends of keys. No client of this crowd removes one.
+  // --- the ends of keys. No client of this workload removes a key.
 
   void judge_together(const Models& models) override {
     for (const KeyArea& area : areas()) {

@@ -216,7 +216,7 @@ class SpanningLeaseWorkload final : public SpanningWorkload {
     await(actor, "txn", area(), world().request(actor.at, txn), then);
   }
 
-  // --- the ends of keys. No client of this crowd removes one.
+  // --- the ends of keys. No client of this workload removes a key.
 
   void judge_cluster(const ClusterModel& model) override {
     for (const auto& [key, versions] : model.keys()) {
@@ -236,7 +236,7 @@ class SpanningLeaseWorkload final : public SpanningWorkload {
   }
 
   /// The end may wait for the home of the lease and for a transaction, in any partition. So under
-  /// faults the bound counts from the healing, with time for a Prepare to run out of patience.
+  /// faults the bound counts from the healing, and allows for a Prepare to time out.
   std::string check_end(const Life& life, const Change& put, const Change& end) {
     const Time ended = end.written_at;
     if (life.revoked && *life.revoked <= ended) return {};

@@ -53,7 +53,7 @@ class SpanningTransactionWorkload final : public SpanningWorkload {
 
   // --- what all requests share
 
-  /// Returns the span of the errand so far.
+  /// Records one attempt, and returns the span of all the task's attempts so far.
   template <class T>
   static Span note(PendingTask& task, const Span& span, const Result<T>& result) {
     if (!task.first) task.first = span;

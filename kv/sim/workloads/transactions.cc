@@ -186,7 +186,7 @@ class TransactionWorkload final : public Workload {
           {Errc::kNotANumber, Errc::kOutOfRange});
   }
 
-  /// Returns the span of the errand so far.
+  /// Records one attempt, and returns the span of all the task's attempts so far.
   Span note(PendingTask& task, const Span& span, const Result<TxnResult>& result) {
     if (!task.first) task.first = span;
     ++task.tries;

@@ -12,7 +12,7 @@ namespace cairn::kv::sim {
 
 namespace {
 
-/// The calls of crowds are numbered apart from those of the plain clients.
+/// The calls of workloads are numbered apart from those of the plain clients.
 constexpr std::uint64_t kFirstWorkloadCall = 1'000'000'000;
 
 std::string item_text(const std::optional<Item>& item) {

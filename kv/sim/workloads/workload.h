@@ -1,5 +1,6 @@
-// A crowd is a few simulated clients of one feature together with the oracle of that feature. Each
-// answer leaves a check behind, and the checks are run at the end against the model of the log.
+// A workload is a few simulated clients of one feature together with the oracle of that feature.
+// Each answer leaves a check behind, and the checks are run at the end against the model of the
+// log.
 #pragma once
 
 #include <cstdint>
@@ -21,7 +22,7 @@
 
 namespace cairn::kv::sim {
 
-/// What all crowds of a run share.
+/// All workloads of a run share this state.
 struct Scene {
   World& world;
   const Plan& plan;
@@ -77,7 +78,7 @@ class Workload {
   /// Lets each client finish what it is doing.
   void stop() { stopped_ = true; }
   [[nodiscard]] bool idle() const { return at_work_ == 0; }
-  /// Says whether the feature has worked in each of the crowd's areas since the faults ended.
+  /// Says whether the feature has worked in each of the workload's areas since the faults ended.
   [[nodiscard]] bool served() const;
   /// Says whether the feature waits for the newest level, which a member that is down holds back.
   [[nodiscard]] virtual bool needs_newest_level() const { return false; }
@@ -95,18 +96,18 @@ class Workload {
     bool failed = false;  // its last call met trouble
   };
 
-  /// `oracle` begins the crowd's failures, and `folder` its keys. A probe is listed even if it is
-  /// never reached.
+  /// `oracle` is the prefix of the workload's failure messages, and `folder` that of its keys. A
+  /// probe is listed even if it is never reached.
   Workload(Scene& scene, const char* oracle, const std::string& folder, std::size_t actors,
            std::initializer_list<const char*> probes);
 
   /// Does one thing, with any number of calls, and then calls rest().
   virtual void act(Actor& actor) = 0;
-  /// Says whether the actor must go on although the crowd was stopped.
+  /// Says whether the actor must go on although the workload was stopped.
   [[nodiscard]] virtual bool owes(const Actor&) const { return false; }
   /// Judges what no single answer shows.
   virtual void judge_together(const Models&) {}
-  /// Says whether any call of this crowd may fail so, beyond what is_trouble() allows.
+  /// Says whether any call of this workload may fail in this way, beyond what is_trouble() allows.
   [[nodiscard]] virtual bool excuses(const Span&, const Error& error) const;
   /// Takes this one area in place of the tagged ones. It is for constructors.
   void use_only(KeyArea area);

@@ -1,4 +1,4 @@
-// All crowds that a run's plan names, from their first call to their judgement.
+// Runs all workloads that a run's plan names, from their first call to their judgement.
 #pragma once
 
 #include <cstdint>

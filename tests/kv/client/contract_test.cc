@@ -68,7 +68,7 @@ TEST_F(ContractTest, RequireRevision_OfEachWrite_AsksForTheKeyAsItWas) {
     mismatch(door.put(key, "2", {.require_revision = made + 1}));
     mismatch(door.remove(key, {.require_revision = 0}));
     mismatch(door.write(WriteBatch().put(key, "2"), {.require_revision = 0}));
-    // Wishes that exclude each other.
+    // These conditions exclude each other.
     mismatch(door.put(key, "2", {.if_revision = made, .require_revision = 0}));
     mismatch(door.put(key, "2", {.if_revision = made, .require_revision = made + 1}));
     mismatch(door.put(key, "2", {.if_absent = true, .require_revision = made}));

@@ -201,10 +201,10 @@ TEST(UsageStory, ReplicaThatLostAnItem_IsRight_AfterItsRepair) {
   ASSERT_NE(story.world.digest(wrong), story.world.digest(leader));
   ASSERT_TRUE(story.finish(
       story.world.call<StateReport>(leader, [wrong](Node& node, Callback<StateReport> done) {
-        StateComparison requested;
-        requested.node = wrong;
-        requested.heal = true;
-        node.ask(requested, std::move(done));
+        StateComparison comparison;
+        comparison.node = wrong;
+        comparison.heal = true;
+        node.ask(comparison, std::move(done));
       })));
   story.converge();
   EXPECT_EQ(story.ask(wrong, UsageRequest()).value().total.bytes, 8u);

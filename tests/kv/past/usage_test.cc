@@ -49,7 +49,7 @@ TEST_F(UsageTest, AnyOtherPrefix_IsAnsweredExactly) {
   EXPECT_EQ(usage_text(usage("none/")), "0/0");
 }
 
-TEST_F(UsageTest, PrefixThatWasWorkloadedOut_GetsNoCounterWhileItHasKeys) {
+TEST_F(UsageTest, PrefixThatOverflowed_GetsNoCounterWhileItHasKeys) {
   run(raise_level());
   put_numbered("u/", kUsageChildrenMax + 1, "/a");
   const std::string last = "u/" + std::to_string(10'000 + kUsageChildrenMax) + "/";

@@ -14,13 +14,13 @@ namespace {
 class ProposalBatcherTest : public ::testing::Test {
  protected:
   void gather(std::size_t writes, std::size_t group = 0) {
-    change(group, {crowds_[group].gathered + writes, crowds_[group].under_way});
+    change(group, {writes_[group].gathered + writes, writes_[group].under_way});
   }
   /// One turn of the node: whoever may leave does. True if writes may.
   bool turn() {
     (void)proposal_batcher_.begin_turn();
-    for (std::size_t group = 0; group < crowds_.size(); ++group) {
-      const ProposalBatcher::Crowd now = crowds_[group];
+    for (std::size_t group = 0; group < writes_.size(); ++group) {
+      const ProposalBatcher::Crowd now = writes_[group];
       if (now.gathered == 0) continue;
       if (proposal_batcher_.open())
         change(group, {0, now.under_way + now.gathered});
@@ -31,18 +31,18 @@ class ProposalBatcherTest : public ::testing::Test {
   }
   /// Those who gather leave, whatever the batcher says, and all have their answers.
   void answer_and_let_go() {
-    change(0, {0, crowds_[0].under_way + crowds_[0].gathered});
+    change(0, {0, writes_[0].under_way + writes_[0].gathered});
     answer();
   }
-  void answer(std::size_t group = 0) { change(group, {crowds_[group].gathered, 0}); }
+  void answer(std::size_t group = 0) { change(group, {writes_[group].gathered, 0}); }
 
   ProposalBatcher proposal_batcher_;
 
  private:
   void change(std::size_t group, ProposalBatcher::Crowd now) {
-    proposal_batcher_.changed(std::exchange(crowds_[group], now), now);
+    proposal_batcher_.changed(std::exchange(writes_[group], now), now);
   }
-  std::array<ProposalBatcher::Crowd, 2> crowds_;
+  std::array<ProposalBatcher::Crowd, 2> writes_;
 };
 
 TEST_F(ProposalBatcherTest, Alone_NeverWaits) {

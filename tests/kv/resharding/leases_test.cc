@@ -236,7 +236,7 @@ TEST(MovingLeasesTest, ChosenId_HoldsTheChangeUp_AndIsRefusedOnceItHasBegun) {
   TimedStory s(7);
   const LeaseRequest chosen{
       .action = LeaseRequest::Action::kGrant, .id = UINT64_MAX, .ttl = seconds{60}};
-  // The wish would be refused if it saw the lease among the first thousand.
+  // The request to reshard would be refused if it saw the lease among the first thousand.
   const NodeId leader = s.leader_up();
   for (int i = 0; i < 1000; ++i)
     s.world.request(leader, LeaseRequest{.action = chosen.action, .ttl = chosen.ttl});

@@ -23,7 +23,7 @@ class ReshardStory : public MemberStory {
     EXPECT_TRUE(up() && at_level(level));
   }
 
-  /// Returns once the wish is recorded.
+  /// Returns once the cluster has recorded the request.
   bool request_partitions(std::uint32_t count, NodeId at = 1) {
     const auto plan = ask(at, ReshardRequest{.count = count});
     EXPECT_TRUE(plan) << plan.error().message();

@@ -66,21 +66,21 @@ TEST(SimOperator, MoreReplicas_AreWantedAndCome) {
     MemberStory story(seed, 5, [](Options& o) { o.partitions = 3; });
     ASSERT_TRUE(story.up());
     story.put_many(1, 0, 20);
-    MemberChange requested;
-    requested.replicas = 5;
-    requested.dry_run = true;
-    const auto plan = story.change(2, requested);
+    MemberChange request;
+    request.replicas = 5;
+    request.dry_run = true;
+    const auto plan = story.change(2, request);
     ASSERT_TRUE(plan) << plan.error().message();
     EXPECT_EQ(plan->change, 0u);
     EXPECT_EQ(plan->groups.at(1).voters_before.size(), 3u);
     EXPECT_EQ(plan->groups.at(1).voters_after.size(), 5u);
-    requested.dry_run = false;
-    const auto change = story.change(2, requested);
+    request.dry_run = false;
+    const auto change = story.change(2, request);
     ASSERT_TRUE(change) << change.error().message();
     ASSERT_TRUE(story.settled(change->change + 1));
     for (std::uint32_t p = 0; p < 3; ++p) EXPECT_EQ(story.replicas(4, p).size(), 5u);
     EXPECT_EQ(story.world.node(3).cluster().replicas, 5u);
-    EXPECT_EQ(story.change(2, requested).error().code, Errc::kUnchanged);
+    EXPECT_EQ(story.change(2, request).error().code, Errc::kUnchanged);
     // Two may go now.
     story.world.crash(1, CrashKind::kProcess);
     story.world.crash(2, CrashKind::kProcess);
@@ -88,8 +88,8 @@ TEST(SimOperator, MoreReplicas_AreWantedAndCome) {
     ASSERT_TRUE(story.world.start(1));
     ASSERT_TRUE(story.world.start(2));
     ASSERT_TRUE(story.ready());
-    requested.replicas = 3;
-    const auto fewer = story.change(3, requested);
+    request.replicas = 3;
+    const auto fewer = story.change(3, request);
     ASSERT_TRUE(fewer) << fewer.error().message();
     ASSERT_TRUE(story.settled(fewer->change + 1));
     for (std::uint32_t p = 0; p < 3; ++p) {

@@ -32,7 +32,7 @@ class CostTest : public StoreFixture {
 
 TEST_F(CostTest, ReadsOfAbsentKeys_WriteNothing_EvenBesideAWriterOfOtherKeys) {
   open_with(8);
-  // The chores of a new store may write beside the first tries.
+  // The background maintenance of a new store may write during the first attempts.
   EXPECT_TRUE(eventually(store(), [&] {
     put("other", "key");
     const std::vector<Revision> before = revisions();

@@ -11,7 +11,7 @@ namespace cairn::lab {
 
 namespace {
 
-/// A fault that lasts so many times the nodes' patience leaves time enough for an election.
+/// A fault that lasts this many of the nodes' timeouts leaves enough time for an election.
 constexpr int kTimeoutsToElect = 20;
 
 /// What `node` announced last before `at`, unless it has restarted since. Null: nothing.

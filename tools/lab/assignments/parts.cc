@@ -26,7 +26,7 @@ std::optional<Finding> judge_progress(const Record& record) {
   return std::nullopt;
 }
 
-/// Nodes 10 to 30 ms apart. Calls and faults begin at 400 ms, and nodes' patience is 100 ms.
+/// The nodes are 10 to 30 ms apart and time out after 100 ms. Calls and faults begin at 400 ms.
 Overrides scripted(int nodes, const std::string& faults, int length_ms) {
   Overrides overrides;
   overrides.nodes = nodes;

@@ -35,8 +35,8 @@ class LineSink {
   /// are dropped; the reader is told how many once it reads again. Any thread.
   void write(std::string line);
 
-  /// Waits until all lines are written, but for `timeout` at most; false: some are not. Once a
-  /// reader has used up a caller's patience, the next calls return at once until it reads again.
+  /// Waits until all lines are written, but for `timeout` at most, and returns false if some are
+  /// not. Once a call has timed out, the next calls return at once until the reader reads again.
   bool flush(std::chrono::milliseconds timeout);
 
   /// Lines that no reader will ever see, since the beginning: for a metric. Any thread.
