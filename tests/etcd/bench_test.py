@@ -35,8 +35,8 @@ class Grpc(unittest.TestCase):
         # It learns the revisions first, so only its own clients can get in each other's way.
         alone = self.measure("guarded", "--ops", 50, "--clients", 1, "--no-load")
         self.assertEqual(alone["conflicts"], 0)
-        crowded = self.measure("guarded", "--ops", 200, "--clients", 32, "--no-load")
-        self.assertGreater(crowded["conflicts"], 0)
+        contended = self.measure("guarded", "--ops", 200, "--clients", 32, "--no-load")
+        self.assertGreater(contended["conflicts"], 0)
         self.assertEqual(self.writes(), 400)
         listed = self.measure("list", "--ops", 3, "--clients", 1, "--scan-length", 7, "--no-load")
         self.assertEqual(listed["items_scanned"], 150)

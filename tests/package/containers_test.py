@@ -13,7 +13,7 @@ import sys
 import unittest
 from typing import Any, Sequence
 
-from root import PATIENCE, Root, enter_own_namespaces, wait_until
+from root import TIME_SCALE, Root, enter_own_namespaces, wait_until
 
 PACKAGES, DEPLOY = "", ""
 
@@ -65,7 +65,7 @@ def documented(heading: str, word: str) -> str:
 
 def ask(address: str, port: int, path: str, host: str = "") -> tuple[int, str]:
     """As a kubelet's probe asks; status 0 if nobody answers."""
-    connection = http.client.HTTPConnection(address, port, timeout=3 * PATIENCE)
+    connection = http.client.HTTPConnection(address, port, timeout=3 * TIME_SCALE)
     try:
         connection.request("GET", path, headers={"Host": host} if host else {})
         answer = connection.getresponse()
@@ -183,7 +183,7 @@ class Containers(unittest.TestCase):
         self.assertFalse(succeeds("kvctl", "get", "greeting"))
         self.assertTrue(succeeds(*image.health))
         node.send_signal(signal.SIGTERM)
-        self.assertEqual(node.wait(timeout=10 * PATIENCE), 0)
+        self.assertEqual(node.wait(timeout=10 * TIME_SCALE), 0)
         self.assertFalse(succeeds(*image.health))
 
     def test_Image_IsHealthy_AlsoWithAccessControl(self) -> None:

@@ -12,7 +12,7 @@ import subprocess
 import sys
 import unittest
 
-from root import PATIENCE, Root, enter_own_namespaces
+from root import TIME_SCALE, Root, enter_own_namespaces
 
 PACKAGES, CONSUMER = "", ""
 
@@ -46,7 +46,7 @@ class Unit:
 
     def wait_for(self, word: str, seconds: float) -> None:
         """Until the program has told systemd so."""
-        self.socket.settimeout(seconds * PATIENCE)
+        self.socket.settimeout(seconds * TIME_SCALE)
         while word not in self.socket.recv(4096).decode().splitlines():
             pass
 
@@ -71,7 +71,7 @@ class Installed(unittest.TestCase):
         self.addCleanup(node.wait)
         self.addCleanup(node.kill)
         unit.wait_for("READY=1", 20)
-        connection = http.client.HTTPConnection("127.0.0.1", 8001, timeout=10 * PATIENCE)
+        connection = http.client.HTTPConnection("127.0.0.1", 8001, timeout=10 * TIME_SCALE)
         connection.request("PUT", "/v1/kv/greeting", b"hello")
         answer = connection.getresponse()
         body = answer.read()
@@ -83,7 +83,7 @@ class Installed(unittest.TestCase):
         self.assertEqual(data.st_uid, self.root.ids("cairn")[0])
         node.send_signal(signal.SIGTERM)
         unit.wait_for("STOPPING=1", 5)
-        self.assertEqual(node.wait(timeout=10 * PATIENCE), 0)
+        self.assertEqual(node.wait(timeout=10 * TIME_SCALE), 0)
 
     def test_Program_BuildsAgainstTheLibrary(self) -> None:
         shutil.copytree(CONSUMER, self.root.path + "/tmp/consumer")

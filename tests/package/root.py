@@ -10,7 +10,7 @@ import tempfile
 import time
 from typing import Callable, Sequence
 
-PATIENCE = float(os.environ.get("CAIRN_PATIENCE", "1"))
+TIME_SCALE = float(os.environ.get("CAIRN_PATIENCE", "1"))
 
 
 def enter_own_namespaces() -> None:
@@ -26,10 +26,10 @@ def enter_own_namespaces() -> None:
 
 
 def wait_until(condition: Callable[[], bool], seconds: float, what: Callable[[], str]) -> None:
-    deadline = time.monotonic() + seconds * PATIENCE
+    deadline = time.monotonic() + seconds * TIME_SCALE
     while not condition():
         if time.monotonic() > deadline:
-            raise AssertionError(f"not within {seconds * PATIENCE:.0f} s: {what()}")
+            raise AssertionError(f"not within {seconds * TIME_SCALE:.0f} s: {what()}")
         time.sleep(0.05)  # between two looks
 
 

@@ -449,7 +449,7 @@ class AcrossPartitions(SeveralPartitions):
         self.t = self.t.replace("{", "").replace("}", "")
 
 
-class Crowded(unittest.TestCase):
+class AtTheLimit(unittest.TestCase):
     def test_Watch_ThatResumes_IsToldOfTheRefusalInTheStream(self):
         with Cluster(1, ["--watchers-max", "1"]) as cluster:
             node = cluster.nodes[0]

@@ -13,7 +13,7 @@ import unittest
 
 from cluster import BIN, Cluster, free_ports, wait_until
 
-PATIENCE_SECONDS = 60
+TIMEOUT_SECONDS = 60
 
 
 class Verbs(unittest.TestCase):
@@ -40,7 +40,7 @@ class Verbs(unittest.TestCase):
     def kvctl(self, *words, status=0, given=""):
         """Returns what it printed; self.said is what it said on stderr."""
         process = self.start(*words)
-        printed, self.said = process.communicate(given, PATIENCE_SECONDS)
+        printed, self.said = process.communicate(given, TIMEOUT_SECONDS)
         self.assertEqual(process.returncode, status, f"{words}: {printed}{self.said}")
         return printed
 
@@ -145,7 +145,7 @@ class OnePartition(Verbs):
         wait_until(lambda: not self.items("k/"), 20, "more than the lease's ttl has passed")
         self.assertIn(lease, self.kvctl("lease", "list", "--output", "raw").split())
         self.kvctl("lease", "revoke", lease)
-        self.assertIn("lease_not_found", keeper.communicate(timeout=PATIENCE_SECONDS)[1])
+        self.assertIn("lease_not_found", keeper.communicate(timeout=TIMEOUT_SECONDS)[1])
         self.assertEqual(keeper.returncode, 1)
 
     def test_locks_lists_the_holders(self):
@@ -201,7 +201,7 @@ class OnePartition(Verbs):
         self.addCleanup(self.cluster.wait_ready)
         self.addCleanup(self.cluster.nodes[0].start)
         self.kvctl("txn", "put f/2 b", "delete f/1")
-        self.assertEqual(watch.communicate(timeout=PATIENCE_SECONDS)[0],
+        self.assertEqual(watch.communicate(timeout=TIMEOUT_SECONDS)[0],
                          "put\tf/2\tb\ndelete\tf/1\t\n")
 
     def test_lock_passes_the_status_on_and_keeps_others_waiting(self):
@@ -212,8 +212,8 @@ class OnePartition(Verbs):
         self.kvctl("lock", "job", "--wait", "0s", "--", "true", status=125)
         self.assertIn("held by ada", self.said)
         second = self.start("lock", "job", "--", "sh", "-c", 'kvctl put j 2 --fence "$CAIRN_FENCE"')
-        first.communicate("\n", PATIENCE_SECONDS)
-        self.assertEqual((first.returncode, second.wait(PATIENCE_SECONDS)), (7, 0))
+        first.communicate("\n", TIMEOUT_SECONDS)
+        self.assertEqual((first.returncode, second.wait(TIMEOUT_SECONDS)), (7, 0))
         self.kvctl("put", "j", "1", "--fence", fence, status=1)
         self.assertIn("stale_token", self.said)
         self.kvctl("del", "--prefix", "j", "--fence", fence, status=1)
@@ -232,7 +232,7 @@ class OnePartition(Verbs):
         self.addCleanup(silent.kill, signal.SIGCONT)
         wait_until(lambda: other.ask("DELETE", f"/v1/locks/silent?token={token}").status < 500,
                    20, "the release")
-        self.assertEqual(waiter.wait(PATIENCE_SECONDS), 0)
+        self.assertEqual(waiter.wait(TIMEOUT_SECONDS), 0)
 
     def test_lock_that_is_lost_ends_the_command_and_what_it_started(self):
         self.lose_lock()
@@ -251,7 +251,7 @@ class OnePartition(Verbs):
         holder.send_signal(signal.SIGSTOP)
         self.kvctl("lock", "lost", "--", "true")
         holder.send_signal(signal.SIGCONT)
-        said = holder.communicate(timeout=PATIENCE_SECONDS)[1]  # ends when nobody has the pipes
+        said = holder.communicate(timeout=TIMEOUT_SECONDS)[1]  # ends when nobody has the pipes
         self.assertEqual(holder.returncode, 125)
         self.assertIn("the command was ended", said)
 
@@ -302,38 +302,38 @@ class Locks(Verbs):
                 holder, worker = self.hold(**how)
                 holder.send_signal(number)
                 self.assert_next_holder_is_alone(worker)
-                self.assertIn(holder.wait(PATIENCE_SECONDS), (-signal.SIGKILL, 128 + number))
+                self.assertIn(holder.wait(TIMEOUT_SECONDS), (-signal.SIGKILL, 128 + number))
 
     def test_no_worker_outlasts_the_lock_while_kvctl_is_stopped(self):
         holder, worker = self.hold(**self.at_terminal()[1])
         os.killpg(holder.pid, signal.SIGSTOP)
         self.assert_next_holder_is_alone(worker)
         os.killpg(holder.pid, signal.SIGCONT)
-        self.assertIn("kvctl was stopped", holder.communicate(timeout=PATIENCE_SECONDS)[1])
+        self.assertIn("kvctl was stopped", holder.communicate(timeout=TIMEOUT_SECONDS)[1])
         self.assertEqual(holder.returncode, 125)
 
     def test_no_worker_outlasts_the_lock_when_the_supervisor_is_killed(self):
         holder, worker = self.hold(job="echo $PPID > supervisor; " + STUBBORN_JOB)
         with open(os.path.join(self.folder, "supervisor")) as file:
             os.kill(int(file.read()), signal.SIGKILL)
-        holder.communicate(timeout=PATIENCE_SECONDS)  # ends when the worker's pipes are closed
+        holder.communicate(timeout=TIMEOUT_SECONDS)  # ends when the worker's pipes are closed
         self.assertEqual(holder.returncode, 128 + signal.SIGKILL)
 
     def test_what_the_command_leaves_running_is_ended_unless_it_is_to_be_kept(self):
         job = "tail -f /dev/null & echo $!; exit 3"
         holder, worker = self.hold(job=job)
         self.assert_next_holder_is_alone(worker)
-        self.assertIn("left processes running", holder.communicate(timeout=PATIENCE_SECONDS)[1])
+        self.assertIn("left processes running", holder.communicate(timeout=TIMEOUT_SECONDS)[1])
         self.assertEqual(holder.returncode, 3)
         holder, worker = self.hold("--keep-background", job=job)
-        self.assertEqual(holder.wait(PATIENCE_SECONDS), 3)
+        self.assertEqual(holder.wait(TIMEOUT_SECONDS), 3)
         self.kvctl("lock", self.id(), "--", "grep", "-q", "^State:.[RSD]", f"/proc/{worker}/status")
 
     def test_command_can_prompt_at_the_terminal(self):
         keyboard, how = self.at_terminal()
         holder = self.start("lock", "prompt", "--", "sh", "-c", "read a < /dev/tty; echo $a", **how)
         os.write(keyboard, b"yes\n")
-        self.assertEqual(holder.communicate(timeout=PATIENCE_SECONDS)[0], "yes\n")
+        self.assertEqual(holder.communicate(timeout=TIMEOUT_SECONDS)[0], "yes\n")
 
     def test_ctrl_c_stops_the_calling_script_unless_the_command_handles_it(self):
         def interrupt(command):
@@ -342,7 +342,7 @@ class Locks(Verbs):
                                   env=self.environment, stdout=subprocess.PIPE, **how) as script:
                 self.assertEqual(script.stdout.readline(), "\n")
                 os.write(keyboard, b"\x03")
-                return script.communicate(timeout=PATIENCE_SECONDS)[0]
+                return script.communicate(timeout=TIMEOUT_SECONDS)[0]
 
         job = "echo; exec tail -f /dev/null"
         self.assertEqual(interrupt(f"lock ctrl-c --ttl 1h -- sh -c '{job}'"), "")
@@ -381,13 +381,13 @@ class Scans(unittest.TestCase):
             put_all(["a", "z"], "before")
             undisturbed, strict, lenient = begin_scan(), begin_scan(), begin_scan("--allow-changes")
             put_all(["a", "z"], "after")
-            self.assertIn(b"z\tbefore", undisturbed.communicate(timeout=PATIENCE_SECONDS)[0])
+            self.assertIn(b"z\tbefore", undisturbed.communicate(timeout=TIMEOUT_SECONDS)[0])
             node.kill()
             cluster.start()
-            printed, said = strict.communicate(timeout=PATIENCE_SECONDS)
+            printed, said = strict.communicate(timeout=TIMEOUT_SECONDS)
             self.assertEqual((strict.returncode, b"after" in printed), (1, False))
             self.assertIn(b"the list is incomplete", said)
-            self.assertIn(b"z\tafter", lenient.communicate(timeout=PATIENCE_SECONDS)[0])
+            self.assertIn(b"z\tafter", lenient.communicate(timeout=TIMEOUT_SECONDS)[0])
             self.assertEqual(lenient.returncode, 0)
 
 

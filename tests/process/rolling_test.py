@@ -12,11 +12,11 @@ from cluster import Cluster, Writer, check_history, wait_until
 
 SSH = """#!/bin/sh
 # ssh dbN COMMAND: asks the test to restart node N, and waits until it has.
-wish="$WISHES/${1#db}"
+request="$REQUESTS/${1#db}"
 shift
-echo "$*" > "$wish.wish"
-mv "$wish.wish" "$wish.restart"
-while [ -e "$wish.restart" ]; do sleep 0.05; done  # between two looks
+echo "$*" > "$request.new"
+mv "$request.new" "$request.restart"
+while [ -e "$request.restart" ]; do sleep 0.05; done  # between two looks
 """
 
 
@@ -39,15 +39,15 @@ class Balancer:
 
 
 class Rolling(unittest.TestCase):
-    def restart_on_wish(self, cluster, wishes, done):
+    def restart_on_request(self, cluster, inbox, done):
         """Until `done`; what was asked for."""
         while not done.wait(0.02):
             for node in cluster.nodes:
-                path = os.path.join(wishes, f"{node.id}.restart")
+                path = os.path.join(inbox, f"{node.id}.restart")
                 if not os.path.exists(path):
                     continue
                 with open(path, encoding="utf-8") as file:
-                    self.wishes.append((node.id, file.read().strip()))
+                    self.restarts.append((node.id, file.read().strip()))
                 try:
                     self.led += node.ask("GET", "/v1/node").json()["leads"]
                     self.stops.append(node.stop())
@@ -57,11 +57,11 @@ class Rolling(unittest.TestCase):
                 os.remove(path)
 
     def follow(self, heading):
-        self.wishes, self.stops, self.led = [], [], []
+        self.restarts, self.stops, self.led = [], [], []
         with Cluster(flags=["--partitions", "4"]) as cluster:
-            wishes = os.path.join(cluster.dir, "wishes")
-            os.mkdir(wishes)
-            ssh = os.path.join(wishes, "ssh")
+            inbox = os.path.join(cluster.dir, "requests")
+            os.mkdir(inbox)
+            ssh = os.path.join(inbox, "ssh")
             with open(ssh, "w", encoding="utf-8") as file:
                 file.write(SSH)
             os.chmod(ssh, stat.S_IRWXU)
@@ -69,13 +69,13 @@ class Rolling(unittest.TestCase):
             for writer in writers:
                 writer.start()
             done = threading.Event()
-            host = threading.Thread(target=self.restart_on_wish, args=(cluster, wishes, done))
+            host = threading.Thread(target=self.restart_on_request, args=(cluster, inbox, done))
             host.start()
             try:
                 for script in manual.commands("operating.md", heading):
                     script = re.sub(r"--time 10s", "--time 1s", script)
-                    status, said = manual.run(cluster, "set -e; cd $WISHES\n" + script,
-                                              path=[wishes], WISHES=wishes)
+                    status, said = manual.run(cluster, "set -e; cd $REQUESTS\n" + script,
+                                              path=[inbox], REQUESTS=inbox)
                     self.assertEqual(status, 0, said)
             finally:
                 done.set()
@@ -88,14 +88,14 @@ class Rolling(unittest.TestCase):
                 self.assertTrue(writer.acknowledged)
             wait_until(lambda: cluster.kvctl("status")[0] == 0, 10, "all is well")
             check_history(self, cluster, writers)
-            self.assertEqual([node for node, _ in self.wishes], [1, 2, 3])
+            self.assertEqual([node for node, _ in self.restarts], [1, 2, 3])
             self.assertEqual(self.stops, [0, 0, 0])
             self.assertEqual(self.led, [], "each node was drained")
         return said
 
     def test_restarting_nodes_without_a_pause(self):
         self.follow("Restarting nodes without a pause")
-        self.assertEqual(self.wishes[0][1], "systemctl restart cairn")
+        self.assertEqual(self.restarts[0][1], "systemctl restart cairn")
 
     def test_upgrading(self):
         said = self.follow("Upgrading")

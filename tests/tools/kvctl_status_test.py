@@ -131,7 +131,7 @@ class StatusTest(DoorTest):
         page = self.problem("one more failure would stop partition 1")
         self.assertEqual((page["failures_tolerated"], page["zone_failures_tolerated"]), (0, 0))
 
-    def test_emptied_partition_counts_and_a_crowded_zone_is_named(self):
+    def test_emptied_partition_counts_and_an_overfull_zone_is_named(self):
         self.cluster["nodes"].append({"id": 4, "state": "down", "membership": "active"})
         for node, zone in zip(self.cluster["nodes"], "aabc"):
             node["zone"] = zone

@@ -119,12 +119,12 @@ def check(policy: str, served_by: list[str]) -> None:
         expect(served_by[KEYS:] == served_by[:-KEYS], "a key went to two different nodes")
 
 
-def run(wishes: argparse.Namespace) -> None:
+def run(args: argparse.Namespace) -> None:
     if shutil.which("haproxy") is None:
         raise DemoFailed("haproxy is not installed: apt-get install haproxy")
-    expect(wishes.requests >= KEYS, f"--requests must be at least {KEYS}")
+    expect(args.requests >= KEYS, f"--requests must be at least {KEYS}")
     info("Starting load balancer demo with 3 nodes")
-    with three_nodes(wishes.any_ports) as nodes, made_late(nodes[2]) as late:
+    with three_nodes(args.any_ports) as nodes, made_late(nodes[2]) as late:
         for number in range(KEYS):
             nodes[0].put(f"key{number}", "x")
         info(f"Node 3 answers {LATE_SECONDS * 1000:.0f} ms late")
@@ -135,7 +135,7 @@ def run(wishes: argparse.Namespace) -> None:
                                               two=nodes[1].http, late=late)):
                 wait_until(lambda: ask(port, 0)[0] != "nobody", "HAProxy does not answer")
                 with ThreadPoolExecutor(CLIENTS) as clients:
-                    answers = list(clients.map(lambda n: ask(port, n), range(wishes.requests)))
+                    answers = list(clients.map(lambda n: ask(port, n), range(args.requests)))
             share = Counter(who for who, _ in answers)
             check(name, [who for who, _ in answers])
             times = sorted(took for _, took in answers)

@@ -37,8 +37,8 @@ def read_from_a_stale_replica(any_ports: bool) -> None:
         info("The others are back, and node 3 answers x=new - SUCCESS")
 
 
-def run(wishes: argparse.Namespace) -> None:
+def run(args: argparse.Namespace) -> None:
     info("Starting consistency demo with 3 nodes")
-    read_from_a_stale_replica(wishes.any_ports)
+    read_from_a_stale_replica(args.any_ports)
     info("Simulated, not on real nodes: the models that each protocol keeps (kvlab --models)")
     expect(subprocess.run([BIN / "kvlab", "--models"], check=False).returncode == 0, "kvlab failed")

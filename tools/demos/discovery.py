@@ -131,9 +131,9 @@ def show_shares(balancer: Balancer, wanted: str) -> None:
     info(f"  {REQUESTS} requests: " + ", ".join(f"{name} {n}" for name, n in served.items()))
 
 
-def run(wishes: argparse.Namespace) -> None:
+def run(args: argparse.Namespace) -> None:
     info("Starting service discovery demo with 3 nodes")
-    with three_nodes(wishes.any_ports) as nodes, contextlib.ExitStack() as ending:
+    with three_nodes(args.any_ports) as nodes, contextlib.ExitStack() as ending:
         def start(name: str) -> Service:
             service = Service(name, nodes)
             ending.callback(service.crashed.set)

@@ -10,7 +10,7 @@ import socket
 import subprocess
 from collections.abc import Iterator
 
-from nodes import PATIENCE_SECONDS, DemoFailed, reserve_port, wait_until
+from nodes import TIMEOUT_SECONDS, DemoFailed, reserve_port, wait_until
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 EXAMPLES = ROOT / "tools/pipelines"
@@ -103,12 +103,12 @@ def example(folder: pathlib.Path, name: str, *arguments: object) -> Program:
 def ask_sql_server(endpoints: str, *arguments: str) -> subprocess.CompletedProcess[str]:
     return subprocess.run([str(PYTHON), "-B", str(EXAMPLES / "sql_client.py"), endpoints,
                            *arguments], env=ENVIRONMENT, capture_output=True, text=True,
-                          timeout=PATIENCE_SECONDS, check=False)
+                          timeout=TIMEOUT_SECONDS, check=False)
 
 
 def ask_clickhouse(server: Program, sql: str, settings: str = "") -> list[list[str]] | None:
     """Returns the rows, or None if the query fails, as it does before its table exists."""
-    connection = http.client.HTTPConnection(server.address, timeout=PATIENCE_SECONDS)
+    connection = http.client.HTTPConnection(server.address, timeout=TIMEOUT_SECONDS)
     with contextlib.closing(connection):
         connection.request("POST", "/" + settings, sql.encode())
         answer = connection.getresponse()

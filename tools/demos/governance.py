@@ -9,7 +9,7 @@ import http.client
 import json
 from collections.abc import Iterator
 
-from nodes import PATIENCE_SECONDS, Node, expect, info, three_nodes, wait_until
+from nodes import TIMEOUT_SECONDS, Node, expect, info, three_nodes, wait_until
 
 CONNECTIONS_MAX = 8
 CALLS = 50
@@ -81,7 +81,7 @@ class Breaker(Budgeted):
 @contextlib.contextmanager
 def all_connections_taken(node: Node) -> Iterator[None]:
     def take_one() -> http.client.HTTPConnection | None:
-        connection = http.client.HTTPConnection("127.0.0.1", node.http, timeout=PATIENCE_SECONDS)
+        connection = http.client.HTTPConnection("127.0.0.1", node.http, timeout=TIMEOUT_SECONDS)
         with contextlib.suppress(OSError):
             connection.request("GET", "/livez")
             answer = connection.getresponse()
@@ -106,10 +106,10 @@ def show_refusal(what: str, node: Node, value: str, status: int) -> None:
     info(f"Cairn's limit: {what} is refused with {status} {problem['code']}")
 
 
-def run(wishes: argparse.Namespace) -> None:
+def run(args: argparse.Namespace) -> None:
     limits = ["--value-bytes-max", "1KiB", "--connections-max", str(CONNECTIONS_MAX)]
     info(f"Starting governance demo with 3 nodes: {' '.join(limits)}")
-    with three_nodes(wishes.any_ports, *limits) as (node, *_):
+    with three_nodes(args.any_ports, *limits) as (node, *_):
         node.put("x", "1")
         show_refusal("A value of 2 KiB", node, "v" * 2048, 413)
         breaker = Breaker(node)

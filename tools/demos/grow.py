@@ -53,8 +53,8 @@ def grow_and_shrink(first: Node, new: list[Node]) -> None:
     show_load(first)
 
 
-def run(wishes: argparse.Namespace) -> None:
-    with three_nodes(wishes.any_ports) as nodes, contextlib.ExitStack() as at_the_end:
+def run(args: argparse.Namespace) -> None:
+    with three_nodes(args.any_ports) as nodes, contextlib.ExitStack() as at_the_end:
         first = nodes[0]
         info("Three nodes hold one partition, and a client keeps writing")
         new = [Node(number, first.folder, [reserve_port() for _ in range(3)], first.flags)

@@ -65,7 +65,7 @@ def refuse_and_recover(first: Node, second: Node, third: Node) -> None:
     info("Node 1 comes back, and node 3 fetches a new copy of the data")
 
 
-def run(wishes: argparse.Namespace) -> None:
+def run(args: argparse.Namespace) -> None:
     with three_nodes(True, "--timeout", "2s") as nodes:
         first, second, third = nodes
         first.put("balance", OLD)
@@ -73,7 +73,7 @@ def run(wishes: argparse.Namespace) -> None:
             node.wait_until_applied("balance", OLD)
         info(f"Three nodes hold {OLD}")
         copy = copy_directory(third)
-        if wishes.lie == "old-copy":
+        if args.lie == "old-copy":
             third.end()
             third.start()
             wait_until(lambda: third.is_ready() and not any(
@@ -90,13 +90,13 @@ def run(wishes: argparse.Namespace) -> None:
         third.end(signal.SIGKILL)
         info("Nodes 1 and 3 are killed")
 
-        tell_lie(wishes.lie, third, copy)
+        tell_lie(args.lie, third, copy)
         second.start()
         third.start()
         wait_until(lambda: second.ask("GET", "/healthz")[0], "node 2 does not start")
         info("Nodes 2 and 3 are started")
-        if wishes.lie != "lost-sync":
+        if args.lie != "lost-sync":
             refuse_and_recover(first, second, third)
         balance = second.get("balance")
-        expect(balance == (OLD if wishes.lie == "lost-sync" else NEW), f"a read returns {balance}")
+        expect(balance == (OLD if args.lie == "lost-sync" else NEW), f"a read returns {balance}")
         info(f"A read at node 2 returns {balance}: " + ("ok" if balance == NEW else "broken"))

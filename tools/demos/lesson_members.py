@@ -48,7 +48,7 @@ def lose_old_majority(first: Node, second: Node, new: Node) -> None:
     info("Node 2 comes back")
 
 
-def run(wishes: argparse.Namespace) -> None:
+def run(args: argparse.Namespace) -> None:
     with three_nodes(True, "--timeout", "2s") as nodes, contextlib.ExitStack() as at_the_end:
         first, second, third = nodes
         first.put("x", "1")
@@ -71,7 +71,7 @@ def run(wishes: argparse.Namespace) -> None:
         expect(voters(first) == [1, 2, 3], "node 4 votes before it has started")
         info(f"The voters are still {voters(first)}, and x=2 is committed")
 
-        if wishes.second_failure:
+        if args.second_failure:
             lose_old_majority(first, second, new)
         else:
             new.start()

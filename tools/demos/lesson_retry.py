@@ -6,7 +6,7 @@ import http.client
 import json
 import signal
 
-from nodes import PATIENCE_SECONDS, Node, elected, expect, info, three_nodes, wait_until
+from nodes import TIMEOUT_SECONDS, Node, elected, expect, info, three_nodes, wait_until
 
 DEPOSIT = json.dumps({"then": [{"add": "balance", "by": 10}]})
 # The Idempotency-Key of the first attempt, and that of the retry.
@@ -19,7 +19,7 @@ def options(parser: argparse.ArgumentParser) -> None:
 
 
 def send_deposit(node: Node, key: str) -> http.client.HTTPConnection:
-    connection = http.client.HTTPConnection("127.0.0.1", node.http, timeout=PATIENCE_SECONDS)
+    connection = http.client.HTTPConnection("127.0.0.1", node.http, timeout=TIMEOUT_SECONDS)
     connection.request("POST", "/v1/txn", DEPOSIT, {"Idempotency-Key": key} if key else {})
     return connection
 
@@ -41,8 +41,8 @@ def with_key(key: str) -> str:
     return f"with Idempotency-Key: {key}" if key else "without a key"
 
 
-def run(wishes: argparse.Namespace) -> None:
-    first_key, second_key = KEYS[wishes.key]
+def run(args: argparse.Namespace) -> None:
+    first_key, second_key = KEYS[args.key]
     with three_nodes(True) as nodes:
         nodes[0].put("balance", "100")
         info("Three nodes hold balance=100")
@@ -61,6 +61,6 @@ def run(wishes: argparse.Namespace) -> None:
              + (", with Idempotency-Replayed: true" if replayed else ""))
 
         balance = others[1].get("balance")
-        expect(balance == ("110" if wishes.key == "same" else "120"), f"the balance is {balance}")
+        expect(balance == ("110" if args.key == "same" else "120"), f"the balance is {balance}")
         info(f"One deposit of 10 has left balance={balance}: "
              + ("ok" if balance == "110" else "broken"))

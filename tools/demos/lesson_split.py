@@ -52,7 +52,7 @@ def audit_until_split(node: Node) -> None:
     wait_until(is_split, "the split does not end")
 
 
-def run(wishes: argparse.Namespace) -> None:
+def run(args: argparse.Namespace) -> None:
     with three_nodes(True, "--partitions", "2") as nodes:
         leader, _ = elected(nodes)
         node = next(one for one in nodes if one is not leader)
@@ -69,7 +69,7 @@ def run(wishes: argparse.Namespace) -> None:
                 wait_until(lambda: node.ask("POST", "/v1/cluster/partitions", '{"count":4}')[0]
                            in (200, 202), "the cluster does not take the new number")
                 info("Transfers are running, and four partitions are asked for")
-                if wishes.crash:
+                if args.crash:
                     leader.end(signal.SIGKILL)
                     info("The node that led partition 0 is killed")
                 audit_until_split(node)
@@ -79,7 +79,7 @@ def run(wishes: argparse.Namespace) -> None:
 
         payees = money(node, "bank/payee/")
         expect(payees == PAIRS * OPENING + transfers.result(), "a transfer is lost or repeated")
-        if wishes.two_lists:
+        if args.two_lists:
             expect(payers_before + payees > TOTAL, "the two lists agree")
             info(f"The payers before and the payees after add up to more than {TOTAL}: broken")
         else:

@@ -5,7 +5,7 @@ import contextlib
 import http.client
 import socket
 
-from nodes import PATIENCE_SECONDS, Node, expect, info, three_nodes, wait_until
+from nodes import TIMEOUT_SECONDS, Node, expect, info, three_nodes, wait_until
 
 
 def intercept(value: str, headers: dict[str, str]) -> bytes:
@@ -20,7 +20,7 @@ def intercept(value: str, headers: dict[str, str]) -> bytes:
 def deliver(request: bytes, node: Node) -> int:
     """Hands the bytes to the node, again if it has no leader just then. Returns its status."""
     def once() -> int | None:
-        with socket.create_connection(("127.0.0.1", node.http), PATIENCE_SECONDS) as end:
+        with socket.create_connection(("127.0.0.1", node.http), TIMEOUT_SECONDS) as end:
             end.sendall(request)
             with http.client.HTTPResponse(end) as answer:
                 answer.begin()
@@ -43,9 +43,9 @@ def overtake(node: Node, headers: dict[str, str]) -> int:
     return deliver(delayed, node)
 
 
-def run(wishes: argparse.Namespace) -> None:
+def run(args: argparse.Namespace) -> None:
     info("Starting network demo with 3 nodes")
-    with three_nodes(wishes.any_ports) as (node, *_):
+    with three_nodes(args.any_ports) as (node, *_):
         node.put("x", "0")
         info("Loss: x is 0. A client writes x=1 and hears nothing")
         intercept("1", {})

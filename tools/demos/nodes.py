@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterator
 from typing import TypeVar
 
 BIN = pathlib.Path(os.environ.get("CAIRN_BIN", "build/release/bin"))
-PATIENCE_SECONDS = 60
+TIMEOUT_SECONDS = 60
 
 T = TypeVar("T")
 _reservations: list[socket.socket] = []
@@ -36,7 +36,7 @@ def expect(holds: bool, otherwise: str) -> None:
 
 def wait_until(look: Callable[[], T | None], otherwise: str) -> T:
     """Returns the first true value that `look` gives."""
-    until = time.monotonic() + PATIENCE_SECONDS
+    until = time.monotonic() + TIMEOUT_SECONDS
     while not (found := look()):
         expect(time.monotonic() < until, otherwise)
         time.sleep(0.02)  # between two looks
@@ -96,7 +96,7 @@ class Node:
     def insist(self, method: str, path: str, body: str | None = None) -> str:
         """Asks until the answer is 200, since an election may come at any time."""
         def success() -> tuple[int, str] | None:
-            answer = self.ask(method, path, body, seconds=PATIENCE_SECONDS)
+            answer = self.ask(method, path, body, seconds=TIMEOUT_SECONDS)
             return answer if answer[0] == 200 else None
         return wait_until(success, f"node {self.number} does not serve {method} {path}")[1]
 

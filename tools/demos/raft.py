@@ -19,9 +19,9 @@ def fail_over(leader: Node, term: int, others: list[Node]) -> Node:
     return successor
 
 
-def run(wishes: argparse.Namespace) -> None:
+def run(args: argparse.Namespace) -> None:
     info("Starting Raft demo with 3 nodes")
-    with three_nodes(wishes.any_ports) as nodes:
+    with three_nodes(args.any_ports) as nodes:
         first, term = elected(nodes)
         info(f"Election: Node {first.number} leads term {term}")
         first.put("x", "1")

@@ -16,14 +16,14 @@ def read_from(nodes: list[Node], value: str) -> None:
         expect(node.get("test") == value, f"node {node.number} has another value")
 
 
-def run(wishes: argparse.Namespace) -> None:
+def run(args: argparse.Namespace) -> None:
     info("Starting replication demo with 3 nodes")
-    with three_nodes(wishes.any_ports) as nodes:
+    with three_nodes(args.any_ports) as nodes:
         for node in nodes:
             info(f"Node {node.number}: Listening on 127.0.0.1:{node.http}")
-        info(f"Replication test: Writing key=test, value={wishes.value}")
-        nodes[0].put("test", wishes.value)
-        read_from(nodes, wishes.value)
+        info(f"Replication test: Writing key=test, value={args.value}")
+        nodes[0].put("test", args.value)
+        read_from(nodes, args.value)
         info("Replication test: Reading from all nodes - SUCCESS")
 
         leader, _ = elected(nodes)
@@ -31,7 +31,7 @@ def run(wishes: argparse.Namespace) -> None:
         info(f"Failover test: Killing the leader, node {leader.number}")
         leader.end(signal.SIGKILL)
         killed = time.monotonic()
-        others[0].put("test", wishes.value + " again")
+        others[0].put("test", args.value + " again")
         silence = time.monotonic() - killed
-        read_from(others, wishes.value + " again")
+        read_from(others, args.value + " again")
         info(f"Failover test: The others took a write after {silence * 1000:.0f} ms - SUCCESS")

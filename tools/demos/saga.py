@@ -16,15 +16,15 @@ def options(parser: argparse.ArgumentParser) -> None:
                         help="the program dies after so many steps, and another one goes on")
 
 
-def run(wishes: argparse.Namespace) -> None:
-    with three_nodes(wishes.any_ports) as nodes:
+def run(args: argparse.Namespace) -> None:
+    with three_nodes(args.any_ports) as nodes:
         command = [str(BIN / "saga_demo"), "--id", "1"]
         for node in nodes:
             command += ["--endpoint", f"127.0.0.1:{node.client}"]
-        if wishes.fail:
-            command += ["--fail", wishes.fail]
-        if wishes.kill_after:
-            died = subprocess.run([*command, "--kill-after", str(wishes.kill_after)], check=False)
+        if args.fail:
+            command += ["--fail", args.fail]
+        if args.kill_after:
+            died = subprocess.run([*command, "--kill-after", str(args.kill_after)], check=False)
             if died.returncode != DIED:
                 raise DemoFailed("the program was to die amid its steps, and did not")
             info("Another program with the same steps goes on")

@@ -60,14 +60,14 @@ def compare(endpoints: str, clickhouse: Program, changes: int) -> None:
     expect(now == summed, "the two answers differ")
 
 
-def run(wishes: argparse.Namespace) -> None:
+def run(args: argparse.Namespace) -> None:
     installed = subprocess.run([engines.EXAMPLES / "install"], stdout=sys.stderr, check=False)
     expect(installed.returncode == 0, "tools/pipelines/install has failed")
     with contextlib.ExitStack() as stack:
         scratch = tempfile.TemporaryDirectory(prefix="cairn-demo-")
         folder = pathlib.Path(stack.enter_context(scratch))
         info("Starting 3 nodes, NATS JetStream and ClickHouse")
-        nodes = stack.enter_context(three_nodes(wishes.any_ports))
+        nodes = stack.enter_context(three_nodes(args.any_ports))
         endpoints = ",".join(f"http://127.0.0.1:{node.http}" for node in nodes)
         nats = stack.enter_context(running(engines.nats_server(folder)))
         clickhouse = stack.enter_context(running(engines.clickhouse_server(folder)))

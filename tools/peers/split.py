@@ -22,15 +22,15 @@ class Felt(NamedTuple):
     seconds: float
 
 
-def split_under_load(cluster: Cairn, keys: int, patience: int) -> Felt:
+def split_under_load(cluster: Cairn, keys: int, timeout: int) -> Felt:
     """Both rates are of one run of kvbench, which goes on while the giver deletes its leftovers."""
     with loads.start_kvbench(cluster.native_endpoints(), "--workload", "put", "--keys", keys,
                              "--no-load", "--warmup", "0s",
-                             "--duration", f"{CALM_SECONDS + patience + 2}s") as load:
+                             "--duration", f"{CALM_SECONDS + timeout + 2}s") as load:
         try:
             time.sleep(CALM_SECONDS)
             began = time.monotonic()
-            cluster.reshard(2, patience)
+            cluster.reshard(2, timeout)
             seconds = time.monotonic() - began
             report = json.loads(load.communicate()[0])
         finally:

@@ -13,8 +13,8 @@ from pyarrow import flight
 def ask(address: str, sql: str, parquet_name: str | None) -> None:
     with flight.connect(address, generic_options=[("grpc.enable_http_proxy", 0)]) as server:
         if parquet_name:
-            wish = json.dumps({"sql": sql, "name": parquet_name}).encode()
-            for result in server.do_action(("parquet", wish)):
+            request = json.dumps({"sql": sql, "name": parquet_name}).encode()
+            for result in server.do_action(("parquet", request)):
                 print(result.body.to_pybytes().decode())
         else:
             for row in server.do_get(flight.Ticket(sql)).read_all().to_pylist():

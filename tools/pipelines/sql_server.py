@@ -53,12 +53,12 @@ class SqlServer(flight.FlightServerBase):
         """The action "parquet" writes the result of a query to a file, and returns its path."""
         if action.type != "parquet":
             raise ValueError('the only action is "parquet"')
-        wish = json.loads(action.body.to_pybytes())
-        if not re.fullmatch(r"\w[\w.-]*", wish["name"]):
+        request = json.loads(action.body.to_pybytes())
+        if not re.fullmatch(r"\w[\w.-]*", request["name"]):
             raise ValueError("a name has only letters, digits, dots, dashes and underscores")
-        path = self.folder / f"{wish['name']}.parquet"
+        path = self.folder / f"{request['name']}.parquet"
         with tempfile.TemporaryDirectory(dir=self.folder, prefix=".") as scratch:
-            parquet.write_table(self.query(wish["sql"]), f"{scratch}/new")
+            parquet.write_table(self.query(request["sql"]), f"{scratch}/new")
             os.replace(f"{scratch}/new", path)
         return [bytes(path)]
 

@@ -1,4 +1,4 @@
-// The cluster at a glance.
+// This view shows a summary of the cluster.
 /** @import { Monitor } from "./monitor.js" */
 /** @import { Cluster, Health, Member, NodeStatus, Totals } from "./types.js" */
 import { rateTiles } from "./charts.js";

@@ -5,7 +5,7 @@ import { chromium } from "playwright-core";
 
 /** console_test.py has started them: [{url, pid}]. The browser uses the first. */
 export const NODES = JSON.parse(process.env.CAIRN_NODES);
-const PATIENCE = Number(process.env.CAIRN_PATIENCE ?? 1);
+const TIME_SCALE = Number(process.env.CAIRN_PATIENCE ?? 1);
 
 const browser = await chromium.launch({
   executablePath: process.env.CAIRN_CHROMIUM,
@@ -13,7 +13,7 @@ const browser = await chromium.launch({
     "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"],
 });
 const context = await browser.newContext({ reducedMotion: "reduce" });
-context.setDefaultTimeout(20e3 * PATIENCE);
+context.setDefaultTimeout(20e3 * TIME_SCALE);
 
 export const closeBrowser = () => browser.close();
 
