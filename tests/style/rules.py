@@ -3,6 +3,7 @@
 import re
 
 from sources import LIBRARIES, Finding
+from vocabulary import check_vocabulary
 
 LINES_MAX = 500
 FUNCTION_LINES_MAX = 70
@@ -193,4 +194,5 @@ ALL = (
     check_size,
     check_function_length,
     check_words,
+    check_vocabulary,
 )

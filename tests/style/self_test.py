@@ -200,6 +200,32 @@ class Planted(unittest.TestCase):
         self.allowed(check, "kv/a.cc", 'mkdtemp("/tmp/cairn-XX' + 'XXXX")')
         self.allowed(check, "kv/a.h", "// Head.\n#pragma once\nnamespace cairn::net {\n}\n")
 
+    def test_vocabulary_private_word_in_a_name_refused(self):
+        check = rules.check_vocabulary
+        for text in ("struct Errand {};", "int warrant;", "void glance_at();", "Wishes w;",
+                     "enum class LeaseStanding {};", "constexpr int kPatienceMs = 1;",
+                     "int crowds_;", "#define NEXT_CHORE 1", "void tend();", "int TLSWish2;"):
+            self.refused(check, "kv/a.cc", text, "private word")
+        for text in ("PATIENCE_SECONDS = 1", "def run(wishes): pass", "def tend(): pass",
+                     "class Crowded: pass", "self.chores = []", "for errand in x: pass",
+                     "import a as glance", "with a as (b, wish): pass"):
+            self.refused(check, "tools/a.py", text, "private word")
+        self.assertIn(check, rules.ALL)
+
+    def test_vocabulary_other_words_and_uses_allowed(self):
+        check = rules.check_vocabulary
+        for text in ("bool extended, outstanding, contender, anchored, kAtEnd;", "// a wish",
+                     'probe("reshard-wishes");', "a.chores = node->glance(Batcher::Crowd());"):
+            self.allowed(check, "kv/a.cc", text)
+        for text in ("from cluster import PATIENCE\nseconds = 2 * PATIENCE", "x.extend('wish')"):
+            self.allowed(check, "tests/process/a.py", text)
+
+    def test_vocabulary_kept_name_allowed_only_in_its_file(self):
+        check = rules.check_vocabulary
+        self.allowed(check, "wal/wal.h", "Executor* chores;")
+        self.refused(check, "wal/wal.h", "int more_chores;", "say maintenance")
+        self.refused(check, "wal/a.h", "Executor* chores;", "say maintenance")
+
 
 if __name__ == "__main__":
     unittest.main()
