@@ -1,4 +1,4 @@
-// Says which phases are due at a tick, and how long the node may sleep.
+// Says which periodic steps are due at a tick, and how long the node may sleep.
 #pragma once
 
 #include <cstdint>
