@@ -102,9 +102,10 @@ class Package(unittest.TestCase):
         self.assertEqual(run("node", APP / "common.cjs", url_of(self.cluster.nodes[0])), "true\n")
 
     def test_TheReleasedNames_StillExist(self):
-        recorded = shutil.copy(HERE / "../released/client_7eaad2bf.ts", APP)
+        recorded = [shutil.copy(file, APP) for file in (HERE / "../released").glob("client_*.ts")]
+        self.assertTrue(recorded)
         run(WORK / "node_modules/.bin/tsc", "--strict", "--target", "es2022", "--module",
-            "nodenext", "--types", "node", "--skipLibCheck", "--noEmit", recorded, cwd=APP)
+            "nodenext", "--types", "node", "--skipLibCheck", "--noEmit", *recorded, cwd=APP)
 
     def test_TheExamples_HaveRightTypes_AndRun(self):
         texts = examples(README, "ts", self.cluster)

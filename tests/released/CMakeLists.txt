@@ -1,7 +1,8 @@
 # What was written for a released version goes on working: a program, and the flags, routes and
 # metrics of the tools.
-add_executable(released_program_test program.cc headers_3cf798d.cc headers_7eaad2bf.cc)
-cairn_compile_alone(headers_3cf798d.cc headers_7eaad2bf.cc)
+set(recorded_headers headers_3cf798d.cc headers_7eaad2bf.cc headers_63f4cf4a.cc)
+add_executable(released_program_test program.cc ${recorded_headers})
+cairn_compile_alone(${recorded_headers})
 cairn_compile_settings(released_program_test)
 set_target_properties(released_program_test PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
 target_include_directories(released_program_test PRIVATE ${PROJECT_SOURCE_DIR})

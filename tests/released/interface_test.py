@@ -21,7 +21,7 @@ sys.path += [str(HERE.parent / "process"), str(HERE.parents[1] / "tools/clients/
 
 import cairn  # noqa: E402
 import certificates  # noqa: E402
-from cluster import BIN, Cluster, Node, free_ports, wait_until  # noqa: E402
+from cluster import BIN, Answer, Cluster, Node, free_ports, wait_until  # noqa: E402
 
 RECORD = HERE / "interface.txt"
 WITH_ETCD = "CAIRN_WITHOUT_ETCD" not in os.environ
@@ -131,6 +131,22 @@ THIRD_REQUESTS = (
     ("POST /v1/cluster/nodes?explain", '{"zones":[{"id":1,"zone":"east"}],"dry_run":true}'),
     ("GET /v1/backup?compress", None),
 )
+# From 63f4cf4a on.
+FOURTH_REQUESTS = (
+    *((f"{request} Cairn-Min-Revision:1", body) for request, body in (
+        ("PUT /v1/kv/ordered", "1"),
+        ("DELETE /v1/kv/ordered", None),
+        ("DELETE /v1/kv?prefix=ordered", None),
+        ("POST /v1/txn", '{"then":[{"put":"ordered","value":"1"}]}'),
+        ("POST /v1/leases", '{"ttl":60}'),
+        ("PUT /v1/locks/ordered?ttl=60", "me"))),
+    ("POST /v1/config?explain=true", json.dumps({"set": [
+        {"name": "replace_after", "value": "off"}, {"name": "leader_node", "value": "1"}]})),
+    ("POST /v1/config?explain=false",
+     '{"set":[{"name":"leader_zone","value":"east"}],"unset":["leader_node"]}'),
+    ("POST /v1/cluster/partitions?explain", '{"count":4096,"dry_run":true}'),
+    ("GET /leaderz", None),
+)
 
 
 def help_of(command: str) -> str:
@@ -158,7 +174,7 @@ def json_fields(value: object, path: str = "") -> Iterator[str]:
             yield from json_fields(inner, path + "[]")
     elif path == ".code" or value is None:
         yield f"{path}={value or 'null'}"
-    elif path == ".remaining":  # Seconds, which now and then are whole.
+    elif path in (".remaining", ".peers[].round_trip_ms"):  # Now and then these are whole.
         yield f"{path}:{type(value + 0.5).__name__}"
     else:
         yield f"{path}:{type(value).__name__}"
@@ -173,7 +189,7 @@ def remember(members: dict[str, object], answer: dict) -> None:
 
 def routes(node: Node) -> Topics:
     members: dict[str, object] = {}
-    for request, body in REQUESTS + LATER_REQUESTS + THIRD_REQUESTS:
+    for request, body in REQUESTS + LATER_REQUESTS + THIRD_REQUESTS + FOURTH_REQUESTS:
         method, target, *fields = (re.sub(r"\$(\w+)", lambda name: str(members[name[1]]), word)
                                    for word in request.split())
         answer = node.ask(method, target, body, dict(field.split(":") for field in fields))
@@ -182,6 +198,48 @@ def routes(node: Node) -> Topics:
             facts.update(json_fields(answer.json()))
             remember(members, answer.json())
         yield request, facts
+
+
+def follower_answers(cluster: Cluster) -> Topics:
+    def forwarded() -> list[Answer]:
+        leader = cluster.leader()
+        node = cluster.nodes[leader.id % len(cluster.nodes)]
+        answers = [node.put("key", b"value"), node.ask("GET", "/leaderz")]
+        is_stable = answers[0].status == 200 and cluster.leader() is leader
+        return answers if is_stable else []
+    put, probe = wait_until(forwarded, 10, "a follower answers between two elections")
+    yield "follower PUT /v1/kv/key", {name for name in put.headers if name.startswith("Cairn-")}
+    yield "follower GET /leaderz", {str(probe.status)}
+
+
+def replaced_node() -> Topics:
+    """What a cluster says once it has moved the replicas of a node that stays down."""
+    with Cluster(4, ["--partitions", "2", "--replace-after", "1s"]) as cluster:
+        node = cluster.nodes[0]
+        cluster.nodes[3].kill()
+
+        def statuses() -> list[dict]:
+            return [each.ask("GET", "/v1/node").json() for each in cluster.nodes[:3]]
+
+        def is_vacated() -> bool:
+            return any(one["state"] == "vacated"
+                       for status in statuses() for one in status.get("healing", []))
+        wait_until(is_vacated, 20, "node 4 is replaced")
+        wait_until(lambda: node.ask("GET", "/v1/cluster").json()["nodes"][3].get("vacated"), 10,
+                   "node 1 knows of it")
+
+        def plan() -> dict | None:
+            zones = '{"zones":[{"id":1,"zone":"east"},{"id":2,"zone":"EAST"}],"dry_run":true}'
+            answer = node.ask("POST", "/v1/cluster/nodes", zones)
+            return answer.json() if answer.status == 200 else None
+        for request, members, answers in (
+                ("GET /v1/node", "healing|peers", statuses()),
+                ("GET /v1/cluster", "nodes", [node.ask("GET", "/v1/cluster").json()]),
+                ("GET /v1/cluster/health", "", [node.ask("GET", "/v1/cluster/health").json()]),
+                ("POST /v1/cluster/nodes", "warnings", [wait_until(plan, 10, "a plan")])):
+            yield f"replaced {request}", {field for answer in answers
+                                          for field in json_fields(answer)
+                                          if re.match(rf"\.({members})", field)}
 
 
 def parameters(node: Node) -> Topics:
@@ -290,9 +348,11 @@ def observe() -> dict[str, set[str]]:
         assert three.nodes[0].put("key", b"value").status == 200
         wait_until(lambda: "cairn_disk_free_bytes" in dict(metrics(node)), 10,
                    "the node has looked at its disk, and shows cairn_disk_free_bytes")
-        wait_until(lambda: node.ask("GET", "/v1/quotas").status == 200, 10, "the newest level")
+        wait_until(lambda: all(each.metric("cairn_feature_level") >= 6
+                               for each in (node, *three.nodes)), 10, "the last release's level")
         return dict([*flags(), *routes(node), *parameters(node), *events(node), *python_client(),
-                     *guarded_metrics(), *metrics(node, *three.nodes)])
+                     *follower_answers(three), *replaced_node(), *guarded_metrics(),
+                     *metrics(node, *three.nodes)])
 
 
 def main() -> int:

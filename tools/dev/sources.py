@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 # Files that it had are not linted.
 FIRST_RELEASE = "6c6af68"
-NEWEST_RELEASE = "7eaad2bf"
+NEWEST_RELEASE = "63f4cf4a"
 
 _PRECOMPILED = re.compile(r"-include (\S+/cmake_pch\.hxx) ")
 _BATCHED = re.compile(r'^#include "(/.+)"$', re.M)
