@@ -7,6 +7,11 @@ foreach(program client_writer steady_client)
   target_link_libraries(${program} PRIVATE cairn::client)
 endforeach()
 
+# Only old_release.py runs this program, linked with a release. Here it is kept compiling.
+add_library(killed_store OBJECT killed_store.cc)
+cairn_compile_settings(killed_store)
+target_link_libraries(killed_store PRIVATE cairn::kv)
+
 add_executable(alter_state alter_state.cc)
 cairn_compile_settings(alter_state)
 target_include_directories(alter_state PRIVATE ${PROJECT_SOURCE_DIR} ${PROJECT_BINARY_DIR})
@@ -96,9 +101,10 @@ if(NOT CAIRN_SANITIZE)
   add_test(NAME upgrade_from_6c6af68 COMMAND ${upgrade_test} FromFirstRelease)
   add_test(NAME upgrade_from_3cf798d COMMAND ${upgrade_test} FromSecondRelease)
   add_test(NAME upgrade_from_7eaad2bf COMMAND ${upgrade_test} FromThirdRelease StartedByMistake)
+  add_test(NAME upgrade_from_63f4cf4a COMMAND ${upgrade_test} FromFourthRelease)
   add_test(NAME resharded_clients_of_3cf798d COMMAND ${clients_test} OfSecondRelease)
   set_tests_properties(upgrade_from_6c6af68 upgrade_from_3cf798d upgrade_from_7eaad2bf
-                       resharded_clients_of_3cf798d
+                       upgrade_from_63f4cf4a resharded_clients_of_3cf798d
     PROPERTIES LABELS upgrade TIMEOUT 3600 RUN_SERIAL ON
     ENVIRONMENT "CAIRN_BIN=$<TARGET_FILE_DIR:kvd>;CAIRN_PATIENCE=4")
 endif()

@@ -1,9 +1,11 @@
 """The releases that upgrades are tested against, and nodes that can run one of them or this build.
 
-usage: old_release.py COMMIT DIRECTORY [merged|handover]
+usage: old_release.py COMMIT DIRECTORY [merged|handover|replaced|backup|background-sync]
 
 That lets the release write the golden directories of a cluster: as it was founded, after a split
-and a merge, or amid a handover.
+and a merge, amid a handover, or after it has replaced a node. With `backup`, DIRECTORY names the
+file for a compressed backup of that cluster. With `background-sync` it gets an embedded store that
+was killed.
 
 CAIRN_KVD_<COMMIT> names a release's kvd. Without that it is built from the repository's history,
 once, into CAIRN_OLD_BUILD (build/old-release).
@@ -14,12 +16,14 @@ import json
 import os
 import re
 import shutil
+import signal
 import subprocess
 import sys
+import tempfile
 
 from cluster import HERE, Cluster, Node, wait_until
 
-FIRST, SECOND, THIRD = "6c6af68", "3cf798d", "7eaad2bf"
+FIRST, SECOND, THIRD, FOURTH = "6c6af68", "3cf798d", "7eaad2bf", "63f4cf4a"
 ROOT = os.path.normpath(os.path.join(HERE, "..", ".."))
 
 
@@ -54,7 +58,8 @@ def link_with_client(commit, source, program):
     subprocess.run([settings["CMAKE_CXX_COMPILER"], "-std=c++20", "-pthread", source, "-o", program,
                     "-I", os.path.join(settings["CMAKE_HOME_DIRECTORY"], "kv", "include"),
                     "-Wl,--start-group", *libraries, "-Wl,--end-group",
-                    "-lcapnp", "-lkj", "-lxxhash", "-lssl", "-lcrypto"], check=True)
+                    "-lcapnp", "-lkj", "-lxxhash", "-lssl", "-lcrypto", "-lleveldb", "-lsnappy"],
+                   check=True)
 
 
 class MixedNode(Node):
@@ -71,9 +76,9 @@ class MixedNode(Node):
 class MixedCluster(Cluster):
     node_class = MixedNode
 
-    def __init__(self, release, flags):
+    def __init__(self, release, flags, size=3):
         self.release = release
-        super().__init__(flags=flags)
+        super().__init__(size, flags)
 
 
 def fill_tables(node):
@@ -121,9 +126,36 @@ def is_amid_handover(node, headers):
     return change.get("moves_done") and change.get("move")
 
 
+def configure(node, headers, **settings):
+    values = [{"name": name, "value": value} for name, value in settings.items()]
+    answer = node.ask("POST", "/v1/config", json.dumps({"set": values}), headers)
+    assert answer.status == 200, answer.body
+
+
+def replace_last_node(cluster, headers):
+    *others, lost = cluster.nodes
+    lost.kill()
+    wait_until(lambda: others[0].ask("GET", "/v1/config", None, headers).status == 200, 10,
+               "the others serve")
+    configure(others[0], headers, replace_after="1s")
+    wait_until(lambda: any(one["state"] == "vacated" for node in others for one in
+                           node.ask("GET", "/v1/node", None, headers).json().get("healing", [])),
+               30, f"other members hold the replicas of node {lost.id}")
+
+
+def write_killed_store(release, directory):
+    with tempfile.TemporaryDirectory() as scratch:
+        program = os.path.join(scratch, "killed_store")
+        link_with_client(release, os.path.join(HERE, "killed_store.cc"), program)
+        assert subprocess.run([program, directory]).returncode == -signal.SIGKILL
+
+
 def write_golden(release, directory, when=None):
     """tests/kv/offline/golden_test.cc expects these items."""
-    cluster = MixedCluster(release, ["--partitions", "2", "--segment-bytes", "64KiB"])
+    if when == "background-sync":
+        return write_killed_store(release, directory)
+    cluster = MixedCluster(release, ["--partitions", "2", "--segment-bytes", "64KiB"],
+                           size=4 if when == "replaced" else 3)
     for node in cluster.nodes:
         node.peer_port = 9000 + node.id  # the simulator's addresses
     with cluster:
@@ -134,6 +166,8 @@ def write_golden(release, directory, when=None):
         admin = {}
         if release != FIRST:
             admin["Authorization"] = "Bearer " + fill_tables(cluster.nodes[0])[0]
+        if release not in (FIRST, SECOND, THIRD):
+            configure(cluster.nodes[0], admin, leader_node="2", replace_after="1h")
         if when == "merged":
             reshard(cluster.nodes[0], 4, admin)
             reshard(cluster.nodes[0], 3, admin)
@@ -146,13 +180,23 @@ def write_golden(release, directory, when=None):
         if when == "handover":
             reshard(cluster.nodes[0], 4, admin, wait=False)
             wait_until(lambda: is_amid_handover(cluster.nodes[0], admin), 30, "a second handover")
+        if when == "replaced":
+            replace_last_node(cluster, admin)
+        if when == "backup":
+            backup = cluster.nodes[0].ask("GET", "/v1/backup?compress", None, admin)
+            assert backup.status == 200, backup.body
+            with open(directory, "wb") as file:
+                file.write(backup.body)
+            return
         for node in cluster.nodes:
-            node.kill()
+            if node.process is not None:
+                node.kill()
         for node in cluster.nodes:
             shutil.copytree(node.data_dir, os.path.join(directory, str(node.id)))
 
 
 if __name__ == "__main__":
-    if len(sys.argv) < 3 or sys.argv[3:] not in ([], ["merged"], ["handover"]):
+    kinds = {"merged", "handover", "replaced", "backup", "background-sync"}
+    if len(sys.argv) not in (3, 4) or not kinds.issuperset(sys.argv[3:]):
         sys.exit(__doc__)
     write_golden(*sys.argv[1:])

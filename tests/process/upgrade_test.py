@@ -9,7 +9,7 @@ import unittest
 
 from cluster import BIN, PATIENCE, Cluster, Writer, check_history, wait_until
 from events import Watch
-from old_release import FIRST, SECOND, THIRD, MixedCluster, fill_tables, old_kvd
+from old_release import FIRST, FOURTH, SECOND, THIRD, MixedCluster, fill_tables, old_kvd
 
 HOLD = ("--feature-level", "1")
 NEWEST = 6
@@ -220,7 +220,9 @@ class Upgrade:
         # All run this build, and one node keeps the way back open.
         self.replace(three, old=False, flags=("--feature-level", str(self.level)))
         self.expect_waiting_for(three, at=two)
-        self.assertIn(f"node 3 offers feature level {self.level}", self.cluster.kvctl("status")[1])
+        if self.level < NEWEST:
+            self.assertIn(f"node 3 offers feature level {self.level}",
+                          self.cluster.kvctl("status")[1])
         for node in self.cluster.nodes:
             self.replace(node, old=True)
         self.expect_equal_states()
@@ -230,7 +232,8 @@ class Upgrade:
         wait_until(lambda: levels(self.cluster) == {NEWEST}, 30, "the newest level")
         for node in self.cluster.nodes if self.newer_write else ():
             self.assertEqual(self.newer_write(node).status, 200)
-        self.expect_no_way_back(three, peer=one)
+        if self.level < NEWEST:
+            self.expect_no_way_back(three, peer=one)
         self.expect_equal_states()
 
         for writer in self.writers:
@@ -247,7 +250,7 @@ class Upgrade:
 
         self.assertEqual(node.stop(), 0)
         node.old = True
-        self.assertIn("identity: written by a newer version", refused_start(node))
+        self.assertRegex(refused_start(node), "identity: .* a newer version")
 
         shutil.rmtree(node.data_dir)
         seen = len(node.log_text())
@@ -361,6 +364,11 @@ class FromThirdRelease(Upgrade, unittest.TestCase):
     newer_write = None  # No request of /v1 needs level 6.
 
 
+class FromFourthRelease(Upgrade, unittest.TestCase):
+    release, level, refusal = FOURTH, 6, "feature level"
+    newer_write = None
+
+
 class StartedByMistake(unittest.TestCase):
     """A release is started on a cluster of this build that has been split and given zones."""
 
@@ -399,13 +407,17 @@ class StartedByMistake(unittest.TestCase):
             return {path: path.is_file() and path.read_bytes() for path in found}
         before = files()
         node.old = True
-        for cluster.release in (FIRST, SECOND, THIRD):
+        stories = (FromFirstRelease, FromSecondRelease, FromThirdRelease, FromFourthRelease)
+        for cluster.release in (story.release for story in stories if story.level < NEWEST):
             self.assertIn("newer_format", refused_start(node))
             self.assertEqual(files(), before)
         self.expect_to_serve(cluster)
 
     def test_held_at_level_5_the_third_release_serves(self):
         self.expect_to_serve(self.split_cluster("--feature-level", "5"), THIRD)
+
+    def test_held_at_level_6_the_fourth_release_serves(self):
+        self.expect_to_serve(self.split_cluster("--feature-level", "6"), FOURTH)
 
     def test_what_the_second_release_has_quarantined_comes_back_as_the_status_says(self):
         cluster = self.split_cluster("--feature-level", "5")

@@ -1,6 +1,7 @@
 // What earlier versions wrote stays readable, byte for byte as they left it; what a later one wrote
 // is refused with a line that says so. golden/ is written by tests/fuzz/make_corpus.cc when a
 // format gets a new version, and then kept beside the old ones.
+#include <algorithm>
 #include <filesystem>
 #include <fstream>
 #include <iterator>
@@ -10,6 +11,7 @@
 #include "kv/offline/wal_dump.h"
 #include "kv/storage/hash.h"
 #include "tests/kv/offline/disk_tools.h"
+#include "tests/kv/store/support.h"
 
 namespace cairn::kv::sim {
 namespace {
@@ -121,6 +123,14 @@ void expect_history_and_policy_of_second_release(Story& story) {
   EXPECT_EQ(ann.users.at(0).roles, std::vector<std::string>{"shop"});
 }
 
+void expect_every_table(Story& story) {
+  const auto items = all_items(story, 1);
+  for (const auto& [key, value] : kGoldenItems) EXPECT_EQ(items.at(key).value, value);
+  EXPECT_EQ(items.size(), kGoldenItems.size() + 7);
+  expect_coordination_of_second_release(story);
+  expect_history_and_policy_of_second_release(story);
+}
+
 TEST(Golden, ClusterOfTheSecondRelease_KeepsEveryTable_AtItsLevelOrTheNewest) {
   for (const FeatureLevel level : {kAccessLevel, kNewestLevel}) {
     Story story(level, 3);
@@ -129,12 +139,8 @@ TEST(Golden, ClusterOfTheSecondRelease_KeepsEveryTable_AtItsLevelOrTheNewest) {
       story.world.offer_level(id, level);
     }
     ASSERT_TRUE(story.up() && story.at_level(level));
-    const auto items = all_items(story, 1);
-    for (const auto& [key, value] : kGoldenItems) EXPECT_EQ(items.at(key).value, value);
-    EXPECT_EQ(items.size(), kGoldenItems.size() + 7);
     EXPECT_GT(story.world.node(1).engine()->metrics().sessions, 0u);
-    expect_coordination_of_second_release(story);
-    expect_history_and_policy_of_second_release(story);
+    expect_every_table(story);
     story.converge();
     for (NodeId id = 1; id <= 3; ++id) expect_sound_groups(story.world.node(id), level);
   }
@@ -155,11 +161,7 @@ void expect_third_release(const std::string& when, std::size_t partitions, Featu
     return !view.resharding && view.partitions.size() == partitions;
   };
   ASSERT_TRUE(story.world.run_until(settled, seconds{30}) && story.at_level(level));
-  const auto items = all_items(story, 1);
-  for (const auto& [key, value] : kGoldenItems) EXPECT_EQ(items.at(key).value, value);
-  EXPECT_EQ(items.size(), kGoldenItems.size() + 7);
-  expect_coordination_of_second_release(story);
-  expect_history_and_policy_of_second_release(story);
+  expect_every_table(story);
   story.converge();
   // That release reads version 2 of the identity, and stops at a newer one.
   for (NodeId id = 1; id <= 3; ++id)
@@ -174,21 +176,121 @@ TEST(Golden, ReshardedClusterOfTheThirdRelease_KeepsEveryTable_AtItsLevelOrTheNe
   }
 }
 
+/// Gives each node its directory of a golden cluster, in which verification must find no fault.
+void load_whole_cluster(Story& story, const std::string& name, FeatureLevel level) {
+  for (NodeId id = 1; id <= story.world.nodes(); ++id) {
+    story.world.disk(id).load(golden_node(name + "/" + std::to_string(id)));
+    story.world.offer_level(id, level);
+    const auto report = verify_directory(story.world.disk(id), "node");
+    ASSERT_TRUE(report) << report.error().message();
+    for (const Finding& f : report->findings) ADD_FAILURE() << f.file << ' ' << f.what;
+  }
+}
+
+void expect_tables_of_fourth_release(Story& story, const std::string& replace_after) {
+  expect_every_table(story);
+  const std::vector<ConfigValue> settings{{"leader_node", "2"}, {"replace_after", replace_after}};
+  EXPECT_EQ(story.ask(1, ConfigRequest{}).value().versions.at(0).values, settings);
+}
+
+TEST(Golden, ClusterOfTheFourthRelease_KeepsEveryTable_AtItsLevelOrTheNewest) {
+  for (const FeatureLevel level : {kSixthLevel, kNewestLevel}) {
+    Story story(level, 3);
+    load_whole_cluster(story, "cluster-63f4cf4a", level);
+    ASSERT_TRUE(story.up() && story.at_level(level));
+    expect_tables_of_fourth_release(story, "1h");
+    EXPECT_TRUE(story.put(3, "goes on", "v"));
+    story.converge();
+    for (NodeId id = 1; id <= 3; ++id) {
+      expect_sound_groups(story.world.node(id), level);
+      if (level != kSixthLevel) continue;
+      // That release reads version 3 of the identity, and stops at a newer one.
+      EXPECT_EQ(story.world.disk(id).image().files.at("node/identity")[10], 3);
+    }
+  }
+}
+
+// Node 4 was killed first, so its directory still has the replica that node 1 has taken over.
+TEST(Golden, ClusterThatHasReplacedANode_ServesWithoutIt_AndTakesItBack) {
+  for (const FeatureLevel level : {kSixthLevel, kNewestLevel}) {
+    Story story(level, 4, [](Options& o) { o.replace_after = seconds{5}; });
+    load_whole_cluster(story, "cluster-63f4cf4a-replaced", level);
+    for (NodeId id = 1; id <= 3; ++id) ASSERT_TRUE(story.world.start(id));
+    ASSERT_TRUE(story.ready());
+    expect_tables_of_fourth_release(story, "1s");
+    EXPECT_TRUE(story.put(3, "goes on", "v"));
+    story.converge();
+    EXPECT_TRUE(story.world.node(1).cluster().nodes.at(3).vacated);
+    for (NodeId id = 1; id <= 3; ++id) EXPECT_EQ(story.world.node(id).groups().size(), 3u);
+
+    ASSERT_TRUE(story.up());
+    const auto has_its_share = [&] {
+      const ClusterView view = story.world.node(1).cluster();
+      return !view.nodes.at(3).vacated && !view.change_under_way &&
+             std::ranges::any_of(story.world.node(4).groups(),
+                                 [](const auto& g) { return g.group != kMetadataGroup; });
+    };
+    ASSERT_TRUE(story.world.run_until(has_its_share, seconds{60})) << story.states();
+    ASSERT_TRUE(story.ready() && story.at_level(level));
+    story.converge();
+    expect_same(all_items(story, 4), all_items(story, 1));
+  }
+}
+
+using GoldenStore = StoreFixture;
+
+// tests/process/killed_store.cc wrote 30 steps, and flushed after 20. A kill loses none of them.
+TEST_F(GoldenStore, WithBackgroundSyncs_KeepsEveryWriteAfterAKill_InEitherStorage) {
+  for (const Storage storage : {Storage::kBackgroundSync, Storage::kDurable}) {
+    Options copy = options(storage == Storage::kDurable ? "durable" : "background");
+    copy.storage = storage;
+    copy.timeout = seconds{30};
+    fs::copy(fs::path(CAIRN_GOLDEN) / "store-63f4cf4a-background-sync", copy.data_dir,
+             fs::copy_options::recursive);
+    ASSERT_TRUE(fs::exists(fs::path(copy.data_dir) / "wal/unsynced"));
+    open(copy);
+    for (const char* key : {"a", "b", "c", "d", "e"}) EXPECT_EQ(get(key), "29");
+    for (int step = 0; step < 30; ++step)
+      EXPECT_EQ(get("step/" + std::to_string(step)), std::to_string(step));
+    const Revision last = store().get("step/29").value().value().mod_revision;
+    EXPECT_GT(store().put("goes on", "v").value().revision, last);
+    close();
+    const auto report = verify_directory(copy.data_dir);
+    ASSERT_TRUE(report) << report.error().message();
+    for (const Finding& f : report->findings) ADD_FAILURE() << f.file << ' ' << f.what;
+  }
+}
+
+/// Restores the golden backup on the empty disk of each node.
+void restore_golden(Story& story, const std::string& name) {
+  std::uint64_t chance = 1;
+  for (NodeId id = 1; id <= story.world.nodes(); ++id) {
+    wal::MemoryFileSystem& disk = story.world.disk(id);
+    auto backup = disk.open("backup", wal::OpenMode::kCreateTruncate);
+    ASSERT_TRUE((*backup)->write_at(0, file(fs::path(CAIRN_GOLDEN) / name)));
+    RestoreOptions options;
+    options.backup = "backup";
+    options.data_dir = "node";
+    options.cluster = story.world.options_of(id).cluster;
+    options.node_id = options.cluster.empty() ? 0 : id;
+    const auto restored = restore_backup(
+        disk, options, [&] { return ++chance; }, nullptr);
+    ASSERT_TRUE(restored) << restored.error().message();
+  }
+}
+
 TEST(Golden, BackupOfVersion1_IsRestored) {
   Story story(2, 1);
-  wal::MemoryFileSystem& disk = story.world.disk(1);
-  const std::string bytes = file(fs::path(CAIRN_GOLDEN) / "backup");
-  auto backup = disk.open("backup", wal::OpenMode::kCreateTruncate);
-  ASSERT_TRUE((*backup)->write_at(0, bytes));
-  RestoreOptions options;
-  options.backup = "backup";
-  options.data_dir = "node";
-  std::uint64_t chance = 1;
-  const auto restored = restore_backup(
-      disk, options, [&] { return ++chance; }, nullptr);
-  ASSERT_TRUE(restored) << restored.error().message();
+  restore_golden(story, "backup");
   ASSERT_TRUE(story.up());
   expect_golden(story);
+}
+
+TEST(Golden, CompressedBackupOfTheFourthRelease_IsRestoredWithEveryTable) {
+  Story story(Story::newest(2, 3));
+  restore_golden(story, "backup-63f4cf4a");
+  ASSERT_TRUE(story.up() && story.at_level());
+  expect_tables_of_fourth_release(story, "1h");
 }
 
 TEST(Golden, LogOfVersion1_IsDumped) {
