@@ -252,7 +252,7 @@ TEST(Lifeguard, SuspicionThatOthersConfirmEndsEarly) {
   for (std::uint64_t seed = 1; seed <= 20; ++seed) {
     const Record record = run(*find_protocol("lifeguard"), seed, options).record;
     // One confirmation shortens the longest suspicion from twelve timeouts to seven.
-    EXPECT_LT(suspicion_of_node_1(record), record.pace.timeout * 8) << "seed " << seed;
+    EXPECT_LT(suspicion_of_node_1(record), record.pace.patience * 8) << "seed " << seed;
   }
 }
 

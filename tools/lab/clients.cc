@@ -75,7 +75,7 @@ void Clients::ask_for(Client& client, bool write) {
     call.key = static_cast<Key>(client.random.next() % static_cast<std::uint64_t>(setting.keys));
   }
   if (call.writes()) call.value = ++last_value_;
-  const Time drawn = record_.pace.timeout * (1 << client.random.next() % 3);
+  const Time drawn = record_.pace.patience * (1 << client.random.next() % 3);
   const bool told = setting.client_timeout.count() != 0;
   invoke(client, std::move(call), told ? setting.client_timeout : drawn);
 }
@@ -112,7 +112,7 @@ void Clients::look(Client& client) {
   }
   call.key = client.to_look_at.front();
   ++client.tries;
-  invoke(client, std::move(call), record_.pace.timeout * 4);
+  invoke(client, std::move(call), record_.pace.patience * 4);
 }
 
 bool Clients::idle() const {

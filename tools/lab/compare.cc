@@ -21,7 +21,7 @@ RunOptions calm(const Protocol& protocol, const Overrides& asked, int write_perc
   overrides.links = asked.links.value_or("eu-us");
   std::string error;
   const Links links = find_links(*overrides.links, *overrides.nodes, error).value();
-  const Time timeout = pace_of(links).timeout;
+  const Time timeout = pace_of(links).patience;
   overrides.clients = static_cast<int>(links.sites.size());
   overrides.keys = protocol.transactions ? 2 : 1;
   overrides.write_percent = write_percent;
@@ -56,7 +56,7 @@ std::vector<Time> latency_by_site(const Record& record) {
 
 double messages_a_call(const Record& record) {
   // The last calls are still sending messages after clients have stopped asking.
-  const Time until = record.setting.calls_until + 2 * record.pace.timeout;
+  const Time until = record.setting.calls_until + 2 * record.pace.patience;
   const auto messages =
       std::count_if(record.messages.begin(), record.messages.end(), [&](const MessageRecord& m) {
         return !m.background && m.sent >= record.setting.calls_from && m.sent < until;
@@ -97,10 +97,10 @@ void find_silence(const Protocol& protocol, const Overrides& asked, Price& price
   const Pace pace =
       pace_of(find_links(*options.overrides.links, *options.overrides.nodes, error).value());
   options.overrides.think = Time{5000};
-  options.overrides.length = pace.timeout * 16;
-  options.overrides.client_timeout = pace.timeout * 2 / 3;
+  options.overrides.length = pace.patience * 16;
+  options.overrides.client_timeout = pace.patience * 2 / 3;
   for (NodeId victim = 1; victim <= *options.overrides.nodes; ++victim) {
-    const Time death = pace.timeout * 8;
+    const Time death = pace.patience * 8;
     options.overrides.faults = {{FaultKind::kKill, victim, death, {}}};
     const Record record = run(protocol, static_cast<std::uint64_t>(victim), options).record;
     std::map<int, Time> last;
@@ -114,7 +114,7 @@ void find_silence(const Protocol& protocol, const Overrides& asked, Price& price
     }
     // Answers that were under way at the death say nothing about what comes after it.
     price.blocks = std::none_of(last.begin(), last.end(), [&](const auto& client) {
-      return client.second > death + pace.timeout;
+      return client.second > death + pace.patience;
     });
     if (price.blocks) {
       price.victim = victim;

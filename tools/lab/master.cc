@@ -22,7 +22,7 @@ void Master::heard(NodeId node, int boot, Time its_clock) {
 void Master::look() {
   const std::vector<NodeId> members = view_.members;
   for (const NodeId node : members) {
-    if (stage_.now() - known_[node].heard > pace_.timeout) leave_out(node);
+    if (stage_.now() - known_[node].heard > pace_.patience) leave_out(node);
   }
   stage_.at(stage_.now() + pace_.tick, [this] { look(); });
 }
@@ -38,7 +38,7 @@ void Master::tell(NodeId node) {
   View view = view_;
   const bool member = std::count(view.members.begin(), view.members.end(), node) > 0;
   // Clocks run up to 3 % fast or slow: four fifths by the slowest end before all by the fastest.
-  if (member) view.lease_until = known_[node].its_clock + pace_.timeout * 4 / 5;
+  if (member) view.lease_until = known_[node].its_clock + pace_.patience * 4 / 5;
   stage_.tell_view(node, known_[node].boot, view);
 }
 

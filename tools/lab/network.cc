@@ -44,7 +44,7 @@ std::optional<Time> Network::way(NodeId from, NodeId to) {
 /// A duplicate may come late enough to meet a newer term, epoch or life of its receiver.
 std::optional<Time> Network::duplicate_delay() {
   if (duplicating_ == 0) return std::nullopt;
-  const auto longest = static_cast<std::uint64_t>(pace_of(setting_.links).timeout.count());
+  const auto longest = static_cast<std::uint64_t>(pace_of(setting_.links).patience.count());
   return Time{static_cast<Time::rep>(duplicates_.between(0, longest))};
 }
 

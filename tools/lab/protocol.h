@@ -44,7 +44,7 @@ struct Protocol {
   int (*answers)(int nodes) = nullptr;
   /// A story fixes the circumstances that a seed would otherwise draw. Flags still override them.
   std::optional<Overrides> story;
-  /// The group may take this many times Pace::timeout to settle once all faults are healed.
+  /// The group may take this many times Pace::patience to settle once all faults are healed.
   int settling = 10;
 
   /// Whether it is a store for clients, whose cost and consistency can be compared with others'.

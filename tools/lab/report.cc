@@ -169,7 +169,7 @@ std::string page_of(const Protocol& protocol, const Judged& judged, const std::s
   json.key("until").add(record.setting.calls_until);
   json.key("promise").add(judged.broken ? judged.broken->promise->name : "");
   json.key("finding").add(judged.broken ? judged.broken->finding.text : "");
-  json.key("patience").add(record.pace.timeout);
+  json.key("patience").add(record.pace.patience);
   if (judged.broken && judged.broken->finding.node != kNobody) {
     const Finding& finding = judged.broken->finding;
     json.key("spot").open('[').add(std::int64_t{finding.node}).add(finding.time).close(']');

@@ -50,7 +50,7 @@ std::vector<Fault> draw_faults(const Protocol& protocol, const Setting& setting,
   }
   std::vector<Fault> faults;
   if (kinds.empty()) return faults;
-  const Time timeout = pace_of(setting.links).timeout;
+  const Time timeout = pace_of(setting.links).patience;
   std::vector<NodeId> whole;  // with a master: whoever was in trouble may be out for good
   for (NodeId node = 1; node <= setting.nodes; ++node) whole.push_back(node);
   const Time length = setting.calls_until - setting.calls_from;
@@ -94,7 +94,7 @@ std::vector<NodeId> draw_separable(const Protocol& protocol, const Setting& sett
 void add_link_faults(const Protocol& protocol, Setting& setting, std::uint64_t seed) {
   raft::Random random = kv::sim::stream(seed, "link faults");
   const std::vector<NodeId> separable = draw_separable(protocol, setting, random);
-  const Time timeout = pace_of(setting.links).timeout;
+  const Time timeout = pace_of(setting.links).patience;
   const auto nodes = static_cast<std::uint64_t>(setting.nodes);
   for (const FaultKind kind : protocol.bears) {
     if (!is_link_fault(kind) || random.next() % 4 != 0 || nodes < 2) continue;
@@ -165,7 +165,7 @@ Setting draw_setting(const Protocol& protocol, std::uint64_t seed, const Overrid
   std::string error;
   setting.links = overrides.links ? find_links(*overrides.links, setting.nodes, error).value()
                                   : draw_links(random, setting.nodes);
-  setting.calls_from = pace_of(setting.links).timeout * 4;
+  setting.calls_from = pace_of(setting.links).patience * 4;
   setting.calls_until = setting.calls_from + overrides.length.value_or(kLength);
   setting.faults = overrides.faults ? *overrides.faults : draw_faults(protocol, setting, seed);
   if (!overrides.faults) add_link_faults(protocol, setting, seed);

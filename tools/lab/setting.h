@@ -34,7 +34,7 @@ struct Setting {
   int keys = 1;  // 0: every write has a key of its own
   int write_percent = 40;
   Time think{30'000};      // between a client's calls, on average
-  Time client_timeout{0};  // 0: drawn for each call, from one to four times Pace::timeout
+  Time client_timeout{0};  // 0: drawn for each call, from one to four times Pace::patience
   Time calls_from{0}, calls_until{0};  // the group finds itself before; then all is healed
   Time disk_sync{200};                 // until a save is durable
   Time clock_error{20'000};            // the nodes' times of day differ by up to twice as much

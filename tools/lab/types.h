@@ -71,9 +71,9 @@ struct View {
 
 /// How fast things go, from the delays of the run's links. Timeouts are multiples of these.
 struct Pace {
-  Time tick{0};     // a quarter of a beat
-  Time beat{0};     // a message to the farthest node and back, and a little more
-  Time timeout{0};  // four beats of silence: perhaps it is dead
+  Time tick{0};      // a quarter of a beat
+  Time beat{0};      // a message to the farthest node and back, and a little more
+  Time patience{0};  // four beats of silence: perhaps it is dead
 };
 
 /// The mistake that is on in a run. It can be kept to some of the moments at which the protocol

@@ -87,7 +87,7 @@ Record World::run() {
   at(record_.setting.calls_from, [this] { clients_.begin(); });
   at(until + Time{1}, [this] { heal(); });
   bool settled = false;
-  at(until + record_.pace.timeout * protocol_.settling, [this, &settled] {
+  at(until + record_.pace.patience * protocol_.settling, [this, &settled] {
     settled = true;
     clients_.look_again();
   });

@@ -76,7 +76,7 @@ std::optional<Finding> judge_elected(const Record& record) {
   for (const Fault& fault : record.setting.faults) {
     const Time end = end_of(fault, record.setting);
     if (!separates_minority(fault, record.setting)) continue;
-    if (end - fault.at < record.pace.timeout * kTimeoutsToElect) continue;
+    if (end - fault.at < record.pace.patience * kTimeoutsToElect) continue;
     std::vector<NodeId> majority = all;
     for (const NodeId node : fault.nodes()) std::erase(majority, node);
     auto finding = disagreement(record, majority, end, "at the end of '" + describe(fault) + "'");
@@ -90,7 +90,7 @@ std::optional<Finding> judge_needs_majority(const Record& record) {
     if (!separates_minority(fault, record.setting)) continue;
     const std::vector<NodeId> minority = fault.nodes();
     // Votes and their duplicates that were on the way may still elect a leader at first.
-    const Time from = fault.at + record.pace.timeout * 2;
+    const Time from = fault.at + record.pace.patience * 2;
     for (const FactRecord& fact : record.facts) {
       if (std::string_view(fact.fact.what) != "leads term") continue;
       if (fact.at < from || fact.at >= end_of(fault, record.setting)) continue;
@@ -106,7 +106,7 @@ std::optional<Finding> judge_needs_majority(const Record& record) {
 std::optional<Finding> judge_stable_leader(const Record& record) {
   for (const FactRecord& fact : record.facts) {
     if (std::string_view(fact.fact.what) != "leads term") continue;
-    if (fact.at < record.pace.timeout * kTimeoutsToElect) continue;
+    if (fact.at < record.pace.patience * kTimeoutsToElect) continue;
     return Finding::at(fact, "nothing has failed, yet node " + std::to_string(fact.node) +
                                  " is newly elected in term " + std::to_string(fact.fact.subject));
   }

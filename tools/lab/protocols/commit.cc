@@ -147,7 +147,7 @@ void TwoPhaseCommit::on(NodeId from, const Outcome& outcome) {
 void TwoPhaseCommit::tick() {
   std::vector<Transaction> late, again;
   for (const auto& [id, open] : open_) {
-    if (now() - open.begun >= pace().timeout) {
+    if (now() - open.begun >= pace().patience) {
       late.push_back(id);
     } else if (now() - open.sent >= pace().beat) {
       again.push_back(id);

@@ -12,7 +12,7 @@ namespace {
 constexpr NodeId kService = 1, kStorage = 2;
 
 Time lease_length(const Pace& pace) {
-  return pace.timeout * 2;
+  return pace.patience * 2;
 }
 
 std::string token_text(FencingToken token) {
@@ -73,7 +73,7 @@ bool Storage::admits(NodeId from, FencingToken token) {
 }
 
 void Worker::tick() {
-  const Time first_try = pace().timeout * 4 + pace().beat * id();
+  const Time first_try = pace().patience * 4 + pace().beat * id();
   if (done_ || now() < first_try || now() < lease_until_ || now() < asked_ + pace().beat) return;
   asked_ = now();
   send(kService, Acquire{asked_});

@@ -19,7 +19,7 @@ std::string ballot_text(Ballot ballot) {
 void Paxos::start() {
   if (wrong("forget-promise")) disk_.promised = {};
   heard_ = now();
-  timeout_ = pace().timeout;
+  timeout_ = pace().patience;
   apply();
   if (id() == 1 && boot() == 1) campaign();  // so that somebody leads soon
 }
@@ -44,8 +44,8 @@ void Paxos::campaign() {
   leads_ = false;
   leader_ = kNobody;
   heard_ = now();
-  timeout_ = pace().timeout + Time{static_cast<Time::rep>(random().between(
-                                  0, static_cast<std::uint64_t>(pace().timeout.count())))};
+  timeout_ = pace().patience + Time{static_cast<Time::rep>(random().between(
+                                   0, static_cast<std::uint64_t>(pace().patience.count())))};
   promises_.clear();
   const auto from =
       disk_.slots.begin() + std::min<int>(applied_, static_cast<int>(disk_.slots.size()));

@@ -209,7 +209,7 @@ void Pbft::enter(const NewView& fresh) {
 
 /// Longer with each view, so that in the end one lasts long enough.
 Time Pbft::timeout() const {
-  return pace().timeout * (2 << std::min(view_ / nodes(), 3));
+  return pace().patience * (2 << std::min(view_ / nodes(), 3));
 }
 
 void Pbft::tick() {
@@ -218,7 +218,7 @@ void Pbft::tick() {
   });
   if (changing_ ? enough_changes_ && now() - *enough_changes_ >= timeout() : starved) {
     change_view(view_ + 1);
-  } else if (changing_ && now() - asked_ >= pace().timeout) {
+  } else if (changing_ && now() - asked_ >= pace().patience) {
     change_view(view_);
   }
   if (now() - told_ < pace().beat) return;
@@ -226,7 +226,7 @@ void Pbft::tick() {
   broadcast(Status{entered_.view, executed_});
   for (Slot slot = executed_ + 1; !changing_ && slot <= last_; ++slot) repeat(slot, log_[slot]);
   for (const auto& [digest, waiting] : waiting_) {
-    if (now() - waiting.since >= pace().timeout) broadcast(Request{waiting.call});
+    if (now() - waiting.since >= pace().patience) broadcast(Request{waiting.call});
   }
 }
 

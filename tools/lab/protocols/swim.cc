@@ -28,7 +28,7 @@ void Swim::start() {
 
 void Swim::tick() {
   const int stretch = doubts_itself() ? 1 + own_trouble_ : 1;
-  if (now() - began_ >= pace().timeout * stretch) {
+  if (now() - began_ >= pace().patience * stretch) {
     end_probe();
     begin_probe();
   } else if (!answered_ && !asked_others_ && now() - began_ >= pace().beat * stretch) {
@@ -103,7 +103,7 @@ std::size_t Swim::confirmations_wanted() const {
 /// How long a suspect has to object. In Lifeguard that falls with the logarithm of the number of
 /// confirmations, so the first one counts most.
 Time Swim::timeout_with(const Member& suspect) const {
-  const Time shortest = pace().timeout * 2;
+  const Time shortest = pace().patience * 2;
   const std::size_t confirmations = suspect.suspected_by.size() - 1;
   if (!doubts_itself() || confirmations >= confirmations_wanted()) return shortest;
   const Time longest = shortest * kLongestFactor;
@@ -256,7 +256,7 @@ bool in_trouble(const Record& record, NodeId node, Time at) {
                        if (is_link_fault(fault.kind)) return false;
                        const bool all = fault.kind == FaultKind::kBlackout;
                        const bool open = fault.length.count() == 0;
-                       const Time end = fault.at + fault.length + record.pace.timeout * 4;
+                       const Time end = fault.at + fault.length + record.pace.patience * 4;
                        return (all || fault.node == node) && fault.at <= at && (open || at < end);
                      });
 }

@@ -67,7 +67,7 @@ class Voter final : public ElectionMachine<Message, Durable> {
 
   /// A random timeout makes it unlikely that two candidates split the votes again and again.
   void restart_timer() {
-    const auto timeout = static_cast<std::uint64_t>(pace().timeout.count());
+    const auto timeout = static_cast<std::uint64_t>(pace().patience.count());
     deadline_ = now() + Time{static_cast<Time::rep>(random().between(timeout, 2 * timeout))};
   }
 
