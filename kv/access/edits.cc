@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "kv/access/tokens.h"
-#include "kv/command/limits.h"
 #include "kv/command/auth_stamp.h"
+#include "kv/command/limits.h"
 #include "kv/replica/revision_clock.h"
 
 namespace cairn::kv {

@@ -12,10 +12,10 @@
 #include <variant>
 #include <vector>
 
-#include "kv/requests/data_requests.h"
 #include "kv/command/limits.h"
 #include "kv/replica/list_cursor.h"
 #include "kv/replica/scans.h"
+#include "kv/requests/data_requests.h"
 
 namespace cairn::kv {
 namespace {

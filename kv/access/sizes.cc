@@ -2,8 +2,8 @@
 
 #include <variant>
 
-#include "kv/requests/description.h"
 #include "kv/command/txn_codec.h"
+#include "kv/requests/description.h"
 
 namespace cairn::kv {
 

@@ -13,8 +13,8 @@
 #include "cairn/kv/error.h"
 #include "cairn/kv/members.h"
 #include "cairn/kv/options.h"
-#include "kv/requests/audit_record.h"
 #include "kv/audit/audit_sink.h"
+#include "kv/requests/audit_record.h"
 #include "net/clock.h"
 #include "wal/executor.h"
 

@@ -7,8 +7,8 @@
 
 #include "cairn/kv/options.h"
 #include "kv/access/observer.h"
-#include "kv/requests/audit_record.h"
 #include "kv/audit/audit_log.h"
+#include "kv/requests/audit_record.h"
 
 namespace cairn::kv {
 

@@ -15,8 +15,8 @@
 
 #include "cairn/kv/item.h"
 #include "cairn/kv/request.h"
-#include "kv/requests/traits.h"
 #include "kv/door/messages.h"
+#include "kv/requests/traits.h"
 
 namespace cairn::kv::client {
 

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "cairn/kv/driver.h"
-#include "kv/key_value/retry_turns.h"
 #include "kv/client/core.h"
 #include "kv/client/requests.h"
 #include "kv/client/surroundings.h"
@@ -14,6 +13,7 @@
 #include "kv/host/one_answer.h"
 #include "kv/host/run_detached.h"
 #include "kv/host/stop_tasks.h"
+#include "kv/key_value/retry_turns.h"
 #include "net/address.h"
 #include "net/tls_context.h"
 #include "wal/port/system.h"

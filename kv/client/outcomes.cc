@@ -6,8 +6,8 @@
 #include <utility>
 #include <variant>
 
-#include "kv/requests/codec.h"
 #include "kv/client/core.h"
+#include "kv/requests/codec.h"
 #include "net/tls_failures.h"
 
 namespace cairn::kv::client {

@@ -5,11 +5,11 @@
 #include <utility>
 #include <variant>
 
-#include "kv/requests/codec.h"
-#include "kv/requests/traits.h"
 #include "kv/command/builders.h"
 #include "kv/command/txn_codec.h"
 #include "kv/door/routing.h"
+#include "kv/requests/codec.h"
+#include "kv/requests/traits.h"
 
 namespace cairn::kv::door {
 namespace {

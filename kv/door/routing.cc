@@ -3,8 +3,8 @@
 #include <string_view>
 #include <variant>
 
-#include "kv/requests/traits.h"
 #include "kv/command/lease_id.h"
+#include "kv/requests/traits.h"
 
 namespace cairn::kv::door {
 namespace {

@@ -11,10 +11,10 @@
 
 #include "cairn/kv/driver.h"
 #include "cairn/kv/store.h"
-#include "kv/key_value/retry_turns.h"
 #include "kv/host/host.h"
 #include "kv/host/one_answer.h"
 #include "kv/host/stop_tasks.h"
+#include "kv/key_value/retry_turns.h"
 #include "wal/port/system.h"
 
 namespace cairn::kv {

@@ -5,9 +5,9 @@
 
 #include "kv/cluster/identity/identity.h"
 #include "kv/engine/snapshot/snapshot_chunk.h"
-#include "kv/service/node.h"
 #include "kv/offline/lost_identity.h"
 #include "kv/offline/overlay_file_system.h"
+#include "kv/service/node.h"
 #include "kv/storage/manifest.h"
 #include "kv/storage/table_check.h"
 #include "wal/manual_executor.h"

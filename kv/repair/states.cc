@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "kv/requests/admin_messages.h"
 #include "kv/replica/errors.h"
+#include "kv/requests/admin_messages.h"
 
 namespace cairn::kv {
 namespace {

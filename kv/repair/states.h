@@ -14,7 +14,6 @@
 #include <string_view>
 #include <vector>
 
-#include "kv/requests/codec.h"
 #include "kv/cluster/placement/member.h"
 #include "kv/cluster/placement/partition_map.h"
 #include "kv/repair/state_repair.h"
@@ -23,6 +22,7 @@
 #include "kv/replica/replica.h"
 #include "kv/replica/roles.h"
 #include "kv/replica/rpc.h"
+#include "kv/requests/codec.h"
 
 namespace cairn::kv {
 

@@ -1,9 +1,9 @@
 // Describes transactions.
 #pragma once
 
-#include "kv/requests/description.h"
 #include "kv/command/command.h"
 #include "kv/command/txn_codec.h"
+#include "kv/requests/description.h"
 
 namespace cairn::kv {
 

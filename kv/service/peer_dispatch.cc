@@ -7,9 +7,9 @@
 #include <variant>
 
 #include "kv/cluster/placement/cluster_record.h"
-#include "kv/service/peer_server.h"
 #include "kv/replica/replica.h"
 #include "kv/replica/rpc.h"
+#include "kv/service/peer_server.h"
 
 namespace cairn::kv {
 namespace {

@@ -12,8 +12,8 @@
 #include <variant>
 
 #include "cairn/kv/driver.h"
-#include "kv/key_value/retry_turns.h"
 #include "kv/command/commit_command.h"
+#include "kv/key_value/retry_turns.h"
 #include "kv/sim/faults/nemesis.h"
 #include "kv/sim/faults/plan.h"
 #include "kv/sim/oracles/ledger.h"

@@ -6,9 +6,9 @@
 #include <variant>
 #include <vector>
 
-#include "kv/requests/traits.h"
 #include "kv/host/store_impl.h"
 #include "kv/replica/errors.h"
+#include "kv/requests/traits.h"
 
 namespace cairn::kv {
 

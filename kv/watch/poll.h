@@ -11,9 +11,9 @@
 #include <vector>
 
 #include "cairn/kv/events.h"
-#include "kv/requests/fields.h"
 #include "kv/replica/replica.h"
 #include "kv/replica/routes.h"
+#include "kv/requests/fields.h"
 #include "kv/watch/event_reader.h"
 #include "kv/watch/range_index.h"
 #include "kv/watch/watch_cursor.h"

@@ -4,10 +4,10 @@
 #include <chrono>
 #include <utility>
 
-#include "kv/requests/peer_message.h"
 #include "kv/command/bytes.h"
 #include "kv/command/moved.h"
 #include "kv/replica/errors.h"
+#include "kv/requests/peer_message.h"
 #include "kv/watch/watches.h"
 
 namespace cairn::kv {

@@ -6,7 +6,6 @@
 #include <utility>
 #include <vector>
 
-#include "kv/requests/range_rules.h"
 #include "kv/cluster/placement/cluster_record.h"
 #include "kv/cluster/placement/step_scope.h"
 #include "kv/command/limits.h"
@@ -18,6 +17,7 @@
 #include "kv/engine/leases/leases.h"
 #include "kv/engine/txn/range_apply.h"
 #include "kv/engine/txn/txn_apply.h"
+#include "kv/requests/range_rules.h"
 
 namespace cairn::kv {
 namespace {

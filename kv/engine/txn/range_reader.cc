@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "kv/requests/range_rules.h"
 #include "kv/command/moved.h"
+#include "kv/requests/range_rules.h"
 
 namespace cairn::kv {
 namespace {

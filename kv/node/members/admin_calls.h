@@ -7,7 +7,6 @@
 
 #include "cairn/kv/item.h"
 #include "cairn/kv/members.h"
-#include "kv/requests/admin_messages.h"
 #include "kv/cluster/membership.h"
 #include "kv/cluster/placement/partition_map.h"
 #include "kv/node/members/admin_service.h"
@@ -19,6 +18,7 @@
 #include "kv/replica/lifecycle.h"
 #include "kv/replica/roles.h"
 #include "kv/replica/rpc.h"
+#include "kv/requests/admin_messages.h"
 
 namespace cairn::kv {
 

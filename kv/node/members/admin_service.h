@@ -9,7 +9,6 @@
 
 #include "cairn/kv/item.h"
 #include "cairn/kv/members.h"
-#include "kv/requests/admin_messages.h"
 #include "kv/cluster/membership.h"
 #include "kv/cluster/placement/cluster_change.h"
 #include "kv/node/members/leader_transfers.h"
@@ -21,6 +20,7 @@
 #include "kv/replica/lifecycle.h"
 #include "kv/replica/routes.h"
 #include "kv/replica/rpc.h"
+#include "kv/requests/admin_messages.h"
 
 namespace cairn::kv {
 

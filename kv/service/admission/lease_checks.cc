@@ -6,10 +6,10 @@
 #include <variant>
 
 #include "cairn/kv/request.h"
-#include "kv/requests/traits.h"
 #include "kv/command/lease_command.h"
 #include "kv/command/lifetime_word.h"
 #include "kv/replica/errors.h"
+#include "kv/requests/traits.h"
 
 namespace cairn::kv {
 namespace {

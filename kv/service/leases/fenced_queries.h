@@ -5,8 +5,8 @@
 #include <string>
 
 #include "cairn/kv/item.h"
-#include "kv/service/leases/prerequisites.h"
 #include "kv/node/runtime/ticker.h"
+#include "kv/service/leases/prerequisites.h"
 #include "kv/service/read/queries.h"
 
 namespace cairn::kv {

@@ -12,10 +12,10 @@
 #include "kv/command/lease_command.h"
 #include "kv/node/disk/node_storage.h"
 #include "kv/node/runtime/node_runtime.h"
-#include "kv/service/write/writes.h"
 #include "kv/replica/lifecycle.h"
 #include "kv/replica/reads.h"
 #include "kv/replica/roles.h"
+#include "kv/service/write/writes.h"
 
 namespace cairn::kv {
 

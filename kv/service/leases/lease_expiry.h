@@ -6,11 +6,11 @@
 #include <map>
 
 #include "kv/node/disk/node_storage.h"
-#include "kv/service/leases/lease_branches.h"
 #include "kv/node/peers/replica_set.h"
 #include "kv/node/replication/raft_driver.h"
 #include "kv/node/runtime/node_runtime.h"
 #include "kv/replica/lifecycle.h"
+#include "kv/service/leases/lease_branches.h"
 
 namespace cairn::kv {
 

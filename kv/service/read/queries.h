@@ -11,11 +11,11 @@
 #include "kv/node/peers/replica_set.h"
 #include "kv/node/runtime/node_runtime.h"
 #include "kv/node/runtime/ticker.h"
-#include "kv/service/revisions/closed_revisions.h"
-#include "kv/service/read/lists.h"
 #include "kv/replica/partitions_view.h"
 #include "kv/replica/reads.h"
 #include "kv/replica/routes.h"
+#include "kv/service/read/lists.h"
+#include "kv/service/revisions/closed_revisions.h"
 
 namespace cairn::kv {
 

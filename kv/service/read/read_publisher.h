@@ -11,11 +11,11 @@
 #include "kv/node/peers/replica_set.h"
 #include "kv/node/runtime/node_runtime.h"
 #include "kv/node/runtime/timings.h"
-#include "kv/service/read/direct_reads.h"
-#include "kv/service/admission/gate.h"
 #include "kv/replica/lifecycle.h"
 #include "kv/replica/pins.h"
 #include "kv/replica/routes.h"
+#include "kv/service/admission/gate.h"
+#include "kv/service/read/direct_reads.h"
 
 namespace cairn::kv {
 

@@ -14,10 +14,10 @@
 
 #include "kv/engine/core/undecided.h"
 #include "kv/node/runtime/samples.h"
-#include "kv/service/write/writes.h"
 #include "kv/replica/lifecycle.h"
 #include "kv/replica/roles.h"
 #include "kv/replica/routes.h"
+#include "kv/service/write/writes.h"
 
 namespace cairn::kv {
 

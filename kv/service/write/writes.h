@@ -11,13 +11,13 @@
 #include "kv/node/peers/replica_set.h"
 #include "kv/node/peers/router.h"
 #include "kv/node/runtime/node_runtime.h"
-#include "kv/service/write/conflict_queue.h"
 #include "kv/replica/forwarder.h"
 #include "kv/replica/lifecycle.h"
 #include "kv/replica/map_waits.h"
 #include "kv/replica/replica.h"
 #include "kv/replica/routes.h"
 #include "kv/replica/rpc.h"
+#include "kv/service/write/conflict_queue.h"
 
 namespace cairn::kv {
 

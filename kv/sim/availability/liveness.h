@@ -6,10 +6,10 @@
 #include <string>
 #include <vector>
 
-#include "kv/sim/workloads/clients.h"
 #include "kv/sim/faults/nemesis.h"
 #include "kv/sim/faults/plan.h"
 #include "kv/sim/oracles/ledger.h"
+#include "kv/sim/workloads/clients.h"
 #include "kv/sim/world/world.h"
 
 namespace cairn::kv::sim {

@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
-#include "kv/sim/workloads/clients.h"
 #include "kv/sim/oracles/model.h"
+#include "kv/sim/workloads/clients.h"
 
 namespace cairn::kv::sim {
 

@@ -6,8 +6,8 @@
 
 #include "cairn/kv/test_cluster.h"
 #include "kv/requests/codec.h"
-#include "tests/kv/key_value/support.h"
 #include "tests/kv/door/raw_client.h"
+#include "tests/kv/key_value/support.h"
 #include "tests/kv/store/support.h"
 
 namespace cairn::kv {

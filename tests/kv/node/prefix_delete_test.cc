@@ -5,8 +5,8 @@
 #include <vector>
 
 #include "kv/command/builders.h"
-#include "kv/service/write/prefix_delete.h"
 #include "kv/replica/scans.h"
+#include "kv/service/write/prefix_delete.h"
 #include "tests/kv/node/bench.h"
 
 namespace cairn::kv {

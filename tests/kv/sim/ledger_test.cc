@@ -1,8 +1,8 @@
 // The oracles of Raft, shown what they must not let pass.
 #include <gmock/gmock.h>
 
-#include "kv/sim/workloads/clients.h"
 #include "kv/sim/oracles/ledger.h"
+#include "kv/sim/workloads/clients.h"
 #include "tests/kv/sim/story.h"
 
 namespace cairn::kv::sim {
