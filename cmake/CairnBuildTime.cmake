@@ -13,7 +13,7 @@ if(cairn_cores LESS_EQUAL 4 AND cairn_mebibytes_a_core GREATER 6000)
 endif()
 option(CAIRN_BATCHES "Compile several sources of a target as one" ON)
 set(CAIRN_BATCH_SIZE ${cairn_batch_size} CACHE STRING "The most sources in one batch")
-set(CAIRN_FOLDER_BATCH_SIZE 16 CACHE STRING "The same for the product, where tests are built")
+set(CAIRN_FOLDER_BATCH_SIZE 20 CACHE STRING "The same for large libraries, where tests are built")
 option(CAIRN_LIGHT_COLD_CODE "In a plain release build, compile rarely run code with -Og" ON)
 # It is off unless a preset turns it on, because ccache must be told to accept such headers.
 option(CAIRN_PRECOMPILE "Precompile the headers of the standard library, Boost and GoogleTest" OFF)
@@ -71,11 +71,15 @@ if(NOT CMAKE_CONFIGURATION_TYPES AND NOT "${CMAKE_CXX_FLAGS};${cairn_inherited_o
   endif()
 endif()
 
-# Gives the sources of each folder a batch of their own, so that an edit compiles little again. A
-# large folder is divided evenly, and a small one joins the batch before it if there is room.
+# Gives each folder of a large library a batch of its own, so that an edit compiles little again. A
+# large folder is divided evenly, and a small one joins the batch before it if both fit.
 function(cairn_batch_by_folder target)
   get_target_property(sources ${target} SOURCES)
   list(FILTER sources INCLUDE REGEX "\\.cc$")
+  list(LENGTH sources count)
+  if(count LESS_EQUAL 32)
+    return()  # Each further batch would cost as much as several of its sources.
+  endif()
   list(TRANSFORM sources REPLACE "/?[^/]+$" "/" OUTPUT_VARIABLE folders)
   set(all_folders ${folders})
   list(REMOVE_DUPLICATES folders)
