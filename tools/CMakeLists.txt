@@ -110,6 +110,7 @@ configure_file(bench/report/page/page.cc.in bench_page.cc @ONLY)
 target_sources(cairn_bench_load PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/bench_page.cc)
 
 cairn_library(transfer
+  transfer/csv_format.cc
   transfer/env_format.cc
   transfer/export.cc
   transfer/formats.cc

@@ -218,6 +218,21 @@ class Story(unittest.TestCase):
             {b64("app/leased"): (b64("v"), "1"), b64("app/new"): (b64("v"), None)}, {"1": "600"}))
 
 
+class Itself(unittest.TestCase):
+    def test_following_its_own_writes_is_refused(self):
+        node, = self.enterContext(CairnCluster(1)).nodes
+        put(node, "a/k")
+        for flags in ((), ("--prefix", "copy/"), ("--source-prefix", "a/", "--prefix", "a/b/")):
+            ran = run_import(node, node.address, "--follow", *flags)
+            self.assertEqual(ran.returncode, 1, ran.stderr)
+            self.assertIn("the source is the target cluster itself", ran.stderr)
+        self.assertEqual(list(node.items()), [b"a/k"])
+        with Program(*import_command(node, node.address, "--follow", "--source-prefix", "a/",
+                                     "--prefix", "b/")) as follower:
+            follower.wait_for("caught up")
+        self.assertEqual(list(node.items()), [b"a/k", b"b/a/k"])
+
+
 class SeveralPartitions(unittest.TestCase):
     def test_leases_get_new_ids_and_the_user_is_told(self):
         source, = self.enterContext(EtcdCluster(1)).nodes

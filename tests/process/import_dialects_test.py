@@ -1,4 +1,6 @@
 """kvctl import on what other programs write: it reads them as they were meant, or says why not."""
+import csv
+import io
 import json
 import shlex
 import subprocess
@@ -145,6 +147,76 @@ class JsonFiles(Reading):
         self.refused(lines([("app/", "v")]), "--strip-prefix", "app/", saying="cannot be empty")
         self.read(json.dumps([answer[2] | {"Session": "adf4238a"}]))
         self.assertIn("a Consul session has locked", self.said)
+
+
+class Tables(Reading):
+    def saved(self, text, name="t.csv"):
+        (self.folder / name).write_bytes(text.encode() if isinstance(text, str) else text)
+        return name
+
+    def test_lines_with_an_equals_sign_are_not_taken_for_env(self):
+        given = "home,https://example.com/?lang=en\nshop,https://example.com/?page=2\n"
+        expected = {"home": "https://example.com/?lang=en", "shop": "https://example.com/?page=2"}
+        self.assertEqual(self.read("", self.saved(given, "LINKS.CSV")), expected)
+        self.assertIn("so the first row is stored too", self.said)
+        self.assertEqual(self.read("key,value\n" + given), expected)
+        self.assertEqual(self.read(given, "--format", "csv"), expected)
+        self.refused(given, saying="give --format csv or --format env")
+        self.refused("a;1\n", saying="for CSV give --format csv")
+        self.assertEqual(self.read('A="\nkey,value\n"\nB=1,2'), {"A": "\nkey,value\n", "B": "1,2"})
+
+    def test_it_is_read_as_spreadsheets_save_it(self):
+        expected = {"{a}/é": 'say "hi"; 1,5\n\tmore', "n": "007", "empty": "", "blank": " x "}
+        for separator, encoding, start in ((",", "utf-8", ""), (";", "utf-8-sig", "sep=;\r\n"),
+                                           ("\t", "utf-16", ""), (";", "utf-8", "Settings;\n;\n")):
+            text = io.StringIO(start, newline="")
+            text.seek(len(start))
+            csv.writer(text, delimiter=separator).writerows(
+                [("Value", "Key", ""), *((value, key, "") for key, value in expected.items()),
+                 ("", "", "")])
+            with self.subTest(text=text.getvalue()):
+                self.assertEqual(self.read(text.getvalue().encode(encoding)), expected)
+        self.assertEqual(self.read("", self.saved("a\t1,5\n", "t.tsv")), {"a": "1,5"})
+        self.assertEqual(self.read("", self.saved("a;1,5\nb;2\n")), {"a": "1,5", "b": "2"})
+
+    def test_what_is_left_out_is_told(self):
+        for given, warning in (("note,key,value\nx,a,1", 'columns that are left out: "note"'),
+                               ("Title\nkey,value\na,1", "above the header that are left out: 1"),
+                               ("key,value\na,1\nkey,value", "repeated headers"),
+                               ("key, value\na, 1", "line 2: blanks around a cell are left out")):
+            self.assertEqual(self.read(given), {"a": "1"})
+            self.assertIn(warning, self.said)
+
+    def test_what_is_unclear_is_refused(self):
+        for given, saying in (("a;1,5\n", "which character separates"),
+                              ("key,value,\na,1,5", "line 2: it has too many columns"),
+                              ("a,1\nb\n", "line 2: it has too few columns"),
+                              ('a,"1\nb,2', "line 1: the closing quote is missing"),
+                              ('a,"1"2', "line 1: a cell goes on"),
+                              ("a,1\nkey,value", "line 1: it stands above the header"),
+                              ("key,value,value\na,1,2", "two columns are named value"),
+                              ("a,café".encode("cp1252"), "save the file as CSV UTF-8"),
+                              (b"PK\3\4" + bytes(40), "it is a workbook")):
+            with self.subTest(given=given):
+                self.refused("", self.saved(given), saying=saying)
+
+    def test_a_json_list_of_keys_and_values(self):
+        pairs = [{"value": "x" * 70_000, "key": "a"}, {"key": "b", "value": {"n": 1}},
+                 {"key": "c", "value": "true"}]
+        expected = {"a": "x" * 70_000, "b": '{"n":1}', "c": "true"}
+        for given in (json.dumps(pairs), json.dumps(pairs[::-1], indent=2)):
+            self.assertEqual(self.read(given), expected)
+            self.assertNotIn("warning", self.said)
+        self.assertEqual(self.read('[{"key":"a","value":"MQ=="}]'), {"a": "MQ=="})
+        self.assertIn("--format consul decodes them", self.said)
+        self.refused('[{"key":"a"}]', saying='the member "value" is missing')
+
+    def test_yaml_and_ini_are_named_with_a_way_to_convert_them(self):
+        for given in ("---\na: 1\n", "db:\n  url: http://a/?b=1\n", "# all\n- A=1\n", "a: 1, b=2"):
+            self.refused(given, saying="Convert YAML to JSON with `yq")
+        self.refused("", self.saved("a=1", "app.yml"), saying="YAML is not read")
+        for given in ("[db]\nhost=a\n", "; about\n[db]\nhost=a\n", "top=1\n[db]\nhost=a\n"):
+            self.refused(given, saying="INI and TOML are not read. Convert them to JSON with `jc")
 
 
 class Folders(Reading):

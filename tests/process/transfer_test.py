@@ -168,7 +168,7 @@ class Formats(Transfer):
                 ("A=“x”\n", "line 1: the value begins with"),
                 ("A=1\nB=café\n".encode("latin-1"), "line 2: it is not UTF-8"),
                 ("A=1\nB=2".encode("utf-16")[:-1], "line 2: it is not UTF-8"),
-                ('[{"key":"a","value":"true"}]', "not one of `consul kv export`"),
+                ('[{"name":"a","text":"true"}]', 'lack the members "key" and "value"'),
                 ('{"header":{"raft_term":1},"kvs":[{"key":"YQ=="}]}', "--keys-only")):
             with self.subTest(saying=saying):
                 self.refused(given, "--prefix", "bad/", saying=saying)

@@ -129,6 +129,13 @@ struct ImportRequest {
   std::optional<transfer::EtcdAccess> etcd;
 };
 
+/// Returns what --source-prefix becomes in the cluster.
+std::string written_prefix(const Settings& settings) {
+  const std::string& read = settings.text("source-prefix");
+  return settings.text("prefix") +
+         read.substr(std::min(read.size(), settings.text("strip-prefix").size()));
+}
+
 /// These three return what is wrong with the flags, if anything.
 std::optional<std::string> read_source_flags(const Context& context, ImportRequest& request) {
   const Settings& settings = context.settings;
@@ -140,7 +147,8 @@ std::optional<std::string> read_source_flags(const Context& context, ImportReque
     return "import needs a source: a file, a folder, or a pipe";
   if (settings.given("format")) {
     request.reading.format = transfer::format_named(settings.text("format"));
-    if (!request.reading.format) return "--format is jsonl, json, env, consul, etcd, scan or dir";
+    if (!request.reading.format)
+      return "--format is jsonl, json, csv, env, consul, etcd, scan or dir";
   }
   const std::string& symlinks = settings.text("symlinks");
   if (symlinks == "follow")
@@ -158,8 +166,7 @@ std::optional<std::string> read_key_flags(const Settings& settings,
   if (settings.given("strip-prefix")) options.strip_prefix = settings.text("strip-prefix");
   // The source says nothing of keys outside of this, so they must not be pruned.
   const std::string& read = settings.text("source-prefix");
-  const std::string covered =
-      options.prefix + read.substr(std::min(read.size(), settings.text("strip-prefix").size()));
+  const std::string covered = written_prefix(settings);
   options.within = settings.given("within") ? settings.text("within") : covered;
   options.last_wins = settings.on("last-wins");
   if (settings.on("prune") && !read.empty() && !options.within.starts_with(covered))
@@ -357,6 +364,7 @@ int import_from_etcd(const Context& context, ImportRequest request, transfer::Se
   const Settings& settings = context.settings;
   if (!settings.given("leased")) request.staging.leased = transfer::LeasedKeys::kOnLeases;
   const auto etcd = transfer::open_etcd_import(access, session, request.staging);
+  if (settings.on("follow")) etcd->refuse_loop(written_prefix(settings));
   request.reading.read_server = [&](const transfer::RecordSink& sink) { return etcd->read(sink); };
   const auto copy = [&] { return import_once(context, request, session, etcd.get()); };
   if (const int status = copy(); status != kDone) return status;
@@ -407,7 +415,8 @@ Verb import_verb() {
   return {
       "import",
       "[FILE|DIR|-]",
-      "store an export, a folder, JSON, a .env file, a dump of Consul or etcd, or a running etcd",
+      "store an export, a folder, JSON, CSV, a .env file, a dump of Consul or etcd, or a running "
+      "etcd",
       "kvctl import < config.jsonl\n  kvctl import ./config --prefix config/ --prune --dry-run\n"
       "  kvctl import --from etcd://127.0.0.1:2379 --follow",
       0,
@@ -416,7 +425,7 @@ Verb import_verb() {
           {text_flag("from", "SOURCE",
                      "the source, in place of the argument; without either, stdin"),
            text_flag("format", "FORMAT",
-                     "jsonl, json, env, consul, etcd, scan or dir; else the content says"),
+                     "jsonl, json, csv, env, consul, etcd, scan or dir; else the content says"),
            text_flag("prefix", "P", "put this before every key"),
            text_flag("strip-prefix", "P", "first take this from the beginning of every key"),
            switch_flag("prune", "delete the keys below --prefix or --within that the source lacks"),

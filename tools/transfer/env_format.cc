@@ -73,6 +73,16 @@ std::string_view doubt_about(std::string_view value, bool exported,
   return {};
 }
 
+/// Returns the end of a message about a bad name, which may show that the text has another format.
+std::string advice_on_name(std::string_view name) {
+  if (name.starts_with('[') || name.starts_with(';')) return std::string("; ") + kAdviceOnIni;
+  if (name.starts_with('!') || name.ends_with(':') || has_text(name, ": ") ||
+      name.starts_with("- ") || name.starts_with("---"))
+    return std::string("; YAML and Java's .properties are not read. ") + kAdviceOnYaml;
+  if (name.find_first_of(",;\t") != std::string_view::npos) return "; for CSV give --format csv";
+  return typographic_in(name);
+}
+
 class EnvReader {
  public:
   EnvReader(TextInput& text, const RecordSink& sink) : text_(text), sink_(sink) {}
@@ -159,9 +169,7 @@ class EnvReader {
     const std::size_t equals = rest_.find('=');
     std::string_view name = without_blanks(rest_.substr(0, equals));
     check_encoding(name);
-    const std::string lookalike = typographic_in(name);
-    const bool foreign = name.starts_with('!') || name.ends_with(':') || has_text(name, ": ");
-    const std::string hint = foreign ? "; YAML and Java's .properties are not read" : lookalike;
+    const std::string hint = advice_on_name(name);
     if (equals == std::string_view::npos) fail("expected NAME=VALUE" + hint);
     exported_ = name.starts_with("export ") || name.starts_with("export\t");
     if (exported_) name = behind_blanks(name.substr(7));

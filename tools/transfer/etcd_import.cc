@@ -8,6 +8,7 @@
 #include "kv/command/count_text.h"
 #include "tools/lib/output/console.h"
 #include "tools/lib/text/json_view.h"
+#include "tools/lib/text/units.h"
 #include "tools/transfer/etcd_changes.h"
 #include "tools/transfer/etcd_client.h"
 #include "tools/transfer/etcd_leases.h"
@@ -61,6 +62,15 @@ class GrpcEtcdImport final : public EtcdImport {
         source_(access_),
         session_(session),
         naming_(std::move(naming)) {}
+
+  void refuse_loop(const std::string& written) override {
+    if (!written.starts_with(access_.prefix) && !access_.prefix.starts_with(written)) return;
+    (void)source_.revision();  // Its answer names the source's cluster.
+    if (format_id(source_.cluster()) == json_text(session_.get("/v1/cluster"), "cluster_id"))
+      throw Failure(
+          "the source is the target cluster itself, so --follow would copy its own writes for "
+          "ever. Check --from and --endpoints (nothing was written)");
+  }
 
   SourceReport read(const RecordSink& sink) override {
     copied_ = scan(reread_at_, [&sink](wire::KeyValue& item) {

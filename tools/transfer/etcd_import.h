@@ -25,6 +25,9 @@ class EtcdImport {
  public:
   virtual ~EtcdImport() = default;
 
+  /// Throws a Failure if follow() would read its own writes, and repeat each of them for ever.
+  /// `written` is the prefix of all keys that the import writes.
+  virtual void refuse_loop(const std::string& written) = 0;
   /// Gives all keys of one revision to the sink.
   [[nodiscard]] virtual SourceReport read(const RecordSink& sink) = 0;
   /// Call it between making and writing the plan. It makes sure that the cluster's revisions are

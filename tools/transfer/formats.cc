@@ -7,9 +7,11 @@
 
 #include <algorithm>
 #include <array>
+#include <cctype>
 #include <map>
 
 #include "http/text/json_text.h"
+#include "tools/lib/text/units.h"
 #include "tools/transfer/descriptor.h"
 #include "tools/transfer/json_input.h"
 
@@ -17,8 +19,8 @@ namespace cairn::tools::transfer {
 namespace {
 
 /// In the order of Format.
-constexpr std::array<std::string_view, 7> kFormatNames{"jsonl", "json", "env", "consul",
-                                                       "etcd",  "dir",  "scan"};
+constexpr std::array<std::string_view, 8> kFormatNames{"jsonl", "json", "env",  "consul",
+                                                       "etcd",  "dir",  "scan", "csv"};
 constexpr std::size_t kSampleBytes = 64u << 10;
 
 /// What the first object of a sample shows, up to its end, a mistake or the sample's end.
@@ -99,26 +101,59 @@ Format format_of_list(JsonInput& json) {
   const FirstObject first(json);
   if (first.is_etcd_pair()) return Format::kEtcd;
   // Plain values can look like base64, so a list without Consul's flags is not taken for its.
-  if (first.has("flags") || first.has("Flags") || !first.whole) return Format::kConsul;
+  if (first.has("flags") || first.has("Flags")) return Format::kConsul;
+  if (first.has_key() || first.has("value") || first.has("value_base64"))
+    return Format::kNestedJson;
+  if (!first.whole) return Format::kConsul;
   throw BadInput(
-      "it is a JSON list, but not one of `consul kv export`. Make JSON lines of it with "
-      "`jq -c '.[]'`, or give --format consul if its values are base64");
+      "it is a JSON list, but its objects lack the members \"key\" and \"value\". Rename theirs, "
+      "as "
+      "with `jq 'map({key: .Name, value: .Value})'`");
+}
+
+/// Returns the first line that is neither empty nor a comment of a .env file.
+std::string_view first_line_of(std::string_view sample) {
+  while (!sample.empty()) {
+    const std::size_t end = std::min(sample.size() - 1, sample.find('\n'));
+    const std::string_view line = without_blanks(sample.substr(0, end + 1));
+    if (!line.empty() && line[0] != '#') return line;
+    sample.remove_prefix(end + 1);
+  }
+  return {};
+}
+
+/// For a text that is no JSON, and whose name is not that of a .env file.
+Format format_of_lines(std::string_view sample, std::string_view name) {
+  if (name.ends_with(".yaml") || name.ends_with(".yml"))
+    throw BadInput(std::string("YAML is not read. ") + kAdviceOnYaml);
+  if (has_csv_header(sample)) return Format::kCsv;
+  const std::string_view line = first_line_of(sample);
+  const std::size_t equals = line.find('=');
+  if (equals != line.npos && line.find(',') < std::min(equals, line.find(": ")))
+    throw BadInput("it may be CSV or NAME=VALUE lines; give --format csv or --format env");
+  return Format::kEnv;
 }
 
 Format detect_format(TextInput& input, std::string_view name, SourceReport& report) {
+  if (name.ends_with(".csv") || name.ends_with(".tsv")) return Format::kCsv;
   const bool of_env = name.ends_with(".env");
   const bool of_lines = name.ends_with(".jsonl") || name.ends_with(".ndjson");
-  TextInput text = TextInput::of(input.ahead(kSampleBytes).substr(0, kSampleBytes));
+  const std::string_view sample = input.ahead(kSampleBytes).substr(0, kSampleBytes);
+  TextInput text = TextInput::of(sample);
   JsonInput json(text, JsonInput::Syntax::kWithComments);
   const int start = json.peek();
   if (of_env && start != '{' && start != '[') return Format::kEnv;
   if (start == JsonInput::kEnd || (of_lines && start != '{')) return Format::kJsonLines;
   if (start == '[') {
     text.skip(1);
-    return of_env && json.peek() != '{' ? Format::kEnv : format_of_list(json);
+    if (of_env && json.peek() != '{') return Format::kEnv;
+    if (std::isalpha(json.peek()) != 0 || name.ends_with(".ini") || name.ends_with(".toml"))
+      throw BadInput(std::string("it begins with a [section]; ") + kAdviceOnIni);
+    return format_of_list(json);
   }
   if (start != '{')
-    return name.ends_with(".json") || name.ends_with(".jsonc") ? Format::kNestedJson : Format::kEnv;
+    return name.ends_with(".json") || name.ends_with(".jsonc") ? Format::kNestedJson
+                                                               : format_of_lines(sample, name);
   const FirstObject first(json);
   if (first.is_etcd_pair()) return Format::kEtcd;
   const bool long_value = !first.whole && first.members.size() == 1 &&
@@ -169,13 +204,13 @@ std::string_view name_of(Format format) {
 SourceReport read_text(TextInput& text, std::optional<Format> format, std::string_view name,
                        const RecordSink& sink) {
   SourceReport report;
-  report.format = format ? *format : detect_format(text, name, report);
+  report.format = format ? *format : detect_format(text, lower_case(name), report);
   switch (report.format) {
     case Format::kJsonLines:
       read_json_lines(text, sink);
       break;
     case Format::kNestedJson:
-      read_nested_json(text, sink);
+      read_nested_json(text, sink, report);
       break;
     case Format::kEnv:
       (name.ends_with(".properties") ? read_properties_as_env : read_env)(text, sink, report);
@@ -188,6 +223,9 @@ SourceReport read_text(TextInput& text, std::optional<Format> format, std::strin
       break;
     case Format::kEtcd:
       read_etcd(text, format.has_value(), sink, report);
+      break;
+    case Format::kCsv:
+      read_csv(text, lower_case(name).ends_with(".tsv"), sink, report);
       break;
     case Format::kTree:
       throw BadInput("--format dir needs a folder");

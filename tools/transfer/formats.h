@@ -13,7 +13,7 @@
 
 namespace cairn::tools::transfer {
 
-enum class Format { kJsonLines, kNestedJson, kEnv, kConsul, kEtcd, kTree, kScan };
+enum class Format { kJsonLines, kNestedJson, kEnv, kConsul, kEtcd, kTree, kScan, kCsv };
 enum class Symlinks { kRefuse, kSkip, kFollow };
 
 /// Reads the names of --format.
@@ -40,8 +40,21 @@ struct SourceOptions {
 [[nodiscard]] SourceReport read_text(TextInput& text, std::optional<Format> format,
                                      std::string_view name, const RecordSink& sink);
 
+/// The ends of the messages that refuse these formats.
+inline constexpr const char* kAdviceOnYaml =
+    "Convert YAML to JSON with `yq . FILE`; the yq that is written in Go needs -o=json";
+inline constexpr const char* kAdviceOnIni =
+    "INI and TOML are not read. Convert them to JSON with `jc --ini <FILE` or `tomlq . FILE`";
+
+[[nodiscard]] std::string lower_case(std::string_view text);
+
 void read_json_lines(TextInput& text, const RecordSink& sink);
-void read_nested_json(TextInput& text, const RecordSink& sink);
+/// Reads an object, or a list of objects that each have a key and a value.
+void read_nested_json(TextInput& text, const RecordSink& sink, SourceReport& report);
+/// `has_tabs` names the separator for a text that has no header to show it.
+void read_csv(TextInput& text, bool has_tabs, const RecordSink& sink, SourceReport& report);
+/// Says whether the beginning of a text has a row that names the columns key and value.
+[[nodiscard]] bool has_csv_header(std::string_view sample);
 /// Reads the output of `kvctl scan --output json`, or of GET /v1/kv.
 void read_scan(TextInput& text, const RecordSink& sink, SourceReport& report);
 void read_env(TextInput& text, const RecordSink& sink, SourceReport& report);

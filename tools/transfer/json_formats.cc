@@ -89,7 +89,11 @@ class RecordMembers {
   bool has_key_ = false, has_value_ = false, has_ttl_ = false;
 };
 
-void read_export_members(JsonInput& json, RecordMembers& members) {
+constexpr const char* kMembersOfLine =
+    "a line has key, value, ttl and lease. For nested JSON give --format json";
+
+void read_export_members(JsonInput& json, RecordMembers& members,
+                         const char* advice = kMembersOfLine) {
   bool value_is_null = false;
   json.object([&](const std::string& name) {
     if (takes_null(json)) {
@@ -109,11 +113,27 @@ void read_export_members(JsonInput& json, RecordMembers& members) {
     else if (name == "lease")
       members.record.lease = lease_member(json);
     else
-      members.skip_one_of(
-          name, {"create_revision", "mod_revision", "version"},
-          "a line has key, value, ttl and lease. For nested JSON give --format json");
+      members.skip_one_of(name, {"create_revision", "mod_revision", "version"}, advice);
   });
   if (value_is_null && !members.has_value()) members.set_value("null");
+}
+
+void read_list_of_pairs(JsonInput& json, const RecordSink& sink, SourceReport& report) {
+  bool all_are_base64 = true, any_is_padded = false;
+  json.array([&] {
+    RecordMembers members(json);
+    read_export_members(json, members,
+                        "an element has key, value, ttl and lease. Drop other members with "
+                        "`jq 'map({key, value})'`");
+    if (!members.has_value())
+      throw BadInput(members.record.line, "the member \"value\" is missing");
+    all_are_base64 = all_are_base64 && http::decode_padded_base64(members.record.value);
+    any_is_padded = any_is_padded || members.record.value.ends_with('=');
+    members.give_to(sink);
+  });
+  if (all_are_base64 && any_is_padded)
+    report.warnings.emplace_back(
+        "all values look like base64, and are stored as they are; --format consul decodes them");
 }
 
 void read_nested_members(JsonInput& json, const std::string& path, std::uint64_t line,
@@ -206,9 +226,12 @@ void read_json_lines(TextInput& text, const RecordSink& sink) {
   }
 }
 
-void read_nested_json(TextInput& text, const RecordSink& sink) {
+void read_nested_json(TextInput& text, const RecordSink& sink, SourceReport& report) {
   JsonInput json(text, JsonInput::Syntax::kWithComments);
-  read_nested_members(json, "", 1, sink);
+  if (json.peek() == '[')
+    read_list_of_pairs(json, sink, report);
+  else
+    read_nested_members(json, "", 1, sink);
   json.expect_end();
 }
 

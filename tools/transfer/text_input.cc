@@ -36,6 +36,8 @@ void TextInput::detect_encoding() {
     throw BadInput("the text is UTF-32; save it as UTF-8");
   if (start.starts_with("\x1f\x8b") || start.starts_with("\x28\xb5\x2f\xfd"))
     throw BadInput("it is compressed; unpack it into a pipe to kvctl import");
+  if (start.starts_with("PK\3\4") || start.starts_with("\xd0\xcf\x11\xe0"))
+    throw BadInput("it is a workbook or a ZIP archive; save the sheet as CSV UTF-8, or unpack it");
   if (start.starts_with("CAIRNBAK") && start.size() > 11 && start[11] == '\0')
     throw BadInput("it is a backup, which kvctl restore reads");
   // The first page of a bbolt database has this number behind its header.
