@@ -68,6 +68,7 @@ cairn_library(bench_load
   bench/options/completion.cc
   bench/workloads/cycles.cc
   bench/report/environment.cc
+  bench/workloads/fill.cc
   bench/workloads/generators.cc
   bench/options/help.cc
   bench/drivers/http_driver.cc
@@ -83,16 +84,19 @@ cairn_library(bench_load
   bench/drivers/protocol_etcd.cc
   bench/cluster/relay.cc
   bench/report/report.cc
+  bench/report/report_csv.cc
   bench/report/report_json.cc
   bench/report/report_page.cc
   bench/report/report_table.cc
   bench/measure/series.cc
+  bench/measure/server_history.cc
   bench/verdicts/slo.cc
   bench/verdicts/statistics.cc
   bench/measure/tally.cc
   bench/drivers/txn_http.cc
   bench/workloads/txn_work.cc
   bench/workloads/values.cc
+  bench/report/warnings.cc
   bench/measure/watcher.cc
   bench/workloads/work.cc)
 cairn_compile_alone(bench/cluster/cluster.cc bench/workloads/work.cc)

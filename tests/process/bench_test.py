@@ -158,6 +158,27 @@ class BenchTest(unittest.TestCase):
         self.assertEqual(process.wait(20 * PATIENCE), 128 + signal.SIGTERM)
         self.assertEqual(self.left_behind(), [])
 
+    def test_ctrl_c_at_a_terminal_reaches_no_node_and_leaves_a_result(self):
+        process = self.enterContext(subprocess.Popen(
+            [KVBENCH, "--cluster", "1", "--keys", "20", "--clients", "1", "--duration", "10m",
+             "--warmup", "0", "--output", "json"], stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+            env=self.environment, start_new_session=True))
+        self.addCleanup(process.kill)
+        self.assertTrue(any(line.startswith(b"run ") for line in process.stderr))
+        os.killpg(process.pid, signal.SIGINT)
+        report = json.loads(process.communicate(timeout=20 * PATIENCE)[0])
+        self.assertEqual(process.returncode, 128 + signal.SIGINT)
+        self.assertEqual((report["cut_short"], report["errors"]), (True, 0))
+        last = report["servers"][0]["series"][-1]
+        self.assertGreater(last["written_bytes"], 256 * report["ops"])
+        self.assertLessEqual({"memory_bytes", "disk_bytes"}, set(last))
+        self.assertEqual(self.left_behind(), [])
+
+    def test_a_fill_reaches_an_embedded_store(self):
+        with tempfile.TemporaryDirectory() as store:
+            report = self.bench("--endpoints", f"embedded:{store}", "--fill", "272kB", "--verify")
+        self.assertEqual((report["verify"]["keys"], report["fill"]["bytes"]), (1000, 272_000))
+
     def test_killed_it_leaves_no_node_behind(self):
         process = subprocess.Popen([KVBENCH, "--cluster", "3", "--keys", "50", "--duration", "60s"],
                                    stderr=subprocess.DEVNULL, stdout=subprocess.DEVNULL,

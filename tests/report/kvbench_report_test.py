@@ -8,6 +8,7 @@ Ends with 77 (skipped) where there is no Chromium that can run.
 
 import argparse
 import collections
+import html
 import json
 import pathlib
 import re
@@ -16,7 +17,14 @@ import sys
 import browser
 
 SIZE = (1320, 1800)
-CHARTS = ("rate", "latency", "percentiles", "histogram")
+CHARTS = ("rate", "latency", "percentiles", "histogram", "memory_bytes", "written_bytes")
+# Chromium opens no window as narrow as a phone, so the page is measured in a frame.
+PHONE = """<iframe style="width: 390px; height: 800px; border: 0" srcdoc="{}" onload="
+  const page = this.contentDocument;
+  const labels = [...page.querySelectorAll('svg text')];
+  const heights = labels.map(label => label.getBoundingClientRect().height);
+  document.body.append(`${{page.documentElement.scrollWidth}} wide, ${{Math.min(...heights)}} high`);
+"></iframe><svg></svg>"""
 
 
 class Drawing(browser.Drawing):
@@ -64,11 +72,19 @@ def check(drawing, page):
     need(drawing.classes["met"] >= 3, "the verdicts are missing")
     need(drawing.classes["use"] >= 1, "no stage is drawn")
     for text in ("ycsb-a on a cluster of 3", "linearizable", "nothing lost", "started again",
-                 "fdatasync", "seed 7", run["bottleneck"]):
+                 "fdatasync", "seed 7", "offered a second", run["date"][:10], run["bottleneck"]):
         need(text in words, f"the page lacks '{text}'")
     need("NaN" not in page.split("<script>")[0] and "undefined" not in words, "NaN or undefined")
     need(not re.search(r"""(?:src|href)\s*=\s*["']?(?!#)""", page), "it loads something")
     return wrong
+
+
+def check_on_a_phone(page):
+    page.path.write_text(PHONE.format(html.escape(page.source)))
+    width, height = re.search(r"(\d+) wide, ([\d.]+) high", page.drawn()).groups()
+    if int(width) <= 390 and float(height) >= 11:
+        return []
+    return [f"at 390 pixels the page is {width} wide, and the charts' text is {height} high"]
 
 
 def main():
@@ -87,7 +103,8 @@ def main():
             return (check(Drawing(page.drawn()), page.source) +
                     page.picture(options.picture or page.folder / "light.png") +
                     page.picture(options.dark or page.folder / "dark.png",
-                                 "--blink-settings=preferredColorScheme=0"))
+                                 "--blink-settings=preferredColorScheme=0") +
+                    check_on_a_phone(page))
 
     return browser.exit_status(test)
 

@@ -9,6 +9,7 @@ cairn_test(tools_test
     http_message_test.cc
     lane_test.cc
     line_sink_test.cc
+    long_run_test.cc
     report_test.cc
     settings_test.cc
     text_table_test.cc
@@ -26,7 +27,7 @@ cairn_test(kvd_options_test
   SOURCES kvd_log_test.cc kvd_options_test.cc ${control_groups})
 
 # The programs against a door made of Python, which can fail in every way that is asked of it.
-foreach(test kvctl kvctl_status kvbench kvbench_txn)
+foreach(test kvctl kvctl_status kvbench kvbench_truth kvbench_txn)
   string(REGEX REPLACE "_.*" "" program ${test})
   add_test(NAME ${test}_test
            COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${test}_test.py

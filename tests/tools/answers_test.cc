@@ -114,15 +114,18 @@ TEST(MetricsPage, Lines_SumsAndLabels) {
   EXPECT_LT(of(page, "cairn_thread_cpu_seconds_total", "thread", "none"), 0);
 }
 
-Bottleneck found(double loop, double busy, const ClientUse& client, bool open_loop = false,
+Bottleneck found(double loop, double busy, const ClientUse& client, double offered = 0,
                  std::uint64_t not_sent = 0) {
   const Clock::time_point start{std::chrono::seconds(100)};
-  Watcher::Span span{"node 1",
-                     {start + std::chrono::seconds(1), page_at(1, loop, busy)},
-                     {start + std::chrono::seconds(11), page_at(11, loop, busy)}};
+  Span span{"node 1",
+            {start + std::chrono::seconds(1), page_at(1, loop, busy)},
+            {start + std::chrono::seconds(11), page_at(11, loop, busy)}};
   Tally tally;
   tally.not_sent = not_sent;
-  return find_bottleneck({span}, tally, open_loop, client);
+  tally.operations = 100;
+  tally.first = start;
+  tally.last = start + std::chrono::seconds(10);
+  return find_bottleneck({span}, tally, offered, client);
 }
 
 TEST(Bottleneck, TheBusiestThread_Named) {
@@ -140,9 +143,44 @@ TEST(Bottleneck, ClientThenMachineThenNobody) {
                 .verdict.find("processors of this machine"),
             std::string::npos);
   EXPECT_NE(found(0.2, 0.5, {}).verdict.find("latency-bound"), std::string::npos);
-  EXPECT_NE(found(0.2, 0.5, {}, true).verdict.find("below"), std::string::npos);
-  EXPECT_NE(found(0.2, 0.5, {}, true, 1).verdict.find("latency-bound"), std::string::npos);
-  EXPECT_NE(find_bottleneck({}, Tally(), false, {}).verdict.find("not known"), std::string::npos);
+  EXPECT_NE(found(0.2, 0.5, {}, 10).verdict.find("below"), std::string::npos);
+  EXPECT_NE(found(0.2, 0.5, {}, 10, 1).verdict.find("latency-bound"), std::string::npos);
+  EXPECT_NE(find_bottleneck({}, Tally(), 0, {}).verdict.find("not known"), std::string::npos);
+}
+
+TEST(Bottleneck, ARateThatWasMissed_IsNotBelowWhatTheServersCanDo) {
+  const std::string verdict = found(0.2, 0.5, {}, 13).verdict;
+  EXPECT_EQ(verdict.find("below"), std::string::npos) << verdict;
+  EXPECT_NE(verdict.find("rate was missed"), std::string::npos) << verdict;
+}
+
+TEST(Bottleneck, AMachineThatOthersSaturate_IsNamed) {
+  EXPECT_EQ(found(0.2, 0.5, {.cores = 2, .same_machine = true, .machine_share = 0.99}).verdict,
+            "the processors of this machine: busy 99 % of the time, with whatever else runs here");
+}
+
+Span span_of_requests(double count, double mean_seconds) {
+  const std::string name = "http_request_duration_seconds";
+  const std::string labels = R"({method="PUT",endpoint="/v1/kv/{key}"})";
+  return {"node",
+          {},
+          {Clock::time_point(std::chrono::seconds(10)),
+           {{name + "_count" + labels, count},
+            {name + "_sum" + labels, count * mean_seconds},
+            {name + R"(_count{method="GET",endpoint="/metrics"})", 10}}}};
+}
+
+TEST(Bottleneck, TheServersPart_IsOfAllNodes_AndFitsIntoTheWhole) {
+  Tally tally;
+  for (; tally.operations < 100; ++tally.operations) tally.service.record(165'000'000);
+  const auto verdict = [&tally](const std::vector<Span>& spans) {
+    return find_bottleneck(spans, tally, 0, {.same_machine = true}).verdict;
+  };
+  const std::string whole = "no thread is busy: latency-bound; 165.0 ms on the mean";
+  EXPECT_EQ(verdict({span_of_requests(60, 0.2), span_of_requests(40, 0.1)}),
+            whole + ", of it 160.0 ms in the server");
+  EXPECT_EQ(verdict({span_of_requests(100, 0.2128)}), whole);
+  EXPECT_EQ(verdict({span_of_requests(500, 0.001)}), whole) << "most are of other clients";
 }
 
 }  // namespace

@@ -142,14 +142,14 @@ TEST(Series, LongRuns_WidenAndStayWhole) {
 
 TEST(WriteTimes, LongestGap_OverAllLanes) {
   WriteTimes a;
-  WriteTimes b;
   for (int ms = 0; ms < 1000; ms += 10) a.acknowledged(milliseconds(ms));
-  for (int ms = 3000; ms < 4000; ms += 10) a.acknowledged(milliseconds(ms));
-  EXPECT_EQ(a.longest_gap(milliseconds(4000)).length, milliseconds(2010));
-  EXPECT_EQ(a.longest_gap(milliseconds(4000)).from, milliseconds(990));
+  EXPECT_EQ(a.longest_gap(milliseconds(3000)).length, milliseconds(2010));
+  WriteTimes b = a;
   for (int ms = 2000; ms < 3000; ms += 10) b.acknowledged(milliseconds(ms));
-  a.merge(b);
+  for (int ms = 3000; ms < 4000; ms += 10) a.acknowledged(milliseconds(ms));
+  b.acknowledged(milliseconds(2995));  // Another thread may come late.
   EXPECT_EQ(a.longest_gap(milliseconds(4000)).length, milliseconds(1010));
+  EXPECT_EQ(a.longest_gap(milliseconds(4000)).from, milliseconds(990));
   // A store that never came back.
   EXPECT_EQ(a.longest_gap(milliseconds(9990)).length, milliseconds(6000));
   EXPECT_EQ(WriteTimes().longest_gap(milliseconds(50)).length, milliseconds(50));

@@ -3,6 +3,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <atomic>
 #include <csignal>
 #include <fstream>
@@ -26,8 +27,8 @@ void raise_file_limit() {
   }
 }
 
-/// Ends the nodes and their directory before the process when it is told to stop. Made before all
-/// other threads.
+/// Takes the signals that tell the process to stop, so that no node or directory is left behind.
+/// Made before all other threads.
 class Interrupts {
  public:
   Interrupts() {
@@ -47,19 +48,23 @@ class Interrupts {
   /// Returns the signal that has interrupted the session, or 0.
   [[nodiscard]] int signal() const { return signal_; }
 
-  /// With `cleans_up` the first signal only interrupts the session.
-  void watch(Session& session, bool cleans_up) {
-    thread_ = std::thread([this, &session, cleans_up, cluster = session.cluster()] {
+  /// The first signal only interrupts the session.
+  void watch(Session& session) {
+    thread_ = std::thread([this, &session, cluster = session.cluster()] {
       const timespec look{0, 100'000'000};
+      Clock::time_point first;
       while (!over_) {
         const int signal = ::sigtimedwait(&signals_, nullptr, &look);
-        // A terminal that closes often sends SIGHUP twice.
-        if (signal <= 0 || (signal == SIGHUP && signal_ != 0)) continue;
-        if (cleans_up && signal_.exchange(signal) == 0) {
-          say("cleaning up; a second signal ends kvbench at once");
+        if (signal <= 0) continue;
+        if (signal_ == 0) {
+          signal_ = signal;
+          first = Clock::now();
           session.interrupt();
+          say("stopping and cleaning up; a second signal ends kvbench at once");
           continue;
         }
+        // A terminal that closes often sends SIGHUP twice, and timeout(1) sends every signal twice.
+        if (signal == SIGHUP || Clock::now() < first + std::chrono::milliseconds(300)) continue;
         if (cluster != nullptr) cluster->abandon();
         ::_exit(128 + signal);
       }
@@ -94,26 +99,38 @@ int printed(const std::string& text) {
   return print(text) ? kDone : fail(kFailed, "the output cannot be written");
 }
 
-int measure_and_report(const Options& options, Session& session, const Interrupts& interrupts) {
-  for (const auto step : {&Session::load, &Session::measure, &Session::judge}) {
-    const auto trouble = (session.*step)();
-    if (interrupts.signal() != 0) return kFailed;
-    if (trouble) return fail(trouble->status, trouble->text);
-  }
-  if (const int status = printed(report_text(options, session.report()))) return status;
+/// The page comes first, because after a hangup nobody reads stdout.
+int write_results(const Options& options, const Report& report) {
+  int status = kDone;
   if (!options.report.empty()) {
     std::ofstream page(options.report);
-    page << report_html(session.report());
-    if (!page.flush()) return fail(kFailed, options.report + ": cannot be written");
+    page << report_html(report);
+    if (!page.flush()) status = fail(kFailed, options.report + ": cannot be written");
   }
-  if (const auto complaint = session.complaint()) return fail(kFailed, *complaint);
-  return kDone;
+  return std::max(status, printed(report_text(options, report)));
+}
+
+int measure_and_report(const Options& options, Session& session, const Interrupts& interrupts) {
+  std::optional<Trouble> trouble = session.load();
+  if (!trouble) trouble = session.measure();
+  int status = kDone;
+  if (session.has_result()) {
+    if (auto later = session.judge()) trouble = std::move(later);
+    status = write_results(options, session.report());
+  }
+  if (interrupts.signal() != 0) {
+    if (!session.has_result()) say("nothing was measured yet, so there is no result");
+    return kFailed;
+  }
+  if (trouble) return fail(trouble->status, trouble->text);
+  const std::string& failure = session.report().failure;
+  return failure.empty() ? status : fail(kFailed, failure);
 }
 
 int run_session(const Options& options) {
   Interrupts interrupts;
   Session session(options);
-  interrupts.watch(session, options.cleanup);
+  interrupts.watch(session);
   std::optional<Trouble> trouble = session.open();
   int status = kDone;
   if (!trouble) {
@@ -140,7 +157,7 @@ int kvbench_main(const std::vector<std::string>& arguments) {
   if (auto error = settings.load(arguments, Settings::process_environment())) {
     return fail(kUsage, *error);
   }
-  if (settings.on("help")) return printed(help_text(settings));
+  if (settings.on("help")) return printed(help_text());
   if (auto wrong = settings.unexpected()) return fail(kUsage, *wrong);
   Options options;
   if (auto error = read_bench_options(settings, options)) return fail(kUsage, *error);

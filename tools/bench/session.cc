@@ -15,6 +15,7 @@
 #include "tools/bench/report/progress.h"
 #include "tools/bench/text/text.h"
 #include "tools/lib/output/console.h"
+#include "tools/lib/output/secrets.h"
 
 namespace cairn::tools::bench {
 namespace {
@@ -73,6 +74,21 @@ bool on_loopback(const std::vector<Endpoint>& endpoints) {
   return std::all_of(endpoints.begin(), endpoints.end(), [](const Endpoint& e) {
     return e.host == "localhost" || e.host == "::1" || e.host.starts_with("127.");
   });
+}
+
+/// What would have been due after an early end is not owed, and neither is what was just due.
+void count_unsent_until(Clock::time_point end, RunReport& run) {
+  const double seconds = std::chrono::duration<double>(end - run.tally.first).count() - 0.1;
+  const auto due = static_cast<std::uint64_t>(std::max(seconds, 0.0) * run.offered);
+  run.tally.not_sent = std::min(run.tally.not_sent, due - std::min(due, run.tally.operations));
+}
+
+std::string endpoints_of(const Options& options) {
+  std::string text = options.embedded;
+  const auto add = [&text](const std::string& url) { text += (text.empty() ? "" : ",") + url; };
+  for (const Endpoint& endpoint : options.endpoints) add(endpoint.url());
+  for (const std::string& address : options.native) add("cairn://" + address);
+  return text;
 }
 
 }  // namespace
@@ -155,7 +171,7 @@ std::unique_ptr<Driver> Session::make_driver() {
 void Session::describe() {
   const Work& work = options_.work;
   report_.workload = work.mix->name;
-  report_.clients = options_.concurrency.clients;
+  report_.clients = options_.concurrency.clients - work.readers;
   report_.open_loop = options_.phase.rate > 0 || options_.ramp;
   report_.pipeline = options_.concurrency.pipeline;
   report_.threads = options_.concurrency.threads;
@@ -172,14 +188,26 @@ void Session::describe() {
   report_.key_size = work.key_size;
   report_.value_size = work.value_size;
   report_.seed = work.seed;
+  report_.reads_percent = work.mix->reads() / 10.0;
+  report_.writes = writes();
+  report_.scan_length = work.scan_length;
+  const Clock::duration duration = options_.ramp ? options_.ramp->hold : options_.phase.duration;
+  if (duration != Clock::duration::max())
+    report_.duration = std::chrono::duration<double>(duration).count();
+  report_.fill_keys = work.fills ? work.keys : 0;
+  report_.fill_item_size = work.item_size();
+  report_.readers = work.readers;
+  for (const std::string& word : options_.node_flags)
+    report_.node_flags += (report_.node_flags.empty() ? "" : " ") + without_secrets(word);
+  if (!cluster_) report_.endpoints = endpoints_of(options_);
+  report_.date = utc_date();
   for (const ChaosStep& step : options_.chaos) {
     report_.chaos += (report_.chaos.empty() ? "" : ",") + step.text;
   }
 }
 
-bool Session::writes() const {
-  const Mix& mix = *options_.work.mix;
-  return mix.share(Kind::kGet) + mix.share(Kind::kScan) + mix.share(Kind::kList) < 1000;
+RunResult Session::run_phase(const Phase& phase, const std::string& label) {
+  return driver_->run(phase, progress_of(label, options_.work, phase));
 }
 
 void Session::announce_writes() const {
@@ -214,7 +242,7 @@ std::optional<Trouble> Session::clean_up() {
   std::string why;
   for (int i = 0; i < kCleanupTries; ++i) {
     if (i > 0) std::this_thread::sleep_for(kCleanupPause);
-    const RunResult result = driver_->run(phase, progress_of("cleanup"));
+    const RunResult result = run_phase(phase, "cleanup");
     if (result.lost.empty() && result.tally.errors == 0) {
       say("kvbench's keys below " + options_.work.prefix + " are deleted");
       return std::nullopt;
@@ -231,7 +259,7 @@ std::optional<Trouble> Session::load() {
   if (!options_.load) return std::nullopt;
   Phase phase;
   phase.what = Phase::What::kLoad;
-  const RunResult result = driver_->run(phase, progress_of("load"));
+  const RunResult result = run_phase(phase, "load");
   if (!result.lost.empty()) return Trouble{kUnreachable, result.lost};
   // The lanes take the keys in turns, so a load that ends early has not come further.
   keys_reached_ = std::min(keys_reached_, result.tally.operations * options_.concurrency.threads);
@@ -249,7 +277,7 @@ std::optional<Trouble> Session::warm_up() {
   phase.operations = UINT64_MAX;
   phase.duration = options_.warmup;
   if (options_.ramp) phase.rate = options_.ramp->from;
-  const RunResult result = driver_->run(phase, progress_of("warmup"));
+  const RunResult result = run_phase(phase, "warmup");
   next_insert_ = std::max(next_insert_, result.tally.next_insert);
   if (!result.lost.empty()) return Trouble{kUnreachable, result.lost};
   return std::nullopt;
@@ -259,22 +287,23 @@ std::optional<Trouble> Session::run_once(const Phase& phase, const std::string& 
                                          RunReport& run) {
   Phase with_inserts = phase;
   with_inserts.first_insert = next_insert_;
+  if (watcher_) watcher_->begin_run();
+  marks_.take();
   const auto begin = Clock::now();
   const double cpu = own_cpu_seconds();
+  const MachineTicks ticks = machine_ticks();
   RunResult result;
   {
     std::optional<Chaos> trouble;
     if (chaos) trouble.emplace(*cluster_, options_.chaos, marks_);
-    result = driver_->run(with_inserts, progress_of(label));
+    result = run_phase(with_inserts, label);
   }
   const auto end = Clock::now();
   next_insert_ = std::max(next_insert_, result.tally.next_insert);
-  if (!result.lost.empty()) return Trouble{kUnreachable, result.lost};
-  if (interrupted_) return Trouble{kFailed, "the run was interrupted"};
   run.offered = phase.rate;
   run.tally = std::move(result.tally);
-  run.marks = marks_.between(begin, end);
-  mark_stalls(run);
+  if (interrupted_ || !result.lost.empty())
+    count_unsent_until(interrupted_ ? interrupted_at_.load() : end, run);
   ClientUse use;
   const double span = std::chrono::duration<double>(end - begin).count();
   use.cpu = (own_cpu_seconds() - cpu) / std::max(span, 1e-9);
@@ -282,13 +311,19 @@ std::optional<Trouble> Session::run_once(const Phase& phase, const std::string& 
   use.in_process = !options_.embedded.empty();
   use.cores = report_.environment.cores;
   use.same_machine = !options_.watched().empty() && on_loopback(options_.watched());
+  use.machine_share = machine_ticks().busy_since(ticks);
   run.client_share = use.share;
-  const auto spans = watcher_ ? watcher_->spans(begin, end) : std::vector<Watcher::Span>();
-  run.bottleneck = find_bottleneck(spans, run.tally, phase.rate > 0, use);
+  Watched watched = watcher_ ? watcher_->end_run() : Watched();
+  run.servers = std::move(watched.servers);
+  run.marks = marks_.take();
+  mark_stalls(run);
+  run.bottleneck = find_bottleneck(watched.spans, run.tally, phase.rate, use);
   if (!use.in_process && use.share >= kClientLimit) {
     say("warning: the load generator used " + fixed(100 * use.share, 0) +
         " % of its thread's time on a processor: it may be the limit; see --threads");
   }
+  if (!result.lost.empty()) return Trouble{kUnreachable, result.lost};
+  if (interrupted_) return Trouble{kFailed, kInterrupted};
   return std::nullopt;
 }
 
@@ -303,16 +338,21 @@ void Session::mark_stalls(RunReport& run) const {
 
 std::optional<Trouble> Session::measure() {
   if (auto trouble = warm_up()) return trouble;
-  return options_.ramp ? climb() : measure_runs();
+  if (interrupted_) return Trouble{kFailed, kInterrupted};
+  auto trouble = options_.ramp ? climb() : measure_runs();
+  if (trouble) report_.cut_short = trouble->text;
+  return trouble;
 }
 
 std::optional<Trouble> Session::measure_runs() {
-  for (std::uint64_t i = 1; i <= options_.runs; ++i) {
+  std::optional<Trouble> trouble;
+  for (std::uint64_t i = 1; i <= options_.runs && !trouble; ++i) {
     Phase phase = options_.phase;
     phase.round = i;
     const std::string label = options_.runs == 1 ? "run" : "run " + std::to_string(i);
     RunReport run;
-    if (auto trouble = run_once(phase, label, !options_.chaos.empty(), run)) return trouble;
+    trouble = run_once(phase, label, !options_.chaos.empty(), run);
+    if (trouble && run.tally.operations == 0) break;
     if (options_.runs > 1) say(label + ": " + fixed(run.tally.per_second(), 0) + " ops a second");
     report_.runs.push_back(std::move(run));
   }
@@ -321,8 +361,8 @@ std::optional<Trouble> Session::measure_runs() {
   std::sort(order.begin(), order.end(), [this](std::size_t a, std::size_t b) {
     return report_.runs[a].tally.per_second() < report_.runs[b].tally.per_second();
   });
-  report_.median = order[(order.size() - 1) / 2];
-  return std::nullopt;
+  if (!order.empty()) report_.median = order[(order.size() - 1) / 2];
+  return trouble;
 }
 
 std::optional<Trouble> Session::climb() {
@@ -341,9 +381,13 @@ std::optional<Trouble> Session::climb() {
     phase.round = i + 1;
     RampStep step;
     const std::string label = "at " + fixed(phase.rate, 0) + " a second";
-    if (auto trouble = run_once(phase, label, false, step.run)) return trouble;
+    if (auto trouble = run_once(phase, label, false, step.run)) {
+      // A part of a step makes no knee. It is shown only if there is nothing else.
+      if (i == 0 && step.run.tally.operations > 0) report_.runs.push_back(std::move(step.run));
+      return trouble;
+    }
     const Tally& tally = step.run.tally;
-    step.reached = tally.per_second() >= 0.95 * phase.rate;
+    step.reached = tally.reaches(phase.rate);
     for (const Clause& clause : clauses) {
       step.clauses.push_back(bench::judge(clause, tally, {}));
     }

@@ -21,11 +21,13 @@ namespace cairn::tools::bench {
 
 enum Exit { kDone = 0, kFailed = 1, kUsage = 2, kUnreachable = 3 };
 
-/// Why a run has no report.
+/// Why a step could not be finished.
 struct Trouble {
   Exit status = kUnreachable;
   std::string text;
 };
+
+inline constexpr const char* kInterrupted = "a signal has interrupted it";
 
 class Session {
  public:
@@ -45,14 +47,22 @@ class Session {
   /// --cleanup. It follows whichever of the steps behind open() was the last.
   [[nodiscard]] std::optional<Trouble> clean_up();
 
-  /// Makes the steps end soon, so that clean_up() can follow. Any thread may call it.
-  void interrupt() { interrupted_ = true; }
+  /// Makes the steps end soon, with what they have measured. Any thread may call it.
+  void interrupt() {
+    interrupted_at_ = Clock::now();
+    interrupted_ = true;
+  }
 
+  /// Says whether measure() has left something to judge and to report, even if it has failed.
+  [[nodiscard]] bool has_result() const { return !report_.runs.empty() || !report_.ramp.empty(); }
   [[nodiscard]] const Report& report() const { return report_; }
-  /// What the exit status says, and why; none: all is well.
-  [[nodiscard]] std::optional<std::string> complaint() const;
 
  private:
+  [[nodiscard]] RunResult run_phase(const Phase& phase, const std::string& label);
+  /// Why the exit status is 1, if it is.
+  [[nodiscard]] std::optional<std::string> complaint() const;
+  void judge_clauses();
+  /// After a trouble `run` has what was measured until then.
   [[nodiscard]] std::optional<Trouble> run_once(const Phase& phase, const std::string& label,
                                                 bool chaos, RunReport& run);
   [[nodiscard]] std::optional<Trouble> warm_up();
@@ -62,7 +72,7 @@ class Session {
   [[nodiscard]] std::optional<Trouble> check_serializable();
   void describe();
   void announce_writes() const;
-  [[nodiscard]] bool writes() const;
+  [[nodiscard]] bool writes() const { return options_.work.mix->reads() < 1000; }
   void mark_stalls(RunReport& run) const;
   [[nodiscard]] std::unique_ptr<Driver> make_driver();
   [[nodiscard]] bool over_http() const { return !options_.endpoints.empty(); }
@@ -77,6 +87,7 @@ class Session {
   std::uint64_t next_insert_ = 0;
   std::uint64_t keys_reached_ = 0;  // No key from this number on was loaded.
   std::atomic<bool> interrupted_{false};
+  std::atomic<Clock::time_point> interrupted_at_{};
   Report report_;
 };
 

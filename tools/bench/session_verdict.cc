@@ -1,7 +1,6 @@
 #include <thread>
 
 #include "kv/command/count_text.h"
-#include "tools/bench/report/progress.h"
 #include "tools/bench/session.h"
 #include "tools/lib/output/console.h"
 
@@ -15,18 +14,25 @@ constexpr std::chrono::seconds kBetweenTries{1};
 }  // namespace
 
 std::optional<Trouble> Session::judge() {
-  if (options_.verify) {
-    if (auto trouble = verify()) return trouble;
-  }
+  std::optional<Trouble> trouble;
+  if (options_.verify && report_.cut_short.empty()) trouble = verify();
   if (options_.check) {
     std::uint64_t one_in = 1;
     auto events = audit_->events(&one_in);
     say("checking " + kv::count_text(events.size(), "operation"));
     report_.check = check_linearizable(std::move(events), one_in);
   }
-  if (options_.check_serializable) {
-    if (auto trouble = check_serializable()) return trouble;
-  }
+  if (options_.check_serializable && report_.cut_short.empty()) trouble = check_serializable();
+  if (trouble) report_.cut_short = trouble->text;
+  if (options_.verify && !report_.verify) report_.cut_short += ", so --verify was not done";
+  if (options_.check_serializable && !report_.serializable)
+    report_.cut_short += ", so --check was not done";
+  judge_clauses();
+  report_.failure = complaint().value_or("");
+  return trouble;
+}
+
+void Session::judge_clauses() {
   Findings findings;
   if (report_.check) findings.linearizable = report_.check->linearizable;
   if (report_.verify) findings.verified = report_.verify->good();
@@ -39,7 +45,6 @@ std::optional<Trouble> Session::judge() {
     }
     report_.slo.push_back(std::move(told));
   }
-  return std::nullopt;
 }
 
 std::optional<Trouble> Session::verify() {
@@ -52,7 +57,8 @@ std::optional<Trouble> Session::verify() {
     Phase phase;
     phase.what = Phase::What::kVerify;
     phase.keys = &keys;
-    const RunResult result = driver_->run(phase, progress_of("verify"));
+    const RunResult result = run_phase(phase, "verify");
+    if (interrupted_) return Trouble{kFailed, kInterrupted};
     const auto& codes = result.tally.errors_by_code;
     const auto lost = codes.find("lost");
     verdict.lost = lost == codes.end() ? 0 : lost->second;
@@ -74,7 +80,8 @@ std::optional<Trouble> Session::check_serializable() {
   phase.what = Phase::What::kVerify;
   int counts = 0;
   for (int i = 0; i < kVerifyTries; ++i) {
-    const RunResult result = driver_->run(phase, progress_of("count"));
+    const RunResult result = run_phase(phase, "count");
+    if (interrupted_) return Trouble{kFailed, kInterrupted};
     if (result.lost.empty() && result.tally.errors == 0 &&
         (txns_->total_is_right() || ++counts == 2)) {
       report_.serializable = txns_->verdict();
@@ -94,6 +101,10 @@ std::optional<std::string> Session::complaint() const {
     return std::to_string(report_.verify->lost) + " acknowledged writes are lost, " +
            kv::count_text(report_.verify->unreadable, "key") + " cannot be read";
   }
+  const Tally& shown = report_.shown().tally;
+  if (shown.of(Kind::kPut).count() < report_.fill_keys && report_.cut_short.empty())
+    return "the fill has stopped, because no write is acknowledged any more" +
+           (shown.errors > 0 ? ": " + shown.errors_text() : "");
   if (!options_.slo.empty() || options_.ramp) {
     std::string failed;
     for (const ClauseVerdict& verdict : report_.slo) {
@@ -101,7 +112,7 @@ std::optional<std::string> Session::complaint() const {
       failed += (failed.empty() ? "not met: " : ", ") + verdict.text + " (" + verdict.found + ")";
     }
     if (!failed.empty()) return failed;
-    if (options_.ramp && !report_.knee) return "the first step of the ramp has failed";
+    if (!report_.ramp.empty() && !report_.knee) return "the first step of the ramp has failed";
     return std::nullopt;
   }
   std::uint64_t errors = 0;

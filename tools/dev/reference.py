@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Writes docs/reference from the help of kvd and kvctl, and from the public headers.
+"""Writes docs/reference from the help of kvd, kvctl and kvbench, and from the public headers.
 
-usage: reference.py BIN_DIR   the folder with kvd and kvctl, such as build/release/bin
+usage: reference.py BIN_DIR   the folder with those programs, such as build/release/bin
 """
 
 import os
@@ -156,6 +156,26 @@ def kvctl_page(kvctl: pathlib.Path) -> Iterator[str]:
         yield from verb_section(verb, text, common)
 
 
+def kvbench_page(kvbench: pathlib.Path) -> Iterator[str]:
+    usage, summary, *paragraphs = output_of(kvbench, "--help").strip().split("\n\n")
+    yield from ("# The flags of kvbench", NOTICE.format("the help of kvbench"),
+                prose(summary) + " [The guide](../load.md) shows how to read its results.",
+                fenced("text", [usage]))
+    for paragraph in paragraphs:
+        title, *lines = paragraph.split("\n")
+        if lines[0].startswith("  --"):
+            body = flag_table(flags_in(paragraph))
+        elif title == "Examples:":
+            body = ("<!-- not run: it is quoted from the help -->\n"
+                    + fenced("sh", [line.removeprefix("  ") for line in lines]))
+        elif lines[0].startswith("  "):
+            rows = (line.split(maxsplit=1) for line in lines)
+            body = table(["", "meaning"], [[f"`{name}`", prose(text)] for name, text in rows])
+        else:
+            body = prose("\n".join(lines))
+        yield f"## {title.removesuffix(':')}\n{body}"
+
+
 def masked(lines: list[str]) -> str:
     """Joins the lines, with blanks in place of comments and literals."""
     return re.sub(r"""//.*|/\*.*?\*/|"(?:\\.|[^"\\\n])*"|(?<!\w)'(?:\\.|[^'\\\n])'""",
@@ -273,13 +293,13 @@ def cpp_page() -> Iterator[str]:
 
 def pages(programs: pathlib.Path) -> dict[str, str]:
     parts = {"kvd.md": kvd_page(programs / "kvd"), "kvctl.md": kvctl_page(programs / "kvctl"),
-             "cpp.md": cpp_page()}
+             "kvbench.md": kvbench_page(programs / "kvbench"), "cpp.md": cpp_page()}
     return {name: "\n\n".join(paragraphs) + "\n" for name, paragraphs in parts.items()}
 
 
 def main() -> int:
     if len(sys.argv) != 2 or not all(os.path.isfile(os.path.join(sys.argv[1], program))
-                                     for program in ("kvd", "kvctl")):
+                                     for program in ("kvd", "kvctl", "kvbench")):
         print(__doc__, file=sys.stderr)
         return 2
     for name, text in pages(pathlib.Path(sys.argv[1]).resolve()).items():

@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 import loads
 from bench import Bench
+from machine import Failed
 from result import NO_PEER
 from servers import Cairn
 
@@ -35,6 +36,8 @@ def split_under_load(cluster: Cairn, keys: int, timeout: int) -> Felt:
             report = json.loads(load.communicate()[0])
         finally:
             load.kill()
+    if report.get("cut_short"):
+        raise Failed(report["warnings"][0])
     series, end = report["series"], CALM_SECONDS + max(1, round(seconds))
     return Felt(mean(one["ops"] for one in series[1:CALM_SECONDS - 1]),
                 mean(one["ops"] for one in series[CALM_SECONDS:end]), report["errors"],

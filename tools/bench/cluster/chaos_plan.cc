@@ -80,9 +80,9 @@ std::optional<std::string> parse_ramp(std::string_view text, Ramp& ramp) {
   const auto first = text.find(':');
   const auto second = first == text.npos ? text.npos : text.find(':', first + 1);
   if (slash == text.npos || second == text.npos || slash < second) return wrong();
-  const auto from = parse_decimal(text.substr(0, first));
-  const auto to = parse_decimal(text.substr(first + 1, second - first - 1));
-  const auto step = parse_decimal(text.substr(second + 1, slash - second - 1));
+  const auto from = parse_scaled(text.substr(0, first));
+  const auto to = parse_scaled(text.substr(first + 1, second - first - 1));
+  const auto step = parse_scaled(text.substr(second + 1, slash - second - 1));
   const auto hold = parse_duration(text.substr(slash + 1));
   if (!from || !to || !step || !hold) return wrong();
   ramp = {*from, *to, *step, *hold};

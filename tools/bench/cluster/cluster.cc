@@ -58,6 +58,8 @@ std::string make_directory() {
   sigset_t none;
   sigemptyset(&none);
   ::sigprocmask(SIG_SETMASK, &none, nullptr);
+  // Ctrl-C must not reach the nodes, or the run's last requests would count as errors.
+  ::setpgid(0, 0);
   ::signal(SIGPIPE, SIG_DFL);
   ::dup2(log, STDOUT_FILENO);
   ::dup2(log, STDERR_FILENO);

@@ -37,12 +37,13 @@ CallDriver::~CallDriver() = default;
 RunResult CallDriver::run(const Phase& phase, const Progress& progress) {
   const auto start = Clock::now();
   const std::size_t count = std::min(target_->doors(), slots_);
+  const WriteTimes writes;
   // A late callback may look once more after run() has returned: it shares the station.
   std::vector<std::shared_ptr<Station>> stations;
   for (std::size_t i = 0; i < count; ++i) {
     const std::size_t slots = slots_ / count + (i < slots_ % count ? 1 : 0);
     stations.push_back(std::make_shared<Station>(
-        i, slots, std::make_unique<Lane>(work_, phase, i, count, start, audit_)));
+        i, slots, std::make_unique<Lane>(work_, phase, i, count, start, audit_, writes)));
   }
   busy_ = count;
   for (auto& station : stations) pump(station);
@@ -51,13 +52,9 @@ RunResult CallDriver::run(const Phase& phase, const Progress& progress) {
   for (;;) {
     // In an open loop this thread begins what is due.
     auto wake = Clock::now() + kRefill;
-    std::uint64_t completed = 0;
-    std::uint64_t failures = 0;
     for (auto& station : stations) {
       std::lock_guard lock(station->mutex);
       const Lane& lane = *station->lane;
-      completed += lane.done();
-      failures += lane.failures();
       if (lane.open_loop() && !lane.spent(Clock::now())) {
         // With all slots taken the answers begin what is due; soon they have caught up.
         const bool full = station->in_flight == station->slots;
@@ -70,7 +67,9 @@ RunResult CallDriver::run(const Phase& phase, const Progress& progress) {
     }
     if (Clock::now() >= next_progress) {
       next_progress += kProgressEvery;
-      progress(start, completed, failures);
+      Advance advance{start};
+      for (auto& station : stations) station->lane->add_to(advance);
+      progress(advance);
     }
     for (auto& station : stations) pump(station);
   }

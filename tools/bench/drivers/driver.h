@@ -17,8 +17,7 @@ struct RunResult {
 };
 
 /// Called about every second while a phase runs.
-using Progress =
-    std::function<void(Clock::time_point start, std::uint64_t ended, std::uint64_t failures)>;
+using Progress = std::function<void(const Advance&)>;
 
 class Driver {
  public:
@@ -34,10 +33,6 @@ struct Concurrency {
   std::size_t pipeline = 1;
   std::size_t threads = 1;  // of the load generator, over HTTP
 };
-
-/// The number of operations ended, and failed, in all lanes.
-void report_progress(const std::vector<std::unique_ptr<Lane>>& lanes, Clock::time_point start,
-                     const Progress& progress);
 
 /// A library that is called: a store in this process, or a client of the native door.
 class CallTarget {

@@ -7,17 +7,6 @@
 
 namespace cairn::tools::bench {
 
-void report_progress(const std::vector<std::unique_ptr<Lane>>& lanes, Clock::time_point start,
-                     const Progress& progress) {
-  std::uint64_t ended = 0;
-  std::uint64_t failures = 0;
-  for (const auto& lane : lanes) {
-    ended += lane->done();
-    failures += lane->failures();
-  }
-  progress(start, ended, failures);
-}
-
 HttpDriver::HttpDriver(const Work& work, std::unique_ptr<Protocol> protocol,
                        std::vector<Endpoint> endpoints, const Concurrency& concurrency,
                        Clock::duration timeout, Audit* audit)
@@ -55,9 +44,10 @@ std::string HttpDriver::open() {
 
 RunResult HttpDriver::run(const Phase& phase, const Progress& progress) {
   const auto start = Clock::now();
+  const WriteTimes writes;
   std::vector<std::unique_ptr<Lane>> lanes;
   for (std::size_t i = 0; i < loops_.size(); ++i) {
-    lanes.push_back(std::make_unique<Lane>(work_, phase, i, loops_.size(), start, audit_));
+    lanes.push_back(std::make_unique<Lane>(work_, phase, i, loops_.size(), start, audit_, writes));
   }
   std::mutex mutex;  // guards running and lost
   std::condition_variable ended;
@@ -75,7 +65,9 @@ RunResult HttpDriver::run(const Phase& phase, const Progress& progress) {
   {
     std::unique_lock lock(mutex);
     while (!ended.wait_for(lock, std::chrono::seconds(1), [&] { return running == 0; })) {
-      report_progress(lanes, start, progress);
+      Advance advance{start};
+      for (const auto& lane : lanes) lane->add_to(advance);
+      progress(advance);
     }
   }
   for (std::thread& thread : threads) thread.join();

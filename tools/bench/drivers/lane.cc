@@ -12,22 +12,11 @@ using Action = Operation::Action;
 
 constexpr std::uint64_t kLaneSeeds = 0x9e3779b97f4a7c15;
 constexpr std::uint32_t kConflictsMax = 10'000;  // of one transaction
+constexpr int kFillTimeouts = 6;  // A fill gives up after so many without an acknowledged write.
+constexpr std::chrono::milliseconds kPublishEvery{100};
 
 std::uint64_t share(std::uint64_t all, std::uint64_t index, std::uint64_t count) {
   return all == UINT64_MAX ? all : all / count + (index < all % count ? 1 : 0);
-}
-
-std::uint64_t all_of(const Work& work, const Phase& phase) {
-  switch (phase.what) {
-    case Phase::What::kLoad:
-      return work.keys;
-    case Phase::What::kVerify:
-      return work.txns != nullptr ? work.keys : phase.keys->size();
-    case Phase::What::kMeasure:
-    case Phase::What::kCleanup:
-      break;
-  }
-  return phase.operations;
 }
 
 std::uint64_t nanoseconds(Clock::duration d) {
@@ -38,10 +27,10 @@ std::uint64_t nanoseconds(Clock::duration d) {
 }  // namespace
 
 Lane::Lane(const Work& work, const Phase& phase, std::uint64_t index, std::uint64_t count,
-           Clock::time_point start, Audit* audit)
+           Clock::time_point start, Audit* audit, const WriteTimes& writes)
     : work_(work),
       phase_(phase),
-      left_(share(all_of(work, phase), index, count)),
+      left_(share(operations_of(work, phase), index, count)),
       next_in_order_(phase.first_key + index),
       step_(count),
       start_(start),
@@ -61,6 +50,12 @@ Lane::Lane(const Work& work, const Phase& phase, std::uint64_t index, std::uint6
   next_due_ =
       start + interval_ * static_cast<std::int64_t>(index) / static_cast<std::int64_t>(count);
   tally_.first = start;
+  tally_.writes = writes;
+  if (work.fills && phase.what == Phase::What::kMeasure) {
+    fill_.emplace(work, index, count, share(work.keys, index, count),
+                  share(work.readers, index, count));
+    give_up_ = start + work.timeout;
+  }
   if (open_loop() && stop_ != Clock::time_point::max() && next_due_ < stop_) {
     const auto due = (stop_ - next_due_ + interval_ - Clock::duration(1)) / interval_;
     tally_.not_sent = std::min(left_, static_cast<std::uint64_t>(due));  // as yet
@@ -71,20 +66,22 @@ bool Lane::spent(Clock::time_point now) const {
   if (left_ == 0) return true;
   if (work_.interrupted != nullptr && *work_.interrupted && phase_.what != Phase::What::kCleanup)
     return true;
+  if (fill_) return fill_->is_complete() || now >= give_up_;
   // An open loop owes what was due before the end, and has the same time again for it.
   return open_loop() ? next_due_ >= stop_ || now >= give_up_ : now >= stop_;
 }
 
 std::optional<Operation> Lane::take(Clock::time_point now) {
   if (spent(now) || (open_loop() && next_due_ > now)) return std::nullopt;
+  Operation operation;
+  if (fill_ && !fill_->choose(operation, random_)) return std::nullopt;
   --left_;
   if (tally_.not_sent > 0) --tally_.not_sent;
-  Operation operation;
   operation.due = open_loop() ? next_due_ : now;
   operation.began = now;
   operation.asked = now;
   next_due_ += interval_;
-  choose(operation);
+  if (!fill_) choose(operation);
   if (operation.action == Action::kPut) {
     operation.value = random_.next();
     if (witness_ != nullptr) operation.stamp = witness_->next_stamp();
@@ -221,6 +218,7 @@ std::optional<Operation> Lane::ended(const Operation& operation, const Outcome& 
   if (outcome.result == Outcome::Result::kConflict) return guard_failed(operation, now);
   if (witness_ != nullptr && phase_.what != Phase::What::kCleanup)
     witness_->ended(operation, outcome, now);
+  if (fill_) fill_->ended(operation, outcome.result == Outcome::Result::kOk);
   if (operation.tail != 0 && operation.action == Action::kPut) chooser_.insert_ended(operation.key);
   if (outcome.result == Outcome::Result::kError) {
     failed(operation, outcome.code, now);
@@ -256,6 +254,21 @@ Clock::time_point Lane::within_run(Clock::time_point now) const {
   return open_loop() ? now : std::min(now, stop_);
 }
 
+void Lane::add_to(Advance& advance) {
+  // In this order a failure is never seen without its end.
+  advance.failures += failures_.load(std::memory_order_acquire);
+  advance.ended += done_.load(std::memory_order_relaxed);
+  advance.puts += puts_.load(std::memory_order_relaxed);
+  const std::lock_guard lock(published_mutex_);
+  advance.recent.merge(std::exchange(published_, {}));
+}
+
+void Lane::publish_latencies(Clock::time_point now) {
+  next_publication_ = now + kPublishEvery;
+  const std::lock_guard lock(published_mutex_);
+  published_.merge(std::exchange(unpublished_, {}));
+}
+
 void Lane::count(Clock::time_point now) {
   ++tally_.operations;
   tally_.last = std::max(tally_.last, within_run(now));
@@ -271,6 +284,10 @@ void Lane::succeeded(const Operation& operation, Clock::time_point now) {
   tally_.by_kind[static_cast<std::size_t>(operation.kind)].record(latency);
   tally_.series.succeeded(now - start_, latency, write);
   if (write) tally_.writes.acknowledged(within_run(now) - start_);
+  if (write && fill_) give_up_ = now + kFillTimeouts * work_.timeout;
+  puts_.store(tally_.of(Kind::kPut).count(), std::memory_order_relaxed);
+  unpublished_.record(latency);
+  if (now >= next_publication_) publish_latencies(now);
   count(now);
 }
 
@@ -279,8 +296,8 @@ void Lane::failed(const Operation& operation, const std::string& code, Clock::ti
   ++tally_.errors_by_code[code];
   tally_.failing.record(nanoseconds(now - operation.due));
   tally_.series.failed(now - start_);
-  failures_.store(tally_.errors, std::memory_order_relaxed);
   count(now);
+  failures_.store(tally_.errors, std::memory_order_release);
   // A key that is missing makes the run worthless: no waiting until all the others have failed too.
   if (phase_.what == Phase::What::kLoad || phase_.what == Phase::What::kCleanup) left_ = 0;
 }

@@ -4,20 +4,32 @@
 
 #include <atomic>
 #include <cstdint>
+#include <mutex>
 #include <optional>
 
 #include "tools/bench/measure/audit.h"
 #include "tools/bench/measure/tally.h"
+#include "tools/bench/workloads/fill.h"
 #include "tools/bench/workloads/keys.h"
 #include "tools/bench/workloads/work.h"
 
 namespace cairn::tools::bench {
 
+/// How far the lanes of a phase are.
+struct Advance {
+  Clock::time_point start;
+  std::uint64_t ended = 0;
+  std::uint64_t failures = 0;
+  std::uint64_t puts = 0;    // that were acknowledged
+  CoarseHistogram recent{};  // the latencies since the lanes were last asked
+};
+
 class Lane {
  public:
   /// The `index`-th of `count` lanes: each has its share of the phase. `audit` may be null.
+  /// All of them get copies of the same `writes`.
   Lane(const Work& work, const Phase& phase, std::uint64_t index, std::uint64_t count,
-       Clock::time_point start, Audit* audit);
+       Clock::time_point start, Audit* audit, const WriteTimes& writes = {});
 
   /// The next operation, if it may begin by now.
   std::optional<Operation> take(Clock::time_point now);
@@ -34,8 +46,7 @@ class Lane {
 
   [[nodiscard]] const Tally& tally() const { return tally_; }
   /// For progress, from any thread.
-  [[nodiscard]] std::uint64_t done() const { return done_.load(std::memory_order_relaxed); }
-  [[nodiscard]] std::uint64_t failures() const { return failures_.load(std::memory_order_relaxed); }
+  void add_to(Advance& advance);
 
  private:
   Kind choose_kind();
@@ -50,6 +61,7 @@ class Lane {
                                                        const Outcome& outcome) const;
   void succeeded(const Operation& operation, Clock::time_point now);
   void failed(const Operation& operation, const std::string& code, Clock::time_point now);
+  void publish_latencies(Clock::time_point now);
   void count(Clock::time_point now);
   [[nodiscard]] Clock::time_point within_run(Clock::time_point now) const;
   void verified(const Operation& operation, const Outcome& outcome, Clock::time_point now);
@@ -61,16 +73,23 @@ class Lane {
   const std::uint64_t step_;
   const Clock::time_point start_;
   Clock::time_point stop_;
-  Clock::time_point give_up_;  // an open loop that is late by its whole length has lost
+  // An open loop that is late by its whole length has lost, and so has a fill that stands still.
+  Clock::time_point give_up_;
   Clock::duration interval_;
   Clock::time_point next_due_;
   Random random_;
   KeyChooser chooser_;
+  std::optional<Fill> fill_;
   Audit* const audit_;
   Witness* const witness_;
   Tally tally_;
   std::atomic<std::uint64_t> done_{0};
   std::atomic<std::uint64_t> failures_{0};
+  std::atomic<std::uint64_t> puts_{0};
+  CoarseHistogram unpublished_;
+  Clock::time_point next_publication_{};
+  std::mutex published_mutex_;
+  CoarseHistogram published_;
 };
 
 }  // namespace cairn::tools::bench

@@ -68,7 +68,8 @@ class EtcdProtocol final : public Protocol {
 
  private:
   std::string value_of(const Operation& operation) const {
-    if (operation.stamp == 0) return encoded_[operation.value % encoded_.size()];
+    if (operation.stamp == 0 && !operation.fresh_value)
+      return encoded_[operation.value % encoded_.size()];
     std::string value;
     values_.append(value, operation);
     return http::encode_base64(value);

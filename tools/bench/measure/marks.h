@@ -1,8 +1,10 @@
 // Moments of a run worth a line in its picture.
 #pragma once
 
+#include <map>
 #include <mutex>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "tools/bench/workloads/work.h"
@@ -15,26 +17,27 @@ struct Mark {
   std::string text;  // for people
 };
 
-/// Any thread. At most kMax are kept.
+/// Any thread. Each kind has a bound of its own, so that hours of flushes hide no election.
 class Marks {
  public:
   static constexpr std::size_t kMax = 1000;
   void add(std::string kind, std::string text) {
     const auto now = Clock::now();
     const std::lock_guard lock(mutex_);
-    if (marks_.size() < kMax) marks_.push_back({now, std::move(kind), std::move(text)});
+    const std::size_t count = ++counts_[kind];
+    if (count == kMax) text += "; later events of this kind are not listed";
+    if (count <= kMax) marks_.push_back({now, std::move(kind), std::move(text)});
   }
-  [[nodiscard]] std::vector<Mark> between(Clock::time_point from, Clock::time_point to) const {
+  /// Returns the marks since the last call.
+  std::vector<Mark> take() {
     const std::lock_guard lock(mutex_);
-    std::vector<Mark> some;
-    for (const Mark& mark : marks_) {
-      if (mark.at >= from && mark.at <= to) some.push_back(mark);
-    }
-    return some;
+    counts_.clear();
+    return std::exchange(marks_, {});
   }
 
  private:
-  mutable std::mutex mutex_;
+  std::mutex mutex_;
+  std::map<std::string, std::size_t> counts_;
   std::vector<Mark> marks_;
 };
 

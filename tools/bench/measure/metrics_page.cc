@@ -22,9 +22,16 @@ MetricsPage parse_metrics(std::string_view text) {
   return page;
 }
 
-double sum_of(const MetricsPage& page, std::string_view name) {
+bool has_metric(const MetricsPage& page, std::string_view name) {
+  const std::string labelled = std::string(name) + '{';
+  const auto at = page.lower_bound(labelled);
+  return page.contains(name) || (at != page.end() && at->first.starts_with(labelled));
+}
+
+double sum_of(const MetricsPage& page, std::string_view name, std::string_view labels) {
   double sum = 0;
   for (auto at = page.lower_bound(name); at != page.end() && at->first.starts_with(name); ++at) {
+    if (at->first.find(labels) == std::string::npos) continue;
     if (at->first.size() == name.size() || at->first[name.size()] == '{') sum += at->second;
   }
   return sum;

@@ -11,8 +11,10 @@ namespace cairn::tools::bench {
 using MetricsPage = std::map<std::string, double, std::less<>>;
 /// Lines that are none are passed over.
 [[nodiscard]] MetricsPage parse_metrics(std::string_view text);
-/// The sum over all labels.
-[[nodiscard]] double sum_of(const MetricsPage& page, std::string_view name);
+[[nodiscard]] bool has_metric(const MetricsPage& page, std::string_view name);
+/// The sum over all labels, or over those whose text contains `labels`.
+[[nodiscard]] double sum_of(const MetricsPage& page, std::string_view name,
+                            std::string_view labels = {});
 /// Of one label's value: of(page, "x_total", "thread", "log"); negative: there is none.
 [[nodiscard]] double of(const MetricsPage& page, std::string_view name, std::string_view label,
                         std::string_view value);

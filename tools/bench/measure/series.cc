@@ -1,13 +1,9 @@
 #include "tools/bench/measure/series.h"
 
 #include <algorithm>
-#include <bit>
 
 namespace cairn::tools::bench {
 namespace {
-
-// A day; later writes are not told apart.
-constexpr std::uint64_t kMillisecondsMax = 86'400'000;
 
 void add(Series::Slot& to, const Series::Slot& from) {
   to.operations += from.operations;
@@ -64,33 +60,23 @@ void Series::merge(const Series& other) {
 }
 
 void WriteTimes::acknowledged(std::chrono::nanoseconds since_start) {
-  const std::uint64_t ms =
-      std::min(not_negative(since_start.count()) / 1'000'000, kMillisecondsMax);
-  if (ms / 64 >= words_.size()) words_.resize(ms / 64 + 1);
-  words_[ms / 64] |= 1ull << (ms % 64);
-}
-
-void WriteTimes::merge(const WriteTimes& other) {
-  if (words_.size() < other.words_.size()) words_.resize(other.words_.size());
-  for (std::size_t i = 0; i < other.words_.size(); ++i) words_[i] |= other.words_[i];
+  const std::uint64_t now = not_negative(since_start.count()) / 1'000'000;
+  std::uint64_t before = shared_->last.load(std::memory_order_relaxed);
+  do {
+    if (now <= before) return;
+  } while (!shared_->last.compare_exchange_weak(before, now));
+  const std::uint64_t gap = (now - before) << 32 | (before & UINT32_MAX);
+  std::uint64_t longest = shared_->longest.load();
+  while (gap >> 32 > longest >> 32 && !shared_->longest.compare_exchange_weak(longest, gap))
+    continue;
 }
 
 WriteTimes::Gap WriteTimes::longest_gap(std::chrono::milliseconds end) const {
-  Gap longest;
-  std::int64_t before = 0;  // the last write, or the begin
-  const auto reach = [&](std::int64_t ms) {
-    if (ms - before > longest.length.count()) {
-      longest = {std::chrono::milliseconds(before), std::chrono::milliseconds(ms - before)};
-    }
-    before = std::max(before, ms);
-  };
-  for (std::size_t i = 0; i < words_.size(); ++i) {
-    for (std::uint64_t word = words_[i]; word != 0; word &= word - 1) {
-      reach(static_cast<std::int64_t>(i) * 64 + std::countr_zero(word));
-    }
-  }
-  reach(end.count());
-  return longest;
+  using std::chrono::milliseconds;
+  const std::uint64_t longest = shared_->longest.load();
+  const Gap closed{milliseconds(longest & UINT32_MAX), milliseconds(longest >> 32)};
+  const milliseconds last(shared_->last.load());
+  return end - last > closed.length ? Gap{last, end - last} : closed;
 }
 
 }  // namespace cairn::tools::bench

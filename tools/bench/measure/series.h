@@ -1,8 +1,10 @@
 // What happened when: a slot for each second of a phase, and the longest time without a write.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <cstdint>
+#include <memory>
 #include <vector>
 
 #include "tools/lib/histogram.h"
@@ -35,7 +37,8 @@ class Series {
   std::chrono::seconds width_{1};
 };
 
-/// A bit for each millisecond of a phase in which a write was acknowledged.
+/// The longest time of a phase in which no write was acknowledged. Copies share their state, so
+/// that the lanes of a phase, on any threads, fill each other's gaps.
 class WriteTimes {
  public:
   struct Gap {
@@ -43,12 +46,15 @@ class WriteTimes {
     std::chrono::milliseconds length{0};
   };
   void acknowledged(std::chrono::nanoseconds since_start);
-  void merge(const WriteTimes& other);
   /// The longest time without a write between the begin of the phase and `end`.
   [[nodiscard]] Gap longest_gap(std::chrono::milliseconds end) const;
 
  private:
-  std::vector<std::uint64_t> words_;
+  struct Shared {
+    std::atomic<std::uint64_t> last{0};     // in milliseconds
+    std::atomic<std::uint64_t> longest{0};  // its length in the upper half, its begin in the lower
+  };
+  std::shared_ptr<Shared> shared_ = std::make_shared<Shared>();
 };
 
 }  // namespace cairn::tools::bench

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "tools/lib/text/text_table.h"
+
 namespace cairn::tools::bench {
 
 void Tally::merge(const Tally& other) {
@@ -17,7 +19,7 @@ void Tally::merge(const Tally& other) {
   for (std::size_t i = 0; i < kKinds; ++i) by_kind[i].merge(other.by_kind[i]);
   failing.merge(other.failing);
   series.merge(other.series);
-  writes.merge(other.writes);
+  writes = other.writes;  // The lanes of a phase share it.
   for (const std::uint64_t key : other.lost) {
     if (lost.size() < kLostMax) lost.push_back(key);
   }
@@ -33,6 +35,19 @@ double Tally::seconds() const {
 double Tally::per_second() const {
   const double span = seconds();
   return span > 0 ? static_cast<double>(operations - errors) / span : 0;
+}
+
+bool Tally::reaches(double offered) const {
+  return not_sent == 0 && per_second() >= 0.95 * offered;
+}
+
+std::string Tally::errors_text() const {
+  const auto most =
+      std::ranges::max_element(errors_by_code, {}, [](const auto& entry) { return entry.second; });
+  std::string text =
+      std::to_string(errors) + " of " + std::to_string(operations) + " operations failed";
+  if (most == errors_by_code.end()) return text;
+  return text + (most->second == errors ? " with " : ", most often with ") + printable(most->first);
 }
 
 WriteTimes::Gap Tally::longest_write_gap() const {

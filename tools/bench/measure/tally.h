@@ -37,6 +37,10 @@ struct Tally {
   void merge(const Tally& other);
   [[nodiscard]] double seconds() const;
   [[nodiscard]] double per_second() const;  // operations that ended well
+  /// Says whether all that was due was sent, and 95 % of this rate succeeded.
+  [[nodiscard]] bool reaches(double offered) const;
+  /// Returns "822 of 901 operations failed with overloaded".
+  [[nodiscard]] std::string errors_text() const;
   [[nodiscard]] const Histogram& of(Kind kind) const {
     return by_kind[static_cast<std::size_t>(kind)];
   }

@@ -10,8 +10,6 @@ namespace {
 
 constexpr std::chrono::seconds kEvery{1};
 constexpr std::chrono::milliseconds kPatience{900};
-// Two hours; the oldest go.
-constexpr std::size_t kLooksMax = 7200;
 // Changes of so many partitions at once are one mark.
 constexpr std::size_t kLeaderMarksMax = 3;
 
@@ -47,8 +45,12 @@ Watcher::~Watcher() {
 void Watcher::run() {
   auto next = Clock::now();
   for (;;) {
-    for (auto& node : nodes_) look_at(*node);
-    next = std::max(next + kEvery, Clock::now());
+    {
+      const std::lock_guard lock(nodes_mutex_);
+      for (auto& node : nodes_) look_at(*node);
+    }
+    // The pause lets begin_run() and end_run() have their turn even if no node answers.
+    next = std::max(next + kEvery, Clock::now() + std::chrono::milliseconds(10));
     std::unique_lock lock(mutex_);
     if (over_cv_.wait_until(lock, next, [this] { return over_; })) return;
   }
@@ -71,10 +73,8 @@ void Watcher::look_at(Node& node) {
   if (!page) return;
   Look look{Clock::now(), parse_metrics(*page)};
   if (const auto view = ask(node, "/v1/cluster")) note_leaders(*view, node);
-  const std::lock_guard lock(mutex_);
-  if (!node.looks.empty()) note_changes(node, node.looks.back().page, look.page);
-  if (node.looks.size() >= kLooksMax) node.looks.erase(node.looks.begin());
-  node.looks.push_back(std::move(look));
+  if (const MetricsPage* before = node.history.latest()) note_changes(node, *before, look.page);
+  node.history.add(std::move(look));
 }
 
 void Watcher::note_changes(const Node& node, const MetricsPage& before, const MetricsPage& now) {
@@ -92,7 +92,6 @@ void Watcher::note_changes(const Node& node, const MetricsPage& before, const Me
 void Watcher::note_leaders(const std::string& cluster_view, Node& node) {
   const auto view = json_object(cluster_view);
   if (const auto id = json_number(view, "node"); id != 0) {
-    const std::lock_guard lock(mutex_);
     node.name = "node " + std::to_string(id);
   }
   std::size_t changed = 0;
@@ -119,25 +118,24 @@ void Watcher::note_leaders(const std::string& cluster_view, Node& node) {
   }
 }
 
-std::vector<Watcher::Span> Watcher::spans(Clock::time_point from, Clock::time_point to) const {
-  const std::lock_guard lock(mutex_);
-  std::vector<Span> all;
-  for (const auto& node : nodes_) {
-    Span span;
-    span.node = node->name;
-    std::size_t looks = 0;
-    for (const Look& look : node->looks) {
-      if (look.at < from || look.at > to) continue;
-      // A node that was started again counts from 0: what it did before is left out.
-      const bool anew = looks > 0 && sum_of(look.page, "process_cpu_seconds_total") <
-                                         sum_of(span.last.page, "process_cpu_seconds_total");
-      if (anew) looks = 0;
-      if (looks++ == 0) span.first = look;
-      span.last = look;
-    }
-    if (looks >= 2) all.push_back(std::move(span));
+void Watcher::begin_run() {
+  const std::lock_guard lock(nodes_mutex_);
+  for (auto& node : nodes_) {
+    node->history = {};
+    if (node->answers) look_at(*node);
   }
-  return all;
+}
+
+Watched Watcher::end_run() {
+  const std::lock_guard lock(nodes_mutex_);
+  Watched watched;
+  for (auto& node : nodes_) {
+    if (node->answers) look_at(*node);
+    if (auto span = node->history.span(node->name)) watched.spans.push_back(std::move(*span));
+    if (node->history.latest() != nullptr)
+      watched.servers.push_back({node->name, node->history.samples()});
+  }
+  return watched;
 }
 
 }  // namespace cairn::tools::bench

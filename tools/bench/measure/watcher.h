@@ -9,15 +9,15 @@
 #include <vector>
 
 #include "tools/bench/measure/marks.h"
-#include "tools/bench/measure/metrics_page.h"
+#include "tools/bench/measure/server_history.h"
 #include "tools/lib/client/http_client.h"
 
 namespace cairn::tools::bench {
 
-/// What a node's metrics said at one time.
-struct Look {
-  Clock::time_point at;
-  MetricsPage page;
+/// What the servers that answered have told during a run.
+struct Watched {
+  std::vector<Span> spans;
+  std::vector<ServerSeries> servers;
 };
 
 class Watcher {
@@ -28,20 +28,18 @@ class Watcher {
   Watcher(const Watcher&) = delete;
   Watcher& operator=(const Watcher&) = delete;
 
-  /// The first and the last look at each node within that time; none: it did not answer twice.
-  struct Span {
-    std::string node;  // "node 2", or its address
-    Look first, last;
-  };
-  [[nodiscard]] std::vector<Span> spans(Clock::time_point from, Clock::time_point to) const;
+  /// Both read the servers' metrics at once, so that what end_run() returns covers the same time
+  /// as the run's own figures.
+  void begin_run();
+  [[nodiscard]] Watched end_run();
 
  private:
   struct Node {
     explicit Node(const Endpoint& endpoint) : client(endpoint), name(endpoint.authority()) {}
     HttpClient client;
     bool answers = true;
-    std::string name;         // its address until it has told its id; written under mutex_
-    std::vector<Look> looks;  // guarded by mutex_
+    std::string name;  // its address until it has told its id
+    ServerHistory history;
   };
   struct Leadership {
     std::uint64_t leader = 0, term = 0;
@@ -54,9 +52,10 @@ class Watcher {
   [[nodiscard]] std::optional<std::string> ask(Node& node, const char* target);
 
   Marks& marks_;
+  std::mutex nodes_mutex_;  // guards nodes_ and leaders_, and is held while nodes are asked
   std::vector<std::unique_ptr<Node>> nodes_;
   std::vector<Leadership> leaders_;  // by partition
-  mutable std::mutex mutex_;         // guards the looks and over_
+  std::mutex mutex_;                 // guards over_
   std::condition_variable over_cv_;
   bool over_ = false;
   std::thread thread_;

@@ -1,78 +1,99 @@
+// tools/dev/reference.py and cmake/manual_page.sh read the layout of this text: a paragraph has a
+// title, and then flags, examples, a table of two columns or prose.
 #include "tools/bench/options/help.h"
 
-#include "tools/bench/workloads/work.h"
+#include "tools/bench/options/options.h"
 
 namespace cairn::tools::bench {
 namespace {
 
-constexpr const char* kBegin =
-    "usage: kvbench [flags]\n"
-    "       kvbench compare [--threshold PERCENT] A.json B.json\n"
-    "       kvbench completion bash|zsh\n\n"
-    "Puts a Cairn cluster, a store in this process, or a server of etcd's API under load, and "
-    "says\n"
-    "what it saw. Closed loop by default: each client begins its next operation when one has\n"
-    "ended. Open loop with --rate: an operation is due when the schedule says so, and its "
-    "response\n"
-    "latency counts from then, its service time from when it was sent. What was due and is not\n"
-    "sent after twice the duration is given up, and told.\n\n"
-    "  kvbench --endpoints http://127.0.0.1:8001,http://127.0.0.1:8002 --workload mixed\n"
-    "  kvbench --prefix bench/ --cleanup   # on a cluster that is in use\n"
-    "  kvbench --cluster 3 --workload ycsb-a --duration 30s --report report.html\n"
-    "  kvbench --endpoints embedded:bench-data --workload get --rate 20000\n"
-    "  kvbench --cluster 3 --link 10ms --link-rate 100Mbit   # as across sites\n"
-    "  kvbench --cluster 3 --workload txn --distribution zipfian --check serializable\n"
-    "  kvbench --ramp 1000:20000:1000/10s --slo 'p99<5ms,errors=0'\n"
-    "  kvbench --cluster 3 --workload mixed --keys 1000 --duration 40s \\\n"
-    "      --chaos kill-leader@10s,cut@20s:5s,stall@30s:2s --check linearizable --verify \\\n"
-    "      --slo 'gap<2s,linearizable,verified'\n"
-    "  kvbench --runs 5 --output json > a.json   # and after the change > b.json\n"
-    "  kvbench compare a.json b.json\n\n";
+constexpr const char* kUsageText = R"(usage: kvbench [flags]
+       kvbench compare [--threshold PERCENT] A.json B.json
+       kvbench completion bash|zsh
 
-constexpr const char* kVerdicts =
-    "\nVerdicts:\n"
-    "  --check linearizable looks at each key's puts and gets by themselves, and is exact for "
-    "them\n"
-    "  (Gibbons and Korach 1997). Where there are too many to keep (2 million a thread) it goes "
-    "on\n"
-    "  with half of the keys, and says so. Scans are not looked at.\n"
-    "  --check serializable turns a quarter of the operations of --workload txn into appends to\n"
-    "  lists and reads of them. At the end the balances must add up, and the dependencies among "
-    "the\n"
-    "  first 2 million list transactions and real time must have no cycle (G0, G1, G-single, G2).\n"
-    "  --verify reads every written key at the end: it must hold a write after which no other one\n"
-    "  was begun and acknowledged.\n"
-    "  --chaos harms only nodes that --cluster started. cut silences the leader's connections to\n"
-    "  its peers, which then go through a relay in this process for the whole run. Lengths are 2s\n"
-    "  (down, stopped) or 3s (cut) unless they are given.\n"
-    "  --slo: p50 p90 p99 p99.9 max mean with < or <= and a time, of all operations, failed ones\n"
-    "  too; errors=0, errors<N; error-rate<0.1%; rate>N; gap<500ms (the longest time without an\n"
-    "  acknowledged write); linearizable; verified. With --runs each run must meet them. With\n"
-    "  --ramp they make the knee.\n"
-    "  compare tests whether B differs from A (Mann-Whitney U, two-sided, p < 0.05): over the "
-    "rates\n"
-    "  and p99s of the runs where both files have 4 or more, else over those of the seconds, the\n"
-    "  first and the last left out. A difference counts if its median is also beyond the "
-    "threshold\n"
-    "  (2 %). Seconds of one run depend on each other: --runs 5 or more is the better evidence.\n"
-    "\nWatches, leases and locks have no workload.\n"
-    "\nProgress is on stderr; JSON is one object alone on stdout.\n"
-    "Exit status: 0 done; 1 an operation failed (with --slo instead: a clause did), or --check or\n"
-    "--verify found something, or a ramp's first rate or --cleanup failed; 2 usage; 3 cannot "
-    "reach.\n"
-    "compare: 0 B is not worse, 1 B is slower or its p99 is higher, 2 usage.\n";
+Measures the throughput and latency of a Cairn cluster, an embedded store, or etcd.
+)";
 
-}  // namespace
+constexpr const char* kExamples = R"(
+Examples:
+  kvbench --cluster 3 --workload ycsb-a --duration 30s --report report.html
+  kvbench --endpoints http://127.0.0.1:8001 --reads 90% --rate 5k --prefix bench/ --cleanup
+  kvbench --endpoints embedded:bench-data --workload get --keys 1M
+  kvbench --cluster 1 --fill 10G --value-size 1k --report fill.html
+  kvbench --ramp 1k:20k:1k/10s --slo 'p99<5ms,errors=0'
+  kvbench --cluster 3 --workload mixed --keys 1000 --duration 40s \
+      --chaos kill-leader@10s,cut@20s:5s --slo 'gap<2s,linearizable,verified'
+  kvbench --runs 5 --output json > a.json   # and b.json after the change
+  kvbench compare a.json b.json
+)";
 
-std::string help_text(const Settings& settings) {
-  std::string out = kBegin + settings.help() + "\nWorkloads:\n";
+constexpr const char* kVerdicts = R"(
+Numbers:
+In a count or a rate, k, M and G are powers of 1000. In a SIZE they are powers of 1024, as are
+KiB, MiB and GiB, while kB, MB and GB are powers of 1000.
+
+Clauses:
+  p99<5ms          also p50, p90, p99.9, max and mean, with < or <=; failed operations count too
+  errors=0         also errors<N; operations that were never sent count as errors
+  error-rate<0.1%  the same as a share of all operations that were due
+  rate>20000       operations a second that succeeded
+  gap<500ms        the longest time without an acknowledged write
+  linearizable     runs --check linearizable, which must find nothing
+  verified         runs --verify, which must find nothing
+
+Checks:
+The check for linearizability is exact for the puts and gets of each key (Gibbons and Korach
+1997), and leaves out scans. Beyond 2 million operations a thread it goes on with half of the
+keys, and says so.
+The check for serializability turns a quarter of the transfers into appends to lists and reads of
+them. At the end the balances must add up, and the dependencies among the first 2 million list
+transactions and real time must have no cycle (G0, G1, G-single, G2).
+With --verify, each key must hold a write after which no other was begun and acknowledged.
+
+Faults:
+  kill-leader    kills the leader, and starts it again after LENGTH or 2s
+  kill-follower  does the same to a follower
+  stall          freezes the leader for LENGTH or 2s
+  cut            cuts it off for LENGTH or 3s; the nodes talk through a relay for the whole run
+
+Comparing:
+kvbench compare tests the rates and p99s of the runs if both files have 4 or more, and otherwise
+those of the seconds without the first and the last (Mann-Whitney U, two-sided, p < 0.05). The
+medians must also differ by the threshold, 2 % by default. The seconds of a run depend on each
+other, so --runs 5 is the better evidence. The shares of errors must differ with p < 0.01, and by
+a quarter or a percentage point.
+It exits with 1 if B is slower, has a higher p99 or has more errors, and with 2 for a mistake.
+
+Exit status:
+  0      the run has passed
+  1      a clause was not met, or without --slo an operation failed or was never sent
+  1      a check, a fill, the first step of a ramp or --cleanup has failed
+  2      the command has a mistake
+  3      no server can be reached
+  128+N  signal N has cut the run short; a second signal ends kvbench at once
+)";
+
+std::string workloads_text() {
+  std::string out = "\nWorkloads:\n";
   for (const Mix& mix : mixes()) {
-    out += "  " + std::string(mix.name) + std::string(8 - mix.name.size(), ' ') +
+    out += "  " + std::string(mix.name) + std::string(9 - mix.name.size(), ' ') +
            std::string(mix.about) +
            (mix.distribution == Distribution::kZipfian  ? "; zipfian"
             : mix.distribution == Distribution::kLatest ? "; latest"
                                                         : "") +
            "\n";
+  }
+  return out;
+}
+
+}  // namespace
+
+std::string help_text() {
+  std::string out = kUsageText;
+  const std::vector<FlagGroup> groups = bench_flag_groups();
+  for (const FlagGroup& group : groups) {
+    out += "\n" + group.title + ":\n" + Settings(group.flags).help();
+    if (&group == &groups.front()) out += kExamples + workloads_text();
   }
   return out + kVerdicts;
 }

@@ -3,10 +3,8 @@
 
 #include <string>
 
-#include "tools/lib/settings/settings.h"
-
 namespace cairn::tools::bench {
 
-[[nodiscard]] std::string help_text(const Settings& settings);
+[[nodiscard]] std::string help_text();
 
 }  // namespace cairn::tools::bench

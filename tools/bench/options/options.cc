@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cmath>
 #include <sstream>
 
 #include "tools/bench/text/text.h"
@@ -20,6 +21,30 @@ using Wrong = std::optional<std::string>;
 
 std::string bad_choice(const Settings& settings, const char* name, const std::string& choices) {
   return settings.where(name) + ": \"" + settings.text(name) + "\" is not " + choices;
+}
+
+constexpr std::uint64_t kKeysMax = 1'000'000'000;
+
+enum class Amount { kCount, kSize };
+
+/// Takes the short forms of other load generators too: 1k is 1000 of a count and 1024 of a size.
+Wrong read_amount(const Settings& settings, const char* name, Amount kind, std::uint64_t max,
+                  std::uint64_t& amount) {
+  const std::string& given = settings.text(name);
+  const bool is_size = kind == Amount::kSize;
+  auto value = is_size ? parse_bytes(given) : parse_number(given);
+  // Without a suffix a point is refused, since "1.000" is a thousand in many countries.
+  if (const auto scaled = parse_scaled(given, is_size ? 1024 : 1000);
+      !value && !parse_decimal(given) && scaled && *scaled < 1e18 &&
+      std::abs(*scaled - std::round(*scaled)) < 1e-3)
+    value = static_cast<std::uint64_t>(std::llround(*scaled));
+  if (!value)
+    return bad_choice(settings, name,
+                      is_size ? "a size, such as 256, 1k or 10GB" : "a number, such as 500 or 10k");
+  if (*value < 1 || *value > max)
+    return settings.where(name) + ": " + given + " is out of range: 1 .. " + std::to_string(max);
+  amount = *value;
+  return std::nullopt;
 }
 
 constexpr std::string_view kNative = "cairn://";
@@ -120,7 +145,8 @@ Wrong read_target(const Settings& settings, Options& options) {
 }
 
 Wrong read_mix(const Settings& settings, Work& work) {
-  work.mix = find_mix(settings.text("workload"));
+  work.mix = find_mix(
+      settings.given("reads") && !settings.given("workload") ? "mixed" : settings.text("workload"));
   if (work.mix == nullptr) {
     std::string names;
     for (const Mix& mix : mixes()) (names += names.empty() ? "" : ", ") += mix.name;
@@ -138,6 +164,64 @@ Wrong read_mix(const Settings& settings, Work& work) {
     return bad_choice(settings, "distribution", "uniform, zipfian or latest");
   }
   return std::nullopt;
+}
+
+Wrong read_share_of_reads(const Settings& settings, Options& options) {
+  if (!settings.given("reads")) return std::nullopt;
+  std::string_view given = settings.text("reads");
+  const bool has_sign = given.ends_with('%');
+  const double percent = parse_decimal(given.substr(0, given.size() - has_sign)).value_or(-1);
+  const double per_mille = std::round(10 * percent);
+  // A bare 0.9 may well be meant as 90 %.
+  if (percent < 0 || percent > 100 || std::abs(10 * percent - per_mille) > 1e-6 ||
+      (!has_sign && percent > 0 && percent <= 1))
+    return bad_choice(settings, "reads", "a share from 0% to 100%, such as 90% or 99.5%");
+  Mix mix = *options.work.mix;
+  if (mix.reads() == 0 || mix.reads() == 1000)
+    return "--reads needs a workload that both reads and writes, such as mixed";
+  for (std::size_t i = 0; i < kKinds; ++i) {
+    const bool reads = static_cast<Kind>(i) == Kind::kGet || static_cast<Kind>(i) == Kind::kScan;
+    if (mix.per_mille[i] > 0)
+      mix.per_mille[i] = static_cast<unsigned>(reads ? per_mille : 1000 - per_mille);
+  }
+  options.own_mix = std::make_shared<Mix>(mix);
+  options.work.mix = options.own_mix.get();
+  return std::nullopt;
+}
+
+Wrong read_fill(const Settings& settings, Options& options) {
+  if (!settings.given("fill"))
+    return settings.given("readers") ? Wrong("--readers needs --fill") : Wrong();
+  for (const char* other :
+       {"workload", "reads", "keys", "distribution", "duration", "ops", "rate", "ramp", "runs"})
+    if (settings.given(other))
+      return "--fill and --" + std::string(other) + " contradict each other";
+  if (settings.given("warmup") && settings.duration("warmup").count() > 0)
+    return "--fill measures from its first write: leave out --warmup";
+  if (settings.number("pipeline") > 1)
+    return "with --pipeline the readers of --fill would wait behind writes: raise --clients";
+  if (settings.number("clients") < settings.number("threads"))
+    return "--fill needs at least as many --clients as --threads";
+  Work& work = options.work;
+  std::uint64_t bytes = 0;
+  if (auto error = read_amount(settings, "fill", Amount::kSize, kKeysMax * work.item_size(), bytes))
+    return error;
+  work.keys = (bytes + work.item_size() - 1) / work.item_size();
+  work.fills = true;
+  work.readers = settings.number("readers");
+  options.own_mix = std::make_shared<Mix>(Mix{"fill", {0, 1000}, Distribution::kUniform, ""});
+  work.mix = options.own_mix.get();
+  return std::nullopt;
+}
+
+Wrong read_sizes(const Settings& settings, Work& work) {
+  std::uint64_t key_size = 0, value_size = 0;
+  if (auto error = read_amount(settings, "key-size", Amount::kSize, 4096, key_size)) return error;
+  if (auto error = read_amount(settings, "value-size", Amount::kSize, 8u << 20, value_size))
+    return error;
+  work.key_size = key_size;
+  work.value_size = value_size;
+  return read_amount(settings, "keys", Amount::kCount, kKeysMax, work.keys);
 }
 
 Wrong read_consistency(const Settings& settings, Options& options) {
@@ -202,9 +286,10 @@ Wrong read_work(const Settings& settings, Options& options) {
   Work& work = options.work;
   if (auto error = read_mix(settings, work)) return error;
   if (auto error = read_consistency(settings, options)) return error;
-  work.keys = settings.number("keys");
-  work.key_size = settings.number("key-size");
-  work.value_size = settings.number("value-size");
+  if (auto error = read_sizes(settings, work)) return error;
+  if (auto error = read_prefix(settings, options)) return error;
+  if (auto error = read_fill(settings, options)) return error;
+  if (auto error = read_share_of_reads(settings, options)) return error;
   work.scan_length = settings.number("scan-length");
   work.seed = settings.number("seed");
   work.tagged = settings.on("tagged");
@@ -219,14 +304,14 @@ Wrong read_work(const Settings& settings, Options& options) {
     return settings.where("key-size") + ": " + std::to_string(work.keys) + " keys of " +
            std::string(work.mix->name) + " need at least " + std::to_string(least) + " bytes";
   }
-  options.load = !settings.on("no-load");
-  work.absent_is_error = options.load;
-  return read_prefix(settings, options);
+  options.load = !settings.on("no-load") && !work.fills;
+  work.absent_is_error = options.load || work.fills;
+  return std::nullopt;
 }
 
 Wrong read_rates(const Settings& settings, Options& options) {
   if (settings.given("rate")) {
-    const auto rate = parse_decimal(settings.text("rate"));
+    const auto rate = parse_scaled(settings.text("rate"));
     if (!rate || *rate <= 0 || *rate > 1e8) {
       return bad_choice(settings, "rate", "a number of operations a second");
     }
@@ -251,16 +336,18 @@ Wrong read_load(const Settings& settings, Options& options) {
     return "--ops and --duration contradict each other";
   }
   if (settings.given("ops")) {
-    options.phase.operations = settings.number("ops");
-  } else {
+    if (auto error =
+            read_amount(settings, "ops", Amount::kCount, UINT64_MAX - 1, options.phase.operations))
+      return error;
+  } else if (!options.work.fills) {
     options.phase.duration = settings.duration("duration");
     if (options.phase.duration <= Clock::duration::zero()) return "--duration must not be 0";
   }
-  options.concurrency.clients = settings.number("clients");
+  options.concurrency.clients = settings.number("clients") + options.work.readers;
   options.concurrency.pipeline = settings.number("pipeline");
   options.concurrency.threads = settings.number("threads");
-  options.warmup = settings.duration("warmup");
-  options.timeout = settings.duration("timeout");
+  if (!options.work.fills) options.warmup = settings.duration("warmup");
+  options.work.timeout = options.timeout = settings.duration("timeout");
   if (options.timeout.count() == 0) return "--timeout must not be 0";
   options.runs = settings.number("runs");
   return read_rates(settings, options);

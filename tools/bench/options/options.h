@@ -1,6 +1,7 @@
 // kvbench's settings, and what they ask for.
 #pragma once
 
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -33,6 +34,7 @@ struct Options {
   bool etcd = false;      // etcd's API, by its JSON gateway unless `grpc` is set
   bool grpc = false;
   Work work;
+  std::shared_ptr<const Mix> own_mix;  // of --reads or --fill; `work` points to it
   Concurrency concurrency;
   Phase phase;
   std::optional<Ramp> ramp;
@@ -56,7 +58,12 @@ struct Options {
   [[nodiscard]] bool stamps() const { return check || verify; }
 };
 
-/// The table of flags.
+struct FlagGroup {
+  std::string title;
+  std::vector<Setting> flags;
+};
+/// The flags as the help shows them, and as one table.
+[[nodiscard]] std::vector<FlagGroup> bench_flag_groups();
 [[nodiscard]] std::vector<Setting> bench_settings();
 /// An error says what is wrong and where it came from.
 [[nodiscard]] std::optional<std::string> read_bench_options(const Settings& settings,

@@ -1,6 +1,7 @@
 #include "tools/bench/report/environment.h"
 
 #include <fcntl.h>
+#include <sched.h>
 #include <sys/resource.h>
 #include <sys/utsname.h>
 #include <sys/vfs.h>
@@ -8,11 +9,15 @@
 
 #include <array>
 #include <chrono>
+#include <ctime>
 #include <fstream>
+#include <sstream>
 
 #include "kv/command/count_text.h"
 #include "tools/bench/verdicts/slo.h"
 #include "tools/lib/text/text_table.h"
+#include "tools/lib/text/units.h"
+#include "wal/port/limits.h"
 
 namespace cairn::tools::bench {
 namespace {
@@ -101,7 +106,7 @@ void time_syncs(const std::string& directory, std::chrono::milliseconds time, Hi
 Environment look_around(const std::string& directory) {
   Environment here;
   here.cpu = cpu_name();
-  here.cores = static_cast<unsigned>(::sysconf(_SC_NPROCESSORS_ONLN));
+  here.cores = static_cast<unsigned>(port::usable_cores());
   utsname system{};
   ::uname(&system);
   here.kernel = std::string(system.sysname) + " " + system.release;
@@ -138,6 +143,35 @@ double own_cpu_seconds() {
     return static_cast<double>(t.tv_sec) + static_cast<double>(t.tv_usec) / 1e6;
   };
   return seconds(usage.ru_utime) + seconds(usage.ru_stime);
+}
+
+MachineTicks machine_ticks() {
+  cpu_set_t allowed;
+  if (::sched_getaffinity(0, sizeof allowed, &allowed) != 0) return {};
+  MachineTicks ticks;
+  std::ifstream stat("/proc/stat");
+  for (std::string line; std::getline(stat, line) && line.starts_with("cpu");) {
+    std::istringstream fields(line);
+    std::string name;
+    fields >> name;
+    const auto cpu = parse_number(std::string_view(name).substr(3));
+    if (!cpu || *cpu >= CPU_SETSIZE || !CPU_ISSET(*cpu, &allowed)) continue;
+    // The fields are user, nice, system, idle, iowait, irq, softirq and steal.
+    double value = 0;
+    for (int field = 0; field < 8 && fields >> value; ++field) {
+      ticks.all += value;
+      if (field != 3 && field != 4) ticks.busy += value;
+    }
+  }
+  return ticks;
+}
+
+std::string utc_date() {
+  const std::time_t now = std::time(nullptr);
+  std::tm parts{};
+  std::array<char, 32> text{};
+  std::strftime(text.data(), text.size(), "%Y-%m-%dT%H:%M:%SZ", ::gmtime_r(&now, &parts));
+  return text.data();
 }
 
 }  // namespace cairn::tools::bench

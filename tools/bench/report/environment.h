@@ -27,4 +27,18 @@ struct Environment {
 /// User and system time of this process so far, in seconds.
 [[nodiscard]] double own_cpu_seconds();
 
+/// The clock ticks so far of the processors on which this process may run.
+struct MachineTicks {
+  double busy = 0, all = 0;
+
+  /// Returns the share of the time in which they were busy, or 0 if too little time has passed.
+  [[nodiscard]] double busy_since(const MachineTicks& before) const {
+    return all - before.all >= 50 ? (busy - before.busy) / (all - before.all) : 0;
+  }
+};
+[[nodiscard]] MachineTicks machine_ticks();
+
+/// Returns the present time as in 2026-12-20T10:00:00Z.
+[[nodiscard]] std::string utc_date();
+
 }  // namespace cairn::tools::bench

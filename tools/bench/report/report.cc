@@ -20,4 +20,19 @@ const std::vector<Quantile>& told_quantiles() {
   return kQuantiles;
 }
 
+std::vector<double> figures_of(const Histogram& histogram) {
+  std::vector<double> figures;
+  for (const Quantile& q : told_quantiles())
+    figures.push_back(static_cast<double>(histogram.quantile(q.share)));
+  figures.insert(figures.end(), {static_cast<double>(histogram.max()), histogram.mean()});
+  return figures;
+}
+
+std::vector<std::string> figure_names() {
+  std::vector<std::string> names;
+  for (const Quantile& q : told_quantiles()) names.emplace_back(q.name);
+  names.insert(names.end(), {"max", "mean"});
+  return names;
+}
+
 }  // namespace cairn::tools::bench

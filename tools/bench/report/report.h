@@ -22,6 +22,7 @@ struct RunReport {
   std::vector<Mark> marks;
   double client_share = 0;  // of its threads' time on a processor
   Bottleneck bottleneck;
+  std::vector<ServerSeries> servers;
 };
 
 struct RampStep {
@@ -54,6 +55,16 @@ struct Report {
   std::size_t value_size = 0;
   std::uint64_t seed = 0;
   std::string chaos;
+  double reads_percent = 0;
+  bool writes = true;
+  std::uint64_t scan_length = 0;
+  double duration = 0;          // in seconds, as it was asked for; 0: a count ends the run
+  std::uint64_t fill_keys = 0;  // of --fill
+  std::uint64_t fill_item_size = 0;
+  std::uint64_t readers = 0;
+  std::string node_flags;
+  std::string endpoints;  // empty: the nodes of --cluster
+  std::string date;       // of the start, in UTC
   Environment environment;
 
   std::vector<RunReport> runs;  // in the order of time
@@ -64,12 +75,24 @@ struct Report {
   std::optional<SerializableResult> serializable;
   std::optional<VerifyResult> verify;
   std::vector<ClauseVerdict> slo;
+  std::string cut_short;  // why the run has ended early; empty: it has not
+  std::string failure;    // why the exit status is 1; empty: it is not
 
   /// A knee is found only if a step behind it has failed. Otherwise it may lie anywhere above.
   [[nodiscard]] bool found_knee() const { return knee && *knee + 1 < ramp.size(); }
   /// What is shown: the median run, or of a ramp the knee.
   [[nodiscard]] const RunReport& shown() const;
+  [[nodiscard]] std::string whole_target() const {
+    return endpoints.empty() ? target : target + " at " + endpoints;
+  }
+  /// Returns the bytes of keys and values that --fill has written.
+  [[nodiscard]] std::uint64_t filled_bytes() const {
+    return shown().tally.of(Kind::kPut).count() * fill_item_size;
+  }
 };
+
+/// Returns what limits the meaning of the figures, as sentences.
+[[nodiscard]] std::vector<std::string> warnings_of(const Report& report);
 
 [[nodiscard]] std::string report_json(const Report& report);
 [[nodiscard]] std::string report_table(const Report& report);
@@ -83,5 +106,8 @@ struct Quantile {
   double share;
 };
 [[nodiscard]] const std::vector<Quantile>& told_quantiles();
+/// Those quantiles, the maximum and the mean, in nanoseconds; and their names.
+[[nodiscard]] std::vector<double> figures_of(const Histogram& histogram);
+[[nodiscard]] std::vector<std::string> figure_names();
 
 }  // namespace cairn::tools::bench

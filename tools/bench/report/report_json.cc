@@ -1,3 +1,4 @@
+#include <algorithm>
 #include <cmath>
 
 #include "tools/bench/report/report.h"
@@ -60,6 +61,36 @@ void add_marks(JsonWriter& json, const RunReport& run) {
   json.close_list();
 }
 
+void add_servers(JsonWriter& json, const RunReport& run) {
+  json.open_list("servers");
+  for (const ServerSeries& server : run.servers) {
+    json.open().text("node", server.node).open_list("series");
+    for (const ServerSample& sample : server.samples) {
+      const std::chrono::duration<double> second = sample.at - run.tally.first;
+      json.open().decimal("second", std::max(second.count(), 0.0), 1);
+      for (std::size_t i = 0; i < kResources.size(); ++i)
+        if (const auto& bytes = sample.bytes[i]) json.decimal(kResources[i].field, *bytes, 0);
+      json.close();
+    }
+    json.close_list().close();
+  }
+  json.close_list();
+}
+
+void add_outcome(JsonWriter& json, const Report& report) {
+  json.text("date", report.date).truth("cut_short", !report.cut_short.empty());
+  if (!report.failure.empty()) json.text("failure", report.failure);
+  json.open_list("warnings");
+  for (const std::string& warning : warnings_of(report)) json.text({}, warning);
+  json.close_list();
+  if (report.fill_keys == 0) return;
+  json.open("fill").number("bytes", report.filled_bytes());
+  json.number("bytes_wanted", report.fill_keys * report.fill_item_size);
+  json.decimal("bytes_per_second",
+               static_cast<double>(report.filled_bytes()) / report.shown().tally.seconds(), 0);
+  json.close();
+}
+
 void add_gap(JsonWriter& json, const Tally& tally) {
   const auto gap = tally.longest_write_gap();
   json.open("longest_write_gap");
@@ -111,6 +142,7 @@ void add_run(JsonWriter& json, const RunReport& run) {
   if (run.offered > 0) json.decimal("offered", run.offered, 1);
   json.decimal("ops_per_second", run.tally.per_second(), 1).number("errors", run.tally.errors);
   add_histogram(json, "latency_us", run.tally.latency);
+  json.number("ops", run.tally.operations).number("not_sent", run.tally.not_sent);
   json.close();
 }
 
@@ -125,6 +157,7 @@ void add_runs(JsonWriter& json, const Report& report) {
     json.decimal("ops_per_second", step.run.tally.per_second(), 1);
     json.truth("reached", step.reached).truth("met", step.met());
     add_histogram(json, "latency_us", step.run.tally.latency);
+    json.number("errors", step.run.tally.errors).number("not_sent", step.run.tally.not_sent);
     json.close();
   }
   json.close_list();
@@ -168,7 +201,10 @@ void add_setting(JsonWriter& json, const Report& report) {
   json.number("key_size", report.key_size).number("value_size", report.value_size);
   json.text("distribution", report.distribution).text("consistency", report.consistency);
   json.truth("open_loop", report.open_loop).number("seed", report.seed);
-  json.text("chaos", report.chaos).close();
+  json.text("chaos", report.chaos).text("endpoints", report.endpoints);
+  json.text("node_flags", report.node_flags).decimal("reads_percent", report.reads_percent, 1);
+  json.number("scan_length", report.scan_length).decimal("duration_seconds", report.duration, 3);
+  json.number("readers", report.readers).truth("writes", report.writes).close();
   const Environment& e = report.environment;
   json.open("environment").text("cpu", e.cpu).number("cores", e.cores).text("kernel", e.kernel);
   json.text("filesystem", e.filesystem).text("compiler", e.compiler).text("build", e.build);
@@ -197,6 +233,8 @@ std::string report_json(const Report& report) {
   if (tally.items > 0) json.number("items_scanned", tally.items);
   if (tally.of(Kind::kTxn).count() + tally.of(Kind::kGuarded).count() > 0)
     json.number("conflicts", tally.conflicts);
+  if (tally.absent > 0) json.number("absent", tally.absent);
+  add_outcome(json, report);
   add_gap(json, tally);
   add_bottleneck(json, run);
   add_verdicts(json, report);
@@ -206,6 +244,7 @@ std::string report_json(const Report& report) {
   if (report.open_loop) add_percentiles(json, "service_percentiles_us", tally.service);
   add_bars(json, tally.latency);
   add_series(json, tally);
+  add_servers(json, run);
   add_setting(json, report);
   return json.close().str() + "\n";
 }

@@ -2,8 +2,10 @@
 
 #include "kv/command/count_text.h"
 #include "tools/bench/report/report.h"
+#include "tools/bench/text/columns.h"
 #include "tools/bench/text/text.h"
 #include "tools/lib/text/text_table.h"
+#include "tools/lib/text/units.h"
 
 namespace cairn::tools::bench {
 namespace {
@@ -13,39 +15,15 @@ constexpr double kHidden = 1.1;
 constexpr std::size_t kMarksMax = 20;
 constexpr std::size_t kBarMax = 40;
 
-std::string micros_cell(double nanoseconds) {
-  return fixed(nanoseconds / 1000, 1);
-}
-
-// p50, p90, p99, p999, max, mean.
-std::vector<std::string> figures(const Histogram& histogram) {
-  std::vector<std::string> out;
-  for (const Quantile& q : told_quantiles()) {
-    out.push_back(micros_cell(static_cast<double>(histogram.quantile(q.share))));
-  }
-  out.push_back(micros_cell(static_cast<double>(histogram.max())));
-  out.push_back(micros_cell(histogram.mean()));
-  return out;
-}
-
-std::vector<std::string> figure_names() {
-  std::vector<std::string> names;
-  for (const Quantile& q : told_quantiles()) names.emplace_back(q.name);
-  names.emplace_back("max");
-  names.emplace_back("mean");
-  return names;
-}
-
 std::string latency_table(const Report& report, const Tally& tally) {
-  std::vector<std::string> titles{"microseconds"};
-  for (auto& name : figure_names()) titles.push_back(std::move(name));
-  titles.emplace_back("ops");
-  TextTable table(std::move(titles));
-  const auto add = [&table](const std::string& title, const Histogram& histogram) {
-    std::vector<std::string> row{title};
-    for (auto& figure : figures(histogram)) row.push_back(std::move(figure));
+  std::vector<Row> rows{{""}};
+  for (auto& name : figure_names()) rows[0].push_back(name == "p999" ? "p99.9" : std::move(name));
+  rows[0].emplace_back("ops");
+  const auto add = [&rows](const std::string& title, const Histogram& histogram) {
+    Row& row = rows.emplace_back(Row{title});
+    for (const double figure : figures_of(histogram))
+      row.push_back(histogram.count() > 0 ? format_latency(figure) : "-");
     row.push_back(std::to_string(histogram.count()));
-    table.add(std::move(row));
   };
   add(report.open_loop ? "response latency" : "latency", tally.latency);
   if (report.open_loop) add("service time", tally.service);
@@ -55,7 +33,7 @@ std::string latency_table(const Report& report, const Tally& tally) {
     if (tally.by_kind[i].count() > 0) add(kind_name(static_cast<Kind>(i)), tally.by_kind[i]);
   }
   if (tally.errors > 0) add("failed", tally.failing);
-  return table.text();
+  return in_columns(rows);
 }
 
 std::string histogram_text(const Histogram& histogram) {
@@ -106,38 +84,88 @@ std::string runs_text(const Report& report) {
 
 std::string ramp_text(const Report& report) {
   if (report.ramp.empty()) return "";
-  TextTable table({"offered", "done", "p50", "p99", "max", "errors", ""});
+  std::vector<Row> rows{{"offered", "done", "p50", "p99", "max", "errors", ""}};
   for (const RampStep& step : report.ramp) {
     const Tally& tally = step.run.tally;
     std::string verdict = step.met() ? "met" : step.reached ? "" : "rate not reached";
     for (const ClauseVerdict& clause : step.clauses) {
       if (!clause.met) verdict += (verdict.empty() ? "not " : ", not ") + clause.text;
     }
-    table.add({fixed(step.run.offered, 0), fixed(tally.per_second(), 0),
-               format_latency(static_cast<double>(tally.latency.quantile(0.5))),
-               format_latency(static_cast<double>(tally.latency.quantile(0.99))),
-               format_latency(static_cast<double>(tally.latency.max())),
-               std::to_string(tally.errors), verdict});
+    rows.push_back({fixed(step.run.offered, 0), fixed(tally.per_second(), 0),
+                    format_latency(static_cast<double>(tally.latency.quantile(0.5))),
+                    format_latency(static_cast<double>(tally.latency.quantile(0.99))),
+                    format_latency(static_cast<double>(tally.latency.max())),
+                    std::to_string(tally.errors), verdict});
   }
-  if (!report.knee) return table.text() + "no knee: the first step has failed\n";
+  if (!report.knee) return in_columns(rows) + "no knee: the first step has failed\n";
   const std::string rate = fixed(report.ramp[*report.knee].run.offered, 0) + " a second";
-  if (report.found_knee()) return table.text() + "knee: " + rate + "\n";
-  return table.text() + "no knee found: every rate up to " + rate +
+  if (report.found_knee()) return in_columns(rows) + "knee: " + rate + "\n";
+  return in_columns(rows) + "no knee found: every rate up to " + rate +
          " was met; let --ramp go higher\n";
 }
 
-// Flushes are many, and told by the other forms of the report.
+// Flushes and compactions are many. They are listed by the other forms of the report.
 std::string marks_text(const RunReport& run) {
   std::string out;
   std::size_t told = 0;
   for (const Mark& mark : run.marks) {
-    if (mark.kind == "flush") continue;
+    if (mark.kind == "flush" || mark.kind == "compaction") continue;
     if (++told > kMarksMax) continue;
     out += "  " + fixed(std::chrono::duration<double>(mark.at - run.tally.first).count(), 1) +
            " s  " + printable(mark.text) + "\n";
   }
   if (told > kMarksMax) out += "  ... " + std::to_string(told - kMarksMax) + " more\n";
   return out;
+}
+
+/// Shows each resource at the start and after each quarter of the run.
+std::string servers_text(const RunReport& run) {
+  constexpr int kParts = 4;
+  const Tally& tally = run.tally;
+  if (tally.seconds() < 1) return "";
+  const auto time_of = [&](int part) { return (tally.last - tally.first) * part / kParts; };
+  const auto cell = [](const std::optional<double>& bytes) {
+    return bytes ? format_size(*bytes) : "-";
+  };
+  std::vector<Row> rows{{"", "start"}};
+  for (int part = 1; part <= kParts; ++part)
+    rows[0].push_back(format_rough_duration(
+        std::chrono::round<std::chrono::duration<int, std::deci>>(time_of(part))));
+  rows[0].emplace_back("peak");
+  for (const ServerSeries& server : run.servers) {
+    const ServerSample peak = server.peak();
+    for (std::size_t i = 0; i < kResources.size(); ++i) {
+      if (!peak.bytes[i]) continue;
+      Row& row = rows.emplace_back(Row{printable(server.node) + " " + kResources[i].title,
+                                       cell(server.samples.front().bytes[i])});
+      for (int part = 1; part <= kParts; ++part) {
+        const auto sample = std::ranges::lower_bound(server.samples, tally.first + time_of(part),
+                                                     {}, &ServerSample::at);
+        row.push_back(sample == server.samples.end() ? "-" : cell(sample->bytes[i]));
+      }
+      row.push_back(cell(peak.bytes[i]));
+    }
+  }
+  return rows.size() > 1 ? "\n" + in_columns(rows) + "\n" : "";
+}
+
+std::string settings_text(const Report& report) {
+  std::string out = report.date + ", " + report.workload + " on " +
+                    printable(report.whole_target()) + "\n" +
+                    kv::count_text(report.clients, "client") + ", ";
+  if (report.fill_keys > 0) out += kv::count_text(report.readers, "reader") + ", ";
+  out += kv::count_text(report.keys, "key") + " (" + report.distribution + "), values of " +
+         std::to_string(report.value_size) + " bytes, ";
+  if (report.fill_keys == 0) out += fixed(report.reads_percent, 1) + " % ";
+  return out + report.consistency + " reads, seed " + std::to_string(report.seed) + "\n";
+}
+
+std::string fill_text(const Report& report) {
+  if (report.fill_keys == 0) return "";
+  const auto bytes = static_cast<double>(report.filled_bytes());
+  return "filled " + format_size(bytes) + " of " +
+         format_size(static_cast<double>(report.fill_keys * report.fill_item_size)) + ", " +
+         format_size(bytes / std::max(report.shown().tally.seconds(), 1e-9)) + " a second\n";
 }
 
 std::string watched(std::uint64_t one_in) {
@@ -161,9 +189,9 @@ std::string verdicts_text(const Report& report) {
            (anomaly.name.empty() ? "no anomaly" : anomaly.name + ": " + anomaly.why) + "\n";
   }
   if (const auto& verify = report.verify) {
-    out += "verified: " + std::to_string(verify->keys) + " written keys" + watched(verify->one_in) +
-           ", " + std::to_string(verify->lost) + " lost, " + std::to_string(verify->unreadable) +
-           " unreadable\n";
+    out += (verify->good() ? "verified: " : "NOT verified: ") + std::to_string(verify->keys) +
+           " written keys" + watched(verify->one_in) + ", " + std::to_string(verify->lost) +
+           " lost, " + std::to_string(verify->unreadable) + " unreadable\n";
   }
   for (const ClauseVerdict& verdict : report.slo) {
     out += std::string(verdict.met ? "met      " : "NOT met  ") + verdict.text + ": " +
@@ -172,12 +200,9 @@ std::string verdicts_text(const Report& report) {
   return out;
 }
 
-std::string gap_text(const Tally& tally) {
+std::string gap_text(const Report& report, const Tally& tally) {
   const auto gap = tally.longest_write_gap();
-  const bool writes = tally.of(Kind::kPut).count() + tally.of(Kind::kInsert).count() +
-                          tally.of(Kind::kModify).count() + tally.of(Kind::kTxn).count() >
-                      0;
-  if (!writes) return "";
+  if (!report.writes) return "";
   return "longest time without a write: " + std::to_string(gap.length.count()) + " ms, from " +
          fixed(static_cast<double>(gap.from.count()) / 1e3, 1) + " s on\n";
 }
@@ -187,10 +212,8 @@ std::string gap_text(const Tally& tally) {
 std::string report_table(const Report& report) {
   const RunReport& run = report.shown();
   const Tally& tally = run.tally;
-  std::string out = environment_line(report.environment) + "\n";
-  out += report.workload + " (" + report.distribution + ", " + report.consistency + " reads) on " +
-         report.target + ", " + kv::count_text(report.clients, "client") + ", seed " +
-         std::to_string(report.seed) + "\n" + ramp_text(report) + runs_text(report);
+  std::string out = settings_text(report) + environment_line(report.environment) + "\n\n" +
+                    ramp_text(report) + runs_text(report);
   out += fixed(tally.seconds(), 1) + " s: " + std::to_string(tally.operations) + " ops, " +
          fixed(tally.per_second(), 0) + " a second, " + kv::count_text(tally.errors, "error");
   if (tally.conflicts > 0) out += ", " + std::to_string(tally.conflicts) + " conflicts tried again";
@@ -200,7 +223,7 @@ std::string report_table(const Report& report) {
   for (const auto& [code, count] : tally.errors_by_code) {
     out += "  " + std::to_string(count) + " " + printable(code) + "\n";
   }
-  out += latency_table(report, tally) + histogram_text(tally.latency);
+  out += fill_text(report) + latency_table(report, tally) + histogram_text(tally.latency);
   if (report.open_loop && tally.service.count() > 0 &&
       static_cast<double>(tally.latency.quantile(0.99)) >
           kHidden * static_cast<double>(tally.service.quantile(0.99))) {
@@ -209,29 +232,12 @@ std::string report_table(const Report& report) {
            format_latency(static_cast<double>(tally.service.quantile(0.99))) +
            " from when they were sent: coordinated omission would have hidden the difference\n";
   }
-  out += gap_text(tally) + marks_text(run);
+  out += servers_text(run) + gap_text(report, tally) + marks_text(run);
   out += "bottleneck: " + run.bottleneck.verdict + "\n";
   out += verdicts_text(report);
+  for (const std::string& warning : warnings_of(report))
+    out += "warning: " + printable(warning) + "\n";
   return out;
-}
-
-std::string csv_header() {
-  std::string out = "workload,clients,seconds,ops,errors,ops_per_second";
-  for (const char* what : {",latency_us_", ",service_us_"}) {
-    for (const auto& name : figure_names()) out += what + name;
-  }
-  return out + "\n";
-}
-
-std::string report_csv(const Report& report) {
-  const Tally& tally = report.shown().tally;
-  std::string out = report.workload + "," + std::to_string(report.clients) + "," +
-                    fixed(tally.seconds(), 3) + "," + std::to_string(tally.operations) + "," +
-                    std::to_string(tally.errors) + "," + fixed(tally.per_second(), 1);
-  for (const Histogram* histogram : {&tally.latency, &tally.service}) {
-    for (const auto& figure : figures(*histogram)) out += "," + figure;
-  }
-  return out + "\n";
 }
 
 }  // namespace cairn::tools::bench

@@ -27,4 +27,23 @@ namespace cairn::tools::bench {
   return value;
 }
 
+/// Reads a decimal that may end with k, M or G, in either case, for the powers of `thousand`.
+[[nodiscard]] inline std::optional<double> parse_scaled(std::string_view text,
+                                                        double thousand = 1000) {
+  const std::size_t suffix =
+      text.empty() ? text.npos : std::string_view("kKmMgG").find(text.back());
+  if (suffix == text.npos) return parse_decimal(text);
+  auto value = parse_decimal(text.substr(0, text.size() - 1));
+  for (std::size_t power = 0; value && power <= suffix / 2; ++power) *value *= thousand;
+  return value;
+}
+
+/// Returns a size in the unit that reads best: "512 B", "18.2 MiB".
+[[nodiscard]] inline std::string format_size(double bytes) {
+  constexpr std::array kUnits{" B", " KiB", " MiB", " GiB", " TiB"};
+  std::size_t unit = 0;
+  for (; bytes >= 1024 && unit + 1 < kUnits.size(); ++unit) bytes /= 1024;
+  return fixed(bytes, unit == 0 ? 0 : 1) + kUnits[unit];
+}
+
 }  // namespace cairn::tools::bench

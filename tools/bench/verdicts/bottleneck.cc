@@ -1,6 +1,7 @@
 #include "tools/bench/verdicts/bottleneck.h"
 
 #include <algorithm>
+#include <cmath>
 
 #include "tools/bench/text/text.h"
 #include "tools/bench/verdicts/slo.h"
@@ -10,27 +11,28 @@ namespace {
 
 constexpr double kBusy = 0.8;
 constexpr double kMachineBusy = 0.9;
+constexpr double kManyErrors = 0.05;
 constexpr const char* kThreads[] = {"loop", "log", "apply", "read", "background"};
 
 std::string percent(double share) {
   return fixed(100 * share, 0) + " %";
 }
 
-double seconds_of(const Watcher::Span& span) {
+double seconds_of(const Span& span) {
   return std::chrono::duration<double>(span.last.at - span.first.at).count();
 }
 
-double grown(const Watcher::Span& span, const char* name) {
+double grown(const Span& span, const char* name) {
   return sum_of(span.last.page, name) - sum_of(span.first.page, name);
 }
 
-double grown(const Watcher::Span& span, const char* name, const char* thread) {
+double grown(const Span& span, const char* name, const char* thread) {
   const double last = of(span.last.page, name, "thread", thread);
   const double first = of(span.first.page, name, "thread", thread);
   return last < 0 || first < 0 ? -1 : last - first;
 }
 
-std::vector<std::string> threads_of(const Watcher::Span& span) {
+std::vector<std::string> threads_of(const Span& span) {
   std::vector<std::string> names(std::begin(kThreads), std::end(kThreads));
   for (int number = 1;; ++number) {
     std::string name = "io" + std::to_string(number);
@@ -41,7 +43,7 @@ std::vector<std::string> threads_of(const Watcher::Span& span) {
 
 // A thread is as busy as it works and waits in its tasks; of the loop only its work is known, and
 // it waits for nothing else.
-void add_stages(const Watcher::Span& span, Bottleneck& found) {
+void add_stages(const Span& span, Bottleneck& found) {
   const double time = seconds_of(span);
   for (const std::string& name : threads_of(span)) {
     const char* const thread = name.c_str();
@@ -59,28 +61,34 @@ void add_stages(const Watcher::Span& span, Bottleneck& found) {
   }
 }
 
-// Of the node that did most. Its HTTP requests count if they can be those of the run: over the
-// native door there are none but the watcher's.
-void add_means(const std::vector<Watcher::Span>& spans, const Tally& tally, Bottleneck& found) {
-  double requests = static_cast<double>(tally.operations) / 8;
-  double rounds = 0;
-  for (const Watcher::Span& span : spans) {
-    const double more_requests = grown(span, "http_request_duration_seconds_count");
-    if (more_requests > requests) {
-      requests = more_requests;
-      found.request = grown(span, "http_request_duration_seconds_sum") / requests * 1e9;
-    }
-    const double more_rounds = grown(span, "consensus_round_duration_seconds_count");
-    if (more_rounds > rounds) {
-      rounds = more_rounds;
-      found.round = grown(span, "consensus_round_duration_seconds_sum") / rounds * 1e9;
+/// What a histogram of the servers has gained, over all of them.
+struct Timed {
+  double count = 0, seconds = 0;
+
+  void add(const std::vector<Span>& spans, const std::string& name, std::string_view labels) {
+    for (const Span& span : spans) {
+      const auto gained = [&](const char* part) {
+        return sum_of(span.last.page, name + part, labels) -
+               sum_of(span.first.page, name + part, labels);
+      };
+      count += gained("_count");
+      seconds += gained("_sum");
     }
   }
+  [[nodiscard]] double mean() const { return count > 0 ? seconds / count * 1e9 : 0; }
+};
+
+/// Leaves out the watcher's own requests.
+Timed data_requests(const std::vector<Span>& spans) {
+  Timed requests;
+  for (const char* labels : {"endpoint=\"/v1/kv", "endpoint=\"/v1/txn"})
+    requests.add(spans, "http_request_duration_seconds", labels);
+  return requests;
 }
 
-double servers_cpu(const std::vector<Watcher::Span>& spans) {
+double servers_cpu(const std::vector<Span>& spans) {
   double cpu = 0;
-  for (const Watcher::Span& span : spans) {
+  for (const Span& span : spans) {
     cpu += grown(span, "process_cpu_seconds_total") / seconds_of(span);
   }
   return cpu;
@@ -95,48 +103,78 @@ const char* about(const std::string& stage) {
   return "LevelDB's background work";
 }
 
-std::string waiting_words(const Bottleneck& found, const Tally& tally) {
-  std::string text =
-      "no thread is busy: latency-bound; " + format_latency(tally.service.mean()) + " on the mean";
-  const char* before = ", of it ";
-  const auto add = [&](double nanoseconds, const char* what) {
-    if (nanoseconds <= 0) return;
-    text += before + format_latency(nanoseconds) + what;
-    before = ", ";
+/// A server's figure is named as a part of the client's only if it is of the same requests, and
+/// fits into it.
+std::string waiting_words(const Bottleneck& found, const Tally& tally, double requests) {
+  double whole = tally.service.mean();
+  std::string text = "no thread is busy: latency-bound; " + format_latency(whole) + " on the mean";
+  const auto operations = static_cast<double>(tally.service.count());
+  const auto add = [&](double part, const char* what) {
+    if (part <= 0 || part > whole) return;
+    text += ", of it " + format_latency(part) + what;
+    whole = part;
   };
-  add(found.request, " in the server");
-  add(found.round, " a write's consensus round");
-  add(found.sync, " a sync of the log");
+  if (std::abs(requests - operations) <= operations / 20) add(found.request, " in the server");
+  if (tally.of(Kind::kPut).count() == tally.service.count()) {
+    add(found.round, " in a consensus round");
+    add(found.sync, " in a sync of the log");
+  }
   return text;
+}
+
+/// Returns the thread or the machine that is saturated, if one is.
+std::string saturated(const std::vector<Span>& spans, const Bottleneck& found,
+                      const ClientUse& client) {
+  if (!client.in_process && client.share >= kClientLimit)
+    return "the load generator: " + percent(client.share) +
+           " of its thread's time on a processor; give it --threads or a machine";
+  if (!found.stages.empty() && found.stages.front().share >= kBusy) {
+    const StageUse& top = found.stages.front();
+    return std::string(about(top.stage)) + " of " + top.node + ": busy " + percent(top.share) +
+           " of the time (" + top.detail + ")";
+  }
+  const double used = servers_cpu(spans) + client.cpu;
+  if (client.same_machine && used >= kMachineBusy * client.cores)
+    return "the processors of this machine: servers and load generator use " + fixed(used, 1) +
+           " of " + std::to_string(client.cores);
+  return "";
+}
+
+std::string diagnosis(const std::vector<Span>& spans, const Bottleneck& found, const Tally& tally,
+                      double offered, const ClientUse& client) {
+  // Refusals are quick, so the threads' figures of such a run say nothing about its limit.
+  if (static_cast<double>(tally.errors) > kManyErrors * static_cast<double>(tally.operations))
+    return "not known, because " + tally.errors_text();
+  if (std::string limit = saturated(spans, found, client); !limit.empty()) return limit;
+  if (!spans.empty() && offered > 0 && tally.reaches(offered))
+    return tally.errors > 0 ? "not known, because " + tally.errors_text()
+                            : "none: the offered rate is below what the servers can do";
+  if (client.machine_share >= kBusy)
+    return "the processors of this machine: busy " + percent(client.machine_share) +
+           " of the time, with whatever else runs here";
+  if (spans.empty())
+    return "not known: too short a run, or no server that tells its stage times (--watch)";
+  return waiting_words(found, tally, data_requests(spans).count) +
+         (client.same_machine ? "" : "; other load on the servers' machines is not seen");
 }
 
 }  // namespace
 
-Bottleneck find_bottleneck(const std::vector<Watcher::Span>& spans, const Tally& tally,
-                           bool open_loop, const ClientUse& client) {
+Bottleneck find_bottleneck(const std::vector<Span>& spans, const Tally& tally, double offered,
+                           const ClientUse& client) {
   Bottleneck found;
-  for (const Watcher::Span& span : spans) add_stages(span, found);
-  add_means(spans, tally, found);
+  for (const Span& span : spans) add_stages(span, found);
   std::stable_sort(found.stages.begin(), found.stages.end(),
                    [](const StageUse& a, const StageUse& b) { return a.share > b.share; });
-  const double machine = servers_cpu(spans) + client.cpu;
-  if (!client.in_process && client.share >= kClientLimit) {
-    found.verdict = "the load generator: " + percent(client.share) +
-                    " of its thread's time on a processor; give it --threads or a machine";
-  } else if (!found.stages.empty() && found.stages.front().share >= kBusy) {
-    const StageUse& top = found.stages.front();
-    found.verdict = std::string(about(top.stage)) + " of " + top.node + ": busy " +
-                    percent(top.share) + " of the time (" + top.detail + ")";
-  } else if (client.same_machine && machine >= kMachineBusy * client.cores) {
-    found.verdict = "the processors of this machine: servers and load generator use " +
-                    fixed(machine, 1) + " of " + std::to_string(client.cores);
-  } else if (spans.empty()) {
-    found.verdict = "not known: too short a run, or no server that tells its stage times (--watch)";
-  } else if (open_loop && tally.not_sent == 0) {
-    found.verdict = "none: the offered rate is below what the servers can do";
-  } else {
-    found.verdict = waiting_words(found, tally);
-  }
+  // Over the native port the run makes no HTTP requests, and those of others do not count.
+  if (const Timed requests = data_requests(spans);
+      requests.count > static_cast<double>(tally.operations) / 8)
+    found.request = requests.mean();
+  Timed rounds;
+  rounds.add(spans, "consensus_round_duration_seconds", "");
+  found.round = rounds.mean();
+  found.verdict = diagnosis(spans, found, tally, offered, client);
+  if (offered > 0 && !tally.reaches(offered)) found.verdict += "; the offered rate was missed";
   return found;
 }
 

@@ -4,8 +4,8 @@
 #include <string>
 #include <vector>
 
+#include "tools/bench/measure/server_history.h"
 #include "tools/bench/measure/tally.h"
-#include "tools/bench/measure/watcher.h"
 
 namespace cairn::tools::bench {
 
@@ -31,13 +31,14 @@ struct ClientUse {
   bool in_process = false;  // the store runs in it: then the share says nothing
   unsigned cores = 1;
   bool same_machine = false;
-  double cpu = 0;  // processors' worth that the client used
+  double cpu = 0;            // processors' worth that the client used
+  double machine_share = 0;  // of its processors' time that all programs used; 0: not known
 };
 
 constexpr double kClientLimit = 0.8;
 
-[[nodiscard]] Bottleneck find_bottleneck(const std::vector<Watcher::Span>& spans,
-                                         const Tally& tally, bool open_loop,
-                                         const ClientUse& client);
+/// `offered` is the rate of an open loop, or 0.
+[[nodiscard]] Bottleneck find_bottleneck(const std::vector<Span>& spans, const Tally& tally,
+                                         double offered, const ClientUse& client);
 
 }  // namespace cairn::tools::bench

@@ -1,8 +1,12 @@
 #include "tools/bench/verdicts/compare.h"
 
+#include <algorithm>
+#include <cmath>
 #include <cstdlib>
 
+#include "tools/bench/text/columns.h"
 #include "tools/bench/text/text.h"
+#include "tools/bench/verdicts/slo.h"
 #include "tools/bench/verdicts/statistics.h"
 #include "tools/lib/output/console.h"
 #include "tools/lib/text/json_view.h"
@@ -16,6 +20,10 @@ namespace {
 constexpr double kLikely = 0.05;
 constexpr std::size_t kRunsMin = 4;  // fewer cannot differ with p < 0.05
 constexpr std::size_t kSecondsMin = 4;
+// Errors come in bursts, so their shares must differ more surely, and by a quarter or by a point.
+constexpr double kErrorsLikely = 0.01;
+constexpr double kErrorsFactor = 1.25;
+constexpr double kErrorsPoints = 1;
 
 /// Returns NaN for a figure that was turned into text.
 double number(const boost::json::object& object, std::string_view name) {
@@ -51,6 +59,72 @@ const char* word(Difference::Verdict verdict) {
   return "no difference shown";
 }
 
+void add_counts(const boost::json::object& run, Measured& measured) {
+  measured.due += number(run, "ops") + number(run, "not_sent");
+  measured.failed += number(run, "errors") + number(run, "not_sent");
+}
+
+void read_settings(const boost::json::object& report, Measured& measured) {
+  const boost::json::object settings = json_part(report, "settings");
+  for (const auto& member : settings)
+    measured.settings[std::string(member.key())] = json_text(settings, member.key());
+  measured.settings["clients"] = json_text(report, "clients");
+  const double offered = number(report, "offered_per_second");
+  measured.settings["rate"] = offered > 0 ? fixed(offered, 1) : "";
+  const boost::json::object environment = json_part(report, "environment");
+  for (const char* name : {"cpu", "cores", "kernel", "filesystem", "build", "version"})
+    measured.settings[name] = json_text(environment, name);
+  for (const auto& warning : json_array(report, "warnings"))
+    if (warning.is_string()) measured.warnings.emplace_back(warning.get_string());
+}
+
+/// A setting that only one of the two versions of kvbench tells is left out.
+std::string notes_on(const Measured& a, const Measured& b) {
+  const auto shown = [](const std::string& value) {
+    return value.empty() ? "none" : printable(value);
+  };
+  std::string out;
+  for (const auto& [name, value] : a.settings) {
+    const auto other = b.settings.find(name);
+    if (other == b.settings.end() || other->second == value) continue;
+    out +=
+        "  " + printable(name) + ": " + shown(value) + " in A, " + shown(other->second) + " in B\n";
+  }
+  if (!out.empty()) out.insert(0, "warning: the settings differ:\n");
+  for (const std::string& text : a.warnings) out += "warning: in A, " + printable(text) + "\n";
+  for (const std::string& text : b.warnings) out += "warning: in B, " + printable(text) + "\n";
+  return out;
+}
+
+Row row_of(const Difference& d, std::string a, std::string b) {
+  return {d.what,         std::move(a),
+          std::move(b),   d.a > 0 ? fixed(d.b / d.a, 3) : "",
+          fixed(d.p, 4),  std::to_string(d.samples_a) + ", " + std::to_string(d.samples_b),
+          word(d.verdict)};
+}
+
+int print_comparison(const Measured& a, const Measured& b, double threshold) {
+  const Difference errors = error_difference(a, b);
+  const bool fails_more = errors.verdict == Difference::Verdict::kWorse;
+  const auto found = differences(a, b, threshold);
+  const bool enough = std::min(found[0].samples_a, found[0].samples_b) >= kSecondsMin;
+  if (!enough && !fails_more)
+    return refuse("too few samples: measure with --runs 5, or for some seconds more");
+  std::vector<Row> rows{{printable(a.workload), "A", "B", "B/A", "p", "samples", ""}};
+  bool worse = fails_more;
+  for (std::size_t i = 0; enough && i < found.size(); ++i) {
+    const Difference& d = found[i];
+    const auto shown = [i](double x) { return i == 0 ? fixed(x, 1) : format_latency(1000 * x); };
+    rows.push_back(row_of(d, shown(d.a), shown(d.b)));
+    worse |= d.verdict == Difference::Verdict::kWorse;
+    if (fails_more && d.verdict == Difference::Verdict::kBetter)
+      rows.back().back() = "not comparable";
+  }
+  rows.push_back(row_of(errors, fixed(errors.a, 3) + " %", fixed(errors.b, 3) + " %"));
+  if (!print(in_columns(rows) + notes_on(a, b))) return refuse("the output cannot be written");
+  return worse ? 1 : 0;
+}
+
 /// An error, or an empty text.
 std::string read_measured(const std::string& path, Measured& measured) {
   constexpr std::size_t kReportBytesMax = 64u << 20;
@@ -74,14 +148,22 @@ bool read_report(std::string_view json, Measured& measured) {
     const auto* latency = run->if_contains("latency_us");
     if (latency == nullptr || !latency->is_object()) return false;
     measured.runs.p99s.push_back(number(latency->as_object(), "p99"));
+    if (run->contains("ops")) add_counts(*run, measured);
   }
+  // A ramp, and a file of 0.4.0 or before, have the counts only of the run that they show.
+  if (measured.due == 0) add_counts(object, measured);
+  if (std::isnan(measured.due + measured.failed)) return false;
+  read_settings(object, measured);
+  const double width = std::max(number(object, "series_seconds"), 1.0);
   const auto& series = json_array(object, "series");
   // The first and the last second are not whole.
   for (std::size_t i = 1; i + 1 < series.size(); ++i) {
     const auto* second = series.at(i).if_object();
     if (second == nullptr) return false;
-    measured.seconds.rates.push_back(number(*second, "ops"));
-    measured.seconds.p99s.push_back(number(*second, "p99_us"));
+    measured.seconds.rates.push_back(number(*second, "ops") / width);
+    // A second in which nothing succeeded has no latency, rather than one of 0.
+    if (measured.seconds.rates.back() != 0)
+      measured.seconds.p99s.push_back(number(*second, "p99_us"));
   }
   for (const auto* figures :
        {&measured.runs.rates, &measured.runs.p99s, &measured.seconds.rates, &measured.seconds.p99s})
@@ -95,9 +177,23 @@ std::vector<Difference> differences(const Measured& a, const Measured& b, double
   const Samples& of_a = by_runs ? a.runs : a.seconds;
   const Samples& of_b = by_runs ? b.runs : b.seconds;
   const char* rates = by_runs ? "ops a second (runs)" : "ops a second (seconds)";
-  const char* p99s = by_runs ? "p99, us (runs)" : "p99, us (seconds)";
+  const char* p99s = by_runs ? "p99 (runs)" : "p99 (seconds)";
   return {compare(rates, of_a.rates, of_b.rates, true, threshold),
           compare(p99s, of_a.p99s, of_b.p99s, false, threshold)};
+}
+
+Difference error_difference(const Measured& a, const Measured& b) {
+  const auto percent_of = [](const Measured& m) { return m.due > 0 ? 100 * m.failed / m.due : 0; };
+  Difference d{"errors, or never sent",
+               percent_of(a),
+               percent_of(b),
+               two_proportions(a.failed, a.due, b.failed, b.due),
+               static_cast<std::size_t>(std::clamp(a.due, 0.0, 1e18)),
+               static_cast<std::size_t>(std::clamp(b.due, 0.0, 1e18))};
+  const auto [low, high] = std::minmax(d.a, d.b);
+  if (d.p < kErrorsLikely && (high >= kErrorsFactor * low || high >= low + kErrorsPoints))
+    d.verdict = d.b > d.a ? Difference::Verdict::kWorse : Difference::Verdict::kBetter;
+  return d;
 }
 
 int compare_main(const std::vector<std::string>& arguments) {
@@ -118,20 +214,7 @@ int compare_main(const std::vector<std::string>& arguments) {
     return refuse("one file is of " + measured[0].workload + ", the other of " +
                   measured[1].workload);
   }
-  const auto found = differences(measured[0], measured[1], threshold);
-  if (found[0].samples_a < kSecondsMin || found[0].samples_b < kSecondsMin) {
-    return refuse("too few samples: measure with --runs 5, or for some seconds more");
-  }
-  TextTable table({measured[0].workload, "A", "B", "B/A", "p", "samples", ""});
-  bool worse = false;
-  for (const Difference& d : found) {
-    worse |= d.verdict == Difference::Verdict::kWorse;
-    table.add({d.what, fixed(d.a, 1), fixed(d.b, 1), d.a > 0 ? fixed(d.b / d.a, 3) : "",
-               fixed(d.p, 4), std::to_string(d.samples_a) + ", " + std::to_string(d.samples_b),
-               word(d.verdict)});
-  }
-  if (!print(table.text())) return refuse("the output cannot be written");
-  return worse ? 1 : 0;
+  return print_comparison(measured[0], measured[1], threshold);
 }
 
 }  // namespace cairn::tools::bench

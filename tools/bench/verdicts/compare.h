@@ -1,6 +1,7 @@
 // kvbench compare A.json B.json: is B worse than A, or is it chance?
 #pragma once
 
+#include <map>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -15,6 +16,9 @@ struct Samples {
 struct Measured {
   std::string workload;
   Samples runs, seconds;
+  double due = 0, failed = 0;  // operations; those that were never sent count in both
+  std::map<std::string, std::string> settings;
+  std::vector<std::string> warnings;
 };
 /// False: it is no report of kvbench.
 [[nodiscard]] bool read_report(std::string_view json, Measured& measured);
@@ -29,6 +33,9 @@ struct Difference {
 /// Throughput, then p99. `threshold` is a share: below it a difference does not count.
 [[nodiscard]] std::vector<Difference> differences(const Measured& a, const Measured& b,
                                                   double threshold);
+
+/// Compares the shares of operations that failed, in percent.
+[[nodiscard]] Difference error_difference(const Measured& a, const Measured& b);
 
 /// The program: its arguments after "compare"; its exit status.
 [[nodiscard]] int compare_main(const std::vector<std::string>& arguments);

@@ -1,6 +1,7 @@
 #include "tools/bench/verdicts/slo.h"
 
 #include <algorithm>
+#include <cmath>
 
 #include "http/text/quantities.h"
 #include "tools/bench/text/text.h"
@@ -105,10 +106,15 @@ bool holds(Relation relation, double found, double bound) {
   return found > bound;
 }
 
-// Of all operations: one that failed after a long wait was waited for.
+// Of all operations: one that failed after a long wait was waited for, and one that was never sent
+// is slower than all others.
 double quantile_of(const Tally& tally, double share) {
   Histogram all = tally.latency;
   all.merge(tally.failing);
+  if (tally.not_sent > 0) {
+    share *= 1 + static_cast<double>(tally.not_sent) / static_cast<double>(all.count());
+    if (share < 0 || share > 1) return HUGE_VAL;
+  }
   if (share < 0) return all.mean();
   return static_cast<double>(share >= 1 ? all.max() : all.quantile(share));
 }
@@ -146,8 +152,9 @@ std::optional<std::string> parse_slo(std::string_view text, std::vector<Clause>&
 }
 
 ClauseVerdict judge(const Clause& clause, const Tally& tally, const Findings& findings) {
-  const auto errors = static_cast<double>(tally.errors);
-  const auto all = static_cast<double>(tally.operations);
+  const auto errors = static_cast<double>(tally.errors + tally.not_sent);
+  const auto all = static_cast<double>(tally.operations + tally.not_sent);
+  const std::string unsent = std::to_string(tally.not_sent) + " never sent";
   double found = 0;
   ClauseVerdict verdict{clause.text, "", false};
   switch (clause.what) {
@@ -160,12 +167,12 @@ ClauseVerdict judge(const Clause& clause, const Tally& tally, const Findings& fi
       return verdict;
     }
     case ClauseKind::kQuantile:
-      found = quantile_of(tally, clause.share);
-      verdict.found = format_latency(found);
       if (tally.latency.count() == 0) {
         verdict.found = "no operation ended well";
         return verdict;
       }
+      found = quantile_of(tally, clause.share);
+      verdict.found = std::isinf(found) ? unsent : format_latency(found);
       break;
     case ClauseKind::kGap:
       found = 1e6 * static_cast<double>(tally.longest_write_gap().length.count());
@@ -173,11 +180,11 @@ ClauseVerdict judge(const Clause& clause, const Tally& tally, const Findings& fi
       break;
     case ClauseKind::kErrors:
       found = errors;
-      verdict.found = fixed(found, 0);
+      verdict.found = fixed(found, 0) + (tally.not_sent > 0 ? ", with " + unsent : "");
       break;
     case ClauseKind::kErrorRate:
       found = all > 0 ? errors / all : 0;
-      verdict.found = fixed(100 * found, 3) + "%";
+      verdict.found = fixed(100 * found, 3) + "%" + (tally.not_sent > 0 ? ", with " + unsent : "");
       break;
     case ClauseKind::kRate:
       found = tally.per_second();

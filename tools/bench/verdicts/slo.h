@@ -13,7 +13,7 @@ namespace cairn::tools::bench {
 struct Clause {
   enum class What {
     kQuantile,      // p50<5ms, p99.9<=20ms, max<1s, mean<2ms: response latency, of failed ones too
-    kErrors,        // errors=0, errors<10
+    kErrors,        // errors=0, errors<10: what failed, and what was never sent
     kErrorRate,     // error-rate<0.1%
     kRate,          // rate>20000: operations a second that ended well
     kGap,           // gap<500ms: the longest time without an acknowledged write

@@ -93,4 +93,12 @@ double mann_whitney(const std::vector<double>& a, const std::vector<double>& b) 
   return std::erfc(z / std::sqrt(2.0));
 }
 
+double two_proportions(double a, double a_total, double b, double b_total) {
+  if (a_total <= 0 || b_total <= 0) return 1;
+  const double pooled = (a + b) / (a_total + b_total);
+  const double variance = pooled * (1 - pooled) * (1 / a_total + 1 / b_total);
+  if (variance <= 0) return 1;
+  return std::erfc(std::abs(a / a_total - b / b_total) / std::sqrt(2 * variance));
+}
+
 }  // namespace cairn::tools::bench

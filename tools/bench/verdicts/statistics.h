@@ -12,4 +12,8 @@ namespace cairn::tools::bench {
 /// approximation with corrections for ties and continuity. 1 if a sample is empty.
 [[nodiscard]] double mann_whitney(const std::vector<double>& a, const std::vector<double>& b);
 
+/// The z-test of two proportions, two-sided: how likely `a` of `a_total` and `b` of `b_total`
+/// differ at least so much by chance.
+[[nodiscard]] double two_proportions(double a, double a_total, double b, double b_total);
+
 }  // namespace cairn::tools::bench

@@ -53,6 +53,11 @@ void KeyChooser::insert_ended(std::uint64_t key) {
   }
 }
 
+std::optional<std::uint64_t> KeyChooser::any_inserted(Random& random) const {
+  if (inserted_ == 0) return std::nullopt;
+  return first_insert_ + random.below(inserted_) * step_;
+}
+
 void append_key(std::string& out, std::uint64_t key, std::size_t size) {
   out += 'k';
   out.append(size - 1, '0');

@@ -31,6 +31,8 @@ class KeyChooser {
   std::uint64_t to_insert();
   /// An insert has ended; before it has, no one looks for its key, nor for those after it.
   void insert_ended(std::uint64_t key);
+  /// Returns one of the keys that may be looked for, if any insert has ended.
+  [[nodiscard]] std::optional<std::uint64_t> any_inserted(Random& random) const;
   [[nodiscard]] std::uint64_t next_insert() const { return next_insert_; }
 
  private:

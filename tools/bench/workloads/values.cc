@@ -1,11 +1,28 @@
 #include "tools/bench/workloads/values.h"
 
+#include <algorithm>
 #include <charconv>
+#include <cstring>
 
 #include "http/text/hex.h"
 #include "tools/bench/workloads/generators.h"
 
 namespace cairn::tools::bench {
+namespace {
+
+void append_random(std::string& out, std::size_t size, std::uint64_t seed, bool as_text) {
+  Random random(seed);
+  const std::size_t begin = out.size();
+  out.resize(begin + size);
+  for (std::size_t at = begin; at < out.size(); at += sizeof(std::uint64_t)) {
+    std::uint64_t word = random.next();
+    // These are the characters from '0' to 'O', of which JSON escapes none.
+    if (as_text) word = (word & 0x1f1f1f1f1f1f1f1f) + 0x3030303030303030;
+    std::memcpy(out.data() + at, &word, std::min(sizeof word, out.size() - at));
+  }
+}
+
+}  // namespace
 
 ValuePool::ValuePool(std::size_t size, std::uint64_t seed) {
   Random random(seed);
@@ -22,7 +39,11 @@ ValuePool::ValuePool(std::size_t size, std::uint64_t seed) {
 
 void ValuePool::append(std::string& out, const Operation& operation) const {
   const std::size_t at = out.size();
-  out += values_[operation.value % kValues];
+  if (operation.fresh_value) {
+    append_random(out, values_[0].size(), operation.value, operation.stamp != 0);
+  } else {
+    out += values_[operation.value % kValues];
+  }
   if (operation.stamp != 0 && out.size() - at >= kStampSize) {
     write_stamp(out.data() + at, operation.stamp);
   }

@@ -16,7 +16,8 @@ class ValuePool {
  public:
   ValuePool(std::size_t size, std::uint64_t seed);
   [[nodiscard]] const std::string& at(std::uint64_t i) const { return values_[i % kValues]; }
-  /// The value of a put, with its stamp.
+  /// The value of a put, with its stamp. A fresh one is random bytes; with a stamp it is random
+  /// text, because stamps are looked for in JSON.
   void append(std::string& out, const Operation& operation) const;
   static constexpr std::size_t kValues = 64;
 

@@ -86,6 +86,19 @@ std::string end_of_keys(const Work& work) {
   return end;
 }
 
+std::uint64_t operations_of(const Work& work, const Phase& phase) {
+  switch (phase.what) {
+    case Phase::What::kLoad:
+      return work.keys;
+    case Phase::What::kVerify:
+      return work.txns != nullptr ? work.keys : phase.keys->size();
+    case Phase::What::kMeasure:
+    case Phase::What::kCleanup:
+      break;
+  }
+  return phase.operations;
+}
+
 const Mix* find_mix(std::string_view name) {
   const auto at = std::find_if(mixes().begin(), mixes().end(),
                                [name](const Mix& mix) { return mix.name == name; });

@@ -41,6 +41,9 @@ struct Mix {
   [[nodiscard]] unsigned share(Kind kind) const {
     return per_mille[static_cast<std::size_t>(kind)];
   }
+  [[nodiscard]] unsigned reads() const {
+    return share(Kind::kGet) + share(Kind::kScan) + share(Kind::kList);
+  }
 };
 [[nodiscard]] const std::vector<Mix>& mixes();
 [[nodiscard]] const Mix* find_mix(std::string_view name);
@@ -65,6 +68,12 @@ struct Work {
   bool tagged = false;                     // Its keys share a tag, and so a partition.
   std::string prefix{};  // It stands before every key, and does not count for key_size.
   const std::atomic<bool>* interrupted = nullptr;  // Once it is true, only a cleanup goes on.
+  bool fills = false;                              // --fill, whose puts are the measurement
+  std::uint64_t readers = 0;                       // of the clients of a fill
+  std::chrono::milliseconds timeout{10'000};       // of an operation
+
+  /// Returns the bytes of a key and its value.
+  [[nodiscard]] std::uint64_t item_size() const { return prefix.size() + key_size + value_size; }
 };
 
 /// Returns the whole key of this number. With transactions the accounts come first, then the lists.
@@ -89,6 +98,9 @@ struct Phase {
   const std::vector<std::uint64_t>* keys = nullptr;
   std::uint64_t first_key = 0;
 };
+
+/// Returns how many operations the phase has, or UINT64_MAX.
+[[nodiscard]] std::uint64_t operations_of(const Work& work, const Phase& phase);
 
 /// A key's mod revision and value. The revision is 0 if it is absent.
 struct Seen {
@@ -137,6 +149,8 @@ struct Operation {
   std::uint32_t conflicts = 0;  // that its earlier attempts met
   bool keyed = false;           // of a put: it gets a fresh idempotency key
   std::uint64_t tail = 0;       // of a queue: the key that it has put
+  std::uint64_t place = 0;      // of a fill's put: its place in the order of the keys
+  bool fresh_value = false;     // of a put: `value` is the seed of a value of its own
 };
 
 /// What became of a request.

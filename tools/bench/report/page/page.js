@@ -1,6 +1,5 @@
 "use strict";
 const run = JSON.parse(document.getElementById("run").textContent);
-const WIDTH = 1240, HALF = 600;
 const byId = (id) => document.getElementById(id);
 const css = (name) => `var(--${name})`;
 
@@ -21,6 +20,10 @@ function latency(us) {
 function count(n) {
   if (n >= 1e6) return `${(n / 1e6).toFixed(n < 1e7 ? 2 : 1)} M`;
   return Math.round(n).toLocaleString("en");
+}
+function size(bytes) {
+  const power = Math.min(4, Math.floor(Math.log2(Math.max(bytes, 1)) / 10));
+  return `${+(bytes / 1024 ** power).toFixed(1)} ${["B", "KiB", "MiB", "GiB", "TiB"][power]}`;
 }
 // Round numbers that cut 0 .. top into a few parts.
 function ticks(top, wanted = 4) {
@@ -44,10 +47,12 @@ function logTicks(low, high) {
 }
 
 class Chart {
-  constructor(id, width, height, {top = 10, left = 62} = {}) {
+  // A unit of the drawing is a pixel, so that its text has the same size on every screen.
+  constructor(id, height, {top = 10, left = 62} = {}) {
+    const width = Math.max(byId(id).clientWidth, 240);
     Object.assign(this, {width, height, top, left, right: 14, bottom: 24});
     this.svg = node("svg", {viewBox: `0 0 ${width} ${height}`, role: "img"});
-    byId(id).append(this.svg);
+    byId(id).replaceChildren(this.svg);
   }
   xScale(from, to, log = false) {
     const f = log ? Math.log : (v) => v, span = f(to) - f(from) || 1;
@@ -65,9 +70,12 @@ class Chart {
       this.add("text", {x: this.left - 8, y: y + 4, "text-anchor": "end"}, format(mark));
     }
   }
+  // From left to right. A label that would touch the one before it is left out.
   xTick(at, text) {
-    this.add("text", {class: "axis", x: this.x(at), y: this.height - 6, "text-anchor": "middle"},
-             text);
+    const half = 3.6 * text.length, x = Math.min(this.x(at), this.width - half);
+    if (x - half < (this.labelsEnd ?? 0)) return;
+    this.labelsEnd = x + half + 4;
+    this.add("text", {class: "axis", x, y: this.height - 6, "text-anchor": "middle"}, text);
   }
   add(tag, attributes, text) {
     const made = node(tag, attributes, text);
@@ -118,6 +126,7 @@ class Chart {
 }
 
 function legend(id, entries) {
+  byId(id).replaceChildren();
   for (const [colour, text] of entries) {
     const swatch = html("i");
     swatch.style.background = colour;
@@ -137,11 +146,17 @@ const slots = run.series.map((slot) => {
 
 function timeAxis(chart) {
   chart.xScale(0, end);
-  for (const t of ticks(end, 10)) if (t <= end) chart.xTick(t, `${+t.toFixed(2)} s`);
+  const [unit, name] = end > 10800 ? [3600, "h"] : end > 300 ? [60, "min"] : [1, "s"];
+  for (const t of ticks(end / unit, chart.width / 90)) {
+    if (t * unit <= end) chart.xTick(t * unit, `${+t.toFixed(2)} ${name}`);
+  }
 }
 
 const LANE = 13, LANES = 4;
-const shown = run.marks.filter((m) => m.kind !== "flush").slice(0, 60);
+// Compactions are left out where they would push the rarer events aside.
+const notable = run.marks.filter((m) => m.kind !== "flush");
+const events = notable.length > 40 ? notable.filter((m) => m.kind !== "compaction") : notable;
+const shown = events.slice(0, 60);
 const markTop = shown.length ? 10 + LANE * Math.min(LANES, shown.length) : 10;
 
 function drawMarks(chart, withText) {
@@ -155,7 +170,7 @@ function drawMarks(chart, withText) {
     const back = x + length > chart.width;
     const from = back ? x - length : x;
     const lane = free.findIndex((until) => until < from);
-    if (lane < 0) continue;
+    if (lane < 0 || from < 0) continue;
     free[lane] = from + length;
     chart.add("text", {class: `mark-text${harmed}`, x: back ? x - 4 : x + 2,
                        y: 12 + lane * LANE, "text-anchor": back ? "end" : "start"}, m.text);
@@ -163,10 +178,12 @@ function drawMarks(chart, withText) {
 }
 
 function drawRate() {
-  const chart = new Chart("rate", WIDTH, 220 + markTop, {top: markTop + 6});
+  const chart = new Chart("rate", 220 + markTop, {top: markTop + 6});
   const rate = (slot) => slot.ops / slot.lasted;
   const errors = (slot) => slot.errors / slot.lasted;
-  chart.yScale(ticks(Math.max(1, ...slots.map((s) => Math.max(rate(s), errors(s))))), false, count);
+  const offered = run.offered_per_second ?? 0;
+  chart.yScale(ticks(Math.max(1, offered, ...slots.map((s) => Math.max(rate(s), errors(s))))), false,
+               count);
   timeAxis(chart);
   drawMarks(chart, true);
   const wide = Math.max(1, 0.8 * (chart.x(width) - chart.x(0)));
@@ -176,13 +193,20 @@ function drawRate() {
                        height: chart.height - chart.bottom - top, fill: css("bad")});
   }
   chart.line(slots.map((s) => [s.x, rate(s)]), css("main"), true);
-  legend("rate-legend", [[css("main"), "done"], [css("bad"), "failed"]]);
+  if (offered) {
+    chart.add("line", {class: "offered", stroke: css("second"), "stroke-dasharray": "6 4",
+                       x1: chart.x(0), x2: chart.x(Math.min(end, run.settings.duration_seconds || end)),
+                       y1: chart.y(offered), y2: chart.y(offered)});
+  }
+  if (run.fill) chart.line(slots.map((s) => [s.x, s.writes / s.lasted]), css("third"));
+  legend("rate-legend", [[css("main"), "done"], ...(offered ? [[css("second"), "offered"]] : []),
+                         ...(run.fill ? [[css("third"), "writes"]] : []), [css("bad"), "failed"]]);
   chart.hover(slots, (s) => `${s.second} s: ${count(rate(s))} a second` +
                             (s.errors ? `, ${count(s.errors)} errors` : ""));
 }
 
 function drawLatency() {
-  const chart = new Chart("latency", WIDTH, 230);
+  const chart = new Chart("latency", 230);
   const some = slots.filter((s) => s.ops > 0);
   const all = some.flatMap((s) => [s.p50_us, s.max_us]).filter((v) => v > 0);
   chart.yScale(all.length ? logTicks(Math.min(...all), Math.max(...all)) : [1, 10], true, latency);
@@ -196,10 +220,39 @@ function drawLatency() {
                            `max ${latency(s.max_us)}`);
 }
 
+const RESOURCES = [["memory_bytes", "Memory"], ["disk_bytes", "Database on disk"],
+                   ["merge_backlog_bytes", "Merge backlog"], ["written_bytes", "Written to the log"]];
+const COLOURS = ["main", "second", "third", "good", "bad", "mark", "ink"];
+
+function drawServers() {
+  const told = RESOURCES.filter(([field]) => run.servers.some((s) => s.series.some((p) => field in p)));
+  byId("servers").replaceChildren(...told.map(([field, title]) => {
+    const panel = html("section", {class: "panel"}), heading = html("h2", {}, `${title} `);
+    heading.append(html("span", {class: "legend", id: `${field}-legend`}));
+    panel.append(heading, html("div", {class: "chart", id: field}));
+    return panel;
+  }));
+  for (const [field] of told) {
+    const chart = new Chart(field, 190, {left: 68});
+    const lines = run.servers.map((server) => server.series.filter((p) => field in p).map(
+        (p) => ({x: Math.min(p.second, end), bytes: p[field], node: server.node})));
+    const top = Math.max(1024, ...lines.flat().map((p) => p.bytes));
+    const unit = 1024 ** Math.floor(Math.log2(top) / 10);
+    chart.yScale(ticks(top / unit).map((t) => t * unit), false, size);
+    timeAxis(chart);
+    const colour = (i) => css(COLOURS[i % COLOURS.length]);
+    lines.forEach((line, i) => chart.line(line.map((p) => [p.x, p.bytes]), colour(i)));
+    legend(`${field}-legend`, run.servers.map((server, i) => [colour(i), server.node]));
+    chart.hover(lines.flat(), ({x}) => [`${x.toFixed(0)} s`, ...lines.map(
+        (line) => line.find((p) => p.x >= x)).filter(Boolean).map(
+        (p) => `${p.node}: ${size(p.bytes)}`)].join("\n"));
+  }
+}
+
 // --- of all -------------------------------------------------------------------------------------
 
 function drawPercentiles() {
-  const chart = new Chart("percentiles", HALF, 250);
+  const chart = new Chart("percentiles", 250);
   const curve = (list) => (list ?? []).filter((p) => p.us > 0)
       .map((p) => ({x: 1 / (1 - p.percent / 100), ...p}));
   const response = curve(run.percentiles_us), service = curve(run.service_percentiles_us);
@@ -207,11 +260,7 @@ function drawPercentiles() {
   chart.yScale(all.length ? logTicks(Math.min(...all), Math.max(...all)) : [1, 10], true, latency);
   chart.xScale(1, 1e5, true);
   for (const [x, text] of [[1, "0"], [2, "50"], [10, "90"], [100, "99"], [1e3, "99.9"],
-                           [1e4, "99.99"], [1e5, "99.999 %"]]) {
-    if (x < 1e5) chart.xTick(x, text);
-    else chart.add("text", {class: "axis", x: chart.width - 4, y: chart.height - 6,
-                            "text-anchor": "end"}, text);
-  }
+                           [1e4, "99.99"], [1e5, "99.999 %"]]) chart.xTick(x, text);
   chart.line(service.map((p) => [p.x, p.us]), css("second"));
   chart.line(response.map((p) => [p.x, p.us]), css("main"));
   legend("percentile-legend", service.length
@@ -220,7 +269,7 @@ function drawPercentiles() {
 }
 
 function drawHistogram() {
-  const chart = new Chart("histogram", HALF, 250);
+  const chart = new Chart("histogram", 250);
   const bars = run.histogram_us;
   const total = bars.reduce((sum, b) => sum + b.ops, 0) || 1;
   const most = Math.max(...bars.map((b) => b.ops / total), 0.01);
@@ -242,7 +291,7 @@ function drawHistogram() {
 function drawRamp() {
   if (!run.ramp) return;
   byId("ramp-panel").hidden = false;
-  const chart = new Chart("ramp", WIDTH, 230);
+  const chart = new Chart("ramp", 230);
   const all = run.ramp.flatMap((s) => [s.latency_us.p50, s.latency_us.p99]).filter((v) => v > 0);
   chart.yScale(all.length ? logTicks(Math.min(...all), Math.max(...all)) : [1, 10], true, latency);
   const last = run.ramp[run.ramp.length - 1].offered;
@@ -282,14 +331,21 @@ const none = (id, text) => byId(id).append(html("p", {class: "none"}, text));
 function head() {
   const s = run.settings, e = run.environment;
   byId("title").textContent = `${run.workload} on ${s.target}`;
+  byId("when").textContent = run.date.replace("T", " ").replace("Z", " UTC") +
+      (s.endpoints ? `, at ${s.endpoints.replaceAll(",", ", ")}` : "");
   byId("facts").textContent =
       `${run.clients} ${run.clients === 1 ? "client" : "clients"}` +
       `${s.pipeline > 1 ? ` × ${s.pipeline}` : ""}, ` +
       `${s.open_loop ? "open" : "closed"} loop, ${count(s.keys)} keys of ${s.key_size} B, values ` +
-      `of ${s.value_size} B, ${s.distribution}, ${s.consistency} reads, seed ${s.seed}` +
+      `of ${s.value_size} B, ${s.distribution}, ` +
+      (run.fill ? `${s.readers} more for ` : `${s.reads_percent} % `) +
+      `${s.consistency} reads, seed ${s.seed}` + (s.node_flags ? `, nodes with ${s.node_flags}` : "") +
       (s.chaos ? `, chaos ${s.chaos}` : "");
   const verdict = (met, text) => byId("verdicts")
       .append(html("li", {class: met ? "met" : "failed"}, (met ? "✓ " : "✗ ") + text));
+  if (run.cut_short) verdict(false, "cut short");
+  if (run.failure) byId("warnings").append(html("li", {class: "failed"}, `Failed: ${run.failure}`));
+  for (const warning of run.warnings) byId("warnings").append(html("li", {}, warning));
   if (run.check) {
     const level = "serializable" in run.check ? "serializable" : "linearizable";
     verdict(run.check[level], level);
@@ -311,12 +367,24 @@ function tiles() {
     byId("tiles").append(made);
   };
   tile("operations a second", count(run.ops_per_second));
+  if (run.offered_per_second) {
+    tile("offered a second", count(run.offered_per_second),
+         run.ops_per_second < 0.95 * run.offered_per_second);
+  }
+  if (run.not_sent) tile("never sent", count(run.not_sent), true);
+  if (run.fill) {
+    tile(`filled, of ${size(run.fill.bytes_wanted)}`, size(run.fill.bytes),
+         run.fill.bytes < run.fill.bytes_wanted);
+    tile("filled a second", size(run.fill.bytes_per_second));
+    if (run.by_operation.get) tile("slowest get", latency(run.by_operation.get.latency_us.max));
+  }
   tile("p50", latency(run.latency_us.p50));
   tile("p99", latency(run.latency_us.p99));
   tile("p99.9", latency(run.latency_us.p999));
   tile("slowest", latency(run.latency_us.max));
   tile("errors", count(run.errors), run.errors > 0);
-  if (run.longest_write_gap.ms > 0) {
+  if (run.conflicts) tile("conflicts tried again", count(run.conflicts));
+  if (run.settings.writes) {
     tile("longest without a write", latency(1000 * run.longest_write_gap.ms));
   }
   tile("client's CPU", `${run.client_cpu_percent.toFixed(0)} %`, run.client_cpu_percent >= 80);
@@ -336,11 +404,15 @@ function words() {
               html("td", {class: "left"}, s.detail)];
     }));
   }
-  const marks = run.marks.filter((m) => m.kind !== "flush").slice(0, 40);
+  const marks = events.slice(0, 40);
   if (marks.length) {
     table("events", ["at", ""], marks.map(
         (m) => [`${m.second.toFixed(1)} s`, html("td", {class: "left"}, m.text)]));
-  } else none("events", "no election, snapshot, compaction or stall was seen");
+  }
+  if (notable.length > marks.length) {
+    none("events", `${notable.length - marks.length} more are in the output of --output json`);
+  }
+  if (!notable.length) none("events", "no election, snapshot, compaction or stall was seen");
   const row = (name, ops, l) => [name, ops, latency(l.p50), latency(l.p99), latency(l.max)];
   table("runs", ["", "ops", "p50", "p99", "max"], [
     ...Object.entries(run.by_operation).map(([name, o]) => row(name, count(o.ops), o.latency_us)),
@@ -351,16 +423,22 @@ function words() {
   if (codes.length) table("errors", ["error", "times"], codes.map(([c, n]) => [c, count(n)]));
   else none("errors", "no operation failed");
   if (run.slo) {
-    table("errors", ["clause", "found", ""], run.slo.map((c) => [c.clause, c.found,
+    table("errors", ["clause", "found", ""], run.slo.map((c) => [c.clause, html("td", {class: "left"}, c.found),
         html("td", {class: c.met ? "good" : "bad"}, c.met ? "met" : "not met")]));
   }
 }
 
+function draw() {
+  drawRate();
+  drawLatency();
+  drawServers();
+  drawPercentiles();
+  drawHistogram();
+  drawRamp();
+}
+
 head();
 tiles();
-drawRate();
-drawLatency();
-drawPercentiles();
-drawHistogram();
-drawRamp();
 words();
+draw();
+addEventListener("resize", draw);

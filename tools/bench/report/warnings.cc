@@ -1,0 +1,87 @@
+// What a reader must know before trusting a run's figures. Every form of the report has it.
+#include <algorithm>
+
+#include "tools/bench/report/report.h"
+#include "tools/bench/text/text.h"
+
+namespace cairn::tools::bench {
+namespace {
+
+std::string latency_at(const Histogram& histogram, double share) {
+  return format_latency(static_cast<double>(histogram.quantile(share)));
+}
+
+std::string missed_rate(const RunReport& run) {
+  const Tally& tally = run.tally;
+  if (run.offered <= 0 || tally.reaches(run.offered)) return "";
+  std::string why;
+  const auto add = [&why](const std::string& cause) { why += (why.empty() ? "" : "; ") + cause; };
+  if (tally.errors > 0) add(tally.errors_text());
+  if (tally.not_sent > 0) add(std::to_string(tally.not_sent) + " were never sent");
+  if (tally.latency.mean() > 1.5 * tally.service.mean())
+    add("operations waited " + format_latency(tally.latency.mean() - tally.service.mean()) +
+        " on the mean to be sent: raise --clients, unless the bottleneck is elsewhere");
+  if (why.empty()) why = "answers took up to " + latency_at(tally.latency, 1);
+  const int digits = run.offered < 100 ? 1 : 0;
+  return "the offered rate was missed, with " + fixed(tally.per_second(), digits) + " of " +
+         fixed(run.offered, digits) + " a second: " + why;
+}
+
+/// A closed loop sends nothing while it waits, so a stop counts only once for each client.
+std::string hidden_gap(const Report& report, const RunReport& run) {
+  const Tally& tally = run.tally;
+  const auto longest = static_cast<double>(std::max(tally.latency.max(), tally.failing.max()));
+  const double noticeable = std::clamp(0.05 * tally.seconds(), 0.1, 0.5) * 1e9;
+  if (report.open_loop || tally.latency.count() == 0 || longest < noticeable ||
+      longest < 5 * static_cast<double>(tally.latency.quantile(0.99)))
+    return "";
+  std::string text = "a client waited through a gap of " + format_latency(longest);
+  const auto& slots = tally.series.slots();
+  const auto slot = std::ranges::find_if(slots, [longest](const Series::Slot& one) {
+    return static_cast<double>(one.latency.max()) == longest;
+  });
+  if (slot != slots.end())
+    text += " that ended in second " +
+            std::to_string((slot - slots.begin()) * tally.series.width().count());
+  text += ", which the p99 of " + latency_at(tally.latency, 0.99) +
+          " hides, because a closed loop sends nothing while it waits";
+  if (report.fill_keys > 0) return text;
+  return text + ". Measure latency with --rate, such as --rate " +
+         fixed(std::max(1.0, tally.per_second() / 2), 0);
+}
+
+/// The figures are of one run, so what went wrong in the others is told here.
+void add_other_runs(const Report& report, std::vector<std::string>& warnings) {
+  constexpr std::size_t kNamedMax = 5;
+  std::size_t troubled = 0;
+  for (std::size_t i = 0; i < report.runs.size(); ++i) {
+    const RunReport& run = report.runs[i];
+    std::string text = missed_rate(run);
+    if (text.empty() && run.tally.errors > 0) text = run.tally.errors_text();
+    if (text.empty()) text = hidden_gap(report, run);
+    if (i == report.median || text.empty() || ++troubled > kNamedMax) continue;
+    warnings.push_back("in run " + std::to_string(i + 1) + ", which is not shown, " + text);
+  }
+  if (troubled > kNamedMax)
+    warnings.push_back("further runs with errors, a gap or a missed rate: " +
+                       std::to_string(troubled - kNamedMax));
+}
+
+}  // namespace
+
+std::vector<std::string> warnings_of(const Report& report) {
+  const RunReport& run = report.shown();
+  std::vector<std::string> warnings{missed_rate(run), hidden_gap(report, run)};
+  std::erase(warnings, "");
+  if (!report.cut_short.empty())
+    warnings.insert(warnings.begin(), "the run was cut short: " + report.cut_short);
+  add_other_runs(report, warnings);
+  if (run.tally.absent > 0)
+    warnings.push_back(std::to_string(run.tally.absent) + " gets found no key, and read no value");
+  const std::uint64_t one_in =
+      std::max(report.check ? report.check->one_in : 1, report.verify ? report.verify->one_in : 1);
+  if (one_in > 1) warnings.push_back("the checks cover only one key in " + std::to_string(one_in));
+  return warnings;
+}
+
+}  // namespace cairn::tools::bench
