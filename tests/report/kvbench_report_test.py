@@ -23,7 +23,8 @@ PHONE = """<iframe style="width: 390px; height: 800px; border: 0" srcdoc="{}" on
   const page = this.contentDocument;
   const labels = [...page.querySelectorAll('svg text')];
   const heights = labels.map(label => label.getBoundingClientRect().height);
-  document.body.append(`${{page.documentElement.scrollWidth}} wide, ${{Math.min(...heights)}} high`);
+  const width = page.documentElement.scrollWidth;
+  document.body.append(`${{width}} wide, ${{Math.min(...heights)}} high`);
 "></iframe><svg></svg>"""
 
 

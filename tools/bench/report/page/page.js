@@ -335,10 +335,11 @@ function head() {
       (s.endpoints ? `, at ${s.endpoints.replaceAll(",", ", ")}` : "");
   byId("facts").textContent =
       `${run.clients} ${run.clients === 1 ? "client" : "clients"}` +
+      (run.fill ? ` and ${s.readers} ${s.readers === 1 ? "reader" : "readers"}` : "") +
       `${s.pipeline > 1 ? ` × ${s.pipeline}` : ""}, ` +
       `${s.open_loop ? "open" : "closed"} loop, ${count(s.keys)} keys of ${s.key_size} B, values ` +
       `of ${s.value_size} B, ${s.distribution}, ` +
-      (run.fill ? `${s.readers} more for ` : `${s.reads_percent} % `) +
+      (run.fill ? "" : `${s.reads_percent} % `) +
       `${s.consistency} reads, seed ${s.seed}` + (s.node_flags ? `, nodes with ${s.node_flags}` : "") +
       (s.chaos ? `, chaos ${s.chaos}` : "");
   const verdict = (met, text) => byId("verdicts")
